@@ -147,6 +147,24 @@ SKY_API int64_t sky_message_stored_ms(const struct sky_message *m);
 SKY_API const char *sky_message_born_host(const struct sky_message *m);   /* "10.0.0.7:51234" */
 /* How many times it was consumed before without success. */
 SKY_API int32_t sky_message_reconsume_times(const struct sky_message *m);
+/* What the server knows this delivery by; NULL unless it was popped. Valid until its invisible time is changed. */
+SKY_API const char *sky_message_receipt_handle(const struct sky_message *m);
+
+/* Messages that were received together. Thread: one. */
+struct sky_messages;
+/* 0 for NULL. */
+SKY_API size_t sky_messages_count(const struct sky_messages *list);
+/* Belongs to the list. NULL past its end, and where one was taken. */
+SKY_API struct sky_message *sky_messages_at(const struct sky_messages *list, size_t i);
+/* The same, but it is yours to sky_message_free(). The others keep their places. */
+SKY_API struct sky_message *sky_messages_take(struct sky_messages *list, size_t i);
+SKY_API void sky_messages_free(struct sky_messages *list);
+
+/* How an asynchronous call ended; `error` is NULL on success, and belongs to the library. Runs once on a callback thread, and not
+ * at all when the call itself returned an error. */
+typedef void sky_done_fn(void *user, const struct sky_error *error);
+/* Likewise. `messages` is yours to sky_messages_free(); it may be empty, and is NULL with an error. */
+typedef void sky_received_fn(void *user, const struct sky_error *error, struct sky_messages *messages);
 
 /* --- producers --- */
 
@@ -330,7 +348,8 @@ SKY_API struct sky_error *sky_push_consumer_options_set_pull_batch(struct sky_pu
 /* What of one queue may wait here before no more is fetched: messages (1 to 65,535; 1,000), MiB (1 to 1,024; 100), distance of the oldest
  * and the newest (1 to 65,535; 2,000; not for ordered ones). */
 SKY_API struct sky_error *sky_push_consumer_options_set_queue_limits(struct sky_push_consumer_options *o, int32_t messages, int32_t mib, int32_t span) SKY_MUST_CHECK;
-/* The same for all queues of a topic that this member has: messages, MiB; 0: no such limit, the default. */
+/* In place of those: messages and MiB that are divided evenly among all queues that this member has, those of its retry topic
+ * included, as the original's pullThresholdForTopic. 0: no such limit, the default. */
 SKY_API struct sky_error *sky_push_consumer_options_set_topic_limits(struct sky_push_consumer_options *o, int32_t messages, int32_t mib) SKY_MUST_CHECK;
 /* Failures after which a message becomes a dead letter: 0 to 2^31-1, -1 the default: 16, and no limit for ordered ones. */
 SKY_API struct sky_error *sky_push_consumer_options_set_max_reconsume_times(struct sky_push_consumer_options *o, int32_t times) SKY_MUST_CHECK;
@@ -339,6 +358,14 @@ SKY_API struct sky_error *sky_push_consumer_options_set_consume_timeout_ms(struc
 /* Default SKY_ALLOCATE_AVERAGE. */
 SKY_API struct sky_error *sky_push_consumer_options_set_allocation(struct sky_push_consumer_options *o, enum sky_allocation how) SKY_MUST_CHECK;
 SKY_API void sky_push_consumer_options_set_allocator(struct sky_push_consumer_options *o, sky_allocate_fn *allocate, void *user);
+/* true: brokers assign the queues, and decide whether they are pulled or popped (`skylark admin setConsumeMode`). Members share
+ * popped queues, so one that hangs holds up no others. Needs SKY_ALLOCATE_AVERAGE or SKY_ALLOCATE_CIRCLE; ordered and
+ * broadcasting consumers ignore it. Default false. */
+SKY_API void sky_push_consumer_options_set_server_assignment(struct sky_push_consumer_options *o, bool by_server);
+/* Of popped queues: the time in which a message must be consumed, or it comes again (5,000 to 300,000; 60,000), and the messages
+ * of one assignment that may wait here before no more are fetched (1 to 65,535; 96). */
+SKY_API struct sky_error *sky_push_consumer_options_set_pop_limits(struct sky_push_consumer_options *o, int64_t invisible_ms,
+                                                                   int32_t messages) SKY_MUST_CHECK;
 
 enum sky_consumed {
     SKY_CONSUMED = 0,
@@ -385,6 +412,62 @@ struct sky_push_consumer_statistics {
 };
 /* Errors: SKY_INVALID (size). Thread: any. */
 SKY_API struct sky_error *sky_push_consumer_get_statistics(const struct sky_push_consumer *p, struct sky_push_consumer_statistics *out) SKY_MUST_CHECK;
+
+/* --- simple consumers: you ask for messages, and acknowledge each --- */
+
+struct sky_simple_consumer;
+struct sky_simple_consumer_options;
+
+/* The consumer group. Its members share all queues. NULL or a wrong name: refused by …_open(). Thread of all setters: one. */
+SKY_API struct sky_simple_consumer_options *sky_simple_consumer_options_new(const char *group);
+SKY_API void sky_simple_consumer_options_free(struct sky_simple_consumer_options *o);
+/* Where a group begins that never consumed the topic: SKY_START_LAST, the default, or SKY_START_FIRST. */
+SKY_API struct sky_error *sky_simple_consumer_options_set_start(struct sky_simple_consumer_options *o,
+                                                                enum sky_start start) SKY_MUST_CHECK;
+/* true: a queue gives no further messages until those it gave are acknowledged. Default false. */
+SKY_API void sky_simple_consumer_options_set_ordered(struct sky_simple_consumer_options *o, bool ordered);
+/* Deliveries after the first one, before a message becomes a dead letter: 0 to 2^31-1; default 16. */
+SKY_API struct sky_error *sky_simple_consumer_options_set_max_reconsume_times(struct sky_simple_consumer_options *o,
+                                                                              int32_t times) SKY_MUST_CHECK;
+
+/* Needs brokers of version 5. Errors: SKY_INVALID, SKY_CLOSED. Thread: any. */
+SKY_API struct sky_error *sky_simple_consumer_open(struct sky_client *c, const struct sky_simple_consumer_options *o,
+                                                   struct sky_simple_consumer **out) SKY_MUST_CHECK;
+/* As those of a push consumer. Errors: SKY_INVALID, SKY_CLOSED. Thread: any. */
+SKY_API struct sky_error *sky_simple_consumer_subscribe(struct sky_simple_consumer *s, const char *topic,
+                                                        const char *tags) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_simple_consumer_subscribe_sql(struct sky_simple_consumer *s, const char *topic,
+                                                            const char *expression) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_simple_consumer_unsubscribe(struct sky_simple_consumer *s, const char *topic) SKY_MUST_CHECK;
+/* At most max_messages (1 to 1,024; brokers give 32 at a time) of any subscribed topic. They are hidden from the group for
+ * invisible_ms (1 to 43,200,000), and come again unless they are acknowledged by then. Looks at every broker once, and waits
+ * until wait_ms (0 to 86,400,000) are over; the list is empty when nothing came. It is yours to sky_messages_free(). Errors:
+ * SKY_INVALID, SKY_STATE (no subscription), SKY_CLOSED; when no broker serves it SKY_REFUSED (at once), SKY_NO_ROUTE,
+ * SKY_NETWORK, SKY_TIMEOUT, SKY_BUSY, SKY_PROTOCOL. Thread: any. */
+SKY_API struct sky_error *sky_simple_consumer_receive(struct sky_simple_consumer *s, int32_t max_messages, int64_t invisible_ms,
+                                                      int64_t wait_ms, struct sky_messages **out) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_simple_consumer_receive_async(struct sky_simple_consumer *s, int32_t max_messages,
+                                                            int64_t invisible_ms, int64_t wait_ms, sky_received_fn *received,
+                                                            void *user) SKY_MUST_CHECK;
+/* The message is done. After its invisible time it may come again all the same. Waits at most the client's request timeout.
+ * Errors: SKY_INVALID (it has no receipt handle), SKY_CLOSED, SKY_REFUSED, SKY_NETWORK, SKY_TIMEOUT. Thread: any. */
+SKY_API struct sky_error *sky_simple_consumer_ack(struct sky_simple_consumer *s, const struct sky_message *m) SKY_MUST_CHECK;
+/* m may be freed as soon as this returns; `done` may be NULL. */
+SKY_API struct sky_error *sky_simple_consumer_ack_async(struct sky_simple_consumer *s, const struct sky_message *m,
+                                                        sky_done_fn *done, void *user) SKY_MUST_CHECK;
+/* It stays hidden for invisible_ms (1 to 43,200,000) from now: longer to go on working, shorter to try again soon. m gets a new
+ * receipt handle. Waits, and fails, as an acknowledgement does. Thread: any, one for the same message. */
+SKY_API struct sky_error *sky_simple_consumer_change_invisible(struct sky_simple_consumer *s, struct sky_message *m,
+                                                               int64_t invisible_ms) SKY_MUST_CHECK;
+/* m must live, and its receipt handle must not be used, until `done` runs. */
+SKY_API struct sky_error *sky_simple_consumer_change_invisible_async(struct sky_simple_consumer *s, struct sky_message *m,
+                                                                     int64_t invisible_ms, sky_done_fn *done,
+                                                                     void *user) SKY_MUST_CHECK;
+/* Receives that wait end with SKY_CLOSED; acknowledgements under way end as they would. Waits for them and their callbacks.
+ * Errors: SKY_STATE. Thread: any. */
+SKY_API struct sky_error *sky_simple_consumer_shutdown(struct sky_simple_consumer *s) SKY_MUST_CHECK;
+/* Shuts down first, if that was not done. Not in a callback. Thread: one. */
+SKY_API void sky_simple_consumer_free(struct sky_simple_consumer *s);
 
 #ifdef __cplusplus
 }

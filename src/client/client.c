@@ -1,4 +1,5 @@
 #include "client/options.h"
+#include "client/pop.h"
 #include "client/state.h"
 
 #include "codec/properties.h"
@@ -240,6 +241,7 @@ static struct sky_client *make(const struct sky_client_options *o, struct loop *
     c->loop = loop;
     c->tasks = rpc_tasks(loop);
     c->fs = fs_real();
+    c->pop = &pop_remoting;
     c->sink = (struct log_sink){o->log ? (enum log_level)o->log_level : LOG_SILENT, pass_line, c};
     c->service = (struct rpc_service){.handle = handle, .ctx = c};
     c->begin.deliver = begin;

@@ -80,3 +80,11 @@ struct sky_error *error_of_reply(const struct frame *f)
     enum sky_code code = f->code == RESPONSE_SYSTEM_BUSY || f->code == RESPONSE_FLOW_CONTROL ? SKY_BUSY : SKY_REFUSED;
     return error_new(code, f->code, "the server answered %d: %.*s", f->code, SLICE_ARG(f->remark));
 }
+
+struct sky_error *error_of_answer(err_t e, const struct rpc_reply *reply)
+{
+    if (e) return sky_error_from(e);
+    return reply->frame->code == RESPONSE_SUCCESS ? NULL : error_of_reply(reply->frame);
+}
+
+struct sky_error *error_copy(const struct sky_error *e) { return e ? error_new(e->code, e->response, "%s", e->text) : NULL; }

@@ -34,7 +34,7 @@ static void over(struct member *m)
 
 void member_settle(struct member *m)
 {
-    if (!m->leaving || !list_linked(&m->node) || !m->ops->is_idle(m)) return;
+    if (!m->leaving || !list_linked(&m->node) || m->errands || !m->ops->is_idle(m)) return;
     if (!m->left) {
         m->left = true;
         m->goodbyes = 1;   /* while they are begun */
@@ -81,7 +81,8 @@ void member_close(struct member *m, void (*done)(void *), void *ctx)
     if (first) {
         m->over_done = done;
         m->over_ctx = ctx;
-        tasks_post(c->tasks, &m->end);
+        /* A client that closes ends its members itself, and m may be freed before another letter arrives. */
+        if (!c->closing) tasks_post(c->tasks, &m->end);
     }
     lock_give(&c->gate);
 }

@@ -37,6 +37,8 @@ void sky_message_free(struct sky_message *m)
         free(m->arrival->id);
         free(m->arrival->broker);
         free(m->arrival->born_host);
+        free(m->arrival->handle);
+        free(m->arrival->pop_topic);
         free(m->arrival);
     }
     map_done_with(&m->properties, free);
@@ -175,6 +177,7 @@ int64_t sky_message_queue_offset(const struct sky_message *m) { return m->arriva
 int64_t sky_message_born_ms(const struct sky_message *m) { return m->arrival ? m->arrival->born_ms : 0; }
 int64_t sky_message_stored_ms(const struct sky_message *m) { return m->arrival ? m->arrival->stored_ms : 0; }
 const char *sky_message_born_host(const struct sky_message *m) { return m->arrival ? m->arrival->born_host : NULL; }
+const char *sky_message_receipt_handle(const struct sky_message *m) { return m->arrival ? m->arrival->handle : NULL; }
 int32_t sky_message_reconsume_times(const struct sky_message *m) { return m->arrival ? m->arrival->reconsume_times : 0; }
 
 static char *id_of(const struct message *m)
@@ -223,4 +226,39 @@ void message_open(struct sky_message *m)
     }
     buf_done(&m->body);
     m->body = opened;
+}
+
+/* --- lists --- */
+
+struct sky_messages {
+    struct buf pointers;
+};
+
+static struct sky_message **items_of(const struct sky_messages *list) { return (void *)list->pointers.p; }
+
+struct sky_messages *messages_new(void) { return must_zero(sizeof(struct sky_messages)); }
+void messages_add(struct sky_messages *list, struct sky_message *m)
+{
+    buf_put(&list->pointers, &m, sizeof(struct sky_message *));
+}
+size_t sky_messages_count(const struct sky_messages *list) { return list ? list->pointers.n / sizeof(struct sky_message *) : 0; }
+
+struct sky_message *sky_messages_at(const struct sky_messages *list, size_t i)
+{
+    return i < sky_messages_count(list) ? items_of(list)[i] : NULL;
+}
+
+struct sky_message *sky_messages_take(struct sky_messages *list, size_t i)
+{
+    struct sky_message *m = sky_messages_at(list, i);
+    if (m) items_of(list)[i] = NULL;
+    return m;
+}
+
+void sky_messages_free(struct sky_messages *list)
+{
+    if (!list) return;
+    for (size_t i = 0; i < sky_messages_count(list); i++) sky_message_free(items_of(list)[i]);
+    buf_done(&list->pointers);
+    free(list);
 }

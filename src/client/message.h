@@ -17,6 +17,7 @@ struct arrival {
     char *id;                    /* UNIQ_KEY, else its offset id */
     char *broker;
     char *born_host;
+    char *handle, *pop_topic; /* of a popped message: its receipt handle, and the topic as servers name it; else NULL */
     int32_t queue_id;
     int64_t queue_offset, log_offset;
     int64_t born_ms, stored_ms;
@@ -45,5 +46,9 @@ struct sky_message *message_received(const struct message *m, const char *broker
 void message_open(struct sky_message *m);
 bool message_is_delayed(const struct sky_message *m);
 struct sky_message *message_copy(const struct sky_message *m);
+
+struct sky_messages *messages_new(void);
+/* Takes m. */
+void messages_add(struct sky_messages *list, struct sky_message *m);
 
 #endif

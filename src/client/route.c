@@ -61,6 +61,13 @@ struct slice routes_address(struct sky_client *c, struct slice broker, int64_t i
     return (struct slice){NULL, 0};
 }
 
+struct slice routes_any_address(struct sky_client *c, struct slice broker)
+{
+    const struct broker_state *b = map_get(&c->routes.brokers, broker);
+    struct slice master = routes_address(c, broker, 0);
+    return master.p || !b || !b->addresses.count ? master : b->addresses.items[0].text;
+}
+
 void routes_each_address(struct sky_client *c, bool replicas, void (*f)(struct sky_client *, struct slice, struct slice), struct slice what)
 {
     struct map_entry *e;
@@ -87,6 +94,15 @@ struct link *routes_link(struct sky_client *c, struct slice address)
     l->peer = rpc_peer_new(c->loop, address, &c->service, &options);
     map_put(&c->routes.links, address, l);
     return l;
+}
+
+void routes_request(struct sky_client *c, struct slice broker, const struct rpc_request *r)
+{
+    struct slice address = routes_address(c, broker, 0);
+    if (address.p)
+        rpc_peer_request(routes_link(c, address)->peer, r);
+    else if (r->done)
+        r->done(r->ctx, err_new(ERR_NETWORK, "broker %.*s has no master", SLICE_ARG(broker)), NULL);
 }
 
 static void need_brokers_of(struct sky_client *c, const struct topic_state *t)
@@ -251,7 +267,7 @@ static void tell(struct topic_state *t, struct sky_error *e)
     while (!list_empty(&waiting)) {
         struct route_wait *w = LIST_OWNER(list_first(&waiting), struct route_wait, node);
         list_remove(&w->node);
-        w->done(w, e && !t->known ? error_new(sky_error_code(e), sky_error_response(e), "%s", sky_error_text(e)) : NULL);
+        w->done(w, t->known ? NULL : error_copy(e));
     }
     sky_error_free(e);
 }

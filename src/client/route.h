@@ -69,9 +69,13 @@ void routes_ask(struct topic_state *t);
 
 /* The address of a broker by id, 0 for its master; p NULL: it has none. Valid until the next change of routes. */
 struct slice routes_address(struct sky_client *c, struct slice broker, int64_t id);
+/* Its master, or else a replica. */
+struct slice routes_any_address(struct sky_client *c, struct slice broker);
 /* Every broker's master, or all addresses there are. */
 void routes_each_address(struct sky_client *c, bool replicas, void (*f)(struct sky_client *c, struct slice address, struct slice what), struct slice what);
 /* The connection to an address; made when it is not there. */
 struct link *routes_link(struct sky_client *c, struct slice address);
+/* A request to the master of a broker; ends with NETWORK, within this call, when it has none. */
+void routes_request(struct sky_client *c, struct slice broker, const struct rpc_request *r);
 
 #endif

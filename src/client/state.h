@@ -47,6 +47,7 @@ struct member {
     struct event over;
     void (*over_done)(void *ctx);
     void *over_ctx;
+    size_t errands;              /* calls of its user and requests about leases that have not ended */
     size_t goodbyes;             /* that are not answered */
 };
 
@@ -80,6 +81,7 @@ struct sky_client {
     struct thread *thread;       /* NULL when the loop is somebody else's */
     struct pool *callbacks;
     struct fs *fs;
+    const struct pop_transport *pop;
     struct log_sink sink;
     struct lock gate;            /* around a question whether something is closing, and the letter that follows */
     bool closing;                /* guarded by the gate */
@@ -146,5 +148,9 @@ void heartbeat_goodbye(struct member *m);
 struct sky_error *error_new(enum sky_code code, int32_t response, const char *fmt, ...) PRINTF_LIKE(3, 4) MUST_CHECK;
 /* Of an answer that is not SUCCESS. */
 struct sky_error *error_of_reply(const struct frame *f) MUST_CHECK;
+/* Of how a request ended; NULL: with SUCCESS. Takes e. */
+struct sky_error *error_of_answer(err_t e, const struct rpc_reply *reply) MUST_CHECK;
+/* NULL of NULL. */
+struct sky_error *error_copy(const struct sky_error *e) MUST_CHECK;
 
 #endif

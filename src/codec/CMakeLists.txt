@@ -39,6 +39,7 @@ room(codec
     md5.c
     message_id.c
     pop_info.c
+    popped.c
     properties.c
     proto/pb_decode.c
     proto/pb_encode.c

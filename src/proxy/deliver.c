@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "codec/lmq.h"
+#include "codec/popped.h"
 #include "codec/properties.h"
 #include "codec/record.h"
 #include "codec/requests.h"
@@ -15,44 +16,6 @@
 enum { COPY_MAX = 16384 };   /* longer messages are handed over */
 
 /* --- handles --- */
-
-/* "0 3 100" for that kind and queue; -1: it is not told. */
-static int64_t start_of(struct slice info, enum pop_kind kind, int32_t queue_id)
-{
-    struct pop_info_item item;
-    bool broken;
-    int64_t offset;
-    while (pop_info_next(&info, &item, &broken))
-        if (item.kind == kind && item.queue_id == queue_id && slice_to_i64(item.value, &offset)) return offset;
-    return -1;
-}
-
-/* Of an ordered message, which has no record of its own for it. */
-static int32_t count_of(struct slice info, const struct message *m, enum pop_kind kind)
-{
-    struct pop_info_item item;
-    bool broken;
-    int32_t count;
-    while (pop_info_next(&info, &item, &broken))
-        if (item.kind == kind && item.queue_id == m->queue_id && item.offset == m->queue_offset && slice_to_i32(item.value, &count)) return count;
-    return m->reconsume_times;
-}
-
-/* A message that comes again brings the first eight fields along; those of others are made of the reply. */
-static bool make_handle(const struct pop_reply_header *h, struct broker_peer *from, const struct message *m, enum pop_kind kind, struct receipt_handle *out)
-{
-    struct slice text;
-    if (properties_find(m->properties, PROPERTY_POP_HANDLE, &text) && receipt_handle_parse(text, out)) {
-        out->log_offset = m->log_offset;
-        return true;
-    }
-    *out = (struct receipt_handle){
-        .start_offset = start_of(h->start_offset_info, kind, m->queue_id), .pop_ms = h->pop_time, .invisible_ms = h->invisible_time,
-        .revive_queue = h->revive_qid, .kind = kind, .broker = slice_text(from->name), .queue_id = m->queue_id, .offset = m->queue_offset,
-        .log_offset = m->log_offset,
-    };
-    return out->start_offset >= 0;
-}
 
 /* A message of a lite topic tells its offset there itself: there is one queue of it. */
 static bool make_lite_handle(const struct pop_reply_header *h, struct broker_peer *from, const struct message *m, struct receipt_handle *out)
@@ -99,7 +62,8 @@ static bool take(struct delivery *d, const struct pop_reply_header *h, struct br
     struct held_message held = {.group = q->group, .topic = q->topic};
     struct buf text = BUF_EMPTY;
     if (q->lite) held.lite_topic = properties_get(m->properties, SLICE("__LITE_TOPIC"));
-    if (!(q->lite ? make_lite_handle(h, from, m, &held.handle) : make_handle(h, from, m, kind, &held.handle))) {
+    if (!(q->lite ? make_lite_handle(h, from, m, &held.handle)
+                  : popped_handle(h, slice_text(from->name), m, kind, &held.handle))) {
         log_warn("pop.no_handle broker=\"%s\" topic=\"%.*s\" queue=%d offset=%lld", from->name, SLICE_ARG(m->topic), m->queue_id,
                  (long long)m->queue_offset);
         return true;   /* it comes again */
@@ -109,7 +73,7 @@ static bool take(struct delivery *d, const struct pop_reply_header *h, struct br
     held.handle.broker = slice_text(from->name);
     buf_done(&text);
     if (q->lite) m->queue_offset = held.handle.offset;
-    int32_t times = q->lite ? lite_count(h->order_count_info, at) : count_of(h->order_count_info, m, kind);
+    int32_t times = q->lite ? lite_count(h->order_count_info, at) : popped_times(h, m, kind);
     if (!expression_matches(&q->filter, m)) consumption_ack(from, &held, NULL, NULL);
     else if (times >= q->attempts_max) consumption_bury(from, &held, message_id_of(&r->arena, m), NULL, NULL);
     else return add(d, m, &held, times);

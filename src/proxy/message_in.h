@@ -17,6 +17,5 @@ enum topic_type message_type_of(struct slice properties);
 #define PROPERTY_GROUP       SLICE("PGROUP")
 #define PROPERTY_SHARDING    SLICE("__SHARDINGKEY")
 #define PROPERTY_BORN_MS     SLICE("BORN_TIMESTAMP")
-#define PROPERTY_POP_HANDLE  SLICE("POP_CK")
 
 #endif

@@ -5,10 +5,14 @@ room_test(client_flow_test
     producer_flow.c
     consumer_flow.c
     push_flow.c
+    meddle.c
+    pop_flow.c
+    simple_flow.c
     transaction_flow.c
     world.c
     ${PROJECT_SOURCE_DIR}/tests/sim/cluster.c
-  USES client sim_clients sim_disk broker namesrv)
+  USES client call_kit sim_clients sim_disk broker namesrv)
+target_link_options(client_flow_test PRIVATE -Wl,--wrap=rpc_peer_request)
 
 # The library itself, with threads, examples and installed files, against a real server.
 add_executable(client_library library.c ${PROJECT_SOURCE_DIR}/tests/kit/test.c)

@@ -118,7 +118,7 @@ TEST(push, no_more_is_fetched_than_messages_bytes_and_span_allow)
     EXPECT_EQ(pulled_with(10, 100, 2000, 0, 1, 1000), 12);             /* more than 10 after the third answer of four */
     EXPECT_EQ(pulled_with(1000, 1, 2000, 0, 300 << 10, 1000), 4);
     EXPECT_EQ(pulled_with(1000, 100, 5, 0, 1, 1), 8);                  /* the first one alone is not done */
-    EXPECT_EQ(pulled_with(1000, 100, 2000, 8, 1, 1000), 8);            /* half of it for each of two queues */
+    EXPECT_EQ(pulled_with(1000, 100, 2000, 16, 1, 1000), 8);           /* a quarter each: two queues, and two of retries */
 }
 
 TEST(push, a_queue_that_was_full_goes_on_when_there_is_room)

@@ -7,7 +7,7 @@
 
 enum { LIMIT_MS = 300000 };
 
-static struct sky_client *open_client(struct world *w, const char *ip, int number)
+struct sky_client *world_client(struct world *w, const char *ip, int number)
 {
     struct sky_client_options *o = sky_client_options_new();
     struct sky_client *c;
@@ -25,11 +25,12 @@ struct world *world_start(uint64_t seed)
 {
     struct world *w = must_zero(sizeof *w);
     struct sim_options options = sim_options_default(seed);
+    meddle(NULL, NULL);
     w->sim = sim_new(&options);
     w->history = history_new(CLUSTER_BROKERS, CLUSTER_QUEUES);
     w->cluster = cluster_new(w->sim, w->history, seed, false);
     EXPECT(cluster_make_topic(w->cluster));
-    w->client = open_client(w, "10.0.8.1", 100);
+    w->client = world_client(w, "10.0.8.1", 100);
     struct sky_producer_options *o = sky_producer_options_new("makers");
     SKY_OKAY(sky_producer_open(w->client, o, &w->producer));
     sky_producer_options_free(o);
@@ -42,7 +43,7 @@ struct world *world_start(uint64_t seed)
 
 static bool is_over(void *client) { return client_is_over(client); }
 
-static void end_client(struct world *w, struct sky_client *c)
+void world_end_client(struct world *w, struct sky_client *c)
 {
     client_shutdown_begin(c, NULL, NULL);   /* or it was before */
     EXPECT(sim_run_until(w->sim, is_over, c, LIMIT_MS));
@@ -50,7 +51,7 @@ static void end_client(struct world *w, struct sky_client *c)
 
 void world_leave(struct member_of_group *m)
 {
-    end_client(m->world, m->client);
+    world_end_client(m->world, m->client);
     sky_push_consumer_free(m->consumer);
     sky_client_free(m->client);
     *m = (struct member_of_group){.world = m->world, .count = m->count, .disk = m->disk};
@@ -62,11 +63,12 @@ void world_stop(struct world *w)
         if (w->members[i].client) world_leave(&w->members[i]);
     for (int i = 0; i < WORLD_CONSUMERS; i++)
         if (w->members[i].disk) sim_fs_free(w->members[i].disk);
-    end_client(w, w->client);
+    world_end_client(w, w->client);
     sky_producer_free(w->producer);
     sky_client_free(w->client);
     sky_push_consumer_options_free(w->options);
     EXPECT(!history_fault(w->history));
+    meddle(NULL, NULL);
     cluster_free(w->cluster);
     history_free(w->history);
     sim_free(w->sim);
@@ -98,24 +100,32 @@ void world_send(struct world *w, int first, int count, const char *tag)
 
 /* --- receiving --- */
 
+static void note(struct world *w, int consumer, const struct sky_message *m)
+{
+    EXPECT(w->count < WORLD_MESSAGES);
+    size_t bytes;
+    const char *body = sky_message_body(m, &bytes);
+    struct got *g = &w->got[w->count++];
+    int64_t number = -1;
+    slice_to_i64(slice_of(body, bytes), &number);
+    *g = (struct got){.consumer = consumer,
+                      .number = (int)number,
+                      .queue_id = sky_message_queue_id(m),
+                      .offset = sky_message_queue_offset(m),
+                      .reconsume_times = sky_message_reconsume_times(m),
+                      .at_ms = sim_now_ms(w->sim)};
+    snprintf(g->topic, sizeof g->topic, "%s", sky_message_topic(m));
+    snprintf(g->broker, sizeof g->broker, "%s", sky_message_broker(m));
+}
+
 static enum sky_consumed consume(void *user, struct sky_consume_context *x, const struct sky_message *const *messages, size_t count)
 {
     struct member_of_group *m = user;
-    struct world *w = m->world;
-    for (size_t i = 0; i < count; i++) {
-        EXPECT(w->count < WORLD_MESSAGES);
-        size_t bytes;
-        const char *body = sky_message_body(messages[i], &bytes);
-        struct got *g = &w->got[w->count++];
-        int64_t number = -1;
-        slice_to_i64(slice_of(body, bytes), &number);
-        *g = (struct got){.consumer = m->number, .number = (int)number, .queue_id = sky_message_queue_id(messages[i]), .offset = sky_message_queue_offset(messages[i]),
-                          .reconsume_times = sky_message_reconsume_times(messages[i]), .at_ms = sim_now_ms(w->sim)};
-        snprintf(g->topic, sizeof g->topic, "%s", sky_message_topic(messages[i]));
-        snprintf(g->broker, sizeof g->broker, "%s", sky_message_broker(messages[i]));
-        m->count++;
-    }
-    return m->behave ? m->behave(m, x, messages, count) : SKY_CONSUMED;
+    for (size_t i = 0; i < count; i++) note(m->world, m->number, messages[i]);
+    m->count += count;
+    sim_work_takes(m->world->sim, m->takes_ms);
+    if (m->behave) return m->behave(m, x, messages, count);
+    return m->fails ? SKY_CONSUME_LATER : SKY_CONSUMED;
 }
 
 struct member_of_group *world_join(struct world *w, int number, const char *tags)
@@ -123,7 +133,12 @@ struct member_of_group *world_join(struct world *w, int number, const char *tags
     struct member_of_group *m = &w->members[number];
     char ip[16];
     snprintf(ip, sizeof ip, "10.0.9.%c", '1' + number);
-    *m = (struct member_of_group){.world = w, .number = number, .behave = m->behave, .more = m->more, .disk = m->disk, .client = open_client(w, ip, number)};
+    *m = (struct member_of_group){.world = w,
+                                  .number = number,
+                                  .behave = m->behave,
+                                  .more = m->more,
+                                  .disk = m->disk,
+                                  .client = world_client(w, ip, number)};
     if (!m->disk) m->disk = sim_fs_new((uint64_t)number + 70);
     client_use_fs(m->client, sim_fs_disk(m->disk));
     SKY_OKAY(sky_push_consumer_open(m->client, w->options, consume, m, &m->consumer));
@@ -166,4 +181,64 @@ struct sky_push_consumer_statistics world_statistics(const struct member_of_grou
     struct sky_push_consumer_statistics s = {.size = sizeof s};
     SKY_OKAY(sky_push_consumer_get_statistics(m->consumer, &s));
     return s;
+}
+
+/* --- administrators --- */
+
+struct answer *world_ask(struct world *w, int broker, int32_t code, const struct header_kind *kind, const void *header,
+                         struct slice body)
+{
+    struct caller *c = caller_open(w->sim, sim_loop_new(sim_process_new(w->sim, "10.0.2.2")), cluster_broker_ips[broker], 10911);
+    struct answer *a = caller_call(c, code, kind, header, body);
+    caller_close(c);
+    return a;
+}
+
+void world_set_mode(struct world *w, const char *mode)
+{
+    char body[128];
+    snprintf(body, sizeof body, "{\"topic\":\"Orders\",\"consumerGroup\":\"takers\",\"mode\":\"%s\"}", mode);
+    for (int i = 0; i < CLUSTER_BROKERS; i++) {
+        answer_free(
+            world_ask(w, i, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL, SLICE("{\"groupName\":\"takers\"}")));
+        struct answer *a = world_ask(w, i, REQUEST_SET_MESSAGE_REQUEST_MODE, NULL, NULL, slice_text(body));
+        EXPECT_EQ(a->frame.code, RESPONSE_SUCCESS);
+        answer_free(a);
+    }
+}
+
+int64_t world_dead_letters(struct world *w)
+{
+    struct max_offset_header h = {.topic = SLICE("%DLQ%takers")};
+    int64_t sum = 0;
+    for (int i = 0; i < CLUSTER_BROKERS; i++) {
+        struct offset_reply_header reply;
+        struct answer *a = world_ask(w, i, REQUEST_GET_MAX_OFFSET, &max_offset_kind, &h, SLICE(""));
+        EXPECT_OK(header_decode(&offset_reply_kind, &a->frame, &reply));
+        sum += reply.offset;
+        answer_free(a);
+    }
+    return sum;
+}
+
+/* --- asynchronous calls --- */
+
+void outcome_received(void *user, const struct sky_error *error, struct sky_messages *messages)
+{
+    struct outcome *o = user;
+    EXPECT(!o->over);
+    sky_messages_free(o->messages);
+    *o = (struct outcome){true, sky_error_code(error), messages};
+}
+
+void outcome_done(void *user, const struct sky_error *error) { outcome_received(user, error, NULL); }
+
+static bool has_ended(void *ctx) { return ((struct outcome *)ctx)->over; }
+
+enum sky_code world_outcome(struct world *w, struct outcome *o)
+{
+    EXPECT(sim_run_until(w->sim, has_ended, o, LIMIT_MS));
+    o->over = false;
+    for (size_t i = 0; i < sky_messages_count(o->messages); i++) note(w, -1, sky_messages_at(o->messages, i));
+    return o->code;
 }

@@ -4,7 +4,9 @@
 #ifndef SKYLARK_TESTS_CLIENT_WORLD_H
 #define SKYLARK_TESTS_CLIENT_WORLD_H
 
+#include "client/meddle.h"
 #include "client/odd.h"
+#include "kit/caller.h"
 #include "sim/cluster.h"
 
 enum { WORLD_CONSUMERS = 3, WORLD_MESSAGES = 4096 };
@@ -30,6 +32,8 @@ struct member_of_group {
     /* What the callback does; NULL: succeeds. */
     enum sky_consumed (*behave)(struct member_of_group *m, struct sky_consume_context *x, const struct sky_message *const *messages, size_t count);
     void *more;
+    bool fails;       /* without `behave` */
+    int64_t takes_ms; /* each call of the callback */
 };
 
 struct world {
@@ -60,5 +64,27 @@ int world_times(const struct world *w, int number);
 /* Each of these was received, and so often. */
 void world_each(const struct world *w, int first, int count, int times);
 struct sky_push_consumer_statistics world_statistics(const struct member_of_group *m);
+
+/* A client that the test ends (and waits for) and frees itself. */
+struct sky_client *world_client(struct world *w, const char *ip, int number);
+void world_end_client(struct world *w, struct sky_client *c);
+
+/* A request of an administrator to a broker. */
+struct answer *world_ask(struct world *w, int broker, int32_t code, const struct header_kind *kind, const void *header,
+                         struct slice body);
+/* "PULL" or "POP", for the group and "Orders". */
+void world_set_mode(struct world *w, const char *mode);
+int64_t world_dead_letters(struct world *w);
+
+/* How an asynchronous call ended: the `user` of these callbacks. */
+struct outcome {
+    bool over;
+    enum sky_code code;
+    struct sky_messages *messages; /* the test's; freed by the next use */
+};
+sky_done_fn outcome_done;
+sky_received_fn outcome_received;
+/* Waits for it, and notes its messages in `got`. It may be used again then. */
+enum sky_code world_outcome(struct world *w, struct outcome *o);
 
 #endif

@@ -266,8 +266,11 @@ static void job_run(struct sim *s, void *p, int64_t n)
     s->on_worker = true;
     j->work->run(j->work);
     s->on_worker = false;
-    sim_push(s, n, job_ended, j, 0);
+    sim_push(s, n + s->work_more_us, job_ended, j, 0);
+    s->work_more_us = 0;
 }
+
+void sim_work_takes(struct sim *s, int64_t ms) { s->work_more_us = ms * 1000; }
 
 static void op_work(struct tasks *t, struct work *w)
 {

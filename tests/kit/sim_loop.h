@@ -55,6 +55,8 @@ void sim_run_for(struct sim *s, int64_t ms);
 void sim_call(struct loop *l, void (*f)(void *ctx), void *ctx);
 /* The world does this after a while, outside of any process: faults, kills, restarts. */
 void sim_after(struct sim *s, int64_t delay_ms, void (*f)(void *ctx), void *ctx);
+/* From inside a worker's job: its loop hears of its end so much later. */
+void sim_work_takes(struct sim *s, int64_t ms);
 /* The world's own generator, for tests that must repeat with the seed. */
 struct random *sim_random(struct sim *s);
 /* A hash of everything that happened so far: equal for equal seeds. */

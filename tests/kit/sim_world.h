@@ -40,6 +40,7 @@ struct sim {
     struct map names;
     struct sim_loop *current;      /* whose turn it is */
     bool on_worker;
+    int64_t work_more_us;
     uint16_t next_port;
     uint32_t next_loop;
     uint64_t trace;

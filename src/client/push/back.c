@@ -23,12 +23,10 @@ static void end(struct giving_back *g, bool given, err_t e)
         log_warn("consume.not_given_back topic=\"%s\" broker=\"%s\" queue=%d offset=%lld why=\"%s\"", q->topic, q->broker, q->id,
                  (long long)g->held->offset, e ? err_text(e) : "refused");
     err_free(e);
-    if (given && !q->dropped) {
-        int64_t messages = q->held.messages, bytes = q->held.bytes;
-        held_done(&q->held, g->held);
-        push_count(p, q, messages, bytes);
-        offset_note(q, held_committable(&q->held), false);
-    } else if (!q->dropped && !atomic_load(&p->stopping)) g->failed(q, g->held);
+    if (given && !q->dropped)
+        queue_finish(q, g->held);
+    else if (!q->dropped && !atomic_load(&p->stopping))
+        g->failed(q, g->held);
     held_unref(g->held);
     free(g);
     work_unref(q);

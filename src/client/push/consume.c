@@ -26,7 +26,7 @@ static void run(struct work *w)
     struct job *j = LIST_OWNER(w, struct job, work);
     struct sky_push_consumer *p = j->queue->consumer;
     struct sky_consume_context x = {j};
-    j->skipped = atomic_load(&p->stopping);
+    j->skipped = p->stopping || j->queue->dropped || j->expired;
     if (j->skipped) return;
     const struct sky_message **messages = must_alloc(j->count * sizeof(struct sky_message *));
     for (size_t i = 0; i < j->count; i++) {
@@ -40,7 +40,7 @@ static void run(struct work *w)
 static void count_result(struct job *j)
 {
     struct sky_push_consumer *p = j->queue->consumer;
-    size_t fine = j->result == SKY_CONSUMED ? j->succeeded : 0;
+    size_t fine = j->result == SKY_CONSUMED && !j->expired ? j->succeeded : 0;
     lock_take(&p->numbers);
     p->consumed += (int64_t)fine;
     p->failed += (int64_t)(j->count - fine);
@@ -50,6 +50,7 @@ static void count_result(struct job *j)
 static void done(struct work *w)
 {
     struct job *j = LIST_OWNER(w, struct job, work);
+    timer_stop(tasks_of(j->queue->consumer), &j->lease);
     if (!j->skipped) count_result(j);
     j->ended(j);
 }
@@ -65,6 +66,13 @@ void job_free(struct job *j)
     push_settle(p);
 }
 
+static void on_lease_over(void *ctx)
+{
+    struct job *j = ctx;
+    log_warn("consume.too_long topic=\"%s\" broker=\"%s\" messages=%zu", j->queue->topic, j->queue->broker, j->count);
+    j->expired = true;
+}
+
 void job_run(struct work_queue *q, struct held **items, size_t count, void (*ended)(struct job *))
 {
     struct job *j = must_zero(sizeof *j);
@@ -74,8 +82,16 @@ void job_run(struct work_queue *q, struct held **items, size_t count, void (*end
         j->items[i] = held_ref(items[i]);
         j->items[i]->begun_ms = tasks_mono_ms(tasks_of(q->consumer));
     }
+    timer_init(&j->lease, on_lease_over, j);
+    if (q->pops) timer_start(tasks_of(q->consumer), &j->lease, q->consumer->options.pop_invisible_ms);
     push_busy(q->consumer);
     pool_run(q->consumer->threads, &j->work);
+}
+
+void jobs_run(struct work_queue *q, struct held **items, size_t count, void (*ended)(struct job *))
+{
+    size_t batch = (size_t)q->consumer->options.batch;
+    for (size_t i = 0; i < count; i += batch) job_run(q, items + i, count - i < batch ? count - i : batch, ended);
 }
 
 /* --- messages that need no order --- */
@@ -124,17 +140,11 @@ void consume_give_up(struct sky_push_consumer *p)
     }
 }
 
-static void finish_item(struct work_queue *q, struct held *h)
-{
-    int64_t messages = q->held.messages, bytes = q->held.bytes;
-    held_done(&q->held, h);
-    push_count(q->consumer, q, messages, bytes);
-}
-
 static void handle_item(struct job *j, size_t i, size_t fine)
 {
     struct work_queue *q = j->queue;
-    if (i < fine || q->consumer->options.broadcast) finish_item(q, j->items[i]);
+    if (i < fine || q->consumer->options.broadcast)
+        queue_finish(q, j->items[i]);
     else if (!j->items[i]->done) send_back(q, j->items[i], j->delay_level, try_here);
 }
 
@@ -153,12 +163,10 @@ static void on_ended(struct job *j)
 
 void consume_begin(struct work_queue *q, struct held **items, size_t count)
 {
-    size_t batch = (size_t)q->consumer->options.batch;
-    if (q->consumer->options.ordered) {
+    if (q->consumer->options.ordered)
         order_kick(q);
-        return;
-    }
-    for (size_t i = 0; i < count; i += batch) job_run(q, items + i, count - i < batch ? count - i : batch, on_ended);
+    else
+        jobs_run(q, items, count, on_ended);
 }
 
 /* The oldest of each queue: those behind it are looked at when it is gone. */
@@ -168,7 +176,7 @@ void consume_expire(struct sky_push_consumer *p)
     LIST_EACH(&p->queues, node) {
         struct work_queue *q = LIST_OWNER(node, struct work_queue, node);
         struct held *h = held_at(&q->held, 0);
-        if (!h || !h->begun_ms || now - h->begun_ms <= p->options.consume_timeout_ms) continue;
+        if (q->pops || !h || !h->begun_ms || now - h->begun_ms <= p->options.consume_timeout_ms) continue;
         log_warn("consume.too_long topic=\"%s\" queue=%d offset=%lld", q->topic, q->id, (long long)h->offset);
         h->begun_ms = 0;
         send_back(q, h, EXPIRED_LEVEL, try_here);

@@ -33,6 +33,11 @@ struct held *held_ref(struct held *h);
 void held_unref(struct held *h);
 /* The first one that is not done, counted from 0; NULL: there are no more. */
 struct held *held_at(const struct held_list *l, size_t i);
+/* The last `count` that were added, before any of them is done. Valid until the list changes. */
+static inline struct held **held_newest(const struct held_list *l, size_t count)
+{
+    return l->items + l->first + l->count - count;
+}
 /* The offset up to which all is done; -1: nothing came yet. */
 int64_t held_committable(const struct held_list *l);
 /* Distance between the oldest that is not done and the newest. */

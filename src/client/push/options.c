@@ -7,8 +7,17 @@ struct sky_push_consumer_options *sky_push_consumer_options_new(const char *grou
 {
     struct sky_push_consumer_options *o = must_zero(sizeof *o);
     *o = (struct sky_push_consumer_options){
-        .group = group ? must_strdup(group) : NULL, .threads = 20, .batch = 1, .pull_batch = 32, .queue_messages = 1000, .queue_mib = 100,
-        .queue_span = 2000, .max_reconsume_times = -1, .consume_timeout_ms = 900000,
+        .group = group ? must_strdup(group) : NULL,
+        .threads = 20,
+        .batch = 1,
+        .pull_batch = 32,
+        .queue_messages = 1000,
+        .queue_mib = 100,
+        .queue_span = 2000,
+        .max_reconsume_times = -1,
+        .consume_timeout_ms = 900000,
+        .pop_invisible_ms = 60000,
+        .pop_messages = 96,
     };
     return o;
 }
@@ -96,4 +105,18 @@ void sky_push_consumer_options_set_allocator(struct sky_push_consumer_options *o
 {
     o->allocate = allocate;
     o->allocate_user = user;
+}
+
+void sky_push_consumer_options_set_server_assignment(struct sky_push_consumer_options *o, bool by_server)
+{
+    o->server_assignment = by_server;
+}
+
+struct sky_error *sky_push_consumer_options_set_pop_limits(struct sky_push_consumer_options *o, int64_t invisible_ms,
+                                                           int32_t messages)
+{
+    struct sky_error *e = option_range("invisible_ms", invisible_ms, 5000, 300000);
+    if (!e) e = option_i32("popped messages", messages, 1, 65535, &o->pop_messages);
+    if (!e) o->pop_invisible_ms = invisible_ms;
+    return e;
 }

@@ -137,13 +137,6 @@ void order_unlock(const struct work_queue *q)
 
 /* --- one message after the other --- */
 
-static void finish(struct work_queue *q, struct held *h)
-{
-    int64_t messages = q->held.messages, bytes = q->held.bytes;
-    held_done(&q->held, h);
-    push_count(q->consumer, q, messages, bytes);
-}
-
 /* A dead letter that no server took: the queue goes on with it. */
 static void keep(struct work_queue *q, struct held *h)
 {
@@ -173,7 +166,7 @@ static void on_ended(struct job *j)
     q->running = false;
     if (!j->skipped && !q->dropped) {
         bool fine = j->result == SKY_CONSUMED;
-        for (size_t i = 0; fine && i < j->count; i++) finish(q, j->items[i]);
+        for (size_t i = 0; fine && i < j->count; i++) queue_finish(q, j->items[i]);
         offset_note(q, held_committable(&q->held), false);
         if (fine) order_kick(q);
         else {

@@ -18,9 +18,24 @@ struct pulling {
     struct work_queue *queue;    /* NULL: nobody waits any more */
 };
 
+struct pulling *pulling_begin(struct work_queue *q)
+{
+    q->pulling = must_alloc(sizeof *q->pulling);
+    q->pulling->queue = q;
+    return q->pulling;
+}
+
+struct work_queue *pulling_end(struct pulling *x)
+{
+    struct work_queue *q = x->queue;
+    free(x);
+    if (q) q->pulling = NULL;
+    return q;
+}
+
 /* --- limits --- */
 
-/* The queue's own, or its share of the topic's. */
+/* The queue's own, or its share of the topic's: the original divides that among all queues of the consumer. */
 static int64_t limit_of(int32_t per_queue, int32_t per_topic, size_t queues)
 {
     if (!per_topic || !queues) return per_queue;
@@ -32,8 +47,9 @@ static int64_t limit_of(int32_t per_queue, int32_t per_topic, size_t queues)
 static int64_t pause_of(const struct work_queue *q)
 {
     const struct sky_push_consumer_options *o = &q->consumer->options;
-    size_t queues = q->sub->queues;
+    size_t queues = (size_t)q->consumer->queue_count;
     if (q->consumer->suspended) return SUSPENDED_PAUSE_MS;
+    if (q->pops) return q->held.messages > o->pop_messages ? FULL_PAUSE_MS : 0;
     if (o->ordered && !q->locked) return UNLOCKED_PAUSE_MS;
     if (q->held.messages > limit_of(o->queue_messages, o->topic_messages, queues)) return FULL_PAUSE_MS;
     if (q->held.bytes > limit_of(o->queue_mib, o->topic_mib, queues) << 20) return FULL_PAUSE_MS;
@@ -43,75 +59,50 @@ static int64_t pause_of(const struct work_queue *q)
 
 /* --- what came --- */
 
-static bool wants(const struct topic_sub *s, struct slice properties)
+static void take(struct work_queue *q, const struct message *m)
 {
-    if (!s->data.tags.count || !subscription_is_tag(s->data.type)) return true;
-    struct slice tag = properties_get(properties, SLICE("TAGS"));
-    for (size_t i = 0; i < s->data.tags.count; i++)
-        if (tag.n && slice_eq(tag, s->data.tags.items[i])) return true;
-    return false;
-}
-
-struct harvest {
-    struct work_queue *queue;
-    struct held **items;
-    size_t count, cap;
-};
-
-static void take(struct harvest *v, const struct message *m)
-{
-    struct work_queue *q = v->queue;
-    if (!wants(q->sub, m->properties)) return;
-    struct held *h = held_add(&q->held, message_received(m, q->broker), m->queue_offset, (int64_t)m->body.n);
-    if (!h) return;
-    if (v->count == v->cap) {
-        v->cap = v->cap ? v->cap * 2 : 64;
-        v->items = realloc(v->items, v->cap * sizeof(struct held *));
-        if (!v->items) abort();
-    }
-    v->items[v->count++] = h;
+    if (m->queue_offset < INT64_MAX && selection_wants(&q->sub->selection, properties_get(m->properties, SLICE("TAGS"))))
+        held_add(&q->held, message_received(m, q->broker), m->queue_offset, (int64_t)m->body.n);
 }
 
 /* A record that is a whole batch: its messages have the offsets from its own one on. */
-static void take_batch(struct harvest *v, const struct message *m)
+static void take_batch(struct work_queue *q, const struct message *m)
 {
     struct slice rest = m->body;
     struct message one = *m;
     bool broken = false;
-    for (int64_t offset = m->queue_offset; batch_next(&rest, &one, &broken); offset++) {
+    for (int64_t offset = m->queue_offset; offset < INT64_MAX && batch_next(&rest, &one, &broken); offset++) {
         one.topic = m->topic;
         one.queue_offset = offset;
         one.sys_flag = m->sys_flag & ~(SYS_FLAG_INNER_BATCH | SYS_FLAG_NEED_UNWRAP);
-        take(v, &one);
+        take(q, &one);
     }
-    if (broken) log_warn("pull.broken_batch topic=\"%s\" queue=%d offset=%lld", v->queue->topic, v->queue->id, (long long)m->queue_offset);
+    if (broken) log_warn("pull.broken_batch topic=\"%s\" queue=%d offset=%lld", q->topic, q->id, (long long)m->queue_offset);
 }
 
-static void take_records(struct harvest *v, struct slice body)
+static void take_records(struct work_queue *q, struct slice body)
 {
     while (body.n) {
         struct message m;
         if (record_read(body, &m) != RECORD_WHOLE) {
-            log_warn("pull.broken_record topic=\"%s\" queue=%d bytes=%zu", v->queue->topic, v->queue->id, body.n);
+            log_warn("pull.broken_record topic=\"%s\" queue=%d bytes=%zu", q->topic, q->id, body.n);
             return;
         }
-        if (m.sys_flag & SYS_FLAG_INNER_BATCH) take_batch(v, &m);
-        else take(v, &m);
+        if (m.sys_flag & SYS_FLAG_INNER_BATCH)
+            take_batch(q, &m);
+        else
+            take(q, &m);
         body = slice_skip(body, record_read_size(&m));
     }
 }
 
 static void on_found(struct work_queue *q, struct slice body)
 {
-    struct harvest v = {.queue = q};
     int64_t messages = q->held.messages, bytes = q->held.bytes;
-    take_records(&v, body);
+    take_records(q, body);
     push_count(q->consumer, q, messages, bytes);
-    lock_take(&q->consumer->numbers);
-    q->consumer->pulled += (int64_t)v.count;
-    lock_give(&q->consumer->numbers);
-    if (v.count) consume_begin(q, v.items, v.count);
-    free(v.items);
+    size_t count = (size_t)(q->held.messages - messages);
+    if (count) consume_begin(q, held_newest(&q->held, count), count);
 }
 
 /* The server knows better where the queue goes on: it begins anew there, with nothing of what it holds. */
@@ -162,14 +153,11 @@ static void on_answer(struct work_queue *q, const struct frame *f)
 
 static void on_pulled(void *ctx, err_t e, const struct rpc_reply *reply)
 {
-    struct pulling *x = ctx;
-    struct work_queue *q = x->queue;
-    free(x);
+    struct work_queue *q = pulling_end(ctx);
     if (!q) {
         err_drop(e, "the queue is somebody else's");
         return;
     }
-    q->pulling = NULL;
     if (!e) {
         on_answer(q, reply->frame);
         return;
@@ -185,17 +173,23 @@ static void on_pulled(void *ctx, err_t e, const struct rpc_reply *reply)
 static void request(struct work_queue *q, struct slice address)
 {
     const struct sky_push_consumer_options *o = &q->consumer->options;
-    struct pulling *x = must_zero(sizeof *x);
+    struct pulling *x = pulling_begin(q);
     bool commits = !o->broadcast && q->commit_offset > 0 && q->read_from == 0;
     struct pull_header h = {
-        .consumer_group = slice_text(o->group), .topic = slice_text(q->topic), .queue_id = q->id, .queue_offset = q->next_offset,
-        .max_msg_nums = o->pull_batch, .max_msg_bytes = BATCH_BYTES, .sys_flag = FLAG_SUSPEND | (commits ? FLAG_COMMIT : 0),
-        .commit_offset = commits ? q->commit_offset : 0, .suspend_timeout_millis = SUSPEND_MS, .sub_version = q->sub->data.version,
-        .expression_type = q->sub->data.type, .bname = slice_text(q->broker),
+        .consumer_group = slice_text(o->group),
+        .topic = slice_text(q->topic),
+        .queue_id = q->id,
+        .queue_offset = q->next_offset,
+        .max_msg_nums = o->pull_batch,
+        .max_msg_bytes = BATCH_BYTES,
+        .sys_flag = FLAG_SUSPEND | (commits ? FLAG_COMMIT : 0),
+        .commit_offset = commits ? q->commit_offset : 0,
+        .suspend_timeout_millis = SUSPEND_MS,
+        .sub_version = q->sub->selection.data.version,
+        .expression_type = q->sub->selection.data.type,
+        .bname = slice_text(q->broker),
     };
     header_set(&h, pull, max_msg_bytes);
-    x->queue = q;
-    q->pulling = x;
     struct rpc_request r = {.code = REQUEST_PULL_MESSAGE, .kind = &pull_kind, .header = &h, .timeout_ms = PULL_TIMEOUT_MS, .done = on_pulled, .ctx = x};
     rpc_peer_request(routes_link(client_of(q->consumer), address)->peer, &r);
 }
@@ -209,6 +203,8 @@ void pull_now(struct work_queue *q)
     if (!address.p) address = routes_address(client_of(q->consumer), broker, 0);
     if (!pause && !address.p) pause = ERROR_PAUSE_MS;
     if (pause) pull_later(q, pause);
+    else if (q->pops)
+        popping_request(q);
     else request(q, address);
 }
 

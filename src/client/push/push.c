@@ -40,13 +40,20 @@ int32_t push_max_reconsume_times(const struct sky_push_consumer *p)
 
 void push_count(struct sky_push_consumer *p, const struct work_queue *q, int64_t messages_before, int64_t bytes_before)
 {
-    int64_t queues = 0;
-    LIST_EACH(&p->queues, n) queues += n != NULL;
+    int64_t more = q->held.messages - messages_before;
     lock_take(&p->numbers);
-    p->waiting_messages += q->held.messages - messages_before;
+    if (more > 0) p->pulled += more;
+    p->waiting_messages += more;
     p->waiting_bytes += q->held.bytes - bytes_before;
-    p->queue_count = queues;
     lock_give(&p->numbers);
+}
+
+void queue_finish(struct work_queue *q, struct held *h)
+{
+    int64_t messages = q->held.messages, bytes = q->held.bytes;
+    held_done(&q->held, h);
+    push_count(q->consumer, q, messages, bytes);
+    if (!q->pops) offset_note(q, held_committable(&q->held), false);
 }
 
 struct sky_error *sky_push_consumer_get_statistics(const struct sky_push_consumer *p, struct sky_push_consumer_statistics *out)
@@ -71,122 +78,77 @@ struct topic_sub *push_sub(struct sky_push_consumer *p, struct slice topic)
     return NULL;
 }
 
-static void sub_free(struct topic_sub *s)
+void sub_free(struct topic_sub *s)
 {
-    arena_done(&s->arena);
+    selection_done(&s->selection);
     free(s->topic);
     free(s);
 }
 
-static struct topic_sub *sub_new(struct sky_push_consumer *p, const char *topic)
+/* Takes the contents of `fresh`. */
+static void put_sub(struct sky_push_consumer *p, struct selection *fresh)
 {
-    struct topic_sub *s = must_zero(sizeof *s);
-    *s = (struct topic_sub){.consumer = p, .topic = must_strdup(topic), .arena = ARENA_EMPTY, .is_retry = topic_name_is_retry(slice_text(topic))};
-    list_node_init(&s->node);
-    return s;
+    struct slice topic = fresh->data.topic;
+    struct topic_sub *s = push_sub(p, topic);
+    if (!s) {
+        s = must_alloc(sizeof *s);
+        *s = (struct topic_sub){.consumer = p, .topic = must_dup(topic), .is_retry = topic_name_is_retry(topic)};
+        list_add(&p->subs, &s->node);
+    }
+    selection_replace(&s->selection, fresh, tasks_wall_ms(tasks_of(p)));
 }
 
-/* Errors: SUBSCRIPTION_PARSE. */
-static err_t sub_fill(struct topic_sub *s, const char *expression, bool sql)
-{
-    struct slice topic = slice_text(s->topic);
-    struct slice text = arena_copy(&s->arena, slice_text(expression));
-    if (!sql) return subscription_parse(topic, text, &s->arena, &s->data);
-    s->data = (struct subscription){.topic = topic, .expression = text, .type = SLICE("SQL92")};
-    return NULL;
-}
-
-/* A letter that changes what is subscribed to. */
-struct change {
-    struct mail mail;
-    struct sky_push_consumer *consumer;
-    struct topic_sub *sub;       /* NULL: the topic goes */
-    char *topic;
-};
-
-static void drop_queues_of(struct topic_sub *s)
+static void remove_sub(struct topic_sub *s)
 {
     LIST_EACH(&s->consumer->queues, node) {
         struct work_queue *q = LIST_OWNER(node, struct work_queue, node);
         if (q->sub == s) queue_drop(q);
     }
+    list_remove(&s->node);
+    if (!s->asking) sub_free(s);
 }
 
-/* The old one stays where a request about it points to: it takes the new one's contents. */
-static void put_sub(struct sky_push_consumer *p, struct topic_sub *s)
+static void apply_subscribe(struct errand *x)
 {
-    struct topic_sub *old = push_sub(p, slice_text(s->topic));
-    s->data.version = tasks_wall_ms(tasks_of(p));
-    if (!old) {
-        list_add(&p->subs, &s->node);
-        return;
-    }
-    struct arena arena = old->arena;
-    char *topic = old->topic;
-    if (s->data.version <= old->data.version) s->data.version = old->data.version + 1;
-    old->arena = s->arena;
-    old->data = s->data;
-    old->topic = s->topic;
-    s->arena = arena;
-    s->topic = topic;
-    sub_free(s);
-}
-
-static void apply_change(struct mail *mail)
-{
-    struct change *x = LIST_OWNER(mail, struct change, mail);
-    struct sky_push_consumer *p = x->consumer;
-    struct topic_sub *old = push_sub(p, slice_text(x->topic));
-    if (x->sub) put_sub(p, x->sub);
-    else if (old) {
-        drop_queues_of(old);
-        list_remove(&old->node);
-        list_add(&p->gone_subs, &old->node);   /* a request may point to it */
-    }
-    free(x->topic);
-    free(x);
+    struct sky_push_consumer *p = consumer_of(x->member);
+    put_sub(p, &((struct change *)x)->selection);
     heartbeat_soon(client_of(p));
     rebalance_later(p, 0);
+    errand_end(x, NULL);
 }
 
-static struct sky_error *change(struct sky_push_consumer *p, const char *topic, struct topic_sub *s)
+static void apply_unsubscribe(struct errand *x)
 {
-    struct change *x = must_zero(sizeof *x);
-    *x = (struct change){.mail.deliver = apply_change, .consumer = p, .sub = s, .topic = must_strdup(topic)};
-    if (client_post(client_of(p), &p->member, &x->mail)) return NULL;
-    if (s) sub_free(s);
-    free(x->topic);
-    free(x);
-    return error_new(SKY_CLOSED, 0, "the consumer is shut down");
-}
-
-static struct sky_error *subscribe(struct sky_push_consumer *p, const char *topic, const char *expression, bool sql)
-{
-    err_t e = topic_name_check(slice_text(topic));
-    if (e) return sky_error_from(e);
-    struct topic_sub *s = sub_new(p, topic);
-    e = sub_fill(s, expression, sql);
-    if (e) {
-        sub_free(s);
-        struct sky_error *wrong = error_new(SKY_INVALID, 0, "%s", err_text(e));
-        err_free(e);
-        return wrong;
-    }
-    return change(p, topic, s);
+    struct topic_sub *s = push_sub(consumer_of(x->member), ((struct change *)x)->selection.data.topic);
+    if (s) remove_sub(s);
+    heartbeat_soon(x->member->client);
+    errand_end(x, NULL);
 }
 
 struct sky_error *sky_push_consumer_subscribe(struct sky_push_consumer *p, const char *topic, const char *tags)
 {
-    return subscribe(p, topic, tags && *tags ? tags : "*", false);
+    return change_run(&p->member, topic, tags, false, apply_subscribe);
 }
 
 struct sky_error *sky_push_consumer_subscribe_sql(struct sky_push_consumer *p, const char *topic, const char *expression)
 {
-    if (!expression || !*expression) return error_new(SKY_INVALID, 0, "an expression is needed");
-    return subscribe(p, topic, expression, true);
+    return change_run(&p->member, topic, expression, true, apply_subscribe);
 }
 
-struct sky_error *sky_push_consumer_unsubscribe(struct sky_push_consumer *p, const char *topic) { return change(p, topic ? topic : "", NULL); }
+struct sky_error *sky_push_consumer_unsubscribe(struct sky_push_consumer *p, const char *topic)
+{
+    return change_run(&p->member, topic, NULL, false, apply_unsubscribe);
+}
+
+static void subscribe_retries(struct sky_push_consumer *p)
+{
+    struct buf topic = BUF_EMPTY;
+    struct selection all = {.arena = ARENA_EMPTY};
+    retry_topic_name(slice_text(p->options.group), &topic);
+    err_drop(subscription_parse(arena_copy(&all.arena, buf_slice(&topic)), SLICE("*"), &all.arena, &all.data), "* is right");
+    put_sub(p, &all);
+    buf_done(&topic);
+}
 
 struct suspension {
     struct mail mail;
@@ -242,8 +204,6 @@ static void on_expire(void *ctx)
 
 /* --- as a member of the client --- */
 
-static struct sky_push_consumer *consumer_of(const struct member *m) { return LIST_OWNER(m, struct sky_push_consumer, member); }
-
 static void on_offsets(struct local_offsets *l)
 {
     struct sky_push_consumer *p = LIST_OWNER(l, struct sky_push_consumer, local);
@@ -279,14 +239,7 @@ static void join(struct member *m)
     timer_start(t, &p->persist, FIRST_PERSIST_MS);
     if (p->options.ordered) timer_start(t, &p->relock, FIRST_RELOCK_MS);
     else timer_start(t, &p->expire, p->options.consume_timeout_ms < EXPIRE_MS ? p->options.consume_timeout_ms : EXPIRE_MS);
-    struct buf retry = BUF_EMPTY;
-    retry_topic_name(slice_text(p->options.group), &retry);
-    buf_put_u8(&retry, 0);
-    struct topic_sub *s = p->options.broadcast ? NULL : sub_new(p, (const char *)retry.p);
-    buf_done(&retry);
-    if (!s) return;
-    err_drop(sub_fill(s, "*", false), "everything is a right expression");
-    put_sub(p, s);
+    if (!p->options.broadcast) subscribe_retries(p);
 }
 
 static void leave(struct member *m)
@@ -329,7 +282,7 @@ static void describe(const struct member *m, struct arena *arena, struct heartbe
                                      .model = p->options.broadcast ? MODEL_BROADCASTING : MODEL_CLUSTERING};
     LIST_EACH(&p->subs, node) {
         struct subscription *s = arena_list_add(arena, (void **)&c->subscriptions.items, &c->subscriptions.count, sizeof *s);
-        if (s) *s = LIST_OWNER(node, struct topic_sub, node)->data;
+        if (s) *s = LIST_OWNER(node, struct topic_sub, node)->selection.data;
     }
 }
 
@@ -349,7 +302,7 @@ static void offsets_reset(struct member *m, struct slice topic, const struct off
     for (size_t i = 0; i < offsets->queues.count; i++) {
         const struct queue_offset_row *r = &offsets->queues.items[i];
         struct work_queue *q = queue_find(p, r->queue.topic, r->queue.broker, r->queue.queue_id);
-        if (!q || !slice_eq(r->queue.topic, topic) || r->offset < 0) continue;
+        if (!q || q->pops || !slice_eq(r->queue.topic, topic) || r->offset < 0) continue;
         log_info("queue.reset topic=\"%s\" broker=\"%s\" queue=%d offset=%lld", q->topic, q->broker, q->id, (long long)r->offset);
         offset_note(q, r->offset, true);
         queue_drop(q);
@@ -371,7 +324,6 @@ static void push_free(struct sky_push_consumer *p)
 {
     pool_free(p->threads);
     subs_free(&p->subs);
-    subs_free(&p->gone_subs);
     lock_done(&p->numbers);
     free(p->options.group);
     free(p->options.offset_folder);
@@ -385,12 +337,12 @@ static struct sky_push_consumer *push_new(const struct sky_push_consumer_options
     p->options = *o;
     p->options.group = must_strdup(o->group);
     p->options.offset_folder = o->offset_folder ? must_strdup(o->offset_folder) : NULL;
+    if (o->ordered || o->broadcast) p->options.server_assignment = false;
     p->consume = consume;
     p->user = user;
     atomic_init(&p->stopping, false);
     lock_init(&p->numbers);
     list_init(&p->subs);
-    list_init(&p->gone_subs);
     list_init(&p->queues);
     list_init(&p->again);
     timer_init(&p->rebalance, on_rebalance, p);
@@ -406,6 +358,8 @@ struct sky_error *sky_push_consumer_open(struct sky_client *c, const struct sky_
     err_t e = group_name_check(slice_text(o->group));
     if (e) return sky_error_from(e);
     if (!consume) return error_new(SKY_INVALID, 0, "a consumer needs a callback");
+    if (o->server_assignment && (o->allocate || o->allocation > SKY_ALLOCATE_CIRCLE))
+        return error_new(SKY_INVALID, 0, "brokers assign queues by the average or the circle strategy only");
     struct sky_push_consumer *p = push_new(o, consume, user);
     member_init(&p->member, c, &ops, o->group);
     e = client_pool(c, "skylark-use", o->threads, &p->threads);

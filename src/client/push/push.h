@@ -6,6 +6,8 @@
 #ifndef SKYLARK_CLIENT_PUSH_H
 #define SKYLARK_CLIENT_PUSH_H
 
+#include "client/errand.h"
+#include "client/pop.h"
 #include "client/push/held.h"
 #include "client/push/local.h"
 #include "client/state.h"
@@ -24,6 +26,9 @@ struct sky_push_consumer_options {
     int32_t max_reconsume_times;         /* -1: the default */
     char *offset_folder;                 /* NULL: below the home of the user */
     int64_t consume_timeout_ms;
+    bool server_assignment;
+    int64_t pop_invisible_ms;
+    int32_t pop_messages;
     enum sky_allocation allocation;
     sky_allocate_fn *allocate;
     void *allocate_user;
@@ -31,13 +36,12 @@ struct sky_push_consumer_options {
 
 /* One topic of the consumer. */
 struct topic_sub {
-    struct list_node node;
+    struct list_node node; /* unlinked: unsubscribed, and freed when its question is answered */
     struct sky_push_consumer *consumer;
     char *topic;
     bool is_retry;               /* the group's own topic for what failed */
-    struct arena arena;
-    struct subscription data;
-    size_t queues;               /* that this member has of it */
+    struct selection selection;
+    size_t failures;             /* of questions about it: each moves on to another broker */
     bool asking;                 /* for the members of the group */
     bool again;                  /* something changed meanwhile */
 };
@@ -59,7 +63,8 @@ struct work_queue {
     int64_t read_from;           /* id of the broker that is best asked */
     int64_t pulled_ms;           /* mono_ms of the last pull */
     unsigned refs;
-    bool dropped;
+    bool pops;                   /* pop mode; its id may be POP_ANY_QUEUE */
+    atomic_bool dropped;         /* read by the threads of the callback too */
     bool wanted;                 /* while queues are shared anew */
     /* ordered */
     bool locked;
@@ -76,9 +81,9 @@ struct sky_push_consumer {
     struct pool *threads;
     atomic_bool stopping;        /* jobs that did not begin are left to others */
     struct lock numbers;         /* around the counts of statistics */
-    int64_t consumed, failed, pulled, waiting_messages, waiting_bytes, queue_count;
+    int64_t consumed, failed, pulled, waiting_messages, waiting_bytes;
+    _Atomic int64_t queue_count;
     struct list subs;
-    struct list gone_subs;       /* unsubscribed; kept for requests under way */
     struct list queues;
     struct list again;           /* messages that are tried again here, later */
     struct timer rebalance, persist, relock, expire;
@@ -89,6 +94,10 @@ struct sky_push_consumer {
     bool finished;               /* said how far it is, and gave all queues back */
 };
 
+static inline struct sky_push_consumer *consumer_of(const struct member *m)
+{
+    return LIST_OWNER(m, struct sky_push_consumer, member);
+}
 static inline struct sky_client *client_of(const struct sky_push_consumer *p) { return p->member.client; }
 static inline struct tasks *tasks_of(const struct sky_push_consumer *p) { return p->member.client->tasks; }
 
@@ -96,6 +105,9 @@ static inline struct tasks *tasks_of(const struct sky_push_consumer *p) { return
 struct work_queue *work_ref(struct work_queue *q);
 void work_unref(struct work_queue *q);
 struct topic_sub *push_sub(struct sky_push_consumer *p, struct slice topic);
+void sub_free(struct topic_sub *s);
+/* A message is done, and the offset moves on as far as that allows. */
+void queue_finish(struct work_queue *q, struct held *h);
 /* One more job or request that the consumer's end waits for, and its end. */
 void push_busy(struct sky_push_consumer *p);
 void push_settle(struct sky_push_consumer *p);
@@ -125,6 +137,12 @@ void pull_now(struct work_queue *q);
 void pull_later(struct work_queue *q, int64_t delay_ms);
 /* The answer to a pull that is under way is nobody's. */
 void pull_forget(struct work_queue *q);
+/* The context of a pull or a pop, and its end: the queue, or NULL when nobody waits for the answer. */
+struct pulling *pulling_begin(struct work_queue *q);
+struct work_queue *pulling_end(struct pulling *x);
+
+/* --- popping.c --- */
+void popping_request(struct work_queue *q);
 
 /* --- consume.c, order.c --- */
 /* Messages that just came, in order. */
@@ -148,13 +166,17 @@ struct job {
     size_t count;
     void (*ended)(struct job *j);          /* Thread: loop */
     enum sky_consumed result;
-    bool skipped;                          /* the consumer ended before it began */
+    bool skipped;                          /* the consumer ended, or lost the queue or the lease, before it began */
+    struct timer lease;                    /* of popped messages */
+    atomic_bool expired;                   /* their invisible time is over */
     size_t succeeded;                      /* as the context says */
     int32_t delay_level;
     int64_t suspend_ms;
 };
 /* Runs the callback with the messages (references are taken), then `ended`, which must call job_free. */
 void job_run(struct work_queue *q, struct held **items, size_t count, void (*ended)(struct job *j));
+/* The same in as many calls as the batch size asks for. */
+void jobs_run(struct work_queue *q, struct held **items, size_t count, void (*ended)(struct job *j));
 void job_free(struct job *j);
 
 /* --- back.c --- */

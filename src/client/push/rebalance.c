@@ -14,6 +14,7 @@ struct shares {
     struct message_queue *queues;
     size_t count;
     bool *mine;
+    bool pops;
 };
 
 /* --- queues that come and go --- */
@@ -30,19 +31,29 @@ struct work_queue *queue_find(struct sky_push_consumer *p, struct slice topic, s
 static void pull_again(void *ctx) { pull_now(ctx); }
 static void kick(void *ctx) { order_kick(ctx); }
 
-static void queue_add(struct topic_sub *s, const struct message_queue *m)
+static void queue_add(struct topic_sub *s, const struct message_queue *m, bool pops)
 {
     struct sky_push_consumer *p = s->consumer;
     struct work_queue *q = must_zero(sizeof *q);
-    *q = (struct work_queue){.consumer = p, .sub = s, .topic = must_strdup(s->topic), .broker = must_dup(m->broker), .id = m->queue_id, .refs = 1,
-                             .next_offset = -1, .commit_offset = -1, .wanted = true, .pulled_ms = tasks_mono_ms(tasks_of(p))};
+    *q = (struct work_queue){.consumer = p,
+                             .sub = s,
+                             .topic = must_strdup(s->topic),
+                             .broker = must_dup(m->broker),
+                             .id = m->queue_id,
+                             .refs = 1,
+                             .pops = pops,
+                             .next_offset = pops ? 0 : -1,
+                             .commit_offset = -1,
+                             .pulled_ms = tasks_mono_ms(tasks_of(p))};
     held_init(&q->held);
     timer_init(&q->again, pull_again, q);
     timer_init(&q->resume, kick, q);
     list_add(&p->queues, &q->node);
-    s->queues++;
-    push_count(p, q, 0, 0);
-    if (p->options.ordered) order_lock(q);
+    p->queue_count++;
+    if (pops)
+        pull_now(q);
+    else if (p->options.ordered)
+        order_lock(q);
     else offset_begin(q);
 }
 
@@ -58,7 +69,7 @@ void queue_drop(struct work_queue *q)
     if (q->locked) order_unlock(q);
     q->locked = false;
     list_remove(&q->node);
-    q->sub->queues--;
+    p->queue_count--;
     q->sub = NULL;
     int64_t messages = q->held.messages, bytes = q->held.bytes;
     q->held.messages = q->held.bytes = 0;
@@ -81,7 +92,7 @@ static void apply(const struct shares *x)
     struct sky_push_consumer *p = s->consumer;
     for (size_t i = 0; i < x->count; i++) {
         struct work_queue *q = queue_find(p, slice_text(s->topic), x->queues[i].broker, x->queues[i].queue_id);
-        if (q) q->wanted = x->mine[i];
+        if (q) q->wanted = x->mine[i] && q->pops == x->pops;
     }
     LIST_EACH(&p->queues, node) {
         struct work_queue *q = LIST_OWNER(node, struct work_queue, node);
@@ -90,7 +101,8 @@ static void apply(const struct shares *x)
         else q->wanted = false;   /* until it is named again */
     }
     for (size_t i = 0; i < x->count; i++)
-        if (x->mine[i] && !queue_find(p, slice_text(s->topic), x->queues[i].broker, x->queues[i].queue_id)) queue_add(s, &x->queues[i]);
+        if (x->mine[i] && !queue_find(p, slice_text(s->topic), x->queues[i].broker, x->queues[i].queue_id))
+            queue_add(s, &x->queues[i], x->pops);
 }
 
 /* --- who has which --- */
@@ -135,13 +147,19 @@ static void ask_user(struct shares *x, const struct sharers *sh)
     free(queues);
 }
 
+static struct slice strategy_name(const struct sky_push_consumer_options *o)
+{
+    return o->allocation == SKY_ALLOCATE_CIRCLE ? SLICE("AVG_BY_CIRCLE") : SLICE("AVG");
+}
+
 static void share(struct shares *x, const struct slice *clients, size_t count, size_t self)
 {
     const struct sky_push_consumer_options *o = &x->sub->consumer->options;
     struct sharers sh = {clients, count, self, x->queues, x->count};
     if (o->allocate) ask_user(x, &sh);
     else if (o->allocation == SKY_ALLOCATE_HASH) allocate_by_hash(&sh, mark, x);
-    else allocate_named(o->allocation == SKY_ALLOCATE_CIRCLE ? SLICE("AVG_BY_CIRCLE") : SLICE("AVG"))(count, self, x->count, mark, x);
+    else
+        allocate_named(strategy_name(o))(count, self, x->count, mark, x);
 }
 
 static int by_text(const void *a, const void *b) { return slice_compare(*(const struct slice *)a, *(const struct slice *)b); }
@@ -161,14 +179,11 @@ static bool share_among(struct shares *x, struct slice *clients, size_t count)
 
 /* --- asking the server who is in the group --- */
 
-static struct slice any_address(struct sky_client *c, const struct topic_state *t)
+/* Members ask the same broker, so that they get the same answer, and the next ones while that fails. */
+static struct slice any_address(const struct topic_sub *s, const struct topic_state *t)
 {
-    struct slice found = {NULL, 0};
-    for (size_t i = 0; i < t->route.brokers.count && !found.p; i++) found = routes_address(c, t->route.brokers.items[i].name, 0);
-    for (size_t i = 0; i < t->route.brokers.count && !found.p; i++)
-        if (t->route.brokers.items[i].addresses.count)
-            found = routes_address(c, t->route.brokers.items[i].name, t->route.brokers.items[i].addresses.items[0].id);
-    return found;
+    if (!t->route.brokers.count) return (struct slice){NULL, 0};
+    return routes_any_address(t->client, t->route.brokers.items[s->failures % t->route.brokers.count].name);
 }
 
 static err_t take_members(struct topic_sub *s, const struct frame *f)
@@ -191,21 +206,31 @@ static err_t take_members(struct topic_sub *s, const struct frame *f)
     return e;
 }
 
-static void on_members(void *ctx, err_t e, const struct rpc_reply *reply)
+static bool wants_answer(const struct topic_sub *s) { return !s->consumer->stopping && list_linked(&s->node); }
+
+/* Takes e. A broker that restarted knows this member only after a heartbeat. */
+static void end_question(struct topic_sub *s, struct sky_error *e)
 {
-    struct topic_sub *s = ctx;
     struct sky_push_consumer *p = s->consumer;
     bool again = s->again;
     s->asking = s->again = false;
-    if (!atomic_load(&p->stopping)) {
-        if (!e) e = take_members(s, reply->frame);
-        if (e) {
-            log_info("rebalance.failed topic=\"%s\" why=\"%s\"", s->topic, err_text(e));
-            rebalance_later(p, UNBALANCED_MS);
-        } else if (again) rebalance_topic(s);
-    }
-    err_free(e);
+    s->failures = e ? s->failures + 1 : 0;
+    if (!list_linked(&s->node))
+        sub_free(s);
+    else if (e && !p->stopping) {
+        log_info("rebalance.failed topic=\"%s\" why=\"%s\"", s->topic, sky_error_text(e));
+        heartbeat_soon(client_of(p));
+        rebalance_later(p, UNBALANCED_MS);
+    } else if (again)
+        rebalance_topic(s);
+    sky_error_free(e);
     push_settle(p);
+}
+
+static void on_members(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    if (!e && wants_answer(ctx)) e = take_members(ctx, reply->frame);
+    end_question(ctx, sky_error_from(e));
 }
 
 static void ask_members(struct topic_sub *s, struct slice address)
@@ -217,6 +242,43 @@ static void ask_members(struct topic_sub *s, struct slice address)
     s->asking = true;
     push_busy(p);
     rpc_peer_request(routes_link(client_of(p), address)->peer, &r);
+}
+
+/* --- asking the server which queues are ours --- */
+
+/* A group has one mode for a topic. */
+static void take_assignments(struct topic_sub *s, const struct assignment_list *list)
+{
+    size_t count = list->assignments.count;
+    struct shares x = {.sub = s, .queues = must_alloc(count * sizeof *x.queues), .mine = must_alloc(count)};
+    x.pops = count && list->assignments.items[0].mode == MODE_POP;
+    for (size_t i = 0; i < count; i++) {
+        const struct message_queue *q = &list->assignments.items[i].queue;
+        if (!q->broker.n || q->queue_id < (x.pops ? POP_ANY_QUEUE : 0)) continue;
+        x.mine[x.count] = true;
+        x.queues[x.count++] = *q;
+    }
+    apply(&x);
+    shares_done(&x);
+}
+
+static void on_assigned(void *ctx, struct sky_error *e, const struct assignment_list *list)
+{
+    if (list && wants_answer(ctx)) take_assignments(ctx, list);
+    end_question(ctx, e || list ? e : error_new(SKY_REFUSED, 0, "the server has no assignment yet"));
+}
+
+static void ask_assignments(struct topic_sub *s, struct slice address)
+{
+    struct sky_push_consumer *p = s->consumer;
+    struct assignment_query q = {.client_id = slice_text(client_of(p)->id),
+                                 .group = slice_text(p->options.group),
+                                 .model = MODEL_CLUSTERING,
+                                 .strategy = strategy_name(&p->options),
+                                 .topic = slice_text(s->topic)};
+    s->asking = true;
+    push_busy(p);
+    client_of(p)->pop->assign(&p->member, address, &q, on_assigned, s);
 }
 
 static void take_all(struct topic_sub *s, const struct topic_state *t)
@@ -242,9 +304,11 @@ void rebalance_topic(struct topic_sub *s)
         if (!s->is_retry) rebalance_later(p, UNBALANCED_MS);
         return;
     }
-    struct slice address = any_address(client_of(p), t);
+    struct slice address = any_address(s, t);
     if (p->options.broadcast && !p->local.is_loaded) return;   /* goes on when it is */
     if (p->options.broadcast) take_all(s, t);
+    else if (address.p && p->options.server_assignment)
+        ask_assignments(s, address);
     else if (address.p) ask_members(s, address);
     else rebalance_later(p, UNBALANCED_MS);
 }

@@ -1,0 +1,47 @@
+#include "client/selection.h"
+
+#include "client/state.h"
+#include "meta/names.h"
+
+struct sky_error *selection_init(const char *topic, const char *expression, bool sql, struct selection *out)
+{
+    bool empty = !expression || !*expression;
+    if (sql && empty) return error_new(SKY_INVALID, 0, "an expression is needed");
+    err_t e = topic_name_check(slice_text(topic));
+    if (e) return sky_error_from(e);
+    struct selection s = {.arena = ARENA_EMPTY};
+    struct slice name = arena_copy(&s.arena, slice_text(topic)),
+                 text = arena_copy(&s.arena, slice_text(empty ? "*" : expression));
+    if (!name.p || !text.p)
+        e = err_new(ERR_INVALID, "the expression is too long");
+    else if (sql)
+        s.data = (struct subscription){.topic = name, .expression = text, .type = SLICE("SQL92")};
+    else
+        e = subscription_parse(name, text, &s.arena, &s.data);
+    if (!e) {
+        *out = s;
+        return NULL;
+    }
+    struct sky_error *wrong = error_new(SKY_INVALID, 0, "%s", err_text(e));
+    err_free(e);
+    selection_done(&s);
+    return wrong;
+}
+
+void selection_done(struct selection *s) { arena_done(&s->arena); }
+
+void selection_replace(struct selection *s, struct selection *fresh, int64_t now_ms)
+{
+    fresh->data.version = now_ms > s->data.version ? now_ms : s->data.version + 1;
+    selection_done(s);
+    *s = *fresh;
+    *fresh = (struct selection){.arena = ARENA_EMPTY};
+}
+
+bool selection_wants(const struct selection *s, struct slice tag)
+{
+    if (!s->data.tags.count || !subscription_is_tag(s->data.type)) return true;
+    for (size_t i = 0; i < s->data.tags.count; i++)
+        if (tag.n && slice_eq(tag, s->data.tags.items[i])) return true;
+    return false;
+}
