@@ -41,16 +41,16 @@ SKY_API const char *sky_version(void);
 
 enum sky_code {
     SKY_OK = 0,
-    SKY_INVALID = 1,         /* an argument, option or message that can never be right; the text says which */
-    SKY_STATE = 2,           /* not now: a blocking call from a callback that it would wait for */
-    SKY_CLOSED = 3,          /* the handle was shut down, or is shutting down */
-    SKY_TIMEOUT = 4,         /* no answer in time; what was asked for may have happened */
-    SKY_NETWORK = 5,         /* no connection, or it broke; likewise */
-    SKY_NO_ROUTE = 6,        /* no name server knows where the topic is */
-    SKY_FULL = 7,            /* this producer has as many messages under way as it may */
-    SKY_BUSY = 8,            /* the server takes no more at the moment */
-    SKY_REFUSED = 9,         /* the server said no: sky_error_response() and the text tell why */
-    SKY_PROTOCOL = 10,       /* an answer that cannot be read */
+    SKY_INVALID = 1,   /* an argument, option or message that can never be right; the text says which */
+    SKY_STATE = 2,     /* not now: a callback would wait for itself; no subscription; not this consumer's queue */
+    SKY_CLOSED = 3,    /* the handle was shut down, or is shutting down */
+    SKY_TIMEOUT = 4,   /* no answer in time; what was asked for may have happened */
+    SKY_NETWORK = 5,   /* no connection, or it broke; likewise */
+    SKY_NO_ROUTE = 6,  /* no name server knows where the topic is */
+    SKY_FULL = 7,      /* this producer has as many messages under way as it may */
+    SKY_BUSY = 8,      /* the server takes no more at the moment */
+    SKY_REFUSED = 9,   /* the server said no: sky_error_response() and the text tell why */
+    SKY_PROTOCOL = 10, /* an answer that cannot be read */
     SKY_MEMORY = 11,
     SKY_INTERNAL = 12
 };
@@ -318,14 +318,45 @@ enum sky_start {
 };
 
 enum sky_allocation {
-    SKY_ALLOCATE_AVERAGE = 0,    /* runs of neighbouring queues */
-    SKY_ALLOCATE_CIRCLE = 1,     /* one in turn */
-    SKY_ALLOCATE_HASH = 2        /* who comes or goes moves few queues */
+    SKY_ALLOCATE_AVERAGE = 0, /* runs of neighbouring queues */
+    SKY_ALLOCATE_CIRCLE = 1,  /* one in turn */
+    SKY_ALLOCATE_HASH = 2,    /* consistent hash: who comes or goes moves few queues */
+    SKY_ALLOCATE_CONFIG = 3,  /* those of sky_strategy_add_queue() */
+    SKY_ALLOCATE_ROOMS = 4    /* of brokers named ROOM@NAME, for the rooms of sky_strategy_add_room() */
 };
 /* Chooses which queues of a topic this client has: sets mine[i]. All lists are sorted; self is the place of this client. All members of a
  * group must choose alike. Runs on the client's network thread: must not block. */
 typedef void sky_allocate_fn(void *user, const char *topic, const char *const *clients, size_t client_count, size_t self,
                              const struct sky_queue *queues, size_t count, bool *mine);
+
+/* The machine room of a broker (by its name) or a client (by its id). The text is copied at once; NULL counts as "". Runs on the
+ * client's network thread: must not block. */
+typedef const char *sky_room_fn(void *user, const char *name, bool is_broker);
+
+/* How a group shares queues: one of the six strategies of the Java client, with its results, or your own. SKY_ALLOCATE_AVERAGE at
+ * first. Errors of all setters: SKY_INVALID. Thread: one. */
+struct sky_strategy;
+SKY_API struct sky_strategy *sky_strategy_new(void);
+SKY_API void sky_strategy_free(struct sky_strategy *s);
+SKY_API struct sky_error *sky_strategy_set_allocation(struct sky_strategy *s, enum sky_allocation how) SKY_MUST_CHECK;
+/* Of each client, for SKY_ALLOCATE_HASH: 1 to 1,000; default 10. */
+SKY_API struct sky_error *sky_strategy_set_virtual_nodes(struct sky_strategy *s, int32_t nodes) SKY_MUST_CHECK;
+/* For SKY_ALLOCATE_CONFIG. What failed comes again only if some member names queue 0 of the topic %RETRY%GROUP at that broker. */
+SKY_API struct sky_error *sky_strategy_add_queue(struct sky_strategy *s, const char *topic,
+                                                 const struct sky_queue *queue) SKY_MUST_CHECK;
+/* For SKY_ALLOCATE_ROOMS. */
+SKY_API struct sky_error *sky_strategy_add_room(struct sky_strategy *s, const char *room) SKY_MUST_CHECK;
+/* Your function in place of the allocation; NULL: none. */
+SKY_API void sky_strategy_set_allocator(struct sky_strategy *s, sky_allocate_fn *allocate, void *user);
+/* Machine room nearby: the strategy is applied room by room, among the clients of the room, or among all if it has none. */
+SKY_API void sky_strategy_set_nearby(struct sky_strategy *s, sky_room_fn *room_of, void *user);
+/* What it chooses, with the arguments of a sky_allocate_fn. Thread: any, while nobody changes it. */
+SKY_API void sky_strategy_allocate(const struct sky_strategy *s, const char *topic, const char *const *clients,
+                                   size_t client_count, size_t self, const struct sky_queue *queues, size_t count, bool *mine);
+
+/* These queues of a subscribed topic are this member's from now on; the id -1 stands for all of a broker, in pop mode. Runs on
+ * the client's network thread: must not block, and may call only functions that do not wait. */
+typedef void sky_assignment_fn(void *user, const char *topic, const struct sky_queue *queues, size_t count);
 
 /* The consumer group: its members share the work, of whatever language they are. NULL or a wrong name: refused by …_open(). */
 SKY_API struct sky_push_consumer_options *sky_push_consumer_options_new(const char *group);
@@ -353,9 +384,17 @@ SKY_API struct sky_error *sky_push_consumer_options_set_queue_limits(struct sky_
 SKY_API struct sky_error *sky_push_consumer_options_set_topic_limits(struct sky_push_consumer_options *o, int32_t messages, int32_t mib) SKY_MUST_CHECK;
 /* Failures after which a message becomes a dead letter: 0 to 2^31-1, -1 the default: 16, and no limit for ordered ones. */
 SKY_API struct sky_error *sky_push_consumer_options_set_max_reconsume_times(struct sky_push_consumer_options *o, int32_t times) SKY_MUST_CHECK;
-/* A message whose callback runs longer counts as failed: 1,000 to 86,400,000; default 900,000. */
+/* A message whose callback runs longer counts as failed (not of ordered ones): 1,000 to 86,400,000; default 900,000. */
 SKY_API struct sky_error *sky_push_consumer_options_set_consume_timeout_ms(struct sky_push_consumer_options *o, int64_t ms) SKY_MUST_CHECK;
-/* Default SKY_ALLOCATE_AVERAGE. */
+/* How long a broker holds a pull that finds nothing (1,000 to 60,000; 15,000), and when the client gives the pull up (more than
+ * that, to 110,000; 30,000). */
+SKY_API struct sky_error *sky_push_consumer_options_set_pull_times(struct sky_push_consumer_options *o, int64_t hold_ms,
+                                                                   int64_t timeout_ms) SKY_MUST_CHECK;
+SKY_API void sky_push_consumer_options_set_assignment_listener(struct sky_push_consumer_options *o, sky_assignment_fn *listener,
+                                                               void *user);
+/* Copies it. */
+SKY_API void sky_push_consumer_options_set_strategy(struct sky_push_consumer_options *o, const struct sky_strategy *s);
+/* Short for a strategy that needs nothing more: SKY_ALLOCATE_AVERAGE (the default), _CIRCLE, _HASH, or your function. */
 SKY_API struct sky_error *sky_push_consumer_options_set_allocation(struct sky_push_consumer_options *o, enum sky_allocation how) SKY_MUST_CHECK;
 SKY_API void sky_push_consumer_options_set_allocator(struct sky_push_consumer_options *o, sky_allocate_fn *allocate, void *user);
 /* true: brokers assign the queues, and decide whether they are pulled or popped (`skylark admin setConsumeMode`). Members share
@@ -393,11 +432,20 @@ SKY_API struct sky_error *sky_push_consumer_subscribe(struct sky_push_consumer *
  * and the log says why. */
 SKY_API struct sky_error *sky_push_consumer_subscribe_sql(struct sky_push_consumer *p, const char *topic, const char *expression) SKY_MUST_CHECK;
 SKY_API struct sky_error *sky_push_consumer_unsubscribe(struct sky_push_consumer *p, const char *topic) SKY_MUST_CHECK;
+/* Asks a broker of the topic whether it can filter by the expression, so that a program can fail at its start. Waits.
+ * Errors: SKY_REFUSED (the text says why), SKY_INVALID, SKY_NO_ROUTE, SKY_NETWORK, SKY_TIMEOUT, SKY_CLOSED. Thread: any. */
+SKY_API struct sky_error *sky_push_consumer_check_sql(struct sky_push_consumer *p, const char *topic,
+                                                      const char *expression) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_push_consumer_check_sql_async(struct sky_push_consumer *p, const char *topic,
+                                                            const char *expression, sky_done_fn *done, void *user) SKY_MUST_CHECK;
 /* Fetches nothing more, until it is resumed. */
 SKY_API struct sky_error *sky_push_consumer_suspend(struct sky_push_consumer *p, bool suspended) SKY_MUST_CHECK;
 /* Fetches nothing more; callbacks that run end, messages that wait here are left to others; how far it is is told to the servers. Waits for
  * it. Errors: SKY_STATE. Thread: any. */
 SKY_API struct sky_error *sky_push_consumer_shutdown(struct sky_push_consumer *p) SKY_MUST_CHECK;
+/* Begins the same, also from a callback; `done` may be NULL. Errors: SKY_CLOSED (it was begun before). Thread: any. */
+SKY_API struct sky_error *sky_push_consumer_shutdown_async(struct sky_push_consumer *p, sky_done_fn *done,
+                                                           void *user) SKY_MUST_CHECK;
 /* Shuts down first, if that was not done. Not in a callback. Thread: one. */
 SKY_API void sky_push_consumer_free(struct sky_push_consumer *p);
 
@@ -412,6 +460,118 @@ struct sky_push_consumer_statistics {
 };
 /* Errors: SKY_INVALID (size). Thread: any. */
 SKY_API struct sky_error *sky_push_consumer_get_statistics(const struct sky_push_consumer *p, struct sky_push_consumer_statistics *out) SKY_MUST_CHECK;
+
+/* --- pull consumers: you poll for messages, and decide where each queue is read --- */
+
+struct sky_pull_consumer;
+struct sky_pull_consumer_options;
+
+/* The consumer group. NULL or a wrong name: refused by …_open(). Thread of all setters: one. */
+SKY_API struct sky_pull_consumer_options *sky_pull_consumer_options_new(const char *group);
+SKY_API void sky_pull_consumer_options_free(struct sky_pull_consumer_options *o);
+/* true, the default: what a poll gave counts as done at the next poll and at the shutdown, and is committed within 5 s. false:
+ * nothing is committed unless you do it; choose that when several threads poll. */
+SKY_API void sky_pull_consumer_options_set_auto_commit(struct sky_pull_consumer_options *o, bool automatic);
+/* As those of a push consumer, with the same ranges and defaults. */
+SKY_API void sky_pull_consumer_options_set_broadcast(struct sky_pull_consumer_options *o, bool broadcast);
+SKY_API struct sky_error *sky_pull_consumer_options_set_offset_folder(struct sky_pull_consumer_options *o,
+                                                                      const char *folder) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_pull_consumer_options_set_start(struct sky_pull_consumer_options *o, enum sky_start start,
+                                                              int64_t time_ms) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_pull_consumer_options_set_pull_batch(struct sky_pull_consumer_options *o,
+                                                                   int32_t messages) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_pull_consumer_options_set_queue_limits(struct sky_pull_consumer_options *o, int32_t messages,
+                                                                     int32_t mib, int32_t span) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_pull_consumer_options_set_pull_times(struct sky_pull_consumer_options *o, int64_t hold_ms,
+                                                                   int64_t timeout_ms) SKY_MUST_CHECK;
+SKY_API void sky_pull_consumer_options_set_strategy(struct sky_pull_consumer_options *o, const struct sky_strategy *s);
+SKY_API void sky_pull_consumer_options_set_assignment_listener(struct sky_pull_consumer_options *o, sky_assignment_fn *listener,
+                                                               void *user);
+
+/* Queues of a topic, sorted by broker and id. Thread: one. */
+struct sky_queues;
+SKY_API const struct sky_queue *sky_queues_items(const struct sky_queues *list, size_t *count);
+SKY_API void sky_queues_free(struct sky_queues *list);
+
+/* Offsets count the messages of a queue. */
+enum sky_offset {
+    SKY_OFFSET_FIRST = 0,     /* of the oldest message that the broker keeps */
+    SKY_OFFSET_END = 1,       /* that the next message will get */
+    SKY_OFFSET_AT_TIME = 2,   /* of the first message that was stored at a time or later */
+    SKY_OFFSET_COMMITTED = 3, /* where the group goes on; -1: it never committed */
+    SKY_OFFSET_POSITION = 4   /* where polls go on, of a queue that this consumer has; -1: not known yet */
+};
+/* As sky_done_fn. `queues` is yours to sky_queues_free(); with an error it is NULL, and `offset` is -1. */
+typedef void sky_queues_fn(void *user, const struct sky_error *error, struct sky_queues *queues);
+typedef void sky_offset_fn(void *user, const struct sky_error *error, int64_t offset);
+
+/* Errors: SKY_INVALID, SKY_CLOSED. Thread: any. */
+SKY_API struct sky_error *sky_pull_consumer_open(struct sky_client *c, const struct sky_pull_consumer_options *o,
+                                                 struct sky_pull_consumer **out) SKY_MUST_CHECK;
+/* The members of the group share the queues, as those of a push consumer. Errors: SKY_INVALID, SKY_CLOSED. Thread: any. */
+SKY_API struct sky_error *sky_pull_consumer_subscribe(struct sky_pull_consumer *p, const char *topic,
+                                                      const char *tags) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_pull_consumer_subscribe_sql(struct sky_pull_consumer *p, const char *topic,
+                                                          const char *expression) SKY_MUST_CHECK;
+/* Reads these queues (at most 65,536), whatever other members do. Replaces what was assigned or subscribed of the topic; queues
+ * that stay keep their positions. Errors: SKY_INVALID, SKY_CLOSED. Thread: any. */
+SKY_API struct sky_error *sky_pull_consumer_assign(struct sky_pull_consumer *p, const char *topic, const char *tags,
+                                                   const struct sky_queue *queues, size_t count) SKY_MUST_CHECK;
+/* Ends a subscription or an assignment. Errors: SKY_INVALID, SKY_CLOSED. Thread: any. */
+SKY_API struct sky_error *sky_pull_consumer_unsubscribe(struct sky_pull_consumer *p, const char *topic) SKY_MUST_CHECK;
+/* At most max_messages (1 to 1,024) of one queue, in its order; queues take turns. Waits at most wait_ms (0 to 86,400,000); the
+ * list is empty when nothing came. It is yours to sky_messages_free(). Messages are fetched ahead, and failures of that are
+ * logged and tried again. Errors: SKY_INVALID, SKY_CLOSED. Thread: any. */
+SKY_API struct sky_error *sky_pull_consumer_poll(struct sky_pull_consumer *p, int32_t max_messages, int64_t wait_ms,
+                                                 struct sky_messages **out) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_pull_consumer_poll_async(struct sky_pull_consumer *p, int32_t max_messages, int64_t wait_ms,
+                                                       sky_received_fn *received, void *user) SKY_MUST_CHECK;
+
+/* The calls from here to the shutdown wait for servers, at most 5 s for each answer of a broker, unless they are asynchronous
+ * (`done` may be NULL). Errors: SKY_INVALID, SKY_CLOSED, SKY_NO_ROUTE, SKY_NETWORK, SKY_TIMEOUT, SKY_REFUSED, SKY_BUSY,
+ * SKY_PROTOCOL; SKY_STATE where the consumer must have the queue and does not. Thread: any. */
+
+/* All queues of a topic that can be read. The list is yours to sky_queues_free(). */
+SKY_API struct sky_error *sky_pull_consumer_queues(struct sky_pull_consumer *p, const char *topic,
+                                                   struct sky_queues **out) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_pull_consumer_queues_async(struct sky_pull_consumer *p, const char *topic, sky_queues_fn *listed,
+                                                         void *user) SKY_MUST_CHECK;
+/* An offset of any queue; time_ms for SKY_OFFSET_AT_TIME. */
+SKY_API struct sky_error *sky_pull_consumer_offset(struct sky_pull_consumer *p, const char *topic, const struct sky_queue *queue,
+                                                   enum sky_offset which, int64_t time_ms, int64_t *out) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_pull_consumer_offset_async(struct sky_pull_consumer *p, const char *topic,
+                                                         const struct sky_queue *queue, enum sky_offset which, int64_t time_ms,
+                                                         sky_offset_fn *found, void *user) SKY_MUST_CHECK;
+/* Once this has ended, polls of a queue that it has go on at the offset: from SKY_OFFSET_FIRST to SKY_OFFSET_END. */
+SKY_API struct sky_error *sky_pull_consumer_seek(struct sky_pull_consumer *p, const char *topic, const struct sky_queue *queue,
+                                                 int64_t offset) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_pull_consumer_seek_async(struct sky_pull_consumer *p, const char *topic,
+                                                       const struct sky_queue *queue, int64_t offset, sky_done_fn *done,
+                                                       void *user) SKY_MUST_CHECK;
+/* Polls give nothing of a queue that it has, until it is resumed (false) or has been another member's. */
+SKY_API struct sky_error *sky_pull_consumer_pause(struct sky_pull_consumer *p, const char *topic, const struct sky_queue *queue,
+                                                  bool paused) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_pull_consumer_pause_async(struct sky_pull_consumer *p, const char *topic,
+                                                        const struct sky_queue *queue, bool paused, sky_done_fn *done,
+                                                        void *user) SKY_MUST_CHECK;
+/* Commits the positions of all its queues. After a failure some may be committed. */
+SKY_API struct sky_error *sky_pull_consumer_commit(struct sky_pull_consumer *p) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_pull_consumer_commit_async(struct sky_pull_consumer *p, sky_done_fn *done,
+                                                         void *user) SKY_MUST_CHECK;
+/* Commits, for a queue that it has, the offset of the first message that is not done. */
+SKY_API struct sky_error *sky_pull_consumer_commit_offset(struct sky_pull_consumer *p, const char *topic,
+                                                          const struct sky_queue *queue, int64_t offset) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_pull_consumer_commit_offset_async(struct sky_pull_consumer *p, const char *topic,
+                                                                const struct sky_queue *queue, int64_t offset, sky_done_fn *done,
+                                                                void *user) SKY_MUST_CHECK;
+
+/* Polls that wait end with SKY_CLOSED; other calls end as they would. Waits for them. Errors: SKY_STATE. Thread: any. */
+SKY_API struct sky_error *sky_pull_consumer_shutdown(struct sky_pull_consumer *p) SKY_MUST_CHECK;
+/* Begins the same, also from a callback; `done` may be NULL. Errors: SKY_CLOSED (it was begun before). Thread: any. */
+SKY_API struct sky_error *sky_pull_consumer_shutdown_async(struct sky_pull_consumer *p, sky_done_fn *done,
+                                                           void *user) SKY_MUST_CHECK;
+/* Shuts down first, if that was not done. Not in a callback. Thread: one. */
+SKY_API void sky_pull_consumer_free(struct sky_pull_consumer *p);
 
 /* --- simple consumers: you ask for messages, and acknowledge each --- */
 
@@ -466,6 +626,9 @@ SKY_API struct sky_error *sky_simple_consumer_change_invisible_async(struct sky_
 /* Receives that wait end with SKY_CLOSED; acknowledgements under way end as they would. Waits for them and their callbacks.
  * Errors: SKY_STATE. Thread: any. */
 SKY_API struct sky_error *sky_simple_consumer_shutdown(struct sky_simple_consumer *s) SKY_MUST_CHECK;
+/* Begins the same, also from a callback; `done` may be NULL. Errors: SKY_CLOSED (it was begun before). Thread: any. */
+SKY_API struct sky_error *sky_simple_consumer_shutdown_async(struct sky_simple_consumer *s, sky_done_fn *done,
+                                                             void *user) SKY_MUST_CHECK;
 /* Shuts down first, if that was not done. Not in a callback. Thread: one. */
 SKY_API void sky_simple_consumer_free(struct sky_simple_consumer *s);
 

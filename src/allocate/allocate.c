@@ -28,8 +28,6 @@ allocate_strategy *allocate_named(struct slice name)
 
 /* --- by hash --- */
 
-enum { PLACES = 10 };
-
 struct ring_place {
     uint32_t hash;
     size_t client, order;
@@ -49,17 +47,17 @@ static int by_hash(const void *a, const void *b)
     return x->order < y->order ? -1 : x->order > y->order;
 }
 
-static struct ring_place *make_ring(const struct sharers *s)
+static struct ring_place *make_ring(const struct sharers *s, size_t places)
 {
-    struct ring_place *ring = must_alloc(s->count * PLACES * sizeof *ring);
+    struct ring_place *ring = must_alloc(s->count * places * sizeof *ring);
     struct buf key = BUF_EMPTY;
-    for (size_t i = 0; i < s->count * PLACES; i++) {
+    for (size_t i = 0; i < s->count * places; i++) {
         buf_clear(&key);
-        buf_printf(&key, "%.*s-%zu", SLICE_ARG(s->clients[i / PLACES]), i % PLACES);
-        ring[i] = (struct ring_place){hash_of(buf_slice(&key)), i / PLACES, i};
+        buf_printf(&key, "%.*s-%zu", SLICE_ARG(s->clients[i / places]), i % places);
+        ring[i] = (struct ring_place){hash_of(buf_slice(&key)), i / places, i};
     }
     buf_done(&key);
-    qsort(ring, s->count * PLACES, sizeof *ring, by_hash);
+    qsort(ring, s->count * places, sizeof *ring, by_hash);
     return ring;
 }
 
@@ -77,15 +75,15 @@ static size_t owner_of(const struct ring_place *ring, size_t count, uint32_t has
     return ring[low].client;
 }
 
-void allocate_by_hash(const struct sharers *s, allocate_take *take, void *ctx)
+void allocate_by_hash(const struct sharers *s, size_t places, allocate_take *take, void *ctx)
 {
-    struct ring_place *ring = make_ring(s);
+    struct ring_place *ring = make_ring(s, places);
     struct buf text = BUF_EMPTY;
     for (size_t i = 0; i < s->queue_count; i++) {
         const struct message_queue *q = &s->queues[i];
         buf_clear(&text);
         buf_printf(&text, "MessageQueue [topic=%.*s, brokerName=%.*s, queueId=%d]", SLICE_ARG(q->topic), SLICE_ARG(q->broker), q->queue_id);
-        if (owner_of(ring, s->count * PLACES, hash_of(buf_slice(&text))) == s->self) take(ctx, i);
+        if (owner_of(ring, s->count * places, hash_of(buf_slice(&text))) == s->self) take(ctx, i);
     }
     buf_done(&text);
     free(ring);
@@ -133,36 +131,39 @@ void allocate_of_rooms(const struct sharers *s, const struct slice *rooms, size_
     free(p.places);
 }
 
-/* Queues of one room, shared by its clients, or by all when it has none. */
-static void share_room(const struct sharers *s, struct slice room, allocate_strategy *inner, const struct slice *client_rooms,
-                       const struct slice *queue_rooms, struct part *p)
+/* Queues of the own room, shared by its clients; or of one without clients, shared by all. */
+static void share_room(const struct sharers *s, struct slice room, const struct nearby *n, struct part *p)
 {
-    size_t clients = 0, self = 0;
+    struct slice *clients = must_alloc(s->count * sizeof *clients);
+    struct message_queue *queues = must_alloc(s->queue_count * sizeof *queues);
+    struct sharers there = {.clients = clients, .queues = queues};
+    bool own = slice_eq(n->client_rooms[s->self], room);
     for (size_t i = 0; i < s->count; i++) {
-        if (!slice_eq(client_rooms[i], room)) continue;
-        if (i == s->self) self = clients;
-        clients++;
+        if (i == s->self) there.self = there.count;
+        if (!own || slice_eq(n->client_rooms[i], room)) clients[there.count++] = s->clients[i];
     }
-    if (clients && !slice_eq(client_rooms[s->self], room)) return;
-    p->count = 0;
-    for (size_t i = 0; i < s->queue_count; i++)
-        if (slice_eq(queue_rooms[i], room)) p->places[p->count++] = i;
-    inner(clients ? clients : s->count, clients ? self : s->self, p->count, take_part, p);
+    for (size_t i = 0; i < s->queue_count; i++) {
+        if (!slice_eq(n->queue_rooms[i], room)) continue;
+        p->places[there.queue_count] = i;
+        queues[there.queue_count++] = s->queues[i];
+    }
+    n->inner(n->how, &there, take_part, p);
+    free(queues);
+    free(clients);
 }
 
 static int by_text(const void *a, const void *b) { return slice_compare(*(const struct slice *)a, *(const struct slice *)b); }
 
-void allocate_nearby(const struct sharers *s, allocate_strategy *inner, const struct slice *client_rooms, const struct slice *queue_rooms,
-                     allocate_take *take, void *ctx)
+void allocate_nearby(const struct sharers *s, const struct nearby *n, allocate_take *take, void *ctx)
 {
     struct part p = {.places = must_alloc((s->queue_count + 1) * sizeof(size_t)), .take = take, .ctx = ctx};
     struct slice *rooms = must_alloc((s->queue_count + 1) * sizeof *rooms);
-    for (size_t i = 0; i < s->queue_count; i++) rooms[i] = queue_rooms[i];
+    for (size_t i = 0; i < s->queue_count; i++) rooms[i] = n->queue_rooms[i];
     if (s->queue_count) qsort(rooms, s->queue_count, sizeof *rooms, by_text);
-    share_room(s, client_rooms[s->self], inner, client_rooms, queue_rooms, &p);   /* the own one first, as the original */
+    share_room(s, n->client_rooms[s->self], n, &p); /* the own one first, as the original */
     for (size_t i = 0; i < s->queue_count; i++) {
         if (i && slice_eq(rooms[i], rooms[i - 1])) continue;
-        if (!is_one_of(rooms[i], client_rooms, s->count)) share_room(s, rooms[i], inner, client_rooms, queue_rooms, &p);
+        if (!is_one_of(rooms[i], n->client_rooms, s->count)) share_room(s, rooms[i], n, &p);
     }
     free(rooms);
     free(p.places);

@@ -26,13 +26,19 @@ struct sharers {
     size_t queue_count;
 };
 
-/* CONSISTENT_HASH: ten places of each client on a ring of hashes; who comes or goes moves few queues. */
-void allocate_by_hash(const struct sharers *s, allocate_take *take, void *ctx);
+enum { ALLOCATE_VIRTUAL_NODES = 10 }; /* the original's default */
+/* CONSISTENT_HASH: so many places of each client on a ring of hashes; who comes or goes moves few queues. */
+void allocate_by_hash(const struct sharers *s, size_t places, allocate_take *take, void *ctx);
 /* MACHINE_ROOM: of brokers named "room@broker" those whose room is in the list; others' queues are nobody's. */
 void allocate_of_rooms(const struct sharers *s, const struct slice *rooms, size_t room_count, allocate_take *take, void *ctx);
-/* MACHINE_ROOM_NEARBY: queues of a room are shared by the clients in it, those of rooms without clients by all. rooms are those of the
- * clients and of the queues, by place. */
-void allocate_nearby(const struct sharers *s, allocate_strategy *inner, const struct slice *client_rooms, const struct slice *queue_rooms,
-                     allocate_take *take, void *ctx);
+
+struct nearby {
+    const struct slice *client_rooms, *queue_rooms; /* by place */
+    /* Shares the queues of one room. */
+    void (*inner)(const void *how, const struct sharers *s, allocate_take *take, void *ctx);
+    const void *how;
+};
+/* MACHINE_ROOM_NEARBY: queues of a room are shared by the clients in it, those of rooms without clients by all. */
+void allocate_nearby(const struct sharers *s, const struct nearby *n, allocate_take *take, void *ctx);
 
 #endif

@@ -59,12 +59,17 @@ static struct slice room_of(struct slice name)
     return room;
 }
 
+static void by_name(const void *name, const struct sharers *s, allocate_take *f, void *ctx)
+{
+    allocate_named (*(const struct slice *)name)(s->count, s->self, s->queue_count, f, ctx);
+}
+
 static void nearby(const struct sharers *s, struct slice inner, struct taking *t)
 {
     struct slice client_rooms[64], queue_rooms[64];
     for (size_t i = 0; i < s->count; i++) client_rooms[i] = room_of(s->clients[i]);
     for (size_t i = 0; i < s->queue_count; i++) queue_rooms[i] = room_of(s->queues[i].broker);
-    allocate_nearby(s, allocate_named(inner), client_rooms, queue_rooms, take, t);
+    allocate_nearby(s, &(struct nearby){client_rooms, queue_rooms, by_name, &inner}, take, t);
 }
 
 /* False: the strategy is no more than a list that was configured. */
@@ -76,7 +81,7 @@ static bool share(const struct vector *v, size_t self, struct taking *t)
     struct sharers s = {v->clients.items, v->clients.count, self, queues, v->queues.count};
     struct slice near_by = SLICE("MACHINE_ROOM_NEARBY-");
     if (allocate_named(v->strategy)) allocate_named(v->strategy)(s.count, self, s.queue_count, take, t);
-    else if (slice_eq(v->strategy, SLICE("CONSISTENT_HASH"))) allocate_by_hash(&s, take, t);
+    else if (slice_eq(v->strategy, SLICE("CONSISTENT_HASH"))) allocate_by_hash(&s, ALLOCATE_VIRTUAL_NODES, take, t);
     else if (slice_eq(v->strategy, SLICE("MACHINE_ROOM"))) allocate_of_rooms(&s, v->rooms.items, v->rooms.count, take, t);
     else if (slice_starts(v->strategy, near_by)) nearby(&s, slice_skip(v->strategy, near_by.n), t);
     else return false;

@@ -4,6 +4,7 @@ room(client
     errand.c
     error.c
     heartbeat.c
+    inquiry.c
     member.c
     message.c
     names.c
@@ -17,7 +18,11 @@ room(client
     producer/receipt.c
     producer/send.c
     producer/transaction.c
+    pull/control.c
+    pull/options.c
+    pull/pull.c
     push/back.c
+    push/check.c
     push/consume.c
     push/held.c
     push/local.c
@@ -28,11 +33,13 @@ room(client
     push/pull.c
     push/push.c
     push/rebalance.c
+    push/report.c
     route.c
     selection.c
     simple/receive.c
     simple/settle.c
     simple/simple.c
-  TESTS push/held_test.c
+    strategy.c
+  TESTS push/held_test.c strategy_test.c
   USES os codec compress allocate net rpc meta)
 target_include_directories(client PUBLIC ${PROJECT_SOURCE_DIR}/include)

@@ -113,7 +113,7 @@ bool client_is_over(const struct sky_client *c) { return event_has_happened(&c->
 
 struct sky_error *sky_client_shutdown(struct sky_client *c)
 {
-    if (client_is_callback(c)) return error_new(SKY_STATE, 0, "a callback cannot wait for the end of itself");
+    if (pool_context() == c) return error_new(SKY_STATE, 0, "a callback cannot wait for the end of itself");
     client_shutdown_begin(c, NULL, NULL);
     event_wait(&c->over);
     return NULL;
@@ -122,7 +122,7 @@ struct sky_error *sky_client_shutdown(struct sky_client *c)
 void sky_client_free(struct sky_client *c)
 {
     if (!c) return;
-    assert(!client_is_callback(c) && "a client is not freed by a callback of it");
+    assert(pool_context() != c && "a client is not freed by a callback of it");
     sky_error_free(sky_client_shutdown(c));
     client_unref(c);
 }
@@ -221,6 +221,9 @@ static void handle(void *ctx, struct call *call)
 {
     switch (call->code) {
     case REQUEST_CHECK_TRANSACTION_STATE: handle_check(ctx, call); return;
+    case REQUEST_GET_CONSUMER_STATUS_FROM_CLIENT:
+    case REQUEST_GET_CONSUMER_RUNNING_INFO:
+    case REQUEST_CONSUME_MESSAGE_DIRECTLY: inquiry_handle(ctx, call); return;
     case REQUEST_RESET_CONSUMER_CLIENT_OFFSET: handle_reset(ctx, call); return;
     case REQUEST_NOTIFY_CONSUMER_IDS_CHANGED: handle_members_changed(ctx, call); return;
     default: call_fail(call, err_new(ERR_NOT_SUPPORTED, " request type %d not supported", call->code));

@@ -12,11 +12,36 @@ static void errand_free(struct errand *x)
     free(x);
 }
 
+static void on_route(struct route_wait *w, struct sky_error *e)
+{
+    struct errand *x = LIST_OWNER(w, struct errand, wait);
+    if (e) errand_end(x, e);
+    else x->begin(x);
+}
+
+static void admit(struct errand *x)
+{
+    x->wait.done = on_route;
+    if (x->member->leaving) errand_end(x, error_new(SKY_CLOSED, 0, "the consumer is shut down"));
+    else if (x->topic.n) routes_need(routes_topic(x->member->client, x->topic), 0, &x->wait);
+    else x->begin(x);
+}
+
+void errands_admit(struct member *m)
+{
+    m->preparing = false;
+    LIST_EACH(&m->early, node) {
+        list_remove(node);
+        admit(LIST_OWNER(node, struct errand, wait.node));
+    }
+}
+
 static void begin(struct mail *mail)
 {
     struct errand *x = LIST_OWNER(mail, struct errand, mail);
     x->member->errands++;
-    x->begin(x);
+    if (x->member->preparing) list_add(&x->member->early, &x->wait.node);
+    else admit(x);
 }
 
 static void tell(struct work *w)
@@ -82,17 +107,30 @@ struct sky_error *errand_run(struct errand *x, enum errand_form form)
 
 /* --- errands that change a subscription --- */
 
-static void release_change(struct errand *x) { selection_done(&((struct change *)x)->selection); }
+static void release_change(struct errand *errand)
+{
+    struct change *x = (struct change *)errand;
+    selection_done(&x->selection);
+    free(x->queues);
+}
 
-struct sky_error *change_run(struct member *m, const char *topic, const char *expression, bool sql,
-                             void (*apply)(struct errand *))
+struct sky_error *change_new(struct errand how, const char *topic, const char *expression, bool sql, struct change **out)
 {
     struct selection selection;
     struct sky_error *e = selection_init(topic, expression, sql, &selection);
     if (e) return e;
-    struct change *x = must_alloc(sizeof *x);
-    *x = (struct change){{.member = m, .begin = apply, .release = release_change}, selection};
-    return errand_run(&x->errand, ERRAND_ASYNC);
+    how.release = release_change;
+    *out = must_alloc(sizeof **out);
+    **out = (struct change){.errand = how, .selection = selection};
+    return NULL;
+}
+
+struct sky_error *change_run(struct member *m, const char *topic, const char *expression, bool sql,
+                             void (*apply)(struct errand *))
+{
+    struct change *x;
+    struct sky_error *e = change_new((struct errand){.member = m, .begin = apply}, topic, expression, sql, &x);
+    return e ? e : errand_run(&x->errand, ERRAND_ASYNC);
 }
 
 /* --- errands that wait for messages --- */

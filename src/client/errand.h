@@ -18,9 +18,11 @@ struct errand {
     void (*release)(struct errand *x);
     sky_done_fn *done; /* may be NULL */
     void *user;
+    struct slice topic; /* not empty: it begins when that route is known, and fails without it */
     struct sky_error *error;
 
     struct event *waiter; /* NULL: asynchronous */
+    struct route_wait wait;
     struct mail mail;
     struct work work;
 };
@@ -31,13 +33,20 @@ enum errand_form { ERRAND_ASYNC, ERRAND_BLOCKING };
 struct sky_error *errand_run(struct errand *x, enum errand_form form) MUST_CHECK;
 /* Takes e. Neither the errand nor the member goes away within this call. Thread: loop. */
 void errand_end(struct errand *x, struct sky_error *e);
+/* The member is prepared: errands that waited for that begin. Thread: loop. */
+void errands_admit(struct member *m);
 
 /* An errand that changes a subscription. */
 struct change {
     struct errand errand;
     struct selection selection;
+    struct message_queue *queues; /* of an assignment by the user; their texts are the selection's */
+    size_t queue_count;
 };
 
+/* Sets `release`. Errors: SKY_INVALID. Thread: any. */
+struct sky_error *change_new(struct errand how, const char *topic, const char *expression, bool sql,
+                             struct change **out) MUST_CHECK;
 /* Does not wait. Errors: SKY_INVALID, SKY_CLOSED. Thread: any. */
 struct sky_error *change_run(struct member *m, const char *topic, const char *expression, bool sql,
                              void (*apply)(struct errand *x)) MUST_CHECK;

@@ -6,6 +6,7 @@ static void begin(struct mail *mail)
 {
     struct member *m = LIST_OWNER(mail, struct member, begin);
     list_add(&m->client->members, &m->node);
+    m->joined_ms = tasks_wall_ms(m->client->tasks);
     if (m->ops->join) m->ops->join(m);
     heartbeat_soon(m->client);
 }
@@ -15,7 +16,8 @@ static bool is_last(const struct member *m)
 {
     LIST_EACH(&m->client->members, node) {
         const struct member *other = LIST_OWNER(node, struct member, node);
-        if (other != m && other->ops->produces == m->ops->produces && strcmp(other->group, m->group) == 0) return false;
+        if (other != m && !other->left && other->ops->produces == m->ops->produces && strcmp(other->group, m->group) == 0)
+            return false;
     }
     return true;
 }
@@ -32,6 +34,23 @@ static void over(struct member *m)
     client_settle(c);
 }
 
+static void say_farewell(struct work *w)
+{
+    struct member *m = LIST_OWNER(w, struct member, farewell_work);
+    m->farewell(m->farewell_user, NULL);
+}
+
+static void after_farewell(struct work *w) { over(LIST_OWNER(w, struct member, farewell_work)); }
+
+static void conclude(struct member *m)
+{
+    if (!m->farewell) over(m);
+    else if (!m->farewell_work.run) {
+        m->farewell_work = (struct work){.run = say_farewell, .done = after_farewell};
+        pool_run(m->client->callbacks, &m->farewell_work);
+    }
+}
+
 void member_settle(struct member *m)
 {
     if (!m->leaving || !list_linked(&m->node) || m->errands || !m->ops->is_idle(m)) return;
@@ -41,7 +60,7 @@ void member_settle(struct member *m)
         if (is_last(m)) heartbeat_goodbye(m);
         m->goodbyes--;
     }
-    if (!m->goodbyes) over(m);
+    if (!m->goodbyes) conclude(m);
 }
 
 void member_leave(struct member *m)
@@ -60,6 +79,7 @@ void member_init(struct member *m, struct sky_client *c, const struct member_ops
 {
     *m = (struct member){.client = client_ref(c), .ops = ops, .group = must_strdup(group), .begin.deliver = begin, .end.deliver = leave};
     list_node_init(&m->node);
+    list_init(&m->early);
     event_init(&m->over);
 }
 
@@ -93,4 +113,19 @@ struct sky_error *member_shutdown(struct member *m)
     member_close(m, NULL, NULL);
     event_wait(&m->over);
     return NULL;
+}
+
+struct sky_error *member_shutdown_async(struct member *m, sky_done_fn *done, void *user)
+{
+    struct sky_client *c = m->client;
+    lock_take(&c->gate);
+    bool first = !m->closing && !c->closing;
+    if (first) {
+        m->closing = true;
+        m->farewell = done;
+        m->farewell_user = user;
+        tasks_post(c->tasks, &m->end);
+    }
+    lock_give(&c->gate);
+    return first ? NULL : error_new(SKY_CLOSED, 0, "it is shut down already");
 }

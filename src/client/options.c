@@ -1,6 +1,7 @@
 #include "client/options.h"
 
 #include "client/state.h"
+#include "meta/names.h"
 
 #include <stdlib.h>
 
@@ -22,6 +23,14 @@ struct sky_error *option_i32(const char *name, int32_t value, int32_t least, int
     struct sky_error *e = option_range(name, value, least, most);
     if (!e) *field = value;
     return e;
+}
+
+struct sky_error *option_queue(const char *topic, const struct sky_queue *queue)
+{
+    if (!queue || !queue->broker || !*queue->broker || strlen(queue->broker) > 255)
+        return error_new(SKY_INVALID, 0, "a queue needs the name of its broker, of 1 to 255 bytes");
+    struct sky_error *e = option_range("the id of a queue", queue->id, 0, INT32_MAX);
+    return e ? e : sky_error_from(topic_name_check(slice_text(topic)));
 }
 
 void option_text(const char *value, char **field)

@@ -11,6 +11,7 @@
 struct sky_error *option_range(const char *name, int64_t value, int64_t least, int64_t most) SKY_MUST_CHECK;
 struct sky_error *option_i64(const char *name, int64_t value, int64_t least, int64_t most, int64_t *field) SKY_MUST_CHECK;
 struct sky_error *option_i32(const char *name, int32_t value, int32_t least, int32_t most, int32_t *field) SKY_MUST_CHECK;
+struct sky_error *option_queue(const char *topic, const struct sky_queue *queue) SKY_MUST_CHECK;
 /* A copy in place of the one that is there. */
 void option_text(const char *value, char **field);
 

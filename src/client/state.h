@@ -11,6 +11,7 @@
 #include "client/names.h"
 #include "client/route.h"
 #include "codec/body_heartbeat.h"
+#include "codec/body_running.h"
 #include "codec/body_stats.h"
 #include "codec/message.h"
 #include "codec/message_id.h"
@@ -47,6 +48,12 @@ struct member {
     struct event over;
     void (*over_done)(void *ctx);
     void *over_ctx;
+    sky_done_fn *farewell; /* of an asynchronous shutdown; guarded by the gate until it is leaving */
+    void *farewell_user;
+    struct work farewell_work;
+    int64_t joined_ms;           /* wall_ms */
+    bool preparing;              /* errands wait until errands_admit() */
+    struct list early;           /* those that do */
     size_t errands;              /* calls of its user and requests about leases that have not ended */
     size_t goodbyes;             /* that are not answered */
 };
@@ -68,6 +75,10 @@ struct member_ops {
     void (*offsets_reset)(struct member *m, struct slice topic, const struct offset_table *offsets);
     /* A broker asks what became of a half message of its group. False: it cannot say. NULL: it never can. */
     bool (*check)(struct member *m, struct rpc_conn *conn, const struct check_transaction_header *h, const struct message *half);
+    /* What it tells tools beyond its heartbeat. NULL: nothing. */
+    void (*report)(const struct member *m, struct arena *arena, struct client_running *r);
+    /* A tool has it consume one message. True: it answers the call. NULL: it cannot. */
+    bool (*consume_directly)(struct member *m, struct call *call, const struct message *message, struct slice broker);
     /* Field of the good-bye that its group belongs into. */
     bool produces;
 };
@@ -135,6 +146,15 @@ void member_close(struct member *m, void (*done)(void *ctx), void *ctx);
 void member_settle(struct member *m);
 /* Blocking half of its shutdown. */
 struct sky_error *member_shutdown(struct member *m) MUST_CHECK;
+/* `done` runs on a callback thread, as the last thing of the member. Errors: SKY_CLOSED. Thread: any. */
+struct sky_error *member_shutdown_async(struct member *m, sky_done_fn *done, void *user) MUST_CHECK;
+
+/* --- questions of tools: inquiry.c --- */
+
+void inquiry_handle(struct sky_client *c, struct call *call);
+void inquiry_reply(struct call *call, const struct bean *bean, const void *value);
+void inquiry_property(struct client_running *r, struct arena *arena, const char *name, const char *value);
+void inquiry_number(struct client_running *r, struct arena *arena, const char *name, int64_t value);
 
 /* --- heartbeats: heartbeat.c --- */
 

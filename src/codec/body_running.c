@@ -4,6 +4,9 @@
 
 static const struct bean_field queue_rows[] = {
     ROW(client_queue_state, cached, "cachedMsgCount", i32, NULL),
+    ROW(client_queue_state, cached_max_offset, "cachedMsgMaxOffset", i64, NULL),
+    ROW(client_queue_state, cached_min_offset, "cachedMsgMinOffset", i64, NULL),
+    ROW(client_queue_state, cached_mib, "cachedMsgSizeInMiB", i32, NULL),
     ROW(client_queue_state, commit_offset, "commitOffset", i64, NULL),
     ROW(client_queue_state, dropped, "droped", bool, NULL),
     ROW(client_queue_state, last_consume_ms, "lastConsumeTimestamp", i64, NULL),
@@ -14,6 +17,15 @@ static const struct bean_field queue_rows[] = {
 };
 static const struct bean queue_bean = BEAN(struct client_queue_state, queue_rows, NULL);
 static const struct bean_by_bean_of queues_by_name = {&message_queue_bean, &queue_bean, offsetof(struct client_queue, state), sizeof(struct client_queue)};
+
+static const struct bean_field popped_rows[] = {
+    ROW(client_queue_state, dropped, "droped", bool, NULL),
+    ROW(client_queue_state, last_pull_ms, "lastPopTimestamp", i64, NULL),
+    ROW(client_queue_state, cached, "waitAckCount", i32, NULL),
+};
+static const struct bean popped_bean = BEAN(struct client_queue_state, popped_rows, NULL);
+static const struct bean_by_bean_of popped_by_name = {&message_queue_bean, &popped_bean, offsetof(struct client_queue, state),
+                                                      sizeof(struct client_queue)};
 
 static const struct bean_field rates_rows[] = {
     ROW(client_rates, failed, "consumeFailedMsgs", i64, NULL),
@@ -28,6 +40,7 @@ static const struct bean_table_of rates_by_topic = {&rates_bean, offsetof(struct
 
 static const struct bean_field info_rows[] = {
     ROW(client_running, stacks, "jstack", text, NULL),
+    ROW(client_running, popped, "mqPopTable", by_bean, &popped_by_name),
     ROW(client_running, queues, "mqTable", by_bean, &queues_by_name),
     ROW(client_running, properties, "properties", pairs, NULL),
     ROW(client_running, rates, "statusTable", table, &rates_by_topic),

@@ -208,6 +208,7 @@ void pool_run(struct pool *p, struct work *w)
     lock_give(&p->monitor.lock);
 }
 
+const void *pool_context(void) { return mine ? mine->ctx : NULL; }
 bool pool_is_mine(const struct pool *p) { return p && mine == p; }
 
 void pool_free(struct pool *p)

@@ -57,6 +57,8 @@ err_t pool_new(struct tasks *tasks, const char *name, int threads, void (*begin)
 void pool_run(struct pool *p, struct work *w);
 /* Whether the caller is one of its threads. Thread: any. */
 bool pool_is_mine(const struct pool *p);
+/* The `ctx` of the pool that the caller is a thread of; NULL: of none. Thread: any. */
+const void *pool_context(void);
 /* All jobs have been run. NULL is fine. Waits for the threads. Thread: any but its own. */
 void pool_free(struct pool *p);
 

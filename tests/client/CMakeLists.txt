@@ -7,6 +7,8 @@ room_test(client_flow_test
     push_flow.c
     meddle.c
     pop_flow.c
+    pull_flow.c
+    group_flow.c
     simple_flow.c
     transaction_flow.c
     world.c

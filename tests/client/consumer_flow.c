@@ -19,12 +19,15 @@ struct manner {
     int64_t last;
     size_t ends_at;              /* the call in which the client is shut down */
     struct sky_client *client;
+    struct sim *sim;
+    int64_t takes_ms;
 };
 
 static enum sky_consumed consume(void *user, struct sky_consume_context *x, const struct sky_message *const *messages, size_t count)
 {
     struct manner *m = user;
     if (++m->calls == m->ends_at) client_shutdown_begin(m->client, NULL, NULL);
+    if (m->takes_ms) sim_work_takes(m->sim, m->takes_ms);
     m->last = sky_message_queue_offset(messages[count - 1]);
     sky_consume_context_set_delay_level(x, m->level);
     bool fails = sky_message_queue_offset(messages[0]) >= m->fails_from && sky_message_queue_offset(messages[0]) < m->fails_to;
@@ -142,14 +145,60 @@ TEST(push, a_queue_that_was_full_goes_on_when_there_is_room)
 TEST(push, a_message_whose_callback_takes_too_long_is_given_back)
 {
     struct scene s = scene();
+    s.b->stored = 3;
+    s.manner = (struct manner){.fails_to = 1, .level = 7, .sim = s.o->sim, .takes_ms = 20000};
+    SKY_OKAY(sky_push_consumer_options_set_consume_timeout_ms(s.how, 5000));
+    begin(&s, 5000);
+    EXPECT_EQ(s.b->backs, 0);
+    sim_run_for(s.o->sim, 1500);
+    EXPECT_EQ(s.b->backs, 3);
+    EXPECT_EQ(s.b->back_levels[0], 3);
+    sim_run_for(s.o->sim, 5000);
+    EXPECT_EQ(s.b->told_offset, 3);
+    sim_run_for(s.o->sim, 15000); /* what the callbacks return at last changes nothing */
+    EXPECT_EQ(s.b->backs, 3);
+    EXPECT_EQ(numbers(&s).waiting_messages, 0);
+    end(&s);
+}
+
+TEST(push, a_message_that_is_on_its_way_back_does_not_take_too_long)
+{
+    struct scene s = scene();
     s.b->stored = 1;
     s.b->back_script = ODD_SILENT;
     s.manner = (struct manner){.fails_to = 1, .level = 7};
     SKY_OKAY(sky_push_consumer_options_set_consume_timeout_ms(s.how, 1000));
     begin(&s, 3500);
-    EXPECT_EQ(s.b->backs, 2);
+    EXPECT_EQ(s.b->backs, 1);
     EXPECT_EQ(s.b->back_levels[0], 7);
-    EXPECT_EQ(s.b->back_levels[1], 3);
+    end(&s);
+}
+
+TEST(push, the_limits_by_default_are_a_thousand_messages_and_the_mib_of_a_topic_are_divided)
+{
+    for (int32_t mib = 0; mib <= 8; mib += 8) {
+        struct scene s = scene();
+        s.b->stored = 5000;
+        s.b->body_bytes = mib ? 8192 : 1;
+        s.manner = (struct manner){.sim = s.o->sim, .takes_ms = 20000};
+        SKY_OKAY(sky_push_consumer_options_set_pull_batch(s.how, 50));
+        SKY_OKAY(sky_push_consumer_options_set_topic_limits(s.how, 0, mib));
+        begin(&s, 10000);
+        EXPECT_EQ(numbers(&s).pulled, mib ? 300 : 1050); /* 2 MiB for each of four queues are 256 messages */
+        end(&s);
+    }
+}
+
+TEST(push, what_lies_behind_a_record_that_cannot_be_read_is_not_passed_over)
+{
+    struct scene s = scene();
+    s.b->stored = 4;
+    s.b->cut_bytes = 3;
+    begin(&s, 3500);
+    EXPECT_EQ(s.manner.calls, 3);
+    s.b->cut_bytes = 0;
+    sim_run_for(s.o->sim, 2000);
+    EXPECT_EQ(s.manner.calls, 4);
     end(&s);
 }
 
@@ -251,6 +300,28 @@ TEST(push, a_broadcast_consumer_begins_where_its_file_says_and_keeps_what_the_fi
     end(&s);
 }
 
+TEST(push, a_file_that_points_before_the_queue_is_corrected_once)
+{
+    static const char *const path = "/o/10.0.9.9@test/takers/offsets.json";
+    struct scene s = scene();
+    struct buf text = BUF_EMPTY;
+    EXPECT_OK(fs_make_folder(sim_fs_disk(s.o->disk), "/o/10.0.9.9@test/takers"));
+    EXPECT_OK(fs_replace_file(sim_fs_disk(s.o->disk), path,
+                              SLICE("{\"offsetTable\":{{\"brokerName\":\"a\",\"queueId\":0,\"topic\":\"Orders\"}:100,"
+                                    "{\"brokerName\":\"z\",\"queueId\":9,\"topic\":\"Other\"}:7}}")));
+    s.b->min_offset = 500;
+    s.b->stored = 503;
+    SKY_OKAY(sky_push_consumer_options_set_offset_folder(s.how, "/o"));
+    sky_push_consumer_options_set_broadcast(s.how, true);
+    begin(&s, 20000);
+    EXPECT(s.b->corrections == 1 && s.manner.calls == 3);
+    EXPECT_OK(fs_read_file(sim_fs_disk(s.o->disk), path, 10000, &text));
+    buf_put_u8(&text, 0);
+    EXPECT(strstr((char *)text.p, "\"Orders\"}:503") && strstr((char *)text.p, "\"Other\"}:7"));
+    buf_done(&text);
+    end(&s);
+}
+
 TEST(push, how_far_a_consumer_is_has_been_taken_note_of_before_it_says_good_bye)
 {
     struct scene s = scene();
@@ -294,6 +365,48 @@ TEST(push, queues_of_a_new_broker_are_taken_as_soon_as_the_route_tells_of_them)
     EXPECT_EQ(s.o->broker[1].pull_count, 0);
     sim_run_for(s.o->sim, 6500);                   /* the route is asked for every 30 s, queues are shared every 20 */
     EXPECT(s.o->broker[1].pull_count > 0);
+    end(&s);
+}
+
+TEST(route, the_connection_to_a_broker_that_no_route_names_is_closed_and_others_stay)
+{
+    struct scene s = scene();
+    odd_stop(s.o);
+    s.o = odd_start(2);
+    begin(&s, 35000); /* both were found needed once */
+    struct rpc_conn *stays = rpc_conn_ref(s.o->broker[0].conn), *goes = rpc_conn_ref(s.o->broker[1].conn);
+    s.o->broker[1].registered = false;
+    sim_run_for(s.o->sim, 60000);
+    EXPECT(rpc_conn_open(stays) && !rpc_conn_open(goes));
+    rpc_conn_unref(stays);
+    rpc_conn_unref(goes);
+    end(&s);
+}
+
+static void expect_ascending(void *user, const char *topic, const struct sky_queue *queues, size_t count)
+{
+    (void)topic;
+    for (size_t i = 0; i < count; i++) EXPECT_EQ(queues[i].id, i);
+    *(size_t *)user = count;
+}
+
+TEST(push, queues_are_sorted_by_number_and_not_as_text)
+{
+    struct scene s = scene();
+    size_t count = 0;
+    s.b->queues = 12;
+    sky_push_consumer_options_set_assignment_listener(s.how, expect_ascending, &count);
+    begin(&s, 2000);
+    EXPECT_EQ(count, 12);
+    end(&s);
+}
+
+TEST(popping, codes_that_do_not_fit_a_binary_header_travel_in_json)
+{
+    struct scene s = scene();
+    sky_push_consumer_options_set_server_assignment(s.how, true);
+    begin(&s, 2000);
+    EXPECT(s.b->json_pops > 0); /* a code that was cut fails the test at the broker */
     end(&s);
 }
 

@@ -125,6 +125,7 @@ static void answer_pull(struct odd_broker *b, struct call *call, const struct pu
     int64_t end = h->queue_offset + h->max_msg_nums < b->stored ? h->queue_offset + h->max_msg_nums : b->stored;
     for (int64_t i = h->queue_offset; i < end; i++) put_record(b, i, &body);
     struct pull_reply_header r = {.next_begin_offset = end, .max_offset = b->stored};
+    body.n -= b->cut_bytes;
     if (b->wrong_next) r.next_begin_offset = b->wrong_next;
     call_reply(call, RESPONSE_SUCCESS, NULL, &pull_reply_kind, &r, buf_slice(&body));
     buf_done(&body);
@@ -178,7 +179,11 @@ static void take_pull(struct odd_broker *b, struct call *call)
     x->sys_flag = h.sys_flag;
     x->commit_offset = h.commit_offset;
     bool has = slice_eq(h.topic, SLICE("Orders")) && h.queue_id == 0 && h.queue_offset < b->stored;
-    if (has) answer_pull(b, call, &h);
+    if (has && h.queue_offset < b->min_offset) {
+        struct pull_reply_header moved = {.next_begin_offset = b->min_offset};
+        b->corrections++;
+        call_reply(call, RESPONSE_PULL_OFFSET_MOVED, NULL, &pull_reply_kind, &moved, SLICE(""));
+    } else if (has) answer_pull(b, call, &h);
     else call_drop(call);
 }
 
@@ -203,6 +208,15 @@ static bool handle_consumer(struct odd_broker *b, struct call *call)
     switch (call->code) {
     case REQUEST_GET_CONSUMER_LIST_BY_GROUP:
         call_reply(call, RESPONSE_SUCCESS, NULL, NULL, NULL, SLICE("{\"consumerIdList\":[\"10.0.9.9@test\"]}"));
+        return true;
+    case REQUEST_QUERY_ASSIGNMENT:
+        call_reply(
+            call, RESPONSE_SUCCESS, NULL, NULL, NULL,
+            SLICE("{\"messageQueueAssignments\":[{\"messageQueue\":{\"brokerName\":\"a\",\"queueId\":-1},\"mode\":\"POP\"}]}"));
+        return true;
+    case REQUEST_POP_MESSAGE:
+        b->json_pops += call->form == FRAME_JSON;
+        call_drop(call);
         return true;
     case REQUEST_QUERY_CONSUMER_OFFSET: answer_offset(call, b->committed); return true;
     case REQUEST_GET_MAX_OFFSET: answer_offset(call, b->max_offset); return true;

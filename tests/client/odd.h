@@ -58,6 +58,9 @@ struct odd_broker {
     size_t pull_count;
     int64_t stored;              /* messages in queue 0 of "Orders", from offset 0 */
     size_t body_bytes;
+    size_t cut_bytes;   /* missing at the end of an answer */
+    int64_t min_offset; /* pulls before it are corrected */
+    size_t corrections, json_pops;
     int back_script;             /* how 36 is answered: a code, or ODD_SILENT */
     size_t backs;
     int32_t back_levels[ODD_PULLS_MAX];

@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-enum { BACK_TIMEOUT_MS = 5000, FIRST_RETRY_LEVEL = 3 };
+enum { BACK_TIMEOUT_MS = 5000, FIRST_RETRY_LEVEL = 3, FIND_RETRIES_MS = 1000 };
 
 struct giving_back {
     struct work_queue *queue;
@@ -23,10 +23,11 @@ static void end(struct giving_back *g, bool given, err_t e)
         log_warn("consume.not_given_back topic=\"%s\" broker=\"%s\" queue=%d offset=%lld why=\"%s\"", q->topic, q->broker, q->id,
                  (long long)g->held->offset, e ? err_text(e) : "refused");
     err_free(e);
+    g->held->going_back = false;
     if (given && !q->dropped)
         queue_finish(q, g->held);
-    else if (!q->dropped && !atomic_load(&p->stopping))
-        g->failed(q, g->held);
+    else if (!q->dropped && !p->stopping && !g->held->done && !g->held->in_callback) g->failed(q, g->held);
+    if (p->options.ordered) order_kick(q);
     held_unref(g->held);
     free(g);
     work_unref(q);
@@ -89,10 +90,20 @@ static void send_as_new(struct giving_back *g)
     buf_done(&properties);
 }
 
+/* The retry topic of a new group is younger than its first member, who would not look for it again for 20 s. */
+static void find_retries(struct sky_push_consumer *p)
+{
+    LIST_EACH(&p->subs, node) {
+        const struct topic_sub *s = LIST_OWNER(node, struct topic_sub, node);
+        if (s->is_retry && !routes_topic(client_of(p), slice_text(s->topic))->known) rebalance_later(p, FIND_RETRIES_MS);
+    }
+}
+
 static void on_back(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct giving_back *g = ctx;
     if (!e && reply->frame->code == RESPONSE_SUCCESS) {
+        if (!g->queue->consumer->options.ordered) find_retries(g->queue->consumer);
         end(g, true, NULL);
         return;
     }
@@ -108,6 +119,7 @@ void send_back(struct work_queue *q, struct held *h, int32_t delay_level, void (
     struct slice address = routes_address(client_of(p), slice_text(q->broker), 0);
     struct giving_back *g = must_zero(sizeof *g);
     *g = (struct giving_back){work_ref(q), held_ref(h), failed};
+    h->going_back = true;
     push_busy(p);
     if (!address.p) {
         on_back(g, err_new(ERR_NETWORK, "its broker has no master"), NULL);

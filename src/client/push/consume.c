@@ -1,5 +1,8 @@
 #include "client/push/push.h"
 
+#include "codec/body_guests.h"
+#include "os/process.h"
+
 #include <stdlib.h>
 
 enum { AGAIN_MS = 5000, EXPIRED_LEVEL = 3, SUSPEND_MS = 1000 };
@@ -26,14 +29,17 @@ static void run(struct work *w)
     struct job *j = LIST_OWNER(w, struct job, work);
     struct sky_push_consumer *p = j->queue->consumer;
     struct sky_consume_context x = {j};
-    j->skipped = p->stopping || j->queue->dropped || j->expired;
+    j->skipped = p->stopping || j->queue->dropped || j->expired || lacks_lock(j->queue);
     if (j->skipped) return;
     const struct sky_message **messages = must_alloc(j->count * sizeof(struct sky_message *));
     for (size_t i = 0; i < j->count; i++) {
         message_open(j->items[i]->message);
         messages[i] = j->items[i]->message;
+        j->items[i]->in_callback = true;
     }
+    int64_t begun_us = process_mono_us();
     j->result = p->consume(p->user, &x, messages, j->count);
+    j->spent_us = process_mono_us() - begun_us;
     free(messages);
 }
 
@@ -45,12 +51,20 @@ static void count_result(struct job *j)
     p->consumed += (int64_t)fine;
     p->failed += (int64_t)(j->count - fine);
     lock_give(&p->numbers);
+    if (j->queue->dropped) return;
+    struct tally *t = &j->queue->sub->rates.current;
+    j->queue->consumed_ms = tasks_mono_ms(tasks_of(p));
+    t->calls++;
+    t->call_us += j->spent_us;
+    t->consumed += (int64_t)fine;
+    t->failed += (int64_t)(j->count - fine);
 }
 
 static void done(struct work *w)
 {
     struct job *j = LIST_OWNER(w, struct job, work);
     timer_stop(tasks_of(j->queue->consumer), &j->lease);
+    for (size_t i = 0; i < j->count; i++) j->items[i]->in_callback = false;
     if (!j->skipped) count_result(j);
     j->ended(j);
 }
@@ -80,7 +94,7 @@ void job_run(struct work_queue *q, struct held **items, size_t count, void (*end
                       .ended = ended, .succeeded = count, .suspend_ms = SUSPEND_MS};
     for (size_t i = 0; i < count; i++) {
         j->items[i] = held_ref(items[i]);
-        j->items[i]->begun_ms = tasks_mono_ms(tasks_of(q->consumer));
+        j->items[i]->begun_ms = 0;
     }
     timer_init(&j->lease, on_lease_over, j);
     if (q->pops) timer_start(tasks_of(q->consumer), &j->lease, q->consumer->options.pop_invisible_ms);
@@ -124,7 +138,7 @@ static void begin_again(void *ctx)
 static void try_here(struct work_queue *q, struct held *h)
 {
     struct again *a = must_zero(sizeof *a);
-    h->message->arrival->reconsume_times++;
+    if (h->message->arrival->reconsume_times < INT32_MAX) h->message->arrival->reconsume_times++;
     *a = (struct again){.queue = work_ref(q), .held = held_ref(h)};
     list_add(&q->consumer->again, &a->node);
     timer_init(&a->timer, begin_again, a);
@@ -145,7 +159,7 @@ static void handle_item(struct job *j, size_t i, size_t fine)
     struct work_queue *q = j->queue;
     if (i < fine || q->consumer->options.broadcast)
         queue_finish(q, j->items[i]);
-    else if (!j->items[i]->done) send_back(q, j->items[i], j->delay_level, try_here);
+    else if (!j->items[i]->done && !j->items[i]->going_back) send_back(q, j->items[i], j->delay_level, try_here);
 }
 
 static void on_ended(struct job *j)
@@ -163,22 +177,86 @@ static void on_ended(struct job *j)
 
 void consume_begin(struct work_queue *q, struct held **items, size_t count)
 {
-    if (q->consumer->options.ordered)
-        order_kick(q);
+    if (q->consumer->outlet) q->consumer->outlet->arrived(q->consumer);
+    else if (q->consumer->options.ordered) order_kick(q);
     else
         jobs_run(q, items, count, on_ended);
 }
 
-/* The oldest of each queue: those behind it are looked at when it is gone. */
-void consume_expire(struct sky_push_consumer *p)
+/* --- callbacks that take too long --- */
+
+/* Time counts from the first look that finds the message in a callback: waiting for a thread is no failure. */
+static bool is_overdue(const struct sky_push_consumer *p, struct held *h)
 {
     int64_t now = tasks_mono_ms(tasks_of(p));
+    if (h->done || h->going_back || !h->in_callback) return false;
+    if (!h->begun_ms) h->begun_ms = now;
+    return now - h->begun_ms >= p->options.consume_timeout_ms;
+}
+
+/* From the newest to the oldest: the list moves only when its first one is done. */
+static void expire(struct work_queue *q)
+{
+    for (size_t i = q->held.count; i-- > 0;) {
+        struct held *h = q->held.items[q->held.first + i];
+        if (!is_overdue(q->consumer, h)) continue;
+        log_warn("consume.too_long topic=\"%s\" queue=%d offset=%lld", q->topic, q->id, (long long)h->offset);
+        if (q->consumer->options.broadcast) queue_finish(q, h);
+        else send_back(q, h, EXPIRED_LEVEL, try_here);
+    }
+}
+
+void consume_expire(struct sky_push_consumer *p)
+{
     LIST_EACH(&p->queues, node) {
         struct work_queue *q = LIST_OWNER(node, struct work_queue, node);
-        struct held *h = held_at(&q->held, 0);
-        if (q->pops || !h || !h->begun_ms || now - h->begun_ms <= p->options.consume_timeout_ms) continue;
-        log_warn("consume.too_long topic=\"%s\" queue=%d offset=%lld", q->topic, q->id, (long long)h->offset);
-        h->begun_ms = 0;
-        send_back(q, h, EXPIRED_LEVEL, try_here);
+        if (!q->pops) expire(q);
     }
+}
+
+/* --- one message that a tool sends: it belongs to no queue, and is not tried again --- */
+
+struct direct {
+    struct job job;
+    struct sky_push_consumer *consumer;
+    struct sky_message *message;
+    struct call *call;
+};
+
+static void run_direct(struct work *w)
+{
+    struct direct *d = LIST_OWNER(w, struct direct, job.work);
+    const struct sky_message *m = d->message;
+    int64_t begun_us = process_mono_us();
+    message_open(d->message);
+    d->job.result = d->consumer->consume(d->consumer->user, &(struct sky_consume_context){&d->job}, &m, 1);
+    d->job.spent_us = process_mono_us() - begun_us;
+}
+
+static void end_direct(struct work *w)
+{
+    struct direct *d = LIST_OWNER(w, struct direct, job.work);
+    struct sky_push_consumer *p = d->consumer;
+    struct consume_result r = {.auto_commit = true, .order = p->options.ordered, .spent_ms = d->job.spent_us / 1000};
+    r.outcome = d->job.result == SKY_CONSUMED && d->job.succeeded ? CONSUMED : CONSUME_LATER;
+    inquiry_reply(d->call, &consume_result_bean, &r);
+    sky_message_free(d->message);
+    free(d);
+    push_settle(p);
+}
+
+bool consume_directly(struct member *m, struct call *call, const struct message *message, struct slice broker)
+{
+    struct sky_push_consumer *p = consumer_of(m);
+    if (p->outlet) return false;
+    struct direct *d = must_alloc(sizeof *d);
+    char *name = must_dup(broker.p ? broker : SLICE(""));
+    *d = (struct direct){.job = {.work = {.run = run_direct, .done = end_direct}, .count = 1, .succeeded = 1},
+                         .consumer = p,
+                         .message = message_received(message, name),
+                         .call = call};
+    free(name);
+    push_busy(p);
+    pool_run(p->threads, &d->job.work);
+    return true;
 }

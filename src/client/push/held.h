@@ -7,11 +7,15 @@
 
 #include "client/message.h"
 
+#include <stdatomic.h>
+
 struct held {
     struct sky_message *message;
     int64_t offset;
     int64_t bytes;               /* of its body as it came */
-    int64_t begun_ms;            /* mono_ms when a callback got it; 0: none has */
+    int64_t begun_ms;            /* mono_ms when the loop first saw it in a callback; 0: it has not */
+    atomic_bool in_callback;     /* set by the callback's thread, which only reads the message from then on */
+    bool going_back;             /* to its broker */
     unsigned refs;
     bool done;
 };

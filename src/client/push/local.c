@@ -95,7 +95,6 @@ static void on_loaded(struct work *w)
     if (l->failed) log_warn("offsets.not_read path=\"%s\" why=\"%s\"", l->path, err_text(l->failed));
     err_free(l->failed);
     l->failed = NULL;
-    l->is_loaded = true;
     l->loaded(l);
 }
 

@@ -18,7 +18,6 @@ struct local_offsets {
     struct work load;
     err_t failed;                /* of the load */
     void (*loaded)(struct local_offsets *l);
-    bool is_loaded;
 };
 
 /* Reads the file, and then calls `loaded`, also when it cannot be read: that is logged, and the consumer begins as a new one. */

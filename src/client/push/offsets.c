@@ -2,8 +2,6 @@
 
 #include "codec/requests.h"
 
-#include <stdlib.h>
-
 enum { OFFSET_TIMEOUT_MS = 5000, BEGIN_AGAIN_MS = 1000 };
 
 void offset_note(struct work_queue *q, int64_t offset, bool force)
@@ -11,133 +9,154 @@ void offset_note(struct work_queue *q, int64_t offset, bool force)
     if (force || offset > q->commit_offset) q->commit_offset = offset;
 }
 
-static struct message_queue name_of(const struct work_queue *q)
+/* --- requests --- */
+
+static void request(struct member *m, const struct message_queue *q, struct rpc_request r, rpc_done *done, void *ctx)
 {
-    return (struct message_queue){.topic = slice_text(q->topic), .broker = slice_text(q->broker), .queue_id = q->id};
+    r.timeout_ms = OFFSET_TIMEOUT_MS;
+    r.done = done;
+    r.ctx = ctx;
+    routes_request(m->client, q->broker, &r);
 }
 
-static void on_told(void *ctx, err_t e, const struct rpc_reply *reply)
+void offset_store(struct member *m, const struct message_queue *q, int64_t offset, rpc_done *done, void *ctx)
 {
-    (void)reply;
-    err_drop(e, "what is not known to be done is done again by the next member");
-    push_settle(ctx);
+    struct update_offset_header h = {.consumer_group = slice_text(m->group),
+                                     .topic = q->topic,
+                                     .queue_id = q->queue_id,
+                                     .commit_offset = offset,
+                                     .bname = q->broker};
+    request(m, q, (struct rpc_request){REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &h}, done, ctx);
 }
 
-/* At the consumer's end the answer is waited for: brokers that work with several threads would else give the queues to others, who ask
- * where they begin, before they know it. */
-void offset_tell(const struct work_queue *q)
+/* Unless it is `exact`, a broker answers 0 for a group that never committed while the queue is young. */
+static void ask_committed(struct member *m, const struct message_queue *q, bool exact, rpc_done *done, void *ctx)
+{
+    struct query_offset_header h = {
+        .consumer_group = slice_text(m->group), .topic = q->topic, .queue_id = q->queue_id, .bname = q->broker};
+    if (exact) header_set(&h, query_offset, set_zero_if_not_found);
+    request(m, q, (struct rpc_request){REQUEST_QUERY_CONSUMER_OFFSET, &query_offset_kind, &h}, done, ctx);
+}
+
+void offset_ask(struct member *m, const struct message_queue *q, enum sky_offset which, int64_t time_ms, rpc_done *done,
+                void *ctx)
+{
+    if (which == SKY_OFFSET_FIRST) {
+        struct min_offset_header h = {.topic = q->topic, .queue_id = q->queue_id, .bname = q->broker};
+        request(m, q, (struct rpc_request){REQUEST_GET_MIN_OFFSET, &min_offset_kind, &h}, done, ctx);
+    } else if (which == SKY_OFFSET_END) {
+        struct max_offset_header h = {.topic = q->topic, .queue_id = q->queue_id, .bname = q->broker};
+        request(m, q, (struct rpc_request){REQUEST_GET_MAX_OFFSET, &max_offset_kind, &h}, done, ctx);
+    } else if (which == SKY_OFFSET_AT_TIME) {
+        struct search_offset_header h = {.topic = q->topic, .queue_id = q->queue_id, .timestamp = time_ms, .bname = q->broker};
+        request(m, q, (struct rpc_request){REQUEST_SEARCH_OFFSET_BY_TIMESTAMP, &search_offset_kind, &h}, done, ctx);
+    } else ask_committed(m, q, true, done, ctx);
+}
+
+bool offset_is_missing(const struct sky_error *e) { return sky_error_response(e) == RESPONSE_QUERY_NOT_FOUND; }
+
+struct sky_error *offset_read(err_t e, const struct rpc_reply *reply, int64_t *out)
+{
+    struct offset_reply_header h;
+    struct sky_error *failed = error_of_answer(e, reply);
+    if (!failed) failed = sky_error_from(header_decode(&offset_reply_kind, reply->frame, &h));
+    if (failed) return failed;
+    if (h.offset < 0) return error_new(SKY_PROTOCOL, 0, "the server answered with the offset %lld", (long long)h.offset);
+    *out = h.offset;
+    return NULL;
+}
+
+bool offset_tell(struct work_queue *q, rpc_done *done)
 {
     struct sky_push_consumer *p = q->consumer;
-    struct slice address = routes_address(client_of(p), slice_text(q->broker), 0);
-    struct message_queue name = name_of(q);
-    if (q->commit_offset < 0) return;
-    if (p->options.broadcast) {
-        local_put(&p->local, &name, q->commit_offset);
-        return;
-    }
-    if (!address.p) return;
-    struct update_offset_header h = {.consumer_group = slice_text(p->options.group), .topic = slice_text(q->topic), .queue_id = q->id,
-                                     .commit_offset = q->commit_offset, .bname = slice_text(q->broker)};
-    struct rpc_request r = {.code = REQUEST_UPDATE_CONSUMER_OFFSET, .kind = &update_offset_kind, .header = &h, .timeout_ms = OFFSET_TIMEOUT_MS,
-                            .done = p->finished ? on_told : NULL, .ctx = p};
-    if (p->finished) push_busy(p);
-    rpc_peer_request(routes_link(client_of(p), address)->peer, &r);
+    struct message_queue name = queue_name(q);
+    int64_t offset = q->commit_offset >= 0 ? q->commit_offset : q->start_offset;
+    if (offset < 0 || p->options.manual_commit || lacks_lock(q)) return false;
+    if (p->options.broadcast) local_put(&p->local, &name, offset);
+    else offset_store(&p->member, &name, offset, done, q);
+    return !p->options.broadcast;
 }
 
 /* --- where a queue begins: what the group committed, else what was configured --- */
 
-static void begin_at(struct work_queue *q, int64_t offset)
+void offset_seek(struct work_queue *q, int64_t offset)
 {
-    q->next_offset = offset;
-    q->held.next_offset = offset;
+    int64_t messages = q->held.messages, bytes = q->held.bytes;
+    pull_forget(q);
+    held_free_all(&q->held);
+    push_count(q->consumer, q, messages, bytes);
+    q->next_offset = q->held.next_offset = offset;
     log_info("queue.begins topic=\"%s\" broker=\"%s\" queue=%d offset=%lld", q->topic, q->broker, q->id, (long long)offset);
     pull_now(q);
 }
 
-/* It is taken again, with another question, at the next time queues are shared. */
-static void give_up(struct work_queue *q, err_t e, const struct rpc_reply *reply)
+/* Callbacks may be at work on what the queue holds, so it is given back and taken anew. A pull consumer has none. */
+void offset_reset(struct work_queue *q, int64_t offset)
 {
     struct sky_push_consumer *p = q->consumer;
-    log_warn("queue.no_offset topic=\"%s\" broker=\"%s\" queue=%d why=\"%s\" code=%d", q->topic, q->broker, q->id, e ? err_text(e) : "refused",
-             reply ? reply->frame->code : 0);
-    err_free(e);
+    offset_note(q, offset, true);
+    if (p->outlet) {
+        offset_tell(q, NULL);
+        offset_seek(q, offset);
+        return;
+    }
     queue_drop(q);
-    rebalance_later(p, BEGIN_AGAIN_MS);
+    rebalance_later(p, 0);
 }
 
-/* The queue that was asked for; NULL when it was dropped meanwhile. Ends the request. */
-static struct work_queue *asked(void *ctx)
+/* C14: a failure says nothing about the offset. */
+static void ask_later(struct work_queue *q, const struct sky_error *e)
 {
-    struct work_queue *q = ctx;
-    bool gone = q->dropped;
-    work_unref(q);
-    return gone ? NULL : q;
+    log_warn("queue.no_offset topic=\"%s\" broker=\"%s\" queue=%d why=\"%s\"", q->topic, q->broker, q->id, sky_error_text(e));
+    pull_later(q, BEGIN_AGAIN_MS);
 }
 
+/* The start is stored at once: the next owner would find a later end of the queue, and miss what came in between. */
 static void on_start(void *ctx, err_t e, const struct rpc_reply *reply)
 {
-    struct sky_push_consumer *p = ((struct work_queue *)ctx)->consumer;
-    struct work_queue *q = asked(ctx);
-    struct offset_reply_header h = {.offset = -1};
-    if (!e && reply->frame->code == RESPONSE_SUCCESS) e = header_decode(&offset_reply_kind, reply->frame, &h);
-    if (q && !e && h.offset >= 0) begin_at(q, h.offset);
-    else if (q) give_up(q, e, reply);
-    else err_drop(e, "the queue is somebody else's");
-    push_settle(p);
-}
-
-static void ask(struct work_queue *q, int32_t code, const struct header_kind *kind, const void *header, rpc_done *done)
-{
-    struct sky_push_consumer *p = q->consumer;
-    struct slice address = routes_address(client_of(p), slice_text(q->broker), 0);
-    struct rpc_request r = {.code = code, .kind = kind, .header = header, .timeout_ms = OFFSET_TIMEOUT_MS, .done = done, .ctx = work_ref(q)};
-    push_busy(p);
-    if (address.p) rpc_peer_request(routes_link(client_of(p), address)->peer, &r);
-    else done(q, err_new(ERR_NETWORK, "its broker has no master"), NULL);
+    struct work_queue *q = pulling_end(ctx);
+    int64_t offset = -1;
+    struct sky_error *failed = offset_read(e, reply, &offset);
+    if (q && failed) ask_later(q, failed);
+    else if (q) {
+        q->start_offset = offset;
+        offset_tell(q, NULL);
+        offset_seek(q, offset);
+    }
+    sky_error_free(failed);
 }
 
 /* Facts: docs/protocol/semantics.md 6.1 */
 static void ask_start(struct work_queue *q)
 {
     const struct sky_push_consumer_options *o = &q->consumer->options;
-    struct slice topic = slice_text(q->topic), broker = slice_text(q->broker);
-    if (o->start == SKY_START_FIRST || (o->start == SKY_START_LAST && q->sub->is_retry)) {
-        begin_at(q, 0);
-    } else if (o->start == SKY_START_AT_TIME && !q->sub->is_retry) {
-        struct search_offset_header h = {.topic = topic, .queue_id = q->id, .timestamp = o->start_ms, .bname = broker};
-        ask(q, REQUEST_SEARCH_OFFSET_BY_TIMESTAMP, &search_offset_kind, &h, on_start);
-    } else {
-        struct max_offset_header h = {.topic = topic, .queue_id = q->id, .bname = broker};
-        ask(q, REQUEST_GET_MAX_OFFSET, &max_offset_kind, &h, on_start);
-    }
+    struct message_queue name = queue_name(q);
+    enum sky_offset which = o->start == SKY_START_AT_TIME && !q->sub->is_retry ? SKY_OFFSET_AT_TIME : SKY_OFFSET_END;
+    if (o->start == SKY_START_FIRST || (o->start == SKY_START_LAST && q->sub->is_retry)) offset_seek(q, 0);
+    else offset_ask(&q->consumer->member, &name, which, o->start_ms, on_start, pulling_begin(q));
+}
+
+static void begin_with(struct work_queue *q, int64_t committed)
+{
+    q->commit_offset = committed;
+    if (committed >= 0) offset_seek(q, committed);
+    else ask_start(q);
 }
 
 static void on_committed(void *ctx, err_t e, const struct rpc_reply *reply)
 {
-    struct sky_push_consumer *p = ((struct work_queue *)ctx)->consumer;
-    struct work_queue *q = asked(ctx);
-    struct query_offset_reply_header h = {.offset = -1};
-    bool none = !e && reply->frame->code == RESPONSE_QUERY_NOT_FOUND;
-    if (!e && reply->frame->code == RESPONSE_SUCCESS) e = header_decode(&query_offset_reply_kind, reply->frame, &h);
-    if (!q) err_drop(e, "the queue is somebody else's");
-    else if (none) ask_start(q);
-    else if (!e && h.offset >= 0) {
-        q->commit_offset = h.offset;
-        begin_at(q, h.offset);
-    } else give_up(q, e, reply);
-    push_settle(p);
+    struct work_queue *q = pulling_end(ctx);
+    int64_t committed = -1;
+    struct sky_error *failed = offset_read(e, reply, &committed);
+    if (q && failed && !offset_is_missing(failed)) ask_later(q, failed);
+    else if (q) begin_with(q, committed);
+    sky_error_free(failed);
 }
 
 void offset_begin(struct work_queue *q)
 {
-    const struct sky_push_consumer_options *o = &q->consumer->options;
-    struct message_queue name = name_of(q);
-    if (o->broadcast) {
-        q->commit_offset = local_get(&q->consumer->local, &name);
-        if (q->commit_offset >= 0) begin_at(q, q->commit_offset);
-        else ask_start(q);
-        return;
-    }
-    struct query_offset_header h = {.consumer_group = slice_text(o->group), .topic = slice_text(q->topic), .queue_id = q->id, .bname = slice_text(q->broker)};
-    ask(q, REQUEST_QUERY_CONSUMER_OFFSET, &query_offset_kind, &h, on_committed);
+    struct sky_push_consumer *p = q->consumer;
+    struct message_queue name = queue_name(q);
+    if (!p->options.broadcast) ask_committed(&p->member, &name, false, on_committed, pulling_begin(q));
+    else begin_with(q, local_get(&p->local, &name));
 }

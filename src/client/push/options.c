@@ -18,6 +18,8 @@ struct sky_push_consumer_options *sky_push_consumer_options_new(const char *grou
         .consume_timeout_ms = 900000,
         .pop_invisible_ms = 60000,
         .pop_messages = 96,
+        .hold_ms = 15000,
+        .pull_timeout_ms = 30000,
     };
     return o;
 }
@@ -25,6 +27,7 @@ struct sky_push_consumer_options *sky_push_consumer_options_new(const char *grou
 void sky_push_consumer_options_free(struct sky_push_consumer_options *o)
 {
     if (!o) return;
+    strategy_done(&o->strategy);
     free(o->group);
     free(o->offset_folder);
     free(o);
@@ -97,14 +100,37 @@ struct sky_error *sky_push_consumer_options_set_consume_timeout_ms(struct sky_pu
 struct sky_error *sky_push_consumer_options_set_allocation(struct sky_push_consumer_options *o, enum sky_allocation how)
 {
     struct sky_error *e = option_range("allocation", how, SKY_ALLOCATE_AVERAGE, SKY_ALLOCATE_HASH);
-    if (!e) o->allocation = how;
-    return e;
+    return e ? e : sky_strategy_set_allocation(&o->strategy, how);
 }
 
 void sky_push_consumer_options_set_allocator(struct sky_push_consumer_options *o, sky_allocate_fn *allocate, void *user)
 {
-    o->allocate = allocate;
-    o->allocate_user = user;
+    sky_strategy_set_allocator(&o->strategy, allocate, user);
+}
+
+void sky_push_consumer_options_set_strategy(struct sky_push_consumer_options *o, const struct sky_strategy *s)
+{
+    strategy_done(&o->strategy);
+    strategy_copy(s, &o->strategy);
+}
+
+void sky_push_consumer_options_set_assignment_listener(struct sky_push_consumer_options *o, sky_assignment_fn *listener,
+                                                       void *user)
+{
+    o->listener = listener;
+    o->listener_user = user;
+}
+
+struct sky_error *sky_push_consumer_options_set_pull_times(struct sky_push_consumer_options *o, int64_t hold_ms,
+                                                           int64_t timeout_ms)
+{
+    struct sky_error *e = option_range("hold_ms", hold_ms, 1000, 60000);
+    if (!e && timeout_ms <= hold_ms)
+        e = error_new(SKY_INVALID, 0, "a broker holds a pull for %lld ms: raise timeout_ms, now %lld, above that",
+                      (long long)hold_ms, (long long)timeout_ms);
+    if (!e) e = option_i64("timeout_ms", timeout_ms, hold_ms + 1, 110000, &o->pull_timeout_ms);
+    if (!e) o->hold_ms = hold_ms;
+    return e;
 }
 
 void sky_push_consumer_options_set_server_assignment(struct sky_push_consumer_options *o, bool by_server)

@@ -7,10 +7,15 @@
 #include <stdlib.h>
 
 enum {
-    SUSPEND_MS = 15000, PULL_TIMEOUT_MS = 30000,   /* the server holds it so long; then there must be an answer */
-    FULL_PAUSE_MS = 50, BUSY_PAUSE_MS = 20, ERROR_PAUSE_MS = 1000, UNLOCKED_PAUSE_MS = 3000, SUSPENDED_PAUSE_MS = 1000,
+    FULL_PAUSE_MS = 50,
+    BUSY_PAUSE_MS = 20,
+    ERROR_PAUSE_MS = 1000,
+    UNLOCKED_PAUSE_MS = 3000,
+    SUSPENDED_PAUSE_MS = 1000,
     BATCH_BYTES = 256 << 10,
-    FLAG_COMMIT = 1, FLAG_SUSPEND = 2,
+    FLAG_COMMIT = 1,
+    FLAG_SUSPEND = 2,
+    FLAG_SUBSCRIPTION = 4,
 };
 
 /* One pull under way. Its queue may be dropped before the answer comes. */
@@ -48,9 +53,9 @@ static int64_t pause_of(const struct work_queue *q)
 {
     const struct sky_push_consumer_options *o = &q->consumer->options;
     size_t queues = (size_t)q->consumer->queue_count;
-    if (q->consumer->suspended) return SUSPENDED_PAUSE_MS;
+    if (q->consumer->suspended || q->paused) return SUSPENDED_PAUSE_MS;
     if (q->pops) return q->held.messages > o->pop_messages ? FULL_PAUSE_MS : 0;
-    if (o->ordered && !q->locked) return UNLOCKED_PAUSE_MS;
+    if (lacks_lock(q)) return UNLOCKED_PAUSE_MS;
     if (q->held.messages > limit_of(o->queue_messages, o->topic_messages, queues)) return FULL_PAUSE_MS;
     if (q->held.bytes > limit_of(o->queue_mib, o->topic_mib, queues) << 20) return FULL_PAUSE_MS;
     if (!o->ordered && held_span(&q->held) > o->queue_span) return FULL_PAUSE_MS;
@@ -80,13 +85,13 @@ static void take_batch(struct work_queue *q, const struct message *m)
     if (broken) log_warn("pull.broken_batch topic=\"%s\" queue=%d offset=%lld", q->topic, q->id, (long long)m->queue_offset);
 }
 
-static void take_records(struct work_queue *q, struct slice body)
+static bool take_records(struct work_queue *q, struct slice body)
 {
     while (body.n) {
         struct message m;
         if (record_read(body, &m) != RECORD_WHOLE) {
             log_warn("pull.broken_record topic=\"%s\" queue=%d bytes=%zu", q->topic, q->id, body.n);
-            return;
+            return false;
         }
         if (m.sys_flag & SYS_FLAG_INNER_BATCH)
             take_batch(q, &m);
@@ -94,33 +99,43 @@ static void take_records(struct work_queue *q, struct slice body)
             take(q, &m);
         body = slice_skip(body, record_read_size(&m));
     }
+    return true;
 }
 
-static void on_found(struct work_queue *q, struct slice body)
+/* False: not all of it could be read, and the rest must not be passed over. */
+static bool on_found(struct work_queue *q, struct slice body)
 {
     int64_t messages = q->held.messages, bytes = q->held.bytes;
-    take_records(q, body);
+    bool whole = take_records(q, body);
     push_count(q->consumer, q, messages, bytes);
     size_t count = (size_t)(q->held.messages - messages);
     if (count) consume_begin(q, held_newest(&q->held, count), count);
+    return whole;
 }
 
 /* The server knows better where the queue goes on: it begins anew there, with nothing of what it holds. */
 static void on_moved(struct work_queue *q, int64_t offset)
 {
-    struct sky_push_consumer *p = q->consumer;
     log_warn("pull.moved topic=\"%s\" broker=\"%s\" queue=%d from=%lld to=%lld", q->topic, q->broker, q->id, (long long)q->next_offset, (long long)offset);
-    offset_note(q, offset, true);
-    queue_drop(q);
-    rebalance_later(p, 0);
+    offset_reset(q, offset);
 }
 
 static void go_on(struct work_queue *q, const struct pull_reply_header *h)
 {
     q->next_offset = h->next_begin_offset;
     q->read_from = h->suggest_which_broker_id;
-    if (!q->held.count) offset_note(q, q->next_offset, false);   /* what was passed over is done too */
+    if (q->held.next_offset < q->next_offset) q->held.next_offset = q->next_offset; /* what was passed over is done too */
+    if (!q->held.count && !q->consumer->outlet) offset_note(q, q->next_offset, false);
     pull_now(q);
+}
+
+/* A broker that restarted has forgotten the subscription. One heartbeat serves all queues that find it out. */
+static void remind(struct sky_push_consumer *p)
+{
+    int64_t now = tasks_mono_ms(tasks_of(p));
+    if (now < p->remind_ms) return;
+    p->remind_ms = now + ERROR_PAUSE_MS;
+    heartbeat_soon(client_of(p));
 }
 
 static void on_answer(struct work_queue *q, const struct frame *f)
@@ -131,7 +146,8 @@ static void on_answer(struct work_queue *q, const struct frame *f)
     if (!found && !moved && code != RESPONSE_PULL_NOT_FOUND && code != RESPONSE_PULL_RETRY_IMMEDIATELY) {
         log_warn("pull.refused topic=\"%s\" broker=\"%s\" queue=%d code=%d why=\"%.*s\"", q->topic, q->broker, q->id, code, SLICE_ARG(f->remark));
         q->read_from = 0;
-        pull_later(q, code == RESPONSE_SYSTEM_BUSY ? BUSY_PAUSE_MS : ERROR_PAUSE_MS);
+        if (code == RESPONSE_SUBSCRIPTION_NOT_EXIST || code == RESPONSE_SUBSCRIPTION_NOT_LATEST) remind(q->consumer);
+        pull_later(q, code == RESPONSE_SYSTEM_BUSY || code == RESPONSE_FLOW_CONTROL ? BUSY_PAUSE_MS : ERROR_PAUSE_MS);
         return;
     }
     err_t e = header_decode(&pull_reply_kind, f, &h);
@@ -147,8 +163,8 @@ static void on_answer(struct work_queue *q, const struct frame *f)
         on_moved(q, h.next_begin_offset);
         return;
     }
-    if (found) on_found(q, f->body);
-    go_on(q, &h);
+    if (!found || on_found(q, f->body)) go_on(q, &h);
+    else pull_later(q, ERROR_PAUSE_MS);
 }
 
 static void on_pulled(void *ctx, err_t e, const struct rpc_reply *reply)
@@ -174,7 +190,8 @@ static void request(struct work_queue *q, struct slice address)
 {
     const struct sky_push_consumer_options *o = &q->consumer->options;
     struct pulling *x = pulling_begin(q);
-    bool commits = !o->broadcast && q->commit_offset > 0 && q->read_from == 0;
+    bool commits = !o->broadcast && !q->consumer->outlet && q->commit_offset > 0 &&
+                   slice_eq(address, routes_address(client_of(q->consumer), slice_text(q->broker), 0));
     struct pull_header h = {
         .consumer_group = slice_text(o->group),
         .topic = slice_text(q->topic),
@@ -184,27 +201,36 @@ static void request(struct work_queue *q, struct slice address)
         .max_msg_bytes = BATCH_BYTES,
         .sys_flag = FLAG_SUSPEND | (commits ? FLAG_COMMIT : 0),
         .commit_offset = commits ? q->commit_offset : 0,
-        .suspend_timeout_millis = SUSPEND_MS,
+        .suspend_timeout_millis = o->hold_ms,
         .sub_version = q->sub->selection.data.version,
         .expression_type = q->sub->selection.data.type,
         .bname = slice_text(q->broker),
     };
     header_set(&h, pull, max_msg_bytes);
-    struct rpc_request r = {.code = REQUEST_PULL_MESSAGE, .kind = &pull_kind, .header = &h, .timeout_ms = PULL_TIMEOUT_MS, .done = on_pulled, .ctx = x};
+    if (q->consumer->outlet) { /* it may be in no heartbeat */
+        h.sys_flag |= FLAG_SUBSCRIPTION;
+        h.subscription = q->sub->selection.data.expression;
+    }
+    struct rpc_request r = {.code = REQUEST_PULL_MESSAGE,
+                            .kind = &pull_kind,
+                            .header = &h,
+                            .timeout_ms = o->pull_timeout_ms,
+                            .done = on_pulled,
+                            .ctx = x};
     rpc_peer_request(routes_link(client_of(q->consumer), address)->peer, &r);
 }
 
 void pull_now(struct work_queue *q)
 {
-    if (q->dropped || q->pulling || q->next_offset < 0 || atomic_load(&q->consumer->stopping)) return;
+    if (q->dropped || q->pulling || atomic_load(&q->consumer->stopping)) return;
     q->pulled_ms = tasks_mono_ms(tasks_of(q->consumer));
-    int64_t pause = pause_of(q);
+    int64_t pause = q->next_offset < 0 ? 0 : pause_of(q);
     struct slice broker = slice_text(q->broker), address = routes_address(client_of(q->consumer), broker, q->read_from);
-    if (!address.p) address = routes_address(client_of(q->consumer), broker, 0);
+    if (!address.p) address = routes_any_address(client_of(q->consumer), broker);
     if (!pause && !address.p) pause = ERROR_PAUSE_MS;
     if (pause) pull_later(q, pause);
-    else if (q->pops)
-        popping_request(q);
+    else if (q->next_offset < 0) offset_begin(q);
+    else if (q->pops) popping_request(q);
     else request(q, address);
 }
 

@@ -5,7 +5,14 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { REBALANCE_MS = 20000, FIRST_PERSIST_MS = 10000, PERSIST_MS = 5000, RELOCK_MS = 20000, FIRST_RELOCK_MS = 1000, EXPIRE_MS = 60000 };
+enum {
+    REBALANCE_MS = 20000,
+    FIRST_PERSIST_MS = 10000,
+    PERSIST_MS = 5000,
+    RELOCK_MS = 20000,
+    FIRST_RELOCK_MS = 1000,
+    EXPIRE_LOOKS = 10
+};
 
 /* --- queues and numbers --- */
 
@@ -41,6 +48,12 @@ int32_t push_max_reconsume_times(const struct sky_push_consumer *p)
 void push_count(struct sky_push_consumer *p, const struct work_queue *q, int64_t messages_before, int64_t bytes_before)
 {
     int64_t more = q->held.messages - messages_before;
+    if (more > 0) {
+        struct tally *t = &q->sub->rates.current;
+        t->pulls++;
+        t->pulled += more;
+        t->pull_ms += tasks_mono_ms(tasks_of(p)) - q->pulled_ms;
+    }
     lock_take(&p->numbers);
     if (more > 0) p->pulled += more;
     p->waiting_messages += more;
@@ -80,22 +93,25 @@ struct topic_sub *push_sub(struct sky_push_consumer *p, struct slice topic)
 
 void sub_free(struct topic_sub *s)
 {
+    sky_queues_free(s->announced);
     selection_done(&s->selection);
     free(s->topic);
     free(s);
 }
 
-/* Takes the contents of `fresh`. */
-static void put_sub(struct sky_push_consumer *p, struct selection *fresh)
+struct topic_sub *sub_put(struct sky_push_consumer *p, struct selection *fresh)
 {
     struct slice topic = fresh->data.topic;
     struct topic_sub *s = push_sub(p, topic);
     if (!s) {
         s = must_alloc(sizeof *s);
         *s = (struct topic_sub){.consumer = p, .topic = must_dup(topic), .is_retry = topic_name_is_retry(topic)};
+        s->rates.current.since_ms = tasks_mono_ms(tasks_of(p));
         list_add(&p->subs, &s->node);
     }
     selection_replace(&s->selection, fresh, tasks_wall_ms(tasks_of(p)));
+    s->assigned = false;
+    return s;
 }
 
 static void remove_sub(struct topic_sub *s)
@@ -111,7 +127,7 @@ static void remove_sub(struct topic_sub *s)
 static void apply_subscribe(struct errand *x)
 {
     struct sky_push_consumer *p = consumer_of(x->member);
-    put_sub(p, &((struct change *)x)->selection);
+    sub_put(p, &((struct change *)x)->selection);
     heartbeat_soon(client_of(p));
     rebalance_later(p, 0);
     errand_end(x, NULL);
@@ -146,7 +162,7 @@ static void subscribe_retries(struct sky_push_consumer *p)
     struct selection all = {.arena = ARENA_EMPTY};
     retry_topic_name(slice_text(p->options.group), &topic);
     err_drop(subscription_parse(arena_copy(&all.arena, buf_slice(&topic)), SLICE("*"), &all.arena, &all.data), "* is right");
-    put_sub(p, &all);
+    sub_put(p, &all);
     buf_done(&topic);
 }
 
@@ -184,22 +200,23 @@ static void on_rebalance(void *ctx)
 static void on_persist(void *ctx)
 {
     struct sky_push_consumer *p = ctx;
-    LIST_EACH(&p->queues, node) offset_tell(LIST_OWNER(node, struct work_queue, node));
+    LIST_EACH(&p->queues, node) offset_tell(LIST_OWNER(node, struct work_queue, node), NULL);
+    LIST_EACH(&p->subs, node) rates_turn(&LIST_OWNER(node, struct topic_sub, node)->rates, tasks_mono_ms(tasks_of(p)));
     timer_start(tasks_of(p), &p->persist, PERSIST_MS);
 }
 
 static void on_relock(void *ctx)
 {
     struct sky_push_consumer *p = ctx;
-    order_relock(p);
     timer_start(tasks_of(p), &p->relock, RELOCK_MS);
+    order_relock(p);
 }
 
 static void on_expire(void *ctx)
 {
     struct sky_push_consumer *p = ctx;
     consume_expire(p);
-    timer_start(tasks_of(p), &p->expire, p->options.consume_timeout_ms < EXPIRE_MS ? p->options.consume_timeout_ms : EXPIRE_MS);
+    timer_start(tasks_of(p), &p->expire, p->options.consume_timeout_ms / EXPIRE_LOOKS);
 }
 
 /* --- as a member of the client --- */
@@ -207,7 +224,7 @@ static void on_expire(void *ctx)
 static void on_offsets(struct local_offsets *l)
 {
     struct sky_push_consumer *p = LIST_OWNER(l, struct sky_push_consumer, local);
-    rebalance_later(p, 0);
+    errands_admit(&p->member);
     push_settle(p);
 }
 
@@ -219,6 +236,7 @@ static void open_offsets(struct sky_push_consumer *p)
     else buf_printf(&folder, "%s/.rocketmq_offsets", home && *home ? home : ".");
     buf_put_u8(&folder, 0);
     push_busy(p);
+    p->member.preparing = true;
     local_open(&p->local, client_of(p)->fs, tasks_of(p), (const char *)folder.p, client_of(p)->id, p->options.group, on_offsets);
     buf_done(&folder);
 }
@@ -237,9 +255,9 @@ static void join(struct member *m)
     struct tasks *t = tasks_of(p);
     timer_start(t, &p->rebalance, REBALANCE_MS);
     timer_start(t, &p->persist, FIRST_PERSIST_MS);
-    if (p->options.ordered) timer_start(t, &p->relock, FIRST_RELOCK_MS);
-    else timer_start(t, &p->expire, p->options.consume_timeout_ms < EXPIRE_MS ? p->options.consume_timeout_ms : EXPIRE_MS);
-    if (!p->options.broadcast) subscribe_retries(p);
+    if (needs_locks(p)) timer_start(t, &p->relock, FIRST_RELOCK_MS);
+    if (!p->options.ordered && !p->outlet) timer_start(t, &p->expire, p->options.consume_timeout_ms / EXPIRE_LOOKS);
+    if (!p->options.broadcast && !p->outlet) subscribe_retries(p);
 }
 
 static void leave(struct member *m)
@@ -247,8 +265,9 @@ static void leave(struct member *m)
     struct sky_push_consumer *p = consumer_of(m);
     atomic_store(&p->stopping, true);
     LIST_EACH(&p->queues, node) pull_forget(LIST_OWNER(node, struct work_queue, node));
-    struct timer *const timers[] = {&p->rebalance, &p->persist, &p->relock, &p->expire};
-    for (size_t i = 0; i < 4; i++) timer_stop(tasks_of(p), timers[i]);
+    timer_stop(tasks_of(p), &p->rebalance);
+    timer_stop(tasks_of(p), &p->expire);
+    if (p->outlet) p->outlet->leave(p);
     consume_give_up(p);
 }
 
@@ -256,6 +275,8 @@ static void leave(struct member *m)
 static void finish(struct sky_push_consumer *p)
 {
     p->finished = true;
+    timer_stop(tasks_of(p), &p->persist);
+    timer_stop(tasks_of(p), &p->relock);
     LIST_EACH(&p->queues, node) queue_drop(LIST_OWNER(node, struct work_queue, node));
     if (!p->local.path) return;
     p->saved.done = on_saved;
@@ -266,21 +287,38 @@ static void finish(struct sky_push_consumer *p)
 static bool is_idle(const struct member *m)
 {
     struct sky_push_consumer *p = consumer_of(m);
-    if (!p->busy && !p->finished) finish(p);
+    if (!p->busy && !p->finished) {
+        p->busy++; /* a request that fails at once must not end the consumer under our feet */
+        finish(p);
+        p->busy--;
+    }
     return !p->busy;
 }
 
 static void gone(struct member *m) { local_close(&consumer_of(m)->local); }
 
+/* A pull consumer that only has queues of its own choice would take a share of the group's, and never read it. */
+static bool is_in_group(const struct sky_push_consumer *p)
+{
+    LIST_EACH(&p->subs, node) {
+        if (!LIST_OWNER(node, struct topic_sub, node)->assigned) return true;
+    }
+    return !p->outlet;
+}
+
 static void describe(const struct member *m, struct arena *arena, struct heartbeat *h)
 {
     static const int32_t from[] = {[SKY_START_LAST] = FROM_LAST_OFFSET, [SKY_START_FIRST] = FROM_FIRST_OFFSET, [SKY_START_AT_TIME] = FROM_TIMESTAMP};
     const struct sky_push_consumer *p = consumer_of(m);
+    if (!is_in_group(p)) return;
     struct heartbeat_consumer *c = arena_list_add(arena, (void **)&h->consumers.items, &h->consumers.count, sizeof *c);
     if (!c) return;
-    *c = (struct heartbeat_consumer){.group = slice_text(m->group), .type = CONSUME_PASSIVELY, .from = from[p->options.start],
+    *c = (struct heartbeat_consumer){.group = slice_text(m->group),
+                                     .type = p->outlet ? CONSUME_ACTIVELY : CONSUME_PASSIVELY,
+                                     .from = from[p->options.start],
                                      .model = p->options.broadcast ? MODEL_BROADCASTING : MODEL_CLUSTERING};
     LIST_EACH(&p->subs, node) {
+        if (LIST_OWNER(node, struct topic_sub, node)->assigned) continue;
         struct subscription *s = arena_list_add(arena, (void **)&c->subscriptions.items, &c->subscriptions.count, sizeof *s);
         if (s) *s = LIST_OWNER(node, struct topic_sub, node)->selection.data;
     }
@@ -304,14 +342,20 @@ static void offsets_reset(struct member *m, struct slice topic, const struct off
         struct work_queue *q = queue_find(p, r->queue.topic, r->queue.broker, r->queue.queue_id);
         if (!q || q->pops || !slice_eq(r->queue.topic, topic) || r->offset < 0) continue;
         log_info("queue.reset topic=\"%s\" broker=\"%s\" queue=%d offset=%lld", q->topic, q->broker, q->id, (long long)r->offset);
-        offset_note(q, r->offset, true);
-        queue_drop(q);
+        offset_reset(q, r->offset);
     }
-    rebalance_later(p, 0);
 }
 
-static const struct member_ops ops = {.offsets_reset = offsets_reset, .gone = gone, .describe = describe, .is_idle = is_idle, .join = join, .leave = leave, .route_changed = route_changed,
-                                      .members_changed = members_changed};
+static const struct member_ops ops = {.offsets_reset = offsets_reset,
+                                      .gone = gone,
+                                      .describe = describe,
+                                      .is_idle = is_idle,
+                                      .join = join,
+                                      .leave = leave,
+                                      .route_changed = route_changed,
+                                      .members_changed = members_changed,
+                                      .report = push_report,
+                                      .consume_directly = consume_directly};
 
 /* --- life --- */
 
@@ -325,53 +369,62 @@ static void push_free(struct sky_push_consumer *p)
     pool_free(p->threads);
     subs_free(&p->subs);
     lock_done(&p->numbers);
+    strategy_done(&p->options.strategy);
     free(p->options.group);
     free(p->options.offset_folder);
     member_done(&p->member);
     free(p);
 }
 
-static struct sky_push_consumer *push_new(const struct sky_push_consumer_options *o, sky_consume_fn *consume, void *user)
+static void push_init(struct sky_push_consumer *p, const struct sky_push_consumer_options *o)
 {
-    struct sky_push_consumer *p = must_zero(sizeof *p);
     p->options = *o;
     p->options.group = must_strdup(o->group);
     p->options.offset_folder = o->offset_folder ? must_strdup(o->offset_folder) : NULL;
     if (o->ordered || o->broadcast) p->options.server_assignment = false;
-    p->consume = consume;
-    p->user = user;
+    strategy_copy(&o->strategy, &p->options.strategy);
     atomic_init(&p->stopping, false);
     lock_init(&p->numbers);
     list_init(&p->subs);
     list_init(&p->queues);
+    list_init(&p->parting);
     list_init(&p->again);
     timer_init(&p->rebalance, on_rebalance, p);
     timer_init(&p->persist, on_persist, p);
     timer_init(&p->relock, on_relock, p);
     timer_init(&p->expire, on_expire, p);
-    return p;
 }
 
-struct sky_error *sky_push_consumer_open(struct sky_client *c, const struct sky_push_consumer_options *o, sky_consume_fn *consume, void *user,
-                                         struct sky_push_consumer **out)
+struct sky_error *push_open(struct sky_client *c, const struct sky_push_consumer_options *o, struct sky_push_consumer *p)
 {
     err_t e = group_name_check(slice_text(o->group));
-    if (e) return sky_error_from(e);
-    if (!consume) return error_new(SKY_INVALID, 0, "a consumer needs a callback");
-    if (o->server_assignment && (o->allocate || o->allocation > SKY_ALLOCATE_CIRCLE))
-        return error_new(SKY_INVALID, 0, "brokers assign queues by the average or the circle strategy only");
-    struct sky_push_consumer *p = push_new(o, consume, user);
+    if (e) {
+        free(p);
+        return sky_error_from(e);
+    }
+    push_init(p, o);
     member_init(&p->member, c, &ops, o->group);
     e = client_pool(c, "skylark-use", o->threads, &p->threads);
     if (!e) e = member_open(&p->member);
-    if (e) {
-        push_free(p);
-        struct sky_error *failed = error_new(err_code(e) == ERR_CLOSED ? SKY_CLOSED : SKY_INTERNAL, 0, "%s", err_text(e));
-        err_free(e);
-        return failed;
-    }
-    *out = p;
-    return NULL;
+    if (!e) return NULL;
+    push_free(p);
+    struct sky_error *failed = error_new(err_code(e) == ERR_CLOSED ? SKY_CLOSED : SKY_INTERNAL, 0, "%s", err_text(e));
+    err_free(e);
+    return failed;
+}
+
+struct sky_error *sky_push_consumer_open(struct sky_client *c, const struct sky_push_consumer_options *o, sky_consume_fn *consume,
+                                         void *user, struct sky_push_consumer **out)
+{
+    if (!consume) return error_new(SKY_INVALID, 0, "a consumer needs a callback");
+    if (o->server_assignment && !strategy_name(&o->strategy).n)
+        return error_new(SKY_INVALID, 0, "brokers assign queues by the average or the circle strategy only");
+    struct sky_push_consumer *p = must_zero(sizeof *p);
+    p->consume = consume;
+    p->user = user;
+    struct sky_error *e = push_open(c, o, p);
+    if (!e) *out = p;
+    return e;
 }
 
 void push_consumer_shutdown_begin(struct sky_push_consumer *p, void (*done)(void *), void *ctx) { member_close(&p->member, done, ctx); }
@@ -383,10 +436,15 @@ struct sky_error *sky_push_consumer_shutdown(struct sky_push_consumer *p)
     return member_shutdown(&p->member);
 }
 
+struct sky_error *sky_push_consumer_shutdown_async(struct sky_push_consumer *p, sky_done_fn *done, void *user)
+{
+    return member_shutdown_async(&p->member, done, user);
+}
+
 void sky_push_consumer_free(struct sky_push_consumer *p)
 {
     if (!p) return;
-    assert(!pool_is_mine(p->threads) && "a consumer is not freed by its callback");
+    assert(!pool_is_mine(p->threads) && !client_is_callback(client_of(p)) && "a consumer is not freed by a callback");
     sky_error_free(sky_push_consumer_shutdown(p));
     push_free(p);
 }

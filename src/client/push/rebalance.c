@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-enum { UNBALANCED_MS = 1000, PULL_EXPIRES_MS = 120000, MEMBERS_MAX = 100000 };
+enum { UNBALANCED_MS = 1000, MEMBERS_MAX = 100000 };
 
 /* What one topic has, and who shares it. */
 struct shares {
@@ -19,13 +19,18 @@ struct shares {
 
 /* --- queues that come and go --- */
 
-struct work_queue *queue_find(struct sky_push_consumer *p, struct slice topic, struct slice broker, int32_t id)
+static struct work_queue *find_in(struct list *queues, struct slice topic, struct slice broker, int32_t id)
 {
-    LIST_EACH(&p->queues, node) {
+    LIST_EACH(queues, node) {
         struct work_queue *q = LIST_OWNER(node, struct work_queue, node);
         if (q->id == id && slice_eq(slice_text(q->broker), broker) && slice_eq(slice_text(q->topic), topic)) return q;
     }
     return NULL;
+}
+
+struct work_queue *queue_find(struct sky_push_consumer *p, struct slice topic, struct slice broker, int32_t id)
+{
+    return find_in(&p->queues, topic, broker, id);
 }
 
 static void pull_again(void *ctx) { pull_now(ctx); }
@@ -34,6 +39,11 @@ static void kick(void *ctx) { order_kick(ctx); }
 static void queue_add(struct topic_sub *s, const struct message_queue *m, bool pops)
 {
     struct sky_push_consumer *p = s->consumer;
+    struct work_queue *old = s->assigned ? NULL : find_in(&p->parting, slice_text(s->topic), m->broker, m->queue_id);
+    if (old) { /* it would read an older offset, and lose its new lock to the old one's release */
+        old->wanted = true;
+        return;
+    }
     struct work_queue *q = must_zero(sizeof *q);
     *q = (struct work_queue){.consumer = p,
                              .sub = s,
@@ -45,16 +55,44 @@ static void queue_add(struct topic_sub *s, const struct message_queue *m, bool p
                              .next_offset = pops ? 0 : -1,
                              .commit_offset = -1,
                              .pulled_ms = tasks_mono_ms(tasks_of(p))};
+    q->start_offset = -1;
+    q->consumed_ms = q->locked_ms = q->pulled_ms;
     held_init(&q->held);
     timer_init(&q->again, pull_again, q);
     timer_init(&q->resume, kick, q);
     list_add(&p->queues, &q->node);
     p->queue_count++;
-    if (pops)
-        pull_now(q);
-    else if (p->options.ordered)
-        order_lock(q);
-    else offset_begin(q);
+    if (needs_locks(p)) order_lock(q);
+    else pull_now(q);
+}
+
+static void on_parted(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct work_queue *q = ctx;
+    struct sky_push_consumer *p = q->consumer;
+    (void)reply;
+    err_drop(e, "a lock ends by itself");
+    if (q->wanted) rebalance_later(p, 0);
+    list_remove(&q->node);
+    work_unref(q);
+    push_settle(p);
+}
+
+void queue_release(struct work_queue *q)
+{
+    if (!q->told || q->running) return;
+    if (needs_locks(q->consumer)) order_unlock(q, on_parted);
+    else on_parted(q, NULL, NULL);
+}
+
+/* The answer is waited for: a broker with several threads would else let the next owner in before it knows the offset. */
+static void on_told(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct work_queue *q = ctx;
+    (void)reply;
+    err_drop(e, "what is not known to be done is done again by the next member");
+    q->told = true;
+    queue_release(q);
 }
 
 void queue_drop(struct work_queue *q)
@@ -63,27 +101,40 @@ void queue_drop(struct work_queue *q)
     if (q->dropped) return;
     log_info("queue.given_back topic=\"%s\" broker=\"%s\" queue=%d offset=%lld", q->topic, q->broker, q->id, (long long)q->commit_offset);
     q->dropped = true;
+    q->wanted = false;
     pull_forget(q);
     timer_stop(tasks_of(p), &q->resume);
-    offset_tell(q);
-    if (q->locked) order_unlock(q);
-    q->locked = false;
     list_remove(&q->node);
+    list_add(&p->parting, &q->node);
     p->queue_count--;
     q->sub = NULL;
     int64_t messages = q->held.messages, bytes = q->held.bytes;
     q->held.messages = q->held.bytes = 0;
     push_count(p, q, messages, bytes);
-    work_unref(q);
+    push_busy(p);
+    if (!offset_tell(q, on_told)) on_told(q, NULL, NULL);
 }
 
-/* One whose pulls stopped, whatever the reason, is begun anew. An ordered queue stays while a callback has its messages. */
-static bool may_stay(const struct work_queue *q)
+/* An ordered queue stays while a callback has its messages, so that their result counts. */
+static bool may_stay(const struct work_queue *q) { return q->wanted || q->running; }
+
+static bool same_queues(const struct sky_queues *a, const struct sky_queues *b)
 {
-    if (q->consumer->options.ordered && q->running) return true;
-    int64_t now = tasks_mono_ms(tasks_of(q->consumer));
-    bool silent = q->pulling && now - q->pulled_ms > PULL_EXPIRES_MS;
-    return q->wanted && !silent;
+    if (!a || a->count != b->count) return false;
+    for (size_t i = 0; i < a->count; i++)
+        if (a->items[i].id != b->items[i].id || strcmp(a->items[i].broker, b->items[i].broker) != 0) return false;
+    return true;
+}
+
+static void announce(const struct shares *x)
+{
+    struct topic_sub *s = x->sub;
+    const struct sky_push_consumer_options *o = &s->consumer->options;
+    if (!o->listener || s->is_retry) return;
+    struct sky_queues *now = queues_new(x->queues, x->count, x->mine);
+    if (!same_queues(s->announced, now)) o->listener(o->listener_user, s->topic, now->items, now->count);
+    sky_queues_free(s->announced);
+    s->announced = now;
 }
 
 static void apply(const struct shares *x)
@@ -97,69 +148,40 @@ static void apply(const struct shares *x)
     LIST_EACH(&p->queues, node) {
         struct work_queue *q = LIST_OWNER(node, struct work_queue, node);
         if (q->sub != s) continue;
+        q->releasing = !q->wanted;
         if (!may_stay(q)) queue_drop(q);
         else q->wanted = false;   /* until it is named again */
     }
     for (size_t i = 0; i < x->count; i++)
         if (x->mine[i] && !queue_find(p, slice_text(s->topic), x->queues[i].broker, x->queues[i].queue_id))
             queue_add(s, &x->queues[i], x->pops);
+    announce(x);
 }
 
 /* --- who has which --- */
 
-static void list_queues(struct shares *x, const struct topic_state *t)
+struct message_queue *readable_queues(const struct topic_state *t, size_t *count)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < t->route.queues.count; i++) count += t->route.queues.items[i].read_queues > 0 ? (size_t)t->route.queues.items[i].read_queues : 0;
-    x->queues = must_alloc((count + 1) * sizeof *x->queues);
-    x->mine = must_zero(count + 1);
+    struct buf list = BUF_EMPTY;
     for (size_t i = 0; i < t->route.queues.count; i++) {
         const struct route_queues *r = &t->route.queues.items[i];
-        if (!(r->perm & PERM_READ)) continue;
-        for (int32_t id = 0; id < r->read_queues; id++)
-            x->queues[x->count++] = (struct message_queue){.topic = slice_text(x->sub->topic), .broker = r->broker, .queue_id = id};
+        struct message_queue q = {.topic = slice_text(t->name), .broker = r->broker};
+        for (; r->perm & PERM_READ && q.queue_id < r->read_queues; q.queue_id++) buf_put(&list, &q, sizeof q);
     }
+    *count = list.n / sizeof(struct message_queue);
+    return (void *)list.p;
+}
+
+static void list_queues(struct shares *x, const struct topic_state *t)
+{
+    x->queues = readable_queues(t, &x->count);
+    x->mine = must_zero(x->count);
 }
 
 static void shares_done(struct shares *x)
 {
     free(x->queues);
     free(x->mine);
-}
-
-static void mark(void *ctx, size_t place)
-{
-    struct shares *x = ctx;
-    x->mine[place] = true;
-}
-
-static void ask_user(struct shares *x, const struct sharers *sh)
-{
-    const struct sky_push_consumer_options *o = &x->sub->consumer->options;
-    const char **clients = must_alloc(sh->count * sizeof(char *));
-    struct sky_queue *queues = must_alloc((x->count + 1) * sizeof *queues);
-    for (size_t i = 0; i < sh->count; i++) clients[i] = must_dup(sh->clients[i]);
-    for (size_t i = 0; i < x->count; i++) queues[i] = (struct sky_queue){must_dup(x->queues[i].broker), x->queues[i].queue_id};
-    o->allocate(o->allocate_user, x->sub->topic, clients, sh->count, sh->self, queues, x->count, x->mine);
-    for (size_t i = 0; i < sh->count; i++) free((char *)clients[i]);
-    for (size_t i = 0; i < x->count; i++) free((char *)queues[i].broker);
-    free(clients);
-    free(queues);
-}
-
-static struct slice strategy_name(const struct sky_push_consumer_options *o)
-{
-    return o->allocation == SKY_ALLOCATE_CIRCLE ? SLICE("AVG_BY_CIRCLE") : SLICE("AVG");
-}
-
-static void share(struct shares *x, const struct slice *clients, size_t count, size_t self)
-{
-    const struct sky_push_consumer_options *o = &x->sub->consumer->options;
-    struct sharers sh = {clients, count, self, x->queues, x->count};
-    if (o->allocate) ask_user(x, &sh);
-    else if (o->allocation == SKY_ALLOCATE_HASH) allocate_by_hash(&sh, mark, x);
-    else
-        allocate_named(strategy_name(o))(count, self, x->count, mark, x);
 }
 
 static int by_text(const void *a, const void *b) { return slice_compare(*(const struct slice *)a, *(const struct slice *)b); }
@@ -171,7 +193,7 @@ static bool share_among(struct shares *x, struct slice *clients, size_t count)
     if (count) qsort(clients, count, sizeof *clients, by_text);
     for (size_t i = 0; i < count; i++) {
         if (!slice_eq(clients[i], own)) continue;
-        share(x, clients, count, i);
+        strategy_share(&x->sub->consumer->options.strategy, &(struct sharers){clients, count, i, x->queues, x->count}, x->mine);
         return true;
     }
     return false;
@@ -206,7 +228,7 @@ static err_t take_members(struct topic_sub *s, const struct frame *f)
     return e;
 }
 
-static bool wants_answer(const struct topic_sub *s) { return !s->consumer->stopping && list_linked(&s->node); }
+static bool wants_answer(const struct topic_sub *s) { return !s->consumer->stopping && list_linked(&s->node) && !s->assigned; }
 
 /* Takes e. A broker that restarted knows this member only after a heartbeat. */
 static void end_question(struct topic_sub *s, struct sky_error *e)
@@ -274,7 +296,7 @@ static void ask_assignments(struct topic_sub *s, struct slice address)
     struct assignment_query q = {.client_id = slice_text(client_of(p)->id),
                                  .group = slice_text(p->options.group),
                                  .model = MODEL_CLUSTERING,
-                                 .strategy = strategy_name(&p->options),
+                                 .strategy = strategy_name(&p->options.strategy),
                                  .topic = slice_text(s->topic)};
     s->asking = true;
     push_busy(p);
@@ -288,6 +310,23 @@ static void take_all(struct topic_sub *s, const struct topic_state *t)
     memset(x.mine, 1, x.count);
     apply(&x);
     shares_done(&x);
+}
+
+void rebalance_assign(struct topic_sub *s, struct message_queue *queues, size_t count)
+{
+    struct shares x = {.sub = s, .queues = queues, .count = count, .mine = memset(must_alloc(count), 1, count)};
+    apply(&x);
+    free(x.mine);
+    rebalance_topic(s);
+}
+
+/* They were there before their route. */
+static void wake_assigned(struct topic_sub *s)
+{
+    LIST_EACH(&s->consumer->queues, node) {
+        struct work_queue *q = LIST_OWNER(node, struct work_queue, node);
+        if (q->sub == s) pull_now(q);
+    }
 }
 
 void rebalance_topic(struct topic_sub *s)
@@ -305,8 +344,8 @@ void rebalance_topic(struct topic_sub *s)
         return;
     }
     struct slice address = any_address(s, t);
-    if (p->options.broadcast && !p->local.is_loaded) return;   /* goes on when it is */
-    if (p->options.broadcast) take_all(s, t);
+    if (s->assigned) wake_assigned(s);
+    else if (p->options.broadcast) take_all(s, t);
     else if (address.p && p->options.server_assignment)
         ask_assignments(s, address);
     else if (address.p) ask_members(s, address);

@@ -177,6 +177,11 @@ struct sky_error *sky_simple_consumer_open(struct sky_client *c, const struct sk
 
 struct sky_error *sky_simple_consumer_shutdown(struct sky_simple_consumer *s) { return member_shutdown(&s->member); }
 
+struct sky_error *sky_simple_consumer_shutdown_async(struct sky_simple_consumer *s, sky_done_fn *done, void *user)
+{
+    return member_shutdown_async(&s->member, done, user);
+}
+
 void sky_simple_consumer_free(struct sky_simple_consumer *s)
 {
     if (!s) return;
