@@ -52,7 +52,8 @@ enum sky_code {
     SKY_REFUSED = 9,   /* the server said no: sky_error_response() and the text tell why */
     SKY_PROTOCOL = 10, /* an answer that cannot be read */
     SKY_MEMORY = 11,
-    SKY_INTERNAL = 12
+    SKY_INTERNAL = 12,
+    SKY_UNSUPPORTED = 13 /* the transport of this client cannot do it */
 };
 
 struct sky_error;
@@ -60,11 +61,15 @@ struct sky_error;
 SKY_API enum sky_code sky_error_code(const struct sky_error *e);
 /* What went wrong, for people. Never NULL. */
 SKY_API const char *sky_error_text(const struct sky_error *e);
-/* The response code of the server's answer (17: no such topic …); 0 when no server answered. */
+/* The response code of the server's answer (17, over gRPC 40402: no such topic …); 0 when no server answered. */
 SKY_API int32_t sky_error_response(const struct sky_error *e);
 SKY_API void sky_error_free(struct sky_error *e);
 /* "TIMEOUT"; never NULL. */
 SKY_API const char *sky_code_name(enum sky_code code);
+
+/* How an asynchronous call ended; `error` is NULL on success, and belongs to the library. Runs once on a callback thread, and not
+ * at all when the call itself returned an error. */
+typedef void sky_done_fn(void *user, const struct sky_error *error);
 
 /* --- clients --- */
 
@@ -78,8 +83,16 @@ struct sky_client_options;
 
 SKY_API struct sky_client_options *sky_client_options_new(void);
 SKY_API void sky_client_options_free(struct sky_client_options *o);
-/* "10.0.0.1:9876;10.0.0.2:9876"; names, addresses, IPv6 in brackets. Needed. Thread of all setters: one. */
+/* "10.0.0.1:9876;10.0.0.2:9876"; names, addresses, IPv6 in brackets. A client needs exactly one of: name servers, their URL,
+ * endpoints. Thread of all setters: one. */
 SKY_API struct sky_error *sky_client_options_set_name_servers(struct sky_client_options *o, const char *addresses) SKY_MUST_CHECK;
+/* "http://host:8080/rocketmq/nsaddr": a page whose first line is such a list. Fetched at the first need, every 2 minutes, and
+ * when no name server answers; a failed fetch keeps the last list. The certificate of an https URL is always verified. */
+SKY_API struct sky_error *sky_client_options_set_name_server_url(struct sky_client_options *o, const char *url) SKY_MUST_CHECK;
+/* "proxy:8081;10.0.0.2:8081": the client speaks gRPC with these proxies instead of remoting. Producers, simple consumers and push
+ * consumers work; what the protocol lacks fails with SKY_UNSUPPORTED (docs/c-client.md lists it). Errors: SKY_INVALID,
+ * SKY_NETWORK (not an address). */
+SKY_API struct sky_error *sky_client_options_set_endpoints(struct sky_client_options *o, const char *addresses) SKY_MUST_CHECK;
 /* The client is known as IP@instance. Clients of one group need different ones; by default it is made of the process and a random number. */
 SKY_API struct sky_error *sky_client_options_set_instance(struct sky_client_options *o, const char *name) SKY_MUST_CHECK;
 /* The address in the client's name and message ids; by default this machine's first one that is not loopback. */
@@ -94,6 +107,37 @@ SKY_API struct sky_error *sky_client_options_set_callback_threads(struct sky_cli
 /* Where lines of at least that level go; by default nowhere. `user` is given to each call. */
 SKY_API void sky_client_options_set_log(struct sky_client_options *o, enum sky_log_level level, sky_log_fn *log, void *user);
 
+/* Signs every request (ACL). security_token: of temporary credentials, else NULL. Errors: SKY_INVALID. */
+SKY_API struct sky_error *sky_client_options_set_credentials(struct sky_client_options *o, const char *access_key,
+                                                             const char *secret_key, const char *security_token) SKY_MUST_CHECK;
+/* Sent with every request, as the Java client's namespaceV2 and the 5.x SDKs' namespace: hosted services select the instance by
+ * it. Names of topics and groups are not changed. Errors: SKY_INVALID. */
+SKY_API struct sky_error *sky_client_options_set_namespace(struct sky_client_options *o, const char *name) SKY_MUST_CHECK;
+
+enum sky_tls {
+    SKY_TLS_OFF = 0,
+    SKY_TLS_VERIFIED = 1,  /* the server's certificate must be trusted and name the host */
+    SKY_TLS_UNVERIFIED = 2 /* encrypted, but anybody can pose as the server: for servers in TLS test mode */
+};
+/* TLS 1.2 or 1.3 to all name servers, brokers and proxies. Default SKY_TLS_OFF. */
+SKY_API struct sky_error *sky_client_options_set_tls(struct sky_client_options *o, enum sky_tls mode) SKY_MUST_CHECK;
+/* The certificates to trust, as PEM text, instead of the system's. Errors: SKY_INVALID. */
+SKY_API struct sky_error *sky_client_options_set_tls_trust(struct sky_client_options *o, const char *pem) SKY_MUST_CHECK;
+/* The name to expect in certificates instead of the host connected to: routes usually hold IP addresses. Errors: SKY_INVALID. */
+SKY_API struct sky_error *sky_client_options_set_tls_server_name(struct sky_client_options *o, const char *name) SKY_MUST_CHECK;
+
+#define SKY_TRACE_TOPIC "RMQ_SYS_TRACE_TOPIC"
+/* Message trace: sends, ends of transactions and calls of push consumers are recorded in this topic, usually SKY_TRACE_TOPIC, in
+ * the format that RocketMQ's tools read. NULL, the default: no trace. Remoting only. Errors: SKY_INVALID. */
+SKY_API struct sky_error *sky_client_options_set_trace(struct sky_client_options *o, const char *topic) SKY_MUST_CHECK;
+
+/* The counters of the client, its producers and consumers as one JSON object, valid until it returns. Runs on a callback thread,
+ * one call at a time. */
+typedef void sky_statistics_fn(void *user, const char *json);
+/* Every 10 to 86,400,000 ms; by default never. */
+SKY_API struct sky_error *sky_client_options_set_statistics(struct sky_client_options *o, int64_t interval_ms,
+                                                            sky_statistics_fn *report, void *user) SKY_MUST_CHECK;
+
 /* Starts the client's threads. Connects nowhere yet. Errors: SKY_INVALID, SKY_INTERNAL (no threads). Thread: any. */
 SKY_API struct sky_error *sky_client_open(const struct sky_client_options *o, struct sky_client **out) SKY_MUST_CHECK;
 /* "10.0.0.7@4711#…": how servers name it. Thread: any. */
@@ -102,6 +146,9 @@ SKY_API const char *sky_client_id(const struct sky_client *c);
  * most as long as what is under way may take. Calls after it fail with SKY_CLOSED; a second call returns at once after the first.
  * Errors: SKY_STATE. Thread: any. */
 SKY_API struct sky_error *sky_client_shutdown(struct sky_client *c) SKY_MUST_CHECK;
+/* Begins the same, also from a callback; `done` is the last callback, and may be NULL. Errors: SKY_CLOSED (it was begun before).
+ * Thread: any. */
+SKY_API struct sky_error *sky_client_shutdown_async(struct sky_client *c, sky_done_fn *done, void *user) SKY_MUST_CHECK;
 /* Shuts down first, if that was not done. Producers of it are freed before or after. Not in a callback. Thread: one. */
 SKY_API void sky_client_free(struct sky_client *c);
 
@@ -160,10 +207,7 @@ SKY_API struct sky_message *sky_messages_at(const struct sky_messages *list, siz
 SKY_API struct sky_message *sky_messages_take(struct sky_messages *list, size_t i);
 SKY_API void sky_messages_free(struct sky_messages *list);
 
-/* How an asynchronous call ended; `error` is NULL on success, and belongs to the library. Runs once on a callback thread, and not
- * at all when the call itself returned an error. */
-typedef void sky_done_fn(void *user, const struct sky_error *error);
-/* Likewise. `messages` is yours to sky_messages_free(); it may be empty, and is NULL with an error. */
+/* As sky_done_fn. `messages` is yours to sky_messages_free(); it may be empty, and is NULL with an error. */
 typedef void sky_received_fn(void *user, const struct sky_error *error, struct sky_messages *messages);
 
 /* --- producers --- */
@@ -197,6 +241,12 @@ SKY_API struct sky_error *sky_producer_options_set_max_pending(struct sky_produc
 SKY_API void sky_producer_options_set_avoid_slow(struct sky_producer_options *o, bool avoid);
 /* Of a topic that the server makes when it is not there: 1 to 65,536 queues; default 4. */
 SKY_API struct sky_error *sky_producer_options_set_new_topic_queues(struct sky_producer_options *o, int32_t queues) SKY_MUST_CHECK;
+/* Automatic batching: single sends to one topic wait up to max_delay_ms (0 to 30,000; at most half of their timeout) for others,
+ * and travel in batches of up to max_bytes (to 2,097,152; 0, the default: off). Each gets its own receipt; they fail together.
+ * Delayed, compressed, one-way and half messages, requests, replies, and those with a queue, selector or order key go alone. The
+ * Java client's values: 10 and 32,768. */
+SKY_API struct sky_error *sky_producer_options_set_auto_batch(struct sky_producer_options *o, int64_t max_delay_ms,
+                                                              int64_t max_bytes) SKY_MUST_CHECK;
 
 enum sky_transaction {
     SKY_TRANSACTION_UNKNOWN = 0,   /* the server asks later */
@@ -214,8 +264,18 @@ SKY_API struct sky_error *sky_producer_open(struct sky_client *c, const struct s
 /* Asks for the route of a topic, and connects, so that the first send does not wait for it. Waits at most the client's request timeout
  * for each name server. Errors: SKY_INVALID, SKY_NO_ROUTE, SKY_NETWORK, SKY_TIMEOUT, SKY_CLOSED. Thread: any. */
 SKY_API struct sky_error *sky_producer_preload(struct sky_producer *p, const char *topic) SKY_MUST_CHECK;
+/* Returns at once; `done` may be NULL. */
+SKY_API struct sky_error *sky_producer_preload_async(struct sky_producer *p, const char *topic, sky_done_fn *done,
+                                                     void *user) SKY_MUST_CHECK;
+/* Takes back a message that waits for its time, by sky_receipt_recall_handle(). The broker needs recallMessageEnable. Waits for
+ * the route and the answer. Errors: those of sky_producer_preload(), SKY_REFUSED. Thread: any. */
+SKY_API struct sky_error *sky_producer_recall(struct sky_producer *p, const char *topic, const char *handle) SKY_MUST_CHECK;
+SKY_API struct sky_error *sky_producer_recall_async(struct sky_producer *p, const char *topic, const char *handle,
+                                                    sky_done_fn *done, void *user) SKY_MUST_CHECK;
 /* Takes no more sends; those under way end as they would, and their callbacks. Waits for them. Errors: SKY_STATE. Thread: any. */
 SKY_API struct sky_error *sky_producer_shutdown(struct sky_producer *p) SKY_MUST_CHECK;
+/* As sky_client_shutdown_async(). */
+SKY_API struct sky_error *sky_producer_shutdown_async(struct sky_producer *p, sky_done_fn *done, void *user) SKY_MUST_CHECK;
 /* Shuts down first, if that was not done. Not in a callback. Thread: one. */
 SKY_API void sky_producer_free(struct sky_producer *p);
 
@@ -255,7 +315,7 @@ SKY_API void sky_receipt_free(struct sky_receipt *r);
 SKY_API enum sky_stored sky_receipt_stored(const struct sky_receipt *r);
 /* The id that the message was given here (its UNIQ_KEY); of a batch, those of its messages, joined by commas. */
 SKY_API const char *sky_receipt_message_id(const struct sky_receipt *r);
-/* The id that says where it lies; likewise. */
+/* The id that says where it lies; likewise. Over gRPC this and the broker are "", and the queue is -1. */
 SKY_API const char *sky_receipt_offset_id(const struct sky_receipt *r);
 SKY_API const char *sky_receipt_broker(const struct sky_receipt *r);
 SKY_API int32_t sky_receipt_queue_id(const struct sky_receipt *r);
@@ -293,6 +353,39 @@ SKY_API struct sky_error *sky_producer_send_half_async(struct sky_producer *p, c
 /* Ends the transaction of that half message, whose receipt it is. Returns before the server has it; when it gets lost, the server asks.
  * Errors: SKY_INVALID (no receipt of a half message), SKY_CLOSED. Thread: any. */
 SKY_API struct sky_error *sky_producer_end_transaction(struct sky_producer *p, const struct sky_receipt *half, enum sky_transaction outcome) SKY_MUST_CHECK;
+
+/* How a request ended: `error` or `reply` is not NULL; both live until it returns. Runs once on a callback thread. */
+typedef void sky_reply_fn(void *user, const struct sky_error *error, const struct sky_message *reply);
+/* Sends, and waits for the first reply of a consumer, which is yours to sky_message_free(). The send timeout covers both.
+ * Remoting only. Errors: as sky_producer_send(); SKY_TIMEOUT when no reply came; SKY_UNSUPPORTED. Thread: any. */
+SKY_API struct sky_error *sky_producer_request(struct sky_producer *p, const struct sky_message *m,
+                                               const struct sky_send_options *o, struct sky_message **out) SKY_MUST_CHECK;
+/* Returns at once; when it fails here, `replied` does not run. */
+SKY_API struct sky_error *sky_producer_request_async(struct sky_producer *p, const struct sky_message *m,
+                                                     const struct sky_send_options *o, sky_reply_fn *replied,
+                                                     void *user) SKY_MUST_CHECK;
+/* Whether the sender of a received message asked for a reply. */
+SKY_API bool sky_message_is_request(const struct sky_message *m);
+/* Answers a received request and waits until the broker has passed the reply on. The topic of `reply` is ignored and may be NULL.
+ * Errors: as sky_producer_send(); SKY_INVALID (not a request); SKY_REFUSED (the requester is gone); SKY_UNSUPPORTED. Thread: any.
+ */
+SKY_API struct sky_error *sky_producer_reply(struct sky_producer *p, const struct sky_message *request,
+                                             const struct sky_message *reply) SKY_MUST_CHECK;
+/* Returns at once; `sent` may be NULL. */
+SKY_API struct sky_error *sky_producer_reply_async(struct sky_producer *p, const struct sky_message *request,
+                                                   const struct sky_message *reply, sky_sent_fn *sent, void *user) SKY_MUST_CHECK;
+
+/* Runs on the sender's thread, once for each message, on the copy that is sent: it may add properties. Its result is the `state`
+ * below. */
+typedef void *sky_before_send_fn(void *user, struct sky_message *m);
+/* Runs once for each call of the former, after the last try and before the sender learns the outcome: on the sender's thread when
+ * that waits or the send is refused at once, else on a callback thread. `error` is NULL on success; `receipt` may be NULL even
+ * then (one-way, requests). */
+typedef void sky_after_send_fn(void *user, void *state, const struct sky_message *m, const struct sky_error *error,
+                               const struct sky_receipt *receipt);
+/* Either may be NULL. Thread: one. */
+SKY_API void sky_producer_options_set_hooks(struct sky_producer_options *o, sky_before_send_fn *before, sky_after_send_fn *after,
+                                            void *user);
 
 /* What a producer did since it was opened. */
 struct sky_producer_statistics {
@@ -421,6 +514,14 @@ SKY_API struct sky_error *sky_consume_context_set_suspend_ms(struct sky_consume_
 
 /* Messages of one queue, in its order. They belong to the library and live until it returns. Runs on a thread of the consumer. */
 typedef enum sky_consumed sky_consume_fn(void *user, struct sky_consume_context *x, const struct sky_message *const *messages, size_t count);
+
+/* Run just before and after each call of that callback, on its thread. The result of the first is the `state` of the second. */
+typedef void *sky_before_consume_fn(void *user, const struct sky_message *const *messages, size_t count);
+typedef void sky_after_consume_fn(void *user, void *state, const struct sky_message *const *messages, size_t count,
+                                  enum sky_consumed result);
+/* Either may be NULL. Thread: one. */
+SKY_API void sky_push_consumer_options_set_hooks(struct sky_push_consumer_options *o, sky_before_consume_fn *before,
+                                                 sky_after_consume_fn *after, void *user);
 
 /* Announces the consumer. Nothing comes before it subscribes. Errors: SKY_INVALID, SKY_CLOSED, SKY_INTERNAL (no threads). Thread: any. */
 SKY_API struct sky_error *sky_push_consumer_open(struct sky_client *c, const struct sky_push_consumer_options *o, sky_consume_fn *consume,

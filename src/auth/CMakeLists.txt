@@ -2,6 +2,7 @@ room(auth
   SOURCES
     decide.c
     permissions.c
+    sign.c
     signature.c
     source.c
     users.c

@@ -74,7 +74,9 @@ err_t auth_check_frame(const struct auth *a, const struct frame *frame, struct s
 /* The same of a gRPC call: what its headers `authorization` and `x-mq-date-time` say, p NULL when they are not there. *out_user borrows. */
 err_t auth_check_metadata(const struct auth *a, struct slice authorization, struct slice date_time, struct slice *out_user) MUST_CHECK;
 
-enum { SIGNATURE_TEXT = 29 };
+enum { HMAC_BYTES = 20, SIGNATURE_TEXT = 29 };
+/* HMAC-SHA1 of a text: a gRPC call signs its `x-mq-date-time`. Thread: any. */
+void auth_sign_text(struct slice text, struct slice secret, uint8_t out[static HMAC_BYTES]);
 /* Base64 of the HMAC-SHA1 of the frame's fields, in the order of their names and without Signature, and the body. */
 void auth_sign_frame(const struct frame *frame, struct slice body, struct slice secret, char out[static SIGNATURE_TEXT]);
 

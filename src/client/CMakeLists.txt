@@ -1,5 +1,6 @@
 room(client
   SOURCES
+    access.c
     client.c
     errand.c
     error.c
@@ -11,11 +12,15 @@ room(client
     options.c
     pop.c
     pop_remoting.c
+    producer/auto_batch.c
+    producer/errands.c
     producer/faults.c
+    producer/hooks.c
     producer/options.c
     producer/prepare.c
     producer/producer.c
     producer/receipt.c
+    producer/request.c
     producer/send.c
     producer/transaction.c
     pull/control.c
@@ -39,7 +44,15 @@ room(client
     simple/receive.c
     simple/settle.c
     simple/simple.c
+    statistics.c
     strategy.c
+    trace.c
+    v2/consume.c
+    v2/convert.c
+    v2/exchange.c
+    v2/inbox.c
+    v2/produce.c
+    v2/session.c
   TESTS push/held_test.c strategy_test.c
-  USES os codec compress allocate net rpc meta)
+  USES os codec compress allocate net rpc grpc http auth meta)
 target_include_directories(client PUBLIC ${PROJECT_SOURCE_DIR}/include)

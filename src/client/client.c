@@ -1,6 +1,9 @@
 #include "client/options.h"
 #include "client/pop.h"
+#include "client/producer/request.h"
 #include "client/state.h"
+#include "client/trace.h"
+#include "client/v2/v2.h"
 
 #include "codec/properties.h"
 #include "codec/record.h"
@@ -51,6 +54,12 @@ size_t client_message_id(struct sky_client *c, char out[static MESSAGE_ID_TEXT])
     return n;
 }
 
+struct sky_error *client_need_remoting(const struct sky_client *c, const char *what)
+{
+    return c->options.endpoints ? error_new(SKY_UNSUPPORTED, 0, "not available over gRPC: %s; connect through name servers", what)
+                                : NULL;
+}
+
 /* --- letters --- */
 
 bool client_post(struct sky_client *c, const struct member *m, struct mail *mail)
@@ -74,19 +83,39 @@ static void teardown(struct mail *mail)
     struct loop *own = c->thread ? c->loop : NULL;
     timer_stop(c->tasks, &c->heartbeat);
     names_done(c);
+    v2_done(c);
     routes_done(c);
+    statistics_done(c);
+    trace_free(c->trace);
+    c->trace = NULL;
+    map_done(&c->requests);
     log_info("client.ended id=\"%s\"", c->id);
     if (own) real_loop_stop(own);
     event_set(&c->over);
     if (done) done(ctx);
 }
 
+static void say_farewell(struct work *w)
+{
+    struct sky_client *c = LIST_OWNER(w, struct sky_client, farewell_work);
+    c->farewell(c->farewell_user, NULL);
+}
+
+static void post_teardown(struct work *w)
+{
+    struct sky_client *c = LIST_OWNER(w, struct sky_client, farewell_work);
+    tasks_post(c->tasks, &c->teardown);
+}
+
 /* In a turn of its own: connections are not freed while one of them hands over what it read. */
 void client_settle(struct sky_client *c)
 {
     if (!c->leaving || c->ending || !list_empty(&c->members)) return;
+    if (!trace_drain(c->trace) || !statistics_drain(c)) return;
     c->ending = true;
-    tasks_post(c->tasks, &c->teardown);
+    c->farewell_work = (struct work){.run = say_farewell, .done = post_teardown};
+    if (c->farewell) pool_run(c->callbacks, &c->farewell_work);
+    else post_teardown(&c->farewell_work);
 }
 
 static void end(struct mail *mail)
@@ -107,6 +136,20 @@ void client_shutdown_begin(struct sky_client *c, void (*done)(void *), void *ctx
         tasks_post(c->tasks, &c->end);
     }
     lock_give(&c->gate);
+}
+
+struct sky_error *sky_client_shutdown_async(struct sky_client *c, sky_done_fn *done, void *user)
+{
+    lock_take(&c->gate);
+    bool first = !c->closing;
+    if (first) {
+        c->closing = true;
+        c->farewell = done;
+        c->farewell_user = user;
+        tasks_post(c->tasks, &c->end);
+    }
+    lock_give(&c->gate);
+    return first ? NULL : error_new(SKY_CLOSED, 0, "the shutdown has already begun");
 }
 
 bool client_is_over(const struct sky_client *c) { return event_has_happened(&c->over); }
@@ -132,9 +175,12 @@ void sky_client_free(struct sky_client *c)
 static void begin(struct mail *mail)
 {
     struct sky_client *c = LIST_OWNER(mail, struct sky_client, begin);
-    names_begin(c, c->options.name_servers);
+    names_begin(c);
+    if (c->options.endpoints) v2_begin(c);
     routes_begin(c);
     heartbeat_begin(c);
+    statistics_begin(c);
+    if (c->options.trace_topic) c->trace = trace_new(c);
     log_info("client.started id=\"%s\" version=" SKY_VERSION, c->id);
 }
 
@@ -220,6 +266,7 @@ static void handle_check(struct sky_client *c, struct call *call)
 static void handle(void *ctx, struct call *call)
 {
     switch (call->code) {
+    case REQUEST_PUSH_REPLY_MESSAGE_TO_CLIENT: request_handle_reply(ctx, call); return;
     case REQUEST_CHECK_TRANSACTION_STATE: handle_check(ctx, call); return;
     case REQUEST_GET_CONSUMER_STATUS_FROM_CLIENT:
     case REQUEST_GET_CONSUMER_RUNNING_INFO:
@@ -244,7 +291,7 @@ static struct sky_client *make(const struct sky_client_options *o, struct loop *
     c->loop = loop;
     c->tasks = rpc_tasks(loop);
     c->fs = fs_real();
-    c->pop = &pop_remoting;
+    c->pop = o->endpoints ? &pop_v2 : &pop_remoting;
     c->sink = (struct log_sink){o->log ? (enum log_level)o->log_level : LOG_SILENT, pass_line, c};
     c->service = (struct rpc_service){.handle = handle, .ctx = c};
     c->begin.deliver = begin;
@@ -276,6 +323,7 @@ void client_unref(struct sky_client *c)
     }
     event_done(&c->over);
     lock_done(&c->gate);
+    access_done(&c->access);
     client_options_done(&c->options);
     free(c->id);
     free(c);
@@ -283,7 +331,11 @@ void client_unref(struct sky_client *c)
 
 static struct sky_error *check(const struct sky_client_options *o)
 {
-    return o->name_servers ? NULL : error_new(SKY_INVALID, 0, "a client needs the addresses of name servers");
+    if (!!o->name_servers + !!o->name_server_url + !!o->endpoints != 1)
+        return error_new(SKY_INVALID, 0,
+                         "a client needs the addresses of name servers, or their URL, or endpoints: exactly one of these");
+    if (o->endpoints && o->trace_topic) return error_new(SKY_UNSUPPORTED, 0, "not available over gRPC: message trace");
+    return NULL;
 }
 
 struct sky_error *client_open_on(const struct sky_client_options *o, struct loop *loop, uint64_t seed, struct sky_client **out)
@@ -291,7 +343,8 @@ struct sky_error *client_open_on(const struct sky_client_options *o, struct loop
     struct sky_error *e = check(o);
     if (e) return e;
     struct sky_client *c = make(o, loop, seed);
-    e = sky_error_from(pool_new(c->tasks, "skylark-call", 0, NULL, NULL, &c->callbacks));
+    e = sky_error_from(access_init(c));
+    if (!e) e = sky_error_from(pool_new(c->tasks, "skylark-call", 0, NULL, NULL, &c->callbacks));
     if (e) {
         client_unref(c);
         return e;
@@ -335,7 +388,8 @@ struct sky_error *sky_client_open(const struct sky_client_options *o, struct sky
     e = sky_error_from(real_loop_new_quiet(&loop));
     if (e) return e;
     struct sky_client *c = make(o, loop, random_seed());
-    e = sky_error_from(start_threads(c));
+    e = sky_error_from(access_init(c));
+    if (!e) e = sky_error_from(start_threads(c));
     if (e) {
         client_unref(c);
         real_loop_free(loop);   /* no thread of ours had it */

@@ -84,7 +84,7 @@ static struct sky_error *post(struct errand *x)
     x->mail.deliver = begin;
     if (client_post(x->member->client, x->member, &x->mail)) return NULL;
     errand_free(x);
-    return error_new(SKY_CLOSED, 0, "the consumer is shut down");
+    return error_new(SKY_CLOSED, 0, "the producer or consumer is shut down");
 }
 
 struct sky_error *errand_run(struct errand *x, enum errand_form form)

@@ -25,8 +25,8 @@ void sky_error_free(struct sky_error *e)
 
 const char *sky_code_name(enum sky_code code)
 {
-    static const char *const names[] = {"OK", "INVALID", "STATE", "CLOSED", "TIMEOUT", "NETWORK", "NO_ROUTE", "FULL", "BUSY", "REFUSED",
-                                        "PROTOCOL", "MEMORY", "INTERNAL"};
+    static const char *const names[] = {"OK",   "INVALID", "STATE",   "CLOSED",   "TIMEOUT", "NETWORK",  "NO_ROUTE",
+                                        "FULL", "BUSY",    "REFUSED", "PROTOCOL", "MEMORY",  "INTERNAL", "UNSUPPORTED"};
     return (size_t)code < sizeof names / sizeof *names ? names[code] : "UNKNOWN";
 }
 

@@ -1,4 +1,5 @@
 #include "client/state.h"
+#include "client/v2/v2.h"
 #include "codec/requests.h"
 
 #include <stdlib.h>
@@ -45,11 +46,22 @@ static void beat(void *ctx)
 {
     struct sky_client *c = ctx;
     timer_start(c->tasks, &c->heartbeat, c->options.heartbeat_ms);
-    if (list_empty(&c->members)) return;
+    if (c->v2) v2_heartbeat(c);
+    if (c->v2 || list_empty(&c->members)) return;
     struct buf body = BUF_EMPTY;
     bool replicas = wants_replicas(c);
     describe(c, &body);
     routes_each_address(c, replicas, tell, buf_slice(&body));
+    buf_done(&body);
+}
+
+void heartbeat_to(struct sky_client *c, struct link *l, int64_t timeout_ms, rpc_done *done, void *ctx)
+{
+    struct buf body = BUF_EMPTY;
+    describe(c, &body);
+    struct rpc_request r = {
+        .code = REQUEST_HEART_BEAT, .body = buf_slice(&body), .timeout_ms = timeout_ms, .done = done, .ctx = ctx};
+    rpc_peer_request(l->peer, &r);
     buf_done(&body);
 }
 
@@ -86,7 +98,7 @@ void heartbeat_goodbye(struct member *m)
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&c->routes.links, &at));) {
         struct link *l = e->value;
-        if (!l->heard) continue;
+        if (!l->heard && !l->sent_oneway) continue;
         m->goodbyes++;
         rpc_peer_request(l->peer, &r);
     }

@@ -1,4 +1,5 @@
 #include "client/state.h"
+#include "client/v2/v2.h"
 
 #include <stdlib.h>
 
@@ -57,7 +58,8 @@ void member_settle(struct member *m)
     if (!m->left) {
         m->left = true;
         m->goodbyes = 1;   /* while they are begun */
-        if (is_last(m)) heartbeat_goodbye(m);
+        if (m->client->v2) v2_goodbye(m);
+        else if (is_last(m)) heartbeat_goodbye(m);
         m->goodbyes--;
     }
     if (!m->goodbyes) conclude(m);

@@ -4,6 +4,7 @@
 #include "codec/compress.h"
 #include "codec/properties.h"
 #include "codec/record.h"
+#include "grpc/gzip.h"
 #include "meta/names.h"
 
 #include <stdlib.h>
@@ -71,11 +72,17 @@ static struct sky_error *set(struct sky_message *m, const char *name, const char
 struct sky_error *sky_message_set_tag(struct sky_message *m, const char *tag) { return set(m, "TAGS", tag); }
 struct sky_error *sky_message_set_keys(struct sky_message *m, const char *keys) { return set(m, "KEYS", keys); }
 
+bool message_is_system_property(struct slice name)
+{
+    for (size_t i = 0; i < sizeof system_names / sizeof *system_names; i++)
+        if (slice_eq(name, slice_text(system_names[i]))) return true;
+    return false;
+}
+
 struct sky_error *sky_message_set_property(struct sky_message *m, const char *name, const char *value)
 {
     if (!name || !*name) return error_new(SKY_INVALID, 0, "a property needs a name");
-    for (size_t i = 0; i < sizeof system_names / sizeof *system_names; i++)
-        if (strcmp(name, system_names[i]) == 0) return error_new(SKY_INVALID, 0, "the property %s is the system's", name);
+    if (message_is_system_property(slice_text(name))) return error_new(SKY_INVALID, 0, "the property %s is the system's", name);
     struct sky_error *e = check_text("the name of a property", name);
     return e ? e : set(m, name, value);
 }
@@ -213,14 +220,22 @@ struct sky_message *message_received(const struct message *m, const char *broker
     return out;
 }
 
+/* gRPC producers use gzip, which is stored under the flag of zlib. */
+static err_t unpack(int32_t sys_flag, struct slice body, struct buf *out)
+{
+    if (!slice_starts(body, SLICE("\x1f\x8b"))) return decompress_body(sys_flag, body, OPENED_MAX_BYTES, out);
+    return gzip_unpack(body, OPENED_MAX_BYTES, out) == GZIP_FINE ? NULL : err_new(ERR_BODY, "broken or oversized gzip");
+}
+
 void message_open(struct sky_message *m)
 {
     struct buf opened = BUF_EMPTY;
     if (!(m->arrival->sys_flag & SYS_FLAG_COMPRESSED)) return;
-    err_t e = decompress_body(m->arrival->sys_flag, buf_slice(&m->body), OPENED_MAX_BYTES, &opened);
+    err_t e = unpack(m->arrival->sys_flag, buf_slice(&m->body), &opened);
     m->arrival->sys_flag &= ~SYS_FLAG_COMPRESSED;
     if (e) {
         log_warn("message.not_opened id=%s why=\"%s\"", m->arrival->id, err_text(e));
+        buf_done(&opened);
         err_free(e);
         return;
     }

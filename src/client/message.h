@@ -44,6 +44,7 @@ void message_put(struct sky_message *m, struct slice name, const char *value);
 struct sky_message *message_received(const struct message *m, const char *broker);
 /* Opens a compressed body, once; one that cannot be opened stays as it came. */
 void message_open(struct sky_message *m);
+bool message_is_system_property(struct slice name);
 bool message_is_delayed(const struct sky_message *m);
 struct sky_message *message_copy(const struct sky_message *m);
 

@@ -1,6 +1,7 @@
 #include "client/options.h"
 
 #include "client/state.h"
+#include "http/get.h"
 #include "meta/names.h"
 
 #include <stdlib.h>
@@ -36,7 +37,7 @@ struct sky_error *option_queue(const char *topic, const struct sky_queue *queue)
 void option_text(const char *value, char **field)
 {
     free(*field);
-    *field = must_strdup(value);
+    *field = value ? must_strdup(value) : NULL;
 }
 
 struct sky_client_options *sky_client_options_new(void)
@@ -53,27 +54,53 @@ void sky_client_options_free(struct sky_client_options *o)
     free(o);
 }
 
+static void each_text(struct sky_client_options *o, void (*f)(char **text))
+{
+    char **texts[] = {&o->name_servers, &o->name_server_url, &o->endpoints,  &o->access_key,
+                      &o->secret_key,   &o->security_token,  &o->name_space, &o->tls_trust,
+                      &o->instance,     &o->tls_server_name, &o->address,    &o->trace_topic};
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
+        if (*texts[i]) f(texts[i]);
+}
+
+static void own_text(char **text) { *text = must_strdup(*text); }
+
+/* Some are secrets. */
+static void wipe_text(char **text)
+{
+    explicit_bzero(*text, strlen(*text));
+    free(*text);
+}
+
 void client_options_copy(const struct sky_client_options *from, struct sky_client_options *to)
 {
     *to = *from;
-    to->name_servers = from->name_servers ? must_strdup(from->name_servers) : NULL;
-    to->instance = from->instance ? must_strdup(from->instance) : NULL;
-    to->address = from->address ? must_strdup(from->address) : NULL;
+    each_text(to, own_text);
 }
 
-void client_options_done(struct sky_client_options *o)
+void client_options_done(struct sky_client_options *o) { each_text(o, wipe_text); }
+
+struct sky_error *sky_client_options_set_name_server_url(struct sky_client_options *o, const char *url)
 {
-    free(o->name_servers);
-    free(o->instance);
-    free(o->address);
+    struct http_url parts;
+    err_t e = http_url_read(slice_text(url), &parts);
+    if (!e) option_text(url, &o->name_server_url);
+    return sky_error_from(e);
 }
 
 struct sky_error *sky_client_options_set_name_servers(struct sky_client_options *o, const char *addresses)
 {
-    err_t e = names_check(slice_text(addresses));
+    err_t e = addresses_check(slice_text(addresses), "name server");
     if (e) return sky_error_from(e);
     option_text(addresses, &o->name_servers);
     return NULL;
+}
+
+struct sky_error *sky_client_options_set_endpoints(struct sky_client_options *o, const char *addresses)
+{
+    err_t e = addresses_check(slice_text(addresses), "endpoint");
+    if (!e) option_text(addresses, &o->endpoints);
+    return sky_error_from(e);
 }
 
 struct sky_error *sky_client_options_set_instance(struct sky_client_options *o, const char *name)

@@ -10,10 +10,16 @@ static void on_settled(void *ctx, struct sky_error *e, const char *handle)
     member_settle(m);
 }
 
+struct pop_lease pop_lease_of(const struct member *m, const struct sky_message *message)
+{
+    const struct arrival *a = message->arrival;
+    return (struct pop_lease){m->group, a->pop_topic, a->id, a->handle, a->broker};
+}
+
 static struct pop_lease begin_settling(struct member *m, const struct sky_message *message)
 {
     m->errands++;
-    return (struct pop_lease){m->group, message->arrival->pop_topic, message->arrival->id, message->arrival->handle};
+    return pop_lease_of(m, message);
 }
 
 void pop_ack(struct member *m, const struct sky_message *message)

@@ -30,8 +30,10 @@ struct pop_query {
 
 /* A message that was popped. */
 struct pop_lease {
-    const char *group, *topic, *message_id, *handle;
+    const char *group, *topic, *message_id, *handle, *broker;
 };
+/* Borrows from both. */
+struct pop_lease pop_lease_of(const struct member *m, const struct sky_message *message);
 
 /* list NULL without an error: the server has no opinion, and all stays as it is. Borrowed. */
 typedef void pop_assigned(void *ctx, struct sky_error *e, const struct assignment_list *list);
@@ -43,7 +45,7 @@ typedef void pop_done(void *ctx, struct sky_error *e, const char *handle);
 struct pop_transport {
     void (*assign)(struct member *m, struct slice address, const struct assignment_query *q, pop_assigned *done, void *ctx);
     void (*receive)(struct member *m, const struct pop_query *q, pop_received *done, void *ctx);
-    /* Ends when a receive may find something, or after wait_ms. Leases nothing. */
+    /* Ends when a receive may find something, or after wait_ms. Over remoting it leases nothing; for gRPC see v2/inbox.c. */
     void (*wait)(struct member *m, const struct pop_query *q, pop_done *done, void *ctx);
     void (*ack)(struct member *m, const struct pop_lease *l, pop_done *done, void *ctx);
     /* untried: nobody saw the message, and this delivery shall not count as a failure. */

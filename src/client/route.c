@@ -1,6 +1,7 @@
 #include "client/route.h"
 
 #include "client/state.h"
+#include "client/v2/v2.h"
 #include "codec/requests.h"
 #include "meta/names.h"
 
@@ -89,7 +90,7 @@ struct link *routes_link(struct sky_client *c, struct slice address)
 {
     struct link *l = map_get(&c->routes.links, address);
     if (l) return l;
-    struct rpc_options options = rpc_options_default();
+    struct rpc_options options = access_rpc_options(c);
     l = must_zero(sizeof *l);
     l->peer = rpc_peer_new(c->loop, address, &c->service, &options);
     map_put(&c->routes.links, address, l);
@@ -297,6 +298,15 @@ static void on_default_route(void *ctx, err_t e, const struct rpc_reply *reply)
     tell(t, take_answer(t, e, reply, true));
 }
 
+static void conclude(struct topic_state *t, struct sky_error *failed)
+{
+    bool expected = sky_error_code(failed) == SKY_NO_ROUTE && (t->borrowed || topic_name_is_retry(slice_text(t->name)));
+    if (failed && !t->client->ending && !expected)
+        log_warn("route.failed topic=\"%s\" error=%s text=\"%s\"", t->name, sky_code_name(sky_error_code(failed)),
+                 sky_error_text(failed));
+    tell(t, failed);
+}
+
 static void on_route(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct topic_state *t = ctx;
@@ -306,17 +316,20 @@ static void on_route(void *ctx, err_t e, const struct rpc_reply *reply)
         ask(t, DEFAULT_TOPIC, on_default_route);
         return;
     }
-    bool expected = sky_error_code(failed) == SKY_NO_ROUTE && (t->borrowed || topic_name_is_retry(slice_text(t->name)));
-    if (failed && !t->client->ending && !expected)
-        log_warn("route.failed topic=\"%s\" error=%s text=\"%s\"", t->name, sky_code_name(sky_error_code(failed)), sky_error_text(failed));
-    tell(t, failed);
+    conclude(t, failed);
+}
+
+void routes_answer(struct topic_state *t, struct sky_error *e, struct slice route)
+{
+    conclude(t, e ? e : sky_error_from(apply(t, route, false)));
 }
 
 void routes_ask(struct topic_state *t)
 {
     if (t->asking || t->client->ending) return;
     t->asking = true;
-    ask(t, t->name, on_route);
+    if (t->client->v2) v2_ask_route(t);
+    else ask(t, t->name, on_route);
 }
 
 void routes_need(struct topic_state *t, int32_t new_queues, struct route_wait *w)

@@ -45,6 +45,7 @@ struct route_wait {
 struct link {
     struct rpc_peer *peer;
     bool heard;                    /* it took the last heartbeat */
+    bool sent_oneway;              /* so it gets a good-bye in any case, which flushes what waits for the connection */
     bool needed;
 };
 
@@ -66,6 +67,8 @@ void routes_need(struct topic_state *t, int32_t new_queues, struct route_wait *w
 void routes_forget(struct route_wait *w);
 /* Asks again, unless that is under way. */
 void routes_ask(struct topic_state *t);
+/* What a proxy answered: the route in a name server's form, or e (taken). */
+void routes_answer(struct topic_state *t, struct sky_error *e, struct slice route);
 
 /* The address of a broker by id, 0 for its master; p NULL: it has none. Valid until the next change of routes. */
 struct slice routes_address(struct sky_client *c, struct slice broker, int64_t id);

@@ -7,9 +7,11 @@
 #include "base/list.h"
 #include "base/log.h"
 #include "base/map.h"
+#include "client/access.h"
 #include "client/client.h"
 #include "client/names.h"
 #include "client/route.h"
+#include "client/statistics.h"
 #include "codec/body_heartbeat.h"
 #include "codec/body_running.h"
 #include "codec/body_stats.h"
@@ -23,7 +25,15 @@
 #include <stdatomic.h>
 
 struct sky_client_options {
-    char *name_servers;
+    char *name_servers, *name_server_url, *endpoints; /* exactly one of them */
+    char *access_key, *secret_key, *security_token;   /* NULL: requests are not signed */
+    char *name_space;
+    int32_t tls; /* enum sky_tls */
+    char *tls_trust, *tls_server_name;
+    char *trace_topic; /* NULL: no trace */
+    sky_statistics_fn *statistics;
+    void *statistics_user;
+    int64_t statistics_ms;
     char *instance;              /* NULL: made up */
     char *address;               /* NULL: this machine's */
     int64_t request_timeout_ms;
@@ -55,12 +65,15 @@ struct member {
     bool preparing;              /* errands wait until errands_admit() */
     struct list early;           /* those that do */
     size_t errands;              /* calls of its user and requests about leases that have not ended */
+    struct party *party;         /* its state in the gRPC transport; NULL: none */
     size_t goodbyes;             /* that are not answered */
 };
 
 struct member_ops {
     /* Its part of a heartbeat. */
     void (*describe)(const struct member *m, struct arena *arena, struct heartbeat *h);
+    /* Its fields in the statistics, by statistics_kind() and statistics_put(). */
+    void (*count)(const struct member *m, struct buf *json);
     /* Whether all that was begun has ended; asked when it is leaving, again whenever it calls member_settle(). */
     bool (*is_idle)(const struct member *m);
     /* The last that happens to it on the loop. NULL: nothing to be done. */
@@ -81,6 +94,8 @@ struct member_ops {
     bool (*consume_directly)(struct member *m, struct call *call, const struct message *message, struct slice broker);
     /* Field of the good-bye that its group belongs into. */
     bool produces;
+    /* A simple consumer. */
+    bool simple;
 };
 
 struct sky_client {
@@ -97,6 +112,9 @@ struct sky_client {
     struct lock gate;            /* around a question whether something is closing, and the letter that follows */
     bool closing;                /* guarded by the gate */
     struct mail begin, end, teardown;
+    sky_done_fn *farewell; /* of an asynchronous shutdown; NULL: none */
+    void *farewell_user;
+    struct work farewell_work;
     struct event over;
     void (*over_done)(void *ctx);
     void *over_ctx;
@@ -105,6 +123,11 @@ struct sky_client {
     struct random random;
     struct unique_id next_id;    /* its time is set when it is used */
     int64_t month_ms;            /* start of the month that ids count from */
+    struct access access;
+    struct statistics statistics;
+    struct trace *trace; /* NULL: none. The pointer may be read by callback threads */
+    struct map requests; /* struct sending that wait for a reply, by correlation id */
+    struct v2 *v2;       /* NULL: it speaks remoting */
     struct names names;
     struct routes routes;
     struct list members;
@@ -121,6 +144,8 @@ void client_unref(struct sky_client *c);
 err_t client_pool(struct sky_client *c, const char *name, int threads, struct pool **out) MUST_CHECK;
 /* The route of a topic is another one now. */
 void client_route_changed(struct sky_client *c, struct slice topic);
+/* Errors: UNSUPPORTED, naming `what`, when the client speaks gRPC. Thread: any. */
+struct sky_error *client_need_remoting(const struct sky_client *c, const char *what) MUST_CHECK;
 /* Whether the caller is a callback thread of the client. Thread: any. */
 bool client_is_callback(const struct sky_client *c);
 /* Posts a letter unless the member (NULL: the client alone) is closing. Thread: any. */
@@ -161,6 +186,8 @@ void inquiry_number(struct client_running *r, struct arena *arena, const char *n
 /* To all brokers, soon. Thread: loop. */
 void heartbeat_soon(struct sky_client *c);
 void heartbeat_begin(struct sky_client *c);
+/* To one broker, now. */
+void heartbeat_to(struct sky_client *c, struct link *l, int64_t timeout_ms, rpc_done *done, void *ctx);
 /* The member's group leaves all brokers that know of it; `goodbyes` counts those that have not answered. */
 void heartbeat_goodbye(struct member *m);
 

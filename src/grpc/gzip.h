@@ -1,4 +1,4 @@
-/* gzip.h - whole messages packed with gzip. Pure. The room's own. */
+/* gzip.h - whole messages packed with gzip. Pure. */
 #ifndef SKYLARK_GRPC_GZIP_H
 #define SKYLARK_GRPC_GZIP_H
 

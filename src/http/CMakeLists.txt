@@ -1,5 +1,5 @@
 room(http
-  SOURCES head.c server.c
+  SOURCES get.c head.c server.c
   TESTS http_test.c
   USES os net
   TEST_LIBS sim)

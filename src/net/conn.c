@@ -382,3 +382,10 @@ void conn_group_done(struct conn_group *g)
     while (g->spares) buf_done(&g->spare[--g->spares]);
     free(g->spare);
 }
+
+err_t conn_unframed(const uint8_t *p, size_t n, size_t *out)
+{
+    (void)p;
+    *out = n;
+    return NULL;
+}

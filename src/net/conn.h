@@ -37,6 +37,9 @@ struct conn_events {
     void (*taken)(void *ctx);
 };
 
+/* A `size` for owners that cut the bytes themselves: whatever has arrived is a unit. */
+err_t conn_unframed(const uint8_t *p, size_t n, size_t *out);
+
 struct conn_limits {
     size_t max_unsent_bytes;     /* above it nothing is read or handed over, also within a turn; below half of it again */
     int64_t stalled_close_ms;    /* ended with BUSY when paused and nothing was taken for so long */

@@ -25,8 +25,17 @@ struct stream *tls_stream_new(const struct tls *t, struct stream *below);
 
 /* Servers must show a certificate that one of these vouches for (PEM; p NULL: those that the system trusts). Errors: CONFIG. */
 err_t tls_client_new(struct slice trusted, struct tls **out) MUST_CHECK;
+/* Departures from the defaults, before the first stream. */
+struct tls_client_policy {
+    const char *server_name; /* expected in every certificate instead of the host connected to; copied. NULL: the host */
+    bool unverified;         /* any certificate is accepted */
+    bool without_h2;         /* no protocol is offered by ALPN */
+};
+void tls_client_configure(struct tls *t, const struct tls_client_policy *policy);
 /* Takes `below`, which is connected and has not been started; the certificate must be that of the host, a name or an address. h2 is offered. */
 struct stream *tls_stream_connect(const struct tls *t, struct stream *below, const char *host);
+/* The same with "host:port". */
+struct stream *tls_stream_connect_to(const struct tls *t, struct stream *below, const char *address);
 
 /* A key and a certificate signed by it, for a host that has none: PEM, appended. For 10 years from now. Errors: INTERNAL. */
 err_t tls_make_certificate(const char *host, struct buf *certificate, struct buf *key) MUST_CHECK;

@@ -5,13 +5,14 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 static bool trust(SSL_CTX *c, struct slice pem)
 {
     BIO *text = BIO_new_mem_buf(pem.p, (int)pem.n);
     size_t count = 0;
-    for (X509 *one; (one = PEM_read_bio_X509(text, NULL, NULL, NULL)); X509_free(one))
+    for (X509 *one; text && (one = PEM_read_bio_X509(text, NULL, NULL, NULL)); X509_free(one))
         count += X509_STORE_add_cert(SSL_CTX_get_cert_store(c), one) == 1;
     BIO_free(text);
     if (count) ERR_clear_error();   /* the end of the text */
@@ -22,7 +23,10 @@ static SSL_CTX *context_new(void)
 {
     static const unsigned char protocols[] = {2, 'h', '2'};
     SSL_CTX *c = SSL_CTX_new(TLS_client_method());
-    if (!c || SSL_CTX_set_alpn_protos(c, protocols, sizeof protocols)) abort();   /* memory is short */
+    if (!c || SSL_CTX_set_alpn_protos(c, protocols, sizeof protocols)) {
+        SSL_CTX_free(c);
+        return NULL;
+    }
     SSL_CTX_set_min_proto_version(c, TLS1_2_VERSION);
     SSL_CTX_set_options(c, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
     SSL_CTX_set_mode(c, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
@@ -33,6 +37,7 @@ static SSL_CTX *context_new(void)
 err_t tls_client_new(struct slice trusted, struct tls **out)
 {
     SSL_CTX *c = context_new();
+    if (!c) return tls_error(ERR_OUT_OF_MEMORY, "TLS");
     bool fine = trusted.p ? trust(c, trusted) : SSL_CTX_set_default_verify_paths(c) == 1;
     if (!fine) {
         err_t e = tls_error(ERR_CONFIG, "the certificates of those who are trusted cannot be read");
@@ -43,6 +48,13 @@ err_t tls_client_new(struct slice trusted, struct tls **out)
     t->context = c;
     *out = t;
     return NULL;
+}
+
+void tls_client_configure(struct tls *t, const struct tls_client_policy *policy)
+{
+    if (policy->server_name) snprintf(t->server_name, sizeof t->server_name, "%s", policy->server_name);
+    if (policy->unverified) SSL_CTX_set_verify(t->context, SSL_VERIFY_NONE, NULL);
+    if (policy->without_h2) SSL_CTX_set_alpn_protos(t->context, NULL, 0);
 }
 
 /* A name is told to the server too, an address is not. */
@@ -56,9 +68,21 @@ static bool expect(SSL *ssl, const char *host)
 struct stream *tls_stream_connect(const struct tls *t, struct stream *below, const char *host)
 {
     SSL *ssl = SSL_new(t->context);
-    if (!ssl) abort();   /* memory is short */
+    if (!ssl) return tls_stream_of(NULL, tls_error(ERR_OUT_OF_MEMORY, "TLS"), below);
     SSL_set_connect_state(ssl);
-    if (expect(ssl, host)) return tls_stream_of(ssl, NULL, below);
+    if (expect(ssl, *t->server_name ? t->server_name : host)) return tls_stream_of(ssl, NULL, below);
     SSL_free(ssl);
     return tls_stream_of(NULL, tls_error(ERR_NETWORK, "the host's name cannot be that of a certificate"), below);
+}
+
+struct stream *tls_stream_connect_to(const struct tls *t, struct stream *below, const char *address)
+{
+    struct slice host;
+    uint16_t port;
+    err_t e = addr_split(slice_text(address), &host, &port);
+    if (e) return tls_stream_of(NULL, e, below);
+    char *name = must_dup(host);
+    struct stream *s = tls_stream_connect(t, below, name);
+    free(name);
+    return s;
 }

@@ -9,6 +9,7 @@
 struct tls {
     SSL_CTX *context;            /* NULL: not made yet, of these */
     struct buf certificates, key;
+    char server_name[256]; /* of a client; empty: the host it connects to */
 };
 
 /* For a new stream. Errors: CONFIG. */

@@ -167,7 +167,7 @@ static void put_birth(struct request *r, const struct v2_system_properties *s, s
     if (timestamp_ms(s->born_timestamp, &ms)) put_number(out, PROPERTY_BORN_MS, ms);
 }
 
-bool message_properties(struct request *r, const struct v2_message *m, struct buf *out)
+bool message_in_properties(struct request *r, const struct v2_message *m, struct buf *out)
 {
     const struct v2_system_properties *s = m->system_properties ? m->system_properties : &no_properties;
     if (!check_properties(r, m)) return false;

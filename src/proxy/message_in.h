@@ -7,7 +7,7 @@
 #include "proxy/state.h"
 
 /* Checks the message and appends its properties. False: the request was refused. */
-bool message_properties(struct request *r, const struct v2_message *m, struct buf *out) MUST_CHECK;
+bool message_in_properties(struct request *r, const struct v2_message *m, struct buf *out) MUST_CHECK;
 int32_t message_sys_flag(const struct v2_message *m);
 /* By the properties, as brokers and consumers see it. */
 enum topic_type message_type_of(struct slice properties);

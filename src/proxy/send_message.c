@@ -186,7 +186,7 @@ static bool check_message(struct sending *s, const struct v2_message *m, struct 
         request_refuse(r, V2_CODE_MESSAGE_CORRUPTED, "topic in message is not same");
         return false;
     }
-    bool fine = check_body(r, m->body) && message_properties(r, m, &text);
+    bool fine = check_body(r, m->body) && message_in_properties(r, m, &text);
     if (fine && text.n > BATCH_PROPERTIES_MAX) {
         request_refuse(r, V2_CODE_MESSAGE_PROPERTIES_TOO_LARGE, "the properties of the message are too large");
         fine = false;

@@ -1,6 +1,7 @@
 #include "rpc/rpc_internal.h"
 
 #include "net/local.h"
+#include "net/tls.h"
 
 #include <stdlib.h>
 
@@ -12,6 +13,9 @@ struct waiting {
     struct rpc_request request;
     void *header;
     struct buf body;
+    struct tasks *tasks;
+    struct timer timeout; /* armed with strict_timeouts */
+    int64_t begun_ms;
 };
 
 struct rpc_peer {
@@ -61,15 +65,26 @@ struct rpc_peer *rpc_peer_new_local(struct loop *loop, struct local_port *port, 
 static void waiting_free(struct waiting *w)
 {
     list_remove(&w->node);
+    timer_stop(w->tasks, &w->timeout);
     free(w->header);
     buf_done(&w->body);
     free(w);
+}
+
+static void waited_too_long(void *ctx)
+{
+    struct waiting *w = ctx;
+    struct rpc_request r = w->request;
+    waiting_free(w);
+    r.done(r.ctx, err_new(ERR_TIMEOUT, "no connection in time"), NULL);
 }
 
 static void send_waiting(struct rpc_peer *p)
 {
     while (p->conn && !list_empty(&p->waiting)) {
         struct waiting *w = LIST_OWNER(list_first(&p->waiting), struct waiting, node);
+        int64_t left_ms = w->begun_ms + w->request.timeout_ms - tasks_mono_ms(w->tasks);
+        if (p->hub.options.strict_timeouts) w->request.timeout_ms = left_ms > 0 ? left_ms : 0;
         rpc_conn_request(p->conn, &w->request);
         waiting_free(w);
     }
@@ -104,7 +119,7 @@ static void on_connected(void *ctx, err_t e, struct stream *s)
     }
     struct addr remote = {.v6 = false};
     err_drop(addr_parse(slice_text(p->address), &remote), "a name stays unresolved in logs");
-    p->conn = rpc_conn_new(&p->hub, s, &remote);
+    p->conn = rpc_conn_new(&p->hub, p->hub.options.tls ? tls_stream_connect_to(p->hub.options.tls, s, p->address) : s, &remote);
     send_waiting(p);
 }
 
@@ -128,7 +143,7 @@ static err_t begin_connect(struct rpc_peer *p)
 
 void rpc_peer_request(struct rpc_peer *p, const struct rpc_request *r)
 {
-    if (p->conn) {
+    if (p->conn && (rpc_conn_open(p->conn) || !p->hub.options.reconnect_at_once)) {
         rpc_conn_request(p->conn, r);
         return;
     }
@@ -137,15 +152,22 @@ void rpc_peer_request(struct rpc_peer *p, const struct rpc_request *r)
     w->request.header = w->header = r->kind ? header_copy(r->kind, r->header) : NULL;
     buf_put_slice(&w->body, r->body);
     w->request.body = buf_slice(&w->body);
+    w->tasks = rpc_tasks(p->hub.loop);
+    w->begun_ms = tasks_mono_ms(w->tasks);
+    timer_init(&w->timeout, waited_too_long, w);
+    if (p->hub.options.strict_timeouts && r->done) timer_start(w->tasks, &w->timeout, r->timeout_ms);
     list_add(&p->waiting, &w->node);
     if (p->connecting) return;
     err_t e = begin_connect(p);
     if (e) fail_waiting(p, err_in(e, "%s", p->address));
 }
 
+uint64_t rpc_peer_conn_id(const struct rpc_peer *p) { return p->conn && rpc_conn_open(p->conn) ? rpc_conn_id(p->conn) : 0; }
+
 void rpc_peer_free(struct rpc_peer *p)
 {
     if (!p) return;
+    p->hub.options.reconnect_at_once = false;
     if (p->connecting) connect_cancel(p->connecting);
     fail_waiting(p, err_new(ERR_CLOSED, NULL));
     hub_done(&p->hub);

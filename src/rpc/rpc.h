@@ -21,6 +21,8 @@ struct metrics;
 struct rpc_conn;
 struct rpc_listener;
 struct rpc_peer;
+struct rpc_request;
+struct tls;
 
 /* One request that somebody made of us. */
 struct call {
@@ -53,6 +55,12 @@ struct rpc_options {
     int64_t stalled_close_ms;     /* a paused connection that takes nothing for so long is closed */
     struct metrics *metrics;      /* where connections are counted; NULL: nowhere */
     bool    within_process;       /* the other end is of this process: set by rpc_peer_new_local() */
+    bool strict_timeouts;         /* of a peer: the wait for the connection counts towards a request's timeout */
+    bool reconnect_at_once;       /* of a peer: a request made from the `done` of one that a close ended gets a new connection */
+    const struct tls *tls;        /* of a peer, from tls_client_new(); outlives it. NULL: plaintext */
+    /* Adds fields behind those of each request's header, such as a signature. NULL: none. */
+    void (*amend)(void *ctx, const struct rpc_request *r, struct frame_writer *w);
+    void *amend_ctx;
 };
 
 /* 120 s, 64 MiB, 30 s */
@@ -131,6 +139,8 @@ struct rpc_peer *rpc_peer_new(struct loop *loop, struct slice address, const str
 struct rpc_peer *rpc_peer_new_local(struct loop *loop, struct local_port *port, const struct rpc_service *service,
                                     const struct rpc_options *options);
 void rpc_peer_request(struct rpc_peer *p, const struct rpc_request *r);
+/* rpc_conn_id() of its connection; 0 while it has none. */
+uint64_t rpc_peer_conn_id(const struct rpc_peer *p);
 /* Pending requests end with CLOSED. */
 void rpc_peer_free(struct rpc_peer *p);
 

@@ -65,10 +65,12 @@ static void finish(struct rpc_pending *p, err_t e, const struct rpc_reply *reply
     done(ctx, e, reply);
 }
 
-static void fail_pending(struct rpc_conn *c)
+/* With TLS the reason matters to the caller: it may be a certificate that was not accepted. */
+static void fail_pending(struct rpc_conn *c, const char *why)
 {
     for (uint32_t i = 0; i < c->slots; i++)
-        if (c->pending[i]) finish(c->pending[i], err_new(ERR_CLOSED, NULL), NULL);
+        if (c->pending[i])
+            finish(c->pending[i], c->hub->options.tls ? err_new(ERR_CLOSED, "%s", why) : err_new(ERR_CLOSED, NULL), NULL);
 }
 
 void rpc_conn_close(struct rpc_conn *c, const char *why)
@@ -80,7 +82,7 @@ void rpc_conn_close(struct rpc_conn *c, const char *why)
     c->conn = NULL;
     count(c->hub, METRIC_CONNECTIONS, -1);
     list_remove(&c->node);
-    fail_pending(c);
+    fail_pending(c, why);
     struct rpc_service service = c->hub->service;
     if (service.closed) service.closed(service.ctx, c);
     rpc_conn_unref(c);
@@ -318,6 +320,7 @@ void rpc_conn_request(struct rpc_conn *c, const struct rpc_request *r)
     struct frame_writer w;
     frame_begin(&w, conn_out(c->conn), &head);
     if (r->kind) header_write(r->kind, r->header, &w);
+    if (c->hub->options.amend) c->hub->options.amend(c->hub->options.amend_ctx, r, &w);
     frame_end(&w, r->body.n);
     buf_put_slice(w.out, r->body);
     conn_sent(c->conn);

@@ -3,6 +3,8 @@ room_test(client_flow_test
   SOURCES
     odd.c
     producer_flow.c
+    features_flow.c
+    grpc_flow.c
     consumer_flow.c
     push_flow.c
     meddle.c
@@ -13,7 +15,7 @@ room_test(client_flow_test
     transaction_flow.c
     world.c
     ${PROJECT_SOURCE_DIR}/tests/sim/cluster.c
-  USES client call_kit sim_clients sim_disk broker namesrv)
+  USES client call_kit sim_clients sim_disk broker namesrv proxy)
 target_link_options(client_flow_test PRIVATE -Wl,--wrap=rpc_peer_request)
 
 # The library itself, with threads, examples and installed files, against a real server.
@@ -23,3 +25,9 @@ target_compile_definitions(client_library PRIVATE FIXTURES="${PROJECT_SOURCE_DIR
 target_link_libraries(client_library PRIVATE libskylark base PkgConfig::CMOCKA)
 add_test(NAME client_library COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run ${PROJECT_BINARY_DIR})
 set_tests_properties(client_library PROPERTIES TIMEOUT 300)
+
+# One suite for every server and transport; tests/run runs it against the original too.
+add_executable(client_behaviour behaviour/kit.c behaviour/consuming.c behaviour/producing.c)
+target_link_libraries(client_behaviour PRIVATE libskylark Threads::Threads)
+add_test(NAME client_behaviour COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/behaviour/run ${PROJECT_BINARY_DIR} skylark)
+set_tests_properties(client_behaviour PROPERTIES TIMEOUT 400)

@@ -13,7 +13,8 @@ struct sky_client *world_client(struct world *w, const char *ip, int number)
     struct sky_client *c;
     char instance[16];
     snprintf(instance, sizeof instance, "i%d", number);
-    SKY_OKAY(sky_client_options_set_name_servers(o, CLUSTER_NAMESRV));
+    if (w->endpoints) SKY_OKAY(sky_client_options_set_endpoints(o, w->endpoints));
+    else SKY_OKAY(sky_client_options_set_name_servers(o, CLUSTER_NAMESRV));
     SKY_OKAY(sky_client_options_set_address(o, ip));
     SKY_OKAY(sky_client_options_set_instance(o, instance));
     SKY_OKAY(client_open_on(o, sim_loop_new(sim_process_new(w->sim, ip)), (uint64_t)number + 1, &c));

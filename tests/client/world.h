@@ -43,6 +43,7 @@ struct world {
     struct sky_client *client;   /* of the producer */
     struct sky_producer *producer;
     int sent, failed;
+    const char *endpoints;                       /* of clients that are made from now on; NULL: they speak remoting */
     struct sky_push_consumer_options *options;   /* of members that join from now on */
     struct member_of_group members[WORLD_CONSUMERS];
     struct got got[WORLD_MESSAGES];

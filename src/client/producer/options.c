@@ -7,13 +7,26 @@
 
 enum { TIMEOUT_MAX_MS = 600000 };
 
+struct sky_producer_options producer_options_default(void)
+{
+    return (struct sky_producer_options){
+        .send_timeout_ms = 3000,
+        .retries = 2,
+        .compress_from_bytes = 4096,
+        .compression = SKY_ZLIB,
+        .compression_level = 5,
+        .max_message_bytes = 4 << 20,
+        .max_pending_messages = 10000,
+        .max_pending_bytes = 100 << 20,
+        .new_topic_queues = 4,
+    };
+}
+
 struct sky_producer_options *sky_producer_options_new(const char *group)
 {
     struct sky_producer_options *o = must_zero(sizeof *o);
-    *o = (struct sky_producer_options){
-        .group = group ? must_strdup(group) : NULL, .send_timeout_ms = 3000, .retries = 2, .compress_from_bytes = 4096, .compression = SKY_ZLIB,
-        .compression_level = 5, .max_message_bytes = 4 << 20, .max_pending_messages = 10000, .max_pending_bytes = 100 << 20, .new_topic_queues = 4,
-    };
+    *o = producer_options_default();
+    option_text(group, &o->group);
     return o;
 }
 

@@ -47,7 +47,8 @@ static struct sending *sending_new(struct sky_producer *p, const char *topic, co
     return s;
 }
 
-struct sky_error *sending_of(struct sky_producer *p, const struct sky_message *m, const struct sky_send_options *o, struct sending **out)
+static struct sky_error *prepare_one(struct sky_producer *p, const struct sky_message *m, const struct sky_send_options *o,
+                                     struct sending **out)
 {
     err_t e = message_check(m, p->options.max_message_bytes);
     if (e) return sky_error_from(e);
@@ -61,6 +62,8 @@ struct sky_error *sending_of(struct sky_producer *p, const struct sky_message *m
     if (s->how.order_key) properties_put(&s->properties, SLICE("__SHARDINGKEY"), slice_text(s->how.order_key));
     s->id_at = leave_id(p, &s->properties);
     s->flag = m->flag;
+    s->dont_wait = m->dont_wait;
+    s->delayed = message_is_delayed(m);
     s->bytes = (int64_t)m->body.n;
     if (s->how.selector) s->shown = message_copy(m);
     *out = s;
@@ -84,41 +87,85 @@ static struct sky_error *check_batch(const struct sky_producer *p, const struct 
     return NULL;
 }
 
+struct sending *sending_new_batch(struct sky_producer *p, const char *topic, const struct sky_send_options *o, bool dont_wait)
+{
+    struct sending *s = sending_new(p, topic, o);
+    properties_put(&s->properties, SLICE("WAIT"), dont_wait ? SLICE("false") : SLICE("true"));
+    s->id_at = leave_id(p, &s->properties);
+    return s;
+}
+
 /* Facts: docs/protocol/store.md 2.1 */
+size_t sending_append(struct sending *s, int32_t flag, struct slice body, struct slice properties)
+{
+    buf_put_be32(&s->body, (uint32_t)(BATCH_ENTRY_BYTES + body.n + properties.n));
+    buf_put_be32(&s->body, 0);
+    buf_put_be32(&s->body, 0);
+    buf_put_be32(&s->body, (uint32_t)flag);
+    buf_put_counted(&s->body, body);
+    buf_put_be16(&s->body, (uint16_t)properties.n);
+    buf_put_slice(&s->body, properties);
+    s->batch++;
+    return s->body.n - properties.n;
+}
+
+bool sending_next_message(const struct sending *s, struct slice *rest, struct message *out)
+{
+    bool broken;
+    if (s->batch) return batch_next(rest, out, &broken);
+    if (!rest->n) return false;
+    *out = (struct message){.flag = s->flag, .body = *rest, .properties = buf_slice(&s->properties)};
+    rest->n = 0;
+    return true;
+}
+
 static void add_to_batch(struct sending *s, const struct sky_message *m, size_t number)
 {
     struct buf properties = BUF_EMPTY;
     message_properties(m, &properties);
     size_t id_at = leave_id(s->producer, &properties);
-    buf_put_be32(&s->body, (uint32_t)(4 + 4 + 4 + 4 + 4 + m->body.n + 2 + properties.n));
-    buf_put_be32(&s->body, 0);
-    buf_put_be32(&s->body, 0);
-    buf_put_be32(&s->body, (uint32_t)m->flag);
-    buf_put_be32(&s->body, (uint32_t)m->body.n);
-    buf_put(&s->body, m->body.p, m->body.n);
-    buf_put_be16(&s->body, (uint16_t)properties.n);
-    s->id_places[number] = s->body.n + id_at;
-    buf_put_slice(&s->body, buf_slice(&properties));
+    s->id_places[number] = sending_append(s, m->flag, buf_slice(&m->body), buf_slice(&properties)) + id_at;
     buf_done(&properties);
 }
 
-struct sky_error *sending_of_batch(struct sky_producer *p, const struct sky_message *const *messages, size_t count,
-                                   const struct sky_send_options *o, struct sending **out)
+static struct sky_error *prepare_batch(struct sky_producer *p, const struct sky_message *const *messages, size_t count,
+                                       const struct sky_send_options *o, struct sending **out)
 {
     struct sky_error *e = check_batch(p, messages, count);
     if (e) return e;
-    struct sending *s = sending_new(p, messages[0]->topic, o);
-    s->batch = count;
+    struct sending *s = sending_new_batch(p, messages[0]->topic, o, messages[0]->dont_wait);
     s->id_places = must_zero(count * sizeof *s->id_places);
     for (size_t i = 0; i < count && (int64_t)s->body.n <= p->options.max_message_bytes; i++) add_to_batch(s, messages[i], i);
     if ((int64_t)s->body.n > p->options.max_message_bytes) {
         sending_free(s);
         return error_new(SKY_INVALID, 0, "the batch has more than %lld bytes", (long long)p->options.max_message_bytes);
     }
-    properties_put(&s->properties, SLICE("WAIT"), messages[0]->dont_wait ? SLICE("false") : SLICE("true"));
-    s->id_at = leave_id(p, &s->properties);
     s->bytes = (int64_t)s->body.n;
     if (s->how.selector) s->shown = message_copy(messages[0]);
     *out = s;
     return NULL;
+}
+
+/* --- both, between the producer's hooks --- */
+
+static struct sky_error *prepare(struct sky_producer *p, const struct sky_message *const *messages, size_t count, bool batch,
+                                 const struct sky_send_options *o, struct sending **out)
+{
+    struct hooked *hooked = hooks_before(p, &messages, count);
+    struct sky_error *e = batch ? prepare_batch(p, messages, count, o, out) : prepare_one(p, messages[0], o, out);
+    if (e) hooks_after(hooked, e, NULL);
+    else (*out)->hooked = hooked;
+    return e;
+}
+
+struct sky_error *sending_of(struct sky_producer *p, const struct sky_message *m, const struct sky_send_options *o,
+                             struct sending **out)
+{
+    return prepare(p, &m, 1, false, o, out);
+}
+
+struct sky_error *sending_of_batch(struct sky_producer *p, const struct sky_message *const *messages, size_t count,
+                                   const struct sky_send_options *o, struct sending **out)
+{
+    return prepare(p, messages, count, true, o, out);
 }

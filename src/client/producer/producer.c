@@ -1,6 +1,7 @@
 #include "client/producer/producer.h"
 
 #include "client/producer/prepare.h"
+#include "client/v2/v2.h"
 #include "meta/names.h"
 #include "os/process.h"
 
@@ -20,15 +21,32 @@ static void describe(const struct member *m, struct arena *arena, struct heartbe
 static bool is_idle(const struct member *m)
 {
     const struct sky_producer *p = LIST_OWNER(m, struct sky_producer, member);
-    return !p->under_way && !p->preloading;
+    return !p->under_way;
 }
 
-static const struct member_ops ops = {.describe = describe, .is_idle = is_idle, .check = producer_check, .produces = true};
+static void leave(struct member *m) { auto_batch_flush(LIST_OWNER(m, struct sky_producer, member)); }
+
+static void put_counts(const struct member *m, struct buf *json)
+{
+    struct sky_producer_statistics s = {.size = sizeof s};
+    sky_error_free(sky_producer_get_statistics(LIST_OWNER(m, struct sky_producer, member), &s));
+    statistics_kind(json, "producer");
+    statistics_put(json, "sent", s.sent);
+    statistics_put(json, "failed", s.failed);
+    statistics_put(json, "retried", s.retried);
+    statistics_put(json, "pending_messages", s.pending_messages);
+    statistics_put(json, "pending_bytes", s.pending_bytes);
+}
+
+static const struct member_ops ops = {
+    .leave = leave, .count = put_counts, .describe = describe, .is_idle = is_idle, .check = producer_check, .produces = true};
 
 static void producer_free(struct sky_producer *p)
 {
     member_done(&p->member);
     monitor_done(&p->pending);
+    map_done(&p->batches);
+    map_done(&p->greeted);
     faults_done(&p->faults);
     free(p->options.group);
     free(p);
@@ -41,6 +59,8 @@ struct sky_error *sky_producer_open(struct sky_client *c, const struct sky_produ
     struct sky_producer *p = must_zero(sizeof *p);
     p->options = *o;
     p->options.group = must_strdup(o->group);
+    if (c->options.endpoints)
+        p->options.compress_from_bytes = 0; /* gRPC knows gzip alone, which remoting consumers cannot read */
     monitor_init(&p->pending);
     member_init(&p->member, c, &ops, o->group);
     e = member_open(&p->member);
@@ -56,6 +76,11 @@ struct sky_error *sky_producer_open(struct sky_client *c, const struct sky_produ
 void producer_shutdown_begin(struct sky_producer *p, void (*done)(void *), void *ctx) { member_close(&p->member, done, ctx); }
 bool producer_is_over(const struct sky_producer *p) { return event_has_happened(&p->member.over); }
 struct sky_error *sky_producer_shutdown(struct sky_producer *p) { return member_shutdown(&p->member); }
+
+struct sky_error *sky_producer_shutdown_async(struct sky_producer *p, sky_done_fn *done, void *user)
+{
+    return member_shutdown_async(&p->member, done, user);
+}
 
 void sky_producer_free(struct sky_producer *p)
 {
@@ -102,18 +127,25 @@ static void give_back(struct sky_producer *p, int64_t bytes)
 static struct sky_error *launch(struct sending *s, int64_t until_ms)
 {
     struct sky_producer *p = s->producer;
-    struct sky_error *e = reserve(p, s->bytes, until_ms);
+    struct sky_error *e = p->member.client->options.endpoints ? v2_check_send(s) : NULL;
+    if (!e) e = reserve(p, s->bytes, until_ms);
+    if (until_ms) { /* the wait for room is part of its time (C3) */
+        int64_t left_ms = until_ms - process_mono_us() / 1000;
+        s->waited_ms = s->timeout_ms - (left_ms > 1 ? left_ms : 1);
+    }
     if (!e && !client_post(p->member.client, &p->member, &s->mail)) {
         give_back(p, s->bytes);
         e = error_new(SKY_CLOSED, 0, "the producer is shut down");
     }
-    if (e) sending_free(s);
+    if (!e) return NULL;
+    hooks_after(s->hooked, e, NULL);
+    sending_free(s);
     return e;
 }
 
 /* --- sending --- */
 
-struct sky_error *sending_wait(struct sending *s, struct sky_receipt **out)
+static struct sky_error *wait_for(struct sending *s, struct sky_receipt **out, struct sky_message **out_reply)
 {
     struct event event;
     int64_t begun_ms = process_mono_us() / 1000, until_ms = begun_ms + s->timeout_ms;
@@ -123,17 +155,26 @@ struct sky_error *sending_wait(struct sending *s, struct sky_receipt **out)
     struct sky_error *e = launch(s, until_ms);
     if (!e) {
         event_wait(&event);
+        hooks_after(s->hooked, s->error, s->receipt);
         e = s->error;
         s->error = NULL;
         if (!e && out) {
             *out = s->receipt;
             s->receipt = NULL;
         }
+        if (!e && out_reply) {
+            message_open(s->reply);
+            *out_reply = s->reply;
+            s->reply = NULL;
+        }
         sending_free(s);
     }
     event_done(&event);
     return e;
 }
+
+struct sky_error *sending_wait(struct sending *s, struct sky_receipt **out) { return wait_for(s, out, NULL); }
+struct sky_error *sending_wait_reply(struct sending *s, struct sky_message **out) { return wait_for(s, NULL, out); }
 
 struct sky_error *sky_producer_send(struct sky_producer *p, const struct sky_message *m, const struct sky_send_options *o, struct sky_receipt **out)
 {
@@ -191,46 +232,4 @@ struct sky_error *sky_producer_get_statistics(const struct sky_producer *p, stru
                                             .pending_messages = p->pending_messages, .pending_bytes = p->pending_bytes};
     lock_give(&locked->pending.lock);
     return NULL;
-}
-
-/* --- routes ahead of time --- */
-
-struct preload {
-    struct mail mail;
-    struct route_wait wait;
-    struct sky_producer *producer;
-    const char *topic;
-    struct event done;
-    struct sky_error *error;
-};
-
-static void preloaded(struct route_wait *w, struct sky_error *e)
-{
-    struct preload *l = LIST_OWNER(w, struct preload, wait);
-    struct sky_producer *p = l->producer;
-    l->error = e;
-    event_set(&l->done);
-    p->preloading--;
-    member_settle(&p->member);
-}
-
-static void begin_preload(struct mail *mail)
-{
-    struct preload *l = LIST_OWNER(mail, struct preload, mail);
-    struct sky_producer *p = l->producer;
-    p->preloading++;
-    routes_need(routes_topic(p->member.client, slice_text(l->topic)), p->options.new_topic_queues, &l->wait);
-}
-
-struct sky_error *sky_producer_preload(struct sky_producer *p, const char *topic)
-{
-    struct sky_error *e = sky_error_from(topic_name_check(slice_text(topic)));
-    if (e) return e;
-    struct preload l = {.mail.deliver = begin_preload, .wait.done = preloaded, .producer = p, .topic = topic};
-    event_init(&l.done);
-    list_node_init(&l.wait.node);
-    if (client_post(p->member.client, &p->member, &l.mail)) event_wait(&l.done);
-    else l.error = error_new(SKY_CLOSED, 0, "the producer is shut down");
-    event_done(&l.done);
-    return l.error;
 }

@@ -27,6 +27,11 @@ struct sky_producer_options {
     int32_t new_topic_queues;
     sky_check_fn *check;         /* NULL: questions about transactions are not answered */
     void *check_user;
+    int64_t batch_delay_ms;
+    int64_t batch_bytes; /* 0: no automatic batching */
+    sky_before_send_fn *before;
+    sky_after_send_fn *after;
+    void *hook_user;
 };
 
 struct sky_send_options {
@@ -46,11 +51,13 @@ struct sky_producer {
     int64_t sent, failed, retried;
     /* Thread: loop */
     struct faults faults;
-    size_t under_way;            /* their callbacks have not ended */
-    size_t preloading;
+    struct map batches; /* automatic ones that still take messages */
+    struct map greeted; /* by broker: the id of the connection on which it has heard of this producer */
+    size_t under_way;   /* their callbacks have not ended */
 };
 
 struct sending {
+    struct list_node node; /* of the automatic batch that carries it */
     struct mail mail;
     struct work work;            /* of its callback */
     struct route_wait route_wait;
@@ -66,6 +73,10 @@ struct sending {
     size_t id_at;                /* room for its UNIQ_KEY in `properties` */
     size_t *id_places;           /* likewise of each message of a batch, in `body` */
     bool oneway;
+    bool delayed;
+    bool dont_wait; /* for disk and replica */
+    bool is_request, is_reply;
+    bool awaits_reply;           /* the request is stored */
     bool half;                   /* of a transaction */
     int64_t bytes;               /* that count as under way */
     struct buf ids;              /* UNIQ_KEY, of a batch joined by commas */
@@ -73,12 +84,18 @@ struct sending {
     struct sky_send_options how; /* texts are its own */
     struct sky_message *shown;   /* to the selector; NULL without one */
     int64_t timeout_ms;
+    int64_t waited_ms;           /* for room, before it came to the loop */
     int64_t deadline_ms;         /* mono_ms */
     int64_t begun_ms;            /* this try */
     int32_t tries;
     char *broker;                /* of this try, and the last one before it; NULL: none yet */
     int32_t queue_id;
 
+    struct hooked *hooked; /* NULL: the producer has no hooks */
+    /* Of a send that the library makes for itself: told on the loop, just before it is freed. It is not counted. */
+    void (*ended)(struct sending *s);
+    sky_reply_fn *replied;
+    struct sky_message *reply;
     struct event *waited_for;    /* somebody waits: he frees it. NULL: the callback, if any, and then it is freed here */
     sky_sent_fn *sent;
     void *user;
@@ -86,23 +103,56 @@ struct sending {
     struct sky_receipt *receipt;
 };
 
+/* Whether its user decides the queue. */
+static inline bool sending_is_bound(const struct sending *s) { return s->how.broker || s->how.selector || s->how.order_key; }
 /* Begins on the loop: the letter of a send. */
 void sending_begin(struct mail *mail);
 void sending_free(struct sending *s);
+/* A try over gRPC has ended with one of the two, which is taken. Thread: loop. */
+void sending_tried(struct sending *s, struct sky_error *e, struct sky_receipt *r);
+/* Ends it with s->error or s->receipt as the outcome. Thread: loop. */
+void sending_finish(struct sending *s);
+/* Walks its messages, one or those of a batch: flag, body and properties. *rest begins as its body. */
+bool sending_next_message(const struct sending *s, struct slice *rest, struct message *out);
+
+/* --- auto_batch.c; thread: loop --- */
+
+/* True: it travels in a batch, which will end it. */
+bool auto_batch_take(struct sending *s);
+/* Sends all batches now. */
+void auto_batch_flush(struct sky_producer *p);
+
+/* --- hooks.c; thread: the user's, or a callback thread --- */
+
+/* Runs the hook on copies, which replace *messages. NULL: the producer has no hooks. */
+struct hooked *hooks_before(const struct sky_producer *p, const struct sky_message *const **messages, size_t count);
+/* Runs the other hook and frees. NULL is fine. */
+void hooks_after(struct hooked *h, const struct sky_error *e, const struct sky_receipt *r);
 
 /* --- transaction.c --- */
 
 /* A broker asks by that connection about a half message. False: this producer cannot answer. */
 bool producer_check(struct member *m, struct rpc_conn *conn, const struct check_transaction_header *h, const struct message *half);
+/* A proxy asks. Takes the message. */
+void producer_check_for_proxy(struct member *m, const char *address, struct slice transaction_id, struct sky_message *half);
 
 /* --- receipt.c --- */
 
 /* Reads the answer to a send. Errors: PROTOCOL; what the server refused. */
 struct sky_error *receipt_read(const struct sending *s, const struct frame *f, struct sky_receipt **out) SKY_MUST_CHECK;
 
+/* What a server said of a stored send, by either transport. The slices borrow. */
+struct send_result {
+    enum sky_stored stored;
+    struct slice broker, offset_id, recall_handle, transaction_id;
+    int32_t queue_id;
+    int64_t queue_offset;
+};
+struct sky_receipt *receipt_new(const struct sending *s, const struct send_result *result);
+
 /* Where a half message lies, and what it is called; texts are its own. */
 struct half_place {
-    char *topic, *message_id, *transaction_id;
+    char *topic, *message_id, *transaction_id, *properties, *broker;
     int64_t queue_offset, log_offset;
 };
 void half_place_done(struct half_place *h);
@@ -110,6 +160,7 @@ void half_place_done(struct half_place *h);
 struct sky_error *receipt_half(const struct sky_receipt *r, struct half_place *out) SKY_MUST_CHECK;
 
 /* --- options.c --- */
+struct sky_producer_options producer_options_default(void);
 void send_options_copy(const struct sky_send_options *from, struct sky_send_options *to);
 void send_options_done(struct sky_send_options *o);
 

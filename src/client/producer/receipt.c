@@ -5,7 +5,7 @@
 struct sky_receipt {
     enum sky_stored stored;
     char *message_id, *offset_id, *broker, *recall_handle;
-    char *topic, *transaction_id;   /* of a half message; NULL of others */
+    char *topic, *transaction_id, *properties, *sent_to; /* of a half message; NULL of others */
     int32_t queue_id;
     int64_t queue_offset;
     int32_t tries;
@@ -20,6 +20,8 @@ void sky_receipt_free(struct sky_receipt *r)
     free(r->recall_handle);
     free(r->topic);
     free(r->transaction_id);
+    free(r->properties);
+    free(r->sent_to);
     free(r);
 }
 
@@ -44,6 +46,28 @@ static bool stored_as(int32_t code, enum sky_stored *out)
     }
 }
 
+struct sky_receipt *receipt_new(const struct sending *s, const struct send_result *result)
+{
+    struct sky_receipt *r = must_alloc(sizeof *r);
+    *r = (struct sky_receipt){
+        .stored = result->stored,
+        .message_id = must_dup(buf_slice(&s->ids)),
+        .offset_id = must_dup(result->offset_id),
+        .broker = must_dup(result->broker),
+        .recall_handle = result->recall_handle.n ? must_dup(result->recall_handle) : NULL,
+        .queue_id = result->queue_id,
+        .queue_offset = result->queue_offset,
+        .tries = s->tries,
+    };
+    if (s->half) {
+        r->topic = must_strdup(s->topic_name);
+        r->transaction_id = result->transaction_id.n ? must_dup(result->transaction_id) : must_strdup(r->message_id);
+        r->sent_to = must_strdup(s->broker);
+        r->properties = must_dup(buf_slice(&s->properties));
+    }
+    return r;
+}
+
 struct sky_error *receipt_read(const struct sending *s, const struct frame *f, struct sky_receipt **out)
 {
     struct send_reply_header h;
@@ -51,26 +75,25 @@ struct sky_error *receipt_read(const struct sending *s, const struct frame *f, s
     if (!stored_as(f->code, &stored)) return error_of_reply(f);
     err_t e = header_decode(&send_reply_kind, f, &h);
     if (e) return sky_error_from(err_in(e, "the answer to a send"));
-    struct sky_receipt *r = must_zero(sizeof *r);
-    *r = (struct sky_receipt){
-        .stored = stored, .message_id = must_dup(buf_slice(&s->ids)), .offset_id = must_dup(h.msg_id), .broker = must_strdup(s->broker),
-        .recall_handle = h.recall_handle.n ? must_dup(h.recall_handle) : NULL, .queue_id = h.queue_id, .queue_offset = h.queue_offset, .tries = s->tries,
-    };
-    if (s->half) {
-        r->topic = must_strdup(s->topic_name);
-        r->transaction_id = h.transaction_id.n ? must_dup(h.transaction_id) : must_strdup(r->message_id);
-    }
-    *out = r;
+    struct send_result result = {stored,     slice_text(s->broker), h.msg_id, h.recall_handle, h.transaction_id,
+                                 h.queue_id, h.queue_offset};
+    *out = receipt_new(s, &result);
     return NULL;
 }
 
 struct sky_error *receipt_half(const struct sky_receipt *r, struct half_place *out)
 {
     struct addr host;
-    int64_t log_offset;
+    int64_t log_offset = -1; /* a proxy tells none, and needs none */
     if (!r->topic) return error_new(SKY_INVALID, 0, "it is not the receipt of a half message");
-    err_t e = offset_id_parse(slice_text(r->offset_id), &host, &log_offset);
+    err_t e = *r->broker ? offset_id_parse(slice_text(r->offset_id), &host, &log_offset) : NULL;
     if (e) return sky_error_from(err_in(e, "the place of the half message"));
-    *out = (struct half_place){must_strdup(r->topic), must_strdup(r->message_id), must_strdup(r->transaction_id), r->queue_offset, log_offset};
+    *out = (struct half_place){must_strdup(r->topic),
+                               must_strdup(r->message_id),
+                               must_strdup(r->transaction_id),
+                               must_strdup(r->properties),
+                               must_strdup(r->sent_to),
+                               r->queue_offset,
+                               log_offset};
     return NULL;
 }

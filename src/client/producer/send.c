@@ -1,6 +1,10 @@
 #include "client/producer/producer.h"
 
+#include "client/producer/request.h"
+#include "client/trace.h"
+#include "client/v2/v2.h"
 #include "codec/java_hash.h"
+#include "codec/proto/rocketmq_v2.h"
 #include "codec/requests.h"
 
 #include <stdlib.h>
@@ -9,6 +13,7 @@ void sending_free(struct sending *s)
 {
     if (!s) return;
     sky_message_free(s->shown);
+    sky_message_free(s->reply);
     sky_error_free(s->error);
     sky_receipt_free(s->receipt);
     send_options_done(&s->how);
@@ -32,7 +37,7 @@ static void count_end(struct sending *s)
     lock_take(&p->pending.lock);
     p->pending_messages--;
     p->pending_bytes -= s->bytes;
-    if (!s->oneway) *(s->receipt ? &p->sent : &p->failed) += 1;
+    if (!s->oneway) *(s->error ? &p->failed : &p->sent) += 1;
     if (s->tries > 1) p->retried += s->tries - 1;
     monitor_wake(&p->pending);
     lock_give(&p->pending.lock);
@@ -47,7 +52,10 @@ static void settle(struct sky_producer *p)
 static void call_back(struct work *w)
 {
     struct sending *s = LIST_OWNER(w, struct sending, work);
-    s->sent(s->user, s->error, s->receipt);
+    hooks_after(s->hooked, s->error, s->receipt);
+    if (s->reply) message_open(s->reply);
+    if (s->replied) s->replied(s->user, s->error, s->reply);
+    if (s->sent) s->sent(s->user, s->error, s->receipt);
 }
 
 static void called_back(struct work *w)
@@ -58,16 +66,17 @@ static void called_back(struct work *w)
     settle(p);
 }
 
-/* s->error or s->receipt is the outcome. */
-static void finish(struct sending *s)
+void sending_finish(struct sending *s)
 {
     struct sky_producer *p = s->producer;
-    if (s->receipt) {   /* of an earlier try that stored it, though not as durable as wanted */
+    if (s->receipt || s->reply) { /* of an earlier try that stored it, though not as durable as wanted */
         sky_error_free(s->error);
         s->error = NULL;
     }
-    count_end(s);
-    if (s->sent) {
+    if (s->is_request && request_waits(s)) return;
+    if (s->ended) s->ended(s);
+    else count_end(s);
+    if (s->sent || s->replied || (s->hooked && !s->waited_for)) {
         s->work = (struct work){.run = call_back, .done = called_back};
         pool_run(client_of(s)->callbacks, &s->work);
         return;
@@ -90,7 +99,7 @@ static void set_error(struct sending *s, struct sky_error *e)
 static void fail(struct sending *s, struct sky_error *e)
 {
     set_error(s, e);
-    finish(s);
+    sending_finish(s);
 }
 
 /* --- choosing a queue --- */
@@ -151,18 +160,16 @@ static struct sky_error *choose(struct sending *s)
     return NULL;
 }
 
-static bool is_bound(const struct sending *s) { return s->how.broker || s->how.selector || s->how.order_key; }
-
 /* --- ids --- */
 
-/* Into the places that were left for them: each message's own, and that of the batch. */
+/* Into the places that were left for them: each message's own, and that of the batch. Those of an automatic batch have theirs. */
 static void put_ids(struct sending *s)
 {
     char id[MESSAGE_ID_TEXT];
     size_t n = client_message_id(client_of(s), id);
     memcpy(s->properties.p + s->id_at, id, n);
     if (!s->batch) buf_put(&s->ids, id, n);
-    for (size_t i = 0; i < s->batch; i++) {
+    for (size_t i = 0; s->id_places && i < s->batch; i++) {
         client_message_id(client_of(s), id);
         memcpy(s->body.p + s->id_places[i], id, n);
         if (i) buf_put_u8(&s->ids, ',');
@@ -185,12 +192,20 @@ static bool may_retry_code(int32_t code)
     case RESPONSE_NO_PERMISSION:
     case RESPONSE_NO_BUYER_ID:
     case RESPONSE_NOT_IN_CURRENT_UNIT:
+    case V2_CODE_TOO_MANY_REQUESTS:
+    case V2_CODE_INTERNAL_ERROR:
+    case V2_CODE_INTERNAL_SERVER_ERROR:
+    case V2_CODE_PROXY_TIMEOUT:
     case RESPONSE_GO_AWAY: return true;
     default: return false;
     }
 }
 
-static bool may_try_again(const struct sending *s) { return !is_bound(s) && s->tries <= s->producer->options.retries && now_ms(s) < s->deadline_ms; }
+static bool may_try_again(const struct sending *s)
+{
+    return !sending_is_bound(s) && !s->oneway && !s->reply && s->tries <= s->producer->options.retries &&
+           now_ms(s) < s->deadline_ms;
+}
 
 static void note_fault(struct sending *s, bool failed, bool refused)
 {
@@ -204,7 +219,7 @@ static void on_no_answer(struct sending *s, struct sky_error *e)
     log_info("send.failed topic=\"%s\" broker=\"%s\" try=%d error=%s", s->topic_name, s->broker, s->tries, sky_code_name(sky_error_code(e)));
     set_error(s, e);
     if (may_try_again(s)) try_next(s);
-    else finish(s);
+    else sending_finish(s);
 }
 
 static void on_refused(struct sending *s, struct sky_error *e)
@@ -215,7 +230,7 @@ static void on_refused(struct sending *s, struct sky_error *e)
     set_error(s, e);
     if (code == RESPONSE_TOPIC_NOT_EXIST || code == RESPONSE_NO_PERMISSION) routes_ask(s->topic);
     if (may_retry_code(code) && may_try_again(s)) try_next(s);
-    else finish(s);
+    else sending_finish(s);
 }
 
 static void on_stored(struct sending *s, struct sky_receipt *r)
@@ -224,7 +239,15 @@ static void on_stored(struct sending *s, struct sky_receipt *r)
     sky_receipt_free(s->receipt);
     s->receipt = r;
     if (sky_receipt_stored(r) != SKY_STORED && s->producer->options.retry_when_not_stored && may_try_again(s)) try_next(s);
-    else finish(s);
+    else sending_finish(s);
+}
+
+void sending_tried(struct sending *s, struct sky_error *e, struct sky_receipt *r)
+{
+    if (sky_error_code(e) == SKY_NETWORK) routes_ask(s->topic); /* it may name other proxies now */
+    if (r) on_stored(s, r);
+    else if (sky_error_code(e) == SKY_NETWORK || sky_error_code(e) == SKY_TIMEOUT) on_no_answer(s, e);
+    else on_refused(s, e);
 }
 
 static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
@@ -232,6 +255,7 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     struct sending *s = ctx;
     struct sky_receipt *r = NULL;
     struct sky_error *refused = e ? NULL : receipt_read(s, reply->frame, &r);
+    if (r) trace_sent(client_of(s)->trace, s, reply->frame);
     if (e) on_no_answer(s, sky_error_from(e));
     else if (refused) on_refused(s, refused);
     else on_stored(s, r);
@@ -239,12 +263,12 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
 
 static int64_t try_time_ms(const struct sending *s)
 {
-    int64_t left = s->deadline_ms - s->begun_ms, limit = s->producer->options.try_timeout_ms;
-    bool last = is_bound(s) || s->tries > s->producer->options.retries;
+    int64_t left = s->deadline_ms > now_ms(s) ? s->deadline_ms - now_ms(s) : 0, limit = s->producer->options.try_timeout_ms;
+    bool last = sending_is_bound(s) || s->tries > s->producer->options.retries;
     return limit && !last && limit < left ? limit : left;
 }
 
-static void request(struct sending *s, struct slice address)
+static void request(struct sending *s, struct link *l)
 {
     const struct sky_producer *p = s->producer;
     struct send_header h = {
@@ -256,9 +280,45 @@ static void request(struct sending *s, struct slice address)
     header_set(&h, send, batch);
     header_set(&h, send, reconsume_times);
     header_set(&h, send, unit_mode);
-    struct rpc_request r = {.code = s->batch ? REQUEST_SEND_BATCH_MESSAGE : REQUEST_SEND_MESSAGE_V2, .kind = &send_v2_kind, .header = &h,
-                            .body = buf_slice(&s->body), .timeout_ms = try_time_ms(s), .done = s->oneway ? NULL : on_reply, .ctx = s};
-    rpc_peer_request(routes_link(client_of(s), address)->peer, &r);
+    int32_t code = s->batch ? REQUEST_SEND_BATCH_MESSAGE : s->is_reply ? REQUEST_SEND_REPLY_MESSAGE_V2 : REQUEST_SEND_MESSAGE_V2;
+    struct rpc_request r = {.code = code,
+                            .kind = &send_v2_kind,
+                            .header = &h,
+                            .body = buf_slice(&s->body),
+                            .timeout_ms = try_time_ms(s),
+                            .done = s->oneway ? NULL : on_reply,
+                            .ctx = s};
+    rpc_peer_request(l->peer, &r); /* with a callback, s may be gone now */
+    if (r.done) return;
+    l->sent_oneway = true;
+    sending_finish(s);
+}
+
+/* A value for producer.greeted; never NULL. */
+static void *connection_mark(const struct link *l) { return (void *)(uintptr_t)(rpc_peer_conn_id(l->peer) + 1); }
+
+static void on_greeted(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct sending *s = ctx;
+    struct slice address = routes_address(client_of(s), slice_text(s->broker), 0);
+    if (e || !address.p) {
+        on_no_answer(s, e ? sky_error_from(e) : error_new(SKY_NO_ROUTE, 0, "the broker has no master"));
+    } else if (reply->frame->code != RESPONSE_SUCCESS) {
+        on_refused(s, error_of_reply(reply->frame));
+    } else {
+        struct link *l = routes_link(client_of(s), address);
+        if (rpc_peer_conn_id(l->peer)) map_put(&s->producer->greeted, slice_text(s->broker), connection_mark(l));
+        request(s, l);
+    }
+}
+
+/* A broker can pass a reply on only by a connection on which it has seen a heartbeat. */
+static void try_at(struct sending *s, struct slice address)
+{
+    struct link *l = routes_link(client_of(s), address);
+    bool unknown = s->is_request && map_get(&s->producer->greeted, slice_text(s->broker)) != connection_mark(l);
+    if (unknown) heartbeat_to(client_of(s), l, try_time_ms(s), on_greeted, s);
+    else request(s, l);
 }
 
 /* Tries until one is on its way or none is left. */
@@ -277,11 +337,11 @@ static void try_next(struct sending *s)
         if (address.p) break;
         set_error(s, error_new(SKY_NO_ROUTE, 0, "the broker has no master"));
         if (may_try_again(s)) continue;
-        finish(s);
+        sending_finish(s);
         return;
     }
-    request(s, address);
-    if (s->oneway) finish(s);
+    if (client_of(s)->v2) v2_send(s, address, try_time_ms(s));
+    else try_at(s, address);
 }
 
 /* --- the beginning --- */
@@ -305,11 +365,13 @@ void sending_begin(struct mail *mail)
 {
     struct sending *s = LIST_OWNER(mail, struct sending, mail);
     s->producer->under_way++;
-    s->deadline_ms = now_ms(s) + s->timeout_ms;
+    s->deadline_ms = now_ms(s) + s->timeout_ms - s->waited_ms;
     put_ids(s);
     s->topic = routes_topic(client_of(s), slice_text(s->topic_name));
+    if (auto_batch_take(s)) return;
+    if (s->is_request) request_begin(s);
     s->route_wait.done = on_route;
     timer_init(&s->timeout, on_timeout, s);
-    timer_start(client_of(s)->tasks, &s->timeout, s->timeout_ms);
+    timer_start(client_of(s)->tasks, &s->timeout, s->timeout_ms - s->waited_ms);
     routes_need(s->topic, s->producer->options.new_topic_queues, &s->route_wait);
 }

@@ -1,6 +1,8 @@
 /* Messages that are delivered only when their transaction is committed: the half message, its end, and the broker's question after it. */
 #include "client/producer/prepare.h"
 
+#include "client/trace.h"
+#include "client/v2/v2.h"
 #include "codec/properties.h"
 #include "codec/record.h"
 #include "codec/requests.h"
@@ -56,8 +58,7 @@ struct ending {
     struct mail mail;
     struct sky_producer *producer;
     struct half_place place;
-    char *broker;
-    int32_t outcome;
+    enum sky_transaction outcome;
 };
 
 static struct end_transaction_header header_of(const struct sky_producer *p, const struct half_place *h, int32_t outcome)
@@ -70,6 +71,8 @@ static struct end_transaction_header header_of(const struct sky_producer *p, con
 void half_place_done(struct half_place *h)
 {
     free(h->topic);
+    free(h->broker);
+    free(h->properties);
     free(h->message_id);
     free(h->transaction_id);
 }
@@ -78,30 +81,29 @@ static void end_it(struct mail *mail)
 {
     struct ending *x = LIST_OWNER(mail, struct ending, mail);
     struct sky_client *c = x->producer->member.client;
-    struct slice address = routes_address(c, slice_text(x->broker), 0);
-    struct end_transaction_header h = header_of(x->producer, &x->place, x->outcome);
-    h.bname = slice_text(x->broker);
+    struct slice address = routes_address(c, slice_text(x->place.broker), 0);
+    struct end_transaction_header h = header_of(x->producer, &x->place, number_of(x->outcome));
+    h.bname = slice_text(x->place.broker);
     header_set(&h, end_transaction, from_transaction_check);
     struct rpc_request r = {.code = REQUEST_END_TRANSACTION, .kind = &end_transaction_kind, .header = &h};
-    if (address.p) rpc_peer_request(routes_link(c, address)->peer, &r);
+    if (address.p) trace_transaction(&x->producer->member, &x->place, address, x->outcome, false);
+    if (c->v2) v2_end_transaction(&x->producer->member, address, &x->place, x->outcome, false);
+    else if (address.p) rpc_peer_request(routes_link(c, address)->peer, &r);
     else log_warn("transaction.not_ended id=%s why=\"its broker has no master\"", x->place.transaction_id);
     half_place_done(&x->place);
-    free(x->broker);
     free(x);
 }
 
 struct sky_error *sky_producer_end_transaction(struct sky_producer *p, const struct sky_receipt *r, enum sky_transaction outcome)
 {
     struct ending *x = must_zero(sizeof *x);
-    *x = (struct ending){.mail.deliver = end_it, .producer = p, .outcome = number_of(outcome)};
+    *x = (struct ending){.mail.deliver = end_it, .producer = p, .outcome = outcome};
     struct sky_error *e = receipt_half(r, &x->place);
     if (!e && outcome != SKY_TRANSACTION_UNKNOWN) {
-        x->broker = must_strdup(sky_receipt_broker(r));
         if (client_post(p->member.client, &p->member, &x->mail)) return NULL;
         e = error_new(SKY_CLOSED, 0, "the producer is shut down");
     }
     half_place_done(&x->place);
-    free(x->broker);
     free(x);
     return e;
 }
@@ -111,7 +113,8 @@ struct sky_error *sky_producer_end_transaction(struct sky_producer *p, const str
 struct checking {
     struct work work;
     struct sky_producer *producer;
-    struct rpc_conn *conn;
+    struct rpc_conn *conn; /* who asked: either this */
+    char *proxy;           /* or this address */
     struct sky_message *message;
     struct half_place place;
     enum sky_transaction outcome;
@@ -124,17 +127,27 @@ static void run_check(struct work *w)
     x->outcome = x->producer->options.check(x->producer->options.check_user, x->message);
 }
 
-static void on_checked(struct work *w)
+static void answer_broker(struct checking *x)
 {
-    struct checking *x = LIST_OWNER(w, struct checking, work);
     struct sky_producer *p = x->producer;
     struct end_transaction_header h = header_of(p, &x->place, number_of(x->outcome));
     h.from_transaction_check = true;
     header_set(&h, end_transaction, from_transaction_check);
     struct rpc_request r = {.code = REQUEST_END_TRANSACTION, .kind = &end_transaction_kind, .header = &h};
-    log_info("transaction.checked id=%s outcome=%d", x->place.transaction_id, (int)x->outcome);
+    char broker[ADDR_TEXT_MAX];
+    trace_transaction(&p->member, &x->place, slice_text(addr_format(rpc_conn_remote(x->conn), broker)), x->outcome, true);
     rpc_conn_request(x->conn, &r);
     rpc_conn_unref(x->conn);
+}
+
+static void on_checked(struct work *w)
+{
+    struct checking *x = LIST_OWNER(w, struct checking, work);
+    struct sky_producer *p = x->producer;
+    log_info("transaction.checked id=%s outcome=%d", x->place.transaction_id, (int)x->outcome);
+    if (x->conn) answer_broker(x);
+    else v2_end_transaction(&p->member, slice_text(x->proxy), &x->place, x->outcome, true);
+    free(x->proxy);
     sky_message_free(x->message);
     half_place_done(&x->place);
     free(x);
@@ -150,7 +163,27 @@ bool producer_check(struct member *m, struct rpc_conn *conn, const struct check_
     *x = (struct checking){.work = {.run = run_check, .done = on_checked}, .producer = p, .conn = rpc_conn_ref(conn), .message = message_received(half, "")};
     x->place = (struct half_place){.topic = must_dup(half->topic), .message_id = must_strdup(x->message->arrival->id),
                                    .transaction_id = must_dup(h->transaction_id), .queue_offset = h->tran_state_table_offset, .log_offset = h->commit_log_offset};
+    x->place.properties = must_dup(half->properties);
     p->under_way++;
     pool_run(m->client->callbacks, &x->work);
     return true;
+}
+
+void producer_check_for_proxy(struct member *m, const char *address, struct slice transaction_id, struct sky_message *half)
+{
+    struct sky_producer *p = LIST_OWNER(m, struct sky_producer, member);
+    if (!p->options.check || m->leaving) {
+        log_warn("transaction.not_checked group=\"%s\" why=\"the producer has no function for it, or is shutting down\"",
+                 m->group);
+        sky_message_free(half);
+        return;
+    }
+    struct checking *x = must_alloc(sizeof *x);
+    *x = (struct checking){
+        .work = {.run = run_check, .done = on_checked}, .producer = p, .proxy = must_strdup(address), .message = half};
+    x->place = (struct half_place){.topic = must_strdup(half->topic),
+                                   .message_id = must_strdup(half->arrival->id),
+                                   .transaction_id = must_dup(transaction_id)};
+    p->under_way++;
+    pool_run(m->client->callbacks, &x->work);
 }

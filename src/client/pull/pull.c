@@ -142,6 +142,7 @@ struct sky_error *sky_pull_consumer_open(struct sky_client *c, const struct sky_
                                          struct sky_pull_consumer **out)
 {
     static const struct outlet outlet = {polls_serve, leave};
+    if (c->options.endpoints) return client_need_remoting(c, "pull consumers");
     struct sky_pull_consumer *p = must_zero(sizeof *p);
     p->engine.outlet = &outlet;
     list_init(&p->polls);

@@ -1,5 +1,6 @@
 #include "client/push/push.h"
 
+#include "client/trace.h"
 #include "codec/body_guests.h"
 #include "os/process.h"
 
@@ -23,6 +24,26 @@ struct sky_error *sky_consume_context_set_suspend_ms(struct sky_consume_context 
 
 /* --- jobs --- */
 
+void sky_push_consumer_options_set_hooks(struct sky_push_consumer_options *o, sky_before_consume_fn *before,
+                                         sky_after_consume_fn *after, void *user)
+{
+    o->before = before;
+    o->after = after;
+    o->hook_user = user;
+}
+
+static enum sky_consumed call_user(struct sky_push_consumer *p, struct sky_consume_context *x,
+                                   const struct sky_message *const *messages, size_t count)
+{
+    const struct sky_push_consumer_options *o = &p->options;
+    void *state = o->before ? o->before(o->hook_user, messages, count) : NULL;
+    struct consume_trace *trace = trace_consume_begin(&p->member, messages, count, o->consume_timeout_ms);
+    enum sky_consumed result = p->consume(p->user, x, messages, count);
+    trace_consume_end(trace, result);
+    if (o->after) o->after(o->hook_user, state, messages, count, result);
+    return result;
+}
+
 /* On a thread of the consumer: the first place where bodies are opened, so that the network thread need not. */
 static void run(struct work *w)
 {
@@ -38,7 +59,7 @@ static void run(struct work *w)
         j->items[i]->in_callback = true;
     }
     int64_t begun_us = process_mono_us();
-    j->result = p->consume(p->user, &x, messages, j->count);
+    j->result = call_user(p, &x, messages, j->count);
     j->spent_us = process_mono_us() - begun_us;
     free(messages);
 }

@@ -23,6 +23,7 @@ static void settle(const struct job *j, size_t i)
         pop_ack(&p->member, m);
     else if (j->delay_level < 0 || times >= push_max_reconsume_times(p))
         pop_dead_letter(&p->member, m);
+    else if (p->options.fifo) pop_delay(&p->member, m, j->suspend_ms, false);
     else
         pop_delay(&p->member, m, retry_delay_ms(j->delay_level ? j->delay_level : times), false);
 }
@@ -79,6 +80,7 @@ void popping_request(struct work_queue *q)
                               .max_messages = o->pull_batch,
                               .invisible_ms = o->pop_invisible_ms,
                               .wait_ms = POLL_MS,
+                              .ordered = o->fifo,
                               .from_first = o->start == SKY_START_FIRST};
     c->pop->receive(&q->consumer->member, &query, on_popped, pulling_begin(q));
 }

@@ -257,7 +257,7 @@ static void join(struct member *m)
     timer_start(t, &p->persist, FIRST_PERSIST_MS);
     if (needs_locks(p)) timer_start(t, &p->relock, FIRST_RELOCK_MS);
     if (!p->options.ordered && !p->outlet) timer_start(t, &p->expire, p->options.consume_timeout_ms / EXPIRE_LOOKS);
-    if (!p->options.broadcast && !p->outlet) subscribe_retries(p);
+    if (!p->options.broadcast && !p->outlet && !m->client->v2) subscribe_retries(p);
 }
 
 static void leave(struct member *m)
@@ -346,8 +346,22 @@ static void offsets_reset(struct member *m, struct slice topic, const struct off
     }
 }
 
+static void put_counts(const struct member *m, struct buf *json)
+{
+    struct sky_push_consumer_statistics s = {.size = sizeof s};
+    sky_error_free(sky_push_consumer_get_statistics(consumer_of(m), &s));
+    statistics_kind(json, consumer_of(m)->consume ? "push_consumer" : "pull_consumer");
+    statistics_put(json, "consumed", s.consumed);
+    statistics_put(json, "failed", s.failed);
+    statistics_put(json, "pulled", s.pulled);
+    statistics_put(json, "queues", s.queues);
+    statistics_put(json, "waiting_messages", s.waiting_messages);
+    statistics_put(json, "waiting_bytes", s.waiting_bytes);
+}
+
 static const struct member_ops ops = {.offsets_reset = offsets_reset,
                                       .gone = gone,
+                                      .count = put_counts,
                                       .describe = describe,
                                       .is_idle = is_idle,
                                       .join = join,
@@ -395,6 +409,18 @@ static void push_init(struct sky_push_consumer *p, const struct sky_push_consume
     timer_init(&p->expire, on_expire, p);
 }
 
+/* Over gRPC every push consumer pops what the proxy assigns. */
+static struct sky_error *adapt_to_grpc(const struct sky_client *c, struct sky_push_consumer_options *o)
+{
+    if (o->broadcast) return client_need_remoting(c, "broadcasting");
+    if (o->start != SKY_START_LAST) return client_need_remoting(c, "a start position");
+    if (!strategy_name(&o->strategy).n) return client_need_remoting(c, "allocation strategies");
+    o->fifo = o->ordered;
+    o->ordered = false;
+    o->server_assignment = true;
+    return NULL;
+}
+
 struct sky_error *push_open(struct sky_client *c, const struct sky_push_consumer_options *o, struct sky_push_consumer *p)
 {
     err_t e = group_name_check(slice_text(o->group));
@@ -416,6 +442,10 @@ struct sky_error *push_open(struct sky_client *c, const struct sky_push_consumer
 struct sky_error *sky_push_consumer_open(struct sky_client *c, const struct sky_push_consumer_options *o, sky_consume_fn *consume,
                                          void *user, struct sky_push_consumer **out)
 {
+    struct sky_push_consumer_options adapted = *o;
+    struct sky_error *refused = c->options.endpoints ? adapt_to_grpc(c, &adapted) : NULL;
+    if (refused) return refused;
+    o = &adapted;
     if (!consume) return error_new(SKY_INVALID, 0, "a consumer needs a callback");
     if (o->server_assignment && !strategy_name(&o->strategy).n)
         return error_new(SKY_INVALID, 0, "brokers assign queues by the average or the circle strategy only");

@@ -19,6 +19,10 @@
 struct sky_push_consumer_options {
     char *group;                 /* NULL: none was given */
     bool broadcast, ordered;
+    bool fifo; /* in place of `ordered` over gRPC: the server keeps the order */
+    sky_before_consume_fn *before;
+    sky_after_consume_fn *after;
+    void *hook_user;
     enum sky_start start;
     int64_t start_ms;
     int32_t threads, batch, pull_batch;

@@ -93,6 +93,7 @@ static void watch_empty_sources(struct sky_simple_consumer *s)
         if (x->watched || (!x->empty_for && !x->failure)) continue;
         x->watched = true;
         timer_start(s->member.client->tasks, &x->watch, x->failure ? FAILED_PAUSE_MS : x->pause_ms);
+        if (s->member.client->v2) continue; /* there a watch is no request of its own */
         if (x->pause_ms < LONGEST_PAUSE_MS) x->pause_ms = x->pause_ms ? x->pause_ms * 2 : FIRST_PAUSE_MS;
     }
 }
@@ -153,6 +154,7 @@ static void on_popped(void *ctx, struct sky_error *e, struct sky_messages *messa
     admit(r, x, messages);
     sky_messages_free(messages);
     source_unref(x);
+    consumer_of(r)->received += (int64_t)sky_messages_count(r->fetch.messages);
     if (sky_messages_count(r->fetch.messages)) fetch_end(&r->fetch, NULL);
     receives_wake(consumer_of(r));
 }

@@ -7,7 +7,7 @@
 
 struct settling {
     struct errand errand;
-    char *topic, *message_id, *handle;
+    char *topic, *message_id, *handle, *broker;
     struct sky_message *changed; /* gets the new handle; NULL: an acknowledgement */
     int64_t invisible_ms;
 };
@@ -23,7 +23,7 @@ static void begin(struct errand *errand)
 {
     struct settling *x = (struct settling *)errand;
     struct sky_client *c = errand->member->client;
-    struct pop_lease l = {errand->member->group, x->topic, x->message_id, x->handle};
+    struct pop_lease l = {errand->member->group, x->topic, x->message_id, x->handle, x->broker};
     if (x->changed)
         c->pop->change_invisible(errand->member, &l, x->invisible_ms, false, on_settled, x);
     else
@@ -36,6 +36,7 @@ static void release(struct errand *errand)
     free(x->topic);
     free(x->message_id);
     free(x->handle);
+    free(x->broker);
 }
 
 static struct sky_error *settle(struct sky_simple_consumer *s, const struct sky_message *m, struct settling how,
@@ -52,6 +53,7 @@ static struct sky_error *settle(struct sky_simple_consumer *s, const struct sky_
     x->topic = must_strdup(m->arrival->pop_topic);
     x->message_id = must_strdup(m->arrival->id);
     x->handle = must_strdup(m->arrival->handle);
+    x->broker = must_strdup(m->arrival->broker);
     return errand_run(&x->errand, form);
 }
 

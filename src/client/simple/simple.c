@@ -147,8 +147,20 @@ static void leave(struct member *m)
 static bool is_idle(const struct member *m) { return list_empty(&consumer_of(m)->receives); }
 static void gone(struct member *m) { timer_stop(m->client->tasks, &consumer_of(m)->serve); }
 
-static const struct member_ops ops = {
-    .describe = describe, .is_idle = is_idle, .leave = leave, .gone = gone, .route_changed = route_changed};
+static void put_counts(const struct member *m, struct buf *json)
+{
+    statistics_kind(json, "simple_consumer");
+    statistics_put(json, "received", consumer_of(m)->received);
+    statistics_put(json, "calls_under_way", (int64_t)m->errands);
+}
+
+static const struct member_ops ops = {.simple = true,
+                                      .count = put_counts,
+                                      .describe = describe,
+                                      .is_idle = is_idle,
+                                      .leave = leave,
+                                      .gone = gone,
+                                      .route_changed = route_changed};
 
 /* --- life --- */
 
@@ -157,6 +169,7 @@ struct sky_error *sky_simple_consumer_open(struct sky_client *c, const struct sk
 {
     err_t e = group_name_check(slice_text(o->group));
     if (e) return sky_error_from(e);
+    if (c->options.endpoints && o->from_first) return client_need_remoting(c, "a start position");
     struct sky_simple_consumer *s = must_zero(sizeof *s);
     member_init(&s->member, c, &ops, o->group);
     s->options = *o;

@@ -32,6 +32,7 @@ struct sky_simple_consumer {
     struct list receives;
     struct timer serve;
     uint64_t receives_begun;
+    int64_t received; /* messages handed to the user */
 };
 
 /* Makes the sources of a topic anew from its route. */

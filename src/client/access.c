@@ -1,0 +1,139 @@
+#include "client/access.h"
+
+#include "auth/auth.h"
+#include "client/options.h"
+#include "client/state.h"
+#include "net/tls.h"
+
+/* --- options --- */
+
+/* These texts travel in HTTP/2 headers and between separators. */
+static struct sky_error *check_word(const char *what, const char *text, size_t max_bytes, const char *forbidden)
+{
+    bool fine = text && *text && strlen(text) <= max_bytes;
+    for (const char *p = text; fine && *p; p++) fine = *p > ' ' && *p < 0x7f;
+    if (!fine) return error_new(SKY_INVALID, 0, "%s has 1 to %zu printable ASCII characters and no blank", what, max_bytes);
+    return strpbrk(text, forbidden) ? error_new(SKY_INVALID, 0, "%s must not contain any of %s", what, forbidden) : NULL;
+}
+
+struct sky_error *sky_client_options_set_credentials(struct sky_client_options *o, const char *access_key, const char *secret_key,
+                                                     const char *security_token)
+{
+    struct sky_error *e = check_word("an access key", access_key, 255, ",/");
+    if (!e && security_token) e = check_word("a security token", security_token, 4096, "");
+    if (!e && (!secret_key || !*secret_key)) e = error_new(SKY_INVALID, 0, "the secret key is empty");
+    if (e) return e;
+    option_text(access_key, &o->access_key);
+    option_text(secret_key, &o->secret_key);
+    option_text(security_token, &o->security_token);
+    return NULL;
+}
+
+struct sky_error *sky_client_options_set_namespace(struct sky_client_options *o, const char *name)
+{
+    struct sky_error *e = check_word("a namespace", name, 127, "%");
+    if (!e) option_text(name, &o->name_space);
+    return e;
+}
+
+struct sky_error *sky_client_options_set_tls(struct sky_client_options *o, enum sky_tls mode)
+{
+    return option_i32("the TLS mode", (int32_t)mode, SKY_TLS_OFF, SKY_TLS_UNVERIFIED, &o->tls);
+}
+
+struct sky_error *sky_client_options_set_tls_trust(struct sky_client_options *o, const char *pem)
+{
+    struct tls *trial;
+    err_t e = tls_client_new(slice_text(pem ? pem : ""), &trial);
+    if (e) return sky_error_from(e);
+    tls_free(trial);
+    option_text(pem, &o->tls_trust);
+    return NULL;
+}
+
+struct sky_error *sky_client_options_set_tls_server_name(struct sky_client_options *o, const char *name)
+{
+    struct sky_error *e = check_word("a server name", name, 253, "");
+    if (!e) option_text(name, &o->tls_server_name);
+    return e;
+}
+
+/* --- TLS --- */
+
+static err_t make_tls(const struct sky_client_options *o, struct tls_client_policy policy, struct tls **out)
+{
+    err_t e = tls_client_new(slice_text(o->tls_trust), out);
+    if (!e) tls_client_configure(*out, &policy);
+    return e;
+}
+
+err_t access_init(struct sky_client *c)
+{
+    const struct sky_client_options *o = &c->options;
+    struct tls_client_policy policy = {
+        .server_name = o->tls_server_name, .unverified = o->tls == SKY_TLS_UNVERIFIED, .without_h2 = !o->endpoints};
+    bool https = slice_starts(slice_text(o->name_server_url), SLICE("https:"));
+    if (!o->tls && (o->tls_server_name || (o->tls_trust && !https)))
+        return err_new(ERR_CONFIG, "TLS options are set but TLS is off: call sky_client_options_set_tls()");
+    err_t e = o->tls ? make_tls(o, policy, &c->access.tls) : NULL;
+    if (!e && https) e = make_tls(o, (struct tls_client_policy){.without_h2 = true}, &c->access.web_tls);
+    return e;
+}
+
+void access_done(struct access *a)
+{
+    tls_free(a->tls);
+    tls_free(a->web_tls);
+    buf_done(&a->scratch);
+}
+
+/* --- remoting --- */
+
+static void put_identity(const struct sky_client_options *o, struct frame_writer *w)
+{
+    if (o->name_space) {
+        frame_put(w, SLICE("nsd"), SLICE("true"));
+        frame_put(w, SLICE("ns"), slice_text(o->name_space));
+    }
+    if (o->access_key) frame_put(w, SLICE("AccessKey"), slice_text(o->access_key));
+    if (o->security_token) frame_put(w, SLICE("SecurityToken"), slice_text(o->security_token));
+}
+
+/* The signature covers the fields as the server reads them, so they are written once more and read back. */
+static void put_signature(struct sky_client *c, const struct rpc_request *r, struct frame_writer *w)
+{
+    struct buf *scratch = &c->access.scratch;
+    struct frame_writer copy;
+    struct frame frame;
+    char signature[SIGNATURE_TEXT];
+    buf_clear(scratch);
+    frame_begin(&copy, scratch, &(struct frame_head){.form = FRAME_BINARY, .version = RPC_VERSION});
+    if (r->kind) header_write(r->kind, r->header, &copy);
+    put_identity(&c->options, &copy);
+    frame_end(&copy, 0);
+    err_t e = frame_decode(scratch->p, scratch->n, &frame);
+    if (e) {
+        err_drop(e, "the server refuses the unsigned request");
+        return;
+    }
+    auth_sign_frame(&frame, r->body, slice_text(c->options.secret_key), signature);
+    frame_put(w, SLICE("Signature"), slice_text(signature));
+}
+
+static void amend(void *ctx, const struct rpc_request *r, struct frame_writer *w)
+{
+    struct sky_client *c = ctx;
+    put_identity(&c->options, w);
+    if (c->options.access_key) put_signature(c, r, w);
+}
+
+struct rpc_options access_rpc_options(struct sky_client *c)
+{
+    struct rpc_options options = rpc_options_default();
+    options.strict_timeouts = true;
+    options.reconnect_at_once = true;
+    options.tls = c->access.tls;
+    options.amend = amend;
+    options.amend_ctx = c;
+    return options;
+}
