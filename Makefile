@@ -16,6 +16,7 @@ test:
 night:
 	tools/install build test
 	CUTS=200000 SEEDS=50000 CRASHES=2000 FUZZ_SECONDS=600 MIXED=3600 tests/run crash sim fuzz interop
+	THOROUGH=1 tests/run java
 
 release:
 	tools/install build

@@ -13,6 +13,7 @@ nav:
   - Coming from the Java broker: migration.md
   - Configuration: configuration.md
   - Metrics and health: metrics.md
+  - Static topics: static-topics.md
   - Commands: reference/admin.md
   - Performance: performance.md
   - Client library: c-client.md

@@ -11,11 +11,12 @@ room(admin
     broker/container.c
     broker/controller.c
     broker/engine.c
+    broker/rocksdb.c
     broker/status.c
     cluster.c
-    cluster/absent.c
     cluster/client.c
     cluster/doctor.c
+    cluster/doctor_host.c
     cluster/export.c
     cluster/metrics.c
     cluster/route.c
@@ -54,7 +55,10 @@ room(admin
     topic/delete.c
     topic/list.c
     topic/lite.c
+    topic/logical.c
     topic/perm.c
+    topic/plan.c
+    topic/static.c
     topic/stats.c
     topic/topic.c
     topic/view.c

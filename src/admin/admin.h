@@ -89,6 +89,8 @@ void admin_why_queue(struct admin *a, const struct why_queue_header *h, struct s
                      admin_done *done, void *ctx);
 /* Where is a message? Of all masters of the topic, the newest one that knows it, else what the first one says. */
 void admin_why_message(struct admin *a, const struct why_message_header *h, struct admin_reasons *out, admin_done *done, void *ctx);
+/* Why does a group not consume as expected? Of each master. */
+void admin_why_group(struct admin *a, const struct why_group_header *h, struct admin_reasons *out, admin_done *done, void *ctx);
 /* Why is a send refused? Of each master of the topic; of all masters when it has no route. */
 void admin_why_send(struct admin *a, const struct why_send_header *h, struct admin_reasons *out, admin_done *done, void *ctx);
 
@@ -103,6 +105,10 @@ void admin_transaction_resume(struct admin *a, struct slice topic, struct slice 
 
 enum admin_status { ADMIN_FINE, ADMIN_FAILED, ADMIN_USAGE, ADMIN_NOBODY };
 enum admin_consent { ADMIN_NO, ADMIN_YES, ADMIN_NOT_ASKED };
+
+/* Calls `each` for the entries of a column family, in order, until it fails; one that is missing has none. Key and value are borrowed. */
+typedef err_t admin_rocksdb_entry(void *ctx, struct slice key, struct slice value);
+typedef err_t admin_rocksdb_reader(const char *path, const char *family, admin_rocksdb_entry *each, void *ctx);
 
 struct admin_call {
     struct loop *loop;
@@ -119,6 +125,7 @@ struct admin_call {
     /* Up to `most` bytes of such a file, from `at` on: *n of them, 0 at its end; NULL: there are none. */
     err_t (*read_part)(const char *path, int64_t at, size_t most, uint8_t *out, size_t *n);
     err_t (*write_file)(const char *path, struct slice text);  /* with the folders that are missing; NULL: there are none */
+    admin_rocksdb_reader *read_rocksdb;                        /* NULL: there are none */
     uint64_t random;            /* a seed */
     const char *profile;        /* without --profile; NULL: none */
     void (*done)(void *ctx, enum admin_status status);

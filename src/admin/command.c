@@ -224,6 +224,7 @@ static void begin_job(struct invocation *in)
     in->job->progress_ctx = in;
     in->job->read_file = in->call.read_file;
     in->job->read_part = in->call.read_part;
+    in->job->read_rocksdb = in->call.read_rocksdb;
     in->job->write_file = in->call.write_file;
     in->job->emit = command_emit;
     random_init(&in->job->random, in->call.random);
@@ -340,11 +341,6 @@ static const struct command *find_command(int argc, char **argv, int *words)
     return NULL;
 }
 
-static void tell_absent(struct invocation *in)
-{
-    fail(in, err_new(ERR_NOT_SUPPORTED, "%s", in->command->absent));
-}
-
 void admin_command(const struct admin_call *call, int argc, char **argv)
 {
     const char *namesrv = call->namesrv ? call->namesrv : NAMESRV_DEFAULT;
@@ -363,7 +359,6 @@ void admin_command(const struct admin_call *call, int argc, char **argv)
     in->call = *call;
     in->options = (struct admin_options){.loop = call->loop, .namesrv = slice_text(namesrv), .timeout_ms = TIMEOUT_DEFAULT_MS};
     if (c->timeout_ms) in->options.timeout_ms = c->timeout_ms;
-    if (c->absent) tell_absent(in);
-    else if (help) run(in, 2, asked);
+    if (help) run(in, 2, asked);
     else run(in, argc - words, argv + words);
 }

@@ -43,6 +43,7 @@ struct invocation {
     union {
         struct why_queue_header why_queue;
         struct why_message_header why_message;
+        struct why_group_header why_group;
         struct why_send_header why_send;
     } header;
     union results results;
@@ -62,7 +63,6 @@ struct command {
     const char *help;                             /* what it does, with an example; NULL: the summary says it */
     const struct command_hint *hints;             /* NULL: none of its own */
     const char *asks;                             /* what it destroys: is asked before, "deletes the topic"; NULL: nothing */
-    const char *absent;                           /* why it is not there; all below is NULL then */
     int64_t timeout_ms;                           /* without --timeout; 0: 3 s. Of each round */
     int32_t interval_s;                           /* of one with the params "interval" and "rounds": without --interval; 0: one round */
     /* An operation in phases (job.h), whose outcome is printed. Or NULL, then: */
@@ -137,13 +137,13 @@ void json_put_number(struct json_out *w, const char *name, int64_t number);
 /* --- the commands --- */
 extern const struct command why_commands[], transaction_commands[];
 extern const struct command topic_change_commands[], topic_perm_commands[], topic_delete_commands[], topic_list_commands[], topic_view_commands[],
-    topic_stats_commands[], lite_commands[];
+    topic_stats_commands[], lite_commands[], static_commands[];
 extern const struct command broker_status_commands[], broker_config_commands[], broker_care_commands[], broker_engine_commands[];
 extern const struct command controller_commands[], container_commands[];
 extern const struct command user_commands[], acl_commands[], account_copy_commands[];
 extern const struct command message_find_commands[], message_read_commands[], message_send_commands[], message_rt_commands[], message_trace_commands[],
     message_queue_commands[], message_dump_commands[], dlq_commands[];
-extern const struct command client_commands[], route_commands[], doctor_commands[], export_commands[], export_metrics_commands[], absent_commands[];
+extern const struct command client_commands[], route_commands[], doctor_commands[], export_commands[], export_metrics_commands[];
 extern const struct command group_list_commands[], group_view_commands[], group_change_commands[], group_reset_commands[], group_status_commands[], monitor_commands[];
 
 #endif

@@ -61,7 +61,7 @@ static void put_list(struct buf *out, struct slice noun, bool mqadmin)
     struct grid g;
     grid_init(&g, 2);
     for (size_t i = 0; (c = command_at(i)); i++) {
-        if (!command_belongs(c, noun) || command_is_mqadmin(c) != mqadmin || c->absent) continue;
+        if (!command_belongs(c, noun) || command_is_mqadmin(c) != mqadmin) continue;
         struct buf usage = BUF_EMPTY;
         buf_put_text(&usage, "  ");
         put_words(&usage, c);
@@ -131,7 +131,7 @@ static bool put_near(struct buf *out, const char *word)
     for (size_t i = 0; (c = command_at(i)); i++)
         if (common_letters(c->name, word) > best) best = common_letters(c->name, word);
     for (size_t i = 0; (c = command_at(i)); i++)
-        if (!c->absent && common_letters(c->name, word) == best && n < 8) buf_printf(out, "%s%s", n++ ? ", " : "", c->name);
+        if (common_letters(c->name, word) == best && n < 8) buf_printf(out, "%s%s", n++ ? ", " : "", c->name);
     return n > 0;
 }
 
@@ -157,7 +157,7 @@ static void put_reference(struct buf *out, bool mqadmin)
 {
     const struct command *c;
     for (size_t i = 0; (c = command_at(i)); i++) {
-        if (command_is_mqadmin(c) != mqadmin || c->absent) continue;
+        if (command_is_mqadmin(c) != mqadmin) continue;
         buf_printf(out, "\n### %s\n\n```\n", c->name);
         help_command(out, c);
         out->n -= strlen(exit_help) + 1;   /* stands at the top, once */
@@ -167,16 +167,12 @@ static void put_reference(struct buf *out, bool mqadmin)
 
 void help_reference(struct buf *out)
 {
-    const struct command *c;
     buf_put_text(out, "# Commands of skylark admin\n\nPrinted by `skylark admin reference`.\n\n");
     buf_put_text(out, exit_help);
     buf_put_text(out, "\n## Short forms\n");
     put_reference(out, false);
     buf_put_text(out, "\n## Commands of mqadmin\n\nUnder their own names, in any case of letters, with their own options.\n");
     put_reference(out, true);
-    buf_put_text(out, "\n## Commands of mqadmin that are not there\n\n| command | why |\n| --- | --- |\n");
-    for (size_t i = 0; (c = command_at(i)); i++)
-        if (c->absent) buf_printf(out, "| %s | %s |\n", c->name, c->absent);
 }
 
 /* --- completion --- */
@@ -185,14 +181,13 @@ static void put_all_words(struct buf *out, const char *between)
 {
     const struct command *c;
     for (size_t i = 0, n = 0; (c = command_at(i)); i++)
-        if (!c->absent) buf_printf(out, "%s%s", n++ ? between : "", c->name);
+        buf_printf(out, "%s%s", n++ ? between : "", c->name);
 }
 
 static void put_options_case(struct buf *out)
 {
     const struct command *c;
     for (size_t i = 0; (c = command_at(i)); i++) {
-        if (c->absent) continue;
         buf_printf(out, "    \"%s\") options=\"", c->name);
         for (const struct param *p = c->params; p && p->name; p++)
             if (is_option(p)) buf_printf(out, "--%s ", p->name);
@@ -222,7 +217,7 @@ static void put_fish(struct buf *out)
     const struct command *c;
     for (size_t i = 0; (c = command_at(i)); i++) {
         struct slice rest = slice_text(c->name), noun;
-        if (c->absent || !slice_split(&rest, ' ', &noun)) continue;
+        if (!slice_split(&rest, ' ', &noun)) continue;
         buf_printf(out, "complete -c skylark -n '__fish_seen_subcommand_from admin; and not __fish_seen_subcommand_from %.*s' -a %.*s -d \"%s\"\n",
                    SLICE_ARG(noun), SLICE_ARG(noun), rest.n ? "" : c->summary);
         if (rest.n)

@@ -1,4 +1,4 @@
-/* skylark admin why queue | message | send */
+/* skylark admin why queue | group | message | send */
 #include "admin/command.h"
 
 /* --- printing --- */
@@ -125,6 +125,17 @@ static const struct command_hint queue_hints[] = {
     {ERR_NONE, NULL},
 };
 
+/* --- why group --- */
+
+static err_t begin_group(struct invocation *in)
+{
+    in->header.why_group = (struct why_group_header){.consumer_group = command_param(in, "group")};
+    admin_why_group(in->admin, &in->header.why_group, &in->results.reasons, command_done, in);
+    return NULL;
+}
+
+static const struct param group_params[] = {{"group", NULL, PARAM_WORD, "GROUP", NULL}, {.name = NULL}};
+
 /* --- why message --- */
 
 static err_t begin_message(struct invocation *in)
@@ -164,6 +175,13 @@ const struct command why_commands[] = {
         .help = "Asks the broker that has the queue why it does not move for a consumer group: the reason in one sentence, then what it follows from.\n\n"
                 "Example:\n  skylark admin why queue billing Orders 0\n",
         .begin = begin_queue, .print = put_reasons, .print_json = put_one_json,
+    },
+    {
+        .name = "why group", .params = group_params,
+        .summary = "why a consumer group misses messages or falls behind",
+        .help = "Asks each master whether the group may consume, whether its clients agree on what they subscribe to, and where it lags most.\n\n"
+                "Example:\n  skylark admin why group billing\n",
+        .begin = begin_group, .print = put_reasons, .print_json = put_each_json, .failures = failures,
     },
     {
         .name = "why message", .params = message_params,

@@ -99,6 +99,7 @@ const struct line world_broker[] = {
     {REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, 0, "{\"offsetTable\":{{\"brokerName\":\"a\",\"queueId\":0,\"topic\":\"T\"}:7}}"},
     {REQUEST_UPDATE_CONSUMER_OFFSET, 0, ""},
     {REQUEST_SET_MESSAGE_REQUEST_MODE, 0, ""},
+    {REQUEST_GET_HOST_FACTS, 0, "{}"},
     {REQUEST_GET_BROKER_RUNTIME_INFO, 0, runtime_a},
     {REQUEST_GET_BROKER_CONFIG, 0, "fileReservedTime=72\ninitAuthenticationUser={\"username\":\"u\",\"password\":\"hidden\"}\n"
                                  "innerClientAuthenticationCredentials={\"secretKey\":\"hidden\"}\nsecretKey=hidden\n"},

@@ -31,6 +31,7 @@ static const struct row rows[] = {
     {"topic delete T --yes", NAMES, REQUEST_DELETE_TOPIC_IN_NAMESRV, "topic", "T", "the topic is gone"},
     {"updateTopic -c C -t T -r 2 -w 3 -p 4 -o true -u true -a +x=y", BROKER, REQUEST_UPDATE_AND_CREATE_TOPIC, "topicSysFlag", "1", "perm            R--"},
     {"updateTopic -c C -t T -w 3 -o true", NAMES, REQUEST_PUT_KV_CONFIG, "value", "a:3", "order           true"},
+    {"updateTopic -b 10.0.0.2:1 -t T -w 3 -o true", NAMES, REQUEST_PUT_KV_CONFIG, "value", "a:3", "order           true"},
     {"updateTopicList -b 10.0.0.2:1 -f topics.json", BROKER, REQUEST_UPDATE_AND_CREATE_TOPIC_LIST, NULL, NULL, "the topics are there"},
     {"deleteTopic -t T -c C", BROKER, REQUEST_DELETE_TOPIC_IN_BROKER, "topic", "T", "the topic is gone"},
     {"updateTopicPerm -t T -c C -p 4", BROKER, REQUEST_UPDATE_AND_CREATE_TOPIC, "perm", "4", "RW-   R--"},
@@ -179,6 +180,8 @@ static const struct row rows[] = {
     {"setCommitLogReadAheadMode -c C -m 1", BROKER, REQUEST_SET_COMMITLOG_READ_MODE, "READ_AHEAD_MODE", "1", "done"},
     {"switchTimerEngine -b 10.0.0.2:1 -e F", BROKER, REQUEST_SWITCH_TIMER_ENGINE, "E_T", "F", "the timer engine is switched"},
     {"checkRocksdbCqWriteProgress -c C -t T -cf 5", BROKER, REQUEST_CHECK_ROCKSDB_CQ_WRITE_PROGRESS, "checkStoreTime", "5", "under way"},
+    {"exportMetadataInRocksDB -p db -t topics", -1, 0, NULL, NULL, "db/topics  {\"offsetTable\":{0:7}}"},
+    {"rocksDBConfigToJson -p db -t consumeroffsets", -1, 0, NULL, NULL, "\"db/consumerOffsets\":{0:7}"},
     {"rocksDBConfigToJson -c C -t topics", BROKER, REQUEST_EXPORT_ROCKSDB_CONFIG_TO_JSON, "configType", "topics", "config/*.json"},
     {"exportMetrics -c C -f d", BROKER, REQUEST_VIEW_BROKER_STATS_DATA, "statsKey", "SCHEDULE_TOPIC_XXXX", "d/metrics.json"},
     {"exportPopRecord -c C", BROKER, REQUEST_POP_ROLLBACK, NULL, NULL, "in the log"},
@@ -221,7 +224,8 @@ static void expect_row(struct cluster *c, const struct row *r)
     snprintf(json, sizeof json, "%s --json", r->line);
     line_run(&s, c, json);
     EXPECT_EQ(s.status, ADMIN_FINE);
-    expect_json(r->line, r->server < 0 ? strrchr(s.out_text, '{') : s.out_text);   /* what is not asked comes in lots */
+    const char *lot = r->server < 0 ? memrchr(s.out_text, '\n', s.out_bytes - 1) : NULL;   /* what is not asked comes in lots, one a line */
+    expect_json(r->line, lot ? lot : s.out_text);
     line_done(&s);
 }
 
@@ -243,8 +247,8 @@ static bool has_row(const char *name)
 /* Those with tests of their own. */
 static bool is_tested_elsewhere(const char *name)
 {
-    static const char *const others[] = {"why queue", "why message", "why send", "transaction list", "transaction resume", "getBrokerEpoch", "decodeMessageId", "dlq show",
-                                         "dlq resend"};
+    static const char *const others[] = {"why queue", "why group", "why message", "why send", "transaction list", "transaction resume", "getBrokerEpoch", "decodeMessageId", "dlq show",
+                                         "dlq resend", "updateStaticTopic", "remappingStaticTopic"};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (!strcmp(others[i], name)) return true;
     return false;
@@ -254,28 +258,10 @@ TEST(commands, none_is_without_a_row)
 {
     const struct command *c;
     for (size_t i = 0; (c = command_at(i)); i++) {
-        if (c->absent || is_tested_elsewhere(c->name)) continue;
+        if (is_tested_elsewhere(c->name)) continue;
         if (!has_row(c->name)) print_error("%s has no row\n", c->name);
         EXPECT(has_row(c->name));
     }
-}
-
-TEST(commands, those_that_are_not_there_say_why_and_fail)
-{
-    struct cluster *c = cluster_start();
-    const struct command *one;
-    size_t n = 0;
-    for (size_t i = 0; (one = command_at(i)); i++) {
-        struct line_run s;
-        if (!one->absent) continue;
-        line_run(&s, c, one->name);
-        EXPECT_EQ(s.status, ADMIN_FAILED);
-        EXPECT(strstr(s.err_text, one->absent) && !s.out_bytes);
-        line_done(&s);
-        n++;
-    }
-    EXPECT_EQ(n, 3);
-    cluster_stop(c);
 }
 
 /* --- those whose bodies or failures are looked at more closely --- */
@@ -515,5 +501,35 @@ TEST(commands, a_controller_group_without_a_leader_elects_nobody)
     line_expect(c, "electMaster -a 10.0.0.2:1 -b 2 -bn a -c C", ADMIN_FAILED, "",
                 "skylark admin electMaster: no controller leads at this moment; 'skylark admin getControllerMetaData' shows when one does\n");
     EXPECT(!cluster_asked(c, 1, REQUEST_CONTROLLER_ELECT_MASTER));
+    cluster_stop(c);
+}
+
+TEST(commands, doctor_says_what_to_change_on_a_machine)
+{
+    static const struct {
+        const char *facts, *part;
+        int status;
+    } cases[] = {
+        {"{'files':950,'filesMax':1000}", "LimitNOFILE", ADMIN_FAILED},
+        {"{'files':9,'filesMax':1024}", "LimitNOFILE", ADMIN_FINE},
+        {"{'mappings':50000,'mappingsMax':65530}", "vm.max_map_count", ADMIN_FINE},
+        {"{'somaxconn':128}", "net.core.somaxconn", ADMIN_FINE},
+        {"{'swapKiB':8}", "vm.swappiness", ADMIN_FINE},
+        {"{'syncMicros':25000}", "faster disk", ADMIN_FINE},
+        {"{'clockMs':1}", "behind this machine", ADMIN_FAILED},
+        {"{'clockMs':9223372036854775807}", "ahead of this machine", ADMIN_FAILED},
+        {"{'certificateEndMs':1}", "has expired", ADMIN_FAILED},
+        {"{'fastPort':7}", "10.0.0.2:7 cannot be reached", ADMIN_FINE},
+    };
+    struct cluster *c = world_start();
+    struct line *answer = c->servers[BROKER].lines;
+    while (answer->request != REQUEST_GET_HOST_FACTS) answer++;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct line_run s;
+        answer->text = cases[i].facts;
+        line_run(&s, c, "doctor");
+        if (s.status != cases[i].status || !strstr(s.out_text, cases[i].part)) fail_msg("%s\n%s", cases[i].facts, s.out_text);
+        line_done(&s);
+    }
     cluster_stop(c);
 }

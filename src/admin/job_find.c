@@ -244,16 +244,8 @@ void job_ask_all(struct job *j, const struct request *r, job_phase *next)
     job_wait(j, next);
 }
 
-static struct slice master_in(const struct route_broker *brokers, size_t count, struct slice name)
-{
-    for (size_t i = 0; i < count; i++)
-        for (size_t k = 0; slice_eq(brokers[i].name, name) && k < brokers[i].addresses.count; k++)
-            if (brokers[i].addresses.items[k].id == 0) return brokers[i].addresses.items[k].text;
-    return (struct slice){NULL, 0};
-}
-
 struct slice job_address_of(const struct job *j, struct slice broker_name)
 {
-    struct slice found = master_in(j->route.brokers.items, j->route.brokers.count, broker_name);
-    return found.p ? found : master_in(j->cluster.brokers.items, j->cluster.brokers.count, broker_name);
+    struct slice found = route_master_named(j->route.brokers.items, j->route.brokers.count, broker_name);
+    return found.p ? found : route_master_named(j->cluster.brokers.items, j->cluster.brokers.count, broker_name);
 }

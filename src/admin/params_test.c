@@ -126,7 +126,7 @@ static void check_row(struct slice row)
     const struct command *c = command_named(cell[0]);
     if (!c) print_error("%.*s is not there\n", SLICE_ARG(cell[0]));
     EXPECT(c);
-    if (c->absent || !cell[3].n) return;
+    if (!cell[3].n) return;
     const struct param *p = param_named(c->params, cell[3]);
     if (!p && (slice_eq(cell[3], SLICE("namesrvAddr")) || slice_eq(cell[3], SLICE("nameserverAddr")))) return;   /* an option of all commands */
     if (!p) print_error("%.*s has no --%.*s\n", SLICE_ARG(cell[0]), SLICE_ARG(cell[3]));

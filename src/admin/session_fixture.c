@@ -48,6 +48,12 @@ static err_t write_file(const char *path, struct slice text)
     return NULL;
 }
 
+/* One entry, named after the database. */
+static err_t read_rocksdb(const char *path, const char *family, admin_rocksdb_entry *each, void *ctx)
+{
+    return strcmp(family, "default") ? NULL : each(ctx, slice_text(path), SLICE("{\"offsetTable\":{0:7}}"));
+}
+
 const char *line_written(void) { return written; }
 
 static void on_done(void *ctx, enum admin_status status)
@@ -61,7 +67,8 @@ static void begin(void *ctx)
     struct line_run *s = ctx;
     struct admin_call call = {.loop = s->cluster->loop, .namesrv = "10.0.0.1:1", .out = s->out, .err = s->err, .done = on_done, .ctx = s,
                               .width = s->width, .colour = s->width > 0, .consent = s->consent == ADMIN_NOT_ASKED ? NULL : consent,
-                              .profiles = profiles, .read_file = read_file, .read_part = read_part, .write_file = write_file, .random = 1};
+                              .profiles = profiles, .read_file = read_file, .read_part = read_part, .write_file = write_file, .random = 1,
+                              .read_rocksdb = read_rocksdb};
     admin_command(&call, s->count, s->words);
 }
 

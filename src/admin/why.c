@@ -6,7 +6,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-/* One of the three questions. */
+/* One of the questions. */
 struct inquiry {
     struct admin *admin;
     struct request request;
@@ -162,4 +162,10 @@ void admin_why_send(struct admin *a, const struct why_send_header *h, struct adm
 {
     struct inquiry q = {.request = {REQUEST_WHY_SEND, &why_send_kind, h}, .out = out, .anywhere = true};
     inquire(a, &q, h->topic, done, ctx);
+}
+
+void admin_why_group(struct admin *a, const struct why_group_header *h, struct admin_reasons *out, admin_done *done, void *ctx)
+{
+    struct inquiry q = {.request = {REQUEST_WHY_GROUP, &why_group_kind, h}, .out = out};
+    inquire(a, &q, (struct slice){NULL, 0}, done, ctx);
 }

@@ -1,6 +1,7 @@
 #include "app/app.h"
 
 #include "admin/admin.h"
+#include "app/rocksdb.h"
 #include "base/log.h"
 #include "net/loop.h"
 #include "os/random.h"
@@ -145,6 +146,7 @@ int cmd_admin(int argc, char **argv)
     call.profiles = profiles;
     call.read_file = read_file;
     call.read_part = read_part;
+    call.read_rocksdb = rocksdb_read;
     call.write_file = write_file;
     look_at_terminal(&call);
     admin_command(&call, argc, argv);

@@ -1,6 +1,7 @@
 #include "app/app.h"
 
 #include "app/edge.h"
+#include "app/inspect.h"
 #include "app/ops.h"
 #include "base/log.h"
 #include "broker/broker.h"
@@ -33,6 +34,7 @@ struct host {
     struct rpc_listener *names_local;   /* for the edge */
     struct edge *edge;
     struct ops *ops;
+    struct inspector inspector;
     char broker_at[PLACE_TEXT];      /* as the broker is known to the name servers */
     char names_at[PLACE_TEXT];
     struct mail ops_drained;
@@ -145,6 +147,9 @@ static err_t start_broker(struct host *h)
     }
     if (!e) e = real_loop_new(&h->broker_loop);
     o.loop = h->broker_loop;
+    o.inspect = inspect_host;
+    o.inspect_ctx = &h->inspector;
+    snprintf(h->inspector.store, sizeof h->inspector.store, "%s", c->store.root);
     if (!e) e = broker_new(&o, &h->broker);
     if (!e) tell_place(h, &o);
     return advise(e, h->namesrv ? "broker.listenPort" : "listenPort");
@@ -201,6 +206,8 @@ static err_t start_edge(struct host *h)
     }
     const char *port_key;
     err_t e = edge_new(&o, &port_key, &h->edge);
+    const char *certificate = e ? NULL : edge_certificate(h->edge);
+    if (certificate) snprintf(h->inspector.certificate, sizeof h->inspector.certificate, "%s", certificate);
     return advise(e, port_key);
 }
 

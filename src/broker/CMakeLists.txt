@@ -41,6 +41,7 @@ room(broker
     manage/cold_data.c
     manage/configuration.c
     manage/group_admin.c
+    manage/host_facts.c
     manage/overview.c
     manage/progress.c
     manage/queue_entries.c
@@ -80,6 +81,9 @@ room(broker
     reply/reply.c
     retry/send_back.c
     send/send.c
+    static/siblings.c
+    static/tidy.c
+    static/translate.c
     stats/stats.c
     stats/view.c
     transaction/check.c
@@ -90,6 +94,7 @@ room(broker
     transaction/ops.c
     transaction/transaction.c
     why/answer.c
+    why/group.c
     why/message.c
     why/queue.c
     why/send.c

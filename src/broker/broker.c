@@ -10,6 +10,8 @@
 #include "broker/metrics/collect.h"
 #include "broker/pop/pop.h"
 #include "broker/registration.h"
+#include "broker/static/siblings.h"
+#include "broker/static/static.h"
 #include "broker/transaction/transaction.h"
 
 #include "base/log.h"
@@ -40,12 +42,18 @@ void broker_dispatch(void *broker, struct call *call)
     call_fail(call, err_new(ERR_NOT_SUPPORTED, " request type %d not supported", call->code));
 }
 
+static void on_admitted(void *ctx, struct call *call)
+{
+    struct broker *b = ctx;
+    if (!b->mappings.topics.count || !static_take(b, call)) broker_dispatch(b, call);
+}
+
 /* Of clients; what comes from within the process has been let in there. */
 static void on_call(void *ctx, struct call *call)
 {
     err_t e = accounts_check(ctx, call);
     if (e) call_fail(call, e);
-    else broker_dispatch(ctx, call);
+    else on_admitted(ctx, call);
 }
 
 static void on_closed(void *ctx, struct rpc_conn *conn)
@@ -158,6 +166,7 @@ static void scan(void *ctx)
     locks_expire(&b->locks);
     quotas_expire(&b->quotas, tasks_mono_ms(b->tasks));
     sample_stats(b);
+    static_tidy(b);
     filters_tidy(b->filters, b->cfg->broker.filter_keep_ms);
     timer_start(b->tasks, &b->scan, SCAN_MS);
 }
@@ -274,6 +283,7 @@ static err_t open_meta(struct broker *b, const char *folder)
         .folder = folder, .error_percent = cfg->broker.filter_error_percent, .groups = cfg->broker.filter_groups,
     };
     err_t e = topics_open(&topics, b->options.fs, b->tasks, &b->topics);
+    if (!e) e = mappings_open(&b->mappings, folder, b->options.fs, b->tasks);
     if (!e) e = groups_open(&groups, b->options.fs, b->tasks, &b->groups);
     if (!e) e = offsets_open(&offsets, b->options.fs, b->tasks, &b->offsets);
     if (!e) e = delay_offsets_open(folder, cfg->broker.delay_version_step, b->options.fs, b->tasks, &b->delay_offsets);
@@ -341,7 +351,7 @@ static err_t listen(struct broker *b)
     options.metrics = &b->metrics;
     err_t e = rpc_listen(b->options.loop, &b->options.listen, PORT_MAIN, &service, &options, &b->main_port);
     if (!e) e = listen_fast(b, &service, &options);
-    service.handle = broker_dispatch;
+    service.handle = on_admitted;
     if (!e) b->local = rpc_listen_local(b->options.loop, PORT_MAIN, &service, &options);
     return e;
 }
@@ -401,6 +411,7 @@ err_t broker_new(const struct broker_options *options, struct broker **out)
     b->watch = (struct rpc_watch){.tasks = b->tasks, .metrics = &b->metrics, .config = b->cfg};
     if (b->cfg->metrics.exporter != METRICS_DISABLE) break_down(b);
     b->day = -1;
+    b->tidied_ms = tasks_mono_ms(b->tasks);
     timer_init(&b->scan, scan, b);
     e = open_data(b);
     if (!e) e = listen(b);
@@ -479,6 +490,7 @@ err_t broker_free(struct broker *b)
     b->stopping = true;
     registration_free(b->registration);
     b->registration = NULL;
+    siblings_end(b);
     topic_queues_free(b->topic_queues);
     b->topic_queues = NULL;
     timer_stop(b->tasks, &b->scan);
@@ -499,7 +511,8 @@ err_t broker_free(struct broker *b)
     rpc_listener_close(b->fast_port);
     rpc_listener_close(b->local);
     lite_free(b->lite);
-    err_t saved[] = {timers, popped, locked, auth_close(b->auth), timer_metrics_close(b->timer_metrics), filters_close(b->filters), request_modes_close(b->request_modes), delay_offsets_close(b->delay_offsets), offsets_close(b->offsets), groups_close(b->groups), topics_close(b->topics), saver_done(&b->config_saver)};
+    err_t mapped = mappings_close(&b->mappings);   /* before the topics: its waiters go on to wait for them */
+    err_t saved[] = {timers, popped, locked, mapped, auth_close(b->auth), timer_metrics_close(b->timer_metrics), filters_close(b->filters), request_modes_close(b->request_modes), delay_offsets_close(b->delay_offsets), offsets_close(b->offsets), groups_close(b->groups), topics_close(b->topics), saver_done(&b->config_saver)};
     for (size_t i = 0; i < sizeof saved / sizeof *saved; i++) {
         if (!e) e = saved[i];
         else err_drop(saved[i], "the first error is told");

@@ -13,6 +13,7 @@ struct broker;
 struct local_port;
 struct loop;
 struct health;
+struct host_facts;
 struct scrape;
 
 struct broker_options {
@@ -24,6 +25,8 @@ struct broker_options {
     const char *advertised_host;    /* NULL: the IP address of `advertised`; else routes carry this name */
     uint64_t seed;                  /* for choosing queues */
     int64_t (*mono_us)(void);       /* a clock, for how long syncs take; NULL: that is not told */
+    void (*inspect)(void *ctx, struct host_facts *out);   /* adds what the machine knows; NULL: nothing. Thread: worker */
+    void *inspect_ctx;              /* outlives the loop */
 };
 
 /* Opens the data, listens, and registers with the name servers. Errors: one clear line each. */

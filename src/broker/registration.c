@@ -70,6 +70,7 @@ static void encode_body(struct registration *r, struct buf *out)
     struct register_body body = {.filter_servers = {NULL, 0}};
     topics_table(r->broker->topics, &arena, &body.table);
     keep_changed(r, &body.table);
+    mappings_add_routes(&r->broker->mappings, &arena, &body.table);
     limit_permissions(r->broker, &body.table);
     register_body_encode(&body, r->broker->cfg->broker.compressed_register, out);
     arena_done(&arena);

@@ -19,6 +19,7 @@
 #include "broker/stats/stats.h"
 #include "meta/delay_offsets.h"
 #include "meta/groups.h"
+#include "meta/mappings.h"
 #include "meta/offsets.h"
 #include "meta/request_modes.h"
 #include "meta/timer_metrics.h"
@@ -49,6 +50,9 @@ struct broker {
     struct store *store;
     int64_t log_max_at_start;           /* where the log ended when it was opened */
     struct topics *topics;
+    struct mappings mappings;           /* of static topics */
+    struct map siblings;                /* brokers that hold segments of them, by name */
+    int64_t tidied_ms;                  /* mono_ms when they were last asked what can be forgotten */
     struct groups *groups;
     struct offsets *offsets;
     struct auth *auth;

@@ -15,6 +15,7 @@ room(codec
     body_guests.c
     body_ha.c
     body_heartbeat.c
+    body_host.c
     body_lists.c
     body_lite.c
     body_progress.c
@@ -36,6 +37,7 @@ room(codec
     header.c
     java_hash.c
     jump_hash.c
+    logical_queue.c
     md5.c
     message_id.c
     pop_info.c

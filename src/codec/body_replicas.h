@@ -29,4 +29,15 @@ struct replica_sets {
 
 extern const struct bean replica_sets_bean;
 
+/* Reply of GET_BROKER_EPOCH_CACHE: the stretches of a commit log, each written under one master. Offsets are bytes. */
+struct log_epoch {
+    int32_t epoch;
+    int64_t start_offset, end_offset;
+};
+struct log_epochs {
+    int64_t broker_id, max_offset;
+    BEAN_LIST(struct log_epoch) list;
+};
+extern const struct bean log_epochs_bean;
+
 #endif

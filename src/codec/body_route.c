@@ -54,3 +54,11 @@ err_t topic_route_decode(struct slice body, struct arena *arena, struct topic_ro
 {
     return bean_decode(&topic_route_bean, body, arena, "route", out);
 }
+
+struct slice route_master_named(const struct route_broker *brokers, size_t count, struct slice name)
+{
+    for (size_t i = 0; i < count; i++)
+        for (size_t k = 0; slice_eq(brokers[i].name, name) && k < brokers[i].addresses.count; k++)
+            if (brokers[i].addresses.items[k].id == 0) return brokers[i].addresses.items[k].text;
+    return (struct slice){NULL, 0};
+}

@@ -51,5 +51,7 @@ extern const struct bean cluster_info_bean;
 extern const struct bean member_group_reply_bean;   /* of struct broker_group, within {"brokerMemberGroup":…} */
 
 err_t topic_route_decode(struct slice body, struct arena *arena, struct topic_route *out) MUST_CHECK;
+/* The address of the master of that name; p NULL: there is none. */
+struct slice route_master_named(const struct route_broker *brokers, size_t count, struct slice name);
 
 #endif

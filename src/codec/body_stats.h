@@ -25,6 +25,9 @@ struct consume_offsets {
     int64_t pull_offset;
     int64_t last_ms;
 };
+/* In a static topic a queue that the group has not committed in has consumer_offset -1. */
+static inline int64_t consume_lag(const struct consume_offsets *q) { return q->broker_offset - (q->consumer_offset > 0 ? q->consumer_offset : 0); }
+
 struct consume_stats {
     double tps;
     BEAN_LIST(struct consume_offsets) queues;

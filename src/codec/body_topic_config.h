@@ -30,7 +30,25 @@ struct topic_config {
     BEAN_LIST(struct pair) attributes;
 };
 
-/* Where the queues of a static topic are (TopicQueueMappingInfo). */
+/* A stretch of a logical queue that lies in one physical queue (LogicQueueMappingItem). See codec/logical_queue.h. */
+struct segment {
+    struct slice broker;
+    int32_t queue_id;
+    int32_t generation;
+    int64_t logical_offset;     /* of its start; -1: undecided */
+    int64_t start_offset;       /* physical */
+    int64_t end_offset;         /* physical; -1: the end of the queue */
+    int64_t start_ms, end_ms;   /* kept, and unused as in the original: -1 */
+};
+
+struct logical_queue {
+    int32_t id;
+    BEAN_LIST(struct segment) segments;
+};
+
+#define MAPPING_SCOPE_GLOBAL SLICE("__global__")
+
+/* Where the queues of a static topic are (TopicQueueMappingInfo; with `hosted` TopicQueueMappingDetail). */
 struct queue_mapping {
     struct slice topic;
     struct slice scope;
@@ -39,6 +57,13 @@ struct queue_mapping {
     int64_t epoch;
     bool dirty;
     BEAN_LIST(struct id_number) current;    /* global id -> id on the broker */
+    BEAN_LIST(struct logical_queue) hosted; /* those that the broker leads, or led */
+};
+
+/* Reply of 351 (TopicConfigAndQueueMapping). */
+struct mapped_topic {
+    struct topic_config config;
+    struct queue_mapping *mapping;          /* NULL: not static, or not asked for */
 };
 
 /* Body of 21 and 45…, and part of 103 (TopicConfigAndMappingSerializeWrapper). */
@@ -47,6 +72,7 @@ struct topic_table {
     struct data_version *mapping_version;
     BEAN_LIST(struct topic_config) topics;
     BEAN_LIST(struct queue_mapping) mappings;
+    BEAN_LIST(struct queue_mapping) details;
 };
 
 /* Body of 103, uncompressed form. */
@@ -64,6 +90,9 @@ extern const struct bean data_version_bean;
 extern const struct bean topic_config_bean;
 extern const struct bean_table_of topic_config_table;   /* for members that are tables of topics */
 extern const struct bean queue_mapping_bean;
+extern const struct bean mapping_detail_bean;           /* the same struct, with `hosted` */
+extern const struct bean_table_of mapping_detail_table;
+extern const struct bean mapped_topic_bean;
 extern const struct bean topic_table_bean;
 extern const struct bean register_body_bean;
 extern const struct bean topic_config_list_bean;

@@ -47,6 +47,7 @@ struct filter_clause {
     int depth;                  /* 0: of the outermost chain; 1: of a chain that is an operand of that … */
     bool any;                   /* of a chain of ORs */
     enum filter_verdict verdict;
+    struct slice name, value;   /* of the first property in it, valid during the call; p NULL: there is none */
 };
 
 /* What each clause of an expression says of one message, in the order of the text: an operand before those of the chain in it. Compiles anew,

@@ -3,6 +3,7 @@ room(meta
     attributes.c
     delay_offsets.c
     groups.c
+    mappings.c
     names.c
     offsets.c
     request_modes.c

@@ -39,5 +39,7 @@ struct stream *tls_stream_connect_to(const struct tls *t, struct stream *below, 
 
 /* A key and a certificate signed by it, for a host that has none: PEM, appended. For 10 years from now. Errors: INTERNAL. */
 err_t tls_make_certificate(const char *host, struct buf *certificate, struct buf *key) MUST_CHECK;
+/* When the first certificate of a PEM text expires, in ms since 1970; -1: there is none. Thread: any */
+int64_t tls_certificate_end_ms(struct slice pem);
 
 #endif

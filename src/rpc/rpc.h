@@ -35,6 +35,8 @@ struct call {
     enum language language;
     enum frame_form form;
     bool oneway;                  /* the reply is made, and not sent */
+    bool unsent;                  /* oneway, or nested: its reply does not go to the connection */
+    bool nested;                  /* made by call_nest() */
     bool held;                    /* it waits, or waited, for messages; who lets it wait says so */
     int64_t begun_ms;             /* mono_ms when it came in */
 };
@@ -130,6 +132,9 @@ struct rpc_request {
 };
 /* To the other end of a connection that exists (broker to client). done runs with CLOSED if it closes. */
 void rpc_conn_request(struct rpc_conn *c, const struct rpc_request *r);
+/* Hands a request to a handler of this loop as if the client of `outer` had sent it. The reply goes to r->done, maybe before this
+ * returns; CLOSED if the call is dropped. There is no time limit. `outer` stays unanswered until then. */
+void call_nest(struct call *outer, const struct rpc_request *r, void (*handle)(void *ctx, struct call *call), void *ctx);
 
 /* A server we call by address ("host:port", a name is resolved by a worker): connects when needed, again after a failure,
  * closes when idle. What comes in by it goes to `service` (NULL: refused). */

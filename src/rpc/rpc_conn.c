@@ -105,7 +105,7 @@ static void take_request(struct rpc_conn *c, const struct frame *f)
     *call = (struct call){
         .conn = rpc_conn_ref(c), .frame = f, .body = f->body, .code = f->code, .version = f->version, .opaque = f->opaque,
         .language = f->language, .form = f->form, .oneway = f->flag & FRAME_FLAG_ONEWAY,
-        .begun_ms = tasks_mono_ms(&c->hub->loop->tasks),
+        .unsent = f->flag & FRAME_FLAG_ONEWAY, .begun_ms = tasks_mono_ms(&c->hub->loop->tasks),
     };
     c->unanswered++;
     c->hub->service.handle(c->hub->service.ctx, call);
@@ -182,7 +182,7 @@ static void tell_answered(const struct call *call, int32_t code)
     if (service->answered) service->answered(service->ctx, call, code);
 }
 
-static bool wants_reply(const struct call *call) { return !call->oneway && call->conn->conn; }
+static bool wants_reply(const struct call *call) { return !call->unsent && call->conn->conn; }
 
 /* Texts of clients stand in remarks; a header's length has 24 bits. A character that is cut loses all of its bytes. */
 static struct slice cut_remark(const char *remark)
@@ -194,15 +194,65 @@ static struct slice cut_remark(const char *remark)
     return s;
 }
 
-static void begin_reply(struct call *call, struct frame_writer *w, int32_t code, const char *remark, const struct header_kind *kind,
-                        const void *header)
+static void begin_reply(struct call *call, struct buf *out, struct frame_writer *w, int32_t code, const char *remark,
+                        const struct header_kind *kind, const void *header)
 {
     struct frame_head head = {
         .form = call->form, .code = code, .language = LANGUAGE_OTHER, .version = RPC_VERSION, .opaque = call->opaque,
         .flag = FRAME_FLAG_RESPONSE, .remark = cut_remark(remark),
     };
-    frame_begin(w, conn_out(call->conn->conn), &head);
+    frame_begin(w, out, &head);
     if (kind) header_write(kind, header, w);
+}
+
+struct nested_call {
+    struct call call;   /* first: it is freed as one */
+    struct call *outer;
+    rpc_done *done;
+    void *ctx;
+    struct buf reply;
+};
+
+static struct buf *nested_out(struct call *call) { return &((struct nested_call *)call)->reply; }
+
+/* w has written the fields of the reply; NULL: there is none. */
+static void end_nested(struct call *call, struct frame_writer *w, struct slice body)
+{
+    if (w) frame_end(w, 0);
+    struct nested_call n = *(struct nested_call *)call;
+    struct frame *f = must_alloc(sizeof *f);
+    n.outer->held |= call->held;
+    call_free(call);
+    err_t e = w ? frame_decode(n.reply.p, n.reply.n, f) : err_new(ERR_CLOSED, NULL);
+    f->body = body;
+    n.done(n.ctx, e, e ? NULL : &(struct rpc_reply){.frame = f});
+    buf_done(&n.reply);
+    free(f);
+}
+
+void call_nest(struct call *outer, const struct rpc_request *r, void (*handle)(void *ctx, struct call *call), void *ctx)
+{
+    struct buf bytes = BUF_EMPTY;
+    struct frame_writer w;
+    struct frame *f = must_alloc(sizeof *f);   /* not on the stack: nested calls may follow one another deeply */
+    frame_begin(&w, &bytes, &(struct frame_head){.form = FRAME_BINARY, .language = outer->language});
+    header_write(r->kind, r->header, &w);
+    frame_end(&w, 0);
+    err_t e = frame_decode(bytes.p, bytes.n, f);
+    if (e) {
+        r->done(r->ctx, e, NULL);
+    } else {
+        struct nested_call *n = must_alloc(sizeof *n);
+        *n = (struct nested_call){.call = *outer, .outer = outer, .done = r->done, .ctx = r->ctx};
+        n->call.frame = f;
+        n->call.code = f->code = r->code;
+        n->call.body = f->body = r->body;
+        n->call.unsent = n->call.nested = true;
+        rpc_conn_ref(outer->conn)->unanswered++;
+        handle(ctx, &n->call);
+    }
+    buf_done(&bytes);
+    free(f);
 }
 
 void call_reply_more(struct call *call, int32_t code, const char *remark, const struct header_kind *kind, const void *header,
@@ -210,11 +260,17 @@ void call_reply_more(struct call *call, int32_t code, const char *remark, const 
 {
     if (wants_reply(call)) {
         struct frame_writer w;
-        begin_reply(call, &w, code, remark, kind, header);
+        begin_reply(call, conn_out(call->conn->conn), &w, code, remark, kind, header);
         if (more) more(ctx, &w);
         frame_end(&w, body.n);
         buf_put_slice(w.out, body);
         conn_sent(call->conn->conn);
+    } else if (call->nested) {
+        struct frame_writer w;
+        begin_reply(call, nested_out(call), &w, code, remark, kind, header);
+        if (more) more(ctx, &w);
+        end_nested(call, &w, body);
+        return;
     }
     tell_answered(call, code);
     call_free(call);
@@ -232,10 +288,16 @@ void call_reply_pinned(struct call *call, int32_t code, const char *remark, cons
         size_t bytes = 0;
         for (size_t i = 0; i < count; i++) bytes += parts[i].bytes.n;
         struct frame_writer w;
-        begin_reply(call, &w, code, remark, kind, header);
+        begin_reply(call, conn_out(call->conn->conn), &w, code, remark, kind, header);
         frame_end(&w, bytes);
         for (size_t i = 0; i < count; i++) conn_out_pinned(call->conn->conn, &parts[i]);
         conn_sent(call->conn->conn);
+    } else if (call->nested) {
+        struct buf body = BUF_EMPTY;
+        for (size_t i = 0; i < count; i++) buf_put_slice(&body, parts[i].bytes), pin_release(&parts[i]);
+        call_reply(call, code, remark, kind, header, buf_slice(&body));
+        buf_done(&body);
+        return;
     }
     for (size_t i = 0; i < count; i++) pin_release(&parts[i]);
     tell_answered(call, code);
@@ -252,7 +314,11 @@ void call_fail(struct call *call, err_t e)
     err_free(e);
 }
 
-void call_drop(struct call *call) { call_free(call); }
+void call_drop(struct call *call)
+{
+    if (call->nested) end_nested(call, NULL, (struct slice){NULL, 0});
+    else call_free(call);
+}
 
 /* --- requests going out --- */
 

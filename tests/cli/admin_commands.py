@@ -126,7 +126,7 @@ class World:
             assert call("user", "create", user, "--password", "x", "-n", self.namesrv)[0] == 0
             assert call("acl", "create", user, "--resources", "Topic:T", "--actions", "Pub", "--decision", "Allow", "-n", self.namesrv)[0] == 0
         perm = 4 if self.count % 2 else 2
-        return [w.format(fresh=f"Fresh{self.count}", topic=topic, group=group, user=user, perm=perm, broker=self.broker, id=self.ids[0], handle=handle, epochs=epochs, file=self.folder / "topics.json", groups=self.folder / "groups.json", secret=self.folder / "secret.txt",
+        return [w.format(count=self.count, fresh=f"Fresh{self.count}", topic=topic, group=group, user=user, perm=perm, broker=self.broker, id=self.ids[0], handle=handle, epochs=epochs, file=self.folder / "topics.json", groups=self.folder / "groups.json", secret=self.folder / "secret.txt",
                          folder=self.folder) for w in line.split()]
 
     def run(self, line, status=0):
@@ -200,6 +200,8 @@ LINES = [
     ("updateAcl -b {broker} -s User:alice -r Topic:Other -a All -d Allow", "the permissions are changed"), ("getAcl -b {broker} -s User:alice", "Topic:Other"),
     ("listAcl -c DefaultCluster -r Other", "Topic:Other"), ("copyAcl -f {broker} -t {broker}", "User:alice"), ("deleteAcl -b {broker} -s User:{user} -r Topic:T", "the permissions are gone"),
     ("acl delete {user} --yes", "the permissions are gone"), ("user delete {user} --yes", "the user is gone"), ("deleteUser -c DefaultCluster -u {user}", "the user is gone"),
+    ("updateStaticTopic -t Static -qn {count} -b b-1", "1        b-1         1"), ("remappingStaticTopic -t Static -c DefaultCluster", "logicOffset"),
+    ("why group billing", "the clients agree"),
     ("route diff", "no differences"), ("doctor", "healthy  true"), ("why queue billing Orders 0", "nobody has pulled"), ("why message Orders KEY1", "it lies"), ("why send Orders", "would be taken"),
 ]
 # Those that fail here: what they say.
@@ -210,9 +212,9 @@ REFUSED = [
     ("getBrokerEpoch -b b-1", "only for controllerMode"), ("consumerStatus -g billing", "no answer within"),
     ("subscription check billing", "no answer within"), ("timer cancel Orders x", "recallHandle"), ("dlq resend shipping --all", "no dead letters"),
     ("switchTimerEngine -c DefaultCluster -e R", "no RocksDB"), ("switchTimerEngine -c DefaultCluster -e X", "F .files. or R"),
-    ("rocksDBConfigToJson -p /tmp", "cannot be read here"), ("queryMsgByUniqueKey -t Orders -i KEY2 -g shipping -d nobody", "nobody"),
+    ("rocksDBConfigToJson -p /nowhere -t topics", "not a readable RocksDB"), ("exportMetadataInRocksDB -p /nowhere -t x", "-t is topics"), ("queryMsgByUniqueKey -t Orders -i KEY2 -g shipping -d nobody", "nobody"),
     ("dumpCompactionLog -f /nowhere", "No such file"),
-    ("transaction resume Orders KEY1", "no transaction of topic"), ("updateStaticTopic -t x", "no static topics"), ("user show nobody", "there is no user"), ("acl show nobody", "subject is not exist"), ("user create x", "wants a password"), ("topic create Orders", "already"),
+    ("transaction resume Orders KEY1", "no transaction of topic"), ("updateStaticTopic -t Orders -qn 4 -b b-1", "an ordinary topic"), ("user show nobody", "there is no user"), ("acl show nobody", "subject is not exist"), ("user create x", "wants a password"), ("topic create Orders", "already"),
 ]
 
 
@@ -227,7 +229,7 @@ def run_tail(world):
 def name_of(line):
     for words in (3, 2, 1):
         name = " ".join(line.split()[:words])
-        if f"\n### {name}\n" in REFERENCE.read_text() or f"\n| {name} |" in REFERENCE.read_text():
+        if f"\n### {name}\n" in REFERENCE.read_text():
             return name
     raise AssertionError(f"no command: {line}")
 
@@ -250,8 +252,10 @@ def admin_runs_each_command(folder):
         seen.add(name)
         status, out, err = call(*world.words(line), "-n", world.namesrv)
         assert status == 0 and not err and part in out, (line, status, out, err)
+        skylark.remove_plans(out)
         status, text, err = call(*world.words(line), "-n", world.namesrv, "--json")
         assert status == 0 and not err, (line, status, text, err)
+        skylark.remove_plans(text)
         document = {}
         for lot in text.splitlines():
             document.update(json.loads(lot))
@@ -264,8 +268,12 @@ def admin_runs_each_command(folder):
         assert status != 0 and re.search(part, err), (line, status, err)
     if os.environ.get("LEARN"):
         (HERE / "admin_schema.json").write_text(json.dumps(learned, indent=1, sort_keys=True) + "\n")
-    for name, why in re.findall(r"^\| (\w+) \| (.+) \|$", REFERENCE.read_text(), re.M)[1:]:
-        assert call(name, "-n", world.namesrv) == (1, "", f"skylark admin {name}: {why}\n"), name
+    status, _, err = call("exportMetadataInRocksDB", "-p", folder, "-t", "topics", env={"SKYLARK_ROCKSDB": "/nowhere"})
+    assert status == 1 and "needs librocksdb" in err, err
+    found = {row["check"]: row["finding"] for row in world.run(["doctor"])[1]["checks"]}
+    for check, pattern in (("open files", r"[1-9]\d* of \d+"), ("mapped files", r"[1-9]\d* of \d+"), ("disk sync", r"[\d.]+ ms"), ("clock", "agrees.*"),
+                           ("certificate", "valid for 3649 more days"), ("VIP port", ".* answers"), ("routes", r".* knows [1-9]\d* of .*")):
+        assert re.fullmatch(pattern, found[check]), found
     commands = set(re.findall(r"^### (.+)$", REFERENCE.read_text(), re.M))
     assert commands <= seen, f"not run: {sorted(commands - seen)}"
     world.stop()

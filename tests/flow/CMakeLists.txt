@@ -58,7 +58,8 @@ room_test(grpc_flow_test
     grpc_send_flow.c
     grpc_settings_flow.c
     grpc_transaction_flow.c
-  USES grpc_world)
+    static_flow.c
+  USES grpc_world admin)
 add_test(NAME grpc_flow_test_evicted COMMAND grpc_flow_test)
 set_tests_properties(grpc_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT FLOW_EVICTS=1)
 

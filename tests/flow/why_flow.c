@@ -174,12 +174,12 @@ TEST(why, the_clause_of_an_expression_that_left_a_message_out_is_named_and_all_a
     commit(f, 0);
     struct pull_header h = {.topic = SLICE("T"), .consumer_group = SLICE("G"), .max_msg_nums = 32, .sub_version = 1, .expression_type = SLICE("SQL92")};
     EXPECT_EQ(flow_code(f, REQUEST_PULL_MESSAGE, &pull_kind, &h, NULL, NULL), RESPONSE_PULL_RETRY_IMMEDIATELY);
-    struct why w = queue(f, "T", 0, "the message at offset 0 does not match: price > 10 is false; the group subscribes to \"region = 'eu' AND");
+    struct why w = queue(f, "T", 0, "the message at offset 0 does not match: price > 10 is false (price is 5); the group subscribes to \"region = 'eu' AND");
     EXPECT_TEXT(fact(&w, "clauses"), "region = 'eu' is true; price > 10 is false; (colour = 'red' OR price = 5) is true; > colour = 'red' asks for a "
                                      "property that is not there; > price = 5 is true");
     commit(f, 1);
     sim_run_for(f->sim, 1000);
-    message(f, "G", "U", "the message at offset 0 does not match: price > 10 is false;");
+    message(f, "G", "U", "the message at offset 0 does not match: price > 10 is false (price is 5);");
     flow_stop(f);
 }
 
@@ -269,5 +269,33 @@ TEST(why, a_stop_in_the_middle_of_a_search_ends_well)
     struct why_message_header h = {.topic = SLICE("T"), .unique_key = SLICE("A"), .consumer_group = SLICE("G")};
     caller_request(f->caller, REQUEST_WHY_MESSAGE, &why_message_kind, &h, (struct slice){NULL, 0});
     sim_run_for(f->sim, 2);
+    flow_stop(f);
+}
+
+static struct why group(struct flow *f, const char *text)
+{
+    return ask(f, REQUEST_WHY_GROUP, &why_group_kind, &(struct why_group_header){.consumer_group = SLICE("G")}, text);
+}
+
+TEST(why, a_group_is_explained_by_its_clients_and_its_lag)
+{
+    struct flow *f = flow_start(NULL);
+    struct caller *other = flow_caller(f);
+    flow_make_topic(f, "T", 2);
+    group(f, "is not known");
+    set_group(f, "false");
+    group(f, "consumeEnable=false");
+    set_group(f, "true");
+    group(f, "no consumer");
+    flow_subscribe(f, f->caller, "one", "G", "T", "red", 1);
+    group(f, "everything is consumed");
+    for (int i = 0; i < 3; i++) flow_send(f, "T", i > 0, "TAGS=red", "x");
+    group(f, "3 messages behind, 2 of them in one queue: see 'why queue G T 1'");
+    flow_subscribe(f, other, "two", "G", "T", "blue", 2);
+    struct why w = group(f, "client \"one\" asks for \"red\", client \"two\" for \"blue\"");
+    EXPECT_TEXT(fact(&w, "members"), "2");
+    flow_subscribe(f, other, "two", "G", "T", "red", 3);
+    group(f, "the clients agree");
+    caller_close(other);
     flow_stop(f);
 }

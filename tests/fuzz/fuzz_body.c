@@ -6,6 +6,7 @@
 #include "codec/body_group_config.h"
 #include "codec/body_guests.h"
 #include "codec/body_heartbeat.h"
+#include "codec/body_host.h"
 #include "codec/body_lists.h"
 #include "codec/body_lite.h"
 #include "codec/body_progress.h"
@@ -23,7 +24,7 @@ static const struct bean *const beans[] = {
     &cluster_info_bean, &consume_stats_bean, &consumer_connections_bean, &consumer_list_bean, &data_version_bean,
     &group_config_bean, &group_config_list_bean, &group_list_bean, &group_table_bean, &heartbeat_bean, &kv_table_bean,
     &lock_reply_bean, &lock_request_bean, &member_group_reply_bean, &offset_list_bean, &offset_table_bean,
-    &producer_connections_bean, &queue_mapping_bean, &register_body_bean, &route_broker_bean, &subscription_bean,
+    &producer_connections_bean, &queue_mapping_bean, &mapped_topic_bean, &host_facts_bean, &register_body_bean, &route_broker_bean, &subscription_bean,
     &topic_config_bean, &topic_config_list_bean, &topic_list_bean, &topic_route_bean, &topic_stats_bean,
     &topic_table_bean, &consumer_status_bean, &time_spans_bean, &broker_progress_bean, &corrections_bean, &group_subscription_bean,
     &producer_table_bean, &open_transactions_bean, &why_bean, &batch_ack_bean,

@@ -1,6 +1,6 @@
 /* The configuration files that a broker reads at its start, with any text in them: it starts or refuses with a sentence, and what it started
  * with it writes and reads again.
- * Shape  which file u8 (0 topics, 1 groups, 2 offsets, 3 delay levels, 8 counts of timers; 4: the text is the backup's) | text */
+ * Shape  which file u8 (0 topics, 1 groups, 2 offsets, 3 delay levels, 8 counts of timers, 9 static topics; 4: the text is the backup's) | text */
 #include "fuzz/fuzz.h"
 
 #include "base/log.h"
@@ -8,6 +8,7 @@
 #include "kit/sim_fs.h"
 #include "meta/delay_offsets.h"
 #include "meta/groups.h"
+#include "meta/mappings.h"
 #include "meta/offsets.h"
 #include "meta/timer_metrics.h"
 #include "meta/topics.h"
@@ -116,6 +117,27 @@ static bool use_timer_metrics(struct fs *fs, struct fake_tasks *tasks)
     return true;
 }
 
+static bool use_mappings(struct fs *fs, struct fake_tasks *tasks)
+{
+    struct mappings m = {0};
+    err_t e = mappings_open(&m, "/config", fs, &tasks->tasks);
+    bool started = !e;
+    const struct map_entry *first = map_next(&m.topics, &(size_t){0});
+    if (first) {
+        struct arena arena = ARENA_EMPTY;
+        struct queue_mapping again;
+        bean_copy(&mapping_detail_bean, first->value, &arena, &again);
+        FUZZ_EXPECT(!mappings_merge(&m, &again, false, &arena));   /* a mapping may follow itself */
+        mappings_set(&m, &again);
+        arena_done(&arena);
+    }
+    err_free(e);
+    fake_tasks_settle(tasks);
+    err_free(mappings_close(&m));
+    fake_tasks_settle(tasks);
+    return started;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     static const struct {
@@ -127,6 +149,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
         {"/config/consumerOffset.json", "/config/consumerOffset.json.bak", use_offsets},
         {"/config/delayOffset.json", "/config/delayOffset.json.bak", use_delay_offsets},
         {"/config/timermetrics", "/config/timermetrics.bak", use_timer_metrics},
+        {"/config/topicQueueMapping.json", "/config/topicQueueMapping.json.bak", use_mappings},
     };
     if (!n) return 0;
     log_set_level(LOG_SILENT);

@@ -2,6 +2,7 @@
 import os
 import pathlib
 import random
+import re
 import shutil
 import signal
 import socket
@@ -35,12 +36,12 @@ def free_ports(count, together=1):
     return found
 
 
-def wait_for(what, condition, seconds=30):
+def wait_for(what, condition, seconds=30, every=0.01):
     end = time.monotonic() + seconds
     while not condition():
         if time.monotonic() > end:
             raise TimeoutError(f"not within {seconds} s: {what}")
-        time.sleep(0.01)
+        time.sleep(every)
 
 
 def answers(port):
@@ -112,6 +113,12 @@ class Folder:
             shutil.rmtree(self.path, ignore_errors=True)
         else:
             print(f"left for a look: {self.path}")
+
+
+def remove_plans(text):
+    """The files that a command for static topics says it wrote."""
+    for path in re.findall(r"/tmp/\w+-\d+\.(?:before|after)", text):
+        pathlib.Path(path).unlink(missing_ok=True)
 
 
 def broker_conf(folder, port, more=()):

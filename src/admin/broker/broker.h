@@ -21,4 +21,7 @@ struct slice kv_value(const struct kv_table *t, const char *key);
 double kv_rate(const struct kv_table *t, const char *key);
 int64_t kv_number(const struct kv_table *t, const char *key);
 
+/* exportMetadataInRocksDB, and rocksDBConfigToJson with a path. */
+void broker_read_rocksdb(struct job *j);
+
 #endif

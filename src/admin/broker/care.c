@@ -1,5 +1,6 @@
 /* What brokers are told to do: cleaning, permissions, cold reads, replicas. */
 #include "admin/broker/broker.h"
+#include "codec/body_replicas.h"
 
 static void on_done(struct job *j) { broker_end_changes(j, "done"); }
 
@@ -83,17 +84,24 @@ static const struct param flush_params[] = {
     {.name = NULL},
 };
 
-static const struct column epoch_columns[] = {{"brokerName", CELL_TEXT}, {"brokerAddr", CELL_TEXT}, {"epochs", CELL_TEXT}};
+static const struct column epoch_columns[] = {{"brokerName", CELL_TEXT}, {"brokerAddr", CELL_TEXT}, {"brokerId", CELL_NUMBER},
+                                              {"epoch", CELL_NUMBER}, {"startOffset", CELL_NUMBER}, {"endOffset", CELL_NUMBER}};
 
 static void on_epochs(struct job *j)
 {
     struct replies all = j->replies;
-    struct table *t = OUTCOME_TABLE(&j->outcome, "brokers", epoch_columns);
+    struct table *t = OUTCOME_TABLE(&j->outcome, "epochs", epoch_columns);
     for (size_t i = 0; i < all.list.count; i++) {
-        if (!job_good(j, all.list.items[i])) continue;
-        row_text(t, all.list.items[i]->broker.name);
-        row_text(t, all.list.items[i]->broker.address);
-        row_text(t, all.list.items[i]->body);
+        struct log_epochs of;
+        if (!job_read(j, all.list.items[i], &log_epochs_bean, &of)) continue;
+        for (size_t k = 0; k < of.list.count; k++) {
+            row_text(t, all.list.items[i]->broker.name);
+            row_text(t, all.list.items[i]->broker.address);
+            row_number(t, of.broker_id);
+            row_number(t, of.list.items[k].epoch);
+            row_number(t, of.list.items[k].start_offset);
+            row_number(t, k + 1 < of.list.count ? of.list.items[k].end_offset : of.max_offset);   /* the last one is open */
+        }
     }
     if (!table_rows(t)) j->failures = (struct admin_failures){.list = {NULL, 0}};   /* the error of one is told for all */
     job_end_with(j, &all);

@@ -111,21 +111,25 @@ static void export_settings(struct job *j)
     struct slice kinds = slice_trim(job_param(j, "configType"));
     *h = (struct export_config_header){.config_type = kinds.n ? kinds : SLICE("topics;subscriptionGroups;consumerOffsets;")};
     j->state = h;
-    if (param_has(j->params, "configPath"))
-        job_fail(j, err_new(ERR_NOT_SUPPORTED, "files of RocksDB cannot be read here; with -b or -c the broker that has them open writes its config/*.json"));
-    else if (!param_has(j->params, "brokerAddr") && !param_has(j->params, "cluster"))
-        job_fail(j, err_new(ERR_USAGE, "it needs one of brokerAddr|cluster; see 'skylark admin rocksDBConfigToJson --help'"));
-    else
-        job_brokers(j, ask_export);
+    if (param_has(j->params, "brokerAddr") || param_has(j->params, "cluster")) job_brokers(j, ask_export);
+    else if (param_has(j->params, "configPath")) broker_read_rocksdb(j);
+    else job_fail(j, err_new(ERR_USAGE, "it needs one of brokerAddr|cluster|configPath; see 'skylark admin rocksDBConfigToJson --help'"));
 }
 
 static const struct param export_params[] = {
     {"brokerAddr", "b", PARAM_VALUE, "ADDR", "this broker writes them"},
     {"cluster", "c", PARAM_VALUE, "CLUSTER", "all masters of this cluster do"},
     {"configType", "t", PARAM_VALUE, "TYPES", "topics;subscriptionGroups;consumerOffsets (default: all of them)"},
-    {"configPath", "p", PARAM_VALUE, "DIR", "is refused: files of RocksDB cannot be read here"},
-    {"exportFile", "e", PARAM_VALUE, "FILE", "is taken: it belongs to -p"},
-    {"jsonEnable", "j", PARAM_VALUE, "BOOL", "is taken: it belongs to -p"},
+    {"configPath", "p", PARAM_VALUE, "DIR", "reads one type from a store's config folder instead; needs librocksdb"},
+    {"exportFile", "e", PARAM_VALUE, "FILE", "with -p: writes this file"},
+    {"jsonEnable", "j", PARAM_VALUE, "BOOL", "with -p: false prints a table of keys and values"},
+    {.name = NULL},
+};
+
+static const struct param read_params[] = {
+    {"path", "p", PARAM_NEEDED, "DIR", "the config folder of the store"},
+    {"configType", "t", PARAM_NEEDED, "TYPE", "topics, subscriptionGroups or consumerOffsets"},
+    {"jsonEnable", "j", PARAM_VALUE, "BOOL", "true prints them as the broker's JSON file"},
     {.name = NULL},
 };
 
@@ -134,6 +138,8 @@ const struct command broker_engine_commands[] = {
      .summary = "what a broker keeps messages in that wait for a time"},
     {.name = "checkRocksdbCqWriteProgress", .params = check_params, .start = check_progress,
      .summary = "has brokers of the original compare their queues in RocksDB with those in files"},
+    {.name = "exportMetadataInRocksDB", .params = read_params, .start = broker_read_rocksdb,
+     .summary = "prints settings from the RocksDB files of the original; needs librocksdb"},
     {.name = "rocksDBConfigToJson", .params = export_params, .start = export_settings,
      .summary = "has brokers of the original write settings that are in RocksDB as JSON"},
     {.name = NULL},

@@ -148,7 +148,7 @@ static void put_queue(struct table *t, struct slice group, const struct consume_
     row_number(t, q->queue.queue_id);
     row_number(t, q->broker_offset);
     row_number(t, q->consumer_offset);
-    row_number(t, q->broker_offset - q->consumer_offset);
+    row_number(t, consume_lag(q));
     row_time(t, q->last_ms);
 }
 
@@ -157,7 +157,7 @@ static void put_group(struct table *t, const struct group_progress *g, int64_t l
     for (size_t i = 0; i < g->topics.count; i++)
         for (size_t k = 0; k < g->topics.items[i].queues.count; k++) {
             const struct consume_offsets *q = &g->topics.items[i].queues.items[k];
-            if (q->broker_offset - q->consumer_offset >= level && q->last_ms) put_queue(t, g->group, q);
+            if (consume_lag(q) >= level && q->last_ms) put_queue(t, g->group, q);
         }
 }
 

@@ -1,7 +1,9 @@
 /* Is all well: doctor. Each check is one row; the exit status is 1 when one of them says "wrong". */
 #include "admin/broker/broker.h"
 
+#include "admin/cluster/doctor.h"
 #include "admin/group/group.h"
+#include "base/map.h"
 
 #include <stdlib.h>
 
@@ -10,18 +12,19 @@ enum { DISK_WARNS_PERCENT = 75, DISK_WRONG_PERCENT = 90 };
 static const struct column columns[] = {{"verdict", CELL_TEXT}, {"check", CELL_TEXT}, {"of", CELL_TEXT}, {"finding", CELL_TEXT},
                                         {"help", CELL_TEXT}};
 
-static void put(struct job *j, const char *verdict, const char *check, struct slice of, struct slice finding, const char *help)
+void doctor_put(struct job *j, enum verdict verdict, const char *check, struct slice of, struct slice finding, const char *help)
 {
-    struct table *t = j->state;
-    row_text(t, slice_text(verdict));
+    static const char *const names[] = {"fine", "look", "wrong"};
+    struct table *t = ((struct examination *)j->state)->checks;
+    row_text(t, slice_text(names[verdict]));
     row_text(t, slice_text(check));
     row_text(t, of);
     row_text(t, finding);
-    row_text(t, slice_text(help));
-    j->bad |= !strcmp(verdict, "wrong");
+    row_text(t, slice_text(verdict == VERDICT_FINE ? NULL : help));
+    j->bad |= verdict == VERDICT_WRONG;
 }
 
-static void fine(struct job *j, const char *check, struct slice of, struct slice finding) { put(j, "fine", check, of, finding, NULL); }
+static void fine(struct job *j, const char *check, struct slice of, struct slice finding) { doctor_put(j, VERDICT_FINE, check, of, finding, NULL); }
 
 /* --- groups: behind and nobody there; dead letters --- */
 
@@ -38,7 +41,7 @@ static void take_group(struct job *j, const struct reply *r)
     if (r->code) return;   /* nobody is online, or it never consumed */
     if (slice_starts(r->body, SLICE("{\"consumeTps\""))) {
         if (!job_read(j, r, &consume_stats_bean, &s)) return;
-        for (size_t i = 0; i < s.queues.count; i++) b->diff += s.queues.items[i].broker_offset - s.queues.items[i].consumer_offset;
+        for (size_t i = 0; i < s.queues.count; i++) b->diff += consume_lag(&s.queues.items[i]);
     } else if (job_read(j, r, &consumer_connections_bean, &c)) {
         b->members += (int64_t)c.connections.count;
     }
@@ -50,7 +53,7 @@ static void take_dead(struct job *j, const struct reply *r, struct slice group)
     int64_t count = 0;
     if (!job_read(j, r, &topic_stats_bean, &s)) return;
     for (size_t i = 0; i < s.queues.count; i++) count += s.queues.items[i].max_offset - s.queues.items[i].min_offset;
-    if (count) put(j, "look", "dead letters", group, job_text(j, "%lld at broker %.*s", (long long)count, SLICE_ARG(r->broker.name)),
+    if (count) doctor_put(j, VERDICT_LOOK, "dead letters", group, job_text(j, "%lld at broker %.*s", (long long)count, SLICE_ARG(r->broker.name)),
                    "skylark admin dlq show GROUP");
 }
 
@@ -70,12 +73,11 @@ static void on_groups(struct job *j)
         groups++;
         if (b->members || b->diff <= 0) continue;
         lonely++;
-        put(j, "look", "consumer group", b->group, job_text(j, "%lld messages behind, and no member is online", (long long)b->diff),
+        doctor_put(j, VERDICT_LOOK, "consumer group", b->group, job_text(j, "%lld messages behind, and no member is online", (long long)b->diff),
             "skylark admin group describe GROUP");
     }
     if (!lonely) fine(j, "consumer groups", SLICE("all"), job_text(j, "%zu, none is behind without a member", groups));
-    outcome_flag(&j->outcome, "healthy", !j->bad);
-    job_end(j);
+    doctor_hosts(j);
 }
 
 static void ask_group(struct job *j, const struct admin_broker *broker, struct behind *b)
@@ -111,8 +113,8 @@ static void check_disk(struct job *j, struct slice name, const struct kv_table *
     int percent = (int)(strtod(copy, NULL) * 100 + 0.5);
     struct slice finding = job_text(j, "%d %% full", percent);
     const char *help = "skylark admin deleteExpiredCommitLog; fileReservedTime says what is kept";
-    if (percent >= DISK_WRONG_PERCENT) put(j, "wrong", "disk", name, finding, help);
-    else if (percent >= DISK_WARNS_PERCENT) put(j, "look", "disk", name, finding, help);
+    if (percent >= DISK_WRONG_PERCENT) doctor_put(j, VERDICT_WRONG, "disk", name, finding, help);
+    else if (percent >= DISK_WARNS_PERCENT) doctor_put(j, VERDICT_LOOK, "disk", name, finding, help);
     else fine(j, "disk", name, finding);
 }
 
@@ -121,21 +123,45 @@ static void check_broker(struct job *j, const struct reply *r, struct slice *ver
     struct kv_table kv;
     struct slice name = r->broker.name.p ? r->broker.name : r->broker.address, its;
     if (r->code) {
-        put(j, "wrong", "broker", name, r->text, "is it running? its log says why it ended");
+        doctor_put(j, VERDICT_WRONG, "broker", name, r->text, "is it running? its log says why it ended");
         return;
     }
     if (bean_decode(&kv_table_bean, r->body, job_arena(j), "runtime", &kv)) {
-        put(j, "wrong", "broker", name, SLICE("an answer that cannot be read"), NULL);
+        doctor_put(j, VERDICT_WRONG, "broker", name, SLICE("an answer that cannot be read"), NULL);
         return;
     }
     its = kv_value(&kv, "brokerVersionDesc");
     fine(j, "broker", name, job_text(j, "answers, %.*s", SLICE_ARG(its)));
     if (version->p && !slice_eq(*version, its))
-        put(j, "look", "version", name, job_text(j, "%.*s, another one has %.*s", SLICE_ARG(its), SLICE_ARG(*version)), NULL);
+        doctor_put(j, VERDICT_LOOK, "version", name, job_text(j, "%.*s, another one has %.*s", SLICE_ARG(its), SLICE_ARG(*version)), NULL);
     if (!version->p) *version = its;
     if (slice_eq(kv_value(&kv, "brokerActive"), SLICE("false")))
-        put(j, "look", "broker", name, SLICE("is not active"), "skylark admin why send TOPIC");
+        doctor_put(j, VERDICT_LOOK, "broker", name, SLICE("is not active"), "skylark admin why send TOPIC");
     check_disk(j, name, &kv);
+}
+
+/* Each name server must know each topic of a broker. */
+static void check_routes(struct job *j, const struct reply *broker, const struct topic_table *has)
+{
+    const struct replies *lists = &((struct examination *)j->state)->topic_lists;
+    for (size_t i = 0; broker->broker.name.p && i < lists->list.count; i++) {
+        const struct reply *r = lists->list.items[i];
+        struct arena arena = ARENA_EMPTY;
+        struct map known = MAP_EMPTY;
+        struct topic_list list;
+        size_t routed = 0;
+        if (r->code) continue;
+        err_t e = bean_decode(&topic_list_bean, r->body, &arena, "topics", &list);
+        for (size_t k = 0; !e && k < list.topics.count; k++)
+            if (list.topics.items[k].n) map_put(&known, list.topics.items[k], j);
+        for (size_t k = 0; k < has->topics.count; k++) routed += map_get(&known, has->topics.items[k].name) != NULL;
+        doctor_put(j, routed == has->topics.count ? VERDICT_FINE : VERDICT_LOOK, "routes", broker->broker.name,
+                   job_text(j, "%.*s knows %zu of %zu topics", SLICE_ARG(r->broker.address), routed, has->topics.count),
+                   "check its namesrvAddr; skylark admin route diff");
+        err_free(e);   /* it knows none then, which the row says */
+        map_done(&known);
+        arena_done(&arena);
+    }
 }
 
 static void ask_about_groups(struct job *j, const struct reply *r)
@@ -151,6 +177,7 @@ static void ask_about_groups(struct job *j, const struct reply *r)
             ask_group(j, &r->broker, b);
         }
     } else if (job_read(j, r, &topic_table_bean, &topics)) {
+        check_routes(j, r, &topics);
         for (size_t i = 0; i < topics.topics.count; i++)
             if (slice_starts(topics.topics.items[i].name, SLICE("%DLQ%"))) ask_dead(j, &r->broker, topics.topics.items[i].name);
     }
@@ -194,22 +221,30 @@ static size_t count_brokers(struct job *j, const struct reply *r)
     return n;
 }
 
+static void on_topic_lists(struct job *j)
+{
+    ((struct examination *)j->state)->topic_lists = j->replies;
+    job_all_brokers(j, ask_brokers);
+}
+
 static void on_names(struct job *j)
 {
     bool well = false;
-    j->state = OUTCOME_TABLE(&j->outcome, "checks", columns);
+    struct examination *x = j->state = job_take(j, sizeof *x);
+    x->checks = OUTCOME_TABLE(&j->outcome, "checks", columns);
     for (size_t i = 0; i < j->replies.list.count; i++) {
         const struct reply *r = j->replies.list.items[i];
         size_t n = r->code ? 0 : count_brokers(j, r);
-        if (r->code) put(j, "wrong", "name server", r->broker.address, r->text, "is it running? -n names others");
+        if (r->code) doctor_put(j, VERDICT_WRONG, "name server", r->broker.address, r->text, "is it running? -n names others");
         else if (!n)
-            put(j, "wrong", "name server", r->broker.address, SLICE("knows no broker"),
+            doctor_put(j, VERDICT_WRONG, "name server", r->broker.address, SLICE("knows no broker"),
                 "namesrvAddr of the brokers says where they register");
         else fine(j, "name server", r->broker.address, job_text(j, "knows %zu brokers", n));
         well |= n > 0;
     }
     if (well) {
-        job_all_brokers(j, ask_brokers);
+        job_ask_names(j, &(struct request){.code = REQUEST_GET_ALL_TOPIC_LIST_FROM_NAMESERVER});
+        job_wait(j, on_topic_lists);
         return;
     }
     outcome_flag(&j->outcome, "healthy", false);
@@ -226,6 +261,7 @@ static void examine(struct job *j)
 const struct command doctor_commands[] = {
     {.name = "doctor", .start = examine, .timeout_ms = 15000, .summary = "whether all is well: name servers, brokers, disks, groups; exit status 1 when not",
      .help = "Looks at all name servers, brokers and groups, and says of each what it found: fine, look (somebody should), wrong. The exit status is 1\n"
-             "when something is wrong.\n\nExample:\n  skylark admin doctor\n"},
+             "when something is wrong. Of each broker it checks routes, address and disk space; of Skylark's also open files, kernel settings,\n"
+             "disk sync time, clock, VIP port and the certificate of the gRPC port in its process. The last column says what to change.\n\nExample:\n  skylark admin doctor\n"},
     {.name = NULL},
 };

@@ -62,7 +62,7 @@ static void take_progress(struct job *j, const struct reply *r, struct group_row
     struct consume_stats s;
     if (!job_read(j, r, &consume_stats_bean, &s)) return;
     g->tps += s.tps;
-    for (size_t i = 0; i < s.queues.count; i++) g->diff += s.queues.items[i].broker_offset - s.queues.items[i].consumer_offset;
+    for (size_t i = 0; i < s.queues.count; i++) g->diff += consume_lag(&s.queues.items[i]);
 }
 
 /* Two answers of each broker for each group: members, progress. A broker that has nothing of a group says so, which is no failure. */

@@ -153,7 +153,7 @@ static size_t put_undone(struct watch *w, size_t at)
     int64_t total = 0, most = 0, delay = 0;
     for (; at < w->queues.count && !by_group(first, &w->queues.items[at]); at++) {
         const struct consume_offsets *o = &w->queues.items[at].offsets;
-        int64_t behind = o->broker_offset - o->consumer_offset, late = delay_of(w, o);
+        int64_t behind = consume_lag(o), late = delay_of(w, o);
         if (behind > 0) total += behind;
         if (behind > most) most = behind;
         if (late > delay) delay = late;

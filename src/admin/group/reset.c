@@ -144,6 +144,7 @@ static void set_offset(struct job *j, const struct admin_broker *b, const struct
     struct update_offset_header *h = job_take(j, sizeof *h);
     *h = (struct update_offset_header){.topic = q->queue.topic, .queue_id = q->queue.queue_id, .commit_offset = q->consumer_offset,
                                        .consumer_group = slice_trim(job_param(j, "destGroup"))};
+    header_set(h, update_offset, lo);   /* false: the physical queue, also of a static topic */
     struct request r = {.code = REQUEST_UPDATE_CONSUMER_OFFSET, .kind = &update_offset_kind, .header = h};
     job_ask(j, b, &r, q);
 }
@@ -155,7 +156,8 @@ static void on_source(struct job *j)
     for (size_t i = 0; i < all.list.count; i++) {
         struct consume_stats *s = job_take(j, sizeof *s);
         if (!job_read(j, all.list.items[i], &consume_stats_bean, s)) continue;
-        for (size_t k = 0; k < s->queues.count; k++, queues++) set_offset(j, &all.list.items[i]->broker, &s->queues.items[k]);
+        for (size_t k = 0; k < s->queues.count; k++, queues++)
+            if (s->queues.items[k].consumer_offset >= 0) set_offset(j, &all.list.items[i]->broker, &s->queues.items[k]);
     }
     if (queues) {
         job_wait(j, on_cloned);

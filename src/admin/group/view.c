@@ -1,5 +1,6 @@
 /* How one group is doing: consumerProgress, consumerConnection, consumerStatus, getConsumerConfig, producerConnection, producer, group describe. */
 #include "admin/group/group.h"
+#include "admin/topic/logical.h"
 #include "codec/body_running.h"
 
 #include <stdlib.h>
@@ -88,8 +89,12 @@ static void on_progress(struct job *j)
     }
 }
 
-static void ask_progress(struct job *j) { group_ask_progress(j, group_name(j), not_empty(slice_trim(job_param(j, "topicName"))),
-                                                             on_progress); }
+static void fold_progress(struct job *j) { logical_fold_progress(j, on_progress); }
+
+static void ask_progress(struct job *j)
+{
+    group_ask_progress(j, group_name(j), not_empty(slice_trim(job_param(j, "topicName"))), fold_progress);
+}
 
 static void consumer_progress(struct job *j)
 {
@@ -291,11 +296,13 @@ static void on_described_progress(struct job *j)
     job_end(j);
 }
 
+static void fold_described(struct job *j) { logical_fold_progress(j, on_described_progress); }
+
 static void on_described_members(struct job *j)
 {
     struct consumer_connections c = group_merge_connections(j);
     group_outcome_connections(j, &c);
-    group_ask_progress(j, group_name(j), (struct slice){NULL, 0}, on_described_progress);
+    group_ask_progress(j, group_name(j), (struct slice){NULL, 0}, fold_described);
 }
 
 static void on_described_config(struct job *j)

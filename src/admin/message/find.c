@@ -1,6 +1,7 @@
 /* Messages by id, key, offset: queryMsgById, queryMsgByKey, queryMsgByUniqueKey, queryMsgByOffset, message show, message find;
  * and what mqadmin does with one that it found: a member consumes it, it is sent again. */
 #include "admin/message/message.h"
+#include "admin/topic/logical.h"
 
 #include "codec/body_connection.h"
 #include "codec/message_id.h"
@@ -336,10 +337,13 @@ static void ask_offset(struct job *j)
 {
     struct pull_header *h = job_take(j, sizeof *h);
     struct slice name = slice_trim(job_param(j, "brokerName"));
-    struct admin_broker b = {.name = name, .address = job_address_of(j, name)};
     *h = (struct pull_header){.consumer_group = SLICE("TOOLS_CONSUMER"), .topic = slice_trim(job_param(j, "topic")), .max_msg_nums = 1, .sys_flag = 4, .subscription = SLICE("*")};
     err_t e = param_i32(j->params, "queueId", 0, &h->queue_id);
     if (!e) e = param_i64(j->params, "offset", 0, &h->queue_offset);
+    struct slice leader = logical_leader_name(j, name, h->queue_id);
+    struct admin_broker b = {.name = name, .address = job_address_of(j, leader.p ? leader : name)};
+    h->lo = leader.p;
+    header_set(h, pull, lo);
     if (!e && !b.address.p)
         e = err_new(ERR_NOT_FOUND, "topic \"%.*s\" has no broker \"%.*s\"; 'skylark admin topic describe' shows its brokers",
                     SLICE_ARG(j->topic), SLICE_ARG(name));

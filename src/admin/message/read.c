@@ -141,6 +141,7 @@ static void ask_pull(struct job *j, struct reader *q)
     struct pull_header *h = job_take(j, sizeof *h);
     *h = (struct pull_header){.consumer_group = SLICE("TOOLS_CONSUMER"), .topic = g->topic, .queue_id = q->queue_id, .queue_offset = q->next,
                               .max_msg_nums = PULL_AT_ONCE, .sys_flag = HAS_SUBSCRIPTION, .subscription = g->expression};
+    header_set(h, pull, lo);   /* false: the physical queue, also of a static topic */
     if (g->tail) {
         h->sys_flag |= MAY_WAIT;
         h->suspend_timeout_millis = TAIL_WAIT_MS;
@@ -210,6 +211,7 @@ static void ask_begins(struct job *j)
     for (size_t i = 0; g->begin_ms > 0 && i < g->readers.count; i++) {
         struct search_offset_header *h = job_take(j, sizeof *h);
         *h = (struct search_offset_header){.topic = g->topic, .queue_id = g->readers.items[i].queue_id, .timestamp = g->begin_ms};
+        header_set(h, search_offset, lo);   /* false: the physical queue, also of a static topic */
         struct request r = {.code = REQUEST_SEARCH_OFFSET_BY_TIMESTAMP, .kind = &search_offset_kind, .header = h,
                             .heard_kind = &offset_reply_kind};
         job_ask(j, &g->readers.items[i].broker, &r, &g->readers.items[i]);

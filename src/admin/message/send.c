@@ -1,5 +1,6 @@
 /* Messages are sent: sendMessage, message send, message resend, dlq resend. */
 #include "admin/message/message.h"
+#include "admin/topic/logical.h"
 
 #include "codec/compress.h"
 #include "codec/message_id.h"
@@ -77,9 +78,10 @@ static err_t read_sending(struct job *j, struct sending *s)
 }
 
 /* Of several masters one by chance, unless one was named. */
-static const struct admin_broker *choose_broker(struct job *j)
+static const struct admin_broker *choose_broker(struct job *j, int32_t queue_id)
 {
-    struct slice name = slice_trim(job_param(j, "broker"));
+    struct slice name = slice_trim(job_param(j, "broker")), leader = logical_leader_name(j, name, queue_id);
+    if (leader.p) name = leader;
     size_t n = j->brokers.list.count;
     if (!name.p) return &j->brokers.list.items[random_u64(&j->random) % n].broker;
     for (size_t i = 0; i < n; i++)
@@ -91,8 +93,8 @@ static void ask_send(struct job *j)
 {
     struct sending s;
     struct slice *key = job_take(j, sizeof *key);
-    const struct admin_broker *b = choose_broker(j);
     err_t e = read_sending(j, &s);
+    const struct admin_broker *b = choose_broker(j, s.queue_id);
     if (!e && !b)
         e = err_new(ERR_NOT_FOUND, "topic \"%.*s\" has no broker \"%.*s\"; 'skylark admin topic describe' shows its brokers",
                     SLICE_ARG(s.topic),

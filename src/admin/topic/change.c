@@ -26,6 +26,51 @@ static void put_order(struct job *j, struct slice topic, struct slice conf)
     job_wait(j, end_change);
 }
 
+static struct slice name_at(const struct job *j, struct slice address)
+{
+    for (size_t i = 0; i < j->cluster.brokers.count; i++) {
+        const struct route_broker *b = &j->cluster.brokers.items[i];
+        if (slice_eq(route_master_named(b, 1, b->name), address)) return b->name;
+    }
+    return (struct slice){NULL, 0};
+}
+
+/* One broker was named by its address: the entries of the others stay. */
+static void merge_order(struct job *j)
+{
+    const struct change *c = j->state;
+    const struct reply *r = j->replies.list.items[0];
+    if (r->code && r->heard.code != RESPONSE_QUERY_NOT_FOUND) {
+        job_end_with(j, &j->replies);
+        return;
+    }
+    const struct get_kv_reply_header *old = r->heard.header;
+    struct slice address = j->brokers.list.items[0].broker.address, name = name_at(j, address);
+    if (!name.p) {
+        job_fail(j, err_new(ERR_NOT_FOUND, "the topic is set, but not its order: no master is registered as %.*s", SLICE_ARG(address)));
+        return;
+    }
+    struct slice own = job_text(j, "%.*s:", SLICE_ARG(name)), rest = old ? old->value : SLICE(""), one;
+    struct slice entry = job_text(j, "%.*s%d", SLICE_ARG(own), c->header.write_queue_nums);
+    struct buf text = BUF_EMPTY;
+    bool listed = false;
+    while (rest.n && slice_split(&rest, ';', &one)) {   /* in place: the order of entries decides the queue of a key */
+        if (slice_starts(one, own)) one = entry, listed = true;
+        buf_printf(&text, ";%.*s", SLICE_ARG(one));
+    }
+    if (!listed) buf_printf(&text, ";%.*s", SLICE_ARG(entry));
+    put_order(j, c->header.topic, job_copy(j, slice_skip(buf_slice(&text), 1)));
+    buf_done(&text);
+}
+
+static void ask_order(struct job *j)
+{
+    struct get_kv_header *h = job_take(j, sizeof *h);
+    *h = (struct get_kv_header){.key = ((const struct change *)j->state)->header.topic, .namespace = KV_ORDER_TOPICS};
+    struct request r = {.code = REQUEST_GET_KV_CONFIG, .kind = &get_kv_kind, .header = h, .heard_kind = &get_kv_reply_kind};
+    job_ask_a_name(j, &r, ERR_REFUSED, merge_order);
+}
+
 static struct slice order_conf(struct job *j, int32_t queues)
 {
     struct buf text = BUF_EMPTY;
@@ -63,6 +108,7 @@ static void on_changed(struct job *j)
     report_config(j, &c->header);
     conf = c->header.order ? order_conf(j, c->header.write_queue_nums) : (struct slice){NULL, 0};
     if (conf.p) put_order(j, c->header.topic, conf);
+    else if (c->header.order && param_has(j->params, "order")) job_cluster(j, ask_order);
     else job_end(j);
 }
 

@@ -93,7 +93,7 @@ static void on_group_counts(struct job *j)
         if (r->heard.code == 0 && r->tag && r->body.n && slice_starts(r->body, SLICE("{\"consumeTps\""))) {
             err_t e = bean_decode(&consume_stats_bean, r->body, job_arena(j), "consume stats", &s);
             for (size_t k = 0; !e && k < s.queues.count; k++)
-                ((struct traffic *)r->tag)->behind += s.queues.items[k].broker_offset - s.queues.items[k].consumer_offset;
+                ((struct traffic *)r->tag)->behind += consume_lag(&s.queues.items[k]);
             err_free(e);   /* the row says 0 then */
         } else {
             add_traffic(j, r);

@@ -1,5 +1,6 @@
 /* What a topic is made of: topicRoute, topicStatus, topic describe, allocateMQ. */
 #include "admin/topic/topic.h"
+#include "admin/topic/logical.h"
 
 #include <stdlib.h>
 
@@ -111,7 +112,8 @@ static void ask_status_then(struct job *j, job_phase *next)
     job_ask_all(j, &r, next);
 }
 
-static void ask_status(struct job *j) { ask_status_then(j, on_status); }
+static void add_logical(struct job *j) { logical_add_stats(j, on_status); }
+static void ask_status(struct job *j) { ask_status_then(j, add_logical); }
 
 static void topic_status(struct job *j)
 {

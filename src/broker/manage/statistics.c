@@ -59,7 +59,7 @@ static void put_consume_offsets(struct broker *b, struct slice topic, struct sli
     int64_t pulled = offsets_query_pulled(b->offsets, topic, group, queue_id);
     row->queue = (struct message_queue){.topic = topic, .broker = broker_name(b), .queue_id = queue_id};
     row->broker_offset = store_max_offset(b->store, topic, queue_id);
-    row->consumer_offset = committed > 0 ? committed : 0;
+    row->consumer_offset = committed > 0 || mappings_find(&b->mappings, topic) ? committed : 0;   /* -1: look in an older segment */
     row->pull_offset = pulled > row->consumer_offset ? pulled : row->consumer_offset;
     if (row->consumer_offset > 0) row->last_ms = store_time_of(b->store, topic, queue_id, row->consumer_offset - 1);
     if (row->last_ms < 0) row->last_ms = 0;

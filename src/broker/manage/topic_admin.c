@@ -16,6 +16,7 @@ struct created {
     struct saver_waiter waiter;
     struct broker *broker;
     struct call *call;
+    bool deleted;   /* the tool tells the name servers */
 };
 
 static void registered(void *ctx) { call_reply_ok(ctx); }
@@ -23,18 +24,26 @@ static void registered(void *ctx) { call_reply_ok(ctx); }
 static void saved(struct saver_waiter *w, err_t e)
 {
     struct created *c = LIST_OWNER(w, struct created, waiter);
-    if (e || c->broker->stopping) reply_outcome(c->call, e);
+    if (e || c->deleted || c->broker->stopping) reply_outcome(c->call, e);
     else registration_now(c->broker->registration, registered, c->call);
     free(c);
+}
+
+static void mapping_saved(struct saver_waiter *w, err_t e)
+{
+    w->done = saved;
+    if (e) saved(w, e);
+    else topics_when_saved(LIST_OWNER(w, struct created, waiter)->broker->topics, w);
 }
 
 static void reply_when_known(struct broker *b, struct call *call)
 {
     struct created *c = must_zero(sizeof *c);
-    c->waiter.done = saved;
+    c->waiter.done = mapping_saved;
     c->broker = b;
     c->call = call;
-    topics_when_saved(b->topics, &c->waiter);
+    c->deleted = call->code == REQUEST_DELETE_TOPIC_IN_BROKER;
+    saver_wait(&b->mappings.saver, &c->waiter);
 }
 
 static err_t set_topic(struct broker *b, const struct topic_config *wanted, bool *changed)
@@ -73,6 +82,34 @@ void handle_create_topic(struct broker *b, struct call *call)
     else call_reply_ok(call);
 }
 
+static err_t create_static(struct broker *b, const struct create_topic_header *h, struct queue_mapping *wanted, struct arena *arena)
+{
+    bool changed = false;
+    if (!slice_eq(wanted->topic, h->topic) || !slice_eq(wanted->broker, slice_text(b->cfg->broker.name)))
+        return err_new(ERR_REFUSED, "the mapping is not that of topic %.*s on broker %s", SLICE_ARG(h->topic), b->cfg->broker.name);
+    err_t e = mappings_merge(&b->mappings, wanted, h->force, arena);
+    if (!e) e = create_from_header(b, h, &changed);
+    if (e) return e;
+    mappings_set(&b->mappings, wanted);
+    topics_touch(b->topics);   /* name servers take mappings only with a new data version */
+    registration_topic_changed(b->registration, &(struct topic_config){.name = h->topic});
+    hold_drop_topic(&b->hold, h->topic);   /* a pull may wait at a queue that has just moved */
+    return NULL;
+}
+
+void handle_create_static_topic(struct broker *b, struct call *call)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct create_topic_header h;
+    struct queue_mapping wanted;
+    err_t e = header_decode(&create_topic_kind, call->frame, &h);
+    if (!e) e = bean_decode(&mapping_detail_bean, call->body, &arena, "queue mapping", &wanted);
+    if (!e) e = create_static(b, &h, &wanted, &arena);
+    if (e) call_fail(call, e);
+    else reply_when_known(b, call);
+    arena_done(&arena);
+}
+
 /* A list is taken as far as it is right. Its attributes say what is wanted, not what is to change. */
 void handle_create_topics(struct broker *b, struct call *call)
 {
@@ -92,6 +129,7 @@ void handle_create_topics(struct broker *b, struct call *call)
 static void forget_topic(struct broker *b, struct slice name)
 {
     store_delete_topic(b->store, name);
+    mappings_remove(&b->mappings, name);
     offsets_remove_topic(b->offsets, name);
     stats_forget_topic(&b->stats, name);
     broker_topic_deleted(b, name);
@@ -141,7 +179,7 @@ void handle_delete_topic(struct broker *b, struct call *call)
     if (b->cfg->broker.clear_retry_topics) delete_retry_topics(b, name);
     forget_topic(b, name);
     offsets_flush(b->offsets);   /* a topic of that name that is made again begins anew, also after a crash */
-    topics_when_saved(b->topics, reply_when_saved(call));
+    reply_when_known(b, call);
 }
 
 /* --- look --- */
@@ -156,7 +194,8 @@ void handle_get_topic(struct broker *b, struct call *call)
         call_fail(call, e);
         return;
     }
-    reply_bean(call, NULL, NULL, &topic_config_bean, &t->config);
+    struct mapped_topic reply = {t->config, h.lo ? (struct queue_mapping *)mappings_find(&b->mappings, h.topic) : NULL};
+    reply_bean(call, NULL, NULL, &mapped_topic_bean, &reply);
 }
 
 void handle_all_topics(struct broker *b, struct call *call)
@@ -165,6 +204,7 @@ void handle_all_topics(struct broker *b, struct call *call)
     struct topic_table table;
     struct all_topics_reply_header reply = {.total_topic_num = (int32_t)topics_count(b->topics)};
     topics_table(b->topics, &arena, &table);
+    mappings_add_details(&b->mappings, &arena, &table);
     reply_bean(call, &all_topics_reply_kind, &reply, &topic_table_bean, &table);
     arena_done(&arena);
 }

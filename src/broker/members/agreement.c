@@ -3,6 +3,8 @@
 #include "base/log.h"
 #include "meta/names.h"
 
+#include <stdlib.h>
+
 enum { LINES_MAX = 8 };
 
 /* --- one subscription --- */
@@ -37,6 +39,7 @@ struct comparison {
     const struct heartbeat_consumer *says;
     int64_t found;
     err_t first;
+    bool unlogged;
 };
 
 /* Whether this difference gets a line. */
@@ -50,10 +53,11 @@ static void topic_differs(struct comparison *k, struct slice topic, const struct
 {
     struct slice a = expression_of(mine), b = expression_of(theirs);
     if (!is_told(k)) return;
-    log_warn("subscription.inconsistent group=\"%s\" topic=\"%.*s\" client=\"%s\" expression=\"%.*s\" other_client=\"%s\" "
-             "other_expression=\"%.*s\" type=\"%.*s\" other_type=\"%.*s\"",
-             k->group->name, SLICE_ARG(topic), k->client->id, SLICE_ARG(a), other->id, SLICE_ARG(b), SLICE_ARG(type_of(mine)),
-             SLICE_ARG(type_of(theirs)));
+    if (!k->unlogged)
+        log_warn("subscription.inconsistent group=\"%s\" topic=\"%.*s\" client=\"%s\" expression=\"%.*s\" other_client=\"%s\" "
+                 "other_expression=\"%.*s\" type=\"%.*s\" other_type=\"%.*s\"",
+                 k->group->name, SLICE_ARG(topic), k->client->id, SLICE_ARG(a), other->id, SLICE_ARG(b), SLICE_ARG(type_of(mine)),
+                 SLICE_ARG(type_of(theirs)));
     if (k->first) return;
     k->first = err_new(ERR_REFUSED,
                        "members of group \"%s\" must agree: topic \"%.*s\", client \"%s\" asks for \"%.*s\", client \"%s\" for \"%.*s\"",
@@ -67,8 +71,9 @@ static void kind_differs(struct comparison *k, const char *what, const char *con
 {
     const char *mine = name_of(names, my_kind), *theirs = name_of(names, their_kind);
     if (!is_told(k)) return;
-    log_warn("subscription.inconsistent group=\"%s\" what=%s client=\"%s\" value=%s other_client=\"%s\" other_value=%s", k->group->name,
-             what, k->client->id, mine, other->id, theirs);
+    if (!k->unlogged)
+        log_warn("subscription.inconsistent group=\"%s\" what=%s client=\"%s\" value=%s other_client=\"%s\" other_value=%s", k->group->name,
+                 what, k->client->id, mine, other->id, theirs);
     if (k->first) return;
     k->first = err_new(ERR_REFUSED, "members of group \"%s\" must agree: %s, client \"%s\" has %s, client \"%s\" %s", k->group->name, what,
                        k->client->id, mine, other->id, theirs);
@@ -140,4 +145,26 @@ err_t members_compare(struct member_group *g, const struct client *c, const stru
         log_warn("subscription.inconsistent group=\"%s\" client=\"%s\" more=%lld", g->name, c->id, (long long)(k.found - LINES_MAX));
     *count += k.found;
     return k.first;
+}
+
+static err_t member_disagreement(const struct member *m)
+{
+    struct heartbeat_consumer says = {.type = m->type, .model = m->model};
+    struct comparison k = {.group = m->group, .client = m->client, .says = &says, .unlogged = true};
+    says.subscriptions.items = must_alloc((m->count + 1) * sizeof *says.subscriptions.items);
+    says.subscriptions.count = m->count;
+    for (size_t i = 0; i < m->count; i++) says.subscriptions.items[i] = m->interests[i].subscription;
+    if (&m->in_group == list_first(&m->group->members)) compare_kinds(&k);   /* it looks at all others */
+    compare_topics(&k);
+    free(says.subscriptions.items);
+    return k.first;
+}
+
+err_t members_disagreement(struct member_group *g)
+{
+    MEMBERS_EACH(g, node) {
+        err_t e = member_disagreement(MEMBER_OF(node));
+        if (e) return e;
+    }
+    return NULL;
 }

@@ -110,6 +110,8 @@ const struct subscription *members_subscription(struct member_group *g, struct s
 const struct member *members_member(struct members *m, struct rpc_conn *conn, struct member_group *g);
 /* What a member itself asks for, whatever rules for its group; for one who is no member (`one` NULL) what all agree on. NULL: nothing. */
 const struct interest *members_own_interest(struct member_group *g, const struct member *one, struct slice topic);
+/* The first difference among the members as they are now, neither logged nor counted; NULL: they agree. */
+err_t members_disagreement(struct member_group *g) MUST_CHECK;
 
 #define MEMBERS_EACH(group, node) LIST_EACH(&(group)->members, node)
 #define MEMBER_OF(node) LIST_OWNER(node, struct member, in_group)

@@ -26,7 +26,7 @@ static enum filter_verdict verdict_of(const struct interest *x, const struct mes
 
 /* --- which part of an expression it is --- */
 
-enum { CLAUSES_BYTES = 800, CLAUSE_SHOWN = 200, EXPRESSION_SHOWN = 400 };
+enum { CLAUSES_BYTES = 800, CLAUSE_SHOWN = 200, EXPRESSION_SHOWN = 400, VALUE_SHOWN = 80 };
 
 struct clauses {
     struct buf text;                     /* of all, as a fact */
@@ -61,7 +61,11 @@ static void put_clause(struct buf *out, const struct filter_clause *c)
 static void note_clause(void *ctx, const struct filter_clause *c)
 {
     struct clauses *all = ctx;
-    if (!all->first.n && c->depth == 0 && c->verdict != FILTER_TRUE) put_clause(&all->first, c);
+    if (!all->first.n && c->depth == 0 && c->verdict != FILTER_TRUE) {
+        struct slice name = shown(c->name, VALUE_SHOWN), value = shown(c->value, VALUE_SHOWN);
+        put_clause(&all->first, c);
+        if (value.p) buf_printf(&all->first, " (%.*s is %.*s%s)", SLICE_ARG(name), SLICE_ARG(value), value.n < c->value.n ? "..." : "");
+    }
     if (all->text.n > CLAUSES_BYTES) return;
     if (all->text.n) buf_put_slice(&all->text, SLICE("; "));
     for (int i = 0; i < c->depth; i++) buf_put_u8(&all->text, '>');

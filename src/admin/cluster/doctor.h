@@ -1,0 +1,21 @@
+/* doctor.h - what the parts of `doctor` share. The room's own. Threads: loop */
+#ifndef SKYLARK_ADMIN_CLUSTER_DOCTOR_H
+#define SKYLARK_ADMIN_CLUSTER_DOCTOR_H
+
+#include "admin/command.h"
+
+enum verdict { VERDICT_FINE, VERDICT_LOOK, VERDICT_WRONG };
+
+/* The job's state. */
+struct examination {
+    struct table *checks;
+    struct replies topic_lists; /* of the name servers */
+    int64_t asked_ms;           /* wall_ms before the brokers were asked for their clocks */
+};
+
+/* One row. `help` says what to change; it is left out when all is fine. */
+void doctor_put(struct job *j, enum verdict verdict, const char *check, struct slice of, struct slice finding, const char *help);
+/* The last phases: limits, kernel, disk, clock, certificate and ports of j->brokers. Ends the job. */
+void doctor_hosts(struct job *j);
+
+#endif

@@ -1,0 +1,102 @@
+/* The checks of `doctor` that concern the machines of brokers. */
+#include "admin/cluster/doctor.h"
+
+#include "base/clamped.h"
+#include "codec/body_host.h"
+#include "rpc/rpc.h"
+
+enum { FILES_ADVISED = 16384, BACKLOG_ADVISED = 1024, DAY_MS = 86400000, CERTIFICATE_WARNS_DAYS = 30 };
+enum { USED_LOOK_PERCENT = 70, USED_WRONG_PERCENT = 90, SYNC_LOOK_US = 10000, SKEW_LOOK_MS = 1000, SKEW_WRONG_MS = 30000 };
+
+static enum verdict graded(bool look, bool wrong) { return wrong ? VERDICT_WRONG : look ? VERDICT_LOOK : VERDICT_FINE; }
+static int64_t wall_ms(const struct job *j) { return tasks_wall_ms(rpc_tasks(admin_options(j->admin)->loop)); }
+static struct slice name_of(const struct reply *r) { return r->broker.name.p ? r->broker.name : r->broker.address; }
+
+static enum verdict graded_use(int64_t used, int64_t most, bool low)
+{
+    double percent = 100.0 * (double)used / (double)most;
+    return graded(low || percent >= USED_LOOK_PERCENT, percent >= USED_WRONG_PERCENT);
+}
+
+static void check_limits(struct job *j, struct slice of, const struct host_facts *f)
+{
+    if (f->files_max)
+        doctor_put(j, graded_use(f->files, f->files_max, f->files_max < FILES_ADVISED), "open files", of,
+                   job_text(j, "%lld of %lld", (long long)f->files, (long long)f->files_max), "raise LimitNOFILE or ulimit -n");
+    if (f->mappings_max)
+        doctor_put(j, graded_use(f->mappings, f->mappings_max, false), "mapped files", of,
+                   job_text(j, "%lld of %lld", (long long)f->mappings, (long long)f->mappings_max),
+                   "raise sysctl vm.max_map_count");
+    if (f->backlog_max)
+        doctor_put(j, graded(f->backlog_max < BACKLOG_ADVISED, false), "listen backlog", of,
+                   job_text(j, "%lld connections", (long long)f->backlog_max), "sysctl net.core.somaxconn=4096");
+    if (f->swap_kib)
+        doctor_put(j, VERDICT_LOOK, "swap", of, job_text(j, "%lld KiB swapped out", (long long)f->swap_kib),
+                   "sysctl vm.swappiness=1");
+    if (f->sync_us)
+        doctor_put(j, graded(f->sync_us >= SYNC_LOOK_US, false), "disk sync", of,
+                   job_text(j, "%.2f ms", (double)f->sync_us / 1000), "SYNC_FLUSH sends wait that long: use a faster disk");
+}
+
+/* The broker read its clock between our question and now: only what lies outside of that is skew. */
+static void check_clock(struct job *j, struct slice of, int64_t its_ms)
+{
+    const struct examination *x = j->state;
+    int64_t ahead = clamped_minus(its_ms, wall_ms(j)), behind = clamped_minus(x->asked_ms, its_ms);
+    int64_t skew = ahead > behind ? ahead : behind;
+    struct slice finding = job_text(j, "%.1f s %s this machine", (double)skew / 1000, ahead > 0 ? "ahead of" : "behind");
+    doctor_put(j, graded(skew >= SKEW_LOOK_MS, skew >= SKEW_WRONG_MS), "clock", of,
+               skew < SKEW_LOOK_MS ? SLICE("agrees with this machine") : finding,
+               "timers and pops depend on it: run NTP on both");
+}
+
+static void check_certificate(struct job *j, struct slice of, int64_t end_ms)
+{
+    int64_t left_ms = clamped_minus(end_ms, j->now_ms);
+    struct slice finding = job_text(j, "valid for %lld more days", (long long)(left_ms / DAY_MS));
+    if (left_ms < 0) finding = end_ms < 0 ? SLICE("its file cannot be read") : SLICE("has expired");
+    doctor_put(j, graded(left_ms / DAY_MS < CERTIFICATE_WARNS_DAYS, left_ms < 0), "certificate", of, finding,
+               "replace the files of tlsCertPath and tlsKeyPath");
+}
+
+static void on_ports(struct job *j)
+{
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        const struct reply *r = j->replies.list.items[i];
+        doctor_put(j, graded(r->silent, false), "VIP port", name_of(r),
+                   job_text(j, "%.*s %s", SLICE_ARG(r->broker.address), r->silent ? "cannot be reached" : "answers"),
+                   "open it for clients with vipChannelEnabled");
+    }
+    outcome_flag(&j->outcome, "healthy", !j->bad);
+    job_end(j);
+}
+
+static void ask_port(struct job *j, struct admin_broker who, int64_t port)
+{
+    while (who.address.n && who.address.p[who.address.n - 1] != ':') who.address.n--;
+    who.address = job_text(j, "%.*s%lld", SLICE_ARG(who.address), (long long)port);
+    job_ask(j, &who, &(struct request){.code = REQUEST_GET_BROKER_HA_STATUS}, NULL);
+}
+
+static void on_hosts(struct job *j)
+{
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        const struct reply *r = j->replies.list.items[i];
+        struct host_facts f;
+        if (r->broker.name.p && slice_starts(r->broker.address, SLICE("127.")))
+            doctor_put(j, VERDICT_LOOK, "address", name_of(r), SLICE("loopback: other machines cannot reach it"),
+                       "set brokerIP1");
+        if (r->code || !job_read(j, r, &host_facts_bean, &f)) continue; /* the original does not know the request */
+        check_limits(j, name_of(r), &f);
+        if (f.clock_ms) check_clock(j, name_of(r), f.clock_ms);
+        if (f.certificate_end_ms) check_certificate(j, name_of(r), f.certificate_end_ms);
+        if (f.fast_port) ask_port(j, r->broker, f.fast_port);
+    }
+    job_wait(j, on_ports);
+}
+
+void doctor_hosts(struct job *j)
+{
+    ((struct examination *)j->state)->asked_ms = wall_ms(j);
+    job_ask_all(j, &(struct request){.code = REQUEST_GET_HOST_FACTS}, on_hosts);
+}

@@ -1,0 +1,75 @@
+#include "app/inspect.h"
+
+#include "net/tls.h"
+#include "os/file.h"
+#include "os/process.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { SYNCS = 3, PAGE_BYTES = 4096, CERTIFICATE_MAX_BYTES = 1 << 20 };
+
+/* The number behind a label at the start of a line; label NULL: the number of lines. */
+static int64_t proc_number(const char *path, const char *label)
+{
+    char line[PATH_MAX + 128];
+    int64_t number = 0;
+    FILE *f = fopen(path, "re");
+    if (!f) return 0;
+    while (fgets(line, sizeof line, f)) {
+        if (!label) number++;
+        else if (!strncmp(line, label, strlen(label))) number = strtoll(line + strlen(label), NULL, 10);
+    }
+    fclose(f);
+    return number;
+}
+
+static void count_entry(void *count, const char *name)
+{
+    (void)name;
+    ++*(int64_t *)count;
+}
+
+/* The file has no name, so a crash leaves nothing in the store. */
+static int64_t sync_us(const char *folder)
+{
+    static const char page[PAGE_BYTES];
+    int64_t best = 0;
+    int fd = open(folder, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+    if (fd < 0) return 0;
+    for (int i = 0; i < SYNCS; i++) {
+        int64_t begun = process_mono_us();
+        if (pwrite(fd, page, sizeof page, 0) < 0 || fdatasync(fd)) break;
+        int64_t took = process_mono_us() - begun + 1;
+        if (!best || took < best) best = took;
+    }
+    close(fd);
+    return best;
+}
+
+static int64_t certificate_end_ms(const char *path)
+{
+    struct buf text = BUF_EMPTY;
+    err_t e = fs_read_file(fs_real(), path, CERTIFICATE_MAX_BYTES, &text);
+    int64_t end_ms = e ? -1 : tls_certificate_end_ms(buf_slice(&text));
+    err_drop(e, "the doctor reports it");
+    buf_done(&text);
+    return end_ms;
+}
+
+void inspect_host(void *inspector, struct host_facts *out)
+{
+    struct inspector *in = inspector;
+    if (atomic_exchange(&in->busy, true)) return;
+    err_drop(fs_list(fs_real(), "/proc/self/fd", count_entry, &out->files), "it stays unknown");
+    out->files_max = proc_number("/proc/self/limits", "Max open files");
+    out->mappings = proc_number("/proc/self/maps", NULL);
+    out->mappings_max = proc_number("/proc/sys/vm/max_map_count", "");
+    out->backlog_max = proc_number("/proc/sys/net/core/somaxconn", "");
+    out->swap_kib = proc_number("/proc/self/status", "VmSwap:");
+    out->sync_us = sync_us(in->store);
+    if (*in->certificate) out->certificate_end_ms = certificate_end_ms(in->certificate);
+    atomic_store(&in->busy, false);
+}

@@ -1,0 +1,37 @@
+/* The broker's process and machine (90015; docs/protocol/why.md). */
+#include "broker/handlers.h"
+#include "codec/body_host.h"
+#include "rpc/reply.h"
+
+#include <stdlib.h>
+
+/* Holds nothing of the broker, which may end before the worker does. */
+struct inspection {
+    struct work work;
+    void (*inspect)(void *ctx, struct host_facts *out);
+    void *ctx;
+    struct call *call;
+    struct host_facts facts;
+};
+
+static void run(struct work *w)
+{
+    struct inspection *in = LIST_OWNER(w, struct inspection, work);
+    if (in->inspect) in->inspect(in->ctx, &in->facts);
+}
+
+static void done(struct work *w)
+{
+    struct inspection *in = LIST_OWNER(w, struct inspection, work);
+    reply_bean(in->call, NULL, NULL, &host_facts_bean, &in->facts);
+    free(in);
+}
+
+void handle_host_facts(struct broker *b, struct call *call)
+{
+    struct inspection *in = must_alloc(sizeof *in);
+    *in = (struct inspection){{.run = run, .done = done}, b->options.inspect, b->options.inspect_ctx, call, {0}};
+    in->facts.clock_ms = tasks_wall_ms(b->tasks);
+    if (b->fast_port) in->facts.fast_port = b->advertised.port - 2;
+    tasks_work(b->tasks, &in->work);
+}

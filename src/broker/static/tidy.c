@@ -1,0 +1,121 @@
+/* Mappings shrink again, so that a broker that queues have left can be retired once its messages have expired. */
+#include "broker/static/static.h"
+
+#include "broker/static/siblings.h"
+#include "codec/body_stats.h"
+#include "codec/requests.h"
+
+#include <stdlib.h>
+
+enum { TIDY_MS = 300000 };
+
+/* One question to one broker about one topic. */
+struct inquiry {
+    struct broker *broker;
+    char *topic;
+    char *asked;
+    int64_t epoch; /* of the mapping: the answer says nothing about a later one */
+    bool of_led;   /* about queues that this broker leads; else about those it gave away */
+};
+
+/* The broker that knows whether something of q can go; NULL: nothing can. */
+static const struct segment *witness(const struct queue_mapping *m, const struct logical_queue *q, bool of_led)
+{
+    if (mapping_leads(m, q) != of_led) return NULL;
+    if (!of_led) return logical_leader(q);
+    return q->segments.count > 1 && logical_leader(q)->logical_offset >= 0 ? q->segments.items : NULL;
+}
+
+static bool is_empty(const struct topic_stats *stats, int32_t queue_id)
+{
+    for (size_t i = 0; i < stats->queues.count; i++) {
+        const struct topic_offsets *o = &stats->queues.items[i];
+        if (o->queue.queue_id == queue_id) return o->min_offset >= o->max_offset;
+    }
+    return false;
+}
+
+static bool has_moved_on(const struct queue_mapping *theirs, int64_t epoch, int32_t id)
+{
+    if (!theirs || theirs->epoch != epoch) return false;
+    const struct logical_queue *q = mapping_find(theirs, id);
+    return !q || !mapping_leads(theirs, q);
+}
+
+static void shrink(const struct inquiry *in, const struct queue_mapping *m, const struct topic_stats *stats,
+                   const struct queue_mapping *theirs)
+{
+    struct queue_mapping less = *m;
+    bool changed = false;
+    less.hosted.items = must_alloc((m->hosted.count + 1) * sizeof *less.hosted.items);
+    less.hosted.count = 0;
+    for (size_t i = 0; i < m->hosted.count; i++) {
+        struct logical_queue q = m->hosted.items[i];
+        const struct segment *s = witness(m, &q, in->of_led);
+        bool goes = s && slice_eq(s->broker, slice_text(in->asked)) &&
+                    (in->of_led ? is_empty(stats, s->queue_id) : has_moved_on(theirs, m->epoch, q.id));
+        changed |= goes;
+        if (goes && !in->of_led) continue;
+        q.segments.items += goes;
+        q.segments.count -= goes;
+        less.hosted.items[less.hosted.count++] = q;
+    }
+    if (changed) mappings_set(&in->broker->mappings, &less);
+    free(less.hosted.items);
+}
+
+static err_t take_answer(const struct inquiry *in, const struct queue_mapping *m, struct slice body)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct topic_stats stats = {0};
+    struct mapped_topic topic = {0};
+    err_t e = in->of_led ? bean_decode(&topic_stats_bean, body, &arena, "topic stats", &stats)
+                         : bean_decode(&mapped_topic_bean, body, &arena, "topic", &topic);
+    if (!e && topic.mapping) e = mapping_prepare(topic.mapping);
+    if (!e) shrink(in, m, &stats, topic.mapping);
+    arena_done(&arena);
+    return e;
+}
+
+static void on_answer(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct inquiry *in = ctx;
+    const struct queue_mapping *m = mappings_find(&in->broker->mappings, slice_text(in->topic));
+    if (!e && m && m->epoch == in->epoch && reply->frame->code == RESPONSE_SUCCESS) e = take_answer(in, m, reply->frame->body);
+    err_drop(e, "it is asked again next time");
+    free(in->topic);
+    free(in->asked);
+    free(in);
+}
+
+static void inquire(struct broker *b, const struct queue_mapping *m, struct slice broker, bool of_led)
+{
+    struct inquiry *in = must_alloc(sizeof *in);
+    *in = (struct inquiry){b, must_dup(m->topic), must_dup(broker), m->epoch, of_led};
+    struct get_topic_config_header h = {.topic = m->topic, .lo = !of_led}; /* both requests have these fields */
+    header_set(&h, get_topic_config, lo);
+    int32_t code = of_led ? REQUEST_GET_TOPIC_STATS_INFO : REQUEST_GET_TOPIC_CONFIG;
+    struct rpc_request r = {.code = code, .kind = &get_topic_config_kind, .header = &h, .done = on_answer, .ctx = in};
+    siblings_ask(b, broker, &r);
+}
+
+static void ask_witnesses(struct broker *b, const struct queue_mapping *m, bool of_led)
+{
+    struct map asked = MAP_EMPTY;
+    for (size_t i = 0; i < m->hosted.count; i++) {
+        const struct segment *s = witness(m, &m->hosted.items[i], of_led);
+        if (s && !map_put(&asked, s->broker, b)) inquire(b, m, s->broker, of_led);
+    }
+    map_done(&asked);
+}
+
+void static_tidy(struct broker *b)
+{
+    const struct map_entry *e;
+    if (b->stopping || tasks_mono_ms(b->tasks) - b->tidied_ms < TIDY_MS) return;
+    b->tidied_ms = tasks_mono_ms(b->tasks);
+    for (size_t at = 0; (e = map_next(&b->mappings.topics, &at));) {
+        ask_witnesses(b, e->value, true);
+        ask_witnesses(b, e->value, false);
+    }
+}

@@ -1,0 +1,339 @@
+/* Each kind of request has a `begin`, which picks a segment and asks it, and a step that turns the answer into the reply. */
+#include "broker/static/static.h"
+
+#include "base/clamped.h"
+#include "broker/static/siblings.h"
+#include "codec/requests.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+struct translation;
+typedef void step(struct translation *t, const struct frame *answer);
+
+struct translation {
+    struct broker *broker;
+    struct call *call;
+    const struct header_kind *kind;
+    void *header;               /* of the request, owned; rewritten for each segment */
+    struct logical_queue queue; /* a copy: the mapping may change before the answer comes */
+    struct segment *at;         /* the one being asked */
+    step *next;
+};
+
+/* Points any header at the physical queue that is being asked. */
+#define AIM(t, h, name)                                                                                                          \
+    ((h)->queue_id = (t)->at->queue_id, (h)->bname = (t)->at->broker, (h)->lo = false, header_set(h, name, lo))
+
+static void translation_free(struct translation *t)
+{
+    for (size_t i = 0; i < t->queue.segments.count; i++) free((void *)t->queue.segments.items[i].broker.p);
+    free(t->queue.segments.items);
+    free(t->header);
+    free(t);
+}
+
+static bool is_here(const struct translation *t) { return slice_eq(t->at->broker, slice_text(t->broker->cfg->broker.name)); }
+static bool is_oldest(const struct translation *t) { return t->at == t->queue.segments.items; }
+
+static void fail(struct translation *t, err_t e)
+{
+    call_fail(t->call, err_in(e, "logical queue %d, segment on broker %.*s", t->queue.id, SLICE_ARG(t->at->broker)));
+    translation_free(t);
+}
+
+static void on_answer(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct translation *t = ctx;
+    if (e) fail(t, e);
+    else t->next(t, reply->frame);
+}
+
+static void ask_with(struct translation *t, struct rpc_request r, step *next)
+{
+    r.done = on_answer;
+    r.ctx = t;
+    t->next = next;
+    if (is_here(t)) call_nest(t->call, &r, broker_dispatch, t->broker);
+    else siblings_ask(t->broker, t->at->broker, &r);
+}
+
+static void ask(struct translation *t, step *next)
+{
+    ask_with(t, (struct rpc_request){.code = t->call->code, .kind = t->kind, .header = t->header}, next);
+}
+
+/* --- replies --- */
+
+struct other_fields {
+    const struct frame *answer;
+    const struct header_kind *rewritten; /* NULL: none are */
+};
+
+static void put_other_fields(void *ctx, struct frame_writer *w)
+{
+    const struct other_fields *o = ctx;
+    for (size_t i = 0; i < o->answer->count; i++) {
+        const struct frame_field *field = &o->answer->fields[i];
+        bool written = false;
+        for (size_t k = 0; o->rewritten && k < o->rewritten->count; k++)
+            written |= slice_eq(o->rewritten->rows[k].wire, field->name);
+        if (!written) frame_put(w, field->name, field->value);
+    }
+}
+
+/* The answer, with another code and the fields of `kind` replaced. Ends the translation. */
+static void reply(struct translation *t, const struct frame *answer, int32_t code, const struct header_kind *kind,
+                  const void *header)
+{
+    struct other_fields others = {answer, kind};
+    char *remark = answer->remark.p ? must_dup(answer->remark) : NULL;
+    call_reply_more(t->call, code, remark, kind, header, put_other_fields, &others, answer->body);
+    free(remark);
+    translation_free(t);
+}
+
+static void pass_on(struct translation *t, const struct frame *answer) { reply(t, answer, answer->code, NULL, NULL); }
+
+/* False: the answer is a refusal or unreadable, and the translation has ended. */
+static bool read_answer(struct translation *t, const struct frame *answer, bool good, const struct header_kind *kind, void *out)
+{
+    err_t e = good ? header_decode(kind, answer, out) : NULL;
+    if (good && !e) return true;
+    if (e) fail(t, e);
+    else pass_on(t, answer);
+    return false;
+}
+
+/* --- send --- */
+
+static void on_sent(struct translation *t, const struct frame *answer)
+{
+    struct send_reply_header h;
+    if (!read_answer(t, answer, frame_get(answer, SLICE("msgId")).p, &send_reply_kind, &h)) return;
+    h.queue_id = t->queue.id;
+    h.queue_offset = segment_to_logical(t->at, h.queue_offset);
+    reply(t, answer, answer->code, &send_reply_kind, &h);
+}
+
+static void begin_send(struct translation *t)
+{
+    struct send_header *h = t->header;
+    t->at = logical_leader(&t->queue);
+    AIM(t, h, send);
+    ask_with(t, (struct rpc_request){.code = t->call->code, .kind = t->kind, .header = h, .body = t->call->body}, on_sent);
+}
+
+/* --- pull --- */
+
+/* A pull found nothing. The edges of a segment are not those of the queue: the consumer is led across them. */
+static int32_t cross_edges(struct translation *t, int32_t code, struct pull_reply_header *h)
+{
+    int64_t asked = ((const struct pull_header *)t->header)->queue_offset;
+    bool closed = t->at->end_offset > t->at->start_offset && asked >= t->at->end_offset;
+    if (asked < h->min_offset) {
+        h->next_begin_offset = h->min_offset;
+        return is_oldest(t) ? RESPONSE_PULL_OFFSET_MOVED : RESPONSE_PULL_RETRY_IMMEDIATELY;
+    }
+    if ((asked < h->max_offset && !closed) || t->at == logical_leader(&t->queue)) return code;
+    if (t->at == logical_newest(&t->queue)) return RESPONSE_PULL_NOT_FOUND;
+    t->at++;
+    h->next_begin_offset = h->min_offset = h->max_offset = t->at->start_offset;
+    return RESPONSE_PULL_RETRY_IMMEDIATELY;
+}
+
+static void on_pulled(struct translation *t, const struct frame *answer)
+{
+    struct pull_reply_header h;
+    int32_t code = answer->code;
+    bool empty = code == RESPONSE_PULL_NOT_FOUND || code == RESPONSE_PULL_RETRY_IMMEDIATELY || code == RESPONSE_PULL_OFFSET_MOVED;
+    if (!read_answer(t, answer, empty || code == RESPONSE_SUCCESS, &pull_reply_kind, &h)) return;
+    if (empty && !slice_eq(answer->remark, SLICE("OFFSET_RESET"))) code = cross_edges(t, code, &h);
+    int64_t newest = logical_newest(&t->queue)->logical_offset, max = segment_to_logical(t->at, h.max_offset);
+    h.next_begin_offset = segment_to_logical(t->at, h.next_begin_offset);
+    h.min_offset = segment_to_logical(t->at, h.min_offset);
+    h.max_offset = max > newest ? max : newest;
+    h.offset_delta = t->at->logical_offset - t->at->start_offset;
+    header_set(&h, pull_reply, offset_delta);
+    reply(t, answer, code, &pull_reply_kind, &h);
+}
+
+static void begin_pull(struct translation *t)
+{
+    enum { COMMITS = 1, MAY_WAIT = 2 }; /* of sysFlag */
+    struct pull_header *h = t->header;
+    t->at = logical_segment_at(&t->queue, h->queue_offset);
+    AIM(t, h, pull);
+    if (t->at != logical_leader(&t->queue)) h->sys_flag &= ~MAY_WAIT;
+    if (t->at != logical_segment_at(&t->queue, h->commit_offset)) h->sys_flag &= ~COMMITS;
+    h->commit_offset = segment_to_physical(t->at, h->commit_offset);
+    h->queue_offset = segment_to_physical(t->at, h->queue_offset);
+    if (t->at->end_offset > t->at->start_offset) {
+        int64_t left = clamped_minus(t->at->end_offset, h->queue_offset);
+        if (left <= 0) h->queue_offset = INT64_MAX; /* whatever the physical queue has behind the end is not part of it */
+        else if (left < h->max_msg_nums) h->max_msg_nums = (int32_t)left;
+    }
+    ask(t, on_pulled);
+}
+
+/* --- offsets --- */
+
+static void on_offset(struct translation *t, const struct frame *answer)
+{
+    struct offset_reply_header h;
+    if (!read_answer(t, answer, answer->code == RESPONSE_SUCCESS, &offset_reply_kind, &h)) return;
+    h.offset = segment_to_logical(t->at, h.offset);
+    reply(t, answer, RESPONSE_SUCCESS, &offset_reply_kind, &h);
+}
+
+static void begin_max(struct translation *t)
+{
+    struct max_offset_header *h = t->header;
+    AIM(t, h, max_offset);
+    ask(t, on_offset);
+}
+
+static void begin_min(struct translation *t)
+{
+    struct min_offset_header *h = t->header;
+    t->at = t->queue.segments.items;
+    AIM(t, h, min_offset);
+    ask(t, on_offset);
+}
+
+static void begin_earliest(struct translation *t)
+{
+    struct earliest_time_header *h = t->header;
+    t->at = t->queue.segments.items;
+    AIM(t, h, earliest_time);
+    ask(t, pass_on);
+}
+
+static void begin_commit(struct translation *t)
+{
+    struct update_offset_header *h = t->header;
+    t->at = logical_segment_at(&t->queue, h->commit_offset);
+    AIM(t, h, update_offset);
+    h->commit_offset = segment_to_physical(t->at, h->commit_offset);
+    ask(t, pass_on);
+}
+
+static void begin_committed(struct translation *t);
+
+static void on_committed(struct translation *t, const struct frame *answer)
+{
+    if (answer->code != RESPONSE_QUERY_NOT_FOUND || is_oldest(t)) {
+        on_offset(t, answer);
+        return;
+    }
+    t->at--;
+    begin_committed(t);
+}
+
+/* A group is in the newest segment in which it has committed. */
+static void begin_committed(struct translation *t)
+{
+    struct query_offset_header *h = t->header;
+    AIM(t, h, query_offset);
+    if (logical_leader(&t->queue)->logical_offset) {
+        h->set_zero_if_not_found = false;
+        header_set(h, query_offset, set_zero_if_not_found);
+    }
+    ask(t, on_committed);
+}
+
+static void begin_search(struct translation *t);
+
+static void on_first_time(struct translation *t, const struct frame *answer)
+{
+    struct search_offset_header *h = t->header;
+    struct earliest_time_reply_header first;
+    if (!read_answer(t, answer, answer->code == RESPONSE_SUCCESS, &earliest_time_reply_kind, &first)) return;
+    bool upper = h->boundary_type.n == 5 && !strncasecmp((const char *)h->boundary_type.p, "upper", 5);
+    if (first.timestamp >= 0 && (first.timestamp < h->timestamp || (upper && first.timestamp == h->timestamp))) {
+        ask(t, on_offset);
+        return;
+    }
+    t->at--;
+    begin_search(t);
+}
+
+/* A time is in the newest segment that begins before it. */
+static void begin_search(struct translation *t)
+{
+    struct search_offset_header *h = t->header;
+    struct earliest_time_header first = {.topic = h->topic};
+    struct rpc_request r = {.code = REQUEST_GET_EARLIEST_MSG_STORETIME, .kind = &earliest_time_kind, .header = &first};
+    AIM(t, h, search_offset);
+    AIM(t, &first, earliest_time);
+    if (is_oldest(t)) ask(t, on_offset);
+    else ask_with(t, r, on_first_time);
+}
+
+/* --- which requests --- */
+
+static const struct logical_request {
+    int32_t code;
+    const struct header_kind *kind;
+    void (*begin)(struct translation *t); /* finds `at` on the newest segment */
+} requests[] = {
+    {REQUEST_SEND_MESSAGE_V2, &send_v2_kind, begin_send},
+    {REQUEST_PULL_MESSAGE, &pull_kind, begin_pull},
+    {REQUEST_SEND_BATCH_MESSAGE, &send_v2_kind, begin_send},
+    {REQUEST_SEND_MESSAGE, &send_kind, begin_send},
+    {REQUEST_LITE_PULL_MESSAGE, &pull_kind, begin_pull},
+    {REQUEST_QUERY_CONSUMER_OFFSET, &query_offset_kind, begin_committed},
+    {REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, begin_commit},
+    {REQUEST_SEARCH_OFFSET_BY_TIMESTAMP, &search_offset_kind, begin_search},
+    {REQUEST_GET_MAX_OFFSET, &max_offset_kind, begin_max},
+    {REQUEST_GET_MIN_OFFSET, &min_offset_kind, begin_min},
+    {REQUEST_GET_EARLIEST_MSG_STORETIME, &earliest_time_kind, begin_earliest},
+    {.kind = NULL},
+};
+
+/* NULL: this broker does not lead it. A send may leave the choice to the broker. */
+static const struct logical_queue *led_queue(const struct queue_mapping *m, int32_t id, bool may_choose)
+{
+    for (size_t i = 0; id < 0 && may_choose && i < m->hosted.count; i++)
+        if (mapping_leads(m, &m->hosted.items[i])) return &m->hosted.items[i];
+    const struct logical_queue *q = mapping_find(m, id);
+    return q && mapping_leads(m, q) ? q : NULL;
+}
+
+static void translate(struct broker *b, struct call *call, const struct logical_request *r, const struct logical_queue *q)
+{
+    struct translation *t = must_alloc(sizeof *t);
+    struct segment *segments = must_alloc(q->segments.count * sizeof *segments);
+    for (size_t i = 0; i < q->segments.count; i++) {
+        segments[i] = q->segments.items[i];
+        segments[i].broker.p = (const uint8_t *)must_dup(segments[i].broker);
+    }
+    *t = (struct translation){.broker = b, .call = call, .kind = r->kind, .queue = {q->id, {segments, q->segments.count}}};
+    t->at = logical_newest(&t->queue);
+    void *borrowing = must_alloc(r->kind->size);
+    err_t e = header_decode(r->kind, call->frame, borrowing);
+    t->header = header_copy(r->kind, borrowing);
+    free(borrowing);
+    if (e) fail(t, e);
+    else r->begin(t);
+}
+
+bool static_take(struct broker *b, struct call *call)
+{
+    const struct logical_request *r = requests;
+    while (r->kind && r->code != call->code) r++;
+    if (!r->kind) return false;
+    bool terse = r->kind == &send_v2_kind;
+    const struct queue_mapping *m = mappings_find(&b->mappings, frame_get(call->frame, terse ? SLICE("b") : SLICE("topic")));
+    if (!m || slice_eq(frame_get(call->frame, SLICE("lo")), SLICE("false"))) return false;
+    int32_t id;
+    if (!slice_to_i32(frame_get(call->frame, terse ? SLICE("e") : SLICE("queueId")), &id))
+        return false; /* the handler refuses it */
+    const char *name = b->cfg->broker.name;
+    const struct logical_queue *q = slice_eq(m->broker, slice_text(name)) ? led_queue(m, id, r->begin == begin_send) : NULL;
+    if (q) translate(b, call, r, q);
+    else
+        call_fail(call, err_new(ERR_NOT_LEADER, "broker %s does not lead queue %d of static topic %.*s", name, id,
+                                SLICE_ARG(m->topic)));
+    return true;
+}
