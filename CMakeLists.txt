@@ -32,6 +32,12 @@ endif()
 
 if(SKYLARK_LTO)
   set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
+  add_compile_options(-fno-plt)
+  if(CMAKE_C_COMPILER_ID STREQUAL GNU AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+    # gcc clears structs with `rep stos`, which takes longer to start than memset takes for all of a message.
+    add_compile_options(-mstringop-strategy=libcall)
+    add_link_options(-mstringop-strategy=libcall)
+  endif()
 endif()
 
 find_package(PkgConfig REQUIRED)

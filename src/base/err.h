@@ -24,6 +24,8 @@ enum response_code {
 struct error;
 typedef struct error *err_t;
 
+/* Runs for every message: all that it calls is inlined. The compiler has one budget for the whole program, and cannot tell where to spend it. */
+#define HOT_PATH __attribute__((hot, flatten))
 #define MUST_CHECK __attribute__((warn_unused_result))
 #define PRINTF_LIKE(fmt, first) __attribute__((format(printf, fmt, first)))
 

@@ -113,7 +113,7 @@ static void on_topic_changed(void *ctx, const struct topic *topic)
     if (topic) reserve(b, topic);
     registration_topic_changed(b->registration, topic ? &topic->config : NULL);
     if (!topic) return;   /* store_delete_topic() is told by name */
-    err_t e = store_set_compacted(b->store, topic->config.name, topic_is_compacted(topic), true);
+    err_t e = store_set_compacted(b->store, topic->config.name, topic->compacted, true);
     err_drop(e, "its messages are kept in the commit log alone until the next start");
 }
 
@@ -243,6 +243,7 @@ static err_t open_store(struct broker *b)
         .sync_timeout_ms = cfg->store.sync_timeout_ms, .flush_interval_ms = cfg->store.flush_log_ms,
         .queue_flush_interval_ms = cfg->store.flush_queue_ms, .max_message_bytes = cfg->store.max_message_bytes,
         .recent_percent = cfg->store.memory_ratio, .scrub_bytes_per_second = cfg->store.scrub_bytes_per_second,
+        .burst_cache_bytes = cfg->store.burst_cache_bytes,
         .index = cfg->store.index, .index_slots = cfg->store.index_slots, .index_entries = cfg->store.index_entries,
         .lmq = cfg->store.lmq && cfg->store.multi_dispatch, .lmq_max = cfg->store.lmq_quota ? cfg->store.lmq_max : INT32_MAX,
         .delay_levels = b->delay_levels, .clean = broker_clean_rules(cfg),
@@ -299,7 +300,7 @@ static err_t set_compacted_topics(struct broker *b)
     const struct topic *topic;
     err_t e = NULL;
     for (size_t at = 0; !e && (topic = topics_next(b->topics, &at));)
-        e = store_set_compacted(b->store, topic->config.name, topic_is_compacted(topic), false);
+        e = store_set_compacted(b->store, topic->config.name, topic->compacted, false);
     return e;
 }
 

@@ -31,6 +31,7 @@ room(codec
     body_transaction.c
     body_why.c
     checkpoint.c
+    crc.c
     delay_levels.c
     frame.c
     frame_json.c
@@ -56,6 +57,7 @@ room(codec
     body_batch_ack_test.c
     body_test.c
     compress_test.c
+    crc_test.c
     delay_levels_test.c
     register_test.c
     frame_test.c

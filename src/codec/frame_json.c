@@ -161,7 +161,7 @@ static uint8_t *unescape(struct reader *r, uint8_t *w)
 }
 
 /* A text of any length, from its quote on; escapes are resolved in place, which never needs more room than they took. */
-static struct slice read_quoted(struct reader *r)
+HOT_PATH __attribute__((noinline)) static struct slice read_quoted(struct reader *r)
 {
     if (r->p == r->end || (*r->p != '"' && *r->p != '\'')) {
         r->broken = true;
@@ -228,7 +228,7 @@ static struct slice read_word(struct reader *r)
 }
 
 /* Any value, unused: what stands in a header that we do not know. */
-static void skip_value(struct reader *r)
+__attribute__((noinline)) static void skip_value(struct reader *r)
 {
     int depth = 0;
     do {
@@ -334,7 +334,7 @@ static err_t read_member(struct reader *r, struct slice name, struct frame *out)
     return NULL;
 }
 
-err_t frame_json_decode(uint8_t *p, size_t n, struct frame *out)
+HOT_PATH err_t frame_json_decode(uint8_t *p, size_t n, struct frame *out)
 {
     struct reader r = {p, p + n, false};
     expect(&r, '{');

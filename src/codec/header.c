@@ -55,7 +55,7 @@ static err_t set_field(const struct field_row *row, struct slice value, void *ou
     return err_new(ERR_FIELD, "the custom field <%.*s> is not a number: \"%.*s\"", SLICE_ARG(row->wire), SLICE_ARG(value));
 }
 
-err_t header_decode(const struct header_kind *kind, const struct frame *f, void *out)
+HOT_PATH err_t header_decode(const struct header_kind *kind, const struct frame *f, void *out)
 {
     memset(out, 0, kind->size);
     uint64_t present = 0;

@@ -1,5 +1,9 @@
 #include "codec/java_hash.h"
 
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
+
 enum { REPLACEMENT = 0xFFFD };
 
 /* Length of the sequence that begins with `first`, and the range its second byte must be in; 0: none begins so. */
@@ -43,6 +47,27 @@ static uint32_t hash_eight(uint32_t h, uint64_t letters)
 
 static bool is_ascii(uint64_t letters) { return !(letters & 0x8080808080808080); }
 
+/* Sixteen letters at a time, as long as they are ASCII and the machine can: unique keys have 32. Returns how many it took. */
+static inline size_t hash_sixteens(uint32_t *h, struct slice text)
+{
+    size_t i = 0;
+#ifdef __SSE2__
+    const uint32_t p4 = 31 * 31 * 31 * 31, p8 = p4 * p4;
+    for (; text.n - i >= 16; i += 16) {
+        __m128i letters = _mm_loadu_si128((const __m128i *)(const void *)(text.p + i));
+        if (_mm_movemask_epi8(letters)) break;
+        __m128i firsts = _mm_and_si128(letters, _mm_set1_epi16(0xFF));
+        __m128i pairs = _mm_add_epi16(_mm_mullo_epi16(firsts, _mm_set1_epi16(31)), _mm_srli_epi16(letters, 8));
+        __m128i fours = _mm_madd_epi16(pairs, _mm_set1_epi32(1 << 16 | 31 * 31));
+        __m128i eights = _mm_add_epi32(_mm_mul_epu32(fours, _mm_set1_epi32((int)p4)), _mm_srli_epi64(fours, 32));
+        *h = *h * (p8 * p8) + (uint32_t)_mm_cvtsi128_si32(eights) * p8 + (uint32_t)_mm_cvtsi128_si32(_mm_srli_si128(eights, 8));
+    }
+#else
+    (void)h, (void)text;
+#endif
+    return i;
+}
+
 /* The code point at text.p + *i, not ASCII. */
 static __attribute__((noinline)) uint32_t hash_other(uint32_t h, struct slice text, size_t *i)
 {
@@ -54,16 +79,24 @@ static __attribute__((noinline)) uint32_t hash_other(uint32_t h, struct slice te
     return 31 * h + (0xDC00 + ((code - 0x10000) & 0x3FF));
 }
 
-int32_t java_hash(struct slice text) { return java_hash_more(0, text); }
-
-int32_t java_hash_more(int32_t hash, struct slice text)
+static __attribute__((noinline)) uint32_t hash_from(uint32_t h, struct slice text, size_t i)
 {
-    uint32_t h = (uint32_t)hash;
-    for (size_t i = 0; i < text.n;) {
+    while (i < text.n) {
         for (; text.n - i >= 8 && is_ascii(get_be64(text.p + i)); i += 8) h = hash_eight(h, get_be64(text.p + i));
         size_t end = text.n - i < 8 ? text.n : i + 8;
         for (; i < end && text.p[i] < 0x80; i++) h = 31 * h + text.p[i];
         if (i < end) h = hash_other(h, text, &i);
     }
-    return (int32_t)h;
+    return h;
+}
+
+int32_t java_hash(struct slice text) { return java_hash_more(0, text); }
+
+int32_t java_hash_more(int32_t hash, struct slice text)
+{
+    uint32_t h = (uint32_t)hash;
+    size_t i = hash_sixteens(&h, text);
+    if (text.n - i < 8)
+        for (; i < text.n && text.p[i] < 0x80; i++) h = 31 * h + text.p[i];
+    return (int32_t)(i < text.n ? hash_from(h, text, i) : h);
 }

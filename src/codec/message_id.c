@@ -64,6 +64,12 @@ size_t offset_id_format(const struct addr *store_host, int64_t log_offset, char 
     return hex(bytes, (size_t)(p + 12 - bytes), out);
 }
 
+void offset_id_move(char *id, size_t digits, int64_t log_offset)
+{
+    put_be64((uint8_t *)id + digits - 16, eight_digits((uint32_t)((uint64_t)log_offset >> 32)));
+    put_be64((uint8_t *)id + digits - 8, eight_digits((uint32_t)log_offset));
+}
+
 err_t offset_id_parse(struct slice text, struct addr *store_host, int64_t *log_offset)
 {
     uint8_t bytes[BYTES_MAX];

@@ -13,6 +13,8 @@ enum { MESSAGE_ID_V4 = 32, MESSAGE_ID_V6 = 56, MESSAGE_ID_TEXT = MESSAGE_ID_V6 +
 /* NUL-terminated; returns the number of digits. */
 size_t offset_id_format(const struct addr *store_host, int64_t log_offset, char out[static MESSAGE_ID_TEXT]);
 /* Digits of either case. Errors: INVALID. */
+/* An id of so many digits becomes that of another place in the same log: cheaper than making it anew. */
+void offset_id_move(char *id, size_t digits, int64_t log_offset);
 err_t offset_id_parse(struct slice text, struct addr *store_host, int64_t *log_offset) MUST_CHECK;
 
 struct unique_id {

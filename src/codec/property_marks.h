@@ -35,15 +35,23 @@ static inline uint64_t property_marks_of_whole_block(const uint8_t *p)
     return property_marks_of_16(p) | property_marks_of_16(p + 16) << 16 | property_marks_of_16(p + 32) << 32 | property_marks_of_16(p + 48) << 48;
 }
 
+/* Of a text that is shorter than a block, as most are. */
+static inline uint64_t property_marks_of_few(const uint8_t *p, size_t n)
+{
+    if (n < 16) return property_marks_of_16(memcpy((uint8_t[16]){0}, p, n));
+    uint64_t marks = property_marks_of_16(p + n - 16) << (n - 16);
+    for (size_t i = 0; i + 16 < n; i += 16) marks |= property_marks_of_16(p + i) << i;
+    return marks;
+}
+
 /* A bit for each of the 64 bytes from p on, within a text, that is a mark. The last ones are read together with those before them:
  * copying them costs more. */
 static inline uint64_t property_marks(struct slice text, const uint8_t *p)
 {
     size_t left = (size_t)(text.p + text.n - p);
-    uint8_t few[PROPERTY_BLOCK] = {0};
     if (left >= PROPERTY_BLOCK) return property_marks_of_whole_block(p);
     if (text.n >= PROPERTY_BLOCK) return property_marks_of_whole_block(text.p + text.n - PROPERTY_BLOCK) >> (PROPERTY_BLOCK - left);
-    return property_marks_of_whole_block(memcpy(few, p, left));
+    return property_marks_of_few(p, left);
 }
 
 /* Of each property its name and value, in order; of one that occurs twice both. */
@@ -55,12 +63,6 @@ __attribute__((always_inline)) static inline void property_take_part(const uint8
 {
     if (!name_end || name_end == from || name_end + 1 == end) return;
     take(ctx, slice_of(from, (size_t)(name_end - from)), slice_of(name_end + 1, (size_t)(end - name_end - 1)));
-}
-
-/* Apart, so that what is inlined into the loop is small: seldom called. */
-__attribute__((noinline)) static void property_take_last(const uint8_t *from, const uint8_t *name_end, const uint8_t *end, property_taker *take, void *ctx)
-{
-    property_take_part(from, name_end, end, take, ctx);
 }
 
 /* As properties_next() again and again, in one pass. Marks are found for many bytes at once, so that the end of the inner loop is seldom guessed
@@ -81,7 +83,7 @@ __attribute__((always_inline)) static inline void properties_each(struct slice t
             name_end = NULL;
         }
     }
-    if (from < end) property_take_last(from, name_end, end, take, ctx);   /* no mark ends the text */
+    if (from < end) property_take_part(from, name_end, end, take, ctx);   /* no mark ends the text */
 }
 
 #endif

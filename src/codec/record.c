@@ -1,11 +1,12 @@
 #include "codec/record.h"
 
+#include "codec/crc.h"
+
 #include <assert.h>
-#include <isa-l/crc.h>
 
 enum { CRC_MASK = 0x7FFFFFFF, SECTOR = 512, CRC_PROPERTY_BYTES = 20, CRC_DIGITS = 10 };
 
-uint32_t record_crc(struct slice bytes) { return crc32_gzip_refl(0, bytes.p, bytes.n) & CRC_MASK; }
+uint32_t record_crc(struct slice bytes) { return crc_of(bytes) & CRC_MASK; }
 
 static size_t ip_bytes(bool v6) { return v6 ? 16 : 4; }
 
@@ -19,7 +20,8 @@ size_t record_size(const struct message *m, const struct addr *store_host)
 static uint8_t *put_host(uint8_t *p, const struct addr *host)
 {
     size_t n = ip_bytes(host->v6);
-    memcpy(p, host->ip, n);
+    if (host->v6) memcpy(p, host->ip, 16);   /* of a known length it is one move */
+    else memcpy(p, host->ip, 4);
     put_be32(p + n, host->port);
     return p + n + 4;
 }
@@ -43,7 +45,6 @@ void record_encode(const struct message *m, const struct record_place *place, si
     bool v2 = m->topic.n > RECORD_TOPIC_MAX_V1;
     put_be32(out, (uint32_t)size);
     put_be32(out + 4, v2 ? RECORD_MAGIC_V2 : RECORD_MAGIC_V1);
-    put_be32(out + 8, record_crc(m->body));
     put_be32(out + 12, (uint32_t)m->queue_id);
     put_be32(out + 16, (uint32_t)m->flag);
     put_be64(out + 20, (uint64_t)place->queue_offset);
@@ -56,7 +57,8 @@ void record_encode(const struct message *m, const struct record_place *place, si
     put_be32(p, (uint32_t)m->reconsume_times);
     put_be64(p + 4, (uint64_t)m->prepared_offset);
     put_be32(p + 12, (uint32_t)m->body.n);
-    p = put_bytes(p + 16, m->body);
+    put_be32(out + 8, crc_copy(m->body, p + 16) & CRC_MASK);
+    p += 16 + m->body.n;
     if (v2) *p++ = (uint8_t)(m->topic.n >> 8);
     *p++ = (uint8_t)m->topic.n;
     p = put_bytes(p, m->topic);
@@ -80,7 +82,7 @@ static bool take(struct slice *rest, size_t n, struct slice *out)
     return true;
 }
 
-static bool take_number(struct slice *rest, size_t n, size_t *out)
+static inline bool take_number(struct slice *rest, size_t n, size_t *out)
 {
     struct slice s;
     if (!take(rest, n, &s)) return false;
@@ -97,7 +99,7 @@ static bool take_host(struct slice *rest, bool v6, struct addr *out)
     return true;
 }
 
-static bool take_counted(struct slice *rest, size_t count_bytes, size_t limit, struct slice *out)
+static inline bool take_counted(struct slice *rest, size_t count_bytes, size_t limit, struct slice *out)
 {
     size_t n;
     return take_number(rest, count_bytes, &n) && n <= limit && take(rest, n, out);
@@ -218,12 +220,12 @@ bool batch_next(struct slice *rest, struct message *out, bool *broken)
     if (rest->n < 4 + 4 + 4) return false;
     size_t total = get_be32(rest->p);
     if (total < 4 || total > rest->n) return false;
-    struct slice one = slice_of(rest->p + 12, total >= 12 ? total - 12 : 0), flag;
-    struct message m = {.flag = 0};
-    if (!take(&one, 4, &flag) || !take_counted(&one, 4, INT32_MAX, &m.body)) return false;
-    if (!take_counted(&one, 2, RECORD_PROPERTIES_MAX, &m.properties)) return false;
-    m.flag = (int32_t)get_be32(flag.p);
-    *out = m;
+    struct slice one = slice_of(rest->p + 12, total >= 12 ? total - 12 : 0), flag, body, properties;
+    if (!take(&one, 4, &flag) || !take_counted(&one, 4, INT32_MAX, &body)) return false;
+    if (!take_counted(&one, 2, RECORD_PROPERTIES_MAX, &properties)) return false;
+    out->flag = (int32_t)get_be32(flag.p);
+    out->body = body;
+    out->properties = properties;
     *rest = slice_skip(*rest, total);
     *broken = false;
     return true;

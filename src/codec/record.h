@@ -75,7 +75,8 @@ static inline int64_t record_store_ms(const uint8_t *p)
 }
 
 /* The body of a batch: i32 total, i32 0, i32 0, i32 flag, i32 body length, body, i16 properties length, properties; repeated.
- * Takes the first message off *rest: its flag, body and properties. False when *rest is empty or broken; broken tells which. */
+ * Takes the first message off *rest: its flag, body and properties; the other fields of *out stay as they are.
+ * False when *rest is empty or broken; broken tells which. */
 bool batch_next(struct slice *rest, struct message *out, bool *broken);
 
 #endif

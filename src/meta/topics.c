@@ -77,6 +77,7 @@ static struct topic *put(struct topics *t, const struct topic_config *config)
     topic->memory = fresh;
     topic->config = copy;
     topic->batches = slice_eq(attribute(&copy, SLICE("queue.type")), SLICE("BatchCQ"));
+    topic->compacted = slice_eq(attribute(&copy, SLICE("cleanup.policy")), SLICE("COMPACTION"));
     return topic;
 }
 
@@ -245,15 +246,6 @@ err_t topics_close(struct topics *t)
 }
 
 /* --- use --- */
-
-bool topic_is_compacted(const struct topic *topic)
-{
-    for (size_t i = 0; i < topic->config.attributes.count; i++) {
-        const struct pair *p = &topic->config.attributes.items[i];
-        if (slice_eq(p->key, SLICE("cleanup.policy"))) return slice_eq(p->value, SLICE("COMPACTION"));
-    }
-    return false;
-}
 
 static const struct topic *find_light(struct light_topics *l, struct slice name)
 {

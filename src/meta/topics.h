@@ -19,6 +19,7 @@ struct topic {
     bool system;            /* made by the broker: clients may not change or delete it */
     bool closed;            /* clients may not send to it */
     bool batches;           /* queue.type=BatchCQ: a batch stays one record */
+    bool compacted;         /* cleanup.policy=COMPACTION: the newest message of each key stays */
     uint64_t made;          /* counts the topics that came into being since the start; 0: it was there before */
     struct arena memory;    /* of config's texts */
 };
@@ -48,9 +49,6 @@ struct topics_options {
 err_t topics_open(const struct topics_options *options, struct fs *fs, struct tasks *tasks, struct topics **out) MUST_CHECK;
 /* Writes what is not written. Frees t in any case; NULL is fine. */
 err_t topics_close(struct topics *t) MUST_CHECK;
-
-/* cleanup.policy=COMPACTION: of its messages the newest one of each key is kept. */
-bool topic_is_compacted(const struct topic *topic);
 
 /* Hot path: one hash lookup. NULL when there is none. A light topic (%LMQ%…) is valid until some others were found. */
 const struct topic *topics_find(const struct topics *t, struct slice name);

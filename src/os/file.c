@@ -183,6 +183,15 @@ static err_t real_fetch(struct fs *fs, const uint8_t *p, size_t n, size_t ahead)
     return NULL;
 }
 
+/* The kernel keeps a page for as long as a map has it. */
+static void real_evict(struct file *f, const uint8_t *map, int64_t at, int64_t n)
+{
+    int64_t page = (int64_t)page_bytes(), from = (at + page - 1) / page * page, to = (at + n) / page * page;
+    if (from >= to) return;
+    (void)madvise((void *)(map + from), (size_t)(to - from), MADV_DONTNEED);
+    (void)posix_fadvise(fd_of(f), from, to - from, POSIX_FADV_DONTNEED);
+}
+
 static err_t real_lock(struct file *f)
 {
     if (!flock(fd_of(f), LOCK_EX | LOCK_NB)) {
@@ -310,7 +319,7 @@ static err_t real_list(struct fs *fs, const char *path, void (*each)(void *ctx, 
 
 static const struct fs_ops real_ops = {
     .open = real_open, .close = real_close, .write_at = real_write_at, .read_at = real_read_at,
-    .read_cached = real_read_cached, .in_memory = real_in_memory, .fetch = real_fetch, .sync = real_sync,
+    .read_cached = real_read_cached, .in_memory = real_in_memory, .fetch = real_fetch, .evict = real_evict, .sync = real_sync,
     .set_size = real_set_size, .allocate = real_allocate, .size = real_size, .map = real_map, .unmap = real_unmap,
     .lock = real_lock, .make_folder = real_make_folder, .sync_folder = real_sync_folder,
     .sync_all = real_sync_all, .used_percent = real_used_percent, .used_bytes = real_used_bytes, .remove = real_remove,

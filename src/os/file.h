@@ -41,6 +41,7 @@ struct fs_ops {
     void (*unmap)(struct fs *, const uint8_t *p, int64_t size);
     size_t (*in_memory)(struct fs *, const uint8_t *p, size_t n);
     err_t (*fetch)(struct fs *, const uint8_t *p, size_t n, size_t ahead);
+    void (*evict)(struct file *, const uint8_t *map, int64_t at, int64_t n);
     err_t (*lock)(struct file *);
     err_t (*make_folder)(struct fs *, const char *path);
     err_t (*sync_folder)(struct fs *, const char *path);
@@ -87,6 +88,9 @@ static inline void fs_unmap(struct fs *fs, const uint8_t *p, int64_t size) { fs-
 static inline size_t fs_in_memory(struct fs *fs, const uint8_t *p, size_t n) { return fs->ops->in_memory(fs, p, n); }
 /* Brings n mapped bytes into memory, and begins to bring what is mapped behind them, up to `ahead` bytes. Thread: worker. */
 static inline err_t fs_fetch(struct fs *fs, const uint8_t *p, size_t n, size_t ahead) { return fs->ops->fetch(fs, p, n, ahead); }
+/* The whole pages among n bytes from `at` on leave memory, also where the file's `map` has them; those that the disk does not have yet
+ * begin their way there, and leave with a later call. Advice: it cannot fail, and no byte changes. Thread: worker. */
+static inline void file_evict(struct file *f, const uint8_t *map, int64_t at, int64_t n) { f->fs->ops->evict(f, map, at, n); }
 /* Takes the exclusive lock that keeps another process out until the file is closed; LOCKED if it is taken. */
 static inline err_t file_lock(struct file *f) { return f->fs->ops->lock(f); }
 /* With its parents; fine if it is there. */

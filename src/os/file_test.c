@@ -132,6 +132,25 @@ TEST(file, mapped_bytes_that_were_evicted_are_known_and_fetched)
     test_folder_remove(folder);
 }
 
+TEST(file, a_part_leaves_memory_though_it_is_mapped_and_reads_the_same_afterwards)
+{
+    char *folder = test_folder(), path[600];
+    snprintf(path, sizeof path, "%s/big", folder);
+    struct file *f = big_file(path);
+    const uint8_t *bytes;
+    bool is_disk = evict(path);
+    EXPECT_OK(file_map(f, BIG, &bytes));
+    EXPECT_OK(fs_fetch(fs_real(), bytes, BIG, 0));
+    file_evict(f, bytes, 5, 100);   /* no whole page */
+    file_evict(f, bytes, BIG / 2 - 5, BIG / 2 + 5);
+    size_t there = fs_in_memory(fs_real(), bytes, BIG);
+    EXPECT(there >= BIG / 2 && (there < BIG) == is_disk);
+    EXPECT_EQ(bytes[BIG - 1], (uint8_t)((BIG - 1) / 4096));
+    fs_unmap(fs_real(), bytes, BIG);
+    file_close(f);
+    test_folder_remove(folder);
+}
+
 TEST(file, a_read_that_may_not_wait_gives_all_or_says_so)
 {
     char *folder = test_folder(), path[600];

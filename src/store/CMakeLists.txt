@@ -1,5 +1,6 @@
 room(store
   SOURCES
+    burst.c
     clean.c
     cold.c
     commit_log.c
@@ -37,6 +38,7 @@ room(store
     tail.c
   TESTS
     batch_queue_test.c
+    burst_test.c
     clean_test.c
     cold_test.c
     compaction_test.c

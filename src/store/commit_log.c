@@ -9,7 +9,8 @@
 
 enum {
     TURN_BYTES_KEPT = 2 << 20,      /* a larger turn buffer is given back */
-    TURN_BYTES_WRITE = 128 << 10,   /* written before the turn ends, while they are still in the cache of the CPU */
+    TURN_BYTES_WRITE = 224 << 10,   /* written before the turn ends, while they are still in the cache of the CPU */
+    BLOCK_BYTES = 64 << 10,         /* see pad_turn() */
 };
 
 err_t commit_log_open(struct commit_log *l, struct fs *fs, struct tasks *tasks, const char *folder, int64_t file_bytes, bool mend,
@@ -57,11 +58,32 @@ static void prepare_next(struct commit_log *l, const struct mapped_file *f)
     spare_file_prepare(&l->spare, mapped_file_end(f));
 }
 
+/* Where the block ends in which the turn's last byte lies. */
+static int64_t block_end(const struct commit_log *l, const struct mapped_file *f)
+{
+    int64_t end = (commit_log_end(l) - f->start + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
+    return f->start + (end < f->size ? end : f->size);
+}
+
+/* The first write into a block fills it up with the zeros that it reads as anyway. The kernel then keeps the block in one piece of memory
+ * instead of many, and later syncs of it change nothing but data (decision 3). Returns how many zeros stand behind the turn's bytes. */
+static size_t pad_turn(struct commit_log *l, const struct mapped_file *f)
+{
+    int64_t end = commit_log_end(l);
+    if (end <= l->padded) return 0;
+    l->padded = block_end(l, f);
+    size_t zeros = (size_t)(l->padded - end);
+    buf_reserve(&l->turn, zeros);
+    memset(l->turn.p + l->turn.n, 0, zeros);
+    return zeros;
+}
+
 err_t commit_log_write(struct commit_log *l)
 {
     if (!l->turn.n) return NULL;
     struct mapped_file *f = mapped_files_at(&l->files, l->written);
-    err_t e = file_write_at(f->file, l->written - f->start, l->turn.p, l->turn.n);
+    size_t zeros = pad_turn(l, f);
+    err_t e = file_write_at(f->file, l->written - f->start, l->turn.p, l->turn.n + zeros);
     if (e) {
         if (l->spoiled < (int64_t)l->turn.n) l->spoiled = (int64_t)l->turn.n;
         return e;
@@ -118,12 +140,12 @@ err_t commit_log_make_room(struct commit_log *l, size_t bytes)
     if (need > l->files.file_bytes)
         return err_new(ERR_MESSAGE_ILLEGAL, "the message is illegal: %zu bytes do not fit into a log file of %" PRId64, bytes,
                        l->files.file_bytes);
-    if (l->turn.n >= TURN_BYTES_WRITE) {
+    int64_t end = commit_log_end(l);
+    struct mapped_file *f = mapped_files_at(&l->files, end);
+    if (l->turn.n >= TURN_BYTES_WRITE && end + need > block_end(l, f)) {   /* here it takes the fewest zeros */
         err_t e = commit_log_write(l);
         if (e) return e;
     }
-    int64_t end = commit_log_end(l);
-    struct mapped_file *f = mapped_files_at(&l->files, end);
     int64_t left = mapped_file_end(f) - end;
     assert(left >= RECORD_BLANK_BYTES);
     return left >= need ? NULL : roll(l, f, left);
@@ -196,10 +218,26 @@ void commit_log_suspect(struct commit_log *l, int64_t at)
         damage_add_record(&l->damage, at, "the record does not agree with its checksum");
 }
 
+static void reader_done(void *file)
+{
+    struct mapped_file *f = file;
+    f->readers--;
+    mapped_file_unpin(f);
+}
+
 struct pinned commit_log_pin(struct commit_log *l, int64_t at, struct slice record)
 {
     struct mapped_file *f = mapped_files_at(&l->files, at);
     assert(f && record.p == mapped_file_from(f, at).p);
     mapped_file_pin(f);
-    return (struct pinned){record, mapped_file_unpin, f};
+    f->readers++;
+    if (l->lag_bytes < l->written - at) l->lag_bytes = l->written - at;
+    return (struct pinned){record, reader_done, f};
+}
+
+int64_t commit_log_take_lag(struct commit_log *l)
+{
+    int64_t lag_bytes = l->lag_bytes;
+    l->lag_bytes = 0;
+    return lag_bytes;
 }

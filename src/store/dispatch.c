@@ -33,7 +33,7 @@ static void put_entry(struct consume_queue *q, const struct waiting_record *r)
     consume_queue_put(q, &e);
 }
 
-static void collect_entries(struct store *s, int64_t upto)
+HOT_PATH static void collect_entries(struct store *s, int64_t upto)
 {
     struct waiting_record *r;
     while ((r = fifo_front(&s->records)) && r->log_offset < upto) {
@@ -203,6 +203,7 @@ void dispatch_turn_end(void *store)
     struct store *s = store;
     for (int round = 0; round < ROUNDS_MAX && has_work(s); round++) write_turn(s);
     if (has_work(s) && !s->closed) timer_start(s->tasks, &s->again_timer, 0);
+    if (!s->closed) burst_turn_ended(&s->burst, s->synced);
     cold_turn_ended(&s->cold, s->log.written);
     flush_arm(s);
 }

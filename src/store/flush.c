@@ -386,6 +386,7 @@ void flush_arm(struct store *s)
     if (s->closed) return;
     bool sync_flush = s->options.sync_flush;
     bool log_is_behind = s->synced < s->log.written && s->mode < STORE_BROKEN;
+    if (!sync_flush && !s->log_sync.running && burst_wants_sync(&s->burst, s->synced)) flush_log(s);
     arm(s, &s->log_timer, !sync_flush && log_is_behind && !s->log_sync.running, s->options.flush_interval_ms);
     arm(s, &s->queue_timer, checkpoint_is_behind(s) && !s->queue_sync.running, s->options.queue_flush_interval_ms);
     arm(s, &s->answer_timer, sync_flush && !fifo_empty(&s->appends), s->options.sync_timeout_ms);

@@ -19,6 +19,8 @@ enum {
     FAR_BEHIND_BYTES = 256 << 20,   /* a query does not wait for so much */
     KEYS_AT_ONCE = 256 << 10,       /* each time a few thousand pages of slots are written, however many keys go there */
     KEYS_KEPT = 64 << 10,           /* room for more is given back when a job does not use a quarter of it */
+    KEYS_OF_BURST = 64 << 10,       /* so many in one job are a burst … */
+    KEYS_EVICTED = 2 << 20,         /* … and then the entries of its last few jobs leave memory */
     FRESH_MAX = 64 << 20,           /* bytes of keys that wait; when there are more they are read from the log later */
 };
 
@@ -161,11 +163,11 @@ static void look_for_keys(struct message *m)
     }
 }
 
-static void put_keys(struct prefix *p, struct buf *keys, const struct message *m, int64_t log_offset, int64_t store_ms)
+/* Of a message whose topic is in use. */
+static inline void put_keys(struct prefix *p, struct buf *keys, const struct message *m, int64_t log_offset, int64_t store_ms)
 {
     struct slice words = m->key_words, word;
     if ((m->sys_flag & SYS_FLAG_TRANSACTION_MASK) == SYS_FLAG_TRANSACTION_ROLLBACK) return;
-    use_topic(p, m->topic);
     if (m->unique_key.n) put_key(keys, index_hash_behind(p->keys, m->unique_key), log_offset, store_ms);
     while (words.n && slice_split(&words, ' ', &word))
         if (word.n) put_key(keys, index_hash_behind(p->keys, word), log_offset, store_ms);
@@ -189,6 +191,7 @@ static err_t add_keys(struct index_job *j)
         err_t e = room ? index_file_add(f, k, n < room ? n : room) : roll(ix, j->now_ms);
         if (e) return e;
         if (!room) continue;
+        if (ix->options.evicts && n >= KEYS_OF_BURST) index_file_evict(f, KEYS_EVICTED);
         k += n < room ? n : room;
         n -= n < room ? n : room;
     }
@@ -239,6 +242,7 @@ static err_t index_bytes(struct index_job *j)
     bool more = true;
     while (!e && i < JOB_BYTES && (more = next_record(j, &i, &m))) {
         look_for_keys(&m);
+        use_topic(&j->prefix, m.topic);
         if (m.log_offset >= last) put_keys(&j->prefix, &j->keys, &m, m.log_offset, m.store_ms);
         if (m.log_offset == last) drop_front(&j->keys, keys_there(j->ix, last));
         i += record_read_size(&m);
@@ -447,20 +451,22 @@ static void go_on(struct index *ix)
     else wait_for_more(ix);
 }
 
-void index_note(struct index *ix, const struct message *m, int64_t log_offset, int64_t store_ms)
+HOT_PATH void index_note(struct index *ix, const struct message *m, const struct appended *places, size_t count)
 {
     if (ix->fresh.n >= FRESH_MAX) {
         buf_done(&ix->fresh);
         ix->fresh_from = INT64_MAX;
     }
-    if (ix->fresh_from == INT64_MAX) ix->fresh_from = log_offset;
-    if (m->keys_known) {
-        put_keys(&ix->prefix, &ix->fresh, m, log_offset, store_ms);
-        return;
+    if (ix->fresh_from == INT64_MAX) ix->fresh_from = places->log_offset;
+    use_topic(&ix->prefix, m->topic);
+    for (size_t i = 0; i < count; i++) {
+        struct message with_keys;
+        if (!m[i].keys_known) {
+            with_keys = m[i];
+            look_for_keys(&with_keys);
+        }
+        put_keys(&ix->prefix, &ix->fresh, m[i].keys_known ? &m[i] : &with_keys, places[i].log_offset, places[i].store_ms);
     }
-    struct message with_keys = *m;
-    look_for_keys(&with_keys);
-    put_keys(&ix->prefix, &ix->fresh, &with_keys, log_offset, store_ms);
 }
 
 void index_forget(struct index *ix, int64_t from)

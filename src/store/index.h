@@ -13,6 +13,7 @@
 #include "codec/message.h"
 #include "os/tasks.h"
 #include "store/index_file.h"
+#include "store/store.h"
 
 struct index;
 
@@ -22,6 +23,7 @@ struct index_options {
     const char *folder;
     struct index_shape shape;
     int64_t sure_ms;             /* checkpoint.index_ms: a file whose end is newer is looked through before it is trusted */
+    bool evicts;                 /* entries of a burst leave memory, as its records do (burst.h) */
     /* What is visible of one log file from `from` on, pinned; false when there is nothing. */
     bool (*read)(void *ctx, int64_t from, struct pinned *out);
     void (*ended)(void *ctx);    /* a job is over, and index_is_idle() */
@@ -37,8 +39,8 @@ void index_catch_up(struct index *ix);
 void index_free(struct index *ix);
 bool index_is_idle(const struct index *ix);
 
-/* A message is appended there; called in the order of the log. */
-void index_note(struct index *ix, const struct message *m, int64_t log_offset, int64_t store_ms);
+/* Messages of one topic were appended at these places; called in the order of the log. */
+void index_note(struct index *ix, const struct message *m, const struct appended *places, size_t count);
 /* What was noted from there on was not written after all. */
 void index_forget(struct index *ix, int64_t from);
 /* Records below `end` are visible. What lies before the first of them that is still in the log is passed over. */

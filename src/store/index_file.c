@@ -173,28 +173,63 @@ size_t index_file_room(const struct index_file *f) { return (size_t)(f->shape.en
 
 /* --- adding --- */
 
-/* A key by the page of slots that it goes to; within a page by number. Slots are scattered over the file: those of one page are
- * looked at, and written, together. */
-struct placed {
-    int32_t slot;
-    int32_t number;
+/* Copies of the pages of slots that some keys go to, in the order of the file: neighbours are written together. */
+struct slot_pages {
+    uint32_t *slot_of_key;
+    uint8_t **copy;              /* by page, and one more; NULL: no key goes there */
+    uint8_t *bytes;
+    int32_t count;               /* pages of the file */
 };
 
-static int32_t page_of(int32_t slot) { return slot / SLOTS_OF_PAGE; }
-
-static struct placed *place_keys(const struct index_file *f, const struct index_key *keys, size_t n)
+static void slot_pages_done(struct slot_pages *s)
 {
-    size_t pages = (size_t)page_of(f->shape.slots) + 1;
-    uint32_t *begin = must_zero((pages + 1) * sizeof *begin);
-    struct placed *placed = must_alloc(n * sizeof *placed);
-    for (size_t i = 0; i < n; i++) begin[page_of((int32_t)(keys[i].hash % (uint32_t)f->shape.slots)) + 1]++;
-    for (size_t i = 1; i <= pages; i++) begin[i] += begin[i - 1];
+    free(s->slot_of_key);
+    free(s->copy);
+    free(s->bytes);
+}
+
+/* Slots of the pages [first, end); the last page of a file may be short. */
+static int32_t slots_between(const struct index_file *f, int32_t first, int32_t end)
+{
+    int64_t last = (int64_t)end * SLOTS_OF_PAGE;
+    return (last < f->shape.slots ? (int32_t)last : f->shape.slots) - first * SLOTS_OF_PAGE;
+}
+
+/* *s is to be released also after a failure. */
+static err_t slot_pages_read(const struct index_file *f, const struct index_key *keys, size_t n, struct slot_pages *s)
+{
+    uint32_t slots = (uint32_t)f->shape.slots, *slot_of_key = must_alloc(n * sizeof *slot_of_key);
+    int32_t count = (f->shape.slots - 1) / SLOTS_OF_PAGE + 1;
+    bool *wanted = must_zero((size_t)count);
+    size_t pages = 0;
     for (size_t i = 0; i < n; i++) {
-        int32_t slot = (int32_t)(keys[i].hash % (uint32_t)f->shape.slots);
-        placed[begin[page_of(slot)]++] = (struct placed){slot, f->next + (int32_t)i};
+        slot_of_key[i] = keys[i].hash % slots;
+        wanted[slot_of_key[i] / SLOTS_OF_PAGE] = true;
     }
-    free(begin);
-    return placed;
+    for (int32_t page = 0; page < count; page++) pages += wanted[page];
+    *s = (struct slot_pages){slot_of_key, must_zero(((size_t)count + 1) * sizeof *s->copy), must_alloc(pages * PAGE_BYTES), count};
+    err_t e = NULL;
+    for (int32_t page = 0, taken = 0; page < count && !e; page++) {
+        if (!wanted[page]) continue;
+        s->copy[page] = s->bytes + (size_t)taken++ * PAGE_BYTES;
+        e = read_slots(f, (int64_t)page * SLOTS_OF_PAGE, slots_between(f, page, page + 1), s->copy[page]);
+    }
+    free(wanted);
+    return e;
+}
+
+static err_t slot_pages_write(struct index_file *f, const struct slot_pages *s)
+{
+    for (int32_t first = 0, end; first < s->count; first = end) {
+        end = first + 1;
+        if (!s->copy[first]) continue;
+        while (s->copy[end] && end - first < PAGES_OF_RUN) end++;
+        size_t bytes = (size_t)slots_between(f, first, end) * INDEX_SLOT_BYTES;
+        err_t e = file_write_at(f->file, slot_at((int64_t)first * SLOTS_OF_PAGE), s->copy[first], bytes);
+        if (e) return e;
+        for (int32_t i = first; i < end; i++) f->written[i / 8] |= (uint8_t)(1u << i % 8);
+    }
+    return NULL;
 }
 
 int32_t index_file_seconds(const struct index_file *f, int64_t store_ms)
@@ -203,78 +238,25 @@ int32_t index_file_seconds(const struct index_file *f, int64_t store_ms)
     return seconds < 0 ? 0 : seconds > INT32_MAX ? INT32_MAX : (int32_t)seconds;
 }
 
-/* The entries, but for the ones before them, which are known once the keys are sorted. */
-static void encode_entries(struct index_file *f, const struct index_key *keys, size_t n, uint8_t *out)
+/* Each entry takes the place of the newest one of its slot, and names that one. */
+static void chain_entries(struct index_file *f, const struct index_key *keys, size_t n, const struct slot_pages *s, uint8_t *restrict out)
 {
-    for (size_t i = 0; i < n; i++, out += INDEX_ENTRY_BYTES) {
+    int32_t number = f->next, seconds = 0, newly_used = 0;
+    for (size_t i = 0; i < n; i++, number++, out += INDEX_ENTRY_BYTES) {
+        uint8_t *slot = s->copy[s->slot_of_key[i] / SLOTS_OF_PAGE] + s->slot_of_key[i] % SLOTS_OF_PAGE * INDEX_SLOT_BYTES;
+        int32_t before = older_than(f, (int32_t)get_be32(slot), number);
+        if (i < 2 || keys[i].store_ms != keys[i - 1].store_ms) seconds = index_file_seconds(f, keys[i].store_ms);
         put_be32(out, keys[i].hash);
         put_be64(out + 4, (uint64_t)keys[i].log_offset);
-        put_be32(out + 12, (uint32_t)index_file_seconds(f, keys[i].store_ms));
-        if (f->next + (int32_t)i != FIRST_ENTRY) continue;   /* the first of all sets what the others count from */
+        put_be32(out + 12, (uint32_t)seconds);
+        put_be32(out + 16, (uint32_t)before);
+        put_be32(slot, (uint32_t)number);
+        newly_used += !before;
+        if (number != FIRST_ENTRY) continue;   /* the first of all sets what the others, from the second on, count from */
         f->begin_ms = keys[i].store_ms;
         f->begin_offset = keys[i].log_offset;
     }
-}
-
-/* The slots of a page, after all its keys from placed[*i] on; tells each entry what was before it. *i is then behind them. */
-static err_t fill_page(const struct index_file *f, const struct placed *placed, size_t *i, size_t n, uint8_t *page, uint8_t *entries,
-                       int32_t *used_slots)
-{
-    int32_t first = page_of(placed[*i].slot) * SLOTS_OF_PAGE;
-    int32_t slots = f->shape.slots - first < SLOTS_OF_PAGE ? f->shape.slots - first : SLOTS_OF_PAGE;
-    err_t e = read_slots(f, first, slots, page);
-    if (e) return e;
-    for (; *i < n && placed[*i].slot < first + slots; ++*i) {
-        const struct placed *one = &placed[*i];
-        uint8_t *slot = page + (one->slot - first) * INDEX_SLOT_BYTES;
-        int32_t before = older_than(f, (int32_t)get_be32(slot), one->number);
-        *used_slots += !before;
-        put_be32(entries + (size_t)(one->number - f->next) * INDEX_ENTRY_BYTES + 16, (uint32_t)before);
-        put_be32(slot, (uint32_t)one->number);
-    }
-    return NULL;
-}
-
-static err_t chain_entries(struct index_file *f, const struct placed *placed, size_t n, uint8_t *entries)
-{
-    uint8_t page[PAGE_BYTES];
-    err_t e = NULL;
-    for (size_t i = 0; !e && i < n;) e = fill_page(f, placed, &i, n, page, entries, &f->used_slots);
-    return e;
-}
-
-/* Pages of slots that lie side by side, for one write. */
-struct slot_run {
-    uint8_t bytes[PAGES_OF_RUN * PAGE_BYTES];
-    int32_t page; /* the first one */
-    int32_t pages;
-};
-
-static err_t write_run(struct index_file *f, struct slot_run *run)
-{
-    int64_t first = (int64_t)run->page * SLOTS_OF_PAGE, end = first + (int64_t)run->pages * SLOTS_OF_PAGE;
-    if (end > f->shape.slots) end = f->shape.slots;
-    err_t e = file_write_at(f->file, slot_at(first), run->bytes, (size_t)(end - first) * INDEX_SLOT_BYTES);
-    for (int32_t i = run->page; !e && i < run->page + run->pages; i++) f->written[i / 8] |= (uint8_t)(1u << i % 8);
-    run->pages = 0;
-    return e;
-}
-
-static err_t write_slots(struct index_file *f, const struct placed *placed, size_t n, uint8_t *entries)
-{
-    struct slot_run run;
-    int32_t ignored = 0;
-    run.pages = 0;
-    for (size_t i = 0; i < n;) {
-        if (!run.pages) run.page = page_of(placed[i].slot);
-        err_t e = fill_page(f, placed, &i, n, run.bytes + run.pages * PAGE_BYTES, entries, &ignored);
-        if (e) return e;
-        run.pages++;
-        if (i < n && run.pages < PAGES_OF_RUN && page_of(placed[i].slot) == run.page + run.pages) continue;
-        e = write_run(f, &run);
-        if (e) return e;
-    }
-    return NULL;
+    f->used_slots += newly_used;
 }
 
 /* Entries first, then the slots that name them, then the header that counts them. */
@@ -283,20 +265,26 @@ err_t index_file_add(struct index_file *f, const struct index_key *keys, size_t 
     assert(n <= index_file_room(f));
     if (!n) return NULL;
     struct index_file before = *f;
-    struct placed *placed = place_keys(f, keys, n);
+    struct slot_pages slots;
     uint8_t *entries = must_alloc(n * INDEX_ENTRY_BYTES);
-    encode_entries(f, keys, n, entries);
-    err_t e = chain_entries(f, placed, n, entries);
+    err_t e = slot_pages_read(f, keys, n, &slots);
+    if (!e) chain_entries(f, keys, n, &slots, entries);
     if (!e) e = file_write_at(f->file, entry_at(f->shape, f->next), entries, n * INDEX_ENTRY_BYTES);
-    if (!e) e = write_slots(f, placed, n, entries);
+    if (!e) e = slot_pages_write(f, &slots);
     f->next += (int32_t)n;
     f->end_ms = keys[n - 1].store_ms;
     f->end_offset = keys[n - 1].log_offset;
     if (!e) e = write_header(f);
     if (e) *f = before;
     free(entries);
-    free(placed);
+    slot_pages_done(&slots);
     return e;
+}
+
+void index_file_evict(struct index_file *f, int32_t entries)
+{
+    int64_t from = entry_at(f->shape, f->next > entries ? f->next - entries : 0);
+    file_evict(f->file, f->bytes, from, entry_at(f->shape, f->next) - from);
 }
 
 /* --- repair --- */

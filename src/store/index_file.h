@@ -64,6 +64,8 @@ size_t index_file_room(const struct index_file *f);
 /* Adds keys in the order of the log; n is at most the room. A kill in between loses nothing: adding the same keys again after it
  * gives the same file. */
 err_t index_file_add(struct index_file *f, const struct index_key *keys, size_t n) MUST_CHECK;
+/* The newest entries, so many of them, leave memory (file_evict). Thread: worker. */
+void index_file_evict(struct index_file *f, int32_t entries);
 
 /* Where the record of an entry lies. */
 static inline int64_t index_file_offset(const struct index_file *f, int32_t number)

@@ -298,7 +298,7 @@ static struct index *empty_index(struct fake_tasks *tasks, const char *folder)
 static void note(struct index *ix, int64_t log_offset)
 {
     struct message m = {.topic = SLICE("T"), .unique_key = SLICE("U"), .keys_known = true};
-    index_note(ix, &m, log_offset, 5000);
+    index_note(ix, &m, &(struct appended){.log_offset = log_offset, .store_ms = 5000}, 1);
     index_advance(ix, log_offset + 100);
 }
 
@@ -320,6 +320,30 @@ TEST(index, messages_that_come_while_keys_are_written_wait_for_others)
     EXPECT_EQ(fake_tasks_run_work(&tasks), 1);
     EXPECT_EQ(index_state(ix).newest_offset, 200);
     EXPECT_EQ(tasks.jobs_given, 2);
+    index_free(ix);
+    fake_tasks_done(&tasks);
+    test_folder_remove(folder);
+}
+
+static void answered(struct index_query *q) { (void)q; }
+
+TEST(index, keys_of_a_burst_are_found_after_their_entries_were_evicted)
+{
+    enum { KEYS = 70000 };
+    struct fake_tasks tasks;
+    char *folder = test_folder();
+    fake_tasks_init(&tasks, 1764460800000);
+    struct index_options o = {
+        .fs = fs_real(), .tasks = &tasks.tasks, .folder = folder, .shape = {7, 2 * KEYS}, .evicts = true, .read = nothing_to_read};
+    struct index *ix = index_new(&o, 0, 0);
+    for (int64_t end = KEYS; end <= 3 * KEYS; end += KEYS) {   /* the second job begins another file */
+        struct index_query q = {.hash = index_hash(SLICE("T"), SLICE("U")), .end_ms = INT64_MAX, .max = 3, .done = answered};
+        for (int64_t i = end - KEYS; i < end; i++) note(ix, i * 100);
+        index_find(ix, &q);
+        fake_tasks_settle(&tasks);
+        EXPECT_EQ(q.count, 3);
+        EXPECT_EQ(q.found[2], (end - 3) * 100);
+    }
     index_free(ix);
     fake_tasks_done(&tasks);
     test_folder_remove(folder);

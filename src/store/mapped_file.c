@@ -217,6 +217,7 @@ void mapped_files_seal(struct mapped_files *m, int64_t end)
 struct mapped_file *mapped_files_at(const struct mapped_files *m, int64_t position)
 {
     if (!m->count || position < m->all[0]->start) return NULL;
-    size_t i = (size_t)((position - m->all[0]->start) / m->file_bytes);
-    return i < m->count ? m->all[i] : NULL;
+    struct mapped_file *last = m->all[m->count - 1];
+    if (position >= last->start) return position < mapped_file_end(last) ? last : NULL;   /* most are there: no division */
+    return m->all[(position - m->all[0]->start) / m->file_bytes];
 }

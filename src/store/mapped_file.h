@@ -20,6 +20,7 @@ struct mapped_file {
     int64_t start;
     int64_t size;
     uint32_t pins;
+    uint32_t readers;        /* of these pins, those of records that the log has handed out */
     bool dropped;
     bool scrubbed;           /* what an earlier run left in it has been compared with its checksums; what did not agree is known */
 };

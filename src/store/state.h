@@ -5,6 +5,7 @@
 #define SKYLARK_STORE_STATE_H
 
 #include "codec/checkpoint.h"
+#include "store/burst.h"
 #include "store/cold.h"
 #include "store/commit_log.h"
 #include "store/deleted_topics.h"
@@ -147,6 +148,7 @@ struct store {
     struct queues queues;
     struct deleted_topics deleted_topics;
     struct cold cold;
+    struct burst burst;
     struct index *index;         /* NULL: there is none */
     struct compaction *compaction;   /* NULL: topics are not compacted */
     struct checkpoint checkpoint;

@@ -127,7 +127,7 @@ void store_job_ended(void *store)
     struct store *s = store;
     bool compaction_idle = !s->compaction || compaction_is_idle(s->compaction);
     bool idle = flush_is_idle(s) && clean_is_idle(s) && cold_is_idle(&s->cold) && scrub_is_idle(&s->scrub) && compaction_idle;
-    if (s->closed && !s->index && idle) store_free(s);
+    if (s->closed && !s->index && idle && burst_is_idle(&s->burst)) store_free(s);
 }
 
 static err_t take_lock(struct store *s)
@@ -247,6 +247,7 @@ err_t store_open(const struct store_options *options, struct fs *fs, struct task
     s->cold.waits = false;
     if (options->index) s->index = find_index_new(s);
     scrub_begin(&s->scrub, tasks, &s->log, options->scrub_bytes_per_second, store_job_ended, s);
+    burst_init(&s->burst, tasks, &s->log, options->burst_cache_bytes, store_job_ended, s);
     tasks_on_turn_end(tasks, &s->turn_end);
     flush_arm(s);
     clean_start(s);
@@ -342,13 +343,13 @@ static err_t check_message(const struct store *s, const struct message *m, bool 
     return is_batch(m) ? check_batch(m) : NULL;
 }
 
-static err_t check_all(const struct store *s, const struct message *m, size_t count, bool known, size_t *bytes)
+HOT_PATH static err_t check_all(const struct store *s, const struct message *m, size_t count, bool known, size_t *bytes)
 {
     size_t sum = 0;
     for (size_t i = 0; i < count; i++) {
         err_t e = check_message(s, &m[i], known);
         if (e) return e;
-        assert(m[i].queue_id == m[0].queue_id && slice_eq(m[i].topic, m[0].topic));
+        assert(m[i].queue_id == m[0].queue_id && (m[i].topic.p == m[0].topic.p || slice_eq(m[i].topic, m[0].topic)));
         size_t size = record_size(&m[i], &s->options.store_host) + (is_batch(&m[i]) ? INNER_BASE_BYTES : 0);
         if (s->compaction) e = compaction_check_size(s->compaction, m[i].topic, m[i].queue_id, size);
         if (e) return e;
@@ -374,7 +375,7 @@ static struct slice with_base(struct store *s, struct slice properties, int64_t 
     return buf_slice(&s->scratch);
 }
 
-static void append_record(struct store *s, struct consume_queue *q, const struct message *m, struct appended *out)
+HOT_PATH static void append_record(struct store *s, struct consume_queue *q, const struct message *m, struct appended *out)
 {
     bool queued = has_queue_entry(m);
     struct record_place place = {
@@ -393,7 +394,6 @@ static void append_record(struct store *s, struct consume_queue *q, const struct
         q->next += count;
         if (s->options.lmq && m->further_queues.n) lmq_append(s, m->further_queues, &own);
     }
-    if (s->index) index_note(s->index, m, place.log_offset, place.store_ms);
     *out = (struct appended){place.log_offset, place.queue_offset, place.store_ms, (int32_t)size};
     s->counts.messages += (uint64_t)count;
     s->counts.bytes += size;
@@ -401,13 +401,13 @@ static void append_record(struct store *s, struct consume_queue *q, const struct
 
 static void append_one(struct store *s, struct consume_queue *q, const struct message *m, struct appended *out)
 {
-    if (!is_batch(m)) {
-        append_record(s, q, m, out);
-        return;
+    struct message batch;
+    if (is_batch(m)) {
+        batch = *m;
+        batch.properties = with_base(s, m->properties, q->next);
+        m = &batch;
     }
-    struct message batch = *m;
-    batch.properties = with_base(s, m->properties, q->next);
-    append_record(s, q, &batch, out);
+    append_record(s, q, m, out);
 }
 
 /* Who waits for the disk is answered with the records' visibility, the others when they are written. */
@@ -456,6 +456,7 @@ err_t store_append(struct store *s, const struct message *m, size_t count, bool 
     struct consume_queue *q = queue_for(s, m, known);
     s->last_ms = tasks_wall_ms(s->tasks);
     for (size_t i = 0; i < count; i++) append_one(s, q, &m[i], &out[i]);
+    if (s->index) index_note(s->index, m, out, count);
     remember_append(s, wait_sync, done, ctx);
     return NULL;
 }

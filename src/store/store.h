@@ -51,6 +51,7 @@ struct store_options {
     int64_t queue_flush_interval_ms;/* flushIntervalConsumeQueue, 1000 */
     int32_t max_message_bytes;      /* maxMessageSize, 4 MiB: of one body */
     int64_t scrub_bytes_per_second; /* scrubBytesPerSecond: of what an earlier run left, looked through after the start; 0: never */
+    int64_t burst_cache_bytes;      /* burstCacheBytes, 256 MiB: of a burst of writes so much stays in memory; 0: all */
     int32_t recent_percent;         /* accessMessageInMemoryMaxRatio, 40: of the machine's memory, full of recent messages */
     struct addr store_host;         /* advertised address, goes into every record */
     bool index;                     /* messageIndexEnable: records can be found by key */

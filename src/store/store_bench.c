@@ -14,6 +14,7 @@
 #include <time.h>
 
 enum { GROUP = 512, BODY = 1024, QUEUES = 8, BLOCK_BYTES = 64 << 10, WARM_BYTES = 512 << 20 };
+enum { PASS_BYTES = WARM_BYTES / 2 - (4 << 20) };   /* then the store makes its next file */
 
 static double seconds(clockid_t clock)
 {
@@ -29,6 +30,13 @@ static void cpu_seconds(double *own, double *kernel)
     getrusage(RUSAGE_SELF, &u);
     *own = (double)u.ru_utime.tv_sec + (double)u.ru_utime.tv_usec / 1e6;
     *kernel = (double)u.ru_stime.tv_sec + (double)u.ru_stime.tv_usec / 1e6;
+}
+
+static void must(err_t e)
+{
+    if (!e) return;
+    fprintf(stderr, "%s\n", err_text(e));
+    exit(1);
 }
 
 static void done(void *ctx, err_t e)
@@ -117,26 +125,26 @@ static int measure(const char *folder, bool sync_flush, int group, double wall_s
     return 0;
 }
 
-/* Blocks of 64 KiB over and over into one file that is in memory: bytes a second of wall time. */
-static double raw_writes(const char *path, double wall_seconds)
+/* Blocks of 64 KiB over as much of the file as warm_appends() fills: bytes a second of wall time. */
+static double raw_pass(struct file *f)
 {
     static uint8_t block[BLOCK_BYTES];
-    struct file *f;
-    double begin, wall = 0;
-    int64_t bytes = 0;
     memset(block, 'x', sizeof block);
-    err_t e = fs_open(fs_real(), path, FILE_CREATE, &f);
-    if (!e) e = fill_file(f);
-    begin = seconds(CLOCK_MONOTONIC);
-    while (!e && (wall = seconds(CLOCK_MONOTONIC) - begin) < wall_seconds) {
-        e = file_write_at(f, bytes % WARM_BYTES, block, BLOCK_BYTES);
-        bytes += BLOCK_BYTES;
-    }
-    err_free(e);
+    double begin = seconds(CLOCK_MONOTONIC);
+    for (int64_t at = 0; at < PASS_BYTES; at += BLOCK_BYTES) must(file_write_at(f, at, block, BLOCK_BYTES));
+    return PASS_BYTES / (seconds(CLOCK_MONOTONIC) - begin);
+}
+
+/* Into a file that is in memory and synced, as that of the appends is; then again, when the kernel need not mark a page as dirty. */
+static void raw_writes(const char *path, double *out_first, double *out_again)
+{
+    struct file *f;
+    must(fs_open(fs_real(), path, FILE_CREATE, &f));
+    must(fill_file(f));
+    *out_first = raw_pass(f);
+    *out_again = raw_pass(f);
     file_close(f);
-    e = fs_remove(fs_real(), path);
-    err_free(e);
-    return (double)bytes / wall;
+    must(fs_remove(fs_real(), path));
 }
 
 /* A new store whose log file is there already, as zeros, and in memory; appended to until it is nearly full. */
@@ -159,12 +167,9 @@ static double warm_appends(const char *folder, int group)
     file_close(f);
     fake_tasks_init(&tasks, 1700000000000);
     if (!e) e = store_open(&o, fs_real(), &tasks.tasks, &s);
-    if (e) {
-        fprintf(stderr, "%s\n", err_text(e));
-        exit(1);
-    }
+    must(e);
     double begin = seconds(CLOCK_MONOTONIC);
-    while (bytes < WARM_BYTES / 2 - (4 << 20)) bytes += turn_of_appends(s, &tasks, group, &answered);   /* then the next file is made */
+    while (bytes < PASS_BYTES) bytes += turn_of_appends(s, &tasks, group, &answered);
     double wall = seconds(CLOCK_MONOTONIC) - begin;
     err_free(store_close(s));
     fake_tasks_done(&tasks);
@@ -179,21 +184,26 @@ static int by_size(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-/* The append path beside raw writes, by turns. */
-static void compare_with_raw(const char *folder, double wall_seconds)
+static double median(double *values, size_t count)
 {
-    enum { ROUNDS = 5 };
-    double raw[ROUNDS], store[ROUNDS];
+    qsort(values, count, sizeof *values, by_size);
+    return values[count / 2];
+}
+
+/* The append path beside raw writes, by turns. */
+static void compare_with_raw(const char *folder)
+{
+    enum { ROUNDS = 7 };
+    double firsts[ROUNDS], agains[ROUNDS], stores[ROUNDS];
     char path[1024];
     snprintf(path, sizeof path, "%s.raw", folder);
     for (int i = 0; i < ROUNDS; i++) {
-        raw[i] = raw_writes(path, wall_seconds / ROUNDS);
-        store[i] = warm_appends(folder, GROUP);
+        raw_writes(path, &firsts[i], &agains[i]);
+        stores[i] = warm_appends(folder, GROUP);
     }
-    qsort(raw, ROUNDS, sizeof *raw, by_size);
-    qsort(store, ROUNDS, sizeof *store, by_size);
-    printf("into files in memory, median of %d: raw writes of 64 KiB %.0f MB/s; appends %.0f MB/s, %.0f %%\n", ROUNDS, raw[ROUNDS / 2] / 1e6,
-           store[ROUNDS / 2] / 1e6, 100 * store[ROUNDS / 2] / raw[ROUNDS / 2]);
+    double first = median(firsts, ROUNDS), again = median(agains, ROUNDS), store = median(stores, ROUNDS);
+    printf("into files in memory, median of %d: appends %.0f MB/s; raw writes of 64 KiB %.0f MB/s: %.0f %%; over dirty pages %.0f MB/s: %.0f %%\n",
+           ROUNDS, store / 1e6, first / 1e6, 100 * store / first, again / 1e6, 100 * store / again);
 }
 
 int main(int argc, char **argv)
@@ -206,7 +216,7 @@ int main(int argc, char **argv)
     log_set_level(LOG_WARN);
     static const int groups[] = {1, 64, GROUP};
     int failed = 0;
-    compare_with_raw(argv[1], wall);
+    compare_with_raw(argv[1]);
     for (size_t i = 0; i < 3; i++)
         for (int sync_flush = 0; sync_flush < 2; sync_flush++) failed |= measure(argv[1], sync_flush, groups[i], wall);
     return failed;

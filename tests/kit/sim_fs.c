@@ -136,9 +136,9 @@ static void warm(struct node *n, int64_t from, int64_t to)
 }
 
 /* What is to be written yet stays in memory. What the kernel takes for written, and is not, comes back as it is on the disk. */
-static void evict(struct node *n)
+static void evict(struct node *n, int64_t first_block, int64_t end_block)
 {
-    for (int64_t b = 0; b < blocks_of(n->size); b++) {
+    for (int64_t b = first_block; b < end_block && b < blocks_of(n->size); b++) {
         if (n->before[b] && n->flags[b] & DOOMED) memcpy(n->bytes + b * BLOCK, n->before[b], BLOCK);
         if (n->before[b] || n->flags[b] & COLD) continue;
         n->flags[b] |= COLD;
@@ -646,12 +646,19 @@ static err_t sim_fetch(struct fs *fs, const uint8_t *p, size_t n, size_t ahead)
     return NULL;
 }
 
+static void sim_evict(struct file *f, const uint8_t *map, int64_t at, int64_t n)
+{
+    (void)map;
+    sim_of(f->fs)->evicted = true;
+    evict(file_of(f)->node, blocks_of(at), (at + n) / BLOCK);
+}
+
 void sim_fs_evict(struct sim_fs *s, const char *folder)
 {
     struct map_entry *e;
     s->evicted = true;
     for (size_t at = 0; (e = map_next(&s->names, &at));)
-        if (slice_starts(e->key, slice_text(folder))) evict(e->value);
+        if (slice_starts(e->key, slice_text(folder))) evict(e->value, 0, INT64_MAX);
 }
 
 void sim_fs_warm(struct sim_fs *s)
@@ -832,7 +839,7 @@ static err_t sim_list(struct fs *fs, const char *path, void (*each)(void *ctx, c
 
 static const struct fs_ops sim_ops = {
     .open = sim_open, .close = sim_close, .write_at = sim_write_at, .read_at = sim_read_at,
-    .read_cached = sim_read_cached, .in_memory = sim_in_memory, .fetch = sim_fetch, .sync = sim_sync,
+    .read_cached = sim_read_cached, .in_memory = sim_in_memory, .fetch = sim_fetch, .evict = sim_evict, .sync = sim_sync,
     .set_size = sim_set_size, .allocate = sim_allocate, .size = sim_size, .map = sim_map, .unmap = sim_unmap,
     .lock = sim_lock, .make_folder = sim_make_folder, .sync_folder = sim_sync_folder,
     .sync_all = sim_sync_all, .used_percent = sim_used_percent, .remove = sim_remove,

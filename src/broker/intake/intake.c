@@ -98,11 +98,11 @@ err_t intake_check_in_batch(const struct known_properties *p)
 
 err_t intake_check_key(const struct topic *topic, const struct known_properties *p)
 {
-    if (slice_trim(p->key_words).n || !topic_is_compacted(topic)) return NULL;
+    if (!topic->compacted || slice_trim(p->key_words).n) return NULL;
     return err_new(ERR_MESSAGE_ILLEGAL, "Required message key is missing");
 }
 
-void intake_trace_fields(void *ctx, struct frame_writer *w)
+HOT_PATH void intake_trace_fields(void *ctx, struct frame_writer *w)
 {
     const struct broker *b = ctx;
     frame_put(w, SLICE("MSG_REGION"), b->region);
@@ -224,7 +224,7 @@ void intake_batch(struct broker *b, const struct call *call, const struct send_h
     intake_keys(p, out);
 }
 
-void intake_message(struct broker *b, const struct call *call, const struct send_header *h, const struct topic *topic,
+HOT_PATH void intake_message(struct broker *b, const struct call *call, const struct send_header *h, const struct topic *topic,
                     const struct known_properties *p, struct message *out, struct slice *unique_key)
 {
     struct buf *text = &b->scratch;

@@ -37,7 +37,7 @@ __attribute__((always_inline)) static inline void take_known(void *ctx, struct s
     if (place) *place = value;   /* of a name that occurs twice the last one counts */
 }
 
-void known_properties_read(struct slice text, struct known_properties *out)
+HOT_PATH void known_properties_read(struct slice text, struct known_properties *out)
 {
     *out = (struct known_properties){.tags = {NULL, 0}};
     properties_each(text, take_known, out);

@@ -15,7 +15,7 @@
 
 #include <stdlib.h>
 
-enum { UNIQUE_KEY_MAX = 64, BATCH_MESSAGES_MAX = 65536 };
+enum { UNIQUE_KEY_MAX = 64, BATCH_MESSAGES_USUAL = 64, BATCH_MESSAGES_MAX = 65536 };
 
 /* A message that waits to be as durable as asked. */
 struct pending_send {
@@ -46,7 +46,7 @@ static void note_refused(struct broker *b, const struct call *call, struct slice
     refusals_add(&b->refusals, tasks_wall_ms(b->tasks), topic, addr_format(rpc_conn_remote(call->conn), client), err_response(e), err_text(e));
 }
 
-static void send_reply(struct pending_send *p, int32_t code, const char *remark)
+HOT_PATH static void send_reply(struct pending_send *p, int32_t code, const char *remark)
 {
     char id[MESSAGE_ID_TEXT];
     struct slice ids = buf_slice(&p->batch_ids);
@@ -107,7 +107,7 @@ static void put_recall_handle(struct broker *b, const struct message *m, struct 
 }
 
 /* What the topic took, for tools. */
-static void count_put(struct broker *b, struct slice topic, const struct known_properties *known, int64_t messages, int64_t bytes)
+HOT_PATH static void count_put(struct broker *b, struct slice topic, const struct known_properties *known, int64_t messages, int64_t bytes)
 {
     traffic_in(b, topic, traffic_type(known), messages, bytes);
     stats_add(&b->stats, TOPIC_PUT_NUMS, topic, messages);
@@ -146,24 +146,20 @@ static err_t send_one(struct broker *b, struct call *call, const struct send_hea
 /* --- batches --- */
 
 /* The messages of a batch body, each with its own flag, body and properties. */
-static err_t read_batch(struct call *call, const struct send_header *h, const struct topic *topic, struct buf *messages)
+HOT_PATH static err_t read_batch(struct call *call, const struct send_header *h, const struct topic *topic, struct buf *messages)
 {
     struct slice rest = call->body;
-    struct message common, one;
+    struct message m;
     bool broken;
-    intake_common(call, h, topic, &common);
-    while (batch_next(&rest, &one, &broken)) {
+    intake_common(call, h, topic, &m);
+    while (batch_next(&rest, &m, &broken)) {
         struct known_properties known;
-        known_properties_read(one.properties, &known);
-        err_t e = intake_check(h, &known, one.body);
+        known_properties_read(m.properties, &known);
+        err_t e = intake_check(h, &known, m.body);
         if (!e) e = intake_check_in_batch(&known);
         if (!e) e = intake_check_key(topic, &known);
         if (!e && intake_is_half(h, &known)) e = err_new(ERR_MESSAGE_ILLEGAL, "a batch cannot hold prepared messages");
         if (e) return e;
-        struct message m = common;
-        m.flag = one.flag;
-        m.body = one.body;
-        m.properties = one.properties;
         intake_keys(&known, &m);
         m.further_queues = (struct slice){NULL, 0};   /* as with the original: single messages alone go there */
         if (messages->n / sizeof m == BATCH_MESSAGES_MAX)
@@ -174,13 +170,14 @@ static err_t read_batch(struct call *call, const struct send_header *h, const st
     return messages->n ? NULL : err_new(ERR_MESSAGE_ILLEGAL, "a batch without messages");
 }
 
-static void put_batch_ids(struct pending_send *p, const struct appended *appended, size_t count)
+HOT_PATH static void put_batch_ids(struct pending_send *p, const struct appended *appended, size_t count)
 {
     char id[MESSAGE_ID_TEXT];
-    for (size_t i = 0; i < count; i++) {
-        if (i) buf_put_u8(&p->batch_ids, ',');
-        buf_put(&p->batch_ids, id, offset_id_format(&p->broker->advertised, appended[i].log_offset, id));
-    }
+    size_t n = offset_id_format(&p->broker->advertised, 0, id);
+    char *to = (char *)buf_take(&p->batch_ids, count * (n + 1));
+    id[n] = ',';
+    for (size_t i = 0; i < count; i++, to += n + 1) offset_id_move(memcpy(to, id, n + 1), n, appended[i].log_offset);
+    p->batch_ids.n--;   /* no comma behind the last one */
     p->appended = appended[0];
 }
 
@@ -223,6 +220,7 @@ static err_t send_batch(struct broker *b, struct call *call, const struct send_h
     if (topic_name_is_retry(h->topic))
         return err_new(ERR_MESSAGE_ILLEGAL, "batch request does not support retry group %.*s", SLICE_ARG(h->topic));
     struct buf messages = BUF_EMPTY;
+    buf_reserve(&messages, BATCH_MESSAGES_USUAL * sizeof(struct message));
     struct known_properties known;
     known_properties_read(h->properties, &known);
     err_t e = intake_is_half(h, &known) ? err_new(ERR_MESSAGE_ILLEGAL, "a batch cannot be prepared") : read_batch(call, h, topic, &messages);

@@ -1,0 +1,130 @@
+/* burst_test.c - what of a burst stays in memory (S17). The disk of these tests kills whoever touches what was evicted. */
+#include "store/store_fixture.h"
+
+#include <stdio.h>
+
+enum { KEEP_BYTES = 64 << 10, BODY_BYTES = 1000, FAST_MS = 1, SLOW_MS = 200 };
+
+/* Valid until the next call. */
+static const char *body_of(int64_t offset)
+{
+    static char body[BODY_BYTES + 1];
+    snprintf(body, sizeof body, "%0*d", BODY_BYTES, (int)offset);
+    return body;
+}
+
+static struct store_fixture *opened(int64_t keep_bytes, bool sync_flush)
+{
+    struct store_fixture *f = store_fixture_new(1);
+    f->options.log_file_bytes = 256 << 10;
+    f->options.burst_cache_bytes = keep_bytes;
+    f->options.sync_flush = sync_flush;
+    store_fixture_open(f);
+    return f;
+}
+
+static void write_messages(struct store_fixture *f, int count, int64_t pause_ms)
+{
+    for (int i = 0; i < count; i++) {
+        store_fixture_append(f, "T", 0, body_of(f->stored));
+        fake_tasks_settle(&f->tasks);
+        fake_tasks_advance(&f->tasks, pause_ms);
+    }
+}
+
+/* How many messages of [first, end) are in memory. Asking for their times makes nobody a reader. */
+static int64_t in_memory(struct store_fixture *f, int64_t first, int64_t end)
+{
+    int64_t count = 0;
+    for (int64_t offset = first; offset < end; offset++) {
+        count += store_time_of(f->store, SLICE("T"), 0, offset) >= 0;
+        store_forget_cold(f->store);
+    }
+    return count;
+}
+
+TEST(burst, its_newest_part_stays_in_memory_and_the_rest_is_read_from_the_disk)
+{
+    for (int sync_flush = 0; sync_flush < 2; sync_flush++) {
+        struct store_fixture *f = opened(KEEP_BYTES, sync_flush);
+        write_messages(f, 450, FAST_MS);   /* two files, and less than flushIntervalCommitLog */
+        EXPECT_EQ(in_memory(f, 0, 370), 0);
+        EXPECT_EQ(in_memory(f, 400, 450), 50);
+        for (int i = 0; i < 450; i++) store_fixture_expect(f, "T", 0, i, body_of(i));
+        store_fixture_free(f);
+    }
+}
+
+TEST(burst, nothing_is_evicted_when_it_is_turned_off)
+{
+    struct store_fixture *f = opened(0, true);
+    write_messages(f, 300, FAST_MS);
+    EXPECT_EQ(in_memory(f, 0, 300), 300);
+    store_fixture_free(f);
+}
+
+TEST(burst, what_came_slowly_stays_also_when_a_burst_follows)
+{
+    struct store_fixture *f = opened(KEEP_BYTES, true);
+    write_messages(f, 200, SLOW_MS);
+    write_messages(f, 300, FAST_MS);
+    EXPECT_EQ(in_memory(f, 0, 190), 190);
+    EXPECT_EQ(in_memory(f, 210, 400), 0);
+    store_fixture_free(f);
+}
+
+TEST(burst, a_reader_who_keeps_up_never_waits_for_the_disk_and_does_not_end_it)
+{
+    struct store_fixture *f = opened(KEEP_BYTES, true);
+    write_messages(f, 10, FAST_MS);
+    for (int i = 0; i < 300; i++) {
+        write_messages(f, 1, FAST_MS);
+        store_fixture_expect(f, "T", 0, i, body_of(i));
+    }
+    EXPECT_EQ(f->fetches, 0);
+    EXPECT_EQ(in_memory(f, 0, 200), 0);
+    store_fixture_free(f);
+}
+
+TEST(burst, a_reader_who_falls_behind_finds_everything_in_memory_until_he_is_gone)
+{
+    struct store_fixture *f = opened(KEEP_BYTES, true);
+    for (int i = 0; i < 100; i++) {
+        write_messages(f, 4, FAST_MS);
+        store_fixture_expect(f, "T", 0, i, body_of(i));
+    }
+    EXPECT_EQ(f->fetches, 0);
+    write_messages(f, 400, 50);   /* still a burst, of twenty seconds */
+    EXPECT_EQ(in_memory(f, 0, 590), 590);
+    EXPECT_EQ(in_memory(f, 610, 700), 0);
+    store_fixture_free(f);
+}
+
+TEST(burst, what_a_slow_client_still_holds_is_not_evicted)
+{
+    struct store_fixture *f = opened(KEEP_BYTES, true);
+    struct pinned held;
+    write_messages(f, 1, FAST_MS);
+    EXPECT_OK(store_record_at(f->store, 0, &held));
+    write_messages(f, 200, FAST_MS);
+    EXPECT_EQ(in_memory(f, 0, 100), 100);
+    pin_release(&held);
+    write_messages(f, 1, FAST_MS);
+    EXPECT_EQ(in_memory(f, 0, 100), 0);
+    store_fixture_free(f);
+}
+
+TEST(burst, a_store_may_be_closed_at_any_moment_of_it)
+{
+    for (int count = 60; count < 80; count++) {
+        struct store_fixture *f = opened(KEEP_BYTES, false);
+        write_messages(f, count, FAST_MS);
+        store_fixture_append(f, "T", 0, body_of(count));
+        fake_tasks_turn(&f->tasks);   /* jobs are given away, and have not run */
+        store_fixture_close(f);
+        sim_fs_warm(f->disk);
+        store_fixture_open(f);
+        store_fixture_expect(f, "T", 0, count, body_of(count));
+        store_fixture_free(f);
+    }
+}
