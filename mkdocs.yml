@@ -8,6 +8,8 @@ theme:
 strict: true
 exclude_docs: |
   decisions/README.md
+hooks:
+  - tools/site_examples.py
 nav:
   - Quick start: quick-start.md
   - Coming from the Java broker: migration.md
@@ -17,6 +19,8 @@ nav:
   - Commands: reference/admin.md
   - Performance: performance.md
   - Client library: c-client.md
+  - Client tutorial: c-tutorial.md
+  - Client examples: c-examples.md
   - Status: status.md
   - Differences to the original: differences.md
   - How it is built:

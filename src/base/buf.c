@@ -3,18 +3,49 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
-static void *checked(void *p)
+enum { MEMORY_TRIES = 100, MEMORY_PAUSE_NS = 10000000 };
+
+/* The one place where a loop may sleep: all else that it could do is to end the process. */
+__attribute__((cold)) void memory_wait(int *tries)
 {
-    if (p) return p;
-    fputs("skylark: out of memory\n", stderr);
-    abort();
+    if (++*tries > MEMORY_TRIES) {
+        fputs("skylark: out of memory\n", stderr);
+        abort();
+    }
+    nanosleep(&(struct timespec){0, MEMORY_PAUSE_NS}, NULL);
 }
 
-void *must_alloc(size_t n) { return checked(malloc(n ? n : 1)); }
-void *must_zero(size_t n) { return checked(calloc(1, n ? n : 1)); }
-char *must_strdup(const char *text) { return checked(strdup(text)); }
-char *must_dup(struct slice s) { return checked(slice_dup(s)); }
+void *must_alloc(size_t n)
+{
+    void *p;
+    for (int tries = 0; !(p = malloc(n ? n : 1));) memory_wait(&tries);
+    return p;
+}
+
+void *must_zero(size_t n)
+{
+    void *p;
+    for (int tries = 0; !(p = calloc(1, n ? n : 1));) memory_wait(&tries);
+    return p;
+}
+
+void *must_realloc(void *old, size_t n)
+{
+    void *p;
+    for (int tries = 0; !(p = realloc(old, n ? n : 1));) memory_wait(&tries);
+    return p;
+}
+
+char *must_dup(struct slice s)
+{
+    char *p;
+    for (int tries = 0; !(p = slice_dup(s));) memory_wait(&tries);
+    return p;
+}
+
+char *must_strdup(const char *text) { return must_dup(slice_text(text)); }
 
 void buf_done(struct buf *b)
 {
@@ -27,7 +58,7 @@ __attribute__((noinline)) void buf_reserve(struct buf *b, size_t more)
     if (b->cap - b->n >= more) return;
     size_t cap = b->cap ? b->cap * 2 : 256;
     if (cap - b->n < more) cap = b->n + more;
-    b->p = checked(realloc(b->p, cap));
+    b->p = must_realloc(b->p, cap);
     b->cap = cap;
 }
 

@@ -47,7 +47,11 @@ static inline void buf_put_counted(struct buf *b, struct slice s)
     buf_put_slice(b, s);
 }
 
-/* malloc, calloc and strdup that end the process when memory is short. */
+/* After an allocation failed: gives other threads 10 ms to free something. When that has not helped for a second, ends the
+ * process with one line. *tries starts at 0. */
+void memory_wait(int *tries);
+/* realloc, malloc, calloc and strdup that try until they succeed, by memory_wait(). */
+void *must_realloc(void *old, size_t n);
 void *must_alloc(size_t n);
 void *must_zero(size_t n);
 char *must_strdup(const char *text);

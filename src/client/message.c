@@ -232,6 +232,11 @@ void message_open(struct sky_message *m)
     struct buf opened = BUF_EMPTY;
     if (!(m->arrival->sys_flag & SYS_FLAG_COMPRESSED)) return;
     err_t e = unpack(m->arrival->sys_flag, buf_slice(&m->body), &opened);
+    for (int tries = 0; e && err_code(e) == ERR_OUT_OF_MEMORY;) { /* no fault of the body, which must not be handed over packed */
+        err_free(e);
+        memory_wait(&tries);
+        e = unpack(m->arrival->sys_flag, buf_slice(&m->body), &opened);
+    }
     m->arrival->sys_flag &= ~SYS_FLAG_COMPRESSED;
     if (e) {
         log_warn("message.not_opened id=%s why=\"%s\"", m->arrival->id, err_text(e));

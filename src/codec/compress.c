@@ -16,8 +16,9 @@ int compress_level_max(enum compression kind)
 
 static size_t write_zlib(int level, struct slice body, struct buf *out)
 {
-    struct libdeflate_compressor *c = libdeflate_alloc_compressor(level);
-    if (!c) return 0;
+    struct libdeflate_compressor *c;
+    if (level < 0 || level > 12) return 0;
+    for (int tries = 0; !(c = libdeflate_alloc_compressor(level));) memory_wait(&tries);
     size_t room = libdeflate_zlib_compress_bound(c, body.n);
     buf_reserve(out, room);
     size_t n = libdeflate_zlib_compress(c, body.p, body.n, out->p + out->n, room);

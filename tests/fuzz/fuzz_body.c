@@ -1,6 +1,7 @@
 /* Every JSON body and configuration file that is read by rows. What decodes, encodes; and that decodes again. */
 #include "fuzz/fuzz.h"
 
+#include "codec/body_assignment.h"
 #include "codec/body_batch_ack.h"
 #include "codec/body_connection.h"
 #include "codec/body_group_config.h"
@@ -27,7 +28,7 @@ static const struct bean *const beans[] = {
     &producer_connections_bean, &queue_mapping_bean, &mapped_topic_bean, &host_facts_bean, &register_body_bean, &route_broker_bean, &subscription_bean,
     &topic_config_bean, &topic_config_list_bean, &topic_list_bean, &topic_route_bean, &topic_stats_bean,
     &topic_table_bean, &consumer_status_bean, &time_spans_bean, &broker_progress_bean, &corrections_bean, &group_subscription_bean,
-    &producer_table_bean, &open_transactions_bean, &why_bean, &batch_ack_bean,
+    &producer_table_bean, &open_transactions_bean, &why_bean, &batch_ack_bean, &assignment_list_bean,
     &client_running_bean, &guest_list_bean, &running_info_bean, &consume_result_bean, &lite_subscriptions_bean, &lite_overview_bean, &lite_parent_bean, &lite_topic_info_bean, &lite_client_info_bean, &lite_group_info_bean,
 };
 

@@ -3,6 +3,7 @@
 
 #include "broker/pop/leases.h"
 #include "broker/order/order_file.h"
+#include "codec/popped.h"
 
 static void try_record(enum pop_record_kind kind, struct slice text)
 {
@@ -52,6 +53,16 @@ static void try_order(struct slice text)
     order_empty(&back);
 }
 
+/* What a consumer reads of a pop's reply. */
+static void try_reply(struct slice text)
+{
+    struct pop_reply_header h = {.start_offset_info = text, .order_count_info = text};
+    struct message m = {.properties = text, .log_offset = 7};
+    struct receipt_handle handle;
+    if (popped_handle(&h, SLICE("b"), &m, POP_NORMAL, &handle)) FUZZ_EXPECT(handle.log_offset == 7);
+    popped_times(&h, &m, POP_NORMAL);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     uint8_t *copy = fuzz_copy(p, n);
@@ -61,6 +72,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     try_record(POP_BATCH_ACK, text);
     try_snapshot(text);
     try_order(text);
+    try_reply(text);
     free(copy);
     return 0;
 }

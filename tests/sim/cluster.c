@@ -67,6 +67,8 @@ static void configure_broker(struct server *s)
     set(s, "flushDiskType", s->cluster->sync_flush ? "SYNC_FLUSH" : "ASYNC_FLUSH");
     set(s, "mappedFileSizeCommitLog", "131072");
     set(s, "mappedFileSizeConsumeQueue", "2000");
+    set(s, "maxHashSlotNum", "1000");
+    set(s, "maxIndexNum", "4000");
     set(s, "registerNameServerPeriod", "10000");
 }
 

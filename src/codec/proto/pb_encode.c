@@ -65,8 +65,7 @@ static void put_ref(struct pb_out *o, struct slice bytes)
 {
     if (o->ref_count == o->ref_cap) {
         o->ref_cap = o->ref_cap ? o->ref_cap * 2 : 4;
-        o->refs = realloc(o->refs, o->ref_cap * sizeof *o->refs);
-        if (!o->refs) abort();
+        o->refs = must_realloc(o->refs, o->ref_cap * sizeof *o->refs);
     }
     o->refs[o->ref_count++] = (struct pb_ref){bytes, o->cap - o->at};
     o->ref_bytes += bytes.n;
