@@ -244,6 +244,7 @@ static err_t read_options(struct store_call *c, int argc, char **argv)
     const struct config *f = &c->config;
     c->tools.now_ms = (int64_t)time(NULL) * 1000;
     if (!c->tools.log_folder) c->tools.log_folder = f->store.log_folder;
+    c->tools.read_only_folders = f->store.read_only_folders;
     c->tools.queue_file_entries = (f->store.queue_file_bytes + 19) / 20;
     c->tools.batch_file_entries = (f->store.batch_queue_file_bytes + 45) / 46;
     c->tools.index_slots = f->store.index_slots;

@@ -22,6 +22,7 @@ room(store
     index.c
     index_file.c
     lmq.c
+    log_folders.c
     log_walk.c
     mapped_file.c
     offset_map.c
@@ -33,6 +34,7 @@ room(store
     retention.c
     redispatch.c
     scrub.c
+    segment.c
     spare_file.c
     store.c
     tail.c
@@ -47,6 +49,7 @@ room(store
     golden_test.c
     index_test.c
     lmq_test.c
+    log_folders_test.c
     retention_test.c
     scrub_test.c
     store_fixture.c

@@ -55,7 +55,7 @@ static void begin_job(struct burst *b, struct mapped_file *f, int64_t to)
 {
     struct burst_job *j = &b->job;
     mapped_file_pin(f);
-    segment_path(j->path, b->log->files.folder, f->start);
+    segment_path(j->path, f->folder, f->start);
     j->file = f;
     j->at = b->from - f->start;
     j->bytes = to - b->from;

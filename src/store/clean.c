@@ -28,7 +28,7 @@ static void look(struct cleaning *c)
 {
     int32_t root = 0, log = 0;
     err_t e = fs_used_percent(c->fs, c->root, &root);
-    if (!e) e = fs_used_percent(c->fs, c->log_folder, &log);
+    if (!e) e = log_folders_used(c->log_folders, c->fs, c->rules.force_percent, &log, &c->full_folders);
     c->used_percent = e ? -1 : root > log ? root : log;
     c->used_bytes = fs_used_bytes(c->fs, c->root);
     note(c, e);
@@ -59,7 +59,7 @@ static void remove_paths(struct cleaning *c)
 static struct retention_log log_of(const struct cleaning *c)
 {
     int64_t first = c->removed < c->count ? c->starts[c->removed] : c->log_first + (int64_t)c->removed * c->log_file_bytes;
-    return (struct retention_log){c->log_folder, c->log_file_bytes, first, c->now_ms};
+    return (struct retention_log){c->log_folders, c->log_file_bytes, first, c->now_ms};
 }
 
 /* Whether a file that is old enough holds messages of a topic that is to be kept longer. */
@@ -78,13 +78,13 @@ static void remove_log_files(struct cleaning *c, int64_t written_before_ms)
     for (c->removed = 0; c->removed < c->count; c->removed++) {
         char path[PATH_BYTES];
         struct file_info info;
-        segment_path(path, c->log_folder, c->starts[c->removed]);
+        log_folders_find(c->log_folders, c->fs, c->starts[c->removed], path);
         e = fs_info(c->fs, path, &info);
         if (e || info.modified_ms > written_before_ms) break;
         if (written_before_ms < INT64_MAX && is_kept(c, info.modified_ms, &e)) break;
         e = fs_remove(c->fs, path);
         if (e) break;
-        e = fs_sync_folder(c->fs, c->log_folder);
+        e = log_folders_sync(c->log_folders, c->fs);
         if (!e) continue;
         c->removed++;
         break;
@@ -220,6 +220,7 @@ static void round_done(struct work *w)
     }
     else if (c->right_hour) c->asked = false;   /* nothing old is left; what was asked during a round has the next one */
     retention_apply(&c->retention, &s->queues);
+    s->log.spare.full = c->full_folders;
     tell_crowded(s);
     bool more = follow_log(s) || c->removed || c->paths.n || c->unused.n;
     int64_t wait_ms = more || c->asked ? SOON_MS : c->crowded ? CROWDED_MS : s->options.clean.interval_ms;
@@ -230,7 +231,7 @@ void clean_init(struct store *s)
 {
     s->cleaning = (struct cleaning){
         .work = {.run = run_round, .done = round_done}, .fs = s->fs, .root = s->options.root,
-        .log_folder = s->options.log_folder, .fetch = {.done = on_fetched},
+        .log_folders = &s->log_folders, .fetch = {.done = on_fetched},
     };
     retention_init(&s->cleaning.retention, &s->queues);
     timer_init(&s->cleaning.timer, begin_round, s);

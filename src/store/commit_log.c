@@ -13,12 +13,12 @@ enum {
     BLOCK_BYTES = 64 << 10,         /* see pad_turn() */
 };
 
-err_t commit_log_open(struct commit_log *l, struct fs *fs, struct tasks *tasks, const char *folder, int64_t file_bytes, bool mend,
+err_t commit_log_open(struct commit_log *l, struct fs *fs, struct tasks *tasks, const struct log_folders *folders, int64_t file_bytes, bool mend,
                       void (*ended)(void *ctx), void *ctx)
 {
     *l = (struct commit_log){.written = 0};
-    mapped_files_init(&l->files, fs, folder, file_bytes);
-    spare_file_init(&l->spare, fs, tasks, folder, file_bytes, ended, ctx);
+    mapped_files_init(&l->files, fs, folders, file_bytes);
+    spare_file_init(&l->spare, fs, tasks, folders, file_bytes, ended, ctx);
     return mapped_files_load(&l->files, mend);
 }
 

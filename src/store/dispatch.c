@@ -19,6 +19,7 @@ static void note_arrival(struct store *s, struct consume_queue *q, int64_t first
 static err_t write_queue(struct store *s, struct consume_queue *q)
 {
     int64_t first = consume_queue_max(q);
+    s->unsynced_entry_bytes += (int64_t)q->pending.n;
     err_t e = consume_queue_write(q);
     note_arrival(s, q, first);
     return e;

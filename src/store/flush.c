@@ -6,6 +6,16 @@
 #include <stdlib.h>
 
 enum { PATHS_MAX = 500 };   /* synced one by one */
+enum { PAGE_BYTES = 4096 };
+
+/* Whether a sync is worth it; if so *last_ms is now. */
+static bool is_due(struct store *s, struct flush_least least, int64_t waiting_bytes, int64_t *last_ms)
+{
+    int64_t now_ms = tasks_mono_ms(s->tasks);
+    if (waiting_bytes / PAGE_BYTES < least.pages && now_ms - *last_ms < least.thorough_ms) return false;
+    *last_ms = now_ms;
+    return true;
+}
 
 /* --- the log --- */
 
@@ -21,7 +31,7 @@ static err_t sync_files(const struct log_sync *l)
 {
     err_t e = NULL;
     for (size_t at = 0; at < l->files.n && !e; at += sizeof(struct mapped_file *)) e = file_sync(file_of(l, at)->file);
-    return !e && l->folder ? fs_sync_folder(l->fs, l->folder) : e;
+    return !e && l->folders ? log_folders_sync(l->folders, l->fs) : e;
 }
 
 /* Thread: worker. */
@@ -91,7 +101,7 @@ static void log_sync_begin(struct store *s, struct log_sync *l)
         mapped_file_pin(f);
         buf_put(&l->files, &f, sizeof f);
     }
-    l->folder = s->log.names_unsynced ? s->log.files.folder : NULL;
+    l->folders = s->log.names_unsynced ? &s->log_folders : NULL;
     s->log.names_unsynced = false;
     l->target = s->log.written;
     l->target_ms = s->written_ms;
@@ -182,7 +192,12 @@ void flush_log(struct store *s)
     tasks_work(s->tasks, &l->work);
 }
 
-static void log_timer_fired(void *store) { flush_log(store); }
+static void log_timer_fired(void *store)
+{
+    struct store *s = store;
+    if (is_due(s, s->options.log_least, s->log.written - s->synced, &s->log_flush_ms)) flush_log(s);
+    else flush_arm(s);
+}
 
 /* --- the queues, and the checkpoint --- */
 
@@ -345,6 +360,11 @@ static void queue_timer_fired(void *store)
 {
     struct store *s = store;
     if (s->queue_sync.running || !checkpoint_is_behind(s)) return;
+    if (!s->queues_in_doubt && !is_due(s, s->options.queue_least, s->unsynced_entry_bytes, &s->queue_flush_ms)) {
+        flush_arm(s);
+        return;
+    }
+    s->unsynced_entry_bytes = 0;
     queue_sync_begin(s, &s->queue_sync);
     s->queue_sync.running = true;
     tasks_work(s->tasks, &s->queue_sync.work);
@@ -359,6 +379,7 @@ void flush_init(struct store *s)
         .mono_us = s->options.mono_us};
     s->queue_sync = (struct queue_sync){
         .work = {.run = sync_queues, .done = queues_synced}, .fs = s->fs, .checkpoint_path = s->checkpoint_path};
+    s->log_flush_ms = s->queue_flush_ms = tasks_mono_ms(s->tasks);
     timer_init(&s->log_timer, log_timer_fired, s);
     timer_init(&s->queue_timer, queue_timer_fired, s);
 }

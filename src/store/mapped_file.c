@@ -2,27 +2,11 @@
 
 #include <assert.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
-void segment_path(char out[static PATH_BYTES], const char *folder, int64_t start)
+void mapped_files_init(struct mapped_files *m, struct fs *fs, const struct log_folders *folders, int64_t file_bytes)
 {
-    int n = snprintf(out, PATH_BYTES, "%s/%020" PRId64, folder, start);
-    assert(n < PATH_BYTES);
-}
-
-bool segment_start(const char *name, int64_t *out)
-{
-    struct slice s = slice_text(name);
-    if (s.n != FILE_NAME_DIGITS) return false;
-    for (size_t i = 0; i < s.n; i++)
-        if (s.p[i] < '0' || s.p[i] > '9') return false;
-    return s.p[0] == '0' && slice_to_i64(slice_skip(s, 1), out);   /* 64 bits have at most 19 digits */
-}
-
-void mapped_files_init(struct mapped_files *m, struct fs *fs, const char *folder, int64_t file_bytes)
-{
-    *m = (struct mapped_files){.fs = fs, .folder = must_strdup(folder), .file_bytes = file_bytes};
+    *m = (struct mapped_files){.fs = fs, .folders = folders, .file_bytes = file_bytes};
 }
 
 void mapped_file_free(struct mapped_file *f)
@@ -50,14 +34,13 @@ void mapped_files_done(struct mapped_files *m)
 {
     for (size_t i = 0; i < m->count; i++) drop(m->all[i]);
     free(m->all);
-    free(m->folder);
     *m = (struct mapped_files){.fs = NULL};
 }
 
-static struct mapped_file *wrap(struct file *file, int64_t start, int64_t size, const uint8_t *bytes)
+static struct mapped_file *wrap(struct file *file, const char *folder, int64_t start, int64_t size, const uint8_t *bytes)
 {
     struct mapped_file *f = must_alloc(sizeof *f);
-    *f = (struct mapped_file){.fs = file->fs, .file = file, .bytes = bytes, .start = start, .size = size};
+    *f = (struct mapped_file){.fs = file->fs, .file = file, .folder = folder, .bytes = bytes, .start = start, .size = size};
     return f;
 }
 
@@ -75,7 +58,7 @@ err_t mapped_file_make(struct fs *fs, const char *folder, int64_t start, int64_t
         file_close(file);
         return e;
     }
-    *out = wrap(file, start, size, bytes);
+    *out = wrap(file, folder, start, size, bytes);
     return NULL;
 }
 
@@ -116,10 +99,10 @@ void mapped_files_take(struct mapped_files *m, struct mapped_file *f)
 }
 
 /* A file that is there already. Its name may have survived a power cut and its content not: then it is as if just made. */
-static err_t open_old(struct mapped_files *m, int64_t start, bool too_short)
+static err_t open_old(struct mapped_files *m, const char *folder, int64_t start, bool too_short)
 {
     char path[PATH_BYTES];
-    segment_path(path, m->folder, start);
+    segment_path(path, folder, start);
     struct file *file;
     const uint8_t *bytes;
     err_t e = fs_open(m->fs, path, FILE_WRITE, &file);
@@ -130,20 +113,14 @@ static err_t open_old(struct mapped_files *m, int64_t start, bool too_short)
         file_close(file);
         return e;
     }
-    mapped_files_take(m, wrap(file, start, m->file_bytes, bytes));
+    mapped_files_take(m, wrap(file, folder, start, m->file_bytes, bytes));
     return NULL;
 }
 
-static void collect_start(void *ctx, const char *name)
-{
-    int64_t start;
-    if (segment_start(name, &start)) buf_put(ctx, &start, sizeof start);
-}
-
-static err_t load_one(struct mapped_files *m, int64_t start, bool last, bool mend)
+static err_t load_one(struct mapped_files *m, const char *folder, int64_t start, bool last, bool mend)
 {
     char path[PATH_BYTES];
-    segment_path(path, m->folder, start);
+    segment_path(path, folder, start);
     struct file_info info;
     err_t e = fs_info(m->fs, path, &info);
     if (e) return e;
@@ -154,20 +131,17 @@ static err_t load_one(struct mapped_files *m, int64_t start, bool last, bool men
                        m->file_bytes);
     if (m->count && start != mapped_file_end(mapped_files_last(m)))
         return err_new(ERR_CORRUPT, "the file before %s is missing", path);
-    return open_old(m, start, too_short);
+    return open_old(m, folder, start, too_short);
 }
 
 err_t mapped_files_load(struct mapped_files *m, bool mend)
 {
-    struct buf starts = BUF_EMPTY;
-    err_t e = fs_list(m->fs, m->folder, collect_start, &starts);   /* in order of their names, hence of their numbers */
-    size_t n = starts.n / sizeof(int64_t);
-    for (size_t i = 0; i < n && !e; i++) {
-        int64_t start;
-        memcpy(&start, starts.p + i * sizeof start, sizeof start);
-        e = load_one(m, start, i + 1 == n, mend);
-    }
-    buf_done(&starts);
+    struct buf found = BUF_EMPTY;
+    err_t e = log_folders_list(m->folders, m->fs, true, &found);
+    const struct log_file *all = (const struct log_file *)(const void *)found.p;
+    size_t n = found.n / sizeof *all;
+    for (size_t i = 0; i < n && !e; i++) e = load_one(m, log_folder(m->folders, all[i].folder), all[i].start, i + 1 == n, mend);
+    buf_done(&found);
     return e;
 }
 
@@ -175,7 +149,7 @@ err_t mapped_files_remove_last(struct mapped_files *m)
 {
     struct mapped_file *f = mapped_files_last(m);
     char path[PATH_BYTES];
-    segment_path(path, m->folder, f->start);
+    segment_path(path, f->folder, f->start);
     err_t e = fs_remove(m->fs, path);
     if (e) return e;
     m->count--;

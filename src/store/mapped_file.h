@@ -9,13 +9,12 @@
 
 #include "base/buf.h"
 #include "base/pin.h"
-#include "os/file.h"
-
-enum { FILE_NAME_DIGITS = 20, PATH_BYTES = 1024 };
+#include "store/log_folders.h"
 
 struct mapped_file {
     struct fs *fs;
     struct file *file;       /* NULL once nothing will be written or synced any more */
+    const char *folder;      /* one of its list's; NULL of mapped_file_view() */
     const uint8_t *bytes;
     int64_t start;
     int64_t size;
@@ -27,26 +26,22 @@ struct mapped_file {
 
 struct mapped_files {
     struct fs *fs;
-    char *folder;
+    const struct log_folders *folders;
     int64_t file_bytes;
     struct mapped_file **all;
     size_t count;
     size_t cap;
 };
 
-/* "folder/00000000000000001024" */
-void segment_path(char out[static PATH_BYTES], const char *folder, int64_t start);
-/* Reads a name of 20 digits; false for any other name. */
-bool segment_start(const char *name, int64_t *out);
-
-void mapped_files_init(struct mapped_files *m, struct fs *fs, const char *folder, int64_t file_bytes);
+/* `folders` is borrowed until mapped_files_done(). */
+void mapped_files_init(struct mapped_files *m, struct fs *fs, const struct log_folders *folders, int64_t file_bytes);
 /* Drops every file; the files on disk stay. */
 void mapped_files_done(struct mapped_files *m);
-/* Opens what is in the folder. An empty last file is removed, as the original does. After a bad stop (`mend`) a last file that is
+/* Opens what is in the folders. An empty last file is removed, as the original does. After a bad stop (`mend`) a last file that is
  * too short is one that mapped_files_cut() was at: it is made longer again. */
 err_t mapped_files_load(struct mapped_files *m, bool mend) MUST_CHECK;
 
-/* Makes the file on disk, with its blocks, and maps it. The name is not yet durable. Thread: any. */
+/* Makes the file on disk, with its blocks, and maps it. The name is not yet durable; `folder` stays borrowed. Thread: any. */
 err_t mapped_file_make(struct fs *fs, const char *folder, int64_t start, int64_t size, struct mapped_file **out) MUST_CHECK;
 /* Maps a file that is there, and at least that long, for reading; no handle stays open. Thread: any. */
 err_t mapped_file_view(struct fs *fs, const char *folder, int64_t start, int64_t size, struct mapped_file **out) MUST_CHECK;

@@ -407,7 +407,7 @@ static err_t sync_log(const struct recovery *r)
     bool failed_before = resync_is_marked(r->s);
     err_t e = NULL;
     for (size_t i = files->count; !e && i-- > 0 && mapped_file_end(files->all[i]) > r->from;) e = sync_file(r, files->all[i], failed_before);
-    if (!e) e = fs_sync_folder(r->s->fs, files->folder);
+    if (!e) e = log_folders_sync(files->folders, r->s->fs);
     if (e) resync_mark(r->s);
     else resync_unmark(r->s);
     if (!e) r->log->names_unsynced = false;

@@ -69,7 +69,7 @@ static err_t look_through(const struct resync *r, const struct mapped_file *f, i
 {
     char path[PATH_BYTES];
     struct log_walk walk = {.file = NULL};
-    segment_path(path, r->folder, f->start);
+    segment_path(path, f->folder, f->start);
     err_t e = log_walk_open(&walk, r->fs, path, f->start);
     if (!e) log_walk_go_to(&walk, from);
     for (int64_t at = from; at < to && !e;) {
@@ -101,7 +101,7 @@ static void run(struct work *w)
         e = resync_write_again(f, from, to);
         if (!e) e = look_through(r, f, from, to);
     }
-    if (!e) e = fs_sync_folder(r->fs, r->folder);
+    if (!e) e = log_folders_sync(r->folders, r->fs);
     if (!e) resync_unmark(LIST_OWNER(r, struct store, resync));
     r->e = e;
 }
@@ -125,7 +125,7 @@ void resync_begin(void *store)
         mapped_file_pin(f);
         buf_put(&r->files, &f, sizeof f);
     }
-    r->folder = s->log.files.folder;
+    r->folders = &s->log_folders;
     r->from = s->synced;
     r->to = s->log.written;
     r->running = true;

@@ -148,7 +148,7 @@ static err_t reaches_time(const struct goal *g, struct queue_entry entry, bool *
     *out = false;
     if (entry.log_offset < g->log->first) return NULL;
     int64_t start = entry.log_offset - entry.log_offset % g->log->file_bytes;
-    segment_path(path, g->log->folder, start);
+    log_folders_find(g->log->folders, g->fs, start, path);
     err_t e = fs_open(g->fs, path, FILE_READ, &f);
     if (e) return e;
     e = file_read_at(f, entry.log_offset - start, head, sizeof head, &got);

@@ -8,6 +8,7 @@
 #ifndef SKYLARK_STORE_RETENTION_H
 #define SKYLARK_STORE_RETENTION_H
 
+#include "store/log_folders.h"
 #include "store/queues.h"
 
 struct retention {
@@ -19,7 +20,7 @@ struct retention {
 
 /* What the worker is told of the log. */
 struct retention_log {
-    const char *folder;
+    const struct log_folders *folders;
     int64_t file_bytes;
     int64_t first;               /* what begins before it is gone */
     int64_t now_ms;

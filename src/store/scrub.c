@@ -67,7 +67,7 @@ static bool choose_file(struct scrub *c, int64_t end)
 {
     const struct mapped_file *f = mapped_files_at(&c->log->files, end - 1);
     if (!f) return false;   /* also when the files before it are gone by now: they were too old */
-    segment_path(c->path, c->log->files.folder, f->start);
+    segment_path(c->path, f->folder, f->start);
     c->start = f->start;
     c->end = end;
     c->file_done = false;

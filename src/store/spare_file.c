@@ -1,7 +1,6 @@
 #include "store/spare_file.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 /* Blocks are allocated, not written. Measured (ext4, Linux 6.18; CPU of each write of 1.2 / 70 / 614 KB):
  *   allocated 0.9 / 22 / 167 us, written with zeros before 6.9 / 18 / 117 us, and 20 ms more for each 100 MB written.
@@ -29,25 +28,46 @@ static void made(struct work *w)
     s->ended(s->ctx);
 }
 
-void spare_file_init(struct spare_file *s, struct fs *fs, struct tasks *tasks, const char *folder, int64_t size,
+void spare_file_init(struct spare_file *s, struct fs *fs, struct tasks *tasks, const struct log_folders *folders, int64_t size,
                      void (*ended)(void *ctx), void *ctx)
 {
-    *s = (struct spare_file){.tasks = tasks, .fs = fs, .size = size, .ended = ended, .ctx = ctx};
+    *s = (struct spare_file){.tasks = tasks, .fs = fs, .folders = folders, .size = size, .ended = ended, .ctx = ctx};
     s->work = (struct work){.run = make, .done = made};
-    s->folder = must_strdup(folder);
 }
 
 void spare_file_done(struct spare_file *s)
 {
     assert(!s->running);
     mapped_file_free(s->made);
-    free(s->folder);
     *s = (struct spare_file){.fs = NULL};
+}
+
+/* Chosen once for a file: worker and loop must not make it in two places. */
+static const char *folder_for(struct spare_file *s, int64_t start)
+{
+    if (s->folder && s->start == start) return s->folder;
+    return log_folders_choose(s->folders, (uint64_t)(start / s->size) + s->failures, s->full);
+}
+
+/* The next try goes to another disk, unless something of this one stays behind. */
+static void give_up_folder(struct spare_file *s, const char *folder, int64_t start)
+{
+    char path[PATH_BYTES];
+    if (s->folders->count == 1 || (s->running && s->start == start)) return;
+    segment_path(path, folder, start);
+    err_t e = fs_remove(s->fs, path);
+    bool gone = !e || err_code(e) == ERR_NOT_FOUND;
+    err_free(e);
+    s->failures += gone;
+    if (s->running) return;
+    s->folder = gone ? NULL : folder;
+    s->start = start;
 }
 
 void spare_file_prepare(struct spare_file *s, int64_t start)
 {
     if (s->running || s->made) return;
+    s->folder = folder_for(s, start);
     s->start = start;
     s->running = true;
     s->unwanted = false;
@@ -65,5 +85,8 @@ err_t spare_file_take(struct spare_file *s, int64_t start, struct mapped_file **
     /* The worker may be making the same file: both end up with a handle of it, and allocating twice does no harm. */
     s->unwanted = true;
     *durable = false;
-    return mapped_file_make(s->fs, s->folder, start, s->size, out);
+    const char *folder = folder_for(s, start);
+    err_t e = mapped_file_make(s->fs, folder, start, s->size, out);
+    if (e) give_up_folder(s, folder, start);
+    return e;
 }

@@ -11,7 +11,10 @@ struct spare_file {
     struct work work;
     struct tasks *tasks;
     struct fs *fs;
-    char *folder;
+    const struct log_folders *folders;
+    uint32_t full;               /* the set of folders that are nearly full; the owner keeps it up */
+    uint64_t failures;           /* each passes the turn to the next folder */
+    const char *folder;          /* of the file that begins at `start`; NULL: not chosen */
     int64_t size;
     int64_t start;
     struct mapped_file *made;
@@ -22,7 +25,7 @@ struct spare_file {
     void *ctx;
 };
 
-void spare_file_init(struct spare_file *s, struct fs *fs, struct tasks *tasks, const char *folder, int64_t size,
+void spare_file_init(struct spare_file *s, struct fs *fs, struct tasks *tasks, const struct log_folders *folders, int64_t size,
                      void (*ended)(void *ctx), void *ctx);
 /* Not while a job is running. */
 void spare_file_done(struct spare_file *s);

@@ -54,7 +54,7 @@ struct log_sync {
     struct tasks *tasks;
     struct buf files;            /* struct mapped_file *, pinned */
     struct fs *fs;
-    const char *folder;          /* to be synced too, or NULL */
+    const struct log_folders *folders;   /* to be synced too, or NULL */
     int64_t target;              /* of the running sync, the worker's */
     int64_t target_ms;
     int64_t limit;               /* end of the last file: what is written behind it is the next job's */
@@ -74,7 +74,7 @@ struct resync {
     struct timer timer;
     struct buf files;            /* struct mapped_file *, pinned */
     struct fs *fs;
-    const char *folder;
+    const struct log_folders *folders;
     int64_t from, to;            /* positions of the log */
     err_t e;                     /* CORRUPT: it is not what was written */
     bool running;
@@ -109,7 +109,9 @@ struct cleaning {
     struct timer timer;
     struct fs *fs;
     struct clean_options rules;  /* as they were when the round began */
-    const char *root, *log_folder;
+    const char *root;
+    const struct log_folders *log_folders;
+    uint32_t full_folders;       /* set by the job: those that get no new file while others have room */
     int64_t now_ms;
     bool right_hour;
     int64_t starts[CLEAN_BATCH_MAX];   /* log files that nothing needs any more, oldest first */
@@ -139,11 +141,12 @@ enum store_mode {
 };
 
 struct store {
-    struct store_options options;   /* its texts are owned */
+    struct store_options options;   /* `root` is owned; the lists of folders are NULL: see log_folders */
     struct fs *fs;
     struct tasks *tasks;
     struct file *lock;
     char *checkpoint_path;
+    struct log_folders log_folders;
     struct commit_log log;
     struct queues queues;
     struct deleted_topics deleted_topics;
@@ -163,6 +166,8 @@ struct store {
     int64_t visible;             /* log_offset up to which entries are visible */
     int64_t last_ms;             /* store time of the last record appended */
     int64_t written_ms, synced_ms, visible_ms;
+    int64_t log_flush_ms, queue_flush_ms;   /* mono_ms at which their timers last began a sync */
+    int64_t unsynced_entry_bytes;
 
     struct turn_hook turn_end;
     struct timer log_timer;      /* ASYNC_FLUSH: the next sync */

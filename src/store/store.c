@@ -79,7 +79,7 @@ static struct store *store_new(const struct store_options *options, struct fs *f
     struct store *s = must_zero(sizeof *s);
     s->options = *options;
     s->options.root = must_strdup(options->root);
-    s->options.log_folder = options->log_folder ? must_strdup(options->log_folder) : path_in(s->options.root, "commitlog");
+    s->options.log_folder = s->options.log_root = s->options.read_only_folders = NULL;
     s->fs = fs;
     s->tasks = tasks;
     s->checkpoint_path = path_in(options->root, "checkpoint");
@@ -118,7 +118,6 @@ static void store_free(struct store *s)
     free(s->why);
     free(s->checkpoint_path);
     free((void *)s->options.root);
-    free((void *)s->options.log_folder);
     free(s);
 }
 
@@ -200,7 +199,7 @@ static err_t open_files(struct store *s)
 {
     bool abnormal;
     err_t e = fs_make_durable_folder(s->fs, s->options.root);
-    if (!e) e = fs_make_durable_folder(s->fs, s->options.log_folder);
+    if (!e) e = log_folders_make(&s->log_folders, s->fs);
     if (!e) e = fs_make_folder(s->fs, s->queues.files.folder[QUEUE_OF_SINGLES]);
     if (!e) e = take_lock(s);
     if (e) return e;
@@ -212,7 +211,7 @@ static err_t open_files(struct store *s)
     if (!e) e = queues_discover(&s->queues);
     if (!e) {
         s->queues.files.mend = abnormal;
-        e = commit_log_open(&s->log, s->fs, s->tasks, s->options.log_folder, s->options.log_file_bytes, abnormal, store_job_ended, s);
+        e = commit_log_open(&s->log, s->fs, s->tasks, &s->log_folders, s->options.log_file_bytes, abnormal, store_job_ended, s);
     }
     if (!e) e = deleted_topics_load(&s->deleted_topics);
     if (!e) e = mark_running(s, path);
@@ -224,8 +223,7 @@ static err_t open_files(struct store *s)
 
 static err_t check_options(const struct store_options *o)
 {
-    if (strlen(o->root) > ROOT_BYTES_MAX || (o->log_folder && strlen(o->log_folder) > ROOT_BYTES_MAX))
-        return err_new(ERR_CONFIG, "the path of the store is too long: %s", o->root);
+    if (strlen(o->root) > ROOT_BYTES_MAX) return err_new(ERR_CONFIG, "the path of the store is too long: %s", o->root);
     if (o->log_file_bytes >= RECORD_SMALLEST && o->queue_file_entries > 0 && o->batch_file_entries >= 0) return NULL;
     return err_new(ERR_CONFIG, "store files of %" PRId64 " bytes and %" PRId64 " entries are too small", o->log_file_bytes,
                    o->queue_file_entries);
@@ -236,7 +234,9 @@ err_t store_open(const struct store_options *options, struct fs *fs, struct task
     err_t e = check_options(options);
     if (e) return e;
     struct store *s = store_new(options, fs, tasks);
-    e = open_files(s);
+    const char *log_root = options->log_root ? options->log_root : options->root;
+    e = log_folders_parse(log_root, options->log_folder, options->read_only_folders, &s->log_folders);
+    if (!e) e = open_files(s);
     if (e) {
         e = err_in(e, "open the store in %s", options->root);
         store_free(s);

@@ -39,9 +39,17 @@ struct compaction_options {
     int64_t map_bytes;              /* maxOffsetMapSize / compactionThreadNum: memory of one round */
 };
 
+/* A sync whose interval is over is left out while fewer pages of 4 KiB wait for it, until the last one is thorough_ms ago. */
+struct flush_least {
+    int32_t pages;
+    int64_t thorough_ms;
+};
+
 struct store_options {
     const char *root;               /* storePathRootDir */
-    const char *log_folder;         /* storePathCommitLog; NULL: root/commitlog */
+    const char *log_folder;         /* storePathCommitLog: one, or several with commas; NULL: root/commitlog */
+    const char *log_root;           /* the store whose commitlog is meant by that NULL, when it is another one */
+    const char *read_only_folders;  /* readOnlyCommitLogStorePaths: folders of the log that get no new file; NULL: none */
     int64_t log_file_bytes;         /* mappedFileSizeCommitLog, 1 GiB */
     int64_t queue_file_entries;     /* mappedFileSizeConsumeQueue / 20, 300000 */
     int64_t batch_file_entries;     /* mapperFileSizeBatchConsumeQueue / 46, 300000; 0: as many as in the other queues */
@@ -49,6 +57,8 @@ struct store_options {
     int64_t sync_timeout_ms;        /* syncFlushTimeout, 5000: then ERR_FLUSH_DISK_TIMEOUT */
     int64_t flush_interval_ms;      /* flushIntervalCommitLog, 500 (ASYNC) */
     int64_t queue_flush_interval_ms;/* flushIntervalConsumeQueue, 1000 */
+    struct flush_least log_least;   /* flushCommitLogLeastPages, flushCommitLogThoroughInterval (ASYNC) */
+    struct flush_least queue_least; /* flushConsumeQueueLeastPages, flushConsumeQueueThoroughInterval; of all queues together */
     int32_t max_message_bytes;      /* maxMessageSize, 4 MiB: of one body */
     int64_t scrub_bytes_per_second; /* scrubBytesPerSecond: of what an earlier run left, looked through after the start; 0: never */
     int64_t burst_cache_bytes;      /* burstCacheBytes, 256 MiB: of a burst of writes so much stays in memory; 0: all */

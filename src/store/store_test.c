@@ -1,6 +1,7 @@
 #include "store/deleted_topics.h"
 #include "store/store_fixture.h"
 
+#include "codec/checkpoint.h"
 #include "codec/record.h"
 
 #include <stdio.h>
@@ -183,6 +184,48 @@ TEST(store, is_at_rest_when_nothing_happens)
         EXPECT_EQ(store_log_flushed(f->store), store_log_max(f->store));
         store_fixture_free(f);
     }
+}
+
+static void pass_seconds(struct store_fixture *f, int seconds)
+{
+    fake_tasks_settle(&f->tasks);
+    for (int i = 0; i < 2 * seconds; i++) {
+        fake_tasks_advance(&f->tasks, 500);
+        fake_tasks_settle(&f->tasks);
+    }
+}
+
+static int64_t checkpoint_offset(struct store_fixture *f)
+{
+    struct buf bytes = BUF_EMPTY;
+    struct checkpoint c;
+    EXPECT_OK(fs_read_file(sim_fs_disk(f->disk), "/store/checkpoint", CHECKPOINT_BYTES, &bytes));
+    checkpoint_decode(buf_slice(&bytes), &c);
+    buf_done(&bytes);
+    return c.resume_offset;
+}
+
+TEST(store, fewer_pages_than_the_least_wait_for_the_thorough_interval)
+{
+    struct store_fixture *f = store_fixture_new(1);
+    f->options.log_least = (struct flush_least){4, 10000};
+    f->options.queue_least = (struct flush_least){2, 60000};
+    store_fixture_open(f);
+    store_fixture_append(f, "T", 0, "x");
+    pass_seconds(f, 9);
+    EXPECT_EQ(store_log_flushed(f->store), 0);
+    pass_seconds(f, 1);
+    EXPECT_EQ(store_log_flushed(f->store), store_log_max(f->store));
+    pass_seconds(f, 49);
+    EXPECT(checkpoint_offset(f) <= 0);
+    pass_seconds(f, 1);
+    EXPECT_EQ(checkpoint_offset(f), store_log_max(f->store));
+    for (int round = 0; round < 2; round++) {
+        for (int i = 0; i < 410; i++) store_fixture_append(f, "T", 0, "x");   /* two pages of entries */
+        pass_seconds(f, 1);
+        EXPECT_EQ(checkpoint_offset(f), store_log_max(f->store));
+    }
+    store_fixture_free(f);
 }
 
 TEST(store, two_processes_cannot_open_the_same_folder)

@@ -9,7 +9,7 @@ struct tail_job {
     struct work work;
     struct store_tail *tail;
     struct fs *fs;
-    char *folder;
+    struct log_folders folders;
     struct buf starts;           /* int64_t: of the files to be read */
     int64_t from, to;
     err_t e;
@@ -22,7 +22,7 @@ static bool walk_file(struct tail_job *j, int64_t start)
     struct log_walk w;
     struct log_step step = {.kind = LOG_RECORD};
     bool more = true;
-    segment_path(path, j->folder, start);
+    log_folders_find(&j->folders, j->fs, start, path);
     j->e = log_walk_open(&w, j->fs, path, start);
     if (err_code(j->e) == ERR_NOT_FOUND) {
         err_free(j->e);   /* old enough to go meanwhile */
@@ -55,7 +55,6 @@ static void done(struct work *w)
     struct tail_job *j = LIST_OWNER(w, struct tail_job, work);
     j->tail->done(j->tail, err_in(j->e, "read the log from %lld on", (long long)j->from));
     buf_done(&j->starts);
-    free(j->folder);
     free(j);
 }
 
@@ -67,7 +66,7 @@ void store_tail(struct store *s, int64_t from, struct store_tail *t)
     j->work = (struct work){.run = run, .done = done};
     j->tail = t;
     j->fs = s->fs;
-    j->folder = must_strdup(files->folder);
+    j->folders = *files->folders;
     j->from = from;
     j->to = s->log.written;
     for (size_t i = 0; i < files->count; i++) {

@@ -162,7 +162,8 @@ static err_t open_over_log(struct rebuild *r)
 {
     const struct tools_options *o = r->v.options;
     struct store_options s = {
-        .root = r->fresh, .log_folder = r->v.log_folder, .log_file_bytes = r->v.log_bytes, .queue_file_entries = r->v.queue_entries[QUEUE_OF_SINGLES],
+        .root = r->fresh, .log_root = r->v.root, .log_folder = o->log_folder, .read_only_folders = o->read_only_folders,
+        .log_file_bytes = r->v.log_bytes, .queue_file_entries = r->v.queue_entries[QUEUE_OF_SINGLES],
         .batch_file_entries = r->v.queue_entries[QUEUE_OF_BATCHES],
         .sync_timeout_ms = 5000, .flush_interval_ms = 500, .queue_flush_interval_ms = 1000, .max_message_bytes = 4 << 20, .recent_percent = 40,
         .index = true, .index_slots = o->index_slots, .index_entries = o->index_entries, .progress = on_progress, .progress_ctx = r,
@@ -289,7 +290,7 @@ static err_t take_lock(struct rebuild *r)
 static err_t expect_log(const struct rebuild *r)
 {
     if (r->v.log_bytes >= RECORD_SMALLEST) return NULL;
-    return err_new(ERR_NOT_FOUND, "there is no log file in %s: nothing says what queues and index should hold", r->v.log_folder);
+    return err_new(ERR_NOT_FOUND, "there is no log file in %s: nothing says what queues and index should hold", log_folder(&r->v.log_folders, 0));
 }
 
 static err_t rebuild(struct rebuild *r)

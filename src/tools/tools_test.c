@@ -185,6 +185,21 @@ TEST(check, a_folder_without_a_store_is_an_error_that_says_what_was_looked_for)
     tools_fixture_free(t);
 }
 
+TEST(check, finds_the_files_of_a_log_in_several_folders)
+{
+    struct tools_fixture *t = tools_fixture_new(false);
+    EXPECT_OK(fs_make_folder(t->options.fs, "/other"));
+    EXPECT_OK(fs_rename(t->options.fs, "/store/commitlog/00000000000000000000", "/other/00000000000000000000"));
+    t->options.log_folder = "/store/commitlog,/other";
+    EXPECT_OK(tools_fixture_check(t));
+    EXPECT(t->whole);
+    struct dump_options d = everything;
+    d.topic = "TopicB";
+    EXPECT_OK(tools_fixture_dump(t, &d));
+    EXPECT_EQ(lines(t), 13);
+    tools_fixture_free(t);
+}
+
 TEST(dump, records_are_chosen_by_place_topic_queue_and_key)
 {
     struct tools_fixture *t = tools_fixture_new(false);

@@ -40,7 +40,7 @@ static const char *last_part(const char *path)
 
 void view_log_name(const struct view *v, const struct view_file *f, char out[static PATH_BYTES])
 {
-    segment_path(out, last_part(v->log_folder), f->start);
+    segment_path(out, last_part(log_folder(&v->log_folders, f->folder)), f->start);
 }
 
 static const char *const queue_folders[QUEUE_KINDS] = {[QUEUE_OF_SINGLES] = "consumequeue", [QUEUE_OF_BATCHES] = "batchconsumequeue"};
@@ -67,27 +67,21 @@ static err_t look_for_folder(struct fs *fs, const char *path, bool *out)
 
 static err_t holds_log(struct view *v, const char *root, bool *out)
 {
-    char path[PATH_BYTES];
-    snprintf(path, sizeof path, "%s/commitlog", root);
-    err_t e = look_for_folder(v->fs, v->options->log_folder ? root : path, out);
-    return e || !*out || !v->options->log_folder ? e : look_for_folder(v->fs, v->options->log_folder, out);
+    err_t e = log_folders_parse(root, v->options->log_folder, v->options->read_only_folders, &v->log_folders);
+    if (!e) e = look_for_folder(v->fs, log_folder(&v->log_folders, 0), out);
+    return e || !*out || !v->options->log_folder ? e : look_for_folder(v->fs, root, out);
 }
 
 static err_t find_root(struct view *v)
 {
     const struct tools_options *o = v->options;
-    if (strlen(o->folder) > sizeof v->root - 32 || (o->log_folder && strlen(o->log_folder) > sizeof v->log_folder - 32))
-        return err_new(ERR_CONFIG, "the path is too long: %s", o->folder);
+    if (strlen(o->folder) > sizeof v->root - 32) return err_new(ERR_CONFIG, "the path is too long: %s", o->folder);
     static const char *const below[] = {"", "/store"};
     for (size_t i = 0; i < 2; i++) {
         snprintf(v->root, sizeof v->root, "%s%s", o->folder, below[i]);
         bool holds;
         err_t e = holds_log(v, v->root, &holds);
-        if (e) return e;
-        if (!holds) continue;
-        if (o->log_folder) snprintf(v->log_folder, sizeof v->log_folder, "%s", o->log_folder);
-        else snprintf(v->log_folder, sizeof v->log_folder, "%.*s/commitlog", (int)sizeof v->root - 16, v->root);
-        return NULL;
+        if (e || holds) return e;
     }
     if (o->log_folder)
         return err_new(ERR_NOT_FOUND, "there is no store in %s with its log in %s: one of the two is no folder", o->folder, o->log_folder);
@@ -107,13 +101,10 @@ struct collecting {
     err_t e;
 };
 
-static void collect_file(void *ctx, const char *name)
+static void add_file(struct collecting *c, struct view_file f)
 {
-    struct collecting *c = ctx;
     char path[PATH_BYTES];
-    struct view_file f;
     struct file_info info;
-    if (c->e || !segment_start(name, &f.start)) return;
     segment_path(path, c->folder, f.start);
     err_t e = fs_info(c->v->fs, path, &info);
     if (err_code(e) == ERR_NOT_FOUND) {
@@ -124,6 +115,28 @@ static void collect_file(void *ctx, const char *name)
     f.size = e ? 0 : info.size;
     f.disk_bytes = e ? 0 : info.disk_bytes;
     if (!e) buf_put(&c->files, &f, sizeof f);
+}
+
+static void collect_file(void *ctx, const char *name)
+{
+    struct collecting *c = ctx;
+    int64_t start;
+    if (!c->e && segment_start(name, &start)) add_file(c, (struct view_file){.start = start});
+}
+
+static err_t list_log(struct view *v)
+{
+    struct buf found = BUF_EMPTY;
+    struct collecting c = {.v = v, .e = log_folders_list(&v->log_folders, v->fs, false, &found)};
+    const struct log_file *all = (const struct log_file *)(const void *)found.p;
+    for (size_t i = 0; i < found.n / sizeof *all && !c.e; i++) {
+        c.folder = log_folder(&v->log_folders, all[i].folder);
+        add_file(&c, (struct view_file){.start = all[i].start, .folder = all[i].folder});
+    }
+    buf_done(&found);
+    v->log = (struct view_file *)(void *)c.files.p;
+    v->log_count = c.files.n / sizeof *v->log;
+    return c.e;
 }
 
 static err_t list_files(struct view *v, const char *folder, struct view_file **out, size_t *count)
@@ -222,7 +235,7 @@ err_t view_open(struct view *v, const struct tools_options *o)
     *v = (struct view){.options = o, .fs = o->fs};
     char path[PATH_BYTES];
     err_t e = find_root(v);
-    if (!e) e = list_files(v, v->log_folder, &v->log, &v->log_count);
+    if (!e) e = list_log(v);
     if (!e) e = list_queues(v);
     if (e) return e;
     find_sizes(v);
@@ -269,7 +282,7 @@ static bool walk_file(struct view *v, const struct view_file *f, int64_t from, c
 {
     char path[PATH_BYTES];
     struct log_walk walk = {.file = NULL};
-    segment_path(path, v->log_folder, f->start);
+    segment_path(path, log_folder(&v->log_folders, f->folder), f->start);
     err_t e = log_walk_open(&walk, v->fs, path, f->start);
     bool more = true;
     int64_t told = 0, first = view_log_first(v), last = v->log[v->log_count - 1].start + v->log[v->log_count - 1].size;
@@ -308,7 +321,7 @@ enum log_step_kind view_record(const struct view *v, struct view_reader *r, int6
     if (!f) return LOG_FILE_END;
     if (!log_walk_is_open(&r->walk) || r->start != f->start) {
         log_walk_close(&r->walk);
-        segment_path(path, v->log_folder, f->start);
+        segment_path(path, log_folder(&v->log_folders, f->folder), f->start);
         e = log_walk_open(&r->walk, v->fs, path, f->start);
         r->start = f->start;
     }

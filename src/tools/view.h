@@ -17,6 +17,7 @@ struct view_file {
     int64_t start;               /* position of its first byte */
     int64_t size;
     int64_t disk_bytes;
+    size_t folder;               /* of a file of the log: which of log_folders has it */
 };
 
 struct view_queue {
@@ -31,7 +32,7 @@ struct view {
     const struct tools_options *options;
     struct fs *fs;
     char root[PATH_BYTES / 2];
-    char log_folder[PATH_BYTES / 2];
+    struct log_folders log_folders;
     struct view_file *log;       /* in order */
     size_t log_count;
     int64_t log_bytes;           /* of one file; 0: there is none */

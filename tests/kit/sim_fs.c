@@ -58,6 +58,7 @@ struct sim_fs {
     int64_t now_ms;
     int64_t space;
     int32_t used_percent;
+    const char *full_folder;
     uint64_t life;            /* counts restarts */
     bool stopped;
     uint64_t calls[OP_KINDS];
@@ -729,10 +730,11 @@ static err_t sim_used_percent(struct fs *fs, const char *path, int32_t *out)
 {
     struct sim_fs *s = sim_of(fs);
     err_t e = enter(s, SIM_OPEN, "look at the space of", path);
-    if (!e) *out = s->used_percent;
+    if (!e) *out = s->full_folder && !strcmp(path, s->full_folder) ? 99 : s->used_percent;
     return e;
 }
 
+void sim_fs_set_full(struct sim_fs *s, const char *folder) { s->full_folder = folder; }
 void sim_fs_set_used(struct sim_fs *s, int32_t percent) { s->used_percent = percent; }
 
 static bool is_empty(struct sim_fs *s, const char *path)

@@ -58,6 +58,8 @@ void sim_fs_warm(struct sim_fs *s);
 void sim_fs_set_space(struct sim_fs *s, int64_t bytes);
 /* What fs_used_percent tells; 0 until it is set. */
 void sim_fs_set_used(struct sim_fs *s, int32_t percent);
+/* … but of this folder, which is borrowed, 99: it is a disk of its own. */
+void sim_fs_set_full(struct sim_fs *s, const char *folder);
 /* Bad luck on the disk itself: bits change, synced or not. */
 void sim_fs_flip(struct sim_fs *s, const char *path, int64_t at, uint8_t mask);
 
