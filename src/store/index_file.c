@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 enum { SLOTS_OF_PAGE = 1024, PAGE_BYTES = SLOTS_OF_PAGE * INDEX_SLOT_BYTES, PAGES_OF_RUN = 16, FIRST_ENTRY = 1 };
+enum { ENTRIES_OF_WRITE = 32 << 10 };
 
 static uint32_t without_sign(int32_t hash)
 {
@@ -239,13 +240,14 @@ int32_t index_file_seconds(const struct index_file *f, int64_t store_ms)
 }
 
 /* Each entry takes the place of the newest one of its slot, and names that one. */
-static void chain_entries(struct index_file *f, const struct index_key *keys, size_t n, const struct slot_pages *s, uint8_t *restrict out)
+static void chain_entries(struct index_file *f, const struct index_key *keys, size_t from, size_t to, const struct slot_pages *s,
+                          uint8_t *restrict out)
 {
-    int32_t number = f->next, seconds = 0, newly_used = 0;
-    for (size_t i = 0; i < n; i++, number++, out += INDEX_ENTRY_BYTES) {
+    int32_t number = f->next + (int32_t)from, seconds = 0, newly_used = 0;
+    for (size_t i = from; i < to; i++, number++, out += INDEX_ENTRY_BYTES) {
         uint8_t *slot = s->copy[s->slot_of_key[i] / SLOTS_OF_PAGE] + s->slot_of_key[i] % SLOTS_OF_PAGE * INDEX_SLOT_BYTES;
         int32_t before = older_than(f, (int32_t)get_be32(slot), number);
-        if (i < 2 || keys[i].store_ms != keys[i - 1].store_ms) seconds = index_file_seconds(f, keys[i].store_ms);
+        if (i < from + 2 || keys[i].store_ms != keys[i - 1].store_ms) seconds = index_file_seconds(f, keys[i].store_ms);
         put_be32(out, keys[i].hash);
         put_be64(out + 4, (uint64_t)keys[i].log_offset);
         put_be32(out + 12, (uint32_t)seconds);
@@ -259,6 +261,21 @@ static void chain_entries(struct index_file *f, const struct index_key *keys, si
     f->used_slots += newly_used;
 }
 
+/* A part at a time, in memory that stays in the processor's cache. */
+static err_t write_entries(struct index_file *f, const struct index_key *keys, size_t n, const struct slot_pages *s)
+{
+    size_t most = n < ENTRIES_OF_WRITE ? n : ENTRIES_OF_WRITE;
+    uint8_t *entries = must_alloc(most * INDEX_ENTRY_BYTES);
+    err_t e = NULL;
+    for (size_t from = 0, to; from < n && !e; from = to) {
+        to = n - from < most ? n : from + most;
+        chain_entries(f, keys, from, to, s, entries);
+        e = file_write_at(f->file, entry_at(f->shape, f->next + (int64_t)from), entries, (to - from) * INDEX_ENTRY_BYTES);
+    }
+    free(entries);
+    return e;
+}
+
 /* Entries first, then the slots that name them, then the header that counts them. */
 err_t index_file_add(struct index_file *f, const struct index_key *keys, size_t n)
 {
@@ -266,17 +283,14 @@ err_t index_file_add(struct index_file *f, const struct index_key *keys, size_t 
     if (!n) return NULL;
     struct index_file before = *f;
     struct slot_pages slots;
-    uint8_t *entries = must_alloc(n * INDEX_ENTRY_BYTES);
     err_t e = slot_pages_read(f, keys, n, &slots);
-    if (!e) chain_entries(f, keys, n, &slots, entries);
-    if (!e) e = file_write_at(f->file, entry_at(f->shape, f->next), entries, n * INDEX_ENTRY_BYTES);
+    if (!e) e = write_entries(f, keys, n, &slots);
     if (!e) e = slot_pages_write(f, &slots);
     f->next += (int32_t)n;
     f->end_ms = keys[n - 1].store_ms;
     f->end_offset = keys[n - 1].log_offset;
     if (!e) e = write_header(f);
     if (e) *f = before;
-    free(entries);
     slot_pages_done(&slots);
     return e;
 }
