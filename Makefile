@@ -2,7 +2,7 @@
 #                make test   builds and runs every test; the last line is 'N passed, N failed'
 #                make install / make deb    the program and what belongs to it below PREFIX; a Debian package
 #                make night  the random ones for hours: power cuts, kills, simulated clusters, broken input, clients of all kinds
-.PHONY: run test night release install deb
+.PHONY: run test night release install deb api
 DATA ?= ./data
 PREFIX ?= /usr/local
 
@@ -33,3 +33,8 @@ deb:
 	cmake -S . -B build/deb -G Ninja -DCMAKE_BUILD_TYPE=Release -DSKYLARK_TESTS=OFF
 	cmake --build build/deb --target package
 	mv build/deb/skylark_*.deb build/
+
+# The API reference of libskylark, build/api/index.html.
+api:
+	tools/install docs
+	doxygen

@@ -17,6 +17,7 @@ nav:
   - Metrics and health: metrics.md
   - Static topics: static-topics.md
   - Commands: reference/admin.md
+  - Benchmarking: bench.md
   - Performance: performance.md
   - Client library: c-client.md
   - Client tutorial: c-tutorial.md

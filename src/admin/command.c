@@ -228,7 +228,7 @@ static void begin_job(struct invocation *in)
     in->job->write_file = in->call.write_file;
     in->job->emit = command_emit;
     random_init(&in->job->random, in->call.random);
-    job_run(in->job, in->command->start, command_done, in);
+    job_begin(in->job, in->command->start, command_done, in);
 }
 
 static void begin_round(struct invocation *in)

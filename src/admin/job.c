@@ -22,7 +22,7 @@ struct job *job_new(struct admin *a, const struct params *params)
     return j;
 }
 
-void job_run(struct job *j, job_phase *first, admin_done *done, void *ctx)
+void job_begin(struct job *j, job_phase *first, admin_done *done, void *ctx)
 {
     admin_begin(j->admin, done, ctx);
     first(j);

@@ -68,7 +68,7 @@ struct job {
 
 /* Begins: `first` ends with job_end or job_fail, now or later, and then done runs. */
 struct job *job_new(struct admin *a, const struct params *params);
-void job_run(struct job *j, job_phase *first, admin_done *done, void *ctx);
+void job_begin(struct job *j, job_phase *first, admin_done *done, void *ctx);
 /* Takes e. */
 void job_fail(struct job *j, err_t e);
 void job_end(struct job *j);

@@ -25,6 +25,7 @@ int cmd_proxy(int argc, char **argv);
 int cmd_config(int argc, char **argv);
 int cmd_store(int argc, char **argv);
 int cmd_admin(int argc, char **argv);
+int cmd_bench(int argc, char **argv);
 int cmd_version(int argc, char **argv);
 
 /* --- options.c: the options that all servers take --- */

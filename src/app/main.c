@@ -11,6 +11,7 @@ static const struct command commands[] = {
     {"config", "every key: list, explain, check a file", cmd_config},
     {"store", "looks into the folder of a broker: check, dump, rebuild, stats", cmd_store},
     {"admin", "asks a running cluster: why something is as it is, transactions", cmd_admin},
+    {"bench", "load for a cluster, with rates and latencies: produce, consume, e2e, mixed", cmd_bench},
     {"version", "what this is", cmd_version},
 };
 enum { COMMANDS = sizeof commands / sizeof *commands };

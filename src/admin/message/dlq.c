@@ -106,7 +106,7 @@ static void report_letters(struct job *j, const struct letters *l)
     struct founds opened = {.list = {NULL, 0}};
     struct opening o;
     opening_begin(&o);
-    for (size_t i = 0; i < l->found.list.count; i++) message_open(j, &o, &l->found.list.items[i], &opened);
+    for (size_t i = 0; i < l->found.list.count; i++) message_unpack(j, &o, &l->found.list.items[i], &opened);
     for (size_t i = 0; i < opened.list.count; i++) {
         const struct found *f = &opened.list.items[i];
         const struct message *m = &f->message;
@@ -173,7 +173,7 @@ static void on_round(struct job *j)
         struct queue *q = (struct queue *)r->tag;
         struct founds some = {.list = {NULL, 0}};
         bool moved = h && h->next_begin_offset > q->next;
-        if (!r->code) messages_add(j, &r->broker, r->body, &some);
+        if (!r->code) messages_append(j, &r->broker, r->body, &some);
         else if (!moved) job_good(j, r);
         q->next = moved ? h->next_begin_offset : q->end;
         for (size_t k = 0; k < some.list.count; k++) {

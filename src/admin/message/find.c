@@ -65,7 +65,7 @@ static void take_found(struct job *j)
     for (size_t i = 0; i < j->replies.list.count; i++) {
         const struct reply *r = j->replies.list.items[i];
         if (r->heard.code == RESPONSE_QUERY_NOT_FOUND || r->heard.code == RESPONSE_SYSTEM_ERROR) continue;
-        if (job_good(j, r)) messages_add(j, &r->broker, r->body, &s->found);
+        if (job_good(j, r)) messages_append(j, &r->broker, r->body, &s->found);
     }
     if (s->found.list.count) qsort(s->found.list.items, s->found.list.count, sizeof *s->found.list.items, by_place);
 }
@@ -249,7 +249,7 @@ static void on_unique(struct job *j)
     struct founds opened = {.list = {NULL, 0}};
     struct opening o;
     opening_begin(&o);
-    for (size_t i = 0; i < s->found.list.count; i++) message_open(j, &o, &s->found.list.items[i], &opened);
+    for (size_t i = 0; i < s->found.list.count; i++) message_unpack(j, &o, &s->found.list.items[i], &opened);
     for (size_t i = 0; i < opened.list.count; i++) message_row(j, t, &opened.list.items[i], true);
     job_end(j);
 }
@@ -324,7 +324,7 @@ static void on_pulled(struct job *j)
 {
     struct search *s = j->state;
     const struct reply *r = j->replies.list.items[0];
-    if (!r->code) messages_add(j, &r->broker, r->body, &s->found);
+    if (!r->code) messages_append(j, &r->broker, r->body, &s->found);
     if (s->found.list.count) report_first(j);
     else if (r->heard.code > 0 && r->heard.header)
         job_fail(j, err_new(ERR_NOT_FOUND, "the queue has no such offset: it has those from %lld to %lld",

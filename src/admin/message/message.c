@@ -5,7 +5,7 @@
 
 enum { BODY_SHOWN_MAX = 64 << 10 };
 
-void messages_add(struct job *j, const struct admin_broker *b, struct slice body, struct founds *out)
+void messages_append(struct job *j, const struct admin_broker *b, struct slice body, struct founds *out)
 {
     while (body.n) {
         struct message m;
@@ -114,7 +114,7 @@ void message_outcome(struct job *j, const struct found *f, bool body)
     struct slice rest = m->properties, name, value;
     struct outcome *r = &j->outcome;
     opening_begin(&o);
-    message_open(j, &o, f, &opened);
+    message_unpack(j, &o, f, &opened);
     outcome_text(r, SLICE("offsetId"), message_offset_id(j, m));
     outcome_text(r, SLICE("msgId"), message_key_of(j, m));
     outcome_text(r, SLICE("topic"), m->topic);

@@ -18,7 +18,7 @@ struct founds {
 };
 
 /* The records of a body, as far as they are whole. */
-void messages_add(struct job *j, const struct admin_broker *b, struct slice body, struct founds *out);
+void messages_append(struct job *j, const struct admin_broker *b, struct slice body, struct founds *out);
 /* UNIQ_KEY, else the offset id. */
 struct slice message_key_of(struct job *j, const struct message *m);
 struct slice message_offset_id(struct job *j, const struct message *m);
@@ -35,7 +35,7 @@ struct opening {
 };
 void opening_begin(struct opening *o);
 /* Appends the message with its body decompressed, or, of a batch, each message in it. Errors: `wrong` of one that is appended. */
-void message_open(struct job *j, struct opening *o, const struct found *f, struct founds *out);
+void message_unpack(struct job *j, struct opening *o, const struct found *f, struct founds *out);
 
 /* Table "messages", one a row. */
 struct table *message_table(struct job *j, bool bodies);

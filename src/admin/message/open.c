@@ -61,7 +61,7 @@ static void take_apart(struct job *j, const struct found *batch, struct founds *
     add_found(j, out, &f);
 }
 
-void message_open(struct job *j, struct opening *o, const struct found *f, struct founds *out)
+void message_unpack(struct job *j, struct opening *o, const struct found *f, struct founds *out)
 {
     struct found opened = *f;
     if (f->message.sys_flag & SYS_FLAG_COMPRESSED) {

@@ -99,8 +99,8 @@ static bool is_wanted(const struct reading *g, const struct reader *r, const str
 static void keep_wanted(struct job *j, struct reading *g, struct reader *r, struct slice body)
 {
     struct founds stored = {.list = {NULL, 0}}, all = {.list = {NULL, 0}};
-    messages_add(j, &r->broker, body, &stored);
-    for (size_t i = 0; i < stored.list.count; i++) message_open(j, &g->opening, &stored.list.items[i], &all);
+    messages_append(j, &r->broker, body, &stored);
+    for (size_t i = 0; i < stored.list.count; i++) message_unpack(j, &g->opening, &stored.list.items[i], &all);
     for (size_t i = 0; i < all.list.count; i++) {
         const struct message *m = &all.list.items[i].message;
         if (m->store_ms > g->end_ms && !g->tail) r->end = r->next;   /* those behind it are newer */

@@ -176,7 +176,7 @@ static void on_found(struct job *j)
     struct founds all = {.list = {NULL, 0}};
     struct slice topic = slice_trim(job_param(j, "topic"));
     for (size_t i = 0; i < j->replies.list.count; i++)
-        if (!j->replies.list.items[i]->code) messages_add(j, &j->replies.list.items[i]->broker, j->replies.list.items[i]->body, &all);
+        if (!j->replies.list.items[i]->code) messages_append(j, &j->replies.list.items[i]->broker, j->replies.list.items[i]->body, &all);
     const struct found *f = all.list.count ? &all.list.items[0] : NULL;
     struct slice *key = job_take(j, sizeof *key);
     if (!f) {

@@ -109,10 +109,10 @@ static void on_traces(struct job *j)
     for (size_t i = 0; i < j->replies.list.count; i++) {
         const struct reply *r = j->replies.list.items[i];
         if (r->heard.code == RESPONSE_QUERY_NOT_FOUND || !job_good(j, r)) continue;
-        messages_add(j, &r->broker, r->body, &found);
+        messages_append(j, &r->broker, r->body, &found);
     }
     opening_begin(&o);
-    for (size_t i = 0; i < found.list.count; i++) message_open(j, &o, &found.list.items[i], &opened);   /* clients compress what is large */
+    for (size_t i = 0; i < found.list.count; i++) message_unpack(j, &o, &found.list.items[i], &opened);   /* clients compress what is large */
     for (size_t i = 0; i < opened.list.count; i++) add_contexts(j, &opened.list.items[i].message, slice_trim(job_param(j, "msgId")), &all);
     report(j, &all);
 }

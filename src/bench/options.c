@@ -1,0 +1,86 @@
+#include "bench/run.h"
+
+enum { DEFAULT_SECONDS = 10, DEFAULT_E2E_RATE = 1000 };
+
+const char *const bench_modes[BENCH_MODES] = {"produce", "consume", "e2e", "mixed"};
+
+#define AT(member) offsetof(struct bench_options, member)
+
+static const struct option_row {
+    const char *name, *letter;
+    const char *argument; /* NULL: a switch */
+    size_t at;
+    int64_t min, max; /* max 0: a text */
+    const char *help;
+} rows[] = {
+    {"--namesrv", "-n", "ADDR", AT(namesrv), 0, 0, "name servers (NAMESRV_ADDR, else 127.0.0.1:9876)"},
+    {"--topic", "-t", "NAME", AT(topic), 0, 0, "the topic (SkylarkBench)"},
+    {"--group", "-g", "NAME", AT(group), 0, 0, "consumer group (a new one for each run)"},
+    {"--count", NULL, "N", AT(count), 1, 1000000000000, "ends after so many messages"},
+    {"--seconds", NULL, "N", AT(seconds), 1, 31536000, "ends after so long (10 without --count)"},
+    {"--rate", NULL, "N", AT(rate), 0, 100000000, "messages per second, 0: no limit (0; e2e: 1000)"},
+    {"--size", NULL, "BYTES", AT(size), BODY_MIN_BYTES, 4194304, "of a body (1024)"},
+    {"--batch", NULL, "N", AT(batch), 1, BATCH_MAX, "messages per send and per callback (1)"},
+    {"--window", NULL, "N", AT(window), 1, 60000, "sends in flight (512)"},
+    {"--threads", NULL, "N", AT(threads), 1, 1000, "callback threads of a consumer (20)"},
+    {"--queues", NULL, "N", AT(queues), 1, 65536, "of a topic that the broker creates (8)"},
+    {"--patience", NULL, "S", AT(patience_s), 1, 600, "gives up after so long without an answer (30)"},
+    {"--json", NULL, NULL, AT(json), 0, 0, "prints the results as one JSON object"},
+    {"--quiet", "-q", NULL, AT(quiet), 0, 0, "no progress on standard error"},
+    {"--help", "-h", NULL, AT(help), 0, 0, "this text"},
+    {.name = NULL},
+};
+
+void bench_help(FILE *to)
+{
+    fputs("usage: skylark bench MODE [options]\n\n"
+          "Puts load on a cluster, Skylark's or RocketMQ's, through libskylark.\n\n"
+          "  produce  sends; latency until the acknowledgement\n"
+          "  consume  reads the topic from its beginning\n"
+          "  e2e      sends at a fixed rate and receives; latency until delivery\n"
+          "  mixed    e2e at full speed, while a second group reads from the beginning\n\n",
+          to);
+    for (const struct option_row *o = rows; o->name; o++)
+        fprintf(to, "  %2s %-10s %-6s %s\n", o->letter ? o->letter : "", o->name, o->argument ? o->argument : "", o->help);
+    fputs("\nThe exit status is 1 when a send failed or a message is missing.\n\n"
+          "Example:\n  skylark bench e2e --rate 5000 --seconds 30\n",
+          to);
+}
+
+static err_t set(const struct option_row *o, const char *value, struct bench_options *out)
+{
+    void *member = (char *)out + o->at;
+    int64_t *number = member;
+    if (!o->argument != !value) return err_new(ERR_USAGE, "%s takes %s value", o->name, value ? "no" : "a");
+    if (!o->argument) *(bool *)member = true;
+    else if (!o->max) *(const char **)member = value;
+    else if (!slice_to_i64(slice_text(value), number) || *number < o->min || *number > o->max)
+        return err_new(ERR_USAGE, "%s is %lld to %lld, not \"%s\"", o->name, (long long)o->min, (long long)o->max, value);
+    return NULL;
+}
+
+static err_t read_option(int argc, char **argv, int *at, struct bench_options *out)
+{
+    const char *word = argv[*at], *equals = strchr(word, '=');
+    struct slice name = slice_of(word, strcspn(word, "="));
+    for (const struct option_row *o = rows; o->name; o++) {
+        if (!slice_eq(name, slice_text(o->name)) && !(o->letter && slice_eq(name, slice_text(o->letter)))) continue;
+        if (equals) return set(o, equals + 1, out);
+        return set(o, o->argument && *at + 1 < argc ? argv[++*at] : NULL, out);
+    }
+    return err_new(ERR_USAGE, "\"%s\" is not expected; see 'skylark bench --help'", word);
+}
+
+err_t bench_options_read(int argc, char **argv, struct bench_options *out)
+{
+    struct bench_options o = {
+        .topic = "SkylarkBench", .size = 1024, .batch = 1, .window = 512, .threads = 20, .queues = 8, .patience_s = 30};
+    while (o.mode < BENCH_MODES && (argc < 2 || strcmp(argv[1], bench_modes[o.mode]))) o.mode++;
+    if (o.mode == BENCH_E2E) o.rate = DEFAULT_E2E_RATE;
+    err_t e = NULL;
+    for (int at = o.mode < BENCH_MODES ? 2 : 1; !e && at < argc; at++) e = read_option(argc, argv, &at, &o);
+    if (!e && !o.help && o.mode == BENCH_MODES) e = err_new(ERR_USAGE, "it needs a mode: produce, consume, e2e or mixed");
+    if (!o.count && !o.seconds) o.seconds = DEFAULT_SECONDS;
+    if (!e) *out = o;
+    return e;
+}
