@@ -31,6 +31,16 @@ static inline struct slice slice_skip(struct slice s, size_t n)
     return n <= s.n ? (struct slice){s.p + n, s.n - n} : (struct slice){NULL, 0};
 }
 
+/* Copies a text to *room, with a NUL, and moves that on: for several texts in one allocation. */
+static inline char *slice_place(char **room, struct slice text)
+{
+    char *at = *room;
+    if (text.n) memcpy(at, text.p, text.n);
+    at[text.n] = 0;
+    *room += text.n + 1;
+    return at;
+}
+
 /* Bytewise order; a prefix sorts before the longer one. */
 int slice_compare(struct slice a, struct slice b);
 /* White space (space, tab, CR, LF) cut from both ends. */

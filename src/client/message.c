@@ -23,35 +23,61 @@ static const char *const system_names[] = {
     "TIMER_DELAY_LEVEL", "__BORNHOST", "BORN_TIMESTAMP", "__CRC32#", "DLQ_ORIGIN_TOPIC", "DLQ_ORIGIN_MESSAGE_ID",
 };
 
+/* One allocation: the struct, `before` bytes, body, topic, and `behind` bytes at *room. */
+static struct sky_message *allocate(struct slice topic, struct slice body, size_t before, size_t behind, char **room)
+{
+    enum { ALIGN = _Alignof(max_align_t) }; /* users lay their structs over a body */
+    size_t head = (sizeof(struct sky_message) + before + ALIGN - 1) / ALIGN * ALIGN;
+    struct sky_message *m = must_alloc(head + body.n + 1 + topic.n + 1 + behind);
+    *room = (char *)m + head;
+    *m = (struct sky_message){.body = slice_of(body.n ? slice_place(room, body) : NULL, body.n)};
+    if (topic.p) m->topic = slice_place(room, topic);
+    return m;
+}
+
 struct sky_message *sky_message_new(const char *topic, const void *body, size_t bytes)
 {
-    struct sky_message *m = must_zero(sizeof *m);
-    m->topic = topic ? must_strdup(topic) : NULL;
-    if (body) buf_put(&m->body, body, bytes);
-    return m;
+    char *room;
+    return allocate(slice_text(topic), slice_of(body, body ? bytes : 0), 0, 0, &room);
 }
 
 void sky_message_free(struct sky_message *m)
 {
     if (!m) return;
     if (m->arrival) {
-        free(m->arrival->id);
-        free(m->arrival->broker);
-        free(m->arrival->born_host);
         free(m->arrival->handle);
         free(m->arrival->pop_topic);
-        free(m->arrival);
     }
     map_done_with(&m->properties, free);
-    buf_done(&m->body);
-    free(m->topic);
+    free(m->opened);
     free(m);
 }
 
 /* --- properties --- */
 
+bool message_next_property(const struct sky_message *m, size_t *at, struct slice *name, struct slice *value)
+{
+    if (m->wire.n) {
+        struct slice rest = slice_skip(m->wire, *at);
+        bool more = properties_next(&rest, name, value);
+        *at = m->wire.n - rest.n;
+        return more;
+    }
+    const struct map_entry *e = map_next(&m->properties, at);
+    if (e) *name = e->key, *value = slice_text(e->value);
+    return e;
+}
+
+static void copy_properties(const struct sky_message *from, struct map *to)
+{
+    struct slice name, value;
+    for (size_t at = 0; message_next_property(from, &at, &name, &value);) free(map_put(to, name, must_dup(value)));
+}
+
 void message_put(struct sky_message *m, struct slice name, const char *value)
 {
+    if (m->wire.n) copy_properties(m, &m->properties);
+    m->wire.n = 0;
     free(value ? map_put(&m->properties, name, must_strdup(value)) : map_remove(&m->properties, name));
 }
 
@@ -125,7 +151,13 @@ const char *sky_message_topic(const struct sky_message *m) { return m->topic; }
 const char *sky_message_tag(const struct sky_message *m) { return sky_message_property(m, "TAGS"); }
 const char *sky_message_keys(const struct sky_message *m) { return sky_message_property(m, "KEYS"); }
 int32_t sky_message_flag(const struct sky_message *m) { return m->flag; }
-const char *sky_message_property(const struct sky_message *m, const char *name) { return map_get(&m->properties, slice_text(name)); }
+
+const char *sky_message_property(const struct sky_message *m, const char *name)
+{
+    if (!m->wire.n) return map_get(&m->properties, slice_text(name));
+    struct slice value = properties_get(m->wire, slice_text(name));
+    return value.p ? m->values + (value.p - m->wire.p) : NULL;
+}
 
 const void *sky_message_body(const struct sky_message *m, size_t *bytes)
 {
@@ -142,8 +174,8 @@ bool message_is_delayed(const struct sky_message *m)
 
 void message_properties(const struct sky_message *m, struct buf *out)
 {
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&m->properties, &at));) properties_put(out, e->key, slice_text(e->value));
+    struct slice name, value;
+    for (size_t at = 0; message_next_property(m, &at, &name, &value);) properties_put(out, name, value);
     properties_put(out, SLICE("WAIT"), m->dont_wait ? SLICE("false") : SLICE("true"));
 }
 
@@ -156,18 +188,16 @@ err_t message_check(const struct sky_message *m, int64_t max_body_bytes)
     if (!m->body.n) return err_new(ERR_INVALID, "the message has no body");
     if ((int64_t)m->body.n > max_body_bytes)
         return err_new(ERR_INVALID, "the body has %zu bytes, and may have %lld", m->body.n, (long long)max_body_bytes);
-    struct buf text = BUF_EMPTY;
-    message_properties(m, &text);
-    size_t bytes = text.n;
-    buf_done(&text);
+    struct slice name, value;
+    size_t bytes = strlen("WAIT=true;") + m->dont_wait;
+    for (size_t at = 0; message_next_property(m, &at, &name, &value);) bytes += name.n + value.n + 2;
     return bytes <= RECORD_PROPERTIES_MAX ? NULL : err_new(ERR_INVALID, "the properties have %zu bytes, and may have %d", bytes, RECORD_PROPERTIES_MAX);
 }
 
-struct sky_message *message_copy(const struct sky_message *m)
+struct sky_message *message_copy_to(const struct sky_message *m, const char *topic)
 {
-    struct sky_message *copy = sky_message_new(m->topic, m->body.p, m->body.n);
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&m->properties, &at));) message_put(copy, e->key, e->value);
+    struct sky_message *copy = sky_message_new(topic, m->body.p, m->body.n);
+    copy_properties(m, &copy->properties);
     copy->flag = m->flag;
     copy->dont_wait = m->dont_wait;
     return copy;
@@ -187,36 +217,28 @@ const char *sky_message_born_host(const struct sky_message *m) { return m->arriv
 const char *sky_message_receipt_handle(const struct sky_message *m) { return m->arrival ? m->arrival->handle : NULL; }
 int32_t sky_message_reconsume_times(const struct sky_message *m) { return m->arrival ? m->arrival->reconsume_times : 0; }
 
-static char *id_of(const struct message *m)
-{
-    char id[MESSAGE_ID_TEXT];
-    struct slice own = properties_get(m->properties, SLICE("UNIQ_KEY"));
-    if (own.n) return must_dup(own);
-    offset_id_format(&m->store_host, m->log_offset, id);
-    return must_strdup(id);
-}
-
-static void put_properties(struct sky_message *out, struct slice text)
-{
-    struct slice name, value;
-    while (properties_next(&text, &name, &value)) free(map_put(&out->properties, name, must_dup(value)));
-}
-
 struct sky_message *message_received(const struct message *m, const char *broker)
 {
-    char host[ADDR_TEXT_MAX];
-    struct slice first = properties_get(m->properties, SLICE("RETRY_TOPIC"));
-    struct sky_message *out = must_zero(sizeof *out);
-    out->topic = must_dup(topic_name_is_retry(m->topic) && first.n ? first : m->topic);
+    char host_text[ADDR_TEXT_MAX], id_text[MESSAGE_ID_TEXT], *room;
+    struct slice first = topic_name_is_retry(m->topic) ? properties_get(m->properties, SLICE("RETRY_TOPIC")) : m->topic;
+    struct slice id = properties_get(m->properties, SLICE("UNIQ_KEY")), name = slice_text(broker);
+    struct slice host = slice_text(addr_format(&m->born_host, host_text));
+    if (!id.n) id = slice_of(id_text, offset_id_format(&m->store_host, m->log_offset, id_text));
+    size_t texts = id.n + 1 + name.n + 1 + host.n + 1 + 2 * (m->properties.n + 1);
+    struct slice topic = first.n ? first : m->topic.p ? m->topic : SLICE("");
+    struct sky_message *out = allocate(topic, m->body, sizeof(struct arrival), texts, &room);
     out->flag = m->flag;
-    buf_put_slice(&out->body, m->body);
-    put_properties(out, m->properties);
-    out->arrival = must_zero(sizeof *out->arrival);
+    out->arrival = (struct arrival *)(out + 1);
     *out->arrival = (struct arrival){
-        .id = id_of(m), .broker = must_strdup(broker), .born_host = must_strdup(addr_format(&m->born_host, host)), .queue_id = m->queue_id,
-        .queue_offset = m->queue_offset, .log_offset = m->log_offset, .born_ms = m->born_ms, .stored_ms = m->store_ms,
-        .reconsume_times = m->reconsume_times, .sys_flag = m->sys_flag,
+        .queue_id = m->queue_id, .queue_offset = m->queue_offset, .log_offset = m->log_offset, .born_ms = m->born_ms,
+        .stored_ms = m->store_ms, .reconsume_times = m->reconsume_times, .sys_flag = m->sys_flag,
     };
+    out->arrival->id = slice_place(&room, id);
+    out->arrival->broker = slice_place(&room, name);
+    out->arrival->born_host = slice_place(&room, host);
+    out->wire = slice_of(slice_place(&room, m->properties), m->properties.n);
+    out->values = slice_place(&room, m->properties);
+    for (char *end = out->values; (end = memchr(end, 2, (size_t)(room - end)));) *end++ = 0;
     return out;
 }
 
@@ -231,11 +253,11 @@ void message_open(struct sky_message *m)
 {
     struct buf opened = BUF_EMPTY;
     if (!(m->arrival->sys_flag & SYS_FLAG_COMPRESSED)) return;
-    err_t e = unpack(m->arrival->sys_flag, buf_slice(&m->body), &opened);
+    err_t e = unpack(m->arrival->sys_flag, m->body, &opened);
     for (int tries = 0; e && err_code(e) == ERR_OUT_OF_MEMORY;) { /* no fault of the body, which must not be handed over packed */
         err_free(e);
         memory_wait(&tries);
-        e = unpack(m->arrival->sys_flag, buf_slice(&m->body), &opened);
+        e = unpack(m->arrival->sys_flag, m->body, &opened);
     }
     m->arrival->sys_flag &= ~SYS_FLAG_COMPRESSED;
     if (e) {
@@ -244,8 +266,8 @@ void message_open(struct sky_message *m)
         err_free(e);
         return;
     }
-    buf_done(&m->body);
-    m->body = opened;
+    m->opened = opened.p;
+    m->body = buf_slice(&opened);
 }
 
 /* --- lists --- */

@@ -1,7 +1,7 @@
 /* message.h - a message as its user sees it. The room's own.
  * Shape    properties by name, in the order they were set; their text on the wire is made when it is sent
  * Threads  one, or several that only read
- * Owns     its bytes */
+ * Owns     its bytes; body, topic and what it came with lie in the allocation of the struct */
 #ifndef SKYLARK_CLIENT_MESSAGE_H
 #define SKYLARK_CLIENT_MESSAGE_H
 
@@ -28,7 +28,10 @@ struct arrival {
 struct sky_message {
     struct arrival *arrival;     /* NULL: it was made here */
     char *topic;                 /* NULL: none was given */
-    struct buf body;
+    struct slice body;
+    void *opened;                /* holds the body once it is decompressed */
+    struct slice wire;           /* the properties as they came; empty once one is changed: then `properties` has them */
+    char *values;                /* a copy of `wire` with a NUL behind each value */
     struct map properties;       /* char * */
     int32_t flag;
     bool dont_wait;              /* for disk and replica */
@@ -38,6 +41,8 @@ struct sky_message {
 err_t message_check(const struct sky_message *m, int64_t max_body_bytes) MUST_CHECK;
 /* Appends the properties as they travel, WAIT included. */
 void message_properties(const struct sky_message *m, struct buf *out);
+/* Walks: `for (size_t at = 0; message_next_property(m, &at, &name, &value);)`. */
+bool message_next_property(const struct sky_message *m, size_t *at, struct slice *name, struct slice *value);
 /* Of any name and value; NULL removes. */
 void message_put(struct sky_message *m, struct slice name, const char *value);
 /* A message that a broker sent. What was to be tried again has its first topic. */
@@ -46,7 +51,8 @@ struct sky_message *message_received(const struct message *m, const char *broker
 void message_open(struct sky_message *m);
 bool message_is_system_property(struct slice name);
 bool message_is_delayed(const struct sky_message *m);
-struct sky_message *message_copy(const struct sky_message *m);
+struct sky_message *message_copy_to(const struct sky_message *m, const char *topic);
+static inline struct sky_message *message_copy(const struct sky_message *m) { return message_copy_to(m, m->topic); }
 
 struct sky_messages *messages_new(void);
 /* Takes m. */

@@ -1,6 +1,7 @@
 #include "os/threads.h"
 
 #include "base/buf.h"
+#include "os/process.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -125,20 +126,32 @@ void thread_join(struct thread *t)
     free(t);
 }
 
-/* --- the pool --- */
+/* --- the pool ---
+ * Waking a thread costs more than a short job. So jobs cross between loop and threads in lots, and while they are short one thread
+ * takes them all. Should one block after all, the loop's `watch` wakes further threads and collects what has finished. */
 
-struct job {
-    struct list_node node;
-    struct mail mail;
-    struct work *work;
+enum { SHORT_JOB_US = 20, WATCH_MS = 1, SLOWNESS_MAX = 8 };
+
+/* Linked by work.impl. */
+struct jobs {
+    struct work *first, *last;
+    size_t count;
 };
 
 struct pool {
     struct tasks *tasks;
     void (*begin)(void *ctx);
     void *ctx;
-    struct monitor monitor;
-    struct list jobs;           /* guarded by the monitor's lock, as is `ending` */
+    struct jobs staged; /* these three are the loop's */
+    struct mail hand_over;
+    struct timer watch;
+    struct monitor monitor; /* guards from here to `ending` */
+    struct jobs queued, finished;
+    struct mail hand_back;
+    bool handing_back;
+    bool unwatched; /* all threads were busy, so the watch rests: each job is handed back at once */
+    size_t running;
+    int slowness; /* up with each long job, down with each short one */
     bool ending;
     int count;
     struct thread *threads[];
@@ -146,25 +159,94 @@ struct pool {
 
 static _Thread_local const struct pool *mine;
 
-static void deliver(struct mail *m)
+static void jobs_append(struct jobs *to, struct jobs more)
 {
-    struct job *j = LIST_OWNER(m, struct job, mail);
-    struct work *w = j->work;
-    free(j);
-    w->done(w);
+    if (to->count) to->last->impl = more.first;
+    else to->first = more.first;
+    to->last = more.last;
+    to->count += more.count;
 }
 
-static struct job *next_job(struct pool *p)
+static struct work *jobs_take(struct jobs *from)
 {
-    struct job *j = NULL;
-    lock_take(&p->monitor.lock);
-    while (list_empty(&p->jobs) && !p->ending) monitor_wait(&p->monitor, INT64_MAX);
-    if (!list_empty(&p->jobs)) {
-        j = LIST_OWNER(list_first(&p->jobs), struct job, node);
-        list_remove(&j->node);
-    }
+    struct work *w = from->first;
+    if (--from->count) from->first = w->impl;
+    return w;
+}
+
+static bool is_slow(const struct pool *p) { return p->slowness > SLOWNESS_MAX / 4; }
+
+static void wake(struct pool *p, size_t threads)
+{
+    for (size_t i = 0; i < threads && i < (size_t)p->count; i++) pthread_cond_signal(&p->monitor.changed);
+}
+
+/* Gives the lock back. */
+static void post_finished(struct pool *p)
+{
+    bool post = p->finished.count && !p->handing_back;
+    p->handing_back |= post;
     lock_give(&p->monitor.lock);
-    return j;
+    if (post) tasks_post(p->tasks, &p->hand_back);
+}
+
+static void on_hand_back(struct mail *m)
+{
+    struct pool *p = LIST_OWNER(m, struct pool, hand_back);
+    lock_take(&p->monitor.lock);
+    struct jobs finished = p->finished;
+    p->finished.count = 0;
+    p->handing_back = false;
+    bool waiting = p->queued.count;
+    lock_give(&p->monitor.lock);
+    if (!waiting) timer_stop(p->tasks, &p->watch);
+    while (finished.count) { /* the pool may be gone after the last one */
+        struct work *w = jobs_take(&finished);
+        w->done(w);
+    }
+}
+
+static void on_watch(void *ctx)
+{
+    struct pool *p = ctx;
+    lock_take(&p->monitor.lock);
+    size_t queued = p->queued.count, running = p->running;
+    bool saturated = running == (size_t)p->count;
+    p->unwatched = saturated;
+    post_finished(p);
+    wake(p, running < queued ? running : queued); /* twice as many each time */
+    if (queued && !saturated) timer_start(p->tasks, &p->watch, WATCH_MS);
+}
+
+static void on_hand_over(struct mail *m)
+{
+    struct pool *p = LIST_OWNER(m, struct pool, hand_over);
+    lock_take(&p->monitor.lock);
+    size_t wanted = is_slow(p) ? p->staged.count : !p->queued.count;
+    jobs_append(&p->queued, p->staged);
+    p->unwatched = false;
+    lock_give(&p->monitor.lock);
+    p->staged.count = 0;
+    wake(p, wanted);
+    if (!p->watch.armed) timer_start(p->tasks, &p->watch, WATCH_MS);
+}
+
+/* The lock is held before and after. */
+static void run_next(struct pool *p)
+{
+    struct work *w = jobs_take(&p->queued);
+    p->running++;
+    lock_give(&p->monitor.lock);
+    int64_t begun_us = process_mono_us();
+    w->run(w);
+    bool was_long = process_mono_us() - begun_us > SHORT_JOB_US;
+    lock_take(&p->monitor.lock);
+    p->running--;
+    p->slowness += was_long ? p->slowness < SLOWNESS_MAX : -(p->slowness > 0);
+    jobs_append(&p->finished, (struct jobs){w, w, 1});
+    if (p->queued.count && !is_slow(p) && !p->unwatched) return;
+    post_finished(p);
+    lock_take(&p->monitor.lock);
 }
 
 static void work_on(void *ctx)
@@ -172,10 +254,12 @@ static void work_on(void *ctx)
     struct pool *p = ctx;
     mine = p;
     if (p->begin) p->begin(p->ctx);
-    for (struct job *j; (j = next_job(p));) {
-        j->work->run(j->work);
-        tasks_post(p->tasks, &j->mail);
+    lock_take(&p->monitor.lock);
+    while (p->queued.count || !p->ending) {
+        if (p->queued.count) run_next(p);
+        else monitor_wait(&p->monitor, INT64_MAX);
     }
+    lock_give(&p->monitor.lock);
 }
 
 err_t pool_new(struct tasks *tasks, const char *name, int threads, void (*begin)(void *), void *ctx, struct pool **out)
@@ -185,7 +269,9 @@ err_t pool_new(struct tasks *tasks, const char *name, int threads, void (*begin)
     p->begin = begin;
     p->ctx = ctx;
     monitor_init(&p->monitor);
-    list_init(&p->jobs);
+    p->hand_over.deliver = on_hand_over;
+    p->hand_back.deliver = on_hand_back;
+    timer_init(&p->watch, on_watch, p);
     err_t e = NULL;
     for (; !e && p->count < threads; p->count += !e) e = thread_start(name, work_on, p, &p->threads[p->count]);
     if (e) pool_free(p);
@@ -199,13 +285,8 @@ void pool_run(struct pool *p, struct work *w)
         tasks_work(p->tasks, w);
         return;
     }
-    struct job *j = must_zero(sizeof *j);
-    j->mail.deliver = deliver;
-    j->work = w;
-    lock_take(&p->monitor.lock);
-    list_add(&p->jobs, &j->node);
-    pthread_cond_signal(&p->monitor.changed);
-    lock_give(&p->monitor.lock);
+    if (!p->staged.count) tasks_post(p->tasks, &p->hand_over);
+    jobs_append(&p->staged, (struct jobs){w, w, 1});
 }
 
 const void *pool_context(void) { return mine ? mine->ctx : NULL; }
@@ -219,7 +300,7 @@ void pool_free(struct pool *p)
     monitor_wake(&p->monitor);
     lock_give(&p->monitor.lock);
     for (int i = 0; i < p->count; i++) thread_join(p->threads[i]);
-    assert(list_empty(&p->jobs));
+    assert(!p->staged.count && !p->queued.count && !p->finished.count);
     monitor_done(&p->monitor);
     free(p);
 }

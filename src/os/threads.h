@@ -53,13 +53,13 @@ void thread_join(struct thread *t);
 struct pool;
 /* threads 0: on the workers of the loop. `begin` is called on each thread first; NULL: nothing is. Errors: INTERNAL. Thread: any. */
 err_t pool_new(struct tasks *tasks, const char *name, int threads, void (*begin)(void *ctx), void *ctx, struct pool **out) MUST_CHECK;
-/* In the order they come, on whatever thread is free. Thread: loop. */
+/* In the order they come, on whatever thread is free; behind a job that blocks unexpectedly, a few ms later. Thread: loop. */
 void pool_run(struct pool *p, struct work *w);
 /* Whether the caller is one of its threads. Thread: any. */
 bool pool_is_mine(const struct pool *p);
 /* The `ctx` of the pool that the caller is a thread of; NULL: of none. Thread: any. */
 const void *pool_context(void);
-/* All jobs have been run. NULL is fine. Waits for the threads. Thread: any but its own. */
+/* `done` of every job has begun. NULL is fine. Waits for the threads. Thread: any but its own. */
 void pool_free(struct pool *p);
 
 #endif

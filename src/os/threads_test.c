@@ -88,12 +88,12 @@ static void meet(struct work *w)
 
 static void met(struct work *w) { LIST_OWNER(w, struct job_of_test, work)->meeting->delivered++; }
 
-/* Letters of the pool's threads, counted here and delivered by the test. */
+/* Letters of the pool's threads, kept here and delivered by the test. */
 struct box {
     struct tasks base;
     struct lock lock;
     struct mail *first;
-    int count;
+    struct timer *timer;
 };
 
 static void box_post(struct tasks *t, struct mail *m)
@@ -102,13 +102,40 @@ static void box_post(struct tasks *t, struct mail *m)
     lock_take(&b->lock);
     m->next = b->first;
     b->first = m;
-    b->count++;
     lock_give(&b->lock);
+}
+
+static void box_start(struct tasks *t, struct timer *timer, int64_t delay_ms)
+{
+    (void)delay_ms;
+    ((struct box *)t)->timer = timer;
+    timer->armed = true;
+}
+
+static void box_stop(struct tasks *t, struct timer *timer)
+{
+    ((struct box *)t)->timer = NULL;
+    timer->armed = false;
+}
+
+static const struct tasks_ops ops = {.post = box_post, .timer_start = box_start, .timer_stop = box_stop};
+
+/* Plays the loop, on which time flies, until so many jobs have ended. */
+static void box_run(struct box *b, const struct meeting *m, int delivered)
+{
+    for (; m->delivered < delivered; sched_yield()) {
+        lock_take(&b->lock);
+        struct mail *mail = b->first;
+        if (mail) b->first = mail->next;
+        lock_give(&b->lock);
+        struct timer *timer = b->timer;
+        if (mail) mail->deliver(mail);
+        else if (timer) box_stop(&b->base, timer), timer->fire(timer->ctx);
+    }
 }
 
 TEST(pool, jobs_run_on_all_of_its_threads_and_end_on_the_loop)
 {
-    static const struct tasks_ops ops = {.post = box_post};
     struct box box = {.base.ops = &ops};
     struct meeting m = {.present = 0};
     struct job_of_test *jobs = calloc(JOBS, sizeof *jobs);
@@ -120,15 +147,12 @@ TEST(pool, jobs_run_on_all_of_its_threads_and_end_on_the_loop)
         pool_run(m.pool, &jobs[i].work);
     }
     EXPECT(!pool_is_mine(m.pool));
+    EXPECT_EQ(m.delivered, 0);
+    box_run(&box, &m, JOBS);
     pool_free(m.pool);
     EXPECT_EQ(m.most, THREADS);
     EXPECT_EQ(m.strangers, 0);
-    EXPECT_EQ(box.count, JOBS);
-    EXPECT_EQ(m.delivered, 0);
-    for (struct mail *next, *mail = box.first; mail; mail = next) {
-        next = mail->next;
-        mail->deliver(mail);
-    }
+    EXPECT(!box.first && !box.timer);
     EXPECT_EQ(m.delivered, JOBS);
     monitor_done(&m.monitor);
     lock_done(&box.lock);
@@ -137,7 +161,6 @@ TEST(pool, jobs_run_on_all_of_its_threads_and_end_on_the_loop)
 
 TEST(pool, each_thread_is_told_when_it_begins)
 {
-    static const struct tasks_ops ops = {.post = box_post};
     struct box box = {.base.ops = &ops};
     struct meeting m = {.present = 0};
     struct pool *pool;
@@ -146,4 +169,31 @@ TEST(pool, each_thread_is_told_when_it_begins)
     pool_free(pool);
     EXPECT_EQ(m.begun, THREADS);
     monitor_done(&m.monitor);
+}
+
+static struct event released;
+static void return_at_once(struct work *w) { (void)w; }
+static void block(struct work *w) { (void)w, event_wait(&released); }
+
+TEST(pool, a_job_that_blocks_holds_up_neither_the_end_of_those_before_it_nor_free_threads)
+{
+    for (int threads = 1; threads <= 2; threads++) {
+        struct box box = {.base.ops = &ops};
+        struct meeting m = {.present = 0};
+        struct job_of_test jobs[3];
+        lock_init(&box.lock);
+        event_init(&released);
+        EXPECT_OK(pool_new(&box.base, "test", threads, NULL, NULL, &m.pool));
+        for (int i = 0; i < 3; i++) {
+            jobs[i] = (struct job_of_test){{.run = i == 1 ? block : return_at_once, .done = met}, &m};
+            pool_run(m.pool, &jobs[i].work);
+        }
+        box_run(&box, &m, threads);
+        EXPECT_EQ(m.delivered, threads);
+        event_set(&released);
+        box_run(&box, &m, 3);
+        pool_free(m.pool);
+        event_done(&released);
+        lock_done(&box.lock);
+    }
 }

@@ -129,6 +129,7 @@ struct rpc_request {
     int64_t timeout_ms;
     rpc_done *done;                   /* NULL: oneway */
     void *ctx;
+    bool binary;                      /* prefers the binary header; the original reads an empty field in it as absent */
 };
 /* To the other end of a connection that exists (broker to client). done runs with CLOSED if it closes. */
 void rpc_conn_request(struct rpc_conn *c, const struct rpc_request *r);

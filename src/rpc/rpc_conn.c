@@ -364,10 +364,10 @@ static err_t add_pending(struct rpc_conn *c, const struct rpc_request *r, int32_
     return NULL;
 }
 
-/* JSON is understood by everybody; within the process the binary header costs a third, but has room for small codes only. */
-static enum frame_form request_form(const struct rpc_conn *c, int32_t code)
+/* JSON is understood by everybody; the binary header costs a third, but has room for small codes only. */
+static enum frame_form request_form(const struct rpc_conn *c, const struct rpc_request *r)
 {
-    return c->hub->options.within_process && code <= INT16_MAX ? FRAME_BINARY : FRAME_JSON;
+    return (r->binary || c->hub->options.within_process) && r->code <= INT16_MAX ? FRAME_BINARY : FRAME_JSON;
 }
 
 void rpc_conn_request(struct rpc_conn *c, const struct rpc_request *r)
@@ -380,7 +380,7 @@ void rpc_conn_request(struct rpc_conn *c, const struct rpc_request *r)
         return;
     }
     struct frame_head head = {
-        .form = request_form(c, r->code), .code = r->code, .language = LANGUAGE_OTHER, .version = RPC_VERSION, .opaque = opaque,
+        .form = request_form(c, r), .code = r->code, .language = LANGUAGE_OTHER, .version = RPC_VERSION, .opaque = opaque,
         .flag = r->done ? 0 : FRAME_FLAG_ONEWAY, .remark = {NULL, 0},
     };
     struct frame_writer w;

@@ -23,7 +23,7 @@ static err_t put_body(struct sending *s, const struct sky_message *m)
 {
     const struct sky_producer_options *o = &s->producer->options;
     if (o->compress_from_bytes && (int64_t)m->body.n >= o->compress_from_bytes) {
-        err_t e = compress_body((enum compression)o->compression, o->compression_level, buf_slice(&m->body), &s->body);
+        err_t e = compress_body((enum compression)o->compression, o->compression_level, m->body, &s->body);
         if (e) return e;
         if (s->body.n < m->body.n) {
             s->sys_flag = SYS_FLAG_COMPRESSED | (int32_t)o->compression << SYS_FLAG_COMPRESSION_SHIFT;
@@ -37,9 +37,9 @@ static err_t put_body(struct sending *s, const struct sky_message *m)
 
 static struct sending *sending_new(struct sky_producer *p, const char *topic, const struct sky_send_options *o)
 {
-    struct sending *s = must_zero(sizeof *s);
+    struct sending *s = must_zero(sizeof *s + strlen(topic) + 1);
     s->producer = p;
-    s->topic_name = must_strdup(topic);
+    s->topic_name = strcpy((char *)(s + 1), topic);
     s->mail.deliver = sending_begin;
     list_node_init(&s->route_wait.node);
     if (o) send_options_copy(o, &s->how);
@@ -124,7 +124,7 @@ static void add_to_batch(struct sending *s, const struct sky_message *m, size_t 
     struct buf properties = BUF_EMPTY;
     message_properties(m, &properties);
     size_t id_at = leave_id(s->producer, &properties);
-    s->id_places[number] = sending_append(s, m->flag, buf_slice(&m->body), buf_slice(&properties)) + id_at;
+    s->id_places[number] = sending_append(s, m->flag, m->body, buf_slice(&properties)) + id_at;
     buf_done(&properties);
 }
 

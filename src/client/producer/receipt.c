@@ -14,9 +14,6 @@ struct sky_receipt {
 void sky_receipt_free(struct sky_receipt *r)
 {
     if (!r) return;
-    free(r->message_id);
-    free(r->offset_id);
-    free(r->broker);
     free(r->recall_handle);
     free(r->topic);
     free(r->transaction_id);
@@ -48,17 +45,18 @@ static bool stored_as(int32_t code, enum sky_stored *out)
 
 struct sky_receipt *receipt_new(const struct sending *s, const struct send_result *result)
 {
-    struct sky_receipt *r = must_alloc(sizeof *r);
+    struct sky_receipt *r = must_alloc(sizeof *r + s->ids.n + 1 + result->offset_id.n + 1 + result->broker.n + 1);
+    char *room = (char *)(r + 1);
     *r = (struct sky_receipt){
         .stored = result->stored,
-        .message_id = must_dup(buf_slice(&s->ids)),
-        .offset_id = must_dup(result->offset_id),
-        .broker = must_dup(result->broker),
         .recall_handle = result->recall_handle.n ? must_dup(result->recall_handle) : NULL,
         .queue_id = result->queue_id,
         .queue_offset = result->queue_offset,
         .tries = s->tries,
     };
+    r->message_id = slice_place(&room, buf_slice(&s->ids));
+    r->offset_id = slice_place(&room, result->offset_id);
+    r->broker = slice_place(&room, result->broker);
     if (s->half) {
         r->topic = must_strdup(s->topic_name);
         r->transaction_id = result->transaction_id.n ? must_dup(result->transaction_id) : must_strdup(r->message_id);

@@ -113,11 +113,10 @@ bool sky_message_is_request(const struct sky_message *m)
 static struct sky_message *addressed(const struct sky_message *reply, const struct sky_message *request)
 {
     static const char *const repeated[] = {"CORRELATION_ID", "REPLY_TO_CLIENT", "TTL"};
-    struct sky_message *m = message_copy(reply);
     struct buf topic = BUF_EMPTY;
     buf_printf(&topic, "%s_REPLY_TOPIC%c", sky_message_property(request, "CLUSTER"), 0);
-    free(m->topic);
-    m->topic = (char *)topic.p;
+    struct sky_message *m = message_copy_to(reply, (const char *)topic.p);
+    buf_done(&topic);
     message_put(m, SLICE("MSG_TYPE"), "reply");
     for (size_t i = 0; i < sizeof repeated / sizeof *repeated; i++)
         message_put(m, slice_text(repeated[i]), sky_message_property(request, repeated[i]));

@@ -22,7 +22,6 @@ void sending_free(struct sending *s)
     buf_done(&s->ids);
     free(s->id_places);
     free(s->broker);
-    free(s->topic_name);
     free(s);
 }
 
@@ -287,7 +286,8 @@ static void request(struct sending *s, struct link *l)
                             .body = buf_slice(&s->body),
                             .timeout_ms = try_time_ms(s),
                             .done = s->oneway ? NULL : on_reply,
-                            .ctx = s};
+                            .ctx = s,
+                            .binary = true};
     rpc_peer_request(l->peer, &r); /* with a callback, s may be gone now */
     if (r.done) return;
     l->sent_oneway = true;
@@ -372,6 +372,6 @@ void sending_begin(struct mail *mail)
     if (s->is_request) request_begin(s);
     s->route_wait.done = on_route;
     timer_init(&s->timeout, on_timeout, s);
-    timer_start(client_of(s)->tasks, &s->timeout, s->timeout_ms - s->waited_ms);
+    if (!s->topic->known) timer_start(client_of(s)->tasks, &s->timeout, s->timeout_ms - s->waited_ms);
     routes_need(s->topic, s->producer->options.new_topic_queues, &s->route_wait);
 }

@@ -46,11 +46,11 @@ static void on_sent(void *ctx, err_t e, const struct rpc_reply *reply)
 static void put_properties(const struct sky_message *m, struct buf *out)
 {
     static const char *const left_out[] = {"RETRY_TOPIC", "RECONSUME_TIME", "MAX_RECONSUME_TIMES", "TRAN_MSG", "DELAY"};
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&m->properties, &at));) {
+    struct slice name, value;
+    for (size_t at = 0; message_next_property(m, &at, &name, &value);) {
         bool out_of_it = false;
-        for (size_t i = 0; i < sizeof left_out / sizeof *left_out; i++) out_of_it |= slice_eq(e->key, slice_text(left_out[i]));
-        if (!out_of_it) properties_put(out, e->key, slice_text(e->value));
+        for (size_t i = 0; i < sizeof left_out / sizeof *left_out; i++) out_of_it |= slice_eq(name, slice_text(left_out[i]));
+        if (!out_of_it) properties_put(out, name, value);
     }
     struct buf level = BUF_EMPTY;
     buf_put_i64_text(&level, FIRST_RETRY_LEVEL + m->arrival->reconsume_times);
@@ -83,7 +83,7 @@ static void send_as_new(struct giving_back *g)
     header_set(&h, send, reconsume_times);
     header_set(&h, send, max_reconsume_times);
     header_set(&h, send, unit_mode);
-    struct rpc_request r = {.code = REQUEST_SEND_MESSAGE_V2, .kind = &send_v2_kind, .header = &h, .body = buf_slice(&m->body),
+    struct rpc_request r = {.code = REQUEST_SEND_MESSAGE_V2, .kind = &send_v2_kind, .header = &h, .body = m->body,
                             .timeout_ms = BACK_TIMEOUT_MS, .done = on_sent, .ctx = g};
     rpc_peer_request(routes_link(client_of(p), address)->peer, &r);
     buf_done(&topic);

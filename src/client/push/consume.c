@@ -52,7 +52,7 @@ static void run(struct work *w)
     struct sky_consume_context x = {j};
     j->skipped = p->stopping || j->queue->dropped || j->expired || lacks_lock(j->queue);
     if (j->skipped) return;
-    const struct sky_message **messages = must_alloc(j->count * sizeof(struct sky_message *));
+    const struct sky_message **messages = (void *)(j->items + j->count); /* job_run() left room */
     for (size_t i = 0; i < j->count; i++) {
         message_open(j->items[i]->message);
         messages[i] = j->items[i]->message;
@@ -61,7 +61,6 @@ static void run(struct work *w)
     int64_t begun_us = process_mono_us();
     j->result = call_user(p, &x, messages, j->count);
     j->spent_us = process_mono_us() - begun_us;
-    free(messages);
 }
 
 static void count_result(struct job *j)
@@ -95,7 +94,6 @@ void job_free(struct job *j)
     struct work_queue *q = j->queue;
     struct sky_push_consumer *p = q->consumer;
     for (size_t i = 0; i < j->count; i++) held_unref(j->items[i]);
-    free(j->items);
     free(j);
     work_unref(q);
     push_settle(p);
@@ -110,8 +108,8 @@ static void on_lease_over(void *ctx)
 
 void job_run(struct work_queue *q, struct held **items, size_t count, void (*ended)(struct job *))
 {
-    struct job *j = must_zero(sizeof *j);
-    *j = (struct job){.work = {.run = run, .done = done}, .queue = work_ref(q), .items = must_alloc(count * sizeof(struct held *)), .count = count,
+    struct job *j = must_alloc(sizeof *j + count * (sizeof(struct held *) + sizeof(struct sky_message *)));
+    *j = (struct job){.work = {.run = run, .done = done}, .queue = work_ref(q), .items = (struct held **)(j + 1), .count = count,
                       .ended = ended, .succeeded = count, .suspend_ms = SUSPEND_MS};
     for (size_t i = 0; i < count; i++) {
         j->items[i] = held_ref(items[i]);

@@ -44,7 +44,7 @@ struct held *held_add(struct held_list *l, struct sky_message *m, int64_t offset
         sky_message_free(m);
         return NULL;
     }
-    struct held *h = must_zero(sizeof *h);
+    struct held *h = must_alloc(sizeof *h);
     *h = (struct held){.message = m, .offset = offset, .bytes = bytes, .refs = 1};
     make_room(l);
     l->items[l->first + l->count++] = h;

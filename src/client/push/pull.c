@@ -216,7 +216,8 @@ static void request(struct work_queue *q, struct slice address)
                             .header = &h,
                             .timeout_ms = o->pull_timeout_ms,
                             .done = on_pulled,
-                            .ctx = x};
+                            .ctx = x,
+                            .binary = !q->consumer->outlet}; /* an expression may be empty */
     rpc_peer_request(routes_link(client_of(q->consumer), address)->peer, &r);
 }
 
