@@ -278,11 +278,13 @@ TEST(static_topic, a_saved_plan_can_be_carried_out_again)
 TEST(static_topic, empty_oldest_segments_are_forgotten)
 {
     start();
+    EXPECT_EQ(commit(A, REQUEST_UPDATE_CONSUMER_OFFSET, 0), 0);
     admin("remappingStaticTopic -t S -b broker-b", ADMIN_FINE, "");
     EXPECT_EQ(send_to(B, "stays"), 10000);
     admin("remappingStaticTopic -t S -b broker-c", ADMIN_FINE, "");
     EXPECT_EQ(offset_at(C, REQUEST_GET_MIN_OFFSET, 0), 0);
     sim_run_for(w->sim, 2 * TIDIED_MS);
+    EXPECT_EQ(commit(C, REQUEST_QUERY_CONSUMER_OFFSET, 0), 10000);
     expect_pulled(C, pull(C, 0, 0), RESPONSE_PULL_OFFSET_MOVED, 10000, NULL);
     expect_pulled(C, pull(C, 10000, 0), RESPONSE_SUCCESS, 10001, "stays");
     admin("remappingStaticTopic -t S -b broker-a", ADMIN_FINE, " 3 30000\n");

@@ -19,6 +19,7 @@ struct translation {
     struct logical_queue queue; /* a copy: the mapping may change before the answer comes */
     struct segment *at;         /* the one being asked */
     step *next;
+    bool may_start_at_zero; /* of a query for a group's offset, as the client asked */
 };
 
 /* Points any header at the physical queue that is being asked. */
@@ -235,10 +236,11 @@ static void begin_committed(struct translation *t)
 {
     struct query_offset_header *h = t->header;
     AIM(t, h, query_offset);
-    if (logical_leader(&t->queue)->logical_offset) {
-        h->set_zero_if_not_found = false;
-        header_set(h, query_offset, set_zero_if_not_found);
-    }
+    if (t->at == logical_newest(&t->queue))
+        t->may_start_at_zero = !header_has(h, query_offset, set_zero_if_not_found) || h->set_zero_if_not_found;
+    /* Where older segments were dropped, the group's offset may have gone with them: it must not jump to the end. */
+    h->set_zero_if_not_found = t->may_start_at_zero && is_oldest(t) && (t->at->generation || t->queue.segments.count == 1);
+    header_set(h, query_offset, set_zero_if_not_found);
     ask(t, on_committed);
 }
 
