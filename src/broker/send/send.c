@@ -145,28 +145,34 @@ static err_t send_one(struct broker *b, struct call *call, const struct send_hea
 
 /* --- batches --- */
 
+static err_t read_one_of_batch(struct slice *rest, const struct send_header *h, const struct topic *topic, struct message *m)
+{
+    struct known_properties known;
+    bool broken;
+    if (!batch_next(rest, m, &broken)) return err_new(ERR_MESSAGE_ILLEGAL, "the batch's body ends in the middle of a message");
+    known_properties_read(m->properties, &known);
+    err_t e = intake_check(h, &known, m->body);
+    if (!e) e = intake_check_in_batch(&known);
+    if (!e) e = intake_check_key(topic, &known);
+    if (!e && intake_is_half(h, &known)) e = err_new(ERR_MESSAGE_ILLEGAL, "a batch cannot hold prepared messages");
+    if (e) return e;
+    intake_keys(&known, m);
+    m->further_queues = (struct slice){NULL, 0};   /* as with the original: single messages alone go there */
+    return NULL;
+}
+
 /* The messages of a batch body, each with its own flag, body and properties. */
 HOT_PATH static err_t read_batch(struct call *call, const struct send_header *h, const struct topic *topic, struct buf *messages)
 {
-    struct slice rest = call->body;
-    struct message m;
-    bool broken;
-    intake_common(call, h, topic, &m);
-    while (batch_next(&rest, &m, &broken)) {
-        struct known_properties known;
-        known_properties_read(m.properties, &known);
-        err_t e = intake_check(h, &known, m.body);
-        if (!e) e = intake_check_in_batch(&known);
-        if (!e) e = intake_check_key(topic, &known);
-        if (!e && intake_is_half(h, &known)) e = err_new(ERR_MESSAGE_ILLEGAL, "a batch cannot hold prepared messages");
-        if (e) return e;
-        intake_keys(&known, &m);
-        m.further_queues = (struct slice){NULL, 0};   /* as with the original: single messages alone go there */
-        if (messages->n / sizeof m == BATCH_MESSAGES_MAX)
+    struct message common;
+    intake_common(call, h, topic, &common);
+    for (struct slice rest = call->body; rest.n;) {
+        if (messages->n == BATCH_MESSAGES_MAX * sizeof common)
             return err_new(ERR_MESSAGE_ILLEGAL, "a batch of more than %d messages", BATCH_MESSAGES_MAX);
-        buf_put(messages, &m, sizeof m);
+        struct message *m = memcpy(buf_take(messages, sizeof common), &common, sizeof common);
+        err_t e = read_one_of_batch(&rest, h, topic, m);
+        if (e) return e;
     }
-    if (broken) return err_new(ERR_MESSAGE_ILLEGAL, "the batch's body ends in the middle of a message");
     return messages->n ? NULL : err_new(ERR_MESSAGE_ILLEGAL, "a batch without messages");
 }
 
