@@ -87,12 +87,19 @@ WIDE static uint32_t copy_wide(const uint8_t *from, uint8_t *to, size_t n)
     if (n % 16) sum = fold_tail(sum, copy_16(from, to, n - 16), n % 16);
     return ~remainder_of(sum);
 }
+
+/* With AVX-512 the library takes 64 bytes to a multiplication, from 256 on. */
+static bool is_for_copy_wide(size_t n)
+{
+    if (n < 32 || (n >= 256 && __builtin_cpu_supports("avx512f"))) return false;
+    return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("vpclmulqdq");
+}
 #endif
 
 uint32_t crc_copy(struct slice bytes, uint8_t *out)
 {
 #ifdef __x86_64__
-    if (bytes.n >= 32 && __builtin_cpu_supports("avx2") && __builtin_cpu_supports("vpclmulqdq")) return copy_wide(bytes.p, out, bytes.n);
+    if (is_for_copy_wide(bytes.n)) return copy_wide(bytes.p, out, bytes.n);
 #endif
     if (bytes.n) memcpy(out, bytes.p, bytes.n);
     return crc_of(bytes);

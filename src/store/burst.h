@@ -3,7 +3,8 @@
  * Shape    |  left to the kernel  |  evicted  |<- keep_bytes ->|
  *                        burst began         from           written
  *          A burst lasts while the log grows by an eighth of keep_bytes a second. A reader who is more than half of keep_bytes behind
- *          ends it, and none begins for the next ten seconds: what he still has to read stays in memory (S17).
+ *          ends it, and none begins for the next ten seconds: what he still has to read stays in memory (S17). Not so one who is more
+ *          than a file behind and reads from the disk already: he must not slow the producers.
  * Units    positions of the log; mono_ms
  * Threads  loop; the job runs on a worker and touches nothing but itself
  * Owns     the pin of the file that its job works on */

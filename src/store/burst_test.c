@@ -100,6 +100,19 @@ TEST(burst, a_reader_who_falls_behind_finds_everything_in_memory_until_he_is_gon
     store_fixture_free(f);
 }
 
+TEST(burst, a_reader_of_the_disk_ends_it_only_when_he_is_less_than_a_file_behind)
+{
+    struct store_fixture *f = opened(KEEP_BYTES, true);
+    write_messages(f, 400, FAST_MS);
+    store_fixture_expect(f, "T", 0, 0, body_of(0));
+    write_messages(f, 200, FAST_MS);
+    EXPECT_EQ(in_memory(f, 400, 500), 0);
+    store_fixture_expect(f, "T", 0, 450, body_of(450));
+    write_messages(f, 200, FAST_MS);
+    EXPECT_EQ(in_memory(f, 600, 800), 200);
+    store_fixture_free(f);
+}
+
 TEST(burst, what_a_slow_client_still_holds_is_not_evicted)
 {
     struct store_fixture *f = opened(KEEP_BYTES, true);

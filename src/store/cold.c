@@ -68,6 +68,7 @@ bool cold_is_warm(struct cold *c, struct mapped_file *f, int64_t at, int64_t byt
     if (warm >= bytes) return true;
     if (c->met) return false;
     c->met = true;
+    f->was_cold = true;
     mapped_file_pin(f);
     c->place.file = f;
     c->place.damage = damage;

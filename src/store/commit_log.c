@@ -71,14 +71,15 @@ static size_t pad_turn(struct commit_log *l, const struct mapped_file *f)
 {
     int64_t end = commit_log_end(l);
     if (end <= l->padded) return 0;
-    l->padded = block_end(l, f);
-    size_t zeros = (size_t)(l->padded - end);
+    size_t zeros = (size_t)(block_end(l, f) - end);
+    l->padded = end + (int64_t)zeros;
+    if (l->turn.n > BLOCK_BYTES && zeros > BLOCK_BYTES / 4) return 0;   /* writes so large gain less than the zeros cost */
     buf_reserve(&l->turn, zeros);
     memset(l->turn.p + l->turn.n, 0, zeros);
     return zeros;
 }
 
-err_t commit_log_write(struct commit_log *l)
+__attribute__((noinline)) err_t commit_log_write(struct commit_log *l)
 {
     if (!l->turn.n) return NULL;
     struct mapped_file *f = mapped_files_at(&l->files, l->written);
@@ -117,7 +118,7 @@ err_t commit_log_repair(struct commit_log *l)
 }
 
 /* Ends the current file with a blank and goes on in the next one. S5: no record lies in two files. */
-static err_t roll(struct commit_log *l, struct mapped_file *current, int64_t left)
+__attribute__((noinline)) static err_t roll(struct commit_log *l, struct mapped_file *current, int64_t left)
 {
     int64_t next = mapped_file_end(current);
     if (current == mapped_files_last(&l->files)) {
@@ -134,7 +135,7 @@ static err_t roll(struct commit_log *l, struct mapped_file *current, int64_t lef
     return NULL;
 }
 
-err_t commit_log_make_room(struct commit_log *l, size_t bytes)
+HOT_PATH err_t commit_log_make_room(struct commit_log *l, size_t bytes)
 {
     int64_t need = (int64_t)bytes + RECORD_BLANK_BYTES;
     if (need > l->files.file_bytes)
@@ -231,7 +232,9 @@ struct pinned commit_log_pin(struct commit_log *l, int64_t at, struct slice reco
     assert(f && record.p == mapped_file_from(f, at).p);
     mapped_file_pin(f);
     f->readers++;
-    if (l->lag_bytes < l->written - at) l->lag_bytes = l->written - at;
+    int64_t lag_bytes = l->written - at;
+    bool of_the_past = f->was_cold && lag_bytes > f->size;
+    if (!of_the_past && l->lag_bytes < lag_bytes) l->lag_bytes = lag_bytes;
     return (struct pinned){record, reader_done, f};
 }
 

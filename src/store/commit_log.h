@@ -19,7 +19,7 @@ struct commit_log {
     struct spare_file spare;
     struct buf turn;            /* bytes from `written` on; always of one file */
     int64_t written;
-    int64_t padded;             /* zeros were written from `written` up to here */
+    int64_t padded;             /* end of the last block that was written into */
     int64_t lag_bytes;          /* see commit_log_take_lag() */
     int64_t checked_below;      /* what an earlier run left: its checksums are looked at when it is read */
     int64_t spoiled;            /* bytes behind `written` that a failed write may have left */
@@ -59,7 +59,8 @@ bool commit_log_find(struct commit_log *l, int64_t at, int32_t size, struct slic
 bool commit_log_read(struct commit_log *l, int64_t at, struct message *m, struct slice *out);
 /* Keeps the file of a record that was just found. */
 struct pinned commit_log_pin(struct commit_log *l, int64_t at, struct slice record);
-/* How far behind the end the oldest record was that has been pinned since the last call, in bytes; 0: none was. */
+/* How far behind the end the oldest record was that has been pinned since the last call, in bytes; 0: none was. Who reads from
+ * the disk, more than a file behind, does not count. */
 int64_t commit_log_take_lag(struct commit_log *l);
 /* Where the index names a record, and commit_log_read() found none: reports it if a record states that it begins there. Not for
  * places that come from outside: whoever sends a message may put into it what looks like a damaged record. */

@@ -21,6 +21,7 @@ struct mapped_file {
     uint32_t pins;
     uint32_t readers;        /* of these pins, those of records that the log has handed out */
     bool dropped;
+    bool was_cold;           /* a reader had to wait for the disk here */
     bool scrubbed;           /* what an earlier run left in it has been compared with its checksums; what did not agree is known */
 };
 
