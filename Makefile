@@ -17,6 +17,8 @@ night:
 	tools/install build test
 	CUTS=200000 SEEDS=50000 CRASHES=2000 FUZZ_SECONDS=600 MIXED=3600 tests/run crash sim fuzz interop
 	THOROUGH=1 tests/run java
+	THOROUGH=1 tests/client/soak build/plain build/sanitized build/threads eachAllocationFailsOnceOverGrpc
+	GRPC_SEEDS=20000 build/plain/tests/client/client_flow_test 'grpc.*'
 
 release:
 	tools/install build

@@ -21,6 +21,8 @@ nav:
   - Performance: performance.md
   - Client library: c-client.md
   - Client tutorial: c-tutorial.md
+  - Client producers and tracing: c-producer.md
+  - Client transports and security: c-transports.md
   - Client examples: c-examples.md
   - Status: status.md
   - Differences to the original: differences.md

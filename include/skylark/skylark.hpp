@@ -40,12 +40,25 @@ template <typename T, void (*Free)(T *)> struct freer {
     void operator()(T *p) const noexcept { Free(p); }
 };
 template <typename T, void (*Free)(T *)> using handle = std::unique_ptr<T, freer<T, Free>>;
+
+// Functions that were set in options. They live as long as the options and every handle opened with them.
+using callbacks = std::vector<std::shared_ptr<void>>;
+template <typename F> void *keep(callbacks &kept, F f)
+{
+    kept.push_back(std::make_shared<F>(std::move(f)));
+    return kept.back().get();
+}
+template <typename T, void (*Free)(T *)> struct keeper : freer<T, Free> {
+    callbacks kept;
+};
+template <typename T, void (*Free)(T *)> using calling_handle = std::unique_ptr<T, keeper<T, Free>>;
 }
 
 class message {
 public:
     message(const std::string &topic, const void *body, size_t bytes) : h_(sky_message_new(topic.c_str(), body, bytes)) {}
     message(const std::string &topic, const std::string &body) : message(topic, body.data(), body.size()) {}
+    explicit message(sky_message *taken) : h_(taken) {}
     message &tag(const std::string &v) { check(sky_message_set_tag(h_.get(), v.c_str())); return *this; }
     message &keys(const std::string &v) { check(sky_message_set_keys(h_.get(), v.c_str())); return *this; }
     message &property(const std::string &name, const std::string &v) { check(sky_message_set_property(h_.get(), name.c_str(), v.c_str())); return *this; }
@@ -64,6 +77,12 @@ public:
     sky_stored stored() const noexcept { return sky_receipt_stored(h_.get()); }
     std::string message_id() const { return sky_receipt_message_id(h_.get()); }
     std::string broker() const { return sky_receipt_broker(h_.get()); }
+    // Empty when the server gave none.
+    std::string recall_handle() const
+    {
+        const char *handle = sky_receipt_recall_handle(h_.get());
+        return handle ? handle : "";
+    }
     int32_t queue_id() const noexcept { return sky_receipt_queue_id(h_.get()); }
     int64_t queue_offset() const noexcept { return sky_receipt_queue_offset(h_.get()); }
     const sky_receipt *get() const noexcept { return h_.get(); }
@@ -72,93 +91,10 @@ private:
     detail::handle<sky_receipt, sky_receipt_free> h_;
 };
 
-class client_options {
-public:
-    explicit client_options(const std::string &name_servers) : h_(sky_client_options_new())
-    {
-        check(sky_client_options_set_name_servers(h_.get(), name_servers.c_str()));
-    }
-    sky_client_options *get() const noexcept { return h_.get(); }   // for the setters of skylark.h
-
-private:
-    detail::handle<sky_client_options, sky_client_options_free> h_;
-};
-
-class client {
-public:
-    explicit client(const client_options &o)
-    {
-        sky_client *c;
-        check(sky_client_open(o.get(), &c));
-        h_.reset(c);
-    }
-    explicit client(const std::string &name_servers) : client(client_options(name_servers)) {}
-    std::string id() const { return sky_client_id(h_.get()); }
-    void shutdown() { check(sky_client_shutdown(h_.get())); }
-    sky_client *get() const noexcept { return h_.get(); }
-
-private:
-    detail::handle<sky_client, sky_client_free> h_;
-};
-
-class producer_options {
-public:
-    explicit producer_options(const std::string &group) : h_(sky_producer_options_new(group.c_str())) {}
-    sky_producer_options *get() const noexcept { return h_.get(); }
-
-private:
-    detail::handle<sky_producer_options, sky_producer_options_free> h_;
-};
-
-class producer {
-public:
-    // How an asynchronous send ended; error NULL: well. Runs on a callback thread; must not throw.
-    using sent = std::function<void(const sky_error *error, const sky_receipt *receipt)>;
-
-    producer(const client &c, const producer_options &o)
-    {
-        sky_producer *p;
-        check(sky_producer_open(c.get(), o.get(), &p));
-        h_.reset(p);
-    }
-    producer(const client &c, const std::string &group) : producer(c, producer_options(group)) {}
-
-    receipt send(const message &m, const sky_send_options *o = nullptr)
-    {
-        sky_receipt *r;
-        check(sky_producer_send(h_.get(), m.get(), o, &r));
-        return receipt(r);
-    }
-    receipt send(const std::vector<message> &batch, const sky_send_options *o = nullptr)
-    {
-        std::vector<const sky_message *> all;
-        for (const message &m : batch) all.push_back(m.get());
-        sky_receipt *r;
-        check(sky_producer_send_batch(h_.get(), all.data(), all.size(), o, &r));
-        return receipt(r);
-    }
-    void send_async(const message &m, sent done, const sky_send_options *o = nullptr)
-    {
-        std::unique_ptr<sent> own(new sent(std::move(done)));
-        check(sky_producer_send_async(h_.get(), m.get(), o, on_sent, own.get()));
-        own.release();   // on_sent has it now
-    }
-    void send_oneway(const message &m, const sky_send_options *o = nullptr) { check(sky_producer_send_oneway(h_.get(), m.get(), o)); }
-    void shutdown() { check(sky_producer_shutdown(h_.get())); }
-    sky_producer *get() const noexcept { return h_.get(); }
-
-private:
-    static void on_sent(void *user, const sky_error *e, const sky_receipt *r)
-    {
-        std::unique_ptr<sent> own(static_cast<sent *>(user));
-        (*own)(e, r);
-    }
-    detail::handle<sky_producer, sky_producer_free> h_;
-};
-
 // Messages that were received together.
-class messages {
-public:
+class messages
+{
+  public:
     explicit messages(sky_messages *list) : h_(list)
     {
         for (size_t i = 0; i < sky_messages_count(list); i++) items_.push_back(sky_messages_at(list, i));
@@ -168,35 +104,38 @@ public:
     std::vector<sky_message *>::const_iterator begin() const noexcept { return items_.begin(); }
     std::vector<sky_message *>::const_iterator end() const noexcept { return items_.end(); }
 
-private:
+  private:
     detail::handle<sky_messages, sky_messages_free> h_;
     std::vector<sky_message *> items_;
 };
 
 // Queues of a topic. The names of their brokers live as long as the list.
-class queue_list {
-public:
+class queue_list
+{
+  public:
     explicit queue_list(sky_queues *list) : h_(list), count_(0), items_(list ? sky_queues_items(list, &count_) : nullptr) {}
     size_t size() const noexcept { return count_; }
     const sky_queue *begin() const noexcept { return items_; }
     const sky_queue *end() const noexcept { return items_ + count_; }
 
-private:
+  private:
     detail::handle<sky_queues, sky_queues_free> h_;
     size_t count_;
     const sky_queue *items_;
 };
 
-// How an asynchronous call of a consumer ended; error NULL: well. They run on a callback thread, and must not throw.
+// How an asynchronous call ended; error NULL: well. They run on a callback thread, and must not throw.
 using on_done = std::function<void(const sky_error *error)>;
 using on_received = std::function<void(const sky_error *error, messages received)>;
 using on_queues = std::function<void(const sky_error *error, queue_list queues)>;
 using on_offset = std::function<void(const sky_error *error, int64_t offset)>;
 
-namespace detail {
+namespace detail
+{
 // A function that belongs to the library from the moment its call is accepted until it has run.
-template <typename F> class once {
-public:
+template <typename F> class once
+{
+  public:
     explicit once(F f) : f_(new F(std::move(f))) {}
     void *user() const noexcept { return f_.get(); }
     void begun(sky_error *refusal)
@@ -210,14 +149,289 @@ public:
         if (*f) (*f)(std::move(results)...);
     }
 
-private:
+  private:
     std::unique_ptr<F> f_;
 };
 inline void tell(void *user, const sky_error *e) { once<on_done>::run(user, e); }
 inline void tell(void *user, const sky_error *e, sky_messages *list) { once<on_received>::run(user, e, messages(list)); }
 inline void tell(void *user, const sky_error *e, sky_queues *list) { once<on_queues>::run(user, e, queue_list(list)); }
 inline void tell(void *user, const sky_error *e, int64_t offset) { once<on_offset>::run(user, e, offset); }
-}
+} // namespace detail
+
+class client_options {
+public:
+    explicit client_options(const std::string &name_servers) : h_(sky_client_options_new())
+    {
+        check(sky_client_options_set_name_servers(h_.get(), name_servers.c_str()));
+    }
+    client_options() : h_(sky_client_options_new()) {}
+    client_options &endpoints(const std::string &addresses)
+    {
+        check(sky_client_options_set_endpoints(h_.get(), addresses.c_str()));
+        return *this;
+    }
+    client_options &name_server_url(const std::string &url)
+    {
+        check(sky_client_options_set_name_server_url(h_.get(), url.c_str()));
+        return *this;
+    }
+    client_options &credentials(const std::string &access_key, const std::string &secret_key, const std::string &token = "")
+    {
+        check(sky_client_options_set_credentials(h_.get(), access_key.c_str(), secret_key.c_str(),
+                                                 token.empty() ? nullptr : token.c_str()));
+        return *this;
+    }
+    client_options &name_space(const std::string &name)
+    {
+        check(sky_client_options_set_namespace(h_.get(), name.c_str()));
+        return *this;
+    }
+    client_options &tls(sky_tls mode = SKY_TLS_VERIFIED)
+    {
+        check(sky_client_options_set_tls(h_.get(), mode));
+        return *this;
+    }
+    client_options &tls_trust(const std::string &pem)
+    {
+        check(sky_client_options_set_tls_trust(h_.get(), pem.c_str()));
+        return *this;
+    }
+    client_options &tls_server_name(const std::string &name)
+    {
+        check(sky_client_options_set_tls_server_name(h_.get(), name.c_str()));
+        return *this;
+    }
+    client_options &trace(const std::string &topic = SKY_TRACE_TOPIC)
+    {
+        check(sky_client_options_set_trace(h_.get(), topic.c_str()));
+        return *this;
+    }
+    // These two must not throw.
+    using on_log = std::function<void(sky_log_level level, const char *line)>;
+    using on_statistics = std::function<void(const char *json)>;
+    client_options &log(sky_log_level least, on_log f)
+    {
+        sky_log_fn *call = [](void *user, sky_log_level level, const char *line) { (*static_cast<on_log *>(user))(level, line); };
+        sky_client_options_set_log(h_.get(), least, call, detail::keep(kept_, std::move(f)));
+        return *this;
+    }
+    client_options &statistics(int64_t interval_ms, on_statistics f)
+    {
+        sky_statistics_fn *call = [](void *user, const char *json) { (*static_cast<on_statistics *>(user))(json); };
+        check(sky_client_options_set_statistics(h_.get(), interval_ms, call, detail::keep(kept_, std::move(f))));
+        return *this;
+    }
+    sky_client_options *get() const noexcept { return h_.get(); }   // for the setters of skylark.h
+
+private:
+  friend class client;
+  detail::callbacks kept_;
+  detail::handle<sky_client_options, sky_client_options_free> h_;
+};
+
+class client {
+public:
+    explicit client(const client_options &o)
+    {
+        sky_client *c;
+        h_.get_deleter().kept = o.kept_;
+        check(sky_client_open(o.get(), &c));
+        h_.reset(c);
+    }
+    explicit client(const std::string &name_servers) : client(client_options(name_servers)) {}
+    std::string id() const { return sky_client_id(h_.get()); }
+    void shutdown() { check(sky_client_shutdown(h_.get())); }
+    void shutdown_async(on_done f)
+    {
+        detail::once<on_done> call(std::move(f));
+        call.begun(sky_client_shutdown_async(h_.get(), detail::tell, call.user()));
+    }
+    sky_client *get() const noexcept { return h_.get(); }
+
+private:
+  detail::calling_handle<sky_client, sky_client_free> h_;
+};
+
+class producer_options {
+public:
+    explicit producer_options(const std::string &group) : h_(sky_producer_options_new(group.c_str())) {}
+    producer_options &send_timeout_ms(int64_t ms)
+    {
+        check(sky_producer_options_set_send_timeout_ms(h_.get(), ms));
+        return *this;
+    }
+    producer_options &auto_batch(int64_t max_delay_ms = 10, int64_t max_bytes = 32768)
+    {
+        check(sky_producer_options_set_auto_batch(h_.get(), max_delay_ms, max_bytes));
+        return *this;
+    }
+    // What it throws counts as SKY_TRANSACTION_UNKNOWN.
+    using on_check = std::function<sky_transaction(const sky_message *half)>;
+    producer_options &transaction_check(on_check f)
+    {
+        sky_check_fn *call = [](void *user, const sky_message *half) -> sky_transaction {
+            try {
+                return (*static_cast<on_check *>(user))(half);
+            } catch (...) {
+                return SKY_TRANSACTION_UNKNOWN;
+            }
+        };
+        sky_producer_options_set_transaction_check(h_.get(), call, detail::keep(kept_, std::move(f)));
+        return *this;
+    }
+    // Runs before each message is sent, and returns what is to run after it, or nullptr. Neither may throw.
+    using after_send = std::function<void(const sky_error *error, const sky_receipt *receipt)>;
+    using send_hook = std::function<after_send(sky_message *m)>;
+    producer_options &hook(send_hook f)
+    {
+        sky_before_send_fn *before = [](void *user, sky_message *m) -> void * {
+            return new after_send((*static_cast<send_hook *>(user))(m));
+        };
+        sky_after_send_fn *after = [](void *, void *state, const sky_message *, const sky_error *e, const sky_receipt *r) {
+            detail::once<after_send>::run(state, e, r);
+        };
+        sky_producer_options_set_hooks(h_.get(), before, after, detail::keep(kept_, std::move(f)));
+        return *this;
+    }
+    sky_producer_options *get() const noexcept { return h_.get(); }
+
+private:
+  friend class producer;
+  detail::callbacks kept_;
+  detail::handle<sky_producer_options, sky_producer_options_free> h_;
+};
+
+class send_options
+{
+  public:
+    send_options() : h_(sky_send_options_new()) {}
+    send_options &timeout_ms(int64_t ms)
+    {
+        check(sky_send_options_set_timeout_ms(h_.get(), ms));
+        return *this;
+    }
+    send_options &queue(const std::string &broker, int32_t id)
+    {
+        check(sky_send_options_set_queue(h_.get(), broker.c_str(), id));
+        return *this;
+    }
+    send_options &order_key(const std::string &key)
+    {
+        check(sky_send_options_set_order_key(h_.get(), key.c_str()));
+        return *this;
+    }
+    sky_send_options *get() const noexcept { return h_.get(); }
+
+  private:
+    detail::handle<sky_send_options, sky_send_options_free> h_;
+};
+
+class producer {
+public:
+    // How an asynchronous send ended; error NULL: well. Runs on a callback thread; must not throw.
+    using sent = std::function<void(const sky_error *error, const sky_receipt *receipt)>;
+
+    producer(const client &c, const producer_options &o)
+    {
+        sky_producer *p;
+        h_.get_deleter().kept = o.kept_;
+        check(sky_producer_open(c.get(), o.get(), &p));
+        h_.reset(p);
+    }
+    producer(const client &c, const std::string &group) : producer(c, producer_options(group)) {}
+
+    receipt send(const message &m, const sky_send_options *o = nullptr)
+    {
+        sky_receipt *r;
+        check(sky_producer_send(h_.get(), m.get(), o, &r));
+        return receipt(r);
+    }
+    receipt send(const std::vector<message> &batch, const sky_send_options *o = nullptr)
+    {
+        sky_receipt *r;
+        check(sky_producer_send_batch(h_.get(), handles(batch).data(), batch.size(), o, &r));
+        return receipt(r);
+    }
+    void send_async(const message &m, sent done, const sky_send_options *o = nullptr)
+    {
+        std::unique_ptr<sent> own(new sent(std::move(done)));
+        check(sky_producer_send_async(h_.get(), m.get(), o, on_sent, own.get()));
+        own.release();   // on_sent has it now
+    }
+    void send_oneway(const message &m, const sky_send_options *o = nullptr) { check(sky_producer_send_oneway(h_.get(), m.get(), o)); }
+    void send_async(const std::vector<message> &batch, sent f, const sky_send_options *o = nullptr)
+    {
+        detail::once<sent> call(std::move(f));
+        call.begun(sky_producer_send_batch_async(h_.get(), handles(batch).data(), batch.size(), o, on_sent, call.user()));
+    }
+    receipt send_half(const message &m, const sky_send_options *o = nullptr)
+    {
+        sky_receipt *r;
+        check(sky_producer_send_half(h_.get(), m.get(), o, &r));
+        return receipt(r);
+    }
+    void send_half_async(const message &m, sent f, const sky_send_options *o = nullptr)
+    {
+        detail::once<sent> call(std::move(f));
+        call.begun(sky_producer_send_half_async(h_.get(), m.get(), o, on_sent, call.user()));
+    }
+    void end_transaction(const sky_receipt *half, sky_transaction outcome)
+    {
+        check(sky_producer_end_transaction(h_.get(), half, outcome));
+    }
+    message request(const message &m, const sky_send_options *o = nullptr)
+    {
+        sky_message *answer;
+        check(sky_producer_request(h_.get(), m.get(), o, &answer));
+        return message(answer);
+    }
+    // As `sent`, of a request.
+    using replied = std::function<void(const sky_error *error, const sky_message *reply)>;
+    void request_async(const message &m, replied f, const sky_send_options *o = nullptr)
+    {
+        detail::once<replied> call(std::move(f));
+        call.begun(sky_producer_request_async(h_.get(), m.get(), o, on_reply, call.user()));
+    }
+    void reply(const sky_message *to, const message &m) { check(sky_producer_reply(h_.get(), to, m.get())); }
+    void reply_async(const sky_message *to, const message &m, sent f)
+    {
+        detail::once<sent> call(std::move(f));
+        call.begun(sky_producer_reply_async(h_.get(), to, m.get(), on_sent, call.user()));
+    }
+    void preload(const std::string &topic) { check(sky_producer_preload(h_.get(), topic.c_str())); }
+    void preload_async(const std::string &topic, on_done f)
+    {
+        detail::once<on_done> call(std::move(f));
+        call.begun(sky_producer_preload_async(h_.get(), topic.c_str(), detail::tell, call.user()));
+    }
+    void recall(const std::string &topic, const std::string &handle)
+    {
+        check(sky_producer_recall(h_.get(), topic.c_str(), handle.c_str()));
+    }
+    void recall_async(const std::string &topic, const std::string &handle, on_done f)
+    {
+        detail::once<on_done> call(std::move(f));
+        call.begun(sky_producer_recall_async(h_.get(), topic.c_str(), handle.c_str(), detail::tell, call.user()));
+    }
+    void shutdown_async(on_done f)
+    {
+        detail::once<on_done> call(std::move(f));
+        call.begun(sky_producer_shutdown_async(h_.get(), detail::tell, call.user()));
+    }
+    void shutdown() { check(sky_producer_shutdown(h_.get())); }
+    sky_producer *get() const noexcept { return h_.get(); }
+
+  private:
+    static void on_sent(void *user, const sky_error *e, const sky_receipt *r) { detail::once<sent>::run(user, e, r); }
+    static void on_reply(void *user, const sky_error *e, const sky_message *m) { detail::once<replied>::run(user, e, m); }
+    static std::vector<const sky_message *> handles(const std::vector<message> &batch)
+    {
+        std::vector<const sky_message *> all;
+        for (const message &m : batch) all.push_back(m.get());
+        return all;
+    }
+    detail::calling_handle<sky_producer, sky_producer_free> h_;
+};
 
 class strategy {
 public:
@@ -231,10 +445,26 @@ private:
 class push_consumer_options {
 public:
     explicit push_consumer_options(const std::string &group) : h_(sky_push_consumer_options_new(group.c_str())) {}
+    // Runs before each call of the consumer's function, and returns what is to run after it, or nullptr. Neither may throw.
+    using after_consume = std::function<void(sky_consumed result)>;
+    using consume_hook = std::function<after_consume(const sky_message *const *batch, size_t count)>;
+    push_consumer_options &hook(consume_hook f)
+    {
+        sky_before_consume_fn *before = [](void *user, const sky_message *const *batch, size_t count) -> void * {
+            return new after_consume((*static_cast<consume_hook *>(user))(batch, count));
+        };
+        sky_after_consume_fn *after = [](void *, void *state, const sky_message *const *, size_t, sky_consumed result) {
+            detail::once<after_consume>::run(state, result);
+        };
+        sky_push_consumer_options_set_hooks(h_.get(), before, after, detail::keep(kept_, std::move(f)));
+        return *this;
+    }
     sky_push_consumer_options *get() const noexcept { return h_.get(); }
 
 private:
-    detail::handle<sky_push_consumer_options, sky_push_consumer_options_free> h_;
+  friend class push_consumer;
+  detail::callbacks kept_;
+  detail::handle<sky_push_consumer_options, sky_push_consumer_options_free> h_;
 };
 
 class push_consumer {
@@ -245,6 +475,7 @@ public:
     push_consumer(const client &c, const push_consumer_options &o, consume f) : f_(new consume(std::move(f)))
     {
         sky_push_consumer *p;
+        h_.get_deleter().kept = o.kept_;
         check(sky_push_consumer_open(c.get(), o.get(), on_messages, f_.get(), &p));
         h_.reset(p);
     }
@@ -282,7 +513,7 @@ private:
         }
     }
     std::unique_ptr<consume> f_;   // outlives the handle below
-    detail::handle<sky_push_consumer, sky_push_consumer_free> h_;
+    detail::calling_handle<sky_push_consumer, sky_push_consumer_free> h_;
 };
 
 class pull_consumer_options {

@@ -185,6 +185,26 @@ static bool can_send_to(const struct topic_route *r, const struct route_queues *
     return q->perm & PERM_WRITE && q->write_queues > 0 && has_master(r, q->broker);
 }
 
+/* "b0:4;b1:4": the queues of an ordered topic, which stay the same while a broker is away, so that no key moves. Errors: BODY. */
+static err_t make_ordered_queues(struct topic_state *t)
+{
+    int32_t count;
+    for (struct slice rest = t->route.order, one, name; slice_split(&rest, ';', &one);) {
+        if (!one.n) continue;
+        if (!slice_split(&one, ':', &name) || !slice_to_i32(one, &count) || count < 0 || t->count + (size_t)count > QUEUES_MAX)
+            return err_new(ERR_BODY, "orderTopicConf must be BROKER:COUNT;BROKER:COUNT");
+        char *broker = arena_take(&t->arena, name.n + 1);
+        if (!broker) return err_new(ERR_OUT_OF_MEMORY, NULL);
+        memcpy(broker, name.p, name.n);
+        for (int32_t id = 0; id < count; id++) {
+            struct sky_queue *q = arena_list_add(&t->arena, (void **)&t->queues, &t->count, sizeof *q);
+            if (!q) return err_new(ERR_OUT_OF_MEMORY, NULL);
+            *q = (struct sky_queue){broker, id};
+        }
+    }
+    return NULL;
+}
+
 static err_t make_queues(struct topic_state *t)
 {
     size_t count = 0, to_read = 0;
@@ -194,6 +214,7 @@ static err_t make_queues(struct topic_state *t)
         if (q->read_queues > 0) to_read += (size_t)q->read_queues;
         if (count > QUEUES_MAX || to_read > QUEUES_MAX) return err_new(ERR_BODY, "a route of more than %d queues", QUEUES_MAX);
     }
+    if (t->route.order.n) return make_ordered_queues(t);
     t->queues = arena_take(&t->arena, (count + 1) * sizeof *t->queues);
     if (!t->queues) return err_new(ERR_OUT_OF_MEMORY, NULL);
     for (size_t i = 0; i < t->route.queues.count; i++) {

@@ -2,6 +2,7 @@
  * says. */
 #include "client/odd.h"
 
+#include "client/message.h"
 #include "codec/properties.h"
 #include "codec/record.h"
 #include "http/get.h"
@@ -110,6 +111,22 @@ TEST(producer, the_wait_for_a_connection_counts_towards_the_timeout)
     odd_stop(o);
 }
 
+/* The hashes of "a" to "c" are 97 to 99. */
+TEST(producer, keys_of_an_ordered_topic_do_not_move_while_a_broker_is_away)
+{
+    struct odd *o = odd_start(1);
+    struct sky_send_options *how = sky_send_options_new();
+    o->order = "away:1;a:2";
+    odd_producer(o);
+    for (int i = 0; i < 3; i++) {
+        SKY_OKAY(sky_send_options_set_order_key(how, (char[]){(char)('a' + i), 0}));
+        struct odd_outcome out = odd_send_message(o, sky_message_new("Orders", "x", 1), how);
+        EXPECT(i < 2 ? out.error == SKY_OK && out.queue_id == i : out.error == SKY_NO_ROUTE);
+    }
+    sky_send_options_free(how);
+    odd_stop(o);
+}
+
 /* --- requests --- */
 
 static void on_reply(void *user, const struct sky_error *e, const struct sky_message *reply)
@@ -188,6 +205,22 @@ TEST(request, a_new_connection_carries_a_heartbeat_first)
     sim_call(o->broker[0].loop, push_reply, &o->broker[0]);
     odd_wait(o, &out[2]);
     EXPECT_EQ(out[2].error, SKY_OK);
+    odd_stop(o);
+}
+
+TEST(request, a_reply_goes_to_the_broker_that_the_request_came_from)
+{
+    struct odd *o = odd_start(3);
+    struct message stored = {.topic = SLICE("Orders"),
+                             .properties = SLICE("CLUSTER\1East\2CORRELATION_ID\1x\2REPLY_TO_CLIENT\1c\2")};
+    struct sky_message *asked = message_received(&stored, "b"), *reply = sky_message_new(NULL, "!", 1);
+    odd_producer(o);
+    for (int i = 0; i < 6; i++) SKY_OKAY(sky_producer_reply_async(o->producer, asked, reply, NULL, NULL));
+    odd_shutdown(o);
+    EXPECT(o->broker[1].count == 6 && o->broker[1].sends[0].code == REQUEST_SEND_REPLY_MESSAGE_V2);
+    EXPECT_TEXT(o->broker[1].sends[0].h.topic, "East_REPLY_TOPIC");
+    sky_message_free(asked);
+    sky_message_free(reply);
     odd_stop(o);
 }
 

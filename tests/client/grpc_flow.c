@@ -1,7 +1,9 @@
 /* The gRPC transport with two real proxies before the simulated cluster: what needs control of time and of the network. */
 #include "client/world.h"
 
+#include "client/v2/internal.h"
 #include "grpc/grpc.h"
+#include "grpc/gzip.h"
 #include "os/random.h"
 #include "proxy/proxy.h"
 
@@ -182,6 +184,21 @@ TEST(grpc, a_receive_reports_that_no_proxy_is_there)
     world_send(s->w, 0, 1, NULL);
     EXPECT_EQ(receive(s, 1, 10000), 1);
     stop(s);
+}
+
+TEST(grpc, a_body_that_an_sdk_packed_with_gzip_is_opened)
+{
+    struct buf packed = BUF_EMPTY;
+    struct v2_system_properties system = {.message_id = SLICE("id"), .body_encoding = V2_ENCODING_GZIP};
+    size_t bytes;
+    gzip_pack(SLICE("hello"), &packed);
+    struct sky_message *m =
+        v2_message_read(&(struct v2_message){.system_properties = &system, .body = buf_slice(&packed)}, SLICE("T"), "b");
+    message_open(m);
+    const void *body = sky_message_body(m, &bytes);
+    EXPECT_TEXT(slice_of(body, bytes), "hello");
+    sky_message_free(m);
+    buf_done(&packed);
 }
 
 /* --- trouble by chance --- */

@@ -30,7 +30,7 @@ static void add_broker(struct topic_route *r, struct arena *arena, const struct 
 static void answer_route(struct odd *o, struct call *call)
 {
     struct arena arena = ARENA_EMPTY;
-    struct topic_route r = {.order = {NULL, 0}};
+    struct topic_route r = {.order = slice_text(o->order)};
     struct buf body = BUF_EMPTY;
     for (size_t i = 0; i < ODD_BROKERS; i++) {
         const struct odd_broker *b = &o->broker[(i + o->route_requests) % ODD_BROKERS];
@@ -236,6 +236,7 @@ static void on_broker(void *ctx, struct call *call)
     if (handle_consumer(b, call)) return;
     switch (call->code) {
     case REQUEST_SEND_MESSAGE_V2:
+    case REQUEST_SEND_REPLY_MESSAGE_V2:
     case REQUEST_SEND_BATCH_MESSAGE: take_send(b, call); return;
     case REQUEST_HEART_BEAT:
         b->heartbeats++;

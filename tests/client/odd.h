@@ -78,6 +78,7 @@ struct odd {
     struct loop *loop;           /* of the servers */
     struct loop *client_loop;
     struct rpc_listener *names, *other_names;
+    const char *order; /* orderTopicConf of routes; NULL: none */
     bool topic_known, default_known;
     int names_script;            /* ODD_SILENT: says nothing */
     size_t route_requests, other_requests;

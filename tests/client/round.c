@@ -22,7 +22,7 @@ static bool is_awaited(const struct round *r, const struct sky_message *m)
     size_t bytes;
     const void *body = sky_message_body(m, &bytes);
     REQUIRE(bytes == sizeof BODY && memcmp(body, BODY, bytes) == 0);
-    return sky_message_flag(m) == r->number;
+    return (r->grpc ? atoi(sky_message_keys(m)) : sky_message_flag(m)) == r->number;
 }
 
 static enum sky_consumed consume(void *user, struct sky_consume_context *x, const struct sky_message *const *messages,
@@ -43,15 +43,22 @@ static void open_consumers(struct round *r)
     struct sky_simple_consumer_options *simple = sky_simple_consumer_options_new(groups[2]);
     sky_push_consumer_options_set_ordered(push, r->ordered);
     must_succeed(sky_push_consumer_options_set_threads(push, 2));
-    must_succeed(sky_push_consumer_options_set_start(push, SKY_START_FIRST, 0));
+    must_succeed(sky_push_consumer_options_set_start(push, r->grpc ? SKY_START_LAST : SKY_START_FIRST, 0));
     must_succeed(sky_pull_consumer_options_set_start(pull, SKY_START_FIRST, 0));
-    must_succeed(sky_simple_consumer_options_set_start(simple, SKY_START_FIRST));
+    must_succeed(sky_simple_consumer_options_set_start(simple, r->grpc ? SKY_START_LAST : SKY_START_FIRST));
     must_succeed(sky_push_consumer_open(r->client, push, r->consume ? r->consume : consume, r, &r->push));
-    must_succeed(sky_pull_consumer_open(r->client, pull, &r->pull));
+    if (!r->grpc) must_succeed(sky_pull_consumer_open(r->client, pull, &r->pull));
     must_succeed(sky_simple_consumer_open(r->client, simple, &r->simple));
     sky_push_consumer_options_free(push);
     sky_pull_consumer_options_free(pull);
     sky_simple_consumer_options_free(simple);
+}
+
+static void use_grpc(struct sky_client_options *client, struct sky_producer_options *producer)
+{
+    must_succeed(sky_client_options_set_endpoints(client, getenv("ENDPOINTS")));
+    must_succeed(sky_client_options_set_credentials(client, "ann", "secret", NULL));
+    must_succeed(sky_producer_options_set_auto_batch(producer, 0, 32768));
 }
 
 void round_open(struct round *r)
@@ -59,7 +66,8 @@ void round_open(struct round *r)
     struct sky_client_options *client = sky_client_options_new();
     struct sky_producer_options *producer = sky_producer_options_new("rounds");
     sem_init(&r->pushed, 0, 0);
-    must_succeed(sky_client_options_set_name_servers(client, r->servers ? r->servers : getenv("NAMESRV")));
+    if (r->grpc) use_grpc(client, producer);
+    else must_succeed(sky_client_options_set_name_servers(client, r->servers ? r->servers : getenv("NAMESRV")));
     must_succeed(sky_client_options_set_callback_threads(client, 1));
     must_succeed(sky_client_options_set_request_timeout_ms(client, PATIENCE_MS));
     must_succeed(sky_producer_options_set_send_timeout_ms(producer, PATIENCE_MS));
@@ -73,7 +81,7 @@ void round_open(struct round *r)
 
 void round_subscribe(struct round *r)
 {
-    must_succeed(sky_pull_consumer_subscribe(r->pull, r->topic, NULL));
+    if (r->pull) must_succeed(sky_pull_consumer_subscribe(r->pull, r->topic, NULL));
     must_succeed(sky_simple_consumer_subscribe(r->simple, r->topic, NULL));
     must_succeed(sky_push_consumer_subscribe(r->push, r->topic, NULL));
 }
@@ -81,7 +89,10 @@ void round_subscribe(struct round *r)
 struct sky_error *round_send(struct round *r)
 {
     struct sky_message *m = sky_message_new(r->topic, BODY, sizeof BODY);
-    sky_message_set_flag(m, r->number);
+    char number[16];
+    snprintf(number, sizeof number, "%d", r->number);
+    if (r->grpc) must_succeed(sky_message_set_keys(m, number));
+    else sky_message_set_flag(m, r->number);
     struct sky_error *e = sky_producer_send(r->producer, m, NULL, NULL);
     sky_message_free(m);
     return e;
@@ -113,7 +124,7 @@ struct sky_error *round_exchange(struct round *r)
 {
     struct sky_error *e = round_send(r);
     round_subscribe(r);
-    if (!e) e = fetch(r, false);
+    if (!e && r->pull) e = fetch(r, false);
     if (!e) e = fetch(r, true);
     if (!e) sem_wait(&r->pushed);
     return e;

@@ -12,6 +12,7 @@ struct round {
     const char *servers;     /* NULL: $NAMESRV */
     sky_consume_fn *consume; /* called with the round; NULL: as round_exchange() needs it */
     bool ordered;
+    bool grpc;      /* through the proxy at $ENDPOINTS, signed and batched, without a pull consumer */
     int32_t number; /* of its message */
     struct sky_client *client;
     struct sky_producer *producer;

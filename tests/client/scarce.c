@@ -1,5 +1,6 @@
 /* Each allocation that the library makes in a round (round.h) fails in turn; the linker sends them here.
  *   client_scarce once     that one alone: the round succeeds, or a call says SKY_MEMORY; nothing leaks
+ *   client_scarce grpc     the same over gRPC
  *   client_scarce onward   that one and all later ones: the process ends with the documented line, and in no other way */
 #include "round.h"
 
@@ -14,7 +15,7 @@
 #include <unistd.h>
 
 static atomic_int made, failing = -1;
-static bool onward;
+static bool onward, grpc;
 
 static bool fails(void)
 {
@@ -44,7 +45,7 @@ int __wrap_nanosleep(const struct timespec *time, struct timespec *left)
 /* False: the round has fewer allocations. */
 static bool run(int n)
 {
-    struct round r = {.topic = onward ? "ScarceOnward" : "Scarce", .number = n};
+    struct round r = {.topic = onward ? "ScarceOnward" : "Scarce", .grpc = grpc, .number = n};
     made = 0;
     failing = n;
     round_open(&r);
@@ -80,6 +81,7 @@ int main(int argc, char **argv)
 {
     REQUIRE(argc == 2);
     onward = strcmp(argv[1], "onward") == 0;
+    grpc = strcmp(argv[1], "grpc") == 0;
     int n = 0;
     /* The number of allocations varies a little from round to round. */
     for (int beyond = 0; beyond < 10; n++) {

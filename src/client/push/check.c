@@ -25,8 +25,9 @@ static void ask(struct errand *x)
 
 static struct sky_error *check(struct errand how, const char *topic, const char *expression, enum errand_form form)
 {
-    struct change *x;
-    struct sky_error *e = change_new(how, topic, expression, true, &x);
+    struct change *x = NULL;
+    struct sky_error *e = client_need_remoting(how.member->client, "checking an expression");
+    if (!e) e = change_new(how, topic, expression, true, &x);
     if (e) return e;
     x->errand.topic = x->selection.data.topic;
     return errand_run(&x->errand, form);

@@ -246,10 +246,13 @@ CASE(consumers_that_grpc_cannot_serve_are_refused, "normal grpc")
     FAILS(sky_simple_consumer_receive(simple(), 1, 60000, 600000, &none), SKY_REFUSED, "consumeMessageOrderly");
     OK(sky_simple_consumer_options_set_start(simple_options, SKY_START_FIRST));
     FAILS(sky_simple_consumer_open(client(), simple_options, &s), SKY_UNSUPPORTED, "start position");
+    FAILS(sky_push_consumer_check_sql(push(note, NULL), topic, "a = 1"), SKY_UNSUPPORTED, "expression");
     OK(sky_push_consumer_options_set_allocation(push_options, SKY_ALLOCATE_HASH));
     FAILS(sky_push_consumer_open(client(), push_options, note, NULL, &p), SKY_UNSUPPORTED, "allocation");
     sky_push_consumer_options_set_broadcast(push_options, true);
     FAILS(sky_push_consumer_open(client(), push_options, note, NULL, &p), SKY_UNSUPPORTED, "broadcasting");
+    OK(sky_client_options_set_trace(client_options, SKY_TRACE_TOPIC));
+    FAILS(sky_client_open(client_options, &(struct sky_client *){NULL}), SKY_UNSUPPORTED, "trace");
 }
 
 /* --- hooks and statistics --- */
