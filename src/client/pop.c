@@ -42,11 +42,8 @@ void pop_dead_letter(struct member *m, const struct sky_message *message)
 
 bool pop_admit(struct member *m, const struct selection *s, int32_t max_reconsume_times, const struct sky_message *message)
 {
-    if (!selection_wants(s, slice_text(sky_message_tag(message))))
-        pop_ack(m, message);
-    else if (message->arrival->reconsume_times > max_reconsume_times)
-        pop_dead_letter(m, message);
-    else
-        return true;
+    if (!selection_wants(s, slice_text(sky_message_tag(message)))) pop_ack(m, message);
+    else if (message->arrival->reconsume_times > max_reconsume_times) pop_dead_letter(m, message);
+    else return true;
     return false;
 }

@@ -262,10 +262,8 @@ static void change_invisible(struct member *m, const struct pop_lease *l, int64_
 static void on_forwarded(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct sky_error *failed = error_of_answer(e, reply);
-    if (failed)
-        end(ctx, failed, NULL);
-    else
-        ask_ack(ctx);
+    if (failed) end(ctx, failed, NULL);
+    else ask_ack(ctx);
 }
 
 static void dead_letter(struct member *m, const struct pop_lease *l, pop_done *done, void *ctx)

@@ -65,6 +65,17 @@ TEST(group, a_long_ordered_callback_keeps_its_lock_through_a_shutdown_or_an_unsu
     }
 }
 
+TEST(group, a_member_that_is_cut_off_trusts_its_locks_for_thirty_seconds)
+{
+    struct world *w = busy_in_order(13, 7000);
+    for (int i = 0; i < CLUSTER_BROKERS; i++) sim_partition(w->sim, "10.0.9.1", cluster_broker_ips[i], 100000);
+    sim_run_for(w->sim, 90000);
+    EXPECT_EQ(w->count, 8 * 5); /* begun after 0, 7, 14, 21 and 28 s */
+    world_await(w, 80);
+    world_each(w, 0, 80, 1);
+    world_stop(w);
+}
+
 TEST(group, ordered_broadcast_members_do_not_lock_each_other_out)
 {
     struct world *w = world_start(4);

@@ -87,8 +87,7 @@ static void watch(void *ctx)
 
 static void watch_empty_sources(struct sky_simple_consumer *s)
 {
-    LIST_EACH(&s->sources, node)
-    {
+    LIST_EACH(&s->sources, node) {
         struct source *x = LIST_OWNER(node, struct source, node);
         if (x->watched || (!x->empty_for && !x->failure)) continue;
         x->watched = true;
@@ -100,8 +99,7 @@ static void watch_empty_sources(struct sky_simple_consumer *s)
 
 void sources_drop(struct simple_topic *t)
 {
-    LIST_EACH(&t->consumer->sources, node)
-    {
+    LIST_EACH(&t->consumer->sources, node) {
         struct source *x = LIST_OWNER(node, struct source, node);
         if (x->topic != t) continue;
         x->topic = NULL;
@@ -133,8 +131,7 @@ static void admit(struct receive *r, const struct source *x, struct sky_messages
     struct sky_simple_consumer *s = consumer_of(r);
     for (size_t i = 0; i < sky_messages_count(messages); i++) {
         const struct sky_message *m = sky_messages_at(messages, i);
-        if (!x->topic)
-            pop_delay(&s->member, m, POP_RETURN_MS, true);
+        if (!x->topic) pop_delay(&s->member, m, POP_RETURN_MS, true);
         else if (pop_admit(&s->member, &x->topic->selection, s->options.max_reconsume_times, m))
             messages_add(r->fetch.messages, sky_messages_take(messages, i));
     }
@@ -149,8 +146,7 @@ static void on_popped(void *ctx, struct sky_error *e, struct sky_messages *messa
     if (sky_messages_count(messages)) {
         x->empty_for = 0;
         x->pause_ms = 0;
-    } else if (r->popping_for > x->empty_for)
-        x->empty_for = r->popping_for;
+    } else if (r->popping_for > x->empty_for) x->empty_for = r->popping_for;
     admit(r, x, messages);
     sky_messages_free(messages);
     source_unref(x);
@@ -177,8 +173,7 @@ static void pop(struct receive *r, struct source *x)
 static const struct sky_error *total_failure(const struct sky_simple_consumer *s)
 {
     const struct sky_error *e = NULL;
-    LIST_EACH(&s->sources, node)
-    {
+    LIST_EACH(&s->sources, node) {
         e = LIST_OWNER(node, struct source, node)->failure;
         if (!e) return NULL;
     }
@@ -193,8 +188,7 @@ static struct source *next_source(const struct receive *r)
     const struct sky_simple_consumer *s = consumer_of(r);
     struct source *unseen = NULL;
     bool all_failed = total_failure(s);
-    LIST_EACH(&s->sources, node)
-    {
+    LIST_EACH(&s->sources, node) {
         struct source *x = LIST_OWNER(node, struct source, node);
         if (x->failure && !all_failed) continue;
         if (!x->empty_for) return x;
@@ -225,22 +219,17 @@ static void serve(struct receive *r)
 {
     struct sky_simple_consumer *s = consumer_of(r);
     struct source *x = next_source(r);
-    if (s->member.leaving)
-        fetch_end(&r->fetch, error_new(SKY_CLOSED, 0, "the consumer is shut down"));
-    else if (!s->topics.count)
-        fetch_end(&r->fetch, error_new(SKY_STATE, 0, "the consumer has no subscription"));
-    else if (x)
-        pop(r, x);
-    else
-        end_if_due(r);
+    if (s->member.leaving) fetch_end(&r->fetch, error_new(SKY_CLOSED, 0, "the consumer is shut down"));
+    else if (!s->topics.count) fetch_end(&r->fetch, error_new(SKY_STATE, 0, "the consumer has no subscription"));
+    else if (x) pop(r, x);
+    else end_if_due(r);
 }
 
 void receives_serve(void *consumer)
 {
     struct sky_simple_consumer *s = consumer;
     if (!list_empty(&s->receives)) watch_empty_sources(s);
-    LIST_EACH(&s->receives, node)
-    {
+    LIST_EACH(&s->receives, node) {
         struct receive *r = LIST_OWNER(node, struct receive, fetch.node);
         if (!r->popping) serve(r);
     }

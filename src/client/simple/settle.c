@@ -24,10 +24,8 @@ static void begin(struct errand *errand)
     struct settling *x = (struct settling *)errand;
     struct sky_client *c = errand->member->client;
     struct pop_lease l = {errand->member->group, x->topic, x->message_id, x->handle, x->broker};
-    if (x->changed)
-        c->pop->change_invisible(errand->member, &l, x->invisible_ms, false, on_settled, x);
-    else
-        c->pop->ack(errand->member, &l, on_settled, x);
+    if (x->changed) c->pop->change_invisible(errand->member, &l, x->invisible_ms, false, on_settled, x);
+    else c->pop->ack(errand->member, &l, on_settled, x);
 }
 
 static void release(struct errand *errand)
