@@ -63,8 +63,8 @@ public final class Runner {
         }
         pool.shutdown();
         for (int i = 0; i < lines.length; i++) {
-            // two clients had one name after all, or this machine was too busy for the tool's own time limits
-            if (answers[i].contains("has been created before") || answers[i].contains("created already") || answers[i].contains("wait response on the channel")) {
+            // two clients had one name after all, or this machine was too busy for the tool's own time limits; some say so on stderr alone
+            if (answers[i].isBlank() || answers[i].contains("has been created before") || answers[i].contains("created already") || answers[i].contains("wait response on the channel")) {
                 answers[i] = run(commands, lines[i].split("\t"));
             }
         }
