@@ -54,16 +54,6 @@ CASE(a_push_consumer_gets_its_tags_once_each, "normal")
     expect_pushed(6, 14);
 }
 
-CASE(the_next_push_consumer_goes_on_where_the_last_one_ended, "normal remoting")
-{
-    send_numbers(0, 6);
-    push(note, NULL);
-    expect_pushed(0, 6);
-    send_numbers(6, 4);
-    push(note, NULL);
-    expect_pushed(6, 4);
-}
-
 CASE(an_ordered_consumer_gets_a_failed_message_again_before_the_next, "fifo")
 {
     static const int expected[] = {0, 1, 1, 2, 3};
@@ -233,6 +223,34 @@ CASE(a_pull_consumer_seeks_and_commits_and_a_subscriber_goes_on_there, "normal r
     CHECK(poll_number(p) == 3);
     sky_pull_consumer_free(p);
     sky_queues_free(queues);
+}
+
+/* The original's broker can lose one of a group's very first commits for a topic when two arrive together. */
+static void commit_once_alone(void)
+{
+    struct sky_pull_consumer *p;
+    struct sky_queues *queues;
+    size_t count;
+    OK(open_pull(&p));
+    OK(sky_pull_consumer_queues(p, topic, &queues));
+    const struct sky_queue *queue = sky_queues_items(queues, &count);
+    OK(sky_pull_consumer_assign(p, topic, NULL, queue, 1));
+    poll_number(p);
+    OK(sky_pull_consumer_commit_offset(p, topic, queue, 0));
+    sky_queues_free(queues);
+    sky_pull_consumer_free(p);
+    reopen();
+}
+
+CASE(the_next_push_consumer_goes_on_where_the_last_one_ended, "normal remoting")
+{
+    send_numbers(0, 6);
+    commit_once_alone();
+    push(note, NULL);
+    expect_pushed(0, 6);
+    send_numbers(6, 4);
+    push(note, NULL);
+    expect_pushed(6, 4);
 }
 
 CASE(consumers_that_grpc_cannot_serve_are_refused, "normal grpc")
