@@ -80,6 +80,7 @@ struct trace *trace_new(struct sky_client *c)
 {
     struct trace *t = must_zero(sizeof *t);
     t->producer.member.client = c;
+    monitor_init(&t->producer.pending);
     t->producer.options = producer_options_default();
     t->producer.options.group = (char *)"_INNER_TRACE_PRODUCER";
     t->producer.options.compress_from_bytes = 0; /* it would be done on the loop */
@@ -98,6 +99,7 @@ void trace_free(struct trace *t)
 {
     if (!t) return;
     timer_stop(t->producer.member.client->tasks, &t->flush);
+    monitor_done(&t->producer.pending);
     buf_done(&t->body);
     buf_done(&t->keys);
     map_done(&t->known_keys);

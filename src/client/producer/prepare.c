@@ -37,9 +37,7 @@ static err_t put_body(struct sending *s, const struct sky_message *m)
 
 static struct sending *sending_new(struct sky_producer *p, const char *topic, const struct sky_send_options *o)
 {
-    struct sending *s = must_zero(sizeof *s + strlen(topic) + 1);
-    s->producer = p;
-    s->topic_name = strcpy((char *)(s + 1), topic);
+    struct sending *s = sending_alloc(p, topic);
     s->mail.deliver = sending_begin;
     list_node_init(&s->route_wait.node);
     if (o) send_options_copy(o, &s->how);

@@ -44,6 +44,7 @@ static const struct member_ops ops = {
 static void producer_free(struct sky_producer *p)
 {
     member_done(&p->member);
+    sending_free_spares(p);
     monitor_done(&p->pending);
     map_done(&p->batches);
     map_done(&p->greeted);
@@ -62,6 +63,7 @@ struct sky_error *sky_producer_open(struct sky_client *c, const struct sky_produ
     if (c->options.endpoints)
         p->options.compress_from_bytes = 0; /* gRPC knows gzip alone, which remoting consumers cannot read */
     monitor_init(&p->pending);
+    list_init(&p->spares);
     member_init(&p->member, c, &ops, o->group);
     e = member_open(&p->member);
     if (e) {

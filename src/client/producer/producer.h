@@ -49,6 +49,8 @@ struct sky_producer {
     struct monitor pending;      /* around the numbers below; changes when one ends */
     int64_t pending_messages, pending_bytes;
     int64_t sent, failed, retried;
+    struct list spares;          /* ended sends with their buffers, for the next ones */
+    size_t spare_bytes;
     /* Thread: loop */
     struct faults faults;
     struct map batches; /* automatic ones that still take messages */
@@ -108,6 +110,10 @@ static inline bool sending_is_bound(const struct sending *s) { return s->how.bro
 /* Begins on the loop: the letter of a send. */
 void sending_begin(struct mail *mail);
 void sending_free(struct sending *s);
+/* All zero but for producer, topic and the room of its buffers. Thread: any. */
+struct sending *sending_alloc(struct sky_producer *p, const char *topic);
+/* At the end of the producer. */
+void sending_free_spares(struct sky_producer *p);
 /* A try over gRPC has ended with one of the two, which is taken. Thread: loop. */
 void sending_tried(struct sending *s, struct sky_error *e, struct sky_receipt *r);
 /* Ends it with s->error or s->receipt as the outcome. Thread: loop. */

@@ -9,20 +9,76 @@
 
 #include <stdlib.h>
 
-void sending_free(struct sending *s)
+enum { SPARE_BYTES_MAX = 2 << 20, SPARE_BODY_MAX = 16 << 10 };
+
+/* All but its buffers. */
+static void clear(struct sending *s)
 {
-    if (!s) return;
     sky_message_free(s->shown);
     sky_message_free(s->reply);
     sky_error_free(s->error);
     sky_receipt_free(s->receipt);
     send_options_done(&s->how);
+    free(s->id_places);
+    free(s->broker);
+}
+
+static void release(struct sending *s)
+{
     buf_done(&s->body);
     buf_done(&s->properties);
     buf_done(&s->ids);
-    free(s->id_places);
-    free(s->broker);
     free(s);
+}
+
+void sending_free(struct sending *s)
+{
+    if (s) clear(s), release(s);
+}
+
+static size_t footprint(const struct sending *s) { return sizeof *s + s->body.cap + s->properties.cap + s->ids.cap; }
+
+/* Memory that one thread allocates and another frees makes both wait for the allocator, so some of it goes round instead. */
+static void recycle(struct sending *s)
+{
+    struct sky_producer *p = s->producer;
+    clear(s);
+    lock_take(&p->pending.lock);
+    bool kept = s->body.cap <= SPARE_BODY_MAX && p->spare_bytes + footprint(s) <= SPARE_BYTES_MAX;
+    if (kept) {
+        p->spare_bytes += footprint(s);
+        list_add(&p->spares, &s->node);
+    }
+    lock_give(&p->pending.lock);
+    if (!kept) release(s);
+}
+
+static struct sending *take_spare(struct sky_producer *p)
+{
+    lock_take(&p->pending.lock);
+    struct sending *s = p->spare_bytes ? LIST_OWNER(list_first(&p->spares), struct sending, node) : NULL;
+    if (s) {
+        p->spare_bytes -= footprint(s);
+        list_remove(&s->node);
+    }
+    lock_give(&p->pending.lock);
+    return s;
+}
+
+void sending_free_spares(struct sky_producer *p)
+{
+    for (struct sending *s; (s = take_spare(p));) release(s);
+}
+
+struct sending *sending_alloc(struct sky_producer *p, const char *topic)
+{
+    struct sending *s = take_spare(p);
+    if (s && strlen(s->topic_name) < strlen(topic)) release(s), s = NULL;
+    if (!s) s = must_zero(sizeof *s + strlen(topic) + 1);
+    *s = (struct sending){.producer = p, .body = s->body, .properties = s->properties, .ids = s->ids};
+    s->body.n = s->properties.n = s->ids.n = 0;
+    s->topic_name = strcpy((char *)(s + 1), topic);
+    return s;
 }
 
 static struct sky_client *client_of(const struct sending *s) { return s->producer->member.client; }
@@ -61,7 +117,7 @@ static void called_back(struct work *w)
 {
     struct sending *s = LIST_OWNER(w, struct sending, work);
     struct sky_producer *p = s->producer;
-    sending_free(s);
+    recycle(s);
     settle(p);
 }
 
