@@ -1,5 +1,6 @@
 #include "base/buf.h"
 #include "net/uv_internal.h"
+#include "os/threads.h"
 
 #include <assert.h>
 #include <signal.h>
@@ -234,7 +235,7 @@ static bool loop_on_loop(struct tasks *t) { return pthread_equal(of_tasks(t)->th
 
 static const struct tasks_ops uv_tasks_ops = {
     .wall_ms = loop_wall_ms, .mono_ms = loop_mono_ms, .idle_us = loop_idle_us, .refresh = loop_refresh,
-    .timer_start = loop_timer_start, .timer_stop = loop_timer_stop, .work = loop_work, .post = loop_post,
+    .timer_start = loop_timer_start, .timer_stop = loop_timer_stop, .work = loop_work, .spread = threads_spread, .post = loop_post,
     .on_turn_end = loop_on_turn_end, .off_turn_end = loop_off_turn_end, .on_loop = loop_on_loop,
 };
 

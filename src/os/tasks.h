@@ -53,6 +53,7 @@ struct tasks_ops {
     void (*timer_start)(struct tasks *, struct timer *, int64_t delay_ms);
     void (*timer_stop)(struct tasks *, struct timer *);
     void (*work)(struct tasks *, struct work *);
+    void (*spread)(size_t count, void (*each)(void *ctx, size_t i), void *ctx);   /* NULL: one after the other */
     void (*post)(struct tasks *, struct mail *);
     void (*on_turn_end)(struct tasks *, struct turn_hook *);
     void (*off_turn_end)(struct tasks *, struct turn_hook *);
@@ -86,6 +87,12 @@ static inline void timer_start(struct tasks *t, struct timer *timer, int64_t del
 static inline void timer_stop(struct tasks *t, struct timer *timer) { t->ops->timer_stop(t, timer); }
 
 static inline void tasks_work(struct tasks *t, struct work *w) { t->ops->work(t, w); }
+/* Calls `each` for every i below count, at the same time where there are threads, and waits for all: only at start and end. */
+static inline void tasks_spread(struct tasks *t, size_t count, void (*each)(void *ctx, size_t i), void *ctx)
+{
+    if (t->ops->spread) t->ops->spread(count, each, ctx);
+    else for (size_t i = 0; i < count; i++) each(ctx, i);
+}
 static inline void tasks_post(struct tasks *t, struct mail *m) { t->ops->post(t, m); }
 static inline void tasks_on_turn_end(struct tasks *t, struct turn_hook *h) { t->ops->on_turn_end(t, h); }
 static inline void tasks_off_turn_end(struct tasks *t, struct turn_hook *h) { t->ops->off_turn_end(t, h); }

@@ -126,6 +126,33 @@ void thread_join(struct thread *t)
     free(t);
 }
 
+struct spread_part {
+    struct thread *thread;   /* NULL: the caller's */
+    void (*each)(void *ctx, size_t i);
+    void *ctx;
+    size_t i;
+};
+
+static void run_part(void *ctx)
+{
+    struct spread_part *part = ctx;
+    part->each(part->ctx, part->i);
+}
+
+void threads_spread(size_t count, void (*each)(void *ctx, size_t i), void *ctx)
+{
+    struct spread_part *parts = must_alloc(count * sizeof *parts);
+    for (size_t i = 0; i < count; i++) {
+        parts[i] = (struct spread_part){NULL, each, ctx, i};
+        if (i) err_drop(thread_start("sky-spread", run_part, &parts[i], &parts[i].thread), "the caller does its work");
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (parts[i].thread) thread_join(parts[i].thread);
+        else run_part(&parts[i]);
+    }
+    free(parts);
+}
+
 /* --- the pool ---
  * Waking a thread costs more than a short job. So jobs cross between loop and threads in lots, and while they are short one thread
  * takes them all. Should one block after all, the loop's `watch` wakes further threads and collects what has finished. */

@@ -11,6 +11,7 @@ enum {
     OPEN_MAX = 512,               /* below the usual limit of 1024 descriptors, with room for connections */
     PENDING_BYTES_KEPT = 64 << 10,
     FEW = 100,
+    AHEAD_BYTES = 4096,           /* read when more than one entry is asked for */
     LOOK_AROUND = 64,             /* entries: a search that met a damaged one looks at its neighbours */
     SEARCHES_MAX = 16,            /* and begins again so often */
 };
@@ -37,6 +38,14 @@ void queue_files_done(struct queue_files *f)
     free(f->ext_folder);
 }
 
+void queue_files_borrow(const struct queue_files *f, struct queue_files *out)
+{
+    *out = *f;
+    out->open_count = 0;
+    list_init(&out->open);
+    list_init(&out->dirty);
+}
+
 struct consume_queue *consume_queue_new(struct queue_files *files, struct queue_topic *topic, int32_t queue_id)
 {
     struct consume_queue *q = must_zero(sizeof *q);
@@ -57,6 +66,7 @@ static void close_file(struct consume_queue *q)
     if (!q->file) return;
     file_close(q->file);
     q->file = NULL;
+    buf_done(&q->seen);
     list_remove(&q->in_open);
     q->files->open_count--;
 }
@@ -222,45 +232,44 @@ err_t consume_queue_begin_at(struct consume_queue *q, int64_t queue_offset)
     return consume_queue_write(q);
 }
 
-static err_t read_bytes(struct consume_queue *q, int64_t from, void *p, size_t n, size_t *got)
-{
-    err_t e = open_file(q, from);
-    return e ? e : file_read_at(q->file, (from - q->file_first) * entry_bytes(q), p, n, got);
-}
+static int64_t min_of(int64_t a, int64_t b) { return a < b ? a : b; }
 
-static err_t read_cached_bytes(struct consume_queue *q, int64_t from, void *p, size_t n, size_t *got)
+/* n entries of one file become those that are seen; none when they cannot be read. */
+static void see(struct consume_queue *q, int64_t from, int64_t n)
 {
     char path[PATH_BYTES];
+    struct cold *cold = q->files->cold;
+    bool waits = !cold || cold->waits || cold->queue_waits;
     int64_t at = (from - file_first(q, from)) * entry_bytes(q);
-    err_t e = open_file_as(q, from, FILE_WRITE_CACHED);
-    if (!e) e = file_read_cached(q->file, at, p, n, got);
-    if (err_code(e) != ERR_NOT_IN_MEMORY) return e;
-    entry_path(q, file_first(q, from), path);
-    cold_meet_queue(q->files->cold, path, at);
-    return e;
+    size_t bytes = (size_t)(n * entry_bytes(q)), got = 0;
+    err_t e = open_file_as(q, from, waits ? FILE_WRITE : FILE_WRITE_CACHED);
+    buf_clear(&q->seen);
+    if (!e) e = (waits ? file_read_at : file_read_cached)(q->file, at, buf_take(&q->seen, bytes), bytes, &got);
+    q->seen.n = e ? 0 : got;
+    q->seen_first = from;
+    if (!waits && err_code(e) == ERR_NOT_IN_MEMORY) {
+        entry_path(q, file_first(q, from), path);
+        cold_meet_queue(cold, path, at);
+    }
+    err_drop(e, "the entries count as missing");
+}
+
+/* How many entries are seen from this one on. */
+static int64_t seen_from(const struct consume_queue *q, int64_t from)
+{
+    return from < q->seen_first ? 0 : q->seen_first + (int64_t)q->seen.n / entry_bytes(q) - from;
 }
 
 size_t consume_queue_read(struct consume_queue *q, int64_t from, size_t n, struct queue_entry *out)
 {
     enum { AT_ONCE = 128 };
-    uint8_t bytes[AT_ONCE * BATCH_ENTRY_BYTES];
-    size_t one = (size_t)entry_bytes(q);
-    int64_t left = file_first(q, from) + consume_queue_file_entries(q) - from;
-    if (left > q->end - from) left = q->end - from;
-    if ((int64_t)n > left) n = left > 0 ? (size_t)left : 0;
-    if (n > AT_ONCE) n = AT_ONCE;
-    if (!n || from < 0) return 0;
-    size_t got = 0;
-    const struct cold *cold = q->files->cold;
-    bool waits = !cold || cold->waits || cold->queue_waits;
-    err_t e = (waits ? read_bytes : read_cached_bytes)(q, from, bytes, n * one, &got);
-    if (e) {
-        err_drop(e, "the entries count as missing");
-        return 0;
-    }
-    n = got / one;
-    for (size_t i = 0; i < n; i++) out[i] = get_entry(q, bytes + i * one, from + (int64_t)i);
-    return n;
+    if (from < 0 || from >= q->end || !n) return 0;
+    int64_t left = min_of(file_first(q, from) + consume_queue_file_entries(q), q->end) - from;
+    int64_t count = min_of(n < AT_ONCE ? (int64_t)n : AT_ONCE, left), ahead = min_of(AHEAD_BYTES / entry_bytes(q), left);
+    if (seen_from(q, from) < count) see(q, from, count > 1 && count < ahead ? ahead : count);
+    count = min_of(count, seen_from(q, from));
+    for (int64_t i = 0; i < count; i++) out[i] = get_entry(q, q->seen.p + (from + i - q->seen_first) * entry_bytes(q), from + i);
+    return (size_t)count;
 }
 
 bool consume_queue_any(struct consume_queue *q, int64_t entry, struct queue_entry *out)
@@ -299,6 +308,7 @@ void consume_queue_cut(struct consume_queue *q, int64_t end)
     q->end = end;
     q->min_log_first = -1;
     buf_clear(&q->pending);
+    buf_clear(&q->seen);
     find_max(q);
 }
 
@@ -363,6 +373,10 @@ static int64_t search_end(struct consume_queue *q, int64_t low, int64_t high, in
     while (good < n && points_below(few[good], log_limit)) good++;
     low += (int64_t)good;
     if (good < n) return low;
+    for (int64_t step = FEW; step < high - low; step *= 4) {   /* from the front: a look into the empty rest makes the kernel clear pages */
+        if (entry_is_good(q, low + step, log_limit)) low += step + 1;
+        else high = low + step;
+    }
     while (low < high) {
         int64_t middle = low + (high - low) / 2;
         if (entry_is_good(q, middle, log_limit)) low = middle + 1;

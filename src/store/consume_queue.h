@@ -59,6 +59,8 @@ struct consume_queue {
     int64_t expired_below;      /* entries before it are older than their topic wants them; retention.h */
     int64_t dirty_from;         /* first entry that was not synced */
     struct buf pending;
+    struct buf seen;            /* entries of the open file as they were last read, for who reads on … */
+    int64_t seen_first;         /* … from this one on */
     enum queue_kind kind;
     int32_t queue_id;
     bool touched;               /* on the list of queues that this dispatch changes */
@@ -68,6 +70,8 @@ struct consume_queue {
 
 void queue_files_init(struct queue_files *f, struct fs *fs, const char *root, const int64_t file_entries[static QUEUE_KINDS]);
 void queue_files_done(struct queue_files *f);
+/* The same folders with lists of their own, for a thread that loads queues beside others. *out owns nothing. */
+void queue_files_borrow(const struct queue_files *f, struct queue_files *out);
 
 struct consume_queue *consume_queue_new(struct queue_files *files, struct queue_topic *topic, int32_t queue_id);
 void consume_queue_free(struct consume_queue *q);
@@ -77,7 +81,8 @@ static inline int64_t consume_queue_max(const struct consume_queue *q) { return 
 /* "…/consumequeue/TOPIC/ID" */
 void consume_queue_folder(const struct consume_queue *q, char out[static 1024]);
 
-/* Finds the files on disk, and how many entries from the start on point below log_limit; end and next stand behind them. */
+/* Finds the files on disk, and how many entries from the start on point below log_limit; end and next stand behind them. It has
+ * seen what lies behind them, too: it must rest before it is written. */
 err_t consume_queue_load(struct consume_queue *q, int64_t log_limit) MUST_CHECK;
 /* Something is behind `end` that is no entry for a record between `from` and `log_end`: it was one, and is damaged. */
 bool consume_queue_is_spoiled(struct consume_queue *q, int64_t from, int64_t log_end);

@@ -149,6 +149,24 @@ err_t queues_each(struct queues *qs, err_t (*each)(void *ctx, struct consume_que
     return NULL;
 }
 
+err_t queues_each_in_share(struct queues *qs, size_t share, size_t shares, err_t (*each)(void *ctx, struct consume_queue *q), void *ctx)
+{
+    struct queue_files own;
+    struct map_entry *entry;
+    err_t e = NULL;
+    queue_files_borrow(&qs->files, &own);
+    for (size_t at = 0, i = 0; !e && (entry = map_next(&qs->by_key, &at)); i++) {
+        if (i * shares / qs->by_key.count != share) continue;
+        struct consume_queue *q = entry->value;
+        q->files = &own;
+        e = each(ctx, q);
+        consume_queue_rest(q);
+        q->files = &qs->files;
+    }
+    assert(list_empty(&own.dirty));
+    return e;
+}
+
 void queues_each_of(struct queues *qs, struct slice topic, void (*each)(struct consume_queue *q))
 {
     struct queue_topic *t = map_get(&qs->topics, topic);

@@ -35,6 +35,9 @@ err_t queues_discover(struct queues *qs) MUST_CHECK;
 /* Calls each queue once; stops at the first error. */
 err_t queues_each(struct queues *qs, err_t (*each)(void *ctx, struct consume_queue *q), void *ctx) MUST_CHECK;
 
+/* The same for one of `shares` equal parts of them, each of which may have a thread of its own while the loop waits. `each` may read its
+ * queue, and touches no other. Queues rest before and after. */
+err_t queues_each_in_share(struct queues *qs, size_t share, size_t shares, err_t (*each)(void *ctx, struct consume_queue *q), void *ctx) MUST_CHECK;
 void queues_each_of(struct queues *qs, struct slice topic, void (*each)(struct consume_queue *q));
 
 /* Takes a topic's queues out of the table. They live on, marked deleted, until queues_bury(). */

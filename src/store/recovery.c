@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "codec/record.h"
+#include "store/queue_ends.h"
 #include "store/redispatch.h"
 
 #include <assert.h>
@@ -27,6 +28,8 @@ enum {
     PENDING_BYTES = 64 << 10,        /* of one queue, before they are written */
     INNER_SMALLEST = 22,             /* bytes of the smallest message in a batch */
     PROGRESS_BYTES = 16 << 20,       /* from one word about it to the next */
+    SHARE_QUEUES = 256,              /* so many are worth one more thread */
+    SHARES_MAX = 8,
 };
 
 struct recovery {
@@ -243,6 +246,13 @@ static bool last_disagrees(const struct recovery *r, struct consume_queue *q)
     return m.queue_offset != last.queue_offset || redispatch_count(&m) != last.count;
 }
 
+/* Some of the queues, loaded by one thread. */
+struct share {
+    struct recovery found;           /* a copy, with what these queues say */
+    size_t of;                       /* how many shares there are */
+    err_t e;
+};
+
 static err_t load_queue(void *ctx, struct consume_queue *q)
 {
     struct recovery *r = ctx;
@@ -258,8 +268,31 @@ static err_t load_queue(void *ctx, struct consume_queue *q)
         if (behind > r->dispatched) r->dispatched = behind;
     }
     if (spoiled && last.log_offset < r->spoiled) r->spoiled = last.log_offset;
-    consume_queue_rest(q);
     return NULL;
+}
+
+static void load_share(void *shares, size_t i)
+{
+    struct share *share = (struct share *)shares + i;
+    share->e = queues_each_in_share(&share->found.s->queues, i, share->of, load_queue, &share->found);
+}
+
+/* A queue takes nine system calls, and after a boot three reads of the disk: very many are loaded side by side. */
+static err_t load_queues(struct recovery *r)
+{
+    struct share shares[SHARES_MAX];
+    size_t count = r->s->queues.by_key.count / SHARE_QUEUES + 1;
+    if (count > SHARES_MAX) count = SHARES_MAX;
+    for (size_t i = 0; i < count; i++) shares[i] = (struct share){.found = *r, .of = count};
+    tasks_spread(r->s->tasks, count, load_share, shares);
+    err_t e = NULL;
+    for (const struct share *share = shares; share < shares + count; share++) {
+        if (share->found.dispatched > r->dispatched) r->dispatched = share->found.dispatched;
+        if (share->found.spoiled < r->spoiled) r->spoiled = share->found.spoiled;
+        if (e) err_drop(share->e, "the first one is told");
+        else e = share->e;
+    }
+    return e;
 }
 
 /* --- 5: entries for all that follows --- */
@@ -439,7 +472,9 @@ err_t recovery_run(struct store *s, bool abnormal)
     if (e) return e;
     scan(&r);
     e = cut_log(&r);
-    if (!e) e = queues_each(&s->queues, load_queue, &r);
+    if (e) return e;
+    if (!abnormal && queue_ends_load(&s->queues, s->tasks, s->options.root, r.end)) r.dispatched = r.end;
+    else e = load_queues(&r);
     if (!e) e = commit_log_start(&s->log, r.end);
     if (!e) e = deleted_topics_fit(&s->deleted_topics, commit_log_first(&s->log), r.end);
     if (!e) e = redispatch(&r, start_of_redispatch(&r));

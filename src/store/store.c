@@ -4,6 +4,7 @@
 #include "codec/record.h"
 #include "os/process.h"
 #include "store/compaction.h"
+#include "store/queue_ends.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -268,8 +269,9 @@ static void stop_timers(struct store *s)
     timer_stop(s->tasks, &s->resync.timer);
 }
 
-static err_t remove_abort(struct store *s)
+static err_t mark_good_stop(struct store *s)
 {
+    if (!s->stuck && clean_is_idle(s)) queue_ends_save(&s->queues, s->tasks, s->options.root, s->visible);
     char *path = path_in(s->options.root, "abort");
     err_t e = fs_remove_for_good(s->fs, path);
     free(path);
@@ -289,7 +291,7 @@ err_t store_close(struct store *s)
     err_t e = flush_all(s);
     if (s->compaction) compaction_stop(s->compaction);
     if (e) dispatch_fail_waiting(s, err_new(ERR_CLOSED, "the store is closing: %s", err_text(e)));
-    if (!e && !s->queues_in_doubt && !s->queues_lost && s->mode < STORE_BROKEN) e = remove_abort(s);
+    if (!e && !s->queues_in_doubt && !s->queues_lost && s->mode < STORE_BROKEN) e = mark_good_stop(s);
     file_close(s->lock);
     s->lock = NULL;
     bool index_idle = !s->index || index_is_idle(s->index);

@@ -1,9 +1,10 @@
 /* Opening a store whose files say anything: commit log, consume queue, queue of batches, checkpoint, with and without the mark of a crash.
  * Whatever is opened must answer reads with whole records, take a new message, give it back, and open again.
- * Shape  flags u8 | length u16 of the log's bytes, these | length u16 of the queue's bytes, these | the checkpoint's bytes */
+ * Shape  flags u8 | length u16 of the log's bytes, these | length u16 of the queue's bytes, these | the bytes of checkpoint and queue-ends */
 #include "fuzz/fuzz.h"
 
 #include "base/log.h"
+#include "codec/crc.h"
 #include "codec/queue_entry.h"
 #include "codec/record.h"
 #include "kit/fake_tasks.h"
@@ -25,6 +26,16 @@ static void put_file(struct fs *fs, const char *path, struct slice bytes, int64_
     file_close(f);
 }
 
+/* With the right checksum, or its rows would never be read. */
+static void put_queue_ends(struct fs *fs, struct slice bytes)
+{
+    struct buf file = BUF_EMPTY;
+    buf_put_be32(&file, crc_of(bytes));
+    buf_put_slice(&file, bytes);
+    put_file(fs, "/s/queue-ends", buf_slice(&file), (int64_t)file.n);
+    buf_done(&file);
+}
+
 static void lay_out(struct fs *fs, struct slice input)
 {
     static const char *const folders[] = {"/s/commitlog", "/s/consumequeue", "/s/config"};
@@ -43,6 +54,7 @@ static void lay_out(struct fs *fs, struct slice input)
         put_file(fs, "/s/batchconsumequeue/T/0/00000000000000000000", queue, ENTRIES * BATCH_ENTRY_BYTES);
     }
     put_file(fs, "/s/checkpoint", rest, (int64_t)rest.n);
+    put_queue_ends(fs, rest);
     if (flags & FLAG_ABORT) put_file(fs, "/s/abort", (struct slice){NULL, 0}, 0);
 }
 
