@@ -18,7 +18,8 @@ uint64_t map_hash(struct slice key)
         n -= 8;
     }
     uint64_t w = 0;
-    if (n) memcpy(&w, p, n);
+    if (n && key.n > 8) memcpy(&w, p + n - 8, 8), w >>= 64 - 8 * n;   /* one load, with bytes that were counted already */
+    else if (n) memcpy(&w, p, n);
     __uint128_t m = (__uint128_t)(h ^ w ^ ((uint64_t)n << 56)) * 0xD6E8FEB86659FD93ull;
     return (uint64_t)m ^ (uint64_t)(m >> 64);
 }

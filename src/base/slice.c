@@ -44,6 +44,10 @@ bool slice_split(struct slice *rest, char mark, struct slice *out)
 
 bool slice_to_i64(struct slice s, int64_t *out)
 {
+    if (s.n == 1 && s.p[0] >= '0' && s.p[0] <= '9') {   /* most numbers of headers */
+        *out = s.p[0] - '0';
+        return true;
+    }
     bool negative = s.n && s.p[0] == '-';
     if (s.n && (s.p[0] == '-' || s.p[0] == '+')) s = slice_skip(s, 1);
     if (s.n == 0 || s.n > 19) return false;
@@ -64,4 +68,19 @@ bool slice_to_i32(struct slice s, int32_t *out)
     if (!slice_to_i64(s, &v) || v < INT32_MIN || v > INT32_MAX) return false;
     *out = (int32_t)v;
     return true;
+}
+
+/* Two digits at a time: numbers are half of what the headers of frames hold. */
+uint8_t *put_i64_text(uint8_t *p, int64_t v)
+{
+    static const char pairs[] = "00010203040506070809" "10111213141516171819" "20212223242526272829" "30313233343536373839" "40414243444546474849"
+                                "50515253545556575859" "60616263646566676869" "70717273747576777879" "80818283848586878889" "90919293949596979899";
+    uint64_t u = (uint64_t)v;
+    if (v < 0) *p++ = '-', u = 0 - u;
+    uint8_t *end = p + 1;
+    for (uint64_t limit = 10; u >= limit; limit *= 10) end++;   /* u is below 10^19, which fits */
+    for (uint8_t *at = end; u >= 100; u /= 100) memcpy(at -= 2, pairs + u % 100 * 2, 2);
+    if (u >= 10) memcpy(p, pairs + u * 2, 2);
+    else *p = (uint8_t)('0' + u);
+    return end;
 }

@@ -22,6 +22,7 @@ static inline struct slice slice_text(const char *text) { return (struct slice){
 /* Most names that differ do so in length or in the first byte: memcmp is for the rest. */
 static inline bool slice_eq(struct slice a, struct slice b)
 {
+    if (__builtin_constant_p(b.n) && b.n) return a.n == b.n && memcmp(a.p, b.p, b.n) == 0;   /* a literal: the compiler compares words */
     return a.n == b.n && (a.n == 0 || (a.p[0] == b.p[0] && (a.n == 1 || memcmp(a.p, b.p, a.n) == 0)));
 }
 static inline bool slice_starts(struct slice s, struct slice prefix) { return s.n >= prefix.n && memcmp(s.p, prefix.p, prefix.n) == 0; }
@@ -29,6 +30,28 @@ static inline struct slice slice_skip(struct slice s, size_t n)
 {
     if (!n) return s;   /* also of no slice at all */
     return n <= s.n ? (struct slice){s.p + n, s.n - n} : (struct slice){NULL, 0};
+}
+
+/* From `piece` to twice as many bytes, as their first and their last piece. */
+__attribute__((always_inline)) static inline void slice_move_ends(uint8_t *to, struct slice s, size_t piece)
+{
+    uint8_t first[16], last[16];
+    memcpy(first, s.p, piece);
+    memcpy(last, s.p + s.n - piece, piece);
+    memcpy(to, first, piece);
+    memcpy(to + s.n - piece, last, piece);
+}
+
+/* As memmove, without a call for what is as short as a name. Returns where the copy ends. */
+__attribute__((always_inline)) static inline uint8_t *slice_move(uint8_t *to, struct slice s)
+{
+    if (s.n > 32 || (__builtin_constant_p(s.n) && s.n)) memmove(to, s.p, s.n);
+    else if (s.n >= 16) slice_move_ends(to, s, 16);
+    else if (s.n >= 8) slice_move_ends(to, s, 8);
+    else if (s.n >= 4) slice_move_ends(to, s, 4);
+    else if (s.n >= 2) slice_move_ends(to, s, 2);
+    else if (s.n) *to = *s.p;
+    return to + s.n;
 }
 
 /* Copies a text to *room, with a NUL, and moves that on: for several texts in one allocation. */
@@ -52,6 +75,9 @@ bool slice_split(struct slice *rest, char mark, struct slice *out);
 /* Decimal number, whole slice, optional sign; false on anything else or overflow. */
 bool slice_to_i64(struct slice s, int64_t *out);
 bool slice_to_i32(struct slice s, int32_t *out);
+/* The other way; returns where the text ends. */
+enum { I64_TEXT_MAX = 20 };
+uint8_t *put_i64_text(uint8_t *p, int64_t v);
 
 static inline uint16_t get_be16(const uint8_t *p) { return (uint16_t)(p[0] << 8 | p[1]); }
 static inline uint32_t get_be32(const uint8_t *p) { uint32_t v; memcpy(&v, p, 4); return __builtin_bswap32(v); }

@@ -13,7 +13,7 @@ const char *language_name(enum language l) { return (int)l < LANGUAGES ? languag
 enum language language_parse(struct slice name)
 {
     for (int i = 0; i < LANGUAGES; i++)
-        if (slice_eq(name, slice_text(language_names[i]))) return (enum language)i;
+        if (name.n && name.p[0] == language_names[i][0] && slice_eq(name, slice_text(language_names[i]))) return (enum language)i;
     return LANGUAGE_UNKNOWN;
 }
 
@@ -119,7 +119,6 @@ struct slice frame_get(const struct frame *f, struct slice name)
 void frame_begin(struct frame_writer *w, struct buf *out, const struct frame_head *head)
 {
     *w = (struct frame_writer){.out = out, .start = out->n, .head = *head};
-    buf_reserve(out, 512);
     buf_take(out, 8);   /* lengths, filled in by frame_end */
     if (head->form == FRAME_JSON) {
         buf_put(out, "{\"code\":", 8);
@@ -171,32 +170,25 @@ void frame_put(struct frame_writer *w, struct slice name, struct slice value)
 {
     w->count++;
     if (w->head.form == FRAME_JSON) {
-        frame_json_field(w, name);
-        frame_json_text(w->out, value);
+        frame_json_put(w, name, value);
         return;
     }
     uint8_t *p = buf_take(w->out, 2 + name.n + 4 + value.n);
     put_be16(p, (uint16_t)name.n);
-    memcpy(p + 2, name.p, name.n);
+    slice_move(p + 2, name);
     put_be32(p + 2 + name.n, (uint32_t)value.n);
-    if (value.n) memcpy(p + 2 + name.n + 4, value.p, value.n);
+    slice_move(p + 2 + name.n + 4, value);
 }
 
 void frame_put_i64(struct frame_writer *w, struct slice name, int64_t value)
 {
     if (w->head.form == FRAME_JSON) {
         w->count++;
-        frame_json_field(w, name);
-        uint8_t *quote = buf_take(w->out, 1);
-        *quote = '"';
-        buf_put_i64_text(w->out, value);
-        buf_put_u8(w->out, '"');
+        frame_json_put_i64(w, name, value);
         return;
     }
-    char digits[24];
-    struct buf text = {(uint8_t *)digits, 0, sizeof digits};
-    buf_put_i64_text(&text, value);
-    frame_put(w, name, buf_slice(&text));
+    uint8_t digits[I64_TEXT_MAX];
+    frame_put(w, name, slice_of(digits, (size_t)(put_i64_text(digits, value) - digits)));
 }
 
 void frame_end(struct frame_writer *w, size_t body_bytes)

@@ -24,10 +24,12 @@ static inline void skip_space(struct reader *r)
     if (r->p < r->end && *r->p <= ' ') skip_spaces(r);
 }
 
+static inline bool is_at(const struct reader *r, uint8_t c) { return __builtin_expect(r->p < r->end && *r->p == c, true); }
+
 static inline bool accept(struct reader *r, uint8_t c)
 {
-    skip_space(r);
-    if (r->p == r->end || *r->p != c) return false;
+    if (!is_at(r, c)) skip_spaces(r);
+    if (!is_at(r, c)) return false;
     r->p++;
     return true;
 }
@@ -37,46 +39,26 @@ static inline void expect(struct reader *r, uint8_t c)
     if (!accept(r, c)) r->broken = true;
 }
 
-/* Sixteen bytes at a time, where the machine can. *found: p is at a mark. */
-static inline uint8_t *skip_unmarked(uint8_t *p, const uint8_t *end, uint8_t quote, bool *found)
+/* The first quote or backslash, or the end. Sixteen bytes at a time, where the machine can. */
+static inline uint8_t *find_mark(uint8_t *p, const uint8_t *end, uint8_t quote)
 {
 #ifdef __SSE2__
     const __m128i quotes = _mm_set1_epi8((char)quote), slashes = _mm_set1_epi8('\\');
     for (; end - p >= 16; p += 16) {
         __m128i bytes = _mm_loadu_si128((const __m128i *)(const void *)p);
         int marks = _mm_movemask_epi8(_mm_or_si128(_mm_cmpeq_epi8(bytes, quotes), _mm_cmpeq_epi8(bytes, slashes)));
-        if (!marks) continue;
-        *found = true;
-        return p + __builtin_ctz((unsigned)marks);
+        if (marks) return p + (unsigned)__builtin_ctz((unsigned)marks);
     }
-#else
-    (void)end, (void)quote;
 #endif
-    *found = false;
-    return p;
-}
-
-/* The first quote or backslash, or the end. Eight bytes at a time: the lowest marked byte of a word is always a true one. */
-static uint8_t *find_mark(uint8_t *p, const uint8_t *end, uint8_t quote)
-{
-    bool found;
-    p = skip_unmarked(p, end, quote, &found);
-    if (found) return p;
-    const uint64_t ones = 0x0101010101010101ull, tops = 0x8080808080808080ull;
-    const uint64_t quotes = ones * quote, slashes = ones * '\\';
-    for (uint64_t word; end - p >= 8; p += 8) {
-        memcpy(&word, p, 8);
-        uint64_t q = word ^ quotes, s = word ^ slashes;
-        uint64_t marks = (((q - ones) & ~q) | ((s - ones) & ~s)) & tops;
-        if (marks) return p + __builtin_ctzll(marks) / 8;
-    }
     while (p < end && *p != quote && *p != '\\') p++;
     return p;
 }
 
+static inline bool is_digit(uint8_t c) { return c >= '0' && c <= '9'; }
+
 static int hex_digit(uint8_t c)
 {
-    if (c >= '0' && c <= '9') return c - '0';
+    if (is_digit(c)) return c - '0';
     c |= 32;
     return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
@@ -85,11 +67,6 @@ static int32_t hex4(struct reader *r)
 {
     if (r->end - r->p < 4) return -1;
     int32_t v = 0;
-    if (memcmp(r->p, "000", 3) == 0 && hex_digit(r->p[3]) >= 0) {   /* what ends names and values of properties */
-        v = hex_digit(r->p[3]);
-        r->p += 4;
-        return v;
-    }
     for (int i = 0; i < 4; i++) {
         int d = hex_digit(r->p[i]);
         if (d < 0) return -1;
@@ -142,6 +119,11 @@ static uint8_t *unescape_unicode(struct reader *r, uint8_t *w)
 
 static uint8_t *unescape(struct reader *r, uint8_t *w)
 {
+    if (r->end - r->p >= 5 && memcmp(r->p, "u000", 4) == 0 && is_digit(r->p[4])) {   /* what ends names and values of properties */
+        *w = r->p[4] - '0';
+        r->p += 5;
+        return w + 1;
+    }
     if (r->p == r->end) {
         r->broken = true;
         return w;
@@ -160,59 +142,52 @@ static uint8_t *unescape(struct reader *r, uint8_t *w)
     return w;
 }
 
-/* A text of any length, from its quote on; escapes are resolved in place, which never needs more room than they took. */
-HOT_PATH __attribute__((noinline)) static struct slice read_quoted(struct reader *r)
+/* The rest of a text behind its opening quote. Escapes are resolved in place, which never needs more room than they took. */
+static inline struct slice read_quoted(struct reader *r, uint8_t quote)
 {
-    if (r->p == r->end || (*r->p != '"' && *r->p != '\'')) {
-        r->broken = true;
-        return (struct slice){NULL, 0};
-    }
-    uint8_t quote = *r->p++;
-    uint8_t *start = r->p, *w = r->p;
-    while (!r->broken) {
-        uint8_t *mark = find_mark(r->p, r->end, quote);
-        size_t n = (size_t)(mark - r->p);
-        if (w != r->p) memmove(w, r->p, n);
-        w += n;
+    uint8_t *start = r->p, *mark = find_mark(start, r->end, quote), *w = mark;
+    while (mark < r->end && !r->broken) {
         r->p = mark + 1;
-        if (mark == r->end) break;
         if (*mark == quote) return slice_of(start, (size_t)(w - start));
         w = unescape(r, w);
+        mark = find_mark(r->p, r->end, quote);
+        w = slice_move(w, slice_of(r->p, (size_t)(mark - r->p)));
     }
     r->broken = true;
     r->p = r->end;
     return (struct slice){NULL, 0};
 }
 
-/* The length of a text of 1 to 15 bytes without escapes that begins at p; 0: it is none, or the machine cannot tell at once. */
-static inline size_t short_text(const uint8_t *p, const uint8_t *end)
+HOT_PATH __attribute__((noinline)) static struct slice read_any_text(struct reader *outer)
 {
-#ifdef __SSE2__
-    if (end - p < 17 || *p != '"') return 0;
-    __m128i bytes = _mm_loadu_si128((const __m128i *)(const void *)(p + 1));
-    __m128i quotes = _mm_cmpeq_epi8(bytes, _mm_set1_epi8('"')), slashes = _mm_cmpeq_epi8(bytes, _mm_set1_epi8('\\'));
-    unsigned quoted = (unsigned)_mm_movemask_epi8(quotes), marks = quoted | (unsigned)_mm_movemask_epi8(slashes);
-    return quoted & marks & -marks ? (size_t)__builtin_ctz(marks) : 0;
-#else
-    (void)p, (void)end;
-    return 0;
-#endif
+    struct reader r = *outer;
+    struct slice text = {NULL, 0};
+    if (accept(&r, '"')) text = read_quoted(&r, '"');
+    else if (accept(&r, '\'')) text = read_quoted(&r, '\'');
+    else r.broken = true;
+    *outer = r;
+    return text;
 }
 
-static inline struct slice read_text(struct reader *r)
+/* What is not inlined gets a copy of the reader, so that the caller's can stay in registers. */
+static inline struct slice read_apart(struct reader *r, struct slice (*read)(struct reader *))
 {
-    skip_space(r);
-    uint8_t *p = r->p;
-    if (r->end - p >= 3 && p[0] == '"' && p[2] == '"' && p[1] != '\\' && p[1] != '"') {
-        r->p = p + 3;   /* one letter: most names of the short form, and many values */
-        return slice_of(p + 1, 1);
-    }
-    size_t n = short_text(p, r->end);
-    if (n) {
-        r->p = p + n + 2;
-        return slice_of(p + 1, n);
-    }
-    return read_quoted(r);
+    struct reader copy = *r;
+    struct slice value = read(&copy);
+    r->p = copy.p;
+    r->broken = copy.broken;
+    return value;
+}
+
+/* A text as clients write most: no space before it, no escape in it. False: it is something else, and nothing was read. */
+static inline bool read_plain_text(struct reader *r, struct slice *out)
+{
+    if (!is_at(r, '"')) return false;
+    uint8_t *mark = find_mark(r->p + 1, r->end, '"');
+    if (mark == r->end || *mark != '"') return false;
+    *out = slice_of(r->p + 1, (size_t)(mark - r->p - 1));
+    r->p = mark + 1;
+    return true;
 }
 
 /* A number, true, false or null, as it is written. */
@@ -227,47 +202,58 @@ static struct slice read_word(struct reader *r)
     return slice_of(start, (size_t)(r->p - start));
 }
 
-/* Any value, unused: what stands in a header that we do not know. */
-__attribute__((noinline)) static void skip_value(struct reader *r)
+/* Any value, as it is written: what stands in a header that we do not know. */
+__attribute__((noinline)) static struct slice skip_value(struct reader *r)
 {
+    uint8_t *start = r->p;
     int depth = 0;
     do {
         skip_space(r);
         if (r->p == r->end) {
             r->broken = true;
-            return;
+            break;
         }
         uint8_t c = *r->p;
-        if (c == '"' || c == '\'') read_text(r);
+        if (c == '"' || c == '\'') read_any_text(r);
         else if (c == '{' || c == '[') depth++, r->p++;
         else if (c == '}' || c == ']') depth--, r->p++;
         else if (c == ',' || c == ':') r->p++;
         else read_word(r);
         if (depth > DEPTH_MAX || depth < 0) r->broken = true;
     } while (depth && !r->broken);
+    return slice_of(start, (size_t)(r->p - start));
 }
 
 /* A text, or a scalar as its text; p NULL for null and for what is neither. */
-static struct slice read_scalar(struct reader *r)
+__attribute__((noinline)) static struct slice read_any_scalar(struct reader *r)
 {
     skip_space(r);
     if (r->p == r->end) {
         r->broken = true;
         return (struct slice){NULL, 0};
     }
-    if (*r->p == '"' || *r->p == '\'') return read_text(r);
-    if (*r->p == '{' || *r->p == '[') {
-        uint8_t *start = r->p;
-        skip_value(r);
-        return slice_of(start, (size_t)(r->p - start));
-    }
+    if (*r->p == '"' || *r->p == '\'') return read_any_text(r);
+    if (*r->p == '{' || *r->p == '[') return skip_value(r);
     struct slice word = read_word(r);
     return slice_eq(word, SLICE("null")) ? (struct slice){NULL, 0} : word;
 }
 
+static inline struct slice read_scalar(struct reader *r)
+{
+    struct slice text;
+    return read_plain_text(r, &text) ? text : read_apart(r, read_any_scalar);
+}
+
 static int32_t read_number(struct reader *r)
 {
-    struct slice text = read_scalar(r);
+    uint8_t *p = r->p, *last = r->end - p > 10 ? p + 10 : r->end - 1;
+    uint64_t plain = 0;
+    for (; p < last && is_digit(*p); p++) plain = plain * 10 + *p - '0';
+    if (p > r->p && (*p == ',' || *p == '}') && plain <= INT32_MAX) {
+        r->p = p;
+        return (int32_t)plain;
+    }
+    struct slice text = read_apart(r, read_any_scalar);
     int32_t v = 0;
     if (text.p && !slice_to_i32(text, &v)) r->broken = true;
     return v;
@@ -276,36 +262,48 @@ static int32_t read_number(struct reader *r)
 /* With its colon. */
 static inline struct slice read_name(struct reader *r)
 {
-    uint8_t *p = r->p;
-    if (r->end - p >= 4 && p[0] == '"' && p[2] == '"' && p[3] == ':' && p[1] != '\\' && p[1] != '"') {
-        r->p = p + 4;
-        return slice_of(p + 1, 1);
-    }
-    struct slice name = read_text(r);
+    struct slice name;
+    if (!read_plain_text(r, &name)) name = read_apart(r, read_any_text);
     expect(r, ':');
     return name;
 }
 
+/* Behind a member: its comma, or the end of the object. */
+static inline bool has_more(struct reader *r)
+{
+    if (accept(r, ',')) return true;
+    expect(r, '}');
+    return false;
+}
+
+/* Sends name their fields by one letter. Reads such ones for as long as they are "x":"text", with the comma and without escapes. */
+static inline struct frame_field *read_short_fields(struct reader *r, struct frame_field *to, const struct frame_field *full)
+{
+    for (uint8_t *p = r->p; to < full && r->end - p >= 8; r->p = p) {
+        if (p[0] != '"' || p[1] < 'a' || memcmp(p + 2, "\":", 2) != 0 || p[4] != '"') break;
+        uint8_t *mark = p[6] == '"' && is_digit(p[5]) ? p + 6 : find_mark(p + 5, r->end - 2, '"');
+        if (memcmp(mark, "\",", 2) != 0) break;
+        *to++ = (struct frame_field){slice_of(p + 1, 1), slice_of(p + 5, (size_t)(mark - p - 5))};
+        p = mark + 2;
+    }
+    return to;
+}
+
 static err_t read_fields(struct reader *r, struct frame *out)
 {
-    skip_space(r);
-    if (r->p < r->end && *r->p == 'n') {
+    struct frame_field *to = out->fields, *full = to + FRAME_FIELDS_MAX;
+    if (!accept(r, '{')) {
         if (!slice_eq(read_word(r), SLICE("null"))) r->broken = true;
         return NULL;
     }
-    expect(r, '{');
-    if (accept(r, '}')) return NULL;
-    while (!r->broken) {
-        struct slice name = read_name(r);
-        if (r->broken) return NULL;
-        struct slice value = read_scalar(r);
-        if (value.p && !r->broken) {
-            if (out->count == FRAME_FIELDS_MAX) return err_new(ERR_FRAME, "more than %d header fields", FRAME_FIELDS_MAX);
-            out->fields[out->count++] = (struct frame_field){name, value};
-        }
-        if (accept(r, '}')) return NULL;
-        expect(r, ',');
+    for (bool more = !accept(r, '}'); more; more = has_more(r)) {
+        to = read_short_fields(r, to, full);
+        struct slice name = read_name(r), value = read_scalar(r);
+        if (r->broken) break;
+        if (value.p && to == full) return err_new(ERR_FRAME, "more than %d header fields", FRAME_FIELDS_MAX);
+        if (value.p) *to++ = (struct frame_field){name, value};
     }
+    out->count = (size_t)(to - out->fields);
     return NULL;
 }
 
@@ -330,7 +328,8 @@ static err_t read_member(struct reader *r, struct slice name, struct frame *out)
         if (slice_eq(name, SLICE("extFields"))) return out->count = 0, read_fields(r, out);
         break;
     }
-    skip_value(r);
+    struct slice unused;
+    if (!read_plain_text(r, &unused)) read_apart(r, skip_value);
     return NULL;
 }
 
@@ -340,28 +339,22 @@ HOT_PATH err_t frame_json_decode(uint8_t *p, size_t n, struct frame *out)
     expect(&r, '{');
     bool more = !r.broken && !accept(&r, '}');
     while (more && !r.broken) {
-        struct slice name = read_text(&r);
-        expect(&r, ':');
+        struct slice name = read_name(&r);
         if (r.broken) break;
         err_t e = read_member(&r, name, out);
         if (e) return e;
-        more = !r.broken && !accept(&r, '}');
-        if (more) expect(&r, ',');
+        more = has_more(&r);
     }
     skip_space(&r);
     if (r.broken || r.p != r.end) return err_new(ERR_FRAME, "the header is not the JSON of a command");
     return NULL;
 }
 
-void frame_json_field(struct frame_writer *w, struct slice name)
-{
-    if (w->count == 1) buf_put(w->out, ",\"extFields\":{", 14);
-    else buf_put_u8(w->out, ',');
-    uint8_t *p = buf_take(w->out, name.n + 3);   /* names are ours: nothing to escape */
-    *p++ = '"';
-    memcpy(p, name.p, name.n);
-    memcpy(p + name.n, "\":", 2);
-}
+/* --- writing: room for the worst case is taken once, and what is left over is given back --- */
+
+enum { ESCAPE_BYTES = 6, FIELD_BYTES = 24, END_BYTES = 160 };   /* of a field besides name and value; of the end besides the remark */
+
+static void end_at(struct buf *out, const uint8_t *p) { out->n = (size_t)(p - out->p); }
 
 /* The letter behind the backslash, 'u' for \u00xx, 0 for a byte that stands as it is. */
 static uint8_t escape_letter(uint8_t c)
@@ -404,48 +397,87 @@ static uint8_t *put_escaped(uint8_t *p, uint8_t c)
     return p;
 }
 
+__attribute__((noinline)) static uint8_t *put_all_escaped(uint8_t *p, struct slice s)
+{
+    for (size_t i = 0; i < s.n;) {
+        bool plain = s.n - i >= 8 && is_plain(get_be64(s.p + i));
+        p = plain ? slice_move(p, slice_of(s.p + i, 8)) : put_escaped(p, s.p[i]);
+        i += plain ? 8 : 1;
+    }
+    return p;
+}
+
+/* Copies a piece of text; false when a byte of it has to be escaped. */
+static inline bool copy_plain_16(const uint8_t *from, uint8_t *to)
+{
+    memcpy(to, from, 16);
+#ifdef __SSE2__
+    __m128i bytes = _mm_loadu_si128((const __m128i *)(const void *)from);
+    __m128i low = _mm_xor_si128(bytes, _mm_set1_epi8('"' ^ ' '));   /* the quote comes to lie right behind the controls */
+    return !_mm_movemask_epi8(_mm_cmpeq_epi8(_mm_min_epu8(low, _mm_set1_epi8(' ')), low) | _mm_cmpeq_epi8(bytes, _mm_set1_epi8('\\')));
+#else
+    return is_plain(get_be64(from)) && is_plain(get_be64(from + 8));
+#endif
+}
+
+/* The last piece overlaps the one before it. */
+static inline uint8_t *put_unquoted(uint8_t *p, struct slice s)
+{
+    size_t i = 0;
+    if (s.n >= 16) {
+        while (i < s.n - 16 && copy_plain_16(s.p + i, p + i)) i += 16;
+        if (i >= s.n - 16 && copy_plain_16(s.p + s.n - 16, p + s.n - 16)) return p + s.n;
+    } else if (s.n >= 8) {
+        if (is_plain(get_be64(s.p)) && is_plain(get_be64(s.p + s.n - 8))) return slice_move(p, s);
+    } else if (s.n >= 4) {
+        if (is_plain((uint64_t)get_be32(s.p) << 32 | get_be32(s.p + s.n - 4))) return slice_move(p, s);
+    }
+    return put_all_escaped(p + i, slice_skip(s, i));
+}
+
 void frame_json_text(struct buf *out, struct slice s)
 {
-    uint8_t *p = buf_take(out, s.n * 6 + 2);   /* the worst case; what is left over is given back */
-    *p++ = '"';
-    size_t i = 0;
-#ifdef __SSE2__
-    const __m128i quotes = _mm_set1_epi8('"'), slashes = _mm_set1_epi8('\\'), controls = _mm_set1_epi8(0x1F);
-    for (; s.n - i >= 16; i += 16, p += 16) {
-        __m128i bytes = _mm_loadu_si128((const __m128i *)(const void *)(s.p + i));
-        __m128i control = _mm_cmpeq_epi8(_mm_min_epu8(bytes, controls), bytes);
-        if (_mm_movemask_epi8(_mm_or_si128(control, _mm_or_si128(_mm_cmpeq_epi8(bytes, quotes), _mm_cmpeq_epi8(bytes, slashes))))) break;
-        _mm_storeu_si128((__m128i *)(void *)p, bytes);
-    }
-#endif
-    while (i < s.n) {
-        uint64_t word;
-        if (s.n - i >= 8 && (memcpy(&word, s.p + i, 8), is_plain(word))) {
-            memcpy(p, &word, 8);
-            p += 8;
-            i += 8;
-        } else {
-            p = put_escaped(p, s.p[i++]);
-        }
-    }
-    *p++ = '"';
-    out->n = (size_t)(p - out->p);
+    buf_put_u8(out, '"');
+    end_at(out, put_unquoted(buf_take(out, s.n * ESCAPE_BYTES), s));
+    buf_put_u8(out, '"');
+}
+
+/* Up to the quote before its value. Names are ours: nothing to escape. */
+static inline uint8_t *begin_field(struct frame_writer *w, struct slice name, size_t value_bytes)
+{
+    bool first = w->count == 1;
+    uint8_t *p = buf_take(w->out, FIELD_BYTES + name.n + value_bytes);
+    p = first ? slice_move(p, SLICE(",\"extFields\":{\"")) : slice_move(p, SLICE(",\""));
+    return slice_move(slice_move(p, name), SLICE("\":\""));
+}
+
+void frame_json_put(struct frame_writer *w, struct slice name, struct slice value)
+{
+    uint8_t *p = put_unquoted(begin_field(w, name, value.n * ESCAPE_BYTES), value);
+    *p = '"';
+    end_at(w->out, p + 1);
+}
+
+void frame_json_put_i64(struct frame_writer *w, struct slice name, int64_t value)
+{
+    uint8_t *p = put_i64_text(begin_field(w, name, I64_TEXT_MAX), value);
+    *p = '"';
+    end_at(w->out, p + 1);
 }
 
 void frame_json_end(struct frame_writer *w)
 {
-    if (w->count) buf_put_u8(w->out, '}');
-    buf_put(w->out, ",\"flag\":", 8);
-    buf_put_i64_text(w->out, w->head.flag);
-    buf_put_text(w->out, ",\"language\":\"");
-    buf_put_text(w->out, language_name(w->head.language));
-    buf_put_text(w->out, "\",\"opaque\":");
-    buf_put_i64_text(w->out, w->head.opaque);
-    if (w->head.remark.p) {
-        buf_put_text(w->out, ",\"remark\":");
-        frame_json_text(w->out, w->head.remark);
+    const struct frame_head *h = &w->head;
+    uint8_t *p = buf_take(w->out, END_BYTES + h->remark.n * ESCAPE_BYTES);
+    if (w->count) *p++ = '}';
+    p = put_i64_text(slice_move(p, SLICE(",\"flag\":")), h->flag);
+    p = slice_move(slice_move(p, SLICE(",\"language\":\"")), slice_text(language_name(h->language)));
+    p = put_i64_text(slice_move(p, SLICE("\",\"opaque\":")), h->opaque);
+    if (h->remark.p) {
+        p = put_unquoted(slice_move(p, SLICE(",\"remark\":\"")), h->remark);
+        *p++ = '"';
     }
-    buf_put_text(w->out, ",\"serializeTypeCurrentRPC\":\"JSON\",\"version\":");
-    buf_put_i64_text(w->out, w->head.version);
-    buf_put_u8(w->out, '}');
+    p = put_i64_text(slice_move(p, SLICE(",\"serializeTypeCurrentRPC\":\"JSON\",\"version\":")), h->version);
+    *p = '}';
+    end_at(w->out, p + 1);
 }

@@ -11,8 +11,9 @@ enum language language_parse(struct slice name);
 /* Fills head, remark and fields; p is changed in place where texts have escapes. */
 err_t frame_json_decode(uint8_t *p, size_t n, struct frame *out) MUST_CHECK;
 
-/* The separator and name of the next entry of extFields. */
-void frame_json_field(struct frame_writer *w, struct slice name);
+/* The next entry of extFields, which w has counted already. */
+void frame_json_put(struct frame_writer *w, struct slice name, struct slice value);
+void frame_json_put_i64(struct frame_writer *w, struct slice name, int64_t value);
 /* A quoted text. */
 void frame_json_text(struct buf *out, struct slice s);
 /* All that stands behind the fields. */

@@ -1,15 +1,28 @@
 #include "codec/header.h"
 
+/* x_REQUIRED: the bits of `present` that a request must bring. */
+#define HEADER(h) enum { h##_REQUIRED = 0
+#define FIELD(h, type, field, name, need) | (uint64_t)(need == REQUIRED) << h##_HAS_##field
+#define END(h) };
+#define HEADER_FORM(h, form) HEADER(form)
+#define FIELD_FORM(form, h, type, field, name, need) FIELD(h, type, field, name, need)
+#define END_FORM(h, form) };
+#include "codec/headers.def"
+#undef HEADER
+#undef FIELD
+#undef END
+#undef HEADER_FORM
+#undef END_FORM
+
 #define HEADER(h) static const struct field_row h##_rows[] = {
 #define FIELD(h, type, field, name, need) \
     {{(const uint8_t *)name, sizeof(name) - 1}, FIELD_TYPE_##type, need, offsetof(struct h##_header, field), h##_HAS_##field},
 #define END(h) {{NULL, 0}, 0, 0, 0, 0} };                                                                       \
-    const struct header_kind h##_kind = {#h, h##_rows, sizeof h##_rows / sizeof *h##_rows - 1, sizeof(struct h##_header)}; \
+    const struct header_kind h##_kind = {#h, h##_rows, sizeof h##_rows / sizeof *h##_rows - 1, sizeof(struct h##_header), h##_REQUIRED}; \
     _Static_assert(sizeof h##_rows / sizeof *h##_rows <= 65, "present has 64 bits");
 #define HEADER_FORM(h, form) static const struct field_row form##_rows[] = {
-#define FIELD_FORM(form, h, type, field, name, need) FIELD(h, type, field, name, need)
 #define END_FORM(h, form) {{NULL, 0}, 0, 0, 0, 0} };                                                            \
-    const struct header_kind form##_kind = {#form, form##_rows, sizeof form##_rows / sizeof *form##_rows - 1, sizeof(struct h##_header)};
+    const struct header_kind form##_kind = {#form, form##_rows, sizeof form##_rows / sizeof *form##_rows - 1, sizeof(struct h##_header), form##_REQUIRED};
 #include "codec/headers.def"
 #undef HEADER
 #undef FIELD
@@ -21,9 +34,9 @@
 /* Clients write their fields in the order of the rows, so the row behind the last one found is nearly always right. */
 static const struct field_row *find_row(const struct header_kind *kind, struct slice name, const struct field_row *guess)
 {
-    if (!name.n) return NULL;   /* the mark behind the last row has no name either */
-    if (slice_eq(guess->wire, name)) return guess;
-    for (const struct field_row *row = kind->rows; row < kind->rows + kind->count; row++)
+    for (const struct field_row *row = guess; row->wire.n; row++)
+        if (slice_eq(row->wire, name)) return row;
+    for (const struct field_row *row = kind->rows; row < guess; row++)
         if (slice_eq(row->wire, name)) return row;
     return NULL;
 }
@@ -60,15 +73,15 @@ HOT_PATH err_t header_decode(const struct header_kind *kind, const struct frame 
     memset(out, 0, kind->size);
     uint64_t present = 0;
     const struct field_row *guess = kind->rows;
-    for (size_t i = 0; i < f->count; i++) {
-        const struct field_row *row = find_row(kind, f->fields[i].name, guess);
+    for (const struct frame_field *field = f->fields, *end = field + f->count; field < end; field++) {
+        const struct field_row *row = find_row(kind, field->name, guess);
         if (!row) continue;
-        err_t e = set_field(row, f->fields[i].value, out);
+        err_t e = set_field(row, field->value, out);
         if (e) return e;
         present |= (uint64_t)1 << row->bit;
         guess = row + 1;
     }
-    for (const struct field_row *row = kind->rows; row < kind->rows + kind->count; row++)
+    for (const struct field_row *row = kind->rows; kind->required & ~present; row++)
         if (row->need == REQUIRED && !(present >> row->bit & 1))
             return err_new(ERR_FIELD, "the custom field <%.*s> is null", SLICE_ARG(row->wire));
     memcpy(out, &present, sizeof present);

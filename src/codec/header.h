@@ -23,6 +23,7 @@ struct header_kind {
     const struct field_row *rows;
     uint16_t count;
     uint16_t size;
+    uint64_t required;   /* bits of `present` */
 };
 
 typedef struct slice field_text;   /* the only typedefs: what FIELD()'s type column expands to */

@@ -1,22 +1,29 @@
 #include "codec/message_id.h"
 
+#ifdef __SSE2__
+#include <emmintrin.h>
+#endif
+
 enum { BYTES_MAX = MESSAGE_ID_V6 / 2 };
 
-/* Digits of four bytes, the first one in the highest byte. */
-static uint64_t eight_digits(uint32_t x)
+/* The 16 digits of a number, the highest first. */
+static inline void put_hex64(char *out, uint64_t x)
 {
-    uint64_t d = x;
-    d = (d | d << 16) & 0x0000FFFF0000FFFF;
-    d = (d | d << 8) & 0x00FF00FF00FF00FF;
-    d = (d | d << 4) & 0x0F0F0F0F0F0F0F0F;
-    uint64_t above_nine = (d + 0x0606060606060606) >> 4 & 0x0101010101010101;
-    return d + 0x3030303030303030 + above_nine * ('A' - '0' - 10);
+#ifdef __SSE2__
+    __m128i bytes = _mm_set_epi64x(0, (int64_t)__builtin_bswap64(x));
+    __m128i halves = _mm_unpacklo_epi8(_mm_srli_epi64(bytes, 4), bytes) & _mm_set1_epi8(15);
+    __m128i letters = _mm_cmpgt_epi8(halves, _mm_set1_epi8(9)) & _mm_set1_epi8('A' - '0' - 10);
+    _mm_storeu_si128((__m128i *)(void *)out, _mm_add_epi8(halves | _mm_set1_epi8('0'), letters));
+#else
+    for (int i = 16; i-- > 0; x >>= 4) out[i] = "0123456789ABCDEF"[x & 15];
+#endif
 }
 
-/* n is a multiple of four, as the length of every id is. */
+/* n is at least 8; the last eight may overlap those before them. */
 static size_t hex(const uint8_t *bytes, size_t n, char *out)
 {
-    for (size_t i = 0; i < n; i += 4) put_be64((uint8_t *)out + 2 * i, eight_digits(get_be32(bytes + i)));
+    for (size_t i = 0; i < n - 8; i += 8) put_hex64(out + 2 * i, get_be64(bytes + i));
+    put_hex64(out + 2 * n - 16, get_be64(bytes + n - 8));
     out[2 * n] = 0;
     return 2 * n;
 }
@@ -42,9 +49,7 @@ static err_t unhex(struct slice text, uint8_t out[static BYTES_MAX])
 
 static uint8_t *put_ip(uint8_t *p, const struct addr *a)
 {
-    size_t n = a->v6 ? 16 : 4;
-    memcpy(p, a->ip, n);
-    return p + n;
+    return a->v6 ? slice_move(p, slice_of(a->ip, 16)) : slice_move(p, slice_of(a->ip, 4));
 }
 
 static const uint8_t *get_ip(const uint8_t *p, size_t digits, struct addr *out)
@@ -64,11 +69,7 @@ size_t offset_id_format(const struct addr *store_host, int64_t log_offset, char 
     return hex(bytes, (size_t)(p + 12 - bytes), out);
 }
 
-void offset_id_move(char *id, size_t digits, int64_t log_offset)
-{
-    put_be64((uint8_t *)id + digits - 16, eight_digits((uint32_t)((uint64_t)log_offset >> 32)));
-    put_be64((uint8_t *)id + digits - 8, eight_digits((uint32_t)log_offset));
-}
+void offset_id_move(char *id, size_t digits, int64_t log_offset) { put_hex64(id + digits - 16, (uint64_t)log_offset); }
 
 err_t offset_id_parse(struct slice text, struct addr *store_host, int64_t *log_offset)
 {

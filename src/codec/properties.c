@@ -1,4 +1,5 @@
 #include "codec/properties.h"
+#include "codec/property_marks.h"
 
 /* One part between two ends. */
 static bool split(struct slice part, struct slice *name, struct slice *value)
@@ -45,11 +46,9 @@ void properties_put(struct buf *text, struct slice name, struct slice value)
 {
     if (!value.n) return;
     close_last(text);
-    buf_reserve(text, name.n + value.n + 2);
-    buf_put_slice(text, name);
-    buf_put_u8(text, PROPERTY_NAME_END);
-    buf_put_slice(text, value);
-    buf_put_u8(text, PROPERTY_END);
+    uint8_t *p = slice_move(buf_take(text, name.n + value.n + 2), name);
+    *p = PROPERTY_NAME_END;
+    *slice_move(p + 1, value) = PROPERTY_END;
 }
 
 void properties_put_without(struct buf *out, struct slice text, struct slice name)
@@ -57,4 +56,23 @@ void properties_put_without(struct buf *out, struct slice text, struct slice nam
     struct slice n, v;
     while (properties_next(&text, &n, &v))
         if (!slice_eq(n, name)) properties_put(out, n, v);
+}
+
+/* Eight bytes at a time, the last ones overlapping: these texts are too short for a call to pay. */
+static bool are_same(const uint8_t *a, const uint8_t *b, size_t n)
+{
+    if (n < 8) return slice_eq(slice_of(a, n), slice_of(b, n));
+    for (size_t i = 0; i < n - 8; i += 8)
+        if (memcmp(a + i, b + i, 8) != 0) return false;
+    return memcmp(a + n - 8, b + n - 8, 8) == 0;
+}
+
+bool properties_differ_only_in(struct slice text, struct slice other, struct slice *value)
+{
+    if (!value->n || value->n >= PROPERTY_BLOCK || text.n != other.n) return false;
+    size_t from = (size_t)(value->p - text.p), to = from + value->n;
+    if (!are_same(text.p, other.p, from) || !are_same(text.p + to, other.p + to, text.n - to)) return false;
+    if (property_marks_of_few(other.p + from, value->n)) return false;
+    value->p = other.p + from;
+    return true;
 }

@@ -20,6 +20,8 @@ static inline struct slice properties_get(struct slice text, struct slice name)
     properties_find(text, name, &value);
     return value;
 }
+/* *value is a value within `text`, or empty. True when `other` is the same text but for another value of that length, which *value is then. */
+bool properties_differ_only_in(struct slice text, struct slice other, struct slice *value);
 /* Appends a property; closes an open last one first. An empty value is left out: readers would drop it. */
 void properties_put(struct buf *text, struct slice name, struct slice value);
 /* Appends `text` without any property of that name. */

@@ -19,17 +19,9 @@ size_t record_size(const struct message *m, const struct addr *store_host)
 
 static uint8_t *put_host(uint8_t *p, const struct addr *host)
 {
-    size_t n = ip_bytes(host->v6);
-    if (host->v6) memcpy(p, host->ip, 16);   /* of a known length it is one move */
-    else memcpy(p, host->ip, 4);
-    put_be32(p + n, host->port);
-    return p + n + 4;
-}
-
-static uint8_t *put_bytes(uint8_t *p, struct slice s)
-{
-    if (s.n) memcpy(p, s.p, s.n);
-    return p + s.n;
+    p = __builtin_expect(host->v6, false) ? slice_move(p, slice_of(host->ip, 16)) : slice_move(p, slice_of(host->ip, 4));
+    put_be32(p, host->port);
+    return p + 4;
 }
 
 static uint32_t with_host_bits(const struct message *m, const struct addr *store_host)
@@ -40,7 +32,7 @@ static uint32_t with_host_bits(const struct message *m, const struct addr *store
     return flag;
 }
 
-void record_encode(const struct message *m, const struct record_place *place, size_t size, uint8_t *out)
+void record_encode(const struct message *m, const struct record_place *place, size_t size, uint8_t *restrict out)
 {
     bool v2 = m->topic.n > RECORD_TOPIC_MAX_V1;
     put_be32(out, (uint32_t)size);
@@ -61,9 +53,9 @@ void record_encode(const struct message *m, const struct record_place *place, si
     p += 16 + m->body.n;
     if (v2) *p++ = (uint8_t)(m->topic.n >> 8);
     *p++ = (uint8_t)m->topic.n;
-    p = put_bytes(p, m->topic);
+    p = slice_move(p, m->topic);
     put_be16(p, (uint16_t)m->properties.n);
-    p = put_bytes(p + 2, m->properties);
+    p = slice_move(p + 2, m->properties);
     assert(p == out + size);
 }
 

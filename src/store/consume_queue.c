@@ -10,6 +10,7 @@
 enum {
     OPEN_MAX = 512,               /* below the usual limit of 1024 descriptors, with room for connections */
     PENDING_BYTES_KEPT = 64 << 10,
+    BLOCK_BYTES = 64 << 10,       /* see begin_block() */
     FEW = 100,
     AHEAD_BYTES = 4096,           /* read when more than one entry is asked for */
     LOOK_AROUND = 64,             /* entries: a search that met a damaged one looks at its neighbours */
@@ -91,6 +92,7 @@ void consume_queue_folder(const struct consume_queue *q, char out[static PATH_BY
     snprintf(out, PATH_BYTES, "%s/%.*s/%d", q->files->folder[q->kind], SLICE_ARG(q->topic->name), q->queue_id);
 }
 
+static int64_t min_of(int64_t a, int64_t b) { return a < b ? a : b; }
 static int64_t entry_bytes(const struct consume_queue *q) { return queue_kind_entry_bytes(q->kind); }
 static int64_t file_first(const struct consume_queue *q, int64_t entry) { return entry - entry % consume_queue_file_entries(q); }
 static int64_t file_bytes(const struct consume_queue *q) { return consume_queue_file_entries(q) * entry_bytes(q); }
@@ -180,12 +182,24 @@ static void mark_dirty(struct consume_queue *q, int64_t from)
     list_add(&q->files->dirty, &q->in_dirty);
 }
 
+/* A queue that has filled one block gets each further one as a whole, of the zeros that it reads as anyway: the kernel then keeps it in one
+ * piece of memory instead of sixteen, as it does with the log's (decision 3). */
+static void begin_block(struct consume_queue *q, int64_t at, size_t bytes)
+{
+    static uint8_t zeros[BLOCK_BYTES];   /* not const: it would take room in the program */
+    int64_t block = (at + (int64_t)bytes - 1) / BLOCK_BYTES * BLOCK_BYTES;
+    if (block < at || !block || bytes >= BLOCK_BYTES) return;
+    err_drop(file_write_at(q->file, block, zeros, (size_t)min_of(BLOCK_BYTES, file_bytes(q) - block)), "the entries may find room all the same");
+}
+
 /* Writes entries that lie in one file. */
 static err_t write_in_file(struct consume_queue *q, int64_t entry, const uint8_t *p, size_t bytes)
 {
     err_t e = open_or_make(q, entry);
     if (e) return e;
-    e = file_write_at(q->file, (entry - q->file_first) * entry_bytes(q), p, bytes);
+    int64_t at = (entry - q->file_first) * entry_bytes(q);
+    begin_block(q, at, bytes);
+    e = file_write_at(q->file, at, p, bytes);
     if (!e) mark_dirty(q, entry);
     return e;
 }
@@ -231,8 +245,6 @@ err_t consume_queue_begin_at(struct consume_queue *q, int64_t queue_offset)
     for (int64_t i = q->end; i < queue_offset; i++) consume_queue_put(q, &filler);
     return consume_queue_write(q);
 }
-
-static int64_t min_of(int64_t a, int64_t b) { return a < b ? a : b; }
 
 /* n entries of one file become those that are seen; none when they cannot be read. */
 static void see(struct consume_queue *q, int64_t from, int64_t n)

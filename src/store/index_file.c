@@ -240,7 +240,7 @@ int32_t index_file_seconds(const struct index_file *f, int64_t store_ms)
 }
 
 /* Each entry takes the place of the newest one of its slot, and names that one. */
-static void chain_entries(struct index_file *f, const struct index_key *keys, size_t from, size_t to, const struct slot_pages *s,
+HOT_PATH static void chain_entries(struct index_file *f, const struct index_key *keys, size_t from, size_t to, const struct slot_pages *s,
                           uint8_t *restrict out)
 {
     int32_t number = f->next + (int32_t)from, seconds = 0, newly_used = 0;

@@ -28,7 +28,7 @@ struct pending_send {
     struct buf recall_handle;           /* of a message that waits for a time; else empty */
     bool one_record;                    /* a batch that has one id */
     size_t unique_key_bytes;
-    char unique_key[UNIQUE_KEY_MAX];
+    uint8_t unique_key[UNIQUE_KEY_MAX];
 };
 
 static void send_failed(struct broker *b, struct call *call, err_t e)
@@ -89,7 +89,7 @@ static struct pending_send *pending_new(struct broker *b, struct call *call, con
     p->batch_ids = p->recall_handle = BUF_EMPTY;
     p->one_record = false;
     p->unique_key_bytes = unique_key.n < UNIQUE_KEY_MAX ? unique_key.n : 0;
-    if (p->unique_key_bytes) memcpy(p->unique_key, unique_key.p, p->unique_key_bytes);
+    slice_move(p->unique_key, slice_of(unique_key.p, p->unique_key_bytes));
     return p;
 }
 
@@ -145,11 +145,9 @@ static err_t send_one(struct broker *b, struct call *call, const struct send_hea
 
 /* --- batches --- */
 
-static err_t read_one_of_batch(struct slice *rest, const struct send_header *h, const struct topic *topic, struct message *m)
+static err_t check_one_of_batch(const struct send_header *h, const struct topic *topic, struct message *m)
 {
     struct known_properties known;
-    bool broken;
-    if (!batch_next(rest, m, &broken)) return err_new(ERR_MESSAGE_ILLEGAL, "the batch's body ends in the middle of a message");
     known_properties_read(m->properties, &known);
     err_t e = intake_check(h, &known, m->body);
     if (!e) e = intake_check_in_batch(&known);
@@ -161,17 +159,23 @@ static err_t read_one_of_batch(struct slice *rest, const struct send_header *h, 
     return NULL;
 }
 
-/* The messages of a batch body, each with its own flag, body and properties. */
+/* The messages of a batch body, each with its own flag, body and properties. Each begins as a copy of the last one that was checked: where
+ * their properties differ in the unique key alone, all else that was found in them holds for it too. */
 HOT_PATH static err_t read_batch(struct call *call, const struct send_header *h, const struct topic *topic, struct buf *messages)
 {
-    struct message common;
-    intake_common(call, h, topic, &common);
+    struct message model;
+    intake_common(call, h, topic, &model);
     for (struct slice rest = call->body; rest.n;) {
-        if (messages->n == BATCH_MESSAGES_MAX * sizeof common)
+        if (messages->n == BATCH_MESSAGES_MAX * sizeof model)
             return err_new(ERR_MESSAGE_ILLEGAL, "a batch of more than %d messages", BATCH_MESSAGES_MAX);
-        struct message *m = memcpy(buf_take(messages, sizeof common), &common, sizeof common);
-        err_t e = read_one_of_batch(&rest, h, topic, m);
+        struct message *m = (struct message *)(void *)buf_take(messages, sizeof *m);
+        bool broken;
+        *m = model;
+        if (!batch_next(&rest, m, &broken)) return err_new(ERR_MESSAGE_ILLEGAL, "the batch's body ends in the middle of a message");
+        if (m->body.n && properties_differ_only_in(model.properties, m->properties, &m->unique_key)) continue;
+        err_t e = check_one_of_batch(h, topic, m);
         if (e) return e;
+        model = *m;
     }
     return messages->n ? NULL : err_new(ERR_MESSAGE_ILLEGAL, "a batch without messages");
 }
@@ -181,8 +185,10 @@ HOT_PATH static void put_batch_ids(struct pending_send *p, const struct appended
     char id[MESSAGE_ID_TEXT];
     size_t n = offset_id_format(&p->broker->advertised, 0, id);
     char *to = (char *)buf_take(&p->batch_ids, count * (n + 1));
-    id[n] = ',';
-    for (size_t i = 0; i < count; i++, to += n + 1) offset_id_move(memcpy(to, id, n + 1), n, appended[i].log_offset);
+    for (size_t i = 0; i < count; i++, to += n + 1) {
+        *slice_move((uint8_t *)to, slice_of(id, n)) = ',';
+        offset_id_move(to, n, appended[i].log_offset);
+    }
     p->batch_ids.n--;   /* no comma behind the last one */
     p->appended = appended[0];
 }
