@@ -274,3 +274,50 @@ TEST(header, a_field_without_a_name_is_none)
     EXPECT_EQ(place.behind[0], 7);
     EXPECT_EQ(place.header.present, 0);
 }
+
+static void expect_written_and_read(struct slice text)
+{
+    struct buf out = BUF_EMPTY;
+    struct frame_writer w;
+    struct frame f;
+    frame_begin(&w, &out, &(struct frame_head){.form = FRAME_JSON, .opaque = INT32_MIN, .version = INT32_MAX, .remark = text});
+    frame_put(&w, SLICE("a"), text);
+    frame_put(&w, SLICE("b"), text);
+    frame_end(&w, 0);
+    uint8_t least = 0xFF;
+    for (size_t i = 8; i < out.n; i++) least = out.p[i] < least ? out.p[i] : least;
+    EXPECT(least >= ' ');   /* our reader would take controls as they are; others do not */
+    EXPECT_OK(frame_decode(out.p, out.n, &f));
+    EXPECT(f.count == 2 && f.opaque == INT32_MIN && f.version == INT32_MAX);
+    EXPECT(slice_eq(f.remark, text) && slice_eq(f.fields[0].value, text) && slice_eq(f.fields[1].value, text));
+    buf_done(&out);
+}
+
+TEST(frame, texts_of_any_length_with_an_odd_byte_anywhere_come_back_as_written)
+{
+    static const uint8_t odd[] = {0, 1, '\n', 0x1F, ' ', '!', '"', '#', '7', '\\', 0x80, 0xFF};
+    for (size_t n = 1; n <= 50; n++) {
+        uint8_t *text = must_alloc(n);
+        for (size_t i = 0; i < n * sizeof odd; i++) {
+            for (size_t k = 0; k < n; k++) text[k] = (uint8_t)('a' + k % 26);
+            text[i / sizeof odd] = odd[i % sizeof odd];
+            expect_written_and_read(slice_of(text, n));
+        }
+        free(text);
+    }
+}
+
+TEST(frame, fields_of_one_letter_count_against_the_limit)
+{
+    for (int count = FRAME_FIELDS_MAX; count < FRAME_FIELDS_MAX + 3; count++) {
+        struct buf out = BUF_EMPTY;
+        struct frame_writer w;
+        struct frame f;
+        frame_begin(&w, &out, &(struct frame_head){.form = FRAME_JSON});
+        for (int i = 0; i < count; i++) frame_put_i64(&w, SLICE("a"), i);
+        frame_end(&w, 0);
+        if (count == FRAME_FIELDS_MAX) EXPECT_OK(frame_decode(out.p, out.n, &f));
+        else EXPECT_ERR(frame_decode(out.p, out.n, &f), ERR_FRAME);
+        buf_done(&out);
+    }
+}

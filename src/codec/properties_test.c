@@ -118,3 +118,21 @@ TEST(properties, looking_for_marks_in_blocks_finds_the_same_properties)
     }
     EXPECT(taken > 20000);
 }
+
+TEST(properties, a_text_is_like_another_only_when_one_value_alone_differs)
+{
+    static const uint8_t others[] = {'x', PROPERTY_NAME_END, PROPERTY_END};
+    const struct slice text = SLICE("UNIQ_KEY\1" "0123456789ABCDEF0123456789ABCDEF\2WAIT\1true\2TAGS\1A");
+    const char *const names[] = {"UNIQ_KEY", "WAIT", "TAGS"};
+    for (size_t i = 0; i < 3 * text.n * sizeof others; i++) {
+        struct slice name = slice_text(names[i % 3]), value = properties_get(text, name);
+        size_t at = i / 3 % text.n;
+        uint8_t *other = (uint8_t *)must_dup(text);
+        other[at] = others[i / 3 / text.n];
+        bool alike = other[at] == text.p[at] || (other[at] == 'x' && text.p + at >= value.p && text.p + at < value.p + value.n);
+        EXPECT(!properties_differ_only_in(text, slice_of(other, text.n - 1), &value));
+        EXPECT_EQ(properties_differ_only_in(text, slice_of(other, text.n), &value), alike);
+        EXPECT(value.p == properties_get(alike ? slice_of(other, text.n) : text, name).p);
+        free(other);
+    }
+}

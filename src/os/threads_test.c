@@ -197,3 +197,24 @@ TEST(pool, a_job_that_blocks_holds_up_neither_the_end_of_those_before_it_nor_fre
         lock_done(&box.lock);
     }
 }
+
+enum { SPREAD = 4 };
+
+/* One after the other they would never end. */
+static void wait_for_the_next(void *ctx, size_t i)
+{
+    struct event *ended = ctx;
+    if (i + 1 < SPREAD) event_wait(&ended[i + 1]);
+    event_set(&ended[i]);
+}
+
+TEST(threads, what_is_spread_runs_at_the_same_time)
+{
+    struct event ended[SPREAD];
+    for (size_t i = 0; i < SPREAD; i++) event_init(&ended[i]);
+    threads_spread(SPREAD, wait_for_the_next, ended);
+    for (size_t i = 0; i < SPREAD; i++) {
+        EXPECT(event_has_happened(&ended[i]));
+        event_done(&ended[i]);
+    }
+}

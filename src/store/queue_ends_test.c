@@ -24,7 +24,7 @@ static struct store_fixture *stopped(void)
     f->options.queue_file_entries = FILE_ENTRIES;
     store_fixture_open(f);
     for (int i = 0; i < QUEUES; i++) store_fixture_append(f, "T", i, "one");
-    assert_null(store_fixture_try(f, &batch, &at));
+    EXPECT_OK(store_fixture_try(f, &batch, &at));
     for (int i = 0; i < LONG; i++) store_fixture_append(f, "Z", 0, "many");
     fake_tasks_settle(&f->tasks);
     store_fixture_close(f);
@@ -41,10 +41,10 @@ static bool start_reads_queues(struct store_fixture *f)
 
 static void expect_all_and_free(struct store_fixture *f, int64_t of_z)
 {
-    for (int i = 0; i < QUEUES; i++) assert_int_equal(store_fixture_max(f, "T", i), 1);
+    for (int i = 0; i < QUEUES; i++) EXPECT_EQ(store_fixture_max(f, "T", i), 1);
     store_fixture_expect(f, "T", QUEUES - 1, 0, "one");
-    assert_int_equal(store_fixture_max(f, "B", 0), 3);
-    assert_int_equal(store_fixture_append(f, "Z", 0, "many").queue_offset, of_z);
+    EXPECT_EQ(store_fixture_max(f, "B", 0), 3);
+    EXPECT_EQ(store_fixture_append(f, "Z", 0, "many").queue_offset, of_z);
     fake_tasks_settle(&f->tasks);
     for (int i = 0; i <= of_z; i++) store_fixture_expect(f, "Z", 0, i, "many");
     store_fixture_free(f);
@@ -53,18 +53,18 @@ static void expect_all_and_free(struct store_fixture *f, int64_t of_z)
 static void overwrite(struct store_fixture *f, const char *name, struct slice bytes)
 {
     struct file *file;
-    assert_null(fs_open(sim_fs_disk(f->disk), path_of(f, name), FILE_WRITE, &file));
-    assert_null(file_write_at(file, 0, bytes.p, bytes.n));
+    EXPECT_OK(fs_open(sim_fs_disk(f->disk), path_of(f, name), FILE_WRITE, &file));
+    EXPECT_OK(file_write_at(file, 0, bytes.p, bytes.n));
     file_close(file);
 }
 
 TEST(queue_ends, after_a_good_stop_no_queue_is_read)
 {
     struct store_fixture *f = stopped();
-    assert_false(start_reads_queues(f));
+    EXPECT(!start_reads_queues(f));
     store_fixture_append(f, "Z", 0, "many");
     store_fixture_close(f);
-    assert_false(start_reads_queues(f));
+    EXPECT(!start_reads_queues(f));
     expect_all_and_free(f, LONG + 1);
 }
 
@@ -73,7 +73,7 @@ TEST(queue_ends, after_a_kill_all_are)
     struct store_fixture *f = stopped();
     store_fixture_open(f);
     store_fixture_kill(f);
-    assert_true(start_reads_queues(f));
+    EXPECT(start_reads_queues(f));
     expect_all_and_free(f, LONG);
 }
 
@@ -82,13 +82,13 @@ TEST(queue_ends, another_broker_has_written_since)
 {
     struct store_fixture *f = stopped();
     struct buf old = BUF_EMPTY;
-    assert_null(fs_read_file(sim_fs_disk(f->disk), path_of(f, "queue-ends"), 1 << 20, &old));
+    EXPECT_OK(fs_read_file(sim_fs_disk(f->disk), path_of(f, "queue-ends"), 1 << 20, &old));
     store_fixture_open(f);
     store_fixture_append(f, "Z", 0, "many");
     store_fixture_close(f);
     overwrite(f, "queue-ends", buf_slice(&old));
     buf_done(&old);
-    assert_true(start_reads_queues(f));
+    EXPECT(start_reads_queues(f));
     expect_all_and_free(f, LONG + 1);
 }
 
@@ -97,8 +97,8 @@ TEST(queue_ends, what_was_removed_is_made_again_from_the_log)
     static const char *const names[] = {"queue-ends", "consumequeue/Z", "consumequeue/Z/0/00000000000000000160"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         struct store_fixture *f = stopped();
-        assert_null(fs_remove_tree(sim_fs_disk(f->disk), path_of(f, names[i])));
-        assert_true(start_reads_queues(f));
+        EXPECT_OK(fs_remove_tree(sim_fs_disk(f->disk), path_of(f, names[i])));
+        EXPECT(start_reads_queues(f));
         expect_all_and_free(f, LONG);
     }
 }
@@ -108,15 +108,15 @@ TEST(queue_ends, so_is_what_was_overwritten)
     static const uint8_t zeros[FILE_ENTRIES * QUEUE_ENTRY_BYTES];
     struct store_fixture *f = stopped();
     overwrite(f, "consumequeue/Z/0/00000000000000000160", slice_of(zeros, sizeof zeros));
-    assert_true(start_reads_queues(f));
+    EXPECT(start_reads_queues(f));
     expect_all_and_free(f, LONG);
 }
 
 TEST(queue_ends, a_queue_that_it_does_not_know_is_noticed)
 {
     struct store_fixture *f = stopped();
-    assert_null(fs_make_folder(sim_fs_disk(f->disk), path_of(f, "consumequeue/Z/1")));
-    assert_true(start_reads_queues(f));
+    EXPECT_OK(fs_make_folder(sim_fs_disk(f->disk), path_of(f, "consumequeue/Z/1")));
+    EXPECT(start_reads_queues(f));
     expect_all_and_free(f, LONG);
 }
 
@@ -127,7 +127,7 @@ TEST(queue_ends, a_flipped_bit_in_any_field_costs_time_alone)
     for (size_t i = 0; i < sizeof last_bytes / sizeof *last_bytes; i++) {
         if (i) store_fixture_close(f);
         sim_fs_flip(f->disk, path_of(f, "queue-ends"), last_bytes[i], 2);
-        assert_true(start_reads_queues(f));
+        EXPECT(start_reads_queues(f));
     }
     expect_all_and_free(f, LONG);
 }

@@ -716,3 +716,30 @@ TEST(recovery, without_sync_flush_what_was_answered_behind_a_lost_sector_is_kept
     store_fixture_expect(f, "T", 0, 2, "three");
     store_fixture_free(f);
 }
+
+/* Entries lie across the borders of blocks, and the file ends inside of its third. */
+TEST(store, a_long_queue_is_whole_wherever_it_was_stopped_or_killed)
+{
+    struct store_fixture *f = store_fixture_new(1);
+    char body[16];
+    int count = 0;
+    f->options.log_file_bytes = 1 << 20;
+    f->options.queue_file_entries = 7000;
+    store_fixture_open(f);
+    static const int ends[] = {100, 101, 200, 201, 202, 602, 3276, 3277, 6560, 6999, 7000, 7001};
+    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
+        while (count < ends[i]) {
+            snprintf(body, sizeof body, "%d", count++);
+            store_fixture_append(f, "T", 0, body);
+            if (count % 50 == 0 || count == ends[i]) fake_tasks_settle(&f->tasks);
+        }
+        (i % 3 == 2 ? store_fixture_kill : store_fixture_close)(f);
+        store_fixture_open(f);
+        EXPECT_EQ(store_fixture_max(f, "T", 0), count);
+    }
+    while (count--) {
+        snprintf(body, sizeof body, "%d", count);
+        store_fixture_expect(f, "T", 0, count, body);
+    }
+    store_fixture_free(f);
+}

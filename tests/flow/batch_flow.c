@@ -363,3 +363,27 @@ TEST(batch_queue, who_sends_back_a_batch_without_saying_which_message_is_refused
     EXPECT_EQ(flow_pull(f, "%RETRY%G", 0, 0, "*").count, 0);
     flow_stop(f);
 }
+
+static int32_t send_behind_a_good_one(struct flow *f, const char *properties, const char *text)
+{
+    struct buf body = BUF_EMPTY;
+    flow_batch_add(&body, flow_properties("UNIQ_KEY=123456789;TAGS=A"), "a");
+    flow_batch_add(&body, flow_properties(properties), text);
+    struct send_header h = flow_send_fields("B", 0);
+    int32_t code = flow_send_header(f, REQUEST_SEND_BATCH_MESSAGE, &h, buf_slice(&body)).code;
+    buf_done(&body);
+    return code;
+}
+
+TEST(batch, a_message_that_looks_like_the_one_before_it_is_judged_for_itself)
+{
+    struct flow *f = flow_start(NULL);
+    flow_make_topic(f, "B", 1);
+    EXPECT_EQ(send_behind_a_good_one(f, "UNIQ_KEY=1;DELAY=3;TAGS=A", "b"), RESPONSE_MESSAGE_ILLEGAL);
+    EXPECT(send_behind_a_good_one(f, "UNIQ_KEY=987654321;TAGS=A", "") != RESPONSE_SUCCESS);
+    EXPECT_EQ(send_behind_a_good_one(f, "UNIQ_KEY=987654321;TAGS=A", "b"), RESPONSE_SUCCESS);
+    EXPECT_EQ(send_behind_a_good_one(f, "UNIQ_KEY=987654321;TAGS=B", "b"), RESPONSE_SUCCESS);
+    EXPECT_EQ(flow_pull(f, "B", 0, 0, "A").count, 3);
+    EXPECT_EQ(flow_pull(f, "B", 0, 0, "B").count, 1);
+    flow_stop(f);
+}
