@@ -125,6 +125,12 @@ static int measure(const char *folder, bool sync_flush, int group, double wall_s
     return 0;
 }
 
+/* A processor that has waited for a sync is slower for the next 50 ms, which is most of a pass. */
+static void warm_up(void)
+{
+    for (double end = seconds(CLOCK_MONOTONIC) + 0.2; seconds(CLOCK_MONOTONIC) < end;) {}
+}
+
 /* Blocks of 64 KiB over as much of the file as warm_appends() fills: bytes a second of wall time. */
 static double raw_pass(struct file *f)
 {
@@ -141,6 +147,7 @@ static void raw_writes(const char *path, double *out_first, double *out_again)
     struct file *f;
     must(fs_open(fs_real(), path, FILE_CREATE, &f));
     must(fill_file(f));
+    warm_up();
     *out_first = raw_pass(f);
     *out_again = raw_pass(f);
     file_close(f);
@@ -168,6 +175,7 @@ static double warm_appends(const char *folder, int group)
     fake_tasks_init(&tasks, 1700000000000);
     if (!e) e = store_open(&o, fs_real(), &tasks.tasks, &s);
     must(e);
+    warm_up();
     double begin = seconds(CLOCK_MONOTONIC);
     while (bytes < PASS_BYTES) bytes += turn_of_appends(s, &tasks, group, &answered);
     double wall = seconds(CLOCK_MONOTONIC) - begin;
