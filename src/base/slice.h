@@ -22,7 +22,6 @@ static inline struct slice slice_text(const char *text) { return (struct slice){
 /* Most names that differ do so in length or in the first byte: memcmp is for the rest. */
 static inline bool slice_eq(struct slice a, struct slice b)
 {
-    if (__builtin_constant_p(b.n) && b.n) return a.n == b.n && memcmp(a.p, b.p, b.n) == 0;   /* a literal: the compiler compares words */
     return a.n == b.n && (a.n == 0 || (a.p[0] == b.p[0] && (a.n == 1 || memcmp(a.p, b.p, a.n) == 0)));
 }
 static inline bool slice_starts(struct slice s, struct slice prefix) { return s.n >= prefix.n && memcmp(s.p, prefix.p, prefix.n) == 0; }
@@ -45,7 +44,7 @@ __attribute__((always_inline)) static inline void slice_move_ends(uint8_t *to, s
 /* As memmove, without a call for what is as short as a name. Returns where the copy ends. */
 __attribute__((always_inline)) static inline uint8_t *slice_move(uint8_t *to, struct slice s)
 {
-    if (s.n > 32 || (__builtin_constant_p(s.n) && s.n)) memmove(to, s.p, s.n);
+    if (s.n > 32) memmove(to, s.p, s.n);
     else if (s.n >= 16) slice_move_ends(to, s, 16);
     else if (s.n >= 8) slice_move_ends(to, s, 8);
     else if (s.n >= 4) slice_move_ends(to, s, 4);
