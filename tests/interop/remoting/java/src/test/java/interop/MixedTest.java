@@ -266,5 +266,6 @@ class MixedTest extends Suite {
         await("everything", drainSeconds(), this::isComplete, () -> "of " + sent + " there are missing: " + missing().stream().limit(20).collect(Collectors.toList()));
         pause(5_000); // for what should not come
         event("end");
+        await("the Go group, whose topic goes with this test", drainSeconds() + 30, () -> Files.exists(Path.of(folder, "end")));
     }
 }
