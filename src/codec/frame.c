@@ -177,7 +177,7 @@ void frame_put(struct frame_writer *w, struct slice name, struct slice value)
     put_be16(p, (uint16_t)name.n);
     slice_move(p + 2, name);
     put_be32(p + 2 + name.n, (uint32_t)value.n);
-    slice_move(p + 2 + name.n + 4, value);
+    if (value.n) memcpy(p + 2 + name.n + 4, value.p, value.n);
 }
 
 void frame_put_i64(struct frame_writer *w, struct slice name, int64_t value)
