@@ -27,7 +27,8 @@ room(store
     mapped_file.c
     offset_map.c
     past_share.c
-    queue_ends.c queues.c
+    queue_ends.c
+    queues.c
     read.c
     recovery.c
     resync.c
@@ -50,7 +51,8 @@ room(store
     index_test.c
     lmq_test.c
     log_folders_test.c
-    queue_ends_test.c retention_test.c
+    queue_ends_test.c
+    retention_test.c
     scrub_test.c
     store_fixture.c
     store_test.c
