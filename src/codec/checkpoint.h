@@ -1,6 +1,7 @@
 /* checkpoint.h - the file `checkpoint`: up to where a store is surely on disk.
  * Shape    six i64, big-endian, at the start of 4096 bytes, then zeros; as the original has it.
  *          At 1024, where the original writes nothing: magic i64 | resume_offset i64 | crc i32 of these 16 bytes.
+ *          Then messages i64 | counted_at i64 | crc i32 of all bytes before it: once the original has changed its own, these two say nothing.
  * Facts    docs/protocol/store.md 5
  * Threads  any */
 #ifndef SKYLARK_CODEC_CHECKPOINT_H
@@ -8,7 +9,7 @@
 
 #include "base/slice.h"
 
-enum { CHECKPOINT_BYTES = 4096 };
+enum { CHECKPOINT_BYTES = 4096, CHECKPOINT_OURS_END = 1064 };
 
 struct checkpoint {
     int64_t log_ms;              /* store time of the last record surely in the log */
@@ -18,6 +19,8 @@ struct checkpoint {
     int64_t confirmed;           /* log_offset up to which consumers may read */
     int64_t queues_offset;       /* log_offset behind the last record in the queues */
     int64_t resume_offset;       /* a record boundary: what begins before it is on disk, in log and queues. -1: not known */
+    int64_t messages;            /* the sum of the offsets at which all queues ended … ; 0: not known */
+    int64_t counted_at;          /* … when they had the records before this log_offset */
 };
 
 void checkpoint_encode(const struct checkpoint *c, uint8_t out[static CHECKPOINT_BYTES]);

@@ -19,12 +19,14 @@ room(store
     dispatch.c
     find.c
     flush.c
+    gap.c
     index.c
     index_file.c
     lmq.c
     log_folders.c
     log_walk.c
     mapped_file.c
+    mend.c
     offset_map.c
     past_share.c
     queue_ends.c
@@ -51,6 +53,7 @@ room(store
     index_test.c
     lmq_test.c
     log_folders_test.c
+    mend_test.c
     queue_ends_test.c
     retention_test.c
     scrub_test.c

@@ -52,7 +52,7 @@ static struct read_result read_at(struct store_fixture *f, int64_t offset, int32
 {
     struct read_request r = {.topic = SLICE("B"), .offset = offset, .max_messages = max_messages, .max_bytes = 1 << 20, .max_scan = 1000};
     struct read_result got;
-    store_read(f->store, &r, &got);
+    store_fixture_read_all(f, &r, &got);
     return got;
 }
 
@@ -418,7 +418,7 @@ static void try_bit(int entry, int64_t byte, uint8_t mask, bool kill)
     sim_fs_flip(f->disk, path, entry % FILE_ENTRIES * BATCH_ENTRY_BYTES + byte, mask);
     store_fixture_open(f);
     EXPECT_EQ(store_fixture_max(f, "B", 0), first_of(COUNT));   /* offsets that were given away stay */
-    expect_all(f, COUNT, entry);
+    expect_all(f, COUNT, byte < 12 ? -1 : entry);   /* a wrong place is noticed, and mended */
     EXPECT_EQ(append(f, COUNT, COUNT % 3 + 1), first_of(COUNT));
     store_fixture_free(f);
 }

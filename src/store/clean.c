@@ -59,7 +59,7 @@ static void remove_paths(struct cleaning *c)
 static struct retention_log log_of(const struct cleaning *c)
 {
     int64_t first = c->removed < c->count ? c->starts[c->removed] : c->log_first + (int64_t)c->removed * c->log_file_bytes;
-    return (struct retention_log){c->log_folders, c->log_file_bytes, first, c->now_ms};
+    return (struct retention_log){c->log_folders, c->log_file_bytes, first, c->log_end, c->now_ms};
 }
 
 /* Whether a file that is old enough holds messages of a topic that is to be kept longer. */
@@ -141,9 +141,10 @@ static void begin_round(void *store)
     c->now_ms = tasks_wall_ms(s->tasks);
     c->right_hour = c->asked || is_right_hour(&s->options.clean, c->now_ms);
     c->log_first = commit_log_first(&s->log);
+    c->log_end = s->visible;
     c->log_file_bytes = s->options.log_file_bytes;
     choose_log_files(s);
-    retention_prepare(&c->retention);
+    retention_prepare(&c->retention, &s->queues);
     c->running = true;
     tasks_work(s->tasks, &c->work);
 }

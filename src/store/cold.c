@@ -36,6 +36,7 @@ void cold_init(struct cold *c, struct fs *fs, struct tasks *tasks, void (*ended)
 {
     *c = (struct cold){.tasks = tasks, .fs = fs, .waits = true, .ended = ended, .ctx = ctx};
     list_init(&c->waiting);
+    list_init(&c->parked);
     list_init(&c->running);
     timer_init(&c->timer, look_again, c);
 }
@@ -50,7 +51,7 @@ static void place_done(struct cold_place *p)
 
 void cold_forget(struct cold *c)
 {
-    c->met = false;
+    c->met = c->met_gap = false;
     place_done(&c->place);
 }
 
@@ -86,6 +87,8 @@ void cold_meet_queue(struct cold *c, const char *path, int64_t at)
     snprintf(c->place.path, sizeof c->place.path, "%s", path);
     c->place.at = at;
 }
+
+void cold_meet_gap(struct cold *c) { c->met = c->met_gap = true; }
 
 /* --- jobs --- */
 
@@ -213,10 +216,10 @@ void cold_fetch(struct cold *c, struct store_fetch *f)
     j->asker = f;
     j->place = c->place;   /* with its pin */
     c->place.file = NULL;
-    c->met = false;
     if (j->place.file) set_ahead(c, j);
     f->job = j;
-    list_add(&c->waiting, &j->node);
+    list_add(c->met_gap ? &c->parked : &c->waiting, &j->node);
+    cold_forget(c);
     give_away(c);
 }
 
@@ -226,16 +229,30 @@ void cold_cancel(struct store_fetch *f)
     f->job = NULL;
 }
 
-void cold_end(struct cold *c)
+/* Those that no worker has. Who asks again meanwhile stays on the list. */
+static void answer_all(struct list *jobs)
 {
-    timer_stop(c->tasks, &c->timer);
-    cold_forget(c);
-    LIST_EACH(&c->running, node) answer(LIST_OWNER(node, struct cold_job, node));
-    while (!list_empty(&c->waiting)) {
-        struct cold_job *j = LIST_OWNER(list_first(&c->waiting), struct cold_job, node);
+    size_t count = 0;
+    LIST_EACH(jobs, node) count++;
+    while (count-- && !list_empty(jobs)) {
+        struct cold_job *j = LIST_OWNER(list_first(jobs), struct cold_job, node);
         list_remove(&j->node);
         answer(j);
         place_done(&j->place);
         free(j);
     }
+}
+
+void cold_mended(struct cold *c)
+{
+    cold_forget(c);
+    answer_all(&c->parked);
+}
+
+void cold_end(struct cold *c)
+{
+    timer_stop(c->tasks, &c->timer);
+    cold_mended(c);
+    LIST_EACH(&c->running, node) answer(LIST_OWNER(node, struct cold_job, node));
+    answer_all(&c->waiting);
 }

@@ -38,12 +38,14 @@ struct cold {
     bool waits;                     /* the disk is waited for: while the store is opened */
     bool queue_waits;               /* … while a queue is read that could not be fetched */
     bool met;
+    bool met_gap;                   /* and it was no place, but entries that are being made again (mend.h) */
     struct cold_place place;
     const struct mapped_file *warm_file;   /* a part of it is known to be in memory, until the turn ends */
     int64_t warm_from, warm_to;
     struct past_share share;
     struct timer timer;             /* the next look, while somebody waits for his share */
     struct list waiting;            /* jobs that are still to be given away */
+    struct list parked;             /* of those who met a gap: no worker gets them */
     struct list running;
     size_t running_count;
     struct cold_stream stream[STREAMS_MAX];
@@ -58,6 +60,9 @@ void cold_init(struct cold *c, struct fs *fs, struct tasks *tasks, void (*ended)
 bool cold_is_warm(struct cold *c, struct mapped_file *f, int64_t at, int64_t bytes, int64_t end, struct damage *damage);
 /* A file of a queue has to be read from this byte on, or opened. */
 void cold_meet_queue(struct cold *c, const char *path, int64_t at);
+/* Who asks for this to be fetched waits until cold_mended(). */
+void cold_meet_gap(struct cold *c);
+void cold_mended(struct cold *c);
 /* What was met does not matter. */
 void cold_forget(struct cold *c);
 /* The turn is over: what was in memory may no longer be. `written`: where the log ends. */

@@ -392,7 +392,7 @@ static int64_t limit_of(struct compaction *c, struct slice topic, struct consume
     const struct compaction_log *l = compaction_log_of(c, topic, q->queue_id);
     if (q->kind == QUEUE_OF_BATCHES) return INT64_MAX;
     int64_t min = consume_queue_min(q, commit_log_first(&c->s->log)), next = l && l->next > min ? l->next : min;
-    int64_t limit = next < q->end && consume_queue_get(q, next, &e) ? e.log_offset : INT64_MAX;
+    int64_t limit = next >= q->end ? INT64_MAX : mend_read(c->s, q, next, 1, &e) ? e.log_offset : 0;
     return compaction_met_cold(c) ? 0 : limit;
 }
 

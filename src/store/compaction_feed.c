@@ -82,7 +82,7 @@ static void pin_file(struct compaction_feed *f, struct mapped_file *file)
 static bool add_item(struct compaction *c, struct queue_entry e)
 {
     struct compaction_feed *f = &c->feed;
-    if ((c->s->queues_in_doubt || c->s->queues_lost) && !queue_entry_is_written(e)) return false;   /* it is written again (S7) */
+    if (store_doubts_queues(c->s) && !queue_entry_is_written(e)) return false;   /* it is written again (S7) */
     if (e.log_offset + e.size > c->s->synced && e.log_offset < c->s->log.written) return false;
     struct mapped_file *file = mapped_files_at(&c->s->log.files, e.log_offset);
     int64_t queue_offset = f->next++;
@@ -99,32 +99,13 @@ static bool is_enough(const struct compaction_feed *f)
     return f->bytes >= FEED_BYTES || f->items.n >= FEED_ENTRIES * sizeof(struct feed_item);
 }
 
-/* The queue's file that holds this entry is not there, so nobody can read what it told of. What cannot be read now is tried again. */
-static bool is_missing(struct consume_queue *q, int64_t at)
-{
-    char path[PATH_BYTES];
-    struct file_info info;
-    consume_queue_path(q, at, path);
-    err_t e = fs_info(q->files->fs, path, &info);
-    bool missing = err_code(e) == ERR_NOT_FOUND;
-    err_free(e);
-    return missing;
-}
-
-static int64_t behind_file(const struct consume_queue *q, int64_t at)
-{
-    int64_t step = consume_queue_file_entries(q), end = at + step - at % step;
-    return end < q->end ? end : q->end;
-}
-
 static void collect(struct compaction *c, struct consume_queue *q)
 {
     struct queue_entry entries[ENTRIES_AT_ONCE];
     struct compaction_feed *f = &c->feed;
     while (f->next < q->end && !is_enough(f)) {
-        size_t n = consume_queue_read(q, f->next, ENTRIES_AT_ONCE, entries);
-        if (!n && (compaction_met_cold(c) || !is_missing(q, f->next))) return;
-        if (!n) f->next = behind_file(q, f->next);
+        size_t n = mend_read(c->s, q, f->next, ENTRIES_AT_ONCE, entries);
+        if (compaction_met_cold(c) || !n) return;
         for (size_t i = 0; i < n; i++)
             if (!add_item(c, entries[i])) return;
     }

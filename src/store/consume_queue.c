@@ -14,7 +14,8 @@ enum {
     FEW = 100,
     AHEAD_BYTES = 4096,           /* read when more than one entry is asked for */
     LOOK_AROUND = 64,             /* entries: a search that met a damaged one looks at its neighbours */
-    SEARCHES_MAX = 16,            /* and begins again so often */
+    GAP_BYTES = 128 << 10,        /* so far behind what seems the end of a queue a start looks for more */
+    SEARCHES_MAX = 16,            /* a search that was led astray begins again so often */
 };
 
 void queue_files_init(struct queue_files *f, struct fs *fs, const char *root, const int64_t file_entries[static QUEUE_KINDS])
@@ -41,8 +42,9 @@ void queue_files_done(struct queue_files *f)
 
 void queue_files_borrow(const struct queue_files *f, struct queue_files *out)
 {
-    *out = *f;
-    out->open_count = 0;
+    *out = (struct queue_files){.fs = f->fs, .ext_folder = f->ext_folder, .mend = f->mend};
+    memcpy(out->folder, f->folder, sizeof out->folder);
+    memcpy(out->file_entries, f->file_entries, sizeof out->file_entries);
     list_init(&out->open);
     list_init(&out->dirty);
 }
@@ -86,6 +88,30 @@ void consume_queue_rest(struct consume_queue *q)
     close_file(q);
     if (!q->pending.n) buf_done(&q->pending);
 }
+
+void consume_queue_count(struct consume_queue *q)
+{
+    int64_t now = q->deleted ? 0 : consume_queue_max(q);
+    q->files->counted = (int64_t)((uint64_t)q->files->counted + (uint64_t)(now - q->counted));   /* damaged files may state anything */
+    q->counted = now;
+}
+
+struct queue_snapshot consume_queue_snapshot(const struct consume_queue *q)
+{
+    struct queue_snapshot s = {.first = q->first, .end = q->end, .kind = q->kind, .queue_id = q->queue_id, .topic_bytes = (uint8_t)q->topic->name.n};
+    memcpy(s.topic, q->topic->name.p, s.topic_bytes);
+    return s;
+}
+
+void queue_view_init(struct queue_view *v, const struct queue_files *files, const struct queue_snapshot *q)
+{
+    queue_files_borrow(files, &v->files);
+    v->topic = (struct queue_topic){.name = queue_snapshot_topic(q), .kind = q->kind};
+    v->queue = (struct consume_queue){.files = &v->files, .topic = &v->topic, .first = q->first, .end = q->end, .kind = q->kind, .queue_id = q->queue_id};
+    list_node_init(&v->queue.in_open);
+}
+
+void queue_view_done(struct queue_view *v) { close_file(&v->queue); }
 
 void consume_queue_folder(const struct consume_queue *q, char out[static PATH_BYTES])
 {
@@ -231,6 +257,38 @@ err_t consume_queue_write(struct consume_queue *q)
     return e;
 }
 
+err_t consume_queue_make_files(struct consume_queue *q, int64_t from, int64_t to)
+{
+    err_t e = NULL;
+    for (int64_t at = file_first(q, from); at < to && !e; at += consume_queue_file_entries(q))
+        if (at >= q->first) e = open_or_make(q, at);
+    return e;
+}
+
+static err_t overwrite_in_file(struct consume_queue *q, int64_t entry, const struct queue_entry *entries, size_t n)
+{
+    struct buf bytes = BUF_EMPTY;
+    err_t e = open_file(q, entry);
+    if (e) return e;
+    for (size_t i = 0; i < n; i++) consume_queue_encode(q, &entries[i], &bytes);
+    e = file_write_at(q->file, (entry - q->file_first) * entry_bytes(q), bytes.p, bytes.n);
+    mark_dirty(q, entry);
+    buf_done(&bytes);
+    return e;
+}
+
+err_t consume_queue_overwrite(struct consume_queue *q, int64_t entry, const struct queue_entry *entries, size_t n)
+{
+    err_t e = NULL;
+    buf_clear(&q->seen);
+    q->min_log_first = -1;
+    for (int64_t at = entry, end = entry + (int64_t)n, next; at < end && !e; at = next) {
+        next = min_of(end, file_first(q, at) + consume_queue_file_entries(q));
+        if (at >= q->first) e = overwrite_in_file(q, at, entries + (at - entry), (size_t)(next - at));
+    }
+    return e;
+}
+
 err_t consume_queue_begin_at(struct consume_queue *q, int64_t queue_offset)
 {
     assert(q->pending.n == 0 && q->kind == QUEUE_OF_SINGLES);
@@ -284,6 +342,25 @@ size_t consume_queue_read(struct consume_queue *q, int64_t from, size_t n, struc
     return (size_t)count;
 }
 
+static bool get_written(struct consume_queue *q, int64_t at, struct queue_entry *out) { return consume_queue_get(q, at, out) && queue_entry_is_written(*out); }
+
+/* Not the first entry behind a gap, which may have lost its first bytes. */
+static bool get_untorn(struct consume_queue *q, int64_t at, struct queue_entry *out)
+{
+    struct queue_entry two[2];
+    if (at == file_first(q, at)) return get_written(q, at, out);
+    if (consume_queue_read(q, at - 1, 2, two) < 2) return false;
+    *out = two[1];
+    return queue_entry_is_written(two[0]) && queue_entry_is_written(two[1]);
+}
+
+bool consume_queue_probe(struct consume_queue *q, int64_t at, struct queue_entry *out)
+{
+    for (int64_t step = 1; at < q->end - 1; at += step, step *= 2)
+        if (get_untorn(q, at, out)) return true;
+    return get_untorn(q, q->end - 1, out);
+}
+
 bool consume_queue_any(struct consume_queue *q, int64_t entry, struct queue_entry *out)
 {
     if (entry < q->end) return consume_queue_get(q, entry, out);
@@ -312,7 +389,7 @@ static void find_max(struct consume_queue *q)
     if (q->kind != QUEUE_OF_BATCHES) return;
     q->max = 0;
     for (int64_t i = q->end; i-- > first_entry(q) && q->end - i <= LOOK_AROUND && !q->max;)
-        if (consume_queue_get(q, i, &e) && queue_entry_is_written(e)) q->max = queue_entry_end(e);
+        if (get_written(q, i, &e)) q->max = queue_entry_end(e);
 }
 
 void consume_queue_cut(struct consume_queue *q, int64_t end)
@@ -350,8 +427,9 @@ static err_t make_full_size(struct consume_queue *q, const char *path)
     return e;
 }
 
-/* An empty file is one whose name survived a power cut: what it held will be written again. */
-static err_t check_size(struct consume_queue *q, int64_t first, bool last, bool *remove)
+/* An empty file is one whose name survived a power cut: what it held will be written again.
+ * *used_end: the entry up to which it takes room on the disk. */
+static err_t check_size(struct consume_queue *q, int64_t first, bool last, bool *remove, int64_t *used_end)
 {
     char path[PATH_BYTES];
     struct file_info info;
@@ -360,6 +438,7 @@ static err_t check_size(struct consume_queue *q, int64_t first, bool last, bool 
     if (e) return e;
     *remove = info.size == 0 && last;
     if (*remove) return fs_remove(q->files->fs, path);
+    *used_end = first + min_of(info.disk_bytes, file_bytes(q)) / entry_bytes(q);
     bool too_short = info.size == 0 || (q->files->mend && info.size < file_bytes(q) && first == file_first(q, first));
     if (too_short) return make_full_size(q, path);
     if (info.size == file_bytes(q)) return NULL;
@@ -397,13 +476,19 @@ static int64_t search_end(struct consume_queue *q, int64_t low, int64_t high, in
     return low;
 }
 
-/* The first good entry of the next few; -1: there is none. */
-static int64_t good_behind(struct consume_queue *q, int64_t at, int64_t high, int64_t log_limit)
+/* The last of the first `run` good entries in a row that come soon; -1: there are none. */
+static int64_t good_behind(struct consume_queue *q, int64_t at, int64_t used_end, int run, int64_t log_limit)
 {
     struct queue_entry entries[LOOK_AROUND];
-    size_t n = consume_queue_read(q, at, high - at < LOOK_AROUND ? (size_t)(high - at) : LOOK_AROUND, entries);
-    for (size_t i = 0; i < n; i++)
-        if (points_below(entries[i], log_limit)) return at + (int64_t)i;
+    int64_t reach = min_of(at + GAP_BYTES / entry_bytes(q), used_end);
+    int good = 0;
+    for (size_t n = 1; at < reach && n; at += (int64_t)n) {
+        n = consume_queue_read(q, at, (size_t)min_of(reach - at, LOOK_AROUND), entries);
+        for (size_t i = 0; i < n; i++) {
+            good = points_below(entries[i], log_limit) ? good + 1 : 0;
+            if (good == run) return at + (int64_t)i;
+        }
+    }
     return -1;
 }
 
@@ -435,12 +520,17 @@ static int64_t end_after_power_cut(struct consume_queue *q, int64_t low, int64_t
 
 /* S6: what is good is a prefix. Entries are in the order of the log, so all behind the first one that points too far, or that
  * was lost and reads as zeros, is to be written again. But after a good stop one that is damaged, with good ones behind it, is not the
- * end. After a bad one it is: a power cut may have brought back entries of an earlier run behind it. */
-static int64_t good_end(struct consume_queue *q, int64_t low, int64_t high, int64_t log_limit)
+ * end. After a bad one it is, since a power cut may have brought back entries of an earlier run behind it; the log has to say then. */
+static int64_t good_end(struct consume_queue *q, int64_t low, int64_t used_end, int64_t log_limit)
 {
-    if (q->files->mend) return end_after_power_cut(q, low, high, log_limit);
+    if (q->files->mend) {
+        int64_t end = end_after_power_cut(q, low, low + consume_queue_file_entries(q), log_limit);
+        q->spoiled = good_behind(q, end, used_end, 2, log_limit) >= 0;   /* one alone may be torn */
+        return end;
+    }
     for (;;) {
-        int64_t end = search_end(q, low, high, log_limit), next = good_behind(q, end, high, log_limit);
+        int64_t end = search_end(q, low, file_first(q, low) + consume_queue_file_entries(q), log_limit);
+        int64_t next = good_behind(q, end, used_end > end + LOOK_AROUND ? used_end : end + LOOK_AROUND, 1, log_limit);
         if (next < 0) return end;
         low = next + 1;
     }
@@ -456,7 +546,7 @@ bool consume_queue_is_spoiled(struct consume_queue *q, int64_t from, int64_t log
     return there && !(queue_entry_is_written(e) && e.log_offset >= from && e.log_offset <= log_end - e.size);
 }
 
-static void find_end(struct consume_queue *q, const struct buf *starts, size_t count, int64_t log_limit)
+static void find_end(struct consume_queue *q, const struct buf *starts, size_t count, int64_t used_end, int64_t log_limit)
 {
     int64_t file_entries = consume_queue_file_entries(q);
     q->first = start_at(q, starts, 0);
@@ -464,7 +554,7 @@ static void find_end(struct consume_queue *q, const struct buf *starts, size_t c
     size_t i = count - 1;
     while (i > 0 && !entry_is_good(q, start_at(q, starts, i), log_limit)) i--;
     int64_t low = start_at(q, starts, i);
-    q->end = good_end(q, low, low + file_entries, log_limit);
+    q->end = good_end(q, low, used_end, log_limit);
     find_max(q);
 }
 
@@ -475,12 +565,13 @@ err_t consume_queue_load(struct consume_queue *q, int64_t log_limit)
     consume_queue_folder(q, folder);
     err_t e = fs_list(q->files->fs, folder, collect_file, &starts);
     size_t count = starts.n / sizeof(int64_t);
+    int64_t used_end = 0;
     for (size_t i = 0; i < count && !e; i++) {
         bool remove = false;
-        e = check_size(q, start_at(q, &starts, i), i + 1 == count, &remove);
+        e = check_size(q, start_at(q, &starts, i), i + 1 == count, &remove, &used_end);
         if (remove) count--;
     }
-    if (!e && count) find_end(q, &starts, count, log_limit);
+    if (!e && count) find_end(q, &starts, count, used_end, log_limit);
     q->next = consume_queue_max(q);
     buf_done(&starts);
     return e;
@@ -574,7 +665,7 @@ static int64_t search_kept(struct consume_queue *q, int64_t low, int64_t high, i
     while (low < high) {
         int64_t middle = low + (high - low) / 2;
         struct queue_entry e;
-        if (consume_queue_get(q, middle, &e) && is_kept(e, log_first)) high = middle;
+        if (!consume_queue_probe(q, middle, &e) || is_kept(e, log_first)) high = middle;
         else low = middle + 1;
     }
     return low;
@@ -596,6 +687,8 @@ static int64_t offset_of(struct consume_queue *q, int64_t entry)
 {
     struct queue_entry near[2];
     if (q->kind != QUEUE_OF_BATCHES) return entry;
+    bool lost = entry < q->end && !(get_written(q, entry, near) && near[0].queue_offset < q->max);
+    if (lost) return get_written(q, entry - 1, near) && queue_entry_end(near[0]) < q->max ? queue_entry_end(near[0]) : 0;
     int64_t offset = q->max;
     for (size_t i = 0, n = consume_queue_read(q, entry, 2, near); i < n; i++)
         if (queue_entry_is_written(near[i]) && near[i].queue_offset < offset) offset = near[i].queue_offset;
@@ -648,7 +741,7 @@ static int64_t search_behind(struct consume_queue *q, int64_t low, int64_t high,
 
 static bool holds(struct consume_queue *q, int64_t entry, int64_t queue_offset, struct queue_entry *e)
 {
-    bool there = entry >= first_entry(q) && consume_queue_get(q, entry, e) && queue_entry_is_written(*e);
+    bool there = entry >= first_entry(q) && get_written(q, entry, e);
     return there && e->queue_offset <= queue_offset && queue_entry_end(*e) > queue_offset;
 }
 
@@ -710,7 +803,7 @@ int64_t consume_queue_seek(struct consume_queue *q, int64_t queue_offset)
         if (find_holder(q, at, queue_offset, &holder)) return holder;
     } while (is_astray(q, queue_offset, at, &low, &high) && ++searches < SEARCHES_MAX);
     if (holds(q, at + 1, queue_offset, &e)) return at + 1;   /* the one before it is damaged */
-    bool unknown_end = at > first_entry(q) && consume_queue_get(q, at - 1, &e) && !queue_entry_is_written(e);
+    bool unknown_end = at > first_entry(q) && !get_written(q, at - 1, &e);
     return unknown_end ? at - 1 : at;
 }
 

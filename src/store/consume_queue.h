@@ -8,7 +8,7 @@
  *          message the two are the same
  * Threads  loop
  * Owns     at most one open file; a queue at rest holds none, and no buffer: there may be 100,000 of them
- * Errors   IO, DISK_FULL. What cannot be read is answered as "no entry": the queue can be rebuilt from the log. So is what is not in
+ * Errors   IO, DISK_FULL. What cannot be read is answered as "no entry": mend.h makes it again from the log. So is what is not in
  *          memory, which `cold` has met then */
 #ifndef SKYLARK_STORE_CONSUME_QUEUE_H
 #define SKYLARK_STORE_CONSUME_QUEUE_H
@@ -32,6 +32,7 @@ struct queue_files {
     struct cold *cold;          /* NULL: the disk is waited for */
     struct list open;           /* queues with an open file, the one used longest ago first */
     size_t open_count;
+    int64_t counted;            /* the sum of `counted` of all queues (S19) */
     struct list dirty;          /* queues with entries that were not synced */
 };
 
@@ -57,6 +58,8 @@ struct consume_queue {
     int64_t min_offset;         /* … the queue_offset of its first message … */
     int64_t min_log_first;      /* … when that began here; -1: not known */
     int64_t expired_below;      /* entries before it are older than their topic wants them; retention.h */
+    int64_t inherited;          /* entries before it were there when the store was opened */
+    int64_t counted;            /* consume_queue_max() as it was last counted */
     int64_t dirty_from;         /* first entry that was not synced */
     struct buf pending;
     struct buf seen;            /* entries of the open file as they were last read, for who reads on … */
@@ -65,12 +68,35 @@ struct consume_queue {
     int32_t queue_id;
     bool touched;               /* on the list of queues that this dispatch changes */
     bool new_files;             /* names in its folder are not durable yet */
+    bool spoiled;               /* while the store is opened: entries are missing at its end */
     bool deleted;
 };
 
+/* What a worker is told of a queue … */
+struct queue_snapshot {
+    int64_t first, end;
+    enum queue_kind kind;
+    int32_t queue_id;
+    uint8_t topic_bytes;
+    uint8_t topic[UINT8_MAX];
+};
+
+/* … and makes of it: a `queue` of its own, which can be read and waits for the disk. */
+struct queue_view {
+    struct queue_files files;
+    struct queue_topic topic;
+    struct consume_queue queue;
+};
+
+struct queue_snapshot consume_queue_snapshot(const struct consume_queue *q);
+static inline struct slice queue_snapshot_topic(const struct queue_snapshot *q) { return slice_of(q->topic, q->topic_bytes); }
+/* Borrows both. Thread: any. */
+void queue_view_init(struct queue_view *v, const struct queue_files *files, const struct queue_snapshot *q);
+void queue_view_done(struct queue_view *v);
+
 void queue_files_init(struct queue_files *f, struct fs *fs, const char *root, const int64_t file_entries[static QUEUE_KINDS]);
 void queue_files_done(struct queue_files *f);
-/* The same folders with lists of their own, for a thread that loads queues beside others. *out owns nothing. */
+/* The same folders with lists of their own, for a thread that may wait for the disk. *out owns nothing. */
 void queue_files_borrow(const struct queue_files *f, struct queue_files *out);
 
 struct consume_queue *consume_queue_new(struct queue_files *files, struct queue_topic *topic, int32_t queue_id);
@@ -78,6 +104,8 @@ void consume_queue_free(struct consume_queue *q);
 static inline int64_t consume_queue_file_entries(const struct consume_queue *q) { return q->files->file_entries[q->kind]; }
 /* The offset behind the last visible message. */
 static inline int64_t consume_queue_max(const struct consume_queue *q) { return q->kind == QUEUE_OF_BATCHES ? q->max : q->end; }
+/* Brings `counted` up to date; a deleted queue counts nothing. */
+void consume_queue_count(struct consume_queue *q);
 /* "…/consumequeue/TOPIC/ID" */
 void consume_queue_folder(const struct consume_queue *q, char out[static 1024]);
 
@@ -92,12 +120,14 @@ err_t consume_queue_trim(struct consume_queue *q) MUST_CHECK;
 /* Forgets the entries from there on, and what is pending. What is on disk stays until it is overwritten or trimmed. */
 void consume_queue_cut(struct consume_queue *q, int64_t end);
 
-/* Adds an entry at `end` + pending. */
-static inline void consume_queue_put(struct consume_queue *q, const struct queue_entry *e)
+/* Appends the bytes that an entry has in this queue. */
+static inline void consume_queue_encode(const struct consume_queue *q, const struct queue_entry *e, struct buf *out)
 {
-    if (q->kind == QUEUE_OF_BATCHES) batch_entry_put(buf_take(&q->pending, BATCH_ENTRY_BYTES), e);
-    else queue_entry_put(buf_take(&q->pending, QUEUE_ENTRY_BYTES), e);
+    if (q->kind == QUEUE_OF_BATCHES) batch_entry_put(buf_take(out, BATCH_ENTRY_BYTES), e);
+    else queue_entry_put(buf_take(out, QUEUE_ENTRY_BYTES), e);
 }
+/* Adds an entry at `end` + pending. */
+static inline void consume_queue_put(struct consume_queue *q, const struct queue_entry *e) { consume_queue_encode(q, e, &q->pending); }
 /* An entry, pending or not; false when there is none. */
 bool consume_queue_any(struct consume_queue *q, int64_t entry, struct queue_entry *out);
 /* The last entry, pending or not; false when there is none. */
@@ -106,6 +136,10 @@ bool consume_queue_last(struct consume_queue *q, struct queue_entry *out);
 int64_t consume_queue_pending_end(const struct consume_queue *q);
 /* Writes what is pending: one write, or one for each file it reaches into. What fails stays pending. */
 err_t consume_queue_write(struct consume_queue *q) MUST_CHECK;
+/* Makes the files that are missing for the entries [from, to). */
+err_t consume_queue_make_files(struct consume_queue *q, int64_t from, int64_t to) MUST_CHECK;
+/* Replaces n entries below `end`, from `entry` on. Those whose files were too old meanwhile are left out, here and above. */
+err_t consume_queue_overwrite(struct consume_queue *q, int64_t entry, const struct queue_entry *entries, size_t n) MUST_CHECK;
 /* A queue of singles without entries begins at this offset: its first file is filled up to there. Older files go. */
 err_t consume_queue_begin_at(struct consume_queue *q, int64_t queue_offset) MUST_CHECK;
 
@@ -117,6 +151,8 @@ static inline bool consume_queue_get(struct consume_queue *q, int64_t at, struct
 {
     return consume_queue_read(q, at, 1, out) == 1;
 }
+/* For searches: the entry; in a gap one some way behind it, whose record is not older. False when there is none. */
+bool consume_queue_probe(struct consume_queue *q, int64_t at, struct queue_entry *out);
 /* The tag hash, also when the entry only tells where in the extension file it is. */
 int64_t consume_queue_tag_hash(struct consume_queue *q, struct queue_entry e);
 /* First entry whose record is still there, and not too old; `end` when none is. */

@@ -112,8 +112,16 @@ void deleted_topics_add(struct deleted_topics *d, struct slice topic, int64_t fi
     saver_mark(&d->saver);
 }
 
-bool deleted_topics_have(const struct deleted_topics *d, struct slice topic, int64_t log_offset)
+int64_t deleted_topics_end(const struct deleted_topics *d, struct slice topic)
 {
     const int64_t *end = map_get(&d->ends, topic);
-    return end && log_offset < *end;
+    return end ? *end : 0;
+}
+
+bool deleted_topics_since(const struct deleted_topics *d, int64_t log_offset)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&d->ends, &at));)
+        if (*(const int64_t *)e->value >= log_offset) return true;
+    return false;
 }

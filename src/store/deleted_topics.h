@@ -27,7 +27,9 @@ err_t deleted_topics_load(struct deleted_topics *d) MUST_CHECK;
 err_t deleted_topics_fit(struct deleted_topics *d, int64_t first, int64_t end) MUST_CHECK;
 /* The log has [first, end); what lies before on_disk, and is in queues, is on disk there. */
 void deleted_topics_add(struct deleted_topics *d, struct slice topic, int64_t first, int64_t on_disk, int64_t end);
-/* The record at that position belonged to a topic that was deleted after it. */
-bool deleted_topics_have(const struct deleted_topics *d, struct slice topic, int64_t log_offset);
+/* Records of that name before this position belonged to a topic that was deleted; 0 when none was. */
+int64_t deleted_topics_end(const struct deleted_topics *d, struct slice topic);
+/* Some topic was deleted when the log ended there, or later. */
+bool deleted_topics_since(const struct deleted_topics *d, int64_t log_offset);
 
 #endif

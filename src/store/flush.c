@@ -308,6 +308,7 @@ static void queue_sync_begin(struct store *s, struct queue_sync *q)
         struct consume_queue *queue = LIST_OWNER(node, struct consume_queue, in_dirty);
         names[queue->kind] |= queue->new_files;
         put_queue(queue, q);
+        consume_queue_count(queue);
         list_remove(node);
     }
     for (int i = 0; i < QUEUE_KINDS; i++)
@@ -320,6 +321,8 @@ static void queue_sync_begin(struct store *s, struct queue_sync *q)
     if (s->index) q->checkpoint.index_ms = index_state(s->index).sure_ms;
     q->checkpoint.queues_ms = sure == s->visible ? s->visible_ms : s->synced_ms;
     q->checkpoint.confirmed = q->checkpoint.queues_offset = q->checkpoint.resume_offset = sure;
+    q->checkpoint.messages = files->counted;
+    q->checkpoint.counted_at = s->visible;
 }
 
 static void forget_paths(struct queue_sync *q)

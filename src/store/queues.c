@@ -187,6 +187,7 @@ void queues_delete(struct queues *qs, struct slice topic)
         consume_queue_rest(q);
         list_remove(&q->in_dirty);
         q->deleted = true;
+        consume_queue_count(q);
         list_remove(&q->in_topic);
         list_add(&qs->graveyard.queues, &q->in_topic);
         q->topic = &qs->graveyard;

@@ -8,13 +8,10 @@
 
 enum { ENTRIES_AT_ONCE = 64 };
 
-/* A sync of queues failed: entries may read as zeros that are there again after the next start. */
-static bool in_doubt(const struct store *s) { return s->queues_in_doubt || s->queues_lost; }
-
 static int64_t min_of(struct store *s, struct consume_queue *q)
 {
     int64_t log_first = commit_log_first(&s->log);
-    if (in_doubt(s) && q->min_log_first != log_first) return q->first > 0 ? q->first : 0;   /* not to be told from what is too old */
+    if (store_doubts_queues(s) && q->min_log_first != log_first) return q->first > 0 ? q->first : 0;   /* not to be told from what is too old */
     return consume_queue_min(q, log_first);
 }
 
@@ -97,19 +94,26 @@ static bool is_hole(struct reading *g, int64_t offset, struct queue_entry e, str
     return consume_queue_get(g->q, offset + 1, &next) && next.log_offset == e.log_offset && next.size == e.size;
 }
 
+static bool find_record(struct reading *g, int64_t number, struct queue_entry e, struct slice *out)
+{
+    if (commit_log_find(&g->s->log, e.log_offset, e.size, out)) return !is_hole(g, e.queue_offset, e, *out);
+    if (!damage_has_record(&g->s->log.damage, e.log_offset)) mend_suspect(g->s, g->q, number);
+    return false;
+}
+
 /* True to go on with the next entry. */
-static bool read_entry(struct reading *g, int64_t offset, struct queue_entry e)
+static bool read_entry(struct reading *g, int64_t number, struct queue_entry e)
 {
     const struct read_filter *f = g->r->filter;
     struct slice record;
-    g->withheld = in_doubt(g->s) && !queue_entry_is_written(e);
+    g->withheld = store_doubts_queues(g->s) && !queue_entry_is_written(e);
     if (g->withheld) return false;
     if (is_full(g, &e) || (f && f->enough && *f->enough)) return false;
     if (f && f->entry && !f->entry(f->ctx, consume_queue_tag_hash(g->q, e))) {
         g->matched_none = true;
         return true;
     }
-    bool found = commit_log_find(&g->s->log, e.log_offset, e.size, &record) && !is_hole(g, offset, e, record);
+    bool found = find_record(g, number, e, &record);
     if (store_is_cold(g->s)) return false;
     if (!found) {
         g->gone = true;
@@ -128,18 +132,12 @@ static void read_entries(struct reading *g)
     int64_t at = g->r->offset;
     while (at < g->q->end && g->scanned < g->r->max_scan) {
         int64_t want = g->r->max_scan - g->scanned;
-        size_t n = consume_queue_read(g->q, at, want < ENTRIES_AT_ONCE ? (size_t)want : ENTRIES_AT_ONCE, entries);
+        size_t n = mend_read(g->s, g->q, at, want < ENTRIES_AT_ONCE ? (size_t)want : ENTRIES_AT_ONCE, entries);
         for (size_t i = 0; i < n; i++, at++, g->scanned++) {
             g->out->next_offset = at;
             if (!read_entry(g, at, entries[i])) return;
         }
-        if (store_is_cold(g->s)) return;
-        if (!n) {   /* a file of the queue is missing: go on behind it */
-            int64_t step = consume_queue_file_entries(g->q);
-            at += step - at % step;
-            if (at > g->q->end) at = g->q->end;
-            g->gone = true;
-        }
+        if (!n || store_is_cold(g->s)) return;
         g->out->next_offset = at;
     }
 }
@@ -150,7 +148,8 @@ static int64_t offset_behind(struct reading *g, int64_t offset, const struct que
 {
     struct queue_entry next[2];
     int64_t end = g->out->max_offset;
-    if (queue_entry_is_written(*e) && queue_entry_end(*e) > offset && queue_entry_end(*e) < end) end = queue_entry_end(*e);
+    if (!queue_entry_is_written(*e)) return offset;
+    if (queue_entry_end(*e) > offset && queue_entry_end(*e) < end) end = queue_entry_end(*e);
     for (size_t i = 0, n = consume_queue_read(g->q, number + 1, 2, next); i < n; i++)
         if (next[i].queue_offset > offset && next[i].queue_offset < end) end = next[i].queue_offset;
     return end;
@@ -163,18 +162,12 @@ static void read_batches(struct reading *g)
     int64_t number = consume_queue_seek(g->q, g->r->offset);
     if (store_is_cold(g->s)) return;
     while (number < g->q->end && g->out->next_offset - g->r->offset < g->r->max_scan) {
-        size_t n = consume_queue_read(g->q, number, ENTRIES_AT_ONCE, entries);
+        size_t n = mend_read(g->s, g->q, number, ENTRIES_AT_ONCE, entries);
         for (size_t i = 0; i < n && g->out->next_offset - g->r->offset < g->r->max_scan; i++, number++) {
-            if (!read_entry(g, entries[i].queue_offset, entries[i])) return;
-            int64_t behind = offset_behind(g, g->out->next_offset, &entries[i], number);
-            if (store_is_cold(g->s) && !queue_entry_is_written(entries[i])) return;   /* where it ends the next entry knows */
-            g->out->next_offset = behind;
+            if (!read_entry(g, number, entries[i])) return;
+            g->out->next_offset = offset_behind(g, g->out->next_offset, &entries[i], number);
         }
-        if (store_is_cold(g->s)) return;
-        if (n) continue;
-        int64_t step = consume_queue_file_entries(g->q);   /* a file of the queue is missing: go on behind it */
-        number += step - number % step;
-        g->gone = true;
+        if (!n || store_is_cold(g->s)) return;
     }
     if (number >= g->q->end) g->out->next_offset = g->out->max_offset;
 }
@@ -227,17 +220,16 @@ size_t store_entries(struct store *s, struct slice topic, int32_t queue_id, int6
     struct queue_entry entries[ENTRIES_AT_ONCE];
     struct consume_queue *q = queues_find(&s->queues, topic, queue_id);
     size_t count = 0;
-    if (!q || q->kind != QUEUE_OF_SINGLES) return 0;
-    for (int64_t at = from; at < q->end && !count;) {
-        size_t got = consume_queue_read(q, at, n < ENTRIES_AT_ONCE ? n : ENTRIES_AT_ONCE, entries);
+    if (!q || q->kind != QUEUE_OF_SINGLES || q->first < 0 || !n) return 0;
+    for (int64_t at = from > q->first ? from : q->first; at < q->end && !count;) {
+        size_t got = mend_read(s, q, at, n < ENTRIES_AT_ONCE ? n : ENTRIES_AT_ONCE, entries);
         for (size_t i = 0; i < got; i++) {
-            if (!queue_entry_is_written(entries[i]) && in_doubt(s)) return count;
+            if (!queue_entry_is_written(entries[i]) && store_doubts_queues(s)) return count;
             if (!queue_entry_is_written(entries[i]) || queue_entry_is_filler(entries[i])) continue;
             out[count++] = (struct store_entry){at + (int64_t)i, entries[i].log_offset, entries[i].size, consume_queue_tag_hash(q, entries[i])};
         }
-        if (store_is_cold(s)) return 0;
-        int64_t step = consume_queue_file_entries(q);   /* nothing: a file of the queue is missing */
-        at += got ? (int64_t)got : step - at % step;
+        if (!got || store_is_cold(s)) return 0;
+        at += (int64_t)got;
     }
     return count;
 }

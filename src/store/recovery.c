@@ -13,7 +13,7 @@
  *   1. find a place in the log before which everything is surely on disk         start_of_scan()
  *   2. read on from there to the end of the records; damaged ones are passed     scan()
  *   3. cut the log there                                                         cut_log()
- *   4. keep of each queue the entries that are surely right                      load_queues()
+ *   4. keep of each queue the entries that are surely right                      load_queues(), check_count()
  *   5. write the entries of all records behind them                              redispatch()
  *   6. clear what lies behind the last entry of each queue                       trim
  * After a good stop step 2 begins at the end, and nothing is left to do for the others. */
@@ -37,9 +37,10 @@ struct recovery {
     struct commit_log *log;
     bool abnormal;
     int64_t from;                    /* what begins before it is surely on disk */
-    int64_t end;                     /* of the records */
+    int64_t end;                     /* of the records; 0 until the scan has found it */
     int64_t dispatched;              /* end of the last record that has an entry; -1: none has */
     int64_t spoiled;                 /* a queue's end is damaged: records from here on are looked at again; INT64_MAX: none is */
+    int64_t counted_early;           /* messages from `from` on that the checkpoint has counted already */
     int64_t told;                    /* the progress, as far as it was told */
 };
 
@@ -137,7 +138,7 @@ static bool is_good(const struct recovery *r, int64_t at, enum record_kind kind,
 static int64_t next_in_file(const struct recovery *r, const struct mapped_file *f, int64_t at)
 {
     struct slice rest = mapped_file_from(f, at);
-    size_t limit = rest.n < SEARCH_BYTES ? rest.n : SEARCH_BYTES;
+    size_t reach = at < r->end ? (size_t)(r->end - at) : SEARCH_BYTES, limit = rest.n < reach ? rest.n : reach;
     for (size_t i = 0; (i = record_search(slice_of(rest.p, limit), i + 1, at)) < limit;) {
         struct message m;
         if (is_good(r, at + (int64_t)i, record_read(slice_skip(rest, i), &m), &m)) return at + (int64_t)i;
@@ -150,6 +151,7 @@ static int64_t next_good(const struct recovery *r, const struct mapped_file *f, 
 {
     int64_t next = next_in_file(r, f, at);
     if (next >= 0) return next;
+    if (mapped_file_end(f) < r->end) return mapped_file_end(f);
     const struct mapped_file *following = mapped_files_at(&r->log->files, mapped_file_end(f));
     struct message m;
     return following && first_record(following, &m) && record_body_intact(&m) ? following->start : -1;
@@ -166,7 +168,8 @@ static bool is_zero(const uint8_t *p, int64_t n)
  * size, which is no zero within LENGTH_BYTES. */
 static bool never_synced(const struct recovery *r, const struct mapped_file *f, int64_t at, int64_t next)
 {
-    if (!r->abnormal || !r->s->options.sync_flush) return false;
+    if (!r->abnormal || !r->s->options.sync_flush || at < r->end) return false;
+    if (record_store_ms(mapped_file_from(mapped_files_at(&r->log->files, next), next).p) < sure_ms(&r->s->checkpoint)) return false;
     int64_t end = (next < mapped_file_end(f) ? next : mapped_file_end(f)) - f->start;
     int64_t first = at - f->start, sector = (first + SECTOR_BYTES - 1) / SECTOR_BYTES * SECTOR_BYTES;
     int64_t rest = (sector < end ? sector : end) - first;   /* of the sector that `at` lies in */
@@ -183,7 +186,7 @@ static int64_t step(const struct recovery *r, const struct mapped_file *f, int64
     enum record_kind kind = record_read(mapped_file_from(f, at), &m);
     if (is_good(r, at, kind, &m)) return at + (int64_t)record_read_size(&m);
     if (kind == RECORD_BLANK) return mapped_file_end(f);
-    if (kind == RECORD_END && !r->abnormal) return -1;   /* after a good stop zeros are the end */
+    if (kind == RECORD_END && !r->abnormal && at == r->s->checkpoint.resume_offset) return -1;   /* where our good stop left it */
     int64_t next = next_good(r, f, at);
     if (next >= 0 && never_synced(r, f, at, next)) return -1;
     if (next >= 0) damage_add_record(&r->log->damage, at, "a damaged record; those behind it are kept");
@@ -198,6 +201,17 @@ static void tell_progress(struct recovery *r, int64_t at)
     o->progress(o->progress_ctx, at - commit_log_first(r->log), mapped_file_end(mapped_files_last(&r->log->files)) - commit_log_first(r->log));
 }
 
+/* Of a record, in all queues that it is in. */
+static int64_t messages_at(const struct mapped_file *f, int64_t at)
+{
+    struct message m;
+    struct slice topic;
+    if (record_read(mapped_file_from(f, at), &m) != RECORD_WHOLE || !redispatch_has_entry(&m)) return 0;
+    int64_t count = redispatch_count(&m), queue_offset;
+    for (struct lmq_walk light = redispatch_lmq(&m); redispatch_next_lmq(&light, &topic, &queue_offset);) count++;
+    return count;
+}
+
 static void scan(struct recovery *r)
 {
     int64_t at = r->from;
@@ -205,6 +219,7 @@ static void scan(struct recovery *r)
     while ((f = mapped_files_at(&r->log->files, at))) {
         int64_t next = step(r, f, at);
         if (next < 0) break;
+        if (r->abnormal && at < r->s->checkpoint.counted_at) r->counted_early += messages_at(f, at);
         at = next;
         tell_progress(r, at);
     }
@@ -262,12 +277,12 @@ static err_t load_queue(void *ctx, struct consume_queue *q)
     struct queue_entry last = queue_entry_filler();
     bool disagrees = last_disagrees(r, q);
     if (disagrees) consume_queue_cut(q, q->end - 1);
-    bool spoiled = disagrees || consume_queue_is_spoiled(q, r->abnormal ? r->from : r->end, r->end);
+    q->spoiled |= disagrees || consume_queue_is_spoiled(q, r->abnormal ? r->from : r->end, r->end);
     if (q->end > 0 && consume_queue_get(q, q->end - 1, &last) && !queue_entry_is_filler(last)) {
         int64_t behind = last.log_offset + last.size;
         if (behind > r->dispatched) r->dispatched = behind;
     }
-    if (spoiled && last.log_offset < r->spoiled) r->spoiled = last.log_offset;
+    if (q->spoiled && last.log_offset < r->spoiled) r->spoiled = last.log_offset;
     return NULL;
 }
 
@@ -295,6 +310,47 @@ static err_t load_queues(struct recovery *r)
     return e;
 }
 
+static err_t count_queue(void *ctx, struct consume_queue *q)
+{
+    (void)ctx;
+    consume_queue_count(q);
+    if (q->spoiled)
+        log_warn("store.queue_end_damaged topic=\"%.*s\" queue=%d entry=%" PRId64 " text=\"it goes on from the log\"", SLICE_ARG(q->topic->name),
+                 q->queue_id, q->end);
+    return NULL;
+}
+
+static err_t distrust_queue(void *ctx, struct consume_queue *q)
+{
+    (void)ctx;
+    q->spoiled = true;
+    return NULL;
+}
+
+/* Not when records that it counted may have gone with the power, or with their topic. */
+static bool count_holds(const struct recovery *r)
+{
+    const struct checkpoint *c = &r->s->checkpoint;
+    if (c->messages <= 0 || c->counted_at > r->end) return false;
+    if (!r->abnormal) return true;
+    if (c->counted_at > r->from && damage_count(&r->log->damage)) return false;
+    return !deleted_topics_since(&r->s->deleted_topics, c->counted_at);
+}
+
+/* S19. Nothing in a queue tells that it was longer, and the sum does not tell which one was. */
+static err_t check_count(struct recovery *r)
+{
+    struct queues *queues = &r->s->queues;
+    err_t e = queues_each(queues, count_queue, NULL);
+    if (e || !count_holds(r)) return e;
+    int64_t expected = r->s->checkpoint.messages - r->counted_early;
+    if (queues->files.counted >= expected) return NULL;
+    log_warn("store.queues_behind messages=%" PRId64 " expected=%" PRId64 " text=\"entries are missing; the whole log is read for them\"",
+             queues->files.counted, expected);
+    r->spoiled = commit_log_first(r->log);
+    return queues_each(queues, distrust_queue, NULL);
+}
+
 /* --- 5: entries for all that follows --- */
 
 /* S9: a hole is filled with the entry that follows it; it keeps the offsets right and is never served. */
@@ -313,6 +369,7 @@ static bool fits(struct consume_queue *q, int64_t queue_offset, const struct mes
     struct queue_entry last = queue_entry_filler();
     int64_t smallest = q->kind == QUEUE_OF_BATCHES ? INNER_SMALLEST : RECORD_SMALLEST;
     consume_queue_last(q, &last);
+    if (m->log_offset < last.log_offset) return false;   /* of an earlier topic of that name */
     if (queue_offset - consume_queue_pending_end(q) <= (m->log_offset - last.log_offset) / smallest) return true;
     log_error("store.damaged_offset topic=\"%.*s\" queue=%d log_offset=%" PRId64 " states=%" PRId64 " expected=%" PRId64, SLICE_ARG(q->topic->name),
               q->queue_id, m->log_offset, queue_offset, consume_queue_pending_end(q));
@@ -349,16 +406,20 @@ static struct consume_queue *queue_of(struct store *s, struct slice topic, int32
     return kind == QUEUE_OF_BATCHES && q->kind != kind ? store_replace_queues(s, topic, queue_id, kind) : q;
 }
 
+static bool has_last_entry(struct consume_queue *q, int64_t queue_offset, const struct message *m)
+{
+    struct queue_entry last;
+    return q->kind == QUEUE_OF_SINGLES && queue_offset == q->end - 1 && consume_queue_last(q, &last) && last.log_offset == m->log_offset;
+}
+
 static err_t add_entry(struct store *s, struct slice topic, int32_t queue_id, int64_t queue_offset, const struct message *m)
 {
     if (!queue_topic_is_legal(topic) || queue_id < 0 || queue_offset < 0) return NULL;
-    if (deleted_topics_have(&s->deleted_topics, topic, m->log_offset)) return NULL;
+    if (m->log_offset < deleted_topics_end(&s->deleted_topics, topic)) return NULL;
     struct consume_queue *q = queue_of(s, topic, queue_id, queue_offset, m);
+    if (q->spoiled && has_last_entry(q, queue_offset, m)) consume_queue_cut(q, queue_offset);   /* the damage may begin in its tag */
     if (queue_offset < consume_queue_pending_end(q) || !fits(q, queue_offset, m)) return NULL;
-    struct queue_entry entry = {
-        .log_offset = m->log_offset, .size = (int32_t)record_read_size(m), .count = redispatch_count(m), .tag_hash = redispatch_tag_hash(m, &s->options.delay_levels),
-        .queue_offset = queue_offset, .store_ms = m->store_ms,
-    };
+    struct queue_entry entry = redispatch_entry(m, queue_offset, &s->options.delay_levels);
     err_t e = q->kind == QUEUE_OF_SINGLES ? fill_up_to(q, queue_offset, m, entry.tag_hash) : NULL;
     if (e) return e;
     consume_queue_put(q, &entry);
@@ -420,8 +481,10 @@ static err_t finish_queue(void *ctx, struct consume_queue *q)
     int64_t before = q->end;
     err_t e = consume_queue_write(q);
     if (e) return e;
-    if (r->abnormal || q->end != before || list_linked(&q->in_dirty)) e = consume_queue_trim(q);
+    if (r->abnormal || q->spoiled || q->end != before || list_linked(&q->in_dirty)) e = consume_queue_trim(q);
     q->next = consume_queue_max(q);
+    q->inherited = q->end;
+    consume_queue_count(q);
     consume_queue_rest(q);
     return e;
 }
@@ -475,6 +538,7 @@ err_t recovery_run(struct store *s, bool abnormal)
     if (e) return e;
     if (!abnormal && queue_ends_load(&s->queues, s->tasks, s->options.root, r.end)) r.dispatched = r.end;
     else e = load_queues(&r);
+    if (!e) e = check_count(&r);
     if (!e) e = commit_log_start(&s->log, r.end);
     if (!e) e = deleted_topics_fit(&s->deleted_topics, commit_log_first(&s->log), r.end);
     if (!e) e = redispatch(&r, start_of_redispatch(&r));

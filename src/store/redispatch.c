@@ -4,6 +4,7 @@
 #include "codec/java_hash.h"
 #include "codec/lmq.h"
 #include "codec/properties.h"
+#include "codec/record.h"
 
 int64_t redispatch_tag_hash(const struct message *m, const struct delay_levels *levels)
 {
@@ -25,6 +26,14 @@ int32_t redispatch_count(const struct message *m)
     if (!(m->sys_flag & SYS_FLAG_INNER_BATCH)) return 1;
     bool can_be = slice_to_i32(properties_get(m->properties, SLICE("INNER_NUM")), &count) && count > 0 && count <= BATCH_COUNT_MAX;
     return can_be ? count : 0;
+}
+
+struct queue_entry redispatch_entry(const struct message *m, int64_t queue_offset, const struct delay_levels *levels)
+{
+    return (struct queue_entry){
+        .log_offset = m->log_offset, .size = (int32_t)record_read_size(m), .count = redispatch_count(m), .tag_hash = redispatch_tag_hash(m, levels),
+        .queue_offset = queue_offset, .store_ms = m->store_ms,
+    };
 }
 
 bool redispatch_has_entry(const struct message *m)

@@ -9,6 +9,8 @@
 
 /* What the entry says about the tags; for the topic of delay levels, when the message is due. */
 int64_t redispatch_tag_hash(const struct message *m, const struct delay_levels *levels);
+/* Of a record that was read, in a queue where it has that offset. */
+struct queue_entry redispatch_entry(const struct message *m, int64_t queue_offset, const struct delay_levels *levels);
 /* False for half messages and rollbacks, and for a batch that does not say how many messages it holds. */
 bool redispatch_has_entry(const struct message *m);
 /* The kind of queue it belongs to, as far as the record tells: a single message may be one of a topic of batches. */

@@ -12,9 +12,8 @@
 #include "store/queues.h"
 
 struct retention {
-    struct map rules;            /* topic -> struct retention_rule: the loop's */
-    struct buf snapshot;         /* struct retention_rule: for the worker */
-    struct buf found;            /* of the worker, for the loop */
+    struct map rules;            /* topic -> int64_t, its reserved_ms: the loop's */
+    struct buf watched;          /* their queues: the worker's during a round */
     const struct queue_files *files;
 };
 
@@ -23,6 +22,7 @@ struct retention_log {
     const struct log_folders *folders;
     int64_t file_bytes;
     int64_t first;               /* what begins before it is gone */
+    int64_t end;
     int64_t now_ms;
 };
 
@@ -33,7 +33,7 @@ void retention_set(struct retention *r, struct slice topic, int64_t reserved_ms)
 static inline bool retention_is_empty(const struct retention *r) { return r->rules.count == 0; }
 
 /* Before the worker begins. */
-void retention_prepare(struct retention *r);
+void retention_prepare(struct retention *r, const struct queues *queues);
 /* Whether a file of the log that was last changed then holds messages that are to be kept longer than `usual_ms`, and still are young
  * enough. Thread: worker. */
 err_t retention_keeps(struct retention *r, const struct retention_log *log, int64_t start, int64_t modified_ms, int64_t usual_ms,

@@ -11,6 +11,7 @@
 #include "store/deleted_topics.h"
 #include "store/fifo.h"
 #include "store/index.h"
+#include "store/mend.h"
 #include "store/queues.h"
 #include "store/retention.h"
 #include "store/scrub.h"
@@ -118,7 +119,7 @@ struct cleaning {
     size_t count;
     struct buf paths;            /* queue and index files to remove, each with a zero byte */
     struct retention retention;  /* topics with a time of their own */
-    int64_t log_first;
+    int64_t log_first, log_end;
     int64_t log_file_bytes;
     struct store_fetch fetch;    /* of entries that tell which files of a queue are old */
     struct buf unused;           /* struct mapped_file *, to be freed */
@@ -179,6 +180,7 @@ struct store {
     struct queue_sync queue_sync;
     struct resync resync;
     struct scrub scrub;
+    struct mend mend;
 
     struct cleaning cleaning;
     enum store_mode mode;
@@ -192,6 +194,9 @@ struct store {
     uint64_t deletions;          /* topics deleted in this run */
     struct store_counts counts;
 };
+
+/* A sync of queues failed: entries may read as zeros that are there again after the next start. */
+static inline bool store_doubts_queues(const struct store *s) { return s->queues_in_doubt || s->queues_lost; }
 
 /* --- dispatch.c: from the log to the queues and to those who wait --- */
 /* Writes the turn's records; then answers, or starts a sync. */

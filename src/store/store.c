@@ -91,6 +91,7 @@ static struct store *store_new(const struct store_options *options, struct fs *f
     cold_init(&s->cold, fs, tasks, store_job_ended, s);
     flush_init(s);
     resync_init(s);
+    mend_init(s);
     clean_init(s);
     timer_init(&s->answer_timer, dispatch_answer_overdue, s);
     timer_init(&s->retry_timer, store_try_writing, s);
@@ -114,6 +115,7 @@ static void store_free(struct store *s)
     buf_done(&s->arrivals);
     flush_done(s);
     resync_done(s);
+    mend_done(&s->mend);
     clean_done(s);
     file_close(s->lock);
     free(s->why);
@@ -127,7 +129,7 @@ void store_job_ended(void *store)
     struct store *s = store;
     bool compaction_idle = !s->compaction || compaction_is_idle(s->compaction);
     bool idle = flush_is_idle(s) && clean_is_idle(s) && cold_is_idle(&s->cold) && scrub_is_idle(&s->scrub) && compaction_idle;
-    if (s->closed && !s->index && idle && burst_is_idle(&s->burst)) store_free(s);
+    if (s->closed && !s->index && idle && burst_is_idle(&s->burst) && mend_is_idle(&s->mend)) store_free(s);
 }
 
 static err_t take_lock(struct store *s)
@@ -285,13 +287,14 @@ err_t store_close(struct store *s)
     s->closed = true;
     stop_timers(s);
     scrub_stop(&s->scrub);
+    mend_stop(s);
     dispatch_turn_end(s);
     cold_end(&s->cold);
     s->cold.waits = true;
     err_t e = flush_all(s);
     if (s->compaction) compaction_stop(s->compaction);
     if (e) dispatch_fail_waiting(s, err_new(ERR_CLOSED, "the store is closing: %s", err_text(e)));
-    if (!e && !s->queues_in_doubt && !s->queues_lost && s->mode < STORE_BROKEN) e = mark_good_stop(s);
+    if (!e && !store_doubts_queues(s) && s->mode < STORE_BROKEN) e = mark_good_stop(s);
     file_close(s->lock);
     s->lock = NULL;
     bool index_idle = !s->index || index_is_idle(s->index);
@@ -555,6 +558,7 @@ static void remove_queues(struct store *s, struct slice topic)
     snprintf(path, sizeof path, "%s/%.*s", s->queues.files.folder[t->kind], SLICE_ARG(topic));
     s->queues.files.names_gone[t->kind] = true;
     queues_delete(&s->queues, topic);
+    mend_forget_deleted(&s->mend);
     store_discard_folder(s, path);
 }
 

@@ -34,7 +34,7 @@ static void expect_boundary(struct check *c, int64_t at)
 static bool nothing_else(struct slice bytes)
 {
     static const uint8_t none[CHECKPOINT_BYTES];
-    enum { FIELDS_END = 48, OURS = 1024, OURS_END = 1044 };
+    enum { FIELDS_END = 48, OURS = 1024, OURS_END = CHECKPOINT_OURS_END };
     if (bytes.n <= FIELDS_END) return true;
     size_t n = (bytes.n < OURS ? bytes.n : OURS) - FIELDS_END;
     if (memcmp(bytes.p + FIELDS_END, none, n)) return false;

@@ -16,7 +16,7 @@ struct queue_check {
     bool real;                     /* there was an entry that is no filler */
 };
 
-static const char not_served[] = "serves nothing for it, and goes on with the next";
+static const char mended[] = "looks for it in the log when it is read, else goes on with the next";
 
 static int64_t position(const struct queue_check *qc, int64_t number)
 {
@@ -55,7 +55,7 @@ static void check_record(struct queue_check *qc, const struct view_entry *e, con
         BAD(qc, e->number, "serves that record for it", "entry %lld points to %lld, a record of topic \"%.*s\" queue %d", (long long)e->number,
             (long long)step->at, SLICE_ARG(m->topic), m->queue_id);
     } else if (step->size != e->entry.size) {
-        BAD(qc, e->number, not_served, "entry %lld says %d bytes, the record at %lld has %lld", (long long)e->number, e->entry.size, (long long)step->at,
+        BAD(qc, e->number, mended, "entry %lld says %d bytes, the record at %lld has %lld", (long long)e->number, e->entry.size, (long long)step->at,
             (long long)step->size);
     } else if (here != e->entry.queue_offset) {
         bool hole = qc->q->kind == QUEUE_OF_SINGLES && here > e->number;
@@ -81,19 +81,19 @@ static void check_place(struct queue_check *qc, const struct view_entry *e)
     struct log_step step;
     if (q.log_offset < view_log_first(&c->v)) return;   /* its record was too old */
     if (q.log_offset >= c->end || q.size > c->end - q.log_offset) {
-        report_add(&c->r, c->v.abort ? NOTE : DAMAGE, qc->file, position(qc, e->number), c->v.abort ? "drops it at its start" : not_served,
+        report_add(&c->r, c->v.abort ? NOTE : DAMAGE, qc->file, position(qc, e->number), c->v.abort ? "drops it at its start" : mended,
                    "entry %lld points to %lld, behind the last record", (long long)e->number, (long long)q.log_offset);
         return;
     }
     enum log_step_kind kind = check_record_at(c, &qc->reader, q.log_offset, &step);
     if (kind == LOG_RECORD || kind == LOG_BAD_CHECKSUM) check_record(qc, e, &step);
-    else BAD(qc, e->number, not_served, "entry %lld points to %lld, where no record begins", (long long)e->number, (long long)q.log_offset);
+    else BAD(qc, e->number, mended, "entry %lld points to %lld, where no record begins", (long long)e->number, (long long)q.log_offset);
 }
 
 static void check_order(struct queue_check *qc, const struct view_entry *e)
 {
     if (e->number != qc->number)
-        BAD(qc, e->number, not_served, "entries %lld to %lld are missing", (long long)qc->number, (long long)e->number - 1);
+        BAD(qc, e->number, mended, "entries %lld to %lld are missing", (long long)qc->number, (long long)e->number - 1);
     qc->number = e->number + 1;
     if (qc->q->kind == QUEUE_OF_BATCHES && !queue_entry_is_written(e->entry)) return;
     if (e->entry.queue_offset < qc->next)
@@ -109,12 +109,12 @@ static bool on_entry(void *ctx, const struct view_entry *e)
     qc->c->entries++;
     check_order(qc, e);
     if (queue_entry_is_filler(q)) {
-        if (qc->real) BAD(qc, e->number, not_served, "entry %lld is a filler between others", (long long)e->number);
+        if (qc->real) BAD(qc, e->number, mended, "entry %lld is a filler between others", (long long)e->number);
         return true;
     }
     qc->real = true;
     if (!queue_entry_is_written(q)) {
-        BAD(qc, e->number, not_served, "entry %lld holds no place: %lld and %d bytes", (long long)e->number, (long long)q.log_offset, q.size);
+        BAD(qc, e->number, mended, "entry %lld holds no place: %lld and %d bytes", (long long)e->number, (long long)q.log_offset, q.size);
         return true;
     }
     if (q.log_offset < qc->log_offset)
@@ -137,14 +137,14 @@ static void check_file(struct queue_check *qc, const struct view_file *f, bool l
         report_add(&c->r, DAMAGE, qc->file, -1, "refuses to start", "it has %lld bytes, other queue files have %lld", (long long)f->size, (long long)want);
     err_t e = view_queue_file(&c->v, qc->q, f, on_entry, qc);
     bool gone = c->v.abort && err_code(e) == ERR_NOT_FOUND;
-    if (e && !gone) report_add(&c->r, DAMAGE, qc->file, -1, "serves nothing of it", "%s", err_text(e));
+    if (e && !gone) report_add(&c->r, DAMAGE, qc->file, -1, "makes it anew when it is read; readers wait until it can", "%s", err_text(e));
     err_free(e);
 }
 
 static void tell_behind(struct check *c, const char *file, const char *what, int64_t end, int64_t next)
 {
     report_add(&c->r, c->v.abort ? NOTE : DAMAGE, file, -1,
-               c->v.abort ? "writes them, or will at its start" : "does not see it after a good stop: 'skylark store rebuild' writes them",
+               c->v.abort ? "writes them, or will at its start" : "writes them at its start if it wrote the checkpoint; else 'skylark store rebuild' does",
                "%lld %s are missing at its end: it ends at %lld, the log at %lld", (long long)(next - end), what, (long long)end, (long long)next);
 }
 
@@ -173,7 +173,7 @@ static void tell_missing(struct check *c)
         if (q->has_folder || !q->records) continue;
         snprintf(file, sizeof file, "%sconsumequeue/%.*s/%d", q->kind == QUEUE_OF_BATCHES ? "batch" : "", SLICE_ARG(topic),
                  (int32_t)get_be32(topic.p + topic.n));
-        report_add(&c->r, NOTE, file, -1, "makes it only when no queue is there at all; 'skylark store rebuild' makes it",
+        report_add(&c->r, NOTE, file, -1, "makes it when its checkpoint has counted it, or no queue is there at all; 'skylark store rebuild' makes it",
                    "there is no such queue, and %lld records of it in the log: the topic was deleted, or the folder", (long long)q->records);
     }
 }

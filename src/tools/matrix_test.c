@@ -3,6 +3,7 @@
  * place, and check says what is wrong. Configuration files: meta/matrix_test.c. */
 #include "tools/tools_fixture.h"
 
+#include "codec/checkpoint.h"
 #include "codec/record.h"
 
 #include <stdlib.h>
@@ -164,17 +165,15 @@ enum { ENTRIES_OF_FILE = 8 };
 static void try_entry(int64_t entry, int64_t byte, uint8_t mask, enum stop stop)
 {
     char path[96];
-    bool place_is_hit = byte < 12, rewritten = stop == WITHOUT_CHECKPOINT;
     snprintf(path, sizeof path, "/store/consumequeue/TopicA/0/%020lld", (long long)(entry / ENTRIES_OF_FILE * ENTRIES_OF_FILE * 20));
     struct place p = {"queue entry", path, entry % ENTRIES_OF_FILE * 20 + byte, mask, false, stop};
     struct tools_fixture *t = flipped(&p);
     if (stop == CLEAN) expect_verdict(&p, t, true);
     store_fixture_open(t->s);
     int damaged = (int)entry * 3;
-    bool served = tools_fixture_serves(t, damaged);
-    if (!served && (!place_is_hit || rewritten)) fail_at(&p, t, "the entry was not made anew");
+    if (!tools_fixture_serves(t, damaged)) fail_at(&p, t, "the entry was not made anew");
     store_fixture_close(t->s);
-    expect_served(&p, t, damaged, served);
+    expect_served(&p, t, damaged, true);
     EXPECT_OK(tools_fixture_rebuild(t));
     expect_verdict(&p, t, false);
     store_fixture_open(t->s);
@@ -183,7 +182,7 @@ static void try_entry(int64_t entry, int64_t byte, uint8_t mask, enum stop stop)
 }
 
 /* The first, one in the middle, the last and the first of a file, and the last of all. */
-TEST(matrix, a_bit_of_any_byte_of_a_queue_entry_costs_at_most_that_entry_and_a_rebuild_brings_it_back)
+TEST(matrix, a_bit_of_any_byte_of_a_queue_entry_costs_no_message)
 {
     static const int64_t entries[] = {0, 3, 7, 8, 13};
     for (size_t i = 0; i < sizeof entries / sizeof *entries; i++)
@@ -326,7 +325,7 @@ static void try_checkpoint(int64_t at, uint8_t mask, enum stop stop)
     struct place p = {"checkpoint", "/store/checkpoint", at, mask, false, stop};
     struct tools_fixture *t = flipped(&p);
     EXPECT_OK(tools_fixture_check(t));
-    if (t->whole && at >= 1024) fail_at(&p, t, "check saw nothing");   /* that part has a checksum */
+    if (t->whole && at >= 1024 && at < 1044) fail_at(&p, t, "check saw nothing");   /* that part has a checksum */
     expect_served(&p, t, -1, true);
     tools_fixture_free(t);
 }
@@ -335,6 +334,6 @@ TEST(matrix, a_bit_of_any_byte_of_the_checkpoint_costs_no_message)
 {
     for (int stop = CLEAN; stop < WITHOUT_CHECKPOINT; stop++) {
         for (int64_t at = 0; at < 48; at++) try_checkpoint(at, at % 2 ? 1 : 0x80, (enum stop)stop);
-        for (int64_t at = 1024; at < 1044; at++) try_checkpoint(at, at % 2 ? 1 : 0x80, (enum stop)stop);
+        for (int64_t at = 1024; at < CHECKPOINT_OURS_END; at++) try_checkpoint(at, at % 2 ? 1 : 0x80, (enum stop)stop);
     }
 }

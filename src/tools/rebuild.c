@@ -90,6 +90,7 @@ static err_t take_over(struct keeping *k, const struct view_queue *old)
     }
     if (!e) e = consume_queue_write(k->q);
     k->q->next = consume_queue_max(k->q);
+    consume_queue_count(k->q);
     consume_queue_rest(k->q);
     return e;
 }
@@ -158,6 +159,33 @@ static err_t copy_deleted_topics(struct rebuild *r)
     return NULL;
 }
 
+/* That of the new store. */
+static err_t write_checkpoint(struct rebuild *r, const struct checkpoint *c)
+{
+    char path[PATH_BYTES];
+    uint8_t page[CHECKPOINT_BYTES];
+    struct file *f;
+    snprintf(path, sizeof path, "%.*s/checkpoint", PATH_BYTES - 16, r->fresh);
+    checkpoint_encode(c, page);
+    err_t e = fs_open(r->v.fs, path, FILE_CREATE, &f);
+    if (e) return e;
+    e = file_write_at(f, 0, page, sizeof page);
+    if (!e) e = file_sync(f);
+    file_close(f);
+    return e;
+}
+
+/* What it says of the log: no damage before that is taken for the log's end. */
+static err_t copy_checkpoint(struct rebuild *r)
+{
+    struct checkpoint old = {.resume_offset = -1};
+    struct buf bytes = BUF_EMPTY;
+    err_drop(view_checkpoint(&r->v, &bytes, &old), "then the log alone says where it ends");
+    buf_done(&bytes);
+    r->checkpoint.master_flushed = old.master_flushed;
+    return write_checkpoint(r, &(struct checkpoint){.log_ms = old.log_ms, .queues_ms = old.queues_ms, .resume_offset = old.resume_offset});
+}
+
 static err_t open_over_log(struct rebuild *r)
 {
     const struct tools_options *o = r->v.options;
@@ -192,13 +220,10 @@ static bool on_last(void *ctx, const struct view_file *f, const struct log_step 
 
 static void note_checkpoint(struct rebuild *r)
 {
-    struct checkpoint old = {.resume_offset = -1};
-    struct buf bytes = BUF_EMPTY;
     int64_t end = r->store->log.written;
     const struct mapped_file *last = mapped_files_at(&r->store->log.files, end > 0 ? end - 1 : 0);
-    err_drop(view_checkpoint(&r->v, &bytes, &old), "then it says nothing of replicas");
-    buf_done(&bytes);
-    r->checkpoint = (struct checkpoint){.master_flushed = old.master_flushed, .confirmed = end, .queues_offset = end, .resume_offset = end};
+    r->checkpoint.confirmed = r->checkpoint.queues_offset = r->checkpoint.resume_offset = r->checkpoint.counted_at = end;
+    r->checkpoint.messages = r->store->queues.files.counted;
     if (last) view_walk(&r->v, last->start, &(struct view_walker){.step = on_last, .ctx = r, .what = "commit log"});
     r->checkpoint.queues_ms = r->checkpoint.log_ms;
     r->checkpoint.index_ms = index_state(r->store->index).newest_ms;
@@ -209,6 +234,7 @@ static err_t build(struct rebuild *r)
     err_t e = fs_make_folder(r->v.fs, r->fresh);
     if (!e) e = copy_abort(r);
     if (!e) e = copy_deleted_topics(r);
+    if (!e) e = copy_checkpoint(r);
     if (!e) e = open_over_log(r);
     if (e) return e;
     e = keep_offsets(r);
@@ -250,16 +276,9 @@ static err_t trade(struct rebuild *r, const char *name)
 static err_t put_checkpoint(struct rebuild *r)
 {
     char old[PATH_BYTES], fresh[PATH_BYTES];
-    uint8_t page[CHECKPOINT_BYTES];
-    struct file *f;
     view_path(&r->v, "checkpoint", old);
     snprintf(fresh, sizeof fresh, "%.*s/checkpoint", PATH_BYTES - 16, r->fresh);
-    checkpoint_encode(&r->checkpoint, page);
-    err_t e = fs_open(r->v.fs, fresh, FILE_CREATE, &f);
-    if (e) return e;
-    e = file_write_at(f, 0, page, sizeof page);
-    if (!e) e = file_sync(f);
-    file_close(f);
+    err_t e = write_checkpoint(r, &r->checkpoint);
     return e ? e : fs_rename(r->v.fs, fresh, old);
 }
 

@@ -37,6 +37,28 @@ TEST(rebuild, queues_and_index_are_byte_for_byte_those_that_the_store_has_writte
     tools_fixture_free(t);
 }
 
+TEST(rebuild, zeros_in_the_log_do_not_make_it_shorter)
+{
+    static const uint8_t zeros[FIXTURE_LOG_BYTES];
+    struct tools_fixture *t = tools_fixture_new(false);
+    int64_t zeros_end = FIXTURE_LOG_BYTES + 512;
+    for (int64_t at = 0; at < zeros_end; at += FIXTURE_LOG_BYTES) {
+        char path[64];
+        struct file *f;
+        snprintf(path, sizeof path, "/store/commitlog/%020lld", (long long)at);
+        EXPECT_OK(fs_open(t->options.fs, path, FILE_WRITE, &f));
+        EXPECT_OK(file_write_at(f, 0, zeros, at ? 512 : sizeof zeros));
+        file_close(f);
+    }
+    struct buf before = tools_fixture_files(t, "/store/commitlog", true);
+    EXPECT_OK(tools_fixture_rebuild(t));
+    struct buf after = tools_fixture_files(t, "/store/commitlog", true);
+    expect_same(&before, &after);
+    store_fixture_open(t->s);
+    for (int i = 0; i < FIXTURE_MESSAGES; i++) EXPECT_EQ(tools_fixture_serves(t, i), t->places[i].log_offset >= zeros_end);
+    tools_fixture_free(t);
+}
+
 TEST(rebuild, a_store_in_use_is_left_alone)
 {
     struct tools_fixture *t = tools_fixture_new(false);

@@ -105,7 +105,7 @@ bool tools_fixture_serves(struct tools_fixture *t, int i)
     struct read_result out;
     struct message m;
     r.queue_id = queue_id;
-    store_read(t->s->store, &r, &out);
+    store_fixture_read_all(t->s, &r, &out);
     bool served = out.status == READ_FOUND;
     if (served) {
         EXPECT_EQ(record_read(out.slice[0].bytes, &m), RECORD_WHOLE);

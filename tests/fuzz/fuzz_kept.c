@@ -73,7 +73,7 @@ static int64_t use_deleted_topics(struct fs *fs, struct fake_tasks *tasks)
     deleted_topics_init(&d, "/config", fs, &tasks->tasks);
     FUZZ_EXPECT(!deleted_topics_load(&d) && !deleted_topics_fit(&d, 0, 1000));
     deleted_topics_add(&d, SLICE("New"), 0, 500, 1000);
-    FUZZ_EXPECT(deleted_topics_have(&d, SLICE("New"), 999) && !deleted_topics_have(&d, SLICE("New"), 1000));
+    FUZZ_EXPECT(deleted_topics_end(&d, SLICE("New")) == 1000);
     int64_t count = (int64_t)d.ends.count;
     deleted_topics_done(&d);
     fake_tasks_settle(tasks);

@@ -1,0 +1,190 @@
+#include "store/state.h"
+
+#include "base/log.h"
+#include "codec/record.h"
+
+#include <inttypes.h>
+
+enum { PAUSE_MS = 1000 };
+
+struct searched_gap {
+    const struct consume_queue *queue;
+    int64_t from, to;
+};
+
+static struct searched_gap *searched_at(const struct mend *m, size_t at) { return (struct searched_gap *)(void *)(m->searched.p + at); }
+
+static bool was_searched(const struct mend *m, const struct consume_queue *q, int64_t entry)
+{
+    for (size_t at = 0; at < m->searched.n; at += sizeof(struct searched_gap)) {
+        const struct searched_gap *g = searched_at(m, at);
+        if (g->queue == q && entry >= g->from && entry < g->to) return true;
+    }
+    return false;
+}
+
+/* --- what was found goes into the queue --- */
+
+/* Each where its offset says. */
+static err_t put_singles(struct consume_queue *q, const struct gap *g, const struct queue_entry *found, size_t count)
+{
+    err_t e = NULL;
+    for (size_t i = 0, n = 1; i < count && !e; i += n, n = 1) {
+        int64_t at = found[i].queue_offset;
+        if (at < g->from || at >= g->to) continue;
+        while (i + n < count && found[i + n].queue_offset == at + (int64_t)n && found[i + n].queue_offset < g->to) n++;
+        e = consume_queue_overwrite(q, at, &found[i], n);
+    }
+    return e;
+}
+
+/* These say their offsets themselves, so they close up to the end of the gap; the first one may be in its place still. */
+static err_t put_batches(struct consume_queue *q, const struct gap *g, const struct queue_entry *found, size_t count)
+{
+    size_t kept = g->begins_sound, room = (size_t)(g->to - g->from), n = count < room ? count : room;
+    if (n <= kept) return NULL;
+    n -= kept;
+    return consume_queue_overwrite(q, g->to - (int64_t)n, found + count - n, n);
+}
+
+static err_t put_found(struct consume_queue *q, const struct gap *g)
+{
+    const struct queue_entry *found = (const struct queue_entry *)(const void *)g->found.p;
+    size_t count = g->found.n / sizeof *found;
+    err_t e = consume_queue_make_files(q, g->from, g->to);
+    if (!e) e = (q->kind == QUEUE_OF_BATCHES ? put_batches : put_singles)(q, g, found, count);
+    if (e) return e;
+    log_warn("store.queue_mended topic=\"%.*s\" queue=%d first=%" PRId64 " end=%" PRId64 " found=%zu text=\"%s\"", SLICE_ARG(q->topic->name),
+             q->queue_id, g->from, g->to, count,
+             (int64_t)count < g->to - g->from ? "entries whose records the log does not have are passed over" : "its entries are made anew from the log");
+    return NULL;
+}
+
+/* --- one search --- */
+
+static void let_readers_go(void *store) { cold_mended(&((struct store *)store)->cold); }
+
+static void complain(struct mend *m, err_t e)
+{
+    if (!m->complained)
+        log_error("store.queue_unreadable topic=\"%.*s\" queue=%d entry=%" PRId64 " why=\"%s\" text=\"its readers wait; tried again each second\"",
+                  SLICE_ARG(m->queue->topic->name), m->queue->queue_id, m->gap.around, err_text(e));
+    m->complained = true;
+    err_free(e);
+}
+
+/* Takes e. False when readers would be back at once, for the same entry. */
+static bool take_result(struct mend *m, err_t e)
+{
+    struct searched_gap searched = {m->queue, m->gap.from, m->gap.to};
+    if (!e) e = put_found(m->queue, &m->gap);
+    if (e) {
+        complain(m, e);
+        return false;
+    }
+    m->complained = false;
+    if (was_searched(m, m->queue, m->gap.around)) return false;
+    buf_put(&m->searched, &searched, sizeof searched);
+    return true;
+}
+
+/* Thread: worker. */
+static void search(struct work *w)
+{
+    struct mend *m = LIST_OWNER(w, struct mend, work);
+    m->e = gap_search(&m->gap);
+}
+
+static void search_ended(struct work *w)
+{
+    struct store *s = LIST_OWNER(w, struct store, mend.work);
+    struct mend *m = &s->mend;
+    bool go_on = true;
+    if (m->queue) go_on = take_result(m, m->e);
+    else err_drop(m->e, "nobody needs these entries any more");
+    m->queue = NULL;
+    m->running = false;
+    buf_done(&m->gap.found);
+    if (s->closed) store_job_ended(s);
+    else if (go_on) let_readers_go(s);
+    else timer_start(s->tasks, &m->pause, PAUSE_MS);
+}
+
+/* Who meets another gap meanwhile waits too, and meets it again. */
+static void meet(struct store *s, struct consume_queue *q, int64_t entry)
+{
+    struct mend *m = &s->mend;
+    if (s->closed || store_is_cold(s)) return;
+    cold_meet_gap(&s->cold);
+    if (m->running || m->pause.armed) return;
+    int64_t log_first = commit_log_first(&s->log), deleted = deleted_topics_end(&s->deleted_topics, q->topic->name);
+    m->queue = q;
+    m->gap = (struct gap){
+        .queue = consume_queue_snapshot(q), .files = q->files, .folders = &s->log_folders, .delay_levels = s->options.delay_levels,
+        .log_file_bytes = s->options.log_file_bytes, .log_first = deleted > log_first ? deleted : log_first, .log_end = s->visible, .around = entry,
+    };
+    m->running = true;
+    tasks_work(s->tasks, &m->work);
+}
+
+static void give_up(struct mend *m)
+{
+    m->queue = NULL;
+    atomic_store(&m->gap.stop, true);
+}
+
+/* --- readers --- */
+
+void mend_suspect(struct store *s, struct consume_queue *q, int64_t entry)
+{
+    if (!was_searched(&s->mend, q, entry)) meet(s, q, entry);
+}
+
+/* Records of this run are served without a look at them, so no older entry may point there. */
+static bool can_be(const struct store *s, const struct consume_queue *q, int64_t entry, struct queue_entry e)
+{
+    int64_t log_end = entry < q->inherited ? s->log.checked_below : s->log.written;
+    return (queue_entry_is_written(e) && e.size >= RECORD_SMALLEST && e.log_offset <= log_end - e.size) || queue_entry_is_filler(e);
+}
+
+size_t mend_read(struct store *s, struct consume_queue *q, int64_t from, size_t n, struct queue_entry *out)
+{
+    size_t got = consume_queue_read(q, from, n, out);
+    if (!got) meet(s, q, from);
+    for (size_t i = 0; i < got; i++) {
+        int64_t entry = from + (int64_t)i;
+        if (can_be(s, q, entry, out[i])) continue;
+        out[i] = (struct queue_entry){0};
+        if (store_doubts_queues(s) || was_searched(&s->mend, q, entry)) continue;
+        meet(s, q, entry);
+        return 0;
+    }
+    return got == n && n > 1 ? n - 1 : got;   /* a gap may begin in the tag of the last one: only the next one tells */
+}
+
+/* --- begin and end --- */
+
+void mend_init(struct store *s)
+{
+    s->mend.work = (struct work){.run = search, .done = search_ended};
+    timer_init(&s->mend.pause, let_readers_go, s);
+}
+
+void mend_forget_deleted(struct mend *m)
+{
+    size_t kept = 0;
+    for (size_t at = 0; at < m->searched.n; at += sizeof(struct searched_gap)) {
+        *searched_at(m, kept) = *searched_at(m, at);
+        if (!searched_at(m, kept)->queue->deleted) kept += sizeof(struct searched_gap);
+    }
+    m->searched.n = kept;
+    if (m->queue && m->queue->deleted) give_up(m);
+}
+
+void mend_stop(struct store *s)
+{
+    timer_stop(s->tasks, &s->mend.pause);
+    give_up(&s->mend);
+}
+
+void mend_done(struct mend *m) { buf_done(&m->searched); }
