@@ -42,6 +42,8 @@ TEST(rebuild, zeros_in_the_log_do_not_make_it_shorter)
     static const uint8_t zeros[FIXTURE_LOG_BYTES];
     struct tools_fixture *t = tools_fixture_new(false);
     int64_t zeros_end = FIXTURE_LOG_BYTES + 512;
+    store_fixture_open(t->s);
+    store_fixture_kill(t->s);
     for (int64_t at = 0; at < zeros_end; at += FIXTURE_LOG_BYTES) {
         char path[64];
         struct file *f;
