@@ -246,6 +246,10 @@ static void answer_all(struct list *jobs)
 void cold_mended(struct cold *c)
 {
     cold_forget(c);
+    if (list_empty(&c->parked)) return;
+    struct list_node *first = list_first(&c->parked);   /* he has had his search: a gap that cannot be mended must not starve others */
+    list_remove(first);
+    list_add(&c->parked, first);
     answer_all(&c->parked);
 }
 

@@ -99,6 +99,14 @@ static bool is_enough(const struct compaction_feed *f)
     return f->bytes >= FEED_BYTES || f->items.n >= FEED_ENTRIES * sizeof(struct feed_item);
 }
 
+/* An entry of an earlier run may point anywhere, and what is not copied now never is. */
+static bool must_wait(struct compaction *c, struct consume_queue *q, struct queue_entry e)
+{
+    struct slice record;
+    if (c->feed.next >= q->inherited || mend_find(c->s, q, c->feed.next, e, &record)) return false;
+    return compaction_met_cold(c) || c->s->closed;
+}
+
 static void collect(struct compaction *c, struct consume_queue *q)
 {
     struct queue_entry entries[ENTRIES_AT_ONCE];
@@ -107,7 +115,7 @@ static void collect(struct compaction *c, struct consume_queue *q)
         size_t n = mend_read(c->s, q, f->next, ENTRIES_AT_ONCE, entries);
         if (compaction_met_cold(c) || !n) return;
         for (size_t i = 0; i < n; i++)
-            if (!add_item(c, entries[i])) return;
+            if (must_wait(c, q, entries[i]) || !add_item(c, entries[i])) return;
     }
 }
 

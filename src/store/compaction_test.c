@@ -208,6 +208,24 @@ TEST(compaction, the_newest_message_of_each_key_stays_in_order_and_at_its_offset
     store_fixture_free(f);
 }
 
+TEST(compaction, a_damaged_entry_of_what_is_still_to_be_copied_costs_no_message)
+{
+    for (int byte = 0; byte < 12; byte++) {
+        struct store_fixture *f = prepare(1);
+        store_fixture_open(f);
+        send(f, "a", "a0");
+        send(f, "a", "a1");
+        send(f, "b", "b2");
+        store_fixture_close(f);
+        sim_fs_flip(f->disk, "/store/consumequeue/" TOPIC "/0/00000000000000000000", 20 + byte, 1);
+        start(f);
+        fill(f, ENTRIES);
+        compact(f);
+        expect_all(f, "1:a1 2:b2");
+        store_fixture_free(f);
+    }
+}
+
 TEST(compaction, messages_in_the_newest_file_stay_whatever_follows_them)
 {
     struct store_fixture *f = begin(2);

@@ -100,7 +100,7 @@ static void forget(struct deleted_topics *d, int64_t first, int64_t on_disk)
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&d->ends, &at));) {
         int64_t end = *(int64_t *)e->value;
-        if (end <= first || (end <= on_disk && name_is_lmq(e->key))) free(map_remove(&d->ends, e->key));
+        if (end <= first || (end < on_disk && name_is_lmq(e->key))) free(map_remove(&d->ends, e->key));
     }
     d->look_at = d->ends.count * 2 + MORE;
 }

@@ -6,7 +6,7 @@
 
 #include <inttypes.h>
 
-enum { UNREADABLE_BYTES = 64 << 10 };   /* of the log, passed over after a read that failed */
+enum { UNREADABLE_BYTES = 4096 };   /* of the log, passed over after a read that failed */
 
 struct search {
     struct gap *gap;
@@ -67,19 +67,24 @@ static void find_edges(struct search *s)
 static void note(struct search *s, const struct log_step *step)
 {
     int64_t offset = offset_here(s, step);
-    if (offset < 0) return;
+    if (offset < 0 || offset >= QUEUE_OFFSET_MAX) return;
     struct queue_entry e = redispatch_entry(&step->message, offset, &s->gap->delay_levels);
     buf_put(&s->gap->found, &e, sizeof e);
 }
 
-/* Bytes that the disk does not give count as damaged, as for any reader: unless it gives none at all. */
-static err_t pass_unreadable(struct search *s, err_t cause)
+/* A walk reads far ahead, so what failed need not be here. Bytes that the disk does not give count as damaged, as for any reader: unless it
+ * gives none at all. */
+static err_t step_warily(struct search *s)
 {
-    struct log_step first;
-    err_t e = log_walk_read(&s->walk, s->walk.start, &first);
-    if (!e) log_warn("store.unreadable log_offset=%" PRId64 " text=\"%s\"", s->walk.at, err_text(cause));
+    struct log_step step;
+    int64_t at = s->walk.at;
+    err_t cause = log_walk_read(&s->walk, at, &step);
+    log_walk_go_to(&s->walk, at + (step.size ? step.size : UNREADABLE_BYTES));
+    note(s, &step);
+    if (!cause) return NULL;
+    err_t e = log_walk_read(&s->walk, s->walk.start, &step);
+    if (!e) log_warn("store.unreadable log_offset=%" PRId64 " text=\"%s\"", at, err_text(cause));
     err_free(cause);
-    log_walk_go_to(&s->walk, s->walk.at + UNREADABLE_BYTES);
     return e;
 }
 
@@ -89,9 +94,10 @@ static err_t search_file(struct search *s, int64_t from)
     log_walk_go_to(&s->walk, from);
     while (!e && s->walk.at < s->walk.end && s->walk.at < s->log_to && !is_stopped(s)) {
         struct log_step step;
-        e = log_walk_next(&s->walk, &step);
-        if (e) e = pass_unreadable(s, e);
+        err_t failed = log_walk_next(&s->walk, &step);
+        if (failed) e = step_warily(s);
         else note(s, &step);
+        err_drop(failed, "less was read instead");
     }
     return e;
 }

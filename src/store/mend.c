@@ -10,15 +10,16 @@ enum { PAUSE_MS = 1000 };
 struct searched_gap {
     const struct consume_queue *queue;
     int64_t from, to;
+    bool in_vain;        /* for some of its entries */
 };
 
 static struct searched_gap *searched_at(const struct mend *m, size_t at) { return (struct searched_gap *)(void *)(m->searched.p + at); }
 
-static bool was_searched(const struct mend *m, const struct consume_queue *q, int64_t entry)
+static bool was_searched(const struct mend *m, const struct consume_queue *q, int64_t entry, bool in_vain)
 {
     for (size_t at = 0; at < m->searched.n; at += sizeof(struct searched_gap)) {
         const struct searched_gap *g = searched_at(m, at);
-        if (g->queue == q && entry >= g->from && entry < g->to) return true;
+        if (g->queue == q && entry >= g->from && entry < g->to && (g->in_vain || !in_vain)) return true;
     }
     return false;
 }
@@ -60,6 +61,15 @@ static err_t put_found(struct consume_queue *q, const struct gap *g)
     return NULL;
 }
 
+/* Each entry of the gap was found. */
+static bool is_closed(const struct consume_queue *q, const struct gap *g)
+{
+    const struct queue_entry *found = (const struct queue_entry *)(const void *)g->found.p;
+    int64_t next = g->from;
+    for (size_t i = 0; i < g->found.n / sizeof *found; i++) next += q->kind == QUEUE_OF_BATCHES || found[i].queue_offset == next;
+    return next >= g->to;
+}
+
 /* --- one search --- */
 
 static void let_readers_go(void *store) { cold_mended(&((struct store *)store)->cold); }
@@ -76,14 +86,14 @@ static void complain(struct mend *m, err_t e)
 /* Takes e. False when readers would be back at once, for the same entry. */
 static bool take_result(struct mend *m, err_t e)
 {
-    struct searched_gap searched = {m->queue, m->gap.from, m->gap.to};
     if (!e) e = put_found(m->queue, &m->gap);
     if (e) {
         complain(m, e);
         return false;
     }
     m->complained = false;
-    if (was_searched(m, m->queue, m->gap.around)) return false;
+    struct searched_gap searched = {m->queue, m->gap.from, m->gap.to, !is_closed(m->queue, &m->gap)};
+    if (was_searched(m, m->queue, m->gap.around, searched.in_vain)) return false;
     buf_put(&m->searched, &searched, sizeof searched);
     return true;
 }
@@ -135,9 +145,11 @@ static void give_up(struct mend *m)
 
 /* --- readers --- */
 
-void mend_suspect(struct store *s, struct consume_queue *q, int64_t entry)
+bool mend_find(struct store *s, struct consume_queue *q, int64_t entry, struct queue_entry e, struct slice *out)
 {
-    if (!was_searched(&s->mend, q, entry)) meet(s, q, entry);
+    if (commit_log_find(&s->log, e.log_offset, e.size, out)) return true;
+    if (!damage_has_record(&s->log.damage, e.log_offset) && !was_searched(&s->mend, q, entry, false)) meet(s, q, entry);
+    return false;
 }
 
 /* Records of this run are served without a look at them, so no older entry may point there. */
@@ -155,7 +167,7 @@ size_t mend_read(struct store *s, struct consume_queue *q, int64_t from, size_t 
         int64_t entry = from + (int64_t)i;
         if (can_be(s, q, entry, out[i])) continue;
         out[i] = (struct queue_entry){0};
-        if (store_doubts_queues(s) || was_searched(&s->mend, q, entry)) continue;
+        if (store_doubts_queues(s) || was_searched(&s->mend, q, entry, true)) continue;
         meet(s, q, entry);
         return 0;
     }

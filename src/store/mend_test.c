@@ -50,6 +50,9 @@ static struct scene *start(enum queue_kind kind)
     store_fixture_open(s->f);
     while (s->entries < ENTRIES) append(s);
     s->other_first = store_fixture_append(s->f, "Other", 0, "body").log_offset;
+    struct message sibling = store_fixture_message("T", 1, "body");
+    sibling.batch_topic = kind == QUEUE_OF_BATCHES;
+    EXPECT_OK(store_fixture_try(s->f, &sibling, &(struct appended){0}));
     for (int i = 0; i < 1300; i++) store_fixture_append(s->f, "Other", 0, "body");
     pass(s->f, 5);
     store_fixture_append(s->f, "Other", 0, "body");
@@ -266,6 +269,32 @@ TEST(mend, a_deleted_topic_is_no_loss)
     }
 }
 
+TEST(mend, a_topic_whose_deletion_was_not_recorded_does_not_come_back)
+{
+    struct scene *s = start(QUEUE_OF_SINGLES);
+    store_delete_topic(s->f->store, SLICE("T"));
+    stop(s, KILL);
+    store_fixture_open(s->f);
+    EXPECT_EQ(store_fixture_max(s->f, "T", 0), 0);
+    end(s);
+}
+
+TEST(mend, a_torn_tail_lets_no_zeros_before_the_checkpoint_end_the_log)
+{
+    struct scene *s = start(QUEUE_OF_SINGLES);
+    int64_t file_bytes = s->f->options.log_file_bytes;
+    for (int i = 0; i < 15; i++) append(s);
+    pass(s->f, 3);
+    int64_t from = s->log_offset[ENTRIES + 1], tail = store_log_max(s->f->store);
+    stop(s, KILL);
+    fill(s, log_path(s, from), from % file_bytes, s->log_offset[ENTRIES + 12] - from, 0);
+    fill(s, log_path(s, tail), tail % file_bytes, 16, 0x11);
+    s->f->options.sync_flush = true;
+    store_fixture_open(s->f);
+    EXPECT_EQ(store_log_max(s->f->store), tail);
+    end(s);
+}
+
 /* Entries 1200 to 1599, where searches begin, are zeros. */
 static struct scene *stopped_with_hole(enum queue_kind kind)
 {
@@ -381,6 +410,34 @@ TEST(mend, a_reader_waits_for_what_cannot_be_opened_read_or_written_now)
         expect_all(s);
         end(s);
     }
+}
+
+TEST(mend, whatever_read_of_a_search_fails_once_costs_no_message)
+{
+    for (uint64_t nth = 1; nth < 16; nth++) {
+        struct scene *s = start(QUEUE_OF_SINGLES);
+        struct store_fetch fetch;
+        fill(s, path_of(s, 1), bytes_of(s, 300), bytes_of(s, 3), 0);
+        read_and_wait(s, 1300, &fetch);
+        sim_fs_fail(s->f->disk, SIM_READ, nth, false, ERR_IO);
+        pass(s->f, 2);
+        sim_fs_heal(s->f->disk);
+        expect_all(s);
+        end(s);
+    }
+}
+
+TEST(mend, what_is_lost_a_second_time_is_mended_a_second_time)
+{
+    struct scene *s = start(QUEUE_OF_SINGLES);
+    struct store_fetch fetch;
+    for (int i = 0; i < 2; i++) {
+        fill(s, path_of(s, 1), PAGE, PAGE, 0);
+        read_and_wait(s, 1300, &fetch);
+        pass(s->f, 2);
+        expect_all(s);
+    }
+    end(s);
 }
 
 TEST(mend, the_topic_may_be_made_again_or_the_store_closed_meanwhile)

@@ -94,13 +94,6 @@ static bool is_hole(struct reading *g, int64_t offset, struct queue_entry e, str
     return consume_queue_get(g->q, offset + 1, &next) && next.log_offset == e.log_offset && next.size == e.size;
 }
 
-static bool find_record(struct reading *g, int64_t number, struct queue_entry e, struct slice *out)
-{
-    if (commit_log_find(&g->s->log, e.log_offset, e.size, out)) return !is_hole(g, e.queue_offset, e, *out);
-    if (!damage_has_record(&g->s->log.damage, e.log_offset)) mend_suspect(g->s, g->q, number);
-    return false;
-}
-
 /* True to go on with the next entry. */
 static bool read_entry(struct reading *g, int64_t number, struct queue_entry e)
 {
@@ -113,7 +106,7 @@ static bool read_entry(struct reading *g, int64_t number, struct queue_entry e)
         g->matched_none = true;
         return true;
     }
-    bool found = find_record(g, number, e, &record);
+    bool found = mend_find(g->s, g->q, number, e, &record) && !is_hole(g, e.queue_offset, e, record);
     if (store_is_cold(g->s)) return false;
     if (!found) {
         g->gone = true;

@@ -37,9 +37,11 @@ struct recovery {
     struct commit_log *log;
     bool abnormal;
     int64_t from;                    /* what begins before it is surely on disk */
-    int64_t end;                     /* of the records; 0 until the scan has found it */
+    int64_t end;                     /* of the records */
+    int64_t reaches;                 /* the log does not end before it, whatever is damaged there */
     int64_t dispatched;              /* end of the last record that has an entry; -1: none has */
     int64_t spoiled;                 /* a queue's end is damaged: records from here on are looked at again; INT64_MAX: none is */
+    int64_t unknown;                 /* what lies before it is looked at for spoiled queues alone */
     int64_t counted_early;           /* messages from `from` on that the checkpoint has counted already */
     int64_t told;                    /* the progress, as far as it was told */
 };
@@ -138,7 +140,7 @@ static bool is_good(const struct recovery *r, int64_t at, enum record_kind kind,
 static int64_t next_in_file(const struct recovery *r, const struct mapped_file *f, int64_t at)
 {
     struct slice rest = mapped_file_from(f, at);
-    size_t reach = at < r->end ? (size_t)(r->end - at) : SEARCH_BYTES, limit = rest.n < reach ? rest.n : reach;
+    size_t reach = (at < r->reaches ? (size_t)(r->reaches - at) : 0) + SEARCH_BYTES, limit = rest.n < reach ? rest.n : reach;
     for (size_t i = 0; (i = record_search(slice_of(rest.p, limit), i + 1, at)) < limit;) {
         struct message m;
         if (is_good(r, at + (int64_t)i, record_read(slice_skip(rest, i), &m), &m)) return at + (int64_t)i;
@@ -151,7 +153,7 @@ static int64_t next_good(const struct recovery *r, const struct mapped_file *f, 
 {
     int64_t next = next_in_file(r, f, at);
     if (next >= 0) return next;
-    if (mapped_file_end(f) < r->end) return mapped_file_end(f);
+    if (mapped_file_end(f) < r->reaches) return mapped_file_end(f);
     const struct mapped_file *following = mapped_files_at(&r->log->files, mapped_file_end(f));
     struct message m;
     return following && first_record(following, &m) && record_body_intact(&m) ? following->start : -1;
@@ -168,7 +170,7 @@ static bool is_zero(const uint8_t *p, int64_t n)
  * size, which is no zero within LENGTH_BYTES. */
 static bool never_synced(const struct recovery *r, const struct mapped_file *f, int64_t at, int64_t next)
 {
-    if (!r->abnormal || !r->s->options.sync_flush || at < r->end) return false;
+    if (!r->abnormal || !r->s->options.sync_flush || at < r->reaches) return false;
     if (record_store_ms(mapped_file_from(mapped_files_at(&r->log->files, next), next).p) < sure_ms(&r->s->checkpoint)) return false;
     int64_t end = (next < mapped_file_end(f) ? next : mapped_file_end(f)) - f->start;
     int64_t first = at - f->start, sector = (first + SECTOR_BYTES - 1) / SECTOR_BYTES * SECTOR_BYTES;
@@ -214,8 +216,9 @@ static int64_t messages_at(const struct mapped_file *f, int64_t at)
 
 static void scan(struct recovery *r)
 {
-    int64_t at = r->from;
+    int64_t at = r->from, resume = r->s->checkpoint.resume_offset;
     const struct mapped_file *f;
+    if (resume > at && mapped_files_at(&r->log->files, resume)) r->reaches = resume;
     while ((f = mapped_files_at(&r->log->files, at))) {
         int64_t next = step(r, f, at);
         if (next < 0) break;
@@ -223,7 +226,7 @@ static void scan(struct recovery *r)
         at = next;
         tell_progress(r, at);
     }
-    r->end = at;
+    r->end = r->reaches = at;
 }
 
 /* --- 3: the log ends there --- */
@@ -426,14 +429,21 @@ static err_t add_entry(struct store *s, struct slice topic, int32_t queue_id, in
     return q->pending.n < PENDING_BYTES ? NULL : consume_queue_write(q);
 }
 
-static err_t add_entries(struct store *s, const struct message *m)
+/* A topic without queues was deleted, though nothing may say so: by the original, or a moment before a kill. */
+static bool is_wanted(const struct recovery *r, struct slice topic, const struct message *m)
+{
+    return m->log_offset >= r->unknown || map_get(&r->s->queues.topics, topic);
+}
+
+static err_t add_entries(const struct recovery *r, const struct message *m)
 {
     if (!redispatch_has_entry(m)) return NULL;
-    err_t e = add_entry(s, m->topic, m->queue_id, m->queue_offset, m);
+    err_t e = is_wanted(r, m->topic, m) ? add_entry(r->s, m->topic, m->queue_id, m->queue_offset, m) : NULL;
     struct slice topic;
     int64_t queue_offset;
     struct lmq_walk light = redispatch_lmq(m);
-    while (!e && redispatch_next_lmq(&light, &topic, &queue_offset)) e = add_entry(s, topic, LMQ_QUEUE_ID, queue_offset, m);
+    while (!e && redispatch_next_lmq(&light, &topic, &queue_offset))
+        if (is_wanted(r, topic, m)) e = add_entry(r->s, topic, LMQ_QUEUE_ID, queue_offset, m);
     return e;
 }
 
@@ -452,7 +462,7 @@ static err_t redispatch(struct recovery *r, int64_t from)
         struct message m;
         enum record_kind kind = record_read(mapped_file_from(f, at), &m);
         bool whole = kind == RECORD_WHOLE && m.log_offset == at;
-        err_t e = is_good(r, at, kind, &m) ? add_entries(r->s, &m) : whole ? add_damaged(r->s, &m) : NULL;
+        err_t e = is_good(r, at, kind, &m) ? add_entries(r, &m) : whole ? add_damaged(r->s, &m) : NULL;
         if (e) return e;
         int64_t next = step(r, f, at);
         at = next < 0 ? r->end : next;
@@ -462,14 +472,18 @@ static err_t redispatch(struct recovery *r, int64_t from)
 }
 
 /* Everything that the queues on disk do not know. */
-static int64_t start_of_redispatch(const struct recovery *r)
+static int64_t start_of_unknown(const struct recovery *r)
 {
-    const struct mapped_file *spoiled = mapped_files_at(&r->log->files, r->spoiled);
-    if (spoiled) return spoiled->start;
-    if (r->spoiled < r->end) return commit_log_first(r->log);
     if (r->dispatched < 0) return commit_log_first(r->log);   /* no queues at all, say their folder was removed */
     if (r->abnormal || r->dispatched >= r->from) return r->from;
     const struct mapped_file *f = mapped_files_at(&r->log->files, r->dispatched);
+    return f ? f->start : commit_log_first(r->log);
+}
+
+static int64_t start_of_redispatch(const struct recovery *r)
+{
+    if (r->spoiled >= r->unknown) return r->unknown;
+    const struct mapped_file *f = mapped_files_at(&r->log->files, r->spoiled);
     return f ? f->start : commit_log_first(r->log);
 }
 
@@ -541,6 +555,7 @@ err_t recovery_run(struct store *s, bool abnormal)
     if (!e) e = check_count(&r);
     if (!e) e = commit_log_start(&s->log, r.end);
     if (!e) e = deleted_topics_fit(&s->deleted_topics, commit_log_first(&s->log), r.end);
+    r.unknown = start_of_unknown(&r);
     if (!e) e = redispatch(&r, start_of_redispatch(&r));
     if (!e) e = queues_each(&s->queues, finish_queue, &r);
     if (!e && abnormal) e = sync_log(&r);

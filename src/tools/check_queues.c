@@ -173,7 +173,7 @@ static void tell_missing(struct check *c)
         if (q->has_folder || !q->records) continue;
         snprintf(file, sizeof file, "%sconsumequeue/%.*s/%d", q->kind == QUEUE_OF_BATCHES ? "batch" : "", SLICE_ARG(topic),
                  (int32_t)get_be32(topic.p + topic.n));
-        report_add(&c->r, NOTE, file, -1, "makes it when its checkpoint has counted it, or no queue is there at all; 'skylark store rebuild' makes it",
+        report_add(&c->r, NOTE, file, -1, "makes it when its checkpoint has counted it and its topic has others, or no queue is there at all; 'skylark store rebuild' makes it",
                    "there is no such queue, and %lld records of it in the log: the topic was deleted, or the folder", (long long)q->records);
     }
 }

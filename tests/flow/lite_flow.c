@@ -537,6 +537,17 @@ TEST(lite, a_lite_topic_that_got_nothing_for_so_long_as_its_topic_says_is_delete
     flow_stop(f);
 }
 
+TEST(lite, a_lite_topic_whose_last_entry_is_damaged_is_not_taken_for_old)
+{
+    struct flow *f = start_with(cleaning);
+    send(f, "a", "x");
+    sim_fs_flip(f->disk, "/store/consumequeue/%LMQ%$P$a/0/00000000000000000000", 0, 0x80);
+    pass_minutes(f, 20);
+    subscribe(f, "COMPLETE_ADD", "c", "a");
+    EXPECT_EQ(pop(f, "c").count, 1);
+    flow_stop(f);
+}
+
 TEST(lite, with_their_topic_lite_topics_are_deleted)
 {
     struct flow *f = start();

@@ -66,7 +66,9 @@ static bool look_at(struct lite_cleaning *c, struct slice queue)
     int32_t minutes = lite_queue_parse(queue, &parent, &name) ? ttl_of(b, parent) : -1;
     if (max <= 0 || minutes <= 0) return true;
     int64_t last_ms = store_time_of(b->store, queue, 0, max - 1);
+    bool unreadable = last_ms < 0 && store_min_offset(b->store, queue, 0) < max;   /* which does not make it old */
     if (store_is_cold(b->store)) return false;
+    if (unreadable) return true;
     int64_t silent_ms = tasks_wall_ms(b->tasks) - last_ms;
     if (silent_ms < b->cfg->broker.lite_min_ttl_ms || silent_ms <= (int64_t)minutes * 60000) return true;
     log_debug("lite.expired queue=\"%.*s\" silent_ms=%lld", SLICE_ARG(queue), (long long)silent_ms);
