@@ -242,7 +242,8 @@ bool store_is_recent(struct store *s, struct slice topic, int32_t queue_id, int6
 {
     struct consume_queue *q = queues_find(&s->queues, topic, queue_id);
     struct queue_entry e;
-    return q && consume_queue_get(q, consume_queue_seek(q, queue_offset), &e) && s->visible - e.log_offset <= s->recent_bytes;
+    if (!q || !consume_queue_get(q, consume_queue_seek(q, queue_offset), &e)) return false;
+    return !queue_entry_is_written(e) || s->visible - e.log_offset <= s->recent_bytes;   /* S20 */
 }
 
 /* --- by time --- */

@@ -1,5 +1,6 @@
 #include "store/state.h"
 
+#include "base/clamped.h"
 #include "base/log.h"
 #include "codec/record.h"
 #include "store/queue_ends.h"
@@ -282,7 +283,7 @@ static err_t load_queue(void *ctx, struct consume_queue *q)
     if (disagrees) consume_queue_cut(q, q->end - 1);
     q->spoiled |= disagrees || consume_queue_is_spoiled(q, r->abnormal ? r->from : r->end, r->end);
     if (q->end > 0 && consume_queue_get(q, q->end - 1, &last) && !queue_entry_is_filler(last)) {
-        int64_t behind = last.log_offset + last.size;
+        int64_t behind = clamped_plus(last.log_offset, last.size);
         if (behind > r->dispatched) r->dispatched = behind;
     }
     if (q->spoiled && last.log_offset < r->spoiled) r->spoiled = last.log_offset;
@@ -373,7 +374,7 @@ static bool fits(struct consume_queue *q, int64_t queue_offset, const struct mes
     int64_t smallest = q->kind == QUEUE_OF_BATCHES ? INNER_SMALLEST : RECORD_SMALLEST;
     consume_queue_last(q, &last);
     if (m->log_offset < last.log_offset) return false;   /* of an earlier topic of that name */
-    if (queue_offset - consume_queue_pending_end(q) <= (m->log_offset - last.log_offset) / smallest) return true;
+    if (queue_offset - consume_queue_pending_end(q) <= clamped_minus(m->log_offset, last.log_offset) / smallest) return true;
     log_error("store.damaged_offset topic=\"%.*s\" queue=%d log_offset=%" PRId64 " states=%" PRId64 " expected=%" PRId64, SLICE_ARG(q->topic->name),
               q->queue_id, m->log_offset, queue_offset, consume_queue_pending_end(q));
     return false;
