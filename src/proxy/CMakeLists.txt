@@ -8,6 +8,7 @@ room(proxy
     consumption.c
     dead_letter.c
     deliver.c
+    early.c
     end_transaction.c
     expression.c
     facts.c

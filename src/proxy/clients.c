@@ -1,3 +1,4 @@
+#include "proxy/early.h"
 #include "proxy/lite_subscription.h"
 
 #include "base/log.h"
@@ -80,6 +81,7 @@ struct client *clients_put(struct clients *all, struct slice id)
         list_init(&c->handles);
         map_put(&all->by_id, id, c);
         proxy_count(all->proxy, METRIC_PROXY_CLIENTS, 1);
+        early_wake(all->proxy, id);
     }
     c->seen_ms = tasks_mono_ms(all->proxy->tasks);
     return c;

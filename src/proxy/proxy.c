@@ -111,7 +111,7 @@ err_t proxy_new(const struct proxy_options *o, struct proxy **out)
     p->tasks = rpc_tasks(o->loop);
     random_init(&p->random, o->seed);
     p->service = (struct grpc_service){"apache.rocketmq.v2.MessagingService", begin, message, half_closed, gone, p};
-    p->polls = MAP_EMPTY;
+    p->polls = p->early = MAP_EMPTY;
     list_init(&p->requests);
     p->out = PB_OUT_EMPTY;
     brokers_init(&p->brokers, p);
@@ -168,7 +168,7 @@ static void end_requests(struct proxy *p)
     brokers_close(&p->brokers);
     while (!list_empty(&p->requests)) {
         struct request *r = LIST_OWNER(list_first(&p->requests), struct request, node);
-        assert(r->gone && "nothing but polls waits for time");
+        assert(r->gone && "nothing but receives waits for time");
         leave_request(r);
     }
 }
@@ -179,7 +179,8 @@ void proxy_free(struct proxy *p)
     p->ending = true;
     timer_stop(p->tasks, &p->scan);
     end_requests(p);
-    assert(!p->polls.count);
+    assert(!p->polls.count && !p->early.count);
+    map_done(&p->early);
     map_done(&p->polls);
     questions_done(&p->questions);
     clients_done(&p->clients);

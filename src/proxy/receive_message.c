@@ -1,5 +1,6 @@
 /* ReceiveMessage: what a consumer asks for, before it is polled for. Facts: docs/protocol/grpc.md 8 */
 #include "proxy/checks.h"
+#include "proxy/early.h"
 #include "proxy/poll.h"
 
 struct receiving {
@@ -16,11 +17,12 @@ static int32_t polling_code(struct request *r)
     return !version.p || slice_compare(version, SLICE("5.0.3")) < 0 ? V2_CODE_BAD_REQUEST : V2_CODE_ILLEGAL_POLLING_TIME;
 }
 
-static bool find_wait(struct request *r, const struct v2_receive_message_request *q, int64_t *out)
+/* Reckoned as of its coming, waited_ms ago. */
+static bool find_wait(struct request *r, const struct v2_receive_message_request *q, int64_t waited_ms, int64_t *out)
 {
     const struct config_proxy *cfg = r->proxy->cfg;
     int64_t deadline = grpc_call_deadline_ms(r->call), wait;
-    int64_t left = deadline == INT64_MAX ? INT64_MAX : deadline - tasks_mono_ms(r->proxy->tasks);
+    int64_t left = deadline == INT64_MAX ? INT64_MAX : deadline - tasks_mono_ms(r->proxy->tasks) + waited_ms;
     if (!duration_ms(q->long_polling_timeout, &wait)) {
         request_refuse(r, V2_CODE_INTERNAL_SERVER_ERROR, "long_polling_timeout is no duration");
         return false;
@@ -28,7 +30,8 @@ static bool find_wait(struct request *r, const struct v2_receive_message_request
     if (!q->long_polling_timeout) wait = left == INT64_MAX ? cfg->long_poll_max_ms : left - r->client->request_timeout_ms / 2;
     if (wait < cfg->long_poll_min_ms) wait = cfg->long_poll_min_ms;
     if (wait > cfg->long_poll_max_ms) wait = cfg->long_poll_max_ms;
-    *out = wait < left ? wait : left;
+    *out = (wait < left ? wait : left) - waited_ms;
+    if (*out < 0) *out = 0;
     if (wait <= left || left >= cfg->long_poll_min_ms) return true;
     request_refuse(r, polling_code(r), "The deadline time remaining is not enough for polling, please check network condition");
     return false;
@@ -71,7 +74,7 @@ static bool lite_may_receive(struct request *r)
     return false;
 }
 
-void serve_receive_message(struct request *r)
+static void with_client(struct request *r, int64_t waited_ms)
 {
     const struct v2_receive_message_request *q = r->in;
     const struct v2_message_queue *queue = q->message_queue;
@@ -80,7 +83,7 @@ void serve_receive_message(struct request *r)
         request_refuse(r, V2_CODE_INTERNAL_SERVER_ERROR, "the client has not told its settings, or was silent for too long");
         return;
     }
-    if (!find_wait(r, q, &v->question.wait_ms)) return;
+    if (!find_wait(r, q, waited_ms, &v->question.wait_ms)) return;
     if (!check_topic(r, queue ? queue->topic : NULL) || !check_group(r, q->group)) return;
     if (!find_invisible(r, q, v) || !expression_read(r, q->filter_expression, &v->question.filter)) return;
     if (q->batch_size < 0) {
@@ -100,3 +103,5 @@ void serve_receive_message(struct request *r)
     r->state = v;
     request_want(r, WANT_ROUTE | WANT_GROUP, v->question.topic, v->question.group, with_facts);
 }
+
+void serve_receive_message(struct request *r) { early_wait(r, with_client); }

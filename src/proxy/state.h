@@ -48,6 +48,7 @@ struct proxy {
     struct questions questions;    /* of tools, to consumers */
     struct list requests;          /* under way */
     struct map polls;              /* -> struct watch: what receives wait for (poll.c) */
+    struct map early;              /* client id -> struct list of requests that wait for its settings (early.c) */
     size_t poll_count;             /* of receives under way */
     struct timer scan;             /* of clients, handles, transactions, brokers */
     uint64_t scans;

@@ -197,6 +197,51 @@ TEST(grpc_heartbeat, a_consumer_that_a_new_proxy_does_not_know_receives_after_it
     grpc_world_stop(w);
 }
 
+static struct grpc_client_call *receive_early(struct grpc_world *w, const char *client_id, const char *timeout)
+{
+    struct v2_receive_message_request q = world_receive_request(w, "g", "Orders");
+    struct grpc_client_call *k = world_begin(w, client_id, "ReceiveMessage", timeout, &v2_receive_message_request_pb, &q);
+    sim_run_for(w->sim, 100);
+    return k;
+}
+
+TEST(grpc_settings, a_receive_that_overtakes_them_is_served_when_they_come)
+{
+    struct grpc_world *w = grpc_world_simple();
+    world_topic(w, "Orders", 4, "");
+    struct grpc_client_call *given_up = receive_early(w, "c", "30S"), *k = receive_early(w, "c", "30S"), *other = receive_early(w, "d", "30S");
+    grpc_client_cancel(given_up);
+    EXPECT_EQ(world_send(w, world_message(w, "Orders", "x"))->status->code, V2_CODE_OK);
+    world_consumer(w, "c", "g", "Orders");
+    EXPECT_EQ(world_received(w, k, 500).count, 1);
+    EXPECT_EQ(world_received(w, other, 3000).code, V2_CODE_INTERNAL_SERVER_ERROR);
+    grpc_world_stop(w);
+}
+
+TEST(grpc_settings, a_receive_that_waits_for_them_keeps_its_deadline)
+{
+    struct grpc_world *w = grpc_world_simple();
+    world_topic(w, "Orders", 4, "");
+    EXPECT_EQ(world_received(w, receive_early(w, "c", "1S"), WORLD_WAIT_MS).code, V2_CODE_INTERNAL_SERVER_ERROR);
+    struct grpc_client_call *k = receive_early(w, "c", "6S");
+    sim_run_for(w->sim, 2000);
+    world_consumer(w, "c", "g", "Orders");
+    EXPECT_EQ(world_received(w, k, WORLD_WAIT_MS).code, V2_CODE_MESSAGE_NOT_FOUND);
+    grpc_world_stop(w);
+}
+
+static void let_leave(void *proxy) { proxy_leave(proxy); }
+
+TEST(grpc_settings, a_receive_that_waits_for_them_does_not_hold_up_a_stop)
+{
+    struct grpc_world *w = grpc_world_simple();
+    struct grpc_client_call *k = receive_early(w, "c", "30S");
+    sim_call(w->proxy_loop, let_leave, w->proxy);
+    EXPECT_EQ(world_received(w, k, 500).code, V2_CODE_INTERNAL_SERVER_ERROR);
+    EXPECT_EQ(world_received(w, receive_early(w, "c", "30S"), 500).code, V2_CODE_INTERNAL_SERVER_ERROR);
+    grpc_world_stop(w);
+}
+
 TEST(grpc_heartbeat, a_silent_client_is_forgotten)
 {
     struct grpc_world *w = grpc_world_simple();
@@ -227,7 +272,7 @@ TEST(grpc_settings, clients_are_asked_to_connect_anew_before_a_stop)
 {
     struct grpc_world *w = grpc_world_simple();
     struct grpc_client_call *k = world_producer(w, "p", "Orders");
-    sim_call(w->proxy_loop, (void (*)(void *))proxy_leave, w->proxy);
+    sim_call(w->proxy_loop, let_leave, w->proxy);
     struct v2_telemetry_command *c = world_command(w, k, 5000);
     EXPECT(c);
     EXPECT_EQ(c->command_case, V2_TELEMETRY_COMMAND_RECONNECT_ENDPOINTS_COMMAND);
