@@ -163,19 +163,21 @@ static err_t check_one_of_batch(const struct send_header *h, const struct topic 
  * their properties differ in the unique key alone, all else that was found in them holds for it too. */
 HOT_PATH static err_t read_batch(struct call *call, const struct send_header *h, const struct topic *topic, struct buf *messages)
 {
-    struct message model;
-    intake_common(call, h, topic, &model);
+    size_t model_at = 0;   /* a place, not a local: that would be put together from registers for each copy, which stalls the processor */
     for (struct slice rest = call->body; rest.n;) {
-        if (messages->n == BATCH_MESSAGES_MAX * sizeof model)
+        size_t at = messages->n;
+        if (at == BATCH_MESSAGES_MAX * sizeof(struct message))
             return err_new(ERR_MESSAGE_ILLEGAL, "a batch of more than %d messages", BATCH_MESSAGES_MAX);
         struct message *m = (struct message *)(void *)buf_take(messages, sizeof *m);
+        const struct message *model = (const struct message *)(const void *)(messages->p + model_at);
         bool broken;
-        *m = model;
+        if (at) *m = *model;
+        else intake_common(call, h, topic, m);
         if (!batch_next(&rest, m, &broken)) return err_new(ERR_MESSAGE_ILLEGAL, "the batch's body ends in the middle of a message");
-        if (m->body.n && properties_differ_only_in(model.properties, m->properties, &m->unique_key)) continue;
+        if (at && m->body.n && properties_differ_only_in(model->properties, m->properties, &m->unique_key)) continue;
         err_t e = check_one_of_batch(h, topic, m);
         if (e) return e;
-        model = *m;
+        model_at = at;
     }
     return messages->n ? NULL : err_new(ERR_MESSAGE_ILLEGAL, "a batch without messages");
 }
