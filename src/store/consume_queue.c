@@ -1,5 +1,6 @@
 #include "store/consume_queue.h"
 
+#include "codec/record.h"
 #include "store/mapped_file.h"
 
 #include <assert.h>
@@ -558,6 +559,21 @@ static void find_end(struct consume_queue *q, const struct buf *starts, size_t c
     find_max(q);
 }
 
+/* Files may be missing between two, but each of their entries had a record. One that was copied in under a wrong name would else move the
+ * queue's offsets, and have all files up to it made. */
+static err_t check_neighbours(struct consume_queue *q, int64_t before, int64_t after, int64_t log_limit)
+{
+    char path[PATH_BYTES];
+    struct queue_entry a, b;
+    int64_t missing = after - before - consume_queue_file_entries(q);
+    if (missing <= 0 || !consume_queue_get(q, before, &a) || !consume_queue_get(q, after, &b)) return NULL;
+    if (!points_below(a, log_limit) || !points_below(b, log_limit) || queue_entry_is_filler(b)) return NULL;
+    if (missing <= (b.log_offset - a.log_offset) / RECORD_SMALLEST) return NULL;
+    entry_path(q, after, path);
+    return err_new(ERR_CORRUPT, "%s cannot follow the file before it: the log has no room for the %" PRId64 " entries between them; move away the one "
+                   "that is not of this queue", path, missing);
+}
+
 err_t consume_queue_load(struct consume_queue *q, int64_t log_limit)
 {
     char folder[PATH_BYTES];
@@ -572,6 +588,7 @@ err_t consume_queue_load(struct consume_queue *q, int64_t log_limit)
         if (remove) count--;
     }
     if (!e && count) find_end(q, &starts, count, used_end, log_limit);
+    for (size_t i = 1; i < count && !e; i++) e = check_neighbours(q, start_at(q, &starts, i - 1), start_at(q, &starts, i), log_limit);
     q->next = consume_queue_max(q);
     buf_done(&starts);
     return e;

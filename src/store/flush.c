@@ -228,7 +228,7 @@ static err_t sync_path(struct fs *fs, const struct path_head *h, const char *pat
     return e;
 }
 
-static err_t write_checkpoint(struct fs *fs, const char *path, const struct checkpoint *c)
+err_t flush_checkpoint(struct fs *fs, const char *path, const struct checkpoint *c)
 {
     uint8_t page[CHECKPOINT_BYTES];
     struct file *f;
@@ -267,7 +267,7 @@ static void sync_queues(struct work *w)
         q->again = true;
         e = sync_paths(q->fs, buf_slice(&q->paths), true);
     }
-    if (!e) e = write_checkpoint(q->fs, q->checkpoint_path, &q->checkpoint);
+    if (!e) e = flush_checkpoint(q->fs, q->checkpoint_path, &q->checkpoint);
     q->e = e;
 }
 

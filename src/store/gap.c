@@ -31,13 +31,8 @@ static err_t open_log(struct search *s, int64_t log_offset)
 static int64_t offset_here(const struct search *s, const struct log_step *step)
 {
     const struct message *m = &step->message;
-    struct slice topic;
-    int64_t offset;
     if ((step->kind != LOG_RECORD && step->kind != LOG_BAD_CHECKSUM) || !redispatch_has_entry(m)) return -1;
-    if (m->queue_id == s->view.queue.queue_id && slice_eq(m->topic, s->view.topic.name)) return m->queue_offset;
-    for (struct lmq_walk light = redispatch_lmq(m); redispatch_next_lmq(&light, &topic, &offset);)
-        if (slice_eq(topic, s->view.topic.name)) return offset;
-    return -1;
+    return redispatch_offset_in(m, s->view.topic.name, s->view.queue.queue_id);
 }
 
 static bool is_sound(struct search *s, int64_t entry, struct queue_entry *e)

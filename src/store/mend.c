@@ -5,7 +5,7 @@
 
 #include <inttypes.h>
 
-enum { PAUSE_MS = 1000 };
+enum { PAUSE_MS = 1000, ENTRIES_OF_TURN = 2048 };
 
 struct searched_gap {
     const struct consume_queue *queue;
@@ -26,47 +26,53 @@ static bool was_searched(const struct mend *m, const struct consume_queue *q, in
 
 /* --- what was found goes into the queue --- */
 
+static const struct queue_entry *found_of(const struct gap *g) { return (const struct queue_entry *)(const void *)g->found.p; }
+static size_t found_count(const struct gap *g) { return g->found.n / sizeof(struct queue_entry); }
+
 /* Each where its offset says. */
-static err_t put_singles(struct consume_queue *q, const struct gap *g, const struct queue_entry *found, size_t count)
+static err_t put_singles(struct consume_queue *q, const struct gap *g, size_t first, size_t end)
 {
+    const struct queue_entry *found = found_of(g);
     err_t e = NULL;
-    for (size_t i = 0, n = 1; i < count && !e; i += n, n = 1) {
+    for (size_t i = first, n = 1; i < end && !e; i += n, n = 1) {
         int64_t at = found[i].queue_offset;
         if (at < g->from || at >= g->to) continue;
-        while (i + n < count && found[i + n].queue_offset == at + (int64_t)n && found[i + n].queue_offset < g->to) n++;
+        while (i + n < end && found[i + n].queue_offset == at + (int64_t)n && found[i + n].queue_offset < g->to) n++;
         e = consume_queue_overwrite(q, at, &found[i], n);
     }
     return e;
 }
 
 /* These say their offsets themselves, so they close up to the end of the gap; the first one may be in its place still. */
-static err_t put_batches(struct consume_queue *q, const struct gap *g, const struct queue_entry *found, size_t count)
+static err_t put_batches(struct consume_queue *q, const struct gap *g, size_t first, size_t end)
 {
-    size_t kept = g->begins_sound, room = (size_t)(g->to - g->from), n = count < room ? count : room;
-    if (n <= kept) return NULL;
-    n -= kept;
-    return consume_queue_overwrite(q, g->to - (int64_t)n, found + count - n, n);
+    size_t count = found_count(g), room = (size_t)(g->to - g->from), left_out = (count > room ? count - room : 0) + g->begins_sound;
+    if (first < left_out) first = left_out;
+    return first < end ? consume_queue_overwrite(q, g->to - (int64_t)(count - first), found_of(g) + first, end - first) : NULL;
 }
 
-static err_t put_found(struct consume_queue *q, const struct gap *g)
+/* A lost file has megabytes of entries: other clients get their turns in between. */
+static err_t put_some(struct mend *m)
 {
-    const struct queue_entry *found = (const struct queue_entry *)(const void *)g->found.p;
-    size_t count = g->found.n / sizeof *found;
-    err_t e = consume_queue_make_files(q, g->from, g->to);
-    if (!e) e = (q->kind == QUEUE_OF_BATCHES ? put_batches : put_singles)(q, g, found, count);
-    if (e) return e;
+    size_t first = m->put, left = found_count(&m->gap) - first;
+    m->put += left < ENTRIES_OF_TURN ? left : ENTRIES_OF_TURN;
+    err_t e = first ? NULL : consume_queue_make_files(m->queue, m->gap.from, m->gap.to);
+    return e ? e : (m->queue->kind == QUEUE_OF_BATCHES ? put_batches : put_singles)(m->queue, &m->gap, first, m->put);
+}
+
+static void tell_mended(const struct consume_queue *q, const struct gap *g)
+{
+    size_t count = found_count(g);
     log_warn("store.queue_mended topic=\"%.*s\" queue=%d first=%" PRId64 " end=%" PRId64 " found=%zu text=\"%s\"", SLICE_ARG(q->topic->name),
              q->queue_id, g->from, g->to, count,
              (int64_t)count < g->to - g->from ? "entries whose records the log does not have are passed over" : "its entries are made anew from the log");
-    return NULL;
 }
 
 /* Each entry of the gap was found. */
 static bool is_closed(const struct consume_queue *q, const struct gap *g)
 {
-    const struct queue_entry *found = (const struct queue_entry *)(const void *)g->found.p;
     int64_t next = g->from;
-    for (size_t i = 0; i < g->found.n / sizeof *found; i++) next += q->kind == QUEUE_OF_BATCHES || found[i].queue_offset == next;
+    for (size_t i = 0; i < found_count(g); i++) next += q->kind == QUEUE_OF_BATCHES || found_of(g)[i].queue_offset == next;
     return next >= g->to;
 }
 
@@ -86,34 +92,40 @@ static void complain(struct mend *m, err_t e)
 /* Takes e. False when readers would be back at once, for the same entry. */
 static bool take_result(struct mend *m, err_t e)
 {
-    if (!e) e = put_found(m->queue, &m->gap);
     if (e) {
         complain(m, e);
         return false;
     }
     m->complained = false;
+    tell_mended(m->queue, &m->gap);
     struct searched_gap searched = {m->queue, m->gap.from, m->gap.to, !is_closed(m->queue, &m->gap)};
     if (was_searched(m, m->queue, m->gap.around, searched.in_vain)) return false;
     buf_put(&m->searched, &searched, sizeof searched);
     return true;
 }
 
-/* Thread: worker. */
+/* Thread: worker. Between two parts of what it found the job only lets a turn pass. */
 static void search(struct work *w)
 {
     struct mend *m = LIST_OWNER(w, struct mend, work);
-    m->e = gap_search(&m->gap);
+    if (!m->put) m->e = gap_search(&m->gap);
 }
 
 static void search_ended(struct work *w)
 {
     struct store *s = LIST_OWNER(w, struct store, mend.work);
     struct mend *m = &s->mend;
+    if (m->queue && !m->e) m->e = put_some(m);
+    if (m->queue && !m->e && m->put < found_count(&m->gap)) {
+        tasks_work(s->tasks, w);
+        return;
+    }
     bool go_on = true;
     if (m->queue) go_on = take_result(m, m->e);
     else err_drop(m->e, "nobody needs these entries any more");
     m->queue = NULL;
     m->running = false;
+    m->put = 0;
     buf_done(&m->gap.found);
     if (s->closed) store_job_ended(s);
     else if (go_on) let_readers_go(s);

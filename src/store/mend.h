@@ -14,6 +14,7 @@ struct mend {
     struct timer pause;              /* after a try that failed */
     struct consume_queue *queue;     /* whose gap it is; NULL: it was deleted meanwhile */
     struct gap gap;
+    size_t put;                      /* of the entries that were found, so many are in the queue */
     struct buf searched;             /* struct searched_gap */
     err_t e;
     bool running;

@@ -457,3 +457,79 @@ TEST(mend, the_topic_may_be_made_again_or_the_store_closed_meanwhile)
         expect_whole_and_end(s);
     }
 }
+
+TEST(mend, a_long_gap_is_written_over_several_turns_and_a_stop_may_come_between_them)
+{
+    for (int i = 0; i < QUEUE_KINDS * 3; i++) {
+        struct scene *s = start((enum queue_kind)(i % 2));
+        struct store_fetch fetch;
+        fill(s, path_of(s, 0), bytes_of(s, 10), bytes_of(s, FILE_ENTRIES - 10), 0);
+        fill(s, path_of(s, 1), 0, bytes_of(s, FILE_ENTRIES), 0);
+        fill(s, path_of(s, 2), 0, bytes_of(s, 500), 0);
+        read_and_wait(s, offset_of(s, 1300), &fetch);
+        uint64_t writes = sim_fs_calls(s->f->disk, SIM_WRITE);
+        struct work *search = fake_tasks_take_work(&s->f->tasks);
+        search->done(search);
+        EXPECT(fetch.job && sim_fs_calls(s->f->disk, SIM_WRITE) > writes);
+        if (i / 2 == 0) {
+            pass(s->f, 0);
+            expect_all(s);
+            EXPECT_EQ(s->f->fetches, 0);
+        }
+        stop(s, i / 2 == 2 ? KILL : GOOD);
+        expect_whole_and_end(s);
+    }
+}
+
+TEST(mend, a_file_that_was_copied_in_under_a_far_name_is_named_at_the_start)
+{
+    for (int i = 0; i < QUEUE_KINDS * STOPS; i++) {
+        struct scene *s = start((enum queue_kind)(i % 2));
+        struct fs *fs = sim_fs_disk(s->f->disk);
+        struct buf bytes = BUF_EMPTY;
+        struct file *file;
+        stop(s, (enum stop)(i / 2));
+        EXPECT_OK(fs_read_file(fs, path_of(s, 2), 1 << 20, &bytes));
+        EXPECT_OK(fs_open(fs, path_of(s, 2000000), FILE_CREATE, &file));
+        EXPECT_OK(file_write_at(file, 0, bytes.p, bytes.n));
+        file_close(file);
+        buf_done(&bytes);
+        err_t e = store_open(&s->f->options, fs, &s->f->tasks.tasks, &s->f->store);
+        EXPECT(e && strstr(err_text(e), path_of(s, 2000000)));
+        EXPECT_ERR(e, ERR_CORRUPT);
+        EXPECT_OK(fs_remove(fs, path_of(s, 2000000)));
+        expect_whole_and_end(s);
+    }
+}
+
+struct reader {
+    struct store_fetch fetch;
+    struct store *store;
+    const char *topic;
+    size_t got;
+};
+
+static void ask_until_answered(struct store_fetch *f)
+{
+    struct reader *r = LIST_OWNER(f, struct reader, fetch);
+    f->done = ask_until_answered;
+    r->got = store_entries(r->store, slice_text(r->topic), 0, 1100, 1, &(struct store_entry){0});
+    if (store_is_cold(r->store)) store_fetch(r->store, f);
+}
+
+TEST(mend, a_gap_that_cannot_be_mended_does_not_keep_another_one_waiting)
+{
+    struct scene *s = start(QUEUE_OF_SINGLES);
+    struct reader stuck = {.store = s->f->store, .topic = "T"}, other = {.store = s->f->store, .topic = "Other"};
+    EXPECT_OK(fs_remove(sim_fs_disk(s->f->disk), path_of(s, 1)));
+    EXPECT_OK(fs_make_folder(sim_fs_disk(s->f->disk), path_of(s, 1)));
+    fill(s, "/store/consumequeue/Other/0/00000000000000020000", 0, PAGE, 0);
+    ask_until_answered(&stuck.fetch);
+    ask_until_answered(&other.fetch);
+    EXPECT(other.fetch.job);
+    pass(s->f, 5);
+    EXPECT_EQ(other.got, 1);
+    EXPECT(stuck.fetch.job);
+    store_fetch_cancel(&stuck.fetch);
+    end(s);
+}

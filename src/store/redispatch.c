@@ -68,3 +68,13 @@ bool redispatch_next_lmq(struct lmq_walk *w, struct slice *topic, int64_t *queue
     }
     return false;
 }
+
+int64_t redispatch_offset_in(const struct message *m, struct slice topic, int32_t queue_id)
+{
+    struct slice name;
+    int64_t offset;
+    if (m->queue_id == queue_id && slice_eq(m->topic, topic)) return m->queue_offset;
+    for (struct lmq_walk light = redispatch_lmq(m); queue_id == LMQ_QUEUE_ID && redispatch_next_lmq(&light, &name, &offset);)
+        if (slice_eq(name, topic)) return offset;
+    return -1;
+}

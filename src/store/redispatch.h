@@ -28,5 +28,7 @@ bool redispatch_has_lmq(const struct message *m);
 /* Each light queue of a stored message, from `w` = redispatch_lmq(m) on; false when there is none left. */
 struct lmq_walk redispatch_lmq(const struct message *m);
 bool redispatch_next_lmq(struct lmq_walk *w, struct slice *topic, int64_t *queue_offset);
+/* The offset that a record states in a queue, its own or a light one; -1: it is not of that queue. */
+int64_t redispatch_offset_in(const struct message *m, struct slice topic, int32_t queue_id);
 
 #endif

@@ -217,6 +217,8 @@ void flush_log(struct store *s);
 void flush_arm(struct store *s);
 /* Everything, at once. Blocks. */
 err_t flush_all(struct store *s) MUST_CHECK;
+/* Writes and syncs that file. Thread: any that may block. */
+err_t flush_checkpoint(struct fs *fs, const char *path, const struct checkpoint *c) MUST_CHECK;
 bool flush_is_idle(const struct store *s);
 void flush_done(struct store *s);
 

@@ -25,18 +25,6 @@ static int64_t position(const struct queue_check *qc, int64_t number)
 
 #define BAD(qc, number, broker, ...) report_add(&(qc)->c->r, DAMAGE, (qc)->file, position(qc, number), broker, __VA_ARGS__)
 
-/* The offset that a record has in this queue, its own or as one of further queues (LMQ); -1: it does not belong here. */
-static int64_t offset_here(const struct view_queue *q, const struct message *m)
-{
-    struct slice topic;
-    int64_t offset;
-    if (slice_eq(m->topic, slice_text(q->topic)) && m->queue_id == q->id) return m->queue_offset;
-    struct lmq_walk light = redispatch_lmq(m);
-    while (redispatch_next_lmq(&light, &topic, &offset))
-        if (q->id == LMQ_QUEUE_ID && slice_eq(topic, slice_text(q->topic))) return offset;
-    return -1;
-}
-
 /* Of delayed messages the entry tells when they are due, and how long the levels are is configured. */
 static bool tag_agrees(const struct message *m, int64_t tag_hash)
 {
@@ -48,7 +36,7 @@ static bool tag_agrees(const struct message *m, int64_t tag_hash)
 static void check_record(struct queue_check *qc, const struct view_entry *e, const struct log_step *step)
 {
     const struct message *m = &step->message;
-    int64_t here = offset_here(qc->q, m), tag_hash;
+    int64_t here = redispatch_offset_in(m, slice_text(qc->q->topic), qc->q->id), tag_hash;
     if (here >= 0 && redispatch_kind(m) == QUEUE_OF_BATCHES && qc->q->kind == QUEUE_OF_SINGLES) {
         BAD(qc, e->number, "serves that record for it", "entry %lld points to %lld, a batch in one record", (long long)e->number, (long long)step->at);
     } else if (here < 0) {

@@ -163,16 +163,8 @@ static err_t copy_deleted_topics(struct rebuild *r)
 static err_t write_checkpoint(struct rebuild *r, const struct checkpoint *c)
 {
     char path[PATH_BYTES];
-    uint8_t page[CHECKPOINT_BYTES];
-    struct file *f;
     snprintf(path, sizeof path, "%.*s/checkpoint", PATH_BYTES - 16, r->fresh);
-    checkpoint_encode(c, page);
-    err_t e = fs_open(r->v.fs, path, FILE_CREATE, &f);
-    if (e) return e;
-    e = file_write_at(f, 0, page, sizeof page);
-    if (!e) e = file_sync(f);
-    file_close(f);
-    return e;
+    return flush_checkpoint(r->v.fs, path, c);
 }
 
 /* What it says of the log: no damage before that is taken for the log's end. */
