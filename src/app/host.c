@@ -146,6 +146,7 @@ static err_t start_broker(struct host *h)
         o.advertised = network_local_address(shared ? shared : o.listen.port);
     }
     if (!e) e = real_loop_new(&h->broker_loop);
+    if (!e) real_loop_spin(h->broker_loop, c->broker.spin_us);
     o.loop = h->broker_loop;
     o.inspect = inspect_host;
     o.inspect_ctx = &h->inspector;

@@ -3,6 +3,7 @@
 #define SKYLARK_NET_UV_INTERNAL_H
 
 #include "net/loop.h"
+#include "net/spin.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -28,6 +29,7 @@ struct uv_loop {
     uint64_t timer_sequence;
     bool arm_later;               /* timers have fired: the next one is armed before the loop polls */
     int64_t wall_ms;              /* 0: not asked yet in this turn */
+    struct spin spin;
     char *read_buffer;            /* shared by all streams: bytes are used before the callback returns */
 };
 

@@ -3,6 +3,7 @@
 #include "os/threads.h"
 
 #include <assert.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <time.h>
@@ -32,7 +33,7 @@ static int64_t loop_wall_ms(struct tasks *t)
 
 static int64_t loop_mono_ms(struct tasks *t) { return (int64_t)uv_now(&of_tasks(t)->uv); }
 
-static int64_t loop_idle_us(struct tasks *t) { return (int64_t)(uv_metrics_idle_time(&of_tasks(t)->uv) / 1000); }
+static int64_t loop_idle_us(struct tasks *t) { return (int64_t)((uv_metrics_idle_time(&of_tasks(t)->uv) + of_tasks(t)->spin.spent_ns) / 1000); }
 
 static void loop_refresh(struct tasks *t)
 {
@@ -212,13 +213,27 @@ static void end_turn(struct uv_loop *l)
     l->wall_ms = 0;
 }
 
+/* The event stays where it is, for libuv. */
+static bool has_event(struct uv_loop *l) { return poll(&(struct pollfd){.fd = uv_backend_fd(&l->uv), .events = POLLIN}, 1, 0) != 0; }
+
+static void look_before_sleep(struct uv_loop *l)
+{
+    struct spin *s = &l->spin;
+    if (!s->limit_ns || !uv_backend_timeout(&l->uv) || !spin_is_due(s, uv_hrtime()) || has_event(l)) return;
+    uint64_t ns = 0;
+    for (bool found = false; !found && ns < s->limit_ns; ns = uv_hrtime() - s->asked_ns) found = has_event(l);
+    spin_ended(s, ns);
+}
+
 static void on_prepare(uv_prepare_t *handle)
 {
     struct uv_loop *l = handle->data;
     end_turn(l);
-    if (!l->arm_later) return;
-    l->arm_later = false;
-    arm(l);
+    if (l->arm_later) {
+        l->arm_later = false;
+        arm(l);
+    }
+    look_before_sleep(l);
 }
 
 static void on_check(uv_check_t *handle) { end_turn(handle->data); }
@@ -296,6 +311,8 @@ void real_loop_run(struct loop *loop)
     running = NULL;
     atomic_store(&l->stopping, false);
 }
+
+void real_loop_spin(struct loop *loop, int32_t us) { uv_of(loop)->spin.limit_ns = (uint64_t)us * 1000; }
 
 void real_loop_adopt(struct loop *loop) { uv_of(loop)->thread = pthread_self(); }
 

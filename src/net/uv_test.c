@@ -444,18 +444,22 @@ static void *post_all(void *ctx)
     return NULL;
 }
 
-TEST(uv, mail_of_another_thread_comes_once_and_in_order)
+static void expect_all_mail(int32_t spin_us)
 {
     struct loop *loop;
     pthread_t thread;
     delivered = 0;
     EXPECT_OK(real_loop_new(&loop));
+    real_loop_spin(loop, spin_us);
     EXPECT_EQ(pthread_create(&thread, NULL, post_all, loop), 0);
     real_loop_run(loop);
     pthread_join(thread, NULL);
     EXPECT_EQ(delivered, LETTERS);
     real_loop_free(loop);
 }
+
+TEST(uv, mail_of_another_thread_comes_once_and_in_order) { expect_all_mail(0); }
+TEST(uv, so_it_does_to_a_loop_that_stays_awake) { expect_all_mail(1000); }
 
 static int posted, handed_on;
 
