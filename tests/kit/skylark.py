@@ -23,15 +23,31 @@ def is_free(port):
     return True
 
 
+LOWEST = 11000   # above the default ports, which some tests need
+BLOCK = 8        # ports are claimed in blocks of so many
+claims = []      # sockets whose names say which blocks are this program's; they go with it
+
+
+def claim(block):
+    """False when a test has it already. That nobody listens says little: a server may be starting, or between a kill and its next start."""
+    mark = socket.socket(socket.AF_UNIX)
+    try:
+        mark.bind(f"\0skylark-test-ports-{block}")
+    except OSError:
+        mark.close()
+        return False
+    claims.append(mark)
+    return True
+
+
 def free_ports(count, together=1):
-    """Ports of which each begins a run of `together` free ones. They lie below those that the kernel gives to outgoing connections,
-    so that none of ours takes one before the server does."""
-    highest = int(pathlib.Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0]) - 8
+    """Ports of which each begins a run of `together` free ones, and which no other test gets. They lie below those that the kernel gives
+    to outgoing connections, so that none of ours takes one before the server does."""
+    highest = int(pathlib.Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split()[0]) - BLOCK
     found = []
     while len(found) < count:
-        port = random.SystemRandom().randrange(10240, highest)
-        near = any(abs(port - other) < 8 for other in found)
-        if not near and all(is_free(port + i) for i in range(together)):
+        port = random.SystemRandom().randrange(LOWEST, highest, BLOCK)
+        if all(is_free(port + i) for i in range(together)) and claim(port):
             found.append(port)
     return found
 

@@ -49,6 +49,7 @@ public class Member {
         for (String group : Arrays.copyOfRange(args, 2, args.length)) {
             var consumer = new DefaultMQPushConsumer(group);
             consumer.setNamesrvAddr(args[0]);
+            consumer.setMqClientApiTimeout(60000);   // a start fails for good when its first route is late
             consumer.setInstanceName(args[1]);
             consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
             consumer.setAllocateMessageQueueStrategy(new Printing());

@@ -57,6 +57,7 @@ public final class StaticClient {
 
     private static DefaultMQPushConsumer consume(String group, Set<String> got) throws Exception {
         DefaultMQPushConsumer c = new DefaultMQPushConsumer(group);
+        c.setMqClientApiTimeout(60000);   // a start fails for good when its first route is late
         c.setPollNameServerInterval(100);
         c.setHeartbeatBrokerInterval(300);
         c.setPullTimeDelayMillsWhenException(100);

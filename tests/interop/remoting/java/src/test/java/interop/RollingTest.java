@@ -52,6 +52,7 @@ class RollingTest extends Suite {
         String names = System.getenv("NAMESRV_ADDR");
         DefaultMQPushConsumer consumer = new DefaultMQPushConsumer("rolling_push");
         consumer.setNamesrvAddr(names);
+        consumer.setMqClientApiTimeout(FIRST_ROUTE_MS);
         consumer.subscribe("Rolling", "*");
         consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
             for (MessageExt m : messages) {
