@@ -32,6 +32,7 @@ public final class Runner {
     public static void main(String[] args) throws Exception {
         PrintStream out = new PrintStream(new FileOutputStream(FileDescriptor.out), true, StandardCharsets.UTF_8);
         System.setProperty("rocketmq.namesrv.addr", args[0]);
+        System.setProperty("com.rocketmq.remoting.client.connect.timeout", "15000");
         System.setOut(new PrintStream(new Captured(), true, StandardCharsets.UTF_8));
         MQAdminStartup.initCommand();
         java.lang.reflect.Field f = MQAdminStartup.class.getDeclaredField("SUB_COMMANDS");

@@ -23,6 +23,7 @@ public final class StaticClient {
             Runtime.getRuntime().halt(1);
         });
         System.setProperty("rocketmq.namesrv.addr", args[0]);
+        System.setProperty("com.rocketmq.remoting.client.connect.timeout", "15000");
         DefaultMQProducer producer = new DefaultMQProducer("static");
         producer.setPollNameServerInterval(100);
         producer.setSendMsgTimeout(60000);
