@@ -35,6 +35,7 @@ func TestMixed(t *testing.T) {
 		return consumer.ConsumeSuccess, log.Flush()
 	}))
 	check(t, c.Start())
+	check(t, os.WriteFile(filepath.Join(folder, "go.started"), nil, 0o644))
 	for {
 		if _, err := os.Stat(filepath.Join(folder, "end")); err == nil {
 			return

@@ -256,6 +256,7 @@ class MixedTest extends Suite {
         consumeInOrder("mixed_orderly", order);
         consume("mixed_later", delay, 0);
         consume("mixed_tx", tx, 0);
+        event("started");
         Thread[] senders = {go(() -> sendNormal(normal)), go(() -> sendInOrder(order, 4)), go(() -> sendDelayed(delay)), go(() -> sendTransactions(tx))};
         Thread.sleep((long) (Double.parseDouble(System.getenv("MIXED_SECONDS")) * 1000));
         over = true;
