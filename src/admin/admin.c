@@ -11,7 +11,7 @@ enum { RPC_GRACE_MS = 1000 };   /* our deadline comes first, and tells in its ow
 /* A server that was asked. */
 struct contact {
     struct list_node node;
-    struct slice address;
+    char *address;
     struct rpc_peer *peer;
 };
 
@@ -26,13 +26,20 @@ struct asking {
     void *ctx;
 };
 
+/* Memory that stays until the admin is freed. */
+struct kept {
+    struct kept *before;
+    struct arena arena, jobs;
+};
+
 struct admin {
     struct admin_options options;
     struct arena arena;         /* answers */
     struct arena jobs;
+    struct kept *kept;
     struct list contacts;
     struct list asking;
-    struct timer deadline;
+    struct timer deadline, pause;
     bool expired;
     admin_done *done;
     void *ctx;
@@ -41,6 +48,29 @@ struct admin {
 struct arena *admin_arena(struct admin *a) { return &a->arena; }
 void *admin_take(struct admin *a, size_t n) { return arena_take(&a->jobs, n); }
 const struct admin_options *admin_options(const struct admin *a) { return &a->options; }
+
+bool admin_is_late(const struct admin *a) { return a->expired; }
+
+static void begin_arenas(struct admin *a)
+{
+    a->arena = ARENA_EMPTY;
+    a->jobs = (struct arena){.limit = SIZE_MAX};
+}
+
+void admin_keep(struct admin *a)
+{
+    struct kept *k = must_zero(sizeof *k);
+    *k = (struct kept){a->kept, a->arena, a->jobs};
+    a->kept = k;
+    begin_arenas(a);
+}
+
+void admin_forget(struct admin *a)
+{
+    arena_done(&a->arena);
+    arena_done(&a->jobs);
+    begin_arenas(a);
+}
 
 bool admin_is_silence(err_t e)
 {
@@ -71,8 +101,7 @@ struct admin *admin_new(const struct admin_options *o)
 {
     struct admin *a = must_zero(sizeof *a);
     a->options = *o;
-    a->arena = ARENA_EMPTY;
-    a->jobs.limit = SIZE_MAX;
+    begin_arenas(a);
     list_init(&a->contacts);
     list_init(&a->asking);
     timer_init(&a->deadline, on_deadline, a);
@@ -83,15 +112,22 @@ void admin_free(struct admin *a)
 {
     if (!a) return;
     timer_stop(rpc_tasks(a->options.loop), &a->deadline);
+    timer_stop(rpc_tasks(a->options.loop), &a->pause);
     while (!list_empty(&a->asking)) list_remove(list_first(&a->asking));
     while (!list_empty(&a->contacts)) {
         struct contact *c = LIST_OWNER(list_first(&a->contacts), struct contact, node);
         list_remove(&c->node);
         rpc_peer_free(c->peer);
+        free(c->address);
         free(c);
     }
-    arena_done(&a->arena);
-    arena_done(&a->jobs);
+    admin_forget(a);
+    for (struct kept *k = a->kept, *before; k; k = before) {
+        before = k->before;
+        arena_done(&k->arena);
+        arena_done(&k->jobs);
+        free(k);
+    }
     free(a);
 }
 
@@ -110,16 +146,22 @@ void admin_end(struct admin *a, err_t e)
     a->done(a->ctx, e);
 }
 
+void admin_pause(struct admin *a, int64_t ms, void (*then)(void *ctx), void *ctx)
+{
+    timer_init(&a->pause, then, ctx);
+    timer_start(rpc_tasks(a->options.loop), &a->pause, ms);
+}
+
 /* --- asking --- */
 
 static struct rpc_peer *contact(struct admin *a, struct slice address)
 {
     LIST_EACH(&a->contacts, node) {
         struct contact *c = LIST_OWNER(node, struct contact, node);
-        if (slice_eq(c->address, address)) return c->peer;
+        if (slice_eq(slice_text(c->address), address)) return c->peer;
     }
     struct contact *c = must_zero(sizeof *c);
-    c->address = arena_copy(&a->jobs, address);
+    c->address = must_dup(address);
     c->peer = rpc_peer_new(a->options.loop, address, NULL, NULL);
     list_add(&a->contacts, &c->node);
     return c->peer;

@@ -205,6 +205,7 @@ static err_t ask_consent(const struct invocation *in)
     struct buf question = BUF_EMPTY;
     err_t e = NULL;
     if (!in->command->asks || in->common[COMMON_YES].p || command_is_mqadmin(in->command)) return NULL;
+    if (in->command->is_harmless && in->command->is_harmless(&in->params)) return NULL;
     buf_printf(&question, "%s", in->command->asks);
     for (const struct param *p = in->command->params; p && p->name; p++)
         if (p->kind == PARAM_WORD) buf_printf(&question, " %.*s", SLICE_ARG(in->params.given[p - in->command->params]));

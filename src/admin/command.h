@@ -63,6 +63,7 @@ struct command {
     const char *help;                             /* what it does, with an example; NULL: the summary says it */
     const struct command_hint *hints;             /* NULL: none of its own */
     const char *asks;                             /* what it destroys: is asked before, "deletes the topic"; NULL: nothing */
+    bool (*is_harmless)(const struct params *p);  /* with these nothing is asked; NULL: with none */
     int64_t timeout_ms;                           /* without --timeout; 0: 3 s. Of each round */
     int32_t interval_s;                           /* of one with the params "interval" and "rounds": without --interval; 0: one round */
     /* An operation in phases (job.h), whose outcome is printed. Or NULL, then: */

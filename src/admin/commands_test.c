@@ -61,9 +61,9 @@ static const struct row rows[] = {
     {"group describe G", BROKER, REQUEST_GET_CONSUME_STATS, "consumerGroup", "G", "retryMaxTimes                   3"},
     {"group create G --retryMaxTimes 5", BROKER, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL, "the group is there"},
     {"group delete G --yes", BROKER, REQUEST_DELETE_SUBSCRIPTIONGROUP, "cleanOffset", "true", "the group is gone"},
-    {"group reset-offset G T --to beginning --dry-run", BROKER, REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, "dryRun", "true", "nothing was changed"},
-    {"group reset-offset G T --queue 0 --offset 7", BROKER, REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, "offset", "7", "a           0        7"},
-    {"group clone G N T", BROKER, REQUEST_UPDATE_CONSUMER_OFFSET, "consumerGroup", "N", "T      a           0        4"},
+    {"group reset-offset G T --to beginning --dry-run", BROKER, REQUEST_SEARCH_OFFSET_BY_TIMESTAMP, "timestamp", "0", "nothing was changed"},
+    {"group reset-offset G T --queue 0 --offset 7 --yes", BROKER, REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, "offset", "7", "a           0        7"},
+    {"group clone G N T --yes", BROKER, REQUEST_UPDATE_CONSUMER_OFFSET, "consumerGroup", "N", "T      a           0        4"},
     {"updateSubGroup -c C -g G -s false -r 2 --attributes +k=v,-x", BROKER, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL, "the group is there"},
     {"updateSubGroupList -c C -f groups.json", BROKER, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST, NULL, NULL, "the groups are there"},
     {"deleteSubGroup -c C -g G -r true", BROKER, REQUEST_DELETE_TOPIC_IN_BROKER, "topic", "%DLQ%G", "the group is gone"},
@@ -106,7 +106,7 @@ static const struct row rows[] = {
     {"printMsg -t T -b -2h -d false", BROKER, REQUEST_SEARCH_OFFSET_BY_TIMESTAMP, "queueId", "0", "more  false"},
     {"printMsgByQueue -t T -a a -i 0 -f true", BROKER, REQUEST_PULL_MESSAGE, "queueId", "0", "red  1"},
     {"consumeMessage -t T -b a -i 0 -o 9 -c 1", BROKER, REQUEST_PULL_MESSAGE, "queueOffset", "9", "hello"},
-    {"message tail T --timeout 1000 --limit 1", BROKER, REQUEST_PULL_MESSAGE, "sysFlag", "6", "hello"},
+    {"printMsg -t %LMQ%light -l T", NAMES, REQUEST_GET_ROUTEINFO_BY_TOPIC, "topic", "T", "hello"},
     {"sendMessage -t T -p hello -k k1 -b a -i 2", BROKER, REQUEST_SEND_MESSAGE_V2, "e", "2", "SEND_OK"},
     {"checkMsgSendRT -t T -a 2 -s 10", BROKER, REQUEST_SEND_MESSAGE_V2, "e", "1", "avgRT"},
     {"sendMsgStatus -b a -c 2", BROKER, REQUEST_SEND_MESSAGE_V2, "b", "a", "SEND_OK"},
@@ -248,7 +248,7 @@ static bool has_row(const char *name)
 static bool is_tested_elsewhere(const char *name)
 {
     static const char *const others[] = {"why queue", "why group", "why message", "why send", "transaction list", "transaction resume", "getBrokerEpoch", "decodeMessageId", "dlq show",
-                                         "dlq resend", "updateStaticTopic", "remappingStaticTopic"};
+                                         "dlq resend", "message tail", "updateStaticTopic", "remappingStaticTopic"};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (!strcmp(others[i], name)) return true;
     return false;
@@ -358,9 +358,17 @@ TEST(commands, members_that_disagree_are_named_and_the_status_says_so)
     cluster_stop(c);
 }
 
+static struct cluster *broker_of(const struct line *lines)
+{
+    cluster_stop(world_start());   /* makes the records */
+    struct cluster *c = cluster_start();
+    cluster_serve(c, 0, (struct line[]){{REQUEST_GET_ROUTEINFO_BY_TOPIC, 0, world_route}, {0}});
+    cluster_serve(c, 1, lines);
+    return c;
+}
+
 TEST(commands, dead_letters_are_shown_and_sent_again)
 {
-    struct cluster *c = world_start();
     struct line_run s;
     struct line lines[LINES_MAX];
     size_t n = 0;
@@ -368,10 +376,7 @@ TEST(commands, dead_letters_are_shown_and_sent_again)
         lines[n] = world_broker[n];
         if (lines[n].request == REQUEST_PULL_MESSAGE) lines[n].bytes = &world_letter;
     } while (lines[n++].request);
-    cluster_stop(c);
-    c = cluster_start();
-    cluster_serve(c, 0, (struct line[]){{REQUEST_GET_ROUTEINFO_BY_TOPIC, 0, world_route}, {0}});
-    cluster_serve(c, 1, lines);
+    struct cluster *c = broker_of(lines);
     line_run(&s, c, "dlq show G");
     EXPECT_EQ(s.status, ADMIN_FINE);
     EXPECT(strstr(s.out_text, "KEY2   T            ORIGIN"));
@@ -392,12 +397,8 @@ TEST(commands, dead_letters_are_shown_and_sent_again)
 
 static struct cluster *moving_broker(const struct pull_reply_header *first, const struct pull_reply_header *second)
 {
-    cluster_stop(world_start());   /* makes the record */
-    struct cluster *c = cluster_start();
-    cluster_serve(c, 0, (struct line[]){{REQUEST_GET_ROUTEINFO_BY_TOPIC, 0, world_route}, {0}});
-    cluster_serve(c, 1, (struct line[]){{REQUEST_GET_TOPIC_STATS_INFO, 0, status_from_0}, {REQUEST_PULL_MESSAGE, RESPONSE_PULL_OFFSET_MOVED, "", &pull_reply_kind, first},
-                                        {REQUEST_PULL_MESSAGE, second == first ? RESPONSE_PULL_OFFSET_MOVED : 0, "", &pull_reply_kind, second, &world_record}, {0}});
-    return c;
+    return broker_of((struct line[]){{REQUEST_GET_TOPIC_STATS_INFO, 0, status_from_0}, {REQUEST_PULL_MESSAGE, RESPONSE_PULL_OFFSET_MOVED, "", &pull_reply_kind, first},
+                                     {REQUEST_PULL_MESSAGE, second == first ? RESPONSE_PULL_OFFSET_MOVED : 0, "", &pull_reply_kind, second, &world_record}, {0}});
 }
 
 /* Case D11: messages went away after the offsets were asked for. */
@@ -432,6 +433,70 @@ TEST(commands, what_is_destroyed_is_asked_for_first)
     line_run_on_terminal(&s, c, "topic delete T", 80, ADMIN_YES);
     EXPECT_EQ(s.status, ADMIN_FINE);
     EXPECT(cluster_asked(c, BROKER, REQUEST_DELETE_TOPIC_IN_BROKER));
+    line_done(&s);
+    cluster_stop(c);
+}
+
+TEST(commands, what_moves_a_group_or_sends_all_again_is_asked_for_first)
+{
+    static const char *const lines[] = {"group reset-offset G T --to end", "group clone G N T", "dlq resend G --all"};
+    struct cluster *c = world_start();
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) expect_complaint(c, lines[i], ADMIN_USAGE, "with --yes");
+    expect_complaint(c, "group reset-offset G T", ADMIN_USAGE, "it needs --to");
+    EXPECT(!c->servers[NAMES].asked && !c->servers[BROKER].asked);
+    cluster_stop(c);
+}
+
+/* The original knows no dry run, and would reset. */
+TEST(commands, a_dry_run_asks_no_broker_to_reset)
+{
+#define WOULD "this is where the group would go on; nothing was changed\n\nbrokerName  queueId  offset\na           0        "
+    struct cluster *c = world_start();
+    line_expect(c, "group reset-offset G T --to end --dry-run", ADMIN_FINE, WOULD "10\n", "");
+    line_expect(c, "group reset-offset G T --to -2h --dry-run", ADMIN_FINE, WOULD "9\n", "");
+    line_expect(c, "group reset-offset G T --queue 0 --offset 8 --dry-run", ADMIN_FINE, WOULD "8\n", "");
+    expect_complaint(c, "group reset-offset G T --queue 0 --offset 11 --dry-run", ADMIN_FAILED, "has the offsets 8 to 10");
+    EXPECT(!cluster_asked(c, BROKER, REQUEST_INVOKE_BROKER_TO_RESET_OFFSET));
+    cluster_stop(c);
+}
+
+#define TWO_QUEUES(end)                                                                                                     \
+    "{\"offsetTable\":{{\"brokerName\":\"a\",\"queueId\":0,\"topic\":\"T\"}:{\"maxOffset\":" #end ",\"minOffset\":0}," \
+    "{\"brokerName\":\"a\",\"queueId\":1,\"topic\":\"T\"}:{\"maxOffset\":0,\"minOffset\":0}}}"
+
+static const struct pull_reply_header up_to_10 = {.next_begin_offset = 10};
+
+TEST(commands, a_tail_pulls_only_where_something_has_come_and_ends_well_when_its_time_is_up)
+{
+    struct cluster *c = broker_of((struct line[]){{REQUEST_GET_TOPIC_STATS_INFO, 0, TWO_QUEUES(9)}, {REQUEST_GET_TOPIC_STATS_INFO, 0, TWO_QUEUES(9)},
+                                                  {REQUEST_GET_TOPIC_STATS_INFO, 0, TWO_QUEUES(10)},
+                                                  {REQUEST_PULL_MESSAGE, 0, "", &pull_reply_kind, &up_to_10, &world_record},
+                                                  {REQUEST_PULL_MESSAGE, RESPONSE_SYSTEM_ERROR, "one pull is enough"}, {0}});
+    struct line_run s;
+    line_run(&s, c, "message tail T --timeout 2000");
+    EXPECT_EQ(s.status, ADMIN_FINE);
+    EXPECT(strstr(s.out_text, "hello") && !s.err_bytes);
+    EXPECT_TEXT(frame_get(cluster_asked(c, BROKER, REQUEST_PULL_MESSAGE), SLICE("queueOffset")), "9");
+    line_done(&s);
+    cluster_stop(c);
+}
+
+TEST(commands, a_tail_says_that_it_has_lost_its_broker)
+{
+    struct cluster *c = broker_of((struct line[]){{REQUEST_GET_TOPIC_STATS_INFO, 0, TWO_QUEUES(9)},
+                                                  {REQUEST_GET_TOPIC_STATS_INFO, RESPONSE_TOPIC_NOT_EXIST, "it is gone"}, {0}});
+    expect_complaint(c, "message tail T", ADMIN_FAILED, "broker a: it is gone");
+    cluster_stop(c);
+}
+
+TEST(commands, dead_letters_that_were_not_reached_are_told_with_where_to_go_on)
+{
+    struct cluster *c = broker_of((struct line[]){{REQUEST_GET_TOPIC_STATS_INFO, 0, TWO_QUEUES(50)}, {REQUEST_SEND_MESSAGE_V2, SILENT},
+                                                  {REQUEST_PULL_MESSAGE, 0, "", &pull_reply_kind, &up_to_10, &world_letter}, {0}});
+    struct line_run s;
+    line_run(&s, c, "dlq resend G --all --yes --offset 9 --timeout 1000");
+    EXPECT_EQ(s.status, ADMIN_FAILED);
+    EXPECT(strstr(s.out_text, "0 of 1 sent") && strstr(s.out_text, "10.0.0.2:1  9       41\n") && strstr(s.err_text, "the letter at 9"));
     line_done(&s);
     cluster_stop(c);
 }

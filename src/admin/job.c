@@ -72,6 +72,24 @@ struct slice job_text(struct job *j, const char *fmt, ...)
     return slice_of(p, (size_t)n);
 }
 
+void job_keep(struct job *j)
+{
+    j->failures_kept = j->failures.list.count;
+    admin_keep(j->admin);
+}
+
+void job_forget(struct job *j)
+{
+    j->replies = (struct replies){.list = {NULL, 0}};
+    if (j->failures.list.count == j->failures_kept) admin_forget(j->admin);
+    else job_keep(j);
+}
+
+void job_progress(struct job *j, int64_t done, int64_t total)
+{
+    if (j->progress) j->progress(j->progress_ctx, done, total);
+}
+
 err_t job_read_file(struct job *j, struct slice path, struct slice *out)
 {
     if (!j->read_file) return err_new(ERR_NOT_SUPPORTED, "files cannot be read here");
@@ -139,7 +157,15 @@ void job_wait(struct job *j, job_phase *next)
     if (!j->waiting) go_on(j);
 }
 
-static void note_failure(struct job *j, const struct reply *r, struct slice text)
+static void on_paused(void *ctx) { go_on(ctx); }
+
+void job_pause(struct job *j, int64_t ms, job_phase *next)
+{
+    j->next = next;
+    admin_pause(j->admin, ms, on_paused, j);
+}
+
+void job_note_failure(struct job *j, const struct reply *r, struct slice text)
 {
     struct admin_failure *f = arena_list_add(job_arena(j), (void **)&j->failures.list.items, &j->failures.list.count, sizeof *f);
     if (f) *f = (struct admin_failure){r->broker, text, r->silent};
@@ -147,7 +173,7 @@ static void note_failure(struct job *j, const struct reply *r, struct slice text
 
 bool job_good(struct job *j, const struct reply *r)
 {
-    if (r->code) note_failure(j, r, r->text);
+    if (r->code) job_note_failure(j, r, r->text);
     return !r->code;
 }
 
@@ -155,7 +181,7 @@ bool job_read(struct job *j, const struct reply *r, const struct bean *bean, voi
 {
     if (!job_good(j, r)) return false;
     err_t e = bean_decode(bean, r->body, job_arena(j), "answer", out);
-    if (e) note_failure(j, r, job_copy(j, slice_text(err_text(e))));
+    if (e) job_note_failure(j, r, job_copy(j, slice_text(err_text(e))));
     bool read = !e;
     err_free(e);   /* it is among the failures */
     return read;

@@ -1,7 +1,7 @@
 /* job.h - an operation in phases: a phase asks servers, and the next one runs when all of them have answered or failed. The room's own.
  * Shape    job_ask() any number of times, then job_wait(j, next): `next` finds the answers in j->replies, in the order of asking
  * Units    ms
- * Owns     all that belongs to a job lies in the admin's arenas; good until admin_free
+ * Owns     all that belongs to a job lies in the admin's arenas; good until admin_free, or job_forget
  * Threads  loop */
 #ifndef SKYLARK_ADMIN_JOB_H
 #define SKYLARK_ADMIN_JOB_H
@@ -56,6 +56,7 @@ struct job {
     job_phase *next, *found, *chosen;
     bool slaves;                    /* of job_all_brokers */
     size_t waiting;
+    size_t failures_kept;           /* by job_keep */
     struct random random;
     void (*emit)(struct job *j);    /* what was found so far is printed, and forgotten; NULL: all at the end */
     err_t (*read_file)(const char *path, struct slice *out);    /* the text stays; NULL: there are no files */
@@ -84,6 +85,12 @@ struct slice job_copy(struct job *j, struct slice text);
 struct slice job_encode(struct job *j, const struct bean *bean, const void *value);
 /* printf into the arena. */
 struct slice job_text(struct job *j, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* For work of any length, between two phases: what the job has so far stays until its end ... */
+void job_keep(struct job *j);
+/* ... and what it has taken and heard since is given back, j->replies too; but with a new failure among it, it is kept. */
+void job_forget(struct job *j);
+/* A bar, if somebody looks. */
+void job_progress(struct job *j, int64_t done, int64_t total);
 
 /* A file that the user named, as far as there are files. Errors: IO. */
 err_t job_read_file(struct job *j, struct slice path, struct slice *out) MUST_CHECK;
@@ -93,6 +100,10 @@ void job_write_and_end(struct job *j, struct slice path, struct slice text);
 /* The request's header must stay until the answer is there; its body is copied. */
 void job_ask(struct job *j, const struct admin_broker *who, const struct request *r, const void *tag);
 void job_wait(struct job *j, job_phase *next);
+/* Instead of asking. */
+void job_pause(struct job *j, int64_t ms, job_phase *next);
+/* Joins j->failures in these words, which are the job's. */
+void job_note_failure(struct job *j, const struct reply *r, struct slice text);
 /* A failed answer joins j->failures; true: it was good. */
 bool job_good(struct job *j, const struct reply *r);
 /* Decodes the body of a good answer; false: it failed, which is in j->failures. */
@@ -121,6 +132,12 @@ void job_topic_masters(struct job *j, struct slice topic, job_phase *next);
 void job_masters(struct job *j, job_phase *next);
 /* One request to each of j->brokers, and waits. */
 void job_ask_all(struct job *j, const struct request *r, job_phase *next);
+/* Where the queues of a topic begin and end at one broker: the answer is a topic_stats. */
+void job_ask_offsets(struct job *j, const struct admin_broker *b, struct slice topic, const void *tag);
+/* The same of each of j->brokers, and waits. */
+void job_ask_all_offsets(struct job *j, struct slice topic, job_phase *next);
+/* The first offset of a physical queue at or after a time: the answer's header is an offset_reply. */
+void job_ask_offset_of_time(struct job *j, const struct admin_broker *b, struct slice topic, int32_t queue_id, int64_t ms, const void *tag);
 /* A broker of j->route or j->cluster by its name: the master's address; p NULL: there is none. */
 struct slice job_address_of(const struct job *j, struct slice broker_name);
 

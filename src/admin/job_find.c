@@ -244,6 +244,29 @@ void job_ask_all(struct job *j, const struct request *r, job_phase *next)
     job_wait(j, next);
 }
 
+void job_ask_offsets(struct job *j, const struct admin_broker *b, struct slice topic, const void *tag)
+{
+    struct topic_stats_header *h = job_take(j, sizeof *h);
+    h->topic = topic;
+    job_ask(j, b, &(struct request){.code = REQUEST_GET_TOPIC_STATS_INFO, .kind = &topic_stats_kind, .header = h}, tag);
+}
+
+void job_ask_all_offsets(struct job *j, struct slice topic, job_phase *next)
+{
+    for (size_t i = 0; i < j->brokers.list.count; i++) job_ask_offsets(j, &j->brokers.list.items[i].broker, topic, NULL);
+    job_wait(j, next);
+}
+
+void job_ask_offset_of_time(struct job *j, const struct admin_broker *b, struct slice topic, int32_t queue_id, int64_t ms, const void *tag)
+{
+    struct search_offset_header *h = job_take(j, sizeof *h);
+    *h = (struct search_offset_header){.topic = topic, .queue_id = queue_id, .timestamp = ms};
+    header_set(h, search_offset, lo);   /* false: the physical queue, also of a static topic */
+    struct request r = {.code = REQUEST_SEARCH_OFFSET_BY_TIMESTAMP, .kind = &search_offset_kind, .header = h,
+                        .heard_kind = &offset_reply_kind};
+    job_ask(j, b, &r, tag);
+}
+
 struct slice job_address_of(const struct job *j, struct slice broker_name)
 {
     struct slice found = route_master_named(j->route.brokers.items, j->route.brokers.count, broker_name);

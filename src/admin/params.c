@@ -51,7 +51,7 @@ err_t param_bool(const struct params *p, const char *name, bool unless, bool *ou
 
 static bool read_date(struct slice text, int64_t *out)
 {
-    struct tm t = {.tm_isdst = 0};
+    struct tm t = {.tm_isdst = -1};
     int ms = 0, n = 0;
     char copy[40];
     if (text.n >= sizeof copy) return false;
@@ -61,10 +61,11 @@ static bool read_date(struct slice text, int64_t *out)
     if (got != 6 || !n) return false;
     const char *rest = copy + n;
     if ((*rest == ':' || *rest == '.' || *rest == ',') && sscanf(rest + 1, "%3d%n", &ms, &n) == 1) rest += 1 + n;
+    bool local = strchr(copy, '#') && *rest != 'Z';   /* mqadmin's form means what it means there */
     if (*rest == 'Z') rest++;
     t.tm_year -= 1900;
     t.tm_mon -= 1;
-    time_t at = timegm(&t);
+    time_t at = local ? mktime(&t) : timegm(&t);
     if (*rest || at < 0) return false;
     *out = (int64_t)at * 1000 + ms;
     return true;

@@ -94,9 +94,12 @@ TEST(params, times_are_read_in_all_their_forms)
     EXPECT_EQ(time_of("-90s"), 1796042445070 - 90000);
     EXPECT_EQ(time_of("-2h"), 1796042445070 - 7200000);
     EXPECT_EQ(time_of("-7d"), 1796042445070 - 7 * 86400000ll);
-    EXPECT_EQ(time_of("2026-11-30#12:40:45:070"), 1796042445070);
+    setenv("TZ", "CST-8", 1);
+    EXPECT_EQ(time_of("2026-11-30#20:40:45:070"), 1796042445070);
+    EXPECT_EQ(time_of("2026-11-30#12:40:45:070Z"), 1796042445070);
     EXPECT_EQ(time_of("2026-11-30T12:40:45.070Z"), 1796042445070);
     EXPECT_EQ(time_of("2026-11-30 12:40:45"), 1796042445000);
+    unsetenv("TZ");
     static const char *const wrong[] = {"", "soon", "-2x", "-h", "2026-11-30", "2026-11-30#12:40", "2026-11-30#12:40:45:070x", "99999999999999999999"};
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) EXPECT_EQ(time_of(wrong[i]), -99);
 }

@@ -33,11 +33,19 @@ struct arena *admin_arena(struct admin *a);
 /* For what an operation remembers: zeroed, never NULL, good until admin_free. */
 void *admin_take(struct admin *a, size_t n);
 const struct admin_options *admin_options(const struct admin *a);
+/* For operations without an end: what both kinds of memory hold now stays until admin_free. */
+void admin_keep(struct admin *a);
+/* Gives back what they got since then. No request is under way. */
+void admin_forget(struct admin *a);
 
 /* Begins an operation: its deadline counts from here. */
 void admin_begin(struct admin *a, admin_done *done, void *ctx);
 /* Ends it. Takes e. */
 void admin_end(struct admin *a, err_t e);
+/* Whether its deadline has passed: all requests fail from then on. */
+bool admin_is_late(const struct admin *a);
+/* `then` runs after that time, unless the admin is freed. One at a time. */
+void admin_pause(struct admin *a, int64_t ms, void (*then)(void *ctx), void *ctx);
 /* done runs exactly once unless the admin is freed, maybe before this returns. Between begin and end. */
 void admin_ask(struct admin *a, struct slice address, const struct request *r, answered *done, void *ctx);
 

@@ -26,7 +26,8 @@ def call(*arguments, env=None):
     return done.returncode, done.stdout, done.stderr
 
 
-# --- JSON against its schema: {"member": TYPE}; TYPE is text, number, flag, [TYPE], or {"column": TYPE}; everything may be null ---
+# --- JSON against its schema: {"member": TYPE}; TYPE is text, number, flag, [TYPE], or {"column": TYPE}; everything may be null.
+# "!" lists the members that must be there ---
 
 def fits(value, kind):
     if value is None:
@@ -45,6 +46,7 @@ def fits(value, kind):
 def expect_schema(name, document):
     kind = SCHEMA.get(name)
     assert kind, f"{name} is not in admin_schema.json"
+    assert document and set(kind["!"]) <= set(document), (name, kind["!"], document)
     for member, value in document.items():
         if member not in kind and "*" in kind:
             assert fits(value, kind["*"]), (name, member, value)
@@ -77,7 +79,9 @@ def heartbeat(caller):
 
 class World:
     def __init__(self, folder):
-        self.process = skylark.server(BINARY, folder, ["brokerName=b-1", "enableLmq=true", "enableMultiDispatch=true", "recallMessageEnable=true"]).start()
+        settings = ["brokerName=b-1", "enableLmq=true", "enableMultiDispatch=true", "recallMessageEnable=true",
+                    "transactionCheckInterval=3600000", "channelExpiredTimeout=3600000"]   # however long a test takes, nothing goes by itself
+        self.process = skylark.server(BINARY, folder, settings).start()
         self.broker, self.namesrv = self.process.broker, self.process.namesrv
         skylark.wait_for("the broker at the name server", lambda: call("topic", "create", "Orders", "--queues", 2, "-n", self.namesrv)[0] == 0)
         self.caller = load.Caller(self.process.broker_port)
@@ -155,8 +159,8 @@ LINES = [
     ("updateOrderConf -t A -m put -v b-1:4", "b-1:4"), ("updateOrderConf -t A -m get", "b-1:4"), ("updateOrderConf -t A -m delete", "name servers"),
     ("statsAll -t Orders", "billing"), ("deleteTopic -t {topic} -c DefaultCluster", "the topic is gone"), ("updateTopicList -c DefaultCluster -f {file}", "topics are there"),
     ("group create shop --retryMaxTimes 3", "the group is there"), ("group list", "billing   1      V5_5_0"), ("group describe billing", "10.0.0.1@7"),
-    ("group reset-offset billing Orders --to beginning --dry-run", "b-1         0        0"), ("group reset-offset billing Orders --queue 0 --offset 1", "b-1         0        1"),
-    ("group clone billing shop Orders", "Orders  b-1         0        1"), ("group delete {group} --yes", "the group is gone"),
+    ("group reset-offset billing Orders --to beginning --dry-run", "b-1         0        0"), ("group reset-offset billing Orders --queue 0 --offset 1 --yes", "b-1         0        1"),
+    ("group clone billing shop Orders --yes", "Orders  b-1         0        1"), ("group delete {group} --yes", "the group is gone"),
     ("updateSubGroup -g g1 -c DefaultCluster -r 5", "the group is there"), ("updateSubGroupList -c DefaultCluster -f {groups}", "groups are there"),
     ("setConsumeMode -c DefaultCluster -t Orders -g billing -m POP", "the mode is set"), ("deleteSubGroup -g {group} -b {broker} -r true", "the group is gone"),
     ("consumerProgress", "billing"), ("consumerProgress -g billing", "Orders  b-1         0        3             1"), ("consumerConnection -g billing", "10.0.0.1@7"),
@@ -176,7 +180,8 @@ LINES = [
     ("queryMsgTraceById -i KEY1 -t Traces", "Pub   P              127.0.0.1   2026-11-30T12:40:45.070Z  7          success"),
     ("checkMsgSendRT -t Orders -a 3", "avgRT"), ("sendMsgStatus -b b-1 -c 2", "SEND_OK"), ("clusterRT -a 3", "b-1"), ("queryCq -t Orders -q 0 -i 0 -c 2", "physicOffset"),
     ("decodeMessageId -i {id}", "commitLogOffset"), ("timer list", "no timers"), ("timer cancel Orders {handle}", "it will not be delivered"),
-    ("dlq list", "billing"), ("dlq show billing", "DEAD1"), ("dlq resend billing DEAD1", "1"),
+    ("dlq list", "billing"), ("dlq show billing", "DEAD1"), ("dlq resend billing DEAD1", "1 of 1 sent"), ("dlq resend billing --all --yes", "1 of 1 sent"),
+    ("printMsg -t %LMQ%$Chats$room-1 -l Chats", "LITE1"),
     ("transaction list", "HALF1"), ("transaction resume Orders HALF1", "asked for the outcome again"), ("dumpCompactionLog -f {folder}/compacted", "KEY1"), ("cluster status", "b-1"), ("clusterList -m", "b-1"), ("brokerStatus -b {broker}", "putTps"),
     ("brokerConsumeStats -b {broker}", "diffTotal"), ("haStatus -b {broker}", "masterCommitLogMaxOffset"), ("broker config get fileReservedTime", "72"),
     ("broker config set fileReservedTime 73", "it is set"), ("broker config diff", "same settings"), ("getBrokerConfig -b {broker}", "fileReservedTime"),
@@ -210,7 +215,7 @@ REFUSED = [
         "getControllerMetaData -a", "getControllerConfig -a", "updateControllerConfig -k a -v b -a", "getSyncStateSet -b b-1 -a",
         "electMaster -b 1 -bn b-1 -c C -a", "cleanBrokerMetadata -bn b-1 -l -a", "addBroker -b x.conf -c", "removeBroker -b C:b-1:0 -c")),
     ("getBrokerEpoch -b b-1", "only for controllerMode"), ("consumerStatus -g billing", "no answer within"),
-    ("subscription check billing", "no answer within"), ("timer cancel Orders x", "recallHandle"), ("dlq resend shipping --all", "no dead letters"),
+    ("subscription check billing", "no answer within"), ("timer cancel Orders x", "recallHandle"), ("dlq resend shipping --all --yes", "no dead letters"),
     ("switchTimerEngine -c DefaultCluster -e R", "no RocksDB"), ("switchTimerEngine -c DefaultCluster -e X", "F .files. or R"),
     ("rocksDBConfigToJson -p /nowhere -t topics", "not a readable RocksDB"), ("exportMetadataInRocksDB -p /nowhere -t x", "-t is topics"), ("queryMsgByUniqueKey -t Orders -i KEY2 -g shipping -d nobody", "nobody"),
     ("dumpCompactionLog -f /nowhere", "No such file"),
@@ -243,7 +248,7 @@ def admin_runs_each_command(folder):
 
     def look_at(name, document):
         if os.environ.get("LEARN"):
-            learn(learned.setdefault(name, {}), document)
+            learn(learned.setdefault(name, {k: v for k, v in SCHEMA.get(name, {}).items() if k != "!"}), document)
         else:
             expect_schema(name, document)
 
@@ -299,7 +304,9 @@ def learn(kind, document):
             return {k: kind_of(v) for k, v in value.items()}
         return "text"
     for member, value in document.items():
-        kind[member] = kind_of(value)
+        if value != [] or member not in kind:   # an empty table says nothing of its columns
+            kind[member] = kind_of(value)
+    kind["!"] = sorted(set(kind.get("!", document)) & set(document))
 
 
 def admin_reference_is_current(folder):
@@ -363,9 +370,41 @@ def admin_fits_terminals(folder):
     world.stop()
 
 
+def admin_resends_any_number_of_dead_letters_and_shows_how_far_it_is(folder):
+    """More than are shown, and more bytes than the answers of a command may have at once."""
+    count, world = 10100, World(folder)
+    send(world.caller, "%DLQ%billing", "DEAD0", more={"RETRY_TOPIC": "Again"})
+    fields = {"a": "P", "b": "%DLQ%billing", "c": "TBW102", "d": "4", "e": "0", "f": "0", "g": "0", "h": "0", "i": "RETRY_TOPIC\x01Again\x02"}
+
+    def send_many(n, body):
+        for left in range(n, 0, -100):
+            world.caller.socket.sendall(load.frame(load.SEND_V2, fields, body) * (min(left, 100) - 1))
+            assert world.caller.call(load.SEND_V2, fields, body)[0]["code"] == 0
+
+    def stored(topic):
+        return sum(queue["maxOffset"] for queue in world.run(["topicStatus", "-t", topic])[1]["queues"])
+
+    send_many(count - 1, b"small")
+    send_many(70, bytes(1 << 20))
+    skylark.wait_for("all letters", lambda: call("dlq", "list", "-n", world.namesrv)[1].count(f" {count + 70} "))
+    assert call("topic", "create", "Again", "-n", world.namesrv)[0] == 0
+    shown = json.loads(call("dlq", "show", "billing", "--json", "-n", world.namesrv)[1])
+    (rest,) = shown["rest"]
+    assert rest == {"brokerAddr": world.broker, "offset": len(shown["deadLetters"]), "letters": count + 70 - rest["offset"]}, rest
+    text, status = on_terminal(80, ["dlq", "resend", "billing", "--all", "-n", world.namesrv], "y\n")
+    assert status == 0 and f"\r\x1b[K{count + 70} of {count + 70} sent" in text, text[-500:]
+    assert re.search(rf"\r\[#{{15}} {{15}}\] 5\d\d\d of {count + 70}", text), text[:2000]
+    assert stored("Again") == count + 70
+    status, out, err = call("dlq", "resend", "billing", "--all", "--yes", "-b", world.broker, "--offset", count + 69)
+    assert status == 0 and out.startswith("1 of 1 sent") and not err, (out, err)
+    world.stop()
+
+
 # What a terminal of 80 and one of 200 columns shows, character by character; digits of times and ports are not compared. LEARN=1 writes it anew.
 GOLDEN = HERE / "admin_terminals.json"
 GOLDEN_LINES = [
+    "topic list", "group reset-offset billing Orders --to end --dry-run", "dlq list", "dlq show billing", "why group billing",
+    "subscription check shipping", "broker config get fileReservedTime", "user list", "timer list",
     "getBrokerLiteInfo -b {broker} -d", "getParentTopicInfo -p Chats", "getLiteTopicInfo -p Chats -l room-1 -s", "getLiteClientInfo -p Chats -g chatters -c 10.0.0.3@9 -s",
     "getLiteGroupInfo -p Chats -g chatters", "getLiteGroupInfo -p Chats -g chatters -l room-1", "triggerLiteDispatch -p Chats -g chatters", "startMonitoring --rounds 1",
     "queryMsgById -t Orders -i {id} -g shipping -d 10.0.0.2@8", "dumpCompactionLog -f {folder}/compacted", "switchTimerEngine -b {broker} -e F",
@@ -418,4 +457,5 @@ def admin_knows_profiles_and_completes(folder):
     world.stop()
 
 
-__all__ = ["admin_runs_each_command", "admin_reference_is_current", "admin_fits_terminals", "admin_shows_terminals_what_it_should", "admin_knows_profiles_and_completes"]
+__all__ = ["admin_runs_each_command", "admin_reference_is_current", "admin_fits_terminals", "admin_shows_terminals_what_it_should",
+           "admin_resends_any_number_of_dead_letters_and_shows_how_far_it_is", "admin_knows_profiles_and_completes"]

@@ -178,7 +178,7 @@ TEST(static_topic, offsets_are_logical)
         EXPECT_EQ(commit(A, REQUEST_QUERY_CONSUMER_OFFSET, 0), offset);
     }
     admin("consumerProgress -g G -t S", ADMIN_FINE, "S __syslo__global__ 1 20001 10001 ");
-    admin("group clone G H S", ADMIN_FINE, "");
+    admin("group clone G H S --yes", ADMIN_FINE, "");
     admin("consumerProgress -g H -t S", ADMIN_FINE, "S __syslo__global__ 1 20001 10001 ");
     admin("topicStatus -t S", ADMIN_FINE, "__syslo__global__ 1 0 20001 ");
     expect_pulled(A, pull(A, 20001, COMMITS), RESPONSE_PULL_NOT_FOUND, 20001, NULL);

@@ -94,12 +94,9 @@ static void ask_group(struct job *j, const struct admin_broker *broker, struct b
 
 static void ask_dead(struct job *j, const struct admin_broker *broker, struct slice topic)
 {
-    struct topic_stats_header *h = job_take(j, sizeof *h);
     struct behind *b = job_take(j, sizeof *b);
     *b = (struct behind){.group = topic};
-    *h = (struct topic_stats_header){.topic = topic};
-    struct request r = {.code = REQUEST_GET_TOPIC_STATS_INFO, .kind = &topic_stats_kind, .header = h};
-    job_ask(j, broker, &r, b);
+    job_ask_offsets(j, broker, topic, b);
 }
 
 /* --- brokers --- */

@@ -201,10 +201,7 @@ static void on_details(struct job *j)
 
 static void ask_ends(struct job *j, struct slice topic)
 {
-    struct topic_stats_header *h = job_take(j, sizeof *h);
-    *h = (struct topic_stats_header){.topic = topic};
-    struct request r = {.code = REQUEST_GET_TOPIC_STATS_INFO, .kind = &topic_stats_kind, .header = h};
-    for (size_t i = 0; i < j->brokers.list.count; i++) job_ask(j, &j->brokers.list.items[i].broker, &r, NULL);
+    for (size_t i = 0; i < j->brokers.list.count; i++) job_ask_offsets(j, &j->brokers.list.items[i].broker, topic, NULL);
 }
 
 static void ask_member(struct job *j, const struct admin_broker *b, const struct watched_member *m)

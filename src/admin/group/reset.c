@@ -5,29 +5,77 @@
 
 static const struct column offset_columns[] = {{"brokerName", CELL_TEXT}, {"queueId", CELL_NUMBER}, {"offset", CELL_NUMBER}};
 
+static void put_place(struct table *t, const struct message_queue *q, int64_t offset)
+{
+    row_text(t, q->broker);
+    row_number(t, q->queue_id);
+    row_number(t, offset);
+}
+
 static void on_reset(struct job *j)
 {
-    const struct reset_offset_header *h = j->state;
     struct replies all = j->replies;
-    outcome_line(&j->outcome, "%s", h->dry_run ? "this is where the group would go on; nothing was changed" : "the group goes on there");
+    outcome_line(&j->outcome, "the group goes on there");
     struct table *t = OUTCOME_TABLE(&j->outcome, "queues", offset_columns);
     for (size_t i = 0; i < all.list.count; i++) {
         struct offset_table table;
         if (!job_read(j, all.list.items[i], &offset_table_bean, &table)) continue;
-        for (size_t k = 0; k < table.queues.count; k++) {
-            row_text(t, table.queues.items[k].queue.broker);
-            row_number(t, table.queues.items[k].queue.queue_id);
-            row_number(t, table.queues.items[k].offset);
-        }
+        for (size_t k = 0; k < table.queues.count; k++) put_place(t, &table.queues.items[k].queue, table.queues.items[k].offset);
     }
     table_sort(t, 2);
     job_end_with(j, &all);
 }
 
+/* A dry run only reads: a broker of the original would take a request to reset for earnest, whatever else it says. */
+
+static void on_times(struct job *j)
+{
+    struct table *t = j->state;
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        const struct reply *r = j->replies.list.items[i];
+        const struct offset_reply_header *h = r->heard.header;
+        if (job_good(j, r) && h) put_place(t, r->tag, h->offset);
+    }
+    table_sort(t, 2);
+    job_end(j);
+}
+
+static err_t find_place(struct job *j, const struct admin_broker *b, const struct topic_offsets *q, struct table *t)
+{
+    const struct reset_offset_header *h = j->state;
+    bool by_offset = header_has(h, reset_offset, offset) && h->offset >= 0;
+    if (header_has(h, reset_offset, queue_id) && h->queue_id >= 0 && h->queue_id != q->queue.queue_id) return NULL;
+    if (by_offset && (h->offset < q->min_offset || h->offset > q->max_offset))
+        return err_new(ERR_REFUSED, "that queue of broker %.*s has the offsets %lld to %lld", SLICE_ARG(q->queue.broker),
+                       (long long)q->min_offset, (long long)q->max_offset);
+    if (by_offset || h->timestamp < 0) put_place(t, &q->queue, by_offset ? h->offset : q->max_offset);
+    else job_ask_offset_of_time(j, b, h->topic, q->queue.queue_id, h->timestamp, &q->queue);
+    return NULL;
+}
+
+static void on_queues(struct job *j)
+{
+    struct replies all = j->replies;
+    err_t e = NULL;
+    outcome_line(&j->outcome, "this is where the group would go on; nothing was changed");
+    struct table *t = OUTCOME_TABLE(&j->outcome, "queues", offset_columns);
+    for (size_t i = 0; i < all.list.count; i++) {
+        struct topic_stats s;
+        if (!job_read(j, all.list.items[i], &topic_stats_bean, &s)) continue;
+        for (size_t k = 0; !e && k < s.queues.count; k++) e = find_place(j, &all.list.items[i]->broker, &s.queues.items[k], t);
+    }
+    j->state = t;
+    if (e) job_fail(j, e);
+    else if (j->failures.list.count == all.list.count) job_end_with(j, &all);
+    else job_wait(j, on_times);
+}
+
 static void ask_reset(struct job *j)
 {
-    struct request r = {.code = REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, .kind = &reset_offset_kind, .header = j->state};
-    job_ask_all(j, &r, on_reset);
+    const struct reset_offset_header *h = j->state;
+    struct request r = {.code = REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, .kind = &reset_offset_kind, .header = h};
+    if (param_has(j->params, "dry-run")) job_ask_all_offsets(j, h->topic, on_queues);
+    else job_ask_all(j, &r, on_reset);
 }
 
 static struct reset_offset_header *new_reset(struct job *j)
@@ -76,21 +124,21 @@ static void skip_all(struct job *j)
     find_and_reset(j, param_bool(j->params, "force", true, &h->is_force));
 }
 
+static bool names_a_place(const struct params *p) { return param_has(p, "to") || param_has(p, "offset"); }
+static bool resets_nothing(const struct params *p) { return param_has(p, "dry-run") || !names_a_place(p); }
+
 static void reset_short(struct job *j)
 {
     struct reset_offset_header *h = new_reset(j);
     err_t e = param_time(j->params, "to", j->now_ms, -1, &h->timestamp);
-    if (!e && !param_has(j->params, "to") && !param_has(j->params, "offset"))
-        e = err_new(ERR_USAGE, "it needs --to TIME, or --queue N --offset N");
-    h->dry_run = param_has(j->params, "dry-run");
-    if (h->dry_run) header_set(h, reset_offset, dry_run);
+    if (!e && !names_a_place(j->params)) e = err_new(ERR_USAGE, "it needs --to TIME, or --queue N --offset N");
     find_and_reset(j, e ? e : read_place(j, h));
 }
 
 static const struct param time_params[] = {
     {"group", "g", PARAM_NEEDED, "GROUP", "the group"},
     {"topic", "t", PARAM_NEEDED, "TOPIC", "the topic"},
-    {"timestamp", "s", PARAM_NEEDED, "TIME", "now, -1 for the end, ms since 1970, or yyyy-MM-dd#HH:mm:ss:SSS (UTC)"},
+    {"timestamp", "s", PARAM_NEEDED, "TIME", "now, -1 for the end, ms since 1970, or yyyy-MM-dd#HH:mm:ss:SSS (local time)"},
     {"force", "f", PARAM_VALUE, "BOOL", "also forwards, for consumers that do it themselves (default true)"},
     {"cluster", "c", PARAM_VALUE, "CLUSTER", "on the masters of this cluster, whatever the route says"},
     {"broker", "b", PARAM_VALUE, "ADDR", "on this broker"},
@@ -193,12 +241,14 @@ static const struct param short_clone_params[] = {
 };
 
 const struct command group_reset_commands[] = {
-    {.name = "group reset-offset", .params = reset_params, .start = reset_short,
+    {.name = "group reset-offset", .params = reset_params, .start = reset_short, .is_harmless = resets_nothing,
+     .asks = "has the group skip or repeat messages of the topic:",
      .summary = "has a group go on at another time or offset",
      .help = "Has a group go on at the first message of a time, or at an offset of one queue. Members that are online follow at their next pull.\n\n"
              "Examples:\n  skylark admin group reset-offset billing Orders --to -2h --dry-run\n"
              "  skylark admin group reset-offset billing Orders --queue 0 --offset 4711\n"},
     {.name = "group clone", .params = short_clone_params, .start = clone_offsets,
+     .asks = "replaces the offsets of the second group by those of the first:",
      .summary = "has a group begin where another one is",
      .help = "Copies the offsets of a group for a topic to another group, which goes on from there.\n\n"
              "Example:\n  skylark admin group clone billing billing-new Orders\n"},

@@ -3,7 +3,7 @@
 
 #include "codec/properties.h"
 
-enum { PULL_AT_ONCE = 32, HAS_SUBSCRIPTION = 4, LETTERS_MOST = 10000 };
+enum { PULL_AT_ONCE = 32, HAS_SUBSCRIPTION = 4, SHOWN_MOST = 10000, FAILURES_MOST = 100 };
 
 /* --- list: which groups have any --- */
 
@@ -38,12 +38,9 @@ static void on_counts(struct job *j)
 
 static void ask_count(struct job *j, const struct admin_broker *b, struct slice topic)
 {
-    struct topic_stats_header *h = job_take(j, sizeof *h);
     struct dead *d = job_take(j, sizeof *d);
     d->group = slice_skip(topic, 5);
-    *h = (struct topic_stats_header){.topic = topic};
-    struct request r = {.code = REQUEST_GET_TOPIC_STATS_INFO, .kind = &topic_stats_kind, .header = h};
-    job_ask(j, b, &r, d);
+    job_ask_offsets(j, b, topic, d);
 }
 
 static void on_topics(struct job *j)
@@ -76,14 +73,18 @@ static void list_dead(struct job *j) { job_brokers(j, ask_topics); }
 struct queue {
     struct admin_broker broker;
     int32_t id;
-    int64_t next, end;
+    int64_t first, next, end;
+    bool stopped;
 };
 
 struct letters {
     struct slice topic, only;       /* only: a unique key; p NULL: all */
     bool resend;
+    int64_t from;                   /* queue offset */
     BEAN_LIST(struct queue) queues;
-    struct founds found;
+    struct founds found;            /* to be shown; or those of this round, to be sent */
+    int64_t wanted, sent;
+    struct table *resent;           /* of letters that were named; NULL: they are only counted */
 };
 
 static const struct column letter_columns[] = {
@@ -99,6 +100,23 @@ static struct slice origin_topic(const struct message *m)
 }
 
 static struct slice or_none(struct slice s) { return s.n ? s : (struct slice){NULL, 0}; }
+
+static const struct column rest_columns[] = {{"brokerAddr", CELL_TEXT}, {"offset", CELL_NUMBER}, {"letters", CELL_NUMBER}};
+
+/* True: there are letters that were not reached. */
+static bool tell_rest(struct job *j, const struct letters *l)
+{
+    struct table *t = NULL;
+    for (const struct queue *q = l->queues.items; q < l->queues.items + l->queues.count; q++) {
+        if (q->next >= q->end) continue;
+        if (!t) outcome_line(&j->outcome, "there are more; -b ADDR --offset N goes on there");
+        if (!t) t = OUTCOME_TABLE(&j->outcome, "rest", rest_columns);
+        row_text(t, q->broker.address);
+        row_number(t, q->next);
+        row_number(t, q->end - q->next);
+    }
+    return t;
+}
 
 static void report_letters(struct job *j, const struct letters *l)
 {
@@ -121,68 +139,111 @@ static void report_letters(struct job *j, const struct letters *l)
         row_time(t, m->store_ms);
         row_text(t, message_body_text(j, f));
     }
+    tell_rest(j, l);
     job_end(j);
 }
 
 static const struct column resent_columns[] = {{"msgId", CELL_TEXT}, {"topic", CELL_TEXT}, {"queueOffset", CELL_NUMBER}};
 
-static void on_resent(struct job *j)
+static void report_resent(struct job *j, const struct letters *l)
 {
-    struct replies all = j->replies;
-    struct table *t = OUTCOME_TABLE(&j->outcome, "resent", resent_columns);
-    for (size_t i = 0; i < all.list.count; i++) {
-        const struct found *f = all.list.items[i]->tag;
-        const struct send_reply_header *h = all.list.items[i]->heard.header;
-        if (!job_good(j, all.list.items[i])) continue;
-        row_text(t, message_key_of(j, &f->message));
-        row_text(t, origin_topic(&f->message));
-        if (h) row_number(t, h->queue_offset);
-        else row_none(t);
+    if (!l->wanted && !j->failures.list.count) {
+        job_fail(j, err_new(ERR_NOT_FOUND, l->only.p ? "group \"%.*s\" has no such dead letter" : "group \"%.*s\" has no dead letters",
+                            SLICE_ARG(slice_skip(l->topic, 5))));
+        return;
     }
-    outcome_line(&j->outcome, "%zu of %zu sent to their topics again", table_rows(t), all.list.count);
-    job_end_with(j, &all);
-}
-
-static void resend_letters(struct job *j, const struct letters *l)
-{
-    size_t asked = 0;
-    for (size_t i = 0; i < l->found.list.count; i++) {
-        const struct found *f = &l->found.list.items[i];
-        if ((f->message.sys_flag & SYS_FLAG_INNER_BATCH) || !origin_topic(&f->message).n) {
-            outcome_line(&j->outcome, "%.*s cannot be sent by this command: it is a batch, or does not say its topic",
-                         SLICE_ARG(message_key_of(j, &f->message)));
-            j->bad = true;
-            continue;
-        }
-        message_ask_resend(j, &f->broker, f, origin_topic(&f->message), f);
-        asked++;
-    }
-    if (asked || j->bad) job_wait(j, on_resent);
-    else job_fail(j, err_new(ERR_NOT_FOUND, l->only.p ? "group \"%.*s\" has no such dead letter" : "group \"%.*s\" has no dead letters",
-                             SLICE_ARG(slice_skip(l->topic, 5))));
+    outcome_line(&j->outcome, "%lld of %lld sent to their topics again", (long long)l->sent, (long long)l->wanted);
+    outcome_number(&j->outcome, "sent", l->sent);
+    j->bad |= tell_rest(j, l);
+    job_end(j);
 }
 
 static void next_round(struct job *j);
 
-static void on_round(struct job *j)
+/* Whether the letter was taken is not known: its queue stops before it. */
+static void stop_at(struct letters *l, const struct found *f)
+{
+    for (struct queue *q = l->queues.items; q < l->queues.items + l->queues.count; q++) {
+        if (!slice_eq(q->broker.address, f->broker.address) || q->id != f->message.queue_id) continue;
+        q->stopped = true;
+        if (f->message.queue_offset < q->next) q->next = f->message.queue_offset;
+    }
+}
+
+static void put_resent(struct job *j, struct table *t, const struct found *f, const struct send_reply_header *h)
+{
+    row_text(t, message_key_of(j, &f->message));
+    row_text(t, origin_topic(&f->message));
+    if (h) row_number(t, h->queue_offset);
+    else row_none(t);
+}
+
+static void on_resent(struct job *j)
 {
     struct letters *l = j->state;
     for (size_t i = 0; i < j->replies.list.count; i++) {
         const struct reply *r = j->replies.list.items[i];
-        const struct pull_reply_header *h = r->heard.header;
-        struct queue *q = (struct queue *)r->tag;
-        struct founds some = {.list = {NULL, 0}};
-        bool moved = h && h->next_begin_offset > q->next;
-        if (!r->code) messages_append(j, &r->broker, r->body, &some);
-        else if (!moved) job_good(j, r);
-        q->next = moved ? h->next_begin_offset : q->end;
-        for (size_t k = 0; k < some.list.count; k++) {
-            if (l->only.p && !slice_eq(l->only, message_key_of(j, &some.list.items[k].message)) &&
-                !slice_eq(l->only, message_property(&some.list.items[k].message, "DLQ_ORIGIN_MESSAGE_ID"))) continue;
-            struct found *f = arena_list_add(job_arena(j), (void **)&l->found.list.items, &l->found.list.count, sizeof *f);
-            if (f) *f = some.list.items[k];
-        }
+        const struct found *f = r->tag;
+        if (r->silent) stop_at(l, f);
+        if (r->code) job_note_failure(j, r, job_text(j, "the letter at %lld: %.*s", (long long)f->message.queue_offset, SLICE_ARG(r->text)));
+        else if (l->resent) put_resent(j, l->resent, f, r->heard.header);
+        l->sent += !r->code;
     }
+    if (l->resent && l->found.list.count) job_keep(j);
+    else job_forget(j);
+    l->found = (struct founds){.list = {NULL, 0}};
+    next_round(j);
+}
+
+static void resend_found(struct job *j, struct letters *l)
+{
+    for (size_t i = 0; i < l->found.list.count; i++, l->wanted++) {
+        const struct found *f = &l->found.list.items[i];
+        if (!(f->message.sys_flag & SYS_FLAG_INNER_BATCH) && origin_topic(&f->message).n)
+            message_ask_resend(j, &f->broker, f, origin_topic(&f->message), f);
+        else job_note_failure(j, &(struct reply){.broker = f->broker},
+                              job_text(j, "%.*s cannot be sent by this command: it is a batch, or does not say its topic",
+                                       SLICE_ARG(message_key_of(j, &f->message))));
+    }
+    job_wait(j, on_resent);
+}
+
+/* Those behind the end have come since the command began: they may be the very ones that it sent. */
+static bool is_wanted(struct job *j, const struct queue *q, const struct message *m)
+{
+    const struct letters *l = j->state;
+    if (m->queue_offset >= q->end) return false;
+    return !l->only.p || slice_eq(l->only, message_key_of(j, m)) || slice_eq(l->only, message_property(m, "DLQ_ORIGIN_MESSAGE_ID"));
+}
+
+static void take_letters(struct job *j, struct letters *l, const struct reply *r)
+{
+    const struct pull_reply_header *h = r->heard.header;
+    struct queue *q = (struct queue *)r->tag;
+    struct founds some = {.list = {NULL, 0}};
+    bool moved = h && h->next_begin_offset > q->next;
+    if (!r->code) messages_append(j, &r->broker, r->body, &some);
+    else if (!moved) job_good(j, r);
+    if (moved) q->next = h->next_begin_offset;
+    else q->stopped = true;
+    for (size_t k = 0; k < some.list.count; k++) {
+        if (!is_wanted(j, q, &some.list.items[k].message)) continue;
+        struct found *f = arena_list_add(job_arena(j), (void **)&l->found.list.items, &l->found.list.count, sizeof *f);
+        if (f) *f = some.list.items[k];
+    }
+}
+
+static void on_round(struct job *j)
+{
+    struct letters *l = j->state;
+    size_t before = l->found.list.count;
+    for (size_t i = 0; i < j->replies.list.count; i++) take_letters(j, l, j->replies.list.items[i]);
+    if (l->resend) {
+        resend_found(j, l);
+        return;
+    }
+    if (l->only.p && l->found.list.count > before) job_keep(j);
+    else if (l->only.p) job_forget(j);
     next_round(j);
 }
 
@@ -199,15 +260,27 @@ static void ask_letters(struct job *j, struct queue *q)
 static void next_round(struct job *j)
 {
     struct letters *l = j->state;
-    size_t asked = 0;
-    for (size_t i = 0; l->found.list.count < LETTERS_MOST && i < l->queues.count; i++) {
-        if (l->queues.items[i].next >= l->queues.items[i].end) continue;
-        ask_letters(j, &l->queues.items[i]);
+    bool enough = l->found.list.count >= SHOWN_MOST || j->failures.list.count >= FAILURES_MOST;
+    int64_t asked = 0, done = 0, all = 0;
+    for (struct queue *q = l->queues.items; q < l->queues.items + l->queues.count; q++) {
+        done += q->next - q->first;
+        all += q->end - q->first;
+        if (enough || q->stopped || q->next >= q->end) continue;
+        ask_letters(j, q);
         asked++;
     }
+    if (asked && all > PULL_AT_ONCE) job_progress(j, done, all);
     if (asked) job_wait(j, on_round);
-    else if (l->resend) resend_letters(j, l);
+    else if (l->resend) report_resent(j, l);
     else report_letters(j, l);
+}
+
+static void add_queue(struct job *j, struct letters *l, const struct admin_broker *b, const struct topic_offsets *o)
+{
+    int64_t first = l->from > o->min_offset ? l->from : o->min_offset;
+    if (first >= o->max_offset) return;
+    struct queue *q = arena_list_add(job_arena(j), (void **)&l->queues.items, &l->queues.count, sizeof *q);
+    if (q) *q = (struct queue){*b, o->queue.queue_id, first, first, o->max_offset};
 }
 
 static void on_offsets(struct job *j)
@@ -217,31 +290,20 @@ static void on_offsets(struct job *j)
     for (size_t i = 0; i < all.list.count; i++) {
         struct topic_stats s;
         if (!job_read(j, all.list.items[i], &topic_stats_bean, &s)) continue;
-        for (size_t k = 0; k < s.queues.count; k++) {
-            struct queue *q = arena_list_add(job_arena(j), (void **)&l->queues.items, &l->queues.count, sizeof *q);
-            if (q) *q = (struct queue){all.list.items[i]->broker, s.queues.items[k].queue.queue_id, s.queues.items[k].min_offset,
-                                       s.queues.items[k].max_offset};
-        }
+        for (size_t k = 0; k < s.queues.count; k++) add_queue(j, l, &all.list.items[i]->broker, &s.queues.items[k]);
     }
-    if (l->queues.count || !j->failures.list.count) next_round(j);
+    if (l->resend && l->only.p) l->resent = OUTCOME_TABLE(&j->outcome, "resent", resent_columns);
+    job_keep(j);
+    if (j->failures.list.count < all.list.count) next_round(j);
     else job_end_with(j, &all);
 }
 
-static void ask_offsets(struct job *j)
-{
-    const struct letters *l = j->state;
-    struct topic_stats_header *h = job_take(j, sizeof *h);
-    *h = (struct topic_stats_header){.topic = l->topic};
-    struct request r = {.code = REQUEST_GET_TOPIC_STATS_INFO, .kind = &topic_stats_kind, .header = h};
-    job_ask_all(j, &r, on_offsets);
-}
+static void ask_offsets(struct job *j) { job_ask_all_offsets(j, ((const struct letters *)j->state)->topic, on_offsets); }
 
 static void on_route(struct job *j)
 {
-    const struct letters *l = j->state;
     if (j->route.brokers.count) job_masters(j, ask_offsets);
-    else if (l->resend) resend_letters(j, l);
-    else report_letters(j, l);
+    else next_round(j);
 }
 
 static void read_letters(struct job *j, bool again)
@@ -249,30 +311,41 @@ static void read_letters(struct job *j, bool again)
     struct letters *l = job_take(j, sizeof *l);
     *l = (struct letters){.topic = job_text(j, "%%DLQ%%%.*s", SLICE_ARG(job_param(j, "group"))), .only = job_param(j, "id"), .resend = again};
     j->state = l;
-    if (again && !l->only.p && !param_has(j->params, "all")) job_fail(j, err_new(ERR_USAGE, "it needs a message's ID, or --all"));
+    err_t e = param_i64(j->params, "offset", 0, &l->from);
+    if (!e && again && !l->only.p && !param_has(j->params, "all")) e = err_new(ERR_USAGE, "it needs a message's ID, or --all");
+    if (e) job_fail(j, e);
+    else if (admin_options(j->admin)->broker.p) job_brokers(j, ask_offsets);
     else job_route(j, l->topic, false, on_route);
 }
+
+static bool is_not_of_all(const struct params *p) { return param_has(p, "id") || !param_has(p, "all"); }
 
 static void show_letters(struct job *j) { read_letters(j, false); }
 static void send_letters(struct job *j) { read_letters(j, true); }
 
-static const struct param show_params[] = {{"group", NULL, PARAM_WORD, "GROUP", NULL}, {"id", NULL, PARAM_MORE, "ID", NULL},
+#define FROM_OFFSET {"offset", NULL, PARAM_VALUE, "N", "from this queue offset on"}
+
+static const struct param show_params[] = {{"group", NULL, PARAM_WORD, "GROUP", NULL}, {"id", NULL, PARAM_MORE, "ID", NULL}, FROM_OFFSET,
                                            {.name = NULL}};
 static const struct param resend_params[] = {
     {"group", NULL, PARAM_WORD, "GROUP", NULL},
     {"id", NULL, PARAM_MORE, "ID", NULL},
     {"all", NULL, PARAM_SWITCH, NULL, "all of the group's"},
+    FROM_OFFSET,
     {.name = NULL},
 };
 
 const struct command dlq_commands[] = {
     {.name = "dlq list", .start = list_dead, .summary = "which groups have dead letters"},
     {.name = "dlq show", .params = show_params, .start = show_letters, .timeout_ms = 30000, .summary = "the dead letters of a group",
-     .help = "Lists the messages that a group has given up, with the topic and message that each was. ID is one of either kind.\n\n"
+     .help = "Lists the messages that a group has given up, with the topic and message that each was. ID is one of either kind.\n"
+             "After about 10,000 it says where to go on.\n\n"
              "Example:\n  skylark admin dlq show billing\n"},
-    {.name = "dlq resend", .params = resend_params, .start = send_letters, .timeout_ms = 30000,
+    {.name = "dlq resend", .params = resend_params, .start = send_letters, .timeout_ms = 600000, .is_harmless = is_not_of_all,
+     .asks = "sends all dead letters of the group to every group of their topics:",
      .summary = "sends dead letters to their topics again",
      .help = "Sends dead letters of a group to the topics that they came from, as new messages: every group of that topic gets them. They stay among\n"
-             "the dead letters, too.\n\nExample:\n  skylark admin dlq resend billing --all\n"},
+             "the dead letters, too. When a broker falls silent, or after 100 refusals, it says where to go on.\n\n"
+             "Example:\n  skylark admin dlq resend billing --all\n"},
     {.name = NULL},
 };

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-enum { PULL_AT_ONCE = 32, READ_MOST = 10000, HAS_SUBSCRIPTION = 4, MAY_WAIT = 2, TAIL_WAIT_MS = 1000 };
+enum { PULL_AT_ONCE = 32, READ_MOST = 10000, HAS_SUBSCRIPTION = 4, TAIL_PAUSE_MS = 100 };
 
 /* One queue that is read from `next` to before `end`. */
 struct reader {
@@ -93,7 +93,7 @@ static bool has_tag(const struct message *m, struct slice expression)
 
 static bool is_wanted(const struct reading *g, const struct reader *r, const struct message *m)
 {
-    return m->queue_offset < r->end && m->store_ms >= g->begin_ms && m->store_ms <= g->end_ms && has_tag(m, g->expression);
+    return (g->tail || m->queue_offset < r->end) && m->store_ms >= g->begin_ms && m->store_ms <= g->end_ms && has_tag(m, g->expression);
 }
 
 static void keep_wanted(struct job *j, struct reading *g, struct reader *r, struct slice body)
@@ -114,14 +114,16 @@ static void keep_wanted(struct job *j, struct reading *g, struct reader *r, stru
     }
 }
 
+/* The time of a tail is up, which is no failure. */
+static bool is_over(const struct job *j) { return ((const struct reading *)j->state)->tail && admin_is_late(j->admin); }
+
 /* An answer tells where to go on, whether or not it brought messages. */
 static void take_pulled(struct job *j, const struct reply *r)
 {
     struct reader *q = (struct reader *)r->tag;
     const struct pull_reply_header *h = r->heard.header;
     bool told = r->heard.code == RESPONSE_PULL_NOT_FOUND || r->heard.code == RESPONSE_PULL_RETRY_IMMEDIATELY || r->heard.code == RESPONSE_PULL_OFFSET_MOVED;
-    bool over = r->silent && ((struct reading *)j->state)->tail;   /* the time of a tail is up */
-    if (r->code && !told && !over) job_good(j, r);
+    if (r->code && !told && !is_over(j)) job_good(j, r);
     if (!h || (r->code && !told)) {
         q->failed = true;
         return;
@@ -129,8 +131,7 @@ static void take_pulled(struct job *j, const struct reply *r)
     int64_t before = q->next;
     q->next = h->next_begin_offset;
     if (!r->code) keep_wanted(j, j->state, q, r->body);
-    if (q->next <= before && !((struct reading *)j->state)->tail)
-        q->failed = true;   /* no progress: nobody is asked the same again and again */
+    if (q->next <= before) q->end = q->next;   /* no progress: nobody is asked the same again and again */
 }
 
 static void next_round(struct job *j);
@@ -142,10 +143,6 @@ static void ask_pull(struct job *j, struct reader *q)
     *h = (struct pull_header){.consumer_group = SLICE("TOOLS_CONSUMER"), .topic = g->topic, .queue_id = q->queue_id, .queue_offset = q->next,
                               .max_msg_nums = PULL_AT_ONCE, .sys_flag = HAS_SUBSCRIPTION, .subscription = g->expression};
     header_set(h, pull, lo);   /* false: the physical queue, also of a static topic */
-    if (g->tail) {
-        h->sys_flag |= MAY_WAIT;
-        h->suspend_timeout_millis = TAIL_WAIT_MS;
-    }
     struct request r = {.code = REQUEST_PULL_MESSAGE, .kind = &pull_kind, .header = h, .heard_kind = &pull_reply_kind};
     job_ask(j, &q->broker, &r, q);
 }
@@ -169,27 +166,76 @@ static void show_progress(struct job *j)
 {
     const struct reading *g = j->state;
     int64_t done = 0, all = 0;
-    if (!j->progress || g->tail) return;
+    if (g->tail) return;
     for (size_t i = 0; i < g->readers.count; i++) {
         done += g->readers.items[i].next - g->readers.items[i].first;
         all += g->readers.items[i].end - g->readers.items[i].first;
     }
-    if (all > PULL_AT_ONCE) j->progress(j->progress_ctx, done, all);
+    if (all > PULL_AT_ONCE) job_progress(j, done, all);
+}
+
+static bool reads_at(const struct reading *g, const struct admin_broker *b)
+{
+    for (size_t i = 0; i < g->readers.count; i++)
+        if (!g->readers.items[i].failed && slice_eq(g->readers.items[i].broker.address, b->address)) return true;
+    return false;
+}
+
+static void on_new_ends(struct job *j);
+
+/* A tail asks where queues end, and holds no pulls: a round would last as long as that of the queue to which nothing comes. */
+static void look_again(struct job *j)
+{
+    const struct reading *g = j->state;
+    for (const struct member *m = j->brokers.list.items; m < j->brokers.list.items + j->brokers.list.count; m++)
+        if (reads_at(g, &m->broker)) job_ask_offsets(j, &m->broker, g->topic, NULL);
+    job_wait(j, on_new_ends);
 }
 
 static void next_round(struct job *j)
 {
     struct reading *g = j->state;
-    size_t asked = 0;
+    size_t asked = 0, left = 0;
     show_progress(j);
+    if (g->tail && j->emit) {
+        job_forget(j);
+        opening_begin(&g->opening);
+    }
     for (size_t i = 0; i < g->readers.count; i++) {
         struct reader *q = &g->readers.items[i];
+        left += !q->failed;
         if (q->failed || q->next >= q->end) continue;
         ask_pull(j, q);
         asked++;
     }
     if (asked) job_wait(j, on_round);
+    else if (g->tail && left) job_pause(j, TAIL_PAUSE_MS, look_again);
     else end_reading(j);
+}
+
+/* s NULL: the broker did not tell. */
+static void take_ends(struct reading *g, const struct admin_broker *b, const struct topic_stats *s)
+{
+    for (struct reader *r = g->readers.items; r < g->readers.items + g->readers.count; r++) {
+        if (!slice_eq(r->broker.address, b->address)) continue;
+        r->failed |= !s;
+        for (size_t k = 0; s && k < s->queues.count; k++) {
+            const struct topic_offsets *q = &s->queues.items[k];
+            if (q->queue.queue_id != r->queue_id) continue;
+            if (q->max_offset < r->next) r->next = q->min_offset;   /* the topic was made anew */
+            r->end = q->max_offset;
+        }
+    }
+}
+
+static void on_new_ends(struct job *j)
+{
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        struct topic_stats s;
+        const struct reply *r = j->replies.list.items[i];
+        take_ends(j->state, &r->broker, !is_over(j) && job_read(j, r, &topic_stats_bean, &s) ? &s : NULL);
+    }
+    next_round(j);
 }
 
 /* --- where queues begin and end --- */
@@ -202,20 +248,15 @@ static void on_begins(struct job *j)
         struct reader *q = (struct reader *)r->tag;
         if (job_good(j, r) && h && h->offset > q->next) q->first = q->next = h->offset;
     }
+    job_keep(j);
     next_round(j);
 }
 
 static void ask_begins(struct job *j)
 {
     struct reading *g = j->state;
-    for (size_t i = 0; g->begin_ms > 0 && i < g->readers.count; i++) {
-        struct search_offset_header *h = job_take(j, sizeof *h);
-        *h = (struct search_offset_header){.topic = g->topic, .queue_id = g->readers.items[i].queue_id, .timestamp = g->begin_ms};
-        header_set(h, search_offset, lo);   /* false: the physical queue, also of a static topic */
-        struct request r = {.code = REQUEST_SEARCH_OFFSET_BY_TIMESTAMP, .kind = &search_offset_kind, .header = h,
-                            .heard_kind = &offset_reply_kind};
-        job_ask(j, &g->readers.items[i].broker, &r, &g->readers.items[i]);
-    }
+    for (struct reader *q = g->readers.items; g->begin_ms > 0 && q < g->readers.items + g->readers.count; q++)
+        job_ask_offset_of_time(j, &q->broker, g->topic, q->queue_id, g->begin_ms, q);
     job_wait(j, on_begins);
 }
 
@@ -227,7 +268,6 @@ static void add_reader(struct job *j, struct reading *g, const struct admin_brok
     *r = (struct reader){.broker = *b, .queue_id = q->queue.queue_id, .next = g->tail ? q->max_offset : q->min_offset, .end = q->max_offset};
     if (g->from > r->next) r->next = g->from;
     if (g->to >= 0 && g->to < r->end) r->end = g->to;
-    if (g->tail) r->end = INT64_MAX;
     r->first = r->next;
 }
 
@@ -251,13 +291,10 @@ static void on_offsets(struct job *j)
 static void ask_offsets(struct job *j)
 {
     struct reading *g = j->state;
-    struct topic_stats_header *h = job_take(j, sizeof *h);
     size_t asked = 0;
-    *h = (struct topic_stats_header){.topic = g->topic};
-    struct request r = {.code = REQUEST_GET_TOPIC_STATS_INFO, .kind = &topic_stats_kind, .header = h};
     for (size_t i = 0; i < j->brokers.list.count; i++) {
         if (g->only_broker.p && !slice_eq(g->only_broker, j->brokers.list.items[i].broker.name)) continue;
-        job_ask(j, &j->brokers.list.items[i].broker, &r, NULL);
+        job_ask_offsets(j, &j->brokers.list.items[i].broker, g->topic, NULL);
         asked++;
     }
     if (asked) job_wait(j, on_offsets);
@@ -288,8 +325,9 @@ static err_t read_params(struct job *j, struct reading *g)
 static void start_reading(struct job *j, err_t e)
 {
     const struct reading *g = j->state;
+    struct slice parent = slice_trim(job_param(j, "lmqParentTopic"));
     if (e) job_fail(j, e);
-    else job_topic_masters(j, g->topic, ask_offsets);
+    else job_topic_masters(j, parent.n ? parent : g->topic, ask_offsets);
 }
 
 static void print_messages(struct job *j)
@@ -350,7 +388,7 @@ static const struct param print_params[] = {
     {"subExpression", "s", PARAM_VALUE, "TAGS", "'a || b': messages with these tags alone"},
     TIMES,
     {"printBody", "d", PARAM_VALUE, "BOOL", "with bodies (default true)"},
-    {"lmqParentTopic", "l", PARAM_VALUE, "TOPIC", "is taken"},
+    {"lmqParentTopic", "l", PARAM_VALUE, "TOPIC", "-t is a light message queue, at the brokers of this topic"},
     LIMIT,
     {.name = NULL},
 };

@@ -77,7 +77,7 @@ static void on_sent(struct job *j)
         j->bad |= r->code != ERR_NONE;
     }
     x->sent++;
-    if (j->progress && !(x->sent % 10)) j->progress(j->progress_ctx, x->sent, all_sends(x));
+    if (!(x->sent % 10)) job_progress(j, x->sent, all_sends(x));
     send_next(j);
 }
 

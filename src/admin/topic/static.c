@@ -115,10 +115,7 @@ static void ask_ends(struct job *j)
 {
     const struct plan *p = plan_of(j);
     if (!all_agreed(j)) return;
-    struct topic_stats_header *h = job_take(j, sizeof *h);
-    struct request r = {.code = REQUEST_GET_TOPIC_STATS_INFO, .kind = &topic_stats_kind, .header = h};
-    h->topic = p->topic;
-    for (size_t i = 0; i < j->replies.list.count; i++) job_ask(j, &j->replies.list.items[i]->broker, &r, NULL);
+    for (size_t i = 0; i < j->replies.list.count; i++) job_ask_offsets(j, &j->replies.list.items[i]->broker, p->topic, NULL);
     job_wait(j, decide);
 }
 

@@ -106,10 +106,7 @@ static void on_status(struct job *j)
 
 static void ask_status_then(struct job *j, job_phase *next)
 {
-    struct topic_stats_header *h = job_take(j, sizeof *h);
-    *h = (struct topic_stats_header){.topic = slice_trim(job_param(j, "topic"))};
-    struct request r = {.code = REQUEST_GET_TOPIC_STATS_INFO, .kind = &topic_stats_kind, .header = h};
-    job_ask_all(j, &r, next);
+    job_ask_all_offsets(j, slice_trim(job_param(j, "topic")), next);
 }
 
 static void add_logical(struct job *j) { logical_add_stats(j, on_status); }
