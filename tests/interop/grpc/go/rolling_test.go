@@ -30,7 +30,10 @@ func TestRolling(t *testing.T) {
 	must(t, err)
 	must(t, c.Start())
 	defer c.GracefulStop()
-	p := producer(t, "Rolling")
+	p, err := mq.NewProducer(conf(""), mq.WithTopics("Rolling")) // with the SDK's own timeout: no restart may hold a send up for longer
+	must(t, err)
+	must(t, p.Start())
+	defer p.GracefulStop()
 	sent := 0
 	for ; ; sent++ {
 		if _, err := os.Stat(filepath.Join(folder, "end")); err == nil {
