@@ -50,6 +50,7 @@ class RollingTest extends Suite {
         String folder = System.getenv("ROLLING_DIR");
         assumeTrue(folder != null, "run by tests/interop/rolling");
         String names = System.getenv("NAMESRV_ADDR");
+        warmUp();
         DefaultMQPushConsumer consumer = new DefaultMQPushConsumer("rolling_push");
         consumer.setNamesrvAddr(names);
         consumer.setMqClientApiTimeout(FIRST_ROUTE_MS);
