@@ -95,6 +95,12 @@ static bool is_served(int32_t code)
 static bool is_for_all(int32_t code) { return code == REQUEST_HEART_BEAT || code == REQUEST_UNREGISTER_CLIENT; }
 static bool is_short(int32_t code) { return code == REQUEST_SEND_MESSAGE_V2 || code == REQUEST_SEND_BATCH_MESSAGE; }
 
+/* Official clients name no broker in these: the original's proxy answers them itself. Here every broker hears all heartbeats, and can. */
+static bool is_for_any(int32_t code)
+{
+    return code == REQUEST_GET_CONSUMER_LIST_BY_GROUP || code == REQUEST_GET_CONSUMER_CONNECTION_LIST || code == REQUEST_CHECK_CLIENT_CONFIG;
+}
+
 static void refuse(struct relay_choice *out, int32_t code, const char *fmt, struct slice name)
 {
     out->count = 0;
@@ -165,6 +171,9 @@ static void choose(void *ctx, const struct frame *f, struct slice body, struct r
         refuse(out, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "the proxy does not serve requests of this code%.*s", SLICE(""));
     } else if (is_for_all(f->code)) {
         choose_all(m, out);
+    } else if (is_for_any(f->code) && !name.n) {
+        choose_all(m, out);
+        out->only_one = true;
     } else if (locks && !name.n) {
         choose_by_queues(m, body, out);
     } else {

@@ -175,6 +175,7 @@ TEST(remoting, what_cannot_be_served_is_refused_with_the_reason)
     answer_free(a);
     EXPECT_EQ(code_of(ask(s, REQUEST_GET_BROKER_RUNTIME_INFO, NULL, NULL, (struct slice){NULL, 0})), RESPONSE_REQUEST_CODE_NOT_SUPPORTED);
     EXPECT_EQ(code_of(ask(s, REQUEST_LOCK_BATCH_MQ, NULL, NULL, SLICE("nonsense"))), RESPONSE_SYSTEM_ERROR);
+    EXPECT_EQ(code_of(ask(s, REQUEST_END_TRANSACTION, NULL, NULL, SLICE(""))), RESPONSE_SYSTEM_ERROR);
     stop(s);
 }
 
@@ -192,6 +193,24 @@ TEST(remoting, a_broker_that_is_away_harms_nobody_else_and_is_tried_again)
     open_place(s, &s->brokers[1], "10.0.1.1", BROKER_PORT, handle_broker);
     EXPECT_EQ(code_of(ask(s, WHO, "bname", "b1", (struct slice){NULL, 0})), RESPONSE_SUCCESS);
     stop(s);
+}
+
+TEST(remoting, what_every_broker_knows_needs_no_name_and_is_answered_by_the_first_that_is_there)
+{
+    static const int32_t codes[] = {REQUEST_GET_CONSUMER_LIST_BY_GROUP, REQUEST_GET_CONSUMER_CONNECTION_LIST, REQUEST_CHECK_CLIENT_CONFIG};
+    for (int away = 0; away < 2; away++) {
+        struct scene *s = start(5);
+        if (away) sim_process_kill(s->brokers[0].process);
+        answer_free(ask(s, REQUEST_HEART_BEAT, NULL, NULL, SLICE("{}")));
+        sim_run_for(s->sim, 1000);
+        for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
+            EXPECT_EQ(code_of(ask(s, codes[i], NULL, NULL, SLICE(""))), RESPONSE_SUCCESS);
+            EXPECT_EQ(s->brokers[away].last, codes[i]);
+        }
+        EXPECT_EQ(s->brokers[0].calls + s->brokers[1].calls, 5 - away);
+        EXPECT_EQ(code_of(ask(s, REQUEST_HEART_BEAT, NULL, NULL, SLICE("{}"))), RESPONSE_SUCCESS);
+        stop(s);
+    }
 }
 
 TEST(remoting, keys_of_the_proxy_are_shown_and_changed_while_it_runs)

@@ -305,6 +305,14 @@ static struct slice as_oneway(struct rpc_relay *r, const struct frame *f, struct
     return buf_slice(&r->changed);
 }
 
+/* So that a server which is away does not answer for those that are there. */
+static size_t first_connected(const struct relayed *x, const struct relay_choice *c)
+{
+    for (size_t i = 0; i < c->count; i++)
+        if (c->servers[i] < x->count && x->servers[c->servers[i]] && x->servers[c->servers[i]]->conn) return i;
+    return 0;
+}
+
 static void take_request(struct relayed *x, const struct frame *f, struct slice frame, struct slice body)
 {
     struct rpc_relay *r = x->relay;
@@ -317,11 +325,12 @@ static void take_request(struct relayed *x, const struct frame *f, struct slice 
     }
     if (!c->count) answer(x, f, c->code, c->remark, buf_slice(&c->body));
     buf_done(&c->body);
-    size_t others = c->count > 1 ? c->count : 0, first = c->count ? c->servers[0] : 0;
+    size_t others = c->count > 1 && !c->only_one ? c->count : 0, first = first_connected(x, c);
     struct slice oneway = others ? as_oneway(r, f, body) : (struct slice){NULL, 0};
     if (c->count && wants_reply(f)) x->owed++;
-    for (size_t i = 1; i < others; i++) ask(x, c->servers[i], oneway);
-    if (c->count) ask(x, first, frame);
+    for (size_t i = 0; i < others; i++)
+        if (i != first) ask(x, c->servers[i], oneway);
+    if (c->count) ask(x, c->servers[first], frame);
 }
 
 static void on_client_frame(void *ctx, uint8_t *p, size_t n)

@@ -17,12 +17,14 @@ struct stream;
 
 /* Where a request goes. */
 struct relay_choice {
-    uint16_t servers[RELAY_SERVERS_MAX]; /* numbers of the owner; the first one's reply is the client's, the others are asked one-way */
+    uint16_t servers[RELAY_SERVERS_MAX]; /* numbers of the owner. The first that the client has a connection to answers, or else the first
+                                          * of all; the others are asked one-way */
     size_t count;                        /* 0: the request is answered with what follows */
     int32_t code;
     char remark[RELAY_REFUSAL_MAX];
     struct buf body;                     /* of that answer; the relay frees it */
     bool watch;                          /* `reply` sees the reply */
+    bool only_one;                       /* those others are not asked */
 };
 
 struct rpc_relay_options {

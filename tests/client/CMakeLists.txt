@@ -11,6 +11,7 @@ room_test(client_flow_test
     pop_flow.c
     pull_flow.c
     group_flow.c
+    relayed_flow.c
     simple_flow.c
     transaction_flow.c
     world.c

@@ -14,7 +14,7 @@ struct sky_client *world_client(struct world *w, const char *ip, int number)
     char instance[16];
     snprintf(instance, sizeof instance, "i%d", number);
     if (w->endpoints) SKY_OKAY(sky_client_options_set_endpoints(o, w->endpoints));
-    else SKY_OKAY(sky_client_options_set_name_servers(o, CLUSTER_NAMESRV));
+    else SKY_OKAY(sky_client_options_set_name_servers(o, w->name_servers));
     SKY_OKAY(sky_client_options_set_address(o, ip));
     SKY_OKAY(sky_client_options_set_instance(o, instance));
     SKY_OKAY(client_open_on(o, sim_loop_new(sim_process_new(w->sim, ip)), (uint64_t)number + 1, &c));
@@ -28,6 +28,7 @@ struct world *world_start(uint64_t seed)
     struct sim_options options = sim_options_default(seed);
     meddle(NULL, NULL);
     w->sim = sim_new(&options);
+    w->name_servers = CLUSTER_NAMESRV;
     w->history = history_new(CLUSTER_BROKERS, CLUSTER_QUEUES);
     w->cluster = cluster_new(w->sim, w->history, seed, false);
     EXPECT(cluster_make_topic(w->cluster));

@@ -44,6 +44,7 @@ struct world {
     struct sky_producer *producer;
     int sent, failed;
     const char *endpoints;                       /* of clients that are made from now on; NULL: they speak remoting */
+    const char *name_servers;                    /* of those that do */
     struct sky_push_consumer_options *options;   /* of members that join from now on */
     struct member_of_group members[WORLD_CONSUMERS];
     struct got got[WORLD_MESSAGES];

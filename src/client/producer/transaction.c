@@ -65,7 +65,7 @@ static struct end_transaction_header header_of(const struct sky_producer *p, con
 {
     return (struct end_transaction_header){.producer_group = slice_text(p->options.group), .topic = slice_text(h->topic), .msg_id = slice_text(h->message_id),
                                            .transaction_id = slice_text(h->transaction_id), .tran_state_table_offset = h->queue_offset,
-                                           .commit_log_offset = h->log_offset, .commit_or_rollback = outcome};
+                                           .commit_log_offset = h->log_offset, .commit_or_rollback = outcome, .bname = slice_text(h->broker)};
 }
 
 void half_place_done(struct half_place *h)
@@ -83,7 +83,6 @@ static void end_it(struct mail *mail)
     struct sky_client *c = x->producer->member.client;
     struct slice address = routes_address(c, slice_text(x->place.broker), 0);
     struct end_transaction_header h = header_of(x->producer, &x->place, number_of(x->outcome));
-    h.bname = slice_text(x->place.broker);
     header_set(&h, end_transaction, from_transaction_check);
     struct rpc_request r = {.code = REQUEST_END_TRANSACTION, .kind = &end_transaction_kind, .header = &h};
     if (address.p) trace_transaction(&x->producer->member, &x->place, address, x->outcome, false);
@@ -164,6 +163,7 @@ bool producer_check(struct member *m, struct rpc_conn *conn, const struct check_
     x->place = (struct half_place){.topic = must_dup(half->topic), .message_id = must_strdup(x->message->arrival->id),
                                    .transaction_id = must_dup(h->transaction_id), .queue_offset = h->tran_state_table_offset, .log_offset = h->commit_log_offset};
     x->place.properties = must_dup(half->properties);
+    x->place.broker = h->bname.n ? must_dup(h->bname) : NULL; /* a proxy passes the answer on by it */
     p->under_way++;
     pool_run(m->client->callbacks, &x->work);
     return true;

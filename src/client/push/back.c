@@ -127,7 +127,7 @@ void send_back(struct work_queue *q, struct held *h, int32_t delay_level, void (
     }
     struct send_back_header b = {.offset = a->log_offset, .group = slice_text(p->options.group), .delay_level = delay_level,
                                  .origin_msg_id = slice_text(a->id), .origin_topic = slice_text(h->message->topic),
-                                 .max_reconsume_times = push_max_reconsume_times(p)};
+                                 .max_reconsume_times = push_max_reconsume_times(p), .bname = slice_text(q->broker)};
     header_set(&b, send_back, max_reconsume_times);
     header_set(&b, send_back, unit_mode);
     struct rpc_request r = {.code = REQUEST_CONSUMER_SEND_MSG_BACK, .kind = &send_back_kind, .header = &b, .timeout_ms = BACK_TIMEOUT_MS,

@@ -202,10 +202,10 @@ static bool share_among(struct shares *x, struct slice *clients, size_t count)
 /* --- asking the server who is in the group --- */
 
 /* Members ask the same broker, so that they get the same answer, and the next ones while that fails. */
-static struct slice any_address(const struct topic_sub *s, const struct topic_state *t)
+static struct slice broker_to_ask(const struct topic_sub *s, const struct topic_state *t)
 {
     if (!t->route.brokers.count) return (struct slice){NULL, 0};
-    return routes_any_address(t->client, t->route.brokers.items[s->failures % t->route.brokers.count].name);
+    return t->route.brokers.items[s->failures % t->route.brokers.count].name;
 }
 
 static err_t take_members(struct topic_sub *s, const struct frame *f)
@@ -255,10 +255,10 @@ static void on_members(void *ctx, err_t e, const struct rpc_reply *reply)
     end_question(ctx, sky_error_from(e));
 }
 
-static void ask_members(struct topic_sub *s, struct slice address)
+static void ask_members(struct topic_sub *s, struct slice broker, struct slice address)
 {
     struct sky_push_consumer *p = s->consumer;
-    struct consumer_list_header h = {.consumer_group = slice_text(p->options.group)};
+    struct consumer_list_header h = {.consumer_group = slice_text(p->options.group), .bname = broker};
     struct rpc_request r = {.code = REQUEST_GET_CONSUMER_LIST_BY_GROUP, .kind = &consumer_list_kind, .header = &h,
                             .timeout_ms = client_of(p)->options.request_timeout_ms, .done = on_members, .ctx = s};
     s->asking = true;
@@ -343,12 +343,12 @@ void rebalance_topic(struct topic_sub *s)
         if (!s->is_retry) rebalance_later(p, UNBALANCED_MS);
         return;
     }
-    struct slice address = any_address(s, t);
+    struct slice broker = broker_to_ask(s, t), address = broker.p ? routes_any_address(t->client, broker) : broker;
     if (s->assigned) wake_assigned(s);
     else if (p->options.broadcast) take_all(s, t);
     else if (address.p && p->options.server_assignment)
         ask_assignments(s, address);
-    else if (address.p) ask_members(s, address);
+    else if (address.p) ask_members(s, broker, address);
     else rebalance_later(p, UNBALANCED_MS);
 }
 
