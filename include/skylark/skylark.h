@@ -470,7 +470,7 @@ SKY_API struct sky_error *sky_push_consumer_options_set_batch(struct sky_push_co
 /* At most so many in one answer of a broker: 1 to 1,024; default 32. */
 SKY_API struct sky_error *sky_push_consumer_options_set_pull_batch(struct sky_push_consumer_options *o, int32_t messages) SKY_MUST_CHECK;
 /* What of one queue may wait here before no more is fetched: messages (1 to 65,535; 1,000), MiB (1 to 1,024; 100), distance of the oldest
- * and the newest (1 to 65,535; 2,000; not for ordered ones). */
+ * and the newest that are not done (1 to 65,535; 2,000; not for ordered ones). */
 SKY_API struct sky_error *sky_push_consumer_options_set_queue_limits(struct sky_push_consumer_options *o, int32_t messages, int32_t mib, int32_t span) SKY_MUST_CHECK;
 /* In place of those: messages and MiB that are divided evenly among all queues that this member has, those of its retry topic
  * included, as the original's pullThresholdForTopic. 0: no such limit, the default. */

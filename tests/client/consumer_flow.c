@@ -104,7 +104,7 @@ TEST(push, a_group_begins_where_it_committed_or_else_where_it_is_told_and_its_re
 static int64_t pulled_with(int32_t messages, int32_t mib, int32_t span, int32_t of_topic, size_t body_bytes, int64_t fails_to)
 {
     struct scene s = scene();
-    s.b->stored = 1000;
+    s.b->stored = 200;
     s.b->body_bytes = body_bytes;
     s.b->back_script = ODD_SILENT;
     s.manner.fails_to = fails_to;
@@ -120,7 +120,8 @@ TEST(push, no_more_is_fetched_than_messages_bytes_and_span_allow)
 {
     EXPECT_EQ(pulled_with(10, 100, 2000, 0, 1, 1000), 12);             /* more than 10 after the third answer of four */
     EXPECT_EQ(pulled_with(1000, 1, 2000, 0, 300 << 10, 1000), 4);
-    EXPECT_EQ(pulled_with(1000, 100, 5, 0, 1, 1), 8);                  /* the first one alone is not done */
+    EXPECT_EQ(pulled_with(1000, 100, 5, 0, 1, 7), 8);                  /* the first and the seventh are not done */
+    EXPECT_EQ(pulled_with(1000, 100, 5, 0, 1, 1), 200);                /* the first one alone spans nothing */
     EXPECT_EQ(pulled_with(1000, 100, 2000, 16, 1, 1000), 8);           /* a quarter each: two queues, and two of retries */
 }
 

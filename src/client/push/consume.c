@@ -208,16 +208,16 @@ void consume_begin(struct work_queue *q, struct held **items, size_t count)
 static bool is_overdue(const struct sky_push_consumer *p, struct held *h)
 {
     int64_t now = tasks_mono_ms(tasks_of(p));
-    if (h->done || h->going_back || !h->in_callback) return false;
+    if (h->going_back || !h->in_callback) return false;
     if (!h->begun_ms) h->begun_ms = now;
     return now - h->begun_ms >= p->options.consume_timeout_ms;
 }
 
-/* From the newest to the oldest: the list moves only when its first one is done. */
+/* From the newest to the oldest: one that is done changes the places of newer ones only. */
 static void expire(struct work_queue *q)
 {
     for (size_t i = q->held.count; i-- > 0;) {
-        struct held *h = q->held.items[q->held.first + i];
+        struct held *h = held_at(&q->held, i);
         if (!is_overdue(q->consumer, h)) continue;
         log_warn("consume.too_long topic=\"%s\" queue=%d offset=%lld", q->topic, q->id, (long long)h->offset);
         if (q->consumer->options.broadcast) queue_finish(q, h);

@@ -54,25 +54,28 @@ struct held *held_add(struct held_list *l, struct sky_message *m, int64_t offset
     return h;
 }
 
+/* From the front, near which messages end: those before it move up. */
+static void take_out(struct held_list *l, const struct held *h)
+{
+    struct held **items = l->items + l->first;
+    size_t at = 0;
+    while (at < l->count && items[at] != h) at++;
+    assert(at < l->count);
+    memmove(items + 1, items, at * sizeof(struct held *));
+    l->count--;
+    l->first = l->count ? l->first + 1 : 0;
+}
+
 void held_done(struct held_list *l, struct held *h)
 {
     if (h->done) return;
     h->done = true;
     l->messages--;
     l->bytes -= h->bytes;
-    while (l->count && l->items[l->first]->done) {
-        held_unref(l->items[l->first++]);
-        l->count--;
-    }
-    if (!l->count) l->first = 0;
+    take_out(l, h);
+    held_unref(h);
 }
 
-struct held *held_at(const struct held_list *l, size_t i)
-{
-    for (size_t at = 0; at < l->count; at++)
-        if (!l->items[l->first + at]->done && i-- == 0) return l->items[l->first + at];
-    return NULL;
-}
-
+struct held *held_at(const struct held_list *l, size_t i) { return i < l->count ? l->items[l->first + i] : NULL; }
 int64_t held_committable(const struct held_list *l) { return l->count ? l->items[l->first]->offset : l->next_offset; }
 int64_t held_span(const struct held_list *l) { return l->count ? l->items[l->first + l->count - 1]->offset - l->items[l->first]->offset : 0; }

@@ -38,15 +38,19 @@ TEST(held, a_message_that_came_before_is_not_taken_again)
     held_free_all(&l);
 }
 
-TEST(held, the_span_is_between_the_oldest_and_the_newest)
+TEST(held, what_is_done_behind_one_that_is_stuck_counts_for_no_span_and_is_not_kept)
 {
     struct held_list l;
     held_init(&l);
     EXPECT_EQ(held_span(&l), 0);
     struct held *first = add(&l, 100);
-    for (int64_t i = 101; i < 400; i++) held_done(&l, add(&l, i));
+    for (int64_t i = 101; i < 399; i++) held_done(&l, add(&l, i));
+    EXPECT_EQ(held_span(&l), 0);
+    struct held *last = add(&l, 399);
     EXPECT_EQ(held_span(&l), 299);
-    EXPECT_EQ(l.messages, 1);
+    EXPECT(l.count == 2 && l.cap < 100);
+    held_done(&l, last);
+    EXPECT_EQ(held_committable(&l), 100);
     held_done(&l, first);
     EXPECT_EQ(held_span(&l), 0);
     EXPECT_EQ(held_committable(&l), 400);
