@@ -337,7 +337,8 @@ SKY_API struct sky_error *sky_producer_send(struct sky_producer *p, const struct
 /* Sends and returns at once; the message is copied. When it fails here (SKY_INVALID, SKY_CLOSED, SKY_FULL), `sent` does not run. Thread: any. */
 SKY_API struct sky_error *sky_producer_send_async(struct sky_producer *p, const struct sky_message *m, const struct sky_send_options *o,
                                                   sky_sent_fn *sent, void *user) SKY_MUST_CHECK;
-/* Sends once, and nobody learns whether it arrived. Errors: SKY_INVALID, SKY_CLOSED, SKY_FULL. Thread: any. */
+/* Sends once, and nobody learns whether it arrived. It is under way (see max_pending) until a connection takes it, and is dropped when
+ * none does within the time of a send. Errors: SKY_INVALID, SKY_CLOSED, SKY_FULL. Thread: any. */
 SKY_API struct sky_error *sky_producer_send_oneway(struct sky_producer *p, const struct sky_message *m, const struct sky_send_options *o) SKY_MUST_CHECK;
 /* Messages of one topic, stored together or not at all. None may be delayed, and their bodies together have the limit of one. */
 SKY_API struct sky_error *sky_producer_send_batch(struct sky_producer *p, const struct sky_message *const *messages, size_t count,

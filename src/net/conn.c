@@ -113,6 +113,7 @@ size_t conn_unsent_bytes(const struct conn *c)
     return c->out.total + (c->out.bytes.n - c->out.ranged) + c->writing.total;
 }
 
+bool conn_is_behind(const struct conn *c) { return c->is_writing; }
 int64_t conn_active_ms(const struct conn *c) { return c->active_ms; }
 
 /* Memory for replies is bounded: who does not read them is not read from, and in the end closed. Units that have come already

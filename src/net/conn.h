@@ -62,6 +62,8 @@ void conn_sent(struct conn *c);
 void conn_out_pinned(struct conn *c, struct pinned *p);
 
 size_t conn_unsent_bytes(const struct conn *c);
+/* Output was not taken at once; `taken` follows. */
+bool conn_is_behind(const struct conn *c);
 /* mono_ms of the last byte read or written. */
 int64_t conn_active_ms(const struct conn *c);
 

@@ -7,7 +7,7 @@
 
 enum { CONNECT_TIMEOUT_MS = 3000 };
 
-/* A request that waits for the connection. */
+/* A request that waits for the connection, or for it to catch up. */
 struct waiting {
     struct list_node node;
     struct rpc_request request;
@@ -28,6 +28,9 @@ struct rpc_peer {
     struct list waiting;
 };
 
+static void send_waiting(void *ctx);
+static void fail_waiting(struct rpc_peer *p, err_t e);
+
 static void peer_handle(void *ctx, struct call *call)
 {
     struct rpc_peer *p = ctx;
@@ -39,6 +42,7 @@ static void peer_closed(void *ctx, struct rpc_conn *c)
 {
     struct rpc_peer *p = ctx;
     p->conn = NULL;
+    if (!p->connecting && !list_empty(&p->waiting)) fail_waiting(p, err_new(ERR_CLOSED, NULL));
     if (p->service.closed) p->service.closed(p->service.ctx, c);
 }
 
@@ -50,6 +54,7 @@ struct rpc_peer *rpc_peer_new(struct loop *loop, struct slice address, const str
     list_init(&p->waiting);
     struct rpc_service own = {.handle = peer_handle, .closed = peer_closed, .ctx = p};
     hub_init(&p->hub, loop, -1, &own, options);
+    p->hub.caught_up = send_waiting;
     return p;
 }
 
@@ -76,11 +81,12 @@ static void waited_too_long(void *ctx)
     struct waiting *w = ctx;
     struct rpc_request r = w->request;
     waiting_free(w);
-    r.done(r.ctx, err_new(ERR_TIMEOUT, "no connection in time"), NULL);
+    r.done(r.ctx, err_new(ERR_TIMEOUT, "no connection took it in time"), NULL);
 }
 
-static void send_waiting(struct rpc_peer *p)
+static void send_waiting(void *ctx)
 {
+    struct rpc_peer *p = ctx;
     while (p->conn && !list_empty(&p->waiting)) {
         struct waiting *w = LIST_OWNER(list_first(&p->waiting), struct waiting, node);
         int64_t left_ms = w->begun_ms + w->request.timeout_ms - tasks_mono_ms(w->tasks);
@@ -141,12 +147,8 @@ static err_t begin_connect(struct rpc_peer *p)
     return loop_connect(p->hub.loop, host, port, CONNECT_TIMEOUT_MS, on_connected, p, &p->connecting);
 }
 
-void rpc_peer_request(struct rpc_peer *p, const struct rpc_request *r)
+static void keep(struct rpc_peer *p, const struct rpc_request *r)
 {
-    if (p->conn && (rpc_conn_open(p->conn) || !p->hub.options.reconnect_at_once)) {
-        rpc_conn_request(p->conn, r);
-        return;
-    }
     struct waiting *w = must_zero(sizeof *w);
     w->request = *r;
     w->request.header = w->header = r->kind ? header_copy(r->kind, r->header) : NULL;
@@ -157,7 +159,24 @@ void rpc_peer_request(struct rpc_peer *p, const struct rpc_request *r)
     timer_init(&w->timeout, waited_too_long, w);
     if (p->hub.options.strict_timeouts && r->done) timer_start(w->tasks, &w->timeout, r->timeout_ms);
     list_add(&p->waiting, &w->node);
-    if (p->connecting) return;
+}
+
+/* No reply holds back who makes paced requests, so the connection must; and nothing overtakes them. */
+static bool must_wait(const struct rpc_peer *p, const struct rpc_request *r)
+{
+    if (!p->conn) return true;
+    if (!rpc_conn_open(p->conn)) return p->hub.options.reconnect_at_once;
+    return !list_empty(&p->waiting) || (r->paced && conn_is_behind(p->conn->conn));
+}
+
+void rpc_peer_request(struct rpc_peer *p, const struct rpc_request *r)
+{
+    if (!must_wait(p, r)) {
+        rpc_conn_request(p->conn, r);
+        return;
+    }
+    keep(p, r);
+    if (p->connecting || (p->conn && rpc_conn_open(p->conn))) return;
     err_t e = begin_connect(p);
     if (e) fail_waiting(p, err_in(e, "%s", p->address));
 }

@@ -130,6 +130,8 @@ struct rpc_request {
     rpc_done *done;                   /* NULL: oneway */
     void *ctx;
     bool binary;                      /* prefers the binary header; the original reads an empty field in it as absent */
+    bool paced;                       /* oneway in spite of `done`, which runs without a reply when a connection has taken the request.
+                                       * A peer keeps it, and all after it, while its connection is behind with earlier output */
 };
 /* To the other end of a connection that exists (broker to client). done runs with CLOSED if it closes. */
 void rpc_conn_request(struct rpc_conn *c, const struct rpc_request *r);

@@ -147,7 +147,13 @@ static void on_end(void *ctx, err_t e)
     err_free(e);
 }
 
-static const struct conn_events conn_events = {.size = frame_size, .unit = on_unit, .end = on_end};
+static void on_taken(void *ctx)
+{
+    const struct rpc_hub *h = ((struct rpc_conn *)ctx)->hub;
+    if (h->caught_up) h->caught_up(h->service.ctx);
+}
+
+static const struct conn_events conn_events = {.size = frame_size, .unit = on_unit, .end = on_end, .taken = on_taken};
 
 struct rpc_conn *rpc_conn_new(struct rpc_hub *h, struct stream *s, const struct addr *remote)
 {
@@ -346,12 +352,14 @@ static bool find_slot(struct rpc_conn *c, uint32_t *out)
     return true;
 }
 
+static bool is_oneway(const struct rpc_request *r) { return !r->done || r->paced; }
+
 static err_t add_pending(struct rpc_conn *c, const struct rpc_request *r, int32_t *opaque)
 {
     uint32_t slot;
     if (!find_slot(c, &slot)) return err_new(ERR_BUSY, "%d requests wait for their replies", SLOTS_MAX);
     *opaque = (int32_t)((++c->sequence & 0x7FFF) << 16 | slot);
-    if (!r->done) return NULL;   /* oneway: nothing to wait for */
+    if (is_oneway(r)) return NULL;
     struct rpc_pending *p = must_zero(sizeof *p);
     p->conn = c;
     p->opaque = *opaque;
@@ -381,7 +389,7 @@ void rpc_conn_request(struct rpc_conn *c, const struct rpc_request *r)
     }
     struct frame_head head = {
         .form = request_form(c, r), .code = r->code, .language = LANGUAGE_OTHER, .version = RPC_VERSION, .opaque = opaque,
-        .flag = r->done ? 0 : FRAME_FLAG_ONEWAY, .remark = {NULL, 0},
+        .flag = is_oneway(r) ? FRAME_FLAG_ONEWAY : 0, .remark = {NULL, 0},
     };
     struct frame_writer w;
     frame_begin(&w, conn_out(c->conn), &head);
@@ -390,6 +398,7 @@ void rpc_conn_request(struct rpc_conn *c, const struct rpc_request *r)
     frame_end(&w, r->body.n);
     buf_put_slice(w.out, r->body);
     conn_sent(c->conn);
+    if (r->paced) r->done(r->ctx, NULL, NULL);
 }
 
 /* --- hubs --- */

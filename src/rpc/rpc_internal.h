@@ -12,6 +12,7 @@ struct rpc_hub {
     struct conn_group group;
     struct rpc_service service;
     struct rpc_options options;
+    void (*caught_up)(void *ctx); /* with the service's ctx: a connection that was behind is no longer. NULL: nobody cares */
     struct list conns;           /* open ones */
     struct timer idle_scan;
     struct log_limit refused;    /* lines about broken frames */

@@ -573,3 +573,54 @@ TEST(producer, a_oneway_message_is_sent_once_and_counts_as_nothing)
     EXPECT_EQ(now.sent + now.failed + now.pending_messages, 0);
     odd_stop(o);
 }
+
+/* How many of a hundred large ones are taken, one in each millisecond. */
+static int flood(struct odd *o)
+{
+    static const char body[100000];
+    struct sky_message *m = sky_message_new("Orders", body, sizeof body);
+    int taken = 0;
+    for (int i = 0; i < 100; i++) {
+        struct sky_error *e = sky_producer_send_oneway(o->producer, m, NULL);
+        if (e) SKY_FAILS(e, SKY_FULL, "3 messages");
+        else taken++;
+        sim_run_for(o->sim, 1);
+    }
+    sky_message_free(m);
+    return taken;
+}
+
+static struct odd *with_broker_cut_off(bool connected, int64_t for_ms)
+{
+    struct odd *o = odd_start(1);
+    SKY_OKAY(sky_producer_options_set_max_pending(o->options, 3, 1 << 30));
+    SKY_OKAY(sky_producer_options_set_compress_from_bytes(o->options, 0));
+    odd_producer(o);
+    if (connected) odd_send(o);
+    sim_partition(o->sim, "10.0.9.9", o->broker[0].ip, for_ms);
+    return o;
+}
+
+TEST(producer, oneway_messages_are_under_way_until_a_connection_takes_them)
+{
+    for (int connected = 0; connected < 2; connected++) {
+        struct odd *o = with_broker_cut_off(connected, 500);
+        int taken = flood(o);
+        assert_in_range(taken, 3, connected ? 20 : 3); /* the network holds some */
+        odd_shutdown(o);
+        EXPECT_EQ(odd_sends(o), connected + taken);
+        EXPECT_EQ(o->broker[0].goodbyes, 1);
+        odd_stop(o);
+    }
+}
+
+TEST(producer, oneway_messages_that_no_connection_takes_in_their_time_make_room_and_leave_no_copy)
+{
+    struct odd *o = with_broker_cut_off(true, 10000);
+    int taken = flood(o);
+    sim_run_for(o->sim, 4000);
+    EXPECT_EQ(flood(o), 3);
+    sim_run_for(o->sim, 10000);
+    EXPECT_EQ(odd_sends(o), 1 + taken - 3);
+    odd_stop(o);
+}

@@ -316,6 +316,14 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     else on_stored(s, r);
 }
 
+/* Of a one-way message: it keeps its room among the pending until now. */
+static void on_handed_over(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    (void)reply;
+    if (e) on_no_answer(ctx, sky_error_from(e));
+    else sending_finish(ctx);
+}
+
 static int64_t try_time_ms(const struct sending *s)
 {
     int64_t left = s->deadline_ms > now_ms(s) ? s->deadline_ms - now_ms(s) : 0, limit = s->producer->options.try_timeout_ms;
@@ -341,13 +349,12 @@ static void request(struct sending *s, struct link *l)
                             .header = &h,
                             .body = buf_slice(&s->body),
                             .timeout_ms = try_time_ms(s),
-                            .done = s->oneway ? NULL : on_reply,
+                            .done = s->oneway ? on_handed_over : on_reply,
                             .ctx = s,
-                            .binary = true};
-    rpc_peer_request(l->peer, &r); /* with a callback, s may be gone now */
-    if (r.done) return;
-    l->sent_oneway = true;
-    sending_finish(s);
+                            .binary = true,
+                            .paced = s->oneway};
+    l->sent_oneway |= s->oneway;
+    rpc_peer_request(l->peer, &r); /* s may be gone now */
 }
 
 /* A value for producer.greeted; never NULL. */
