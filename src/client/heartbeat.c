@@ -20,7 +20,7 @@ static void describe(struct sky_client *c, struct buf *out)
     struct heartbeat h = {.client_id = slice_text(c->id)};
     LIST_EACH(&c->members, node) {
         const struct member *m = LIST_OWNER(node, struct member, node);
-        m->ops->describe(m, &arena, &h);
+        if (!m->left) m->ops->describe(m, &arena, &h); /* it would join again after its good-bye */
     }
     bean_encode(&heartbeat_bean, &h, JSON_STRICT, out);
     arena_done(&arena);
@@ -39,6 +39,7 @@ static void tell(struct sky_client *c, struct slice address, struct slice body)
 {
     struct link *l = routes_link(c, address);
     struct rpc_request r = {.code = REQUEST_HEART_BEAT, .body = body, .timeout_ms = c->options.request_timeout_ms, .done = on_heard, .ctx = l};
+    l->owed_goodbye = true;
     rpc_peer_request(l->peer, &r);
 }
 
@@ -61,6 +62,7 @@ void heartbeat_to(struct sky_client *c, struct link *l, int64_t timeout_ms, rpc_
     describe(c, &body);
     struct rpc_request r = {
         .code = REQUEST_HEART_BEAT, .body = buf_slice(&body), .timeout_ms = timeout_ms, .done = done, .ctx = ctx};
+    l->owed_goodbye = true;
     rpc_peer_request(l->peer, &r);
     buf_done(&body);
 }
@@ -98,7 +100,7 @@ void heartbeat_goodbye(struct member *m)
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&c->routes.links, &at));) {
         struct link *l = e->value;
-        if (!l->heard && !l->sent_oneway) continue;
+        if (!l->owed_goodbye) continue;
         m->goodbyes++;
         rpc_peer_request(l->peer, &r);
     }

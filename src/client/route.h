@@ -45,7 +45,7 @@ struct route_wait {
 struct link {
     struct rpc_peer *peer;
     bool heard;                    /* it took the last heartbeat */
-    bool sent_oneway;              /* so it gets a good-bye in any case, which flushes what waits for the connection */
+    bool owed_goodbye;             /* it was sent a heartbeat, whatever came of it; or a one-way message, which a good-bye flushes */
     bool needed;
 };
 

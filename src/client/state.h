@@ -188,7 +188,7 @@ void heartbeat_soon(struct sky_client *c);
 void heartbeat_begin(struct sky_client *c);
 /* To one broker, now. */
 void heartbeat_to(struct sky_client *c, struct link *l, int64_t timeout_ms, rpc_done *done, void *ctx);
-/* The member's group leaves all brokers that know of it; `goodbyes` counts those that have not answered. */
+/* The member's group leaves all brokers that may know of it; `goodbyes` counts those that have not answered. */
 void heartbeat_goodbye(struct member *m);
 
 /* --- errors: error.c --- */

@@ -243,7 +243,9 @@ static void on_broker(void *ctx, struct call *call)
         b->conn = call->conn;
         buf_clear(&b->last_heartbeat);
         buf_put_slice(&b->last_heartbeat, call->body);
-        break;
+        if (!b->ignores_heartbeats) break;
+        call_drop(call);
+        return;
     case REQUEST_UNREGISTER_CLIENT: b->goodbyes++; break;
     default: fail_msg("request %d", call->code);
     }

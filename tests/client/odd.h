@@ -49,6 +49,7 @@ struct odd_broker {
     struct odd_send sends[ODD_SENDS_MAX];
     size_t count;
     size_t heartbeats, goodbyes;
+    bool ignores_heartbeats;
     struct buf last_heartbeat;
     int64_t delay_ms;            /* of the answer to a send */
     /* for consumers */

@@ -488,6 +488,43 @@ TEST(heartbeat, a_group_leaves_the_brokers_with_its_last_producer)
     odd_stop(o);
 }
 
+TEST(heartbeat, a_broker_that_did_not_answer_the_first_or_the_last_one_gets_a_goodbye_too)
+{
+    for (int first = 0; first < 2; first++) {
+        struct odd *o = odd_start(1);
+        o->broker[0].ignores_heartbeats = first;
+        odd_producer(o);
+        odd_send(o);
+        o->broker[0].ignores_heartbeats = true;
+        sim_run_for(o->sim, first ? 100 : 40000);
+        odd_shutdown(o);
+        EXPECT_EQ(o->broker[0].goodbyes, 1);
+        odd_stop(o);
+    }
+}
+
+TEST(heartbeat, none_names_a_member_that_said_goodbye_and_waits_for_an_answer)
+{
+    struct odd *o = odd_start(2);
+    struct sky_producer_options *how = sky_producer_options_new("others");
+    struct sky_producer *other;
+    odd_producer(o);
+    odd_send(o);
+    sim_run_for(o->sim, 100);
+    sim_partition(o->sim, "10.0.9.9", o->broker[1].ip, 2000);
+    producer_shutdown_begin(o->producer, NULL, NULL);
+    sim_run_for(o->sim, 100);
+    SKY_OKAY(sky_producer_open(o->client, how, &other));
+    sim_run_for(o->sim, 100);
+    struct slice told = buf_slice(&o->broker[0].last_heartbeat);
+    EXPECT(o->broker[0].goodbyes == 1 && !producer_is_over(o->producer));
+    EXPECT(memmem(told.p, told.n, "others", 6) && !memmem(told.p, told.n, "makers", 6));
+    odd_shutdown(o);
+    sky_producer_free(other);
+    sky_producer_options_free(how);
+    odd_stop(o);
+}
+
 /* --- limits and ends --- */
 
 TEST(producer, more_than_may_be_under_way_is_refused_until_one_has_ended)

@@ -353,7 +353,7 @@ static void request(struct sending *s, struct link *l)
                             .ctx = s,
                             .binary = true,
                             .paced = s->oneway};
-    l->sent_oneway |= s->oneway;
+    l->owed_goodbye |= s->oneway;
     rpc_peer_request(l->peer, &r); /* s may be gone now */
 }
 
