@@ -619,7 +619,8 @@ SKY_API struct sky_error *sky_pull_consumer_subscribe_sql(struct sky_pull_consum
  * that stay keep their positions. Errors: SKY_INVALID, SKY_CLOSED. Thread: any. */
 SKY_API struct sky_error *sky_pull_consumer_assign(struct sky_pull_consumer *p, const char *topic, const char *tags,
                                                    const struct sky_queue *queues, size_t count) SKY_MUST_CHECK;
-/* Ends a subscription or an assignment. Errors: SKY_INVALID, SKY_CLOSED. Thread: any. */
+/* Ends a subscription or an assignment. Without a subscription the consumer is no member of its group, and the others share its queues.
+ * Errors: SKY_INVALID, SKY_CLOSED. Thread: any. */
 SKY_API struct sky_error *sky_pull_consumer_unsubscribe(struct sky_pull_consumer *p, const char *topic) SKY_MUST_CHECK;
 /* At most max_messages (1 to 1,024) of one queue, in its order; queues take turns. Waits at most wait_ms (0 to 86,400,000); the
  * list is empty when nothing came. It is yours to sky_messages_free(). Messages are fetched ahead, and failures of that are

@@ -17,8 +17,8 @@ static bool is_last(const struct member *m)
 {
     LIST_EACH(&m->client->members, node) {
         const struct member *other = LIST_OWNER(node, struct member, node);
-        if (other != m && !other->left && other->ops->produces == m->ops->produces && strcmp(other->group, m->group) == 0)
-            return false;
+        if (other == m || other->left || other->outside) continue;
+        if (other->ops->produces == m->ops->produces && strcmp(other->group, m->group) == 0) return false;
     }
     return true;
 }
@@ -57,12 +57,18 @@ void member_settle(struct member *m)
     if (!m->leaving || !list_linked(&m->node) || m->errands || !m->ops->is_idle(m)) return;
     if (!m->left) {
         m->left = true;
-        m->goodbyes = 1;   /* while they are begun */
+        m->goodbyes++;   /* while they are begun */
         if (m->client->v2) v2_goodbye(m);
         else if (is_last(m)) heartbeat_goodbye(m);
         m->goodbyes--;
     }
     if (!m->goodbyes) conclude(m);
+}
+
+void member_withdraw(struct member *m)
+{
+    m->outside = true;
+    if (is_last(m)) heartbeat_goodbye(m);
 }
 
 void member_leave(struct member *m)

@@ -54,6 +54,7 @@ struct member {
     bool closing;                /* guarded by the client's gate: takes no more calls */
     bool leaving;                /* the loop knows it */
     bool left;                   /* servers were told */
+    bool outside;                /* it uses its group's offsets, and is no member of it for the servers */
     struct mail begin, end;
     struct event over;
     void (*over_done)(void *ctx);
@@ -163,6 +164,8 @@ void member_init(struct member *m, struct sky_client *c, const struct member_ops
 err_t member_open(struct member *m) MUST_CHECK;
 /* It takes no more calls, and begins its end. Thread: loop. */
 void member_leave(struct member *m);
+/* It goes on outside of its group. Over remoting only. Thread: loop. */
+void member_withdraw(struct member *m);
 /* Memory of one that never began, or is over. */
 void member_done(struct member *m);
 /* Begins its end; `done` is told only when this is the first one. Thread: any. */

@@ -201,6 +201,42 @@ TEST(polling, who_assigns_himself_queues_filters_them_and_takes_no_share_of_the_
     end(&r);
 }
 
+TEST(polling, who_gives_up_his_last_subscription_leaves_the_group_at_once_and_may_join_again)
+{
+    for (int assigns = 0; assigns < 2; assigns++) {
+        struct reader r = reader(8);
+        struct member_of_group *other = world_join(r.w, 0, NULL);
+        SKY_OKAY(sky_pull_consumer_open(r.client, r.how, &r.p));
+        for (int round = 0; round < 2; round++) {
+            SKY_OKAY(sky_pull_consumer_subscribe(r.p, "Orders", NULL));
+            sim_run_for(r.w->sim, 25000);
+            int64_t shared = world_statistics(other).queues;
+            SKY_OKAY(assigns ? sky_pull_consumer_assign(r.p, "Orders", NULL, &A0, 1) : sky_pull_consumer_unsubscribe(r.p, "Orders"));
+            sim_run_for(r.w->sim, 2000);
+            EXPECT(world_statistics(other).queues >= shared + 4); /* and perhaps one of the retry topic */
+        }
+        end(&r);
+    }
+}
+
+TEST(polling, who_only_assigns_himself_queues_does_not_keep_his_client_in_the_group)
+{
+    struct reader r = reader(9);
+    struct member_of_group *other = world_join(r.w, 0, NULL);
+    struct sky_pull_consumer *assigned;
+    SKY_OKAY(sky_pull_consumer_open(r.client, r.how, &assigned));
+    SKY_OKAY(sky_pull_consumer_assign(assigned, "Orders", NULL, &A0, 1));
+    SKY_OKAY(sky_pull_consumer_open(r.client, r.how, &r.p));
+    SKY_OKAY(sky_pull_consumer_subscribe(r.p, "Orders", NULL));
+    sim_run_for(r.w->sim, 25000);
+    int64_t shared = world_statistics(other).queues;
+    close_it(&r);
+    sim_run_for(r.w->sim, 2000);
+    EXPECT(world_statistics(other).queues >= shared + 4);
+    r.p = assigned;
+    end(&r);
+}
+
 TEST(polling, failures_are_told_and_never_look_like_a_missing_offset)
 {
     struct reader r = reader(7);

@@ -108,6 +108,7 @@ static void apply_assign(struct errand *errand)
     struct topic_sub *s = sub_put(consumer_of(errand->member), &x->selection);
     s->assigned = true;
     rebalance_assign(s, x->queues, x->queue_count);
+    push_withdraw(s->consumer);
     heartbeat_soon(errand->member->client);
     errand_end(errand, NULL);
 }

@@ -128,6 +128,7 @@ static void apply_subscribe(struct errand *x)
 {
     struct sky_push_consumer *p = consumer_of(x->member);
     sub_put(p, &((struct change *)x)->selection);
+    p->member.outside = false;
     heartbeat_soon(client_of(p));
     rebalance_later(p, 0);
     errand_end(x, NULL);
@@ -137,6 +138,7 @@ static void apply_unsubscribe(struct errand *x)
 {
     struct topic_sub *s = push_sub(consumer_of(x->member), ((struct change *)x)->selection.data.topic);
     if (s) remove_sub(s);
+    push_withdraw(consumer_of(x->member));
     heartbeat_soon(x->member->client);
     errand_end(x, NULL);
 }
@@ -251,6 +253,7 @@ static void on_saved(struct saver_waiter *w, err_t e)
 static void join(struct member *m)
 {
     struct sky_push_consumer *p = consumer_of(m);
+    m->outside = p->outlet;
     if (p->options.broadcast) open_offsets(p);
     struct tasks *t = tasks_of(p);
     timer_start(t, &p->rebalance, REBALANCE_MS);
@@ -304,6 +307,11 @@ static bool is_in_group(const struct sky_push_consumer *p)
         if (!LIST_OWNER(node, struct topic_sub, node)->assigned) return true;
     }
     return !p->outlet;
+}
+
+void push_withdraw(struct sky_push_consumer *p)
+{
+    if (!p->member.outside && !p->finished && !is_in_group(p) && list_empty(&p->parting)) member_withdraw(&p->member);
 }
 
 static void describe(const struct member *m, struct arena *arena, struct heartbeat *h)

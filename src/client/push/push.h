@@ -157,6 +157,9 @@ struct sky_error *push_open(struct sky_client *c, const struct sky_push_consumer
 /* Takes the contents of `fresh`. */
 struct topic_sub *sub_put(struct sky_push_consumer *p, struct selection *fresh);
 void sub_free(struct topic_sub *s);
+/* A pull consumer that subscribes to nothing any more leaves its group, once the offsets of its queues are told (C12). Brokers would
+ * else count it in until its last heartbeat is two minutes old. */
+void push_withdraw(struct sky_push_consumer *p);
 /* A message is done, and the offset moves on as far as that allows. */
 void queue_finish(struct work_queue *q, struct held *h);
 /* One more job or request that the consumer's end waits for, and its end. */

@@ -75,6 +75,7 @@ static void on_parted(void *ctx, err_t e, const struct rpc_reply *reply)
     if (q->wanted) rebalance_later(p, 0);
     list_remove(&q->node);
     work_unref(q);
+    push_withdraw(p);
     push_settle(p);
 }
 
