@@ -55,6 +55,9 @@ struct pop_transport {
 };
 
 extern const struct pop_transport pop_remoting;
+/* Gives a message back untried, without a member: a pop over remoting cannot be cancelled, and may be answered after the end of who
+ * asked. Nobody waits for it. */
+void pop_remoting_return(struct sky_client *c, const char *group, const struct sky_message *message);
 
 /* What the library does with a message of its own accord. The member's end waits for it; a failure is logged, and the message
  * comes again when its lease ends. */

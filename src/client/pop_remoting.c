@@ -27,10 +27,10 @@ struct asking {
     void *ctx;
 };
 
-static struct asking *asking_new(struct member *m, struct slice topic, struct slice broker, void *ctx)
+static struct asking *asking_new(struct sky_client *c, struct slice topic, struct slice broker, void *ctx)
 {
     struct asking *a = must_alloc(sizeof *a);
-    *a = (struct asking){.client = m->client, .topic = must_dup(topic), .broker = must_dup(broker), .ctx = ctx};
+    *a = (struct asking){.client = c, .topic = must_dup(topic), .broker = must_dup(broker), .ctx = ctx};
     return a;
 }
 
@@ -139,7 +139,7 @@ static void on_popped(void *ctx, err_t e, const struct rpc_reply *reply)
 static void receive(struct member *m, const struct pop_query *q, pop_received *done, void *ctx)
 {
     const struct subscription *s = q->subscription;
-    struct asking *a = asking_new(m, s->topic, slice_text(q->broker), ctx);
+    struct asking *a = asking_new(m->client, s->topic, slice_text(q->broker), ctx);
     struct pop_header h = {.consumer_group = slice_text(q->group),
                            .topic = s->topic,
                            .queue_id = q->queue_id,
@@ -162,7 +162,7 @@ static void receive(struct member *m, const struct pop_query *q, pop_received *d
 static void wait_for_messages(struct member *m, const struct pop_query *q, pop_done *done, void *ctx)
 {
     const struct subscription *s = q->subscription;
-    struct asking *a = asking_new(m, s->topic, slice_text(q->broker), ctx);
+    struct asking *a = asking_new(m->client, s->topic, slice_text(q->broker), ctx);
     struct notification_header h = {.consumer_group = slice_text(q->group),
                                     .topic = s->topic,
                                     .queue_id = q->queue_id,
@@ -181,7 +181,7 @@ static void wait_for_messages(struct member *m, const struct pop_query *q, pop_d
 /* --- leases --- */
 
 /* Its topic is the one that the message lies in, perhaps a retry topic. NULL: the handle is none, and `done` was told. */
-static struct asking *about_lease(struct member *m, const struct pop_lease *l, pop_done *done, void *ctx)
+static struct asking *about_lease(struct sky_client *c, const struct pop_lease *l, pop_done *done, void *ctx)
 {
     struct receipt_handle h;
     struct buf topic = BUF_EMPTY;
@@ -190,7 +190,7 @@ static struct asking *about_lease(struct member *m, const struct pop_lease *l, p
         return NULL;
     }
     pop_topic_name(h.kind, slice_text(l->group), slice_text(l->topic), &topic);
-    struct asking *a = asking_new(m, buf_slice(&topic), h.broker, ctx);
+    struct asking *a = asking_new(c, buf_slice(&topic), h.broker, ctx);
     buf_done(&topic);
     a->group = must_strdup(l->group);
     a->handle = h;
@@ -215,7 +215,7 @@ static void ask_ack(struct asking *a)
 
 static void ack(struct member *m, const struct pop_lease *l, pop_done *done, void *ctx)
 {
-    struct asking *a = about_lease(m, l, done, ctx);
+    struct asking *a = about_lease(m->client, l, done, ctx);
     if (a) ask_ack(a);
 }
 
@@ -238,11 +238,9 @@ static void on_changed(void *ctx, err_t e, const struct rpc_reply *reply)
     free(text);
 }
 
-static void change_invisible(struct member *m, const struct pop_lease *l, int64_t ms, bool untried, pop_done *done, void *ctx)
+static void ask_change(struct asking *a, int64_t ms, bool untried)
 {
-    struct asking *a = about_lease(m, l, done, ctx);
     struct buf info = BUF_EMPTY;
-    if (!a) return;
     receipt_handle_write_short(&a->handle, &info);
     struct change_invisible_header h = {.invisible_time = ms,
                                         .suspend = untried,
@@ -259,6 +257,27 @@ static void change_invisible(struct member *m, const struct pop_lease *l, int64_
     buf_done(&info);
 }
 
+static void change_invisible(struct member *m, const struct pop_lease *l, int64_t ms, bool untried, pop_done *done, void *ctx)
+{
+    struct asking *a = about_lease(m->client, l, done, ctx);
+    if (a) ask_change(a, ms, untried);
+}
+
+static void on_returned(void *ctx, struct sky_error *e, const char *handle)
+{
+    (void)ctx, (void)handle;
+    if (e) log_warn("pop.not_returned why=\"%s\"", sky_error_text(e));
+    sky_error_free(e);
+}
+
+void pop_remoting_return(struct sky_client *c, const char *group, const struct sky_message *message)
+{
+    const struct arrival *from = message->arrival;
+    struct pop_lease l = {group, from->pop_topic, from->id, from->handle, from->broker};
+    struct asking *a = c->ending ? NULL : about_lease(c, &l, on_returned, NULL);
+    if (a) ask_change(a, POP_RETURN_MS, true);
+}
+
 static void on_forwarded(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct sky_error *failed = error_of_answer(e, reply);
@@ -268,7 +287,7 @@ static void on_forwarded(void *ctx, err_t e, const struct rpc_reply *reply)
 
 static void dead_letter(struct member *m, const struct pop_lease *l, pop_done *done, void *ctx)
 {
-    struct asking *a = about_lease(m, l, done, ctx);
+    struct asking *a = about_lease(m->client, l, done, ctx);
     if (!a) return;
     struct send_back_header h = {.offset = a->handle.log_offset,
                                  .group = slice_text(l->group),

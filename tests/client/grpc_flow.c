@@ -138,6 +138,20 @@ TEST(grpc, what_nobody_takes_goes_back_after_a_while_or_at_the_shutdown)
     }
 }
 
+TEST(grpc, what_comes_for_a_queue_that_was_dropped_goes_back_untried)
+{
+    struct scene *s = start(6);
+    struct member_of_group *m = world_join(s->w, 0, NULL);
+    sim_run_for(s->w->sim, 3000);
+    SKY_OKAY(sky_push_consumer_unsubscribe(m->consumer, "Orders"));
+    world_send(s->w, 0, 1, NULL);
+    sim_run_for(s->w->sim, 1000);
+    world_join(s->w, 1, NULL);
+    sim_run_for(s->w->sim, 20000);
+    EXPECT(s->w->count == 1 && s->w->got[0].reconsume_times == 0);
+    stop(s);
+}
+
 TEST(grpc, what_was_consumed_stays_consumed_and_a_shutdown_leaves_no_call)
 {
     struct scene *s = start(3);

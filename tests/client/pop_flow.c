@@ -80,6 +80,27 @@ TEST(popping, a_slow_member_takes_no_more_than_its_limit_and_acknowledges_before
     world_stop(w);
 }
 
+TEST(popping, what_comes_for_a_queue_that_was_dropped_or_a_consumer_that_ended_goes_back_untried)
+{
+    for (int ends = 0; ends < 2; ends++) {
+        struct world *w = start(6, "POP");
+        struct member_of_group *m = world_join(w, 0, NULL);
+        sim_run_for(w->sim, 3000);
+        SKY_OKAY(ends ? sky_push_consumer_shutdown_async(m->consumer, NULL, NULL) : sky_push_consumer_unsubscribe(m->consumer, "Orders"));
+        sim_run_for(w->sim, 1000);
+        if (ends) {
+            sky_push_consumer_free(m->consumer);
+            m->consumer = NULL;
+        }
+        world_send(w, 0, 1, NULL);
+        sim_run_for(w->sim, 1000);
+        world_join(w, 1, NULL);
+        sim_run_for(w->sim, 20000); /* its lease is a minute */
+        EXPECT(w->count == 1 && w->got[0].reconsume_times == 0);
+        world_stop(w);
+    }
+}
+
 static bool assign_as_told(void *ctx, const struct rpc_request *r, int32_t *code, struct buf *body)
 {
     if (r->code != REQUEST_QUERY_ASSIGNMENT) return false;

@@ -5,6 +5,14 @@
 
 enum { POLL_MS = 15000, ERROR_PAUSE_MS = 1000 };
 
+/* One long poll. Over remoting it may outlast its consumer. */
+struct popping {
+    struct pulling *pulling;
+    struct sky_client *client;
+    struct member *member;
+    char *group;
+};
+
 static int64_t retry_delay_ms(int32_t step)
 {
     static const int32_t seconds[] = {10, 30, 60, 120, 180, 240, 300, 360, 420, 480, 540, 600, 1200, 1800, 3600, 7200};
@@ -55,16 +63,30 @@ static void take(struct work_queue *q, struct sky_messages *messages)
     if (count) jobs_run(q, held_newest(&q->held, count), count, on_ended);
 }
 
+/* Nobody here wants them any more, and others would not get them before their leases end. */
+static void give_back(const struct popping *x, const struct sky_messages *messages)
+{
+    for (size_t i = 0; i < sky_messages_count(messages); i++) {
+        if (x->client->v2) pop_delay(x->member, sky_messages_at(messages, i), POP_RETURN_MS, true);
+        else pop_remoting_return(x->client, x->group, sky_messages_at(messages, i));
+    }
+}
+
 static void on_popped(void *ctx, struct sky_error *e, struct sky_messages *messages)
 {
-    struct work_queue *q = pulling_end(ctx);
+    struct popping *x = ctx;
+    struct work_queue *q = pulling_end(x->pulling);
     if (q && e) {
         log_warn("pop.failed topic=\"%s\" broker=\"%s\" queue=%d why=\"%s\"", q->topic, q->broker, q->id, sky_error_text(e));
         pull_later(q, ERROR_PAUSE_MS);
     } else if (q) {
         take(q, messages);
         pull_now(q);
+    } else {
+        give_back(x, messages);
     }
+    free(x->group);
+    free(x);
     sky_messages_free(messages);
     sky_error_free(e);
 }
@@ -82,5 +104,7 @@ void popping_request(struct work_queue *q)
                               .wait_ms = POLL_MS,
                               .ordered = o->fifo,
                               .from_first = o->start == SKY_START_FIRST};
-    c->pop->receive(&q->consumer->member, &query, on_popped, pulling_begin(q));
+    struct popping *x = must_alloc(sizeof *x);
+    *x = (struct popping){pulling_begin(q), c, &q->consumer->member, must_strdup(o->group)};
+    c->pop->receive(x->member, &query, on_popped, x);
 }
