@@ -476,7 +476,8 @@ SKY_API struct sky_error *sky_push_consumer_options_set_queue_limits(struct sky_
 /* In place of those: messages and MiB that are divided evenly among all queues that this member has, those of its retry topic
  * included, as the original's pullThresholdForTopic. 0: no such limit, the default. */
 SKY_API struct sky_error *sky_push_consumer_options_set_topic_limits(struct sky_push_consumer_options *o, int32_t messages, int32_t mib) SKY_MUST_CHECK;
-/* Failures after which a message becomes a dead letter: 0 to 2^31-1, -1 the default: 16, and no limit for ordered ones. */
+/* Failures after which a message becomes a dead letter: 0 to 2^31-1, -1 the default: 16, and no limit for ordered ones. Over gRPC the
+ * proxy applies the group's retryMaxTimes besides. */
 SKY_API struct sky_error *sky_push_consumer_options_set_max_reconsume_times(struct sky_push_consumer_options *o, int32_t times) SKY_MUST_CHECK;
 /* A message whose callback runs longer counts as failed (not of ordered ones): 1,000 to 86,400,000; default 900,000. */
 SKY_API struct sky_error *sky_push_consumer_options_set_consume_timeout_ms(struct sky_push_consumer_options *o, int64_t ms) SKY_MUST_CHECK;

@@ -170,6 +170,22 @@ TEST(grpc, what_was_consumed_stays_consumed_and_a_shutdown_leaves_no_call)
     stop(s);
 }
 
+TEST(grpc, an_ordered_message_is_tried_as_often_as_its_group_allows_and_not_sixteen_times)
+{
+    struct scene *s = start(7);
+    struct slice group = SLICE("{\"groupName\":\"takers\",\"consumeMessageOrderly\":true,\"retryMaxTimes\":20}");
+    for (int i = 0; i < CLUSTER_BROKERS; i++)
+        answer_free(world_ask(s->w, i, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL, group));
+    sky_push_consumer_options_set_ordered(s->w->options, true);
+    world_join(s->w, 0, NULL)->fails = true;
+    sim_run_for(s->w->sim, 3000);
+    world_send(s->w, 0, 1, NULL);
+    sim_run_for(s->w->sim, 120000);
+    EXPECT_EQ(s->w->count, 21);
+    EXPECT_EQ(world_dead_letters(s->w), 1);
+    stop(s);
+}
+
 TEST(grpc, the_other_proxy_takes_over_from_one_that_drains_or_falls_silent)
 {
     for (int silent = 0; silent < 2; silent++) {

@@ -42,7 +42,7 @@ void push_settle(struct sky_push_consumer *p)
 int32_t push_max_reconsume_times(const struct sky_push_consumer *p)
 {
     if (p->options.max_reconsume_times >= 0) return p->options.max_reconsume_times;
-    return p->options.ordered ? INT32_MAX : 16;
+    return p->options.ordered || p->options.fifo ? INT32_MAX : 16;
 }
 
 void push_count(struct sky_push_consumer *p, const struct work_queue *q, int64_t messages_before, int64_t bytes_before)
