@@ -532,8 +532,10 @@ SKY_API struct sky_error *sky_push_consumer_open(struct sky_client *c, const str
  * must subscribe alike. Errors: SKY_INVALID, SKY_CLOSED. Thread: any. */
 SKY_API struct sky_error *sky_push_consumer_subscribe(struct sky_push_consumer *p, const char *topic, const char *tags) SKY_MUST_CHECK;
 /* Those whose properties fulfil an SQL92 expression: "colour = 'green' and size > 3". The servers judge it: when it is wrong nothing comes,
- * and the log says why. */
+ * and the log says why. Errors: SKY_INVALID, SKY_CLOSED. Thread: any. */
 SKY_API struct sky_error *sky_push_consumer_subscribe_sql(struct sky_push_consumer *p, const char *topic, const char *expression) SKY_MUST_CHECK;
+/* Gives the topic's queues back: callbacks that run end, messages that wait here are left to others. A topic that is not subscribed is
+ * fine. Errors: SKY_INVALID, SKY_CLOSED. Thread: any. */
 SKY_API struct sky_error *sky_push_consumer_unsubscribe(struct sky_push_consumer *p, const char *topic) SKY_MUST_CHECK;
 /* Asks a broker of the topic whether it can filter by the expression, so that a program can fail at its start. Waits.
  * Errors: SKY_REFUSED (the text says why), SKY_INVALID, SKY_NO_ROUTE, SKY_NETWORK, SKY_TIMEOUT, SKY_CLOSED. Thread: any. */
@@ -541,7 +543,8 @@ SKY_API struct sky_error *sky_push_consumer_check_sql(struct sky_push_consumer *
                                                       const char *expression) SKY_MUST_CHECK;
 SKY_API struct sky_error *sky_push_consumer_check_sql_async(struct sky_push_consumer *p, const char *topic,
                                                             const char *expression, sky_done_fn *done, void *user) SKY_MUST_CHECK;
-/* Fetches nothing more, until it is resumed. */
+/* true: asks for nothing more, until it is called with false. The consumer keeps its queues, and what came or was asked for already is
+ * still consumed. Errors: SKY_CLOSED. Thread: any. */
 SKY_API struct sky_error *sky_push_consumer_suspend(struct sky_push_consumer *p, bool suspended) SKY_MUST_CHECK;
 /* Fetches nothing more; callbacks that run end, messages that wait here are left to others; how far it is is told to the servers. Waits for
  * it. Errors: SKY_STATE. Thread: any. */

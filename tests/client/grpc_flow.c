@@ -216,6 +216,43 @@ TEST(grpc, a_receive_reports_that_no_proxy_is_there)
     stop(s);
 }
 
+static void name_no_broker(const struct sky_message *m) { memcpy(strstr(m->arrival->handle, "broker-"), "nosuch", 6); }
+
+static enum sky_consumed spoil_handle(struct member_of_group *m, struct sky_consume_context *x, const struct sky_message *const *messages,
+                                      size_t count)
+{
+    (void)m, (void)x, (void)count;
+    name_no_broker(messages[0]);
+    return SKY_CONSUMED;
+}
+
+TEST(grpc, an_acknowledgement_whose_handle_names_no_broker_is_refused_and_not_tried_again)
+{
+    struct scene *s = with_message_in_inbox(8);
+    struct outcome acked = {.over = false};
+    EXPECT_EQ(receive(s, 1, 0), 1);
+    name_no_broker(sky_messages_at(s->last.messages, 0));
+    SKY_OKAY(sky_simple_consumer_ack_async(s->simple, sky_messages_at(s->last.messages, 0), outcome_done, &acked));
+    sim_run_for(s->w->sim, 200);
+    EXPECT(acked.over && acked.code == SKY_REFUSED);
+    stop(s);
+}
+
+TEST(grpc, a_push_consumer_counts_a_message_as_done_whose_handle_is_refused)
+{
+    struct scene *s = start(9);
+    struct member_of_group *m = world_join(s->w, 0, NULL);
+    m->behave = spoil_handle;
+    world_send(s->w, 0, 1, NULL);
+    world_await(s->w, 1);
+    sim_run_for(s->w->sim, 200);
+    EXPECT(world_statistics(m).consumed == 1 && world_statistics(m).waiting_messages == 0);
+    SKY_OKAY(sky_push_consumer_shutdown_async(m->consumer, outcome_done, &s->last));
+    sim_run_for(s->w->sim, 500);
+    EXPECT(s->last.over); /* it would wait for an acknowledgement that is under way */
+    stop(s);
+}
+
 TEST(grpc, a_body_that_an_sdk_packed_with_gzip_is_opened)
 {
     struct buf packed = BUF_EMPTY;

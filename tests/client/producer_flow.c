@@ -11,6 +11,23 @@
 
 /* --- what goes out --- */
 
+TEST(producer, a_time_of_delivery_replaces_a_delay_and_the_disk_need_not_be_waited_for)
+{
+    struct odd *o = odd_start(1);
+    odd_producer(o);
+    struct sky_message *m = sky_message_new("Orders", "hello", 5);
+    SKY_OKAY(sky_message_set_delay_level(m, 3));
+    SKY_OKAY(sky_message_set_deliver_at_ms(m, 1900000000123));
+    SKY_FAILS(sky_message_set_deliver_at_ms(m, 0), SKY_INVALID, "1970");
+    sky_message_set_wait_stored(m, false);
+    EXPECT_EQ(odd_send_message(o, m, NULL).error, SKY_OK);
+    struct slice properties = o->broker[0].sends[0].h.properties;
+    EXPECT_TEXT(properties_get(properties, SLICE("TIMER_DELIVER_MS")), "1900000000123");
+    EXPECT(!properties_get(properties, SLICE("DELAY")).n);
+    EXPECT_TEXT(properties_get(properties, SLICE("WAIT")), "false");
+    odd_stop(o);
+}
+
 TEST(producer, a_message_arrives_with_all_that_was_set_and_the_receipt_tells_where)
 {
     struct odd *o = odd_start(1);
@@ -276,6 +293,21 @@ TEST(producer, a_connection_that_breaks_costs_a_try)
     EXPECT_EQ(out.error, SKY_OK);
     EXPECT_EQ(out.tries, 3);
     odd_stop(o);
+}
+
+TEST(producer, as_many_further_tries_are_made_as_were_wished)
+{
+    for (int32_t retries = 0; retries <= 4; retries += 4) {
+        struct odd *o = odd_start(1);
+        SKY_OKAY(sky_producer_options_set_retries(o->options, retries));
+        SKY_FAILS(sky_producer_options_set_retries(o->options, 101), SKY_INVALID, "retries");
+        odd_producer(o);
+        int busy = RESPONSE_SYSTEM_BUSY;
+        odd_script(&o->broker[0], busy, busy, busy, busy, busy, -1000);
+        EXPECT_EQ(odd_send(o).error, SKY_BUSY);
+        EXPECT_EQ(odd_sends(o), 1 + retries);
+        odd_stop(o);
+    }
 }
 
 TEST(producer, a_silent_broker_costs_the_whole_time_unless_a_try_has_a_limit)

@@ -237,6 +237,53 @@ TEST(polling, who_only_assigns_himself_queues_does_not_keep_his_client_in_the_gr
     end(&r);
 }
 
+TEST(polling, an_expression_chooses_among_the_queues_that_the_strategy_chose)
+{
+    struct reader r = reader(10);
+    struct sky_strategy *one = sky_strategy_new();
+    SKY_OKAY(sky_strategy_set_allocation(one, SKY_ALLOCATE_CONFIG));
+    SKY_OKAY(sky_strategy_add_queue(one, "Orders", &B1));
+    sky_pull_consumer_options_set_strategy(r.how, one);
+    sky_strategy_free(one);
+    SKY_OKAY(sky_pull_consumer_open(r.client, r.how, &r.p));
+    SKY_OKAY(sky_pull_consumer_subscribe_sql(r.p, "Orders", "number >= 40"));
+    while (poll_for(&r, 32) >= 0) continue;
+    EXPECT_EQ(r.w->count, 5);
+    for (size_t i = 0; i < r.w->count; i++) EXPECT(r.w->got[i].number >= 40 && r.w->got[i].queue_id == B1.id);
+    end(&r);
+}
+
+TEST(polling, no_more_is_fetched_ahead_than_the_batch_and_the_limits_allow)
+{
+    for (int by_span = 0; by_span < 2; by_span++) {
+        struct reader r = reader(11);
+        SKY_OKAY(sky_pull_consumer_options_set_pull_batch(r.how, 3));
+        SKY_OKAY(sky_pull_consumer_options_set_queue_limits(r.how, by_span ? 1000 : 4, 100, by_span ? 1 : 2000));
+        open_assigned(&r, NULL);
+        sim_run_for(r.w->sim, 3000);
+        EXPECT_EQ(poll_for(&r, 32), 0);
+        EXPECT_EQ(r.w->count, by_span ? 3 : 6);
+        end(&r);
+    }
+}
+
+TEST(polling, offsets_of_broadcasting_lie_in_the_folder_that_was_named)
+{
+    static const struct {
+        const char *folder;
+        int64_t first;
+    } rows[] = {{"/one", 0}, {"/other", 0}, {"/one", 4}};
+    struct reader r = reader(12);
+    sky_pull_consumer_options_set_broadcast(r.how, true);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        SKY_OKAY(sky_pull_consumer_options_set_offset_folder(r.how, rows[i].folder));
+        open_assigned(&r, NULL);
+        EXPECT_EQ(poll_for(&r, 4), rows[i].first);
+        close_it(&r);
+    }
+    end(&r);
+}
+
 TEST(polling, failures_are_told_and_never_look_like_a_missing_offset)
 {
     struct reader r = reader(7);
