@@ -1,5 +1,5 @@
-/* client_cycles N: opens and closes a client with a member of each kind N times; every tenth exchanges a message. Memory, threads
- * and descriptors must stay as they were after the first hundred. */
+/* client_cycles N: opens and closes a client with a member of each kind N times; every tenth exchanges a message, and every
+ * twenty-fifth is followed by one over gRPC or TLS. Memory, threads and descriptors must stay as they were after the first hundred. */
 #include "round.h"
 
 #include <dirent.h>
@@ -23,6 +23,16 @@ static int entries(const char *path)
 
 static size_t heap_bytes(void) { return mallinfo2().uordblks + mallinfo2().hblkhd; }
 
+/* It waits for no consumer: what an earlier one leased comes late. */
+static void visit(int number)
+{
+    struct round r = round_by_way(number % ROUND_WAYS, number);
+    round_open(&r);
+    round_subscribe(&r);
+    must_succeed(round_send(&r));
+    round_close(&r);
+}
+
 static void cycle(int from, int to)
 {
     for (int i = from; i < to; i++) {
@@ -30,6 +40,7 @@ static void cycle(int from, int to)
         round_open(&r);
         if (i % 10 == 0) must_succeed(round_exchange(&r));
         round_close(&r);
+        if (i % 25 == 0) visit(i / 25);
     }
 }
 

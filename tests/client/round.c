@@ -54,11 +54,23 @@ static void open_consumers(struct round *r)
     sky_simple_consumer_options_free(simple);
 }
 
-static void use_grpc(struct sky_client_options *client, struct sky_producer_options *producer)
+static void use_grpc(const struct round *r, struct sky_client_options *client, struct sky_producer_options *producer)
 {
-    must_succeed(sky_client_options_set_endpoints(client, getenv("ENDPOINTS")));
+    must_succeed(sky_client_options_set_endpoints(client, r->servers ? r->servers : getenv("ENDPOINTS")));
     must_succeed(sky_client_options_set_credentials(client, "ann", "secret", NULL));
     must_succeed(sky_producer_options_set_auto_batch(producer, 0, 32768));
+}
+
+static void use_tls(struct sky_client_options *client)
+{
+    must_succeed(sky_client_options_set_tls(client, SKY_TLS_VERIFIED));
+    must_succeed(sky_client_options_set_tls_trust(client, getenv("TRUST")));
+}
+
+struct round round_by_way(int way, int32_t number)
+{
+    static const char *const topics[ROUND_WAYS] = {"Tls", "Grpc", "GrpcTls"};
+    return (struct round){.topic = topics[way], .servers = getenv("ONE_PORT"), .grpc = way > 0, .tls = way != 1, .number = number};
 }
 
 void round_open(struct round *r)
@@ -66,8 +78,9 @@ void round_open(struct round *r)
     struct sky_client_options *client = sky_client_options_new();
     struct sky_producer_options *producer = sky_producer_options_new("rounds");
     sem_init(&r->pushed, 0, 0);
-    if (r->grpc) use_grpc(client, producer);
+    if (r->grpc) use_grpc(r, client, producer);
     else must_succeed(sky_client_options_set_name_servers(client, r->servers ? r->servers : getenv("NAMESRV")));
+    if (r->tls) use_tls(client);
     must_succeed(sky_client_options_set_callback_threads(client, 1));
     must_succeed(sky_client_options_set_request_timeout_ms(client, PATIENCE_MS));
     must_succeed(sky_producer_options_set_send_timeout_ms(producer, PATIENCE_MS));

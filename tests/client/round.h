@@ -9,10 +9,11 @@
 
 struct round {
     const char *topic;       /* set by the test; its groups are named after it */
-    const char *servers;     /* NULL: $NAMESRV */
+    const char *servers;     /* NULL: $NAMESRV, or $ENDPOINTS */
     sky_consume_fn *consume; /* called with the round; NULL: as round_exchange() needs it */
     bool ordered;
     bool grpc;      /* through the proxy at $ENDPOINTS, signed and batched, without a pull consumer */
+    bool tls;       /* trusts the certificate in $TRUST */
     int32_t number; /* of its message */
     struct sky_client *client;
     struct sky_producer *producer;
@@ -21,6 +22,10 @@ struct round {
     struct sky_simple_consumer *simple;
     sem_t pushed;
 };
+
+/* The ways besides plain remoting, to the server at $ONE_PORT: rounds.py starts it. */
+enum { ROUND_WAYS = 3 };
+struct round round_by_way(int way, int32_t number);
 
 void round_open(struct round *r);
 void round_subscribe(struct round *r);

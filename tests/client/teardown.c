@@ -47,6 +47,7 @@ static void *keep_receiving(void *ctx)
 static void *keep_polling(void *ctx)
 {
     struct scene *s = ctx;
+    if (!s->round.pull) return NULL;
     for (struct sky_messages *list = NULL; !is(sky_pull_consumer_poll(s->round.pull, 1, 600000, &list), SKY_CLOSED);
          list = NULL) {
         sky_error_free(sky_pull_consumer_commit(s->round.pull));
@@ -78,7 +79,7 @@ static void work_and_end(struct scene *s, int steps)
     sky_push_consumer_free(s->round.push);
     s->round.push = NULL;
     must_succeed(sky_simple_consumer_shutdown(s->round.simple));
-    must_succeed(sky_pull_consumer_shutdown(s->round.pull));
+    if (s->round.pull) must_succeed(sky_pull_consumer_shutdown(s->round.pull));
     for (int i = 0; i < 4; i++) pthread_join(s->threads[i], NULL);
     round_close(&s->round);
 }
@@ -96,6 +97,30 @@ TEST(teardown, while_connections_are_tried_again_every_blocked_call_returns)
 {
     for (int i = 0; i < 8; i++) {
         struct scene s = {.round = {.topic = "Teardown", .servers = "127.0.0.1:1;localhost:1", .number = i}};
+        begin(&s, 0);
+        work_and_end(&s, i);
+    }
+}
+
+TEST(teardown, over_grpc_and_tls_after_an_exchange_and_amid_work_every_blocked_call_returns)
+{
+    for (int way = 0; way < ROUND_WAYS; way++) {
+        struct round first = round_by_way(way, 0);
+        round_open(&first);
+        must_succeed(round_exchange(&first));
+        round_close(&first);
+        for (int i = 1; i < 4; i++) {
+            struct scene s = {.round = round_by_way(way, i)};
+            begin(&s, i - 1); /* the first one ends while it shakes hands */
+            work_and_end(&s, 4 * (i - 1));
+        }
+    }
+}
+
+TEST(teardown, while_no_proxy_is_there_every_blocked_call_returns)
+{
+    for (int i = 0; i < 4; i++) {
+        struct scene s = {.round = {.topic = "Teardown", .servers = "127.0.0.1:1;localhost:1", .grpc = true, .tls = i >= 2, .number = i}};
         begin(&s, 0);
         work_and_end(&s, i);
     }
