@@ -1,6 +1,7 @@
 room(store
   SOURCES
     burst.c
+    claims.c
     clean.c
     cold.c
     commit_log.c

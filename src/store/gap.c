@@ -97,6 +97,18 @@ static err_t search_file(struct search *s, int64_t from)
     return e;
 }
 
+/* S21: a record between two that leave just room for it has that offset, whatever it states. */
+static void correct_offsets(struct gap *g)
+{
+    struct queue_entry *found = (struct queue_entry *)(void *)g->found.p;
+    size_t count = g->found.n / sizeof *found;
+    int64_t behind = g->queue.kind == QUEUE_OF_SINGLES ? g->to : -1;
+    for (size_t i = 1; i < count; i++) {
+        int64_t left = queue_entry_end(found[i - 1]), next = i + 1 < count ? found[i + 1].queue_offset : behind;
+        if (left + found[i].count == next) found[i].queue_offset = left;
+    }
+}
+
 err_t gap_search(struct gap *g)
 {
     struct search s = {.gap = g};
@@ -104,6 +116,7 @@ err_t gap_search(struct gap *g)
     err_t e = open_log(&s, g->log_first);   /* without descriptors no entry would seem sound */
     if (!e) find_edges(&s);
     for (int64_t at = s.log_from; !e && at < s.log_to; at += g->log_file_bytes - at % g->log_file_bytes) e = search_file(&s, at);
+    correct_offsets(g);
     log_walk_close(&s.walk);
     queue_view_done(&s.view);
     return !e && is_stopped(&s) ? err_new(ERR_CLOSED, "the search was ended") : e;

@@ -8,8 +8,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { KEY_BYTES = TOPIC_BYTES_MAX + 4 };
-
 void queues_init(struct queues *qs, struct fs *fs, const char *root, const int64_t file_entries[static QUEUE_KINDS])
 {
     *qs = (struct queues){.by_key = MAP_EMPTY, .topics = MAP_EMPTY};
@@ -40,7 +38,7 @@ bool queue_topic_is_legal(struct slice t)
     return !slice_eq(t, SLICE(".")) && !slice_eq(t, SLICE(".."));
 }
 
-static struct slice key_of(struct slice topic, int32_t queue_id, uint8_t key[static KEY_BYTES])
+struct slice queue_key(struct slice topic, int32_t queue_id, uint8_t key[static QUEUE_KEY_BYTES])
 {
     memcpy(key, topic.p, topic.n);
     put_be32(key + topic.n, (uint32_t)queue_id);
@@ -54,8 +52,8 @@ struct consume_queue *queues_find(struct queues *qs, struct slice topic, int32_t
     struct consume_queue **recent = recent_of(qs, queue_id), *q = *recent;
     if (q && q->queue_id == queue_id && slice_eq(q->topic->name, topic)) return q;
     if (topic.n == 0 || topic.n > TOPIC_BYTES_MAX) return NULL;
-    uint8_t key[KEY_BYTES];
-    q = map_get(&qs->by_key, key_of(topic, queue_id, key));
+    uint8_t key[QUEUE_KEY_BYTES];
+    q = map_get(&qs->by_key, queue_key(topic, queue_id, key));
     if (q) *recent = q;
     return q;
 }
@@ -78,9 +76,9 @@ struct consume_queue *queues_get(struct queues *qs, struct slice topic, int32_t 
     struct consume_queue *q = queues_find(qs, topic, queue_id);
     if (q) return q;
     assert(queue_topic_is_legal(topic));
-    uint8_t key[KEY_BYTES];
+    uint8_t key[QUEUE_KEY_BYTES];
     q = consume_queue_new(&qs->files, topic_get(qs, topic, kind), queue_id);
-    map_put(&qs->by_key, key_of(topic, queue_id, key), q);
+    map_put(&qs->by_key, queue_key(topic, queue_id, key), q);
     *recent_of(qs, queue_id) = q;
     return q;
 }
@@ -182,8 +180,8 @@ void queues_delete(struct queues *qs, struct slice topic)
     if (!t) return;
     LIST_EACH(&t->queues, node) {
         struct consume_queue *q = LIST_OWNER(node, struct consume_queue, in_topic);
-        uint8_t key[KEY_BYTES];
-        map_remove(&qs->by_key, key_of(t->name, q->queue_id, key));
+        uint8_t key[QUEUE_KEY_BYTES];
+        map_remove(&qs->by_key, queue_key(t->name, q->queue_id, key));
         consume_queue_rest(q);
         list_remove(&q->in_dirty);
         q->deleted = true;

@@ -7,7 +7,7 @@
 #include "base/map.h"
 #include "store/consume_queue.h"
 
-enum { TOPIC_BYTES_MAX = 255 };
+enum { TOPIC_BYTES_MAX = 255, QUEUE_KEY_BYTES = TOPIC_BYTES_MAX + 4 };
 
 enum { QUEUES_RECENT = 16 };
 
@@ -25,6 +25,8 @@ void queues_done(struct queues *qs);
 
 /* A topic's name is the name of a folder: no '/', no zero byte, not "." or ".."; 1 to 255 bytes. */
 bool queue_topic_is_legal(struct slice topic);
+/* What a queue is found by in a map; it lies in `key`. The topic is not too long. */
+struct slice queue_key(struct slice topic, int32_t queue_id, uint8_t key[static QUEUE_KEY_BYTES]);
 /* NULL when there is none. */
 struct consume_queue *queues_find(struct queues *qs, struct slice topic, int32_t queue_id);
 /* Makes it when there is none; the topic must be legal. All queues of a topic are of one kind: that of the first one. */

@@ -3,6 +3,7 @@
 #include "base/clamped.h"
 #include "base/log.h"
 #include "codec/record.h"
+#include "store/claims.h"
 #include "store/queue_ends.h"
 #include "store/redispatch.h"
 
@@ -26,8 +27,6 @@ enum {
     TRY_BYTES = 64 << 10,
     LENGTH_BYTES = 4,
     SEARCH_BYTES = 16 << 20,         /* where the next good record is looked for: four times the largest message */
-    PENDING_BYTES = 64 << 10,        /* of one queue, before they are written */
-    INNER_SMALLEST = 22,             /* bytes of the smallest message in a batch */
     PROGRESS_BYTES = 16 << 20,       /* from one word about it to the next */
     SHARE_QUEUES = 256,              /* so many are worth one more thread */
     SHARES_MAX = 8,
@@ -357,119 +356,42 @@ static err_t check_count(struct recovery *r)
 
 /* --- 5: entries for all that follows --- */
 
-/* S9: a hole is filled with the entry that follows it; it keeps the offsets right and is never served. */
-static void fill_hole(struct consume_queue *q, int64_t queue_offset, const struct message *m, int64_t tag_hash)
-{
-    log_warn("store.queue_hole topic=\"%.*s\" queue=%d first=%" PRId64 " end=%" PRId64, SLICE_ARG(q->topic->name), q->queue_id,
-             consume_queue_pending_end(q), queue_offset);
-    struct queue_entry e = {.log_offset = m->log_offset, .size = (int32_t)record_read_size(m), .tag_hash = tag_hash};
-    while (consume_queue_pending_end(q) < queue_offset) consume_queue_put(q, &e);
-}
-
-/* No checksum covers the queue offset that a record states. Every message that is missing before it was a record of its own, or part
- * of one, and all of these must find room in the log between the queue's last record and this one. */
-static bool fits(struct consume_queue *q, int64_t queue_offset, const struct message *m)
-{
-    struct queue_entry last = queue_entry_filler();
-    int64_t smallest = q->kind == QUEUE_OF_BATCHES ? INNER_SMALLEST : RECORD_SMALLEST;
-    consume_queue_last(q, &last);
-    if (m->log_offset < last.log_offset) return false;   /* of an earlier topic of that name */
-    if (queue_offset - consume_queue_pending_end(q) <= clamped_minus(m->log_offset, last.log_offset) / smallest) return true;
-    log_error("store.damaged_offset topic=\"%.*s\" queue=%d log_offset=%" PRId64 " states=%" PRId64 " expected=%" PRId64, SLICE_ARG(q->topic->name),
-              q->queue_id, m->log_offset, queue_offset, consume_queue_pending_end(q));
-    return false;
-}
-
-/* A topic that was deleted and made again counts from 0 again; its old records are still in the log. */
-static bool began_again(struct consume_queue *q, const struct message *m)
-{
-    struct queue_entry first;
-    if (consume_queue_pending_end(q) == 0) return false;
-    if (q->end == 0) return true;   /* the old entries are pending */
-    return consume_queue_get(q, 0, &first) && first.log_offset < m->log_offset;
-}
-
-/* What lies between the end of a queue of singles and an entry that is to come behind it. */
-static err_t fill_up_to(struct consume_queue *q, int64_t queue_offset, const struct message *m, int64_t tag_hash)
-{
-    int64_t end = consume_queue_pending_end(q);
-    if (queue_offset > end && end == (q->first > 0 ? q->first : 0)) {
-        err_t e = consume_queue_begin_at(q, queue_offset);
-        if (e) return e;
-    }
-    if (queue_offset > consume_queue_pending_end(q)) fill_hole(q, queue_offset, m, tag_hash);
-    return NULL;
-}
-
-/* The queue that takes the entry of a record. A batch proves what its topic keeps; a single message does not. */
-static struct consume_queue *queue_of(struct store *s, struct slice topic, int32_t queue_id, int64_t queue_offset, const struct message *m)
-{
-    enum queue_kind kind = redispatch_kind(m);
-    struct consume_queue *q = queues_get(&s->queues, topic, queue_id, kind);
-    if (queue_offset == 0 && began_again(q, m)) consume_queue_cut(q, 0);
-    return kind == QUEUE_OF_BATCHES && q->kind != kind ? store_replace_queues(s, topic, queue_id, kind) : q;
-}
-
-static bool has_last_entry(struct consume_queue *q, int64_t queue_offset, const struct message *m)
-{
-    struct queue_entry last;
-    return q->kind == QUEUE_OF_SINGLES && queue_offset == q->end - 1 && consume_queue_last(q, &last) && last.log_offset == m->log_offset;
-}
-
-static err_t add_entry(struct store *s, struct slice topic, int32_t queue_id, int64_t queue_offset, const struct message *m)
-{
-    if (!queue_topic_is_legal(topic) || queue_id < 0 || queue_offset < 0) return NULL;
-    if (m->log_offset < deleted_topics_end(&s->deleted_topics, topic)) return NULL;
-    struct consume_queue *q = queue_of(s, topic, queue_id, queue_offset, m);
-    if (q->spoiled && has_last_entry(q, queue_offset, m)) consume_queue_cut(q, queue_offset);   /* the damage may begin in its tag */
-    if (queue_offset < consume_queue_pending_end(q) || !fits(q, queue_offset, m)) return NULL;
-    struct queue_entry entry = redispatch_entry(m, queue_offset, &s->options.delay_levels);
-    err_t e = q->kind == QUEUE_OF_SINGLES ? fill_up_to(q, queue_offset, m, entry.tag_hash) : NULL;
-    if (e) return e;
-    consume_queue_put(q, &entry);
-    return q->pending.n < PENDING_BYTES ? NULL : consume_queue_write(q);
-}
-
 /* A topic without queues was deleted, though nothing may say so: by the original, or a moment before a kill. */
 static bool is_wanted(const struct recovery *r, struct slice topic, const struct message *m)
 {
     return m->log_offset >= r->unknown || map_get(&r->s->queues.topics, topic);
 }
 
-static err_t add_entries(const struct recovery *r, const struct message *m)
+static err_t add_entries(const struct recovery *r, struct claims *claims, const struct message *m)
 {
     if (!redispatch_has_entry(m)) return NULL;
-    err_t e = is_wanted(r, m->topic, m) ? add_entry(r->s, m->topic, m->queue_id, m->queue_offset, m) : NULL;
+    err_t e = is_wanted(r, m->topic, m) ? claims_add(claims, m->topic, m->queue_id, m->queue_offset, m) : NULL;
     struct slice topic;
     int64_t queue_offset;
     struct lmq_walk light = redispatch_lmq(m);
     while (!e && redispatch_next_lmq(&light, &topic, &queue_offset))
-        if (is_wanted(r, topic, m)) e = add_entry(r->s, topic, LMQ_QUEUE_ID, queue_offset, m);
+        if (is_wanted(r, topic, m)) e = claims_add(claims, topic, LMQ_QUEUE_ID, queue_offset, m);
     return e;
-}
-
-/* A record whose body is damaged keeps its place in its queue, if what it says of itself fits. */
-static err_t add_damaged(struct store *s, const struct message *m)
-{
-    struct consume_queue *q = queues_find(&s->queues, m->topic, m->queue_id);
-    if (!redispatch_has_entry(m) || !q || (redispatch_kind(m) == QUEUE_OF_BATCHES && q->kind != QUEUE_OF_BATCHES)) return NULL;
-    return consume_queue_pending_end(q) == m->queue_offset ? add_entry(s, m->topic, m->queue_id, m->queue_offset, m) : NULL;
 }
 
 static err_t redispatch(struct recovery *r, int64_t from)
 {
-    for (int64_t at = from; at < r->end;) {
+    struct claims claims;
+    err_t e = NULL;
+    claims_init(&claims, r->s, r->dispatched);
+    for (int64_t at = from; at < r->end && !e;) {
         const struct mapped_file *f = mapped_files_at(&r->log->files, at);
         struct message m;
         enum record_kind kind = record_read(mapped_file_from(f, at), &m);
         bool whole = kind == RECORD_WHOLE && m.log_offset == at;
-        err_t e = is_good(r, at, kind, &m) ? add_entries(r, &m) : whole ? add_damaged(r->s, &m) : NULL;
-        if (e) return e;
+        e = is_good(r, at, kind, &m) ? add_entries(r, &claims, &m) : whole ? claims_add_damaged(&claims, &m) : NULL;
         int64_t next = step(r, f, at);
         at = next < 0 ? r->end : next;
         tell_progress(r, at);
     }
-    return NULL;
+    if (!e) e = claims_end(&claims);
+    claims_done(&claims);
+    return e;
 }
 
 /* Everything that the queues on disk do not know. */

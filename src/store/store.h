@@ -75,6 +75,7 @@ struct store_options {
     /* Called on the loop, in order, whenever messages became visible: [first, end) of one queue. */
     void (*arrived)(void *ctx, struct slice topic, int32_t queue_id, int64_t first, int64_t end);
     void *arrived_ctx;
+    const char *earlier_root;       /* while it is opened: a store over the same log, whose queues are asked about records in doubt; NULL: none */
     /* Called now and then while the store is opened; positions of the log. NULL is fine. */
     void (*progress)(void *ctx, int64_t done, int64_t total);
     void *progress_ctx;

@@ -94,7 +94,34 @@ void store_fixture_free(struct store_fixture *f)
     if (f->store) store_fixture_kill(f);
     sim_fs_free(f->disk);
     fake_tasks_done(&f->tasks);
+    if (f->sink.line) log_set_sink(NULL);
+    buf_done(&f->said);
     free(f);
+}
+
+static void keep_line(void *said, enum log_level level, const char *text)
+{
+    (void)level;
+    buf_printf(said, "%s\n", text);
+}
+
+void store_fixture_listen(struct store_fixture *f)
+{
+    buf_clear(&f->said);
+    f->sink = (struct log_sink){LOG_INFO, keep_line, &f->said};
+    log_set_sink(&f->sink);
+}
+
+void store_fixture_expect_said(struct store_fixture *f, const char *fmt, ...)
+{
+    char text[512];
+    va_list args;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    buf_put_u8(&f->said, 0);
+    f->said.n--;
+    if (!strstr((const char *)f->said.p, text)) fail_msg("no line says: %s\n%s", text, (const char *)f->said.p);
 }
 
 struct message store_fixture_message(const char *topic, int32_t queue_id, const char *body)

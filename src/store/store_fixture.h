@@ -2,6 +2,7 @@
 #ifndef SKYLARK_STORE_STORE_FIXTURE_H
 #define SKYLARK_STORE_STORE_FIXTURE_H
 
+#include "base/log.h"
 #include "kit/fake_tasks.h"
 #include "kit/sim_fs.h"
 #include "kit/test.h"
@@ -19,6 +20,8 @@ struct store_fixture {
     int arrivals;
     int64_t arrived_end;            /* of the last arrival */
     int fetches;                    /* times that something was not in memory */
+    struct log_sink sink;
+    struct buf said;                /* lines of the log since store_fixture_listen() */
 };
 
 struct store_fixture *store_fixture_new(uint64_t seed);
@@ -30,6 +33,11 @@ void store_fixture_kill(struct store_fixture *f);
 void store_fixture_cut_power(struct store_fixture *f);
 /* Closes the store if it is open, and releases all. */
 void store_fixture_free(struct store_fixture *f);
+
+/* Lines from INFO on are kept from now on; those kept so far are forgotten. */
+void store_fixture_listen(struct store_fixture *f);
+/* One of them holds this text. */
+void store_fixture_expect_said(struct store_fixture *f, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
 struct message store_fixture_message(const char *topic, int32_t queue_id, const char *body);
 /* A batch that stays one record; its body need not be one for the store. */

@@ -15,6 +15,7 @@ room(tools
   TESTS
     batch_test.c
     matrix_test.c
+    offsets_test.c
     rebuild_test.c
     tools_fixture.c
     tools_test.c

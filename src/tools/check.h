@@ -10,6 +10,7 @@
 /* What the log says of one queue. */
 struct seen_queue {
     int64_t next;              /* offset of its next message */
+    int64_t or_next;           /* … if what its last record states is wrong */
     int64_t records;
     int64_t log_offset;        /* of its last record */
     enum queue_kind kind;

@@ -4,23 +4,19 @@
 #include "store/queues.h"
 #include "store/redispatch.h"
 
-enum {
-    KEY_BYTES = TOPIC_BYTES_MAX + 4,
-    INNER_SMALLEST = 22,      /* bytes of the smallest message in a batch */
-};
+enum { INNER_SMALLEST = 22 };   /* bytes of the smallest message in a batch */
 
 struct seen_queue *check_seen(struct check *c, struct slice topic, int32_t queue_id, bool make)
 {
-    uint8_t key[KEY_BYTES];
+    uint8_t room[QUEUE_KEY_BYTES];
     if (topic.n > TOPIC_BYTES_MAX) return NULL;
-    memcpy(key, topic.p, topic.n);
-    put_be32(key + topic.n, (uint32_t)queue_id);
-    struct seen_queue *q = map_get(&c->seen, slice_of(key, topic.n + 4));
+    struct slice key = queue_key(topic, queue_id, room);
+    struct seen_queue *q = map_get(&c->seen, key);
     if (q || !make) return q;
     q = must_zero(sizeof *q);
-    q->next = -1;
+    q->next = q->or_next = -1;
     q->kind = view_kind(&c->v, topic);
-    map_put(&c->seen, slice_of(key, topic.n + 4), q);
+    map_put(&c->seen, key, q);
     return q;
 }
 
@@ -61,13 +57,13 @@ static void note_offset(struct check *c, const char *file, struct slice topic, i
     if (!q || (q->records && q->log_offset == m->log_offset)) return;   /* a light queue that is named twice */
     if (redispatch_kind(m) == QUEUE_OF_BATCHES) q->kind = QUEUE_OF_BATCHES;   /* it proves what its topic keeps */
     if (offset == 0 && q->next > 0) q->began_again = true;
-    bool first = q->next < 0 || offset == 0;
-    if (!first && offset != q->next) {
-        bool likely = is_likely(q, offset, m->log_offset);
-        report_add(&c->r, DAMAGE, file, m->log_offset, likely ? "passes the offsets that have no record" : "makes no queue entry for it",
+    int64_t expected = offset == q->or_next ? offset : q->next;
+    q->or_next = expected < 0 || offset == 0 ? -1 : expected + redispatch_count(m);   /* a 0 is not reported, so what follows it is */
+    if (expected >= 0 && offset != 0 && offset != expected) {
+        report_add(&c->r, DAMAGE, file, m->log_offset, "believes it if the queue's next records go on from it; else they tell its offset",
                    "the record states offset %lld of topic \"%.*s\" queue %d, the next one is %lld", (long long)offset, SLICE_ARG(topic), queue_id,
-                   (long long)q->next);
-        if (!likely) return;
+                   (long long)expected);
+        if (!is_likely(q, offset, m->log_offset)) return;
     }
     q->next = offset + redispatch_count(m);
     q->log_offset = m->log_offset;
@@ -120,8 +116,10 @@ static void check_record(struct check *c, const char *file, const struct log_ste
     if (!record_looks_written(m))
         report_add(&c->r, DAMAGE, file, step->at, "cuts the log here when it is the last record after a bad stop; else serves it",
                    "zeros in the topic or the properties: a part was never written");
-    if (!queue_topic_is_legal(m->topic) || m->queue_id < 0 || m->queue_offset < 0)
-        report_add(&c->r, DAMAGE, file, step->at, "makes no queue entry for it", "the record states topic \"%.*s\" queue %d offset %lld, which cannot be",
+    bool has_queue = queue_topic_is_legal(m->topic) && m->queue_id >= 0;
+    if (!has_queue || m->queue_offset < 0)
+        report_add(&c->r, DAMAGE, file, step->at, has_queue ? "lets the queue's next records tell its offset" : "makes no queue entry for it",
+                   "the record states topic \"%.*s\" queue %d offset %lld, which cannot be",
                    SLICE_ARG(m->topic), m->queue_id, (long long)m->queue_offset);
     else note_offsets(c, file, m);
     if (m->store_ms > c->last_ms) c->last_ms = m->store_ms;

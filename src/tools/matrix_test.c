@@ -87,11 +87,13 @@ static const struct record_case {
     {"checksum", 11, NONE, 1, {false, false, false}, true},
     {"checksum, sign", 8, NONE, 0x80, {false, false, false}, true},
     {"queue id", 15, NONE, 0x10, {true, true, false}, true},        /* nothing but the queue entry knows better */
+    {"queue id, of a queue that is as long", 15, NONE, 1, {true, true, false}, true},
     {"queue id, negative", 12, NONE, 0x80, {true, true, false}, true},
     {"flag", 19, NONE, 1, {true, true, true}, false},                /* no checksum covers it */
-    {"queue offset", 27, NONE, 0x10, {true, true, false}, true},
-    {"queue offset, smaller", 27, NONE, 1, {true, true, false}, true},
-    {"queue offset, negative", 20, NONE, 0x80, {true, true, false}, true},
+    {"queue offset", 27, NONE, 0x10, {true, true, true}, true},      /* its neighbours know better */
+    {"queue offset, a little larger", 27, NONE, 4, {true, true, true}, true},
+    {"queue offset, smaller", 27, NONE, 1, {true, true, true}, true},
+    {"queue offset, negative", 20, NONE, 0x80, {true, true, true}, true},
     {"position", 35, NONE, 1, {false, false, false}, true},
     {"position, negative", 28, NONE, 0x80, {false, false, false}, true},
     {"system flag: compressed", 39, NONE, 1, {true, true, true}, false},

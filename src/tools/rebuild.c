@@ -183,7 +183,7 @@ static err_t open_over_log(struct rebuild *r)
     const struct tools_options *o = r->v.options;
     struct store_options s = {
         .root = r->fresh, .log_root = r->v.root, .log_folder = o->log_folder, .read_only_folders = o->read_only_folders,
-        .log_file_bytes = r->v.log_bytes, .queue_file_entries = r->v.queue_entries[QUEUE_OF_SINGLES],
+        .earlier_root = r->v.root, .log_file_bytes = r->v.log_bytes, .queue_file_entries = r->v.queue_entries[QUEUE_OF_SINGLES],
         .batch_file_entries = r->v.queue_entries[QUEUE_OF_BATCHES],
         .sync_timeout_ms = 5000, .flush_interval_ms = 500, .queue_flush_interval_ms = 1000, .max_message_bytes = 4 << 20, .recent_percent = 40,
         .index = true, .index_slots = o->index_slots, .index_entries = o->index_entries, .progress = on_progress, .progress_ctx = r,
