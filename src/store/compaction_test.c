@@ -533,6 +533,7 @@ TEST(compaction, files_of_an_earlier_topic_do_not_come_back_in_a_new_one_of_its_
     store_fixture_close(f);
     EXPECT_OK(fs_remove_tree(sim_fs_disk(f->disk), "/store/consumequeue/" TOPIC));
     EXPECT_OK(fs_remove_tree(sim_fs_disk(f->disk), "/store/commitlog"));
+    EXPECT_OK(fs_remove(sim_fs_disk(f->disk), "/store/checkpoint"));
     store_fixture_open(f);
     EXPECT_OK(store_set_compacted(f->store, SLICE(TOPIC), true, true));
     send(f, "b", "b0");

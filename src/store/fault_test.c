@@ -354,6 +354,110 @@ TEST(fault, queues_that_were_removed_are_written_again)
     store_fixture_free(f);
 }
 
+/* --- files of the log that are missing --- */
+
+/* Three files, all below the checkpoint; the last one is too empty for another to be made ahead. */
+static struct store_fixture *with_three_log_files(bool killed)
+{
+    struct store_fixture *f = store_fixture_new(1);
+    f->options.log_file_bytes = 1024;
+    store_fixture_open(f);
+    for (int i = 0; i < 20; i++) store_fixture_append(f, "T", 0, "0123456789");
+    for (int i = 0; i < 3; i++) {
+        fake_tasks_settle(&f->tasks);
+        fake_tasks_advance(&f->tasks, 1000);
+    }
+    EXPECT_EQ(store_log_max(f->store), 2272);
+    if (killed) store_fixture_kill(f);
+    else store_fixture_close(f);
+    return f;
+}
+
+static void move_log_file(struct store_fixture *f, int number, const char *from, const char *to)
+{
+    char old[64], new[64];
+    snprintf(old, sizeof old, "%s/%020d", from, number * 1024);
+    snprintf(new, sizeof new, "%s/%020d", to, number * 1024);
+    EXPECT_OK(fs_rename(sim_fs_disk(f->disk), old, new));
+}
+
+static void make_empty(struct store_fixture *f, const char *path)
+{
+    struct file *file;
+    EXPECT_OK(fs_open(sim_fs_disk(f->disk), path, FILE_CREATE, &file));
+    EXPECT_OK(file_set_size(file, 0));
+    file_close(file);
+}
+
+static void expect_refused(struct store_fixture *f, const char *text)
+{
+    struct store *s;
+    err_t e = store_open(&f->options, sim_fs_disk(f->disk), &f->tasks.tasks, &s);
+    if (!e || !strstr(err_text(e), text)) fail_msg("not refused with \"%s\": %s", text, e ? err_text(e) : "it opens");
+    EXPECT_ERR(e, ERR_CORRUPT);
+}
+
+TEST(fault, a_start_without_the_newest_log_files_is_refused_and_harms_nothing)
+{
+    for (int kept = 0; kept < 3; kept++)
+        for (int way = 0; way < 4; way++) {
+            struct store_fixture *f = with_three_log_files(way & 1);
+            for (int i = kept; i < 3; i++) move_log_file(f, i, "/store/commitlog", "/store");
+            if (way & 2 && kept == 2) make_empty(f, "/store/commitlog/00000000000000002048");
+            for (int again = 0; again < 2; again++) expect_refused(f, "the log was on disk up to 2272");
+            for (int i = kept; i < 3; i++) move_log_file(f, i, "/store", "/store/commitlog");
+            store_fixture_open(f);
+            EXPECT_EQ(store_ended_badly(f->store), way & 1);
+            for (int i = 0; i < 20; i++) store_fixture_expect(f, "T", 0, i, "0123456789");
+            store_fixture_free(f);
+        }
+}
+
+TEST(fault, nor_is_a_log_file_that_was_made_ahead_taken_for_all_of_the_log)
+{
+    struct store_fixture *f = with_three_log_files(false);
+    for (int i = 0; i < 3; i++) move_log_file(f, i, "/store/commitlog", "/store");
+    EXPECT_OK(fs_replace_file(sim_fs_disk(f->disk), "/store/commitlog/00000000000000003072", slice_of((uint8_t[1024]){0}, 1024)));
+    expect_refused(f, "the log was on disk up to 2272");
+    store_fixture_free(f);
+}
+
+TEST(fault, a_start_without_a_log_file_in_the_middle_is_refused)
+{
+    struct store_fixture *f = with_three_log_files(false);
+    move_log_file(f, 1, "/store/commitlog", "/store");
+    expect_refused(f, "the file before /store/commitlog/00000000000000002048 is missing");
+    move_log_file(f, 1, "/store", "/store/commitlog");
+    store_fixture_open(f);
+    for (int i = 0; i < 20; i++) store_fixture_expect(f, "T", 0, i, "0123456789");
+    store_fixture_free(f);
+}
+
+TEST(fault, a_shorter_log_is_accepted_without_the_checkpoint_or_when_the_original_has_written_that_since)
+{
+    for (int original = 0; original < 2; original++) {
+        struct store_fixture *f = with_three_log_files(false);
+        move_log_file(f, 2, "/store/commitlog", "/store");
+        if (original) sim_fs_flip(f->disk, "/store/checkpoint", 7, 1);   /* it changes its own fields, and leaves ours */
+        else EXPECT_OK(fs_remove(sim_fs_disk(f->disk), "/store/checkpoint"));
+        store_fixture_open(f);
+        EXPECT_EQ(store_fixture_max(f, "T", 0), 18);
+        store_fixture_free(f);
+    }
+}
+
+TEST(fault, queues_without_any_log_are_removed_with_a_word)
+{
+    struct store_fixture *f = with_three_log_files(false);
+    EXPECT_OK(fs_remove_tree(sim_fs_disk(f->disk), "/store/commitlog"));
+    EXPECT_OK(fs_remove(sim_fs_disk(f->disk), "/store/checkpoint"));
+    store_fixture_listen(f);
+    store_fixture_open(f);
+    store_fixture_expect_said(f, "store.no_log queues=1 text=\"they point nowhere, and are removed\"");
+    EXPECT_EQ(store_fixture_max(f, "T", 0), 0);
+    store_fixture_free(f);
+}
+
 /* --- the model: what a correct store would remember --- */
 
 enum { BATCH_QUEUES = 3, QUEUES = 5, MESSAGES_MAX = 4000 };   /* the first queues hold single messages, those behind them batches */

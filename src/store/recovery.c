@@ -90,6 +90,15 @@ static err_t check_rest(const struct recovery *r)
     return e;
 }
 
+/* S22. The original leaves our place in the checkpoint as it is, also when it cuts or cleans the log; but then counted_at is void. */
+err_t recovery_expect_log(const struct checkpoint *c, int64_t first, int64_t end)
+{
+    if (c->counted_at <= 0 || c->resume_offset <= 0 || (c->resume_offset >= first && c->resume_offset <= end)) return NULL;
+    return err_new(ERR_CORRUPT, "the log was on disk up to %" PRId64 ", but its files hold %" PRId64 " to %" PRId64 ": bring back those that are missing (is "
+                   "each disk of storePathCommitLog mounted?), or remove the file checkpoint to go on without their messages and give their offsets away again",
+                   c->resume_offset, first, end);
+}
+
 /* --- 1: where to begin --- */
 
 /* The first record of a file, if it is whole. */
@@ -451,6 +460,7 @@ static err_t sync_log(const struct recovery *r)
 static err_t start_empty(struct store *s)
 {
     char *const *folder = s->queues.files.folder;
+    if (s->queues.by_key.count) log_warn("store.no_log queues=%zu text=\"they point nowhere, and are removed\"", s->queues.by_key.count);
     err_t e = fs_remove_tree(s->fs, folder[QUEUE_OF_BATCHES]);
     if (!e) e = fs_remove_tree(s->fs, folder[QUEUE_OF_SINGLES]);
     if (!e) e = fs_make_folder(s->fs, folder[QUEUE_OF_SINGLES]);

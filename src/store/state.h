@@ -265,6 +265,8 @@ void store_discard_folder(struct store *s, const char *path);
 void store_job_ended(void *store);
 
 /* --- recovery.c --- */
+/* CORRUPT: the checkpoint proves that files of the log are missing; those that are there hold [first, end). Thread: any. */
+err_t recovery_expect_log(const struct checkpoint *c, int64_t first, int64_t end) MUST_CHECK;
 /* What an earlier run left becomes a whole store: the log ends behind its last record, every record has its queue entry. */
 err_t recovery_run(struct store *s, bool abnormal) MUST_CHECK;
 

@@ -198,6 +198,12 @@ static void remove_leftover(void *ctx, const char *name)
     free(path);
 }
 
+static err_t expect_log(const struct store *s)
+{
+    const struct mapped_file *last = mapped_files_last(&s->log.files);
+    return recovery_expect_log(&s->checkpoint, commit_log_first(&s->log), last ? mapped_file_end(last) : 0);
+}
+
 static err_t open_files(struct store *s)
 {
     bool abnormal;
@@ -216,6 +222,7 @@ static err_t open_files(struct store *s)
         s->queues.files.mend = abnormal;
         e = commit_log_open(&s->log, s->fs, s->tasks, &s->log_folders, s->options.log_file_bytes, abnormal, store_job_ended, s);
     }
+    if (!e) e = expect_log(s);
     if (!e) e = deleted_topics_load(&s->deleted_topics);
     if (!e) e = mark_running(s, path);
     if (!e) e = recovery_run(s, abnormal);

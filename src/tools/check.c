@@ -1,5 +1,7 @@
 #include "tools/check.h"
 
+#include "store/state.h"
+
 #include <stdlib.h>
 
 enum { JSON_FILE_MAX = 256 << 20 };
@@ -29,6 +31,13 @@ static void expect_boundary(struct check *c, int64_t at)
         report_add(&c->r, NOTE, "checkpoint", -1, "begins its look after a bad stop at the start of a file instead",
                    "it vouches for what lies before %lld, where no record begins", (long long)at);
     view_reader_done(&r);
+}
+
+static void expect_log(struct check *c, const struct checkpoint *cp)
+{
+    err_t e = recovery_expect_log(cp, view_log_first(&c->v), view_log_limit(&c->v));
+    if (e) report_add(&c->r, DAMAGE, "checkpoint", -1, "refuses to start", "%s", err_text(e));
+    err_free(e);
 }
 
 static bool nothing_else(struct slice bytes)
@@ -67,6 +76,7 @@ void check_checkpoint(struct check *c)
     if (ours_is_broken(all, &cp))
         report_add(&c->r, DAMAGE, "checkpoint", 1024, from_first, "the place to go on from does not agree with its checksum");
     if (!nothing_else(all)) report_add(&c->r, NOTE, "checkpoint", 48, "does not read it", "there is something where both servers write zeros");
+    expect_log(c, &cp);
     expect_not_later(c, "physicMsgTimestamp", cp.log_ms, c->last_ms);
     expect_not_later(c, "logicsMsgTimestamp", cp.queues_ms, c->last_ms);
     expect_not_later(c, "indexMsgTimestamp", cp.index_ms, c->last_ms);

@@ -174,6 +174,8 @@ static err_t copy_checkpoint(struct rebuild *r)
     struct buf bytes = BUF_EMPTY;
     err_drop(view_checkpoint(&r->v, &bytes, &old), "then the log alone says where it ends");
     buf_done(&bytes);
+    err_t e = recovery_expect_log(&old, view_log_first(&r->v), view_log_limit(&r->v));
+    if (e) return e;
     r->checkpoint.master_flushed = old.master_flushed;
     return write_checkpoint(r, &(struct checkpoint){.log_ms = old.log_ms, .queues_ms = old.queues_ms, .resume_offset = old.resume_offset});
 }

@@ -84,6 +84,25 @@ TEST(rebuild, without_a_log_nothing_is_touched)
     tools_fixture_free(t);
 }
 
+TEST(rebuild, nor_without_its_newest_files_which_check_names)
+{
+    struct tools_fixture *t = tools_fixture_new(false);
+    char path[64];
+    for (int64_t at = FIXTURE_LOG_BYTES; at <= t->places[FIXTURE_MESSAGES - 1].log_offset + FIXTURE_LOG_BYTES; at += FIXTURE_LOG_BYTES) {
+        snprintf(path, sizeof path, "/store/commitlog/%020lld", (long long)at);
+        err_free(fs_remove(t->options.fs, path));   /* the last one may not have been made yet */
+    }
+    struct buf before = tools_fixture_files(t, "/store", true);
+    EXPECT_ERR(tools_fixture_rebuild(t), ERR_CORRUPT);
+    struct buf after = tools_fixture_files(t, "/store", true);
+    EXPECT(slice_eq(buf_slice(&before), buf_slice(&after)));
+    EXPECT_OK(tools_fixture_check(t));
+    EXPECT(!t->whole && strstr(t->text, "the log was on disk up to") && strstr(t->text, "refuses to start"));
+    buf_done(&before);
+    buf_done(&after);
+    tools_fixture_free(t);
+}
+
 TEST(rebuild, a_store_that_was_killed_gets_the_entries_of_what_it_wrote_last)
 {
     struct tools_fixture *t = tools_fixture_new(false);

@@ -53,6 +53,12 @@ void view_path(const struct view *v, const char *name, char out[static PATH_BYTE
 /* The log file that holds a position, or NULL. */
 const struct view_file *view_log_at(const struct view *v, int64_t at);
 static inline int64_t view_log_first(const struct view *v) { return v->log_count ? v->log[0].start : 0; }
+/* Where the log's files end for a start, which removes an empty last one and makes a short one longer. */
+static inline int64_t view_log_limit(const struct view *v)
+{
+    const struct view_file *last = v->log_count ? &v->log[v->log_count - 1] : NULL;
+    return !last ? 0 : last->start + (last->size ? v->log_bytes : 0);
+}
 
 /* Takes each step of the log, from a place on, until `step` says false or the files end. A file that cannot be read is told to
  * `unreadable` (which uses up e), and passed. */
