@@ -181,9 +181,17 @@ void dispatch_fail_waiting(struct store *s, err_t e)
 
 /* --- the end of a turn --- */
 
+void dispatch_write_early(struct store *s)
+{
+    if (s->turn_failure) return;
+    s->turn_failure = commit_log_write(&s->log);
+    if (s->turn_failure) store_stop_writing(s, STORE_FULL, copy_of(s->turn_failure));
+}
+
 static void write_turn(struct store *s)
 {
-    err_t e = commit_log_write(&s->log);
+    err_t e = s->turn_failure ? s->turn_failure : commit_log_write(&s->log);
+    s->turn_failure = NULL;
     if (e) fail_turn(s, e);
     else s->written_ms = s->last_ms;
     if (s->options.sync_flush) flush_log(s);

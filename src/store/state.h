@@ -185,6 +185,7 @@ struct store {
     struct cleaning cleaning;
     enum store_mode mode;
     char *why;                   /* a sentence, when not writable */
+    err_t turn_failure;          /* of dispatch_write_early(), until the turn ends */
     bool stuck;                  /* queue entries could not be written; they wait in their queues */
     bool queues_in_doubt;        /* a sync of queues failed: the checkpoint stays until one succeeds; else `abort` stays */
     bool queues_lost;            /* entries are not on the disk, and only the next start can write them again */
@@ -201,6 +202,8 @@ static inline bool store_doubts_queues(const struct store *s) { return s->queues
 /* --- dispatch.c: from the log to the queues and to those who wait --- */
 /* Writes the turn's records; then answers, or starts a sync. */
 void dispatch_turn_end(void *store);
+/* The turn's records are written now, or never: what follows lies behind `written`. Those who wait are told at the end of the turn. */
+void dispatch_write_early(struct store *s);
 /* Makes everything below `upto` visible and answers for it. */
 void dispatch_upto(struct store *s, int64_t upto, int64_t upto_ms);
 /* Answers whoever waits with a copy of e. Takes e. */

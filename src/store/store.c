@@ -575,7 +575,8 @@ void store_delete_topic(struct store *s, struct slice topic)
     store_reserve(s, topic, -1);
     if (s->compaction) compaction_delete(s->compaction, topic);
     if (!map_get(&s->queues.topics, topic)) return;   /* no message was ever written */
-    deleted_topics_add(&s->deleted_topics, topic, commit_log_first(&s->log), s->checkpoint.resume_offset, commit_log_end(&s->log));
+    dispatch_write_early(s);                          /* S16: behind a write that fails, new records would lie before the mark */
+    deleted_topics_add(&s->deleted_topics, topic, commit_log_first(&s->log), s->checkpoint.resume_offset, s->log.written);
     remove_queues(s, topic);
 }
 

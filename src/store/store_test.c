@@ -582,6 +582,31 @@ TEST(store, what_a_deleted_topic_had_does_not_come_back_to_one_that_is_made_agai
     }
 }
 
+/* The log does not get as long as it was about to be. Whether the disk is full when the topic is deleted, at the end of the turn, or both. */
+TEST(store, a_topic_that_is_deleted_in_a_turn_that_cannot_be_written_keeps_what_comes_and_nothing_else)
+{
+    for (int full = 1; full <= 3; full++) {
+        struct store_fixture *f = start(false);
+        store_fixture_append(f, "T", 0, "old");
+        fake_tasks_settle(&f->tasks);
+        for (int i = 0; i < 5; i++) store_fixture_append(f, "T", 1, "old");
+        if (full & 1) sim_fs_fail(f->disk, SIM_WRITE, 1, true, ERR_DISK_FULL);
+        store_delete_topic(f->store, SLICE("T"));
+        sim_fs_heal(f->disk);
+        if (full & 2) sim_fs_fail(f->disk, SIM_WRITE, 1, true, ERR_DISK_FULL);
+        fake_tasks_turn(&f->tasks);
+        EXPECT_EQ(f->stored + f->failed, 6);
+        sim_fs_heal(f->disk);
+        pass_seconds(f, 10);
+        store_fixture_append(f, "T", 0, "new");
+        fake_tasks_settle(&f->tasks);
+        store_fixture_kill(f);
+        store_fixture_open(f);
+        expect_no_old_ones(f);
+        store_fixture_free(f);
+    }
+}
+
 static void write_deleted_topics(struct store_fixture *f, const char *text)
 {
     EXPECT_OK(fs_replace_file(sim_fs_disk(f->disk), "/store/" DELETED_TOPICS, slice_text(text)));
