@@ -173,9 +173,10 @@ static err_t real_fetch(struct fs *fs, const uint8_t *p, size_t n, size_t ahead)
     size_t before = (uintptr_t)p % page_bytes();
     uint8_t *from = (uint8_t *)p - before;
     (void)fs;
-    if (madvise(from, before + n + ahead, MADV_WILLNEED) && errno != ENOMEM) return failed("read ahead", "a mapped file");
+    (void)madvise(from, before + n + ahead, MADV_WILLNEED);   /* advice: what counts is told below */
     while (madvise(from, before + n, MADV_POPULATE_READ)) {
         if (errno == EINTR) continue;
+        if (errno == ENOMEM || errno == EAGAIN) return err_new(ERR_NOT_IN_MEMORY, "read a mapped file: %s", strerror(errno));
         if (errno != EINVAL) return err_new(ERR_IO, "read a mapped file: %s", strerror(errno == EFAULT ? EIO : errno));
         for (size_t i = 0; i < before + n; i += page_bytes()) (void)*(volatile uint8_t *)(from + i);   /* a kernel before 5.14 */
         break;

@@ -86,7 +86,8 @@ static inline err_t file_map(struct file *f, int64_t size, const uint8_t **out) 
 static inline void fs_unmap(struct fs *fs, const uint8_t *p, int64_t size) { fs->ops->unmap(fs, p, size); }
 /* How many of n mapped bytes can be read from the first on without waiting for the disk. */
 static inline size_t fs_in_memory(struct fs *fs, const uint8_t *p, size_t n) { return fs->ops->in_memory(fs, p, n); }
-/* Brings n mapped bytes into memory, and begins to bring what is mapped behind them, up to `ahead` bytes. Thread: worker. */
+/* Brings n mapped bytes into memory, and begins to bring what is mapped behind them, up to `ahead` bytes. IO: the disk does not give
+ * them; NOT_IN_MEMORY: there is no room for them now, which says nothing about the disk. Thread: worker. */
 static inline err_t fs_fetch(struct fs *fs, const uint8_t *p, size_t n, size_t ahead) { return fs->ops->fetch(fs, p, n, ahead); }
 /* The whole pages among n bytes from `at` on leave memory, also where the file's `map` has them; those that the disk does not have yet
  * begin their way there, and leave with a later call. Advice: it cannot fail, and no byte changes. Thread: worker. */

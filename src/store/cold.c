@@ -12,6 +12,7 @@ enum {
     JOBS_MAX = 8,                   /* that read at a time; workers are left for those who sync */
     LOOK_BYTES = 256 << 10,         /* of the log, looked at together … */
     FIRST_LOOK_BYTES = 48 << 10,    /* … but first in a turn: many bring one pull, and each page that is asked for costs */
+    AGAIN_MS = 1000,
     AHEAD_MIN = 64 << 10,
     AHEAD_MAX = 4 << 20,
     QUEUE_BYTES = 128 << 10,        /* of a queue's file, read at once: from a 64 KiB step on, so also what lies shortly before */
@@ -27,17 +28,21 @@ struct cold_job {
     size_t ahead;
     int64_t share;                  /* of a reader who reads on and on: bytes that nobody has asked for yet; of others 0 */
     bool goes_on;
+    int failures;                   /* of the disk */
     err_t e;
 };
 
 static void look_again(void *ctx) { (void)ctx; /* the turn it makes is what it is for */ }
+static void try_again(void *cold);
 
 void cold_init(struct cold *c, struct fs *fs, struct tasks *tasks, void (*ended)(void *ctx), void *ctx)
 {
     *c = (struct cold){.tasks = tasks, .fs = fs, .waits = true, .ended = ended, .ctx = ctx};
     list_init(&c->waiting);
     list_init(&c->parked);
+    list_init(&c->failed);
     list_init(&c->running);
+    timer_init(&c->again_timer, try_again, c);
     timer_init(&c->timer, look_again, c);
 }
 
@@ -153,12 +158,36 @@ static void answer(struct cold_job *j)
     f->done(f);
 }
 
+static void try_again(void *cold)
+{
+    struct cold *c = cold;
+    LIST_EACH(&c->failed, node) {
+        list_remove(node);
+        list_add(&c->waiting, node);
+    }
+    give_away(c);
+}
+
+/* A consumer that is told of damage passes the message for good, so a failure has to last; a lack of memory is none of the disk. */
+static bool put_off(struct cold *c, struct cold_job *j)
+{
+    if (!j->place.file) return false;
+    j->failures += err_code(j->e) != ERR_NOT_IN_MEMORY;
+    if (!j->asker || j->failures == READ_TRIES) return false;
+    err_drop(j->e, "tried again in a second");
+    j->e = NULL;
+    list_add(&c->failed, &j->node);
+    if (!c->again_timer.armed) timer_start(c->tasks, &c->again_timer, AGAIN_MS);
+    give_away(c);
+    return true;
+}
+
 /* What the disk does not give is no message; of a queue (whose file may not be there) the read that follows waits and sees for itself. */
 static void note_failure(struct cold *c, struct cold_job *j)
 {
     if (j->place.file) {
         log_warn("store.unreadable position=%" PRId64 " text=\"%s\"", j->place.at, err_text(j->e));
-        damage_add_record(j->place.damage, j->place.at, "the disk cannot read it");
+        if (j->failures == READ_TRIES) damage_add_record(j->place.damage, j->place.at, "the disk cannot read it");
         return;
     }
     if (err_code(j->e) != ERR_NOT_FOUND)
@@ -172,6 +201,7 @@ static void job_done(struct work *w)
     struct cold *c = j->cold;
     list_remove(&j->node);
     c->running_count--;
+    if (j->e && put_off(c, j)) return;
     if (j->e) note_failure(c, j);
     answer(j);
     c->queue_waits = false;
@@ -256,7 +286,9 @@ void cold_mended(struct cold *c)
 void cold_end(struct cold *c)
 {
     timer_stop(c->tasks, &c->timer);
+    timer_stop(c->tasks, &c->again_timer);
     cold_mended(c);
     LIST_EACH(&c->running, node) answer(LIST_OWNER(node, struct cold_job, node));
+    answer_all(&c->failed);
     answer_all(&c->waiting);
 }

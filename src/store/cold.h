@@ -15,6 +15,7 @@
 #include "store/store.h"
 
 enum { STREAMS_MAX = 16 };
+enum { READ_TRIES = 3 };            /* a second apart; then bytes that the disk does not give count as damaged */
 
 /* Where a reader stood: in a mapped file (of the log, of a compaction log), or else in a file of a queue. */
 struct cold_place {
@@ -46,6 +47,8 @@ struct cold {
     struct timer timer;             /* the next look, while somebody waits for his share */
     struct list waiting;            /* jobs that are still to be given away */
     struct list parked;             /* of those who met a gap: no worker gets them */
+    struct list failed;             /* jobs that are tried again … */
+    struct timer again_timer;       /* … then */
     struct list running;
     size_t running_count;
     struct cold_stream stream[STREAMS_MAX];

@@ -209,23 +209,6 @@ TEST(cold, a_message_is_found_by_its_key_whether_or_not_it_is_in_memory)
     store_fixture_free(f);
 }
 
-TEST(cold, a_record_that_the_disk_cannot_read_is_left_out_and_reported_and_the_rest_is_served)
-{
-    struct store_fixture *f = filled(MESSAGES);
-    store_fixture_evict(f);
-    store_fixture_expect(f, "Even", 0, 150, body_of(300));   /* the queue's entries are in memory now */
-    struct read_result r;
-    read_some(f, 100, 1, &r);
-    EXPECT(store_is_cold(f->store));
-    sim_fs_fail(f->disk, SIM_READ, 1, false, ERR_IO);
-    store_fixture_fetch(f);
-    EXPECT_EQ(store_counts(f->store).damaged, 1);
-    for (read_some(f, 100, 1, &r); store_is_cold(f->store); read_some(f, 100, 1, &r)) store_fixture_fetch(f);
-    EXPECT(r.status == READ_FOUND && r.messages == 1 && r.next_offset == 102);
-    read_result_release(&r);
-    store_fixture_free(f);
-}
-
 TEST(cold, entries_of_a_queue_that_the_disk_cannot_read_once_are_read_the_next_time)
 {
     struct store_fixture *f = filled(MESSAGES);
@@ -246,6 +229,64 @@ struct waiting {
 };
 
 static void tell(struct store_fetch *f) { LIST_OWNER(f, struct waiting, fetch)->told++; }
+
+/* Somebody waits for message 100 of a queue whose entries are in memory; each second until `seconds` have passed the disk fails. */
+static struct store_fixture *with_failing_fetch(struct waiting *w, enum err_code code, int seconds)
+{
+    struct store_fixture *f = filled(MESSAGES);
+    struct read_result r;
+    store_fixture_evict(f);
+    store_fixture_expect(f, "Even", 0, 150, body_of(300));
+    read_some(f, 100, 1, &r);
+    EXPECT(store_is_cold(f->store));
+    sim_fs_fail(f->disk, SIM_READ, 1, true, code);
+    *w = (struct waiting){.fetch = {.done = tell}};
+    store_fetch(f->store, &w->fetch);
+    for (int i = 0; i <= seconds; i++) {
+        fake_tasks_advance(&f->tasks, i ? 1000 : 0);
+        fake_tasks_settle(&f->tasks);
+    }
+    sim_fs_heal(f->disk);
+    return f;
+}
+
+TEST(cold, a_record_that_the_disk_cannot_read_is_left_out_and_reported_and_the_rest_is_served)
+{
+    struct waiting w;
+    struct read_result r;
+    struct store_fixture *f = with_failing_fetch(&w, ERR_IO, 2);
+    EXPECT_EQ(w.told, 1);
+    EXPECT_EQ(store_counts(f->store).damaged, 1);
+    for (read_some(f, 100, 1, &r); store_is_cold(f->store); read_some(f, 100, 1, &r)) store_fixture_fetch(f);
+    EXPECT(r.status == READ_FOUND && r.messages == 1 && r.next_offset == 102);
+    read_result_release(&r);
+    store_fixture_free(f);
+}
+
+TEST(cold, a_disk_that_fails_for_a_moment_or_a_lack_of_memory_costs_no_message)
+{
+    for (int memory = 0; memory < 2; memory++) {
+        struct waiting w;
+        struct store_fixture *f = memory ? with_failing_fetch(&w, ERR_NOT_IN_MEMORY, 20) : with_failing_fetch(&w, ERR_IO, 1);
+        EXPECT_EQ(w.told, 0);
+        fake_tasks_advance(&f->tasks, 1000);
+        fake_tasks_settle(&f->tasks);
+        EXPECT_EQ(w.told, 1);
+        store_fixture_expect(f, "Even", 0, 100, body_of(200));
+        EXPECT_EQ(store_counts(f->store).damaged, 0);
+        store_fixture_free(f);
+    }
+}
+
+TEST(cold, who_waits_for_another_try_is_told_when_the_store_closes)
+{
+    struct waiting w;
+    struct store_fixture *f = with_failing_fetch(&w, ERR_IO, 0);
+    store_fixture_close(f);
+    EXPECT_EQ(w.told, 1);
+    EXPECT_EQ(fake_tasks_timers(&f->tasks), 0);
+    store_fixture_free(f);
+}
 
 TEST(cold, few_jobs_at_a_time_leave_workers_for_who_syncs)
 {

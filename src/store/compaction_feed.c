@@ -35,19 +35,25 @@ static size_t neighbours(const struct feed_item *items, size_t n)
     return i;
 }
 
-/* Into memory, so that a disk that fails is an error and not a signal. A record that it does not give is like one that is damaged. */
-static bool bring(struct fs *fs, const struct feed_item *items, size_t n, size_t *brought)
+/* Into memory, so that a disk that fails is an error and not a signal. */
+static err_t bring(struct fs *fs, const struct feed_item *items, size_t n, size_t *brought)
 {
     const struct feed_item *last = &items[neighbours(items, n) - 1];
     *brought = (size_t)(last - items) + 1;
     err_t e = fs_fetch(fs, items->record, (size_t)(last->record + last->size - items->record), 0);
-    if (!e) return true;
+    if (!e) return NULL;
     err_drop(e, "one by one then");
     *brought = 1;
-    e = fs_fetch(fs, items->record, (size_t)items->size, 0);
-    if (e) log_warn("store.unreadable log_offset=%" PRId64 " text=\"%s\"", items->log_offset, err_text(e));
+    return fs_fetch(fs, items->record, (size_t)items->size, 0);
+}
+
+/* What is not copied now never is: a record is like one that is damaged only when the disk has failed several jobs in a row. Takes e. */
+static err_t pass_unreadable(struct compaction_log *l, const struct feed_item *item, err_t e)
+{
+    if (err_code(e) == ERR_NOT_IN_MEMORY || ++l->failed_reads < READ_TRIES) return e;
+    log_warn("store.unreadable log_offset=%" PRId64 " text=\"%s\"", item->log_offset, err_text(e));
     err_free(e);
-    return !e;
+    return NULL;
 }
 
 /* A record that is damaged or has no key is passed over. The damaged one is reported by whoever reads it where it lies. */
@@ -59,8 +65,9 @@ static void run_feed(struct work *w)
     err_t e = NULL;
     for (size_t i = 0, brought = 0; i < n && !e; i++, brought--) {
         struct message m;
-        bool there = brought > 0 || bring(f->log->fs, &items[i], n - i, &brought);
-        bool kept = there && is_good(f, &items[i], &m) && compaction_key(&m).n;
+        err_t unread = brought > 0 ? NULL : bring(f->log->fs, &items[i], n - i, &brought);
+        bool kept = !unread && is_good(f, &items[i], &m) && compaction_key(&m).n;
+        if (unread) e = pass_unreadable(f->log, &items[i], unread);
         if (kept) e = compaction_writer_put(&f->writer, slice_of(items[i].record, (size_t)items[i].size), &m);
         else f->skipped++;
     }
@@ -220,6 +227,7 @@ err_t compaction_feed_end(struct compaction *c)
         if (f->skipped) log_debug("store.compaction_skipped topic=\"%s\" queue=%d messages=%" PRIu64, l->topic, l->queue_id, f->skipped);
         if (l->complained) log_info("store.compaction_goes_on topic=\"%s\" queue=%d", l->topic, l->queue_id);
         l->complained = false;
+        l->failed_reads = 0;
     }
     compaction_writer_done(&f->writer, &c->unused);
     return e;

@@ -23,6 +23,7 @@ struct compaction_log {
     int64_t position;                /* up to here (included) only the newest message of each key is left; -1: no round yet */
     struct damage damage;            /* positions */
     struct damage lost_entries;      /* positions of files whose entries the disk does not give */
+    int32_t failed_reads;            /* of the commit log, since messages were last added; the copying job's while it runs */
     bool attached;                   /* has been compared with its queue */
     bool waits;                      /* more messages are added later: others may come along, or the last try failed */
     bool complained;                 /* … which was told */

@@ -524,6 +524,33 @@ TEST(compaction, a_deleted_topic_takes_its_files_along_and_a_new_one_of_that_nam
 }
 
 /* The original leaves the files of a deleted topic where they are. */
+/* The disk gives nothing for some seconds, from the moment when the second message is about to be copied. */
+static void expect_kept_after_failing_reads(enum err_code code, int seconds, const char *kept)
+{
+    struct store_fixture *f = begin(29);
+    send(f, "a", "a0");
+    pass(f, 5000);
+    send(f, "b", "b1");
+    store_fixture_expect(f, TOPIC, 0, 1, "b1");   /* its entry need not be read again */
+    sim_fs_fail(f->disk, SIM_READ, 1, true, code);
+    pass(f, seconds * 1000);
+    sim_fs_heal(f->disk);
+    send(f, "c", "c2");
+    fill_log(f, 3);
+    pass(f, 30 * (int64_t)HOUR_MS);
+    pass(f, 60000);
+    EXPECT(store_log_min(f->store) > 0);
+    expect_all(f, kept);
+    store_fixture_free(f);
+}
+
+TEST(compaction, a_message_that_cannot_be_read_for_a_moment_is_copied_later_and_one_that_never_can_stops_nothing)
+{
+    expect_kept_after_failing_reads(ERR_IO, 2, "0:a0 1:b1 2:c2");
+    expect_kept_after_failing_reads(ERR_NOT_IN_MEMORY, 10, "0:a0 1:b1 2:c2");
+    expect_kept_after_failing_reads(ERR_IO, 10, "0:a0 2:c2");
+}
+
 TEST(compaction, files_of_an_earlier_topic_do_not_come_back_in_a_new_one_of_its_name)
 {
     struct store_fixture *f = begin(28);
