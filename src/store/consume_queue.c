@@ -191,11 +191,13 @@ static err_t make_file(struct consume_queue *q, int64_t entry)
     return NULL;
 }
 
+/* For its first entry a file is made although it may be there: a try that failed may have left its name without its size. */
 static err_t open_or_make(struct consume_queue *q, int64_t entry)
 {
+    if (entry == file_first(q, entry)) return make_file(q, entry);
     err_t e = open_file(q, entry);
     if (err_code(e) != ERR_NOT_FOUND) return e;
-    err_free(e);   /* the usual way a new file begins */
+    err_free(e);   /* it was lost: mend.h makes its older entries again */
     return make_file(q, entry);
 }
 
@@ -539,7 +541,7 @@ static int64_t good_end(struct consume_queue *q, int64_t low, int64_t used_end, 
 
 bool consume_queue_is_spoiled(struct consume_queue *q, int64_t from, int64_t log_end)
 {
-    struct queue_entry e;
+    struct queue_entry e = {0};
     q->end++;   /* for this one look */
     bool there = consume_queue_get(q, q->end - 1, &e) && (e.log_offset || e.size || e.tag_hash);
     if (q->kind == QUEUE_OF_BATCHES) there = there || e.store_ms || e.queue_offset || e.count;

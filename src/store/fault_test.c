@@ -111,6 +111,83 @@ TEST(fault, queue_entries_that_find_no_room_follow_later)
     store_fixture_free(f);
 }
 
+TEST(fault, a_file_of_a_queue_that_could_not_get_its_size_gets_it_with_the_next_try)
+{
+    struct store_fixture *f = store_fixture_new(1);
+    store_fixture_open(f);
+    sim_fs_fail(f->disk, SIM_SPACE, 1, false, ERR_DISK_FULL);
+    store_fixture_append(f, "T", 0, "first");
+    fake_tasks_settle(&f->tasks);
+    fake_tasks_advance(&f->tasks, 1000);
+    store_fixture_close(f);
+    store_fixture_open(f);
+    store_fixture_expect(f, "T", 0, 0, "first");
+    store_fixture_free(f);
+}
+
+TEST(fault, a_good_stop_does_not_leave_the_name_of_a_log_file_to_a_worker)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct store_fixture *f = store_fixture_new(seed);
+        f->options.sync_flush = true;
+        store_fixture_open(f);
+        store_fixture_append(f, "T", 0, "first");
+        fake_tasks_turn(&f->tasks);   /* its sync is given away, and does not run */
+        EXPECT_OK(store_close(f->store));
+        f->store = NULL;
+        EXPECT_EQ(f->stored, 1);
+        store_fixture_cut_power(f);
+        store_fixture_open(f);
+        store_fixture_expect(f, "T", 0, 0, "first");
+        store_fixture_free(f);
+    }
+}
+
+/* A file that is short while it is cut is made longer again only if it is the last one. */
+TEST(fault, a_start_that_cuts_the_log_before_a_file_that_was_made_ahead_may_lose_the_power_at_any_moment)
+{
+    for (uint64_t n = 0; n < 30 * 16; n++) {
+        struct store_fixture *f = store_fixture_new(n);
+        f->options.log_file_bytes = 1024;
+        store_fixture_open(f);
+        for (int i = 0; i < 6; i++) store_fixture_append(f, "T", 0, "0123456789");
+        fake_tasks_settle(&f->tasks);
+        int64_t end = store_log_max(f->store);
+        store_fixture_close(f);
+        sim_fs_flip(f->disk, "/store/commitlog/00000000000000000000", end + 3, 1);
+        if (n % 2) EXPECT_OK(fs_replace_file(sim_fs_disk(f->disk), "/store/abort", SLICE("1")));
+        sim_fs_fail(f->disk, SIM_CHANGES, 1 + n / 16, true, ERR_IO);
+        err_free(store_open(&f->options, sim_fs_disk(f->disk), &f->tasks.tasks, &f->store));
+        store_fixture_cut_power(f);
+        store_fixture_open(f);
+        EXPECT_EQ(store_fixture_max(f, "T", 0), 6);
+        store_fixture_free(f);
+    }
+}
+
+/* The size of a small record begins with zeros, so it is whole without the sector that these lie in. */
+TEST(fault, with_sync_flush_a_lost_sector_ends_the_log_also_when_a_record_begins_in_its_last_bytes)
+{
+    static const uint8_t zeros[512];
+    struct store_fixture *f = store_fixture_new(1);
+    struct file *log;
+    char body[1024] = "";
+    f->options.sync_flush = true;
+    store_fixture_open(f);
+    int32_t empty = store_fixture_append(f, "T", 0, "").size;
+    memset(body, 'x', (size_t)(1021 - 2 * empty));
+    store_fixture_append(f, "T", 0, body);
+    EXPECT_EQ(store_fixture_append(f, "T", 0, "").log_offset, 1021);
+    fake_tasks_turn(&f->tasks);
+    store_fixture_kill(f);
+    EXPECT_OK(fs_open(sim_fs_disk(f->disk), "/store/commitlog/00000000000000000000", FILE_WRITE, &log));
+    EXPECT_OK(file_write_at(log, 512, zeros, sizeof zeros));
+    file_close(log);
+    store_fixture_open(f);
+    EXPECT_EQ(store_fixture_max(f, "T", 0), 1);
+    store_fixture_free(f);
+}
+
 TEST(fault, after_a_failed_sync_nothing_is_confirmed_any_more)
 {
     for (int sync_flush = 0; sync_flush < 2; sync_flush++) {
@@ -466,6 +543,7 @@ struct sent {
     struct model *model;
     int queue;
     int64_t offset;
+    int64_t log_end;
     uint32_t number;       /* what its body says */
     int32_t count;         /* messages in it */
     bool stored;           /* acknowledged */
@@ -476,8 +554,9 @@ struct model {
     struct random random;
     struct sent *all;
     uint32_t count;
-    bool promised;         /* acknowledged messages must survive what comes */
-    bool power_failed;     /* sectors not yet synced may be missing in the middle: their records leave holes */
+    uint32_t refused_end;  /* a message before this one was refused, and none from it on acknowledged; else 0 */
+    bool holes;            /* records that nobody was promised may be missing in the middle (S9) */
+    bool sync_may_fail;    /* in this run of the store */
 };
 
 static const char *const topics[QUEUES] = {"A", "B", "%RETRY%group", "Batches", "Batches"};
@@ -491,7 +570,12 @@ static void body_of(uint32_t number, char text[static 64])
 static void model_done(void *ctx, err_t e)
 {
     struct sent *sent = ctx;
-    if (!e && !sent->model->f->dead) sent->stored = true;
+    struct model *m = sent->model;
+    if (!m->f->dead) {
+        sent->stored = !e;
+        if (e) m->refused_end = m->count;
+        else if (sent->number >= m->refused_end) m->refused_end = 0;
+    }
     err_free(e);
 }
 
@@ -513,6 +597,7 @@ static void model_send(struct model *m)
     err_free(e);
     if (e) return;
     sent->offset = a.queue_offset;
+    sent->log_end = a.log_offset + a.size;
     m->count++;
 }
 
@@ -536,7 +621,7 @@ static int64_t check_batch_at(struct model *m, int q, int64_t offset, bool *seen
     r.max_scan = 1;
     store_fixture_read_all(m->f, &r, &got);
     EXPECT(got.next_offset > offset && got.next_offset <= got.max_offset);
-    if (got.status == READ_MESSAGE_GONE && m->power_failed) return got.next_offset;
+    if (got.status == READ_MESSAGE_GONE && m->holes) return got.next_offset;
     EXPECT_EQ(got.status, READ_FOUND);
     EXPECT_EQ(record_read(got.slice[0].bytes, &message), RECORD_WHOLE);
     struct buf body = BUF_EMPTY;
@@ -548,7 +633,7 @@ static int64_t check_batch_at(struct model *m, int q, int64_t offset, bool *seen
     seen[number] = true;
     buf_done(&body);
     read_result_release(&got);
-    EXPECT(message.queue_offset <= offset || m->power_failed);   /* S3 */
+    EXPECT(message.queue_offset <= offset || m->holes);   /* S3 */
     return message.queue_offset > offset ? message.queue_offset : offset + 1;
 }
 
@@ -568,24 +653,24 @@ static void model_check(struct model *m)
     for (int q = 0; q < BATCH_QUEUES; q++) {
         int64_t end = store_fixture_max(f, topics[q], q);
         int64_t min = store_fixture_min(f, topics[q], q);
-        EXPECT(min == 0 || m->power_failed);
+        EXPECT(min == 0 || m->holes);
         for (int64_t i = min; i < end; i++) {
             uint32_t number;
             buf_clear(&body);
             enum read_status status = store_fixture_read(f, topics[q], q, i, &body);
-            if (status == READ_MESSAGE_GONE && m->power_failed) continue;   /* S9; not an acknowledged one, see below */
+            if (status == READ_MESSAGE_GONE && m->holes) continue;   /* S9; not an acknowledged one, see below */
             EXPECT_EQ(status, READ_FOUND);   /* S3 */
             buf_put_u8(&body, 0);
             EXPECT(body_is_of(m, slice_of(body.p, body.n - 1), q, i, &number));
             seen[number] = true;
         }
     }
-    for (uint32_t i = 0; i < m->count && m->promised; i++) {
+    for (uint32_t i = 0; i < m->count; i++) {
         const struct sent *sent = &m->all[i];
         if (sent->stored && !seen[i]) fail_msg("message %u of queue %d at %lld is lost", i, sent->queue, (long long)sent->offset);
     }
-    /* What a restart has not brought back is gone; what it has is as good as acknowledged. */
-    for (uint32_t i = 0; i < m->count; i++) m->all[i].stored = seen[i];
+    /* What a restart has not brought back is gone; what it has is as good as acknowledged, unless it may be torn behind its body. */
+    for (uint32_t i = 0; i < m->count; i++) m->all[i].stored = seen[i] && (m->all[i].stored || !m->holes);
     buf_done(&body);
     free(seen);
 }
@@ -595,7 +680,6 @@ static struct model *model_new(uint64_t seed, bool sync_flush)
     struct model *m = must_zero(sizeof *m);
     m->f = store_fixture_new(seed);
     m->all = must_zero(MESSAGES_MAX * sizeof *m->all);
-    m->promised = true;
     random_init(&m->random, seed);
     m->f->options.sync_flush = sync_flush;
     m->f->options.log_file_bytes = 4096 << random_below(&m->random, 4);
@@ -612,18 +696,22 @@ static void model_free(struct model *m)
     free(m);
 }
 
+/* SYNC_FLUSH has promised all that it has answered, and the power leaves it no hole; ASYNC_FLUSH what it calls flushed. */
+static void model_lose_unsynced(struct model *m)
+{
+    if (m->f->options.sync_flush) return;
+    m->holes = true;
+    for (uint32_t i = 0; i < m->count; i++) m->all[i].stored &= m->all[i].log_end <= store_log_flushed(m->f->store);
+}
+
 static void model_cut_power(struct model *m)
 {
-    m->power_failed = true;
+    model_lose_unsynced(m);
     store_fixture_cut_power(m->f);
 }
 
 /* Pages that it should have written are lost as soon as they leave memory. */
-static void model_fail_sync(struct model *m)
-{
-    m->power_failed = true;
-    sim_fs_fail(m->f->disk, SIM_SYNC, 1 + random_below(&m->random, 4), false, ERR_IO);
-}
+static void model_fail_sync(struct model *m) { sim_fs_fail(m->f->disk, SIM_SYNC, 1 + random_below(&m->random, 4), false, ERR_IO); }
 
 static void model_restart(struct model *m)
 {
@@ -683,18 +771,119 @@ TEST(model, keeps_every_acknowledged_message_through_kills_and_power_cuts)
     }
 }
 
-/* ASYNC_FLUSH promises nothing to a power cut, but what is left must be in order. */
+/* ASYNC_FLUSH promises a power cut only what is flushed, but all that is left must be in order. */
 TEST(model, without_sync_a_power_cut_leaves_queues_of_whole_messages_in_order)
 {
     for (uint64_t seed = first_seed(), end = seed + seeds(); seed < end; seed++) {
         print_message("seed %llu\n", (unsigned long long)seed);
         struct model *m = model_new(seed, false);
-        m->promised = false;
         for (int round = 0; round < 4; round++) {
             for (int i = 0; i < 40; i++) model_step(m);
             model_cut_power(m);
             model_restart(m);
         }
+        model_free(m);
+    }
+}
+
+/* --- every kind of fault, by chance --- */
+
+/* A write that fails may have done a part. */
+static void model_break_disk(struct model *m)
+{
+    static const unsigned kinds[] = {SIM_WRITE, SIM_WRITE, SIM_SYNC, SIM_SYNC, SIM_SPACE, SIM_NAME, SIM_CHANGES};
+    unsigned ops = kinds[random_below(&m->random, sizeof kinds / sizeof *kinds)];
+    uint64_t nth = 1 + random_below(&m->random, ops & SIM_WRITE ? 20 : 6);
+    bool from_then_on = random_below(&m->random, 2);
+    m->sync_may_fail |= ops & SIM_SYNC;
+    sim_fs_fail(m->f->disk, ops, nth, from_then_on, random_below(&m->random, 2) ? ERR_IO : ERR_DISK_FULL);
+}
+
+static void model_mend_disk(struct model *m)
+{
+    const char *why;
+    sim_fs_heal(m->f->disk);
+    sim_fs_set_space(m->f->disk, -1);
+    for (int i = 0; i < 3; i++) {
+        fake_tasks_settle(&m->f->tasks);
+        fake_tasks_advance(&m->f->tasks, 1000);
+    }
+    fake_tasks_settle(&m->f->tasks);
+    if (!store_is_writable(m->f->store, &why) && !(m->sync_may_fail && strstr(why, "lost the record"))) fail_msg("writing stays off: %s", why);
+}
+
+/* It is what renames files. Nothing is promised of its messages. */
+static void model_delete_topic(struct model *m)
+{
+    struct message message = store_fixture_message("Gone", 0, "soon");
+    err_free(store_fixture_try(m->f, &message, &(struct appended){0}));
+    if (random_below(&m->random, 2)) fake_tasks_turn(&m->f->tasks);
+    store_delete_topic(m->f->store, SLICE("Gone"));
+}
+
+/* A start that meets a fault, and is ended whatever came of it. */
+static void model_start_badly(struct model *m)
+{
+    struct store_fixture *f = m->f;
+    model_break_disk(m);
+    sim_fs_warm(f->disk);
+    err_free(store_open(&f->options, sim_fs_disk(f->disk), &f->tasks.tasks, &f->store));
+    if (f->options.sync_flush && random_below(&m->random, 2)) store_fixture_cut_power(f);
+    else store_fixture_kill(f);
+}
+
+static void model_stop_and_start(struct model *m)
+{
+    struct store_fixture *f = m->f;
+    uint32_t way = random_below(&m->random, 3);
+    if (way == 0) {
+        err_free(store_close(f->store));
+        f->store = NULL;
+    }
+    m->holes |= m->refused_end;   /* what a failed write left is not yet zeros on the disk */
+    m->refused_end = 0;
+    if (way == 1) model_cut_power(m);
+    else store_fixture_kill(f);
+    if (random_below(&m->random, 4) == 0) model_start_badly(m);
+    model_restart(m);
+    m->sync_may_fail = false;
+}
+
+static void model_step_with_faults(struct model *m)
+{
+    struct store_fixture *f = m->f;
+    uint32_t dice = random_below(&m->random, 100);
+    if (dice < 35) {
+        for (uint32_t n = random_below(&m->random, 12); n > 0; n--) model_send(m);
+    } else if (dice < 52) {
+        fake_tasks_turn(&f->tasks);
+    } else if (dice < 68) {
+        fake_tasks_run_work(&f->tasks);
+    } else if (dice < 80) {
+        fake_tasks_advance(&f->tasks, random_below(&m->random, 1200));
+    } else if (dice < 86) {
+        model_break_disk(m);
+    } else if (dice < 88) {
+        sim_fs_set_space(f->disk, 4096 * random_below(&m->random, 4));
+    } else if (dice < 93) {
+        model_mend_disk(m);
+    } else if (dice < 95) {
+        model_delete_topic(m);
+    } else if (dice < 97) {
+        if (m->sync_may_fail) model_lose_unsynced(m);
+        store_fixture_evict(f);
+    } else {
+        model_stop_and_start(m);
+    }
+}
+
+TEST(model, keeps_every_acknowledged_message_whatever_the_disk_does)
+{
+    for (uint64_t seed = first_seed(), end = seed + seeds(); seed < end; seed++) {
+        print_message("seed %llu\n", (unsigned long long)seed);
+        struct model *m = model_new(seed, seed % 2);
+        for (int i = 0; i < 120; i++) model_step_with_faults(m);
+        model_stop_and_start(m);
         model_free(m);
     }
 }

@@ -418,6 +418,7 @@ void flush_arm(struct store *s)
 
 static err_t flush_log_now(struct store *s)
 {
+    if (s->log_sync.running && s->log_sync.folders) s->log.names_unsynced = true;   /* nobody waits for that job any more (S10) */
     if ((s->synced == s->log.written && !s->log.names_unsynced) || s->mode >= STORE_BROKEN) return NULL;
     struct log_sync now = {.store = s, .fs = s->fs};   /* a worker may be busy with the other one */
     log_sync_begin(s, &now);

@@ -185,7 +185,8 @@ static bool never_synced(const struct recovery *r, const struct mapped_file *f, 
     int64_t first = at - f->start, sector = (first + SECTOR_BYTES - 1) / SECTOR_BYTES * SECTOR_BYTES;
     int64_t rest = (sector < end ? sector : end) - first;   /* of the sector that `at` lies in */
     if (rest >= LENGTH_BYTES && is_zero(mapped_file_from(f, at).p, rest)) return true;
-    for (int64_t s = sector; s + SECTOR_BYTES <= end; s += SECTOR_BYTES)
+    int64_t reach = end + LENGTH_BYTES - 1 < f->size ? end + LENGTH_BYTES - 1 : f->size;   /* the next record may begin with zeros */
+    for (int64_t s = sector; s + SECTOR_BYTES <= reach; s += SECTOR_BYTES)
         if (is_zero(mapped_file_from(f, f->start + s).p, SECTOR_BYTES)) return true;
     return false;
 }
@@ -249,15 +250,17 @@ static bool is_clear(const struct mapped_files *files, int64_t at)
 static err_t cut_log(struct recovery *r)
 {
     struct mapped_files *files = &r->log->files;
+    bool torn = !is_clear(files, r->end), cutting = r->abnormal || torn;
     while (files->count > 1 && mapped_files_last(files)->start > r->end) {   /* made ahead, perhaps written, never reached */
-        if (!r->abnormal && is_clear(files, mapped_files_last(files)->start)) break;
+        if (!cutting && is_clear(files, mapped_files_last(files)->start)) break;
         err_t e = mapped_files_remove_last(files);
         if (e) return e;
         r->log->names_unsynced = true;
     }
-    if (!r->abnormal && is_clear(files, r->end)) return NULL;
-    if (!is_clear(files, r->end)) log_warn("store.torn_tail log_offset=%" PRId64 " text=\"the log is cut here\"", r->end);
-    return mapped_files_cut(files, r->end);
+    if (!cutting) return NULL;
+    if (torn) log_warn("store.torn_tail log_offset=%" PRId64 " text=\"the log is cut here\"", r->end);
+    err_t e = log_folders_sync(files->folders, r->s->fs);   /* the file is short for a moment, which only the last one may be */
+    return e ? e : mapped_files_cut(files, r->end);
 }
 
 /* --- 4: the queues as they are --- */
