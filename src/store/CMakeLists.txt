@@ -56,6 +56,7 @@ room(store
     log_folders_test.c
     mend_test.c
     queue_ends_test.c
+    recovery_test.c
     retention_test.c
     scrub_test.c
     store_fixture.c

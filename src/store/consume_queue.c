@@ -439,10 +439,11 @@ static err_t check_size(struct consume_queue *q, int64_t first, bool last, bool 
     entry_path(q, first, path);
     err_t e = fs_info(q->files->fs, path, &info);
     if (e) return e;
+    bool too_short = info.size == 0 || (q->files->mend && info.size < file_bytes(q) && first == file_first(q, first));
     *remove = info.size == 0 && last;
+    if (too_short) segment_tell_short(path, info.size, *remove);
     if (*remove) return fs_remove(q->files->fs, path);
     *used_end = first + min_of(info.disk_bytes, file_bytes(q)) / entry_bytes(q);
-    bool too_short = info.size == 0 || (q->files->mend && info.size < file_bytes(q) && first == file_first(q, first));
     if (too_short) return make_full_size(q, path);
     if (info.size == file_bytes(q)) return NULL;
     return err_new(ERR_CORRUPT, "%s has %" PRId64 " bytes, but queue files of %" PRId64 " bytes are configured", path, info.size,

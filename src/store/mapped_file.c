@@ -124,8 +124,9 @@ static err_t load_one(struct mapped_files *m, const char *folder, int64_t start,
     struct file_info info;
     err_t e = fs_info(m->fs, path, &info);
     if (e) return e;
-    if (info.size == 0 && last) return fs_remove(m->fs, path);
-    bool too_short = info.size == 0 || (mend && last && info.size < m->file_bytes);
+    bool too_short = info.size == 0 || (mend && last && info.size < m->file_bytes), remove = info.size == 0 && last;
+    if (too_short) segment_tell_short(path, info.size, remove);
+    if (remove) return fs_remove(m->fs, path);
     if (info.size != m->file_bytes && !too_short)
         return err_new(ERR_CORRUPT, "%s has %" PRId64 " bytes, but files of %" PRId64 " bytes are configured", path, info.size,
                        m->file_bytes);

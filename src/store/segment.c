@@ -1,5 +1,7 @@
 #include "store/segment.h"
 
+#include "base/log.h"
+
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,4 +19,10 @@ bool segment_start(const char *name, int64_t *out)
     for (size_t i = 0; i < s.n; i++)
         if (s.p[i] < '0' || s.p[i] > '9') return false;
     return s.p[0] == '0' && slice_to_i64(slice_skip(s, 1), out);   /* 64 bits have at most 19 digits */
+}
+
+void segment_tell_short(const char *path, int64_t bytes, bool removed)
+{
+    log_warn("store.short_file path=\"%s\" bytes=%" PRId64 " text=\"%s\"", path, bytes,
+             removed ? "it is the last one, and is removed" : "it is made longer, with zeros");
 }

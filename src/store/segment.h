@@ -11,5 +11,7 @@ enum { FILE_NAME_DIGITS = 20, PATH_BYTES = 1024 };
 void segment_path(char out[static PATH_BYTES], const char *folder, int64_t start);
 /* Reads a name of 20 digits; false for any other name. */
 bool segment_start(const char *name, int64_t *out);
+/* Reports what a start does with a file that is empty or too short. */
+void segment_tell_short(const char *path, int64_t bytes, bool removed);
 
 #endif

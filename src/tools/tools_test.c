@@ -341,3 +341,61 @@ TEST(check, damage_in_compaction_logs_is_named_and_what_a_start_makes_good_is_a_
     EXPECT(!t->whole && says(t, "1 files were set aside") && says(t, "a compaction is under way"));
     tools_fixture_free(t);
 }
+
+/* --- progress --- */
+
+struct progress {
+    int of_log, of_queues;
+    int64_t done, total;     /* of the log: the furthest */
+};
+
+static void note_progress(void *ctx, const char *what, int64_t done, int64_t total)
+{
+    struct progress *p = ctx;
+    EXPECT(done >= 0 && done <= total);
+    p->of_queues += !strcmp(what, "consume queues");
+    if (strcmp(what, "commit log")) return;
+    p->of_log++;
+    p->total = total;
+    if (done > p->done) p->done = done;
+}
+
+/* So long that a start, too, has something to tell. */
+static struct tools_fixture *with_long_log(struct progress *p)
+{
+    static char body[(256 << 10) + 1];
+    struct tools_fixture *t = must_zero(sizeof *t);
+    t->s = store_fixture_new(1);
+    t->s->options.log_file_bytes = 4 << 20;
+    t->s->options.max_message_bytes = sizeof body;
+    memset(body, 'x', sizeof body - 1);
+    store_fixture_open(t->s);
+    for (int i = 0; i < 65; i++) store_fixture_append(t->s, "T", i % 2, body);
+    store_fixture_close(t->s);
+    t->options = (struct tools_options){.fs = sim_fs_disk(t->s->disk), .folder = "/store", .queue_file_entries = 100, .index_slots = 31, .index_entries = 60,
+                                        .progress = note_progress, .progress_ctx = p};
+    return t;
+}
+
+static void expect_progress(struct progress *p, int at_least)
+{
+    EXPECT(p->of_log >= at_least && p->of_log < 65);   /* not for each record */
+    EXPECT(p->done >= 15 << 20 && p->total >= 20 << 20);
+    *p = (struct progress){0};
+}
+
+TEST(progress, each_tool_tells_how_far_it_is_in_a_long_log)
+{
+    struct progress p = {0};
+    struct tools_fixture *t = with_long_log(&p);
+    EXPECT_OK(tools_fixture_check(t));
+    EXPECT_EQ(p.of_queues, 2);
+    expect_progress(&p, 10);
+    EXPECT_OK(tools_fixture_stats(t));
+    expect_progress(&p, 10);
+    EXPECT_OK(tools_fixture_dump(t, &(struct dump_options){.what = DUMP_LOG, .to = INT64_MAX, .queue_id = -1, .limit = 1000}));
+    expect_progress(&p, 10);
+    EXPECT_OK(tools_fixture_rebuild(t));
+    expect_progress(&p, 2);
+    tools_fixture_free(t);
+}

@@ -1,0 +1,139 @@
+/* recovery_test.c - whatever is found wrong in a store's files, a line says where, and what was decided. */
+#include "store/store_fixture.h"
+
+#define LOG "/store/commitlog/00000000000000000000"
+#define QUEUE "/store/consumequeue/T/0/00000000000000000000"
+
+enum { MESSAGES = 10, RECORD = 112, ENTRY = 20, MAGIC_AT = 5, BODY_AT = 90 };
+
+/* One queue with records of RECORD bytes; after a kill the checkpoint vouches for none of them. */
+static struct store_fixture *stopped(bool killed)
+{
+    struct store_fixture *f = store_fixture_new(1);
+    store_fixture_open(f);
+    for (int i = 0; i < MESSAGES; i++) EXPECT_EQ(store_fixture_append(f, "T", 0, "0123456789").size, RECORD);
+    fake_tasks_settle(&f->tasks);
+    if (killed) store_fixture_kill(f);
+    else store_fixture_close(f);
+    store_fixture_listen(f);
+    return f;
+}
+
+static void set_size(struct store_fixture *f, const char *path, int64_t size)
+{
+    struct file *file;
+    EXPECT_OK(fs_open(sim_fs_disk(f->disk), path, FILE_CREATE, &file));
+    EXPECT_OK(file_set_size(file, size));
+    file_close(file);
+}
+
+static void clear_entries_from(struct store_fixture *f, int64_t entry)
+{
+    set_size(f, QUEUE, entry * ENTRY);
+    set_size(f, QUEUE, f->options.queue_file_entries * ENTRY);
+}
+
+static void expect_start(struct store_fixture *f, int64_t max, const char *line)
+{
+    store_fixture_open(f);
+    store_fixture_expect_said(f, "%s", line);
+    EXPECT_EQ(store_fixture_max(f, "T", 0), max);
+    store_fixture_free(f);
+}
+
+TEST(recovery, says_nothing_of_a_store_that_is_whole)
+{
+    for (int i = 0; i < 4; i++) {
+        struct store_fixture *f = store_fixture_new(1);
+        struct message m = i & 1 ? store_fixture_batch("T", 0, "body", 2) : store_fixture_message("T", 0, "body");
+        f->options.queue_file_entries = MESSAGES;   /* the queue ends where its file does */
+        store_fixture_open(f);
+        for (int k = 0; k < MESSAGES; k++) EXPECT_OK(store_fixture_try(f, &m, &(struct appended){0}));
+        fake_tasks_settle(&f->tasks);
+        if (i & 2) store_fixture_kill(f);
+        else store_fixture_close(f);
+        store_fixture_listen(f);
+        store_fixture_open(f);
+        EXPECT_EQ(f->said.n, 0);
+        store_fixture_free(f);
+    }
+}
+
+TEST(recovery, names_a_torn_tail)
+{
+    struct store_fixture *f = stopped(true);
+    sim_fs_flip(f->disk, LOG, 9 * RECORD + BODY_AT, 1);
+    expect_start(f, 9, "store.torn_tail log_offset=1008 text=\"the log is cut here\"");
+}
+
+TEST(recovery, names_a_lost_record_and_its_hole)
+{
+    struct store_fixture *f = stopped(true);
+    sim_fs_flip(f->disk, LOG, 4 * RECORD + MAGIC_AT, 1);
+    store_fixture_open(f);
+    store_fixture_expect_said(f, "store.damaged log_offset=448 text=\"a damaged record; those behind it are kept\"");
+    store_fixture_expect_said(f, "store.queue_hole topic=\"T\" queue=0 first=4 end=5 text=\"their records are lost; they are passed over\"");
+    store_fixture_free(f);
+}
+
+TEST(recovery, names_a_record_whose_offset_cannot_be)
+{
+    struct store_fixture *f = stopped(true);
+    clear_entries_from(f, 0);
+    sim_fs_flip(f->disk, LOG, 9 * RECORD + 26, 1);
+    expect_start(f, 9, "store.damaged_offset topic=\"T\" queue=0 log_offset=1008 states=265 expected=9 text=\"it gets no entry\"");
+}
+
+TEST(recovery, names_a_queue_whose_end_is_damaged)
+{
+    struct store_fixture *f = stopped(false);
+    sim_fs_flip(f->disk, QUEUE, 9 * ENTRY, 0x40);
+    expect_start(f, MESSAGES, "store.queue_end_damaged topic=\"T\" queue=0 entry=9 text=\"it goes on from the log\"");
+}
+
+TEST(recovery, says_how_far_queues_are_behind)
+{
+    struct store_fixture *f = stopped(false);
+    clear_entries_from(f, 7);
+    expect_start(f, MESSAGES, "store.queues_behind messages=7 expected=10 text=\"entries are missing; the whole log is read for them\"");
+}
+
+TEST(recovery, names_entries_that_a_reader_has_had_mended)
+{
+    struct store_fixture *f = stopped(false);
+    sim_fs_flip(f->disk, QUEUE, 4 * ENTRY + 8, 0x80);
+    store_fixture_open(f);
+    store_fixture_expect(f, "T", 0, 4, "0123456789");
+    store_fixture_expect_said(f, "store.queue_mended topic=\"T\" queue=0 first=3 end=5 found=2 text=\"its entries are made anew from the log\"");
+    store_fixture_free(f);
+}
+
+TEST(recovery, names_files_that_are_empty_or_short)
+{
+    static const struct {
+        const char *path;
+        int64_t size;
+        const char *decision;
+    } cases[] = {
+        {"/store/commitlog/00000000000000065536", 0, "it is the last one, and is removed"},
+        {LOG, MESSAGES * RECORD, "it is made longer, with zeros"},
+        {QUEUE, 0, "it is the last one, and is removed"},
+        {QUEUE, 3 * ENTRY, "it is made longer, with zeros"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct store_fixture *f = stopped(true);
+        set_size(f, cases[i].path, cases[i].size);
+        store_fixture_open(f);
+        store_fixture_expect_said(f, "store.short_file path=\"%s\" bytes=%d text=\"%s\"", cases[i].path, (int)cases[i].size, cases[i].decision);
+        store_fixture_expect(f, "T", 0, MESSAGES - 1, "0123456789");
+        store_fixture_free(f);
+    }
+}
+
+TEST(recovery, names_an_empty_log_file_that_is_not_the_last)
+{
+    struct store_fixture *f = stopped(false);
+    set_size(f, LOG, 0);
+    set_size(f, "/store/commitlog/00000000000000065536", f->options.log_file_bytes);
+    expect_start(f, MESSAGES, "store.short_file path=\"" LOG "\" bytes=0 text=\"it is made longer, with zeros\"");
+}
