@@ -182,6 +182,7 @@ static err_t make_file(struct consume_queue *q, int64_t entry)
     if (e) return e;
     e = file_set_size(f, file_bytes(q));
     if (e) {
+        q->half_made = true;
         file_close(f);
         return e;
     }
@@ -191,13 +192,12 @@ static err_t make_file(struct consume_queue *q, int64_t entry)
     return NULL;
 }
 
-/* For its first entry a file is made although it may be there: a try that failed may have left its name without its size. */
 static err_t open_or_make(struct consume_queue *q, int64_t entry)
 {
-    if (entry == file_first(q, entry)) return make_file(q, entry);
+    if (q->half_made && entry == file_first(q, entry)) return make_file(q, entry);
     err_t e = open_file(q, entry);
     if (err_code(e) != ERR_NOT_FOUND) return e;
-    err_free(e);   /* it was lost: mend.h makes its older entries again */
+    err_free(e);   /* the usual way a new file begins */
     return make_file(q, entry);
 }
 

@@ -68,6 +68,7 @@ struct consume_queue {
     int32_t queue_id;
     bool touched;               /* on the list of queues that this dispatch changes */
     bool new_files;             /* names in its folder are not durable yet */
+    bool half_made;             /* a file once got its name and not its size: a name is no proof here */
     bool spoiled;               /* while the store is opened: entries are missing at its end */
     bool deleted;
 };
