@@ -557,6 +557,7 @@ struct model {
     uint32_t refused_end;  /* a message before this one was refused, and none from it on acknowledged; else 0 */
     bool holes;            /* records that nobody was promised may be missing in the middle (S9) */
     bool sync_may_fail;    /* in this run of the store */
+    bool batches_sent;     /* in this run of the store */
 };
 
 static const char *const topics[QUEUES] = {"A", "B", "%RETRY%group", "Batches", "Batches"};
@@ -593,9 +594,11 @@ static void model_send(struct model *m)
     sent->count = count ? count : 1;
     msg.batch_topic = batches;
     struct appended a;
+    if (batches && !m->batches_sent) sim_fs_warm(m->f->disk);   /* queues that a start made of the other kind are replaced, which may wait */
     err_t e = store_append(m->f->store, &msg, 1, true, model_done, sent, &a);
     err_free(e);
     if (e) return;
+    m->batches_sent |= batches;
     sent->offset = a.queue_offset;
     sent->log_end = a.log_offset + a.size;
     m->count++;
@@ -715,6 +718,7 @@ static void model_fail_sync(struct model *m) { sim_fs_fail(m->f->disk, SIM_SYNC,
 
 static void model_restart(struct model *m)
 {
+    m->batches_sent = false;
     store_fixture_open(m->f);
     model_check(m);
 }
