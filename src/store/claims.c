@@ -136,8 +136,9 @@ static err_t place(struct store *s, struct consume_queue *q, const struct doubt 
 
 static int64_t next_entry(const struct consume_queue *q) { return q->end + (int64_t)q->pending.n / queue_kind_entry_bytes(q->kind); }
 
-/* That entry of a queue of q's topic points to the record. Entries behind the checkpoint may be missing, but are not made up. */
-static bool is_witnessed(struct claims *c, const struct consume_queue *q, int32_t queue_id, int64_t entry, int64_t log_offset)
+/* The offset that this entry of a queue of q's topic gave the record; NO_ENTRY when it does not point there. Entries behind the checkpoint
+ * may be missing, but are not made up. */
+static int64_t witnessed(struct claims *c, const struct consume_queue *q, int32_t queue_id, int64_t entry, int64_t log_offset)
 {
     struct queue_snapshot snapshot = consume_queue_snapshot(q);
     struct queue_view view;
@@ -147,16 +148,16 @@ static bool is_witnessed(struct claims *c, const struct consume_queue *q, int32_
     queue_view_init(&view, &c->witnesses, &snapshot);
     bool there = consume_queue_get(&view.queue, entry, &e);
     queue_view_done(&view);
-    return there && queue_entry_is_written(e) && !queue_entry_is_filler(e) && e.log_offset == log_offset;
+    return there && queue_entry_is_written(e) && !queue_entry_is_filler(e) && e.log_offset == log_offset ? e.queue_offset : NO_ENTRY;
 }
 
 /* A 0 does not begin a queue again whose old entries a good stop has left, nor when it began one whose number differs in one bit. */
 static bool is_no_beginning(struct claims *c, struct consume_queue *q, const struct claim *a)
 {
     bool just_written = !q->pending.n && list_linked(&q->in_dirty);
-    if (!c->s->ended_badly && !just_written && is_witnessed(c, q, q->queue_id, next_entry(q) - 1, last_of(q).log_offset)) return true;
+    if (!c->s->ended_badly && !just_written && witnessed(c, q, q->queue_id, next_entry(q) - 1, last_of(q).log_offset) != NO_ENTRY) return true;
     for (int bit = 0; bit < 31; bit++)
-        if (is_witnessed(c, q, q->queue_id ^ (1 << bit), 0, a->log_offset)) return true;
+        if (witnessed(c, q, q->queue_id ^ (1 << bit), 0, a->log_offset) == 0) return true;
     return false;
 }
 
@@ -164,7 +165,7 @@ static bool is_no_beginning(struct claims *c, struct consume_queue *q, const str
 static err_t take_back(struct claims *c, struct consume_queue *q, const struct claim *a)
 {
     bool same = a->offset > 0 && a->offset < consume_queue_pending_end(q) && a->offset == last_of(q).queue_offset;
-    if (!same || !is_witnessed(c, q, q->queue_id, next_entry(q) - 1, a->log_offset)) return NULL;
+    if (!same || witnessed(c, q, q->queue_id, next_entry(q) - 1, a->log_offset) != a->offset) return NULL;
     err_t e = consume_queue_write(q);
     if (!e) consume_queue_cut(q, q->end - 1);
     return e;
@@ -208,7 +209,7 @@ static int64_t judge(struct claims *c, struct consume_queue *q, const struct dou
     bool followed = !b || may_follow(q, a, b);
     if (!followed && d->count > 2 && goes_on(b, b + 1)) return outvoted(a);
     if (followed && fits(q, a->offset, a->log_offset)) return a->offset;
-    if (is_witnessed(c, q, q->queue_id, next_entry(q), a->log_offset)) return end;
+    if (witnessed(c, q, q->queue_id, next_entry(q), a->log_offset) == end) return end;
     return again && is_no_beginning(c, q, a) ? NO_ENTRY : a->offset;
 }
 

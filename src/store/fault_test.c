@@ -816,11 +816,18 @@ static void model_mend_disk(struct model *m)
     if (!store_is_writable(m->f->store, &why) && !(m->sync_may_fail && strstr(why, "lost the record"))) fail_msg("writing stays off: %s", why);
 }
 
+static void model_note_refusal(void *ctx, err_t e)
+{
+    struct model *m = ctx;
+    if (e && !m->f->dead) m->refused_end = m->count;
+    err_free(e);
+}
+
 /* It is what renames files. Nothing is promised of its messages. */
 static void model_delete_topic(struct model *m)
 {
     struct message message = store_fixture_message("Gone", 0, "soon");
-    err_free(store_fixture_try(m->f, &message, &(struct appended){0}));
+    err_free(store_append(m->f->store, &message, 1, true, model_note_refusal, m, &(struct appended){0}));
     if (random_below(&m->random, 2)) fake_tasks_turn(&m->f->tasks);
     store_delete_topic(m->f->store, SLICE("Gone"));
 }

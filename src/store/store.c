@@ -45,7 +45,7 @@ void store_stop_writing(struct store *s, enum store_mode mode, err_t e)
 void store_try_writing(void *store)
 {
     struct store *s = store;
-    if (s->mode != STORE_FULL) return;
+    if (s->mode != STORE_FULL || s->turn_failure) return;   /* the end of the turn starts the timer again */
     err_t e = commit_log_repair(&s->log);
     if (!e) e = dispatch_unstick(s);
     if (e) {
