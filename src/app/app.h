@@ -38,6 +38,8 @@ struct options {
 /* Reads the command line and the file that -c names into *out (config_done by the caller, also after an error).
  * Errors: USAGE, CONFIG, IO. */
 err_t options_read(int argc, char **argv, enum config_owner owner, struct options *out) MUST_CHECK;
+/* The same for one side that is to run, with the keys that requests changed in earlier runs (AP9). */
+err_t options_read_side(int argc, char **argv, enum config_owner owner, enum config_owner side, struct options *out) MUST_CHECK;
 /* One file of keys; one KEY=VALUE. */
 err_t options_load(struct config *c, const char *path) MUST_CHECK;
 /* The same of a JSON object, as rmq-proxy.json is one. */

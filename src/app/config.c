@@ -122,9 +122,16 @@ static const char *const page_head =
     "`skylark config check FILE` what is wrong with a file. Files are Java properties, as the original's `broker.conf` and `namesrv.conf`, or JSON, as\n"
     "`rmq-proxy.json`. `--set KEY=VALUE` wins over a file. Where name server, broker and proxy run in one process (`skylark server`) and have a key of one\n"
     "name, `namesrv.KEY`, `broker.KEY` and `proxy.KEY` tell them apart. A key that is *live* may be changed while the server runs, by the tools of the original\n"
-    "(`mqadmin updateBrokerConfig`, requests 25 and 318); the change is kept in the file that `skylark broker -c`\n"
-    "or `skylark namesrv -c` was started with (`brokerConfigPath`, `configStorePath`); of `skylark server` it lasts until the process ends, unless one of these is set.\n"
-    "A key that nobody knows is an error that names the nearest known one; keys of the original that have no effect here are accepted and told once.\n";
+    "(`mqadmin updateBrokerConfig`, requests 25 and 318) or by `skylark admin broker config set`.\n"
+    "A key that nobody knows is an error that names the nearest known one; keys of the original that have no effect here are accepted and told once.\n"
+    "\n## Where changes by request are kept\n"
+    "`skylark broker -c FILE` and `skylark namesrv -c FILE` write all their keys to that file (or to `brokerConfigPath`, `configStorePath`), as the original\n"
+    "does, if they may write it and its folder. Otherwise, so with `skylark server`, a proxy, the units of systemd and the container, the changed keys alone go\n"
+    "to a file `changed.conf`: a broker's in `config` of its store, the others' in `namesrv` and `proxy` of the data folder. While it is there, it is the one\n"
+    "that is written.\n\n"
+    "At a start the configuration file is read first, `changed.conf` wins over it, and the command line (`--set`, `-n`) wins over both. The log names the keys\n"
+    "that come from there (`config.overridden`). To undo a change, stop the server, remove its line or the whole file, and start it. Name server, broker and\n"
+    "proxy of one process each keep their own keys; the log they share begins with the broker's `logLevel`.\n";
 
 static void markdown_section(enum config_owner owner, bool exactly, const char *title)
 {

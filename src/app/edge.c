@@ -177,8 +177,8 @@ static struct rpc_peer *connect_to(void *ctx, struct slice address, const struct
 static err_t start_proxy(struct edge *e)
 {
     struct proxy_options o = {
-        .loop = e->loop, .config = e->options.config, .namesrv_addr = e->namesrv_addr, .metrics = &e->metrics, .seed = random_seed(),
-        .connect = connect_to, .connect_ctx = e, .port = (uint16_t)e->config->edge.one_port,
+        .loop = e->loop, .config = e->options.config, .fs = fs_real(), .namesrv_addr = e->namesrv_addr, .metrics = &e->metrics,
+        .seed = random_seed(), .connect = connect_to, .connect_ctx = e, .port = (uint16_t)e->config->edge.one_port,
     };
     err_t error = proxy_new(&o, &e->proxy);
     if (!error) add_service(e, proxy_service(e->proxy));

@@ -73,7 +73,7 @@ static err_t fill_in(struct host *h)
     err_t e = NULL;
     if (!b->broker.name) e = set_text(b, "brokerName", "%s", network_host_name(text));
     if (!e && !b->store.root) e = set_text(b, "storePathRootDir", "%s/store", b->skylark.data_folder);
-    if (e || !h->namesrv || b->broker.namesrv_addr) return e;
+    if (e || !h->namesrv || (b->broker.namesrv_addr && *b->broker.namesrv_addr)) return e;
     return set_text(b, "namesrvAddr", "%s", h->names_at);
 }
 
@@ -81,6 +81,17 @@ static err_t begin_log(const struct config *c)
 {
     if (log_set_level_named(c->skylark.log_level)) return log_open(c->skylark.log_file);
     return err_new(ERR_CONFIG, "logLevel must be debug, info, warn or error, not \"%s\"", c->skylark.log_level);
+}
+
+/* Who edits a configuration file and sees no effect finds the reason here. */
+static void tell_changes(const struct config *c, enum config_owner side)
+{
+    struct buf keys = BUF_EMPTY;
+    if (c) config_list_changes(c, side, &keys);
+    if (keys.n)
+        log_warn("config.overridden keys=\"%.*s\" path=%s text=\"changed by request, which wins over configuration files; to undo, stop and remove "
+                 "them there\"", SLICE_ARG(buf_slice(&keys)), c->changes_path);
+    buf_done(&keys);
 }
 
 /* --- the parts --- */
@@ -384,6 +395,9 @@ static err_t start(struct host *h)
     const struct config *any = h->broker_config ? h->broker_config : h->namesrv_config ? h->namesrv_config : h->proxy_config;
     signal(SIGHUP, SIG_IGN);   /* until there is a log to open anew: a rotation of logs must not end a start */
     err_t e = begin_log(any);
+    tell_changes(h->broker_config, CONFIG_BROKER);
+    tell_changes(h->namesrv_config, CONFIG_NAMESRV);
+    tell_changes(h->proxy_config, CONFIG_PROXY);
     if (!e) e = process_allow_files(FILES_LEAST);
     if (!e) e = real_loop_new(&h->loop);
     const int signals[] = {SIGTERM, SIGINT, SIGHUP};   /* before anybody can see that we are there: handled once the loop runs */

@@ -4,6 +4,7 @@
 #include "os/file.h"
 
 #include <getopt.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -108,7 +109,14 @@ static err_t load_files(int argc, char **argv, enum config_owner owner, struct c
         if (o == OPTION_JSON) e = options_load_json(c, optarg);
     }
     opterr = 1;
+    return e;
+}
+
+static err_t take_all(int argc, char **argv, struct options *o)
+{
+    err_t e = NULL;
     optind = 0;   /* getopt begins anew */
+    for (int c; !e && (c = getopt_long(argc, argv, "c:n:h", options, NULL)) != -1;) e = take(o, c, optarg);
     return e;
 }
 
@@ -133,9 +141,49 @@ err_t options_read(int argc, char **argv, enum config_owner owner, struct option
     config_init(&out->config, owner);
     read_double_letters(argc, argv);
     err_t e = load_files(argc, argv, owner, &out->config);
-    for (int c; !e && (c = getopt_long(argc, argv, "c:n:h", options, NULL)) != -1;) e = take(out, c, optarg);
+    if (!e) e = take_all(argc, argv, out);
     if (!e && optind < argc) e = err_new(ERR_USAGE, "\"%s\" is not expected here; see --help", argv[optind]);
     return e ? e : take_environment(&out->config, owner);
+}
+
+/* --- keys that requests changed --- */
+
+/* A broker's lie in its store: several brokers may have one data folder. */
+static void name_changes(const struct config *c, enum config_owner side, char path[static PATH_MAX])
+{
+    const char *folder = side == CONFIG_BROKER ? "store/config" : side == CONFIG_NAMESRV ? "namesrv" : "proxy";
+    if (side == CONFIG_BROKER && c->store.root) snprintf(path, PATH_MAX, "%s/config/changed.conf", c->store.root);
+    else snprintf(path, PATH_MAX, "%s/%s/changed.conf", c->skylark.data_folder, folder);
+}
+
+static bool may_rewrite_its_file(const struct config *c, enum config_owner side)
+{
+    const char *path = side == CONFIG_BROKER ? c->broker.config_path : side == CONFIG_NAMESRV ? c->namesrv.config_path : NULL;
+    return path && fs_real_may_replace(path);
+}
+
+/* Once there is such a file it is the one that is written, or it would hide later changes. */
+static err_t load_changes(struct config *c, enum config_owner side)
+{
+    char path[PATH_MAX];
+    struct buf text = BUF_EMPTY;
+    struct file_info info;
+    name_changes(c, side, path);
+    err_t absent = fs_info(fs_real(), path, &info);   /* a folder that cannot be used is told by those who need it */
+    err_t e = absent ? NULL : fs_read_file(fs_real(), path, CONFIG_FILE_MAX, &text);
+    if (!e) e = err_in(config_update(c, buf_slice(&text), side), "%s", path);
+    if (!absent || !may_rewrite_its_file(c, side)) c->changes_path = must_strdup(path);
+    err_free(absent);
+    buf_done(&text);
+    return e;
+}
+
+/* The command line is taken twice: it says where the changes lie, and it wins over them. */
+err_t options_read_side(int argc, char **argv, enum config_owner owner, enum config_owner side, struct options *out)
+{
+    err_t e = options_read(argc, argv, owner, out);
+    if (!e) e = load_changes(&out->config, side);
+    return e ? e : take_all(argc, argv, out);
 }
 
 void options_help(const char *name, enum config_owner owner, const char *intro, const char *examples)
@@ -147,7 +195,7 @@ void options_help(const char *name, enum config_owner owner, const char *intro, 
     if (owner == CONFIG_BROKER || owner == CONFIG_PROXY)
         puts("  -n, --namesrvAddr A   name servers, host:port separated by ; (or the variable NAMESRV_ADDR)");
     puts("      --data DIR        folder for everything that is kept (default ./data)\n"
-         "      --set KEY=VALUE   one key; may be repeated, and wins over the file\n"
+         "      --set KEY=VALUE   one key; may be repeated, and wins over the file and over what requests changed\n"
          "      --log FILE        log to a file instead of standard error; HUP opens it anew\n"
          "      --log-level L     debug, info, warn or error\n"
          "  -h, --help            this");

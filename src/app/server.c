@@ -14,7 +14,7 @@ static int host(const char *name, enum config_owner owner, int argc, char **argv
     err_t e = NULL;
     for (int i = 0; i < SIDES && !e; i++) {
         if (!(owner & sides[i])) continue;
-        e = options_read(argc, argv, owner, &o[i]);
+        e = options_read_side(argc, argv, owner, sides[i], &o[i]);
         c[i] = &o[i].config;
     }
     if (!e && c[2] && owner != CONFIG_PROXY && !c[2]->edge.enabled) {

@@ -180,7 +180,7 @@ err_t auth_open(const struct auth_options *options, struct fs *fs, struct tasks 
         return err_in(e, "load the accounts");
     }
     saver_init(&a->saver, fs, tasks, path, encode_file, a);
-    a->saver.secret = true;   /* secrets stand there as users gave them: signatures cannot be checked without */
+    a->saver.write = fs_replace_secret_file;   /* secrets stand there as users gave them: signatures cannot be checked without */
     e = make_users(a, options);
     if (e) {
         err_drop(auth_close(a), "the first error is told");

@@ -109,7 +109,7 @@ static void store_text(struct config *c, const struct key_row *row, char *text)
 
 void config_init(struct config *c, enum config_owner owner)
 {
-    *c = (struct config){.owner = owner, .ignored = MAP_EMPTY};
+    *c = (struct config){.owner = owner, .ignored = MAP_EMPTY, .changed = MAP_EMPTY};
     for (size_t i = 0; i < ROWS; i++) {
         if (rows[i].type != TYPE_text) store_number(c, &rows[i], rows[i].number);
         else if (rows[i].text) store_text(c, &rows[i], must_strdup(rows[i].text));
@@ -121,6 +121,9 @@ void config_done(struct config *c)
     for (size_t i = 0; i < ROWS; i++)
         if (rows[i].type == TYPE_text) store_text(c, &rows[i], NULL);
     map_done_with(&c->ignored, free);
+    map_done_with(&c->changed, free);
+    free(c->changes_path);
+    c->changes_path = NULL;
 }
 
 static const struct key_row *find(struct slice key, enum config_owner owner)
@@ -337,16 +340,44 @@ static bool is_black(const struct config *c, enum config_owner whose, struct sli
 }
 
 static bool same_value(const struct config *c, const struct key_row *row, struct slice value);
+static void put_value(const struct config *c, const struct key_row *row, struct buf *out);
+
+/* What is taken is written to a file, unescaped, and the next start must get on with it. */
+static err_t check_kept(struct slice key, struct slice value)
+{
+    for (size_t i = 0; i < value.n; i++)
+        if (strchr("\\\r\n", value.p[i])) return err_new(ERR_CONFIG, "%.*s must be one line without a backslash", SLICE_ARG(key));
+    if (slice_eq(key, SLICE("logLevel")) && !log_is_level(slice_trim(value)))
+        return err_new(ERR_CONFIG, "logLevel must be debug, info, warn or error, not \"%.*s\"", SLICE_ARG(value));
+    return NULL;
+}
 
 static err_t check_update(const struct config *c, enum config_owner whose, struct slice key, struct slice value)
 {
     const struct key_row *row = find(key, whose);
     if (is_black(c, whose, key)) return err_new(ERR_NO_PERMISSION, "Can not update config in black list.");
-    if (!row) return NULL;
+    if (!row) return is_ignored(key, whose) ? check_kept(key, value) : NULL;
     err_t e = set_row(NULL, row, value);
+    if (!e && row->when == LIVE) e = check_kept(key, value);
     if (!e && row->when == FIXED && !same_value(c, row, value))
         e = err_new(ERR_CONFIG, "%s is read at start only: change the file and start again", row->name);
     return e;
+}
+
+static err_t change_row(struct config *c, const struct key_row *row, struct slice value)
+{
+    struct buf now = BUF_EMPTY;
+    err_t e = set_row(c, row, value);
+    put_value(c, row, &now);
+    free(map_put(&c->changed, slice_text(row->name), must_dup(buf_slice(&now))));
+    buf_done(&now);
+    return e;
+}
+
+static void change_ignored(struct config *c, struct slice key, struct slice value)
+{
+    keep_ignored(c, key, value);
+    free(map_put(&c->changed, key, must_dup(value)));
 }
 
 err_t config_update(struct config *c, struct slice text, enum config_owner whose)
@@ -360,8 +391,8 @@ err_t config_update(struct config *c, struct slice text, enum config_owner whose
     properties_file_begin(&p, text);
     while (!e && properties_file_next(&p, &arena, &key, &value)) {
         const struct key_row *row = find(key, whose);
-        if (row && row->when == LIVE) e = set_row(c, row, value);
-        else if (!row && is_ignored(key, whose)) keep_ignored(c, key, value);
+        if (row && row->when == LIVE) e = change_row(c, row, value);
+        else if (!row && is_ignored(key, whose)) change_ignored(c, key, value);
     }
     arena_done(&arena);
     return e;
@@ -421,6 +452,26 @@ void config_write(const struct config *c, enum config_owner whose, struct buf *o
         free(all[i]);
     }
     buf_done(&lines);
+}
+
+void config_write_changes(const struct config *c, struct buf *out)
+{
+    struct map_entry *e;
+    buf_put_text(out, "# Keys that were changed by request. They win over configuration files; the command line wins over them.\n"
+                      "# To undo: stop the server, remove a line or this file, start it.\n");
+    for (size_t at = 0; (e = map_next(&c->changed, &at));) properties_file_put(out, e->key, slice_text(e->value));
+}
+
+void config_list_changes(const struct config *c, enum config_owner whose, struct buf *out)
+{
+    struct map_entry *e;
+    const char *mark = "";
+    for (size_t at = 0; (e = map_next(&c->changed, &at));) {
+        const struct key_row *row = find(e->key, whose);
+        if (!row || !same_value(c, row, slice_text(e->value))) continue;
+        buf_printf(out, "%s%s=%s", mark, row->name, (char *)e->value);
+        mark = ", ";
+    }
 }
 
 /* --- the list --- */

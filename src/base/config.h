@@ -51,6 +51,8 @@ struct config {
     struct config_skylark skylark;
     enum config_owner owner;
     struct map ignored;     /* keys without effect that were given -> char * value */
+    struct map changed;     /* keys that config_update() has set -> char * value */
+    char *changes_path;     /* the file that keeps those alone; NULL: there is none */
 };
 
 /* Every key at its default. */
@@ -65,10 +67,15 @@ err_t config_set(struct config *c, struct slice key, struct slice value) MUST_CH
 void config_report_ignored(const struct config *c);
 
 /* A request to change keys while running (25, 318), all or nothing. Unknown keys are skipped, as the original does.
- * Errors: NO_PERMISSION (a key of the black list), CONFIG (a bad value, or a key that is read at start only). */
+ * Errors: NO_PERMISSION (a key of the black list), CONFIG (a bad value, one that a start could not read back from a file, or a key that is
+ * read at start only). */
 err_t config_update(struct config *c, struct slice text, enum config_owner whose) MUST_CHECK;
 /* All keys of one side that have an effect, and those given without one, sorted, as a properties text (26, 319). */
 void config_write(const struct config *c, enum config_owner whose, struct buf *out);
+/* The keys that config_update() has set, as a text that it takes again. */
+void config_write_changes(const struct config *c, struct buf *out);
+/* "a=1, b=2": those of them that have an effect, and were not set otherwise since. */
+void config_list_changes(const struct config *c, enum config_owner whose, struct buf *out);
 
 /* --- the list of all keys --- */
 

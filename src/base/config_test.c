@@ -141,6 +141,18 @@ TEST(config, an_update_is_all_or_nothing)
     config_done(&c);
 }
 
+TEST(config, an_update_that_a_start_could_not_read_back_is_refused)
+{
+    struct config c;
+    config_init(&c, CONFIG_BROKER);
+    EXPECT_ERR(config_update(&c, SLICE("logLevel=loud\n"), CONFIG_BROKER), ERR_CONFIG);
+    EXPECT_ERR(config_update(&c, SLICE("namesrvAddr=a:1\\nlogFile=/x\n"), CONFIG_BROKER), ERR_CONFIG);
+    EXPECT_ERR(config_update(&c, SLICE("sendMessageThreadPoolNums=1\\\\\n"), CONFIG_BROKER), ERR_CONFIG);
+    EXPECT_EQ(c.changed.count, 0);
+    EXPECT_OK(config_update(&c, SLICE("logLevel=WARN \n"), CONFIG_BROKER));
+    config_done(&c);
+}
+
 TEST(config, hours_of_the_day_are_read_and_written_like_the_original)
 {
     struct config c;

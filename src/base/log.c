@@ -19,15 +19,23 @@ static char *path_now;   /* guarded by path_lock */
 static _Thread_local const struct log_sink *sink;
 
 void log_set_level(enum log_level level) { atomic_store(&threshold, (int)level); }
-bool log_set_level_named(const char *name)
+
+/* LOG_SILENT: it names none. */
+static enum log_level level_named(struct slice name)
 {
     static const char *const names[] = {[LOG_DEBUG] = "debug", [LOG_INFO] = "info", [LOG_WARN] = "warn", [LOG_ERROR] = "error"};
-    for (int level = LOG_DEBUG; level <= LOG_ERROR; level++) {
-        if (strcasecmp(names[level], name)) continue;
-        log_set_level((enum log_level)level);
-        return true;
-    }
-    return false;
+    for (int level = LOG_DEBUG; level <= LOG_ERROR; level++)
+        if (name.n == strlen(names[level]) && !strncasecmp(names[level], (const char *)name.p, name.n)) return (enum log_level)level;
+    return LOG_SILENT;
+}
+
+bool log_is_level(struct slice name) { return level_named(name) != LOG_SILENT; }
+
+bool log_set_level_named(const char *name)
+{
+    enum log_level level = level_named(slice_text(name));
+    if (level != LOG_SILENT) log_set_level(level);
+    return level != LOG_SILENT;
 }
 
 void log_set_sink(const struct log_sink *s) { sink = s; }

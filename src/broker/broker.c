@@ -368,12 +368,6 @@ static err_t check_settings(const struct config *cfg)
     return NULL;
 }
 
-static void encode_config(void *ctx, struct buf *out)
-{
-    struct broker *b = ctx;
-    config_write(b->cfg, CONFIG_BROKER, out);
-}
-
 static void break_down(struct broker *b)
 {
     struct metric_names n = {
@@ -423,7 +417,7 @@ err_t broker_new(const struct broker_options *options, struct broker **out)
         return e;
     }
     b->advertised.port = options->advertised.port ? options->advertised.port : rpc_listener_addr(b->main_port).port;
-    if (b->cfg->broker.config_path) saver_init(&b->config_saver, options->fs, b->tasks, b->cfg->broker.config_path, encode_config, b);
+    saver_init_config(&b->config_saver, options->fs, b->tasks, options->config, CONFIG_BROKER);
     b->registration = registration_new(b);
     b->topic_queues = topic_queues_new(b);
     b->transactions = transactions_new(b);

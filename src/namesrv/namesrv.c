@@ -81,7 +81,6 @@ static void scan_fire(void *ctx)
 
 static void encode_kv(void *ctx, struct buf *out) { kv_encode(&((struct namesrv *)ctx)->kv, out); }
 static err_t decode_kv(void *ctx, struct slice text) { return kv_decode(&((struct namesrv *)ctx)->kv, text); }
-static void encode_config(void *ctx, struct buf *out) { config_write(((struct namesrv *)ctx)->config, CONFIG_NAMESRV, out); }
 
 /* The folder of a file is made when it is not there. */
 static err_t make_folder_of(struct fs *fs, const char *path)
@@ -119,7 +118,7 @@ err_t namesrv_new(struct config *config, struct fs *fs, struct loop *loop, struc
         free(ns);
         return err_in(e, "start the name server");
     }
-    if (config->namesrv.config_path) saver_init(&ns->config_saver, fs, ns->tasks, config->namesrv.config_path, encode_config, ns);
+    saver_init_config(&ns->config_saver, fs, ns->tasks, config, CONFIG_NAMESRV);
     ns->routes = route_table_new(notify_min_changed, ns);
     ns->watch = (struct rpc_watch){.tasks = ns->tasks, .metrics = &ns->metrics, .config = config};
     if (config->metrics.exporter != METRICS_DISABLE) break_down(ns);

@@ -363,14 +363,19 @@ static err_t write_whole(struct fs *fs, const char *path, enum file_mode mode, s
     return e;
 }
 
+static const char *folder_of(const char *path, char folder[static PATH_MAX])
+{
+    snprintf(folder, PATH_MAX, "%s", path);
+    char *slash = strrchr(folder, '/');
+    if (slash) slash[slash == folder] = 0;   /* the root keeps its slash */
+    return slash ? folder : ".";
+}
+
 /* Its name, or that it has none any more, survives a power cut. */
 static err_t sync_folder_of(struct fs *fs, const char *path)
 {
     char folder[PATH_MAX];
-    snprintf(folder, sizeof folder, "%s", path);
-    char *slash = strrchr(folder, '/');
-    if (slash) *slash = 0;
-    return fs_sync_folder(fs, slash ? folder : ".");
+    return fs_sync_folder(fs, folder_of(path, folder));
 }
 
 static err_t replace(struct fs *fs, const char *path, enum file_mode mode, struct slice text)
@@ -391,6 +396,22 @@ static err_t replace(struct fs *fs, const char *path, enum file_mode mode, struc
 
 err_t fs_replace_file(struct fs *fs, const char *path, struct slice text) { return replace(fs, path, FILE_CREATE, text); }
 err_t fs_replace_secret_file(struct fs *fs, const char *path, struct slice text) { return replace(fs, path, FILE_CREATE_SECRET, text); }
+
+err_t fs_put_file(struct fs *fs, const char *path, struct slice text)
+{
+    char fresh[PATH_MAX], folder[PATH_MAX];
+    if (snprintf(fresh, sizeof fresh, "%s.tmp", path) >= (int)sizeof fresh) return err_new(ERR_IO, "path too long: %s", path);
+    err_t e = fs_make_durable_folder(fs, folder_of(path, folder));
+    if (!e) e = write_whole(fs, fresh, FILE_CREATE, text);
+    if (!e) e = fs_rename(fs, fresh, path);
+    return e ? e : sync_folder_of(fs, path);
+}
+
+bool fs_real_may_replace(const char *path)
+{
+    char folder[PATH_MAX];
+    return (!access(path, W_OK) || errno == ENOENT) && !access(folder_of(path, folder), W_OK);
+}
 
 err_t fs_remove_for_good(struct fs *fs, const char *path)
 {

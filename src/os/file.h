@@ -65,6 +65,8 @@ struct file {
 };
 
 struct fs *fs_real(void);
+/* This process may write the file, if there is one, and the folder that holds it. */
+bool fs_real_may_replace(const char *path);
 
 static inline err_t fs_open(struct fs *fs, const char *path, enum file_mode mode, struct file **out) { return fs->ops->open(fs, path, mode, out); }
 /* NULL is fine. Mappings of the file stay valid. */
@@ -122,6 +124,8 @@ err_t fs_read_file(struct fs *fs, const char *path, size_t limit, struct buf *ou
 err_t fs_replace_file(struct fs *fs, const char *path, struct slice text) MUST_CHECK;
 /* The same, for its owner alone. */
 err_t fs_replace_secret_file(struct fs *fs, const char *path, struct slice text) MUST_CHECK;
+/* For a file that people may remove: no path.bak brings it back. Its folder is made. Thread: worker (it syncs). */
+err_t fs_put_file(struct fs *fs, const char *path, struct slice text) MUST_CHECK;
 /* As fs_remove, and no power cut brings it back. Thread: worker, or at start and end (it syncs). */
 err_t fs_remove_for_good(struct fs *fs, const char *path) MUST_CHECK;
 /* As fs_make_folder, and its name and those of its parents survive a power cut. Thread: worker, or at start (it syncs). */

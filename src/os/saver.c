@@ -17,18 +17,13 @@ struct saver_job {
     struct saver *saver;        /* loop only; NULL: it has closed */
     struct fs *fs;
     char *path;
-    bool secret;
+    saver_write_fn *write;
     struct buf text;
     err_t e;
     struct list waiters;
 };
 
 static void job_start(struct saver *s);
-
-static err_t write_file(struct fs *fs, const char *path, bool secret, struct slice text)
-{
-    return secret ? fs_replace_secret_file(fs, path, text) : fs_replace_file(fs, path, text);
-}
 
 static void job_free(struct saver_job *job)
 {
@@ -62,7 +57,7 @@ static void job_run(struct work *work)
 {
     struct saver_job *job = LIST_OWNER(work, struct saver_job, work);
     pthread_mutex_lock(&job->lock);
-    if (!job->cancelled) job->e = write_file(job->fs, job->path, job->secret, buf_slice(&job->text));
+    if (!job->cancelled) job->e = job->write(job->fs, job->path, buf_slice(&job->text));
     pthread_mutex_unlock(&job->lock);
 }
 
@@ -96,7 +91,7 @@ static void job_start(struct saver *s)
     job->saver = s;
     job->fs = s->fs;
     job->path = must_strdup(s->path);
-    job->secret = s->secret;
+    job->write = s->write;
     s->encode(s->ctx, &job->text);
     list_init(&job->waiters);
     move_all(&s->waiters, &job->waiters);
@@ -115,16 +110,32 @@ static void retry_fire(void *ctx)
 void saver_init(struct saver *s, struct fs *fs, struct tasks *tasks, const char *path,
                 void (*encode)(void *ctx, struct buf *out), void *ctx)
 {
-    *s = (struct saver){.fs = fs, .tasks = tasks, .path = must_strdup(path), .encode = encode, .ctx = ctx};
+    *s = (struct saver){.fs = fs, .tasks = tasks, .path = must_strdup(path), .encode = encode, .ctx = ctx, .write = fs_replace_file};
     list_init(&s->waiters);
     timer_init(&s->retry, retry_fire, s);
+}
+
+static void encode_changes(void *config, struct buf *out) { config_write_changes(config, out); }
+static void encode_broker(void *config, struct buf *out) { config_write(config, CONFIG_BROKER, out); }
+static void encode_namesrv(void *config, struct buf *out) { config_write(config, CONFIG_NAMESRV, out); }
+
+void saver_init_config(struct saver *s, struct fs *fs, struct tasks *tasks, struct config *c, enum config_owner whose)
+{
+    if (c->changes_path) {
+        saver_init(s, fs, tasks, c->changes_path, encode_changes, c);
+        s->write = fs_put_file;
+    } else if (whose == CONFIG_BROKER && c->broker.config_path) {
+        saver_init(s, fs, tasks, c->broker.config_path, encode_broker, c);
+    } else if (whose == CONFIG_NAMESRV && c->namesrv.config_path) {
+        saver_init(s, fs, tasks, c->namesrv.config_path, encode_namesrv, c);
+    }
 }
 
 static err_t write_now(struct saver *s)
 {
     struct buf text = BUF_EMPTY;
     s->encode(s->ctx, &text);
-    err_t e = write_file(s->fs, s->path, s->secret, buf_slice(&text));
+    err_t e = s->write(s->fs, s->path, buf_slice(&text));
     buf_done(&text);
     return e;
 }

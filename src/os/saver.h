@@ -8,11 +8,15 @@
 #define SKYLARK_OS_SAVER_H
 
 #include "base/buf.h"
+#include "base/config.h"
 #include "base/list.h"
 #include "os/file.h"
 #include "os/tasks.h"
 
 struct saver_job;
+
+/* How a file is written. Thread: worker. */
+typedef err_t saver_write_fn(struct fs *fs, const char *path, struct slice text);
 
 /* Somebody who waits until the state of now is on disk. Embedded in its owner. */
 struct saver_waiter {
@@ -26,7 +30,7 @@ struct saver {
     char *path;
     void (*encode)(void *ctx, struct buf *out);      /* the whole file's text */
     void *ctx;
-    bool secret;                                     /* set after saver_init(): the file is for its owner alone */
+    saver_write_fn *write;                           /* fs_replace_file, unless another is set after saver_init() */
     bool dirty;                                      /* changed since the text of the last job was made */
     struct saver_job *job;                           /* being written, or NULL */
     struct list waiters;                             /* for the next job */
@@ -35,6 +39,9 @@ struct saver {
 
 void saver_init(struct saver *s, struct fs *fs, struct tasks *tasks, const char *path,
                 void (*encode)(void *ctx, struct buf *out), void *ctx);
+/* For keys that are changed by request: those alone go to c->changes_path, else all of that side to its brokerConfigPath or
+ * configStorePath. With neither, s->path stays NULL. `s` is zeroed; c outlives it. */
+void saver_init_config(struct saver *s, struct fs *fs, struct tasks *tasks, struct config *c, enum config_owner whose);
 /* Writes what is not written, blocking, and releases. Waiters are told. */
 err_t saver_done(struct saver *s) MUST_CHECK;
 void saver_mark(struct saver *s);

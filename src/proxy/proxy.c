@@ -120,6 +120,7 @@ err_t proxy_new(const struct proxy_options *o, struct proxy **out)
     handles_init(&p->handles, p);
     transactions_init(&p->transactions, p);
     questions_init(&p->questions, p);
+    saver_init_config(&p->config_saver, o->fs, p->tasks, o->config, CONFIG_PROXY);
     timer_init(&p->scan, scan, p);
     timer_start(p->tasks, &p->scan, SCAN_MS);
     *out = p;
@@ -146,6 +147,7 @@ err_t proxy_configure(struct proxy *p, struct slice text)
     if (e) return e;
     log_info("config.changed keys=\"%.*s\"", SLICE_ARG(text));
     if (is_set(text, SLICE("logLevel"))) log_set_level_named(p->options.config->skylark.log_level);
+    if (p->config_saver.path) saver_mark(&p->config_saver);
     return NULL;
 }
 
@@ -173,6 +175,13 @@ static void end_requests(struct proxy *p)
     }
 }
 
+static void save_config(struct proxy *p)
+{
+    err_t e = saver_done(&p->config_saver);
+    if (e) log_error("config.not_saved path=%s error=\"%s\"", p->options.config->changes_path, err_text(e));
+    err_free(e);
+}
+
 void proxy_free(struct proxy *p)
 {
     if (!p) return;
@@ -189,5 +198,6 @@ void proxy_free(struct proxy *p)
     facts_done(&p->facts);
     brokers_done(&p->brokers);
     pb_out_done(&p->out);
+    save_config(p);
     free(p);
 }

@@ -9,6 +9,7 @@
 
 #include "base/config.h"
 #include "grpc/grpc.h"
+#include "os/file.h"
 #include "rpc/rpc.h"
 
 struct proxy;
@@ -16,6 +17,7 @@ struct proxy;
 struct proxy_options {
     struct loop *loop;
     struct config *config;            /* section proxy, changed by proxy_configure() alone; keys are looked up when they count */
+    struct fs *fs;                    /* for config->changes_path; without that it may be NULL */
     const char *namesrv_addr;         /* name servers, host:port separated by ; */
     uint16_t port;                    /* that clients are told; 0: grpcServerPort */
     struct metrics *metrics;          /* of the loop; NULL: nothing is counted */
@@ -28,7 +30,8 @@ struct proxy_options {
 err_t proxy_new(const struct proxy_options *options, struct proxy **out) MUST_CHECK;
 /* For grpc_listen(); as long as the proxy. */
 const struct grpc_service *proxy_service(struct proxy *p);
-/* Keys that may change while running, as a properties text: all of them, or none. Errors: CONFIG, NO_PERMISSION. */
+/* Keys that may change while running, as a properties text: all of them, or none. They are on disk soon after.
+ * Errors: CONFIG, NO_PERMISSION. */
 err_t proxy_configure(struct proxy *p, struct slice text) MUST_CHECK;
 /* All keys with their values, as a properties text; appended. */
 void proxy_configuration(const struct proxy *p, struct buf *out);

@@ -8,6 +8,7 @@
 #include "base/metrics.h"
 #include "codec/proto/rocketmq_v2.h"
 #include "os/random.h"
+#include "os/saver.h"
 #include "proxy/brokers.h"
 #include "proxy/clients.h"
 #include "proxy/facts.h"
@@ -52,6 +53,7 @@ struct proxy {
     size_t poll_count;             /* of receives under way */
     struct timer scan;             /* of clients, handles, transactions, brokers */
     uint64_t scans;
+    struct saver config_saver;     /* path NULL: changes by request last until the end of the process */
     struct pb_out out;             /* of the answer that is being written */
     int64_t lite_syncs;            /* additions of lite topics, less those that time has taken off (lite_subscription.c) */
     int64_t lite_syncs_ms;         /* mono: as of then */

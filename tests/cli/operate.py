@@ -17,7 +17,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 __all__ = ["tells_operators_how_it_is_doing_by_pages_and_signs_of_life", "pages_and_files_for_prometheus_pass_its_own_checker", "a_port_of_pages_that_is_taken_is_named",
            "names_of_metrics_in_the_documentation_and_the_dashboard_are_those_that_are_served", "lists_explains_and_checks_configuration_keys",
            "sends_metrics_to_a_collector_until_the_end_and_tells_once_that_it_is_away", "logs_metrics_and_names_a_target_that_is_none", "a_server_whose_requests_must_be_signed_has_no_proxy",
-           "keeps_what_was_changed_while_running_in_its_file"]
+           "keeps_what_was_changed_while_running_in_its_file", "a_server_keeps_what_was_changed_beside_its_data_and_says_so",
+           "keeps_changes_beside_its_data_when_its_file_may_not_be_written"]
 SEND = {"a": "p", "b": "Seen", "c": "TBW102", "d": "4", "e": "0", "f": "0", "g": "1", "h": "0", "i": "", "j": "0", "k": "false", "m": "false"}
 
 
@@ -247,3 +248,70 @@ def keeps_what_was_changed_while_running_in_its_file(folder):
     assert slow_request_ms(caller) == 750
     caller.close()
     assert broker.stop()
+
+
+def change(port, text, code=25):
+    caller = load.Caller(port)
+    header, _ = caller.call(code, {}, text.encode())
+    caller.close()
+    assert header["code"] == 0, header
+
+
+def shown(port, key, code=26):
+    caller = load.Caller(port)
+    _, body = caller.call(code, {})
+    caller.close()
+    return re.search(rf"^{key}=(.*)$", body.decode(), re.M).group(1)
+
+
+def start_again(process, *more):
+    """Returns what it says at its start."""
+    process.log.write_text("")
+    process.command += more
+    process.start()
+    skylark.wait_for("it to be ready", lambda: told(process, "process.ready"))
+    return process.log.read_text()
+
+
+def a_server_keeps_what_was_changed_beside_its_data_and_says_so(folder):
+    process = skylark.server(BINARY, folder, ["slowRequestMillis=500", "fileReservedTime=10"])
+    broker, names, proxy = process.broker_port, process.ports[0], process.remoting_port
+    conf, kept = folder / "broker.conf", folder / "data/store/config/changed.conf"
+    written = conf.read_text()
+    assert "changed.conf" not in start_again(process)
+    change(broker, "slowRequestMillis=750\nnamesrvAddr=\n")
+    change(names, "orderMessageEnable=true\n", 318)
+    change(proxy, "grpcClientProducerMaxAttempts=7\n")
+    assert process.stop() and conf.read_text() == written
+    conf.write_text(written.replace("fileReservedTime=10", "fileReservedTime=20"))
+    said = start_again(process)
+    assert "slowRequestMillis=750" in said and str(kept) in said and "orderMessageEnable=true" in said, said
+    assert shown(broker, "slowRequestMillis") == "750" and shown(broker, "fileReservedTime") == "20", "other keys follow the file"
+    assert shown(names, "orderMessageEnable", 319) == "true" and shown(names, "slowRequestMillis", 319) == "500", "each side has its own"
+    assert shown(proxy, "grpcClientProducerMaxAttempts") == "7"
+    change(broker, "traceOn=false\n")
+    process.kill()
+    said = start_again(process, "--set", "traceOn=true")
+    assert shown(broker, "traceOn") == "true" and "traceOn" not in said and shown(broker, "slowRequestMillis") == "750", said
+    assert process.stop() and "traceOn=false\n" in kept.read_text()
+    kept.unlink()
+    assert str(kept) not in start_again(process) and shown(broker, "slowRequestMillis") == "500"
+    assert process.stop()
+
+
+def keeps_changes_beside_its_data_when_its_file_may_not_be_written(folder):
+    """As under skylark@.service, where /etc is not the server's."""
+    bound = ["setpriv", "--bounding-set=-dac_override", "--inh-caps=-all"] if os.geteuid() == 0 else []
+    for side, update, get in ("broker", 25, 26), ("namesrv", 318, 319):
+        port, etc = skylark.free_ports(1, together=4)[0] + 2, folder / f"etc-{side}"
+        etc.mkdir()
+        (etc / "conf").write_text(f"listenPort={port}\n")
+        etc.chmod(0o555)
+        process = skylark.Process([*bound, BINARY, side, "-c", etc / "conf", "--data", folder / side], [port], folder / "log").start()
+        change(port, "slowRequestMillis=750\n", update)
+        assert process.stop(), process.log.read_text()
+        etc.chmod(0o755)   # what was kept does not get lost by that, nor does it hide later changes
+        assert shown(process.start().ports[0], "slowRequestMillis", get) == "750"
+        change(port, "slowRequestMillis=800\n", update)
+        assert process.stop() and shown(process.start().ports[0], "slowRequestMillis", get) == "800"
+        assert process.stop() and (etc / "conf").read_text() == f"listenPort={port}\n"
