@@ -72,17 +72,53 @@ TEST(slice, split_gives_empty_parts_too)
     EXPECT(!slice_split(&rest, ';', &part));
 }
 
-TEST(log, lines_of_one_kind_are_limited_in_a_second_and_those_left_out_are_counted)
+TEST(log, lines_of_one_place_are_limited_in_a_period_and_those_left_out_are_counted)
 {
     struct log_limit l = {.lines = 0};
+    uint64_t left_out = 0;
     int lines = 0;
-    log_set_level(LOG_WARN);   /* the count itself is not looked at here */
-    for (int i = 0; i < 100; i++) lines += log_may(&l, "test.line", 5000 + i);
+    for (int i = 0; i < 1000; i++) lines += log_may(&l, 5000 + i, &left_out);
     EXPECT_EQ(lines, LOG_LIMIT_LINES);
-    EXPECT_EQ(l.left_out, 100 - LOG_LIMIT_LINES);
-    EXPECT(log_may(&l, "test.line", 6000));
-    EXPECT_EQ(l.left_out, 0);
+    EXPECT(!log_may(&l, 4999 + LOG_LIMIT_MS, &left_out));
+    EXPECT(log_may(&l, 5000 + LOG_LIMIT_MS, &left_out));
+    EXPECT_EQ(left_out, 1001 - LOG_LIMIT_LINES);
+    EXPECT(log_may(&l, 5000 + LOG_LIMIT_MS, &left_out));
+    EXPECT_EQ(left_out, 0);
+}
+
+static int lines_with(const char *path, const char *part)
+{
+    char line[256];
+    int n = 0;
+    FILE *f = fopen(path, "r");
+    while (fgets(line, sizeof line, f)) n += strstr(line, part) != NULL;
+    fclose(f);
+    return n;
+}
+
+TEST(log, a_flood_from_one_place_is_cut_and_costs_no_other_line)
+{
+    enum { FLOOD = 20 * LOG_LIMIT_LINES };
+    struct log_limit earlier = {.left_out = 7};
+    char *folder = test_folder(), path[512];
+    snprintf(path, sizeof path, "%s/log", folder);
     log_set_level(LOG_INFO);
+    EXPECT_OK(log_open(path));
+    for (int i = 0; i < FLOOD; i++) {
+        log_error("test.error");
+        log_warn("test.warning");
+        log_often("test.often");
+        log_info("test.each");
+    }
+    log_warn("test.other");
+    log_write(&earlier, LOG_WARN, "test.again");
+    log_close();
+    const char *const limited[] = {"test.error", "test.warning", "test.often"};
+    for (size_t i = 0; i < 3; i++) EXPECT(lines_with(path, limited[i]) >= LOG_LIMIT_LINES && lines_with(path, limited[i]) < FLOOD);
+    EXPECT_EQ(lines_with(path, "test.each"), FLOOD);
+    EXPECT_EQ(lines_with(path, "test.other\n"), 1);
+    EXPECT_EQ(lines_with(path, "test.again left_out=7\n"), 1);
+    test_folder_remove(folder);
 }
 
 TEST(map, keeps_insertion_order_through_removals_and_growth)

@@ -12,10 +12,13 @@
 #include <time.h>
 #include <unistd.h>
 
+enum { TAIL_BYTES = 32 };   /* " left_out=N\n" */
+
 static _Atomic int threshold = LOG_INFO;
 static _Atomic int target = STDERR_FILENO;
 static pthread_mutex_t path_lock = PTHREAD_MUTEX_INITIALIZER;
 static char *path_now;   /* guarded by path_lock */
+static pthread_mutex_t limit_lock = PTHREAD_MUTEX_INITIALIZER;   /* of every struct log_limit */
 static _Thread_local const struct log_sink *sink;
 
 void log_set_level(enum log_level level) { atomic_store(&threshold, (int)level); }
@@ -92,16 +95,26 @@ void log_close(void)
     pthread_mutex_unlock(&path_lock);
 }
 
-bool log_may(struct log_limit *l, const char *what, int64_t now_ms)
+bool log_may(struct log_limit *l, int64_t now_ms, uint64_t *out_left_out)
 {
-    int64_t second = now_ms / 1000;
-    if (second != l->second) {
-        if (l->left_out) log_info("log.left_out event=%s lines=%u", what, l->left_out);
-        *l = (struct log_limit){.second = second};
+    pthread_mutex_lock(&limit_lock);
+    if (!l->lines || now_ms - l->since_ms >= LOG_LIMIT_MS) {
+        l->since_ms = now_ms;
+        l->lines = 0;
     }
-    if (l->lines == LOG_LIMIT_LINES) l->left_out++;
-    else l->lines++;
-    return !l->left_out;
+    bool may = l->lines < LOG_LIMIT_LINES;
+    if (may) *out_left_out = l->left_out;
+    l->lines += may;
+    l->left_out = may ? 0 : l->left_out + 1;
+    pthread_mutex_unlock(&limit_lock);
+    return may;
+}
+
+static int64_t mono_ms(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC_COARSE, &t);
+    return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
 }
 
 /* Lines stay lines, whatever a client put into a name. */
@@ -123,14 +136,15 @@ static size_t put_head(enum log_level level, char *line, size_t size)
     return n + (size_t)snprintf(line + n, size - n, ".%03ld %s ", now.tv_nsec / 1000000, names[level]);
 }
 
-void log_write(enum log_level level, const char *fmt, ...)
+void log_write(struct log_limit *limit, enum log_level level, const char *fmt, ...)
 {
-    if (!log_enabled(level)) return;
+    uint64_t left_out = 0;
+    if (!log_enabled(level) || (limit && !sink && !log_may(limit, mono_ms(), &left_out))) return;
     char line[4096];
     size_t n = sink ? 0 : put_head(level, line, sizeof line);
     va_list args;
     va_start(args, fmt);
-    int more = vsnprintf(line + n, sizeof line - n - 1, fmt, args);
+    int more = vsnprintf(line + n, sizeof line - n - TAIL_BYTES, fmt, args);
     va_end(args);
     if (more < 0) return;
     make_printable(line + n);
@@ -139,6 +153,7 @@ void log_write(enum log_level level, const char *fmt, ...)
         return;
     }
     n = strlen(line);
+    if (left_out) n += (size_t)snprintf(line + n, TAIL_BYTES, " left_out=%llu", (unsigned long long)left_out);
     line[n++] = '\n';
     ssize_t done = write(atomic_load(&target), line, n);
     (void)done;   /* there is nobody to tell that the log cannot be written */

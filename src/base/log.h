@@ -31,22 +31,28 @@ struct log_sink {
 void log_set_sink(const struct log_sink *sink);
 
 bool log_enabled(enum log_level level);
-void log_write(enum log_level level, const char *fmt, ...) PRINTF_LIKE(2, 3);
 
-/* For lines that clients cause: LOG_LIMIT_LINES in a second, of each kind. How many were left out is told with the first one after them.
- * Zeroes are fine. Threads: its owner */
+/* Clients can cause most lines as often as they like, so a place in the code writes LOG_LIMIT_LINES in LOG_LIMIT_MS at most. Its next line
+ * ends with left_out=N. A sink gets all lines. Zeroes are fine. */
 struct log_limit {
-    int64_t second;
+    int64_t since_ms;
     uint32_t lines;
-    uint32_t left_out;
+    uint64_t left_out;
 };
-enum { LOG_LIMIT_LINES = 10 };
-/* Whether one more line may be written. `what` names the kind. now_ms: of a clock that never goes back. */
-bool log_may(struct log_limit *l, const char *what, int64_t now_ms);
+enum { LOG_LIMIT_LINES = 100, LOG_LIMIT_MS = 10000 };
+/* Whether one more line may be written, and how many were not since the last one. now_ms: of a clock that never goes back. */
+bool log_may(struct log_limit *l, int64_t now_ms, uint64_t *out_left_out);
+/* `limit` may be NULL. */
+void log_write(struct log_limit *limit, enum log_level level, const char *fmt, ...) PRINTF_LIKE(3, 4);
 
-#define log_debug(...) (log_enabled(LOG_DEBUG) ? log_write(LOG_DEBUG, __VA_ARGS__) : (void)0)
-#define log_info(...)  (log_enabled(LOG_INFO) ? log_write(LOG_INFO, __VA_ARGS__) : (void)0)
-#define log_warn(...)  log_write(LOG_WARN, __VA_ARGS__)
-#define log_error(...) log_write(LOG_ERROR, __VA_ARGS__)
+#define LOG_LIMITED(level, ...) ({ static struct log_limit limit_here_; log_write(&limit_here_, level, __VA_ARGS__); })
+
+#define log_debug(...) (log_enabled(LOG_DEBUG) ? log_write(NULL, LOG_DEBUG, __VA_ARGS__) : (void)0)
+/* For what must be there in full: who changed what, the access log. */
+#define log_info(...)  (log_enabled(LOG_INFO) ? log_write(NULL, LOG_INFO, __VA_ARGS__) : (void)0)
+/* For what may come with each request, message or connection. */
+#define log_often(...) (log_enabled(LOG_INFO) ? LOG_LIMITED(LOG_INFO, __VA_ARGS__) : (void)0)
+#define log_warn(...)  LOG_LIMITED(LOG_WARN, __VA_ARGS__)
+#define log_error(...) LOG_LIMITED(LOG_ERROR, __VA_ARGS__)
 
 #endif

@@ -31,7 +31,6 @@ struct grpc_server {
     bool draining;
     void (*drained)(void *ctx);          /* NULL: nobody cares, or it has been told */
     void *drained_ctx;
-    struct log_limit refused;            /* lines about who was refused */
 };
 
 /* Frames that bring nothing are allowed now and then; each takes one, time gives back, and so does each call that is served: clients

@@ -160,7 +160,7 @@ static void on_renewed(void *ctx, err_t e, const struct rpc_reply *reply)
         h->renewals++;
         h->failures = 0;
     } else {
-        log_info("renewal.failed handle=\"%s\" group=\"%s\" why=\"%s\"", h->text, h->group, err_text(e));
+        log_often("renewal.failed handle=\"%s\" group=\"%s\" why=\"%s\"", h->text, h->group, err_text(e));
         err_free(e);
         if (++h->failures >= (size_t)h->all->proxy->cfg->renew_retries) drop = true;
     }
@@ -205,7 +205,7 @@ static void give_up(struct held *h)
     if (!receipt_handle_parse(m->text, &m->handle)) m->handle.broker = (struct slice){NULL, 0};
     g->reconsume_times = h->reconsume_times;
     r->state = g;
-    log_info("renewal.over handle=\"%s\" group=\"%s\" after_ms=%lld", h->text, h->group, (long long)(now_ms(h->all->proxy) - h->since_ms));
+    log_often("renewal.over handle=\"%s\" group=\"%s\" after_ms=%lld", h->text, h->group, (long long)(now_ms(h->all->proxy) - h->since_ms));
     held_free(h);
     request_want(r, WANT_GROUP, (struct slice){NULL, 0}, m->group, stop_renewing);
 }

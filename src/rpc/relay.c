@@ -118,7 +118,7 @@ static void close_all(struct relayed *x, const char *why)
 static void refuse(struct relayed *x, err_t e)
 {
     char text[ADDR_TEXT_MAX];
-    log_info("relay.refused remote=%s why=\"%s\"", addr_format(&x->remote, text), err_text(e));
+    log_often("relay.refused remote=%s why=\"%s\"", addr_format(&x->remote, text), err_text(e));
     err_free(e);
     close_all(x, "broken frame");
 }

@@ -114,8 +114,7 @@ static void take_request(struct rpc_conn *c, const struct frame *f)
 static void refuse(struct rpc_conn *c, err_t e)
 {
     char remote[ADDR_TEXT_MAX];
-    if (log_may(&c->hub->refused, "conn.refused", tasks_mono_ms(&c->hub->loop->tasks)))
-        log_info("conn.refused conn=%llu remote=%s why=\"%s\"", (unsigned long long)c->id, addr_format(&c->remote, remote), err_text(e));
+    log_often("conn.refused conn=%llu remote=%s why=\"%s\"", (unsigned long long)c->id, addr_format(&c->remote, remote), err_text(e));
     err_free(e);
     count(c->hub, METRIC_FRAMES_REFUSED, 1);
     rpc_conn_close(c, "broken frame");

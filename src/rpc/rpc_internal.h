@@ -15,7 +15,6 @@ struct rpc_hub {
     void (*caught_up)(void *ctx); /* with the service's ctx: a connection that was behind is no longer. NULL: nobody cares */
     struct list conns;           /* open ones */
     struct timer idle_scan;
-    struct log_limit refused;    /* lines about broken frames */
     struct frame frame;          /* the one being handled */
     int tag;
 };

@@ -66,18 +66,19 @@ static void count(struct rpc_watch *w, const struct call *call, int32_t code, in
                           metric_bool(call->held), call->oneway ? SLICE("oneway") : SLICE("success")));
 }
 
-static void tell(const char *event, const struct call *call, int32_t code, int64_t took_ms)
+static void tell(struct log_limit *limit, const char *event, const struct call *call, int32_t code, int64_t took_ms)
 {
     char number[2][16], remote[ADDR_TEXT_MAX];
-    log_info("%s request=%s response=%s ms=%lld held=%s remote=%s conn=%llu opaque=%d bytes=%zu", event, request_name(call->code, number[0]),
-             response_name(code, number[1]), (long long)took_ms, call->held ? "true" : "false", addr_format(rpc_conn_remote(call->conn), remote),
-             (unsigned long long)rpc_conn_id(call->conn), call->opaque, call->body.n);
+    if (!log_enabled(LOG_INFO)) return;
+    log_write(limit, LOG_INFO, "%s request=%s response=%s ms=%lld held=%s remote=%s conn=%llu opaque=%d bytes=%zu", event,
+              request_name(call->code, number[0]), response_name(code, number[1]), (long long)took_ms, call->held ? "true" : "false",
+              addr_format(rpc_conn_remote(call->conn), remote), (unsigned long long)rpc_conn_id(call->conn), call->opaque, call->body.n);
 }
 
 void rpc_watch_answered(struct rpc_watch *w, const struct call *call, int32_t code)
 {
-    int64_t now = tasks_mono_ms(w->tasks), took_ms = now - call->begun_ms, slow_ms = w->config->skylark.slow_request_ms;
+    int64_t took_ms = tasks_mono_ms(w->tasks) - call->begun_ms, slow_ms = w->config->skylark.slow_request_ms;
     count(w, call, code, took_ms);
-    if (w->config->skylark.access_log) tell("access.request", call, code, took_ms);
-    if (slow_ms && took_ms >= slow_ms && !call->held && log_may(&w->slow, "request.slow", now)) tell("request.slow", call, code, took_ms);
+    if (w->config->skylark.access_log) tell(NULL, "access.request", call, code, took_ms);
+    if (slow_ms && took_ms >= slow_ms && !call->held) tell(&w->slow, "request.slow", call, code, took_ms);
 }

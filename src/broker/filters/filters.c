@@ -384,8 +384,8 @@ static struct kept *begin(struct filters *f, struct slice group, const struct su
     struct kept *k = keep(f, group, s->topic, s->expression, filter);
     k->born_ms = tasks_wall_ms(f->tasks);
     k->version = s->version;
-    log_info("filter.registered group=\"%.*s\" topic=\"%.*s\" expression=\"%.*s\"", SLICE_ARG(group), SLICE_ARG(s->topic),
-             SLICE_ARG(s->expression));
+    log_often("filter.registered group=\"%.*s\" topic=\"%.*s\" expression=\"%.*s\"", SLICE_ARG(group), SLICE_ARG(s->topic),
+              SLICE_ARG(s->expression));
     return k;
 }
 

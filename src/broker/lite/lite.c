@@ -142,7 +142,7 @@ void handle_lite_dispatch(struct broker *b, struct call *call)
         call_fail(call, e);
         return;
     }
-    log_info("lite.dispatch group=\"%.*s\" client=\"%.*s\"", SLICE_ARG(h.group), SLICE_ARG(h.client_id));
+    log_often("lite.dispatch group=\"%.*s\" client=\"%.*s\"", SLICE_ARG(h.group), SLICE_ARG(h.client_id));
     struct lite_client *c = h.client_id.n ? lite_client_find(b->lite, h.client_id) : NULL;
     struct lite_group *g = h.client_id.n ? NULL : lite_group_find(b->lite, h.group);
     if (c && c->group && slice_eq(c->group->name, h.group)) lite_dispatch_client(b->lite, c);

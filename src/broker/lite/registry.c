@@ -259,7 +259,7 @@ bool lite_take_over(struct lite *l, struct slice group, struct slice queue, cons
     while (!list_empty(&others)) {
         struct lite_sub *sub = LIST_OWNER(list_first(&others), struct lite_sub, in_share);
         struct lite_client *c = sub->client;
-        log_info("lite.taken_over queue=\"%.*s\" group=\"%.*s\" from=\"%.*s\"", SLICE_ARG(queue), SLICE_ARG(group), SLICE_ARG(c->id));
+        log_often("lite.taken_over queue=\"%.*s\" group=\"%.*s\" from=\"%.*s\"", SLICE_ARG(queue), SLICE_ARG(group), SLICE_ARG(c->id));
         tell(c, s);
         bool last = list_empty(&s->subs) && others.head.next == others.head.prev;
         lite_unsubscribe(l, sub);

@@ -52,7 +52,7 @@ void lite_move(struct lite *l, struct slice queue, struct slice group, int64_t o
 {
     struct broker *b = l->broker;
     if (offset < 0 || offset == offsets_query(b->offsets, queue, group, 0)) return;
-    log_info("lite.offset_reset queue=\"%.*s\" group=\"%.*s\" to=%lld", SLICE_ARG(queue), SLICE_ARG(group), (long long)offset);
+    log_often("lite.offset_reset queue=\"%.*s\" group=\"%.*s\" to=%lld", SLICE_ARG(queue), SLICE_ARG(group), (long long)offset);
     offsets_reset(b->offsets, queue, group, 0, offset);
     order_clear(&l->order, queue, group, 0);
     lite_ready_named(l, queue, group);

@@ -265,7 +265,7 @@ static void looked_up(struct lookup *l, bool ended)
     half->sure = true;
     transactions_release(t, half);
     if (ended) {
-        log_info("transaction.ended_before queue_offset=%lld key=\"%.*s\"", (long long)half->queue_offset, SLICE_ARG(l->key));
+        log_often("transaction.ended_before queue_offset=%lld key=\"%.*s\"", (long long)half->queue_offset, SLICE_ARG(l->key));
         transactions_ended(t, half);
     } else if (l->ask) {
         checks_ask(t, half);
