@@ -30,11 +30,18 @@ struct starting {
     err_t e;
 };
 
+/* Read before and after a sync: each takes FLOW_SYNC_US. */
+static int64_t ticking_us(void)
+{
+    static int64_t now_us;
+    return now_us += FLOW_SYNC_US;
+}
+
 static void start_broker(void *ctx)
 {
     struct starting *s = ctx;
     sim_fs_warm(s->flow->disk);   /* a start may wait for the disk */
-    struct broker_options o = {.loop = s->loop, .fs = sim_fs_disk(s->flow->disk), .config = &s->flow->config, .seed = 7};
+    struct broker_options o = {.loop = s->loop, .fs = sim_fs_disk(s->flow->disk), .config = &s->flow->config, .seed = 7, .mono_us = ticking_us};
     EXPECT_OK(addr_parse(SLICE("10.0.0.1:10911"), &o.listen));
     EXPECT_OK(addr_parse(slice_text(s->flow->advertised), &o.advertised));
     s->e = broker_new(&o, &s->flow->broker);

@@ -47,7 +47,7 @@ void flow_free_broker(struct flow *f);
 /* Another client. */
 struct caller *flow_caller(struct flow *f);
 extern const char *const flow_host;
-enum { FLOW_PORT = 10911 };
+enum { FLOW_PORT = 10911, FLOW_SYNC_US = 300 };
 
 /* Whether the disk has a file or folder of that name. */
 bool flow_is_there(struct flow *f, const char *path);

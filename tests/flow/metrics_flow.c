@@ -290,6 +290,74 @@ TEST(scrape, what_waits_in_the_revive_topic_is_told_with_its_age)
     flow_stop(f);
 }
 
+/* Of the first sample of that name whose line has `part`. */
+static double told(struct flow *f, const char *name, const char *part)
+{
+    char head[128];
+    struct buf page = look(f);
+    snprintf(head, sizeof head, "\n%s{", name);
+    const char *line = strstr((const char *)page.p, head), *at = line ? strstr(line, part) : NULL;
+    EXPECT(at);
+    double value = strtod(strstr(at, "} ") + 2, NULL);
+    buf_done(&page);
+    return value;
+}
+
+TEST(scrape, each_sync_of_the_log_is_told_with_its_time_in_seconds)
+{
+    static const char *const syncing[] = {"metricsExporterType=PROM", "flushDiskType=SYNC_FLUSH", NULL};
+    struct flow *f = flow_start(syncing);
+    flow_make_topic(f, "T", 1);
+    for (int i = 0; i < 5; i++) flow_send(f, "T", 0, "", "x");
+    EXPECT_EQ(told(f, "skylark_log_syncs_total", ""), 5);
+    EXPECT_EQ(told(f, "skylark_log_sync_seconds_count", ""), 5);
+    EXPECT_EQ(told(f, "skylark_log_sync_seconds_sum", "") * 1e6 + 0.5, 5 * FLOW_SYNC_US);
+    EXPECT_EQ(told(f, "skylark_log_sync_seconds_bucket", "le=\"0.00025\""), 0);
+    EXPECT_EQ(told(f, "skylark_log_sync_seconds_bucket", "le=\"0.0005\""), 5);
+    flow_stop(f);
+}
+
+static size_t pop_waiting(struct flow *f)
+{
+    struct pop_header h = pop_fields(f);
+    h.max_msg_nums = 4;
+    h.poll_time = 1000;
+    struct popped p = popped_by(f, f->caller, &h, pop_begin_by(f, f->caller, &h), 5000);
+    EXPECT_EQ(p.code, p.count ? RESPONSE_SUCCESS : RESPONSE_POLLING_TIMEOUT);
+    return p.count;
+}
+
+TEST(scrape, a_pop_that_waited_in_vain_is_a_false_empty_only_when_messages_were_left)
+{
+    static const char *const limited[] = {"metricsExporterType=PROM", "enablePopMessageThreshold=true", "popInflightMessageThreshold=3", NULL};
+    struct flow *f = flow_start(limited);
+    flow_make_topic(f, "T", 1);
+    EXPECT_EQ(pop_waiting(f), 0);
+    for (int i = 0; i < 4; i++) flow_send(f, "T", 0, "", "x");
+    EXPECT_EQ(pop_waiting(f), 4);
+    EXPECT_EQ(pop_waiting(f), 0);   /* over the limit, and nothing is left */
+    flow_send(f, "T", 0, "", "x");
+    EXPECT_EQ(pop_once(f).count, 0);   /* it did not wait */
+    EXPECT_EQ(told(f, "skylark_false_empties_total", ""), 0);
+    for (int i = 0; i < 2; i++) EXPECT_EQ(pop_waiting(f), 0);
+    EXPECT_EQ(told(f, "skylark_false_empties_total", ""), 2);
+    flow_stop(f);
+}
+
+TEST(scrape, members_that_ask_for_different_messages_are_counted_once)
+{
+    struct flow *f = flow_start(scraped);
+    struct caller *other = flow_caller(f);
+    flow_make_topic(f, "T", 1);
+    flow_subscribe(f, f->caller, "one", "G", "T", "a", 1);
+    flow_subscribe(f, other, "two", "G", "T", "a", 1);
+    EXPECT_EQ(told(f, "skylark_subscription_disagreements_total", ""), 0);
+    for (int i = 0; i < 3; i++) flow_subscribe(f, other, "two", "G", "T", "b", 2);
+    EXPECT_EQ(told(f, "skylark_subscription_disagreements_total", ""), 1);
+    caller_close(other);
+    flow_stop(f);
+}
+
 TEST(scrape, a_broker_that_is_not_scraped_counts_totals_alone)
 {
     struct flow *f = flow_start(NULL);

@@ -199,7 +199,7 @@ static void nothing(struct poll *poll)
         answer_notification(poll, result == PARK_FULL);
         return;
     }
-    if (poll->last_look && poll->rest > 0) metric_add(&poll->pop->broker->metrics, METRIC_FALSE_EMPTIES, 1);
+    if (poll->last_look && (poll->rest > 0 || poll->held_back)) metric_add(&poll->pop->broker->metrics, METRIC_FALSE_EMPTIES, 1);
     answer(poll, result == PARK_FULL ? RESPONSE_POLLING_FULL : RESPONSE_POLLING_TIMEOUT);
     poll_free(poll);
 }
@@ -211,7 +211,7 @@ static void begin_look(struct poll *poll)
     struct pop *p = poll->pop;
     poll->scans = 0;
     poll->rest = 0;
-    poll->unfinished = poll->cold = false;
+    poll->unfinished = poll->cold = poll->held_back = false;
     poll->pop_ms = tasks_wall_ms(p->broker->tasks);
     if (!poll->header->order) poll->revive_queue = (int32_t)(p->next_revive_queue++ % (uint32_t)p->broker->cfg->broker.revive_queues);
     else poll->revive_queue = 999;

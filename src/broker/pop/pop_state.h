@@ -127,6 +127,7 @@ struct poll {
     struct buf body;
     size_t messages;
     int64_t rest;
+    bool held_back;                  /* a queue has messages, and too many of it are out */
     uint32_t storing;                /* check points that are being stored */
     int scans;                       /* in this turn */
     bool unfinished;                 /* … and there is more to be looked at */

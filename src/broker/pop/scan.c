@@ -445,10 +445,10 @@ static bool may_take(struct poll *poll, const struct lease_queue *q)
     return !order || !order_is_blocked(order, h->attempt_id, h->invisible_time, poll->pop_ms);
 }
 
-static void add_rest(struct poll *poll, const struct lease_queue *q)
+static int64_t left_in(const struct poll *poll, const struct lease_queue *q)
 {
     int64_t max = store_max_offset(poll->pop->broker->store, q->topic, q->queue_id);
-    if (max > q->next) poll->rest += max - q->next;
+    return max > q->next ? max - q->next : 0;
 }
 
 static bool is_over_limit(const struct poll *poll, const struct lease_queue *q)
@@ -466,7 +466,8 @@ static void scan_queue(struct poll *poll, const struct scanned *t, int32_t queue
         return;
     }
     if (is_over_limit(poll, q) || is_full(poll)) {
-        if (is_full(poll) && (!poll->header->order || may_take(poll, q))) add_rest(poll, q);
+        if (is_full(poll) && (!poll->header->order || may_take(poll, q))) poll->rest += left_in(poll, q);
+        if (!is_full(poll) && left_in(poll, q)) poll->held_back = true;
         return;
     }
     if (!may_take(poll, q)) return;
