@@ -6,8 +6,6 @@ site_dir: build/site
 theme:
   name: readthedocs
 strict: true
-exclude_docs: |
-  decisions/README.md
 hooks:
   - tools/site_examples.py
 nav:
