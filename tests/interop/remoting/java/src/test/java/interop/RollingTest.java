@@ -64,9 +64,7 @@ class RollingTest extends Suite {
         consumer.start();
         DefaultMQProducer producer = new DefaultMQProducer("rolling_producer");
         producer.setNamesrvAddr(names);
-        producer.setRetryTimesWhenSendFailed(5);
-        producer.setRetryTimesWhenSendAsyncFailed(5);
-        producer.start();
+        producer.start(); // with its default of two retries: each avoids the broker that failed last, so one is enough
         int sent = 0;
         for (; !Files.exists(Path.of(folder, "end")) && error.get() == null; sent++) {
             Message m = new Message("Rolling", Integer.toString(sent).getBytes());
