@@ -1,9 +1,11 @@
 #include "base/metric_page.h"
 
+#include "base/prefetch.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
-enum { BLOCK_LEAST = 256, BLOCK_MOST = 64 << 10 };
+enum { BLOCK_LEAST = 256, BLOCK_MOST = 64 << 10, AHEAD_BYTES = 1024 };
 
 /* Samples are not cut: a block that has no room for the next one stays as it is. */
 struct metric_block {
@@ -75,6 +77,7 @@ static void put_sample(struct metric_page *page, enum metric which, struct slice
     size_t size = sizeof head + count * sizeof *buckets + filled_up(labels.n);
     if (!b || b->cap - b->n < size) b = add_block(page, which, size);
     uint8_t *p = b->bytes + b->n;
+    prefetch(p, AHEAD_BYTES, size);
     memcpy(p, &head, sizeof head);
     if (count) memcpy(p + sizeof head, buckets, count * sizeof *buckets);
     if (labels.n) memcpy(p + sizeof head + count * sizeof *buckets, labels.p, labels.n);
@@ -150,6 +153,7 @@ bool metric_page_next(const struct metric_page *p, enum metric which, struct met
     if (!find_next(p, which, w)) return false;
     const uint8_t *from = w->block->bytes + w->at;
     memcpy(&head, from, sizeof head);
+    prefetch(from, AHEAD_BYTES, sizeof head + buckets * sizeof *out->buckets + head.labels_n);
     from += sizeof head;
     *out = (struct metric_sample){.value = head.value, .buckets = buckets ? (const void *)from : NULL};
     from += buckets * sizeof *out->buckets;

@@ -1,6 +1,7 @@
 #include "base/metrics.h"
 
 #include "base/map.h"
+#include "base/prefetch.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -200,8 +201,20 @@ void metric_observe(struct metrics *m, enum metric which, int64_t value, const s
     if (__builtin_add_overflow(row->value, value, &row->value)) row->value = INT64_MAX;   /* of what clients say, a sum may become anything */
 }
 
+/* Between two scrapes rows and labels leave the caches: first the row is fetched, some steps later its labels. */
+static void fetch_ahead(const struct map *rows, size_t at)
+{
+    enum { AHEAD = 4 };
+    if (at + 2 * AHEAD >= rows->used) return;
+    const struct map_entry *near = &rows->entries[at + AHEAD], *far = near + AHEAD;
+    const struct series_row *row = near->key.p ? near->value : NULL;
+    prefetch(far->value, 0, 2 * CACHE_LINE_BYTES);
+    if (row) prefetch(row->labels, 0, row->labels_n + CACHE_LINE_BYTES);
+}
+
 const struct series_row *metric_series_next(const struct metrics *m, enum metric which, size_t *at)
 {
+    if (m->series[which]) fetch_ahead(&m->series[which]->rows, *at);
     struct map_entry *e = m->series[which] ? map_next(&m->series[which]->rows, at) : NULL;
     return e ? e->value : NULL;
 }
