@@ -18,6 +18,11 @@ TEST(crc, of_a_copy_is_that_of_the_library_at_every_length_and_alignment)
         struct slice bytes = slice_of(from + skew, n);
         EXPECT_EQ(crc_copy(bytes, to), crc_of(bytes));
         EXPECT(slice_eq(slice_of(to, n), bytes));
+        for (enum crc_way way = CRC_BY_LIBRARY; way <= crc_widest_way(n); way++) {
+            for (size_t i = 0; i < n; i++) to[i] = 0;
+            EXPECT_EQ(crc_copy_by(way, bytes, to), crc_of(bytes));
+            EXPECT(slice_eq(slice_of(to, n), bytes));
+        }
         free(from);
         free(to);
     }
