@@ -60,6 +60,21 @@ TEST(buf, numbers_are_written_as_printf_writes_them)
     buf_done(&b);
 }
 
+TEST(slice, texts_that_differ_in_any_one_byte_are_not_equal)
+{
+    for (size_t n = 1; n < 40; n++) {
+        uint8_t *a = must_zero(n), *b = must_zero(n);   /* of their own: the sanitizer sees a byte too many */
+        EXPECT(slice_eq(slice_of(a, n), slice_of(b, n)));
+        EXPECT(!slice_eq(slice_of(a, n), slice_of(b, n - 1)));
+        for (size_t at = 0; at < n; b[at++] = 0) {
+            b[at] = 1;
+            EXPECT(!slice_eq(slice_of(a, n), slice_of(b, n)));
+        }
+        free(a);
+        free(b);
+    }
+}
+
 TEST(slice, split_gives_empty_parts_too)
 {
     struct slice rest = SLICE("a;;b"), part;

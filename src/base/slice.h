@@ -20,10 +20,22 @@ struct slice {
 static inline struct slice slice_of(const void *p, size_t n) { return (struct slice){(const uint8_t *)p, n}; }
 static inline struct slice slice_text(const char *text) { return (struct slice){(const uint8_t *)text, text ? strlen(text) : 0}; }
 /* Most names that differ do so in length or in the first byte: memcmp is for the rest. */
+/* Of `piece` to twice as many bytes: their first and their last piece are the same. */
+__attribute__((always_inline)) static inline bool slice_ends_eq(struct slice a, struct slice b, size_t piece)
+{
+    return memcmp(a.p, b.p, piece) == 0 && memcmp(a.p + a.n - piece, b.p + a.n - piece, piece) == 0;
+}
+
+/* Without a call for what is as short as a name. */
 static inline bool slice_eq(struct slice a, struct slice b)
 {
-    return a.n == b.n && (a.n == 0 || (a.p[0] == b.p[0] && (a.n == 1 || memcmp(a.p, b.p, a.n) == 0)));
+    if (a.n != b.n) return false;
+    if (a.n > 16) return memcmp(a.p, b.p, a.n) == 0;
+    if (a.n >= 8) return slice_ends_eq(a, b, 8);
+    if (a.n >= 4) return slice_ends_eq(a, b, 4);
+    return a.n == 0 || (a.p[0] == b.p[0] && a.p[a.n / 2] == b.p[a.n / 2] && a.p[a.n - 1] == b.p[a.n - 1]);
 }
+
 static inline bool slice_starts(struct slice s, struct slice prefix) { return s.n >= prefix.n && memcmp(s.p, prefix.p, prefix.n) == 0; }
 static inline struct slice slice_skip(struct slice s, size_t n)
 {
