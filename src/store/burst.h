@@ -4,7 +4,8 @@
  *                        burst began         from           written
  *          A burst lasts while the log grows by an eighth of keep_bytes a second. A reader who is more than half of keep_bytes behind
  *          ends it, and none begins for the next ten seconds: what he still has to read stays in memory (S17). Not so one who is more
- *          than a file behind and reads from the disk already: he must not slow the producers.
+ *          than a file behind and reads from the disk already: he must not slow the producers, so what the hindmost of his kind has
+ *          passed is evicted, too.
  * Units    positions of the log; mono_ms
  * Threads  loop; the job runs on a worker and touches nothing but itself
  * Owns     the pin of the file that its job works on */
@@ -30,6 +31,8 @@ struct burst {
     int64_t looked_ms;           /* when the rate was last looked at … */
     int64_t looked_at;           /* … and where the log ended then */
     int64_t wanted_until_ms;     /* somebody reads far behind */
+    int64_t hindmost;            /* where readers of the past were then … */
+    int64_t passed_from;         /* … and from where on they have left pages behind; not below `hindmost`: nowhere */
     struct burst_job job;
     void (*ended)(void *ctx);    /* a job is over */
     void *ctx;

@@ -113,6 +113,43 @@ TEST(burst, a_reader_of_the_disk_ends_it_only_when_he_is_less_than_a_file_behind
     store_fixture_free(f);
 }
 
+/* A hundred messages in five seconds for each reader, each from its first one on; meanwhile so many are written for each that is read. */
+static struct store_fixture *after_a_replay(const int64_t *firsts, size_t readers, int written)
+{
+    struct store_fixture *f = opened(KEEP_BYTES, true);
+    write_messages(f, 900, FAST_MS);
+    for (int i = 0; i < 100; i++) {
+        for (size_t r = 0; r < readers; r++) store_fixture_expect(f, "T", 0, firsts[r] + i, body_of(firsts[r] + i));
+        write_messages(f, written, 0);
+        fake_tasks_advance(&f->tasks, 50);
+        fake_tasks_settle(&f->tasks);
+    }
+    return f;
+}
+
+TEST(burst, what_a_reader_of_the_past_has_passed_leaves_memory)
+{
+    struct store_fixture *f = after_a_replay((int64_t[]){0}, 1, 1);
+    EXPECT_EQ(in_memory(f, 0, 50), 0);
+    EXPECT_EQ(in_memory(f, 90, 100), 10);
+    store_fixture_free(f);
+}
+
+TEST(burst, it_stays_for_a_reader_who_follows_him)
+{
+    struct store_fixture *f = after_a_replay((int64_t[]){100, 0}, 2, 1);
+    EXPECT_EQ(in_memory(f, 0, 50), 0);
+    EXPECT_EQ(in_memory(f, 100, 200), 100);
+    store_fixture_free(f);
+}
+
+TEST(burst, it_stays_when_nothing_is_written)
+{
+    struct store_fixture *f = after_a_replay((int64_t[]){0}, 1, 0);
+    EXPECT_EQ(in_memory(f, 0, 100), 100);
+    store_fixture_free(f);
+}
+
 TEST(burst, what_a_slow_client_still_holds_is_not_evicted)
 {
     struct store_fixture *f = opened(KEEP_BYTES, true);

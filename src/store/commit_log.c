@@ -16,7 +16,7 @@ enum {
 err_t commit_log_open(struct commit_log *l, struct fs *fs, struct tasks *tasks, const struct log_folders *folders, int64_t file_bytes, bool mend,
                       void (*ended)(void *ctx), void *ctx)
 {
-    *l = (struct commit_log){.written = 0};
+    *l = (struct commit_log){.hindmost = INT64_MAX};
     mapped_files_init(&l->files, fs, folders, file_bytes);
     spare_file_init(&l->spare, fs, tasks, folders, file_bytes, ended, ctx);
     return mapped_files_load(&l->files, mend);
@@ -235,6 +235,7 @@ struct pinned commit_log_pin(struct commit_log *l, int64_t at, struct slice reco
     int64_t lag_bytes = l->written - at;
     bool of_the_past = f->was_cold && lag_bytes > f->size;
     if (!of_the_past && l->lag_bytes < lag_bytes) l->lag_bytes = lag_bytes;
+    if (of_the_past && at < l->hindmost) l->hindmost = at;
     return (struct pinned){record, reader_done, f};
 }
 
@@ -243,4 +244,11 @@ int64_t commit_log_take_lag(struct commit_log *l)
     int64_t lag_bytes = l->lag_bytes;
     l->lag_bytes = 0;
     return lag_bytes;
+}
+
+int64_t commit_log_take_hindmost(struct commit_log *l)
+{
+    int64_t at = l->hindmost;
+    l->hindmost = INT64_MAX;
+    return at;
 }

@@ -21,6 +21,7 @@ struct commit_log {
     int64_t written;
     int64_t padded;             /* end of the last block that was written into */
     int64_t lag_bytes;          /* see commit_log_take_lag() */
+    int64_t hindmost;           /* see commit_log_take_hindmost() */
     int64_t checked_below;      /* what an earlier run left: its checksums are looked at when it is read */
     int64_t spoiled;            /* bytes behind `written` that a failed write may have left */
     bool names_unsynced;        /* a file was made whose name is not yet durable */
@@ -62,6 +63,8 @@ struct pinned commit_log_pin(struct commit_log *l, int64_t at, struct slice reco
 /* How far behind the end the oldest record was that has been pinned since the last call, in bytes; 0: none was. Who reads from
  * the disk, more than a file behind, does not count. */
 int64_t commit_log_take_lag(struct commit_log *l);
+/* Of those who do not count there: the lowest position that one has pinned since the last call; INT64_MAX: there was none. */
+int64_t commit_log_take_hindmost(struct commit_log *l);
 /* Where the index names a record, and commit_log_read() found none: reports it if a record states that it begins there. Not for
  * places that come from outside: whoever sends a message may put into it what looks like a damaged record. */
 void commit_log_suspect(struct commit_log *l, int64_t at);
