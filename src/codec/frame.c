@@ -166,6 +166,20 @@ struct frame *frame_copy(const struct frame *f)
     return copy;
 }
 
+/* Of a binary header: returns room for a value of up to `most` bytes. */
+static uint8_t *begin_field(struct frame_writer *w, struct slice name, size_t most)
+{
+    uint8_t *p = buf_take(w->out, 2 + name.n + 4 + most);
+    put_be16(p, (uint16_t)name.n);
+    return slice_move(p + 2, name) + 4;
+}
+
+static void end_field(struct frame_writer *w, uint8_t *value, const uint8_t *end)
+{
+    put_be32(value - 4, (uint32_t)(end - value));
+    w->out->n = (size_t)(end - w->out->p);
+}
+
 void frame_put(struct frame_writer *w, struct slice name, struct slice value)
 {
     w->count++;
@@ -173,22 +187,19 @@ void frame_put(struct frame_writer *w, struct slice name, struct slice value)
         frame_json_put(w, name, value);
         return;
     }
-    uint8_t *p = buf_take(w->out, 2 + name.n + 4 + value.n);
-    put_be16(p, (uint16_t)name.n);
-    slice_move(p + 2, name);
-    put_be32(p + 2 + name.n, (uint32_t)value.n);
-    if (value.n) memcpy(p + 2 + name.n + 4, value.p, value.n);
+    uint8_t *p = begin_field(w, name, value.n);
+    end_field(w, p, slice_move(p, value));
 }
 
 void frame_put_i64(struct frame_writer *w, struct slice name, int64_t value)
 {
+    w->count++;
     if (w->head.form == FRAME_JSON) {
-        w->count++;
         frame_json_put_i64(w, name, value);
         return;
     }
-    uint8_t digits[I64_TEXT_MAX];
-    frame_put(w, name, slice_of(digits, (size_t)(put_i64_text(digits, value) - digits)));
+    uint8_t *p = begin_field(w, name, I64_TEXT_MAX);
+    end_field(w, p, put_i64_text(p, value));
 }
 
 void frame_end(struct frame_writer *w, size_t body_bytes)

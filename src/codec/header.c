@@ -137,7 +137,7 @@ static void write_field(const struct field_row *row, const char *at, bool wanted
     }
 }
 
-void header_write(const struct header_kind *kind, const void *header, struct frame_writer *w)
+HOT_PATH void header_write(const struct header_kind *kind, const void *header, struct frame_writer *w)
 {
     uint64_t present;
     memcpy(&present, header, sizeof present);
