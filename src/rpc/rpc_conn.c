@@ -2,20 +2,23 @@
 
 #include "base/log.h"
 #include "base/metrics.h"
+#include "base/prefetch.h"
 
 #include <assert.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
-enum { SLOTS_MAX = 65536, IDLE_SCAN_MS = 5000, REMARK_MAX_BYTES = 4096 };
+enum { SLOTS_MAX = 65536, SPARES_MAX = 512, IDLE_SCAN_MS = 5000, REMARK_MAX_BYTES = 4096 };
 
 /* A request of ours that waits for its reply. */
 struct rpc_pending {
+    struct list_node node;   /* in in_order or spares, or in neither: then it has a timer of its own */
     struct rpc_conn *conn;
-    struct timer timeout;
+    int64_t due_ms;
     int32_t opaque;
     rpc_done *done;
     void *ctx;
+    struct timer timeout;
 };
 
 struct rpc_options rpc_options_default(void)
@@ -49,20 +52,83 @@ void rpc_conn_unref(struct rpc_conn *c)
     assert(c->refs);
     if (--c->refs) return;
     assert(list_empty(&c->waiting));   /* R4 */
+    LIST_EACH(&c->spares, node) free(LIST_OWNER(node, struct rpc_pending, node));
     free(c->pending);
     free(c);
+}
+
+static struct rpc_pending *pending_new(struct rpc_conn *c)
+{
+    if (!c->spare_count) return must_alloc(sizeof(struct rpc_pending));
+    struct list_node *node = list_first(&c->spares);
+    list_remove(node);
+    c->spare_count--;
+    return LIST_OWNER(node, struct rpc_pending, node);
+}
+
+/* Replies come by the hundred, more than the allocator keeps at hand. */
+static void pending_free(struct rpc_pending *p)
+{
+    struct rpc_conn *c = p->conn;
+    if (c->spare_count == SPARES_MAX) {
+        free(p);
+        return;
+    }
+    list_add(&c->spares, &p->node);
+    c->spare_count++;
 }
 
 /* Takes the pending request out of its slot and tells its owner how it ended. */
 static void finish(struct rpc_pending *p, err_t e, const struct rpc_reply *reply)
 {
-    p->conn->pending[(uint32_t)p->opaque & (SLOTS_MAX - 1)] = NULL;
-    p->conn->in_flight--;
-    timer_stop(&p->conn->hub->loop->tasks, &p->timeout);
+    struct rpc_conn *c = p->conn;
+    c->pending[(uint32_t)p->opaque & (SLOTS_MAX - 1)] = NULL;
+    c->in_flight--;
+    if (!list_linked(&p->node)) timer_stop(&c->hub->loop->tasks, &p->timeout);
+    list_remove(&p->node);
+    if (list_empty(&c->in_order)) timer_stop(&c->hub->loop->tasks, &c->in_order_timer);
     rpc_done *done = p->done;
     void *ctx = p->ctx;
-    free(p);
+    pending_free(p);
     done(ctx, e, reply);
+}
+
+static void pending_timeout(void *pending) { finish(pending, err_new(ERR_TIMEOUT, NULL), NULL); }
+
+/* Requests that are made meanwhile wait for the next turn, as a timer of their own would. */
+static void time_out_in_order(void *conn)
+{
+    struct rpc_conn *c = rpc_conn_ref(conn);
+    struct tasks *tasks = &c->hub->loop->tasks;
+    for (uint32_t left = c->in_flight; !list_empty(&c->in_order); left--) {
+        struct rpc_pending *p = LIST_OWNER(list_first(&c->in_order), struct rpc_pending, node);
+        int64_t left_ms = p->due_ms - tasks_mono_ms(tasks);
+        if (left_ms > 0 || !left) {
+            timer_start(tasks, &c->in_order_timer, left_ms > 0 ? left_ms : 0);
+            break;
+        }
+        pending_timeout(p);
+    }
+    rpc_conn_unref(c);
+}
+
+/* Most requests of a connection have the same time limit, and need no place of their own in the loop's heap. */
+static void limit_time(struct rpc_pending *p, int64_t timeout_ms)
+{
+    struct rpc_conn *c = p->conn;
+    struct tasks *tasks = &c->hub->loop->tasks;
+    if (list_empty(&c->in_order)) {
+        c->in_order_ms = timeout_ms;
+        timer_start(tasks, &c->in_order_timer, timeout_ms);
+    }
+    if (timeout_ms == c->in_order_ms) {
+        p->due_ms = tasks_mono_ms(tasks) + timeout_ms;
+        list_add(&c->in_order, &p->node);
+        return;
+    }
+    list_node_init(&p->node);
+    timer_init(&p->timeout, pending_timeout, p);
+    timer_start(tasks, &p->timeout, timeout_ms);
 }
 
 /* With TLS the reason matters to the caller: it may be a certificate that was not accepted. */
@@ -165,6 +231,9 @@ struct rpc_conn *rpc_conn_new(struct rpc_hub *h, struct stream *s, const struct 
     c->id = atomic_fetch_add(&ids, 1) + 1;
     count(h, METRIC_CONNECTIONS, 1);
     list_init(&c->waiting);
+    list_init(&c->in_order);
+    list_init(&c->spares);
+    timer_init(&c->in_order_timer, time_out_in_order, c);
     list_add(&h->conns, &c->node);
     struct conn_limits limits = {h->options.max_reply_bytes, h->options.stalled_close_ms};
     c->conn = conn_new(&h->group, s, &conn_events, &limits, c);
@@ -327,12 +396,6 @@ void call_drop(struct call *call)
 
 /* --- requests going out --- */
 
-static void pending_timeout(void *ctx)
-{
-    struct rpc_pending *p = ctx;
-    finish(p, err_new(ERR_TIMEOUT, NULL), NULL);
-}
-
 /* A free slot's number; the table doubles when all are taken. */
 static bool find_slot(struct rpc_conn *c, uint32_t *out)
 {
@@ -359,13 +422,12 @@ static err_t add_pending(struct rpc_conn *c, const struct rpc_request *r, int32_
     if (!find_slot(c, &slot)) return err_new(ERR_BUSY, "%d requests wait for their replies", SLOTS_MAX);
     *opaque = (int32_t)((++c->sequence & 0x7FFF) << 16 | slot);
     if (is_oneway(r)) return NULL;
-    struct rpc_pending *p = must_zero(sizeof *p);
+    struct rpc_pending *p = pending_new(c);
     p->conn = c;
     p->opaque = *opaque;
     p->done = r->done;
     p->ctx = r->ctx;
-    timer_init(&p->timeout, pending_timeout, p);
-    timer_start(&c->hub->loop->tasks, &p->timeout, r->timeout_ms);
+    limit_time(p, r->timeout_ms);
     c->pending[slot] = p;
     c->in_flight++;
     return NULL;
@@ -396,6 +458,7 @@ void rpc_conn_request(struct rpc_conn *c, const struct rpc_request *r)
     if (c->hub->options.amend) c->hub->options.amend(c->hub->options.amend_ctx, r, &w);
     frame_end(&w, r->body.n);
     buf_put_slice(w.out, r->body);
+    prefetch_to_write(w.out->p + w.out->n, w.out->n - w.start);   /* for the next one of its kind */
     conn_sent(c->conn);
     if (r->paced) r->done(r->ctx, NULL, NULL);
 }

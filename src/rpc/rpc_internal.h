@@ -32,6 +32,11 @@ struct rpc_conn {
     int tag;
     uint64_t id;
     struct rpc_pending **pending;   /* by slot: the low 16 bits of the opaque */
+    struct list in_order;        /* pending requests that end in the order in which they were made, … */
+    int64_t in_order_ms;         /* … as they have this one time limit, … */
+    struct timer in_order_timer; /* … and share one timer, which is never later than the first of them */
+    struct list spares;          /* of struct rpc_pending */
+    uint32_t spare_count;
     uint32_t slots;
     uint32_t in_flight;
     uint32_t sequence;

@@ -205,6 +205,57 @@ TEST(rpc, a_request_ends_in_time_and_a_late_reply_harms_nobody)
     stop(s);
 }
 
+static struct rpc_peer *connected_peer(struct server *s)
+{
+    struct outcome first = {0};
+    struct rpc_peer *p = new_peer(s);
+    ask(p, ECHO, 3000, &first);
+    sim_run_for(s->sim, 100);
+    EXPECT_EQ(first.count, 1);
+    return p;
+}
+
+/* Those with the limit of the first one share a timer, which was set for one that is answered. */
+TEST(rpc, each_of_many_requests_ends_at_its_own_time)
+{
+    static const int64_t limits_ms[] = {1000, 1000, 300, 1000, 2000, 1000, 100};
+    enum { COUNT = sizeof limits_ms / sizeof *limits_ms, STEP_MS = 100 };
+    struct server *s = start(5);
+    struct outcome answered = {0}, outcomes[COUNT] = {{0}};
+    struct rpc_peer *p = connected_peer(s);
+    ask(p, ECHO, 1000, &answered);
+    for (int64_t step = 0; step < 30; step++) {
+        if (step < COUNT) ask(p, KEEP, limits_ms[step], &outcomes[step]);
+        sim_run_for(s->sim, STEP_MS / 2);
+        for (int64_t i = 0; i < COUNT; i++) EXPECT_EQ(outcomes[i].failed, (step - i) * STEP_MS >= limits_ms[i]);
+        sim_run_for(s->sim, STEP_MS / 2);
+    }
+    EXPECT_EQ(answered.count, 1);
+    EXPECT_EQ(answered.failed, 0);
+    rpc_peer_free(p);
+    stop(s);
+}
+
+static void free_peer(void *peer, err_t e, const struct rpc_reply *reply)
+{
+    (void)reply;
+    EXPECT_ERR(e, ERR_TIMEOUT);
+    rpc_peer_free(peer);
+}
+
+TEST(rpc, who_hears_of_a_time_that_is_over_may_free_the_peer)
+{
+    struct server *s = start(6);
+    struct outcome behind = {0};
+    struct rpc_peer *p = connected_peer(s);
+    rpc_peer_request(p, &(struct rpc_request){.code = KEEP, .timeout_ms = 500, .done = free_peer, .ctx = p});
+    ask(p, KEEP, 500, &behind);
+    sim_run_for(s->sim, 1000);
+    EXPECT_EQ(behind.count, 1);
+    EXPECT_EQ(behind.last, ERR_CLOSED);
+    stop(s);
+}
+
 /* --- the same without a network: another loop of the process --- */
 
 struct local_server {

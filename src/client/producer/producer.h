@@ -90,7 +90,8 @@ struct sending {
     int64_t deadline_ms;         /* mono_ms */
     int64_t begun_ms;            /* this try */
     int32_t tries;
-    char *broker;                /* of this try, and the last one before it; NULL: none yet */
+    const char *broker;          /* of this try, and the last one before it; NULL: none yet */
+    struct buf broker_text;      /* what `broker` points to */
     int32_t queue_id;
 
     struct hooked *hooked; /* NULL: the producer has no hooks */

@@ -1,5 +1,6 @@
 #include "client/producer/producer.h"
 
+#include "base/prefetch.h"
 #include "client/producer/request.h"
 #include "client/trace.h"
 #include "client/v2/v2.h"
@@ -20,7 +21,6 @@ static void clear(struct sending *s)
     sky_receipt_free(s->receipt);
     send_options_done(&s->how);
     free(s->id_places);
-    free(s->broker);
 }
 
 static void release(struct sending *s)
@@ -28,6 +28,7 @@ static void release(struct sending *s)
     buf_done(&s->body);
     buf_done(&s->properties);
     buf_done(&s->ids);
+    buf_done(&s->broker_text);
     free(s);
 }
 
@@ -36,7 +37,7 @@ void sending_free(struct sending *s)
     if (s) clear(s), release(s);
 }
 
-static size_t footprint(const struct sending *s) { return sizeof *s + s->body.cap + s->properties.cap + s->ids.cap; }
+static size_t footprint(const struct sending *s) { return sizeof *s + s->body.cap + s->properties.cap + s->ids.cap + s->broker_text.cap; }
 
 /* Memory that one thread allocates and another frees makes both wait for the allocator, so some of it goes round instead. */
 static void recycle(struct sending *s)
@@ -60,6 +61,7 @@ static struct sending *take_spare(struct sky_producer *p)
     if (s) {
         p->spare_bytes -= footprint(s);
         list_remove(&s->node);
+        prefetch_to_write(list_first(&p->spares), sizeof *s + CACHE_LINE_BYTES);
     }
     lock_give(&p->pending.lock);
     return s;
@@ -73,9 +75,10 @@ void sending_free_spares(struct sky_producer *p)
 struct sending *sending_alloc(struct sky_producer *p, const char *topic)
 {
     struct sending *s = take_spare(p);
+    if (s) prefetch_to_write(s->properties.p, s->properties.n), prefetch_to_write(s->body.p, s->body.n);
     if (s && strlen(s->topic_name) < strlen(topic)) release(s), s = NULL;
     if (!s) s = must_zero(sizeof *s + strlen(topic) + 1);
-    *s = (struct sending){.producer = p, .body = s->body, .properties = s->properties, .ids = s->ids};
+    *s = (struct sending){.producer = p, .body = s->body, .properties = s->properties, .ids = s->ids, .broker_text = s->broker_text};
     s->body.n = s->properties.n = s->ids.n = 0;
     s->topic_name = strcpy((char *)(s + 1), topic);
     return s;
@@ -208,9 +211,9 @@ static struct sky_error *choose(struct sending *s)
         if (at >= t->count) return error_new(SKY_INVALID, 0, "the selector chose queue %zu of %zu", at, t->count);
         q = &t->queues[at];
     } else q = s->how.order_key ? by_hash(s) : next_in_turn(s);
-    char *broker = must_strdup(q->broker);
-    free(s->broker);
-    s->broker = broker;
+    buf_clear(&s->broker_text);
+    buf_put(&s->broker_text, q->broker, strlen(q->broker) + 1);
+    s->broker = (const char *)s->broker_text.p;
     s->queue_id = q->id;
     return NULL;
 }
@@ -427,6 +430,9 @@ static void on_timeout(void *ctx)
 void sending_begin(struct mail *mail)
 {
     struct sending *s = LIST_OWNER(mail, struct sending, mail);
+    prefetch_to_write(s, sizeof *s + CACHE_LINE_BYTES);
+    prefetch_to_write(s->properties.p, s->properties.n);
+    prefetch_to_read(s->body.p, s->body.n);
     s->producer->under_way++;
     s->deadline_ms = now_ms(s) + s->timeout_ms - s->waited_ms;
     put_ids(s);
