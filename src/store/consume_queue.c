@@ -12,6 +12,7 @@ enum {
     OPEN_MAX = 512,               /* below the usual limit of 1024 descriptors, with room for connections */
     PENDING_BYTES_KEPT = 64 << 10,
     HELD_BYTES = 16 << 10,
+    PAGE_BYTES = 4096,
     BLOCK_BYTES = 64 << 10,       /* see begin_block() */
     FEW = 100,
     AHEAD_BYTES = 4096,           /* read when more than one entry is asked for */
@@ -75,6 +76,7 @@ static void close_file(struct consume_queue *q)
     file_close(q->file);
     q->file = NULL;
     buf_done(&q->seen);
+    buf_done(&q->last_page);
     list_remove(&q->in_open);
     q->files->open_count--;
 }
@@ -229,6 +231,35 @@ static void begin_block(struct consume_queue *q, int64_t at, size_t bytes)
     err_drop(file_write_at(q->file, block, zeros, (size_t)min_of(BLOCK_BYTES, file_bytes(q) - block)), "the entries may find room all the same");
 }
 
+static bool knows_last_page(const struct consume_queue *q, int64_t at) { return q->last_page.n == (size_t)(at % PAGE_BYTES); }
+
+/* Before the kernel lets a part of a page be written that has left its cache, it reads the page, and the loop waits for the disk. So a few
+ * entries are written with those before them and the zeros behind them. */
+static err_t write_whole_pages(struct consume_queue *q, int64_t at, struct slice entries)
+{
+    uint8_t pages[2 * PAGE_BYTES];
+    if (entries.n > PAGE_BYTES || !knows_last_page(q, at)) return file_write_at(q->file, at, entries.p, entries.n);
+    int64_t from = at - at % PAGE_BYTES, end = at + (int64_t)entries.n;
+    int64_t to = min_of((end + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES, file_bytes(q));
+    memset(slice_move(slice_move(pages, buf_slice(&q->last_page)), entries), 0, (size_t)(to - end));
+    return file_write_at(q->file, from, pages, (size_t)(to - from));
+}
+
+/* Only once the store is open: a start still looks at what lies behind the end. */
+static err_t write_on(struct consume_queue *q, int64_t at, struct slice entries)
+{
+    err_t e = write_whole_pages(q, at, entries);
+    if (e) return e;
+    size_t in_last = ((size_t)at + entries.n) % PAGE_BYTES;
+    if (in_last <= entries.n) {
+        buf_clear(&q->last_page);
+        buf_put(&q->last_page, entries.p + entries.n - in_last, in_last);
+    } else if (knows_last_page(q, at)) {
+        buf_put_slice(&q->last_page, entries);
+    }
+    return NULL;
+}
+
 /* Writes entries that lie in one file. */
 static err_t write_in_file(struct consume_queue *q, int64_t entry, const uint8_t *p, size_t bytes)
 {
@@ -236,7 +267,7 @@ static err_t write_in_file(struct consume_queue *q, int64_t entry, const uint8_t
     if (e) return e;
     int64_t at = (entry - q->file_first) * entry_bytes(q);
     begin_block(q, at, bytes);
-    e = file_write_at(q->file, at, p, bytes);
+    e = q->files->cold ? write_on(q, at, slice_of(p, bytes)) : file_write_at(q->file, at, p, bytes);
     if (!e) mark_dirty(q, entry);
     return e;
 }
@@ -314,6 +345,7 @@ err_t consume_queue_overwrite(struct consume_queue *q, int64_t entry, const stru
 {
     err_t e = NULL;
     buf_clear(&q->seen);
+    buf_clear(&q->last_page);
     q->min_log_first = -1;
     for (int64_t at = entry, end = entry + (int64_t)n, next; at < end && !e; at = next) {
         next = min_of(end, file_first(q, at) + consume_queue_file_entries(q));

@@ -69,6 +69,7 @@ struct consume_queue {
     struct buf pending;
     int64_t held;               /* so many of the pending entries lie below `end` */
     int64_t busy_until_ms;      /* mono_ms; it was written a moment ago, and until then may hold entries */
+    struct buf last_page;       /* what the open file has in the page that is written next; empty when that is not known */
     struct buf seen;            /* entries of the open file as they were last read, for who reads on … */
     int64_t seen_first;         /* … from this one on */
     enum queue_kind kind;

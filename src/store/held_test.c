@@ -78,6 +78,32 @@ TEST(held, a_quiet_queue_holds_nothing)
     store_fixture_free(f);
 }
 
+TEST(held, a_queue_whose_pages_have_left_memory_is_written_without_a_read)
+{
+    enum { ENTRIES = 500 };   /* of a file: two pages and a half */
+    char folder[1024];
+    struct store_fixture *f = store_fixture_new(1);
+    f->options.queue_file_entries = ENTRIES;
+    snprintf(folder, sizeof folder, "%s/consumequeue", f->options.root);
+    store_fixture_open(f);
+    for (int i = 0; i < ENTRIES + TURNS; i++) {
+        send_in_a_turn(f, i);
+        fake_tasks_advance(&f->tasks, f->options.queue_flush_interval_ms);
+        fake_tasks_settle(&f->tasks);
+        sim_fs_evict(f->disk, folder);
+    }
+    EXPECT_EQ(sim_fs_reads_for_writes(f->disk), 0);
+    store_fixture_close(f);
+    sim_fs_warm(f->disk);
+    EXPECT_EQ(in_file(f), ENTRIES);
+    store_fixture_open(f);
+    sim_fs_evict(f->disk, folder);
+    send_in_a_turn(f, ENTRIES + TURNS);   /* nobody knows now how its page begins */
+    EXPECT_EQ(sim_fs_reads_for_writes(f->disk), 1);
+    expect_messages(f, ENTRIES + TURNS + 1);
+    store_fixture_free(f);
+}
+
 TEST(held, no_more_than_a_few_pages)
 {
     enum { MANY = 1000 };
