@@ -56,6 +56,7 @@ room(store
     lmq_test.c
     log_folders_test.c
     mend_test.c
+    past_share_test.c
     queue_ends_test.c
     recovery_test.c
     retention_test.c

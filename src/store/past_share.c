@@ -2,9 +2,10 @@
 
 enum {
     IDLE_PERCENT = 10,              /* who has so much time to spare is not busy */
-    PAST_OF_NEW = 16,               /* of as many bytes that come one of the past may go */
-    AT_LEAST_PER_MS = 16 << 10,     /* so that it gets on whatever comes */
+    PAST_OF_NEW = 32,               /* of as many bytes that come one of the past may go */
+    AT_LEAST_PER_MS = 12 << 10,     /* so that it gets on whatever comes */
     ALONE = 16,                     /* a loop that fetches so many times what comes is busy with the past itself: that may go on */
+    DEBT_MAX = 16 << 20,            /* about a second of the least share */
 };
 
 void past_share_spend(struct past_share *p, int64_t bytes)
@@ -17,11 +18,11 @@ void past_share_turn(struct past_share *p, int64_t mono_ms, int64_t idle_us, int
 {
     int64_t ms = mono_ms - p->since_ms, idle = idle_us - p->idle_us, came = written - p->written;
     if (ms < PAST_WINDOW_MS) return;
-    bool limited = idle * 100 < ms * 1000 * IDLE_PERCENT && came * ALONE >= p->fetched;
+    bool alone = came * ALONE < p->fetched;
     int64_t more = came / PAST_OF_NEW + ms * AT_LEAST_PER_MS;
-    if (!limited || !p->limited) p->credit = 0;
-    p->credit = p->credit < 0 ? p->credit + more : more;   /* what was not used does not heap up */
-    p->limited = limited;
+    int64_t debt = alone || p->credit > 0 ? 0 : -p->credit;   /* also of a window with time to spare: a busy loop has some each second */
+    p->credit = more - (debt < DEBT_MAX ? debt : DEBT_MAX);   /* what was not used does not heap up */
+    p->limited = !alone && idle * 100 < ms * 1000 * IDLE_PERCENT;
     p->fetched = 0;
     p->since_ms = mono_ms;
     p->idle_us = idle_us;

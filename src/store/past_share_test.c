@@ -1,0 +1,32 @@
+/* past_share_test.c - what a reader of the past gets of a loop in ten seconds. */
+#include "store/past_share.h"
+
+#include "kit/test.h"
+
+enum { MB = 1 << 20, SECONDS = 10, WINDOWS = SECONDS * 1000 / PAST_WINDOW_MS, FETCH_BYTES = 4 * MB };
+
+/* He fetches once in each window that allows it; every nth window is an idle one (0: none). Returns MB a second. */
+static int64_t share_beside(int64_t written_mb_per_s, int nth_idle)
+{
+    struct past_share p = {0};
+    int64_t idle_us = 0, fetched = 0;
+    for (int64_t i = 1; i <= WINDOWS; i++) {
+        if (past_share_allows(&p)) past_share_spend(&p, FETCH_BYTES), fetched += FETCH_BYTES;
+        if (nth_idle && i % nth_idle == 0) idle_us += PAST_WINDOW_MS * 1000 / 2;
+        past_share_turn(&p, i * PAST_WINDOW_MS, idle_us, i * PAST_WINDOW_MS * written_mb_per_s * MB / 1000);
+    }
+    return fetched / MB / SECONDS;
+}
+
+TEST(past_share, a_loop_that_has_time_or_takes_nothing_new_holds_nobody_up)
+{
+    EXPECT_EQ(share_beside(256, 1), 200);
+    EXPECT_EQ(share_beside(0, 0), 200);
+}
+
+TEST(past_share, a_busy_loop_gives_a_small_share_and_idle_moments_do_not_add_to_it)
+{
+    int64_t busy = share_beside(256, 0);
+    EXPECT(busy >= 12 && busy <= 21);
+    EXPECT(share_beside(256, 16) <= busy + 1);
+}
