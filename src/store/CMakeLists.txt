@@ -51,7 +51,6 @@ room(store
     fault_test.c
     find_test.c
     golden_test.c
-    held_test.c
     index_test.c
     lmq_test.c
     log_folders_test.c

@@ -144,7 +144,6 @@ static void begin_round(void *store)
     c->log_end = s->visible;
     c->log_file_bytes = s->options.log_file_bytes;
     choose_log_files(s);
-    dispatch_write_held(s);   /* the worker reads the files */
     retention_prepare(&c->retention, &s->queues);
     c->running = true;
     tasks_work(s->tasks, &c->work);

@@ -11,8 +11,6 @@
 enum {
     OPEN_MAX = 512,               /* below the usual limit of 1024 descriptors, with room for connections */
     PENDING_BYTES_KEPT = 64 << 10,
-    HELD_BYTES = 16 << 10,
-    PAGE_BYTES = 4096,
     BLOCK_BYTES = 64 << 10,       /* see begin_block() */
     FEW = 100,
     AHEAD_BYTES = 4096,           /* read when more than one entry is asked for */
@@ -35,7 +33,6 @@ void queue_files_init(struct queue_files *f, struct fs *fs, const char *root, co
     f->ext_folder = must_strdup(path);
     list_init(&f->open);
     list_init(&f->dirty);
-    list_init(&f->holding);
 }
 
 void queue_files_done(struct queue_files *f)
@@ -51,7 +48,6 @@ void queue_files_borrow(const struct queue_files *f, struct queue_files *out)
     memcpy(out->file_entries, f->file_entries, sizeof out->file_entries);
     list_init(&out->open);
     list_init(&out->dirty);
-    list_init(&out->holding);
 }
 
 struct consume_queue *consume_queue_new(struct queue_files *files, struct queue_topic *topic, int32_t queue_id)
@@ -65,7 +61,6 @@ struct consume_queue *consume_queue_new(struct queue_files *files, struct queue_
     q->min_log_first = -1;
     list_node_init(&q->in_open);
     list_node_init(&q->in_dirty);
-    list_node_init(&q->in_holding);
     list_add(&topic->queues, &q->in_topic);
     return q;
 }
@@ -76,7 +71,6 @@ static void close_file(struct consume_queue *q)
     file_close(q->file);
     q->file = NULL;
     buf_done(&q->seen);
-    buf_done(&q->last_page);
     list_remove(&q->in_open);
     q->files->open_count--;
 }
@@ -86,7 +80,6 @@ void consume_queue_free(struct consume_queue *q)
     close_file(q);
     buf_done(&q->pending);
     list_remove(&q->in_dirty);
-    list_remove(&q->in_holding);
     list_remove(&q->in_topic);
     free(q);
 }
@@ -131,9 +124,6 @@ static int64_t entry_bytes(const struct consume_queue *q) { return queue_kind_en
 static int64_t file_first(const struct consume_queue *q, int64_t entry) { return entry - entry % consume_queue_file_entries(q); }
 static int64_t file_bytes(const struct consume_queue *q) { return consume_queue_file_entries(q) * entry_bytes(q); }
 static int64_t first_entry(const struct consume_queue *q) { return q->first > 0 ? q->first : 0; }
-
-static int64_t first_pending(const struct consume_queue *q) { return q->end - q->held; }
-static int64_t pending_entries(const struct consume_queue *q) { return (int64_t)q->pending.n / entry_bytes(q); }
 
 /* The entry whose bytes these are. */
 static struct queue_entry get_entry(const struct consume_queue *q, const uint8_t *p, int64_t entry)
@@ -231,35 +221,6 @@ static void begin_block(struct consume_queue *q, int64_t at, size_t bytes)
     err_drop(file_write_at(q->file, block, zeros, (size_t)min_of(BLOCK_BYTES, file_bytes(q) - block)), "the entries may find room all the same");
 }
 
-static bool knows_last_page(const struct consume_queue *q, int64_t at) { return q->last_page.n == (size_t)(at % PAGE_BYTES); }
-
-/* Before the kernel lets a part of a page be written that has left its cache, it reads the page, and the loop waits for the disk. So a few
- * entries are written with those before them and the zeros behind them. */
-static err_t write_whole_pages(struct consume_queue *q, int64_t at, struct slice entries)
-{
-    uint8_t pages[2 * PAGE_BYTES];
-    if (entries.n > PAGE_BYTES || !knows_last_page(q, at)) return file_write_at(q->file, at, entries.p, entries.n);
-    int64_t from = at - at % PAGE_BYTES, end = at + (int64_t)entries.n;
-    int64_t to = min_of((end + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES, file_bytes(q));
-    memset(slice_move(slice_move(pages, buf_slice(&q->last_page)), entries), 0, (size_t)(to - end));
-    return file_write_at(q->file, from, pages, (size_t)(to - from));
-}
-
-/* Only once the store is open: a start still looks at what lies behind the end. */
-static err_t write_on(struct consume_queue *q, int64_t at, struct slice entries)
-{
-    err_t e = write_whole_pages(q, at, entries);
-    if (e) return e;
-    size_t in_last = ((size_t)at + entries.n) % PAGE_BYTES;
-    if (in_last <= entries.n) {
-        buf_clear(&q->last_page);
-        buf_put(&q->last_page, entries.p + entries.n - in_last, in_last);
-    } else if (knows_last_page(q, at)) {
-        buf_put_slice(&q->last_page, entries);
-    }
-    return NULL;
-}
-
 /* Writes entries that lie in one file. */
 static err_t write_in_file(struct consume_queue *q, int64_t entry, const uint8_t *p, size_t bytes)
 {
@@ -267,57 +228,35 @@ static err_t write_in_file(struct consume_queue *q, int64_t entry, const uint8_t
     if (e) return e;
     int64_t at = (entry - q->file_first) * entry_bytes(q);
     begin_block(q, at, bytes);
-    e = q->files->cold ? write_on(q, at, slice_of(p, bytes)) : file_write_at(q->file, at, p, bytes);
+    e = file_write_at(q->file, at, p, bytes);
     if (!e) mark_dirty(q, entry);
     return e;
 }
 
-/* The first n of the pending entries become readable. */
-static void advance_end(struct consume_queue *q, int64_t n)
+/* Entries that end here are written. */
+static void advance_max(struct consume_queue *q, const uint8_t *end)
 {
-    if (n <= q->held) return;
-    q->end += n - q->held;
-    q->held = n;
     if (q->kind != QUEUE_OF_BATCHES) return;
     if (q->max == 0) q->min_log_first = -1;   /* its first message need not have the offset 0 */
-    q->max = queue_entry_end(batch_entry_get(q->pending.p + (n - 1) * BATCH_ENTRY_BYTES));
+    q->max = queue_entry_end(batch_entry_get(end - BATCH_ENTRY_BYTES));
 }
 
 err_t consume_queue_write(struct consume_queue *q)
 {
-    int64_t first = first_pending(q), end = first + pending_entries(q), at = first;
+    size_t done = 0;
     err_t e = NULL;
-    while (at < end && !e) {
-        int64_t n = min_of(end, file_first(q, at) + consume_queue_file_entries(q)) - at;
-        e = write_in_file(q, at, q->pending.p + (at - first) * entry_bytes(q), (size_t)(n * entry_bytes(q)));
-        if (!e) at += n;
+    while (done < q->pending.n && !e) {
+        size_t left = (size_t)((file_first(q, q->end) + consume_queue_file_entries(q) - q->end) * entry_bytes(q));
+        size_t n = q->pending.n - done < left ? q->pending.n - done : left;
+        e = write_in_file(q, q->end, q->pending.p + done, n);
+        if (e) break;
+        done += n;
+        q->end += (int64_t)n / entry_bytes(q);
+        advance_max(q, q->pending.p + done);
     }
-    advance_end(q, at - first);
-    q->held = q->end - at;
-    if (!q->held) list_remove(&q->in_holding);
-    size_t done = (size_t)((at - first) * entry_bytes(q));
     q->pending.n -= done;
     if (q->pending.n && done) memmove(q->pending.p, q->pending.p + done, q->pending.n);
     if (q->pending.cap > PENDING_BYTES_KEPT && !q->pending.n) buf_done(&q->pending);
-    return e;
-}
-
-/* Only entries of a file that is there: what is known of a queue's files stays true. */
-static bool may_hold(const struct consume_queue *q, int64_t mono_ms)
-{
-    if (mono_ms >= q->busy_until_ms || q->pending.n >= HELD_BYTES) return false;
-    return file_first(q, first_pending(q) + pending_entries(q) - 1) < first_pending(q);
-}
-
-err_t consume_queue_show(struct consume_queue *q, int64_t mono_ms)
-{
-    if (may_hold(q, mono_ms)) {
-        advance_end(q, pending_entries(q));
-        if (!list_linked(&q->in_holding)) list_add(&q->files->holding, &q->in_holding);
-        return NULL;
-    }
-    err_t e = consume_queue_write(q);
-    q->busy_until_ms = e ? 0 : mono_ms + QUEUE_HOLD_MS;
     return e;
 }
 
@@ -345,7 +284,6 @@ err_t consume_queue_overwrite(struct consume_queue *q, int64_t entry, const stru
 {
     err_t e = NULL;
     buf_clear(&q->seen);
-    buf_clear(&q->last_page);
     q->min_log_first = -1;
     for (int64_t at = entry, end = entry + (int64_t)n, next; at < end && !e; at = next) {
         next = min_of(end, file_first(q, at) + consume_queue_file_entries(q));
@@ -395,31 +333,15 @@ static int64_t seen_from(const struct consume_queue *q, int64_t from)
     return from < q->seen_first ? 0 : q->seen_first + (int64_t)q->seen.n / entry_bytes(q) - from;
 }
 
-/* Of `count` entries, which one file has. */
-static int64_t read_written(struct consume_queue *q, int64_t from, int64_t count, struct queue_entry *out)
-{
-    int64_t left = min_of(file_first(q, from) + consume_queue_file_entries(q), first_pending(q)) - from;
-    int64_t ahead = min_of(AHEAD_BYTES / entry_bytes(q), left);
-    if (seen_from(q, from) < count) see(q, from, count > 1 && count < ahead ? ahead : count);
-    count = min_of(count, seen_from(q, from));
-    for (int64_t i = 0; i < count; i++) out[i] = get_entry(q, q->seen.p + (from + i - q->seen_first) * entry_bytes(q), from + i);
-    return count;
-}
-
-static struct queue_entry get_pending(const struct consume_queue *q, int64_t entry)
-{
-    return get_entry(q, q->pending.p + (entry - first_pending(q)) * entry_bytes(q), entry);
-}
-
 size_t consume_queue_read(struct consume_queue *q, int64_t from, size_t n, struct queue_entry *out)
 {
     enum { AT_ONCE = 128 };
     if (from < 0 || from >= q->end || !n) return 0;
     int64_t left = min_of(file_first(q, from) + consume_queue_file_entries(q), q->end) - from;
-    int64_t count = min_of(n < AT_ONCE ? (int64_t)n : AT_ONCE, left), written = min_of(count, first_pending(q) - from);
-    int64_t got = written > 0 ? read_written(q, from, written, out) : 0;
-    if (got < written) return (size_t)got;
-    for (; got < count; got++) out[got] = get_pending(q, from + got);
+    int64_t count = min_of(n < AT_ONCE ? (int64_t)n : AT_ONCE, left), ahead = min_of(AHEAD_BYTES / entry_bytes(q), left);
+    if (seen_from(q, from) < count) see(q, from, count > 1 && count < ahead ? ahead : count);
+    count = min_of(count, seen_from(q, from));
+    for (int64_t i = 0; i < count; i++) out[i] = get_entry(q, q->seen.p + (from + i - q->seen_first) * entry_bytes(q), from + i);
     return (size_t)count;
 }
 
@@ -445,20 +367,21 @@ bool consume_queue_probe(struct consume_queue *q, int64_t at, struct queue_entry
 bool consume_queue_any(struct consume_queue *q, int64_t entry, struct queue_entry *out)
 {
     if (entry < q->end) return consume_queue_get(q, entry, out);
-    if (entry >= first_pending(q) + pending_entries(q)) return false;
-    *out = get_pending(q, entry);
+    int64_t at = (entry - q->end) * entry_bytes(q);
+    if (at >= (int64_t)q->pending.n) return false;
+    *out = get_entry(q, q->pending.p + at, entry);
     return true;
 }
 
 bool consume_queue_last(struct consume_queue *q, struct queue_entry *out)
 {
-    int64_t end = first_pending(q) + pending_entries(q);
+    int64_t end = q->end + (int64_t)q->pending.n / entry_bytes(q);
     return end > 0 && consume_queue_any(q, end - 1, out);
 }
 
 int64_t consume_queue_pending_end(const struct consume_queue *q)
 {
-    if (q->kind != QUEUE_OF_BATCHES) return first_pending(q) + pending_entries(q);
+    if (q->kind != QUEUE_OF_BATCHES) return q->end + (int64_t)q->pending.n / entry_bytes(q);
     return q->pending.n ? queue_entry_end(batch_entry_get(q->pending.p + q->pending.n - BATCH_ENTRY_BYTES)) : q->max;
 }
 
@@ -474,7 +397,6 @@ static void find_max(struct consume_queue *q)
 
 void consume_queue_cut(struct consume_queue *q, int64_t end)
 {
-    assert(!q->held);
     q->end = end;
     q->min_log_first = -1;
     buf_clear(&q->pending);

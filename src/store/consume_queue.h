@@ -1,9 +1,8 @@
 /* consume_queue.h - where the messages of one queue lie in the commit log.
  * Shape    entries (codec/queue_entry.h) in files of `file_entries` of them, zeros behind the last one. An entry stands for one message,
  *          and its number is the message's queue offset; or, in a queue of batches, for a record of one or more, and says which they are
- *          |<- in the files ->|<- pending: to be written ->|
- *          |<-      readable  |<- held ->|
- *          first                        end
+ *          |<- on disk, readable ->|<- pending: to be written ->|
+ *          first                  end
  * Facts    docs/protocol/store.md 3
  * Units    first, end, min and what is called an entry count entries; queue_offset, next and max count messages. Where an entry is a
  *          message the two are the same
@@ -20,8 +19,6 @@
 #include "os/file.h"
 #include "store/cold.h"
 
-enum { QUEUE_HOLD_MS = 10 };
-
 struct consume_queue;
 
 /* What all queues of a store share. */
@@ -37,7 +34,6 @@ struct queue_files {
     size_t open_count;
     int64_t counted;            /* the sum of `counted` of all queues (S19) */
     struct list dirty;          /* queues with entries that were not synced */
-    struct list holding;        /* queues with entries that are held */
 };
 
 struct queue_topic {
@@ -52,11 +48,10 @@ struct consume_queue {
     struct list_node in_topic;
     struct list_node in_open;
     struct list_node in_dirty;
-    struct list_node in_holding;
     struct file *file;          /* the open one, or NULL */
     int64_t file_first;         /* its first entry */
     int64_t first;              /* entry where the first file begins; -1: there is no file */
-    int64_t end;                /* S2: entries below it are visible */
+    int64_t end;                /* S2: entries below it are written and visible */
     int64_t max;                /* of a queue of batches: queue_offset behind the last message of the entries below `end` */
     int64_t next;               /* queue_offset of the next message */
     int64_t min;                /* first entry whose record is still in the log … */
@@ -67,9 +62,6 @@ struct consume_queue {
     int64_t counted;            /* consume_queue_max() as it was last counted */
     int64_t dirty_from;         /* first entry that was not synced */
     struct buf pending;
-    int64_t held;               /* so many of the pending entries lie below `end` */
-    int64_t busy_until_ms;      /* mono_ms; it was written a moment ago, and until then may hold entries */
-    struct buf last_page;       /* what the open file has in the page that is written next; empty when that is not known */
     struct buf seen;            /* entries of the open file as they were last read, for who reads on … */
     int64_t seen_first;         /* … from this one on */
     enum queue_kind kind;
@@ -81,7 +73,7 @@ struct consume_queue {
     bool deleted;
 };
 
-/* What a worker is told of a queue (entries that are held are a gap to him) … */
+/* What a worker is told of a queue … */
 struct queue_snapshot {
     int64_t first, end;
     enum queue_kind kind;
@@ -126,7 +118,7 @@ bool consume_queue_is_spoiled(struct consume_queue *q, int64_t from, int64_t log
 /* Makes everything behind `end` read as zeros, and removes the files there. */
 err_t consume_queue_trim(struct consume_queue *q) MUST_CHECK;
 
-/* At a start: forgets the entries from there on, and what is pending. What is on disk stays until it is overwritten or trimmed. */
+/* Forgets the entries from there on, and what is pending. What is on disk stays until it is overwritten or trimmed. */
 void consume_queue_cut(struct consume_queue *q, int64_t end);
 
 /* Appends the bytes that an entry has in this queue. */
@@ -145,9 +137,6 @@ bool consume_queue_last(struct consume_queue *q, struct queue_entry *out);
 int64_t consume_queue_pending_end(const struct consume_queue *q);
 /* Writes what is pending: one write, or one for each file it reaches into. What fails stays pending. */
 err_t consume_queue_write(struct consume_queue *q) MUST_CHECK;
-/* Makes what is pending readable. A queue that was written within QUEUE_HOLD_MS holds a few entries instead of writing them; the caller has
- * those of `holding` written in time. Why: docs/decisions/0015-busy-queues-gather-their-entries.md */
-err_t consume_queue_show(struct consume_queue *q, int64_t mono_ms) MUST_CHECK;
 /* Makes the files that are missing for the entries [from, to). */
 err_t consume_queue_make_files(struct consume_queue *q, int64_t from, int64_t to) MUST_CHECK;
 /* Replaces n entries below `end`, from `entry` on. Those whose files were too old meanwhile are left out, here and above. */

@@ -10,30 +10,19 @@ enum { ROUNDS_MAX = 16 };   /* answers may lead to appends, these to answers …
 
 /* --- queue entries --- */
 
-/* Entries of q from `first` on have become readable; its messages ended at `max` before. */
-static void note_arrival(struct store *s, struct consume_queue *q, int64_t first, int64_t max)
+static void note_arrival(struct store *s, struct consume_queue *q, int64_t first)
 {
-    struct arrival a = {q, max, consume_queue_max(q)};
-    s->unsynced_entry_bytes += (q->end - first) * queue_kind_entry_bytes(q->kind);
-    if (a.end > max) buf_put(&s->arrivals, &a, sizeof a);
+    struct arrival a = {q, first, consume_queue_max(q)};
+    if (a.end > first) buf_put(&s->arrivals, &a, sizeof a);
 }
 
-/* The records are safe in the log; their entries follow as soon as there is room. Takes e. */
-static void get_stuck(struct store *s, err_t e)
+static err_t write_queue(struct store *s, struct consume_queue *q)
 {
-    s->stuck = true;
-    store_stop_writing(s, STORE_FULL, err_in(e, "write queue entries"));
-}
-
-void dispatch_write_held(void *store)
-{
-    struct store *s = store;
-    struct list *holding = &s->queues.files.holding;
-    timer_stop(s->tasks, &s->held_timer);
-    while (!s->stuck && !list_empty(holding)) {
-        err_t e = consume_queue_write(LIST_OWNER(list_first(holding), struct consume_queue, in_holding));
-        if (e) get_stuck(s, e);
-    }
+    int64_t first = consume_queue_max(q);
+    s->unsynced_entry_bytes += (int64_t)q->pending.n;
+    err_t e = consume_queue_write(q);
+    note_arrival(s, q, first);
+    return e;
 }
 
 static void put_entry(struct consume_queue *q, const struct waiting_record *r)
@@ -59,20 +48,18 @@ HOT_PATH static void collect_entries(struct store *s, int64_t upto)
     }
 }
 
-static void show_entries(struct store *s)
+static void write_entries(struct store *s)
 {
-    int64_t now_ms = tasks_mono_ms(s->tasks);
     for (size_t at = 0; at < s->touched.n; at += sizeof(struct consume_queue *)) {
         struct consume_queue *q;
         memcpy(&q, s->touched.p + at, sizeof q);
         q->touched = false;
-        int64_t first = q->end, max = consume_queue_max(q);
-        err_t e = consume_queue_show(q, now_ms);
-        note_arrival(s, q, first, max);
-        if (e) get_stuck(s, e);
+        err_t e = write_queue(s, q);
+        if (!e) continue;
+        s->stuck = true;   /* the records are safe in the log; their entries follow as soon as there is room */
+        store_stop_writing(s, STORE_FULL, err_in(e, "write queue entries"));
     }
     buf_clear(&s->touched);
-    if (!list_empty(&s->queues.files.holding) && !s->held_timer.armed && !s->closed) timer_start(s->tasks, &s->held_timer, QUEUE_HOLD_MS);
 }
 
 static void tell_arrivals(struct store *s)
@@ -117,7 +104,7 @@ void dispatch_upto(struct store *s, int64_t upto, int64_t upto_ms)
     if (upto <= s->visible) return;
     assert(!s->options.sync_flush || upto <= s->synced);   /* S1 */
     collect_entries(s, upto);
-    show_entries(s);
+    write_entries(s);
     s->visible = upto;
     s->visible_ms = upto_ms;
     if (s->index) index_advance(s->index, upto);
@@ -127,14 +114,7 @@ void dispatch_upto(struct store *s, int64_t upto, int64_t upto_ms)
     if (fifo_empty(&s->records)) queues_bury(&s->queues);
 }
 
-static err_t unstick_queue(void *store, struct consume_queue *q)
-{
-    if (!q->pending.n) return NULL;
-    int64_t first = q->end, max = consume_queue_max(q);
-    err_t e = consume_queue_write(q);
-    note_arrival(store, q, first, max);
-    return e;
-}
+static err_t unstick_queue(void *ctx, struct consume_queue *q) { return q->pending.n ? write_queue(ctx, q) : NULL; }
 
 err_t dispatch_unstick(struct store *s)
 {

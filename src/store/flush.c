@@ -301,7 +301,6 @@ static void queue_sync_begin(struct store *s, struct queue_sync *q)
 {
     bool names[QUEUE_KINDS];
     struct queue_files *files = &s->queues.files;
-    assert(list_empty(&files->holding));   /* S10 */
     q->folder = files->folder[QUEUE_OF_SINGLES];
     memcpy(names, files->names_gone, sizeof names);
     memset(files->names_gone, 0, sizeof files->names_gone);
@@ -363,7 +362,6 @@ static bool checkpoint_is_behind(const struct store *s)
 static void queue_timer_fired(void *store)
 {
     struct store *s = store;
-    dispatch_write_held(s);
     if (s->queue_sync.running || !checkpoint_is_behind(s)) return;
     if (!s->queues_in_doubt && !is_due(s, s->options.queue_least, s->unsynced_entry_bytes, &s->queue_flush_ms)) {
         flush_arm(s);
@@ -453,7 +451,6 @@ err_t flush_all(struct store *s)
     if (!e) e = flush_log_now(s);
     if (e) return e;
     dispatch_upto(s, s->synced, s->last_ms);
-    dispatch_write_held(s);
     e = dispatch_unstick(s);
     if (e) return e;
     if (s->index) index_catch_up(s->index);   /* before the checkpoint, which tells how far it is synced */

@@ -140,7 +140,6 @@ static void meet(struct store *s, struct consume_queue *q, int64_t entry)
     cold_meet_gap(&s->cold);
     if (m->running || m->pause.armed) return;
     int64_t log_first = commit_log_first(&s->log), deleted = deleted_topics_end(&s->deleted_topics, q->topic->name);
-    dispatch_write_held(s);   /* the worker reads the files */
     m->queue = q;
     m->gap = (struct gap){
         .queue = consume_queue_snapshot(q), .files = q->files, .folders = &s->log_folders, .delay_levels = s->options.delay_levels,

@@ -184,7 +184,6 @@ void queues_delete(struct queues *qs, struct slice topic)
         map_remove(&qs->by_key, queue_key(t->name, q->queue_id, key));
         consume_queue_rest(q);
         list_remove(&q->in_dirty);
-        list_remove(&q->in_holding);
         q->deleted = true;
         consume_queue_count(q);
         list_remove(&q->in_topic);

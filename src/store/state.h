@@ -173,7 +173,6 @@ struct store {
     struct turn_hook turn_end;
     struct timer log_timer;      /* ASYNC_FLUSH: the next sync */
     struct timer queue_timer;    /* the next sync of queues */
-    struct timer held_timer;     /* entries that queues hold are written */
     struct timer answer_timer;   /* looks for answers that are overdue */
     struct timer retry_timer;    /* STORE_FULL: tries to write again */
     struct timer again_timer;    /* a turn was too long, the rest comes in the next */
@@ -210,8 +209,6 @@ void dispatch_upto(struct store *s, int64_t upto, int64_t upto_ms);
 /* Answers whoever waits with a copy of e. Takes e. */
 void dispatch_fail_waiting(struct store *s, err_t e);
 void dispatch_answer_overdue(void *store);
-/* The entries that queues hold go into their files, or the store is stuck. */
-void dispatch_write_held(void *store);
 /* Tries to write the entries that are stuck. */
 err_t dispatch_unstick(struct store *s) MUST_CHECK;
 

@@ -93,7 +93,6 @@ static struct store *store_new(const struct store_options *options, struct fs *f
     resync_init(s);
     mend_init(s);
     clean_init(s);
-    timer_init(&s->held_timer, dispatch_write_held, s);
     timer_init(&s->answer_timer, dispatch_answer_overdue, s);
     timer_init(&s->retry_timer, store_try_writing, s);
     timer_init(&s->again_timer, again, s);
@@ -272,7 +271,6 @@ static void stop_timers(struct store *s)
 {
     timer_stop(s->tasks, &s->log_timer);
     timer_stop(s->tasks, &s->queue_timer);
-    timer_stop(s->tasks, &s->held_timer);
     timer_stop(s->tasks, &s->answer_timer);
     timer_stop(s->tasks, &s->retry_timer);
     timer_stop(s->tasks, &s->again_timer);

@@ -50,8 +50,6 @@ void sim_fs_heal(struct sim_fs *s);
 void sim_fs_on_sync(struct sim_fs *s, void (*fn)(void *ctx), void *ctx);
 /* How many calls of these kinds there were. */
 uint64_t sim_fs_calls(const struct sim_fs *s, unsigned ops);
-/* How often a part of a block was written that was not in memory: a kernel reads it first, and the writer waits. */
-uint64_t sim_fs_reads_for_writes(const struct sim_fs *s);
 /* Nothing of the files below a folder is in memory any more, but for what is to be written yet. */
 void sim_fs_evict(struct sim_fs *s, const char *folder);
 /* All of it is, as for somebody who may wait. */
