@@ -19,7 +19,7 @@ struct slice {
 
 static inline struct slice slice_of(const void *p, size_t n) { return (struct slice){(const uint8_t *)p, n}; }
 static inline struct slice slice_text(const char *text) { return (struct slice){(const uint8_t *)text, text ? strlen(text) : 0}; }
-/* Most names that differ do so in length or in the first byte: memcmp is for the rest. */
+
 /* Of `piece` to twice as many bytes: their first and their last piece are the same. */
 __attribute__((always_inline)) static inline bool slice_ends_eq(struct slice a, struct slice b, size_t piece)
 {

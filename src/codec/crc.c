@@ -1,5 +1,7 @@
 #include "codec/crc.h"
 
+#include "base/prefetch.h"
+
 #include <assert.h>
 #include <isa-l/crc.h>
 
@@ -45,12 +47,8 @@ WIDE static inline __m256i fold_32(__m256i sum, __m128i factor)
     return _mm256_clmulepi64_epi128(sum, both, 0x00) ^ _mm256_clmulepi64_epi128(sum, both, 0x11);
 }
 
-/* The next record goes there. A prefetch cannot fault. */
-static inline void fetch_behind(const uint8_t *to)
-{
-    __builtin_prefetch(to + 1024);
-    __builtin_prefetch(to + 1088);
-}
+/* The next record goes there. */
+static inline void fetch_behind(const uint8_t *to) { prefetch(to, 1024, 128); }
 
 NARROW static inline void copy_128(const uint8_t *from, uint8_t *to)
 {
@@ -117,6 +115,7 @@ NARROW static inline uint32_t copy_rest(__m128i sum, const uint8_t *from, uint8_
     return ~remainder_of(sum);
 }
 
+/* Here and in the next one n is at least 32. */
 NARROW static uint32_t copy_narrow(const uint8_t *from, uint8_t *to, size_t n)
 {
     __m128i sum = copy_16(from, to, 0) ^ _mm_cvtsi32_si128(-1);
@@ -158,11 +157,11 @@ static enum crc_way fastest_way(size_t n) { return crc_widest_way(n); }
 
 uint32_t crc_copy_by(enum crc_way way, struct slice bytes, uint8_t *out)
 {
+    assert(way == CRC_BY_LIBRARY || bytes.n >= 32);
 #ifdef __x86_64__
     if (way == CRC_WIDE) return copy_wide(bytes.p, out, bytes.n);
     if (way == CRC_NARROW) return copy_narrow(bytes.p, out, bytes.n);
 #endif
-    assert(way == CRC_BY_LIBRARY);
     if (bytes.n) memcpy(out, bytes.p, bytes.n);
     return crc_of(bytes);
 }

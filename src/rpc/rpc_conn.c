@@ -95,7 +95,7 @@ static void finish(struct rpc_pending *p, err_t e, const struct rpc_reply *reply
 
 static void pending_timeout(void *pending) { finish(pending, err_new(ERR_TIMEOUT, NULL), NULL); }
 
-/* Requests that are made meanwhile wait for the next turn, as a timer of their own would. */
+/* No more than were there at the beginning: who answers each end with a request that has no time must not keep the loop. */
 static void time_out_in_order(void *conn)
 {
     struct rpc_conn *c = rpc_conn_ref(conn);

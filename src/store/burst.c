@@ -46,14 +46,12 @@ static void follow_the_past(struct burst *b)
     b->hindmost = hindmost;
 }
 
-/* Once in LOOK_MS. True: writes were slow. */
-static bool look(struct burst *b, int64_t now_ms)
+/* Since this was last asked. */
+static bool writes_were_slow(struct burst *b, int64_t now_ms)
 {
     int64_t ms = now_ms - b->looked_ms, bytes = b->log->written - b->looked_at;
-    if (ms < LOOK_MS) return false;
     b->looked_ms = now_ms;
     b->looked_at = b->log->written;
-    follow_the_past(b);
     return bytes * LOOK_MS / ms < b->keep_bytes / STEPS;
 }
 
@@ -88,7 +86,9 @@ void burst_turn_ended(struct burst *b, int64_t synced)
 {
     if (!b->keep_bytes) return;
     int64_t now_ms = tasks_mono_ms(b->tasks), step = (b->keep_bytes + STEPS - 1) / STEPS;
-    bool slow = look(b, now_ms), wanted = a_reader_is_behind(b, now_ms);
+    bool looks = now_ms - b->looked_ms >= LOOK_MS;
+    if (looks) follow_the_past(b);
+    bool slow = looks && writes_were_slow(b, now_ms), wanted = a_reader_is_behind(b, now_ms);
     if (slow || wanted) {
         b->from = b->log->written;
         b->passed_from = b->hindmost;

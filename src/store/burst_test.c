@@ -143,6 +143,18 @@ TEST(burst, it_stays_for_a_reader_who_follows_him)
     store_fixture_free(f);
 }
 
+TEST(burst, what_lies_between_two_single_reads_far_apart_stays)
+{
+    struct store_fixture *f = opened(KEEP_BYTES, true);
+    write_messages(f, 900, FAST_MS);
+    for (int i = 0; i < 200; i++) store_fixture_expect(f, "T", 0, i, body_of(i));
+    write_messages(f, 20, 50);
+    store_fixture_expect(f, "T", 0, 199, body_of(199));
+    write_messages(f, 30, 50);
+    EXPECT_EQ(in_memory(f, 0, 200), 200);
+    store_fixture_free(f);
+}
+
 TEST(burst, it_stays_when_nothing_is_written)
 {
     struct store_fixture *f = after_a_replay((int64_t[]){0}, 1, 0);

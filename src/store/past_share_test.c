@@ -30,3 +30,25 @@ TEST(past_share, a_busy_loop_gives_a_small_share_and_idle_moments_do_not_add_to_
     EXPECT(busy >= 12 && busy <= 21);
     EXPECT(share_beside(256, 16) <= busy + 1);
 }
+
+TEST(past_share, who_got_much_of_an_idle_loop_waits_about_a_second_when_it_becomes_busy)
+{
+    struct past_share p = {0};
+    int64_t i = 1;
+    for (; i <= WINDOWS; i++) {
+        past_share_spend(&p, FETCH_BYTES);
+        past_share_turn(&p, i * PAST_WINDOW_MS, i * PAST_WINDOW_MS * 1000, i * MB);
+    }
+    do past_share_turn(&p, i * PAST_WINDOW_MS, p.idle_us, i * MB), i++;
+    while (!past_share_allows(&p));
+    EXPECT((i - WINDOWS) * PAST_WINDOW_MS < 1500);
+}
+
+TEST(past_share, a_loop_that_is_busy_with_the_past_alone_sets_no_limit)
+{
+    struct past_share p = {0};
+    past_share_spend(&p, FETCH_BYTES);
+    past_share_turn(&p, PAST_WINDOW_MS, 0, 1000);
+    past_share_spend(&p, FETCH_BYTES);
+    EXPECT(past_share_allows(&p));
+}
