@@ -8,7 +8,7 @@
 enum { MEMORY_TRIES = 100, MEMORY_PAUSE_NS = 10000000 };
 
 /* The one place where a loop may sleep: all else that it could do is to end the process. */
-__attribute__((cold)) void memory_wait(int *tries)
+RARE_PATH void memory_wait(int *tries)
 {
     if (++*tries > MEMORY_TRIES) {
         fputs("skylark: out of memory\n", stderr);
@@ -53,7 +53,7 @@ void buf_done(struct buf *b)
     *b = BUF_EMPTY;
 }
 
-__attribute__((noinline)) void buf_reserve(struct buf *b, size_t more)
+__attribute__((noinline)) __attribute__((noinline)) void buf_reserve(struct buf *b, size_t more)
 {
     if (b->cap - b->n >= more) return;
     size_t cap = b->cap ? b->cap * 2 : 256;

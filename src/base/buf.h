@@ -26,7 +26,7 @@ static inline struct slice buf_slice(const struct buf *b) { return slice_of(b->p
 /* The next `n` bytes, uninitialised, counted as used. Valid until the buffer grows. */
 static inline uint8_t *buf_take(struct buf *b, size_t n)
 {
-    if (__builtin_expect(b->cap - b->n < n, false)) buf_reserve(b, n);
+    if (rarely(b->cap - b->n < n)) buf_reserve(b, n);
     uint8_t *p = b->p + b->n;
     b->n += n;
     return p;

@@ -26,11 +26,15 @@ typedef struct error *err_t;
 
 /* Runs for every message: all that it calls is inlined. The compiler has one budget for the whole program, and cannot tell where to spend it. */
 #define HOT_PATH __attribute__((hot, flatten))
+/* Runs for few: whatever leads to it is moved out of the way, so that the usual case is a straight line. */
+#define RARE_PATH __attribute__((cold, noinline))
+#define rarely(condition) __builtin_expect(!!(condition), false)
+#define usually(condition) __builtin_expect(!!(condition), true)
 #define MUST_CHECK __attribute__((warn_unused_result))
 #define PRINTF_LIKE(fmt, first) __attribute__((format(printf, fmt, first)))
 
 /* A new error; fmt may be NULL for the default text of its row. */
-err_t err_new(enum err_code code, const char *fmt, ...) MUST_CHECK PRINTF_LIKE(2, 3) __attribute__((returns_nonnull));
+err_t err_new(enum err_code code, const char *fmt, ...) MUST_CHECK PRINTF_LIKE(2, 3) RARE_PATH __attribute__((returns_nonnull));
 
 /* Puts "context: " before the message. Takes e, returns it (or its replacement). */
 err_t err_in(err_t e, const char *fmt, ...) MUST_CHECK PRINTF_LIKE(2, 3);

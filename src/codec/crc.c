@@ -1,5 +1,6 @@
 #include "codec/crc.h"
 
+#include "base/err.h"
 #include "base/prefetch.h"
 
 #include <assert.h>
@@ -135,7 +136,7 @@ WIDE static uint32_t copy_wide(const uint8_t *from, uint8_t *to, size_t n)
 
 enum crc_way crc_widest_way(size_t n)
 {
-    if (n < 32 || !__builtin_cpu_supports("avx2") || !__builtin_cpu_supports("pclmul")) return CRC_BY_LIBRARY;
+    if (rarely(n < 32 || !__builtin_cpu_supports("avx2") || !__builtin_cpu_supports("pclmul"))) return CRC_BY_LIBRARY;
     return __builtin_cpu_supports("vpclmulqdq") ? CRC_WIDE : CRC_NARROW;
 }
 

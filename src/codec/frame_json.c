@@ -24,7 +24,7 @@ static inline void skip_space(struct reader *r)
     if (r->p < r->end && *r->p <= ' ') skip_spaces(r);
 }
 
-static inline bool is_at(const struct reader *r, uint8_t c) { return __builtin_expect(r->p < r->end && *r->p == c, true); }
+static inline bool is_at(const struct reader *r, uint8_t c) { return usually(r->p < r->end && *r->p == c); }
 
 static inline bool accept(struct reader *r, uint8_t c)
 {

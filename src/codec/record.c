@@ -10,53 +10,75 @@ uint32_t record_crc(struct slice bytes) { return crc_of(bytes) & CRC_MASK; }
 
 static size_t ip_bytes(bool v6) { return v6 ? 16 : 4; }
 
-size_t record_size(const struct message *m, const struct addr *store_host)
+/* What decides where the fields of a record lie. */
+struct layout {
+    bool born_v6, store_v6, v2;
+};
+
+static struct layout layout_of(const struct message *m, const struct addr *store_host)
 {
-    size_t head = RECORD_HEAD_BYTES - 8 + ip_bytes(m->born_host.v6) + ip_bytes(store_host->v6);
-    size_t topic_length = m->topic.n > RECORD_TOPIC_MAX_V1 ? 2 : 1;
-    return head + m->body.n + topic_length + m->topic.n + 2 + m->properties.n;
+    return (struct layout){m->born_host.v6, store_host->v6, m->topic.n > RECORD_TOPIC_MAX_V1};
 }
 
-static uint8_t *put_host(uint8_t *p, const struct addr *host)
+static bool is_plain(struct layout l) { return usually(!l.born_v6) && usually(!l.store_v6) && usually(!l.v2); }
+
+size_t record_size(const struct message *m, const struct addr *store_host)
 {
-    p = __builtin_expect(host->v6, false) ? slice_move(p, slice_of(host->ip, 16)) : slice_move(p, slice_of(host->ip, 4));
+    struct layout l = layout_of(m, store_host);
+    size_t plain = RECORD_HEAD_BYTES + m->body.n + 1 + m->topic.n + 2 + m->properties.n;
+    return is_plain(l) ? plain : plain - 8 + ip_bytes(l.born_v6) + ip_bytes(l.store_v6) + l.v2;
+}
+
+static inline uint8_t *put_host(uint8_t *p, const struct addr *host, bool v6)
+{
+    p = slice_move(p, slice_of(host->ip, ip_bytes(v6)));
     put_be32(p, host->port);
     return p + 4;
 }
 
-static uint32_t with_host_bits(const struct message *m, const struct addr *store_host)
+static uint32_t with_host_bits(const struct message *m, struct layout l)
 {
     uint32_t flag = (uint32_t)m->sys_flag & ~(uint32_t)(SYS_FLAG_BORN_HOST_V6 | SYS_FLAG_STORE_HOST_V6);
-    if (m->born_host.v6) flag |= SYS_FLAG_BORN_HOST_V6;
-    if (store_host->v6) flag |= SYS_FLAG_STORE_HOST_V6;
-    return flag;
+    return flag | (l.born_v6 ? SYS_FLAG_BORN_HOST_V6 : 0) | (l.store_v6 ? SYS_FLAG_STORE_HOST_V6 : 0);
 }
 
-void record_encode(const struct message *m, const struct record_place *place, size_t size, uint8_t *restrict out)
+__attribute__((always_inline)) static inline void encode_as(struct layout l, const struct message *m, const struct record_place *place, size_t size,
+                                                            uint8_t *restrict out)
 {
-    bool v2 = m->topic.n > RECORD_TOPIC_MAX_V1;
     put_be32(out, (uint32_t)size);
-    put_be32(out + 4, v2 ? RECORD_MAGIC_V2 : RECORD_MAGIC_V1);
+    put_be32(out + 4, l.v2 ? RECORD_MAGIC_V2 : RECORD_MAGIC_V1);
     put_be32(out + 12, (uint32_t)m->queue_id);
     put_be32(out + 16, (uint32_t)m->flag);
     put_be64(out + 20, (uint64_t)place->queue_offset);
     put_be64(out + 28, (uint64_t)place->log_offset);
-    put_be32(out + 36, with_host_bits(m, place->store_host));
+    put_be32(out + 36, with_host_bits(m, l));
     put_be64(out + 40, (uint64_t)m->born_ms);
-    uint8_t *p = put_host(out + 48, &m->born_host);
+    uint8_t *p = put_host(out + 48, &m->born_host, l.born_v6);
     put_be64(p, (uint64_t)place->store_ms);
-    p = put_host(p + 8, place->store_host);
+    p = put_host(p + 8, place->store_host, l.store_v6);
     put_be32(p, (uint32_t)m->reconsume_times);
     put_be64(p + 4, (uint64_t)m->prepared_offset);
     put_be32(p + 12, (uint32_t)m->body.n);
-    put_be32(out + 8, crc_copy(m->body, p + 16) & CRC_MASK);
-    p += 16 + m->body.n;
-    if (v2) *p++ = (uint8_t)(m->topic.n >> 8);
+    uint8_t *body = p + 16;
+    p = body + m->body.n;
+    if (l.v2) *p++ = (uint8_t)(m->topic.n >> 8);
     *p++ = (uint8_t)m->topic.n;
     p = slice_move(p, m->topic);
     put_be16(p, (uint16_t)m->properties.n);
-    p = slice_move(p + 2, m->properties);
-    assert(p == out + size);
+    assert(p + 2 + m->properties.n == out + size);
+    slice_move(p + 2, m->properties);
+    put_be32(out + 8, crc_copy(m->body, body) & CRC_MASK);   /* last: what follows need not wait for its multiplications */
+}
+
+__attribute__((noinline)) static void encode_any(const struct message *m, struct record_place place, size_t size, uint8_t *restrict out)
+{
+    encode_as(layout_of(m, place.store_host), m, &place, size, out);
+}
+
+void record_encode(const struct message *m, const struct record_place *place, size_t size, uint8_t *restrict out)
+{
+    if (is_plain(layout_of(m, place->store_host))) encode_as((struct layout){0}, m, place, size, out);
+    else encode_any(m, *place, size, out);
 }
 
 void record_encode_blank(int64_t left, uint8_t out[static RECORD_BLANK_BYTES])

@@ -58,10 +58,10 @@ static void prepare_next(struct commit_log *l, const struct mapped_file *f)
     spare_file_prepare(&l->spare, mapped_file_end(f));
 }
 
-/* Where the block ends in which the turn's last byte lies. */
-static int64_t block_end(const struct commit_log *l, const struct mapped_file *f)
+/* Where the block ends that holds the last byte before `at`. */
+static int64_t block_end(const struct mapped_file *f, int64_t at)
 {
-    int64_t end = (commit_log_end(l) - f->start + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
+    int64_t end = (at - f->start + BLOCK_BYTES - 1) / BLOCK_BYTES * BLOCK_BYTES;
     return f->start + (end < f->size ? end : f->size);
 }
 
@@ -71,7 +71,7 @@ static size_t pad_turn(struct commit_log *l, const struct mapped_file *f)
 {
     int64_t end = commit_log_end(l);
     if (end <= l->padded) return 0;
-    size_t zeros = (size_t)(block_end(l, f) - end);
+    size_t zeros = (size_t)(block_end(f, end) - end);
     l->padded = end + (int64_t)zeros;
     if (l->turn.n > BLOCK_BYTES && zeros > BLOCK_BYTES / 4) return 0;   /* writes so large gain less than the zeros cost */
     buf_reserve(&l->turn, zeros);
@@ -79,7 +79,7 @@ static size_t pad_turn(struct commit_log *l, const struct mapped_file *f)
     return zeros;
 }
 
-__attribute__((noinline)) err_t commit_log_write(struct commit_log *l)
+err_t commit_log_write(struct commit_log *l)
 {
     if (!l->turn.n) return NULL;
     struct mapped_file *f = mapped_files_at(&l->files, l->written);
@@ -118,7 +118,7 @@ err_t commit_log_repair(struct commit_log *l)
 }
 
 /* Ends the current file with a blank and goes on in the next one. S5: no record lies in two files. */
-__attribute__((noinline)) static err_t roll(struct commit_log *l, struct mapped_file *current, int64_t left)
+static err_t roll(struct commit_log *l, struct mapped_file *current, int64_t left)
 {
     int64_t next = mapped_file_end(current);
     if (current == mapped_files_last(&l->files)) {
@@ -135,7 +135,7 @@ __attribute__((noinline)) static err_t roll(struct commit_log *l, struct mapped_
     return NULL;
 }
 
-HOT_PATH err_t commit_log_make_room(struct commit_log *l, size_t bytes)
+RARE_PATH static err_t find_room(struct commit_log *l, size_t bytes)
 {
     int64_t need = (int64_t)bytes + RECORD_BLANK_BYTES;
     if (need > l->files.file_bytes)
@@ -143,13 +143,19 @@ HOT_PATH err_t commit_log_make_room(struct commit_log *l, size_t bytes)
                        l->files.file_bytes);
     int64_t end = commit_log_end(l);
     struct mapped_file *f = mapped_files_at(&l->files, end);
-    if (l->turn.n >= TURN_BYTES_WRITE && end + need > block_end(l, f)) {   /* here it takes the fewest zeros */
+    if (l->turn.n >= TURN_BYTES_WRITE && end + need > block_end(f, end)) {   /* here it takes the fewest zeros */
         err_t e = commit_log_write(l);
         if (e) return e;
     }
     int64_t left = mapped_file_end(f) - end;
     assert(left >= RECORD_BLANK_BYTES);
+    l->room_until = block_end(f, l->written + TURN_BYTES_WRITE) - RECORD_BLANK_BYTES;
     return left >= need ? NULL : roll(l, f, left);
+}
+
+err_t commit_log_make_room(struct commit_log *l, size_t bytes)
+{
+    return commit_log_end(l) + (int64_t)bytes <= l->room_until ? NULL : find_room(l, bytes);
 }
 
 static bool starts_record(const uint8_t *p, int64_t at, int32_t size)

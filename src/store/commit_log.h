@@ -20,6 +20,7 @@ struct commit_log {
     struct buf turn;            /* bytes from `written` on; always of one file */
     int64_t written;
     int64_t padded;             /* end of the last block that was written into */
+    int64_t room_until;         /* records that end before it need no write and no new file */
     int64_t lag_bytes;          /* see commit_log_take_lag() */
     int64_t hindmost;           /* see commit_log_take_hindmost() */
     int64_t checked_below;      /* what an earlier run left: its checksums are looked at when it is read */

@@ -366,7 +366,7 @@ err_t compaction_set(struct compaction *c, struct slice topic, bool on, bool mad
     return e;
 }
 
-err_t compaction_check_size(const struct compaction *c, struct slice topic, int32_t queue_id, size_t bytes)
+__attribute__((noinline)) err_t compaction_check_size(const struct compaction *c, struct slice topic, int32_t queue_id, size_t bytes)
 {
     if (!c->topics.count || !is_on(c, topic)) return NULL;
     const struct compaction_log *l = compaction_log_of(c, topic, queue_id);

@@ -124,7 +124,7 @@ void consume_queue_cut(struct consume_queue *q, int64_t end);
 /* Appends the bytes that an entry has in this queue. */
 static inline void consume_queue_encode(const struct consume_queue *q, const struct queue_entry *e, struct buf *out)
 {
-    if (q->kind == QUEUE_OF_BATCHES) batch_entry_put(buf_take(out, BATCH_ENTRY_BYTES), e);
+    if (rarely(q->kind == QUEUE_OF_BATCHES)) batch_entry_put(buf_take(out, BATCH_ENTRY_BYTES), e);
     else queue_entry_put(buf_take(out, QUEUE_ENTRY_BYTES), e);
 }
 /* Adds an entry at `end` + pending. */

@@ -34,14 +34,19 @@ static void put_entry(struct consume_queue *q, const struct waiting_record *r)
     consume_queue_put(q, &e);
 }
 
+static void touch(struct store *s, struct consume_queue *q)
+{
+    buf_put(&s->touched, &q, sizeof q);
+    q->touched = true;
+}
+
 HOT_PATH static void collect_entries(struct store *s, int64_t upto)
 {
     struct waiting_record *r;
     while ((r = fifo_front(&s->records)) && r->log_offset < upto) {
         struct consume_queue *q = r->queue;
         if (!q->deleted) {
-            if (!q->touched) buf_put(&s->touched, &q, sizeof q);
-            q->touched = true;
+            if (rarely(!q->touched)) touch(s, q);
             put_entry(q, r);
         }
         fifo_pop(&s->records, sizeof *r);

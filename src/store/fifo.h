@@ -19,9 +19,9 @@ static inline void fifo_pop_back(struct fifo *f, size_t size) { f->items.n -= si
 static inline void fifo_pop(struct fifo *f, size_t size)
 {
     f->head += size;
-    if (f->head == f->items.n) {
+    if (rarely(f->head == f->items.n)) {
         f->head = f->items.n = 0;
-    } else if (f->head > 65536 && f->head > f->items.n / 2) {
+    } else if (rarely(f->head > 65536) && f->head > f->items.n / 2) {
         memmove(f->items.p, f->items.p + f->head, f->items.n - f->head);
         f->items.n -= f->head;
         f->head = 0;

@@ -71,12 +71,11 @@ static bool is_among(const struct buf *queues, const struct consume_queue *q)
     return false;
 }
 
-void lmq_append(struct store *s, struct slice names, const struct waiting_record *own)
+__attribute__((noinline)) void lmq_append(struct store *s, struct slice names, struct waiting_record more)
 {
-    struct waiting_record more = *own;
     struct buf queues = BUF_EMPTY;
     struct slice name;
-    assert(own->count == 1);
+    assert(more.count == 1);
     buf_put(&queues, &more.queue, sizeof more.queue);
     while (slice_split(&names, ',', &name)) {
         more.queue = queues_get(&s->queues, name, LMQ_QUEUE_ID, QUEUE_OF_SINGLES);

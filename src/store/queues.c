@@ -47,15 +47,19 @@ struct slice queue_key(struct slice topic, int32_t queue_id, uint8_t key[static 
 
 static struct consume_queue **recent_of(struct queues *qs, int32_t queue_id) { return &qs->recent[(uint32_t)queue_id % QUEUES_RECENT]; }
 
-struct consume_queue *queues_find(struct queues *qs, struct slice topic, int32_t queue_id)
+__attribute__((noinline)) static struct consume_queue *look_up(struct queues *qs, struct slice topic, int32_t queue_id)
 {
-    struct consume_queue **recent = recent_of(qs, queue_id), *q = *recent;
-    if (q && q->queue_id == queue_id && slice_eq(q->topic->name, topic)) return q;
     if (topic.n == 0 || topic.n > TOPIC_BYTES_MAX) return NULL;
     uint8_t key[QUEUE_KEY_BYTES];
-    q = map_get(&qs->by_key, queue_key(topic, queue_id, key));
-    if (q) *recent = q;
+    struct consume_queue *q = map_get(&qs->by_key, queue_key(topic, queue_id, key));
+    if (q) *recent_of(qs, queue_id) = q;
     return q;
+}
+
+struct consume_queue *queues_find(struct queues *qs, struct slice topic, int32_t queue_id)
+{
+    struct consume_queue *q = *recent_of(qs, queue_id);
+    return usually(q && q->queue_id == queue_id && slice_eq(q->topic->name, topic)) ? q : look_up(qs, topic, queue_id);
 }
 
 static struct queue_topic *topic_get(struct queues *qs, struct slice name, enum queue_kind kind)
@@ -71,7 +75,7 @@ static struct queue_topic *topic_get(struct queues *qs, struct slice name, enum 
     return t;
 }
 
-struct consume_queue *queues_get(struct queues *qs, struct slice topic, int32_t queue_id, enum queue_kind kind)
+__attribute__((noinline)) struct consume_queue *queues_get(struct queues *qs, struct slice topic, int32_t queue_id, enum queue_kind kind)
 {
     struct consume_queue *q = queues_find(qs, topic, queue_id);
     if (q) return q;

@@ -248,7 +248,7 @@ bool clean_is_idle(const struct store *s);
  * there are none for it. MESSAGE_ILLEGAL: they cannot be; LMQ_QUOTA: there would be too many queues. Changes nothing in the store. */
 err_t lmq_prepare(struct store *s, struct message *m) MUST_CHECK;
 /* The record that `own` stands for gets its entries in the further queues, too. */
-void lmq_append(struct store *s, struct slice names, const struct waiting_record *own);
+void lmq_append(struct store *s, struct slice names, struct waiting_record own);
 
 /* --- find.c: messages by key --- */
 struct index *find_index_new(struct store *s);

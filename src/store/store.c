@@ -30,7 +30,7 @@ static const char *mode_text(enum store_mode mode)
     return mode == STORE_LOST ? "the next start" : "a try succeeds, one each second";
 }
 
-void store_stop_writing(struct store *s, enum store_mode mode, err_t e)
+RARE_PATH void store_stop_writing(struct store *s, enum store_mode mode, err_t e)
 {
     if (s->mode < mode) {
         s->mode = mode;
@@ -313,7 +313,7 @@ err_t store_close(struct store *s)
 
 /* --- append --- */
 
-static err_t refuse(const struct store *s)
+RARE_PATH static err_t refuse(const struct store *s)
 {
     if (s->closed) return err_new(ERR_NOT_AVAILABLE, "the store is closed");
     if (s->mode == STORE_WRITABLE)
@@ -333,7 +333,7 @@ static err_t check_length(const char *part, size_t n, size_t limit)
     return err_new(ERR_MESSAGE_ILLEGAL, "the message is illegal: its %s has %zu bytes, the limit is %zu", part, n, limit);
 }
 
-static bool is_batch(const struct message *m) { return m->sys_flag & SYS_FLAG_INNER_BATCH; }
+static bool is_batch(const struct message *m) { return rarely(m->sys_flag & SYS_FLAG_INNER_BATCH); }
 
 static err_t check_batch(const struct message *m)
 {
@@ -347,24 +347,26 @@ static err_t check_message(const struct store *s, const struct message *m, bool 
 {
     err_t e = check_length("body", m->body.n, (size_t)s->options.max_message_bytes);
     if (!e) e = check_length("property text", m->properties.n, RECORD_PROPERTIES_MAX - (is_batch(m) ? INNER_BASE_BYTES : 0));
-    if (!e) e = check_length("topic", m->topic.n, topic_max(m->topic));
+    if (!e && rarely(m->topic.n > RECORD_TOPIC_MAX_V1)) e = check_length("topic", m->topic.n, topic_max(m->topic));
     if (e) return e;
-    if (!known && (m->queue_id < 0 || !queue_topic_is_legal(m->topic)))
+    if (rarely(!known) && (m->queue_id < 0 || !queue_topic_is_legal(m->topic)))
         return err_new(ERR_MESSAGE_ILLEGAL, "the message is illegal: queue %d of topic \"%.*s\" cannot be", m->queue_id,
                        SLICE_ARG(m->topic));
     return is_batch(m) ? check_batch(m) : NULL;
 }
 
-HOT_PATH static err_t check_all(const struct store *s, const struct message *m, size_t count, bool known, size_t *bytes)
+/* Notes in `out` the most that each may take in the log. */
+static err_t check_all(const struct store *s, const struct message *m, size_t count, bool known, struct appended *out, size_t *bytes)
 {
     size_t sum = 0;
     for (size_t i = 0; i < count; i++) {
         err_t e = check_message(s, &m[i], known);
         if (e) return e;
-        assert(m[i].queue_id == m[0].queue_id && (m[i].topic.p == m[0].topic.p || slice_eq(m[i].topic, m[0].topic)));
+        assert(i == 0 || (m[i].queue_id == m[0].queue_id && (m[i].topic.p == m[0].topic.p || slice_eq(m[i].topic, m[0].topic))));
         size_t size = record_size(&m[i], &s->options.store_host) + (is_batch(&m[i]) ? INNER_BASE_BYTES : 0);
-        if (s->compaction) e = compaction_check_size(s->compaction, m[i].topic, m[i].queue_id, size);
+        if (rarely(s->compaction)) e = compaction_check_size(s->compaction, m[i].topic, m[i].queue_id, size);
         if (e) return e;
+        out[i].size = (int32_t)size;
         sum += size;
     }
     *bytes = sum;
@@ -378,48 +380,35 @@ static bool has_queue_entry(const struct message *m)
     return kind == SYS_FLAG_TRANSACTION_NONE || kind == SYS_FLAG_TRANSACTION_COMMIT;
 }
 
-/* The first offset of a batch is a property of it, too. */
-static struct slice with_base(struct store *s, struct slice properties, int64_t base)
+/* `out` comes with the record's size. */
+static void append_record(struct store *s, struct consume_queue *q, const struct message *m, int32_t count, struct appended *out)
 {
-    buf_clear(&s->scratch);
-    buf_printf(&s->scratch, "INNER_BASE\x01%" PRId64 "\x02", base);
-    buf_put_slice(&s->scratch, properties);
-    return buf_slice(&s->scratch);
-}
-
-HOT_PATH static void append_record(struct store *s, struct consume_queue *q, const struct message *m, struct appended *out)
-{
-    bool queued = has_queue_entry(m);
-    struct record_place place = {
-        .log_offset = commit_log_end(&s->log),
-        .queue_offset = queued ? q->next : 0,
-        .store_ms = s->last_ms,
-        .store_host = &s->options.store_host,
-    };
-    int32_t count = is_batch(m) ? m->inner_count : 1;
-    int64_t tag_hash = m->delay_level > 0 ? place.store_ms + delay_levels_ms(&s->options.delay_levels, m->delay_level) : m->tag_hash;
-    size_t size = record_size(m, &s->options.store_host);
-    record_encode(m, &place, size, commit_log_take(&s->log, size));
-    if (queued) {
-        struct waiting_record own = {q, place.log_offset, tag_hash, place.queue_offset, place.store_ms, (int32_t)size, count};
-        *(struct waiting_record *)fifo_push(&s->records, sizeof own) = own;
+    struct record_place place = {.log_offset = commit_log_end(&s->log), .store_ms = s->last_ms, .store_host = &s->options.store_host};
+    size_t size = (size_t)out->size;
+    if (usually(has_queue_entry(m))) {
+        place.queue_offset = q->next;
         q->next += count;
-        if (s->options.lmq && m->further_queues.n) lmq_append(s, m->further_queues, &own);
+        struct waiting_record own = {q, place.log_offset, m->tag_hash, place.queue_offset, place.store_ms, out->size, count};
+        if (rarely(m->delay_level > 0)) own.tag_hash = place.store_ms + delay_levels_ms(&s->options.delay_levels, m->delay_level);
+        *(struct waiting_record *)fifo_push(&s->records, sizeof own) = own;
+        if (rarely(s->options.lmq) && m->further_queues.n) lmq_append(s, m->further_queues, own);
     }
-    *out = (struct appended){place.log_offset, place.queue_offset, place.store_ms, (int32_t)size};
+    *out = (struct appended){place.log_offset, place.queue_offset, place.store_ms, out->size};
     s->counts.messages += (uint64_t)count;
     s->counts.bytes += size;
+    record_encode(m, &place, size, commit_log_take(&s->log, size));
 }
 
-static void append_one(struct store *s, struct consume_queue *q, const struct message *m, struct appended *out)
+/* The first offset of a batch is a property of it, too. */
+__attribute__((noinline)) static void append_batch(struct store *s, struct consume_queue *q, const struct message *m, struct appended *out)
 {
-    struct message batch;
-    if (is_batch(m)) {
-        batch = *m;
-        batch.properties = with_base(s, m->properties, q->next);
-        m = &batch;
-    }
-    append_record(s, q, m, out);
+    struct message batch = *m;
+    buf_clear(&s->scratch);
+    buf_printf(&s->scratch, "INNER_BASE\x01%" PRId64 "\x02", q->next);
+    buf_put_slice(&s->scratch, m->properties);
+    batch.properties = buf_slice(&s->scratch);
+    out->size = (int32_t)record_size(&batch, &s->options.store_host);
+    append_record(s, q, &batch, m->inner_count, out);
 }
 
 /* Who waits for the disk is answered with the records' visibility, the others when they are written. */
@@ -443,8 +432,42 @@ static err_t make_room(struct store *s, size_t bytes)
 static struct consume_queue *queue_for(struct store *s, const struct message *m, struct consume_queue *known)
 {
     enum queue_kind kind = m->batch_topic ? QUEUE_OF_BATCHES : QUEUE_OF_SINGLES;
-    struct consume_queue *q = known ? known : queues_get(&s->queues, m->topic, m->queue_id, kind);
+    struct consume_queue *q = rarely(!known) ? queues_get(&s->queues, m->topic, m->queue_id, kind) : known;
     return q->kind == kind ? q : store_replace_queues(s, m->topic, m->queue_id, kind);
+}
+
+static err_t append_all(struct store *s, const struct message *m, size_t count, struct appended *out)
+{
+    size_t bytes;
+    struct consume_queue *known = queues_find(&s->queues, m->topic, m->queue_id);
+    err_t e = check_all(s, m, count, known, out, &bytes);
+    if (!e) e = make_room(s, bytes);
+    if (e) return e;
+    struct consume_queue *q = queue_for(s, m, known);
+    s->last_ms = tasks_wall_ms(s->tasks);
+    for (size_t i = 0; i < count; i++) {
+        if (is_batch(&m[i])) append_batch(s, q, &m[i], &out[i]);
+        else append_record(s, q, &m[i], 1, &out[i]);
+    }
+    return NULL;
+}
+
+/* What follows is in functions of their own, so that the usual single message is a straight line without loops. */
+HOT_PATH __attribute__((noinline)) static err_t append_several(struct store *s, const struct message *m, size_t count, struct appended *out)
+{
+    return append_all(s, m, count, out);
+}
+
+__attribute__((noinline)) static err_t append_light(struct store *s, const struct message *m, struct appended *out)
+{
+    struct message light = *m;
+    err_t e = lmq_prepare(s, &light);
+    return e ? e : append_several(s, &light, 1, out);
+}
+
+HOT_PATH __attribute__((noinline)) static err_t append_one(struct store *s, const struct message *m, struct appended *out)
+{
+    return append_all(s, m, 1, out);
 }
 
 err_t store_append(struct store *s, const struct message *m, size_t count, bool wait_sync, append_done *done, void *ctx,
@@ -452,22 +475,9 @@ err_t store_append(struct store *s, const struct message *m, size_t count, bool 
 {
     assert_on_loop(s->tasks);
     assert(count > 0);
-    size_t bytes;
-    struct message light;
     if (s->mode != STORE_WRITABLE || s->cleaning.crowded || s->closed) return refuse(s);
-    err_t e = NULL;
-    if (s->options.lmq && count == 1) {
-        light = *m;
-        m = &light;
-        e = lmq_prepare(s, &light);
-    }
-    struct consume_queue *known = queues_find(&s->queues, m->topic, m->queue_id);
-    if (!e) e = check_all(s, m, count, known, &bytes);
-    if (!e) e = make_room(s, bytes);
-    if (e) return e;
-    struct consume_queue *q = queue_for(s, m, known);
-    s->last_ms = tasks_wall_ms(s->tasks);
-    for (size_t i = 0; i < count; i++) append_one(s, q, &m[i], &out[i]);
+    err_t e = count > 1 ? append_several(s, m, count, out) : rarely(s->options.lmq) ? append_light(s, m, out) : append_one(s, m, out);
+    if (rarely(e)) return e;
     if (s->index) index_note(s->index, m, out, count);
     remember_append(s, wait_sync, done, ctx);
     return NULL;
@@ -649,7 +659,7 @@ static void give_back(struct store *s, struct slice topic, enum queue_kind kind,
     buf_done(&t->entries);
 }
 
-struct consume_queue *store_replace_queues(struct store *s, struct slice topic, int32_t queue_id, enum queue_kind kind)
+RARE_PATH struct consume_queue *store_replace_queues(struct store *s, struct slice topic, int32_t queue_id, enum queue_kind kind)
 {
     static const char *const types[QUEUE_KINDS] = {[QUEUE_OF_SINGLES] = "SimpleCQ", [QUEUE_OF_BATCHES] = "BatchCQ"};
     struct queue_topic *t = map_get(&s->queues.topics, topic);
