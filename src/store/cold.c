@@ -15,6 +15,7 @@ enum {
     AGAIN_MS = 1000,
     AHEAD_MIN = 64 << 10,
     AHEAD_MAX = 4 << 20,
+    AHEAD_PRESSED = 512 << 10,      /* to ask for AHEAD_MAX keeps a processor for up to 10 ms, while the loop and its clients wait for one */
     QUEUE_BYTES = 128 << 10,        /* of a queue's file, read at once: from a 64 KiB step on, so also what lies shortly before */
 };
 
@@ -230,11 +231,14 @@ static void set_ahead(struct cold *c, struct cold_job *j)
     struct cold_stream *s = stream_at(c, p->file, p->at);
     int64_t end = p->at + (int64_t)p->bytes, left = mapped_file_end(p->file) - end;
     size_t ahead = !s ? AHEAD_MIN : s->ahead < AHEAD_MAX ? s->ahead * 2 : AHEAD_MAX;
+    size_t piece = past_share_is_pressed(&c->share) && ahead > AHEAD_PRESSED ? AHEAD_PRESSED : ahead;
     j->goes_on = s;
-    j->ahead = (int64_t)ahead < left ? ahead : (size_t)left;
-    if (s && end + (int64_t)j->ahead > s->end) j->share = end + (int64_t)j->ahead - s->end;
+    j->ahead = (int64_t)piece < left ? piece : (size_t)left;
+    end += (int64_t)j->ahead;
+    if (s && end > s->end) j->share = end - s->end;
+    if (s && end < s->end) end = s->end;
     if (!s) s = &c->stream[c->next_stream++ % STREAMS_MAX];
-    *s = (struct cold_stream){p->file, end + (int64_t)ahead, ahead};
+    *s = (struct cold_stream){p->file, end, ahead};
 }
 
 void cold_fetch(struct cold *c, struct store_fetch *f)

@@ -30,7 +30,7 @@ struct cold_place {
 struct cold_stream {
     const struct mapped_file *file;
     int64_t end;                    /* position up to which it was asked for */
-    size_t ahead;
+    size_t ahead;                   /* doubles while he goes on; who is no further from `end` is he */
 };
 
 struct cold {

@@ -365,6 +365,29 @@ TEST(cold, who_reads_the_past_gets_a_share_of_a_busy_loop_and_all_of_an_idle_one
     store_fixture_free(f);
 }
 
+/* The most that was fetched at once for who reads 8 MB. */
+static int64_t largest_piece(int64_t busy_us_per_ms)
+{
+    struct store_fixture *f = filled_in_files(20 * MESSAGES, 16 << 20);
+    struct waiting w = {.fetch = {.done = tell}};
+    int64_t at = 0, largest = 0;
+    evict_all(f);
+    for (int i = 0; at < 10 * MESSAGES; i++) {
+        for (int k = 0; k < 20; k++) store_fixture_append(f, "New", 0, body_of(k));
+        f->tasks.busy_us += busy_us_per_ms;
+        read_on(f, i < 45 ? NULL : &w, &at, 1);
+        if (largest < w.fetch.bytes) largest = w.fetch.bytes;
+    }
+    store_fixture_free(f);
+    return largest;
+}
+
+TEST(cold, beside_producers_at_full_speed_the_past_is_fetched_in_small_pieces)
+{
+    EXPECT(largest_piece(0) > 2 << 20);
+    EXPECT(largest_piece(1000) < 600 << 10);
+}
+
 TEST(cold, who_waits_is_told_when_the_store_is_closed_and_who_gave_up_is_not)
 {
     struct store_fixture *f = filled(MESSAGES);

@@ -17,6 +17,7 @@ struct past_share {
     int64_t written;        /* … and where the log ended */
     int64_t fetched;        /* in this window, bytes */
     int64_t credit;         /* bytes that may still be fetched; below 0: what was too much */
+    int64_t pressed_until_ms;
     bool limited;
 };
 
@@ -24,5 +25,7 @@ struct past_share {
 void past_share_turn(struct past_share *p, int64_t mono_ms, int64_t idle_us, int64_t written);
 void past_share_spend(struct past_share *p, int64_t bytes);
 static inline bool past_share_allows(const struct past_share *p) { return !p->limited || p->credit > 0; }
+/* New messages have taken all of the loop's time within the last second: the processors have none to spare for long jobs either. */
+static inline bool past_share_is_pressed(const struct past_share *p) { return p->since_ms < p->pressed_until_ms; }
 
 #endif

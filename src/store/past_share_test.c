@@ -44,6 +44,19 @@ TEST(past_share, who_got_much_of_an_idle_loop_waits_about_a_second_when_it_becom
     EXPECT((i - WINDOWS) * PAST_WINDOW_MS < 1500);
 }
 
+TEST(past_share, a_loop_is_pressed_by_many_new_messages_and_for_a_second)
+{
+    struct past_share p = {0};
+    past_share_turn(&p, PAST_WINDOW_MS, 0, 1000);   /* busy, but not with these */
+    EXPECT(!past_share_is_pressed(&p));
+    past_share_turn(&p, 2 * PAST_WINDOW_MS, 0, 4 * MB);
+    EXPECT(past_share_is_pressed(&p));
+    past_share_turn(&p, 500, 400 * 1000, 100 * MB);
+    EXPECT(past_share_is_pressed(&p));
+    past_share_turn(&p, 1100, 900 * 1000, 200 * MB);
+    EXPECT(!past_share_is_pressed(&p));
+}
+
 TEST(past_share, a_loop_that_is_busy_with_the_past_alone_sets_no_limit)
 {
     struct past_share p = {0};
