@@ -10,7 +10,7 @@
 
 enum {
     SOON_MS = 100,          /* to the next round, while there is more to do */
-    CROWDED_MS = 1000,      /* while writing is off */
+    CROWDED_MS = 1000,      /* while writing is off, or a reader holds a file that was removed */
     SEARCHES_MAX = 64,      /* queues whose first entry is looked for in one round; some 30 us each */
 };
 
@@ -32,16 +32,6 @@ static void look(struct cleaning *c)
     c->used_percent = e ? -1 : root > log ? root : log;
     c->used_bytes = fs_used_bytes(c->fs, c->root);
     note(c, e);
-}
-
-static void free_unused(struct cleaning *c)
-{
-    for (size_t at = 0; at < c->unused.n; at += sizeof(struct mapped_file *)) {
-        struct mapped_file *f;
-        memcpy(&f, c->unused.p + at, sizeof f);
-        mapped_file_free(f);
-    }
-    buf_clear(&c->unused);
 }
 
 static void remove_paths(struct cleaning *c)
@@ -96,7 +86,7 @@ static void run_round(struct work *w)
 {
     struct cleaning *c = LIST_OWNER(w, struct cleaning, work);
     const struct clean_options *o = &c->rules;
-    free_unused(c);
+    unused_maps_drop(&c->freed);
     remove_paths(c);
     look(c);
     c->removed = 0;
@@ -144,6 +134,7 @@ static void begin_round(void *store)
     c->log_end = s->visible;
     c->log_file_bytes = s->options.log_file_bytes;
     choose_log_files(s);
+    unused_maps_hand_over(&c->unused, &c->freed);
     retention_prepare(&c->retention, &s->queues);
     c->running = true;
     tasks_work(s->tasks, &c->work);
@@ -223,8 +214,8 @@ static void round_done(struct work *w)
     retention_apply(&c->retention, &s->queues);
     s->log.spare.full = c->full_folders;
     tell_crowded(s);
-    bool more = follow_log(s) || c->removed || c->paths.n || c->unused.n;
-    int64_t wait_ms = more || c->asked ? SOON_MS : c->crowded ? CROWDED_MS : s->options.clean.interval_ms;
+    bool more = follow_log(s) || c->removed || c->paths.n || unused_maps_hand_over(&c->unused, &c->freed);
+    int64_t wait_ms = more || c->asked ? SOON_MS : c->crowded || unused_maps_count(&c->unused) ? CROWDED_MS : s->options.clean.interval_ms;
     if (wait_ms > 0) timer_start(s->tasks, &c->timer, wait_ms);
 }
 
@@ -273,8 +264,8 @@ bool clean_is_idle(const struct store *s) { return !s->cleaning.running; }
 
 void clean_done(struct store *s)
 {
-    free_unused(&s->cleaning);
-    buf_done(&s->cleaning.unused);
+    unused_maps_drop(&s->cleaning.unused);
+    unused_maps_drop(&s->cleaning.freed);
     buf_done(&s->cleaning.paths);
     retention_done(&s->cleaning.retention);
 }

@@ -200,7 +200,11 @@ TEST(clean, a_file_that_is_being_read_lives_until_its_reader_is_done)
     EXPECT(log_min(f) > 0);
     struct slice bytes = r.slice[0].bytes;
     EXPECT(memmem(bytes.p, bytes.n, "xxxxxxxx", 8));
+    size_t mapped = sim_fs_mapped(f->disk);
     read_result_release(&r);
+    EXPECT_EQ(sim_fs_mapped(f->disk), mapped);   /* the loop would wait while the kernel frees its blocks */
+    pass(f, 1000);
+    EXPECT_EQ(sim_fs_mapped(f->disk), mapped - 1);
     expect_whole(f, 60);
     store_fixture_free(f);
 }

@@ -75,12 +75,20 @@ err_t compaction_log_get_or_open(struct compaction *c, struct slice topic, struc
     return e;
 }
 
+static void go_on_later(struct compaction *c)
+{
+    if (!c->closed && !c->feed_timer.armed) timer_start(c->s->tasks, &c->feed_timer, FEED_MS);
+}
+
 static void drop_logs(struct compaction *c, struct slice topic)
 {
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&c->logs, &at));) {
         struct compaction_log *l = e->value;
-        if (slice_eq(slice_text(l->topic), topic)) compaction_log_free(map_remove(&c->logs, e->key));
+        if (!slice_eq(slice_text(l->topic), topic)) continue;
+        compaction_log_replace(l, 0, compaction_log_count(l), NULL, 0, &c->unused);
+        compaction_log_free(map_remove(&c->logs, e->key));
+        go_on_later(c);
     }
 }
 
@@ -99,16 +107,6 @@ static struct compaction_log *ripe_log(const struct compaction *c)
     return NULL;
 }
 
-static void free_maps(struct buf *maps)
-{
-    for (size_t at = 0; at < maps->n; at += sizeof(struct mapped_file *)) {
-        struct mapped_file *f;
-        memcpy(&f, maps->p + at, sizeof f);
-        mapped_file_free(f);
-    }
-    buf_clear(maps);
-}
-
 /* Thread: worker. */
 static void run_job(struct work *w)
 {
@@ -116,7 +114,7 @@ static void run_job(struct work *w)
     struct compaction_rounds *r = &c->rounds;
     if (r->job == COMPACTION_SLICE) r->e = compaction_round_run(&r->round);
     else if (r->job == COMPACTION_POSITIONS) r->e = fs_replace_file(c->s->fs, c->positions_path, buf_slice(&r->text));
-    free_maps(&r->freed);
+    unused_maps_drop(&r->freed);
 }
 
 static void start_job(struct compaction *c, enum compaction_job job)
@@ -124,9 +122,7 @@ static void start_job(struct compaction *c, enum compaction_job job)
     struct compaction_rounds *r = &c->rounds;
     r->job = job;
     r->running = true;
-    buf_done(&r->freed);
-    r->freed = c->unused;
-    c->unused = BUF_EMPTY;
+    unused_maps_hand_over(&c->unused, &r->freed);
     tasks_work(c->s->tasks, &r->work);
 }
 
@@ -202,7 +198,7 @@ static bool start_feed(struct compaction *c)
         tasks_work(c->s->tasks, &c->feed.work);
         return true;
     }
-    if (behind && !c->feed_timer.armed) timer_start(c->s->tasks, &c->feed_timer, FEED_MS);
+    if (behind) go_on_later(c);
     return false;
 }
 
@@ -243,7 +239,8 @@ static void go_on(struct compaction *c)
     remove_doomed(c);
     if (c->fed_last && start_slice(c)) return;
     if (start_feed(c) || start_slice(c)) return;
-    if (c->unused.n) start_job(c, COMPACTION_FREE);
+    if (unused_maps_hand_over(&c->unused, &r->freed)) start_job(c, COMPACTION_FREE);
+    else if (unused_maps_count(&c->unused)) go_on_later(c);   /* a reader holds them */
     if (!r->active && !c->round_timer.armed && ripe_log(c)) timer_start(c->s->tasks, &c->round_timer, c->s->options.compaction.interval_ms);
 }
 
@@ -269,7 +266,7 @@ static void round_timer_fired(void *ctx)
 
 void compaction_note(struct compaction *c)
 {
-    if (c->topics.count && !c->closed && !c->feed_timer.armed) timer_start(c->s->tasks, &c->feed_timer, FEED_MS);
+    if (c->topics.count) go_on_later(c);
 }
 
 /* --- topics --- */
@@ -480,9 +477,8 @@ void compaction_free(struct compaction *c)
 {
     if (!c) return;
     assert(!job_runs(c));
-    free_maps(&c->unused);
-    buf_done(&c->unused);
-    buf_done(&c->rounds.freed);
+    unused_maps_drop(&c->unused);
+    unused_maps_drop(&c->rounds.freed);
     buf_done(&c->rounds.text);
     compaction_feed_done(&c->feed);
     compaction_positions_done(c);

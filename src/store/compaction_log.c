@@ -24,20 +24,12 @@ static char *folder_of(const char *folder, const char *kind, struct slice topic,
     return must_strdup(path);
 }
 
-static void free_map(struct mapped_file *f)
-{
-    struct buf unused = BUF_EMPTY;
-    if (f) mapped_file_drop(f, &unused);
-    if (unused.n) mapped_file_free(f);
-    buf_done(&unused);
-}
-
 void compaction_log_free(struct compaction_log *l)
 {
     if (!l) return;
     for (size_t i = 0; i < compaction_log_count(l); i++) {
-        free_map(compaction_log_file(l, i)->log);
-        free_map(compaction_log_file(l, i)->entries);
+        mapped_file_drop(compaction_log_file(l, i)->log);
+        mapped_file_drop(compaction_log_file(l, i)->entries);
     }
     buf_done(&l->files);
     damage_done(&l->damage);
@@ -190,7 +182,7 @@ static err_t remake_entries(struct compaction_log *l, const char *folder, struct
     if (!last && f->count) compaction_entry_put_end(buf_take(&units, COMPACTION_ENTRY_BYTES));
     log_warn("store.compaction_entries_remade topic=\"%s\" queue=%d position=%" PRId64 " entries=%" PRId64 " damaged=%" PRIu64, l->topic,
              l->queue_id, f->start, f->count, damaged);
-    free_map(f->entries);
+    mapped_file_drop(f->entries);
     f->entries = NULL;
     err_t e = put_in_place(l, folder, f->start, buf_slice(&units));
     buf_done(&units);
@@ -221,8 +213,8 @@ static err_t set_aside(struct compaction_log *l, int64_t start, const char *why)
 
 static void drop_file(const struct compaction_file *f)
 {
-    if (f->log) free_map(f->log);
-    if (f->entries) free_map(f->entries);
+    mapped_file_drop(f->log);
+    mapped_file_drop(f->entries);
 }
 
 /* 0: not there. */
@@ -458,7 +450,7 @@ static bool has_map(const struct compaction_file *by, size_t n, const struct map
 }
 
 void compaction_log_replace(struct compaction_log *l, size_t from, size_t count, const struct compaction_file *by, size_t n,
-                            struct buf *unused)
+                            struct unused_maps *unused)
 {
     struct buf files = BUF_EMPTY;
     size_t all = compaction_log_count(l);
@@ -466,8 +458,8 @@ void compaction_log_replace(struct compaction_log *l, size_t from, size_t count,
     buf_put(&files, by, n * sizeof *by);
     for (size_t i = from; i < from + count; i++) {
         struct compaction_file *f = compaction_log_file(l, i);
-        if (!has_map(by, n, f->log)) mapped_file_drop(f->log, unused);
-        if (!has_map(by, n, f->entries)) mapped_file_drop(f->entries, unused);
+        if (!has_map(by, n, f->log)) unused_maps_add(unused, f->log);
+        if (!has_map(by, n, f->entries)) unused_maps_add(unused, f->entries);
     }
     if (from + count < all) buf_put(&files, compaction_log_file(l, from + count), (all - from - count) * sizeof *by);
     buf_done(&l->files);

@@ -46,9 +46,9 @@ static inline struct compaction_file *compaction_log_file(const struct compactio
 /* The first offset there is; -1: none. */
 int64_t compaction_log_first(const struct compaction_log *l);
 /* Replaces the files [from, from + count) by others. The maps of those that go, if they are not among the new ones, are added to
- * `unused` (struct mapped_file *). */
+ * `unused`. */
 void compaction_log_replace(struct compaction_log *l, size_t from, size_t count, const struct compaction_file *by, size_t n,
-                            struct buf *unused);
+                            struct unused_maps *unused);
 /* There is a file, other than the last, with messages that no round has been through. */
 bool compaction_log_is_ripe(const struct compaction_log *l);
 

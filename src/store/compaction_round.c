@@ -121,7 +121,7 @@ err_t compaction_round_run(struct compaction_round *r)
 
 /* --- thread: loop --- */
 
-static void take_new_files(struct compaction_round *r, struct buf *unused)
+static void take_new_files(struct compaction_round *r, struct unused_maps *unused)
 {
     struct buf pieces = r->writer.full;
     r->writer.full = BUF_EMPTY;   /* their maps are the log's now */
@@ -130,7 +130,7 @@ static void take_new_files(struct compaction_round *r, struct buf *unused)
     buf_done(&pieces);
 }
 
-void compaction_round_end(struct compaction_round *r, struct buf *unused)
+void compaction_round_end(struct compaction_round *r, struct unused_maps *unused)
 {
     bool done = r->phase == COMPACTION_DONE;
     for (size_t i = 0; i < file_count(r); i++) file_at(r, i)->log->pins--;   /* still in the log's list: none goes here */

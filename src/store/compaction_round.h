@@ -38,8 +38,7 @@ struct compaction_round {
 void compaction_round_begin(struct compaction_round *r, struct compaction_log *l, int64_t memory_bytes, int64_t now_ms);
 /* Goes on for SLICE_BYTES of the log at most. */
 err_t compaction_round_run(struct compaction_round *r) MUST_CHECK;
-/* After COMPACTION_DONE the log has the new files. Otherwise the round is given up. Maps that are no longer needed are added to `unused`
- * (struct mapped_file *). */
-void compaction_round_end(struct compaction_round *r, struct buf *unused);
+/* After COMPACTION_DONE the log has the new files. Otherwise the round is given up. Maps that are no longer needed are added to `unused`. */
+void compaction_round_end(struct compaction_round *r, struct unused_maps *unused);
 
 #endif

@@ -30,7 +30,7 @@ struct compaction_rounds {
     struct compaction_round round;
     enum compaction_job job;
     struct buf text;                /* the positions, to be written */
-    struct buf freed;               /* struct mapped_file *: the running job's */
+    struct unused_maps freed;       /* the running job's */
     err_t e;
     bool active;                    /* `round` is under way */
     bool waits;                     /* … and is tried again later */
@@ -55,7 +55,7 @@ struct compaction {
     struct timer round_timer;       /* the next rounds */
     struct compaction_feed feed;
     struct compaction_rounds rounds;
-    struct buf unused;              /* struct mapped_file *, to be freed by a worker */
+    struct unused_maps unused;      /* the loop's */
     struct store_fetch fetch;       /* of a queue's entries that are not in memory */
     bool fed_last;                  /* the last job was a feed: a round has its turn */
     bool closed;

@@ -825,11 +825,18 @@ TEST(compaction, a_record_that_is_on_its_way_outlives_the_file_it_lay_in)
     fill(f, ENTRIES);
     compact(f);
     expect_all(f, "10:a10");
+    size_t mapped = sim_fs_mapped(f->disk);
     store_delete_topic(f->store, SLICE(TOPIC));
-    fake_tasks_settle(&f->tasks);
+    EXPECT_EQ(sim_fs_mapped(f->disk), mapped);   /* here and below: that is for a worker */
+    pass(f, 3000);
+    EXPECT(sim_fs_mapped(f->disk) < mapped);
+    mapped = sim_fs_mapped(f->disk);
     EXPECT_EQ(record_read(got.slice[0].bytes, &m), RECORD_WHOLE);
     EXPECT_TEXT(m.body, "a0");
     read_result_release(&got);
+    EXPECT_EQ(sim_fs_mapped(f->disk), mapped);
+    pass(f, 3000);
+    EXPECT_EQ(sim_fs_mapped(f->disk), mapped - 1);
     store_fixture_free(f);
 }
 

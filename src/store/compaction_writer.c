@@ -145,23 +145,18 @@ err_t compaction_writer_put(struct compaction_writer *w, struct slice record, co
     return w->records.n < WRITE_BYTES ? NULL : write_records(w);
 }
 
-static void give_up(struct mapped_file *f, struct buf *unused)
-{
-    if (f) mapped_file_drop(f, unused);
-}
-
-void compaction_writer_done(struct compaction_writer *w, struct buf *unused)
+void compaction_writer_done(struct compaction_writer *w, struct unused_maps *unused)
 {
     close_files(w);
     size_t n = w->full.n / sizeof(struct compaction_file);
     const struct compaction_file *full = (const struct compaction_file *)(const void *)w->full.p;
     for (size_t i = w->first_is_old ? 1 : 0; i < n; i++) {
-        give_up(full[i].log, unused);
-        give_up(full[i].entries, unused);
+        unused_maps_add(unused, full[i].log);
+        unused_maps_add(unused, full[i].entries);
     }
     if (w->fresh) {
-        give_up(w->now.log, unused);
-        give_up(w->now.entries, unused);
+        unused_maps_add(unused, w->now.log);
+        unused_maps_add(unused, w->now.entries);
     }
     buf_done(&w->full);
     buf_done(&w->records);

@@ -36,7 +36,7 @@ err_t compaction_writer_put(struct compaction_writer *w, struct slice record, co
 err_t compaction_writer_end(struct compaction_writer *w) MUST_CHECK;
 /* All that was put is on disk when it returns. */
 err_t compaction_writer_flush(struct compaction_writer *w) MUST_CHECK;
-/* Closes the files, and gives up the maps that were not taken: to `unused` (struct mapped_file *). */
-void compaction_writer_done(struct compaction_writer *w, struct buf *unused);
+/* Closes the files, and gives up the maps that were not taken: to `unused`. */
+void compaction_writer_done(struct compaction_writer *w, struct unused_maps *unused);
 
 #endif

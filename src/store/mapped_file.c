@@ -17,8 +17,9 @@ void mapped_file_free(struct mapped_file *f)
     free(f);
 }
 
-static void drop(struct mapped_file *f)
+void mapped_file_drop(struct mapped_file *f)
 {
+    if (!f) return;
     f->dropped = true;
     if (!f->pins) mapped_file_free(f);
 }
@@ -32,7 +33,7 @@ void mapped_file_unpin(void *p)
 
 void mapped_files_done(struct mapped_files *m)
 {
-    for (size_t i = 0; i < m->count; i++) drop(m->all[i]);
+    for (size_t i = 0; i < m->count; i++) mapped_file_drop(m->all[i]);
     free(m->all);
     *m = (struct mapped_files){.fs = NULL};
 }
@@ -79,10 +80,29 @@ err_t mapped_file_view(struct fs *fs, const char *folder, int64_t start, int64_t
     return NULL;
 }
 
-void mapped_file_drop(struct mapped_file *f, struct buf *out)
+void unused_maps_add(struct unused_maps *u, struct mapped_file *f)
 {
-    if (f->pins) f->dropped = true;
-    else buf_put(out, &f, sizeof f);
+    if (f) buf_put(&u->files, &f, sizeof f);
+}
+
+static struct mapped_file **unused_files(const struct unused_maps *u) { return (struct mapped_file **)(void *)u->files.p; }
+
+bool unused_maps_hand_over(struct unused_maps *u, struct unused_maps *to)
+{
+    struct mapped_file **files = unused_files(u);
+    size_t pinned = 0;
+    for (size_t i = 0; i < unused_maps_count(u); i++) {
+        if (files[i]->pins) files[pinned++] = files[i];
+        else unused_maps_add(to, files[i]);
+    }
+    u->files.n = pinned * sizeof *files;
+    return unused_maps_count(to);
+}
+
+void unused_maps_drop(struct unused_maps *u)
+{
+    for (size_t i = 0; i < unused_maps_count(u); i++) mapped_file_drop(unused_files(u)[i]);
+    buf_done(&u->files);
 }
 
 void mapped_files_take(struct mapped_files *m, struct mapped_file *f)
@@ -154,14 +174,14 @@ err_t mapped_files_remove_last(struct mapped_files *m)
     err_t e = fs_remove(m->fs, path);
     if (e) return e;
     m->count--;
-    drop(f);
+    mapped_file_drop(f);
     return NULL;
 }
 
-void mapped_files_forget_first(struct mapped_files *m, size_t count, struct buf *out)
+void mapped_files_forget_first(struct mapped_files *m, size_t count, struct unused_maps *out)
 {
     assert(count < m->count);
-    for (size_t i = 0; i < count; i++) mapped_file_drop(m->all[i], out);
+    for (size_t i = 0; i < count; i++) unused_maps_add(out, m->all[i]);
     m->count -= count;
     memmove(m->all, m->all + count, m->count * sizeof *m->all);
 }

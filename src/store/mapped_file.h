@@ -34,6 +34,20 @@ struct mapped_files {
     size_t cap;
 };
 
+/* Maps of files that were removed. To give up the last one makes the kernel free the file's pages and blocks, which may take a second:
+ * that is for a worker, also when a reader holds on to it for longer. */
+struct unused_maps {
+    struct buf files;        /* struct mapped_file * */
+};
+
+static inline size_t unused_maps_count(const struct unused_maps *u) { return u->files.n / sizeof(struct mapped_file *); }
+/* NULL is fine. */
+void unused_maps_add(struct unused_maps *u, struct mapped_file *f);
+/* Moves those that are not pinned to the list of a job that does not run yet. False: that one is empty still. */
+bool unused_maps_hand_over(struct unused_maps *u, struct unused_maps *to);
+/* Drops all of them. Thread: a worker, of what was handed over; the loop, at its end. */
+void unused_maps_drop(struct unused_maps *u);
+
 /* `folders` is borrowed until mapped_files_done(). */
 void mapped_files_init(struct mapped_files *m, struct fs *fs, const struct log_folders *folders, int64_t file_bytes);
 /* Drops every file; the files on disk stay. */
@@ -46,17 +60,16 @@ err_t mapped_files_load(struct mapped_files *m, bool mend) MUST_CHECK;
 err_t mapped_file_make(struct fs *fs, const char *folder, int64_t start, int64_t size, struct mapped_file **out) MUST_CHECK;
 /* Maps a file that is there, and at least that long, for reading; no handle stays open. Thread: any. */
 err_t mapped_file_view(struct fs *fs, const char *folder, int64_t start, int64_t size, struct mapped_file **out) MUST_CHECK;
-/* One that is not in a list: pinned it lives on until its readers are done, else it is added to `out` for a worker to free. */
-void mapped_file_drop(struct mapped_file *f, struct buf *out);
+/* Releases one that is in no list: at once, or with its last pin. NULL is fine. */
+void mapped_file_drop(struct mapped_file *f);
 /* Releases one that mapped_files_take() has not got, or that is pinned no more. NULL is fine. */
 void mapped_file_free(struct mapped_file *f);
 /* Appends a file; it must begin where the last one ends. */
 void mapped_files_take(struct mapped_files *m, struct mapped_file *f);
 /* Removes the last file, on disk too. */
 err_t mapped_files_remove_last(struct mapped_files *m) MUST_CHECK;
-/* Forgets the first files, which are no longer on disk. Pinned ones live on until their readers are done; the others (struct
- * mapped_file *) are added to `out` for a worker to free: giving back the memory of a large file takes long. */
-void mapped_files_forget_first(struct mapped_files *m, size_t count, struct buf *out);
+/* Moves the first files, which are no longer on disk, to `out`. */
+void mapped_files_forget_first(struct mapped_files *m, size_t count, struct unused_maps *out);
 /* Makes everything from `at` on read as zeros, in the file that holds it. */
 err_t mapped_files_cut(struct mapped_files *m, int64_t at) MUST_CHECK;
 

@@ -122,7 +122,8 @@ struct cleaning {
     int64_t log_first, log_end;
     int64_t log_file_bytes;
     struct store_fetch fetch;    /* of entries that tell which files of a queue are old */
-    struct buf unused;           /* struct mapped_file *, to be freed */
+    struct unused_maps unused;   /* the loop's */
+    struct unused_maps freed;    /* the job's */
     int64_t used_bytes;          /* set by the job, of the root's disk; -1: unknown; 0: not looked at */
     int32_t used_percent;        /* set by the job: of the fuller of the two disks; -1: unknown */
     size_t removed;              /* set by the job: so many of `starts` are gone */

@@ -916,6 +916,8 @@ uint64_t sim_fs_calls(const struct sim_fs *s, unsigned ops)
     return sum;
 }
 
+size_t sim_fs_mapped(const struct sim_fs *s) { return s->maps.count; }
+
 void sim_fs_set_space(struct sim_fs *s, int64_t bytes) { s->space = bytes; }
 
 void sim_fs_flip(struct sim_fs *s, const char *path, int64_t at, uint8_t mask)
