@@ -2,7 +2,7 @@
 
 enum {
     IDLE_PERCENT = 10,              /* who has so much time to spare is not busy */
-    PAST_OF_NEW = 32,               /* of as many bytes that come one of the past may go */
+    PAST_OF_NEW = 16,               /* of as many bytes that come one of the past may go */
     AT_LEAST_PER_MS = 12 << 10,     /* so that it gets on whatever comes */
     ALONE = 16,                     /* a loop that fetches so many times what comes is busy with the past itself: that may go on */
     DEBT_MAX = 16 << 20,            /* about a second of the least share */

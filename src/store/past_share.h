@@ -1,6 +1,6 @@
 /* past_share.h - how much of the past may be fetched while a loop is busy with what is new.
  * Why      whoever reads old messages as fast as he can takes the loop's time from producers, a byte for a byte: to copy what is old costs about as much
- *          as to take what is new. As long as the loop has time to spare nobody is held up; when it has none, the past gets a thirty-second
+ *          as to take what is new. As long as the loop has time to spare nobody is held up; when it has none, the past gets a sixteenth
  * Shape    looked at in windows of a few milliseconds: what the loop did in one decides about the next
  * Threads  its owner */
 #ifndef SKYLARK_STORE_PAST_SHARE_H

@@ -27,7 +27,7 @@ TEST(past_share, a_loop_that_has_time_or_takes_nothing_new_holds_nobody_up)
 TEST(past_share, a_busy_loop_gives_a_small_share_and_idle_moments_do_not_add_to_it)
 {
     int64_t busy = share_beside(256, 0);
-    EXPECT(busy >= 12 && busy <= 21);
+    EXPECT(busy >= 24 && busy <= 29);
     EXPECT(share_beside(256, 16) <= busy + 1);
 }
 
