@@ -53,7 +53,7 @@ void buf_done(struct buf *b)
     *b = BUF_EMPTY;
 }
 
-__attribute__((noinline)) __attribute__((noinline)) void buf_reserve(struct buf *b, size_t more)
+__attribute__((noinline)) void buf_reserve(struct buf *b, size_t more)
 {
     if (b->cap - b->n >= more) return;
     size_t cap = b->cap ? b->cap * 2 : 256;

@@ -15,7 +15,7 @@ enum {
     AGAIN_MS = 1000,
     AHEAD_MIN = 64 << 10,
     AHEAD_MAX = 4 << 20,
-    AHEAD_PRESSED = 512 << 10,      /* to ask for AHEAD_MAX keeps a processor for up to 10 ms, while the loop and its clients wait for one */
+    AHEAD_PRESSED = 512 << 10,      /* to ask for AHEAD_MAX keeps a processor for milliseconds, while the loop and its clients wait for one */
     QUEUE_BYTES = 128 << 10,        /* of a queue's file, read at once: from a 64 KiB step on, so also what lies shortly before */
 };
 
