@@ -5,10 +5,12 @@
 
 #include <stdlib.h>
 
+enum { GOODBYES_MAX = 4096 };   /* between two scans; the streams of further ones are ended when they have been silent for long */
+
 void clients_init(struct clients *c, struct proxy *p)
 {
     c->proxy = p;
-    c->by_id = c->producers = MAP_EMPTY;
+    c->by_id = c->producers = c->goodbyes[0] = c->goodbyes[1] = MAP_EMPTY;
     list_init(&c->streams);
 }
 
@@ -66,6 +68,8 @@ void clients_done(struct clients *all)
     }
     map_done(&all->by_id);
     map_done_with(&all->producers, producers_free);
+    map_done(&all->goodbyes[0]);
+    map_done(&all->goodbyes[1]);
 }
 
 struct client *clients_find(const struct clients *all, struct slice id) { return map_get(&all->by_id, id); }
@@ -136,14 +140,25 @@ struct client *clients_producer(struct clients *all, struct slice topic)
 
 bool clients_produce(const struct clients *all, struct slice topic) { return map_get(&all->producers, topic); }
 
+void clients_note_goodbye(struct clients *all, struct slice id)
+{
+    if (all->goodbyes[0].count < GOODBYES_MAX) map_put(&all->goodbyes[0], id, all);
+}
+
+bool clients_said_goodbye(const struct clients *all, struct slice id) { return map_get(&all->goodbyes[0], id) || map_get(&all->goodbyes[1], id); }
+
 void clients_scan(struct clients *all)
 {
+    map_done(&all->goodbyes[1]);
+    all->goodbyes[1] = all->goodbyes[0];
+    all->goodbyes[0] = MAP_EMPTY;
     int64_t oldest_ms = tasks_mono_ms(all->proxy->tasks) - all->proxy->cfg->channel_expired_ms;
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&all->by_id, &at));) {
         struct client *c = e->value;
         if (c->seen_ms > oldest_ms) continue;
         log_info("client.expired id=\"%s\" silent_ms=%lld", c->id, (long long)all->proxy->cfg->channel_expired_ms);
+        telemetry_dismiss(c);
         clients_remove(all, c);
     }
 }

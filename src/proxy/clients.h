@@ -48,6 +48,7 @@ struct clients {
     struct map by_id;
     struct map producers;             /* topic -> struct producers */
     struct list streams;
+    struct map goodbyes[2];           /* ids of those who terminated since the last scan, and between the two before */
 };
 
 void clients_init(struct clients *c, struct proxy *p);
@@ -62,6 +63,9 @@ void clients_remove(struct clients *all, struct client *c);
 /* One that listens, in turn; NULL: there is none. */
 struct client *clients_producer(struct clients *all, struct slice topic);
 bool clients_produce(const struct clients *all, struct slice topic);
+/* Remembered until the scan after the next, unless there are very many. */
+void clients_note_goodbye(struct clients *c, struct slice id);
+bool clients_said_goodbye(const struct clients *c, struct slice id);
 void clients_scan(struct clients *c);
 
 #endif

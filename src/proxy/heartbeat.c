@@ -70,6 +70,7 @@ void serve_notify_client_termination(struct request *r)
     const struct v2_notify_client_termination_request *q = r->in;
     struct proxy *p = r->proxy;
     struct client *c = r->client;
+    telemetry_goodbye(r);
     if (!check_client(r, q->group)) {
         if (c && c->untold) clients_remove(&p->clients, c);
         return;

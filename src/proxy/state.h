@@ -132,6 +132,10 @@ void telemetry_half_closed(struct proxy *p, struct grpc_call *call);
 void telemetry_gone(struct proxy *p, struct grpc_call *call);
 /* Ends all of them. */
 void telemetry_leave(struct proxy *p);
+/* The close() of the Java SDK waits, without a limit, for a stream that it opens anew meanwhile and never ends: one that it had lost less
+ * than a second before. So we end the streams of Java clients that have gone. Facts: docs/protocol/grpc.md 6 */
+void telemetry_goodbye(struct request *r);
+void telemetry_dismiss(struct client *c);
 /* Sends a command to a client that listens. */
 void telemetry_send(struct proxy *p, struct client *c, const struct v2_telemetry_command *command);
 /* The same, and the request is still to be freed. */

@@ -70,6 +70,21 @@ void telemetry_send(struct proxy *p, struct client *c, const struct v2_telemetry
     if (c->stream) send(p, c->stream, command);
 }
 
+/* --- streams of clients that have gone --- */
+
+static bool is_of_java(struct grpc_call *call) { return slice_eq(grpc_call_header(call, "x-mq-language"), SLICE("JAVA")); }
+
+void telemetry_dismiss(struct client *c)
+{
+    if (c->stream && is_of_java(c->stream->call)) end(c->stream, GRPC_OK, "%s", "");
+}
+
+void telemetry_goodbye(struct request *r)
+{
+    if (is_of_java(r->call)) clients_note_goodbye(&r->proxy->clients, r->client_id);
+    if (r->client) telemetry_dismiss(r->client);
+}
+
 /* --- settings --- */
 
 /* A telling of settings under way: the group is looked up before it is answered. */
@@ -211,6 +226,10 @@ void telemetry_message(struct proxy *p, struct grpc_call *call, struct slice byt
     struct slice id = grpc_call_header(call, "x-mq-client-id");
     if (is_blank(id)) {
         without_id(p, s);
+        return;
+    }
+    if (clients_said_goodbye(&p->clients, id)) {
+        end(s, GRPC_OK, "%s", "");
         return;
     }
     struct request *r = request_new(p, NULL, NULL, id);

@@ -95,6 +95,7 @@ TEST(grpc_relay, a_consumer_that_does_not_answer_or_is_gone_keeps_no_tool_waitin
     a = caller_reply(tool(w), ask_stack(w, "c", true), 1000);
     EXPECT_TEXT(a->frame.remark, "The Consumer <g> <c> not online");
     answer_free(a);
+    sim_run_for(w->sim, 20000);   /* until its id may be used again */
     consumer(w);
     ask_stack(w, "c", true);   /* it waits while the proxy ends */
     sim_run_for(w->sim, 100);

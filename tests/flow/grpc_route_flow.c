@@ -92,10 +92,10 @@ TEST(grpc_route, what_cannot_be_decoded_ends_unknown)
 {
     struct grpc_world *w = grpc_world_simple();
     struct buf answer = BUF_EMPTY;
-    int status = grpc_client_unary(w->client, "/apache.rocketmq.v2.MessagingService/QueryRoute", world_headers("c", "5S"), SLICE("\x0a\xff"), &answer);
+    int status = grpc_client_unary(w->client, "/apache.rocketmq.v2.MessagingService/QueryRoute", world_headers(w, "c", "5S"), SLICE("\x0a\xff"), &answer);
     EXPECT_EQ(status, GRPC_UNKNOWN);
     buf_done(&answer);
-    status = grpc_client_unary(w->client, "/apache.rocketmq.v2.MessagingService/NoSuchRpc", world_headers("c", "5S"), SLICE(""), &answer);
+    status = grpc_client_unary(w->client, "/apache.rocketmq.v2.MessagingService/NoSuchRpc", world_headers(w, "c", "5S"), SLICE(""), &answer);
     EXPECT_EQ(status, GRPC_UNIMPLEMENTED);
     buf_done(&answer);
     grpc_world_stop(w);

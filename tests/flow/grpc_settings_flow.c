@@ -268,6 +268,53 @@ TEST(grpc_termination, makes_the_client_unknown)
     grpc_world_stop(w);
 }
 
+TEST(grpc_termination, ends_the_stream_of_a_java_client)
+{
+    struct grpc_world *w = grpc_world_simple();
+    struct grpc_client_call *going = world_producer(w, "p", "Orders"), *staying = world_producer(w, "q", "Orders");
+    EXPECT_EQ(terminate(w, "p", NULL), V2_CODE_OK);
+    EXPECT_EQ(grpc_client_status(going, 100), GRPC_OK);
+    EXPECT_EQ(grpc_client_status(staying, 5000), -1);
+    grpc_world_stop(w);
+}
+
+TEST(grpc_termination, ends_a_stream_that_a_java_client_opens_while_it_closes)
+{
+    struct grpc_world *w = grpc_world_simple();
+    struct v2_settings s = producer_settings(w, "Orders");
+    EXPECT_EQ(terminate(w, "p", NULL), V2_CODE_UNRECOGNIZED_CLIENT_TYPE);   /* we were restarted */
+    for (int second = 0; second < 10; second++) {
+        EXPECT_EQ(grpc_client_status(world_settings(w, "p", &s), 100), GRPC_OK);
+        sim_run_for(w->sim, 990);
+    }
+    EXPECT_EQ(metric_get(&w->metrics, METRIC_PROXY_CLIENTS), 0);
+    sim_run_for(w->sim, 11000);
+    EXPECT_EQ(grpc_client_status(world_producer(w, "p", "Orders"), 5000), -1);   /* ids are not kept for ever */
+    grpc_world_stop(w);
+}
+
+TEST(grpc_termination, that_never_came_ends_the_stream_of_a_java_client_when_it_has_been_silent)
+{
+    struct grpc_world *w = grpc_world_simple();
+    struct grpc_client_call *k = world_producer(w, "p", "Orders");
+    EXPECT_EQ(grpc_client_status(k, 119000), -1);
+    EXPECT_EQ(grpc_client_status(k, 12000), GRPC_OK);
+    grpc_world_stop(w);
+}
+
+/* They end their streams themselves, and some would open another when we do. */
+TEST(grpc_termination, leaves_the_streams_of_other_languages_alone)
+{
+    struct grpc_world *w = grpc_world_simple();
+    w->language = "NODE_JS";
+    struct grpc_client_call *before = world_producer(w, "p", "Orders");
+    EXPECT_EQ(terminate(w, "p", NULL), V2_CODE_OK);
+    struct grpc_client_call *after = world_producer(w, "p", "Orders");
+    EXPECT_EQ(grpc_client_status(after, 140000), -1);
+    EXPECT_EQ(grpc_client_status(before, 100), -1);
+    grpc_world_stop(w);
+}
+
 TEST(grpc_settings, clients_are_asked_to_connect_anew_before_a_stop)
 {
     struct grpc_world *w = grpc_world_simple();

@@ -225,12 +225,12 @@ void world_group(struct grpc_world *w, const char *json)
 
 /* --- calls --- */
 
-const char *const *world_headers(const char *client_id, const char *timeout)
+const char *const *world_headers(const struct grpc_world *w, const char *client_id, const char *timeout)
 {
     static const char *headers[16];
     size_t n = 0;
     if (client_id) headers[n++] = "x-mq-client-id", headers[n++] = client_id;
-    headers[n++] = "x-mq-language", headers[n++] = "JAVA";
+    headers[n++] = "x-mq-language", headers[n++] = w->language ? w->language : "JAVA";
     headers[n++] = "x-mq-client-version", headers[n++] = "5.0.7";
     if (timeout) headers[n++] = "grpc-timeout", headers[n++] = timeout;
     headers[n] = NULL;
@@ -265,7 +265,7 @@ void *world_call(struct grpc_world *w, const char *client_id, const char *rpc, c
                  const struct pb_message *answered)
 {
     struct buf bytes = world_encode(asked, request), answer = BUF_EMPTY;
-    int status = grpc_client_unary(w->client, path_of(rpc), world_headers(client_id, "20S"), buf_slice(&bytes), &answer);
+    int status = grpc_client_unary(w->client, path_of(rpc), world_headers(w, client_id, "20S"), buf_slice(&bytes), &answer);
     EXPECT_EQ(status, GRPC_OK);
     void *out = world_decode(w, answered, buf_slice(&answer));
     buf_done(&bytes);
@@ -277,7 +277,7 @@ struct grpc_client_call *world_begin(struct grpc_world *w, const char *client_id
                                      const struct pb_message *asked, const void *request)
 {
     struct buf bytes = world_encode(asked, request);
-    struct grpc_client_call *k = grpc_client_call(w->client, path_of(rpc), world_headers(client_id, timeout));
+    struct grpc_client_call *k = grpc_client_call(w->client, path_of(rpc), world_headers(w, client_id, timeout));
     grpc_client_send(k, buf_slice(&bytes));
     grpc_client_half_close(k);
     buf_done(&bytes);
@@ -291,7 +291,7 @@ struct grpc_client_call *world_settings(struct grpc_world *w, const char *client
     struct v2_settings copy = *settings;
     struct v2_telemetry_command c = {.command_case = V2_TELEMETRY_COMMAND_SETTINGS, .settings = &copy};
     struct buf bytes = world_encode(&v2_telemetry_command_pb, &c);
-    struct grpc_client_call *k = grpc_client_call(w->client, path_of("Telemetry"), world_headers(client_id, NULL));
+    struct grpc_client_call *k = grpc_client_call(w->client, path_of("Telemetry"), world_headers(w, client_id, NULL));
     grpc_client_send(k, buf_slice(&bytes));
     buf_done(&bytes);
     return k;

@@ -47,6 +47,7 @@ struct grpc_world {
     const struct grpc_service *service;
     struct metrics metrics;         /* of the proxy's loop */
     struct grpc_client *client;     /* one connection, shared by all clients of the test */
+    const char *language;           /* of those clients, as in x-mq-language; NULL: Java */
     struct arena arena;
 };
 
@@ -74,7 +75,7 @@ void world_group(struct grpc_world *w, const char *json);
 /* --- calls --- */
 
 /* Headers as an SDK sends them; client_id NULL: none. Valid until the next call. */
-const char *const *world_headers(const char *client_id, const char *timeout);
+const char *const *world_headers(const struct grpc_world *w, const char *client_id, const char *timeout);
 /* Encoded; the caller's to buf_done. */
 struct buf world_encode(const struct pb_message *kind, const void *message);
 void *world_decode(struct grpc_world *w, const struct pb_message *kind, struct slice bytes);
