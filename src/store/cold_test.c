@@ -411,6 +411,42 @@ TEST(cold, who_waits_is_told_when_the_store_is_closed_and_who_gave_up_is_not)
     store_fixture_free(f);
 }
 
+/* Each when all that was written before has left memory. */
+static void append_after_pauses(struct store_fixture *f, int from, int to)
+{
+    char folder[1024];
+    snprintf(folder, sizeof folder, "%s/consumequeue", f->options.root);
+    for (int i = from; i < to;) {
+        fake_tasks_advance(&f->tasks, f->options.queue_flush_interval_ms);
+        fake_tasks_settle(&f->tasks);
+        sim_fs_evict(f->disk, folder);
+        for (int together = i == 100 ? 300 : 1; together--; i++) store_fixture_append(f, "T", 0, body_of(i));
+        fake_tasks_settle(&f->tasks);
+    }
+}
+
+TEST(cold, a_queue_whose_pages_have_left_memory_is_written_without_a_read)
+{
+    enum { ENTRIES = 700 };   /* of a file: three pages and a half */
+    struct store_fixture *f = store_fixture_new(1);
+    f->options.queue_file_entries = ENTRIES;
+    store_fixture_open(f);
+    append_after_pauses(f, 0, ENTRIES + 10);
+    EXPECT_EQ(sim_fs_reads_for_writes(f->disk), 0);
+    store_fixture_close(f);
+    sim_fs_warm(f->disk);
+    store_fixture_open(f);
+    append_after_pauses(f, ENTRIES + 10, ENTRIES + 20);
+    EXPECT_EQ(sim_fs_reads_for_writes(f->disk), 1);   /* after a start nobody knows how its page begins */
+    store_fixture_close(f);
+    sim_fs_warm(f->disk);
+    store_fixture_open(f);
+    store_fixture_listen(f);
+    for (int i = 0; i < ENTRIES + 20; i++) store_fixture_expect(f, "T", 0, i, body_of(i));
+    EXPECT_EQ(f->said.n, 0);   /* nothing had to be mended */
+    store_fixture_free(f);
+}
+
 TEST(cold, files_of_a_queue_are_cleaned_though_its_entries_are_not_in_memory)
 {
     struct store_fixture *f = store_fixture_new(1);

@@ -11,6 +11,7 @@
 enum {
     OPEN_MAX = 512,               /* below the usual limit of 1024 descriptors, with room for connections */
     PENDING_BYTES_KEPT = 64 << 10,
+    PAGE_BYTES = 4096,
     BLOCK_BYTES = 64 << 10,       /* see begin_block() */
     FEW = 100,
     AHEAD_BYTES = 4096,           /* read when more than one entry is asked for */
@@ -39,6 +40,7 @@ void queue_files_done(struct queue_files *f)
 {
     for (int i = 0; i < QUEUE_KINDS; i++) free(f->folder[i]);
     free(f->ext_folder);
+    buf_done(&f->pages);
 }
 
 void queue_files_borrow(const struct queue_files *f, struct queue_files *out)
@@ -65,7 +67,8 @@ struct consume_queue *consume_queue_new(struct queue_files *files, struct queue_
     return q;
 }
 
-static void close_file(struct consume_queue *q)
+/* For another one of the same queue. */
+static void leave_file(struct consume_queue *q)
 {
     if (!q->file) return;
     file_close(q->file);
@@ -73,6 +76,12 @@ static void close_file(struct consume_queue *q)
     buf_done(&q->seen);
     list_remove(&q->in_open);
     q->files->open_count--;
+}
+
+static void close_file(struct consume_queue *q)
+{
+    leave_file(q);
+    buf_done(&q->last_page);
 }
 
 void consume_queue_free(struct consume_queue *q)
@@ -141,7 +150,7 @@ static void entry_path(const struct consume_queue *q, int64_t first, char out[st
 static void keep_open(struct consume_queue *q, struct file *f, int64_t first)
 {
     struct queue_files *all = q->files;
-    close_file(q);
+    leave_file(q);
     if (all->open_count >= OPEN_MAX) consume_queue_rest(LIST_OWNER(list_first(&all->open), struct consume_queue, in_open));
     q->file = f;
     q->file_first = first;
@@ -221,6 +230,38 @@ static void begin_block(struct consume_queue *q, int64_t at, size_t bytes)
     err_drop(file_write_at(q->file, block, zeros, (size_t)min_of(BLOCK_BYTES, file_bytes(q) - block)), "the entries may find room all the same");
 }
 
+/* `end` is where the entries end in the open file. Not when files are closed all the time: then it would be of no use. */
+RARE_PATH static void learn_last_page(struct consume_queue *q, int64_t end)
+{
+    size_t bytes = (size_t)(end % PAGE_BYTES), got = 0;
+    if (q->files->open_count >= OPEN_MAX) return;
+    err_t e = file_read_cached(q->file, end - (int64_t)bytes, buf_take(&q->last_page, bytes), bytes, &got);
+    if (e || got < bytes) buf_clear(&q->last_page);
+    err_drop(e, "the next write tries again");
+}
+
+/* Before the kernel lets a part of a page be written that has left its cache, it reads the page, and the loop waits for a disk that may be
+ * busy. So entries are written with those before them in their page, and with the zeros behind them. */
+static err_t write_whole_pages(struct consume_queue *q, int64_t at, struct slice entries)
+{
+    struct buf *pages = &q->files->pages;
+    int64_t end = at + (int64_t)entries.n;
+    size_t zeros = (size_t)(min_of((end + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES, file_bytes(q)) - end), last = (size_t)(end % PAGE_BYTES);
+    if (q->last_page.n != (size_t)(at % PAGE_BYTES)) buf_clear(&q->last_page);
+    buf_clear(pages);
+    buf_put_slice(pages, buf_slice(&q->last_page));
+    buf_put_slice(pages, entries);
+    size_t known = pages->n;
+    memset(buf_take(pages, zeros), 0, zeros);
+    err_t e = file_write_at(q->file, end - (int64_t)known, pages->p, pages->n);
+    if (e) return e;
+    buf_clear(&q->last_page);
+    if (last <= known) buf_put(&q->last_page, pages->p + known - last, last);
+    else learn_last_page(q, end);
+    if (pages->cap > PENDING_BYTES_KEPT) buf_done(pages);
+    return NULL;
+}
+
 /* Writes entries that lie in one file. */
 static err_t write_in_file(struct consume_queue *q, int64_t entry, const uint8_t *p, size_t bytes)
 {
@@ -228,7 +269,8 @@ static err_t write_in_file(struct consume_queue *q, int64_t entry, const uint8_t
     if (e) return e;
     int64_t at = (entry - q->file_first) * entry_bytes(q);
     begin_block(q, at, bytes);
-    e = file_write_at(q->file, at, p, bytes);
+    bool starting = !q->files->cold;   /* what lies behind the end is still to be looked at */
+    e = starting ? file_write_at(q->file, at, p, bytes) : write_whole_pages(q, at, slice_of(p, bytes));
     if (!e) mark_dirty(q, entry);
     return e;
 }
@@ -284,6 +326,7 @@ err_t consume_queue_overwrite(struct consume_queue *q, int64_t entry, const stru
 {
     err_t e = NULL;
     buf_clear(&q->seen);
+    buf_clear(&q->last_page);
     q->min_log_first = -1;
     for (int64_t at = entry, end = entry + (int64_t)n, next; at < end && !e; at = next) {
         next = min_of(end, file_first(q, at) + consume_queue_file_entries(q));
@@ -401,6 +444,7 @@ void consume_queue_cut(struct consume_queue *q, int64_t end)
     q->min_log_first = -1;
     buf_clear(&q->pending);
     buf_clear(&q->seen);
+    buf_clear(&q->last_page);
     find_max(q);
 }
 

@@ -34,6 +34,7 @@ struct queue_files {
     size_t open_count;
     int64_t counted;            /* the sum of `counted` of all queues (S19) */
     struct list dirty;          /* queues with entries that were not synced */
+    struct buf pages;           /* of one write */
 };
 
 struct queue_topic {
@@ -62,6 +63,7 @@ struct consume_queue {
     int64_t counted;            /* consume_queue_max() as it was last counted */
     int64_t dirty_from;         /* first entry that was not synced */
     struct buf pending;
+    struct buf last_page;       /* what lies before `end` in its page; empty when that is not known, as without an open file */
     struct buf seen;            /* entries of the open file as they were last read, for who reads on … */
     int64_t seen_first;         /* … from this one on */
     enum queue_kind kind;

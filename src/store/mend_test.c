@@ -164,6 +164,25 @@ TEST(mend, nor_does_one_of_rubbish)
     }
 }
 
+TEST(mend, the_next_write_into_its_page_does_not_bring_back_what_was_mended)
+{
+    struct scene *s = start(QUEUE_OF_SINGLES);
+    stop(s, GOOD);
+    fill(s, path_of(s, 2), bytes_of(s, ENTRIES % FILE_ENTRIES - 80), bytes_of(s, 10), 0);
+    store_fixture_open(s->f);
+    append(s);
+    pass(s->f, 0);
+    expect_all(s);
+    EXPECT(s->f->fetches > 0);
+    append(s);
+    store_fixture_close(s->f);
+    store_fixture_open(s->f);
+    s->f->fetches = 0;
+    expect_all(s);
+    EXPECT_EQ(s->f->fetches, 0);
+    end(s);
+}
+
 TEST(mend, a_queue_that_has_lost_its_end_a_file_or_its_folder_gets_them_back)
 {
     static const int removed[] = {-1, 1, 2};

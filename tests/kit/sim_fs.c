@@ -67,6 +67,7 @@ struct sim_fs {
     bool fail_on;
     void (*on_sync)(void *ctx);
     void *on_sync_ctx;
+    uint64_t reads_for_writes;
     bool evicted;             /* something was, once */
     enum err_code fail_code;
 };
@@ -196,6 +197,7 @@ static size_t node_write(struct sim_fs *s, struct node *n, int64_t at, const uin
         int64_t to = at + (int64_t)done;
         size_t part = (size_t)(BLOCK - to % BLOCK);
         if (part > bytes - done) part = bytes - done;
+        s->reads_for_writes += n->flags[to / BLOCK] & COLD && part < BLOCK && (to % BLOCK || to + (int64_t)part < n->size);
         if (!allocate_block(s, n, to / BLOCK)) break;
         remember(n, to / BLOCK);
         memcpy(n->bytes + to, p + done, part);
@@ -917,6 +919,7 @@ uint64_t sim_fs_calls(const struct sim_fs *s, unsigned ops)
 }
 
 size_t sim_fs_mapped(const struct sim_fs *s) { return s->maps.count; }
+uint64_t sim_fs_reads_for_writes(const struct sim_fs *s) { return s->reads_for_writes; }
 
 void sim_fs_set_space(struct sim_fs *s, int64_t bytes) { s->space = bytes; }
 

@@ -52,6 +52,8 @@ void sim_fs_on_sync(struct sim_fs *s, void (*fn)(void *ctx), void *ctx);
 uint64_t sim_fs_calls(const struct sim_fs *s, unsigned ops);
 /* How many files are mapped, also of those that have no name any more. */
 size_t sim_fs_mapped(const struct sim_fs *s);
+/* How often a part of a block was written that was not in memory: a kernel reads it first, and the writer waits. */
+uint64_t sim_fs_reads_for_writes(const struct sim_fs *s);
 /* Nothing of the files below a folder is in memory any more, but for what is to be written yet. */
 void sim_fs_evict(struct sim_fs *s, const char *folder);
 /* All of it is, as for somebody who may wait. */
