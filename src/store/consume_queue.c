@@ -40,7 +40,6 @@ void queue_files_done(struct queue_files *f)
 {
     for (int i = 0; i < QUEUE_KINDS; i++) free(f->folder[i]);
     free(f->ext_folder);
-    buf_done(&f->pages);
 }
 
 void queue_files_borrow(const struct queue_files *f, struct queue_files *out)
@@ -234,32 +233,37 @@ static void begin_block(struct consume_queue *q, int64_t at, size_t bytes)
 RARE_PATH static void learn_last_page(struct consume_queue *q, int64_t end)
 {
     size_t bytes = (size_t)(end % PAGE_BYTES), got = 0;
+    buf_clear(&q->last_page);
     if (q->files->open_count >= OPEN_MAX) return;
     err_t e = file_read_cached(q->file, end - (int64_t)bytes, buf_take(&q->last_page, bytes), bytes, &got);
     if (e || got < bytes) buf_clear(&q->last_page);
     err_drop(e, "the next write tries again");
 }
 
+static void keep_last(struct buf *b, size_t bytes)
+{
+    if (b->n == bytes) return;
+    memmove(b->p, b->p + b->n - bytes, bytes);
+    b->n = bytes;
+    if (b->cap > PENDING_BYTES_KEPT) b->p = must_realloc(b->p, b->cap = PAGE_BYTES);
+}
+
 /* Before the kernel lets a part of a page be written that has left its cache, it reads the page, and the loop waits for a disk that may be
  * busy. So entries are written with those before them in their page, and with the zeros behind them. */
 static err_t write_whole_pages(struct consume_queue *q, int64_t at, struct slice entries)
 {
-    struct buf *pages = &q->files->pages;
+    struct buf *b = &q->last_page;
     int64_t end = at + (int64_t)entries.n;
     size_t zeros = (size_t)(min_of((end + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES, file_bytes(q)) - end), last = (size_t)(end % PAGE_BYTES);
-    if (q->last_page.n != (size_t)(at % PAGE_BYTES)) buf_clear(&q->last_page);
-    buf_clear(pages);
-    buf_put_slice(pages, buf_slice(&q->last_page));
-    buf_put_slice(pages, entries);
-    size_t known = pages->n;
-    memset(buf_take(pages, zeros), 0, zeros);
-    err_t e = file_write_at(q->file, end - (int64_t)known, pages->p, pages->n);
-    if (e) return e;
-    buf_clear(&q->last_page);
-    if (last <= known) buf_put(&q->last_page, pages->p + known - last, last);
+    if (b->n != (size_t)(at % PAGE_BYTES)) buf_clear(b);
+    buf_put_slice(b, entries);
+    buf_reserve(b, zeros);
+    memset(b->p + b->n, 0, zeros);
+    err_t e = file_write_at(q->file, end - (int64_t)b->n, b->p, b->n + zeros);
+    if (e) b->n -= entries.n;
+    else if (last <= b->n) keep_last(b, last);
     else learn_last_page(q, end);
-    if (pages->cap > PENDING_BYTES_KEPT) buf_done(pages);
-    return NULL;
+    return e;
 }
 
 /* Writes entries that lie in one file. */

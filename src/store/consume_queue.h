@@ -34,7 +34,6 @@ struct queue_files {
     size_t open_count;
     int64_t counted;            /* the sum of `counted` of all queues (S19) */
     struct list dirty;          /* queues with entries that were not synced */
-    struct buf pages;           /* of one write */
 };
 
 struct queue_topic {
