@@ -70,11 +70,13 @@ void serve_notify_client_termination(struct request *r)
     const struct v2_notify_client_termination_request *q = r->in;
     struct proxy *p = r->proxy;
     struct client *c = r->client;
-    telemetry_goodbye(r);
+    bool unknown = !c || c->untold;
+    if (unknown) telemetry_goodbye(r);   /* it is refused, and goes all the same */
     if (!check_client(r, q->group)) {
-        if (c && c->untold) clients_remove(&p->clients, c);
+        if (c && unknown) clients_remove(&p->clients, c);
         return;
     }
+    telemetry_goodbye(r);
     clients_remove(&p->clients, c);
     request_ok(r);
 }

@@ -437,7 +437,7 @@ TEST(cold, a_queue_whose_pages_have_left_memory_is_written_without_a_read)
     sim_fs_warm(f->disk);
     store_fixture_open(f);
     append_after_pauses(f, ENTRIES + 10, ENTRIES + 20);
-    EXPECT_EQ(sim_fs_reads_for_writes(f->disk), 1);   /* after a start nobody knows how its page begins */
+    EXPECT_EQ(sim_fs_reads_for_writes(f->disk), 2);   /* after a start nobody knows how its page begins */
     store_fixture_close(f);
     sim_fs_warm(f->disk);
     store_fixture_open(f);

@@ -752,6 +752,21 @@ TEST(compaction, positions_that_cannot_be_read_cost_one_more_round)
     store_fixture_free(f);
 }
 
+TEST(compaction, a_bit_anywhere_in_its_positions_costs_no_message)
+{
+    for (size_t at = 0, bytes = 1; at < bytes; at++) {
+        struct store_fixture *f = compacted(19);
+        store_fixture_close(f);
+        struct buf text = content(f, POSITIONS);
+        bytes = text.n;
+        buf_done(&text);
+        sim_fs_flip(f->disk, POSITIONS, (int64_t)at, (uint8_t)(1 << at % 8));
+        start(f);
+        expect_all(f, "2:a2 17:b17 27:c27");
+        store_fixture_free(f);
+    }
+}
+
 TEST(compaction, files_keep_the_size_they_were_made_with)
 {
     struct store_fixture *f = compacted(20);

@@ -229,12 +229,11 @@ static void begin_block(struct consume_queue *q, int64_t at, size_t bytes)
     err_drop(file_write_at(q->file, block, zeros, (size_t)min_of(BLOCK_BYTES, file_bytes(q) - block)), "the entries may find room all the same");
 }
 
-/* `end` is where the entries end in the open file. Not when files are closed all the time: then it would be of no use. */
+/* `end` is where the entries end in the open file. */
 RARE_PATH static void learn_last_page(struct consume_queue *q, int64_t end)
 {
     size_t bytes = (size_t)(end % PAGE_BYTES), got = 0;
     buf_clear(&q->last_page);
-    if (q->files->open_count >= OPEN_MAX) return;
     err_t e = file_read_cached(q->file, end - (int64_t)bytes, buf_take(&q->last_page, bytes), bytes, &got);
     if (e || got < bytes) buf_clear(&q->last_page);
     err_drop(e, "the next write tries again");
@@ -255,6 +254,7 @@ static err_t write_whole_pages(struct consume_queue *q, int64_t at, struct slice
     struct buf *b = &q->last_page;
     int64_t end = at + (int64_t)entries.n;
     size_t zeros = (size_t)(min_of((end + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES, file_bytes(q)) - end), last = (size_t)(end % PAGE_BYTES);
+    bool again = b->cap;   /* among very many queues a file is closed before its second write, and nothing is worth learning */
     if (b->n != (size_t)(at % PAGE_BYTES)) buf_clear(b);
     buf_put_slice(b, entries);
     buf_reserve(b, zeros);
@@ -262,7 +262,8 @@ static err_t write_whole_pages(struct consume_queue *q, int64_t at, struct slice
     err_t e = file_write_at(q->file, end - (int64_t)b->n, b->p, b->n + zeros);
     if (e) b->n -= entries.n;
     else if (last <= b->n) keep_last(b, last);
-    else learn_last_page(q, end);
+    else if (again) learn_last_page(q, end);
+    else buf_clear(b);
     return e;
 }
 

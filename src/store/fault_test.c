@@ -686,8 +686,9 @@ static struct model *model_new(uint64_t seed, bool sync_flush)
     random_init(&m->random, seed);
     m->f->options.sync_flush = sync_flush;
     m->f->options.log_file_bytes = 4096 << random_below(&m->random, 4);
-    m->f->options.queue_file_entries = 5 + random_below(&m->random, 100);
-    m->f->options.batch_file_entries = 5 + random_below(&m->random, 20);
+    int longer = seed % 3 == 2 ? 12 : 1;   /* queue files of several pages */
+    m->f->options.queue_file_entries = (5 + random_below(&m->random, 100)) * longer;
+    m->f->options.batch_file_entries = (5 + random_below(&m->random, 20)) * longer;
     store_fixture_open(m->f);
     return m;
 }

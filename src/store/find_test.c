@@ -140,6 +140,55 @@ TEST(find, everything_is_found_through_restarts_kills_and_power_cuts)
     store_fixture_free(f);
 }
 
+TEST(find, an_index_that_is_behind_the_log_says_from_where_it_catches_up)
+{
+    struct store_fixture *f = begin(3);
+    fill(f, 0, 9);
+    int64_t last = store_log_flushed(f->store);
+    fill(f, 9, 10);
+    store_fixture_close(f);
+    f->options.index = false;
+    store_fixture_open(f);
+    fill(f, 10, 20);
+    store_fixture_close(f);
+    f->options.index = true;
+    store_fixture_listen(f);
+    store_fixture_open(f);
+    expect_all(f, 20);
+    store_fixture_expect_said(f, "index.behind_log log_offset=%lld ", (long long)last);
+    store_fixture_close(f);
+    store_fixture_listen(f);
+    store_fixture_open(f);
+    expect_all(f, 20);
+    EXPECT(!f->said.n || !memmem(f->said.p, f->said.n, "index.", 6));
+    store_fixture_free(f);
+}
+
+static void cut_short(void *fixture, const char *name)
+{
+    struct store_fixture *f = fixture;
+    struct file *file;
+    char path[128];
+    snprintf(path, sizeof path, "%s/index/%s", f->options.root, name);
+    EXPECT_OK(fs_open(sim_fs_disk(f->disk), path, FILE_WRITE, &file));
+    EXPECT_OK(file_set_size(file, 10));
+    file_close(file);
+}
+
+TEST(find, index_files_that_were_cut_short_are_named_and_built_again)
+{
+    struct store_fixture *f = begin(3);
+    fill(f, 0, 10);
+    store_fixture_close(f);
+    EXPECT_OK(fs_list(sim_fs_disk(f->disk), "/store/index", cut_short, f));
+    store_fixture_listen(f);
+    store_fixture_open(f);
+    expect_all(f, 10);
+    store_fixture_expect_said(f, "index.file_removed path=\"/store/index/");
+    store_fixture_expect_said(f, "index.behind_log log_offset=0 ");
+    store_fixture_free(f);
+}
+
 TEST(find, random_stops_never_lose_a_key)
 {
     for (uint64_t seed = 1; seed <= 40; seed++) {

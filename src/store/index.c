@@ -65,6 +65,7 @@ struct index {
     struct index_state shown;
     bool unsure;                    /* the newest file has to be looked through */
     bool complained;
+    bool told_behind;
     bool closed;
     struct timer timer;
     struct list waiting;            /* queries */
@@ -337,12 +338,22 @@ static int64_t first_fresh(const struct index *ix)
     return ix->fresh.n ? k->log_offset : INT64_MAX;
 }
 
+/* Only a job that has added keys from the log proves that some were missing: the last records may have none. */
+static void tell_behind(struct index *ix)
+{
+    const struct index_job *j = &ix->job;
+    if (ix->told_behind || !j->bytes.bytes.n || !newest(ix) || newest(ix)->end_offset <= ix->shown.newest_offset) return;
+    ix->told_behind = true;
+    log_info("index.behind_log log_offset=%" PRId64 " bytes=%" PRId64 " text=\"keys are added from the log from here on\"", j->from, ix->visible - j->from);
+}
+
 /* What the job has done is done: the error it ended with. */
 static err_t job_result(struct index *ix)
 {
     struct index_job *j = &ix->job;
     err_t e = j->e;
     j->e = NULL;
+    tell_behind(ix);
     show_state(ix);
     pin_release(&j->bytes);
     buf_clear(&j->keys);

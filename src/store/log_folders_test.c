@@ -152,7 +152,9 @@ TEST(log_folders, of_files_with_one_name_those_that_were_never_written_are_set_a
     store_fixture_close(f);
     plant(f, "/a", 1, SLICE("\0"));
     plant(f, "/c", 1, SLICE("\0"));
+    store_fixture_listen(f);
     store_fixture_open(f);
+    store_fixture_expect_said(f, "store.log_file_twice log_offset=4096 moved_to=\"/a/duplicate/");
     EXPECT(has(f, "/a/duplicate", 1) && has(f, "/c/duplicate", 1) && !has(f, "/a", 1) && has(f, "/b", 1));
     expect_all_and_free(f, 3);
 }

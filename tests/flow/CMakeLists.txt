@@ -84,6 +84,10 @@ add_test(NAME pop_model_evicted COMMAND pop_model)
 set_tests_properties(pop_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
 set_tests_properties(pop_model_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0;FLOW_EVICTS=1")
 
+room_test(kept_matrix_test
+  SOURCES kept_matrix_test.c
+  USES broker namesrv auth sim_disk fake_tasks)
+
 room_test(flood_test
   SOURCES flood_test.c
   USES broker)

@@ -224,7 +224,7 @@ struct sent flow_send_header(struct flow *f, int32_t code, const struct send_hea
     struct sent s = {.code = a->frame.code};
     struct send_reply_header reply;
     copy_text(s.remark, sizeof s.remark, a->frame.remark);
-    if (s.code == RESPONSE_SUCCESS) {
+    if (s.code == RESPONSE_SUCCESS || s.code == RESPONSE_FLUSH_DISK_TIMEOUT) {
         EXPECT_OK(header_decode(&send_reply_kind, &a->frame, &reply));
         s.queue_offset = reply.queue_offset;
         s.queue_id = reply.queue_id;

@@ -198,6 +198,25 @@ TEST(grpc_send, a_refusal_names_both_types)
     grpc_world_stop(w);
 }
 
+TEST(grpc_send, a_sync_that_takes_too_long_has_its_code)
+{
+    static const char *const hasty[] = {"flushDiskType=SYNC_FLUSH", "syncFlushTimeout=1", NULL};
+    struct grpc_world *w = grpc_world_start(&(struct world_options){.seed = 1, .brokers = 1, .broker = hasty});
+    world_topic(w, "Plain", 1, "");
+    sim_tune(w->sim)->work_max_us = 400000;
+    int late = 0;
+    for (int i = 0; i < 10; i++) {
+        struct v2_send_message_response *r = world_send(w, message(w, "Plain"));
+        EXPECT(r->status->code == V2_CODE_MASTER_PERSISTENCE_TIMEOUT || r->status->code == V2_CODE_OK);
+        EXPECT(r->entries.count == 1 && r->entries.items[0].status->code == r->status->code);
+        late += r->status->code == V2_CODE_MASTER_PERSISTENCE_TIMEOUT;
+    }
+    EXPECT(late > 0);
+    sim_tune(w->sim)->work_max_us = 100;
+    sim_run_for(w->sim, 2000);
+    grpc_world_stop(w);
+}
+
 TEST(grpc_send, of_several_messages_each_has_its_entry)
 {
     struct grpc_world *w = grpc_world_simple();

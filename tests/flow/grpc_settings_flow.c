@@ -271,7 +271,8 @@ TEST(grpc_termination, makes_the_client_unknown)
 TEST(grpc_termination, ends_the_stream_of_a_java_client)
 {
     struct grpc_world *w = grpc_world_simple();
-    struct grpc_client_call *going = world_producer(w, "p", "Orders"), *staying = world_producer(w, "q", "Orders");
+    struct grpc_client_call *going = world_producer(w, "p", "Orders"), *staying = world_consumer(w, "c", "g", "Orders");
+    EXPECT_EQ(terminate(w, "c", "bad group!"), V2_CODE_ILLEGAL_CONSUMER_GROUP);
     EXPECT_EQ(terminate(w, "p", NULL), V2_CODE_OK);
     EXPECT_EQ(grpc_client_status(going, 100), GRPC_OK);
     EXPECT_EQ(grpc_client_status(staying, 5000), -1);

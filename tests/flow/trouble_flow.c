@@ -80,6 +80,26 @@ TEST(trouble, a_nearly_full_disk_loses_old_messages_first_refuses_sends_above_it
     flow_stop(f);
 }
 
+TEST(trouble, a_sync_that_takes_too_long_is_code_10_with_the_place_of_the_message_which_is_kept)
+{
+    static const char *const settings[] = {"flushDiskType=SYNC_FLUSH", "syncFlushTimeout=1", NULL};
+    struct flow *f = flow_start(settings);
+    flow_make_topic(f, "T", 1);
+    sim_tune(f->sim)->work_max_us = 400000;
+    int late = 0;
+    for (int i = 0; i < 10; i++) {
+        struct sent s = flow_send(f, "T", 0, "", "x");
+        EXPECT(s.code == RESPONSE_FLUSH_DISK_TIMEOUT || s.code == RESPONSE_SUCCESS);
+        EXPECT(s.queue_offset == i && *s.msg_id);
+        late += s.code == RESPONSE_FLUSH_DISK_TIMEOUT;
+    }
+    EXPECT(late > 0);
+    sim_tune(f->sim)->work_max_us = 100;
+    sim_run_for(f->sim, 2000);
+    expect_dense(f, 10);
+    flow_stop(f);
+}
+
 TEST(trouble, after_a_sync_that_failed_no_message_is_taken_until_what_was_in_doubt_is_on_disk)
 {
     static const char *const settings[] = {"flushDiskType=SYNC_FLUSH", NULL};

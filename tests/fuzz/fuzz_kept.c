@@ -1,6 +1,7 @@
-/* Files in which a broker keeps what it was told, with any text in them: each is read or refused with a sentence, and what was read is written
+/* Files in which a server keeps what it was told, with any text in them: each is read or refused with a sentence, and what was read is written
  * and read again.
- * Shape  1 queueLocks.json | 2 topics-deleted | 3 messageRequestMode.json, u8 | text; another first byte is the text of consumerFilter.json */
+ * Shape  1 queueLocks.json | 2 topics-deleted | 3 messageRequestMode.json | 4 kvConfig.json, u8 | text; another first byte is the text of
+ *        consumerFilter.json */
 #include "fuzz/fuzz.h"
 
 #include "base/log.h"
@@ -9,6 +10,7 @@
 #include "kit/fake_tasks.h"
 #include "kit/sim_fs.h"
 #include "meta/request_modes.h"
+#include "namesrv/kv.h"
 #include "store/deleted_topics.h"
 
 enum { HOUR_MS = 3600000 };
@@ -97,6 +99,24 @@ static int64_t use_request_modes(struct fs *fs, struct fake_tasks *tasks)
     return 1;
 }
 
+static err_t decode_kv(void *kv, struct slice text) { return kv_decode(kv, text); }
+
+static int64_t use_kv(struct fs *fs, struct fake_tasks *tasks)
+{
+    (void)tasks;
+    struct kv kv = {MAP_EMPTY};
+    struct buf text = BUF_EMPTY;
+    err_t e = saver_load(fs, "/config/kvConfig.json", decode_kv, &kv, &(bool){false});
+    FUZZ_EXPECT(!e || *err_text(e));
+    int64_t count = e ? -1 : (int64_t)kv.spaces.count;
+    kv_encode(&kv, &text);
+    FUZZ_EXPECT(!fs_replace_file(fs, "/config/kvConfig.json", buf_slice(&text)));
+    err_free(e);
+    buf_done(&text);
+    kv_done(&kv);
+    return count;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     static const struct {
@@ -107,6 +127,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
         {"/config/queueLocks.json", use_locks},
         {"/config/" DELETED_TOPICS, use_deleted_topics},
         {"/config/messageRequestMode.json", use_request_modes},
+        {"/config/kvConfig.json", use_kv},
     };
     size_t which = n && p[0] && p[0] < sizeof files / sizeof *files ? p[0] : 0;
     struct fake_tasks tasks;

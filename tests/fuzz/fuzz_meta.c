@@ -1,6 +1,7 @@
 /* The configuration files that a broker reads at its start, with any text in them: it starts or refuses with a sentence, and what it started
  * with it writes and reads again.
- * Shape  which file u8 (0 topics, 1 groups, 2 offsets, 3 delay levels, 8 counts of timers, 9 static topics; 4: the text is the backup's) | text */
+ * Shape  which file u8 (0 topics, 1 groups, 2 offsets, 3 delay levels, 8 counts of timers, 9 static topics, 10 offsets of light groups;
+ *        4: the text is the backup's) | text */
 #include "fuzz/fuzz.h"
 
 #include "base/log.h"
@@ -60,9 +61,9 @@ static bool use_groups(struct fs *fs, struct fake_tasks *tasks)
     return true;
 }
 
-static bool use_offsets(struct fs *fs, struct fake_tasks *tasks)
+static bool use_offsets_of(struct fs *fs, struct fake_tasks *tasks, bool lmq)
 {
-    struct offsets_options o = {.folder = "/config", .flush_interval_ms = 5000, .version_step = 500};
+    struct offsets_options o = {.folder = "/config", .flush_interval_ms = 5000, .version_step = 500, .lmq = lmq};
     struct offsets *s;
     err_t e = offsets_open(&o, fs, &tasks->tasks, &s);
     if (e) {
@@ -77,6 +78,9 @@ static bool use_offsets(struct fs *fs, struct fake_tasks *tasks)
     fake_tasks_settle(tasks);
     return true;
 }
+
+static bool use_offsets(struct fs *fs, struct fake_tasks *tasks) { return use_offsets_of(fs, tasks, false); }
+static bool use_light_offsets(struct fs *fs, struct fake_tasks *tasks) { return use_offsets_of(fs, tasks, true); }
 
 static bool use_delay_offsets(struct fs *fs, struct fake_tasks *tasks)
 {
@@ -150,6 +154,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
         {"/config/delayOffset.json", "/config/delayOffset.json.bak", use_delay_offsets},
         {"/config/timermetrics", "/config/timermetrics.bak", use_timer_metrics},
         {"/config/topicQueueMapping.json", "/config/topicQueueMapping.json.bak", use_mappings},
+        {"/config/lmqConsumerOffset.json", "/config/lmqConsumerOffset.json.bak", use_light_offsets},
     };
     if (!n) return 0;
     log_set_level(LOG_SILENT);
