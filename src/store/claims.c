@@ -108,6 +108,12 @@ static err_t begin_again(struct consume_queue *q)
     return q->kind == QUEUE_OF_SINGLES && q->first > 0 ? consume_queue_begin_at(q, 0) : NULL;
 }
 
+/* A power cut may take the names of a queue's files and leave that of a later one: then the queue seems to begin there, and to be empty. */
+static bool has_a_name_alone(const struct store *s, const struct consume_queue *q)
+{
+    return s->ended_badly && q->kind == QUEUE_OF_SINGLES && q->first > 0 && q->end == q->first && !q->pending.n;
+}
+
 static void tell_wrong(const struct doubt *d, int64_t expected, const char *decision)
 {
     log_error("store.damaged_offset topic=\"%.*s\" queue=%d log_offset=%" PRId64 " states=%" PRId64 " expected=%" PRId64 " text=\"%s\"",
@@ -121,7 +127,8 @@ static err_t place(struct store *s, struct consume_queue *q, const struct doubt 
     int64_t at = d->all[0].log_offset;
     enum record_kind kind = record_read(mapped_file_from(mapped_files_at(&s->log.files, at), at), &m);
     assert(kind == RECORD_WHOLE);
-    err_t e = queue_offset == 0 && consume_queue_pending_end(q) > 0 ? begin_again(q) : NULL;
+    bool earlier = queue_offset == 0 || (queue_offset > 0 && has_a_name_alone(s, q));
+    err_t e = earlier && queue_offset < consume_queue_pending_end(q) ? begin_again(q) : NULL;
     if (e) return e;
     q = of_right_kind(s, q, d->topic, &m);
     if (!fits(q, queue_offset, at)) {
@@ -267,7 +274,7 @@ static bool has_last_entry(struct consume_queue *q, int64_t queue_offset, const 
 static bool is_old(const struct claims *c, struct consume_queue *q, int64_t queue_offset, const struct message *m)
 {
     int64_t end = consume_queue_pending_end(q);
-    if (m->log_offset < c->dispatched && queue_offset > 0 && queue_offset < end) return true;
+    if (m->log_offset < c->dispatched && queue_offset > 0 && queue_offset < end && !has_a_name_alone(c->s, q)) return true;
     struct queue_entry last = last_of(q);
     if (queue_entry_is_filler(last)) return false;
     return m->log_offset < last.log_offset || (m->log_offset == last.log_offset && !fits(q, queue_offset, m->log_offset));

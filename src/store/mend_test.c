@@ -211,6 +211,23 @@ static void wipe_record(struct scene *s, int64_t log_offset)
     fill(s, log_path(s, log_offset), log_offset % s->f->options.log_file_bytes, RECORD_SMALLEST, 0);
 }
 
+/* What a power cut may leave of files that were never synced. No record states 0, which would begin the queue again. */
+TEST(mend, an_empty_late_file_is_not_where_a_queue_begins_whose_earlier_records_are_there)
+{
+    for (int vouched = 0; vouched < 2; vouched++) {
+        struct scene *s = start(QUEUE_OF_SINGLES);
+        stop(s, KILL);
+        if (!vouched) EXPECT_OK(fs_remove(sim_fs_disk(s->f->disk), "/store/checkpoint"));
+        for (int file = 0; file < 2; file++) EXPECT_OK(fs_remove(sim_fs_disk(s->f->disk), path_of(s, file)));
+        fill(s, path_of(s, 2), 0, bytes_of(s, FILE_ENTRIES), 0);
+        wipe_record(s, s->log_offset[0]);
+        s->log_offset[0] = -1;
+        store_fixture_open(s->f);
+        expect_all(s);
+        end(s);
+    }
+}
+
 /* Then it comes across an old record that is damaged. */
 static bool start_reads_whole_log(struct scene *s)
 {
