@@ -16,7 +16,7 @@ enum {
 err_t commit_log_open(struct commit_log *l, struct fs *fs, struct tasks *tasks, const struct log_folders *folders, int64_t file_bytes, bool mend,
                       void (*ended)(void *ctx), void *ctx)
 {
-    *l = (struct commit_log){.hindmost = INT64_MAX};
+    *l = (struct commit_log){.hindmost = INT64_MAX, .names_unsynced = true};   /* even a good stop may leave a file that was being made ahead */
     mapped_files_init(&l->files, fs, folders, file_bytes);
     spare_file_init(&l->spare, fs, tasks, folders, file_bytes, ended, ctx);
     return mapped_files_load(&l->files, mend);

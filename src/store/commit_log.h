@@ -25,7 +25,7 @@ struct commit_log {
     int64_t hindmost;           /* see commit_log_take_hindmost() */
     int64_t checked_below;      /* what an earlier run left: its checksums are looked at when it is read */
     int64_t spoiled;            /* bytes behind `written` that a failed write may have left */
-    bool names_unsynced;        /* a file was made whose name is not yet durable */
+    bool names_unsynced;        /* there may be a file whose name is not yet durable */
     uint64_t writes;
     struct damage damage;
     struct cold *cold;          /* NULL: the disk is waited for */

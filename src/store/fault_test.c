@@ -66,6 +66,31 @@ TEST(fault, no_room_for_the_next_log_file_is_a_full_disk)
     store_fixture_free(f);
 }
 
+/* A good stop does not wait for the file that is being made ahead, and the original syncs no folder at all. */
+TEST(fault, a_log_file_that_a_good_stop_left_without_a_durable_name_gets_one_before_it_is_relied_on)
+{
+    enum { MESSAGES = 40, FILE_BYTES = 4096 };   /* they end in the first half of the second file: no third one is made */
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct file *ahead;
+        struct store_fixture *f = store_fixture_new(seed);
+        f->options.sync_flush = true;
+        f->options.log_file_bytes = FILE_BYTES;
+        store_fixture_open(f);
+        store_fixture_close(f);
+        EXPECT_OK(fs_open(sim_fs_disk(f->disk), "/store/commitlog/00000000000000004096", FILE_CREATE, &ahead));
+        EXPECT_OK(file_allocate(ahead, FILE_BYTES));
+        file_close(ahead);
+        store_fixture_open(f);
+        for (int i = 0; i < MESSAGES; i++) store_fixture_append(f, "T", 0, "a message of some length");
+        fake_tasks_settle(&f->tasks);
+        EXPECT(f->stored == MESSAGES && store_log_flushed(f->store) > FILE_BYTES);
+        store_fixture_cut_power(f);
+        store_fixture_open(f);
+        EXPECT_EQ(store_fixture_max(f, "T", 0), MESSAGES);
+        store_fixture_free(f);
+    }
+}
+
 /* What an earlier start was at when it was killed does not keep the next one from opening the store. */
 TEST(fault, a_start_that_is_killed_at_any_moment_is_followed_by_one_that_succeeds)
 {
