@@ -279,6 +279,26 @@ TEST(batch_queue, queues_of_the_other_kind_give_way_and_what_fits_moves_over)
     store_fixture_free(f);
 }
 
+TEST(batch_queue, whatever_fails_while_queues_give_way_a_power_cut_takes_none_of_their_messages)
+{
+    for (uint64_t nth = 1; nth <= 12; nth++) {
+        struct store_fixture *f = begin();
+        for (int i = 0; i < 2; i++) append_single(f, "B", false);
+        append_single(f, "Other", false);   /* a store without any queue is made anew from the log */
+        store_fixture_close(f);
+        store_fixture_open(f);
+        sim_fs_fail(f->disk, SIM_CHANGES, nth, false, ERR_IO);
+        struct message m = store_fixture_batch("B", 0, "batch", 3);
+        err_free(store_fixture_try(f, &m, &(struct appended){0}));
+        sim_fs_heal(f->disk);
+        EXPECT_OK(fs_sync_folder(sim_fs_disk(f->disk), "/store/consumequeue"));   /* the kernel may, at any time */
+        store_fixture_cut_power(f);
+        store_fixture_open(f);
+        for (int i = 0; i < 2; i++) expect_single(f, i);
+        store_fixture_free(f);
+    }
+}
+
 TEST(batch_queue, of_folders_of_both_kinds_the_batches_stay)
 {
     struct store_fixture *f = begin();

@@ -86,10 +86,13 @@ static err_t fill_up_to(struct consume_queue *q, const struct queue_entry *next)
 }
 
 /* A batch proves what its topic keeps; a single message does not. */
-static struct consume_queue *of_right_kind(struct store *s, struct consume_queue *q, struct slice topic, const struct message *m)
+static err_t make_right_kind(struct store *s, struct consume_queue **q, struct slice topic, const struct message *m)
 {
-    bool wrong = redispatch_kind(m) == QUEUE_OF_BATCHES && q->kind != QUEUE_OF_BATCHES;
-    return wrong ? store_replace_queues(s, topic, q->queue_id, QUEUE_OF_BATCHES) : q;
+    if (redispatch_kind(m) != QUEUE_OF_BATCHES || (*q)->kind == QUEUE_OF_BATCHES) return NULL;
+    int32_t queue_id = (*q)->queue_id;
+    err_t e = store_expect_kind(s, topic, queue_id, QUEUE_OF_BATCHES);
+    *q = queues_get(&s->queues, topic, queue_id, QUEUE_OF_BATCHES);
+    return e;
 }
 
 static err_t put_entry(struct store *s, struct consume_queue *q, int64_t queue_offset, const struct message *m)
@@ -129,8 +132,8 @@ static err_t place(struct store *s, struct consume_queue *q, const struct doubt 
     assert(kind == RECORD_WHOLE);
     bool earlier = queue_offset == 0 || (queue_offset > 0 && has_a_name_alone(s, q));
     err_t e = earlier && queue_offset < consume_queue_pending_end(q) ? begin_again(q) : NULL;
+    if (!e) e = make_right_kind(s, &q, d->topic, &m);
     if (e) return e;
-    q = of_right_kind(s, q, d->topic, &m);
     if (!fits(q, queue_offset, at)) {
         tell_wrong(d, consume_queue_pending_end(q), "it gets no entry");
         return NULL;
@@ -288,8 +291,8 @@ err_t claims_add(struct claims *c, struct slice topic, int32_t queue_id, int64_t
     struct doubt *d = doubt_of(c, q);
     if (!d) {
         if (q->spoiled && has_last_entry(q, queue_offset, m)) consume_queue_cut(q, queue_offset);   /* the damage may begin in its tag */
-        if (queue_offset != 0) q = of_right_kind(s, q, topic, m);   /* else when it is known whether the old entries stay */
-        if (is_old(c, q, queue_offset, m)) return NULL;
+        err_t e = queue_offset != 0 ? make_right_kind(s, &q, topic, m) : NULL;   /* else when it is known whether the old entries stay */
+        if (e || is_old(c, q, queue_offset, m)) return e;
         if (is_expected(q, queue_offset)) return put_entry(s, q, queue_offset, m);
     }
     return hold(c, d, topic, queue_id, (struct claim){m->log_offset, queue_offset, redispatch_count(m)});

@@ -914,15 +914,25 @@ static void model_step_with_faults(struct model *m)
     }
 }
 
+static void run_with_faults(uint64_t seed)
+{
+    print_message("seed %llu\n", (unsigned long long)seed);
+    struct model *m = model_new(seed, seed % 2);
+    for (int i = 0; i < 120; i++) model_step_with_faults(m);
+    model_stop_and_start(m);
+    model_free(m);
+}
+
 TEST(model, keeps_every_acknowledged_message_whatever_the_disk_does)
 {
-    for (uint64_t seed = first_seed(), end = seed + seeds(); seed < end; seed++) {
-        print_message("seed %llu\n", (unsigned long long)seed);
-        struct model *m = model_new(seed, seed % 2);
-        for (int i = 0; i < 120; i++) model_step_with_faults(m);
-        model_stop_and_start(m);
-        model_free(m);
-    }
+    for (uint64_t seed = first_seed(), end = seed + seeds(); seed < end; seed++) run_with_faults(seed);
+}
+
+/* These ended between the removal of a topic's queues and the first sync of those of the other kind. */
+TEST(fault, a_topic_whose_queues_are_being_replaced_is_not_taken_for_deleted)
+{
+    static const uint64_t found[] = {87623, 122171, 142237};
+    for (size_t i = 0; i < sizeof found / sizeof *found; i++) run_with_faults(found[i]);
 }
 
 /* --- the nth call fails --- */

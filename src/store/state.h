@@ -261,8 +261,10 @@ void store_stop_writing(struct store *s, enum store_mode mode, err_t e);
 void store_try_writing(void *store);
 /* Empty ones. */
 void store_init_queues(struct store *s);
-/* The queues of a topic become those of the other kind, with the entries that these can hold. Returns one of them. */
-struct consume_queue *store_replace_queues(struct store *s, struct slice topic, int32_t queue_id, enum queue_kind kind);
+/* What a topic keeps never changes. Queues of the other kind were made out of a log that does not tell of a single message what its topic
+ * keeps, or are those of an earlier topic of that name: new ones get the entries that they can hold, and pointers to the old ones are void.
+ * After an error they are as they were. */
+err_t store_expect_kind(struct store *s, struct slice topic, int32_t queue_id, enum queue_kind kind) MUST_CHECK;
 /* The folder is gone at once; a worker removes it. */
 void store_discard_folder(struct store *s, const char *path);
 /* A worker's job is over; the last one frees a closed store. */

@@ -427,15 +427,6 @@ static err_t make_room(struct store *s, size_t bytes)
     return e;
 }
 
-/* What a topic keeps never changes. Queues of the other kind were made out of a log that does not tell of a single message what its
- * topic keeps, or are those of an earlier topic of that name. */
-static struct consume_queue *queue_for(struct store *s, const struct message *m, struct consume_queue *known)
-{
-    enum queue_kind kind = m->batch_topic ? QUEUE_OF_BATCHES : QUEUE_OF_SINGLES;
-    struct consume_queue *q = rarely(!known) ? queues_get(&s->queues, m->topic, m->queue_id, kind) : known;
-    return q->kind == kind ? q : store_replace_queues(s, m->topic, m->queue_id, kind);
-}
-
 static err_t append_all(struct store *s, const struct message *m, size_t count, struct appended *out)
 {
     size_t bytes;
@@ -443,7 +434,13 @@ static err_t append_all(struct store *s, const struct message *m, size_t count, 
     err_t e = check_all(s, m, count, known, out, &bytes);
     if (!e) e = make_room(s, bytes);
     if (e) return e;
-    struct consume_queue *q = queue_for(s, m, known);
+    enum queue_kind kind = m->batch_topic ? QUEUE_OF_BATCHES : QUEUE_OF_SINGLES;
+    struct consume_queue *q = known;
+    if (rarely(!q || q->kind != kind)) {
+        e = store_expect_kind(s, m->topic, m->queue_id, kind);
+        if (e) return e;
+        q = queues_get(&s->queues, m->topic, m->queue_id, kind);
+    }
     s->last_ms = tasks_wall_ms(s->tasks);
     for (size_t i = 0; i < count; i++) {
         if (is_batch(&m[i])) append_batch(s, q, &m[i], &out[i]);
@@ -659,7 +656,20 @@ static void give_back(struct store *s, struct slice topic, enum queue_kind kind,
     buf_done(&t->entries);
 }
 
-RARE_PATH struct consume_queue *store_replace_queues(struct store *s, struct slice topic, int32_t queue_id, enum queue_kind kind)
+/* On disk before the old folder goes: after a crash a topic without any queue counts as deleted, and its records get no entries. */
+static err_t make_queue_folder(struct store *s, struct slice topic, int32_t queue_id, enum queue_kind kind)
+{
+    char of_topic[PATH_BYTES - 12], path[PATH_BYTES];
+    snprintf(of_topic, sizeof of_topic, "%s/%.*s", s->queues.files.folder[kind], SLICE_ARG(topic));
+    snprintf(path, sizeof path, "%s/%d", of_topic, queue_id);
+    const char *const holders[] = {of_topic, s->queues.files.folder[kind], s->options.root};
+    err_t e = fs_make_folder(s->fs, path);
+    for (size_t i = 0; i < sizeof holders / sizeof *holders && !e; i++) e = fs_sync_folder(s->fs, holders[i]);
+    if (e) err_drop(fs_remove_tree(s->fs, of_topic), "a start finds entries missing then, and makes them from the log");
+    return err_in(e, "make queues of the other type");
+}
+
+static void replace_queues(struct store *s, struct slice topic, enum queue_kind kind)
 {
     static const char *const types[QUEUE_KINDS] = {[QUEUE_OF_SINGLES] = "SimpleCQ", [QUEUE_OF_BATCHES] = "BatchCQ"};
     struct queue_topic *t = map_get(&s->queues.topics, topic);
@@ -678,5 +688,13 @@ RARE_PATH struct consume_queue *store_replace_queues(struct store *s, struct sli
         give_back(s, topic, kind, &taken);
     }
     buf_done(&all);
-    return queues_get(&s->queues, topic, queue_id, kind);
+}
+
+RARE_PATH err_t store_expect_kind(struct store *s, struct slice topic, int32_t queue_id, enum queue_kind kind)
+{
+    const struct queue_topic *t = map_get(&s->queues.topics, topic);
+    if (!t || t->kind == kind) return NULL;
+    err_t e = make_queue_folder(s, topic, queue_id, kind);
+    if (!e) replace_queues(s, topic, kind);
+    return e;
 }

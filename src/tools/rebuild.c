@@ -101,13 +101,10 @@ static err_t keep_offset(struct rebuild *r, const struct view_queue *old)
     struct keeping k = {.r = r, .kind = old->kind, .end = -1, .number = -1, .all_too_old = true};
     if (!queue_topic_is_legal(slice_text(old->topic))) return NULL;
     const struct queue_topic *t = map_get(&r->store->queues.topics, slice_text(old->topic));
-    if (t && t->kind != old->kind) {
-        if (old->kind == QUEUE_OF_SINGLES) return NULL;   /* the log proves that the topic keeps batches */
-        store_replace_queues(r->store, slice_text(old->topic), old->id, old->kind);
-    }
+    if (t && t->kind != old->kind && old->kind == QUEUE_OF_SINGLES) return NULL;   /* the log proves that the topic keeps batches */
+    err_t e = store_expect_kind(r->store, slice_text(old->topic), old->id, old->kind);
     k.q = queues_find(&r->store->queues, slice_text(old->topic), old->id);
     k.next = k.q ? consume_queue_max(k.q) : 0;
-    err_t e = NULL;
     for (size_t i = 0; i < old->count && !e; i++) e = view_queue_file(&r->v, old, &old->files[i], on_old_entry, &k);
     if (!e && k.end > k.next) e = take_over(&k, old);
     buf_done(&k.entries);
