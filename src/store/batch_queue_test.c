@@ -342,6 +342,7 @@ TEST(batch_queue, a_refused_batch_leaves_no_gap)
     EXPECT_EQ(f->failed, 1);
     sim_fs_heal(f->disk);
     fake_tasks_advance(&f->tasks, 1100);
+    fake_tasks_settle(&f->tasks);
     EXPECT_EQ(append(f, 1, 2), 4);   /* S3 */
     m.inner_count = 0;
     EXPECT_ERR(store_fixture_try(f, &m, &a), ERR_MESSAGE_ILLEGAL);

@@ -87,10 +87,11 @@ err_t commit_log_write(struct commit_log *l)
     err_t e = file_write_at(f->file, l->written - f->start, l->turn.p, l->turn.n + zeros);
     if (e) {
         if (l->spoiled < (int64_t)l->turn.n) l->spoiled = (int64_t)l->turn.n;
+        l->zeroed = false;
         return e;
     }
     l->written += (int64_t)l->turn.n;
-    l->spoiled = 0;
+    l->spoiled = l->spoiled > (int64_t)l->turn.n ? l->spoiled - (int64_t)l->turn.n : 0;
     l->writes++;
     commit_log_forget(l);
     prepare_next(l, f);
@@ -107,13 +108,13 @@ err_t commit_log_repair(struct commit_log *l)
 {
     static const uint8_t zeros[65536];
     struct mapped_file *f = mapped_files_at(&l->files, l->written);
-    while (f && l->spoiled > 0) {
-        int64_t n = l->spoiled < (int64_t)sizeof zeros ? l->spoiled : (int64_t)sizeof zeros;
+    for (int64_t left = l->spoiled, n; left > 0; left -= n) {
+        n = left < (int64_t)sizeof zeros ? left : (int64_t)sizeof zeros;
         /* From the back: as long as the first bytes are there, what follows them is damage and not a record. */
-        err_t e = file_write_at(f->file, l->written - f->start + l->spoiled - n, zeros, (size_t)n);
+        err_t e = file_write_at(f->file, l->written - f->start + left - n, zeros, (size_t)n);
         if (e) return e;
-        l->spoiled -= n;
     }
+    l->zeroed = l->spoiled > 0;
     return NULL;
 }
 

@@ -24,7 +24,8 @@ struct commit_log {
     int64_t lag_bytes;          /* see commit_log_take_lag() */
     int64_t hindmost;           /* see commit_log_take_hindmost() */
     int64_t checked_below;      /* what an earlier run left: its checksums are looked at when it is read */
-    int64_t spoiled;            /* bytes behind `written` that a failed write may have left */
+    int64_t spoiled;            /* bytes behind `written` that a failed write may have left, in memory or on disk */
+    bool zeroed;                /* zeros were written over them; a sync that begins now does away with them */
     bool names_unsynced;        /* there may be a file whose name is not yet durable */
     uint64_t writes;
     struct damage damage;
@@ -51,7 +52,7 @@ static inline uint8_t *commit_log_take(struct commit_log *l, size_t bytes) { ret
 err_t commit_log_write(struct commit_log *l) MUST_CHECK;
 /* Forgets what has been taken since the last write that succeeded. */
 void commit_log_forget(struct commit_log *l);
-/* Overwrites with zeros what a failed write left. NULL: the log can be written again. */
+/* Overwrites with zeros what a failed write left. It counts as `spoiled` until these are synced (S23). */
 err_t commit_log_repair(struct commit_log *l) MUST_CHECK;
 
 /* The record that a queue entry points to; false when it is gone, damaged, or not in memory (then that is what `cold` met). Borrowed until

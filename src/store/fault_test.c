@@ -30,6 +30,7 @@ TEST(fault, a_full_disk_refuses_messages_and_takes_them_again_when_there_is_room
     store_fixture_expect(f, "T", 0, 0, "before");   /* reading goes on */
     sim_fs_heal(f->disk);
     fake_tasks_advance(&f->tasks, 1000);
+    fake_tasks_settle(&f->tasks);
     EXPECT(store_is_writable(f->store, &why));
     EXPECT_EQ(store_fixture_append(f, "T", 0, "after").queue_offset, 1);
     fake_tasks_turn(&f->tasks);
@@ -38,6 +39,81 @@ TEST(fault, a_full_disk_refuses_messages_and_takes_them_again_when_there_is_room
     EXPECT_EQ(store_fixture_max(f, "T", 0), 2);
     store_fixture_expect(f, "T", 0, 1, "after");
     store_fixture_free(f);
+}
+
+/* A write that failed has done a part, and a sync for the message before it has taken that to the disk. */
+static struct store_fixture *with_refused_bytes_on_disk(bool sync_flush, uint64_t seed)
+{
+    struct store_fixture *f = store_fixture_new(seed);
+    f->options.sync_flush = sync_flush;
+    store_fixture_open(f);
+    store_fixture_append(f, "T", 0, "before");
+    fake_tasks_turn(&f->tasks);
+    sim_fs_fail(f->disk, SIM_WRITE, 1, true, ERR_DISK_FULL);
+    for (int i = 0; i < 30; i++) store_fixture_append(f, "T", 0, "refused");
+    fake_tasks_turn(&f->tasks);
+    EXPECT_EQ(f->failed, 30);
+    sim_fs_heal(f->disk);
+    EXPECT_OK(fs_sync_all(sim_fs_disk(f->disk), "/store"));
+    return f;
+}
+
+static void expect_resumed_within(struct store_fixture *f, int seconds)
+{
+    const char *why;
+    for (int i = 0; i < seconds; i++) {
+        fake_tasks_settle(&f->tasks);
+        fake_tasks_advance(&f->tasks, 1000);
+    }
+    fake_tasks_settle(&f->tasks);
+    EXPECT(store_is_writable(f->store, &why));
+}
+
+static void expect_none_refused_after_a_power_cut(struct store_fixture *f)
+{
+    store_fixture_cut_power(f);
+    store_fixture_open(f);
+    EXPECT_EQ(store_fixture_max(f, "T", 0), 1);
+    store_fixture_expect(f, "T", 0, 0, "before");
+    store_fixture_free(f);
+}
+
+/* Else they would lie between the sectors of those that got their offsets. */
+TEST(fault, refused_messages_do_not_come_back_once_writing_has_resumed)
+{
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        struct store_fixture *f = with_refused_bytes_on_disk(seed % 2, seed);
+        expect_resumed_within(f, 1);
+        expect_none_refused_after_a_power_cut(f);
+    }
+}
+
+TEST(fault, nor_after_a_good_stop)
+{
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        struct store_fixture *f = with_refused_bytes_on_disk(seed % 2, seed);
+        fake_tasks_advance(&f->tasks, 500);
+        fake_tasks_settle(&f->tasks);   /* "before" is synced: the stop has no other reason to sync */
+        store_fixture_close(f);
+        expect_none_refused_after_a_power_cut(f);
+    }
+}
+
+TEST(fault, nor_when_the_first_sync_of_their_zeros_fails)
+{
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        struct store_fixture *f = with_refused_bytes_on_disk(seed % 2, seed);
+        fake_tasks_advance(&f->tasks, 500);
+        fake_tasks_settle(&f->tasks);
+        store_fixture_listen(f);
+        fake_tasks_advance(&f->tasks, 500);
+        sim_fs_fail(f->disk, SIM_SYNC, 1, true, ERR_IO);
+        fake_tasks_settle(&f->tasks);
+        store_fixture_expect_said(f, "the disk failed to sync the commit log");
+        sim_fs_heal(f->disk);
+        expect_resumed_within(f, 2);
+        expect_none_refused_after_a_power_cut(f);
+    }
 }
 
 TEST(fault, no_room_for_the_next_log_file_is_a_full_disk)
@@ -579,7 +655,7 @@ struct model {
     struct random random;
     struct sent *all;
     uint32_t count;
-    uint32_t refused_end;  /* a message before this one was refused, and none from it on acknowledged; else 0 */
+    bool refused;          /* a message was, and writing has not resumed since */
     bool holes;            /* records that nobody was promised may be missing in the middle (S9) */
     bool sync_may_fail;    /* in this run of the store */
     bool batches_sent;     /* in this run of the store */
@@ -593,16 +669,18 @@ static void body_of(uint32_t number, char text[static 64])
     snprintf(text, 64, "%u:%.*s", number, (int)(number * 7 % sizeof fill), fill);
 }
 
+static void model_note_refusal(void *ctx, err_t e)
+{
+    struct model *m = ctx;
+    m->refused |= e && !m->f->dead;
+    err_free(e);
+}
+
 static void model_done(void *ctx, err_t e)
 {
     struct sent *sent = ctx;
-    struct model *m = sent->model;
-    if (!m->f->dead) {
-        sent->stored = !e;
-        if (e) m->refused_end = m->count;
-        else if (sent->number >= m->refused_end) m->refused_end = 0;
-    }
-    err_free(e);
+    if (!sent->model->f->dead) sent->stored = !e;
+    model_note_refusal(sent->model, e);
 }
 
 static void model_send(struct model *m)
@@ -842,13 +920,6 @@ static void model_mend_disk(struct model *m)
     if (!store_is_writable(m->f->store, &why) && !(m->sync_may_fail && strstr(why, "lost the record"))) fail_msg("writing stays off: %s", why);
 }
 
-static void model_note_refusal(void *ctx, err_t e)
-{
-    struct model *m = ctx;
-    if (e && !m->f->dead) m->refused_end = m->count;
-    err_free(e);
-}
-
 /* It is what renames files. Nothing is promised of its messages. */
 static void model_delete_topic(struct model *m)
 {
@@ -877,8 +948,8 @@ static void model_stop_and_start(struct model *m)
         err_free(store_close(f->store));
         f->store = NULL;
     }
-    m->holes |= m->refused_end;   /* what a failed write left is not yet zeros on the disk */
-    m->refused_end = 0;
+    m->holes |= m->refused;   /* the write of zeros over what a failed one left may have done a part, too */
+    m->refused = false;
     if (way == 1) model_cut_power(m);
     else store_fixture_kill(f);
     if (random_below(&m->random, 4) == 0) model_start_badly(m);
@@ -889,7 +960,9 @@ static void model_stop_and_start(struct model *m)
 static void model_step_with_faults(struct model *m)
 {
     struct store_fixture *f = m->f;
+    const char *why;
     uint32_t dice = random_below(&m->random, 100);
+    if (store_is_writable(f->store, &why)) m->refused = false;   /* S23 */
     if (dice < 35) {
         for (uint32_t n = random_below(&m->random, 12); n > 0; n--) model_send(m);
     } else if (dice < 52) {
@@ -934,6 +1007,9 @@ TEST(fault, a_topic_whose_queues_are_being_replaced_is_not_taken_for_deleted)
     static const uint64_t found[] = {87623, 122171, 142237};
     for (size_t i = 0; i < sizeof found / sizeof *found; i++) run_with_faults(found[i]);
 }
+
+/* A power cut mixed the sectors of a write that had failed with those of the next one. */
+TEST(fault, a_message_is_not_served_under_the_offset_of_one_that_was_refused) { run_with_faults(120992); }
 
 /* --- the nth call fails --- */
 

@@ -90,6 +90,8 @@ static void sync_log(struct work *w)
     l->e = e;
 }
 
+static bool log_needs_sync(const struct store *s) { return s->synced < s->log.written || s->log.zeroed; }
+
 /* What the sync has to cover: all that is written and not yet synced. */
 static void log_sync_begin(struct store *s, struct log_sync *l)
 {
@@ -97,12 +99,13 @@ static void log_sync_begin(struct store *s, struct log_sync *l)
     for (size_t i = s->log.files.count; i-- > 0;) {
         struct mapped_file *f = s->log.files.all[i];
         if (mapped_file_end(f) <= s->synced) break;
-        if (f->start >= s->log.written) continue;
+        if (f->start >= s->log.written + s->log.spoiled) continue;
         mapped_file_pin(f);
         buf_put(&l->files, &f, sizeof f);
     }
     l->folders = s->log.names_unsynced ? &s->log_folders : NULL;
     s->log.names_unsynced = false;
+    l->has_zeros = s->log.zeroed;
     l->target = s->log.written;
     l->target_ms = s->written_ms;
     l->limit = l->files.n ? mapped_file_end(file_of(l, 0)) : 0;
@@ -125,6 +128,7 @@ static void log_sync_end(struct log_sync *l)
 /* S7: after a sync that failed nothing more is confirmed until resync.c is done. */
 static void log_sync_failed(struct store *s, err_t e)
 {
+    s->log.zeroed = false;   /* the kernel may have dropped them */
     store_stop_writing(s, STORE_BROKEN, err_new(err_code(e), "the disk failed to sync the commit log: %s", err_text(e)));
     dispatch_fail_waiting(s, e);
     resync_begin(s);
@@ -156,6 +160,14 @@ static void log_progressed(struct mail *m)
     flush_arm(s);
 }
 
+/* S23: nothing is left of the write that failed. */
+static void zeros_synced(struct store *s)
+{
+    s->log.spoiled = 0;
+    s->log.zeroed = false;
+    store_try_writing(s);
+}
+
 static void log_synced(struct work *w)
 {
     struct store *s = LIST_OWNER(w, struct store, log_sync.work);
@@ -174,14 +186,15 @@ static void log_synced(struct work *w)
         log_sync_failed(s, e);
         return;
     }
-    if (s->options.sync_flush) flush_log(s);
+    if (s->log.zeroed && s->log_sync.has_zeros) zeros_synced(s);
+    if (s->options.sync_flush || s->log.zeroed) flush_log(s);
     flush_arm(s);
 }
 
 void flush_log(struct store *s)
 {
     struct log_sync *l = &s->log_sync;
-    if (s->synced == s->log.written || s->mode >= STORE_BROKEN || s->closed) return;
+    if (!log_needs_sync(s) || s->mode >= STORE_BROKEN || s->closed) return;
     if (l->running) {
         atomic_store(&l->written, s->log.written);
         atomic_store(&l->written_ms, s->written_ms);
@@ -419,7 +432,7 @@ void flush_arm(struct store *s)
 static err_t flush_log_now(struct store *s)
 {
     if (s->log_sync.running && s->log_sync.folders) s->log.names_unsynced = true;   /* nobody waits for that job any more (S10) */
-    if ((s->synced == s->log.written && !s->log.names_unsynced) || s->mode >= STORE_BROKEN) return NULL;
+    if ((!log_needs_sync(s) && !s->log.names_unsynced) || s->mode >= STORE_BROKEN) return NULL;
     struct log_sync now = {.store = s, .fs = s->fs};   /* a worker may be busy with the other one */
     log_sync_begin(s, &now);
     sync_log(&now.work);

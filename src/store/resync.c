@@ -141,7 +141,8 @@ static void succeeded(struct store *s, int64_t upto)
     s->log.names_unsynced = false;
     s->mode = STORE_FULL;   /* perhaps it was that too */
     if (s->options.sync_flush) dispatch_upto(s, s->synced, s->synced_ms);
-    store_try_writing(s);
+    if (s->log.spoiled) timer_start(s->tasks, &s->retry_timer, RESYNC_MS);   /* it may be the sync of its zeros that fails, each time */
+    else store_try_writing(s);
 }
 
 static void done(struct work *w)

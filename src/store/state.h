@@ -56,6 +56,7 @@ struct log_sync {
     struct buf files;            /* struct mapped_file *, pinned */
     struct fs *fs;
     const struct log_folders *folders;   /* to be synced too, or NULL */
+    bool has_zeros;              /* it began behind the last commit_log_repair() */
     int64_t target;              /* of the running sync, the worker's */
     int64_t target_ms;
     int64_t limit;               /* end of the last file: what is written behind it is the next job's */
@@ -257,7 +258,8 @@ struct index *find_index_new(struct store *s);
 /* --- store.c --- */
 /* Writing is off from now on; STORE_LOST is final. Takes e. */
 void store_stop_writing(struct store *s, enum store_mode mode, err_t e);
-/* From STORE_FULL back to STORE_WRITABLE, if all that could not be written can be now; else it is tried again in a second. */
+/* From STORE_FULL back to STORE_WRITABLE, if all that could not be written can be now; else it is tried again in a second.
+ * After a failed write of the log that takes a sync, whose end calls this again (S23). */
 void store_try_writing(void *store);
 /* Empty ones. */
 void store_init_queues(struct store *s);

@@ -47,6 +47,11 @@ void store_try_writing(void *store)
     struct store *s = store;
     if (s->mode != STORE_FULL || s->turn_failure) return;   /* the end of the turn starts the timer again */
     err_t e = commit_log_repair(&s->log);
+    if (!e && s->log.zeroed) {
+        s->log_sync.has_zeros = false;   /* one that is running began before them */
+        flush_log(s);
+        return;
+    }
     if (!e) e = dispatch_unstick(s);
     if (e) {
         err_drop(e, "still no room; tried again in a second");
