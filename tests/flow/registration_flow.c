@@ -124,6 +124,22 @@ TEST(registration, a_name_server_may_make_topics_ordered)
     flow_stop(f);
 }
 
+/* All topics under a new version would give back the write permission that an operator has wiped. */
+TEST(registration, the_version_that_an_order_flag_makes_is_told_at_once_and_not_with_all_topics)
+{
+    struct names n;
+    struct flow *f = start_with_one(&n, "{\"table\":{\"T\":\"broker-a:1\"}}");
+    flow_make_topic(f, "T", 1);
+    sim_run_for(f->sim, 1000);
+    EXPECT(n.topics <= 1);
+    int64_t counter = n.counter;
+    sim_run_for(f->sim, 31000);
+    EXPECT(n.topics > 10);
+    EXPECT_EQ(n.counter, counter);
+    rpc_listener_close(n.listener);
+    flow_stop(f);
+}
+
 TEST(registration, a_name_server_that_never_answers_holds_nobody_up_for_long)
 {
     struct names n;
