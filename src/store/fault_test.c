@@ -88,6 +88,17 @@ TEST(fault, refused_messages_do_not_come_back_once_writing_has_resumed)
     }
 }
 
+TEST(fault, nor_when_a_sync_from_before_their_zeros_ends_behind_them)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct store_fixture *f = with_refused_bytes_on_disk(true, seed);
+        for (int i = 0; i < 4; i++) fake_tasks_run_ahead(&f->tasks);
+        fake_tasks_advance(&f->tasks, 1000);
+        expect_resumed_within(f, 0);
+        expect_none_refused_after_a_power_cut(f);
+    }
+}
+
 TEST(fault, nor_after_a_good_stop)
 {
     for (uint64_t seed = 1; seed <= 40; seed++) {
@@ -348,6 +359,52 @@ static struct store_fixture *with_failed_sync(bool sync_flush, uint64_t seed)
     EXPECT(!store_is_writable(f->store, &why) && strstr(why, "sync"));
     sim_fs_heal(f->disk);
     return f;
+}
+
+/* The jobs that wait run, and their syncs fail; the store is closed before it hears of them. */
+static void stop_beside_failed_syncs(struct store_fixture *f)
+{
+    sim_fs_fail(f->disk, SIM_SYNC, 1, true, ERR_IO);
+    for (int i = 0; i < 4; i++) fake_tasks_run_ahead(&f->tasks);
+    sim_fs_heal(f->disk);
+    store_fixture_close(f);
+    store_fixture_cut_power(f);
+}
+
+TEST(fault, a_good_stop_does_not_take_a_sync_of_the_log_that_it_has_not_heard_of_for_good)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct store_fixture *f = store_fixture_new(seed);
+        f->options.sync_flush = seed % 2;
+        store_fixture_open(f);
+        store_fixture_append(f, "T", 0, doubtful());
+        fake_tasks_turn(&f->tasks);
+        fake_tasks_advance(&f->tasks, 500);
+        stop_beside_failed_syncs(f);
+        EXPECT_EQ(f->stored, 1);
+        store_fixture_open(f);
+        store_fixture_expect(f, "T", 0, 0, doubtful());
+        store_fixture_free(f);
+    }
+}
+
+TEST(fault, nor_one_of_queues)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct store_fixture *f = store_fixture_new(seed);
+        f->options.sync_flush = true;
+        store_fixture_open(f);
+        for (int i = 0; i < 50; i++) store_fixture_append(f, "T", 0, "x");
+        fake_tasks_settle(&f->tasks);
+        fake_tasks_advance(&f->tasks, 1000);
+        stop_beside_failed_syncs(f);
+        store_fixture_listen(f);
+        store_fixture_open(f);
+        EXPECT(!store_ended_badly(f->store));
+        for (int i = 0; i < 50; i++) store_fixture_expect(f, "T", 0, i, "x");
+        EXPECT_EQ(f->said.n, 0);   /* nothing had to be mended */
+        store_fixture_free(f);
+    }
 }
 
 TEST(fault, what_a_failed_sync_left_in_doubt_is_written_again_and_writing_goes_on)
@@ -655,6 +712,7 @@ struct model {
     struct random random;
     struct sent *all;
     uint32_t count;
+    bool quick_workers;    /* things happen between the end of a job and the moment that the loop hears of it */
     bool refused;          /* a message was, and writing has not resumed since */
     bool holes;            /* records that nobody was promised may be missing in the middle (S9) */
     bool sync_may_fail;    /* in this run of the store */
@@ -787,6 +845,7 @@ static struct model *model_new(uint64_t seed, bool sync_flush)
     m->f = store_fixture_new(seed);
     m->all = must_zero(MESSAGES_MAX * sizeof *m->all);
     random_init(&m->random, seed);
+    m->quick_workers = seed % 5 == 0 || seed % 5 == 4;
     m->f->options.sync_flush = sync_flush;
     m->f->options.log_file_bytes = 4096 << random_below(&m->random, 4);
     int longer = seed % 3 == 2 ? 12 : 1;   /* queue files of several pages */
@@ -827,9 +886,15 @@ static void model_restart(struct model *m)
     model_check(m);
 }
 
+static void model_run_ahead(struct model *m)
+{
+    if (m->quick_workers && random_below(&m->random, 3) == 0) fake_tasks_run_ahead(&m->f->tasks);
+}
+
 static void model_step(struct model *m)
 {
     struct store_fixture *f = m->f;
+    model_run_ahead(m);
     uint32_t dice = random_below(&m->random, 100);
     if (dice < 60) {
         for (uint32_t n = random_below(&m->random, 20); n > 0; n--) model_send(m);
@@ -961,6 +1026,7 @@ static void model_step_with_faults(struct model *m)
 {
     struct store_fixture *f = m->f;
     const char *why;
+    model_run_ahead(m);
     uint32_t dice = random_below(&m->random, 100);
     if (store_is_writable(f->store, &why)) m->refused = false;   /* S23 */
     if (dice < 35) {

@@ -176,7 +176,7 @@ static void log_synced(struct work *w)
     log_sync_end(&s->log_sync);
     if (s->closed) {
         s->log_sync.running = false;
-        err_drop(e, "the store is closed and has synced by itself");
+        err_drop(e, "the store is closed, and has written again what this had to sync");
         store_job_ended(s);
         return;
     }
@@ -229,14 +229,16 @@ static err_t write_entries_again(struct file *f, const char *path, const struct 
     return e;
 }
 
-static err_t sync_path(struct fs *fs, const struct path_head *h, const char *path, bool again)
+enum path_steps { WRITE_AGAIN = 1, SYNC = 2 };
+
+static err_t sync_path(struct fs *fs, const struct path_head *h, const char *path, enum path_steps steps)
 {
     struct file *f;
-    if (h->folder) return fs_sync_folder(fs, path);
+    if (h->folder) return steps & SYNC ? fs_sync_folder(fs, path) : NULL;
     err_t e = fs_open(fs, path, FILE_WRITE, &f);
     if (e) return e;
-    if (again) e = write_entries_again(f, path, h);
-    if (!e) e = file_sync(f);
+    if (steps & WRITE_AGAIN) e = write_entries_again(f, path, h);
+    if (!e && steps & SYNC) e = file_sync(f);
     file_close(f);
     return e;
 }
@@ -254,14 +256,14 @@ err_t flush_checkpoint(struct fs *fs, const char *path, const struct checkpoint 
     return err_in(e, "write the checkpoint");
 }
 
-static err_t sync_paths(struct fs *fs, struct slice paths, bool again)
+static err_t sync_paths(struct fs *fs, struct slice paths, enum path_steps steps)
 {
     for (size_t n; paths.n; paths = slice_skip(paths, n)) {
         struct path_head head;
         const char *path = (const char *)paths.p + sizeof head;
         memcpy(&head, paths.p, sizeof head);
         n = sizeof head + strlen(path) + 1;
-        err_t e = sync_path(fs, &head, path, again);
+        err_t e = sync_path(fs, &head, path, steps);
         if (e && err_code(e) != ERR_NOT_FOUND) return e;
         err_free(e);   /* not found: its topic was deleted meanwhile */
     }
@@ -273,12 +275,13 @@ static err_t sync_paths(struct fs *fs, struct slice paths, bool again)
 static void sync_queues(struct work *w)
 {
     struct queue_sync *q = LIST_OWNER(w, struct queue_sync, work);
-    err_t e = q->count > PATHS_MAX && !q->again ? fs_sync_all(q->fs, q->folder) : sync_paths(q->fs, buf_slice(&q->paths), q->again);
+    enum path_steps steps = q->again ? WRITE_AGAIN | SYNC : SYNC;
+    err_t e = q->count > PATHS_MAX && !q->again ? fs_sync_all(q->fs, q->folder) : sync_paths(q->fs, buf_slice(&q->paths), steps);
     if (e && !q->again) {   /* at once, while what was written is most likely still in memory */
         log_warn("store.queues_not_synced text=\"%s\"", err_text(e));
         err_free(e);
         q->again = true;
-        e = sync_paths(q->fs, buf_slice(&q->paths), true);
+        e = sync_paths(q->fs, buf_slice(&q->paths), WRITE_AGAIN | SYNC);
     }
     if (!e) e = flush_checkpoint(q->fs, q->checkpoint_path, &q->checkpoint);
     q->e = e;
@@ -431,8 +434,9 @@ void flush_arm(struct store *s)
 
 static err_t flush_log_now(struct store *s)
 {
-    if (s->log_sync.running && s->log_sync.folders) s->log.names_unsynced = true;   /* nobody waits for that job any more (S10) */
-    if ((!log_needs_sync(s) && !s->log.names_unsynced) || s->mode >= STORE_BROKEN) return NULL;
+    if (s->mode >= STORE_BROKEN) return NULL;
+    err_t e = s->log_sync.running ? resync_now(s) : NULL;   /* nobody waits for that job any more: it may have failed (S7) */
+    if (e || (!log_needs_sync(s) && !s->log.names_unsynced)) return e;
     struct log_sync now = {.store = s, .fs = s->fs};   /* a worker may be busy with the other one */
     log_sync_begin(s, &now);
     sync_log(&now.work);
@@ -444,8 +448,18 @@ static err_t flush_log_now(struct store *s)
     return NULL;
 }
 
+/* Nobody waits for that job any more, and it may have failed. */
+static void distrust_queue_sync(struct store *s)
+{
+    err_t e = sync_paths(s->fs, buf_slice(&s->queue_sync.paths), WRITE_AGAIN);
+    if (e) log_warn("store.queues_not_synced_again until=\"the next start\" text=\"%s\"", err_text(e));
+    s->queues_lost = e;
+    err_free(e);
+}
+
 static err_t flush_queues_now(struct store *s)
 {
+    if (s->queue_sync.running && !s->queues_lost) distrust_queue_sync(s);
     if (s->queues_lost) return NULL;
     struct queue_sync now = {.fs = s->fs, .checkpoint_path = s->checkpoint_path, .again = s->queues_in_doubt};
     buf_put_slice(&now.paths, buf_slice(&s->queue_sync.paths));   /* of one that failed, or is not known to have succeeded */

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "store/log_walk.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -49,19 +50,34 @@ void resync_unmark(const struct store *s)
     else err_drop(e, "the next start writes once more what is there");
 }
 
-err_t resync_write_again(struct mapped_file *f, int64_t from, int64_t to)
+static err_t write_again(struct file *file, int64_t from, int64_t to)
 {
     uint8_t *bytes = must_alloc(CHUNK_BYTES);
     err_t e = NULL;
     for (int64_t at = from; at < to && !e;) {
         size_t want = to - at < CHUNK_BYTES ? (size_t)(to - at) : CHUNK_BYTES, got = 0;
-        e = file_read_at(f->file, at - f->start, bytes, want, &got);
+        e = file_read_at(file, at, bytes, want, &got);
         if (!e && got < want) e = err_new(ERR_CORRUPT, "the log file has become shorter");
-        if (!e) e = file_write_at(f->file, at - f->start, bytes, got);
+        if (!e) e = file_write_at(file, at, bytes, got);
         at += (int64_t)got;
     }
     free(bytes);
-    return e ? e : file_sync(f->file);
+    return e ? e : file_sync(file);
+}
+
+err_t resync_write_again(struct mapped_file *f, int64_t from, int64_t to) { return write_again(f->file, from - f->start, to - f->start); }
+
+/* The kernel tells a failure once to each open file: a worker that syncs the same one might be told instead. */
+static err_t write_again_apart(struct fs *fs, const struct mapped_file *f, int64_t from, int64_t to)
+{
+    char path[PATH_BYTES];
+    struct file *own;
+    segment_path(path, f->folder, f->start);
+    err_t e = fs_open(fs, path, FILE_WRITE, &own);
+    if (e) return e;
+    e = write_again(own, from - f->start, to - f->start);
+    file_close(own);
+    return e;
 }
 
 /* Every byte from one position to the other belongs to a whole record, or to the blank that ends the file. */
@@ -98,7 +114,7 @@ static void run(struct work *w)
     for (size_t at = 0; at < r->files.n && !e; at += sizeof(struct mapped_file *)) {
         struct mapped_file *f = file_in(r, at);
         int64_t from = r->from > f->start ? r->from : f->start, to = r->to < mapped_file_end(f) ? r->to : mapped_file_end(f);
-        e = resync_write_again(f, from, to);
+        e = r->beside_sync ? write_again_apart(r->fs, f, from, to) : resync_write_again(f, from, to);
         if (!e) e = look_through(r, f, from, to);
     }
     if (!e) e = log_folders_sync(r->folders, r->fs);
@@ -114,11 +130,8 @@ static void release_files(struct resync *r)
     buf_clear(&r->files);
 }
 
-void resync_begin(void *store)
+static void prepare(struct store *s, struct resync *r)
 {
-    struct store *s = store;
-    struct resync *r = &s->resync;
-    if (r->running || s->log_sync.running || s->mode != STORE_BROKEN) return;
     for (size_t i = 0; i < s->log.files.count; i++) {
         struct mapped_file *f = s->log.files.all[i];
         if (mapped_file_end(f) <= s->synced || f->start >= s->log.written) continue;
@@ -128,8 +141,30 @@ void resync_begin(void *store)
     r->folders = &s->log_folders;
     r->from = s->synced;
     r->to = s->log.written;
+    r->beside_sync = s->log_sync.running;
+}
+
+void resync_begin(void *store)
+{
+    struct store *s = store;
+    struct resync *r = &s->resync;
+    if (r->running || s->log_sync.running || s->mode != STORE_BROKEN) return;
+    prepare(s, r);
     r->running = true;
     tasks_work(s->tasks, &r->work);
+}
+
+err_t resync_now(struct store *s)
+{
+    struct resync *r = &s->resync;
+    assert(!r->running);
+    prepare(s, r);
+    run(&r->work);
+    release_files(r);
+    err_t e = r->e;
+    r->e = NULL;
+    if (e) resync_mark(s);
+    return e;
 }
 
 static void succeeded(struct store *s, int64_t upto)

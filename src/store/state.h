@@ -78,6 +78,7 @@ struct resync {
     struct fs *fs;
     const struct log_folders *folders;
     int64_t from, to;            /* positions of the log */
+    bool beside_sync;            /* a worker may be syncing the same files */
     err_t e;                     /* CORRUPT: it is not what was written */
     bool running;
 };
@@ -237,6 +238,8 @@ err_t resync_write_again(struct mapped_file *f, int64_t from, int64_t to) MUST_C
 void resync_init(struct store *s);
 /* At once, while what was written is most likely still in memory; then each second. */
 void resync_begin(void *store);
+/* For a stop that does not learn how a worker's sync ends. Blocks. */
+err_t resync_now(struct store *s) MUST_CHECK;
 void resync_done(struct store *s);
 
 /* --- clean.c: old files go, and writing stops before the disk is full --- */

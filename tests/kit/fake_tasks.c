@@ -109,8 +109,17 @@ static struct work *first_job(struct fake_tasks *f)
 struct work *fake_tasks_take_work(struct fake_tasks *f)
 {
     struct work *w = first_job(f);
-    if (w) w->run(w);
+    if (f->ran_ahead) f->ran_ahead--;
+    else if (w) w->run(w);
     return w;
+}
+
+void fake_tasks_run_ahead(struct fake_tasks *f)
+{
+    struct work *w;
+    if (f->ran_ahead == f->jobs.n / sizeof w) return;
+    memcpy(&w, f->jobs.p + f->ran_ahead++ * sizeof w, sizeof w);
+    w->run(w);
 }
 
 size_t fake_tasks_run_work(struct fake_tasks *f)
@@ -152,6 +161,7 @@ void fake_tasks_settle(struct fake_tasks *f)
 void fake_tasks_forget(struct fake_tasks *f)
 {
     buf_clear(&f->jobs);
+    f->ran_ahead = 0;
     f->mail = NULL;
     list_init(&f->timers);
     list_init(&f->hooks);

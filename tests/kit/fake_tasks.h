@@ -14,7 +14,8 @@ struct fake_tasks {
     int64_t busy_us;        /* of mono_ms: the loop had something to do */
     struct list timers;     /* armed ones, by due time */
     struct list hooks;
-    struct buf jobs;        /* struct work *, not yet run */
+    struct buf jobs;        /* struct work *, not yet done */
+    size_t ran_ahead;       /* so many of the oldest have run */
     struct mail *mail;      /* newest first */
     uint64_t jobs_given;    /* ever */
 };
@@ -27,6 +28,8 @@ void fake_tasks_turn(struct fake_tasks *f);
 size_t fake_tasks_run_work(struct fake_tasks *f);
 /* Runs the oldest job, without its `done`; NULL when there is none. For looking at what is between the two. */
 struct work *fake_tasks_take_work(struct fake_tasks *f);
+/* Runs the oldest job that has not run; its `done` comes when it would have anyway. A worker that is quicker than the loop. */
+void fake_tasks_run_ahead(struct fake_tasks *f);
 /* Moves the clocks, fires the timers that are due, ends the turn. */
 void fake_tasks_advance(struct fake_tasks *f, int64_t ms);
 /* Turns and jobs until there is nothing left to do at this time. */
