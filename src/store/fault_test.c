@@ -920,21 +920,9 @@ static void model_step(struct model *m)
     }
 }
 
-static uint64_t seeds(void)
-{
-    const char *n = getenv("SEEDS");
-    return n ? strtoull(n, NULL, 10) : 60;
-}
-
-static uint64_t first_seed(void)
-{
-    const char *n = getenv("SEED");
-    return n ? strtoull(n, NULL, 10) : 1;
-}
-
 TEST(model, keeps_every_acknowledged_message_through_kills_and_power_cuts)
 {
-    for (uint64_t seed = first_seed(), end = seed + seeds(); seed < end; seed++) {
+    for (uint64_t seed = store_fixture_first_seed(), end = seed + store_fixture_seeds(); seed < end; seed++) {
         print_message("seed %llu\n", (unsigned long long)seed);
         struct model *m = model_new(seed, seed % 2);
         for (int i = 0; i < 300; i++) model_step(m);
@@ -947,7 +935,7 @@ TEST(model, keeps_every_acknowledged_message_through_kills_and_power_cuts)
 /* ASYNC_FLUSH promises a power cut only what is flushed, but all that is left must be in order. */
 TEST(model, without_sync_a_power_cut_leaves_queues_of_whole_messages_in_order)
 {
-    for (uint64_t seed = first_seed(), end = seed + seeds(); seed < end; seed++) {
+    for (uint64_t seed = store_fixture_first_seed(), end = seed + store_fixture_seeds(); seed < end; seed++) {
         print_message("seed %llu\n", (unsigned long long)seed);
         struct model *m = model_new(seed, false);
         for (int round = 0; round < 4; round++) {
@@ -1064,7 +1052,7 @@ static void run_with_faults(uint64_t seed)
 
 TEST(model, keeps_every_acknowledged_message_whatever_the_disk_does)
 {
-    for (uint64_t seed = first_seed(), end = seed + seeds(); seed < end; seed++) run_with_faults(seed);
+    for (uint64_t seed = store_fixture_first_seed(), end = seed + store_fixture_seeds(); seed < end; seed++) run_with_faults(seed);
 }
 
 /* These ended between the removal of a topic's queues and the first sync of those of the other kind. */
@@ -1076,6 +1064,13 @@ TEST(fault, a_topic_whose_queues_are_being_replaced_is_not_taken_for_deleted)
 
 /* A power cut mixed the sectors of a write that had failed with those of the next one. */
 TEST(fault, a_message_is_not_served_under_the_offset_of_one_that_was_refused) { run_with_faults(120992); }
+
+/* A failed sync lost the first records of a sector, and the next ones were written behind their zeros. */
+TEST(fault, with_sync_flush_zeros_instead_of_a_record_end_the_log_wherever_in_a_sector_they_begin)
+{
+    run_with_faults(38789);   /* in its first byte */
+    run_with_faults(65309);   /* two before its end */
+}
 
 /* --- the nth call fails --- */
 

@@ -46,7 +46,7 @@ struct index *find_index_new(struct store *s)
     snprintf(folder, sizeof folder, "%s/index", s->options.root);
     struct index_options o = {
         .fs = s->fs, .tasks = s->tasks, .folder = folder, .shape = {s->options.index_slots, s->options.index_entries},
-        .sure_ms = s->checkpoint.index_ms, .evicts = s->options.burst_cache_bytes > 0,
+        .sure_ms = s->checkpoint.index_ms, .ended_badly = s->ended_badly, .evicts = s->options.burst_cache_bytes > 0,
         .read = read_visible, .ended = index_ended, .ctx = s,
     };
     struct index *ix = index_new(&o, commit_log_first(&s->log), s->log.written);

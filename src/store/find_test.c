@@ -7,16 +7,18 @@
 #include <stdlib.h>
 
 /* Small index files, so that a few messages fill several. */
-static struct store_fixture *begin(uint64_t seed)
+static struct store_fixture *begin_with(uint64_t seed, int32_t slots, int32_t entries)
 {
     struct store_fixture *f = store_fixture_new(seed);
     f->options.sync_flush = true;
     f->options.index = true;
-    f->options.index_slots = 11;
-    f->options.index_entries = 40;
+    f->options.index_slots = slots;
+    f->options.index_entries = entries;
     store_fixture_open(f);
     return f;
 }
+
+static struct store_fixture *begin(uint64_t seed) { return begin_with(seed, 11, 40); }
 
 static void append(struct store_fixture *f, const char *topic, const char *unique, const char *words)
 {
@@ -225,4 +227,86 @@ TEST(find, an_index_that_cannot_be_written_holds_nobody_up_and_catches_up_later)
     fake_tasks_settle(&f->tasks);
     expect_all(f, 60);
     store_fixture_free(f);
+}
+
+TEST(find, an_index_file_whose_sync_failed_is_built_again)
+{
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        bool at_the_stop = seed % 2;
+        struct store_fixture *f = begin(seed);
+        int count = at_the_stop ? 5 : 30;   /* 30 fill more than one file */
+        fill(f, 0, 1);
+        expect_all(f, 1);   /* the first file is made */
+        fill(f, 1, count);
+        store_fixture_listen(f);
+        sim_fs_fail(f->disk, SIM_SYNC, 1, false, ERR_IO);
+        if (at_the_stop) {
+            store_fixture_close(f);
+            store_fixture_open(f);
+        }
+        for (int i = 0; i < 2; i++) {
+            fake_tasks_advance(&f->tasks, i ? 6000 : 300);
+            fake_tasks_settle(&f->tasks);
+        }
+        store_fixture_close(f);
+        store_fixture_cut_power(f);
+        store_fixture_open(f);
+        expect_all(f, count);
+        store_fixture_expect_said(f, "index.file_removed");
+        store_fixture_free(f);
+    }
+}
+
+/* The disk fails while keys are written, or while the store is closed. */
+static void have_trouble(struct store_fixture *f, struct random *r)
+{
+    static const unsigned kinds[] = {SIM_WRITE, SIM_SYNC, SIM_SYNC, SIM_SPACE, SIM_NAME, SIM_CHANGES};
+    unsigned ops = kinds[random_below(r, sizeof kinds / sizeof *kinds)];
+    uint64_t nth = 1 + random_below(r, 6);
+    sim_fs_fail(f->disk, ops, nth, random_below(r, 2), ERR_IO);
+    for (uint32_t n = random_below(r, 4); n > 0; n--) {
+        fake_tasks_advance(&f->tasks, random_below(r, 2) ? 300 : 5000);
+        if (random_below(r, 2)) fake_tasks_run_ahead(&f->tasks);
+        else fake_tasks_run_work(&f->tasks);
+    }
+    uint32_t way = random_below(r, 4);
+    if (way < 2) {
+        err_free(store_close(f->store));
+        f->store = NULL;
+        fake_tasks_settle(&f->tasks);
+    }
+    if (way % 2) store_fixture_cut_power(f);
+    else store_fixture_kill(f);
+}
+
+static void run_with_trouble(uint64_t seed)
+{
+    print_message("seed %llu\n", (unsigned long long)seed);
+    struct store_fixture *f = seed % 2 ? begin(seed) : begin_with(seed, 1201, 100);   /* header, slots and entries in sectors of their own */
+    struct random r;
+    random_init(&r, seed);
+    int count = 0;
+    for (int round = 0; round < 4; round++) {
+        int more = (int)random_below(&r, 20);
+        fill(f, count, count + more);
+        count += more;
+        have_trouble(f, &r);
+        store_fixture_open(f);
+    }
+    expect_all(f, count);
+    store_fixture_free(f);
+}
+
+TEST(model, finds_every_key_whatever_the_disk_does)
+{
+    for (uint64_t seed = store_fixture_first_seed(), end = seed + store_fixture_seeds(); seed < end; seed++) run_with_trouble(seed);
+}
+
+TEST(find, a_header_that_looks_as_the_last_sync_left_it_does_not_vouch_for_its_file)
+{
+    run_with_trouble(4001);     /* a crash: slots are on disk, their entries are not */
+    run_with_trouble(54074);    /* the same behind a good stop at which the index failed */
+    run_with_trouble(86785);    /* a worker's checkpoint came behind that of the stop */
+    run_with_trouble(7118);     /* a file that was removed came back */
+    run_with_trouble(37498);    /* the same, a start later */
 }

@@ -283,7 +283,7 @@ static void sync_queues(struct work *w)
         q->again = true;
         e = sync_paths(q->fs, buf_slice(&q->paths), WRITE_AGAIN | SYNC);
     }
-    if (!e) e = flush_checkpoint(q->fs, q->checkpoint_path, &q->checkpoint);
+    if (!e && !atomic_load(&q->overtaken)) e = flush_checkpoint(q->fs, q->checkpoint_path, &q->checkpoint);
     q->e = e;
 }
 
@@ -459,6 +459,7 @@ static void distrust_queue_sync(struct store *s)
 
 static err_t flush_queues_now(struct store *s)
 {
+    atomic_store(&s->queue_sync.overtaken, true);
     if (s->queue_sync.running && !s->queues_lost) distrust_queue_sync(s);
     if (s->queues_lost) return NULL;
     struct queue_sync now = {.fs = s->fs, .checkpoint_path = s->checkpoint_path, .again = s->queues_in_doubt};

@@ -47,6 +47,7 @@ struct index_job {
     struct prefix prefix;
     err_t e;
     bool repairs;                   /* looks through the newest file instead */
+    bool dropped;                   /* set by the worker: the newest file is gone, with its keys */
     bool running;
 };
 
@@ -63,6 +64,7 @@ struct index {
     int64_t visible;
     int64_t sure_ms;                /* of the running job, else of the loop */
     struct index_state shown;
+    int64_t shown_begin_ms;         /* of the newest file at that moment; 0: there is none */
     bool unsure;                    /* the newest file has to be looked through */
     bool complained;
     bool told_behind;
@@ -107,13 +109,32 @@ static void name_by_time(const struct index *ix, int64_t now_ms, char out[static
     }
 }
 
+/* What is in it is built again from the log. */
+static void drop_newest(struct index *ix, const char *why)
+{
+    struct index_file *f = ix->files[--ix->count];
+    log_warn("index.file_removed path=\"%s\" why=\"%s\"", f->path, why);
+    err_drop(fs_remove(ix->options.fs, f->path), "it is built again beside it");
+    if (f->begin_ms > 0 && ix->sure_ms >= f->begin_ms) ix->sure_ms = f->begin_ms - 1;   /* a power cut may bring it back */
+    index_file_close(f);
+}
+
+/* After a failure a second sync would say nothing about what this one had to write. */
+static err_t sync_newest(struct index *ix)
+{
+    err_t e = index_file_sync(newest(ix));
+    if (e) drop_newest(ix, err_text(e));
+    else ix->sure_ms = newest(ix)->end_ms;
+    ix->job.dropped = e;
+    return e;
+}
+
 static err_t roll(struct index *ix, int64_t now_ms)
 {
     char name[INDEX_NAME_DIGITS + 1], path[1024];
     struct index_file *f, *before = newest(ix);
-    err_t e = before ? index_file_sync(before) : fs_make_folder(ix->options.fs, ix->folder);
+    err_t e = before ? sync_newest(ix) : fs_make_folder(ix->options.fs, ix->folder);
     if (e) return e;
-    if (before) ix->sure_ms = before->end_ms;
     name_by_time(ix, now_ms, name);
     path_of(ix, name, path);
     e = index_file_make(ix->options.fs, path, ix->options.shape, before, &f);
@@ -302,6 +323,7 @@ static void show_state(struct index *ix)
 {
     const struct index_file *f = newest(ix);
     ix->shown = (struct index_state){.sure_ms = ix->sure_ms, .newest_ms = f ? f->end_ms : 0, .newest_offset = f ? f->end_offset : 0};
+    ix->shown_begin_ms = f ? f->begin_ms : 0;
 }
 
 static void complain(struct index *ix, err_t e)
@@ -347,6 +369,12 @@ static void tell_behind(struct index *ix)
     log_info("index.behind_log log_offset=%" PRId64 " bytes=%" PRId64 " text=\"keys are added from the log from here on\"", j->from, ix->visible - j->from);
 }
 
+static void go_on_behind_files(struct index *ix, int64_t log_end)
+{
+    int64_t end = end_of_files(ix, log_end);
+    ix->done = end > ix->first ? end : ix->first;
+}
+
 /* What the job has done is done: the error it ended with. */
 static err_t job_result(struct index *ix)
 {
@@ -357,6 +385,8 @@ static err_t job_result(struct index *ix)
     show_state(ix);
     pin_release(&j->bytes);
     buf_clear(&j->keys);
+    if (j->dropped) go_on_behind_files(ix, ix->visible);
+    j->dropped = false;
     if (e) {
         ix->fresh_from = first_fresh(ix);   /* what this job had is read from the log next time */
         return e;
@@ -546,17 +576,6 @@ static void open_one(void *ctx, const char *name)
     err_drop(fs_remove(ix->options.fs, path), "it is built again beside it");
 }
 
-/* Keys are added to the newest file. One whose times are wrong would hide them; what is in it is built again from the log. */
-static void drop_newest_if_wrong(struct index *ix)
-{
-    struct index_file *f = newest(ix);
-    if (!f || index_file_times_fit(f)) return;
-    log_warn("index.file_removed path=\"%s\" why=\"its header is damaged\"", f->path);
-    err_drop(fs_remove(ix->options.fs, f->path), "it is built again beside it");
-    index_file_close(f);
-    ix->count--;
-}
-
 struct index *index_new(const struct index_options *options, int64_t log_first, int64_t log_end)
 {
     struct index *ix = must_zero(sizeof *ix);
@@ -571,21 +590,31 @@ struct index *index_new(const struct index_options *options, int64_t log_first, 
     ix->job.work.done = job_done;
     timer_init(&ix->timer, timer_fired, ix);
     err_drop(fs_list(options->fs, ix->folder, open_one, ix), "what is not there is built again");
-    drop_newest_if_wrong(ix);
+    if (ix->count && !index_file_times_fit(newest(ix))) drop_newest(ix, "its header is damaged");   /* wrong times would hide new keys */
     const struct index_file *f = newest(ix);
+    if (ix->sure_ms > (f ? f->end_ms : 0)) ix->sure_ms = f ? f->end_ms : 0;   /* a power cut may bring back a file that was removed */
     ix->first = log_first;
     ix->fresh_from = log_end;
-    int64_t end = end_of_files(ix, log_end);
-    ix->done = end > log_first ? end : log_first;
-    ix->unsure = f && (f->end_ms > options->sure_ms || f->next == 1 || f->doubtful);
+    go_on_behind_files(ix, log_end);
+    /* After a crash slots may be on disk without their entries, and without the header that would tell of either. */
+    ix->unsure = f && (options->ended_badly || f->end_ms > options->sure_ms || f->next == 1 || f->doubtful);
     show_state(ix);
     return ix;
+}
+
+/* The next start looks through the newest file, even if the disk has its header as the last sync left it. */
+static void do_not_vouch(struct index *ix)
+{
+    if (ix->shown_begin_ms > 0 && ix->shown.sure_ms >= ix->shown_begin_ms) ix->shown.sure_ms = ix->shown_begin_ms - 1;
 }
 
 void index_catch_up(struct index *ix)
 {
     err_t e = NULL;
-    if (ix->job.running) return;   /* its end comes back here */
+    if (ix->job.running) {   /* its end comes back here, behind the last checkpoint */
+        do_not_vouch(ix);
+        return;
+    }
     timer_stop(ix->options.tasks, &ix->timer);
     ix->job.now_ms = tasks_wall_ms(ix->options.tasks);
     bool near = !ix->unsure && ix->visible - ix->done < FAR_BEHIND_BYTES;
@@ -593,11 +622,9 @@ void index_catch_up(struct index *ix)
         run_job(&ix->job.work);
         e = job_result(ix);
     }
-    struct index_file *f = newest(ix);
-    if (ix->unsure) f = NULL;   /* what was not looked through cannot be vouched for */
-    if (!e && f && ix->sure_ms < f->end_ms) e = index_file_sync(f);
-    if (!e && f) ix->sure_ms = f->end_ms;
+    if (!e && !ix->unsure && ix->count) e = sync_newest(ix);
     show_state(ix);
+    if (e || ix->unsure) do_not_vouch(ix);
     if (e) complain(ix, e);
     if (!near) log_info("index.behind folder=\"%s\" bytes=%" PRId64 " text=\"the next start goes on\"", ix->folder, ix->visible - ix->done);
 }

@@ -23,6 +23,7 @@ struct index_options {
     const char *folder;
     struct index_shape shape;
     int64_t sure_ms;             /* checkpoint.index_ms: a file whose end is newer is looked through before it is trusted */
+    bool ended_badly;            /* the run before this one */
     bool evicts;                 /* entries of a burst leave memory, as its records do (burst.h) */
     /* What is visible of one log file from `from` on, pinned; false when there is nothing. */
     bool (*read)(void *ctx, int64_t from, struct pinned *out);
@@ -33,7 +34,7 @@ struct index_options {
 /* Opens what is there. Files that cannot be index files are removed, with a word in the log. */
 struct index *index_new(const struct index_options *options, int64_t log_first, int64_t log_end);
 /* Adds what is behind and syncs, so that another server that opens the folder finds every key; when so much is behind that it would
- * take long, the next start does it. Blocks. While a job is running it does nothing. */
+ * take long, the next start does it. Blocks. While a job is running it only takes back what index_state() vouched for. */
 void index_catch_up(struct index *ix);
 /* When a job is running it is left behind, and catches up and frees the index at its end. NULL is fine. */
 void index_free(struct index *ix);

@@ -310,13 +310,15 @@ bool index_file_times_fit(const struct index_file *f)
     return f->begin_ms > 0 && f->begin_ms <= f->end_ms && index_file_seconds(f, f->end_ms) == last;
 }
 
-/* An entry may lie in two sectors, of which the disk has the second alone: the first was written before the entry was, and not again. A hash
- * of 0 is not likely enough to be worth a doubt. */
-static bool has_lost_its_hash(const struct index_file *f, int32_t number)
+/* An entry may lie in two sectors, of which the disk has one alone. Without the first it has no hash; without the second it ends with zeros,
+ * and no entry follows. One that only looks so is added again. */
+static bool is_torn(const struct index_file *f, int32_t number)
 {
     enum { SECTOR = 512 };
     int64_t at = entry_at(f->shape, number);
-    return at / SECTOR != (at + INDEX_ENTRY_BYTES - 1) / SECTOR && !get_be32(f->bytes + at);
+    if (at / SECTOR == (at + INDEX_ENTRY_BYTES - 1) / SECTOR) return false;
+    bool followed = number + 1 < f->shape.entries && get_be32(f->bytes + at + INDEX_ENTRY_BYTES);
+    return !get_be32(f->bytes + at) || (!entry_before(f, number) && !followed);
 }
 
 /* Entries are added in the order of the log; what never reached the disk reads as zeros. */
@@ -325,7 +327,7 @@ static bool is_sound(const struct index_file *f, int32_t number, int64_t before)
     const uint8_t *p = f->bytes + entry_at(f->shape, number);
     int64_t at = index_file_offset(f, number);
     return at >= before && at >= f->begin_offset && at <= f->end_offset && (int32_t)get_be32(p + 12) >= 0 &&
-           (int32_t)get_be32(p + 16) < number && (get_be32(p) || at || get_be32(p + 12)) && !has_lost_its_hash(f, number);
+           (int32_t)get_be32(p + 16) < number && (get_be32(p) || at || get_be32(p + 12)) && !is_torn(f, number);
 }
 
 err_t index_file_repair(struct index_file *f)

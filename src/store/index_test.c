@@ -286,6 +286,24 @@ TEST(index_file, an_entry_of_which_the_disk_has_the_second_half_alone_ends_what_
     end(&x);
 }
 
+TEST(index_file, so_does_one_of_which_it_has_the_first_half_alone)
+{
+    enum { SPLIT = 22 };
+    static const uint8_t lost[3 * INDEX_ENTRY_BYTES];
+    static const struct index_shape shape = {.slots = 4, .entries = 50};
+    struct index_fixture x = {.folder = test_folder()};
+    int64_t found[30];
+    EXPECT_EQ(INDEX_HEADER_BYTES + 4 * INDEX_SLOT_BYTES + SPLIT * INDEX_ENTRY_BYTES + 16, 512);   /* the link to the entry before it */
+    snprintf(x.path, sizeof x.path, "%s/20261129232050040", x.folder);
+    EXPECT_OK(index_file_make(fs_real(), x.path, shape, NULL, &x.f));
+    for (int i = 1; i < SPLIT + 3; i++) add(&x, 100, i * 300, 5000);
+    EXPECT_OK(file_write_at(x.f->file, 512, lost, sizeof lost));
+    EXPECT_OK(index_file_repair(x.f));
+    EXPECT_EQ(x.f->next, SPLIT);
+    EXPECT_EQ(index_file_find(x.f, 100, 0, INT64_MAX, found, 30), SPLIT - 1);
+    end(&x);
+}
+
 static bool nothing_to_read(void *ctx, int64_t from, struct pinned *out) { return (void)ctx, (void)from, (void)out, false; }
 
 static struct index *empty_index(struct fake_tasks *tasks, const char *folder)

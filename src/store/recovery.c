@@ -168,11 +168,7 @@ static int64_t next_good(const struct recovery *r, const struct mapped_file *f, 
     return following && first_record(following, &m) && record_body_intact(&m) ? following->start : -1;
 }
 
-static bool is_zero(const uint8_t *p, int64_t n)
-{
-    static const uint8_t zeros[SECTOR_BYTES];
-    return memcmp(p, zeros, (size_t)n) == 0;
-}
+static int64_t sector_end(int64_t at) { return (at / SECTOR_BYTES + 1) * SECTOR_BYTES; }
 
 /* A sector that never reached the disk reads as it was before: zeros, behind what an earlier write put there. With SYNC_FLUSH
  * nothing behind one has been answered: the sync that would have let it had to bring this one along. A record begins with its
@@ -182,12 +178,12 @@ static bool never_synced(const struct recovery *r, const struct mapped_file *f, 
     if (!r->abnormal || !r->s->options.sync_flush || at < r->reaches) return false;
     if (record_store_ms(mapped_file_from(mapped_files_at(&r->log->files, next), next).p) < sure_ms(&r->s->checkpoint)) return false;
     int64_t end = (next < mapped_file_end(f) ? next : mapped_file_end(f)) - f->start;
-    int64_t first = at - f->start, sector = (first + SECTOR_BYTES - 1) / SECTOR_BYTES * SECTOR_BYTES;
-    int64_t rest = (sector < end ? sector : end) - first;   /* of the sector that `at` lies in */
-    if (rest >= LENGTH_BYTES && is_zero(mapped_file_from(f, at).p, rest)) return true;
+    int64_t first = at - f->start, sector = sector_end(first + LENGTH_BYTES - 1);
+    int64_t rest = (sector < end ? sector : end) - first;   /* up to the end of the sector in which its size ends */
+    if (rest >= LENGTH_BYTES && is_all_zero(mapped_file_from(f, at).p, (size_t)rest)) return true;
     int64_t reach = end + LENGTH_BYTES - 1 < f->size ? end + LENGTH_BYTES - 1 : f->size;   /* the next record may begin with zeros */
-    for (int64_t s = sector; s + SECTOR_BYTES <= reach; s += SECTOR_BYTES)
-        if (is_zero(mapped_file_from(f, f->start + s).p, SECTOR_BYTES)) return true;
+    for (int64_t s = sector_end(first); s + SECTOR_BYTES <= reach; s += SECTOR_BYTES)
+        if (is_all_zero(mapped_file_from(f, f->start + s).p, SECTOR_BYTES)) return true;
     return false;
 }
 

@@ -100,6 +100,7 @@ struct queue_sync {
     const char *folder;          /* on the disk of all queues */
     const char *checkpoint_path;
     struct checkpoint checkpoint;
+    atomic_bool overtaken;       /* the stop writes a newer checkpoint */
     err_t e;
     bool running;
 };

@@ -99,6 +99,18 @@ void store_fixture_free(struct store_fixture *f)
     free(f);
 }
 
+uint64_t store_fixture_seeds(void)
+{
+    const char *n = getenv("SEEDS");
+    return n ? strtoull(n, NULL, 10) : 60;
+}
+
+uint64_t store_fixture_first_seed(void)
+{
+    const char *n = getenv("SEED");
+    return n ? strtoull(n, NULL, 10) : 1;
+}
+
 static void keep_line(void *said, enum log_level level, const char *text)
 {
     (void)level;

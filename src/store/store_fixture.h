@@ -34,6 +34,10 @@ void store_fixture_cut_power(struct store_fixture *f);
 /* Closes the store if it is open, and releases all. */
 void store_fixture_free(struct store_fixture *f);
 
+/* Of the tests `model.*`: SEEDS (default 60), from SEED on (default 1). */
+uint64_t store_fixture_seeds(void);
+uint64_t store_fixture_first_seed(void);
+
 /* Lines from INFO on are kept from now on; those kept so far are forgotten. */
 void store_fixture_listen(struct store_fixture *f);
 /* One of them holds this text. */
