@@ -1,5 +1,6 @@
 #include "store/store_fixture.h"
 
+#include "codec/properties.h"
 #include "codec/record.h"
 #include "os/random.h"
 
@@ -7,10 +8,10 @@
 #include <stdlib.h>
 
 /* Small index files, so that a few messages fill several. */
-static struct store_fixture *begin_with(uint64_t seed, int32_t slots, int32_t entries)
+static struct store_fixture *begin_with(uint64_t seed, bool sync_flush, int32_t slots, int32_t entries)
 {
     struct store_fixture *f = store_fixture_new(seed);
-    f->options.sync_flush = true;
+    f->options.sync_flush = sync_flush;
     f->options.index = true;
     f->options.index_slots = slots;
     f->options.index_entries = entries;
@@ -18,7 +19,7 @@ static struct store_fixture *begin_with(uint64_t seed, int32_t slots, int32_t en
     return f;
 }
 
-static struct store_fixture *begin(uint64_t seed) { return begin_with(seed, 11, 40); }
+static struct store_fixture *begin(uint64_t seed) { return begin_with(seed, true, 11, 40); }
 
 static void append(struct store_fixture *f, const char *topic, const char *unique, const char *words)
 {
@@ -279,10 +280,41 @@ static void have_trouble(struct store_fixture *f, struct random *r)
     else store_fixture_kill(f);
 }
 
+static void expect_found_by(struct store_fixture *f, const struct message *m, struct slice property)
+{
+    char key[32];
+    snprintf(key, sizeof key, "%.*s", SLICE_ARG(properties_get(m->properties, property)));
+    struct found found = find(f, "T", key, FIND_MAX);
+    size_t times = 0;
+    for (size_t i = 0; i < found.count; i++) times += found.offset[i] == m->queue_offset;
+    EXPECT_EQ(times, 1);
+}
+
+/* Whatever is served is found. Returns how many that are. */
+static int expect_served_found(struct store_fixture *f)
+{
+    int served = 0;
+    for (int64_t offset = 0; offset < store_fixture_max(f, "T", 0); offset++) {
+        struct read_request r = {.topic = SLICE("T"), .offset = offset, .max_messages = 1, .max_bytes = 1, .max_scan = 1};
+        struct read_result got;
+        struct message m;
+        store_fixture_read_all(f, &r, &got);
+        if (got.status == READ_FOUND) {
+            EXPECT_EQ(record_read(got.slice[0].bytes, &m), RECORD_WHOLE);
+            expect_found_by(f, &m, SLICE("UNIQ_KEY"));
+            expect_found_by(f, &m, SLICE("KEYS"));
+            served++;
+        }
+        read_result_release(&got);
+    }
+    return served;
+}
+
 static void run_with_trouble(uint64_t seed)
 {
     print_message("seed %llu\n", (unsigned long long)seed);
-    struct store_fixture *f = seed % 2 ? begin(seed) : begin_with(seed, 1201, 100);   /* header, slots and entries in sectors of their own */
+    bool sync_flush = seed % 3, wide = seed % 2;   /* header, slots and entries in sectors of their own */
+    struct store_fixture *f = begin_with(seed, sync_flush, wide ? 1201 : 11, wide ? 100 : 40);
     struct random r;
     random_init(&r, seed);
     int count = 0;
@@ -293,7 +325,8 @@ static void run_with_trouble(uint64_t seed)
         have_trouble(f, &r);
         store_fixture_open(f);
     }
-    expect_all(f, count);
+    int served = expect_served_found(f);
+    EXPECT(served == count || !sync_flush);
     store_fixture_free(f);
 }
 

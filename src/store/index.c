@@ -114,7 +114,7 @@ static void drop_newest(struct index *ix, const char *why)
 {
     struct index_file *f = ix->files[--ix->count];
     log_warn("index.file_removed path=\"%s\" why=\"%s\"", f->path, why);
-    err_drop(fs_remove(ix->options.fs, f->path), "it is built again beside it");
+    err_drop(fs_remove_for_good(ix->options.fs, f->path), "it is built again beside it");
     if (f->begin_ms > 0 && ix->sure_ms >= f->begin_ms) ix->sure_ms = f->begin_ms - 1;   /* a power cut may bring it back */
     index_file_close(f);
 }
@@ -300,11 +300,18 @@ static int64_t end_of_files(const struct index *ix, int64_t limit)
     return end;
 }
 
+static err_t repair(struct index *ix)
+{
+    if (!ix->count) return NULL;   /* the last try has dropped it */
+    err_t e = index_file_repair(newest(ix), ix->count > 1 ? ix->files[ix->count - 2] : NULL);
+    return e ? e : sync_newest(ix);
+}
+
 static void run_job(struct work *w)
 {
     struct index_job *j = LIST_OWNER(w, struct index_job, work);
     if (j->repairs) {
-        j->e = index_file_repair(newest(j->ix));
+        j->e = repair(j->ix);
         int64_t end = end_of_files(j->ix, j->limit);
         j->to = end > j->from ? end : j->from;
     } else if (j->bytes.bytes.n) {
@@ -576,6 +583,16 @@ static void open_one(void *ctx, const char *name)
     err_drop(fs_remove(ix->options.fs, path), "it is built again beside it");
 }
 
+/* A power cut has taken records whose keys are here, and others will get their places. A file may have lost its header, too. */
+static bool is_ahead(const struct index *ix, int64_t log_end)
+{
+    for (size_t i = ix->count; i-- > 0;) {
+        const struct index_file *f = ix->files[i];
+        if (f->next > 1) return f->end_offset >= log_end;
+    }
+    return false;
+}
+
 struct index *index_new(const struct index_options *options, int64_t log_first, int64_t log_end)
 {
     struct index *ix = must_zero(sizeof *ix);
@@ -590,6 +607,7 @@ struct index *index_new(const struct index_options *options, int64_t log_first, 
     ix->job.work.done = job_done;
     timer_init(&ix->timer, timer_fired, ix);
     err_drop(fs_list(options->fs, ix->folder, open_one, ix), "what is not there is built again");
+    while (is_ahead(ix, log_end)) drop_newest(ix, "it is ahead of the log");
     if (ix->count && !index_file_times_fit(newest(ix))) drop_newest(ix, "its header is damaged");   /* wrong times would hide new keys */
     const struct index_file *f = newest(ix);
     if (ix->sure_ms > (f ? f->end_ms : 0)) ix->sure_ms = f ? f->end_ms : 0;   /* a power cut may bring back a file that was removed */

@@ -145,13 +145,18 @@ bool index_file_has_name(const char *name)
     return n == INDEX_NAME_DIGITS && !name[n];
 }
 
+static void go_on_behind(struct index_file *f, const struct index_file *before)
+{
+    if (before && before->end_offset > 0) f->begin_offset = f->end_offset = before->end_offset;
+    if (before && before->end_ms > 0) f->begin_ms = f->end_ms = before->end_ms;
+}
+
 err_t index_file_make(struct fs *fs, const char *path, struct index_shape shape, const struct index_file *before, struct index_file **out)
 {
     struct index_file *f;
     err_t e = open_any(fs, path, shape, FILE_CREATE, &f);
     if (e) return e;
-    if (before && before->end_offset > 0) f->begin_offset = f->end_offset = before->end_offset;
-    if (before && before->end_ms > 0) f->begin_ms = f->end_ms = before->end_ms;
+    go_on_behind(f, before);
     e = write_header(f);
     if (e) index_file_close(f);
     else *out = f;
@@ -330,10 +335,9 @@ static bool is_sound(const struct index_file *f, int32_t number, int64_t before)
            (int32_t)get_be32(p + 16) < number && (get_be32(p) || at || get_be32(p + 12)) && !is_torn(f, number);
 }
 
-err_t index_file_repair(struct index_file *f)
+/* Sets `next` behind the last entry that can be kept, and fills in the slots. */
+static void keep_sound_entries(struct index_file *f, uint8_t *slots)
 {
-    int64_t bytes = (int64_t)f->shape.slots * INDEX_SLOT_BYTES;
-    uint8_t *slots = must_zero((size_t)bytes);
     if (f->doubtful && f->next > FIRST_ENTRY) f->begin_offset = index_file_offset(f, FIRST_ENTRY);
     int64_t last = f->begin_offset;
     int32_t number = FIRST_ENTRY, limit = f->doubtful ? f->shape.entries : f->next;
@@ -349,10 +353,22 @@ err_t index_file_repair(struct index_file *f)
     f->doubtful = false;
     if (number > FIRST_ENTRY) f->end_offset = last;
     else f->end_offset = f->begin_offset;
-    err_t e = file_write_at(f->file, slot_at(0), slots, (size_t)bytes);
-    if (!e) e = write_header(f);
+}
+
+/* What lies behind the kept entries goes: else the next power cut could mix it with those that take its place. */
+err_t index_file_repair(struct index_file *f, const struct index_file *before)
+{
+    err_t e = file_set_size(f->file, index_file_bytes(f->shape));   /* a try that failed may have left it short */
+    if (e) return e;
+    size_t bytes = (size_t)f->shape.slots * INDEX_SLOT_BYTES;
+    uint8_t *slots = must_zero(bytes);
+    keep_sound_entries(f, slots);
+    if (f->next == FIRST_ENTRY) go_on_behind(f, before);
+    e = file_write_at(f->file, slot_at(0), slots, bytes);
     free(slots);
-    return e;
+    if (!e) e = write_header(f);
+    if (!e) e = file_set_size(f->file, entry_at(f->shape, f->next));
+    return e ? e : file_set_size(f->file, index_file_bytes(f->shape));
 }
 
 /* --- finding --- */

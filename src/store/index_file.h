@@ -78,8 +78,9 @@ static inline int64_t index_file_offset(const struct index_file *f, int32_t numb
 int32_t index_file_seconds(const struct index_file *f, int64_t store_ms);
 /* The times of the header are those that the entries count from and end with. */
 bool index_file_times_fit(const struct index_file *f);
-/* After a power cut, or when the header is in doubt: keeps the entries up to the first that cannot be, and makes the slots anew from them. */
-err_t index_file_repair(struct index_file *f) MUST_CHECK;
+/* After a power cut, or when the header is in doubt: keeps the entries up to the first that cannot be, and makes the slots anew from them.
+ * `before` as for index_file_make(). To be synced before keys are added; after a failure it may only be repaired again, or closed. */
+err_t index_file_repair(struct index_file *f, const struct index_file *before) MUST_CHECK;
 
 /* Places of the newest records with that hash and a time in [begin_ms, end_ms], newest first, at most `max`; returns how many. */
 size_t index_file_find(const struct index_file *f, uint32_t hash, int64_t begin_ms, int64_t end_ms, int64_t *out, size_t max);

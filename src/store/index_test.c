@@ -279,7 +279,7 @@ TEST(index_file, an_entry_of_which_the_disk_has_the_second_half_alone_ends_what_
     begin(&x);
     for (int i = 1; i < SPLIT + 3; i++) add(&x, (uint32_t)i + 100, i * 300, 5000);
     EXPECT_OK(file_write_at(x.f->file, at, lost, sizeof lost));
-    EXPECT_OK(index_file_repair(x.f));
+    EXPECT_OK(index_file_repair(x.f, NULL));
     EXPECT_EQ(x.f->next, SPLIT);
     EXPECT_EQ(x.f->end_offset, (SPLIT - 1) * 300);   /* from there on keys are taken from the log again */
     EXPECT_EQ(index_file_find(x.f, 100 + SPLIT - 1, 0, INT64_MAX, found, 10), 1);
@@ -298,7 +298,7 @@ TEST(index_file, so_does_one_of_which_it_has_the_first_half_alone)
     EXPECT_OK(index_file_make(fs_real(), x.path, shape, NULL, &x.f));
     for (int i = 1; i < SPLIT + 3; i++) add(&x, 100, i * 300, 5000);
     EXPECT_OK(file_write_at(x.f->file, 512, lost, sizeof lost));
-    EXPECT_OK(index_file_repair(x.f));
+    EXPECT_OK(index_file_repair(x.f, NULL));
     EXPECT_EQ(x.f->next, SPLIT);
     EXPECT_EQ(index_file_find(x.f, 100, 0, INT64_MAX, found, 30), SPLIT - 1);
     end(&x);

@@ -391,8 +391,9 @@ static err_t redispatch(struct recovery *r, int64_t from)
         const struct mapped_file *f = mapped_files_at(&r->log->files, at);
         struct message m;
         enum record_kind kind = record_read(mapped_file_from(f, at), &m);
-        bool whole = kind == RECORD_WHOLE && m.log_offset == at;
-        e = is_good(r, at, kind, &m) ? add_entries(r, &claims, &m) : whole ? claims_add_damaged(&claims, &m) : NULL;
+        /* One that is torn behind its body gets no entry: its checksum holds, so a later run would serve it. */
+        if (is_good(r, at, kind, &m)) e = add_entries(r, &claims, &m);
+        else if (kind == RECORD_WHOLE && m.log_offset == at && !record_body_intact(&m)) e = claims_add_damaged(&claims, &m);
         int64_t next = step(r, f, at);
         at = next < 0 ? r->end : next;
         tell_progress(r, at);
