@@ -6,27 +6,67 @@
 
 enum { CRC_MASK = 0x7FFFFFFF, SECTOR = 512, CRC_PROPERTY_BYTES = 20, CRC_DIGITS = 10 };
 
+static const char crc_name[] = "__CRC32#\x01";
+
 uint32_t record_crc(struct slice bytes) { return crc_of(bytes) & CRC_MASK; }
 
 static size_t ip_bytes(bool v6) { return v6 ? 16 : 4; }
 
+/* --- the seal --- */
+
+static bool has_zero_sector(struct slice text)
+{
+    size_t run = 0;
+    if (!memchr(text.p, 0, text.n)) return false;
+    for (size_t i = 0; i < text.n && run < SECTOR; i++) run = text.p[i] ? 0 : run + 1;
+    return run == SECTOR;
+}
+
+bool record_needs_seal(struct slice properties)
+{
+    if (!properties.n) return false;
+    return rarely(!properties.p[0]) || rarely(!properties.p[properties.n - 1]) || (rarely(properties.n > SECTOR) && has_zero_sector(properties));
+}
+
+static bool ends_with_seal(struct slice text)
+{
+    return text.n >= CRC_PROPERTY_BYTES && !memcmp(text.p + text.n - CRC_PROPERTY_BYTES, crc_name, sizeof crc_name - 1) && text.p[text.n - 1] == 2;
+}
+
+/* The seal that a message has from an earlier record is written over. */
+static size_t sealed_bytes(struct slice text) { return ends_with_seal(text) ? text.n : text.n + (text.p[text.n - 1] != 2) + CRC_PROPERTY_BYTES; }
+
+static void seal(uint8_t *record, size_t size)
+{
+    uint8_t *p = record + size - CRC_PROPERTY_BYTES;
+    p[-1] = 2;
+    uint32_t crc = record_crc(slice_of(record, size - CRC_PROPERTY_BYTES));
+    p = slice_move(p, slice_text(crc_name));
+    for (int i = 0; i < CRC_DIGITS; i++, crc /= 10) *p++ = (uint8_t)('0' + crc % 10);
+    *p = 2;
+}
+
+/* --- writing --- */
+
 /* What decides where the fields of a record lie. */
 struct layout {
-    bool born_v6, store_v6, v2;
+    bool born_v6, store_v6, v2, sealed;
 };
 
 static struct layout layout_of(const struct message *m, const struct addr *store_host)
 {
-    return (struct layout){m->born_host.v6, store_host->v6, m->topic.n > RECORD_TOPIC_MAX_V1};
+    bool sealed = record_needs_seal(m->properties) && sealed_bytes(m->properties) <= RECORD_PROPERTIES_MAX;
+    return (struct layout){m->born_host.v6, store_host->v6, m->topic.n > RECORD_TOPIC_MAX_V1, sealed};
 }
 
-static bool is_plain(struct layout l) { return usually(!l.born_v6) && usually(!l.store_v6) && usually(!l.v2); }
+static bool is_plain(struct layout l) { return usually(!l.born_v6) && usually(!l.store_v6) && usually(!l.v2) && usually(!l.sealed); }
+static size_t property_bytes(struct layout l, const struct message *m) { return l.sealed ? sealed_bytes(m->properties) : m->properties.n; }
 
 size_t record_size(const struct message *m, const struct addr *store_host)
 {
     struct layout l = layout_of(m, store_host);
-    size_t plain = RECORD_HEAD_BYTES + m->body.n + 1 + m->topic.n + 2 + m->properties.n;
-    return is_plain(l) ? plain : plain - 8 + ip_bytes(l.born_v6) + ip_bytes(l.store_v6) + l.v2;
+    size_t plain = RECORD_HEAD_BYTES + m->body.n + 1 + m->topic.n + 2;
+    return is_plain(l) ? plain + m->properties.n : plain - 8 + ip_bytes(l.born_v6) + ip_bytes(l.store_v6) + l.v2 + property_bytes(l, m);
 }
 
 static inline uint8_t *put_host(uint8_t *p, const struct addr *host, bool v6)
@@ -64,10 +104,11 @@ __attribute__((always_inline)) static inline void encode_as(struct layout l, con
     if (l.v2) *p++ = (uint8_t)(m->topic.n >> 8);
     *p++ = (uint8_t)m->topic.n;
     p = slice_move(p, m->topic);
-    put_be16(p, (uint16_t)m->properties.n);
-    assert(p + 2 + m->properties.n == out + size);
+    put_be16(p, (uint16_t)property_bytes(l, m));
+    assert(p + 2 + property_bytes(l, m) == out + size);
     slice_move(p + 2, m->properties);
     put_be32(out + 8, crc_copy(m->body, body) & CRC_MASK);   /* last: what follows need not wait for its multiplications */
+    if (l.sealed) seal(out, size);
 }
 
 __attribute__((noinline)) static void encode_any(const struct message *m, struct record_place place, size_t size, uint8_t *restrict out)
@@ -199,13 +240,16 @@ static bool all_zero(const uint8_t *p, size_t n)
     return true;
 }
 
-bool record_looks_written(const struct message *m)
+/* Bytes of a record before its body. */
+static size_t head_bytes(const struct message *m) { return RECORD_HEAD_BYTES - 8 + ip_bytes(m->born_host.v6) + ip_bytes(m->store_host.v6); }
+
+static bool has_no_lost_sector(const struct message *m)
 {
     if (m->topic.n && memchr(m->topic.p, 0, m->topic.n)) return false;
     const uint8_t *end = m->properties.p + m->properties.n;
     size_t before = (size_t)(m->properties.p - m->body.p);   /* body, topic and lengths lie between */
     /* Without a sign: a damaged record may state any place. */
-    uint64_t at = (uint64_t)m->log_offset + RECORD_HEAD_BYTES - 8 + ip_bytes(m->born_host.v6) + ip_bytes(m->store_host.v6) + before;
+    uint64_t at = (uint64_t)m->log_offset + head_bytes(m) + before;
     for (const uint8_t *p = m->properties.p; p < end;) {
         size_t share = (size_t)(SECTOR - at % SECTOR);
         if (share > (size_t)(end - p)) share = (size_t)(end - p);
@@ -216,15 +260,17 @@ bool record_looks_written(const struct message *m)
     return m->properties.n == 0 || end[-1] != 0;
 }
 
+bool record_looks_written(const struct message *m)
+{
+    return has_no_lost_sector(m) || record_check_crc_property(slice_of(m->body.p - head_bytes(m), record_read_size(m)), m) == 1;
+}
+
 int record_check_crc_property(struct slice record, const struct message *m)
 {
-    static const char name[] = "__CRC32#\x01";
-    struct slice text = m->properties;
-    if (text.n < CRC_PROPERTY_BYTES) return -1;
-    const uint8_t *p = text.p + text.n - CRC_PROPERTY_BYTES;
-    if (memcmp(p, name, sizeof name - 1) || p[CRC_PROPERTY_BYTES - 1] != 2) return -1;
+    if (!ends_with_seal(m->properties)) return -1;
+    const uint8_t *p = m->properties.p + m->properties.n - CRC_PROPERTY_BYTES;
     uint64_t stored = 0;
-    for (int i = CRC_DIGITS - 1; i >= 0; i--) stored = stored * 10 + (uint64_t)(p[sizeof name - 1 + (size_t)i] - '0');
+    for (int i = CRC_DIGITS - 1; i >= 0; i--) stored = stored * 10 + (uint64_t)(p[sizeof crc_name - 1 + (size_t)i] - '0');
     return record_crc(slice_of(record.p, record.n - CRC_PROPERTY_BYTES)) == stored;
 }
 

@@ -188,6 +188,28 @@ TEST(record, zeros_to_the_end_of_the_properties_were_never_written)
     buf_done(&b);
 }
 
+TEST(record, properties_with_zeros_are_sealed_once_and_look_written_only_while_they_are_whole)
+{
+    static const uint8_t long_run[1500] = {'K', 1, [sizeof long_run - 1] = 2};
+    struct message m = sample(), got, again;
+    EXPECT(!record_needs_seal(SLICE("K\1a\0b\2")) && record_needs_seal(SLICE("K\1v\0")));
+    m.properties = slice_of(long_run, sizeof long_run);
+    struct buf b = encode(&m, &host_v4);
+    EXPECT_EQ(record_read(buf_slice(&b), &got), RECORD_WHOLE);
+    EXPECT(slice_starts(got.properties, m.properties));
+    EXPECT_EQ(record_check_crc_property(buf_slice(&b), &got), 1);
+    EXPECT(record_looks_written(&got));
+    got.flag++;
+    struct buf second = encode(&got, &host_v4);
+    EXPECT_EQ(second.n, b.n);
+    EXPECT_EQ(record_read(buf_slice(&second), &again), RECORD_WHOLE);
+    EXPECT(record_looks_written(&again));
+    second.p[second.n - got.properties.n] = 0;
+    EXPECT(!record_looks_written(&again));
+    buf_done(&second);
+    buf_done(&b);
+}
+
 TEST(record, one_that_states_an_impossible_place_is_looked_at_like_any_other)
 {
     static const int64_t places[] = {INT64_MAX, INT64_MIN, -1, INT64_MAX - 511};

@@ -300,6 +300,31 @@ TEST(fault, with_sync_flush_a_lost_sector_ends_the_log_also_when_a_record_begins
     store_fixture_free(f);
 }
 
+/* They look like sectors that were never written, and would end the log with all that was answered behind them. */
+TEST(fault, zeros_that_a_sender_has_put_into_properties_lose_no_message)
+{
+    static const uint8_t long_run[1500] = {'K', 1, [sizeof long_run - 1] = 2};
+    const struct slice odd[] = {slice_of(long_run, sizeof long_run), SLICE("K\1v\0"), SLICE("\0\0\0\1v\2")};
+    for (size_t i = 0; i < 3 * 512; i++) {   /* each at every place of a sector */
+        char body[513] = "";
+        struct appended a;
+        struct store_fixture *f = store_fixture_new(1);
+        memset(body, 'x', i / 3);
+        struct message m = store_fixture_message("T", 0, body);
+        m.properties = odd[i % 3];
+        f->options.sync_flush = true;
+        store_fixture_open(f);
+        EXPECT_OK(store_fixture_try(f, &m, &a));
+        store_fixture_append(f, "T", 0, "behind it");
+        fake_tasks_settle(&f->tasks);
+        store_fixture_kill(f);
+        store_fixture_open(f);
+        store_fixture_expect(f, "T", 0, 0, body);
+        store_fixture_expect(f, "T", 0, 1, "behind it");
+        store_fixture_free(f);
+    }
+}
+
 TEST(fault, after_a_failed_sync_nothing_is_confirmed_any_more)
 {
     for (int sync_flush = 0; sync_flush < 2; sync_flush++) {
@@ -877,11 +902,25 @@ static void model_cut_power(struct model *m)
 }
 
 /* Pages that it should have written are lost as soon as they leave memory. */
-static void model_fail_sync(struct model *m) { sim_fs_fail(m->f->disk, SIM_SYNC, 1 + random_below(&m->random, 4), false, ERR_IO); }
+static void model_fail_sync(struct model *m)
+{
+    m->sync_may_fail = true;
+    sim_fs_fail(m->f->disk, SIM_SYNC, 1 + random_below(&m->random, 4), false, ERR_IO);
+}
+
+/* It may be the stop that finds out that they are. */
+static void model_close(struct model *m)
+{
+    err_t e = store_close(m->f->store);
+    if (e && !(m->sync_may_fail && strstr(err_text(e), "lost the record"))) fail_msg("the stop fails: %s", err_text(e));
+    err_free(e);
+    m->f->store = NULL;
+    fake_tasks_settle(&m->f->tasks);
+}
 
 static void model_restart(struct model *m)
 {
-    m->batches_sent = false;
+    m->batches_sent = m->sync_may_fail = false;
     store_fixture_open(m->f);
     model_check(m);
 }
@@ -909,7 +948,7 @@ static void model_step(struct model *m)
         if (f->options.sync_flush && random_below(&m->random, 4) == 0) model_fail_sync(m);
     } else if (dice < 99) {
         sim_fs_heal(f->disk);
-        store_fixture_close(f);
+        model_close(m);
         model_restart(m);
     } else if (f->options.sync_flush && random_below(&m->random, 2)) {
         model_cut_power(m);
@@ -1007,7 +1046,6 @@ static void model_stop_and_start(struct model *m)
     else store_fixture_kill(f);
     if (random_below(&m->random, 4) == 0) model_start_badly(m);
     model_restart(m);
-    m->sync_may_fail = false;
 }
 
 static void model_step_with_faults(struct model *m)

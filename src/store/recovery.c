@@ -142,7 +142,8 @@ static int64_t start_of_scan(const struct recovery *r)
 
 static bool is_good(const struct recovery *r, int64_t at, enum record_kind kind, const struct message *m)
 {
-    return kind == RECORD_WHOLE && m->log_offset == at && record_body_intact(m) && (!r->abnormal || record_looks_written(m));
+    if (kind != RECORD_WHOLE || m->log_offset != at || !record_body_intact(m)) return false;
+    return !r->abnormal || m->store_ms < sure_ms(&r->s->checkpoint) || record_looks_written(m);   /* the original seals none of its records */
 }
 
 /* The next good record of a file. */

@@ -347,11 +347,18 @@ static err_t check_batch(const struct message *m)
                    SLICE_ARG(m->topic));
 }
 
+/* What the store adds to them must have room. */
+RARE_PATH static err_t check_long_properties(const struct message *m)
+{
+    size_t added = (is_batch(m) ? INNER_BASE_BYTES : 0) + (record_needs_seal(m->properties) ? RECORD_SEAL_BYTES : 0);
+    return check_length("property text", m->properties.n, RECORD_PROPERTIES_MAX - added);
+}
+
 /* `known`: its queue is there, so its topic can be. */
 static err_t check_message(const struct store *s, const struct message *m, bool known)
 {
     err_t e = check_length("body", m->body.n, (size_t)s->options.max_message_bytes);
-    if (!e) e = check_length("property text", m->properties.n, RECORD_PROPERTIES_MAX - (is_batch(m) ? INNER_BASE_BYTES : 0));
+    if (!e && rarely(m->properties.n > RECORD_PROPERTIES_MAX - INNER_BASE_BYTES - RECORD_SEAL_BYTES)) e = check_long_properties(m);
     if (!e && rarely(m->topic.n > RECORD_TOPIC_MAX_V1)) e = check_length("topic", m->topic.n, topic_max(m->topic));
     if (e) return e;
     if (rarely(!known) && (m->queue_id < 0 || !queue_topic_is_legal(m->topic)))

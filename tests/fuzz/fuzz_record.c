@@ -9,12 +9,14 @@ static void encode_again(const struct message *m, size_t size)
 {
     struct record_place place = {m->log_offset, m->queue_offset, m->store_ms, &m->store_host};
     size_t again = record_size(m, &m->store_host);
-    FUZZ_EXPECT(again <= size);   /* a short topic in a long form shrinks */
+    FUZZ_EXPECT(again <= size + (record_needs_seal(m->properties) ? RECORD_SEAL_BYTES : 0));   /* a short topic in a long form shrinks */
     uint8_t *p = malloc(again);
     record_encode(m, &place, again, p);
     struct message second;
     FUZZ_EXPECT(record_read(slice_of(p, again), &second) == RECORD_WHOLE);
     FUZZ_EXPECT(record_body_intact(&second));
+    bool storable = !memchr(m->topic.p, 0, m->topic.n) && m->properties.n <= RECORD_PROPERTIES_MAX - RECORD_SEAL_BYTES;
+    FUZZ_EXPECT(!storable || record_looks_written(&second));
     FUZZ_EXPECT(slice_eq(second.body, m->body) && slice_eq(second.topic, m->topic) && second.queue_offset == m->queue_offset);
     free(p);
 }
