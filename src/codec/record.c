@@ -22,7 +22,7 @@ static bool has_zero_sector(struct slice text)
     return run == SECTOR;
 }
 
-bool record_needs_seal(struct slice properties)
+static bool needs_seal(struct slice properties)
 {
     if (!properties.n) return false;
     return rarely(!properties.p[0]) || rarely(!properties.p[properties.n - 1]) || (rarely(properties.n > SECTOR) && has_zero_sector(properties));
@@ -35,6 +35,8 @@ static bool ends_with_seal(struct slice text)
 
 /* The seal that a message has from an earlier record is written over. */
 static size_t sealed_bytes(struct slice text) { return ends_with_seal(text) ? text.n : text.n + (text.p[text.n - 1] != 2) + CRC_PROPERTY_BYTES; }
+
+size_t record_property_bytes(struct slice properties) { return needs_seal(properties) ? sealed_bytes(properties) : properties.n; }
 
 static void seal(uint8_t *record, size_t size)
 {
@@ -55,7 +57,7 @@ struct layout {
 
 static struct layout layout_of(const struct message *m, const struct addr *store_host)
 {
-    bool sealed = record_needs_seal(m->properties) && sealed_bytes(m->properties) <= RECORD_PROPERTIES_MAX;
+    bool sealed = needs_seal(m->properties) && sealed_bytes(m->properties) <= RECORD_PROPERTIES_MAX;
     return (struct layout){m->born_host.v6, store_host->v6, m->topic.n > RECORD_TOPIC_MAX_V1, sealed};
 }
 

@@ -59,9 +59,9 @@ bool record_body_intact(const struct message *m);
  * byte, and no properties hold nothing but zeros in their whole share of a sector. False: part of the record was not written.
  * One whose __CRC32# agrees was. Of a message as record_read() gave it. */
 bool record_looks_written(const struct message *m);
-/* Whether these properties have zeros that could be taken for such a sector. Their record gets the original's __CRC32# as its last
- * property, which takes RECORD_SEAL_BYTES at most; unless there is no room for it. */
-bool record_needs_seal(struct slice properties);
+/* What these properties take in a record. Those with zeros that could be taken for such a sector are sealed: the original's __CRC32# is
+ * added, which takes RECORD_SEAL_BYTES at most. Beyond RECORD_PROPERTIES_MAX they are written without it. */
+size_t record_property_bytes(struct slice properties);
 enum { RECORD_SEAL_BYTES = 21 };
 /* The optional property __CRC32#, last in the properties: 1 agrees, 0 does not, -1 there is none. */
 int record_check_crc_property(struct slice record, const struct message *m);

@@ -192,7 +192,8 @@ TEST(record, properties_with_zeros_are_sealed_once_and_look_written_only_while_t
 {
     static const uint8_t long_run[1500] = {'K', 1, [sizeof long_run - 1] = 2};
     struct message m = sample(), got, again;
-    EXPECT(!record_needs_seal(SLICE("K\1a\0b\2")) && record_needs_seal(SLICE("K\1v\0")));
+    EXPECT_EQ(record_property_bytes(SLICE("K\1a\0b\2")), 6);
+    EXPECT_EQ(record_property_bytes(SLICE("K\1v\0")), 4 + RECORD_SEAL_BYTES);
     m.properties = slice_of(long_run, sizeof long_run);
     struct buf b = encode(&m, &host_v4);
     EXPECT_EQ(record_read(buf_slice(&b), &got), RECORD_WHOLE);

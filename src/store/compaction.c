@@ -49,7 +49,7 @@ static err_t open_log(struct compaction *c, struct slice topic, int32_t queue_id
     err_t e = compaction_log_open(c->s->fs, c->folder, topic, queue_id, sizes, compaction_position(c, topic, queue_id), out);
     if (e) return e;
     map_put(&c->logs, compaction_key_of(topic, queue_id, key), *out);
-    return NULL;
+    return c->s->ended_badly ? compaction_log_make_sure(*out) : NULL;
 }
 
 /* The offsets of the queue and of its compaction log are of one kind from here on. */

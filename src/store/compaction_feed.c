@@ -5,8 +5,8 @@
 
 #include <inttypes.h>
 
-/* Of one job. Each ends with syncs: few large ones are better than many small ones. Finding 32768 entries takes the loop a millisecond. */
-enum { FEED_ENTRIES = 32768, FEED_BYTES = 16 << 20, ENTRIES_AT_ONCE = 128 };
+/* Of one job. */
+enum { FEED_BYTES = 16 << 20, ENTRIES_AT_ONCE = 128 };
 
 /* A message to be copied. */
 struct feed_item {
@@ -103,7 +103,7 @@ static bool add_item(struct compaction *c, struct queue_entry e)
 
 static bool is_enough(const struct compaction_feed *f)
 {
-    return f->bytes >= FEED_BYTES || f->items.n >= FEED_ENTRIES * sizeof(struct feed_item);
+    return f->bytes >= FEED_BYTES || f->items.n >= COMPACTION_FEED_ENTRIES * sizeof(struct feed_item);
 }
 
 /* An entry of an earlier run may point anywhere, and what is not copied now never is. */

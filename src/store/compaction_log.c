@@ -5,6 +5,7 @@
 #include "codec/properties.h"
 #include "codec/record.h"
 #include "store/compaction_swap.h"
+#include "store/state.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -371,6 +372,22 @@ err_t compaction_log_open(struct fs *fs, const char *folder, struct slice topic,
     l->next = end_of(l);
     *out = l;
     return NULL;
+}
+
+err_t compaction_log_make_sure(const struct compaction_log *l)
+{
+    char path[PATH_BYTES];
+    struct file *file;
+    if (!compaction_log_count(l)) return NULL;
+    const struct compaction_file *f = compaction_log_file(l, compaction_log_count(l) - 1);
+    int64_t first = f->count > COMPACTION_FEED_ENTRIES ? f->count - COMPACTION_FEED_ENTRIES : 0, at = first * COMPACTION_ENTRY_BYTES;
+    segment_path(path, l->entry_folder, f->start);
+    err_t e = fs_open(l->fs, path, FILE_WRITE, &file);
+    if (e) return e;
+    e = resync_file_part(file, at, f->count * COMPACTION_ENTRY_BYTES);
+    file_close(file);
+    if (!e) e = fs_sync_folder(l->fs, l->log_folder);
+    return e ? e : fs_sync_folder(l->fs, l->entry_folder);
 }
 
 /* --- cutting --- */

@@ -12,6 +12,9 @@
 #include "store/compaction_file.h"
 #include "store/damage.h"
 
+/* That one job adds at most. Each ends with syncs: few large ones are better than many small ones. Finding them takes the loop a millisecond. */
+enum { COMPACTION_FEED_ENTRIES = 32768 };
+
 struct compaction_log {
     struct fs *fs;
     char *topic;
@@ -33,6 +36,8 @@ struct compaction_log {
  * `folder` is root/compaction; the topic a legal one. */
 err_t compaction_log_open(struct fs *fs, const char *folder, struct slice topic, int32_t queue_id, struct compaction_sizes sizes,
                           int64_t position, struct compaction_log **out) MUST_CHECK;
+/* After a bad stop: what the last job added may be in memory alone. It is written again and synced. */
+err_t compaction_log_make_sure(const struct compaction_log *l) MUST_CHECK;
 /* NULL is fine. */
 void compaction_log_free(struct compaction_log *l);
 /* The queue ends there: what states a later offset is left from another queue of that name, or from messages that the commit log lost. */

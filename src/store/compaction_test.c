@@ -384,6 +384,32 @@ TEST(compaction, what_has_left_the_commit_log_is_still_read)
     store_fixture_free(f);
 }
 
+TEST(compaction, a_copy_whose_sync_failed_is_not_relied_on_by_the_next_start)
+{
+    for (uint64_t seed = 0; seed < 16 * 12; seed++) {
+        struct store_fixture *f = begin(seed);
+        send(f, "a", "a0");
+        pass(f, 3000);
+        send(f, "b", "b1");
+        pass(f, 500);
+        bool killed = seed % 2;   /* then the disk takes nothing any more */
+        sim_fs_fail(f->disk, killed ? SIM_CHANGES : SIM_SYNC, 1 + seed / 16, true, ERR_IO);
+        pass(f, 2000);
+        if (killed) store_fixture_kill(f);
+        sim_fs_heal(f->disk);
+        if (!killed) store_fixture_close(f);
+        start(f);
+        fill_log(f, 3);
+        pass(f, 30 * (int64_t)HOUR_MS);
+        pass(f, 60000);
+        EXPECT(store_log_min(f->store) > 0);
+        store_fixture_cut_power(f);
+        start(f);
+        expect_all(f, "0:a0 1:b1");
+        store_fixture_free(f);
+    }
+}
+
 TEST(compaction, log_files_stay_as_long_as_messages_in_them_have_not_been_copied)
 {
     struct store_fixture *f = begin(9);

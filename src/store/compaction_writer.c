@@ -5,6 +5,7 @@
 #include "codec/record.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 enum { WRITE_BYTES = 1 << 20, POSITION_AT = 28 };
 
@@ -75,17 +76,29 @@ static err_t write_records(struct compaction_writer *w)
     return NULL;
 }
 
+/* A start must not find in memory what may not be on the disk. */
+static void take_back_units(struct compaction_writer *w)
+{
+    uint8_t *zeros = must_zero(w->units.n + 1);
+    err_drop(file_write_at(w->entries, w->units_at, zeros, w->units.n), "the first error is told");
+    free(zeros);
+}
+
 err_t compaction_writer_flush(struct compaction_writer *w)
 {
     err_t e = write_records(w);
     if (e || (!w->units.n && !w->new_names)) return e;
     e = open_files(w, FILE_WRITE);
     if (!e) e = file_sync(w->log);
-    if (!e) e = file_write_at(w->entries, w->units_at, w->units.p, w->units.n);
+    if (e) return e;
+    e = file_write_at(w->entries, w->units_at, w->units.p, w->units.n);
     if (!e) e = file_sync(w->entries);
     if (!e && w->new_names) e = fs_sync_folder(w->fs, w->log_folder);
     if (!e && w->new_names) e = fs_sync_folder(w->fs, w->entry_folder);
-    if (e) return e;
+    if (e) {
+        take_back_units(w);
+        return e;
+    }
     w->units_at += (int64_t)w->units.n;
     buf_clear(&w->units);
     w->new_names = false;

@@ -325,6 +325,30 @@ TEST(fault, zeros_that_a_sender_has_put_into_properties_lose_no_message)
     }
 }
 
+/* As a delayed message is, when its time has come. */
+TEST(fault, the_longest_such_properties_can_be_stored_again_with_their_seal)
+{
+    static uint8_t text[RECORD_PROPERTIES_MAX] = {'K', 1};
+    struct store_fixture *f = store_fixture_new(1);
+    struct message m = store_fixture_message("T", 0, "x"), stored;
+    struct appended a;
+    struct pinned record;
+    f->options.log_file_bytes = 128 << 10;
+    store_fixture_open(f);
+    m.properties = slice_of(text, RECORD_PROPERTIES_MAX - RECORD_SEAL_BYTES + 1);
+    EXPECT_ERR(store_fixture_try(f, &m, &a), ERR_MESSAGE_ILLEGAL);
+    m.properties.n--;
+    EXPECT_OK(store_fixture_try(f, &m, &a));
+    fake_tasks_settle(&f->tasks);
+    EXPECT_OK(store_record_at(f->store, a.log_offset, &record));
+    EXPECT_EQ(record_read(record.bytes, &stored), RECORD_WHOLE);
+    EXPECT_EQ(stored.properties.n, RECORD_PROPERTIES_MAX);
+    m.properties = stored.properties;
+    EXPECT_OK(store_fixture_try(f, &m, &a));
+    pin_release(&record);
+    store_fixture_free(f);
+}
+
 TEST(fault, after_a_failed_sync_nothing_is_confirmed_any_more)
 {
     for (int sync_flush = 0; sync_flush < 2; sync_flush++) {
@@ -413,7 +437,35 @@ TEST(fault, a_good_stop_does_not_take_a_sync_of_the_log_that_it_has_not_heard_of
     }
 }
 
-TEST(fault, nor_one_of_queues)
+TEST(fault, entries_that_were_written_beside_a_sync_that_failed_are_written_again_too)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct store_fixture *f = store_fixture_new(seed);
+        f->options.queue_file_entries = 1000;
+        f->options.log_file_bytes = 256 << 10;
+        store_fixture_open(f);
+        store_fixture_append(f, "T", 0, "x");
+        fake_tasks_settle(&f->tasks);
+        fake_tasks_advance(&f->tasks, 500);
+        fake_tasks_settle(&f->tasks);
+        fake_tasks_advance(&f->tasks, 500);   /* the sync of the first entry is given away */
+        for (int i = 1; i < 500; i++) store_fixture_append(f, "T", 0, "x");
+        fake_tasks_turn(&f->tasks);
+        store_fixture_listen(f);
+        sim_fs_fail(f->disk, SIM_SYNC, 1, false, ERR_IO);
+        fake_tasks_settle(&f->tasks);
+        store_fixture_expect_said(f, "store.queues_not_synced");
+        store_fixture_close(f);
+        store_fixture_cut_power(f);
+        store_fixture_listen(f);
+        store_fixture_open(f);
+        for (int i = 0; i < 500; i++) store_fixture_expect(f, "T", 0, i, "x");
+        EXPECT_EQ(f->said.n, 0);   /* nothing had to be mended */
+        store_fixture_free(f);
+    }
+}
+
+TEST(fault, a_good_stop_writes_again_what_a_sync_of_queues_had_that_it_has_not_heard_of)
 {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         struct store_fixture *f = store_fixture_new(seed);

@@ -230,6 +230,21 @@ TEST(find, an_index_that_cannot_be_written_holds_nobody_up_and_catches_up_later)
     store_fixture_free(f);
 }
 
+TEST(find, a_query_is_answered_from_the_older_files_while_the_newest_cannot_be_repaired)
+{
+    struct store_fixture *f = begin(1);
+    fill(f, 0, 30);
+    expect_all(f, 30);
+    store_fixture_kill(f);
+    store_fixture_open(f);
+    sim_fs_fail(f->disk, SIM_WRITE, 1, true, ERR_DISK_FULL);
+    fake_tasks_settle(&f->tasks);
+    EXPECT_EQ(find(f, "T", "U0", 10).count, 1);
+    sim_fs_heal(f->disk);
+    expect_all(f, 30);
+    store_fixture_free(f);
+}
+
 TEST(find, an_index_file_whose_sync_failed_is_built_again)
 {
     for (uint64_t seed = 1; seed <= 40; seed++) {

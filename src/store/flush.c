@@ -277,6 +277,7 @@ static void sync_queues(struct work *w)
     struct queue_sync *q = LIST_OWNER(w, struct queue_sync, work);
     enum path_steps steps = q->again ? WRITE_AGAIN | SYNC : SYNC;
     err_t e = q->count > PATHS_MAX && !q->again ? fs_sync_all(q->fs, q->folder) : sync_paths(q->fs, buf_slice(&q->paths), steps);
+    q->failed = e;
     if (e && !q->again) {   /* at once, while what was written is most likely still in memory */
         log_warn("store.queues_not_synced text=\"%s\"", err_text(e));
         err_free(e);
@@ -345,7 +346,7 @@ static void forget_paths(struct queue_sync *q)
 {
     buf_clear(&q->paths);
     q->count = 0;
-    q->again = false;
+    q->again = q->failed;   /* what the loop wrote meanwhile may have been dropped, too */
 }
 
 /* Until it succeeds the checkpoint stays: the next start would write the entries again from there. What the disk has lost only that
@@ -448,10 +449,10 @@ static err_t flush_log_now(struct store *s)
     return NULL;
 }
 
-/* Nobody waits for that job any more, and it may have failed. */
-static void distrust_queue_sync(struct store *s)
+/* Nobody waits for the job that is running any more, and it may have failed. Very many files are left to the sync of the whole disk. */
+static void distrust_queue_sync(struct store *s, const struct queue_sync *now)
 {
-    err_t e = sync_paths(s->fs, buf_slice(&s->queue_sync.paths), WRITE_AGAIN);
+    err_t e = sync_paths(s->fs, buf_slice(&now->paths), now->count > PATHS_MAX ? WRITE_AGAIN : WRITE_AGAIN | SYNC);
     if (e) log_warn("store.queues_not_synced_again until=\"the next start\" text=\"%s\"", err_text(e));
     s->queues_lost = e;
     err_free(e);
@@ -460,16 +461,17 @@ static void distrust_queue_sync(struct store *s)
 static err_t flush_queues_now(struct store *s)
 {
     atomic_store(&s->queue_sync.overtaken, true);
-    if (s->queue_sync.running && !s->queues_lost) distrust_queue_sync(s);
     if (s->queues_lost) return NULL;
-    struct queue_sync now = {.fs = s->fs, .checkpoint_path = s->checkpoint_path, .again = s->queues_in_doubt};
+    bool running = s->queue_sync.running;
+    struct queue_sync now = {.fs = s->fs, .checkpoint_path = s->checkpoint_path, .again = !running && s->queue_sync.again};
     buf_put_slice(&now.paths, buf_slice(&s->queue_sync.paths));   /* of one that failed, or is not known to have succeeded */
     now.count = s->queue_sync.count;
     queue_sync_begin(s, &now);
-    sync_queues(&now.work);
+    if (running) distrust_queue_sync(s, &now);
+    if (!s->queues_lost) sync_queues(&now.work);
     buf_done(&now.paths);
     s->queues_in_doubt = now.e;
-    if (!now.e) s->checkpoint = now.checkpoint;
+    if (!store_doubts_queues(s)) s->checkpoint = now.checkpoint;
     return now.e;
 }
 

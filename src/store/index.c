@@ -280,7 +280,7 @@ static err_t index_bytes(struct index_job *j)
 static void answer(struct index *ix, struct index_query *q)
 {
     size_t max = q->max < INDEX_FOUND_MAX ? q->max : INDEX_FOUND_MAX;
-    for (size_t i = ix->count; i-- > 0 && q->count < max;) {
+    for (size_t i = ix->count - (ix->job.repairs && ix->count); i-- > 0 && q->count < max;) {   /* not in one whose repair failed */
         const struct index_file *f = ix->files[i];
         if (f->next > 1 && f->begin_ms <= q->end_ms && f->end_ms >= q->begin_ms)
             q->count += index_file_find(f, q->hash, q->begin_ms, q->end_ms, q->found + q->count, max - q->count);
@@ -319,6 +319,7 @@ static void run_job(struct work *w)
     } else if (j->keys.n) {
         j->e = add_keys(j);
     }
+    if (j->repairs && !j->e) return;   /* its queries wait for the keys that are behind */
     LIST_EACH(&j->queries, node) answer(j->ix, LIST_OWNER(node, struct index_query, node));
 }
 
@@ -405,6 +406,14 @@ static err_t job_result(struct index *ix)
     return NULL;
 }
 
+static void wait_again(struct index *ix, struct list *queries)
+{
+    LIST_EACH(queries, node) {
+        list_remove(node);
+        list_add(&ix->waiting, node);
+    }
+}
+
 static void job_done(struct work *w)
 {
     struct index *ix = LIST_OWNER(w, struct index_job, work)->ix;
@@ -413,6 +422,7 @@ static void job_done(struct work *w)
     list_move(&ix->job.queries, &answered);
     err_t e = job_result(ix);
     bool closed = ix->closed;
+    if (ix->job.repairs && !e && !closed) wait_again(ix, &answered);
     void (*ended)(void *ctx) = ix->options.ended;
     void *ctx = ix->options.ctx;
     if (e) complain(ix, e);
@@ -476,7 +486,7 @@ static void begin_job(struct index *ix)
     struct index_job *j = &ix->job;
     if (j->running || ix->closed) return;
     bool more = take_work(ix);
-    if (!j->repairs) take_queries(ix, !more ? INT64_MAX : j->bytes.bytes.n ? ix->done + (int64_t)j->bytes.bytes.n : j->to);
+    take_queries(ix, !more || j->repairs ? INT64_MAX : j->bytes.bytes.n ? ix->done + (int64_t)j->bytes.bytes.n : j->to);
     if (!more && list_empty(&j->queries)) return;
     timer_stop(ix->options.tasks, &ix->timer);
     j->limit = ix->visible;

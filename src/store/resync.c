@@ -50,14 +50,14 @@ void resync_unmark(const struct store *s)
     else err_drop(e, "the next start writes once more what is there");
 }
 
-static err_t write_again(struct file *file, int64_t from, int64_t to)
+err_t resync_file_part(struct file *file, int64_t from, int64_t to)
 {
     uint8_t *bytes = must_alloc(CHUNK_BYTES);
     err_t e = NULL;
     for (int64_t at = from; at < to && !e;) {
         size_t want = to - at < CHUNK_BYTES ? (size_t)(to - at) : CHUNK_BYTES, got = 0;
         e = file_read_at(file, at, bytes, want, &got);
-        if (!e && got < want) e = err_new(ERR_CORRUPT, "the log file has become shorter");
+        if (!e && got < want) e = err_new(ERR_CORRUPT, "the file has become shorter");
         if (!e) e = file_write_at(file, at, bytes, got);
         at += (int64_t)got;
     }
@@ -65,7 +65,7 @@ static err_t write_again(struct file *file, int64_t from, int64_t to)
     return e ? e : file_sync(file);
 }
 
-err_t resync_write_again(struct mapped_file *f, int64_t from, int64_t to) { return write_again(f->file, from - f->start, to - f->start); }
+err_t resync_write_again(struct mapped_file *f, int64_t from, int64_t to) { return resync_file_part(f->file, from - f->start, to - f->start); }
 
 /* The kernel tells a failure once to each open file: a worker that syncs the same one might be told instead. */
 static err_t write_again_apart(struct fs *fs, const struct mapped_file *f, int64_t from, int64_t to)
@@ -75,7 +75,7 @@ static err_t write_again_apart(struct fs *fs, const struct mapped_file *f, int64
     segment_path(path, f->folder, f->start);
     err_t e = fs_open(fs, path, FILE_WRITE, &own);
     if (e) return e;
-    e = write_again(own, from - f->start, to - f->start);
+    e = resync_file_part(own, from - f->start, to - f->start);
     file_close(own);
     return e;
 }

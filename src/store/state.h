@@ -96,6 +96,7 @@ struct queue_sync {
     struct buf paths;            /* struct path_head, path, zero byte; after a failure they wait for the next sync */
     size_t count;                /* of paths */
     bool again;                  /* the last one failed: what it had to write is written once more */
+    bool failed;                 /* set by the job: its first try did */
     struct fs *fs;
     const char *folder;          /* on the disk of all queues */
     const char *checkpoint_path;
@@ -236,6 +237,8 @@ bool resync_is_marked(const struct store *s);
 void resync_unmark(const struct store *s);
 /* What a file holds between two positions of the log is written once more, and synced. Thread: worker. */
 err_t resync_write_again(struct mapped_file *f, int64_t from, int64_t to) MUST_CHECK;
+/* The same between two bytes of any file. */
+err_t resync_file_part(struct file *file, int64_t from, int64_t to) MUST_CHECK;
 void resync_init(struct store *s);
 /* At once, while what was written is most likely still in memory; then each second. */
 void resync_begin(void *store);

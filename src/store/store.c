@@ -350,7 +350,7 @@ static err_t check_batch(const struct message *m)
 /* What the store adds to them must have room. */
 RARE_PATH static err_t check_long_properties(const struct message *m)
 {
-    size_t added = (is_batch(m) ? INNER_BASE_BYTES : 0) + (record_needs_seal(m->properties) ? RECORD_SEAL_BYTES : 0);
+    size_t added = (is_batch(m) ? INNER_BASE_BYTES : 0) + record_property_bytes(m->properties) - m->properties.n;
     return check_length("property text", m->properties.n, RECORD_PROPERTIES_MAX - added);
 }
 

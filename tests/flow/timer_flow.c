@@ -104,6 +104,25 @@ TEST(timer, times_that_cannot_be_are_refused_as_illegal)
     flow_stop(f);
 }
 
+TEST(timer, a_message_whose_properties_leave_no_room_for_the_times_of_its_delivery_comes_without_them)
+{
+    struct flow *f = flow_start(NULL);
+    struct buf properties = BUF_EMPTY;
+    flow_make_topic(f, "T", 1);
+    for (int length = 32700;; length -= 10) {   /* the longest that is taken */
+        buf_clear(&properties);
+        buf_printf(&properties, "TIMER_DELAY_MS=2000;LONG=%0*d%c", length, 0, 0);
+        if (flow_send(f, "T", 0, (const char *)properties.p, "later").code == RESPONSE_SUCCESS) break;
+        EXPECT(length > 32000);
+    }
+    wait_for(f, "T", 1, 5000);
+    struct pulled p = flow_pull(f, "T", 0, 0, "*");
+    EXPECT_TEXT(p.messages[0].body, "later");
+    EXPECT(!property(&p.messages[0], "TIMER_DEQUEUE_MS").n);
+    buf_done(&properties);
+    flow_stop(f);
+}
+
 TEST(timer, a_time_that_is_past_means_at_once)
 {
     struct flow *f = flow_start(NULL);

@@ -9,7 +9,7 @@ static void encode_again(const struct message *m, size_t size)
 {
     struct record_place place = {m->log_offset, m->queue_offset, m->store_ms, &m->store_host};
     size_t again = record_size(m, &m->store_host);
-    FUZZ_EXPECT(again <= size + (record_needs_seal(m->properties) ? RECORD_SEAL_BYTES : 0));   /* a short topic in a long form shrinks */
+    FUZZ_EXPECT(again <= size + record_property_bytes(m->properties) - m->properties.n);   /* a short topic in a long form shrinks */
     uint8_t *p = malloc(again);
     record_encode(m, &place, again, p);
     struct message second;

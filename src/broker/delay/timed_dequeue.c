@@ -107,7 +107,7 @@ static void put_number(struct buf *text, struct slice name, int64_t value)
     properties_put(text, name, slice_of(number, (size_t)n));
 }
 
-/* When it was enqueued, and when it left; what an earlier roll said of that is replaced. */
+/* When it was enqueued, and when it left; what an earlier roll said of that is replaced. Without room for them it goes as it is. */
 static struct slice with_times(struct timed *t, struct slice properties, const struct timer_unit *u)
 {
     struct buf *text = &t->broker->scratch;
@@ -123,7 +123,7 @@ static struct slice with_times(struct timed *t, struct slice properties, const s
     if (counts) put_number(text, SLICE("TIMER_ROLL_TIMES"), rolls < INT32_MAX ? rolls + 1 : rolls);
     put_number(text, SLICE("TIMER_ENQUEUE_MS"), u->added_ms);
     put_number(text, SLICE("TIMER_DEQUEUE_MS"), tasks_wall_ms(t->broker->tasks));
-    return buf_slice(text);
+    return record_property_bytes(buf_slice(text)) <= RECORD_PROPERTIES_MAX ? buf_slice(text) : properties;
 }
 
 /* What a unit names may be another record: the log may have lost its end since. */
