@@ -386,18 +386,23 @@ TEST(compaction, what_has_left_the_commit_log_is_still_read)
 
 TEST(compaction, a_copy_whose_sync_failed_is_not_relied_on_by_the_next_start)
 {
-    for (uint64_t seed = 0; seed < 16 * 12; seed++) {
-        struct store_fixture *f = begin(seed);
+    for (uint64_t seed = 0; seed < 32 * 12; seed++) {
+        struct store_fixture *f = prepare(seed);
+        f->options.sync_flush = true;
+        start(f);
         send(f, "a", "a0");
         pass(f, 3000);
         send(f, "b", "b1");
-        pass(f, 500);
         bool killed = seed % 2;   /* then the disk takes nothing any more */
-        sim_fs_fail(f->disk, killed ? SIM_CHANGES : SIM_SYNC, 1 + seed / 16, true, ERR_IO);
-        pass(f, 2000);
-        if (killed) store_fixture_kill(f);
-        sim_fs_heal(f->disk);
-        if (!killed) store_fixture_close(f);
+        if (killed) pass(f, 500);
+        sim_fs_fail(f->disk, killed ? SIM_CHANGES : SIM_SYNC, 1 + seed / 32, killed, ERR_IO);
+        if (killed) {
+            pass(f, 2000);
+        } else {
+            err_free(store_close(f->store));   /* it makes the copy */
+            f->store = NULL;
+        }
+        store_fixture_kill(f);
         start(f);
         fill_log(f, 3);
         pass(f, 30 * (int64_t)HOUR_MS);

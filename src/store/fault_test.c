@@ -1,6 +1,7 @@
 /* fault_test.c - what fails, and when: no acknowledged message is lost, queue offsets are dense, nothing half is served. */
 #include "store/store_fixture.h"
 
+#include "codec/checkpoint.h"
 #include "codec/record.h"
 #include "os/random.h"
 
@@ -482,6 +483,25 @@ TEST(fault, a_good_stop_writes_again_what_a_sync_of_queues_had_that_it_has_not_h
         EXPECT_EQ(f->said.n, 0);   /* nothing had to be mended */
         store_fixture_free(f);
     }
+}
+
+TEST(fault, a_worker_does_not_write_its_checkpoint_over_that_of_the_stop)
+{
+    struct store_fixture *f = store_fixture_new(1);
+    struct buf bytes = BUF_EMPTY;
+    struct checkpoint c;
+    f->options.sync_flush = true;
+    store_fixture_open(f);
+    store_fixture_append(f, "T", 0, "first");
+    fake_tasks_settle(&f->tasks);
+    fake_tasks_advance(&f->tasks, 1000);   /* the job is given away, and runs behind the stop */
+    struct appended last = store_fixture_append(f, "T", 0, "last");
+    store_fixture_close(f);
+    EXPECT_OK(fs_read_file(sim_fs_disk(f->disk), "/store/checkpoint", CHECKPOINT_BYTES, &bytes));
+    checkpoint_decode(buf_slice(&bytes), &c);
+    EXPECT_EQ(c.resume_offset, last.log_offset + last.size);
+    buf_done(&bytes);
+    store_fixture_free(f);
 }
 
 TEST(fault, what_a_failed_sync_left_in_doubt_is_written_again_and_writing_goes_on)

@@ -350,11 +350,11 @@ TEST(model, finds_every_key_whatever_the_disk_does)
     for (uint64_t seed = store_fixture_first_seed(), end = seed + store_fixture_seeds(); seed < end; seed++) run_with_trouble(seed);
 }
 
-TEST(find, a_header_that_looks_as_the_last_sync_left_it_does_not_vouch_for_its_file)
+TEST(find, what_lost_keys_in_that_model_does_no_more)
 {
-    run_with_trouble(4001);     /* a crash: slots are on disk, their entries are not */
-    run_with_trouble(54074);    /* the same behind a good stop at which the index failed */
-    run_with_trouble(86785);    /* a worker's checkpoint came behind that of the stop */
-    run_with_trouble(7118);     /* a file that was removed came back */
-    run_with_trouble(37498);    /* the same, a start later */
+    run_with_trouble(411);    /* a crash: slots are on disk, their entries and the header are not */
+    run_with_trouble(2957);   /* the same behind a good stop at which the index failed */
+    run_with_trouble(111);    /* the index is ahead of the log */
+    run_with_trouble(6941);   /* entries from before a repair come back */
+    run_with_trouble(4353);   /* a record that is torn in its keys is served a start later */
 }
