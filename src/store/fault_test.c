@@ -1031,16 +1031,19 @@ static void model_step(struct model *m)
     }
 }
 
+static void run_with_crashes(uint64_t seed)
+{
+    print_message("seed %llu\n", (unsigned long long)seed);
+    struct model *m = model_new(seed, seed % 2);
+    for (int i = 0; i < 300; i++) model_step(m);
+    fake_tasks_settle(&m->f->tasks);
+    model_check(m);
+    model_free(m);
+}
+
 TEST(model, keeps_every_acknowledged_message_through_kills_and_power_cuts)
 {
-    for (uint64_t seed = store_fixture_first_seed(), end = seed + store_fixture_seeds(); seed < end; seed++) {
-        print_message("seed %llu\n", (unsigned long long)seed);
-        struct model *m = model_new(seed, seed % 2);
-        for (int i = 0; i < 300; i++) model_step(m);
-        fake_tasks_settle(&m->f->tasks);
-        model_check(m);
-        model_free(m);
-    }
+    for (uint64_t seed = store_fixture_first_seed(), end = seed + store_fixture_seeds(); seed < end; seed++) run_with_crashes(seed);
 }
 
 /* ASYNC_FLUSH promises a power cut only what is flushed, but all that is left must be in order. */
@@ -1180,6 +1183,7 @@ TEST(fault, with_sync_flush_zeros_instead_of_a_record_end_the_log_wherever_in_a_
 {
     run_with_faults(38789);   /* in its first byte */
     run_with_faults(65309);   /* two before its end */
+    run_with_crashes(26379);  /* in its first byte, amid a record */
 }
 
 /* --- the nth call fails --- */

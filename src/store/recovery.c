@@ -182,6 +182,8 @@ static bool never_synced(const struct recovery *r, const struct mapped_file *f, 
     int64_t first = at - f->start, sector = sector_end(first + LENGTH_BYTES - 1);
     int64_t rest = (sector < end ? sector : end) - first;   /* up to the end of the sector in which its size ends */
     if (rest >= LENGTH_BYTES && is_all_zero(mapped_file_from(f, at).p, (size_t)rest)) return true;
+    int64_t last = sector_end(end - 1) - SECTOR_BYTES;   /* later records were written into a sector that had been lost */
+    if (end < f->size && last > first && end - last >= LENGTH_BYTES && is_all_zero(mapped_file_from(f, f->start + last).p, (size_t)(end - last))) return true;
     int64_t reach = end + LENGTH_BYTES - 1 < f->size ? end + LENGTH_BYTES - 1 : f->size;   /* the next record may begin with zeros */
     for (int64_t s = sector_end(first); s + SECTOR_BYTES <= reach; s += SECTOR_BYTES)
         if (is_all_zero(mapped_file_from(f, f->start + s).p, SECTOR_BYTES)) return true;
