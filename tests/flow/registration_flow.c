@@ -128,10 +128,12 @@ TEST(registration, a_name_server_may_make_topics_ordered)
 TEST(registration, the_version_that_an_order_flag_makes_is_told_at_once_and_not_with_all_topics)
 {
     struct names n;
-    struct flow *f = start_with_one(&n, "{\"table\":{\"T\":\"broker-a:1\"}}");
+    struct flow *f = start_with_one(&n, "");
     flow_make_topic(f, "T", 1);
-    sim_run_for(f->sim, 1000);
-    EXPECT(n.topics <= 1);
+    int64_t unordered = n.counter;
+    n.answer = "{\"table\":{\"T\":\"broker-a:1\"}}";
+    sim_run_for(f->sim, 30000);   /* one regular registration gets that answer */
+    EXPECT(n.topics == 1 && n.counter > unordered);
     int64_t counter = n.counter;
     sim_run_for(f->sim, 31000);
     EXPECT(n.topics > 10);
