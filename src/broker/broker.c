@@ -542,7 +542,7 @@ err_t broker_free(struct broker *b)
     rpc_listener_close(b->fast_port);
     rpc_listener_close(b->local);
     lite_free(b->lite);
-    err_drop(sticky_close(b->sticky), "without the file, queues are assigned anew");
+    err_drop(sticky_close(b->sticky), "without the file, queues are reassigned");
     err_t mapped = mappings_close(&b->mappings);   /* before the topics: its waiters go on to wait for them */
     err_t offsets = offsets_close(b->offsets), classes = classes_close(b, !offsets);
     err_t saved[] = {timers, popped, locked, mapped, auth_close(b->auth), timer_metrics_close(b->timer_metrics), filters_close(b->filters), request_modes_close(b->request_modes), delay_offsets_close(b->delay_offsets), offsets, classes, groups_close(b->groups), topics_close(b->topics), saver_done(&b->config_saver)};

@@ -243,8 +243,7 @@ struct sticky *sticky_open(const char *directory, struct fs *fs, struct tasks *t
     buf_printf(&path, "%s/stickyAssignments.json", directory);
     buf_put_u8(&path, 0);
     err_t e = saver_load(fs, (const char *)path.p, decode_file, s, &found);
-    if (e)
-        log_warn("sticky.unreadable error=\"%s\" text=\"queues are assigned anew\"", err_text(e));
+    if (e) log_warn("sticky.unreadable error=\"%s\" text=\"queues are reassigned\"", err_text(e));
     err_drop(e, "it is logged");
     saver_init(&s->saver, fs, tasks, (const char *)path.p, encode_file, s);
     buf_done(&path);
