@@ -46,7 +46,8 @@ static struct class_request sender_of(const struct call *call, const struct pull
     return sender;
 }
 
-/* The name under which the pull's offsets are kept; p NULL: its class is not known. */
+/* The name under which the pull's offsets are kept; p NULL: its class is not known. It is looked
+ * up once each time the pull is handled, and passed on as `name`. */
 static struct slice stored_as(struct broker *b, const struct call *call,
                               const struct pull_header *h)
 {
@@ -63,7 +64,7 @@ static uint64_t class_of(struct broker *b, const struct call *call, const struct
 /* --- may it be --- */
 
 static err_t check_pull(struct broker *b, const struct call *call, const struct pull_header *h, int32_t *forbidden,
-                        const struct group **group, const struct topic **topic)
+                        const struct group **group, const struct topic **topic, struct slice *name)
 {
     char text[ADDR_TEXT_MAX];
     *forbidden = FORBIDDEN_BROKER;
@@ -88,7 +89,8 @@ static err_t check_pull(struct broker *b, const struct call *call, const struct 
     if (h->queue_id < 0 || h->queue_id >= (*topic)->config.read_queues)
         return err_new(ERR_INVALID, "queueId[%d] is illegal, topic:[%.*s] topicConfig.readQueueNums:[%d] consumer:[/%s]", h->queue_id,
                        SLICE_ARG(h->topic), (*topic)->config.read_queues, addr_format(rpc_conn_remote(call->conn), text));
-    return stored_as(b, call, h).p ? NULL : classes_unknown_sender(h->consumer_group);
+    *name = stored_as(b, call, h);
+    return name->p ? NULL : classes_unknown_sender(h->consumer_group);
 }
 
 /* --- reading and answering --- */
@@ -120,11 +122,10 @@ static int32_t scan_entries(const struct broker *b, int32_t asked)
     return asked < usual ? usual : asked > most ? most : asked;
 }
 
-static void read_for(struct broker *b, const struct call *call, const struct pull_header *h,
+static void read_for(struct broker *b, const struct pull_header *h, struct slice name,
                      int64_t offset, struct pull_filter *filter, struct read_result *out)
 {
-    if (topic_name_is_retry(h->topic))
-        filter->retries_of = classes_retry_reader(b, stored_as(b, call, h), h->topic);
+    if (topic_name_is_retry(h->topic)) filter->retries_of = classes_retry_reader(b, name, h->topic);
     int32_t most = b->cfg->store.transfer_memory_count;
     int32_t bytes = b->cfg->store.transfer_memory_bytes;
     struct read_request r = {
@@ -166,13 +167,14 @@ static bool is_remembered(const struct broker *b, const struct pull_header *h)
 }
 
 /* For who asks why the queue does not move. */
-static void note(struct broker *b, const struct call *call, const struct pull_header *h, int64_t next, int32_t code, int32_t messages)
+static void note(struct broker *b, const struct call *call, const struct pull_header *h,
+                 struct slice name, int64_t next, int32_t code, int32_t messages)
 {
     if (!is_remembered(b, h)) return;
     struct pull_note n = {
         .at_ms = tasks_mono_ms(b->tasks), .from = h->queue_offset, .code = code, .messages = messages, .conn = rpc_conn_id(call->conn),
     };
-    offsets_note_pull(b->offsets, h->topic, stored_as(b, call, h), h->queue_id, next, &n);
+    offsets_note_pull(b->offsets, h->topic, name, h->queue_id, next, &n);
 }
 
 /* A group that reads what left memory long ago takes the disk from everybody else. */
@@ -199,10 +201,11 @@ static void count_get(struct broker *b, const struct pull_header *h, const struc
     stats_add(&b->stats, BROKER_GET_NUMS, b->cluster, r->messages);
 }
 
-static void answer(struct broker *b, struct call *call, const struct pull_header *h, struct read_result *r)
+static void answer(struct broker *b, struct call *call, const struct pull_header *h,
+                   struct slice name, struct read_result *r)
 {
+    note(b, call, h, name, r->next_offset, code_of(r->status, h->queue_offset), r->messages);
     if (r->status == READ_FOUND) stop_if_slow(b, h, r->behind_bytes);
-    note(b, call, h, r->next_offset, code_of(r->status, h->queue_offset), r->messages);
     count_get(b, h, r);
     int64_t took_ms = call->held ? 0 : tasks_mono_ms(b->tasks) - call->begun_ms;
     if (took_ms > b->stats.get_longest_ms) b->stats.get_longest_ms = took_ms;
@@ -215,7 +218,7 @@ static void refuse(struct broker *b, struct call *call, const struct pull_header
 {
     struct slice name = stored_as(b, call, h);
     bool known = name.p && offsets_of_queue(b->offsets, h->topic, name, h->queue_id);
-    if (known) note(b, call, h, -1, err_response(e), 0);   /* nobody makes us remember groups by asking for what is not there */
+    if (known) note(b, call, h, name, -1, err_response(e), 0);   /* nobody makes us remember groups by asking for what is not there */
     if (forbidden) forbid(call, forbidden, e);
     else call_fail(call, e);
 }
@@ -224,15 +227,16 @@ static void on_fetched(struct disk_wait *w, bool stopping);
 
 /* Looks again, by what the group subscribes to now. What arrived and does not match is passed over without a word to the
  * client, which goes on waiting behind it. Returns whether it waits again. */
-static bool look_again(struct held_pull *held, struct pull_filter *filter, enum wake_reason reason)
+static bool look_again(struct held_pull *held, struct slice name, struct pull_filter *filter,
+                       enum wake_reason reason)
 {
     struct broker *b = held->broker;
     struct waiter *w = &held->waiter;
     struct read_result r;
-    read_for(b, held->call, held->header, w->past, filter, &r);
+    read_for(b, held->header, name, w->past, filter, &r);
     while (reason == WAKE_ARRIVED && r.status == READ_NO_MATCH && !store_is_cold(b->store) && !filter->enough) {
         w->past = r.next_offset;
-        read_for(b, held->call, held->header, w->past, filter, &r);
+        read_for(b, held->header, name, w->past, filter, &r);
     }
     if (store_is_cold(b->store)) {
         held->reason = reason;
@@ -245,7 +249,7 @@ static bool look_again(struct held_pull *held, struct pull_filter *filter, enum 
         hold_wait(&b->hold, w, held->header->topic, held->header->queue_id, r.next_offset, w->deadline_ms);
         return true;
     }
-    answer(b, held->call, held->header, &r);
+    answer(b, held->call, held->header, name, &r);
     return false;
 }
 
@@ -257,13 +261,14 @@ static void held_pull_free(struct held_pull *held)
 }
 
 /* By what the group says now; returns whether it waits again. */
-static bool look_for_group(struct held_pull *held, const struct group *group, enum wake_reason reason, int32_t *forbidden)
+static bool look_for_group(struct held_pull *held, const struct group *group, struct slice name,
+                           enum wake_reason reason, int32_t *forbidden)
 {
     struct pull_filter filter;
     bool waits = false;
     err_t e = pull_filter_open(held->broker, held->call, held->header, group, &filter, forbidden);
     if (e) refuse(held->broker, held->call, held->header, *forbidden, e);
-    else waits = look_again(held, &filter, reason);
+    else waits = look_again(held, name, &filter, reason);
     pull_filter_done(&filter);
     return waits;
 }
@@ -293,10 +298,13 @@ static void go_on(struct held_pull *held, enum wake_reason reason)
         redirect(held->broker, held->call, held->header, RESPONSE_PULL_RETRY_IMMEDIATELY,
                  held->header->queue_offset);
     } else {
-        err_t e = check_pull(held->broker, held->call, held->header, &forbidden, &group, &topic);
+        struct slice name;
+        err_t e = check_pull(held->broker, held->call, held->header, &forbidden, &group, &topic,
+                             &name);
         if (e) refuse(held->broker, held->call, held->header, forbidden, e);
-        else if (held->header->sys_flag & PULL_HAS_SUBSCRIPTION) waits = look_again(held, &held->filter, reason);
-        else waits = look_for_group(held, group, reason, &forbidden);
+        else if (held->header->sys_flag & PULL_HAS_SUBSCRIPTION)
+            waits = look_again(held, name, &held->filter, reason);
+        else waits = look_for_group(held, group, name, reason, &forbidden);
     }
     if (!waits) held_pull_free(held);
 }
@@ -319,7 +327,8 @@ static void on_fetched(struct disk_wait *w, bool stopping)
 }
 
 /* Takes a filter that came with the pull. */
-static void hold_pull(struct broker *b, struct call *call, const struct pull_header *h, struct pull_filter *filter, int64_t past)
+static void hold_pull(struct broker *b, struct call *call, const struct pull_header *h,
+                      struct slice name, struct pull_filter *filter, int64_t past)
 {
     int64_t wait_ms = b->cfg->broker.long_polling ? h->suspend_timeout_millis : b->cfg->broker.short_polling_ms;
     if (wait_ms > HOLD_MAX_MS) wait_ms = HOLD_MAX_MS;
@@ -335,7 +344,7 @@ static void hold_pull(struct broker *b, struct call *call, const struct pull_hea
         if (filter->by_retry) held->filter.group = topic_name_group(held->header->topic);   /* it borrowed from the request */
         *filter = PULL_FILTER_EMPTY;
     }
-    note(b, call, h, -1, PULL_WAITS, 0);
+    note(b, call, h, name, -1, PULL_WAITS, 0);
     held->waiter = (struct waiter){.wake = on_wake};
     list_add(rpc_conn_waiting(call->conn), &held->waiter.in_conn);
     hold_wait(&b->hold, &held->waiter, held->header->topic, h->queue_id, past, tasks_mono_ms(b->tasks) + wait_ms);
@@ -344,10 +353,10 @@ static void hold_pull(struct broker *b, struct call *call, const struct pull_hea
 /* --- the handler --- */
 
 /* An administrator moved the group's offset: the consumer is told to go there. */
-static bool answer_reset(struct broker *b, struct call *call, const struct pull_header *h)
+static bool answer_reset(struct broker *b, struct call *call, const struct pull_header *h,
+                         struct slice name)
 {
     if (!b->cfg->broker.reset_on_server) return false;
-    struct slice name = stored_as(b, call, h);
     if (!offsets_reset_pending(b->offsets, h->topic, name, h->queue_id)) return false;
     int64_t min = store_min_offset(b->store, h->topic, h->queue_id);
     if (disk_again(b, call)) return true;
@@ -360,21 +369,31 @@ static bool answer_reset(struct broker *b, struct call *call, const struct pull_
     return true;
 }
 
-/* The consumer comes from another class, and is ahead of its new one. */
-static bool answer_rewind(struct broker *b, struct call *call, const struct pull_header *h)
+static bool commits(const struct pull_header *h)
 {
+    return h->sys_flag & PULL_COMMITS && h->commit_offset >= 0;
+}
+
+/* The consumer comes from another class, and is ahead of its new one. */
+static bool answer_rewind(struct broker *b, struct call *call, const struct pull_header *h,
+                          struct slice name)
+{
+    /* The request's own text comes back only if no class of a split group sent it. There is then
+     * nothing to rewind, and a commit makes a start offset needless. */
+    if (name.p == h->consumer_group.p && commits(h)) return false;
     struct class_request sender = sender_of(call, h);
     int64_t offset = classes_rewind_offset(b, &sender, h->queue_offset, true);
     if (offset >= 0) redirect(b, call, h, RESPONSE_PULL_OFFSET_MOVED, offset);
     return offset >= 0;
 }
 
-static void commit_offset(struct broker *b, const struct call *call, const struct pull_header *h)
+static void commit_offset(struct broker *b, const struct call *call, const struct pull_header *h,
+                          struct slice name)
 {
-    if (!(h->sys_flag & PULL_COMMITS) || h->commit_offset < 0) return;
+    if (!commits(h)) return;
     char client[ADDR_TEXT_MAX];
     offsets_commit(b->offsets, slice_text(addr_format(rpc_conn_remote(call->conn), client)),
-                   h->topic, stored_as(b, call, h), h->queue_id, h->commit_offset);
+                   h->topic, name, h->queue_id, h->commit_offset);
 }
 
 /* The disk would have to be read for it, and has been read enough for its group. Who pulls by itself is not told to come later, as it would take
@@ -389,23 +408,24 @@ static bool hold_back(struct broker *b, struct call *call, const struct pull_hea
     return true;
 }
 
-static void pull(struct broker *b, struct call *call, const struct pull_header *h, struct pull_filter *filter)
+static void pull(struct broker *b, struct call *call, const struct pull_header *h,
+                 struct slice name, struct pull_filter *filter)
 {
     struct read_result r;
-    commit_offset(b, call, h);
+    commit_offset(b, call, h, name);
     cold_control_note(b, h->consumer_group, b->fetched_bytes);
-    read_for(b, call, h, h->queue_offset, filter, &r);
+    read_for(b, h, name, h->queue_offset, filter, &r);
     if (hold_back(b, call, h)) return;
     if (disk_again(b, call)) return;
     bool may_wait = h->sys_flag & PULL_MAY_WAIT && h->suspend_timeout_millis > 0 && !call->oneway;
     if (!may_wait || code_of(r.status, h->queue_offset) != RESPONSE_PULL_NOT_FOUND) {
-        answer(b, call, h, &r);
+        answer(b, call, h, name, &r);
     } else if (b->hold.waiting >= (size_t)b->cfg->netty.max_held_pulls) {
         refuse(b, call, h, 0, err_new(ERR_BUSY,
                                       "too many pull requests are in long polling; retry later, or "
                                       "raise maxPullPollingSize"));
     } else {
-        hold_pull(b, call, h, filter, r.next_offset);
+        hold_pull(b, call, h, name, filter, r.next_offset);
     }
 }
 
@@ -416,12 +436,14 @@ void handle_pull(struct broker *b, struct call *call)
     const struct group *group;
     const struct topic *topic;
     struct pull_filter filter = PULL_FILTER_EMPTY;
+    struct slice name = {NULL, 0};
     int32_t forbidden = 0;
 
     err_t e = header_decode(&pull_kind, call->frame, &h);
-    if (!e) e = check_pull(b, call, &h, &forbidden, &group, &topic);
+    if (!e) e = check_pull(b, call, &h, &forbidden, &group, &topic, &name);
     if (!e) e = pull_filter_open(b, call, &h, group, &filter, &forbidden);
     if (e) refuse(b, call, &h, forbidden, e);
-    else if (!answer_reset(b, call, &h) && !answer_rewind(b, call, &h)) pull(b, call, &h, &filter);
+    else if (!answer_reset(b, call, &h, name) && !answer_rewind(b, call, &h, name))
+        pull(b, call, &h, name, &filter);
     pull_filter_done(&filter);
 }
