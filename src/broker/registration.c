@@ -1,6 +1,7 @@
 #include "broker/registration.h"
 
 #include "broker/advertised.h"
+#include "broker/classes/classes.h"
 #include "broker/handlers.h"
 #include "broker/lookup.h"
 #include "codec/body_lists.h"
@@ -53,7 +54,11 @@ struct registration {
 
 /* --- what is told --- */
 
-static bool is_told(const struct registration *r, struct slice topic) { return r->all || map_get(&r->changed, topic); }
+/* No client asks for the route of a class's pop retry topic, and tools should not list it. */
+static bool is_told(const struct registration *r, struct slice topic)
+{
+    return (r->all || map_get(&r->changed, topic)) && !classes_own_topic(r->broker, topic);
+}
 
 static void keep_changed(const struct registration *r, struct topic_table *table)
 {

@@ -226,3 +226,19 @@ uint64_t subscription_id_parse(struct slice text)
     }
     return id;
 }
+
+struct slice class_name_in_retry_topic(struct slice topic)
+{
+    enum { DIGITS = SUBSCRIPTION_ID_TEXT - 1, SUFFIX = 2 + DIGITS };
+    const struct slice prefix = SLICE("%RETRY%"), none = {NULL, 0};
+    if (!slice_starts(topic, prefix)) return none;
+    struct slice rest = slice_skip(topic, prefix.n);
+    for (size_t end = SUFFIX + 1; end < rest.n; end++) {
+        if (rest.p[end] != '_' && rest.p[end] != '+') continue;
+        if (slice_starts(slice_skip(rest, end - SUFFIX), SLICE("%%")) &&
+            subscription_id_parse(slice_of(rest.p + end - DIGITS, DIGITS))) {
+            return slice_of(rest.p, end);
+        }
+    }
+    return none;
+}

@@ -47,4 +47,8 @@ struct slice subscription_id_format(uint64_t id, char out[static SUBSCRIPTION_ID
 /* Returns the id that 16 hex digits stand for, or 0 for any other text. */
 uint64_t subscription_id_parse(struct slice text);
 
+/* Returns "GROUP%%ID" if the topic has the form of a class's pop retry topic, which is
+ * "%RETRY%GROUP%%ID_TOPIC" or the same with '+'. Otherwise the result is empty. */
+struct slice class_name_in_retry_topic(struct slice topic);
+
 #endif

@@ -117,3 +117,157 @@ TEST(class_admin, group_scale_gives_each_class_all_queues)
     }
     team_stop(t);
 }
+
+TEST(class_admin, the_pop_retry_topic_of_a_class_is_in_no_topic_list_of_the_name_server)
+{
+    struct team *t = start();
+    struct send_header send = {.producer_group = SLICE("P"),
+                               .topic = SLICE("T"),
+                               .default_topic = SLICE("TBW102"),
+                               .properties = SLICE("TAGS\1shipped\2")};
+    struct pop_header pop = {.consumer_group = SLICE("G"),
+                             .topic = SLICE("T"),
+                             .max_msg_nums = 1,
+                             .invisible_time = 5000,
+                             .exp_type = SLICE("TAG"),
+                             .exp = SLICE("shipped")};
+    struct caller *c = t->members[3].links[A];
+    answer_free(caller_call(c, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &send, SLICE("x")));
+    for (int deliveries = 0; deliveries < 2; deliveries++) {
+        struct answer *a = caller_call(c, REQUEST_POP_MESSAGE, &pop_kind, &pop, SLICE(""));
+        EXPECT_EQ(a->frame.code, RESPONSE_SUCCESS);
+        answer_free(a);
+        sim_run_for(t->world->sim, GONE_MS);
+    }
+    team_admin(t, "topic list --all", ADMIN_FINE, "%RETRY%G%%");
+    team_admin(t, "topicList", ADMIN_FINE, "%RETRY%G\n");
+    EXPECT(!strstr(t->output, "%%"));
+    for (int slot = 0; slot < 4; slot++)
+        team_leave(t, slot);
+    team_admin(t, "doctor", ADMIN_FINE, "routes broker-a");
+    EXPECT(!strstr(t->output, "route diff"));
+    team_stop(t);
+}
+
+/* --- static topics --- */
+
+enum { FAST, SLOW, LATE, SECOND_SEGMENT = 10000 };
+
+static void join_static(struct team *t, int slot, const char *tags)
+{
+    team_join(t, slot, (struct consumer){"", "S", tags, MODEL_CLUSTERING, NULL, {NULL}});
+}
+
+static void send_static(struct team *t, int broker, const char *properties, const char *body)
+{
+    struct send_header h = {.producer_group = SLICE("P"),
+                            .topic = SLICE("S"),
+                            .default_topic = SLICE("TBW102"),
+                            .properties = slice_text(properties)};
+    struct answer *a = caller_call(t->world->brokers[broker].caller, REQUEST_SEND_MESSAGE_V2,
+                                   &send_v2_kind, &h, slice_text(body));
+    EXPECT_EQ(a->frame.code, RESPONSE_SUCCESS);
+    answer_free(a);
+}
+
+/* Pulls one message through broker b. */
+static void expect_pull(struct team *t, int slot, int64_t offset, const char *body)
+{
+    struct pull_header h = {.consumer_group = SLICE("G"),
+                            .topic = SLICE("S"),
+                            .queue_offset = offset,
+                            .max_msg_nums = 1};
+    struct answer *a =
+        caller_call(t->members[slot].links[B], REQUEST_PULL_MESSAGE, &pull_kind, &h, SLICE(""));
+    EXPECT_EQ(a->frame.code, RESPONSE_SUCCESS);
+    EXPECT(memmem(a->frame.body.p, a->frame.body.n, body, strlen(body)));
+    answer_free(a);
+}
+
+static void commit_static(struct caller *c, int64_t offset)
+{
+    struct update_offset_header h = {
+        .consumer_group = SLICE("G"), .topic = SLICE("S"), .commit_offset = offset};
+    answer_free(caller_call(c, REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &h, SLICE("")));
+}
+
+static void expect_offset(struct team *t, int slot, const char *offset)
+{
+    struct query_offset_header h = {.consumer_group = SLICE("G"), .topic = SLICE("S")};
+    struct answer *a = caller_call(t->members[slot].links[B], REQUEST_QUERY_CONSUMER_OFFSET,
+                                   &query_offset_kind, &h, SLICE(""));
+    EXPECT_TEXT(frame_get(&a->frame, SLICE("offset")), offset);
+    answer_free(a);
+}
+
+/* The queue has moved from broker a to b. One class has followed it; the other is at offset 1. */
+static struct team *start_static(void)
+{
+    struct team *t = team_start(2, 1, NULL);
+    team_admin(t, "group update G --consistency isolate", ADMIN_FINE, "");
+    team_admin(t, "updateStaticTopic -t S -qn 1 -b broker-a", ADMIN_FINE, "");
+    join_static(t, FAST, "y");
+    join_static(t, SLOW, "x");
+    send_static(t, A, "TAGS\1x\2", "first x");
+    send_static(t, A, "TAGS\1x\2", "second x");
+    send_static(t, A, "TAGS\1y\2", "first y");
+    team_admin(t, "remappingStaticTopic -t S -b broker-b", ADMIN_FINE, "");
+    send_static(t, B, "TAGS\1y\2", "second y");
+    send_static(t, B, "TAGS\1x\2", "third x");
+    expect_pull(t, FAST, 0, "first y");
+    commit_static(t->members[FAST].links[B], 3);
+    expect_pull(t, FAST, SECOND_SEGMENT, "second y");
+    commit_static(t->members[FAST].links[B], SECOND_SEGMENT + 1);
+    expect_pull(t, SLOW, 0, "first x");
+    commit_static(t->members[SLOW].links[B], 1);
+    sim_run_for(t->world->sim, 2000);
+    expect_offset(t, FAST, "10001");
+    expect_offset(t, SLOW, "1");
+    return t;
+}
+
+TEST(class_static, a_new_class_starts_in_the_segment_of_the_slowest)
+{
+    struct team *t = start_static();
+    join_static(t, LATE, "x||z");
+    expect_offset(t, LATE, "1");
+    expect_pull(t, LATE, 1, "second x");
+    team_stop(t);
+}
+
+TEST(class_static, a_pull_in_the_next_segment_commits_nothing)
+{
+    struct team *t = start_static();
+    expect_pull(t, SLOW, SECOND_SEGMENT, "third x");
+    expect_offset(t, SLOW, "1");
+    team_stop(t);
+}
+
+TEST(class_static, a_commit_of_an_unknown_sender_moves_no_class_to_the_next_segment)
+{
+    struct team *t = start_static();
+    struct caller *stranger = world_connect(t->world, B);
+    commit_static(stranger, SECOND_SEGMENT);
+    caller_close(stranger);
+    expect_offset(t, SLOW, "1");
+    team_stop(t);
+}
+
+TEST(class_static, a_class_in_an_older_segment_shows_as_the_lag_of_the_group)
+{
+    struct team *t = start_static();
+    team_admin(t, "consumerProgress -g G -t S", ADMIN_FINE, "S __syslo__global__ 0 10002 1 ");
+    team_stop(t);
+}
+
+TEST(class_static, a_class_stays_in_its_segment_when_it_takes_the_groups_name)
+{
+    struct team *t = start_static();
+    char id[ID_BYTES];
+    find_class(t, " S y TAG\n", id);
+    team_leave(t, FAST);
+    team_admin(t, with_id("group drop-class G ", id, " --yes"), ADMIN_FINE, "");
+    sim_run_for(t->world->sim, GONE_MS);
+    expect_offset(t, SLOW, "1");
+    team_stop(t);
+}

@@ -363,6 +363,32 @@ TEST(classes, a_new_class_starts_at_the_first_pull_of_one_without_a_commit_also_
     stop_two(&s);
 }
 
+/* The old class never reads. Topic C is created after it has lost its consumer. */
+TEST(classes, a_class_that_never_read_a_queue_shows_as_lag_and_passes_on_its_cold_backlog)
+{
+    for (int is_first = 0; is_first < 2; is_first++) {
+        struct flow *f = classes_flow_start(NULL);
+        struct two_classes s = {.f = f};
+        if (is_first) s.x = consumer_join(f, "cx", "A:x C:x");
+        s.y = consumer_join(f, "cy", "A:y");
+        if (!is_first) s.x = consumer_join(f, "cx", "A:x C:x");
+        send_x_and_y(f);
+        consumer_leave(&s.x);
+        EXPECT_GETS(&s.y, "y0 y1");
+        flow_make_topic(f, "C", CLASS_QUEUES);
+        sim_run_for(f->sim, SOON_MS);
+        classes_send(f, "C", 0, "x2");
+        EXPECT_EQ(classes_group_lag(f, "A"), 4);
+        EXPECT_EQ(classes_group_lag(f, "C"), 1);
+        consumer_leave(&s.y);
+        flow_restart(f);
+        flow_evict(f);
+        s.x = consumer_join(f, "cn", "A:x||z");
+        EXPECT_GETS(&s.x, "x0 x1");
+        stop_two(&s);
+    }
+}
+
 TEST(classes, an_older_class_that_restarts_does_not_inherit_the_retries_of_a_younger_one)
 {
     struct two_classes s = start_two(NULL, "A:x", "A:x||y");
@@ -439,6 +465,31 @@ TEST(classes, a_retry_of_a_dropped_class_goes_only_to_classes_that_subscribe_to_
     EXPECT_EQ(classes_drop(s.f, 1), RESPONSE_SUCCESS);
     sim_run_for(s.f->sim, MINUTE_MS);
     EXPECT_GETS(&s.x, "y0");
+    stop_two(&s);
+}
+
+TEST(classes, a_retry_that_is_due_after_its_class_was_dropped_goes_only_to_the_successor)
+{
+    struct two_classes s = start_two(NULL, "A:*", "A:x");
+    classes_send(s.f, "A", 0, "x0");
+    EXPECT_GETS(&s.x, "x0");
+    EXPECT_GETS(&s.y, "x0");
+    consumer_fail_last(&s.y, IN_A_MINUTE);
+    const char *const deployments[] = {"A:x||y", "A:x||z"};
+    for (size_t i = 0; i < 2; i++) {
+        struct class_consumer next = consumer_join(s.f, i ? "c2" : "c1", deployments[i]);
+        consumer_leave(&s.y);
+        s.y = next;
+        EXPECT_EQ(classes_drop(s.f, 1), RESPONSE_SUCCESS);
+        sim_run_for(s.f->sim, SOON_MS);
+    }
+    flow_restart(s.f);
+    reconnect_two(&s);
+    EXPECT_EQ(consumer_subscribe(&s.x, "A:*"), RESPONSE_SUCCESS);
+    EXPECT_EQ(consumer_subscribe(&s.y, "A:x||z"), RESPONSE_SUCCESS);
+    sim_run_for(s.f->sim, MINUTE_MS);
+    EXPECT_GETS(&s.x, "");
+    EXPECT_GETS(&s.y, "x0");
     stop_two(&s);
 }
 

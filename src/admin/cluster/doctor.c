@@ -4,6 +4,7 @@
 #include "admin/cluster/doctor.h"
 #include "admin/group/group.h"
 #include "base/map.h"
+#include "codec/subscription_set.h"
 
 #include <stdlib.h>
 
@@ -143,7 +144,7 @@ static void check_broker(struct job *j, const struct reply *r, struct slice *ver
     check_disk(j, name, &kv);
 }
 
-/* Each name server must know each topic of a broker. */
+/* Each name server must know each topic of a broker, except the pop retry topics of classes. */
 static void check_routes(struct job *j, const struct reply *broker, const struct topic_table *has)
 {
     const struct replies *lists = &((struct examination *)j->state)->topic_lists;
@@ -152,14 +153,20 @@ static void check_routes(struct job *j, const struct reply *broker, const struct
         struct arena arena = ARENA_EMPTY;
         struct map known = MAP_EMPTY;
         struct topic_list list;
-        size_t routed = 0;
+        size_t routed = 0, expected = 0;
         if (r->code) continue;
         err_t e = bean_decode(&topic_list_bean, r->body, &arena, "topics", &list);
         for (size_t k = 0; !e && k < list.topics.count; k++)
             if (list.topics.items[k].n) map_put(&known, list.topics.items[k], j);
-        for (size_t k = 0; k < has->topics.count; k++) routed += map_get(&known, has->topics.items[k].name) != NULL;
-        doctor_put(j, routed == has->topics.count ? VERDICT_FINE : VERDICT_LOOK, "routes", broker->broker.name,
-                   job_text(j, "%.*s knows %zu of %zu topics", SLICE_ARG(r->broker.address), routed, has->topics.count),
+        for (size_t k = 0; k < has->topics.count; k++) {
+            if (class_name_in_retry_topic(has->topics.items[k].name).n) continue;
+            expected++;
+            routed += map_get(&known, has->topics.items[k].name) != NULL;
+        }
+        doctor_put(j, routed == expected ? VERDICT_FINE : VERDICT_LOOK, "routes",
+                   broker->broker.name,
+                   job_text(j, "%.*s knows %zu of %zu topics", SLICE_ARG(r->broker.address), routed,
+                            expected),
                    "check the broker's namesrvAddr; skylark admin route diff");
         err_free(e);   /* it knows none then, which the row says */
         map_done(&known);

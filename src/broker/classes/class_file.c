@@ -15,6 +15,7 @@ enum {
 struct stored_class {
     int64_t created_generation, generation;
     bool gone, merged, pops, retired;
+    BEAN_LIST(struct slice) predecessors;
     int64_t seen_ms;
     int32_t slot;
     int64_t slot_since_ms;
@@ -45,6 +46,7 @@ static const struct bean_field class_rows[] = {
     ROW(stored_class, gone, "gone", bool, NULL),
     ROW(stored_class, merged, "merged", bool, NULL),
     ROW(stored_class, pops, "pops", bool, NULL),
+    ROW(stored_class, predecessors, "predecessors", texts, NULL),
     ROW(stored_class, retired, "retired", bool, NULL),
     ROW(stored_class, seen_ms, "seenMillis", i64, NULL),
     ROW(stored_class, slot, "slot", i32, NULL),
@@ -95,6 +97,12 @@ static struct stored_class describe_class(const struct subscription_class *class
     out.successors.items = arena_take(arena, (class->successor_count + 1) * sizeof(struct slice));
     for (size_t i = 0; i < class->successor_count; i++) {
         out.successors.items[out.successors.count++] = token_text(class->successors[i], arena);
+    }
+    out.predecessors.items =
+        arena_take(arena, (class->predecessor_count + 1) * sizeof(struct slice));
+    for (size_t i = 0; i < class->predecessor_count; i++) {
+        out.predecessors.items[out.predecessors.count++] =
+            token_text(class->predecessors[i], arena);
     }
     return out;
 }
@@ -163,6 +171,8 @@ static err_t load_class(struct class_group *group, const struct stored_class *ro
     class->merged = row->merged;
     class->pops = row->pops;
     class->retired = row->retired;
+    for (size_t i = 0; i < row->predecessors.count; i++)
+        class_add_predecessor(class, subscription_id_parse(row->predecessors.items[i]));
     class->departed = true;
     class->seen_ms = row->seen_ms < now_ms ? row->seen_ms : now_ms;
     if (!class->gone) class->seen_ms = now_ms + RECONNECT_MS;

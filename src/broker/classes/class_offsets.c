@@ -35,6 +35,20 @@ static void add_topics_of_group(const struct class_group *group, struct map *top
     }
 }
 
+bool classes_is_later_segment(const struct broker *b, struct slice topic, int32_t queue_id)
+{
+    const struct queue_mapping *mapping = mappings_find(&b->mappings, topic);
+    for (size_t i = 0; mapping && i < mapping->hosted.count; i++) {
+        const struct logical_queue *queue = &mapping->hosted.items[i];
+        const struct segment *first = queue->segments.items;
+        if (queue->segments.count && first->queue_id == queue_id &&
+            slice_eq(first->broker, slice_text(b->cfg->broker.name))) {
+            return false;
+        }
+    }
+    return mapping;
+}
+
 /* --- the offset of the group as a whole --- */
 
 /* Returns whether the unconsumed messages of `other` are still owed to `heir`, or to the group as a
@@ -83,6 +97,11 @@ static struct group_position find_position(const struct class_group *group,
         }
         if (position.resume < 0 || offset < position.resume) position.resume = offset;
     }
+    if (heir && has_not_started &&
+        classes_is_later_segment(group->table->broker, topic, queue_id)) {
+        position.resume = -1;
+        return position;
+    }
     if (position.resume < 0) position.resume = position.highest;
     if (has_not_started && position.resume > 0 &&
         class_starts_at_zero(group->table->broker->store, topic, queue_id)) {
@@ -127,6 +146,37 @@ void class_set_start_offsets(struct subscription_class *class, bool pulls_retrie
         start_topic(class, entry->key);
     buf_done(&retry_topic);
     map_done(&topics);
+}
+
+/* Returns whether a consumer of the class would start the queue at 0 now, whatever its setting. */
+static bool would_start_at_zero(const struct subscription_class *class, struct slice topic,
+                                int32_t queue_id)
+{
+    struct broker *b = class_broker(class);
+    if (classes_is_later_segment(b, topic, queue_id)) return false;
+    if (store_max_offset(b->store, topic, queue_id) <= 0) return true;
+    if (class->pops && !b->cfg->broker.pop_init_in_memory) return false;
+    return class_starts_at_zero(b->store, topic, queue_id);
+}
+
+static void pin_topic(const struct subscription_class *class, struct slice topic)
+{
+    struct broker *b = class_broker(class);
+    int32_t queues = class_queue_count(b, topic);
+    for (int32_t id = 0; id < queues; id++) {
+        if (offsets_query(b->offsets, topic, class_stored_as(class), id) >= 0) continue;
+        if (!would_start_at_zero(class, topic, id)) continue;
+        offsets_commit(b->offsets, COMMITTER, topic, class_stored_as(class), id, 0);
+    }
+}
+
+void class_group_pin_offsets(const struct class_group *group)
+{
+    for (size_t i = 0; i < group->count; i++) {
+        const struct subscription_class *class = group->classes[i];
+        for (size_t k = 0; !class->retired && k < class->set->count; k++)
+            pin_topic(class, class->set->filters[k].topic);
+    }
 }
 
 /* --- back to the group's own name --- */
@@ -185,6 +235,11 @@ void class_copy_offsets_to_group(const struct subscription_class *class)
     struct slice name = slice_text(class->group->name);
     struct map topics = MAP_EMPTY;
     const struct map_entry *entry;
+    /* A class without offsets for a static topic is still in a segment on another broker. */
+    for (size_t i = 0; i < class->set->count; i++) {
+        struct slice topic = class->set->filters[i].topic;
+        if (mappings_find(&b->mappings, topic)) offsets_remove(b->offsets, topic, name);
+    }
     add_topics_with_offsets(b, class_stored_as(class), &topics);
     for (size_t at = 0; (entry = map_next(&topics, &at));) {
         const struct group_offsets *from =

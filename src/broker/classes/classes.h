@@ -106,6 +106,10 @@ err_t classes_unknown_sender(struct slice group) MUST_CHECK;
 int64_t classes_rewind_offset(struct broker *b, const struct class_request *request, int64_t offset,
                               bool is_pull);
 
+/* Returns whether the queue belongs to a static topic and is not the first segment of its logical
+ * queue. Any offset there, even 0, says that the earlier segments are consumed (invariant C9). */
+bool classes_is_later_segment(const struct broker *b, struct slice topic, int32_t queue_id);
+
 /* Resolves a pop or notification, and applies the group's mode to a sender without heartbeats.
  * Errors: ILLEGAL_OPERATION (mode reject, too many classes), SUBSCRIPTION_MISSING (the sender must
  * state its subscription), SUBSCRIPTION_OLD, INVALID. */
@@ -156,6 +160,9 @@ struct slice classes_group_name(const struct broker *b, struct slice stored_as);
 /* Returns the topic, or for a pop retry topic of a class the group's, which is built in `text`. */
 struct slice classes_shown_topic(const struct broker *b, struct slice stored_as, struct slice topic,
                                  struct buf *text);
+
+/* Returns whether this is a pop retry topic whose name contains the storage name of a class. */
+bool classes_own_topic(const struct broker *b, struct slice topic);
 
 /* Returns whether this is the storage name of a class that no longer exists. */
 bool classes_was_dropped(const struct broker *b, struct slice name);

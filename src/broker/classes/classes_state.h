@@ -11,6 +11,9 @@
  * that is stored under the group's name. */
 enum { CLASS_SLOTS = 32 };
 
+/* A class remembers this many of the dropped classes that it has succeeded. */
+enum { CLASS_PREDECESSORS = 16 };
+
 /* The compiled form of one filter of a class. */
 struct class_matcher {
     struct subscription tags; /* `type` and `expression` are set for SQL92 too */
@@ -32,6 +35,8 @@ struct subscription_class {
     size_t members;
     uint64_t successors[CLASS_SLOTS]; /* tokens of the classes that get its retries; 0: the group */
     size_t successor_count;
+    uint64_t predecessors[CLASS_PREDECESSORS]; /* tokens of removed classes, oldest first */
+    size_t predecessor_count;
     bool pops;     /* its last read was a pop; only its first pop causes a write of the file */
     bool popped;   /* it has popped since the broker started */
     bool departed; /* a consumer has left it in a way that may be temporary */
@@ -231,6 +236,10 @@ void class_delete_retry_topic(struct broker *b, struct slice topic);
  * %RETRY%group. */
 void class_set_start_offsets(struct subscription_class *class, bool pulls_retries);
 
+/* Commits offset 0 for each class in each queue where it has no offset and would start at 0 now.
+ * The class then keeps that start, and shows its lag, when the queue has become cold. */
+void class_group_pin_offsets(const struct class_group *group);
+
 /* Returns whether a consumer without a committed offset is told to start the queue at 0. */
 bool class_starts_at_zero(struct store *store, struct slice topic, int32_t queue_id);
 
@@ -330,6 +339,14 @@ void subscribers_expire(struct classes *table);
 
 /* Frees all subscribers. */
 void subscribers_done(struct classes *table);
+
+/* --- retries.c --- */
+
+/* Makes the class the receiver of retries that still arrive with the token of a removed class. */
+void class_add_predecessor(struct subscription_class *class, uint64_t token);
+
+/* Passes that role from a class that is about to be removed to its successors. */
+void class_pass_on_late_retries(const struct subscription_class *class);
 
 /* --- handover.c --- */
 

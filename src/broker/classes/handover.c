@@ -369,7 +369,7 @@ void handover_begin_inheritance(const struct subscription_class *class)
     buf_done(&topic);
 }
 
-/* Returns whether the inheritance of this retry topic goes on. */
+/* Returns whether more retries can still be inherited from this retry topic. */
 static bool continue_inherited_topic(const struct transfer *t)
 {
     struct broker *b = class_broker(t->to);
@@ -385,7 +385,7 @@ bool handover_continue_inheritance(const struct subscription_class *class)
 {
     if (class->merged || class_has_group_name(class)) return false;
     struct buf cursor = BUF_EMPTY, topic = BUF_EMPTY;
-    bool goes_on = false;
+    bool pending = false;
     handover_put_cursor_name(class, 0, &cursor);
     struct transfer t = {
         .from = class, .to = class, .cursor = buf_slice(&cursor), .inherits = true};
@@ -395,10 +395,10 @@ bool handover_continue_inheritance(const struct subscription_class *class)
             buf_clear(&topic);
             pop_topic_name(kind, slice_text(class->group->name), t.origin, &topic);
             t.topic = buf_slice(&topic);
-            goes_on |= continue_inherited_topic(&t);
+            pending |= continue_inherited_topic(&t);
         }
     }
     buf_done(&cursor);
     buf_done(&topic);
-    return goes_on;
+    return pending;
 }

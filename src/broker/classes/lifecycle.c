@@ -154,6 +154,7 @@ static struct subscription_class *create(struct class_group *group,
         group->last_slot = slot;
         group->was_split = true;
         class_set_start_offsets(class, type == CONSUME_PASSIVELY || type == CONSUME_POP);
+        class_group_pin_offsets(group);
         if (!adopts) handover_begin_inheritance(class);
     }
     buf_done(&name);
@@ -340,6 +341,7 @@ static void hand_over_and_remove(struct class_group *group, bool inheriting)
         if (!class->gone || handover_continue(class) || !class->retired || !saved) continue;
         if (class->successor_count && class_in_flight(class, false)) continue;
         if (inheriting && class_has_group_name(class)) continue;
+        class_pass_on_late_retries(class);
         class_delete_state(class);
         forget_class(class);
     }
@@ -360,6 +362,7 @@ static bool tend_group(struct class_group *group)
     if (!is_split(group)) return false;
     update_succession(group);
     expire(group);
+    class_group_pin_offsets(group); /* topics and queues may have been added */
     bool inheriting = continue_inheritances(group);
     hand_over_and_remove(group, inheriting);
     if (!inheriting) fill_group_name(group);

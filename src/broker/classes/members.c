@@ -200,7 +200,7 @@ static err_t admit(struct classes *table, struct member *member)
     if (!member->subscribed || (!isolates && !subscribers_of(table, name))) return NULL;
     err_t e = class_member_subscription(member, &set);
     if (e && mode == CONSISTENCY_WARN) {
-        err_drop(e, "the subscription is too large to compare, and mode warn refuses nobody");
+        err_drop(e, "the subscription is too large to compare, and mode warn accepts it");
         return NULL;
     }
     if (e) return e;

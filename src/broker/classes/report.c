@@ -56,6 +56,9 @@ struct slice classes_slowest(const struct broker *b, struct slice name, struct s
     if (!group || !group->was_split) return name;
     for (size_t at = 0; classes_next_name(b, name, topic, &at, &stored_as);) {
         int64_t progress = progress_of(b, stored_as, topic, queue_id);
+        bool is_in_earlier_segment =
+            progress < 0 && queue_id >= 0 && classes_is_later_segment(b, topic, queue_id);
+        if (is_in_earlier_segment) return stored_as;
         if (slowest.p && (progress < 0 || (least >= 0 && progress >= least))) continue;
         slowest = stored_as;
         least = progress;
@@ -72,6 +75,12 @@ struct slice classes_listed_group(const struct broker *b, const struct group_off
     if (handover_is_cursor_name(offsets->group)) return none;
     struct slice name = classes_group_name(b, offsets->group);
     return slice_eq(classes_slowest(b, name, offsets->topic, -1), offsets->group) ? name : none;
+}
+
+bool classes_own_topic(const struct broker *b, struct slice topic)
+{
+    struct slice name = class_name_in_retry_topic(topic);
+    return name.n && !slice_eq(classes_group_name(b, name), name);
 }
 
 bool classes_subscribe_to(const struct broker *b, struct slice name, struct slice topic)

@@ -146,6 +146,7 @@ static void note_start(const struct subscription_class *class, const struct clas
     int32_t id = request->queue_id;
     if (offsets_query(b->offsets, topic, name, id) >= 0) return;
     if (offset < 0 || offset > store_max_offset(b->store, topic, id)) return;
+    if (classes_is_later_segment(b, topic, id)) return;
     if (offset && class_starts_at_zero(b->store, topic, id)) offset = 0;
     offsets_commit(b->offsets, SLICE("classes"), topic, name, id, offset);
 }

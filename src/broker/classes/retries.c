@@ -22,6 +22,48 @@ static bool any_class_matches(const struct class_group *group, struct slice prop
     return false;
 }
 
+static bool has_predecessor(const struct subscription_class *class, uint64_t token)
+{
+    for (size_t i = 0; i < class->predecessor_count; i++) {
+        if (class->predecessors[i] == token) return true;
+    }
+    return false;
+}
+
+void class_add_predecessor(struct subscription_class *class, uint64_t token)
+{
+    if (!token || has_predecessor(class, token)) return;
+    if (class->predecessor_count == CLASS_PREDECESSORS) {
+        class->predecessor_count--;
+        memmove(class->predecessors, class->predecessors + 1,
+                class->predecessor_count * sizeof *class->predecessors);
+    }
+    class->predecessors[class->predecessor_count++] = token;
+}
+
+void class_pass_on_late_retries(const struct subscription_class *class)
+{
+    for (size_t i = 0; i < class->successor_count; i++) {
+        struct subscription_class *successor = class_by_token(class->group, class->successors[i]);
+        if (!successor) continue;
+        for (size_t k = 0; k < class->predecessor_count; k++)
+            class_add_predecessor(successor, class->predecessors[k]);
+        class_add_predecessor(successor, class->token);
+    }
+}
+
+/* Returns whether a successor of the removed class with this token will read the retry. One that
+ * pops may never read %RETRY%group. */
+static bool has_heir(const struct class_group *group, uint64_t token, struct slice properties)
+{
+    for (size_t i = 0; i < group->count; i++) {
+        const struct subscription_class *class = group->classes[i];
+        if (class->merged || class->pops || !has_predecessor(class, token)) continue;
+        if (matches_retry(class, properties)) return true;
+    }
+    return false;
+}
+
 void classes_mark_retry(struct broker *b, struct rpc_conn *conn, struct slice name,
                         struct buf *properties)
 {
@@ -53,8 +95,10 @@ bool classes_gets_retry(const struct subscription_class *class, struct slice pro
 {
     const struct class_group *group = class->group;
     struct slice mark = properties_get(properties, CLASS_PROPERTY);
-    const struct subscription_class *owner = class_by_token(group, subscription_id_parse(mark));
+    uint64_t token = subscription_id_parse(mark);
+    const struct subscription_class *owner = class_by_token(group, token);
     if (owner && !owner->merged) return owner == class;
+    if (!has_predecessor(class, token) && has_heir(group, token, properties)) return false;
     /* A retry without mark was stored while the group had one class, or none. */
     const struct subscription_class *named = class_by_slot(group, 0);
     if (!mark.n && named && matches_retry(named, properties)) return named == class;

@@ -343,7 +343,7 @@ err_t subscriber_from_proxy(struct classes *table, const struct call *call,
         err_t e = read_subscription(header, &set);
         *out = NULL;
         if (err_code(e) == ERR_INVALID && classes_mode(table->broker, group) == CONSISTENCY_WARN) {
-            err_drop(e, "the client is not compared, and mode warn refuses nobody");
+            err_drop(e, "the client is not compared, and mode warn accepts it");
             return NULL;
         }
         if (!set) return e;

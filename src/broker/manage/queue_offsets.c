@@ -72,7 +72,8 @@ static const char *commit_without_class(struct broker *b, const struct call *cal
     for (size_t at = 0; classes_next_name(b, h->consumer_group, h->topic, &at, &stored_as);) {
         /* Starting a queue at 0 skips nothing, whoever asks for it. */
         bool starts_queue =
-            !h->commit_offset && offsets_query(b->offsets, h->topic, stored_as, h->queue_id) < 0;
+            !h->commit_offset && offsets_query(b->offsets, h->topic, stored_as, h->queue_id) < 0 &&
+            !classes_is_later_segment(b, h->topic, h->queue_id);
         if (is_tool || starts_queue) remark = commit(b, call, h, stored_as);
     }
     if (is_tool) return remark;
