@@ -23,7 +23,7 @@ struct group_causes_query {
 };
 
 /* Calls `each` once per topic and cause that deserves a warning, unless the store turns cold. It
- * never waits: it uses the consumers' last running info, and requests that anew when it is old.
+ * never waits: it uses the consumers' last running info, and refreshes it when it is stale.
  * Returns roughly how many queues it examined. */
 size_t group_causes_list(struct broker *broker, const struct group_causes_query *query);
 

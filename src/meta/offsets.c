@@ -410,7 +410,7 @@ void offsets_note_pull(struct offsets *o, struct slice topic, struct slice group
     struct queue_offsets *q = add_queue(o, topic, group, queue_id);
     if (!q) return;
     q->last = *note;
-    /* A pull from the consumer offset, or after all was committed, starts the wait anew. */
+    /* A pull from the consumer offset, or after all was committed, restarts the wait. */
     if (queue_offset >= 0 && (note->from <= q->committed || q->pulled <= q->committed))
         q->uncommitted_since_ms = note->at_ms;
     if (queue_offset < 0 || q->pulled == queue_offset) return;

@@ -44,7 +44,7 @@ struct input_claim_events {
     void (*revoked)(void *ctx, err_t why);
     /* A reservation that had to wait is granted. NULL if the owner never reserves. */
     void (*granted)(void *ctx);
-    /* True while the server itself does not read; the deadline then starts anew. May be NULL. */
+    /* True while the server itself does not read; the deadline then restarts. May be NULL. */
     bool (*is_blocked)(void *ctx);
 };
 

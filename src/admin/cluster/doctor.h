@@ -17,7 +17,7 @@ struct examination {
 void doctor_put(struct job *j, enum verdict verdict, const char *check, struct slice of, struct slice finding, const char *help);
 /* Asks a broker for the diagnosis of a group that has consumers there. */
 void doctor_ask_causes(struct job *j, const struct admin_broker *broker, struct slice group);
-/* The phase after those requests: adds a row for each warning, and goes on to doctor_hosts(). */
+/* The phase after those requests: adds a row for each warning, then calls doctor_hosts(). */
 void doctor_causes(struct job *j);
 /* The last phases: limits, kernel, disk, clock, certificate and ports of j->brokers. Ends the job. */
 void doctor_hosts(struct job *j);

@@ -131,7 +131,7 @@ const struct subscription *members_subscription(struct member_group *g, struct s
 const struct member *members_member(struct members *m, struct rpc_conn *conn, struct member_group *g);
 /* Returns the member of the group on this connection, or NULL. */
 struct member *members_find(struct members *m, struct rpc_conn *conn, struct slice group);
-/* Makes the group's members divide their queues anew. */
+/* Tells the group's members to rebalance. */
 void members_rebalance(struct member_group *g);
 /* Writes what inconsistent subscriptions do to the group and what cures it; returns `text`. */
 enum { MEMBERS_ADVICE_MAX = 400 };
