@@ -5,6 +5,7 @@
 
 #include "base/metric_text.h"
 #include "codec/body_running.h"
+#include "codec/body_topic_config.h"
 #include "os/scrape.h"
 
 #include <stdio.h>
@@ -30,8 +31,9 @@ struct scene {
 /* Starts a broker with topic T, and puts `messages` into each of its queues. */
 static void begin(struct scene *scene, int32_t queues, int messages)
 {
-    static const char *const settings[] = {"metricsExporterType=PROM",
-                                           "serverChannelMaxIdleTimeSeconds=0", NULL};
+    static const char *const settings[] = {
+        "metricsExporterType=PROM", "mappedFileSizeCommitLog=65536",     "deleteWhen=",
+        "fileReservedTime=1",       "serverChannelMaxIdleTimeSeconds=0", NULL};
     *scene = (struct scene){.flow = flow_start(settings)};
     flow_make_topic(scene->flow, "T", queues);
     for (int i = 0; i < queues * messages; i++) {
@@ -449,14 +451,15 @@ TEST(diagnosis, two_processes_with_one_client_id_count_as_one_consumer)
     end(&scene);
 }
 
-static void resize_topic(struct scene *scene, int32_t read_queues, int32_t write_queues)
+static void update_topic(struct scene *scene, int32_t read_queues, int32_t write_queues,
+                         int32_t perm)
 {
     struct create_topic_header header = {
         .topic = SLICE("T"),
         .default_topic = SLICE("TBW102"),
         .read_queue_nums = read_queues,
         .write_queue_nums = write_queues,
-        .perm = 6,
+        .perm = perm,
         .topic_filter_type = SLICE("SINGLE_TAG"),
     };
     expect_code(scene->flow->caller, REQUEST_UPDATE_AND_CREATE_TOPIC, &create_topic_kind, &header,
@@ -471,16 +474,119 @@ TEST(diagnosis, messages_beyond_the_read_queues_are_found_also_after_the_topic_h
     take_queue(&scene, one, 0);
     commit(one, 0, 3);
     commit(one, 1, 1);
-    resize_topic(&scene, 1, 2);
+    update_topic(&scene, 1, 2, PERM_READ | PERM_WRITE);
     expect_group(&scene, "readQueueNums=1 and writeQueueNums=2, so no consumer reads the queues "
                          "from 1 on; 2 messages wait there");
-    resize_topic(&scene, 1, 1);
+    update_topic(&scene, 1, 1, PERM_READ | PERM_WRITE);
     expect_group(&scene, "2 messages wait there");
     commit(one, 1, 3);
     expect_group(&scene, "everything is consumed");
     commit(one, 0, 500);
     expect_group(&scene, "the consumer offset 500 is past the end of queue 0 of T at 3");
     expect_queue(&scene, 0, "is past the end");
+    end(&scene);
+}
+
+static void set_readable(struct scene *scene, bool readable)
+{
+    struct group_forbidden_header header = {
+        .group = SLICE("G"), .topic = SLICE("T"), .readable = readable};
+    header_set(&header, group_forbidden, readable);
+    expect_code(scene->flow->caller, REQUEST_UPDATE_AND_GET_GROUP_FORBIDDEN, &group_forbidden_kind,
+                &header, NULL, RESPONSE_SUCCESS);
+}
+
+TEST(diagnosis, a_topic_that_the_group_may_not_read_is_named_until_it_may)
+{
+    struct scene scene;
+    begin(&scene, 1, 1);
+    struct consumer *one = join(&scene, "c1");
+    take_queue(&scene, one, 0);
+    commit(one, 0, 1);
+    update_topic(&scene, 1, 1, PERM_WRITE);
+    expect_group(&scene, "topic T is not readable: perm=2. Allow reads with 'skylark admin topic "
+                         "update T --perm RW'");
+    expect_causes(&scene, "topic_not_readable");
+    EXPECT_EQ(scrape_cause(&scene, "topic_not_readable"), 1);
+    update_topic(&scene, 1, 1, PERM_READ | PERM_WRITE);
+    set_readable(&scene, false);
+    expect_queue(&scene, 0, "group G is forbidden to read topic T");
+    expect_causes(&scene, "topic_forbidden");
+    EXPECT_EQ(scrape_cause(&scene, "topic_forbidden"), 1);
+    set_readable(&scene, true);
+    expect_group(&scene, "everything is consumed");
+    end(&scene);
+}
+
+TEST(diagnosis, a_broadcasting_group_has_no_lag_and_needs_the_permission_to_broadcast)
+{
+    struct scene scene;
+    begin(&scene, 1, 3);
+    for (int i = 0; i < 2; i++) {
+        char heartbeat[256];
+        snprintf(heartbeat, sizeof heartbeat,
+                 "{\"clientID\":\"c%d\",\"consumerDataSet\":[{\"groupName\":\"G\","
+                 "\"consumeType\":\"CONSUME_PASSIVELY\",\"messageModel\":\"BROADCASTING\","
+                 "\"subscriptionDataSet\":[{\"topic\":\"T\",\"subString\":\"*\"}]}]}",
+                 i);
+        struct consumer *consumer = &scene.consumers[scene.count++];
+        consumer->caller = flow_caller(scene.flow);
+        expect_code(consumer->caller, REQUEST_HEART_BEAT, NULL, NULL, heartbeat, RESPONSE_SUCCESS);
+    }
+    expect_group(&scene, "group G broadcasts: each consumer stores its own offsets");
+    expect_causes(&scene, "broadcasting");
+    EXPECT(!why_fact(&scene.why, "lag").p);
+    EXPECT_EQ(scrape_cause(&scene, "broadcasting"), 0);
+    expect_queue(&scene, 0, "broadcasts");
+    expect_code(scene.flow->caller, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL,
+                "{\"groupName\":\"G\",\"consumeBroadcastEnable\":false}", RESPONSE_SUCCESS);
+    expect_group(&scene, "the consumers of group G broadcast, but consumeBroadcastEnable=false");
+    expect_causes(&scene, "broadcast_disabled broadcasting");
+    EXPECT_EQ(scrape_cause(&scene, "broadcast_disabled"), 1);
+    end(&scene);
+}
+
+TEST(diagnosis, messages_that_expired_unconsumed_are_counted)
+{
+    static char body[4001];
+    struct scene scene;
+    begin(&scene, 1, 2);
+    struct consumer *one = join(&scene, "c1");
+    take_queue(&scene, one, 0);
+    commit(one, 0, 2);
+    memset(body, 'x', sizeof body - 1);
+    for (int i = 0; i < 60; i++) {
+        flow_send(scene.flow, "T", 0, "", body);
+    }
+    sim_run_for(scene.flow->sim, 20000);
+    expect_code(scene.flow->caller, REQUEST_DELETE_EXPIRED_COMMITLOG, NULL, NULL, NULL, 0);
+    sim_run_for(scene.flow->sim, 20000);
+    int64_t oldest = flow_pull(scene.flow, "T", 0, 0, "*").min;
+    EXPECT(oldest > 2);
+    char text[96];
+    snprintf(text, sizeof text, "%lld messages of queue 0 of T expired before the group consumed",
+             (long long)oldest - 2);
+    expect_group(&scene, text);
+    EXPECT_EQ(scrape_cause(&scene, "messages_expired"), oldest - 2);
+    commit(one, 0, oldest);
+    EXPECT_EQ(scrape_cause(&scene, "messages_expired"), 0);
+    end(&scene);
+}
+
+TEST(diagnosis, pulls_beside_the_pops_of_grpc_consumers_are_named_while_they_last)
+{
+    struct scene scene;
+    begin(&scene, 1, 2);
+    take_queue(&scene, join(&scene, "c1"), 0);
+    expect_code(scene.flow->caller, REQUEST_PROXY_CONSUMERS, NULL, NULL,
+                "{\"consumers\":[{\"clientId\":\"g1\",\"group\":\"G\"}]}", RESPONSE_SUCCESS);
+    EXPECT_EQ(scrape_cause(&scene, "pull_and_pop_mixed"), 0);
+    answer_survey(&scene);
+    EXPECT_EQ(pop_once(scene.flow).count, 2);
+    expect_group(&scene, "remoting consumers pull topic T while gRPC consumers pop it");
+    EXPECT_EQ(scrape_cause(&scene, "pull_and_pop_mixed"), 1);
+    sim_run_for(scene.flow->sim, 21000);
+    EXPECT_EQ(scrape_cause(&scene, "pull_and_pop_mixed"), 0);
     end(&scene);
 }
 
