@@ -92,6 +92,7 @@ static const struct column letter_columns[] = {
     {"msgId", CELL_TEXT}, {"originTopic", CELL_TEXT}, {"originMessageId", CELL_TEXT}, {"brokerName", CELL_TEXT},
     {"queueOffset", CELL_NUMBER},
     {"tags", CELL_TEXT}, {"keys", CELL_TEXT}, {"reconsumeTimes", CELL_NUMBER}, {"storeTimestamp", CELL_TIME}, {"body", CELL_TEXT},
+    {"reason", CELL_TEXT},
 };
 
 static struct slice origin_topic(const struct message *m)
@@ -143,6 +144,7 @@ static void report_letters(struct job *j, const struct letters *l)
         row_number(t, m->reconsume_times);
         row_time(t, m->store_ms);
         row_text(t, message_body_text(j, f));
+        row_text(t, or_none(message_property(m, "DLQ_REASON")));
     }
     tell_rest(j, l);
     job_end(j);
