@@ -7,6 +7,8 @@ static const struct bean_field row_rows[] = {
     ROW(guest_row, client_id, "clientId", text, NULL),
     ROW(guest_row, group, "group", text, NULL),
     ROW(guest_row, language, "language", text, NULL),
+    ROW(guest_row, simple, "simple", bool, NULL),
+    ROW(guest_row, subscription, "subscription", text, NULL),
     ROW(guest_row, version, "version", i32, NULL),
 };
 static const struct bean row_bean = BEAN(struct guest_row, row_rows, NULL);

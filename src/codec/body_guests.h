@@ -11,6 +11,8 @@ struct guest_row {
     struct slice address;               /* "ip:port" */
     struct slice client_id, group, language;
     int32_t version;
+    bool simple;                        /* it is a SimpleConsumer */
+    struct slice subscription;          /* the text of a subscription_set; may be empty */
 };
 
 /* All consumers of one proxy that can be asked something. */

@@ -31,8 +31,32 @@ static bool can_be_asked(const struct client *c)
     return consumes && c->group && c->stream;
 }
 
+enum { REPORTED_SUBSCRIPTION_BYTES = 1 << 20 };
+
+/* The subscriptions in one report: each appears once per group, within a total size. */
+struct reported {
+    struct map seen;
+    size_t bytes;
+};
+
+static struct slice report_subscription(struct reported *reported, const struct client *c)
+{
+    struct slice none = {NULL, 0};
+    if (!c->subscription) return none;
+    struct slice text = c->subscription->text;
+    if (reported->bytes + text.n > REPORTED_SUBSCRIPTION_BYTES) return none;
+    struct buf key = BUF_EMPTY;
+    buf_printf(&key, "%s%s", c->subscription_id, c->group);
+    bool repeated = map_put(&reported->seen, buf_slice(&key), reported) != NULL;
+    buf_done(&key);
+    if (repeated || !utf8_valid(text)) return none;
+    reported->bytes += text.n;
+    return text;
+}
+
 static void list_consumers(const struct proxy *p, struct arena *arena, struct guest_list *list)
 {
+    struct reported reported = {.seen = MAP_EMPTY};
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&p->clients.by_id, &at));) {
         const struct client *c = e->value;
@@ -44,8 +68,11 @@ static void list_consumers(const struct proxy *p, struct arena *arena, struct gu
         *row = (struct guest_row){
             .address = arena_copy(arena, slice_text(address)), .client_id = slice_text(c->id), .group = slice_text(c->group),
             .language = utf8_valid(language) ? language : SLICE(""), .version = RPC_VERSION,
+            .simple = c->type == V2_CLIENT_TYPE_SIMPLE_CONSUMER,
+            .subscription = report_subscription(&reported, c),
         };
     }
+    map_done(&reported.seen);
 }
 
 static void on_told(void *ctx, err_t e, const struct rpc_reply *reply)

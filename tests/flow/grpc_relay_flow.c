@@ -156,6 +156,29 @@ TEST(grpc_relay, tools_see_who_consumes_through_a_proxy)
     EXPECT_EQ(all.connections.count, 1);
     EXPECT_TEXT(all.connections.items[0].client_id, "c");
     EXPECT_EQ(all.connections.items[0].version, 513);
+    EXPECT_EQ(all.type, CONSUME_ACTIVELY);
+    EXPECT_EQ(all.subscriptions.count, 1);
+    EXPECT_TEXT(all.subscriptions.items[0].topic, "T");
+    EXPECT_TEXT(all.subscriptions.items[0].expression, "*");
+    answer_free(a);
+    struct v2_filter_expression filter = {.type = V2_FILTER_TYPE_SQL, .expression = SLICE("a > 1")};
+    struct v2_subscription_entry entries[] = {{.topic = world_name(w, "T")},
+                                              {.topic = world_name(w, "U"), .expression = &filter}};
+    struct v2_subscription both = {.group = world_name(w, "g"), .subscriptions = {entries, 2}};
+    struct v2_settings push = {.has_client_type = true,
+                               .client_type = V2_CLIENT_TYPE_PUSH_CONSUMER,
+                               .pub_sub_case = V2_SETTINGS_SUBSCRIPTION,
+                               .subscription = &both};
+    world_topic(w, "U", 1, "");
+    world_settings(w, "d", &push);
+    sim_run_for(w->sim, 1000);
+    a = caller_call(tool(w), REQUEST_GET_CONSUMER_CONNECTION_LIST, &consumer_connections_kind, &h,
+                    SLICE(""));
+    EXPECT_OK(bean_decode(&consumer_connections_bean, a->frame.body, &w->arena, "list", &all));
+    EXPECT_EQ(all.type, CONSUME_PASSIVELY);
+    EXPECT_EQ(all.subscriptions.count, 2);
+    EXPECT_TEXT(all.subscriptions.items[1].expression, "a > 1");
+    EXPECT_TEXT(all.subscriptions.items[1].type, "SQL92");
     answer_free(a);
     world_restart_proxy(w);
     sim_run_for(w->sim, 1000);

@@ -216,12 +216,14 @@ void handle_consumer_connections(struct broker *b, struct call *call)
         call_fail(call, e);
         return;
     }
-    struct consumer_connections reply = {.type = CONSUME_PASSIVELY, .model = MODEL_CLUSTERING, .from = FROM_LAST_OFFSET};   /* of guests alone */
+    struct consumer_connections reply = {.type = CONSUME_NONE, .model = MODEL_CLUSTERING, .from = FROM_LAST_OFFSET};   /* of guests alone */
     if (g) reply.type = g->type, reply.model = g->model, reply.from = g->from;
     for (struct list_node *n = g ? g->members.head.next : NULL; g && n != &g->members.head; n = n->next) put_connection(MEMBER_OF(n)->client, &arena, &clients);
     reply.connections.items = clients.connections.items;
     reply.connections.count = clients.connections.count;
     if (g) put_subscriptions(g, &arena, &reply);
+    if (guests_next(&b->guests, h.consumer_group, &(size_t){0}))
+        guests_describe(&b->guests, h.consumer_group, &arena, &reply);
     reply_bean(call, NULL, NULL, &consumer_connections_bean, &reply);
     arena_done(&arena);
 }

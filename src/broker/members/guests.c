@@ -1,5 +1,7 @@
 #include "broker/members/guests.h"
 
+#include "codec/subscription_set.h"
+
 #include <stdlib.h>
 
 static struct buf key_of(struct slice group, struct slice client_id)
@@ -38,6 +40,7 @@ static void add(struct guests *g, struct rpc_conn *conn, const struct guest_row 
     guest->row = (struct guest_row){
         arena_copy(&guest->arena, row->address), arena_copy(&guest->arena, row->client_id), arena_copy(&guest->arena, row->group),
         arena_copy(&guest->arena, row->language), row->version,
+        row->simple, arena_copy(&guest->arena, row->subscription),
     };
     guest_free(map_put(&g->table, buf_slice(&key), guest));
     buf_done(&key);
@@ -56,6 +59,50 @@ const struct guest *guests_find(const struct guests *g, struct slice group, stru
     const struct guest *guest = map_get(&g->table, buf_slice(&key));
     buf_done(&key);
     return guest;
+}
+
+static void add_subscription(const struct class_filter *filter, struct arena *arena,
+                             struct map *topics, struct consumer_connections *reply)
+{
+    if (map_get(topics, filter->topic)) return;
+    struct slice topic = arena_copy(arena, filter->topic);
+    struct slice expression = arena_copy(arena, filter->expression);
+    struct subscription parsed = {.topic = topic, .expression = expression, .type = SLICE("SQL92")};
+    if (!topic.n || expression.n != filter->expression.n) return;
+    if (subscription_is_tag(filter->type)) {
+        err_t e = subscription_parse(topic, expression, arena, &parsed);
+        if (e) {
+            err_drop(e, "a receive with this filter reports the error");
+            return;
+        }
+    }
+    struct subscription *slot = arena_list_add(arena, (void **)&reply->subscriptions.items,
+                                               &reply->subscriptions.count, sizeof *slot);
+    if (slot) *slot = parsed;
+    map_put(topics, topic, reply);
+}
+
+void guests_describe(const struct guests *g, struct slice group, struct arena *arena,
+                     struct consumer_connections *reply)
+{
+    struct map topics = MAP_EMPTY;
+    const struct guest *guest;
+    bool all_simple = true;
+    for (size_t i = 0; i < reply->subscriptions.count; i++)
+        map_put(&topics, reply->subscriptions.items[i].topic, reply);
+    for (size_t at = 0; (guest = guests_next(g, group, &at));) {
+        struct subscription_set *set = NULL;
+        all_simple &= guest->row.simple;
+        if (!guest->row.subscription.n) continue;
+        err_drop(subscription_set_parse(guest->row.subscription, &set), "it is not shown");
+        for (size_t i = 0; set && i < set->count; i++)
+            add_subscription(&set->filters[i], arena, &topics, reply);
+        free(set);
+    }
+    map_done(&topics);
+    /* The Java proxy registers a SimpleConsumer with this type too. */
+    if (reply->type == CONSUME_NONE)
+        reply->type = all_simple ? CONSUME_ACTIVELY : CONSUME_PASSIVELY;
 }
 
 const struct guest *guests_next(const struct guests *g, struct slice group, size_t *at)

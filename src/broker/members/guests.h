@@ -6,6 +6,7 @@
 #define SKYLARK_BROKER_GUESTS_H
 
 #include "base/map.h"
+#include "codec/body_connection.h"
 #include "codec/body_guests.h"
 #include "rpc/rpc.h"
 
@@ -27,6 +28,10 @@ void guests_told(struct guests *g, struct rpc_conn *conn, const struct guest_lis
 void guests_closed(struct guests *g, const struct rpc_conn *conn);
 /* NULL: no proxy told of it. */
 const struct guest *guests_find(const struct guests *g, struct slice group, struct slice client_id);
+/* Adds the subscriptions of the group's gRPC consumers for the topics that `reply` lacks, and sets
+ * its consume type if that is CONSUME_NONE. */
+void guests_describe(const struct guests *g, struct slice group, struct arena *arena,
+                     struct consumer_connections *reply);
 /* Walks those of a group: `for (size_t at = 0; (guest = guests_next(g, group, &at));)`. */
 const struct guest *guests_next(const struct guests *g, struct slice group, size_t *at);
 
