@@ -242,6 +242,28 @@ TEST(scale, broadcasting_groups_and_static_topics_are_not_changed)
     team_stop(t);
 }
 
+TEST(scale, queues_are_added_under_a_broadcasting_group_only_with_allow_skip)
+{
+    struct team *t = team_start(2, 1, NULL);
+    join(t, 0, 4, JAVA_ASSIGNED);
+    team_admin(t, "group create Cache -d true", ADMIN_FINE, "");
+    struct answer *a = caller_call(
+        t->world->brokers[B].caller, REQUEST_HEART_BEAT, NULL, NULL,
+        SLICE("{\"clientID\":\"b\",\"consumerDataSet\":[{\"groupName\":\"Cache\","
+              "\"consumeType\":\"CONSUME_PASSIVELY\",\"messageModel\":\"BROADCASTING\","
+              "\"subscriptionDataSet\":[{\"topic\":\"T\",\"subString\":\"*\"}]}]}"));
+    EXPECT_EQ(a->frame.code, RESPONSE_SUCCESS);
+    answer_free(a);
+    team_admin(t, "group scale G --apply queues", ADMIN_FAILED,
+               "nothing was changed: topic T: its group Cache is broadcasting");
+    team_expect(t, "--allow-skip, and start them a minute later");
+    team_admin(t, REPORT, ADMIN_FINE, "warning: T: its group Cache is broadcasting");
+    team_expect(t, "T pull 2 4 2 2 ");
+    team_admin(t, "group scale G --apply queues --allow-skip", ADMIN_FINE, "raised from 2 to 4");
+    team_admin(t, "group scale G --apply pop", ADMIN_FINE, "switched to pop mode");
+    team_stop(t);
+}
+
 static void stop_broker_b(struct team *t, int ms)
 {
     if (ms == 500) world_stop_broker(t->world, B);
@@ -267,6 +289,7 @@ TEST(scale, wrong_options_and_names_are_refused_and_create_nothing)
         {"group scale G --seconds 60", "needs --timeout 62000"},
         {"group scale G --consumers 0", "--consumers must be between 1 and 4096"},
         {"group scale G --allow-reorder", "needs --apply"},
+        {"group scale G --allow-skip", "needs --apply"},
         {"group scale G --apply auto --broker 10.0.0.2:10911", "leave out --broker"},
         {"group update G --consistency strict", "one of warn|reject|isolate|default"},
         {"group create G --allocation AVG", "one of sticky|client"},

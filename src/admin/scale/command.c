@@ -137,6 +137,10 @@ static err_t choose_remedy(const struct job *j, struct scale_topic *t)
                        remedy == REMEDY_POP
                            ? "pop mode delivers them in any order"
                            : "with more queues a key's new messages can overtake its old ones");
+    if (o->changes && remedy == REMEDY_QUEUES && t->skip_risk.n &&
+        !param_has(j->params, "allow-skip"))
+        return err_new(ERR_REFUSED, "nothing was changed: topic %.*s: %.*s. " SCALE_SKIP_ADVICE,
+                       SLICE_ARG(t->name), SLICE_ARG(t->skip_risk));
     if (o->changes) t->chosen = remedy;
     return NULL;
 }
@@ -176,6 +180,8 @@ static void on_surveyed(struct job *j)
 
 static err_t check_apply(const struct job *j)
 {
+    if (!param_has(j->params, "apply") && param_has(j->params, "allow-skip"))
+        return err_new(ERR_USAGE, "--allow-skip needs --apply");
     if (!param_has(j->params, "apply"))
         return param_has(j->params, "allow-reorder")
                    ? err_new(ERR_USAGE, "--allow-reorder needs --apply")
@@ -234,6 +240,8 @@ static const struct param scale_params[] = {
      "Apply the recommended remedy, add queues, or switch to pop mode."},
     {"allow-reorder", NULL, PARAM_SWITCH, NULL,
      "Apply the remedy even if the topic's messages are ordered."},
+    {"allow-skip", NULL, PARAM_SWITCH, NULL,
+     "Add queues even if a broadcasting group can skip messages in them."},
     {.name = NULL},
 };
 

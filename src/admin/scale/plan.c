@@ -297,10 +297,13 @@ static void write_warnings(struct job *j, const struct scale_topic *t, const str
     for (size_t i = 0; i < t->parts.count; i++)
         unwritten |= t->parts.items[i].config.write_queues < t->parts.items[i].config.read_queues;
     if (t->mode == SCALE_BROADCAST) return;
-    if (t->has_other_groups && t->options[REMEDY_QUEUES].changes)
+    if (t->skip_risk.n && t->options[REMEDY_QUEUES].changes)
+        add_warning(j, job_text(j, "warning: %.*s: %.*s. " SCALE_SKIP_ADVICE ".",
+                                SLICE_ARG(t->name), SLICE_ARG(t->skip_risk)));
+    else if (t->has_other_groups && t->options[REMEDY_QUEUES].changes)
         warn_about(j, t,
-                   "if another of its groups is broadcasting, that group can skip the first "
-                   "messages in new queues. Stop the producers for a minute when you add queues.");
+                   "if another of its groups is broadcasting and is offline now, that group can "
+                   "skip the messages that reach new queues before it starts.");
     if (t->may_be_ordered && t->options[REMEDY_QUEUES].changes)
         warn_about(
             j, t,

@@ -14,9 +14,14 @@
 enum {
     SCALE_TOPICS_MAX = 64,    /* in one run */
     SCALE_MEMBERS_MAX = 4096, /* of the group */
+    SCALE_PROBES_MAX = 4096,  /* requests that ask whether another group is broadcasting */
     SCALE_QUEUES_MAX = 1024,  /* per broker, after a remedy */
     SCALE_OFFSETS_MAX = 65536 /* start offsets that one remedy sets: groups times new queues */
 };
+
+#define SCALE_SKIP_ADVICE                                                                          \
+    "Broadcasting consumers skip the messages that reach a new queue before they find it. Stop "   \
+    "the producers, apply with --allow-skip, and start them a minute later"
 
 /* How a consumer comes by its messages. */
 enum scale_client {
@@ -76,6 +81,7 @@ struct scale_topic {
 
     bool has_other_groups;
     bool has_fifo_group;
+    struct slice skip_risk; /* why another group may skip messages in new queues; or empty */
 
     /* The rest is set by scale_plan(). */
     enum scale_mode mode;
@@ -108,6 +114,7 @@ struct scale {
     BEAN_LIST(struct scale_member) members;
     BEAN_LIST(struct scale_topic) topics;
     int64_t sampled_ms[2];
+    size_t probes; /* sent so far */
 
     BEAN_LIST(struct slice) warnings;
     BEAN_LIST(struct slice) applied;

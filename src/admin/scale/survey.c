@@ -40,6 +40,44 @@ static void add_part(struct job *j, const struct reply *r, struct scale_topic *t
     if (found.mapping) t->static_queues = found.mapping->total_queues;
 }
 
+struct probe {
+    struct scale_topic *topic;
+    struct slice group;
+};
+
+static void on_probes(struct job *j)
+{
+    const struct scale *s = j->state;
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        const struct reply *r = j->replies.list.items[i];
+        const struct probe *probe = r->tag;
+        struct consumer_connections c;
+        if (r->code == ERR_NOT_ONLINE || !job_read(j, r, &consumer_connections_bean, &c)) continue;
+        if (c.model != MODEL_BROADCASTING) continue;
+        probe->topic->skip_risk =
+            job_text(j, "its group %.*s is broadcasting", SLICE_ARG(probe->group));
+    }
+    s->next(j);
+}
+
+/* Broadcasting consumers store their own offsets, so no start offset can be set for them. */
+static void probe_group(struct job *j, const struct admin_broker *broker, struct probe probe)
+{
+    struct scale *s = j->state;
+    if (s->probes++ >= SCALE_PROBES_MAX) {
+        probe.topic->skip_risk = SLICE("it has too many groups to check for broadcasting ones");
+        return;
+    }
+    struct probe *tag = job_take(j, sizeof *tag);
+    struct consumer_connections_header *h = job_take(j, sizeof *h);
+    *tag = probe;
+    h->consumer_group = probe.group;
+    struct request r = {.code = REQUEST_GET_CONSUMER_CONNECTION_LIST,
+                        .kind = &consumer_connections_kind,
+                        .header = h};
+    job_ask(j, broker, &r, tag);
+}
+
 static void read_topic_groups(struct job *j, const struct reply *r, struct scale_topic *t)
 {
     const struct scale *s = j->state;
@@ -50,6 +88,7 @@ static void read_topic_groups(struct job *j, const struct reply *r, struct scale
         if (!g || slice_eq(g->name, s->group)) continue;
         t->has_other_groups = true;
         t->has_fifo_group |= g->consume_orderly;
+        if (g->consume_broadcast_enable) probe_group(j, &r->broker, (struct probe){t, g->name});
     }
 }
 
@@ -60,7 +99,7 @@ static void on_topic_groups(struct job *j)
     for (size_t i = 0; i < s->topics.count; i++)
         for (size_t k = 0; k < s->topics.items[i].parts.count; k++)
             read_topic_groups(j, j->replies.list.items[reply++], &s->topics.items[i]);
-    s->next(j);
+    job_wait(j, on_probes);
 }
 
 /* More queues affect every group of a topic. */
