@@ -102,8 +102,9 @@ class World:
         subscription = {"action": "PARTIAL_ADD", "clientId": "10.0.0.3@9", "group": "chatters", "topic": "Chats", "liteTopicSet": ["room-1"], "version": 1}
         header, _ = self.caller.call(200071, {}, json.dumps({"subscriptionSet": [subscription]}).encode())
         assert header["code"] == 0, header
-        send(self.caller, "%DLQ%billing", "DEAD1", more={"DLQ_ORIGIN_TOPIC": "Orders", "DLQ_ORIGIN_MESSAGE_ID": "KEY1", "RETRY_TOPIC": "Orders",
-                                                         "DLQ_REASON": "the consumer asked for it"})
+        send(self.caller, "%DLQ%billing", "DEAD1",
+             more={"DLQ_ORIGIN_TOPIC": "Orders", "DLQ_ORIGIN_MESSAGE_ID": "KEY1",
+                   "RETRY_TOPIC": "Orders", "DLQ_REASON": "the consumer asked for it"})
         send(self.caller, "Orders", "HALF1", sys_flag=4, more={"TRAN_MSG": "true", "PGROUP": "P"})
         fields = {"consumerGroup": "readers", "topic": "Orders", "queueId": "0", "queueOffset": "0", "maxMsgNums": "32", "sysFlag": "4", "commitOffset": "0",
                   "suspendTimeoutMillis": "0", "subscription": "*", "subVersion": "1", "expressionType": "TAG"}

@@ -101,20 +101,44 @@ TEST(class_admin, brokers_with_different_modes_and_unknown_groups_are_reported)
     team_stop(t);
 }
 
+/* Expects the offset of the member's class in queue 1 of broker B. */
+static void expect_class_offset(struct team *t, int slot, const char *offset)
+{
+    struct query_offset_header h = {
+        .consumer_group = SLICE("G"), .topic = SLICE("T"), .queue_id = 1};
+    header_set(&h, query_offset, set_zero_if_not_found);
+    struct answer *a = caller_call(t->members[slot].links[B], REQUEST_QUERY_CONSUMER_OFFSET,
+                                   &query_offset_kind, &h, SLICE(""));
+    EXPECT_TEXT(frame_get(&a->frame, SLICE("offset")), offset);
+    answer_free(a);
+}
+
+TEST(class_admin, group_scale_starts_a_class_in_a_reused_queue_and_rewinds_no_other)
+{
+    struct team *t = start();
+    for (int slot = 2; slot < 4; slot++) {
+        struct update_offset_header h = {.consumer_group = SLICE("G"),
+                                         .topic = SLICE("T"),
+                                         .queue_id = 1,
+                                         .commit_offset = slot == 2 ? 5 : 9};
+        answer_free(caller_call(t->members[slot].links[B], REQUEST_UPDATE_CONSUMER_OFFSET,
+                                &update_offset_kind, &h, SLICE("")));
+    }
+    join(t, 4, "paid");
+    team_admin(t, "group scale G --apply queues", ADMIN_FINE, "raised from 2 to 4 queues");
+    expect_class_offset(t, 2, "5");
+    expect_class_offset(t, 3, "9");
+    expect_class_offset(t, 4, "5");
+    team_stop(t);
+}
+
 TEST(class_admin, group_scale_gives_each_class_all_queues)
 {
     struct team *t = start();
     team_admin(t, "group scale G --apply auto", ADMIN_FINE, "T pull 2 4 1 4 ");
     team_expect(t, "raised from 2 to 4 queues");
-    for (int slot = 2; slot < 4; slot++) {
-        struct query_offset_header h = {
-            .consumer_group = SLICE("G"), .topic = SLICE("T"), .queue_id = 1};
-        header_set(&h, query_offset, set_zero_if_not_found);
-        struct answer *a = caller_call(t->members[slot].links[B], REQUEST_QUERY_CONSUMER_OFFSET,
-                                       &query_offset_kind, &h, SLICE(""));
-        EXPECT_TEXT(frame_get(&a->frame, SLICE("offset")), "0");
-        answer_free(a);
-    }
+    expect_class_offset(t, 2, "0");
+    expect_class_offset(t, 3, "0");
     team_stop(t);
 }
 

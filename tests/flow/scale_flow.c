@@ -247,11 +247,11 @@ TEST(scale, queues_are_added_under_a_broadcasting_group_only_with_allow_skip)
     struct team *t = team_start(2, 1, NULL);
     join(t, 0, 4, JAVA_ASSIGNED);
     team_admin(t, "group create Cache -d true", ADMIN_FINE, "");
-    struct answer *a = caller_call(
-        t->world->brokers[B].caller, REQUEST_HEART_BEAT, NULL, NULL,
-        SLICE("{\"clientID\":\"b\",\"consumerDataSet\":[{\"groupName\":\"Cache\","
-              "\"consumeType\":\"CONSUME_PASSIVELY\",\"messageModel\":\"BROADCASTING\","
-              "\"subscriptionDataSet\":[{\"topic\":\"T\",\"subString\":\"*\"}]}]}"));
+    struct answer *a =
+        caller_call(t->world->brokers[B].caller, REQUEST_HEART_BEAT, NULL, NULL,
+                    SLICE("{\"clientID\":\"b\",\"consumerDataSet\":[{\"groupName\":\"Cache\","
+                          "\"consumeType\":\"CONSUME_PASSIVELY\",\"messageModel\":\"BROADCASTING\","
+                          "\"subscriptionDataSet\":[{\"topic\":\"T\",\"subString\":\"*\"}]}]}"));
     EXPECT_EQ(a->frame.code, RESPONSE_SUCCESS);
     answer_free(a);
     team_admin(t, "group scale G --apply queues", ADMIN_FAILED,

@@ -160,20 +160,24 @@ static void add_queues(struct job *j)
     job_wait(j, on_queues_added);
 }
 
-/* An offset that exists is kept: the topic may have had this queue before. */
+/* An offset that exists is kept: the topic may have had this queue before. It is committed again,
+ * which gives it to the group's subscription classes that have none. */
 static void set_start_offsets(struct job *j)
 {
     for (size_t i = 0; i < j->replies.list.count; i++) {
         const struct reply *r = j->replies.list.items[i];
         const struct query_offset_header *asked = r->tag;
+        const struct offset_reply_header *found = NULL;
         if (r->heard.code != RESPONSE_QUERY_NOT_FOUND) {
             if (!job_good(j, r)) break;
-            continue;
+            found = r->heard.header;
+            if (!found) continue;
         }
         struct update_offset_header *h = job_take(j, sizeof *h);
         *h = (struct update_offset_header){.consumer_group = asked->consumer_group,
                                            .topic = asked->topic,
-                                           .queue_id = asked->queue_id};
+                                           .queue_id = asked->queue_id,
+                                           .commit_offset = found ? found->offset : 0};
         struct request update = {
             .code = REQUEST_UPDATE_CONSUMER_OFFSET, .kind = &update_offset_kind, .header = h};
         job_ask(j, &r->broker, &update, NULL);
@@ -190,8 +194,10 @@ static void ask_offsets_of(struct job *j, const struct scale_part *p, struct sli
         *h = (struct query_offset_header){
             .consumer_group = group, .topic = current_topic(j)->name, .queue_id = queue};
         header_set(h, query_offset, set_zero_if_not_found);
-        struct request r = {
-            .code = REQUEST_QUERY_CONSUMER_OFFSET, .kind = &query_offset_kind, .header = h};
+        struct request r = {.code = REQUEST_QUERY_CONSUMER_OFFSET,
+                            .kind = &query_offset_kind,
+                            .header = h,
+                            .heard_kind = &offset_reply_kind};
         job_ask(j, &p->broker->address, &r, h);
     }
 }

@@ -61,6 +61,15 @@ static const char *commit(struct broker *b, const struct call *call,
     return NULL;
 }
 
+/* `group scale` commits the offset that it has just read, before it makes a queue readable again.
+ * That is meant for the classes without an offset there, and must not rewind the others. */
+static bool prepares_queue(const struct broker *b, const struct update_offset_header *h)
+{
+    if (h->queue_id < topics_find(b->topics, h->topic)->config.read_queues) return false;
+    struct slice slowest = classes_slowest(b, h->consumer_group, h->topic, h->queue_id);
+    return h->commit_offset == offsets_query(b->offsets, h->topic, slowest, h->queue_id);
+}
+
 /* The sender could be in any of several subscription classes. */
 static const char *commit_without_class(struct broker *b, const struct call *call,
                                         const struct update_offset_header *h)
@@ -69,12 +78,13 @@ static const char *commit_without_class(struct broker *b, const struct call *cal
     const char *remark = NULL;
     struct slice stored_as;
     bool is_tool = classes_is_tool(b, call->conn);
+    bool prepares = prepares_queue(b, h);
     for (size_t at = 0; classes_next_name(b, h->consumer_group, h->topic, &at, &stored_as);) {
-        /* Starting a queue at 0 skips nothing, whoever asks for it. */
-        bool starts_queue =
-            !h->commit_offset && offsets_query(b->offsets, h->topic, stored_as, h->queue_id) < 0 &&
-            !classes_is_later_segment(b, h->topic, h->queue_id);
-        if (is_tool || starts_queue) remark = commit(b, call, h, stored_as);
+        /* Any client may start a queue at 0 or at the group's offset: neither skips a message. */
+        bool starts_queue = (!h->commit_offset || prepares) &&
+                            offsets_query(b->offsets, h->topic, stored_as, h->queue_id) < 0 &&
+                            !classes_is_later_segment(b, h->topic, h->queue_id);
+        if ((is_tool && !prepares) || starts_queue) remark = commit(b, call, h, stored_as);
     }
     if (is_tool) return remark;
     remark = "the offset is ignored until a heartbeat on this connection names a subscription "

@@ -216,7 +216,8 @@ void handle_consumer_connections(struct broker *b, struct call *call)
         call_fail(call, e);
         return;
     }
-    struct consumer_connections reply = {.type = CONSUME_NONE, .model = MODEL_CLUSTERING, .from = FROM_LAST_OFFSET};   /* of guests alone */
+    struct consumer_connections reply = {
+        .type = CONSUME_NONE, .model = MODEL_CLUSTERING, .from = FROM_LAST_OFFSET};
     if (g) reply.type = g->type, reply.model = g->model, reply.from = g->from;
     for (struct list_node *n = g ? g->members.head.next : NULL; g && n != &g->members.head; n = n->next) put_connection(MEMBER_OF(n)->client, &arena, &clients);
     reply.connections.items = clients.connections.items;
