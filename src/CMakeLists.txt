@@ -1,5 +1,6 @@
 # From the ground up; a room uses only rooms above it (tools/check-rooms proves it).
-foreach(name base os codec allocate net rpc grpc http telemetry meta filter auth store timer tools broker namesrv client proxy admin bench app)
+foreach(name base os codec allocate net rpc grpc http telemetry meta filter auth store replication etcd timer tools broker failover namesrv client
+    proxy server admin bench app)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${name}/CMakeLists.txt)
     add_subdirectory(${name})
   endif()

@@ -8,9 +8,9 @@
 #define SKYLARK_ADMIN_ADMIN_H
 
 #include "base/arena.h"
-#include "codec/body_transaction.h"
-#include "codec/body_why.h"
-#include "codec/header.h"
+#include "codec/body/body_transaction.h"
+#include "codec/body/body_why.h"
+#include "codec/remoting/header.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
 #define SKYLARK_ADMIN_ADMIN_FIXTURE_H
 
 #include "admin/admin.h"
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 #include "kit/sim_loop.h"
 #include "kit/test.h"
 

@@ -1,6 +1,6 @@
 #include "admin/session.h"
 
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

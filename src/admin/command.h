@@ -7,8 +7,8 @@
 #include "admin/job.h"
 #include "admin/output.h"
 #include "admin/session.h"
-#include "codec/body_lists.h"
-#include "codec/body_stats.h"
+#include "codec/body/body_lists.h"
+#include "codec/body/body_stats.h"
 #include "os/tasks.h"
 
 

@@ -1,6 +1,6 @@
 #include "admin/commands_fixture.h"
 
-#include "codec/record.h"
+#include "codec/stored/record.h"
 
 #include <string.h>
 

@@ -9,7 +9,7 @@
 #include "admin/params.h"
 #include "admin/outcome.h"
 #include "admin/session.h"
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 #include "os/random.h"
 
 struct job;

@@ -1,9 +1,9 @@
 /* Messages whose bodies are compressed, or are batches, as commands show them. */
 #include "admin/commands_fixture.h"
 
-#include "codec/compress.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/bytes/compress.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 #include <stdlib.h>
 #include <string.h>

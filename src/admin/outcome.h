@@ -8,7 +8,7 @@
 
 #include "base/arena.h"
 #include "base/json.h"
-#include "codec/bean.h"
+#include "codec/body/bean.h"
 
 enum cell_type { CELL_NONE, CELL_TEXT, CELL_NUMBER, CELL_TIME, CELL_RATE, CELL_FLAG };
 

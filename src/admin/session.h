@@ -5,7 +5,7 @@
 
 #include "admin/admin.h"
 
-#include "codec/body_route.h"
+#include "codec/body/body_route.h"
 
 /* --- admin.c --- */
 

@@ -1,8 +1,8 @@
 /* Transactions that are open, and having their producers asked again (docs/protocol/transactions.md). */
 #include "admin/session.h"
 
-#include "codec/message_id.h"
-#include "codec/requests.h"
+#include "codec/handle/message_id.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* The broker explains itself; here is chosen which one, and whose answer counts (docs/protocol/why.md). */
 #include "admin/session.h"
 
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

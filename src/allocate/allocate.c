@@ -1,7 +1,7 @@
 #include "allocate/allocate.h"
 
 #include "base/buf.h"
-#include "codec/md5.h"
+#include "codec/bytes/md5.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
 #ifndef SKYLARK_ALLOCATE_ALLOCATE_H
 #define SKYLARK_ALLOCATE_ALLOCATE_H
 
-#include "codec/body_queue.h"
+#include "codec/body/body_queue.h"
 
 #include <stddef.h>
 

@@ -1,6 +1,6 @@
 #include "allocate/allocate.h"
 
-#include "codec/bean.h"
+#include "codec/body/bean.h"
 #include "kit/test.h"
 
 struct vector {

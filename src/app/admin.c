@@ -2,7 +2,7 @@
 
 #include "admin/admin.h"
 #include "app/rocksdb.h"
-#include "app/tls_settings.h"
+#include "server/tls_settings.h"
 #include "base/log.h"
 #include "net/loop.h"
 #include "os/random.h"

@@ -2,7 +2,7 @@
 #ifndef SKYLARK_APP_INSPECT_H
 #define SKYLARK_APP_INSPECT_H
 
-#include "codec/body_host.h"
+#include "codec/body/body_host.h"
 
 #include <limits.h>
 #include <stdatomic.h>

@@ -7,8 +7,8 @@
 #ifndef SKYLARK_AUTH_AUTH_H
 #define SKYLARK_AUTH_AUTH_H
 
-#include "codec/body_accounts.h"
-#include "codec/frame.h"
+#include "codec/body/body_accounts.h"
+#include "codec/remoting/frame.h"
 #include "os/saver.h"
 
 struct auth;

@@ -4,7 +4,7 @@
 #define SKYLARK_BROKER_HANDLERS_H
 
 #include "broker/state.h"
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 
 #define HANDLER_broker(handler) void handle_##handler(struct broker *b, struct call *call);
 #define HANDLER_namesrv(handler)

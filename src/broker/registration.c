@@ -4,8 +4,8 @@
 #include "broker/classes/classes.h"
 #include "broker/handlers.h"
 #include "broker/lookup.h"
-#include "codec/body_lists.h"
-#include "codec/body_register.h"
+#include "codec/body/body_lists.h"
+#include "codec/body/body_register.h"
 
 #include "base/log.h"
 

@@ -6,7 +6,7 @@
 #ifndef SKYLARK_BROKER_REGISTRATION_H
 #define SKYLARK_BROKER_REGISTRATION_H
 
-#include "codec/body_topic_config.h"
+#include "codec/body/body_topic_config.h"
 
 struct broker;
 struct registration;

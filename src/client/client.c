@@ -5,9 +5,9 @@
 #include "client/trace.h"
 #include "client/v2/v2.h"
 
-#include "codec/properties.h"
-#include "codec/record.h"
-#include "codec/requests.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
+#include "codec/remoting/requests.h"
 #include "os/file.h"
 #include "os/network.h"
 #include "os/process.h"

@@ -1,6 +1,6 @@
 #include "client/state.h"
 #include "client/v2/v2.h"
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

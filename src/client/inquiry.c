@@ -3,9 +3,9 @@
 #include "client/message.h"
 #include "client/state.h"
 
-#include "codec/body_progress.h"
-#include "codec/record.h"
-#include "codec/requests.h"
+#include "codec/body/body_progress.h"
+#include "codec/stored/record.h"
+#include "codec/remoting/requests.h"
 
 static err_t find_consumer(struct sky_client *c, struct slice group, struct member **out)
 {

@@ -1,9 +1,9 @@
 #include "client/message.h"
 
 #include "client/state.h"
-#include "codec/compress.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/bytes/compress.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "grpc/gzip.h"
 #include "meta/names.h"
 

@@ -9,7 +9,7 @@
 #include "client/message.h"
 #include "client/selection.h"
 #include "client/state.h"
-#include "codec/body_assignment.h"
+#include "codec/body/body_assignment.h"
 
 enum {
     POP_ANY_QUEUE = -1,

@@ -1,9 +1,9 @@
 /* struct pop_transport by requests of the remoting protocol. */
 #include "client/pop.h"
 
-#include "codec/popped.h"
-#include "codec/record.h"
-#include "codec/requests.h"
+#include "codec/handle/popped.h"
+#include "codec/stored/record.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 
 #include "client/state.h"
 #include "client/v2/v2.h"
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 #include "meta/names.h"
 
 #include <assert.h>

@@ -10,7 +10,7 @@
 #include "base/arena.h"
 #include "base/list.h"
 #include "base/map.h"
-#include "codec/body_route.h"
+#include "codec/body/body_route.h"
 #include "os/tasks.h"
 #include "rpc/rpc.h"
 

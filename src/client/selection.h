@@ -4,7 +4,7 @@
 #ifndef SKYLARK_CLIENT_SELECTION_H
 #define SKYLARK_CLIENT_SELECTION_H
 
-#include "codec/body_subscription.h"
+#include "codec/body/body_subscription.h"
 
 #include <skylark/skylark.h>
 

@@ -3,7 +3,7 @@
 #include "client/options.h"
 #include "client/state.h"
 #include "client/trace.h"
-#include "codec/frame_json.h"
+#include "codec/remoting/frame_json.h"
 
 struct sky_error *sky_client_options_set_statistics(struct sky_client_options *o, int64_t interval_ms, sky_statistics_fn *report,
                                                     void *user)

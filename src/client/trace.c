@@ -2,8 +2,8 @@
 
 #include "client/options.h"
 #include "client/producer/prepare.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "meta/names.h"
 
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #ifndef SKYLARK_CLIENT_TRACE_H
 #define SKYLARK_CLIENT_TRACE_H
 
-#include "codec/frame.h"
+#include "codec/remoting/frame.h"
 
 #include <skylark/skylark.h>
 

@@ -1,6 +1,6 @@
 #include "codec/delay_levels.h"
 
-#include "codec/stored_kit.h"
+#include "codec/stored/stored_kit.h"
 
 TEST(delay_levels, wait_as_long_as_the_originals)
 {

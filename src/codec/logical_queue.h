@@ -7,7 +7,7 @@
 #ifndef SKYLARK_CODEC_LOGICAL_QUEUE_H
 #define SKYLARK_CODEC_LOGICAL_QUEUE_H
 
-#include "codec/body_topic_config.h"
+#include "codec/body/body_topic_config.h"
 
 enum { LOGICAL_QUEUES_MAX = 65536, SEGMENTS_MAX = 256 };
 

@@ -1,7 +1,7 @@
 #include "codec/subscription_set.h"
 
-#include "codec/body_subscription.h"
-#include "codec/md5.h"
+#include "codec/body/body_subscription.h"
+#include "codec/bytes/md5.h"
 
 #include <inttypes.h>
 #include <stdio.h>

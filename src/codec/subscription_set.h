@@ -7,7 +7,7 @@
 #ifndef SKYLARK_CODEC_SUBSCRIPTION_SET_H
 #define SKYLARK_CODEC_SUBSCRIPTION_SET_H
 
-#include "codec/body_classes.h"
+#include "codec/body/body_classes.h"
 
 enum { SUBSCRIPTION_SET_MAX_BYTES = 1 << 20, SUBSCRIPTION_ID_TEXT = 17 };
 

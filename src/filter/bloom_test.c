@@ -1,4 +1,4 @@
-#include "codec/stored_kit.h"
+#include "codec/stored/stored_kit.h"
 #include "filter/filter.h"
 
 static struct bloom bloom;

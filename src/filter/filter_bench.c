@@ -3,7 +3,7 @@
  * The expressions have ten conditions; the message has the properties that a producer sets and those that clients and brokers add. */
 #include "filter/filter.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 #include <stdio.h>
 #include <stdlib.h>

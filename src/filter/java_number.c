@@ -1,6 +1,6 @@
 #include "filter/java_number.h"
 
-#include "codec/record.h"
+#include "codec/stored/record.h"
 
 #include <math.h>
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 #include "filter/sql.h"
 
-#include "codec/property_marks.h"
+#include "codec/stored/property_marks.h"
 #include "filter/java_number.h"
 
 /* What a node comes to. */

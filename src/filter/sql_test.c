@@ -1,8 +1,8 @@
 /* SQL92 as the original evaluates it: all golden vectors, what differs on purpose, and what a hostile expression meets. */
 #include "filter/sql.h"
 
-#include "codec/properties.h"
-#include "codec/stored_kit.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/stored_kit.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
 #ifndef SKYLARK_META_ATTRIBUTES_H
 #define SKYLARK_META_ATTRIBUTES_H
 
-#include "codec/bean.h"
+#include "codec/body/bean.h"
 
 enum attributes_of { ATTRIBUTES_OF_TOPIC, ATTRIBUTES_OF_GROUP };
 

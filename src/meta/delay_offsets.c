@@ -1,6 +1,6 @@
 #include "meta/delay_offsets.h"
 
-#include "codec/body_topic_config.h"
+#include "codec/body/body_topic_config.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #ifndef SKYLARK_META_GROUPS_H
 #define SKYLARK_META_GROUPS_H
 
-#include "codec/body_group_config.h"
+#include "codec/body/body_group_config.h"
 #include "os/saver.h"
 
 struct groups;

@@ -10,7 +10,7 @@
 #define SKYLARK_META_OFFSETS_H
 
 #include "base/json.h"
-#include "codec/body_topic_config.h"
+#include "codec/body/body_topic_config.h"
 #include "os/saver.h"
 
 struct offsets;

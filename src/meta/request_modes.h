@@ -5,7 +5,7 @@
 #ifndef SKYLARK_META_REQUEST_MODES_H
 #define SKYLARK_META_REQUEST_MODES_H
 
-#include "codec/body_assignment.h"
+#include "codec/body/body_assignment.h"
 #include "os/saver.h"
 
 struct request_modes;

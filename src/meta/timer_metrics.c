@@ -1,7 +1,7 @@
 #include "meta/timer_metrics.h"
 
 #include "base/map.h"
-#include "codec/body_topic_config.h"
+#include "codec/body/body_topic_config.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #ifndef SKYLARK_META_TOPICS_H
 #define SKYLARK_META_TOPICS_H
 
-#include "codec/body_topic_config.h"
+#include "codec/body/body_topic_config.h"
 #include "os/saver.h"
 
 struct topics;

@@ -6,7 +6,7 @@
 #define SKYLARK_NAMESRV_KV_H
 
 #include "base/map.h"
-#include "codec/body_lists.h"
+#include "codec/body/body_lists.h"
 
 /* Each namespace and each pair counts its texts and KV_ENTRY_BYTES. */
 enum { KV_MAX_BYTES = 32 << 20, KV_ENTRY_BYTES = 64 };

@@ -1,6 +1,6 @@
 #include "namesrv/namesrv.h"
 #include "base/log.h"
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 #include "namesrv/state.h"
 #include "os/network.h"
 

@@ -4,7 +4,7 @@
 #include "kit/test.h"
 #include "kit/wire_replay.h"
 
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 #include "namesrv/namesrv.h"
 #include "namesrv/route_table.h"
 

@@ -1,4 +1,4 @@
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 #include "namesrv/state.h"
 
 enum { NOTIFY_TIMEOUT_MS = 300 };

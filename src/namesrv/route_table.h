@@ -7,9 +7,9 @@
 #ifndef SKYLARK_NAMESRV_ROUTE_TABLE_H
 #define SKYLARK_NAMESRV_ROUTE_TABLE_H
 
-#include "codec/body_lists.h"
-#include "codec/body_register.h"
-#include "codec/body_route.h"
+#include "codec/body/body_lists.h"
+#include "codec/body/body_register.h"
+#include "codec/body/body_route.h"
 
 struct route_table;
 

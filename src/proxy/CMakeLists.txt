@@ -1,48 +1,48 @@
 room(proxy
   SOURCES
-    ack_message.c
-    brokers.c
-    change_invisible.c
     checks.c
-    clients.c
-    consumption.c
-    dead_letter.c
-    deliver.c
-    early.c
-    end_transaction.c
-    expression.c
-    facts.c
-    group.c
-    group_start.c
-    handles.c
-    heartbeat.c
-    lite_receive.c
-    lite_subscription.c
-    message_in.c
-    message_out.c
-    offsets.c
-    poll.c
     proxy.c
-    pull_message.c
-    query_assignment.c
-    questions.c
-    query_route.c
-    recall_message.c
-    receive_message.c
     remoting.c
     request.c
-    route.c
-    send_message.c
-    settings.c
     status.c
-    subscription.c
-    telemetry.c
-    transactions.c
-    watch.c
+    consume/ack_message.c
+    consume/change_invisible.c
+    consume/consumption.c
+    consume/dead_letter.c
+    consume/deliver.c
+    consume/early.c
+    consume/expression.c
+    consume/group_start.c
+    consume/handles.c
+    consume/lite_receive.c
+    consume/lite_subscription.c
+    consume/message_out.c
+    consume/offsets.c
+    consume/poll.c
+    consume/pull_message.c
+    consume/receive_message.c
+    consume/subscription.c
+    consume/watch.c
+    produce/end_transaction.c
+    produce/message_in.c
+    produce/recall_message.c
+    produce/send_message.c
+    produce/transactions.c
+    routing/brokers.c
+    routing/facts.c
+    routing/group.c
+    routing/query_assignment.c
+    routing/query_route.c
+    routing/route.c
+    session/clients.c
+    session/heartbeat.c
+    session/questions.c
+    session/settings.c
+    session/telemetry.c
   TESTS
     checks_test.c
-    facts_test.c
     message_test.c
     remoting_test.c
+    routing/facts_test.c
   USES os codec net rpc grpc meta
   TEST_LIBS call_kit)

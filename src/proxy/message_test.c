@@ -1,5 +1,5 @@
-#include "proxy/message_in.h"
-#include "proxy/message_out.h"
+#include "proxy/produce/message_in.h"
+#include "proxy/consume/message_out.h"
 
 #include "kit/test.h"
 

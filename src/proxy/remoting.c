@@ -1,9 +1,9 @@
 #include "proxy/proxy.h"
 
 #include "base/log.h"
-#include "codec/body_queue.h"
-#include "codec/body_route.h"
-#include "codec/requests.h"
+#include "codec/body/body_queue.h"
+#include "codec/body/body_route.h"
+#include "codec/remoting/requests.h"
 #include "rpc/relay.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #include "kit/caller.h"
 #include "kit/test.h"
 
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 #include "net/loop.h"
 #include "proxy/proxy.h"
 

@@ -9,13 +9,13 @@
 #include "codec/proto/rocketmq_v2.h"
 #include "os/random.h"
 #include "os/saver.h"
-#include "proxy/brokers.h"
-#include "proxy/clients.h"
-#include "proxy/facts.h"
-#include "proxy/handles.h"
+#include "proxy/routing/brokers.h"
+#include "proxy/session/clients.h"
+#include "proxy/routing/facts.h"
+#include "proxy/consume/handles.h"
 #include "proxy/proxy.h"
-#include "proxy/questions.h"
-#include "proxy/transactions.h"
+#include "proxy/session/questions.h"
+#include "proxy/produce/transactions.h"
 
 struct request;
 

@@ -2,7 +2,7 @@
 #ifndef SKYLARK_RPC_REPLY_H
 #define SKYLARK_RPC_REPLY_H
 
-#include "codec/bean.h"
+#include "codec/body/bean.h"
 #include "os/saver.h"
 #include "rpc/rpc.h"
 

@@ -12,8 +12,8 @@
 #include "base/config.h"
 #include "base/list.h"
 #include "base/pin.h"
-#include "codec/frame.h"
-#include "codec/header.h"
+#include "codec/remoting/frame.h"
+#include "codec/remoting/header.h"
 #include "os/tasks.h"
 
 struct local_port;

@@ -1,6 +1,6 @@
 #include "rpc/watch.h"
 
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 
 #include <stdio.h>
 

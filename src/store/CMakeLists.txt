@@ -1,68 +1,68 @@
 room(store
   SOURCES
-    burst.c
-    claims.c
-    clean.c
-    cold.c
-    commit_log.c
-    compaction.c
-    compaction_feed.c
-    compaction_file.c
-    compaction_log.c
-    compaction_positions.c
-    compaction_read.c
-    compaction_round.c
-    compaction_swap.c
-    compaction_writer.c
-    consume_queue.c
-    damage.c
-    deleted_topics.c
     dispatch.c
-    find.c
-    flush.c
-    gap.c
-    index.c
-    index_file.c
-    lmq.c
-    log_folders.c
-    log_walk.c
-    mapped_file.c
-    mend.c
-    offset_map.c
-    past_share.c
-    queue_ends.c
-    queues.c
-    read.c
-    recovery.c
-    resync.c
-    retention.c
-    redispatch.c
-    scrub.c
-    segment.c
-    spare_file.c
     store.c
-    tail.c
+    cleaning/clean.c
+    cleaning/retention.c
+    compaction/compaction.c
+    compaction/compaction_feed.c
+    compaction/compaction_file.c
+    compaction/compaction_log.c
+    compaction/compaction_positions.c
+    compaction/compaction_read.c
+    compaction/compaction_round.c
+    compaction/compaction_swap.c
+    compaction/compaction_writer.c
+    compaction/offset_map.c
+    index/find.c
+    index/index.c
+    index/index_file.c
+    log/burst.c
+    log/commit_log.c
+    log/damage.c
+    log/flush.c
+    log/log_folders.c
+    log/log_walk.c
+    log/mapped_file.c
+    log/resync.c
+    log/scrub.c
+    log/segment.c
+    log/spare_file.c
+    log/tail.c
+    queue/consume_queue.c
+    queue/deleted_topics.c
+    queue/gap.c
+    queue/lmq.c
+    queue/mend.c
+    queue/queue_ends.c
+    queue/queues.c
+    read/cold.c
+    read/past_share.c
+    read/read.c
+    recovery/claims.c
+    recovery/recovery.c
+    recovery/redispatch.c
   TESTS
-    batch_queue_test.c
-    burst_test.c
-    clean_test.c
-    cold_test.c
-    compaction_test.c
     fault_test.c
-    find_test.c
     golden_test.c
-    index_test.c
-    lmq_test.c
-    log_folders_test.c
-    mend_test.c
-    past_share_test.c
-    queue_ends_test.c
-    recovery_test.c
-    retention_test.c
-    scrub_test.c
     store_fixture.c
     store_test.c
-    tail_test.c
+    cleaning/clean_test.c
+    cleaning/retention_test.c
+    compaction/compaction_test.c
+    index/find_test.c
+    index/index_test.c
+    log/burst_test.c
+    log/log_folders_test.c
+    log/scrub_test.c
+    log/tail_test.c
+    queue/batch_queue_test.c
+    queue/lmq_test.c
+    queue/mend_test.c
+    queue/queue_ends_test.c
+    read/cold_test.c
+    read/past_share_test.c
+    recovery/recovery_test.c
   USES os codec
   TEST_KIT fake_tasks.c sim_fs.c
   TEST_LIBS PkgConfig::JANSSON)

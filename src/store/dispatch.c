@@ -1,7 +1,7 @@
 #include "store/state.h"
 
 #include "base/log.h"
-#include "store/compaction.h"
+#include "store/compaction/compaction.h"
 
 #include <assert.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* fault_test.c - what fails, and when: no acknowledged message is lost, queue offsets are dense, nothing half is served. */
 #include "store/store_fixture.h"
 
-#include "codec/checkpoint.h"
-#include "codec/record.h"
+#include "codec/stored/checkpoint.h"
+#include "codec/stored/record.h"
 #include "os/random.h"
 
 #include <stdio.h>

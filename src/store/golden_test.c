@@ -3,9 +3,9 @@
 #include "kit/fake_tasks.h"
 #include "kit/test.h"
 
-#include "codec/properties.h"
-#include "codec/record.h"
-#include "codec/queue_entry.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
+#include "codec/stored/queue_entry.h"
 #include "store/store.h"
 
 #include <jansson.h>

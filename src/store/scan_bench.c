@@ -3,7 +3,7 @@
 #include "kit/fake_tasks.h"
 
 #include "base/log.h"
-#include "codec/java_hash.h"
+#include "codec/bytes/java_hash.h"
 #include "store/store.h"
 
 #include <stdio.h>

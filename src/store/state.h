@@ -4,17 +4,17 @@
 #ifndef SKYLARK_STORE_STATE_H
 #define SKYLARK_STORE_STATE_H
 
-#include "codec/checkpoint.h"
-#include "store/burst.h"
-#include "store/cold.h"
-#include "store/commit_log.h"
-#include "store/deleted_topics.h"
+#include "codec/stored/checkpoint.h"
+#include "store/log/burst.h"
+#include "store/read/cold.h"
+#include "store/log/commit_log.h"
+#include "store/queue/deleted_topics.h"
 #include "store/fifo.h"
-#include "store/index.h"
-#include "store/mend.h"
-#include "store/queues.h"
-#include "store/retention.h"
-#include "store/scrub.h"
+#include "store/index/index.h"
+#include "store/queue/mend.h"
+#include "store/queue/queues.h"
+#include "store/cleaning/retention.h"
+#include "store/log/scrub.h"
 #include "store/store.h"
 
 #include <stdatomic.h>

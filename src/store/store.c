@@ -1,10 +1,10 @@
 #include "store/state.h"
 
 #include "base/log.h"
-#include "codec/record.h"
+#include "codec/stored/record.h"
 #include "os/process.h"
-#include "store/compaction.h"
-#include "store/queue_ends.h"
+#include "store/compaction/compaction.h"
+#include "store/queue/queue_ends.h"
 
 #include <assert.h>
 #include <inttypes.h>

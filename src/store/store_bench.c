@@ -5,7 +5,7 @@
 #include "kit/fake_tasks.h"
 
 #include "base/log.h"
-#include "codec/record.h"
+#include "codec/stored/record.h"
 #include "store/store.h"
 
 #include <stdio.h>

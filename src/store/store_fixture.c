@@ -1,6 +1,6 @@
 #include "store/store_fixture.h"
 
-#include "codec/record.h"
+#include "codec/stored/record.h"
 
 #include <stdio.h>
 #include <stdlib.h>

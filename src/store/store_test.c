@@ -1,8 +1,8 @@
-#include "store/deleted_topics.h"
+#include "store/queue/deleted_topics.h"
 #include "store/store_fixture.h"
 
-#include "codec/checkpoint.h"
-#include "codec/record.h"
+#include "codec/stored/checkpoint.h"
+#include "codec/stored/record.h"
 
 #include <stdio.h>
 #include <stdlib.h>

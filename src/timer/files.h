@@ -7,7 +7,7 @@
 #define SKYLARK_TIMER_FILES_H
 
 #include "base/buf.h"
-#include "codec/timer.h"
+#include "codec/stored/timer.h"
 #include "os/file.h"
 
 enum { TIMER_PATH_BYTES = 1024, TIMER_WINDOW_BYTES = 32 << 10 };

@@ -13,7 +13,7 @@
 #define SKYLARK_TIMER_TIMER_H
 
 #include "base/buf.h"
-#include "codec/timer.h"
+#include "codec/stored/timer.h"
 #include "os/file.h"
 #include "os/tasks.h"
 

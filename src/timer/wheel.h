@@ -7,7 +7,7 @@
 #define SKYLARK_TIMER_WHEEL_H
 
 #include "base/buf.h"
-#include "codec/timer.h"
+#include "codec/stored/timer.h"
 
 enum {
     WHEEL_PAGE_SLOTS = 128,

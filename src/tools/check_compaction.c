@@ -1,8 +1,8 @@
 #include "tools/check.h"
 
-#include "store/compaction_file.h"
-#include "store/compaction_swap.h"
-#include "store/queues.h"
+#include "store/compaction/compaction_file.h"
+#include "store/compaction/compaction_swap.h"
+#include "store/queue/queues.h"
 
 #include <inttypes.h>
 #include <stdio.h>

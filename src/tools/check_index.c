@@ -1,6 +1,6 @@
 #include "tools/check.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
 #include "tools/check.h"
 
-#include "codec/record.h"
-#include "store/queues.h"
-#include "store/redispatch.h"
+#include "codec/stored/record.h"
+#include "store/queue/queues.h"
+#include "store/recovery/redispatch.h"
 
 enum { INNER_SMALLEST = 22 };   /* bytes of the smallest message in a batch */
 

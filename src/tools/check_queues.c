@@ -1,7 +1,7 @@
 #include "tools/check.h"
 
-#include "codec/record.h"
-#include "store/redispatch.h"
+#include "codec/stored/record.h"
+#include "store/recovery/redispatch.h"
 
 /* One queue, entry by entry. */
 struct queue_check {

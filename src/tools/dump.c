@@ -1,9 +1,9 @@
 #include "tools/report.h"
 #include "tools/view.h"
 
-#include "codec/properties.h"
-#include "codec/record.h"
-#include "store/redispatch.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
+#include "store/recovery/redispatch.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -3,8 +3,8 @@
  * place, and check says what is wrong. Configuration files: meta/matrix_test.c. */
 #include "tools/tools_fixture.h"
 
-#include "codec/checkpoint.h"
-#include "codec/record.h"
+#include "codec/stored/checkpoint.h"
+#include "codec/stored/record.h"
 
 #include <stdlib.h>
 #include <string.h>

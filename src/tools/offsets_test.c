@@ -2,7 +2,7 @@
  * rebuild, lets a wrong one cost no other message (S21). */
 #include "tools/tools_fixture.h"
 
-#include "codec/record.h"
+#include "codec/stored/record.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
 #include "tools/view.h"
 
 #include "base/log.h"
-#include "codec/record.h"
-#include "store/redispatch.h"
+#include "codec/stored/record.h"
+#include "store/recovery/redispatch.h"
 #include "store/state.h"
 
 #include <stdlib.h>

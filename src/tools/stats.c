@@ -2,9 +2,9 @@
 #include "tools/view.h"
 
 #include "base/map.h"
-#include "codec/record.h"
-#include "store/queues.h"
-#include "store/redispatch.h"
+#include "codec/stored/record.h"
+#include "store/queue/queues.h"
+#include "store/recovery/redispatch.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* Recognizes the format of a store directory by its file names and first bytes. */
 #include "tools/tools.h"
 
-#include "codec/record.h"
-#include "store/log_folders.h"
+#include "codec/stored/record.h"
+#include "store/log/log_folders.h"
 
 #include <ctype.h>
 #include <stdlib.h>

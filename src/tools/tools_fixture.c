@@ -1,7 +1,7 @@
 #include "tools/tools_fixture.h"
 
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 #include <stdlib.h>
 

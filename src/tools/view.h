@@ -5,12 +5,12 @@
 #define SKYLARK_TOOLS_VIEW_H
 
 #include "base/buf.h"
-#include "codec/checkpoint.h"
-#include "codec/queue_entry.h"
-#include "store/consume_queue.h"
-#include "store/index_file.h"
-#include "store/log_walk.h"
-#include "store/mapped_file.h"
+#include "codec/stored/checkpoint.h"
+#include "codec/stored/queue_entry.h"
+#include "store/queue/consume_queue.h"
+#include "store/index/index_file.h"
+#include "store/log/log_walk.h"
+#include "store/log/mapped_file.h"
 #include "tools/tools.h"
 
 struct view_file {

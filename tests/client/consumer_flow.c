@@ -1,7 +1,7 @@
 /* A push consumer at a broker that answers as the test says: where it begins, what it fetches, whom it gives back to. */
 #include "client/odd.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 /* What the broker was asked for: the first pull of the queue of that topic. */
 static int64_t first_pull(const struct odd_broker *b, const char *topic)

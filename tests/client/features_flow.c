@@ -3,8 +3,8 @@
 #include "client/odd.h"
 
 #include "client/message.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "http/get.h"
 #include "http/http.h"
 

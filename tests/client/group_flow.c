@@ -1,9 +1,9 @@
 /* Push consumers at the real brokers when queues change hands, answers are errors, and tools ask. */
 #include "client/world.h"
 
-#include "codec/body_guests.h"
-#include "codec/body_progress.h"
-#include "codec/body_running.h"
+#include "codec/body/body_guests.h"
+#include "codec/body/body_progress.h"
+#include "codec/body/body_running.h"
 
 /* --- queues that change hands --- */
 

@@ -1,6 +1,6 @@
 #include "client/meddle.h"
 
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
 #include "client/odd.h"
 
-#include "codec/body_queue.h"
-#include "codec/body_route.h"
-#include "codec/record.h"
+#include "codec/body/body_queue.h"
+#include "codec/body/body_route.h"
+#include "codec/stored/record.h"
 #include "os/tasks.h"
 
 #include <stdio.h>

@@ -5,8 +5,8 @@
 #define SKYLARK_TESTS_CLIENT_ODD_H
 
 #include "client/client.h"
-#include "codec/header.h"
-#include "codec/requests.h"
+#include "codec/remoting/header.h"
+#include "codec/remoting/requests.h"
 #include "kit/sim_fs.h"
 #include "kit/sim_loop.h"
 #include "kit/test.h"

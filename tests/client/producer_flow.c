@@ -1,11 +1,11 @@
 /* A producer against servers that answer as the test says: where it sends, how often, what it tells its user. */
 #include "client/odd.h"
 
-#include "codec/compress.h"
-#include "codec/java_hash.h"
-#include "codec/message_id.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/bytes/compress.h"
+#include "codec/bytes/java_hash.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* Transactions with real brokers: half messages, their end, and questions after them. */
 #include "client/world.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 #include <stdio.h>
 #include <stdlib.h>

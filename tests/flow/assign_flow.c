@@ -1,8 +1,8 @@
 /* assign_flow.c - consumers that leave it to the broker which queues they read, and how (400 to 402). */
 #include "flow/flow.h"
 
-#include "codec/body_assignment.h"
-#include "codec/body_route.h"
+#include "codec/body/body_assignment.h"
+#include "codec/body/body_route.h"
 #include "rpc/rpc.h"
 
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* batch_flow.c - topics with queue.type=BatchCQ, over the wire. */
 #include "flow/flow.h"
 
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 #include <stdio.h>
 #include <stdlib.h>

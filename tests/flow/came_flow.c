@@ -1,7 +1,7 @@
 /* Kills and power cuts right after a delivery that is not written down yet: what came does not come a second time, and the rest comes. */
 #include "flow/flow.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 #include <stdio.h>
 #include <stdlib.h>

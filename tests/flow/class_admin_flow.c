@@ -1,5 +1,5 @@
 /* The admin commands for subscription classes, against two brokers. */
-#include "codec/body_heartbeat.h"
+#include "codec/body/body_heartbeat.h"
 #include "flow/group_kit.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "flow/class_member.h"
 
-#include "codec/body_queue.h"
-#include "codec/properties.h"
+#include "codec/body/body_queue.h"
+#include "codec/stored/properties.h"
 
 #include <stdarg.h>
 #include <stdio.h>

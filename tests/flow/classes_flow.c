@@ -3,8 +3,8 @@
 
 #include "base/log.h"
 #include "base/metric_text.h"
-#include "codec/body_queue.h"
-#include "codec/properties.h"
+#include "codec/body/body_queue.h"
+#include "codec/stored/properties.h"
 #include "os/scrape.h"
 
 #include <stdio.h>

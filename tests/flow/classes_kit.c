@@ -1,7 +1,7 @@
 #include "flow/classes_kit.h"
 
-#include "codec/body_queue.h"
-#include "codec/body_stats.h"
+#include "codec/body/body_queue.h"
+#include "codec/body/body_stats.h"
 
 #include <stdio.h>
 

@@ -7,7 +7,7 @@
 #ifndef SKYLARK_TESTS_FLOW_CLASSES_KIT_H
 #define SKYLARK_TESTS_FLOW_CLASSES_KIT_H
 
-#include "codec/body_classes.h"
+#include "codec/body/body_classes.h"
 #include "flow/pop_kit.h"
 
 enum {

@@ -1,7 +1,7 @@
 /* Subscription classes and the other consistency modes, for consumers that pop. */
 #include "flow/classes_kit.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 #include "codec/subscription_set.h"
 
 #include <stdio.h>

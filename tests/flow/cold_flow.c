@@ -1,8 +1,8 @@
 /* What is not in memory: requests that read it wait for a worker, all others go on. Who touches such bytes on the loop dies of it here. */
 #include "flow/flow.h"
 
-#include "codec/body_stats.h"
-#include "codec/record.h"
+#include "codec/body/body_stats.h"
+#include "codec/stored/record.h"
 
 #include <stdio.h>
 

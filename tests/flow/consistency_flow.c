@@ -2,8 +2,8 @@
  * queues and look at tags as official ones do. Case I11. */
 #include "flow/flow.h"
 
-#include "codec/body_queue.h"
-#include "codec/properties.h"
+#include "codec/body/body_queue.h"
+#include "codec/stored/properties.h"
 
 #include <stdio.h>
 #include <stdlib.h>

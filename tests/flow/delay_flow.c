@@ -2,7 +2,7 @@
 #include "flow/flow.h"
 
 #include "codec/delay_levels.h"
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,8 +4,8 @@
 #include "flow/why_kit.h"
 
 #include "base/metric_text.h"
-#include "codec/body_running.h"
-#include "codec/body_topic_config.h"
+#include "codec/body/body_running.h"
+#include "codec/body/body_topic_config.h"
 #include "os/scrape.h"
 
 #include <stdio.h>

@@ -4,8 +4,8 @@
 #include "base/config.h"
 #include "base/log.h"
 #include "broker/broker.h"
-#include "codec/frame.h"
-#include "codec/requests.h"
+#include "codec/remoting/frame.h"
+#include "codec/remoting/requests.h"
 #include "net/loop.h"
 
 #include <malloc.h>

@@ -1,9 +1,9 @@
 #include "flow/flow.h"
 
-#include "codec/bean.h"
-#include "codec/body_lists.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/body/bean.h"
+#include "codec/body/body_lists.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 #include <stdio.h>
 #include <stdlib.h>

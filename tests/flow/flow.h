@@ -5,9 +5,9 @@
 
 #include "base/config.h"
 #include "broker/broker.h"
-#include "codec/body_heartbeat.h"
+#include "codec/body/body_heartbeat.h"
 #include "codec/message.h"
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 #include "kit/caller.h"
 #include "kit/sim_fs.h"
 #include "kit/test.h"

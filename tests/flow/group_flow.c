@@ -1,6 +1,6 @@
 #include "flow/flow.h"
 
-#include "codec/body_queue.h"
+#include "codec/body/body_queue.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 #include "flow/group_kit.h"
 
-#include "codec/body_heartbeat.h"
+#include "codec/body/body_heartbeat.h"
 
 #include <stdio.h>
 #include <stdlib.h>

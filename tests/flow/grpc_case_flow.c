@@ -1,7 +1,7 @@
 /* Cases that went wrong elsewhere: hashes that collide, sparse filters, resets, outdated handles. */
 #include "flow/grpc_world.h"
 
-#include "codec/record.h"
+#include "codec/stored/record.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
 #include "flow/grpc_world.h"
 
 #include "base/log.h"
-#include "codec/body_classes.h"
+#include "codec/body/body_classes.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* Lite topics of gRPC clients. Facts: docs/protocol/lite.md */
 #include "flow/grpc_world.h"
 
-#include "codec/body_lite.h"
+#include "codec/body/body_lite.h"
 
 #include <stdio.h>
 

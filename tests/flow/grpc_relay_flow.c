@@ -1,9 +1,9 @@
 /* What tools ask of gRPC consumers through their broker. Facts: docs/protocol/proxy.md */
 #include "flow/grpc_world.h"
 
-#include "codec/body_connection.h"
-#include "codec/body_guests.h"
-#include "codec/message_id.h"
+#include "codec/body/body_connection.h"
+#include "codec/body/body_guests.h"
+#include "codec/handle/message_id.h"
 
 static struct caller *tool(struct grpc_world *w) { return w->brokers[0].caller; }
 

@@ -1,7 +1,7 @@
 /* SendMessage: every limit with its code, and what is stored. Facts: docs/protocol/grpc.md 4, 10 */
 #include "flow/grpc_world.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* Transactions of gRPC producers: their end, and brokers that ask about them. Facts: docs/protocol/grpc.md 9.4 */
 #include "flow/grpc_world.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 static struct v2_message *prepared(struct grpc_world *w, const char *body)
 {

@@ -1,6 +1,6 @@
 #include "flow/grpc_world.h"
 
-#include "codec/record.h"
+#include "codec/stored/record.h"
 #include "namesrv/namesrv.h"
 #include "rpc/rpc.h"
 

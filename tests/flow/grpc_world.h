@@ -11,7 +11,7 @@
 #include "broker/broker.h"
 #include "codec/message.h"
 #include "codec/proto/rocketmq_v2.h"
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 #include "grpc/grpc.h"
 #include "kit/caller.h"
 #include "kit/grpc_client.h"

@@ -1,10 +1,10 @@
 /* Lite topics by remoting: subscriptions, pops, acknowledgements, and what tools see of them. */
 #include "flow/flow.h"
 
-#include "codec/body_lite.h"
-#include "codec/properties.h"
-#include "codec/receipt_handle.h"
-#include "codec/record.h"
+#include "codec/body/body_lite.h"
+#include "codec/stored/properties.h"
+#include "codec/handle/receipt_handle.h"
+#include "codec/stored/record.h"
 
 #include <stdio.h>
 

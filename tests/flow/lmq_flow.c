@@ -1,7 +1,7 @@
 /* Light message queues: messages of other topics are found in them, and neither they nor their groups need to be made. */
 #include "flow/flow.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 static const char *const on[] = {"enableLmq=true", "enableMultiDispatch=true", NULL};
 

@@ -4,7 +4,7 @@
 #include "flow/flow.h"
 
 #include "broker/locks/locks.h"
-#include "codec/body_queue.h"
+#include "codec/body/body_queue.h"
 #include "os/random.h"
 
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* Pops: what they hand out, how it is acknowledged, and what comes back. */
 #include "flow/pop_kit.h"
 
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 #include "flow/pop_kit.h"
 
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 #include <stdio.h>
 

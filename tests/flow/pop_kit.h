@@ -3,8 +3,8 @@
 #ifndef SKYLARK_TESTS_FLOW_POP_KIT_H
 #define SKYLARK_TESTS_FLOW_POP_KIT_H
 
-#include "codec/body_batch_ack.h"
-#include "codec/receipt_handle.h"
+#include "codec/body/body_batch_ack.h"
+#include "codec/handle/receipt_handle.h"
 #include "flow/flow.h"
 
 enum { POPPED_MAX = 32 };

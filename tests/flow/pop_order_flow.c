@@ -1,7 +1,7 @@
 /* Ordered pops: a queue, or a message group, waits for its messages that are out. */
 #include "flow/pop_kit.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
  * SEEDS=n runs n seeds of each kind, SEED=n that one. */
 #include "flow/pop_kit.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 #include "os/random.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 #include "flow/flow.h"
 
-#include "codec/body_queue_data.h"
-#include "codec/record.h"
+#include "codec/body/body_queue_data.h"
+#include "codec/stored/record.h"
 
 static struct query_message_header by_key(const char *key)
 {

@@ -1,7 +1,7 @@
 /* A broker and its name servers, which here are played by the test. */
 #include "flow/flow.h"
 
-#include "codec/body_register.h"
+#include "codec/body/body_register.h"
 #include "os/network.h"
 #include "rpc/rpc.h"
 

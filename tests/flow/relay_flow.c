@@ -1,9 +1,9 @@
 /* What tools ask of clients through the broker, and what they do to the offsets of groups. */
 #include "flow/flow.h"
 
-#include "codec/body_progress.h"
-#include "codec/message_id.h"
-#include "codec/record.h"
+#include "codec/body/body_progress.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/record.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* Request and reply: the answer to a message is pushed to the client that sent it. */
 #include "flow/flow.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 #include <stdio.h>
 

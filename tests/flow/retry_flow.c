@@ -1,9 +1,9 @@
 /* What could not be consumed: it is tried again later, as often as its group may, and then it is a dead letter. */
 #include "flow/flow.h"
 
-#include "codec/body_group_config.h"
-#include "codec/message_id.h"
-#include "codec/properties.h"
+#include "codec/body/body_group_config.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/properties.h"
 
 #include <stdio.h>
 

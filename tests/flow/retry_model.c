@@ -3,7 +3,7 @@
  * SEED=n SEEDS=m run others than the first ones. */
 #include "flow/flow.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 #include "os/random.h"
 
 #include <stdio.h>

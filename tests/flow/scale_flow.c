@@ -1,5 +1,5 @@
 /* `group scale` and `group update` against real brokers. */
-#include "codec/body_heartbeat.h"
+#include "codec/body/body_heartbeat.h"
 #include "flow/group_kit.h"
 
 #define JAVA_DEFAULT "{\"clientRebalance\":\"true\",\"PROP_CONSUMEORDERLY\":\"false\"}"

@@ -1,6 +1,6 @@
 #include "flow/flow.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -3,7 +3,7 @@
  * new messages, before any periodic flush could save the corrected offsets. */
 #include "flow/pop_kit.h"
 
-#include "codec/message_id.h"
+#include "codec/handle/message_id.h"
 
 enum { LOST = 3, NEW = 5, ALL_SAVED_MS = 12000, ZEROED_BYTES = 64 << 10 };
 enum ending { KILLED, STOPPED, KILLED_TWICE, ENDINGS };

@@ -1,7 +1,7 @@
 /* Static topics on three brokers, made and moved by the admin commands. */
 #include "admin/admin.h"
 #include "codec/logical_queue.h"
-#include "codec/record.h"
+#include "codec/stored/record.h"
 #include "flow/grpc_world.h"
 #include "rpc/rpc.h"
 

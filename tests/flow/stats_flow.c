@@ -2,7 +2,7 @@
 #include "flow/flow.h"
 
 #include "broker/stats/stats.h"
-#include "codec/body_stats.h"
+#include "codec/body/body_stats.h"
 
 #include <stdio.h>
 

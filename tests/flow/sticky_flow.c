@@ -1,7 +1,7 @@
 /* Sticky assignment over QUERY_ASSIGNMENT, on one broker and on three. */
 #include "broker/assign/sticky.h"
-#include "codec/body_assignment.h"
-#include "codec/body_heartbeat.h"
+#include "codec/body/body_assignment.h"
+#include "codec/body/body_heartbeat.h"
 #include "flow/group_kit.h"
 #include "os/random.h"
 #include "rpc/rpc.h"

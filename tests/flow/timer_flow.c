@@ -1,9 +1,9 @@
 /* Messages for any time: through the timer topic and the wheel to their topics, and back out of it. */
 #include "flow/flow.h"
 
-#include "codec/properties.h"
-#include "codec/recall_handle.h"
-#include "codec/timer.h"
+#include "codec/stored/properties.h"
+#include "codec/handle/recall_handle.h"
+#include "codec/stored/timer.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,11 +1,11 @@
 /* Transactions: half messages, how they end, and producers that are asked. */
 #include "flow/flow.h"
 
-#include "codec/body_transaction.h"
-#include "codec/java_hash.h"
-#include "codec/message_id.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/body/body_transaction.h"
+#include "codec/bytes/java_hash.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 #include <stdio.h>
 

@@ -3,9 +3,9 @@
  * SEEDS=n runs n seeds of each kind, SEED=n that one. */
 #include "flow/flow.h"
 
-#include "codec/message_id.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "os/random.h"
 
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* What goes wrong around a broker: its disk, its clients, its name servers, its own end. */
 #include "flow/flow.h"
 
-#include "codec/record.h"
+#include "codec/stored/record.h"
 #include "rpc/rpc.h"
 
 #include <stdio.h>

@@ -2,8 +2,8 @@
 #include "flow/pop_kit.h"
 #include "flow/why_kit.h"
 
-#include "codec/body_stats.h"
-#include "codec/body_why.h"
+#include "codec/body/body_stats.h"
+#include "codec/body/body_why.h"
 
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
 #ifndef SKYLARK_TESTS_FLOW_WHY_KIT_H
 #define SKYLARK_TESTS_FLOW_WHY_KIT_H
 
-#include "codec/body_why.h"
-#include "codec/requests.h"
+#include "codec/body/body_why.h"
+#include "codec/remoting/requests.h"
 #include "kit/caller.h"
 
 /* Takes the reply and expects the sentence to contain `text`. The result lies in the arena. */

@@ -5,7 +5,7 @@
 #include "fuzz/fuzz.h"
 
 #include "base/log.h"
-#include "codec/record.h"
+#include "codec/stored/record.h"
 #include "kit/fake_tasks.h"
 #include "kit/sim_fs.h"
 #include "store/store.h"

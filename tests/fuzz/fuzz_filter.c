@@ -1,7 +1,7 @@
 /* An expression, a zero byte, and the properties of a message: both from anybody. */
 #include "fuzz/fuzz.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 #include "filter/filter.h"
 
 /* What counts of the properties, written anew, and one that no expression can name. */

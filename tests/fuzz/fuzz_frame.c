@@ -1,7 +1,7 @@
 /* Frames and typed headers: whatever decodes must encode to something that decodes to the same. */
 #include "fuzz/fuzz.h"
 
-#include "codec/header.h"
+#include "codec/remoting/header.h"
 
 static const struct header_kind *const kinds[] = {
 #define HEADER(h) &h##_kind,
@@ -10,7 +10,7 @@ static const struct header_kind *const kinds[] = {
 #define FIELD_FORM(form, h, type, field, wire, need)
 #define END(h)
 #define END_FORM(...)
-#include "codec/headers.def"
+#include "codec/remoting/headers.def"
 };
 
 static void decode_headers(const struct frame *f)

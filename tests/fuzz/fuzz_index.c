@@ -4,11 +4,11 @@
 #include "fuzz/fuzz.h"
 
 #include "base/log.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "kit/fake_tasks.h"
 #include "kit/sim_fs.h"
-#include "store/index_file.h"
+#include "store/index/index_file.h"
 #include "store/store.h"
 
 #include <stdio.h>

@@ -11,7 +11,7 @@
 #include "kit/sim_fs.h"
 #include "meta/request_modes.h"
 #include "namesrv/kv.h"
-#include "store/deleted_topics.h"
+#include "store/queue/deleted_topics.h"
 
 enum { HOUR_MS = 3600000 };
 

@@ -3,7 +3,7 @@
 
 #include "broker/pop/leases.h"
 #include "broker/order/order_file.h"
-#include "codec/popped.h"
+#include "codec/handle/popped.h"
 
 static void try_record(enum pop_record_kind kind, struct slice text)
 {

@@ -3,7 +3,7 @@
 #include "fuzz/fuzz.h"
 
 #include "base/log.h"
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 #include "kit/sim_loop.h"
 #include "proxy/proxy.h"
 #include "codec/proto/rocketmq_v2.h"

@@ -1,9 +1,9 @@
 /* Records of the commit log, batch bodies, units of queue files, the checkpoint: bytes that a disk may have damaged. */
 #include "fuzz/fuzz.h"
 
-#include "codec/checkpoint.h"
-#include "codec/queue_entry.h"
-#include "codec/record.h"
+#include "codec/stored/checkpoint.h"
+#include "codec/stored/queue_entry.h"
+#include "codec/stored/record.h"
 
 static void encode_again(const struct message *m, size_t size)
 {

@@ -1,8 +1,8 @@
 /* Registrations of brokers: the input is what the compressed form unpacks to, so that the compression is not in the way. */
 #include "fuzz/fuzz.h"
 
-#include "codec/body_register.h"
-#include "codec/frame.h"
+#include "codec/body/body_register.h"
+#include "codec/remoting/frame.h"
 
 #include <libdeflate.h>
 

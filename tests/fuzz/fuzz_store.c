@@ -4,9 +4,9 @@
 #include "fuzz/fuzz.h"
 
 #include "base/log.h"
-#include "codec/crc.h"
-#include "codec/queue_entry.h"
-#include "codec/record.h"
+#include "codec/bytes/crc.h"
+#include "codec/stored/queue_entry.h"
+#include "codec/stored/record.h"
 #include "kit/fake_tasks.h"
 #include "kit/sim_fs.h"
 #include "store/store.h"

@@ -1,11 +1,11 @@
 /* Short texts from outside: properties, subscription expressions, message ids, addresses, numbers. */
 #include "fuzz/fuzz.h"
 
-#include "codec/body_batch_ack.h"
-#include "codec/body_subscription.h"
-#include "codec/message_id.h"
-#include "codec/properties.h"
-#include "codec/receipt_handle.h"
+#include "codec/body/body_batch_ack.h"
+#include "codec/body/body_subscription.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/properties.h"
+#include "codec/handle/receipt_handle.h"
 
 static void try_properties(struct slice text)
 {

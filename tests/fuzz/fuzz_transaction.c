@@ -3,8 +3,8 @@
 #include "fuzz/fuzz.h"
 
 #include "broker/transaction/transaction.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 static void take_offset(void *ctx, int64_t offset)
 {

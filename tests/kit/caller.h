@@ -5,7 +5,7 @@
 #ifndef SKYLARK_TESTS_KIT_CALLER_H
 #define SKYLARK_TESTS_KIT_CALLER_H
 
-#include "codec/header.h"
+#include "codec/remoting/header.h"
 #include "kit/sim_loop.h"
 
 struct caller;

@@ -1,8 +1,8 @@
 #include "kit/sim_base.h"
 
-#include "codec/body_route.h"
-#include "codec/record.h"
-#include "codec/requests.h"
+#include "codec/body/body_route.h"
+#include "codec/stored/record.h"
+#include "codec/remoting/requests.h"
 
 #include <stdio.h>
 #include <stdlib.h>

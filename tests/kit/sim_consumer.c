@@ -1,8 +1,8 @@
 #include "kit/sim_base.h"
 
-#include "codec/body_heartbeat.h"
-#include "codec/body_queue.h"
-#include "codec/requests.h"
+#include "codec/body/body_heartbeat.h"
+#include "codec/body/body_queue.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 #include "kit/sim_base.h"
 
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
 
 #include "kit/wire_compare.h"
 
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 #include <jansson.h>
 #include <stdio.h>

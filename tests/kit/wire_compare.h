@@ -6,7 +6,7 @@
 #ifndef SKYLARK_TESTS_KIT_WIRE_COMPARE_H
 #define SKYLARK_TESTS_KIT_WIRE_COMPARE_H
 
-#include "codec/frame.h"
+#include "codec/remoting/frame.h"
 #include "kit/wire_replay.h"
 
 /* Where we are, for messages. */

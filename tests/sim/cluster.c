@@ -2,7 +2,7 @@
 
 #include "base/config.h"
 #include "broker/broker.h"
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 #include "kit/sim_fs.h"
 #include "namesrv/namesrv.h"
 #include "rpc/rpc.h"

@@ -3,7 +3,7 @@
 #define SKYLARK_ADMIN_ACCOUNT_ACCOUNT_H
 
 #include "admin/command.h"
-#include "codec/body_accounts.h"
+#include "codec/body/body_accounts.h"
 
 /* The params "brokerAddr" and "clusterName" under the letters of mqadmin: accounts are kept by slaves, too. */
 #define ACCOUNT_BROKERS \

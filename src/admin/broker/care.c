@@ -1,6 +1,6 @@
 /* What brokers are told to do: cleaning, permissions, cold reads, replicas. */
 #include "admin/broker/broker.h"
-#include "codec/body_replicas.h"
+#include "codec/body/body_replicas.h"
 
 static void on_done(struct job *j) { broker_end_changes(j, "done"); }
 

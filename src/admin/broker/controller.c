@@ -2,8 +2,8 @@
  * cleanBrokerMetadata. Skylark's servers are none; those that a cluster of the original has answer.
  * What changes replicas is asked of the controller that leads, which any of them knows. */
 #include "admin/broker/broker.h"
-#include "codec/body_replicas.h"
-#include "codec/body_route.h"
+#include "codec/body/body_replicas.h"
+#include "codec/body/body_route.h"
 
 /* --- all that were named: a;b --- */
 

@@ -1,8 +1,8 @@
 /* How brokers are doing: clusterList, brokerStatus, brokerConsumeStats, haStatus, getBrokerEpoch, cluster status. */
 #include "admin/broker/broker.h"
 
-#include "codec/body_ha.h"
-#include "codec/body_progress.h"
+#include "codec/body/body_ha.h"
+#include "codec/body/body_progress.h"
 
 #include <stdlib.h>
 

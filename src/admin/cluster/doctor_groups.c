@@ -2,8 +2,8 @@
 #include "admin/cluster/doctor.h"
 
 #include "base/map.h"
-#include "codec/body_why.h"
-#include "codec/requests.h"
+#include "codec/body/body_why.h"
+#include "codec/remoting/requests.h"
 
 void doctor_ask_causes(struct job *job, const struct admin_broker *broker, struct slice group)
 {

@@ -2,7 +2,7 @@
 #include "admin/cluster/doctor.h"
 
 #include "base/clamped.h"
-#include "codec/body_host.h"
+#include "codec/body/body_host.h"
 #include "rpc/rpc.h"
 
 enum { FILES_ADVISED = 16384, BACKLOG_ADVISED = 1024, DAY_MS = 86400000, CERTIFICATE_WARNS_DAYS = 30 };

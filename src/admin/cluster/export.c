@@ -5,7 +5,7 @@
 #include "admin/topic/topic.h"
 
 #include "base/properties_file.h"
-#include "codec/body_group_config.h"
+#include "codec/body/body_group_config.h"
 
 #include <strings.h>
 

@@ -1,8 +1,8 @@
 /* Groups are made, changed, deleted: updateSubGroup, updateSubGroupList, deleteSubGroup, setConsumeMode, group create, group delete. */
 #include "admin/group/group.h"
 #include "admin/topic/topic.h"
-#include "codec/body_assignment.h"
-#include "codec/body_classes.h"
+#include "codec/body/body_assignment.h"
+#include "codec/body/body_classes.h"
 
 /* What is to be sent, to all brokers the same. */
 struct change {

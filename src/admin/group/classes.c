@@ -4,7 +4,7 @@
 
 #include "admin/topic/topic.h"
 #include "base/map.h"
-#include "codec/body_classes.h"
+#include "codec/body/body_classes.h"
 
 #include <inttypes.h>
 

@@ -3,9 +3,9 @@
 #define SKYLARK_ADMIN_GROUP_GROUP_H
 
 #include "admin/command.h"
-#include "codec/body_connection.h"
-#include "codec/body_group_config.h"
-#include "codec/body_progress.h"
+#include "codec/body/body_connection.h"
+#include "codec/body/body_group_config.h"
+#include "codec/body/body_progress.h"
 
 /* "V5_3_3" of the ordinal that clients tell; the number itself for those before 4.0.0.
  * "HIGHER_VERSION" past the end of the protocol's list, "UNKNOWN" for a negative ordinal. */

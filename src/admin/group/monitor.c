@@ -2,7 +2,7 @@
  * Facts    docs/protocol/mqadmin.md 3 (what mqadmin's rounds look at, and after how long it speaks up) */
 #include "admin/group/group.h"
 #include "base/clamped.h"
-#include "codec/body_running.h"
+#include "codec/body/body_running.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /* What members of a group say of themselves: consumerStatus, subscription check. */
 #include "admin/group/group.h"
-#include "codec/body_running.h"
+#include "codec/body/body_running.h"
 
 #include <stdlib.h>
 

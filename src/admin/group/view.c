@@ -1,7 +1,7 @@
 /* How one group is doing: consumerProgress, consumerConnection, consumerStatus, getConsumerConfig, producerConnection, producer, group describe. */
 #include "admin/group/group.h"
 #include "admin/topic/logical.h"
-#include "codec/body_running.h"
+#include "codec/body/body_running.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
 /* What mqadmin does with a message that it found: a member of a group consumes it at once, or a copy is sent. */
 #include "admin/message/message.h"
 
-#include "codec/body_guests.h"
-#include "codec/body_running.h"
+#include "codec/body/body_guests.h"
+#include "codec/body/body_running.h"
 
 struct direct {
     const struct found *found;

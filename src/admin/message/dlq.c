@@ -1,8 +1,8 @@
 /* Dead letters: dlq list, dlq show, dlq resend. They lie in topic %DLQ%GROUP. */
 #include "admin/message/message.h"
 
-#include "codec/pop_info.h"
-#include "codec/properties.h"
+#include "codec/handle/pop_info.h"
+#include "codec/stored/properties.h"
 
 enum { PULL_AT_ONCE = 32, HAS_SUBSCRIPTION = 4, SHOWN_MOST = 10000, FAILURES_MOST = 100 };
 

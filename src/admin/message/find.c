@@ -3,8 +3,8 @@
 #include "admin/message/message.h"
 #include "admin/topic/logical.h"
 
-#include "codec/body_connection.h"
-#include "codec/message_id.h"
+#include "codec/body/body_connection.h"
+#include "codec/handle/message_id.h"
 
 #include <stdlib.h>
 

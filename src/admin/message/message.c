@@ -1,7 +1,7 @@
 #include "admin/message/message.h"
 
-#include "codec/message_id.h"
-#include "codec/properties.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/properties.h"
 
 enum { BODY_SHOWN_MAX = 64 << 10 };
 

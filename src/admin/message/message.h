@@ -3,7 +3,7 @@
 #define SKYLARK_ADMIN_MESSAGE_MESSAGE_H
 
 #include "admin/command.h"
-#include "codec/record.h"
+#include "codec/stored/record.h"
 
 /* A message and the broker that has it. */
 struct found {

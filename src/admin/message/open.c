@@ -2,8 +2,8 @@
  * Facts: docs/protocol/store.md 2 (which flag), 2.1 (a batch). */
 #include "admin/message/message.h"
 
-#include "codec/compress.h"
-#include "codec/queue_entry.h"
+#include "codec/bytes/compress.h"
+#include "codec/stored/queue_entry.h"
 
 /* A body of a few bytes may say that it is large: one message, and all of a command, have a limit. */
 enum { BODY_MOST_BYTES = 32 << 20, ALL_MOST_BYTES = 256 << 20, KEPT_BYTES = 64 << 10 };

@@ -1,9 +1,9 @@
 /* What lies behind messages: queryCq, decodeMessageId, timer list, timer cancel. */
 #include "admin/message/message.h"
 
-#include "codec/body_queue_data.h"
-#include "codec/message_id.h"
-#include "codec/recall_handle.h"
+#include "codec/body/body_queue_data.h"
+#include "codec/handle/message_id.h"
+#include "codec/handle/recall_handle.h"
 
 enum { COUNT_DEFAULT = 10 };
 

@@ -2,9 +2,9 @@
 #include "admin/message/message.h"
 #include "admin/topic/logical.h"
 
-#include "codec/compress.h"
-#include "codec/message_id.h"
-#include "codec/properties.h"
+#include "codec/bytes/compress.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/properties.h"
 
 enum { QUEUES_DEFAULT = 4 };
 

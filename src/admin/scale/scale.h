@@ -8,8 +8,8 @@
 #define SKYLARK_ADMIN_SCALE_SCALE_H
 
 #include "admin/group/group.h"
-#include "codec/body_assignment.h"
-#include "codec/body_running.h"
+#include "codec/body/body_assignment.h"
+#include "codec/body/body_running.h"
 
 enum {
     SCALE_TOPICS_MAX = 64,    /* in one run */

@@ -1,7 +1,7 @@
 /* Lite topics: getBrokerLiteInfo, getParentTopicInfo, getLiteTopicInfo, getLiteClientInfo, getLiteGroupInfo, triggerLiteDispatch.
  * Facts: docs/protocol/lite.md */
 #include "admin/topic/topic.h"
-#include "codec/body_lite.h"
+#include "codec/body/body_lite.h"
 
 #include <stdlib.h>
 

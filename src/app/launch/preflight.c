@@ -1,7 +1,7 @@
 /* Judges the merged configuration and the store before anything is opened or written. */
 #include "app/launch/launch.h"
 
-#include "app/certificate.h"
+#include "server/certificate.h"
 #include "auth/auth.h"
 #include "base/utf8.h"
 #include "broker/broker.h"

@@ -4,7 +4,7 @@
 #include "broker/assign/coordinator.h"
 #include "broker/assign/sharers.h"
 #include "broker/assign/topic_queues.h"
-#include "codec/body_assignment.h"
+#include "codec/body/body_assignment.h"
 #include "codec/lmq.h"
 #include "meta/names.h"
 #include "rpc/reply.h"

@@ -9,7 +9,7 @@
 #define SKYLARK_BROKER_ASSIGN_COORDINATOR_H
 
 #include "broker/state.h"
-#include "codec/body_assignment.h"
+#include "codec/body/body_assignment.h"
 
 /* `table` is valid during the call. It is NULL if the client should keep the queues that it has. */
 typedef void coordinator_done(void *ctx, const struct sticky_table *table);

@@ -3,7 +3,7 @@
 #define SKYLARK_BROKER_ASSIGN_SHARERS_H
 
 #include "broker/state.h"
-#include "codec/body_assignment.h"
+#include "codec/body/body_assignment.h"
 
 struct sharer_list {
     struct slice class_name; /* of their subscription class; empty if the group has no classes */

@@ -10,7 +10,7 @@
 #ifndef SKYLARK_BROKER_ASSIGN_STICKY_H
 #define SKYLARK_BROKER_ASSIGN_STICKY_H
 
-#include "codec/body_assignment.h"
+#include "codec/body/body_assignment.h"
 #include "os/saver.h"
 
 enum {

@@ -2,8 +2,8 @@
 
 #include "broker/registration.h"
 #include "broker/state.h"
-#include "codec/body_route.h"
-#include "codec/requests.h"
+#include "codec/body/body_route.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

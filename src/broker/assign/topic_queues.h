@@ -4,7 +4,7 @@
 #ifndef SKYLARK_BROKER_TOPIC_QUEUES_H
 #define SKYLARK_BROKER_TOPIC_QUEUES_H
 
-#include "codec/body_queue.h"
+#include "codec/body/body_queue.h"
 
 struct broker;
 struct topic_queues;

@@ -2,7 +2,7 @@
 #include "broker/classes/classes_state.h"
 
 #include "broker/pop_progress.h"
-#include "codec/pop_info.h"
+#include "codec/handle/pop_info.h"
 #include "meta/names.h"
 
 #define COMMITTER SLICE("classes")

@@ -12,7 +12,7 @@
 #define SKYLARK_BROKER_CLASSES_H
 
 #include "broker/state.h"
-#include "codec/body_classes.h"
+#include "codec/body/body_classes.h"
 
 struct classes;
 

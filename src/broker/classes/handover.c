@@ -8,9 +8,9 @@
 
 #include "base/log.h"
 #include "broker/intake/intake.h"
-#include "codec/pop_info.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/handle/pop_info.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "meta/names.h"
 
 #include <stdlib.h>

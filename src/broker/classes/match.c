@@ -1,7 +1,7 @@
 /* Compares the subscription of a class with messages and with other subscriptions. */
 #include "broker/classes/classes_state.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 #include "meta/names.h"
 
 /* --- compiled filters --- */

@@ -4,7 +4,7 @@
 #include "broker/classes/classes_state.h"
 
 #include "base/log.h"
-#include "codec/pop_info.h"
+#include "codec/handle/pop_info.h"
 
 static void add_cursor_name(const struct subscription_class *class, uint64_t successor,
                             struct map *names)

@@ -3,7 +3,7 @@
 
 #include "broker/handlers.h"
 #include "broker/pop_progress.h"
-#include "codec/pop_info.h"
+#include "codec/handle/pop_info.h"
 #include "meta/names.h"
 #include "rpc/reply.h"
 

@@ -1,7 +1,7 @@
 /* Finds the class that a request of a consumer belongs to. */
 #include "broker/classes/classes_state.h"
 
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 #include "meta/names.h"
 
 #include <stdlib.h>

@@ -2,7 +2,7 @@
  * own offsets, and skip the retries of the others. */
 #include "broker/classes/classes_state.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 #include "meta/names.h"
 
 /* The mark of a retry whose sender's class is not known. */

@@ -1,7 +1,7 @@
 /* The records of groups and their classes, and how they are found. */
 #include "broker/classes/classes_state.h"
 
-#include "codec/pop_info.h"
+#include "codec/handle/pop_info.h"
 #include "meta/names.h"
 
 #include <assert.h>

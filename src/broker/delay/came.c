@@ -4,7 +4,7 @@
 
 #include "base/log.h"
 #include "base/map.h"
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>

@@ -3,8 +3,8 @@
 #include "broker/intake/put.h"
 
 #include "base/log.h"
-#include "codec/properties.h"
-#include "codec/recall_handle.h"
+#include "codec/stored/properties.h"
+#include "codec/handle/recall_handle.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,8 +2,8 @@
 
 #include "base/log.h"
 #include "broker/intake/due.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 #include <assert.h>
 #include <inttypes.h>

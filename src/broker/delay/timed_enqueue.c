@@ -2,9 +2,9 @@
 
 #include "base/clamped.h"
 #include "base/log.h"
-#include "codec/java_hash.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/bytes/java_hash.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 #include <inttypes.h>
 

@@ -9,7 +9,7 @@
 #ifndef SKYLARK_BROKER_FILTERS_H
 #define SKYLARK_BROKER_FILTERS_H
 
-#include "codec/body_subscription.h"
+#include "codec/body/body_subscription.h"
 #include "filter/filter.h"
 #include "os/saver.h"
 

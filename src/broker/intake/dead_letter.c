@@ -4,7 +4,7 @@
 #include "broker/intake/traffic.h"
 
 #include "base/log.h"
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 #include "meta/names.h"
 
 enum { DEAD_LETTER_QUEUES = 1 };

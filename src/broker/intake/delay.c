@@ -1,6 +1,6 @@
 #include "broker/intake/delay.h"
 
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 #include "timer/timer.h"
 
 #include <inttypes.h>

@@ -1,8 +1,8 @@
 #include "broker/intake/due.h"
 
 #include "broker/intake/intake.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 const char *intake_due(struct broker *b, struct slice record, struct slice topic, int64_t queue_offset, struct message *out)
 {

@@ -1,7 +1,7 @@
 #include "broker/intake/half.h"
 
 #include "broker/intake/delay.h"
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 bool intake_is_half(const struct send_header *h, const struct known_properties *p)
 {

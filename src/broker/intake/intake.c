@@ -1,10 +1,10 @@
 #include "broker/intake/intake.h"
 
 #include "broker/classes/classes.h"
-#include "codec/java_hash.h"
+#include "codec/bytes/java_hash.h"
 #include "codec/lmq.h"
-#include "codec/message_id.h"
-#include "codec/properties.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/properties.h"
 #include "meta/names.h"
 #include "os/process.h"
 

@@ -1,7 +1,7 @@
 #include "broker/intake/known_properties.h"
 
 #include "codec/lmq.h"
-#include "codec/property_marks.h"
+#include "codec/stored/property_marks.h"
 
 static struct slice *place_of(struct slice name, struct known_properties *p)
 {

@@ -1,7 +1,7 @@
 /* Acknowledgements of lite topics, and other times. Facts: docs/protocol/lite.md */
 #include "broker/lite/lite_state.h"
 
-#include "codec/receipt_handle.h"
+#include "codec/handle/receipt_handle.h"
 
 static struct buf queue_of(struct slice topic, struct slice lite)
 {

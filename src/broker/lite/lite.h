@@ -9,7 +9,7 @@
 #define SKYLARK_BROKER_LITE_H
 
 #include "broker/state.h"
-#include "codec/header.h"
+#include "codec/remoting/header.h"
 
 struct lite;
 struct receipt_handle;

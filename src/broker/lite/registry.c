@@ -1,7 +1,7 @@
 #include "broker/lite/lite_state.h"
 
 #include "base/log.h"
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

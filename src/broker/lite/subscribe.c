@@ -4,9 +4,9 @@
 #include "broker/lite/lite_state.h"
 
 #include "base/log.h"
-#include "codec/body_lite.h"
-#include "codec/java_hash.h"
-#include "codec/jump_hash.h"
+#include "codec/body/body_lite.h"
+#include "codec/bytes/java_hash.h"
+#include "codec/bytes/jump_hash.h"
 #include "meta/names.h"
 
 #include <stdlib.h>

@@ -2,9 +2,9 @@
 #include "broker/handlers.h"
 #include "broker/lite/lite_state.h"
 
-#include "codec/body_lite.h"
-#include "codec/java_hash.h"
-#include "codec/jump_hash.h"
+#include "codec/body/body_lite.h"
+#include "codec/bytes/java_hash.h"
+#include "codec/bytes/jump_hash.h"
 #include "rpc/reply.h"
 
 #include <stdlib.h>

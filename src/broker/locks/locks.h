@@ -9,7 +9,7 @@
 #define SKYLARK_BROKER_LOCKS_H
 
 #include "base/map.h"
-#include "codec/body_queue.h"
+#include "codec/body/body_queue.h"
 #include "os/file.h"
 #include "os/tasks.h"
 

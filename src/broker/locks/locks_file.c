@@ -3,7 +3,7 @@
 
 #include "base/clamped.h"
 #include "base/log.h"
-#include "codec/bean.h"
+#include "codec/body/bean.h"
 
 #include <stdlib.h>
 

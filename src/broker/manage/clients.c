@@ -2,8 +2,8 @@
 #include "broker/handlers.h"
 #include "rpc/reply.h"
 
-#include "codec/body_check_client.h"
-#include "codec/body_queue.h"
+#include "codec/body/body_check_client.h"
+#include "codec/body/body_queue.h"
 #include "meta/names.h"
 
 #include <stdlib.h>

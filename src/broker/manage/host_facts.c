@@ -1,6 +1,6 @@
 /* The broker's process and machine (90015; docs/protocol/why.md). */
 #include "broker/handlers.h"
-#include "codec/body_host.h"
+#include "codec/body/body_host.h"
 #include "rpc/reply.h"
 
 #include <stdlib.h>

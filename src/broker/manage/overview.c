@@ -3,8 +3,8 @@
 #include "rpc/reply.h"
 
 #include "base/log.h"
-#include "codec/body_ha.h"
-#include "codec/body_lists.h"
+#include "codec/body/body_ha.h"
+#include "codec/body/body_lists.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
 #include "broker/handlers.h"
 #include "rpc/reply.h"
 
-#include "codec/body_progress.h"
+#include "codec/body/body_progress.h"
 
 #include <stdio.h>
 #include <time.h>

@@ -1,6 +1,6 @@
 /* The entries of a consume queue as they are, for tools. */
 #include "broker/handlers.h"
-#include "codec/body_queue_data.h"
+#include "codec/body/body_queue_data.h"
 #include "rpc/reply.h"
 
 enum { ENTRIES_AT_ONCE = 64, ENTRIES_MAX = 1024 };

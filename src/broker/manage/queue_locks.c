@@ -2,7 +2,7 @@
 #include "broker/handlers.h"
 #include "rpc/reply.h"
 
-#include "codec/body_queue.h"
+#include "codec/body/body_queue.h"
 
 /* An orderly consumer asks for its queues; it gets those that nobody else holds. Facts: docs/protocol/remoting.md A10 */
 void handle_lock(struct broker *b, struct call *call)

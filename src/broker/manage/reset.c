@@ -3,8 +3,8 @@
 #include "rpc/reply.h"
 
 #include "base/log.h"
-#include "codec/body_stats.h"
-#include "codec/pop_info.h"
+#include "codec/body/body_stats.h"
+#include "codec/handle/pop_info.h"
 
 enum { ALL_QUEUES = -1, TO_THE_END = -1 };
 

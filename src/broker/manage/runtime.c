@@ -3,8 +3,8 @@
 #include "broker/handlers.h"
 #include "rpc/reply.h"
 
-#include "codec/body_lists.h"
-#include "codec/record.h"
+#include "codec/body/body_lists.h"
+#include "codec/stored/record.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -3,11 +3,11 @@
 #include "broker/pop_progress.h"
 #include "rpc/reply.h"
 
-#include "codec/body_connection.h"
-#include "codec/body_lists.h"
-#include "codec/body_progress.h"
-#include "codec/body_stats.h"
-#include "codec/pop_info.h"
+#include "codec/body/body_connection.h"
+#include "codec/body/body_lists.h"
+#include "codec/body/body_progress.h"
+#include "codec/body/body_stats.h"
+#include "codec/handle/pop_info.h"
 #include "meta/names.h"
 
 static struct slice broker_name(const struct broker *b) { return slice_text(b->cfg->broker.name); }

@@ -4,7 +4,7 @@
 #include "rpc/reply.h"
 
 #include "base/log.h"
-#include "codec/pop_info.h"
+#include "codec/handle/pop_info.h"
 #include "meta/attributes.h"
 #include "meta/names.h"
 

@@ -6,8 +6,8 @@
 #define SKYLARK_BROKER_GUESTS_H
 
 #include "base/map.h"
-#include "codec/body_connection.h"
-#include "codec/body_guests.h"
+#include "codec/body/body_connection.h"
+#include "codec/body/body_guests.h"
 #include "rpc/rpc.h"
 
 struct guest {

@@ -8,7 +8,7 @@
 #ifndef SKYLARK_BROKER_MEMBERS_H
 #define SKYLARK_BROKER_MEMBERS_H
 
-#include "codec/body_heartbeat.h"
+#include "codec/body/body_heartbeat.h"
 #include "base/map.h"
 #include "filter/filter.h"
 #include "rpc/rpc.h"

@@ -1,7 +1,7 @@
 #include "broker/metrics/collect.h"
 
 #include "base/clamped.h"
-#include "codec/record.h"
+#include "codec/stored/record.h"
 #include "meta/names.h"
 
 #include <assert.h>

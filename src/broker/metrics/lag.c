@@ -5,7 +5,7 @@
 #include "broker/classes/classes.h"
 #include "broker/intake/traffic.h"
 #include "broker/pop_progress.h"
-#include "codec/pop_info.h"
+#include "codec/handle/pop_info.h"
 #include "meta/names.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "broker/order/order_file.h"
 
 #include "broker/classes/classes.h"
-#include "codec/pop_info.h"
+#include "codec/handle/pop_info.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,9 +4,9 @@
 #include "broker/pop/pop_state.h"
 
 #include "base/log.h"
-#include "codec/body_batch_ack.h"
-#include "codec/receipt_handle.h"
-#include "codec/record.h"
+#include "codec/body/body_batch_ack.h"
+#include "codec/handle/receipt_handle.h"
+#include "codec/stored/record.h"
 #include "meta/names.h"
 
 #include <stdio.h>

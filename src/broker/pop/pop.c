@@ -5,7 +5,7 @@
 #include "broker/intake/put.h"
 
 #include "base/log.h"
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 #include <assert.h>
 #include <inttypes.h>

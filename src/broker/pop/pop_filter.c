@@ -1,8 +1,8 @@
 #include "broker/pop/pop_filter.h"
 
 #include "broker/state.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 /* What one read may spend on expressions, and what is spent on a message besides its properties: some ms. */
 enum { WORK_MAX = 8 << 20, WORK_MESSAGE_BYTES = 64 };

@@ -5,7 +5,7 @@
 #ifndef SKYLARK_BROKER_POP_FILTER_H
 #define SKYLARK_BROKER_POP_FILTER_H
 
-#include "codec/body_subscription.h"
+#include "codec/body/body_subscription.h"
 #include "filter/filter.h"
 #include "store/store.h"
 

@@ -7,7 +7,7 @@
 #include "broker/order/order.h"
 #include "broker/pop/pop.h"
 #include "broker/pop/pop_filter.h"
-#include "codec/pop_info.h"
+#include "codec/handle/pop_info.h"
 
 struct wait_point;
 struct point_watch {

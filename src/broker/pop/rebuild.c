@@ -8,8 +8,8 @@
 #include "broker/intake/delay.h"
 
 #include "base/log.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "meta/names.h"
 
 #include <stdatomic.h>

@@ -5,8 +5,8 @@
 #include "broker/intake/intake.h"
 
 #include "base/log.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "meta/names.h"
 
 #include <inttypes.h>

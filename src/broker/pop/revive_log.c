@@ -6,8 +6,8 @@
 
 #include "base/log.h"
 #include "broker/classes/classes.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,9 +4,9 @@
 #include "broker/intake/traffic.h"
 
 #include "base/log.h"
-#include "codec/properties.h"
-#include "codec/receipt_handle.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/handle/receipt_handle.h"
+#include "codec/stored/record.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
 #include "broker/pull/pull_filter.h"
 
 #include "base/log.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "meta/names.h"
 
 /* What one read may spend on expressions, and what is spent on a message besides its properties: some ms. */

@@ -5,8 +5,8 @@
 #include "broker/handlers.h"
 #include "rpc/reply.h"
 
-#include "codec/body_progress.h"
-#include "codec/message_id.h"
+#include "codec/body/body_progress.h"
+#include "codec/handle/message_id.h"
 
 #include <stdlib.h>
 

@@ -3,8 +3,8 @@
 #include "broker/intake/intake.h"
 
 #include "base/log.h"
-#include "codec/message_id.h"
-#include "codec/properties.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/properties.h"
 
 #include <stdlib.h>
 

@@ -3,9 +3,9 @@
 #include "broker/intake/dead_letter.h"
 #include "broker/intake/put.h"
 
-#include "codec/message_id.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "meta/names.h"
 
 #include <stdio.h>

@@ -6,11 +6,11 @@
 #include "broker/intake/traffic.h"
 
 #include "base/log.h"
-#include "codec/java_hash.h"
-#include "codec/message_id.h"
-#include "codec/properties.h"
-#include "codec/recall_handle.h"
-#include "codec/record.h"
+#include "codec/bytes/java_hash.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/properties.h"
+#include "codec/handle/recall_handle.h"
+#include "codec/stored/record.h"
 #include "meta/names.h"
 
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 #include "broker/static/siblings.h"
 
 #include "broker/registration.h"
-#include "codec/body_route.h"
-#include "codec/requests.h"
+#include "codec/body/body_route.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
 #include "broker/static/static.h"
 
 #include "broker/static/siblings.h"
-#include "codec/body_stats.h"
-#include "codec/requests.h"
+#include "codec/body/body_stats.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

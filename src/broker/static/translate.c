@@ -4,7 +4,7 @@
 #include "base/clamped.h"
 #include "broker/classes/classes.h"
 #include "broker/static/siblings.h"
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 #include <strings.h>

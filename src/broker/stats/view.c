@@ -1,6 +1,6 @@
 /* A counter, as tools ask for it (315). */
 #include "broker/handlers.h"
-#include "codec/body_stats.h"
+#include "codec/body/body_stats.h"
 #include "rpc/reply.h"
 
 static struct broker_stats_row row(const struct stats *s, enum stats_kind kind, struct slice key, enum stats_span span)

@@ -4,8 +4,8 @@
 
 #include "base/clamped.h"
 #include "base/log.h"
-#include "codec/message_id.h"
-#include "codec/record.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/record.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
 
 #include "base/clamped.h"
 #include "base/log.h"
-#include "codec/record.h"
+#include "codec/stored/record.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
 #include "broker/transaction/half_message.h"
 
 #include "broker/intake/half.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "meta/topics.h"
 
 static int64_t number(struct slice text, int64_t otherwise)

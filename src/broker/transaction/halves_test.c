@@ -3,7 +3,7 @@
 #include "broker/transaction/half_message.h"
 #include "broker/transaction/halves.h"
 #include "broker/transaction/transaction.h"
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 #include "os/random.h"
 
 #include <stdio.h>

@@ -4,9 +4,9 @@
 #include "rpc/reply.h"
 
 #include "base/log.h"
-#include "codec/body_transaction.h"
-#include "codec/message_id.h"
-#include "codec/record.h"
+#include "codec/body/body_transaction.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/record.h"
 
 #include <stdlib.h>
 

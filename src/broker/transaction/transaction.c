@@ -4,8 +4,8 @@
 #include "broker/intake/intake.h"
 
 #include "base/log.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 
 #include <stdlib.h>
 

@@ -4,7 +4,7 @@
 #define SKYLARK_BROKER_WHY_ANSWER_H
 
 #include "base/arena.h"
-#include "codec/body_why.h"
+#include "codec/body/body_why.h"
 
 #include <stdarg.h>
 

@@ -2,7 +2,7 @@
 
 #include "broker/classes/classes.h"
 #include "broker/group_causes.h"
-#include "codec/pop_info.h"
+#include "codec/handle/pop_info.h"
 #include "meta/names.h"
 
 #include <stdlib.h>

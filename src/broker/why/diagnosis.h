@@ -10,7 +10,7 @@
 #include "broker/why/cause.h"
 #include "broker/why/progress.h"
 #include "broker/why/survey.h"
-#include "codec/body_classes.h"
+#include "codec/body/body_classes.h"
 
 enum {
     /* A long poll returns within 30 s, so a consumer that is silent for longer has stopped. */

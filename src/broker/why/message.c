@@ -4,9 +4,9 @@
 #include "broker/classes/classes.h"
 #include "broker/why/progress.h"
 #include "broker/why/verdict.h"
-#include "codec/pop_info.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/handle/pop_info.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "meta/names.h"
 #include "rpc/reply.h"
 

@@ -1,7 +1,7 @@
 #include "broker/why/progress.h"
 
 #include "base/clamped.h"
-#include "codec/record.h"
+#include "codec/stored/record.h"
 
 enum { SECOND_MS = 1000 };
 

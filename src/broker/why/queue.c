@@ -4,7 +4,7 @@
 #include "broker/classes/classes.h"
 #include "broker/why/inquiry.h"
 #include "broker/why/verdict.h"
-#include "codec/pop_info.h"
+#include "codec/handle/pop_info.h"
 #include "rpc/reply.h"
 
 enum { SECOND_MS = 1000 };

@@ -2,7 +2,7 @@
 #include "broker/why/diagnosis.h"
 
 #include "base/clamped.h"
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 #include "meta/names.h"
 
 #include <stdlib.h>

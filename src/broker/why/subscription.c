@@ -4,7 +4,7 @@
 #include "base/edit_distance.h"
 #include "broker/why/verdict.h"
 #include "codec/lmq.h"
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 #include "meta/names.h"
 
 enum {

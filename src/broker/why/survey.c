@@ -2,7 +2,7 @@
 
 #include "broker/group_causes.h"
 #include "broker/why/running_info.h"
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 #include "meta/names.h"
 
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #define SKYLARK_BROKER_WHY_SURVEY_H
 
 #include "broker/state.h"
-#include "codec/body_running.h"
+#include "codec/body/body_running.h"
 
 enum {
     SURVEY_DEADLINE_MS = 2000, /* within the admin tool's default timeout */

@@ -2,8 +2,8 @@
 
 #include "base/buf.h"
 #include "broker/pop_progress.h"
-#include "codec/java_hash.h"
-#include "codec/properties.h"
+#include "codec/bytes/java_hash.h"
+#include "codec/stored/properties.h"
 
 #define FILTER_ADVICE ". If the group needs it, change the filter and reset the consumer offset"
 

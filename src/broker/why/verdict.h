@@ -5,7 +5,7 @@
 
 #include "broker/state.h"
 #include "broker/why/answer.h"
-#include "codec/body_classes.h"
+#include "codec/body/body_classes.h"
 
 struct verdict_filter {
     struct subscription subscription;

@@ -2,7 +2,7 @@
  * receipt of its own. */
 #include "client/options.h"
 #include "client/producer/prepare.h"
-#include "codec/record.h"
+#include "codec/stored/record.h"
 #include "meta/names.h"
 
 #include <stdlib.h>

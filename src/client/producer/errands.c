@@ -3,8 +3,8 @@
 #include "client/errand.h"
 #include "client/producer/producer.h"
 #include "client/v2/v2.h"
-#include "codec/recall_handle.h"
-#include "codec/requests.h"
+#include "codec/handle/recall_handle.h"
+#include "codec/remoting/requests.h"
 #include "meta/names.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "client/options.h"
 #include "client/producer/producer.h"
 
-#include "codec/compress.h"
+#include "codec/bytes/compress.h"
 
 #include <stdlib.h>
 

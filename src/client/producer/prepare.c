@@ -1,9 +1,9 @@
 #include "client/producer/prepare.h"
 
-#include "codec/compress.h"
+#include "codec/bytes/compress.h"
 #include "codec/message.h"
-#include "codec/properties.h"
-#include "codec/record.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "meta/names.h"
 
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 #include "client/producer/request.h"
 
 #include "client/producer/prepare.h"
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,9 +4,9 @@
 #include "client/producer/request.h"
 #include "client/trace.h"
 #include "client/v2/v2.h"
-#include "codec/java_hash.h"
+#include "codec/bytes/java_hash.h"
 #include "codec/proto/rocketmq_v2.h"
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

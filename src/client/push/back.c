@@ -1,7 +1,7 @@
 #include "client/push/push.h"
 
-#include "codec/properties.h"
-#include "codec/requests.h"
+#include "codec/stored/properties.h"
+#include "codec/remoting/requests.h"
 #include "meta/names.h"
 
 #include <stdlib.h>

@@ -1,8 +1,8 @@
 /* Asks a broker whether it can filter by an expression. */
 #include "client/push/push.h"
 
-#include "codec/body_check_client.h"
-#include "codec/requests.h"
+#include "codec/body/body_check_client.h"
+#include "codec/remoting/requests.h"
 
 static void on_checked(void *ctx, err_t e, const struct rpc_reply *reply) { errand_end(ctx, error_of_answer(e, reply)); }
 

@@ -1,7 +1,7 @@
 #include "client/push/push.h"
 
 #include "client/trace.h"
-#include "codec/body_guests.h"
+#include "codec/body/body_guests.h"
 #include "os/process.h"
 
 #include <stdlib.h>

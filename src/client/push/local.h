@@ -7,7 +7,7 @@
 #define SKYLARK_CLIENT_LOCAL_H
 
 #include "base/map.h"
-#include "codec/body_stats.h"
+#include "codec/body/body_stats.h"
 #include "os/saver.h"
 
 struct local_offsets {

@@ -1,6 +1,6 @@
 #include "client/push/push.h"
 
-#include "codec/requests.h"
+#include "codec/remoting/requests.h"
 
 enum { OFFSET_TIMEOUT_MS = 5000, BEGIN_AGAIN_MS = 1000 };
 

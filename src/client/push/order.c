@@ -1,7 +1,7 @@
 #include "client/push/push.h"
 
-#include "codec/body_queue.h"
-#include "codec/requests.h"
+#include "codec/body/body_queue.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

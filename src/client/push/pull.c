@@ -1,8 +1,8 @@
 #include "client/push/push.h"
 
-#include "codec/properties.h"
-#include "codec/record.h"
-#include "codec/requests.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

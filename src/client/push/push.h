@@ -12,7 +12,7 @@
 #include "client/push/local.h"
 #include "client/state.h"
 #include "client/strategy.h"
-#include "codec/body_subscription.h"
+#include "codec/body/body_subscription.h"
 
 #include <stdatomic.h>
 

@@ -1,8 +1,8 @@
 #include "client/push/push.h"
 
 #include "allocate/allocate.h"
-#include "codec/body_topic_config.h"
-#include "codec/requests.h"
+#include "codec/body/body_topic_config.h"
+#include "codec/remoting/requests.h"
 
 #include <stdlib.h>
 

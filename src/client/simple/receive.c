@@ -1,7 +1,7 @@
 #include "client/simple/simple.h"
 
 #include "client/options.h"
-#include "codec/body_topic_config.h"
+#include "codec/body/body_topic_config.h"
 
 #include <stdlib.h>
 

@@ -1,9 +1,9 @@
 /* Between the protocol's messages and the forms that the rest of the client uses. Facts: docs/protocol/grpc.md 7.1, 10.3, 10.4 */
 #include "client/v2/internal.h"
 
-#include "codec/body_topic_config.h"
-#include "codec/compress.h"
-#include "codec/properties.h"
+#include "codec/body/body_topic_config.h"
+#include "codec/bytes/compress.h"
+#include "codec/stored/properties.h"
 
 enum { ADDRESSES_MAX = 256 };
 static const int64_t SECONDS_MAX = 253402300799; /* the end of the year 9999, as of a protobuf Timestamp */

@@ -3,7 +3,7 @@
 
 #include "client/errand.h"
 #include "client/producer/producer.h"
-#include "codec/properties.h"
+#include "codec/stored/properties.h"
 
 struct sky_error *v2_check_send(const struct sending *s)
 {

@@ -1,6 +1,6 @@
 #include "codec/proto/rocketmq_v2.h"
 
-#include "codec/stored_kit.h"
+#include "codec/stored/stored_kit.h"
 
 #include <stdlib.h>
 

@@ -1,0 +1,45 @@
+#include "codec/body/body_classes.h"
+
+#define ROW(kind, member, wire, type, more)                                                        \
+    {                                                                                              \
+        wire, offsetof(struct kind, member), &bean_##type, more, false                             \
+    }
+
+static const struct bean_field filter_rows[] = {
+    ROW(class_filter, expression, "expression", text, NULL),
+    ROW(class_filter, type, "expressionType", text, NULL),
+    ROW(class_filter, topic, "topic", text, NULL),
+};
+const struct bean class_filter_bean = BEAN(struct class_filter, filter_rows, NULL);
+
+static const struct bean_field queue_rows[] = {
+    ROW(class_queue, broker_offset, "brokerOffset", i64, NULL),
+    ROW(class_queue, consumer_offset, "consumerOffset", i64, NULL),
+    ROW(class_queue, in_flight, "inFlight", i64, NULL),
+    ROW(class_queue, queue_id, "queueId", i32, NULL),
+    ROW(class_queue, topic, "topic", text, NULL),
+};
+static const struct bean queue_bean = BEAN(struct class_queue, queue_rows, NULL);
+
+static const struct bean_field report_rows[] = {
+    ROW(class_report, clients, "clients", texts, NULL),
+    ROW(class_report, empty_ms, "emptyMillis", i64, NULL),
+    ROW(class_report, expires_in_ms, "expiresInMillis", i64, NULL),
+    ROW(class_report, gone, "gone", bool, NULL),
+    ROW(class_report, id, "id", text, NULL),
+    ROW(class_report, lag, "lag", i64, NULL),
+    ROW(class_report, queues, "queues", list, &queue_bean),
+    ROW(class_report, stored_as, "storedAs", text, NULL),
+    ROW(class_report, filters, "subscriptions", list, &class_filter_bean),
+    ROW(class_report, successors, "successors", texts, NULL),
+};
+static const struct bean report_bean = BEAN(struct class_report, report_rows, NULL);
+
+static const struct bean_field list_rows[] = {
+    ROW(class_list, classes, "classes", list, &report_bean),
+    ROW(class_list, consistency, "consistency", text, NULL),
+    ROW(class_list, group, "group", text, NULL),
+    ROW(class_list, limit, "limit", i32, NULL),
+    ROW(class_list, set_for_group, "setForGroup", bool, NULL),
+};
+const struct bean class_list_bean = BEAN(struct class_list, list_rows, NULL);

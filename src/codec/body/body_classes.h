@@ -1,0 +1,52 @@
+/* body_classes.h: the subscription classes of a consumer group, as a broker reports them in reply
+ * to GET_SUBSCRIPTION_CLASSES (docs/protocol/subscription-classes.md).
+ *
+ * Texts are borrowed, and lists live in the caller's arena. Thread: any.
+ */
+#ifndef SKYLARK_CODEC_BODY_CLASSES_H
+#define SKYLARK_CODEC_BODY_CLASSES_H
+
+#include "codec/body/bean.h"
+
+/* The group attribute that overrides the broker's subscriptionConsistency. */
+#define CONSISTENCY_ATTRIBUTE "subscription.consistency"
+
+struct class_filter {
+    struct slice topic;
+    struct slice type; /* "TAG" or "SQL92" */
+    struct slice expression;
+};
+
+struct class_queue {
+    struct slice topic; /* retry topics have the names that the group's clients know */
+    int32_t queue_id;
+    int64_t broker_offset;
+    int64_t consumer_offset;
+    int64_t in_flight; /* popped and not acknowledged */
+};
+
+struct class_report {
+    struct slice id;        /* 16 hex digits, the same on every broker */
+    struct slice stored_as; /* the group name under which this broker keeps the class's offsets */
+    BEAN_LIST(struct class_filter) filters;
+    BEAN_LIST(struct slice) clients;    /* ids of its members, including those of proxies */
+    BEAN_LIST(struct slice) successors; /* ids of the classes that get its pending retries */
+    BEAN_LIST(struct class_queue) queues;
+    int64_t lag;
+    bool gone;             /* it has had no consumer for subscriptionClassGraceMillis */
+    int64_t empty_ms;      /* how long it has had no consumer; 0 while it has one */
+    int64_t expires_in_ms; /* until it is dropped; -1 if it has a consumer or is the only class */
+};
+
+struct class_list {
+    struct slice group;
+    struct slice consistency; /* "warn", "reject" or "isolate" */
+    bool set_for_group;       /* the mode is the group's own, not the broker's default */
+    int32_t limit;            /* maxSubscriptionClasses */
+    BEAN_LIST(struct class_report) classes; /* empty unless the mode is isolate */
+};
+
+extern const struct bean class_filter_bean;
+extern const struct bean class_list_bean;
+
+#endif

@@ -1,0 +1,18 @@
+#include "codec/body/body_host.h"
+
+// clang-format off
+#define ROW(member, wire) {wire, offsetof(struct host_facts, member), &bean_i64, NULL, false}
+
+static const struct bean_field rows[] = {
+    ROW(certificate_end_ms, "certificateEndMs"),
+    ROW(clock_ms, "clockMs"),
+    ROW(fast_port, "fastPort"),
+    ROW(files, "files"),
+    ROW(files_max, "filesMax"),
+    ROW(mappings, "mappings"),
+    ROW(mappings_max, "mappingsMax"),
+    ROW(backlog_max, "somaxconn"),
+    ROW(swap_kib, "swapKiB"),
+    ROW(sync_us, "syncMicros"),
+};
+const struct bean host_facts_bean = BEAN(struct host_facts, rows, NULL);

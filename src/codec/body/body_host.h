@@ -1,0 +1,23 @@
+/* body_host.h - a broker's process and machine, for `skylark admin doctor` (90015, a request of our own).
+ * Facts    docs/protocol/why.md
+ * Threads  any */
+#ifndef SKYLARK_CODEC_BODY_HOST_H
+#define SKYLARK_CODEC_BODY_HOST_H
+
+#include "codec/body/bean.h"
+
+/* 0: not known, or there is none. */
+struct host_facts {
+    int64_t clock_ms; /* since 1970, when the request came in */
+    int64_t files, files_max;
+    int64_t mappings, mappings_max;
+    int64_t backlog_max;        /* net.core.somaxconn */
+    int64_t swap_kib;           /* of the process */
+    int64_t sync_us;            /* a page written and synced in the store's folder; the best of three */
+    int64_t certificate_end_ms; /* since 1970; -1: its file cannot be read */
+    int64_t fast_port;
+};
+
+extern const struct bean host_facts_bean;
+
+#endif

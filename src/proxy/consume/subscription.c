@@ -1,0 +1,69 @@
+#include "proxy/consume/subscription.h"
+
+#include "base/log.h"
+#include "proxy/checks.h"
+
+#include <stdlib.h>
+
+/* The filters may borrow from the client's present subscription. */
+static void replace(struct client *client, const struct class_filter *filters, size_t count)
+{
+    struct subscription_set *set = NULL;
+    err_t e = subscription_set_new(filters, count, &set);
+    if (e) {
+        log_warn("client.subscription_too_large id=\"%s\" text=\"%s; brokers know this client only "
+                 "by the filter of each receive\"",
+                 client->id, err_text(e));
+        err_free(e);
+    }
+    free(client->subscription);
+    client->subscription = set;
+    if (set) subscription_id_format(set->id, client->subscription_id);
+}
+
+void subscription_from_settings(struct client *client, const struct v2_subscription *settings)
+{
+    size_t count = settings->subscriptions.count;
+    struct class_filter *filters = must_alloc((count + 1) * sizeof *filters);
+    for (size_t i = 0; i < count; i++) {
+        const struct v2_subscription_entry *entry = &settings->subscriptions.items[i];
+        const struct v2_filter_expression *filter = entry->expression;
+        bool is_sql = filter && filter->type == V2_FILTER_TYPE_SQL;
+        filters[i] = (struct class_filter){
+            .topic = resource_name(entry->topic),
+            .type = is_sql ? SLICE("SQL92") : SLICE("TAG"),
+            .expression = filter ? filter->expression : SLICE("*"),
+        };
+    }
+    replace(client, filters, count);
+    free(filters);
+}
+
+static bool is_known(const struct client *client, struct slice group)
+{
+    return client && client->subscription && slice_eq(slice_text(client->group), group);
+}
+
+void subscription_note_receive(struct client *client, struct slice group,
+                               const struct class_filter *filter)
+{
+    if (!is_known(client, group) || subscription_set_has(client->subscription, filter)) return;
+    size_t count = client->subscription->count;
+    struct class_filter *filters = must_alloc((count + 1) * sizeof *filters);
+    memcpy(filters, client->subscription->filters, count * sizeof *filters);
+    filters[count] = *filter;
+    replace(client, filters, count + 1);
+    free(filters);
+}
+
+struct subscriber_fields subscription_fields(const struct proxy *proxy, struct slice client_id,
+                                             struct slice group)
+{
+    const struct client *client = clients_find(&proxy->clients, client_id);
+    struct subscriber_fields fields = {.client_id = {NULL, 0}};
+    if (!is_known(client, group) || !client->subscription->count) return fields;
+    fields.client_id = client_id;
+    fields.subscription_id = slice_of(client->subscription_id, SUBSCRIPTION_ID_TEXT - 1);
+    fields.subscription = client->subscription->text;
+    return fields;
+}

@@ -1,0 +1,300 @@
+/* SendMessage: one message or several. A batch has one queue and one system flag, so a call is
+ * split into runs of neighbours that can share them. Each run is stored before the next is sent.
+ * Facts: docs/protocol/grpc.md 10 */
+#include "proxy/checks.h"
+#include "codec/bytes/jump_hash.h"
+#include "proxy/produce/message_in.h"
+#include "proxy/status.h"
+
+#include "codec/bytes/java_hash.h"
+#include "codec/message.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/properties.h"
+#include "codec/remoting/requests.h"
+#include "meta/names.h"
+
+enum { SEND_MS = 2000, BATCH_HEAD_BYTES = 20, DEFAULT_QUEUES = 4, RUNS_MAX = 1024 };
+
+struct sending {
+    struct request *request;
+    const struct v2_send_message_request *asked;
+    struct slice topic;
+    struct slice *properties;        /* of each message */
+    struct v2_send_result_entry *entries;
+    size_t begin, end;               /* the run that is being sent */
+    const struct route_part *part;
+};
+
+static struct slice unique_key(const struct v2_message *m) { return m->system_properties->message_id; }
+static void send_run(struct sending *s);
+
+/* --- which queue --- */
+
+static const struct write_queue *choose_queue(struct sending *s)
+{
+    struct route *route = s->request->wanted.route;
+    struct slice properties = s->properties[s->begin];
+    struct slice name = properties_get(properties, PROPERTY_SHARDING);
+    if (is_blank(name)) name = properties_get(properties, SLICE("__LITE_TOPIC"));
+    if (!name.n) return &route->writable[route->next_write++ % route->writable_count];
+    return &route->writable[jump_hash(java_hash(name), route->writable_count)];
+}
+
+/* Brokers apply delays, transactions, priorities and lite topics to single messages only. */
+static bool can_be_batched(const struct sending *s, size_t at)
+{
+    enum topic_type type = message_type_of(s->properties[at]);
+    return type == TOPIC_NORMAL || type == TOPIC_FIFO;
+}
+
+/* Returns the index after the last message that can be in one batch with the message at `begin`. */
+static size_t find_run_end(const struct sending *s, size_t begin)
+{
+    const struct v2_message *messages = s->asked->messages.items;
+    size_t end = begin + 1;
+    if (end == s->asked->messages.count || !can_be_batched(s, begin)) return end;
+    struct slice group = properties_get(s->properties[begin], PROPERTY_SHARDING);
+    for (; end < s->asked->messages.count && can_be_batched(s, end); end++) {
+        if (message_sys_flag(&messages[end]) != message_sys_flag(&messages[begin])) break;
+        if (!slice_eq(properties_get(s->properties[end], PROPERTY_SHARDING), group)) break;
+    }
+    return end;
+}
+
+/* --- what comes back --- */
+
+static void answer(struct sending *s)
+{
+    struct v2_send_message_response out = {.entries = {s->entries, s->asked->messages.count}};
+    int32_t code = s->entries[0].status->code;
+    for (size_t i = 1; i < out.entries.count; i++) {
+        if (s->entries[i].status->code != code) code = V2_CODE_MULTIPLE_RESULTS;
+    }
+    out.status = status_new(s->request, code, (struct slice){NULL, 0});
+    request_answer(s->request, &out);
+}
+
+static void finish_run(struct sending *s)
+{
+    s->begin = s->end;
+    if (s->begin == s->asked->messages.count) answer(s);
+    else if (s->request->call) send_run(s);
+    else request_free(s->request);
+}
+
+/* Later runs are not sent, so that no message overtakes a failed one of its group. */
+static void fail_run(struct sending *s, int32_t code, struct slice text)
+{
+    struct request *r = s->request;
+    text = utf8_valid(text) ? arena_copy(&r->arena, text) : (struct slice){NULL, 0};
+    if (!s->begin) {
+        request_refuse_bare(r, code, text);
+        return;
+    }
+    struct v2_status *failed = status_new(r, code, text);
+    struct v2_status *unsent = status_new(r, code, SLICE("not sent: an earlier message failed"));
+    for (size_t i = s->begin; i < s->asked->messages.count; i++) {
+        s->entries[i].status = i < s->end ? failed : unsent;
+    }
+    answer(s);
+}
+
+/* Takes e. */
+static void fail_run_with(struct sending *s, err_t e)
+{
+    fail_run(s, code_of_error(err_code(e)), slice_text(err_text(e)));
+    err_free(e);
+}
+
+static void fail_run_by_reply(struct sending *s, const struct frame *reply)
+{
+    struct request *r = s->request;
+    int32_t code = code_of_response(reply->code);
+    /* The proxy chose the queue and the other parameters, so the client is not to blame. */
+    if (reply->code == RESPONSE_INVALID_PARAMETER) code = V2_CODE_INTERNAL_SERVER_ERROR;
+    if (reply->code == RESPONSE_TOPIC_NOT_EXIST) facts_doubt(&r->proxy->facts, s->topic);
+    fail_run(s, code, reply->remark.n ? reply->remark : request_printf(r, "%d", reply->code));
+}
+
+/* Kept by the broker, though not as it should be. */
+static void answer_half(struct sending *s, int32_t code, const char *status)
+{
+    struct slice text = request_printf(s->request, "send message failed, sendStatus=%s", status);
+    struct v2_status *outcome = status_new(s->request, code, text);
+    for (size_t i = s->begin; i < s->end; i++) s->entries[i].status = outcome;
+    finish_run(s);
+}
+
+/* Its end will be asked for by the place of the prepared message. */
+static void note_transaction(struct sending *s, const struct send_reply_header *h, struct slice id)
+{
+    struct addr host;
+    int64_t log_offset;
+    err_t e = offset_id_parse(h->msg_id, &host, &log_offset);
+    if (e) {
+        err_drop(e, "the transaction can be ended after its check");
+        return;
+    }
+    struct transaction_end end = {s->part->broker, h->queue_offset, log_offset};
+    transactions_add(&s->request->proxy->transactions, s->topic, id, &end);
+    transactions_watch(&s->request->proxy->transactions, s->topic);
+}
+
+static void answer_stored(struct sending *s, const struct send_reply_header *h)
+{
+    struct request *r = s->request;
+    for (size_t i = s->begin; i < s->end; i++) {
+        const struct v2_message *m = &s->asked->messages.items[i];
+        int64_t offset = h->queue_offset + (int64_t)(i - s->begin);
+        s->entries[i] = (struct v2_send_result_entry){
+            status_ok(r), unique_key(m), unique_key(m), offset, {NULL, 0},
+        };
+        bool is_half = message_sys_flag(m) & SYS_FLAG_TRANSACTION_PREPARED;
+        if (is_half) note_transaction(s, h, unique_key(m));
+    }
+    if (h->recall_handle.n && utf8_valid(h->recall_handle)) {
+        s->entries[s->begin].recall_handle = arena_copy(&r->arena, h->recall_handle);
+    }
+    finish_run(s);
+}
+
+static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct sending *s = ctx;
+    struct send_reply_header h;
+    if (e) {
+        facts_doubt(&s->request->proxy->facts, s->topic);
+        fail_run_with(s, e);
+        return;
+    }
+    switch (reply->frame->code) {
+    case RESPONSE_SUCCESS:
+        e = header_decode(&send_reply_kind, reply->frame, &h);
+        if (e) fail_run_with(s, e);
+        else answer_stored(s, &h);
+        break;
+    case RESPONSE_FLUSH_DISK_TIMEOUT: answer_half(s, V2_CODE_MASTER_PERSISTENCE_TIMEOUT, "FLUSH_DISK_TIMEOUT"); break;
+    case RESPONSE_FLUSH_SLAVE_TIMEOUT: answer_half(s, V2_CODE_SLAVE_PERSISTENCE_TIMEOUT, "FLUSH_SLAVE_TIMEOUT"); break;
+    case RESPONSE_SLAVE_NOT_AVAILABLE: answer_half(s, V2_CODE_HA_NOT_AVAILABLE, "SLAVE_NOT_AVAILABLE"); break;
+    default: fail_run_by_reply(s, reply->frame); break;
+    }
+}
+
+/* --- sending --- */
+
+static void write_batch(const struct sending *s, struct buf *out)
+{
+    for (size_t i = s->begin; i < s->end; i++) {
+        struct slice body = s->asked->messages.items[i].body, properties = s->properties[i];
+        buf_put_be32(out, (uint32_t)(BATCH_HEAD_BYTES + body.n + 2 + properties.n));
+        buf_put_be32(out, 0);
+        buf_put_be32(out, 0);
+        buf_put_be32(out, 0);
+        buf_put_be32(out, (uint32_t)body.n);
+        buf_put_slice(out, body);
+        buf_put_be16(out, (uint16_t)properties.n);
+        buf_put_slice(out, properties);
+    }
+}
+
+static int64_t born_ms(const struct sending *s)
+{
+    int64_t ms;
+    struct slice text = properties_get(s->properties[s->begin], PROPERTY_BORN_MS);
+    return slice_to_i64(text, &ms) ? ms : now_ms(s->request->proxy);
+}
+
+static void send_run(struct sending *s)
+{
+    const struct write_queue *queue = choose_queue(s);
+    const struct v2_message *first = &s->asked->messages.items[s->begin];
+    s->end = find_run_end(s, s->begin);
+    bool batch = s->end - s->begin > 1;
+    struct send_header h = {
+        .producer_group = s->topic, .topic = s->topic, .default_topic = SLICE("TBW102"), .default_topic_queue_nums = DEFAULT_QUEUES,
+        .queue_id = queue->queue_id, .sys_flag = message_sys_flag(first),
+        .born_timestamp = born_ms(s), .properties = s->properties[s->begin], .batch = batch,
+        .bname = queue->part->queues->broker,
+    };
+    struct buf body = BUF_EMPTY;
+    header_set(&h, send, reconsume_times);
+    header_set(&h, send, unit_mode);
+    header_set(&h, send, batch);
+    if (batch) write_batch(s, &body);
+    s->part = queue->part;
+    struct rpc_request q = {
+        .code = batch ? REQUEST_SEND_BATCH_MESSAGE : REQUEST_SEND_MESSAGE_V2, .kind = &send_v2_kind, .header = &h,
+        .body = batch ? buf_slice(&body) : first->body, .timeout_ms = SEND_MS, .done = on_reply, .ctx = s,
+    };
+    broker_request(queue->part->broker, &q);
+    buf_done(&body);
+}
+
+static void with_facts(struct request *r)
+{
+    struct sending *s = r->state;
+    bool checked = r->proxy->cfg->type_check && !topic_name_is_retry(s->topic) && !topic_name_is_dead_letter(s->topic);
+    size_t count = s->asked->messages.count, runs = 0;
+    for (size_t i = 0; checked && i < count; i++) {
+        if (!check_type(r, r->wanted.type, message_type_of(s->properties[i]))) return;
+    }
+    if (!request_has_route(r)) return;
+    for (size_t at = 0; count > RUNS_MAX && at < count; at = find_run_end(s, at)) runs++;
+    s->entries = request_take(r, count * sizeof *s->entries);
+    if (runs > RUNS_MAX) {
+        request_refuse(r, V2_CODE_BAD_REQUEST,
+                       "the messages need %zu separate sends, and the limit is %d per call: they "
+                       "differ in message group or encoding, or are of a type that is not batched",
+                       runs, RUNS_MAX);
+    } else if (r->wanted.route->writable_count) {
+        send_run(s);
+    } else {
+        request_refuse(r, V2_CODE_FORBIDDEN, "no writable queue");
+    }
+}
+
+/* --- what was asked --- */
+
+static bool same_resource(const struct v2_resource *a, const struct v2_resource *b)
+{
+    if (!a || !b) return !a && !b;
+    return slice_eq(a->name, b->name) && slice_eq(a->resource_namespace, b->resource_namespace);
+}
+
+static bool check_message(struct sending *s, const struct v2_message *m, struct slice *properties)
+{
+    enum { BATCH_PROPERTIES_MAX = 65535 };
+    struct request *r = s->request;
+    struct buf text = BUF_EMPTY;
+    if (!same_resource(m->topic, s->asked->messages.items[0].topic)) {
+        request_refuse(r, V2_CODE_MESSAGE_CORRUPTED, "topic in message is not same");
+        return false;
+    }
+    bool fine = check_body(r, m->body) && message_in_properties(r, m, &text);
+    if (fine && text.n > BATCH_PROPERTIES_MAX) {
+        request_refuse(r, V2_CODE_MESSAGE_PROPERTIES_TOO_LARGE,
+                       "the message's properties exceed the limit of %d bytes",
+                       BATCH_PROPERTIES_MAX);
+        fine = false;
+    }
+    if (fine) *properties = arena_copy(&r->arena, buf_slice(&text));
+    buf_done(&text);
+    return fine;
+}
+
+void serve_send_message(struct request *r)
+{
+    const struct v2_send_message_request *q = r->in;
+    if (!q->messages.count) {
+        request_refuse(r, V2_CODE_MESSAGE_CORRUPTED, "no message to send");
+        return;
+    }
+    if (!check_topic(r, q->messages.items[0].topic)) return;
+    struct sending *s = request_take(r, sizeof *s);
+    *s = (struct sending){.request = r, .asked = q, .topic = q->messages.items[0].topic->name};
+    s->properties = request_take(r, q->messages.count * sizeof *s->properties);
+    for (size_t i = 0; i < q->messages.count; i++)
+        if (!check_message(s, &q->messages.items[i], &s->properties[i])) return;
+    r->state = s;
+    request_want(r, WANT_ROUTE | WANT_TYPE, s->topic, (struct slice){NULL, 0}, with_facts);
+}

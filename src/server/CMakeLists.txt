@@ -1,0 +1,9 @@
+room(server
+  SOURCES
+    certificate.c
+    edge.c
+    front.c
+    ops.c
+    teller.c
+    tls_settings.c
+  USES os codec net rpc grpc http telemetry proxy)
