@@ -366,6 +366,16 @@ static err_t check_kept(struct slice key, struct slice value)
     return NULL;
 }
 
+/* Judges a new number together with the other keys. A start does that after all keys are set. */
+static err_t check_combination(const struct config *c, const struct key_row *row,
+                               struct slice value)
+{
+    if (strcmp(row->name, "inSyncReplicas")) return NULL;
+    struct config changed = *c; /* borrows the texts */
+    err_t e = set_row(&changed, row, value);
+    return e ? e : config_check_replication(&changed);
+}
+
 static err_t check_update(const struct config *c, enum config_owner whose, bool running,
                           struct slice key, struct slice value)
 {
@@ -376,6 +386,7 @@ static err_t check_update(const struct config *c, enum config_owner whose, bool 
     if (!row) return e ? e : check_kept(key, value);
     if (!e && row->when == LIVE) e = check_kept(key, value);
     if (!e && row->when == LIVE && row->type == TYPE_text) e = config_check_text(key, value);
+    if (!e && running) e = check_combination(c, row, value);
     if (!e && running && row->when == FIXED && !same_value(c, row, value))
         e = err_new(ERR_CONFIG, "%s cannot be changed at run time: edit the configuration file and "
                     "restart", row->name);

@@ -12,7 +12,7 @@
 
 enum flush_disk_type { ASYNC_FLUSH, SYNC_FLUSH };
 enum request_mode_default { REQUEST_MODE_PULL, REQUEST_MODE_POP };
-enum broker_role { ASYNC_MASTER, SYNC_MASTER, SLAVE };
+enum configured_role { ASYNC_MASTER, SYNC_MASTER, SLAVE };
 enum subscription_consistency { CONSISTENCY_WARN, CONSISTENCY_REJECT, CONSISTENCY_ISOLATE };
 enum metrics_exporter { METRICS_DISABLE, METRICS_OTLP_GRPC, METRICS_PROM, METRICS_LOG };
 enum tls_mode { TLS_DISABLED, TLS_PERMISSIVE, TLS_ENFORCING };

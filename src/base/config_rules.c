@@ -99,7 +99,7 @@ static err_t check_name_servers(struct slice list)
 err_t config_check_text(struct slice key, struct slice value)
 {
     static const char required[] = "brokerClusterName|brokerName|storePathRootDir|kvConfigPath|"
-                                   "dataFolder|bindAddress|msgTraceTopicName";
+                                   "dataFolder|bindAddress|msgTraceTopicName|etcdKeyPrefix";
     value = slice_trim(value);
     if (!value.n && matches(required, key))
         return err_new(ERR_CONFIG, "%.*s is empty: give a value, or remove the line",
@@ -108,6 +108,9 @@ err_t config_check_text(struct slice key, struct slice value)
         return err_new(ERR_CONFIG, "the value of %.*s is not UTF-8: save the file as UTF-8",
                        SLICE_ARG(key));
     if (slice_eq(key, SLICE("namesrvAddr"))) return check_name_servers(value);
+    if (slice_eq(key, SLICE("haMasterAddress")) && value.n && !is_host_and_port(value))
+        return err_new(ERR_CONFIG, "haMasterAddress must be HOST:PORT, not \"%.*s\"",
+                       SLICE_ARG(value));
     if (slice_eq(key, SLICE("logLevel")) && !log_is_level(value))
         return err_new(ERR_CONFIG, "logLevel must be debug, info, warn or error, not \"%.*s\"",
                        SLICE_ARG(value));
@@ -117,8 +120,68 @@ err_t config_check_text(struct slice key, struct slice value)
     return NULL;
 }
 
+int32_t config_min_in_sync_replicas(const struct config *c)
+{
+    if (c->store.min_in_sync_replicas) return c->store.min_in_sync_replicas;
+    return c->store.etcd_endpoints ? 2 : 1;
+}
+
+static const char *failover_conflict(const struct config *c)
+{
+    const struct config_store *s = &c->store;
+    if (s->role == SLAVE)
+        return "brokerRole=SLAVE is not supported with etcdEndpoints: the group elects its leader";
+    if (s->ha_master_address || s->ha_allowed_hosts)
+        return "haMasterAddress and haAllowedHosts are not supported with etcdEndpoints: the "
+               "replicas find and authenticate each other through etcd";
+    if (c->edge.one_port)
+        return "onePort is not supported with etcdEndpoints: each replica needs its own ports";
+    if (s->in_sync_replicas > config_min_in_sync_replicas(c))
+        return "inSyncReplicas above minInSyncReplicas is not supported with etcdEndpoints: raise "
+               "minInSyncReplicas, the least number of copies before an acknowledgement";
+    if (!s->etcd_user != !s->etcd_password) return "etcdUser and etcdPassword need each other";
+    if (!s->etcd_cert != !s->etcd_key) return "etcdCertFile and etcdKeyFile need each other";
+    if (s->etcd_cert && !s->etcd_ca) return "etcdCertFile needs etcdCaFile, which turns on TLS";
+    return NULL;
+}
+
+static const char *fixed_role_conflict(const struct config *c)
+{
+    const struct config_store *s = &c->store;
+    if (s->etcd_user || s->etcd_password || s->etcd_ca || s->etcd_cert || s->etcd_key)
+        return "etcdUser, etcdPassword, etcdCaFile, etcdCertFile and etcdKeyFile need "
+               "etcdEndpoints: without it this broker would not join a group";
+    if (s->role == SLAVE && c->broker.id <= 0)
+        return "brokerRole=SLAVE needs a brokerId above 0: 0 is the id of the master";
+    if (s->role == SLAVE && c->edge.one_port)
+        return "onePort is not supported with brokerRole=SLAVE: use skylark broker";
+    if (s->role != SLAVE && s->ha_master_address)
+        return "haMasterAddress is not supported on a master: set brokerRole=SLAVE, or remove it";
+    return NULL;
+}
+
+static err_t check_async_copies(const char *key, int32_t copies)
+{
+    if (copies <= 1) return NULL;
+    return err_new(ERR_CONFIG,
+                   "%s=%d is not supported with brokerRole=ASYNC_MASTER, which waits for no slave: "
+                   "set brokerRole=SYNC_MASTER or etcdEndpoints",
+                   key, copies);
+}
+
+err_t config_check_replication(const struct config *c)
+{
+    const struct config_store *s = &c->store;
+    const char *conflict = s->etcd_endpoints ? failover_conflict(c) : fixed_role_conflict(c);
+    if (conflict) return err_new(ERR_CONFIG, "%s", conflict);
+    if (s->etcd_endpoints || s->role != ASYNC_MASTER) return NULL;
+    err_t e = check_async_copies("inSyncReplicas", s->in_sync_replicas);
+    return e ? e : check_async_copies("minInSyncReplicas", s->min_in_sync_replicas);
+}
+
 bool config_is_secret(struct slice key)
 {
-    return matches(
-        "tlsKeyPassword|tls.server.keyPassword|tls.client.keyPassword|objectStoreSecretKey", key);
+    return matches("tlsKeyPassword|tls.server.keyPassword|tls.client.keyPassword|"
+                   "objectStoreSecretKey|etcdPassword",
+                   key);
 }

@@ -23,6 +23,12 @@ const char *config_restriction(enum config_owner owner, struct slice key,
  * which properties files do not have; else NULL. */
 const char *config_spelling_hint(struct slice value);
 
+/* Checks that a broker's replication keys fit together. Errors: CONFIG. */
+err_t config_check_replication(const struct config *c) MUST_CHECK;
+
+/* Returns minInSyncReplicas, or its default if it is 0: 2 with etcdEndpoints, else 1. */
+int32_t config_min_in_sync_replicas(const struct config *c);
+
 /* Whether the value of the key must stay out of answers and logs. */
 bool config_is_secret(struct slice key);
 

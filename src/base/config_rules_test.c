@@ -103,9 +103,63 @@ TEST(config_rules, passwords_of_keys_are_not_written)
     struct buf text = BUF_EMPTY;
     config_init(&c, CONFIG_BROKER);
     EXPECT_OK(config_load(&c, SLICE("tlsKeyPassword=hush\ntls.server.keyPassword=hush"), "f"));
+    EXPECT_OK(config_set(&c, SLICE("etcdPassword"), SLICE("hush")));
     config_write(&c, CONFIG_BROKER, &text);
     EXPECT(!memmem(text.p, text.n, "hush", 4));
     buf_done(&text);
+    config_done(&c);
+}
+
+/* `word` is a part of the refusal, or NULL if the keys fit together. */
+static void expect_replication_verdict(const char *keys, const char *word)
+{
+    struct config c;
+    config_init(&c, CONFIG_SERVER);
+    EXPECT_OK(config_load(&c, slice_text(keys), "f"));
+    err_t e = config_check_replication(&c);
+    EXPECT_EQ(err_code(e), word ? ERR_CONFIG : ERR_NONE);
+    EXPECT(!word || strstr(err_text(e), word));
+    err_free(e);
+    config_done(&c);
+}
+
+TEST(config_rules, replication_keys_that_contradict_each_other_are_refused)
+{
+    static const char *const cases[][2] = {
+        {"", NULL},
+        {"brokerRole=SLAVE\nbrokerId=1\ninSyncReplicas=2\nhaMasterAddress=m:1", NULL},
+        {"brokerRole=SYNC_MASTER\ninSyncReplicas=3\nminInSyncReplicas=2", NULL},
+        {"etcdEndpoints=e:1\nbrokerRole=SYNC_MASTER\ninSyncReplicas=2", NULL},
+        {"brokerRole=SLAVE", "brokerId above 0"},
+        {"brokerRole=SLAVE\nbrokerId=-1", "brokerId above 0"},
+        {"brokerRole=SLAVE\nbrokerId=1\nonePort=1", "onePort"},
+        {"haMasterAddress=m:1", "on a master"},
+        {"inSyncReplicas=2", "inSyncReplicas=2 is not supported"},
+        {"minInSyncReplicas=2", "minInSyncReplicas=2 is not supported"},
+        {"etcdCaFile=ca.pem", "need etcdEndpoints"},
+        {"etcdEndpoints=e:1\nbrokerRole=SLAVE\nbrokerId=1", "brokerRole=SLAVE"},
+        {"etcdEndpoints=e:1\nhaMasterAddress=m:1", "haMasterAddress"},
+        {"etcdEndpoints=e:1\nonePort=1", "onePort"},
+        {"etcdEndpoints=e:1\ninSyncReplicas=3", "raise minInSyncReplicas"},
+        {"etcdEndpoints=e:1\netcdUser=u", "etcdPassword"},
+        {"etcdEndpoints=e:1\netcdCaFile=a\netcdKeyFile=k", "etcdCertFile"},
+        {"etcdEndpoints=e:1\netcdCertFile=c\netcdKeyFile=k", "etcdCaFile"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        expect_replication_verdict(cases[i][0], cases[i][1]);
+    }
+    EXPECT_ERR(config_check_text(SLICE("haMasterAddress"), SLICE("master")), ERR_CONFIG);
+}
+
+TEST(config_rules, only_a_sync_master_accepts_more_copies_at_run_time)
+{
+    struct config c;
+    config_init(&c, CONFIG_BROKER);
+    EXPECT_ERR(config_update(&c, SLICE("inSyncReplicas=2"), CONFIG_BROKER), ERR_CONFIG);
+    EXPECT_EQ(c.store.in_sync_replicas, 1);
+    c.store.role = SYNC_MASTER;
+    EXPECT_OK(config_update(&c, SLICE("inSyncReplicas=2"), CONFIG_BROKER));
+    EXPECT_EQ(c.store.in_sync_replicas, 2);
     config_done(&c);
 }
 
