@@ -67,6 +67,9 @@ struct sim_fs {
     bool fail_on;
     void (*on_sync)(void *ctx);
     void *on_sync_ctx;
+    uint64_t stop_in;
+    void (*on_stop)(void *ctx);
+    void *on_stop_ctx;
     uint64_t reads_for_writes;
     bool evicted;             /* something was, once */
     enum err_code fail_code;
@@ -432,6 +435,10 @@ static int kind_of(unsigned op) { return __builtin_ctz(op); }
 
 static err_t enter(struct sim_fs *s, unsigned op, const char *what, const char *path)
 {
+    if (!s->stopped && s->stop_in && op & SIM_CHANGES && !--s->stop_in) {
+        s->stopped = true;
+        s->on_stop(s->on_stop_ctx);
+    }
     if (s->stopped) return err_new(ERR_IO, "%s %s: the disk is gone", what, path);
     s->calls[kind_of(op)]++;
     if (!(s->fail_ops & op) || (s->fail_in > 0 && --s->fail_in > 0)) return NULL;
@@ -879,6 +886,21 @@ struct fs *sim_fs_disk(struct sim_fs *s) { return &s->fs; }
 void sim_fs_set_time(struct sim_fs *s, int64_t now_ms) { s->now_ms = now_ms; }
 void sim_fs_stop(struct sim_fs *s) { s->stopped = true; }
 
+void sim_fs_stop_at(struct sim_fs *s, uint64_t nth, void (*stopped)(void *ctx), void *ctx)
+{
+    s->stop_in = nth;
+    s->on_stop = stopped;
+    s->on_stop_ctx = ctx;
+}
+
+struct slice sim_fs_peek(struct sim_fs *s, const char *path)
+{
+    struct node *n = node_at(s, path);
+    if (!n) return (struct slice){0};
+    warm(n, 0, n->size);
+    return slice_of(n->bytes, (size_t)n->size);
+}
+
 void sim_fs_cut_power(struct sim_fs *s)
 {
     struct map_entry *e;
@@ -896,6 +918,7 @@ void sim_fs_restart(struct sim_fs *s)
     for (size_t at = 0; (e = map_next(&s->names, &at));) ((struct node *)e->value)->locked = false;
     s->life++;
     s->stopped = false;
+    s->stop_in = 0;
     s->space = -1;
     sim_fs_heal(s);
 }

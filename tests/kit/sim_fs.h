@@ -31,6 +31,13 @@ void sim_fs_cut_power(struct sim_fs *s);
 /* The disk works again, for a new process: locks are free, older files stay dead, faults and limits are gone. */
 void sim_fs_restart(struct sim_fs *s);
 
+/* The disk stops, as by sim_fs_stop(), instead of making the nth change from now on (1: the next;
+ * 0 cancels). `stopped` runs inside that call. */
+void sim_fs_stop_at(struct sim_fs *s, uint64_t nth, void (*stopped)(void *ctx), void *ctx);
+/* Returns the bytes of a file, valid until the next call; p is NULL if there is none. It counts as
+ * no call, and works on a stopped disk. */
+struct slice sim_fs_peek(struct sim_fs *s, const char *path);
+
 /* --- faults --- */
 enum sim_op {
     SIM_OPEN = 1,

@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+enum { FROZEN_RECHECK_US = 60000000 };
+
 struct sim_loop *sim_loop_of(struct loop *l) { return (struct sim_loop *)l; }
 static struct sim_loop *loop_of_tasks(struct tasks *t) { return (struct sim_loop *)LIST_OWNER(t, struct loop, tasks); }
 bool sim_loop_alive(const struct sim_loop *l) { return l->process->alive; }
@@ -48,7 +50,8 @@ static int64_t mono_ms(struct tasks *t) { return loop_us(loop_of_tasks(t)) / 100
 static int64_t wall_ms(struct tasks *t)
 {
     struct sim_loop *l = loop_of_tasks(t);
-    return l->process->sim->options.start_wall_ms + loop_us(l) / 1000;
+    int64_t start_ms = l->process->sim->options.start_wall_ms + l->process->clock_offset_ms;
+    return start_ms + loop_us(l) / 1000;
 }
 
 static void fire_timers(struct sim_loop *l);
@@ -98,7 +101,7 @@ static void run_turn(struct sim *s, void *p, int64_t n)
     (void)n;
     struct sim_loop *l = p;
     l->turn_planned = false;
-    if (!sim_loop_alive(l)) return;
+    if (!sim_loop_alive(l) || l->process->frozen) return;
     sim_note(s, 't', l->number);
     begin_turn(l);
     fire_timers(l);
@@ -108,7 +111,7 @@ static void run_turn(struct sim *s, void *p, int64_t n)
 
 void sim_plan_turn(struct sim_loop *l)
 {
-    if (l->turn_planned || !sim_loop_alive(l)) return;
+    if (l->turn_planned || !sim_loop_alive(l) || l->process->frozen) return;
     l->turn_planned = true;
     struct sim *s = l->process->sim;
     sim_push(s, l->busy_until_us - s->now_us, run_turn, l, 0);
@@ -262,9 +265,15 @@ static void job_run(struct sim *s, void *p, int64_t n)
 {
     struct job *j = p;
     if (!sim_loop_alive(j->loop)) return;
+    if (j->loop->process->frozen) {
+        sim_defer(s, FROZEN_RECHECK_US, job_run, p, n);
+        return;
+    }
     sim_note(s, 'w', j->loop->number);
     s->on_worker = true;
+    s->working = j->loop->process;
     j->work->run(j->work);
+    s->working = NULL;
     s->on_worker = false;
     sim_push(s, n + s->work_more_us, job_ended, j, 0);
     s->work_more_us = 0;
@@ -285,7 +294,7 @@ static void op_work(struct tasks *t, struct work *w)
     j->work = w;
     w->impl = j;
     int64_t takes_us = sim_draw(s, 20, s->options.work_max_us);
-    sim_push(s, takes_us / 2, job_run, j, takes_us / 2);
+    sim_push(s, l->process->work_delay_us + takes_us / 2, job_run, j, takes_us / 2);
 }
 
 struct letter {

@@ -43,6 +43,15 @@ struct loop *sim_loop_new(struct sim_process *p);
 /* Its loops never run again, its listeners are gone, its peers see a reset, its jobs not yet run will not. */
 void sim_process_kill(struct sim_process *p);
 bool sim_process_alive(const struct sim_process *p);
+/* Like SIGSTOP and SIGCONT: loops and workers stand still, while the kernel accepts connections
+ * and bytes. Call it from outside of a turn. */
+void sim_process_freeze(struct sim_process *p, bool frozen);
+/* Sets how far the wall clock of the process is ahead of the world's; negative: behind. */
+void sim_process_set_clock(struct sim_process *p, int64_t offset_ms);
+/* Every job that the process starts from now on waits so long before it runs: a slow disk. */
+void sim_process_delay_work(struct sim_process *p, int64_t delay_ms);
+/* Returns the machine whose turn or job is running; NULL outside of both. */
+const struct addr *sim_running_machine(const struct sim *s);
 /* Another name for a machine, for loop_connect. */
 void sim_name(struct sim *s, const char *name, const char *ip);
 
@@ -71,6 +80,15 @@ bool sim_cut_one(struct sim *s);
 bool sim_hang_one(struct sim *s, int64_t ms);
 /* Nothing passes between the two machines for so long, either way; connections stay, and carry on after it. */
 void sim_partition(struct sim *s, const char *ip_a, const char *ip_b, int64_t ms);
+/* Blocks one direction only. Bytes flow the other way until the window is full, and no new
+ * connection is established. */
+void sim_partition_one_way(struct sim *s, const char *from_ip, const char *to_ip, int64_t ms);
+/* Blocks everything between one machine and all others. */
+void sim_isolate(struct sim *s, const char *ip, int64_t ms);
+/* Ends all partitions now. */
+void sim_heal(struct sim *s);
+/* Flips one bit of the next write, in either direction, on a connection to this port; 0 cancels. */
+void sim_flip_next_write(struct sim *s, uint16_t port);
 /* Changes what sim_options gave, from now on. */
 struct sim_options *sim_tune(struct sim *s);
 

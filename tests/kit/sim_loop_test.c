@@ -326,6 +326,73 @@ TEST(sim_net, a_partition_stops_traffic_and_connects_until_it_heals)
     world_stop(&w);
 }
 
+TEST(sim_net, a_one_way_partition_blocks_one_direction_until_it_is_healed)
+{
+    struct world w;
+    world_start(&w, 31);
+    world_connect(&w);
+    sim_partition_one_way(w.sim, "10.0.0.1", "10.0.0.2", 3600000);
+    talk(&w.client, "x", 1);
+    sim_run_for(w.sim, 1000);
+    EXPECT_EQ(w.server.data_calls, 1);
+    EXPECT_EQ(w.client.data_calls, 0);
+    sim_heal(w.sim);
+    sim_run_for(w.sim, 1);
+    EXPECT_TEXT(buf_slice(&w.client.in), "x");
+    world_stop(&w);
+}
+
+TEST(sim_net, the_end_of_an_isolated_process_is_noticed_only_afterwards)
+{
+    struct world w;
+    world_start(&w, 32);
+    world_connect(&w);
+    sim_isolate(w.sim, "10.0.0.1", 2000);
+    sim_process_kill(w.server_process);
+    EXPECT(!sim_run_until(w.sim, ended, &w.client, 1900));
+    EXPECT(sim_run_until(w.sim, ended, &w.client, 200));
+    world_stop(&w);
+}
+
+TEST(sim_net, a_frozen_process_accepts_connections_and_answers_when_it_is_thawed)
+{
+    struct world w;
+    world_start(&w, 33);
+    sim_process_freeze(w.server_process, true);
+    world_connect(&w);
+    talk(&w.client, "x", 1);
+    sim_run_for(w.sim, 5000);
+    EXPECT(!w.server.stream);
+    sim_process_freeze(w.server_process, false);
+    sim_run_for(w.sim, 100);
+    EXPECT_TEXT(buf_slice(&w.client.in), "x");
+    world_stop(&w);
+}
+
+TEST(sim_net, a_flip_changes_one_bit_of_one_write)
+{
+    struct world w;
+    world_start(&w, 34);
+    world_connect(&w);
+    sim_flip_next_write(w.sim, PORT);
+    talk(&w.client, "x", 1);
+    sim_run_for(w.sim, 100);
+    EXPECT_EQ(w.client.in.n, 1);
+    EXPECT_EQ(__builtin_popcount(w.client.in.p[0] ^ 'x'), 1);
+    world_stop(&w);
+}
+
+TEST(sim_loop, a_clock_jump_moves_only_the_wall_clock_of_its_process)
+{
+    struct world w;
+    world_start(&w, 35);
+    struct tasks *server = &w.server.loop->tasks, *client = &w.client.loop->tasks;
+    sim_process_set_clock(w.server_process, -7000);
+    EXPECT_EQ(tasks_wall_ms(server), tasks_wall_ms(client) - 7000);
+    EXPECT_EQ(tasks_mono_ms(server), tasks_mono_ms(client));
+    world_stop(&w);
+}
+
 static enum err_code connect_to(struct world *w, struct slice host, uint16_t port)
 {
     struct talker t = {.loop = w->client.loop};

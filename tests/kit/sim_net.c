@@ -80,18 +80,19 @@ static struct sim_end *end_of(struct stream *s) { return (struct sim_end *)s; }
 
 /* --- a piece on its way --- */
 
-static int64_t blocked_until(struct sim_conn *c)
+static int64_t blocked_until(struct sim_conn *c, int from_side)
 {
-    int64_t until = list_empty(&c->sim->partitions) ? c->sim->now_us : sim_blocked_until(c->sim, &c->addr[0], &c->addr[1]);
+    int64_t until = sim_blocked_until(c->sim, &c->addr[from_side], &c->addr[1 - from_side]);
     return c->hang_until_us > until ? c->hang_until_us : until;
 }
 
 /* True when the event has been put off because nothing passes now. */
-static bool put_off(struct sim_conn *c, void (*run)(struct sim *, void *, int64_t), void *p, int64_t n)
+static bool put_off(struct sim_conn *c, int from_side, void (*run)(struct sim *, void *, int64_t),
+                    void *p, int64_t n)
 {
-    int64_t wait_us = blocked_until(c) - c->sim->now_us;
+    int64_t wait_us = blocked_until(c, from_side) - c->sim->now_us;
     if (wait_us <= 0) return false;
-    sim_push(c->sim, wait_us + sim_draw(c->sim, 1, 500), run, p, n);
+    sim_defer(c->sim, wait_us + sim_draw(c->sim, 1, 500), run, p, n);
     return true;
 }
 
@@ -103,7 +104,7 @@ static void wake(struct sim_end *e)
 static void arrive_bytes(struct sim *s, void *p, int64_t n)
 {
     struct sim_dir *d = p;
-    if (put_off(d->conn, arrive_bytes, p, n)) return;
+    if (put_off(d->conn, d->side, arrive_bytes, p, n)) return;
     d->arrived += (uint64_t)n;
     sim_note(s, 'b', (uint64_t)n);
     if (d->end_sent && d->arrived == d->sent) d->end_arrived = true;
@@ -125,6 +126,11 @@ static void launch(struct sim_dir *d, size_t n)
 {
     struct sim *s = d->conn->sim;
     d->sent += n;
+    if (s->flip_port == d->conn->addr[1].port) {
+        s->flip_port = 0;
+        uint32_t bit = sim_draw(s, 0, (uint32_t)n * 8 - 1);
+        d->fifo.p[d->fifo.n - n + bit / 8] ^= (uint8_t)(1 << bit % 8);
+    }
     if (n > 1 && sim_chance(s, s->options.split_permille)) {
         for (uint32_t pieces = sim_draw(s, 1, PIECES_MAX - 1); pieces && n > 1; pieces--) {
             size_t part = sim_draw(s, 1, n > 16 && sim_chance(s, 500) ? 16 : (uint32_t)n - 1);
@@ -139,7 +145,7 @@ static void launch(struct sim_dir *d, size_t n)
 static void arrive_end(struct sim *s, void *p, int64_t n)
 {
     struct sim_dir *d = p;
-    if (put_off(d->conn, arrive_end, p, n)) return;
+    if (put_off(d->conn, d->side, arrive_end, p, n)) return;
     sim_note(s, 'e', 0);
     d->end_sent = true;
     if (d->arrived == d->sent) d->end_arrived = true;
@@ -150,7 +156,7 @@ static void arrive_end(struct sim *s, void *p, int64_t n)
 static void arrive_reset(struct sim *s, void *p, int64_t n)
 {
     struct sim_end *e = p;
-    if (put_off(e->conn, arrive_reset, p, n)) return;
+    if (put_off(e->conn, 1 - e->side, arrive_reset, p, n)) return;
     sim_note(s, 'r', (uint64_t)n);
     struct sim_dir *in = &e->conn->dir[1 - e->side];
     e->broken = true;
@@ -239,7 +245,7 @@ static void arrive_window(struct sim *s, void *p, int64_t n)
 {
     struct sim_dir *d = p;
     struct sim_end *e = &d->conn->end[d->side];
-    if (put_off(d->conn, arrive_window, p, n)) return;
+    if (put_off(d->conn, 1 - d->side, arrive_window, p, n)) return;
     (void)s;
     if (!e->open || dead(e) || !e->later || e->later_over || e->broken) return;
     if (!pump(d, e->rest, e->rest_count, &e->rest_first)) return;
@@ -448,7 +454,7 @@ static void connect_failed(struct sim *s, void *p, int64_t n)
 static void connect_established(struct sim *s, void *p, int64_t n)
 {
     struct sim_connect *k = p;
-    if (put_off(k->conn, connect_established, p, n)) return;
+    if (put_off(k->conn, 1, connect_established, p, n)) return;
     (void)s;
     if (k->over && sim_loop_alive(k->loop)) {
         k->conn->end[0].open = false;
@@ -462,8 +468,9 @@ static void connect_arrives(struct sim *s, void *p, int64_t n)
     struct sim_connect *k = p;
     if (k->over || !sim_loop_alive(k->loop)) return;
     int64_t wait_us = sim_blocked_until(s, &k->loop->process->ip, &k->to) - s->now_us;
+    if (wait_us <= 0) wait_us = sim_blocked_until(s, &k->to, &k->loop->process->ip) - s->now_us;
     if (wait_us > 0) {
-        sim_push(s, wait_us + 1, connect_arrives, p, n);
+        sim_defer(s, wait_us + 1, connect_arrives, p, n);
         return;
     }
     struct sim_listener *l = find_listener(s, &k->to, k->to.port);

@@ -98,6 +98,22 @@ void sim_process_kill(struct sim_process *p)
 
 bool sim_process_alive(const struct sim_process *p) { return p->alive; }
 
+void sim_process_set_clock(struct sim_process *p, int64_t offset_ms)
+{
+    p->clock_offset_ms = offset_ms;
+}
+
+void sim_process_delay_work(struct sim_process *p, int64_t delay_ms)
+{
+    p->work_delay_us = delay_ms * 1000;
+}
+
+const struct addr *sim_running_machine(const struct sim *s)
+{
+    if (s->current) return &s->current->process->ip;
+    return s->working ? &s->working->ip : NULL;
+}
+
 void sim_name(struct sim *s, const char *name, const char *ip) { free(map_put(&s->names, slice_text(name), must_strdup(ip))); }
 
 /* --- chance and trace --- */
@@ -128,17 +144,52 @@ static bool before(const struct sim_event *a, const struct sim_event *b)
     return a->at_us != b->at_us ? a->at_us < b->at_us : a->sequence < b->sequence;
 }
 
-void sim_push(struct sim *s, int64_t delay_us, void (*run)(struct sim *, void *, int64_t), void *p, int64_t n)
+static void insert(struct sim *s, struct sim_event e)
 {
     if (s->heap_count == s->heap_cap) {
         s->heap_cap = s->heap_cap ? s->heap_cap * 2 : 256;
         s->heap = realloc(s->heap, s->heap_cap * sizeof *s->heap);
         if (!s->heap) abort();
     }
-    struct sim_event e = {s->now_us + (delay_us > 0 ? delay_us : 0), s->sequence++, run, p, n};
     size_t i = s->heap_count++;
     for (size_t up; i > 0 && before(&e, &s->heap[up = (i - 1) / 2]); i = up) s->heap[i] = s->heap[up];
     s->heap[i] = e;
+}
+
+void sim_push(struct sim *s, int64_t delay_us, void (*run)(struct sim *, void *, int64_t), void *p, int64_t n)
+{
+    int64_t at_us = s->now_us + (delay_us > 0 ? delay_us : 0);
+    insert(s, (struct sim_event){at_us, s->sequence++, run, p, n, false});
+}
+
+void sim_defer(struct sim *s, int64_t delay_us, void (*run)(struct sim *, void *, int64_t), void *p,
+               int64_t n)
+{
+    insert(s, (struct sim_event){s->now_us + delay_us, s->sequence++, run, p, n, true});
+}
+
+/* Rebuilds the heap in place: an insertion touches nothing after the entry that it takes. */
+static void release_deferred(struct sim *s)
+{
+    size_t count = s->heap_count;
+    s->heap_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct sim_event e = s->heap[i];
+        if (e.deferred) e.at_us = s->now_us;
+        insert(s, e);
+    }
+}
+
+void sim_process_freeze(struct sim_process *p, bool frozen)
+{
+    assert(!p->sim->current);
+    p->frozen = frozen;
+    if (frozen) return;
+    release_deferred(p->sim);
+    LIST_EACH(&p->sim->loops, n) {
+        struct sim_loop *l = LIST_OWNER(n, struct sim_loop, node);
+        if (l->process == p) sim_plan_turn(l);
+    }
 }
 
 static struct sim_event pop(struct sim *s)
@@ -202,13 +253,52 @@ void sim_after(struct sim *s, int64_t delay_ms, void (*f)(void *), void *ctx)
 
 bool sim_same_ip(const struct addr *a, const struct addr *b) { return a->v6 == b->v6 && memcmp(a->ip, b->ip, a->v6 ? 16 : 4) == 0; }
 
-void sim_partition(struct sim *s, const char *ip_a, const char *ip_b, int64_t ms)
+static struct sim_partition_row *add_partition(struct sim *s, const char *ip_a, const char *ip_b,
+                                               int64_t ms)
 {
     struct sim_partition_row *row = must_zero(sizeof *row);
     row->a = ip_of(ip_a);
     row->b = ip_of(ip_b);
     row->until_us = s->now_us + ms * 1000;
     list_add(&s->partitions, &row->node);
+    return row;
+}
+
+void sim_partition(struct sim *s, const char *ip_a, const char *ip_b, int64_t ms)
+{
+    add_partition(s, ip_a, ip_b, ms)->kind = PARTITION_BOTH_WAYS;
+}
+
+void sim_partition_one_way(struct sim *s, const char *from_ip, const char *to_ip, int64_t ms)
+{
+    add_partition(s, from_ip, to_ip, ms)->kind = PARTITION_A_TO_B;
+}
+
+void sim_isolate(struct sim *s, const char *ip, int64_t ms)
+{
+    add_partition(s, ip, ip, ms)->kind = PARTITION_A_FROM_ALL;
+}
+
+void sim_heal(struct sim *s)
+{
+    LIST_EACH(&s->partitions, n) free(LIST_OWNER(n, struct sim_partition_row, node));
+    list_init(&s->partitions);
+    release_deferred(s);
+}
+
+void sim_flip_next_write(struct sim *s, uint16_t port)
+{
+    s->flip_port = port;
+}
+
+static bool blocks(const struct sim_partition_row *row, const struct addr *from,
+                   const struct addr *to)
+{
+    if (row->kind == PARTITION_A_FROM_ALL)
+        return sim_same_ip(&row->a, from) != sim_same_ip(&row->a, to);
+    if (sim_same_ip(&row->a, from) && sim_same_ip(&row->b, to)) return true;
+    return row->kind == PARTITION_BOTH_WAYS && sim_same_ip(&row->a, to) &&
+           sim_same_ip(&row->b, from);
 }
 
 int64_t sim_blocked_until(struct sim *s, const struct addr *a, const struct addr *b)
@@ -219,7 +309,7 @@ int64_t sim_blocked_until(struct sim *s, const struct addr *a, const struct addr
         if (row->until_us <= s->now_us) {
             list_remove(n);
             free(row);
-        } else if ((sim_same_ip(&row->a, a) && sim_same_ip(&row->b, b)) || (sim_same_ip(&row->a, b) && sim_same_ip(&row->b, a))) {
+        } else if (blocks(row, a, b)) {
             if (row->until_us > until) until = row->until_us;
         }
     }

@@ -15,11 +15,13 @@ struct sim_event {
     void (*run)(struct sim *s, void *p, int64_t n);
     void *p;
     int64_t n;
+    bool deferred;                 /* see sim_defer() */
 };
 
 struct sim_partition_row {
     struct list_node node;
     struct addr a, b;
+    enum { PARTITION_BOTH_WAYS, PARTITION_A_TO_B, PARTITION_A_FROM_ALL } kind;
     int64_t until_us;
 };
 
@@ -40,6 +42,8 @@ struct sim {
     struct map names;
     struct sim_loop *current;      /* whose turn it is */
     bool on_worker;
+    struct sim_process *working;   /* whose job runs */
+    uint16_t flip_port;
     int64_t work_more_us;
     uint16_t next_port;
     uint32_t next_loop;
@@ -52,6 +56,9 @@ struct sim_process {
     struct sim *sim;
     struct addr ip;                /* port 0 */
     bool alive;
+    bool frozen;
+    int64_t clock_offset_ms;
+    int64_t work_delay_us;
 };
 
 /* Something a loop will look at in its next turn; embedded in its owner. */
@@ -78,6 +85,10 @@ struct sim_loop {
 
 /* --- sim_world.c --- */
 void sim_push(struct sim *s, int64_t delay_us, void (*run)(struct sim *, void *, int64_t), void *p, int64_t n);
+/* Like sim_push(), for an event that is blocked: it runs early when a partition is healed or a
+ * process is thawed, and must then check again. */
+void sim_defer(struct sim *s, int64_t delay_us, void (*run)(struct sim *, void *, int64_t), void *p,
+               int64_t n);
 /* Zeroed memory of an event; begins with a list_node. sim_free releases what no event did. */
 void *sim_loose_new(struct sim *s, size_t n);
 void sim_loose_free(void *p);
