@@ -11,6 +11,7 @@ endfunction()
 
 fuzz(auth USES auth sim_disk fake_tasks)
 fuzz(compaction USES store sim_disk fake_tasks)
+fuzz(etcd USES etcd)
 fuzz(filter USES filter)
 fuzz(frame USES codec)
 fuzz(config USES base)

@@ -22,5 +22,11 @@ target_link_libraries(fake_tasks PUBLIC base)
 add_library(sim_clients STATIC history.c sim_base.c sim_producer.c sim_consumer.c sim_watcher.c)
 target_link_libraries(sim_clients PUBLIC sim rpc codec)
 
+add_library(fake_etcd STATIC fake_etcd.c)
+target_link_libraries(fake_etcd PUBLIC sim grpc net)
+
+add_executable(etcd_probe etcd_probe.c)
+target_link_libraries(etcd_probe PRIVATE etcd)
+
 room_test(sim_test SOURCES sim_loop_test.c USES sim)
 room_test(call_kit_test SOURCES call_kit_test.c USES call_kit rpc)

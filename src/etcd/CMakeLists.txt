@@ -1,0 +1,5 @@
+room(etcd
+  SOURCES etcd.c messages.c
+  TESTS etcd_test.c
+  USES os net grpc
+  TEST_LIBS fake_etcd)

@@ -1,0 +1,498 @@
+/* etcd.c: carries operations to an endpoint that answers, logging in first where that is needed.
+ *
+ * The channel's events only record an outcome. Each operation goes on from its own timer, so no
+ * callback of the user runs, and no call begins, while a channel is being closed.
+ */
+#include "etcd/etcd.h"
+
+#include "base/log.h"
+#include "etcd/messages.h"
+#include "grpc/channel.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    RESPONSE_MAX_BYTES = ETCD_VALUE_MAX_BYTES + ETCD_KEY_MAX_BYTES + 1024,
+    HOST_MAX_BYTES = 253,
+    RENEWALS_MAX = 2, /* of the token, for one operation */
+};
+
+/* How a call ended. */
+struct outcome {
+    enum grpc_status status;
+    size_t endpoint;
+    char text[300];
+};
+
+enum operation_state {
+    OPERATION_READY,
+    OPERATION_AWAITS_LOGIN,
+    OPERATION_AWAITS_RESPONSE,
+    OPERATION_LOGIN_FAILED,
+    OPERATION_CALL_ENDED,
+};
+
+struct operation {
+    struct list_node node;
+    struct etcd *etcd;
+    enum operation_state state;
+    struct timer timer;
+    int64_t deadline_ms;
+    bool is_swap;
+    bool may_have_swapped; /* An earlier attempt ended without a definite answer. */
+    size_t failures, renewals;
+    uint64_t token_number; /* of the token that the current attempt carries */
+    struct buf key, value, request, response;
+    struct outcome outcome;
+    err_t refusal; /* set if the operation is over a limit */
+    etcd_done *done;
+    void *ctx;
+};
+
+struct etcd {
+    struct loop *loop;
+    const struct tls *tls;
+    int64_t timeout_ms;
+    char *endpoints[ETCD_ENDPOINTS_MAX];
+    size_t endpoint_count;
+    size_t current;          /* the endpoint that the next call goes to */
+    size_t last_good;        /* the endpoint that answered last */
+    struct channel *channel; /* to the current endpoint; NULL until a call needs it */
+    struct list operations;
+    size_t operation_count;
+
+    struct buf login_request; /* empty: no login */
+    struct buf login_response;
+    bool is_logging_in;
+    char *token; /* NULL: none yet; empty: etcd has authentication switched off */
+    uint64_t token_number;
+};
+
+/* --- endpoints --- */
+
+static bool is_host(struct slice host)
+{
+    for (size_t i = 0; i < host.n; i++) {
+        if (!isalnum(host.p[i]) && !memchr(".-_:%", host.p[i], 5)) return false;
+    }
+    return host.n > 0 && host.n <= HOST_MAX_BYTES;
+}
+
+static err_t check_endpoint(struct slice endpoint)
+{
+    struct slice host = {NULL, 0};
+    uint16_t port = 0;
+    if (endpoint.n && memmem(endpoint.p, endpoint.n, "://", 3)) {
+        return err_new(ERR_CONFIG,
+                       "the etcd endpoint \"%.*s\" is a URL; write HOST:PORT, and set etcdCaFile "
+                       "for TLS",
+                       SLICE_ARG(endpoint));
+    }
+    err_t e = addr_split(endpoint, &host, &port);
+    bool is_valid = !e && port != 0 && is_host(host);
+    err_free(e);
+    if (is_valid) return NULL;
+    return err_new(ERR_CONFIG,
+                   "the etcd endpoint \"%.*s\" is not HOST:PORT; separate endpoints with commas",
+                   SLICE_ARG(endpoint));
+}
+
+err_t etcd_check_endpoints(struct slice endpoints)
+{
+    size_t count = 0;
+    for (struct slice one; slice_split(&endpoints, ',', &one); count++) {
+        err_t e = check_endpoint(slice_trim(one));
+        if (e) return e;
+    }
+    if (count >= 1 && count <= ETCD_ENDPOINTS_MAX) return NULL;
+    return err_new(ERR_CONFIG, "%zu etcd endpoints are given; 1 to %d are supported", count,
+                   ETCD_ENDPOINTS_MAX);
+}
+
+static bool has_user(const struct etcd *etcd)
+{
+    return etcd->login_request.n > 0;
+}
+
+static void forget_token(struct etcd *etcd)
+{
+    free(etcd->token);
+    etcd->token = NULL;
+}
+
+/* The calls that are left end with CANCELLED inside this function. */
+static void close_channel(struct etcd *etcd)
+{
+    struct channel *channel = etcd->channel;
+    etcd->channel = NULL;
+    channel_close(channel);
+}
+
+/* The token goes too: etcd leaves a request unanswered if its token is newer than the data, as it
+ * is after a restore from a backup. */
+static void leave_endpoint(struct etcd *etcd)
+{
+    close_channel(etcd);
+    forget_token(etcd);
+    etcd->current = (etcd->current + 1) % etcd->endpoint_count;
+}
+
+static void note_good_endpoint(struct etcd *etcd, size_t endpoint)
+{
+    if (endpoint == etcd->last_good) return;
+    log_warn("etcd.endpoint_changed from=%s to=%s text=\"the former endpoint failed\"",
+             etcd->endpoints[etcd->last_good], etcd->endpoints[endpoint]);
+    etcd->last_good = endpoint;
+}
+
+/* --- calls --- */
+
+static bool mentions(const struct outcome *outcome, const char *text)
+{
+    return strstr(outcome->text, text) != NULL;
+}
+
+/* etcd has no status code of its own for the last two cases. */
+static bool needs_new_token(const struct outcome *outcome)
+{
+    return outcome->status == GRPC_UNAUTHENTICATED || mentions(outcome, "user name is empty") ||
+           (mentions(outcome, "revision") && mentions(outcome, "is old"));
+}
+
+/* Returns false for the answers that any other member would give as well. */
+static bool is_endpoint_failure(const struct outcome *outcome)
+{
+    switch (outcome->status) {
+    case GRPC_OK:
+    case GRPC_INVALID_ARGUMENT:
+    case GRPC_PERMISSION_DENIED:
+    case GRPC_RESOURCE_EXHAUSTED:
+    case GRPC_FAILED_PRECONDITION: return false;
+    default: return !needs_new_token(outcome);
+    }
+}
+
+/* A silent endpoint must leave time for the next one. */
+static int64_t attempt_timeout_ms(const struct etcd *etcd)
+{
+    return etcd->endpoint_count > 1 ? (etcd->timeout_ms + 1) / 2 : etcd->timeout_ms;
+}
+
+static void begin_call(struct etcd *etcd, const char *path, struct slice request,
+                       int64_t timeout_ms, const struct channel_events *events, void *ctx)
+{
+    if (!etcd->channel) {
+        struct channel_options options = {.targets = slice_text(etcd->endpoints[etcd->current]),
+                                          .tls = etcd->tls,
+                                          .max_message_bytes = RESPONSE_MAX_BYTES,
+                                          .connect_timeout_ms = etcd->timeout_ms};
+        etcd->channel = channel_new(etcd->loop, &options);
+    }
+    /* With "hasleader", a member that is cut off from the quorum refuses at once. */
+    bool has_token = etcd->token && *etcd->token;
+    const char *headers[] = {"hasleader", "true", has_token ? "token" : NULL, etcd->token, NULL};
+    channel_send(channel_begin(etcd->channel, path, headers, timeout_ms, events, ctx), request,
+                 true);
+}
+
+/* Records how a call ended, and leaves an endpoint that has failed. */
+static struct outcome end_call(struct etcd *etcd, enum grpc_status status, const char *text)
+{
+    struct outcome outcome = {.status = status, .endpoint = etcd->current};
+    snprintf(outcome.text, sizeof outcome.text, "%s", text);
+    if (etcd->channel && is_endpoint_failure(&outcome)) leave_endpoint(etcd);
+    return outcome;
+}
+
+static void schedule(struct operation *op, enum operation_state state)
+{
+    op->state = state;
+    timer_start(&op->etcd->loop->tasks, &op->timer, 0);
+}
+
+/* --- login --- */
+
+static void on_login_response(void *ctx, struct slice bytes)
+{
+    struct etcd *etcd = ctx;
+    buf_clear(&etcd->login_response);
+    buf_put_slice(&etcd->login_response, bytes);
+}
+
+static void on_login_end(void *ctx, enum grpc_status status, const char *text)
+{
+    struct etcd *etcd = ctx;
+    struct slice token = SLICE("");
+    if (status == GRPC_OK && !etcd_decode_login(buf_slice(&etcd->login_response), &token)) {
+        status = GRPC_DATA_LOSS;
+        text = "the response to the login is malformed";
+    }
+    /* Going on without a token lets an operator set the user first and enable logins later. */
+    bool is_accepted = status == GRPC_OK || strstr(text, "authentication is not enabled");
+    if (is_accepted) {
+        etcd->token = must_dup(token);
+        etcd->token_number++;
+    }
+    etcd->is_logging_in = false;
+    buf_done(&etcd->login_response);
+    struct outcome outcome = end_call(etcd, is_accepted ? GRPC_OK : status, text);
+    LIST_EACH(&etcd->operations, node) {
+        struct operation *op = LIST_OWNER(node, struct operation, node);
+        if (op->state != OPERATION_AWAITS_LOGIN) continue;
+        op->outcome = outcome;
+        schedule(op, is_accepted ? OPERATION_READY : OPERATION_LOGIN_FAILED);
+    }
+}
+
+/* All operations share one login, because etcd hashes the password for about 100 ms each time. */
+static void await_login(struct operation *op, int64_t left_ms)
+{
+    static const struct channel_events events = {on_login_response, on_login_end};
+    struct etcd *etcd = op->etcd;
+    op->state = OPERATION_AWAITS_LOGIN;
+    timer_start(&etcd->loop->tasks, &op->timer, left_ms);
+    if (etcd->is_logging_in) return;
+    etcd->is_logging_in = true;
+    begin_call(etcd, "/etcdserverpb.Auth/Authenticate", buf_slice(&etcd->login_request),
+               attempt_timeout_ms(etcd), &events, etcd);
+}
+
+/* --- the end of an operation --- */
+
+static void detach(struct operation *op)
+{
+    timer_stop(&op->etcd->loop->tasks, &op->timer);
+    list_remove(&op->node);
+    op->etcd->operation_count--;
+}
+
+static void operation_free(struct operation *op)
+{
+    buf_done(&op->key);
+    buf_done(&op->value);
+    buf_done(&op->request);
+    buf_done(&op->response);
+    err_free(op->refusal);
+    free(op);
+}
+
+static void finish(struct operation *op, err_t e, struct etcd_result result)
+{
+    detach(op);
+    op->done(op->ctx, e, &result); /* The client may be gone after this. */
+    operation_free(op);
+}
+
+static void fail(struct operation *op, enum err_code code, const char *text)
+{
+    const char *endpoint = op->etcd->endpoints[op->outcome.endpoint];
+    finish(op, err_new(code, "etcd at %s: %s", endpoint, text), (struct etcd_result){0});
+}
+
+static enum err_code error_code_of(const struct outcome *outcome)
+{
+    if (outcome->status == GRPC_DEADLINE_EXCEEDED) return ERR_TIMEOUT;
+    if (outcome->status == GRPC_DATA_LOSS) return ERR_CORRUPT;
+    if (outcome->status == GRPC_PERMISSION_DENIED || needs_new_token(outcome) ||
+        mentions(outcome, "authentication failed")) {
+        return ERR_NO_PERMISSION;
+    }
+    return is_endpoint_failure(outcome) ? ERR_NETWORK : ERR_REFUSED;
+}
+
+static void fail_with_outcome(struct operation *op)
+{
+    const struct etcd *etcd = op->etcd;
+    enum err_code code = error_code_of(&op->outcome);
+    const char *advice = "";
+    if (code == ERR_NO_PERMISSION) {
+        advice = has_user(etcd)
+                     ? "; check etcdUser, etcdPassword, and that the user's role may read "
+                       "and write etcdKeyPrefix"
+                     : "; etcd demands a login: set etcdUser and etcdPassword";
+    }
+    char text[sizeof op->outcome.text + 120];
+    snprintf(text, sizeof text, "%s%s", op->outcome.text, advice);
+    fail(op, code, text);
+}
+
+static void finish_with_response(struct operation *op)
+{
+    struct slice response = buf_slice(&op->response), key = buf_slice(&op->key);
+    struct etcd_result result = {0};
+    if (op->is_swap ? !etcd_decode_swap(response, key, &result)
+                    : !etcd_decode_range(response, key, &result.value)) {
+        fail(op, ERR_CORRUPT, "the response is malformed; check that this is an etcd endpoint");
+        return;
+    }
+    note_good_endpoint(op->etcd, op->outcome.endpoint);
+    struct slice value = op->value.n ? buf_slice(&op->value) : SLICE("");
+    if (op->may_have_swapped && !result.swapped) {
+        /* E2: the comparison may have failed because of our own earlier attempt. */
+        result.swapped = result.value.p && slice_eq(result.value, value);
+        if (!result.swapped) {
+            fail(op, ERR_NETWORK, "a swap got no answer, and the key has changed meanwhile");
+            return;
+        }
+    }
+    if (result.swapped) result.value = value;
+    finish(op, NULL, result);
+}
+
+/* --- the attempts of an operation --- */
+
+static void on_response(void *ctx, struct slice bytes)
+{
+    struct operation *op = ctx;
+    buf_clear(&op->response);
+    buf_put_slice(&op->response, bytes);
+}
+
+static void on_call_end(void *ctx, enum grpc_status status, const char *text)
+{
+    struct operation *op = ctx;
+    op->outcome = end_call(op->etcd, status, text);
+    schedule(op, OPERATION_CALL_ENDED);
+}
+
+static void begin_attempt(struct operation *op)
+{
+    static const struct channel_events events = {on_response, on_call_end};
+    struct etcd *etcd = op->etcd;
+    int64_t left_ms = op->deadline_ms - tasks_mono_ms(&etcd->loop->tasks);
+    if (left_ms <= 0) {
+        fail(op, ERR_TIMEOUT, "timed out waiting for the response");
+        return;
+    }
+    op->outcome.endpoint = etcd->current;
+    if (has_user(etcd) && !etcd->token) {
+        await_login(op, left_ms);
+        return;
+    }
+    int64_t timeout_ms = attempt_timeout_ms(etcd);
+    op->state = OPERATION_AWAITS_RESPONSE;
+    op->token_number = etcd->token_number;
+    buf_clear(&op->response);
+    begin_call(etcd, op->is_swap ? "/etcdserverpb.KV/Txn" : "/etcdserverpb.KV/Range",
+               buf_slice(&op->request), left_ms < timeout_ms ? left_ms : timeout_ms, &events, op);
+}
+
+/* Each endpoint gets one attempt. The first gets a second one, because it may have failed only
+ * through a connection that was stale. */
+static bool prepare_retry(struct operation *op)
+{
+    struct etcd *etcd = op->etcd;
+    if (is_endpoint_failure(&op->outcome)) {
+        op->may_have_swapped |= op->is_swap && op->state == OPERATION_CALL_ENDED;
+        return ++op->failures <= etcd->endpoint_count;
+    }
+    if (!has_user(etcd) || !needs_new_token(&op->outcome)) return false;
+    if (op->token_number == etcd->token_number) forget_token(etcd);
+    return ++op->renewals <= RENEWALS_MAX;
+}
+
+static void advance(void *ctx)
+{
+    struct operation *op = ctx;
+    assert(op->state != OPERATION_AWAITS_RESPONSE);
+    bool has_outcome = op->state == OPERATION_CALL_ENDED || op->state == OPERATION_LOGIN_FAILED;
+    if (op->refusal) {
+        err_t e = op->refusal;
+        op->refusal = NULL;
+        finish(op, e, (struct etcd_result){0});
+    } else if (has_outcome && op->outcome.status == GRPC_OK) {
+        finish_with_response(op);
+    } else if (has_outcome && !prepare_retry(op)) {
+        fail_with_outcome(op);
+    } else {
+        begin_attempt(op);
+    }
+}
+
+static err_t check_limits(const struct etcd *etcd, size_t key_bytes, size_t value_bytes)
+{
+    if (key_bytes == 0 || key_bytes > ETCD_KEY_MAX_BYTES) {
+        return err_new(ERR_INVALID, "the etcd key has %zu bytes; 1 to %d are supported", key_bytes,
+                       ETCD_KEY_MAX_BYTES);
+    }
+    if (value_bytes > ETCD_VALUE_MAX_BYTES) {
+        return err_new(ERR_INVALID, "the etcd value has %zu bytes; the limit is %d", value_bytes,
+                       ETCD_VALUE_MAX_BYTES);
+    }
+    if (etcd->operation_count < ETCD_OPERATIONS_MAX) return NULL;
+    return err_new(ERR_BUSY, "%d etcd operations are already in flight", ETCD_OPERATIONS_MAX);
+}
+
+/* Returns NULL for an operation over a limit, whose callback still runs. */
+static struct operation *add_operation(struct etcd *etcd, struct slice key, size_t value_bytes,
+                                       etcd_done *done, void *ctx)
+{
+    struct operation *op = must_alloc(sizeof *op);
+    *op = (struct operation){.etcd = etcd,
+                             .deadline_ms = tasks_mono_ms(&etcd->loop->tasks) + etcd->timeout_ms,
+                             .outcome.endpoint = etcd->current,
+                             .refusal = check_limits(etcd, key.n, value_bytes),
+                             .done = done,
+                             .ctx = ctx};
+    list_add(&etcd->operations, &op->node);
+    etcd->operation_count++;
+    timer_init(&op->timer, advance, op);
+    schedule(op, OPERATION_READY);
+    if (op->refusal) return NULL;
+    buf_put_slice(&op->key, key);
+    return op;
+}
+
+void etcd_get(struct etcd *etcd, struct slice key, etcd_done *done, void *ctx)
+{
+    struct operation *op = add_operation(etcd, key, 0, done, ctx);
+    if (op) etcd_encode_range(key, &op->request);
+}
+
+void etcd_swap(struct etcd *etcd, struct slice key, struct slice expected, struct slice value,
+               etcd_done *done, void *ctx)
+{
+    size_t largest = value.n > expected.n ? value.n : expected.n;
+    struct operation *op = add_operation(etcd, key, largest, done, ctx);
+    if (!op) return;
+    op->is_swap = true;
+    buf_put_slice(&op->value, value);
+    etcd_encode_swap(key, expected, value, &op->request);
+}
+
+/* --- the client --- */
+
+struct etcd *etcd_new(struct loop *loop, const struct etcd_options *options)
+{
+    struct etcd *etcd = must_alloc(sizeof *etcd);
+    *etcd = (struct etcd){.loop = loop, .tls = options->tls, .timeout_ms = options->timeout_ms};
+    list_init(&etcd->operations);
+    struct slice rest = options->endpoints;
+    for (struct slice one; slice_split(&rest, ',', &one);) {
+        assert(etcd->endpoint_count < ETCD_ENDPOINTS_MAX);
+        etcd->endpoints[etcd->endpoint_count++] = must_dup(slice_trim(one));
+    }
+    assert(etcd->endpoint_count > 0 && etcd->timeout_ms > 0);
+    if (options->user.n) etcd_encode_login(options->user, options->password, &etcd->login_request);
+    return etcd;
+}
+
+void etcd_free(struct etcd *etcd)
+{
+    if (!etcd) return;
+    close_channel(etcd);
+    LIST_EACH(&etcd->operations, node) {
+        struct operation *op = LIST_OWNER(node, struct operation, node);
+        detach(op);
+        operation_free(op);
+    }
+    for (size_t i = 0; i < etcd->endpoint_count; i++) {
+        free(etcd->endpoints[i]);
+    }
+    forget_token(etcd);
+    buf_done(&etcd->login_request);
+    free(etcd);
+}
