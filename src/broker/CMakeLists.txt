@@ -99,6 +99,10 @@ room(broker
     pull/pull.c
     pull/pull_filter.c
     relay/relay.c
+    replica_admin/controller.c
+    replica_admin/findings.c
+    replica_admin/metrics.c
+    replica_admin/status.c
     reply/reply.c
     retry/send_back.c
     send/send.c

@@ -27,6 +27,7 @@ room(codec
     body/body_queue_data.c
     body/body_register.c
     body/body_replicas.c
+    body/body_replication.c
     body/body_route.c
     body/body_running.c
     body/body_stats.c

@@ -12,6 +12,7 @@ struct replica {
     bool alive;
     struct slice address;
     int64_t id;
+    struct slice name;              /* of the broker group */
 };
 
 struct replica_set {
@@ -19,6 +20,7 @@ struct replica_set {
     BEAN_LIST(struct replica) in_sync;
     BEAN_LIST(struct replica) behind;
     int64_t master_id;              /* -1: there is none */
+    struct slice master_address;
     int32_t master_epoch;
     int32_t epoch;                  /* syncStateSetEpoch */
 };
@@ -36,8 +38,9 @@ struct log_epoch {
 };
 struct log_epochs {
     int64_t broker_id, max_offset;
+    struct slice broker_name, cluster_name;
     BEAN_LIST(struct log_epoch) list;
 };
-extern const struct bean log_epochs_bean;
+extern const struct bean log_epoch_bean, log_epochs_bean;
 
 #endif

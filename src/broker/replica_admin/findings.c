@@ -1,0 +1,218 @@
+/* Turns a replication status into findings with remedies, for `replica status`, `doctor` and
+ * `why send`. Pure logic, without I/O. The names are listed in docs/failover.md. */
+#include "broker/replication_status.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+enum { TEXT_MAX = 640 };
+
+enum severity {
+    WARNING,
+    ERROR,
+    ERROR_FOR_SENDS, /* Sends fail, or are not confirmed, for this reason. */
+};
+
+struct diagnosis {
+    const struct config *cfg;
+    struct arena *arena;
+    struct replication_status *status;
+};
+
+PRINTF_LIKE(2, 3) static struct slice text(struct diagnosis *d, const char *format, ...)
+{
+    char line[TEXT_MAX];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(line, sizeof line, format, args);
+    va_end(args);
+    return arena_copy(d->arena, slice_text(line));
+}
+
+static void add(struct diagnosis *d, enum severity severity, const char *name, struct slice finding,
+                struct slice remedy)
+{
+    struct replication_finding *added = arena_list_add(
+        d->arena, (void **)&d->status->findings.items, &d->status->findings.count, sizeof *added);
+    if (!added) return;
+    *added = (struct replication_finding){
+        .name = slice_text(name),
+        .is_error = severity != WARNING,
+        .affects_sends = severity == ERROR_FOR_SENDS,
+        .finding = finding,
+        .remedy = remedy,
+    };
+}
+
+/* Returns the broker's own account of its problem, as the end of a sentence. */
+static struct slice problem_suffix(struct diagnosis *d)
+{
+    struct slice problem = d->status->problem;
+    return problem.n ? text(d, ": %.*s", SLICE_ARG(problem)) : SLICE("");
+}
+
+static void check_stale_etcd(struct diagnosis *d)
+{
+    if (!d->status->etcd_stale) return;
+    add(d, ERROR, "etcd_stale",
+        SLICE("the group's record in etcd is missing or older than this replica's log, as after a "
+              "restore from a backup; no leader can be elected"),
+        SLICE("elect the replica with the highest epoch and the longest log: 'skylark admin "
+              "replica elect ID --unclean'"));
+}
+
+static void check_leader_count(struct diagnosis *d)
+{
+    const struct replication_status *status = d->status;
+    int32_t in_sync = replication_status_in_sync(status);
+    if (in_sync >= status->min_in_sync) return;
+    if (status->mode == REPLICATION_FAILOVER) {
+        add(d, ERROR_FOR_SENDS, "too_few_in_sync",
+            text(d,
+                 "sends are refused: %d in-sync replica%s connected, and minInSyncReplicas is %d",
+                 in_sync, in_sync == 1 ? " is" : "s are", status->min_in_sync),
+            SLICE("start the missing replicas, or let them catch up; 'skylark admin replica "
+                  "status' lists them"));
+        return;
+    }
+    add(d, ERROR_FOR_SENDS, "too_few_in_sync",
+        text(d,
+             "sends are stored but not confirmed (FLUSH_SLAVE_TIMEOUT): they need %d copies, and "
+             "the master has %d in-sync slave%s",
+             status->min_in_sync, in_sync - 1, in_sync == 2 ? "" : "s"),
+        SLICE("start the slaves and check that they reach haListenPort, or lower inSyncReplicas"));
+}
+
+static void check_follower(struct diagnosis *d)
+{
+    const struct replication_status *status = d->status;
+    bool is_classic = status->mode == REPLICATION_CLASSIC;
+    const char *leader = is_classic ? "master" : "leader";
+    const struct replica_status *self =
+        is_classic ? NULL : replication_status_find(status, status->id);
+    if (self && self->removed) {
+        add(d, WARNING, "removed",
+            text(d, "replica %" PRId64 " was removed from the group", self->id),
+            text(d, "stop it, or admit it again with 'skylark admin replica add %" PRId64 "'",
+                 self->id));
+    } else if (status->diverged) {
+        add(d, ERROR, "diverged",
+            text(d, "this replica's log differs from the %s's, so it copies nothing%.*s", leader,
+                 SLICE_ARG(problem_suffix(d))),
+            text(d,
+                 "if the %s has the right data, stop this replica, move its store directory away "
+                 "and start it again",
+                 leader));
+    } else if (status->connected) {
+        return;
+    } else if (!is_classic && status->leader_id < 0) {
+        add(d, ERROR_FOR_SENDS, "no_leader",
+            text(d, "the group has no leader%.*s", SLICE_ARG(problem_suffix(d))),
+            SLICE("start a replica of the in-sync set, and check etcd. If all of them are lost for "
+                  "good, see 'skylark admin replica elect --help'"));
+    } else {
+        struct slice address = status->leader_address;
+        add(d, ERROR, "not_following",
+            text(d, "this replica is not connected to the %s%s%.*s%.*s", leader,
+                 address.n ? " " : "", SLICE_ARG(address), SLICE_ARG(problem_suffix(d))),
+            text(d, "check that the %s runs, and that this machine reaches its haListenPort",
+                 leader));
+    }
+}
+
+static void check_other_problem(struct diagnosis *d)
+{
+    const struct replication_status *status = d->status;
+    if (status->findings.count || !status->problem.n) return;
+    add(d, status->role == REPLICA_LEADER ? ERROR_FOR_SENDS : ERROR, "problem", status->problem,
+        SLICE("read the log of this broker"));
+}
+
+static void check_replica(struct diagnosis *d, const struct replica_status *replica)
+{
+    bool has_id = d->status->mode == REPLICATION_FAILOVER;
+    struct slice name =
+        has_id ? text(d, "replica %" PRId64 " (%.*s)", replica->id, SLICE_ARG(replica->address))
+               : text(d, "slave %.*s", SLICE_ARG(replica->address));
+    if (!replica->connected) {
+        add(d, WARNING, "replica_disconnected", text(d, "%.*s is not connected", SLICE_ARG(name)),
+            text(d,
+                 "start it and read its log; if its machine is gone for good, run 'skylark admin "
+                 "replica remove %" PRId64 "'",
+                 replica->id));
+    } else if (!replica->in_sync) {
+        struct slice lag = replica->lag_bytes > 0
+                               ? text(d, ", %" PRId64 " bytes behind", replica->lag_bytes)
+                               : SLICE("");
+        add(d, WARNING, "replica_behind",
+            text(d, "%.*s is not in sync%.*s", SLICE_ARG(name), SLICE_ARG(lag)),
+            SLICE("wait while it catches up; if the lag does not shrink, check its disk and "
+                  "network, and maxHaTransferByteInSecond"));
+    }
+}
+
+static void check_replicas(struct diagnosis *d)
+{
+    for (size_t i = 0; i < d->status->replicas.count; i++) {
+        const struct replica_status *replica = &d->status->replicas.items[i];
+        if (replica->removed || replication_status_is_self(d->status, replica)) continue;
+        check_replica(d, replica);
+    }
+}
+
+static void check_redundancy(struct diagnosis *d)
+{
+    const struct replication_status *status = d->status;
+    if (status->mode != REPLICATION_FAILOVER) {
+        if (d->cfg->store.role != SYNC_MASTER || d->cfg->store.in_sync_replicas > 1) return;
+        add(d, WARNING, "waits_for_nobody",
+            SLICE("brokerRole=SYNC_MASTER with inSyncReplicas=1 acknowledges sends without "
+                  "waiting for a slave"),
+            SLICE("set inSyncReplicas=2 and totalReplicas=2 on the master"));
+        return;
+    }
+    int32_t in_sync = replication_status_in_sync(status);
+    if (in_sync != status->min_in_sync) return;
+    if (in_sync == 1) {
+        add(d, WARNING, "single_copy",
+            SLICE("sends are acknowledged with one copy, and no replica can take over"),
+            SLICE("start more replicas, then set minInSyncReplicas=2"));
+        return;
+    }
+    add(d, WARNING, "no_spare_replica",
+        text(d,
+             "only the %d replicas that minInSyncReplicas asks for are in sync: one more "
+             "failure stops sends",
+             in_sync),
+        SLICE("bring back the missing replica, or start another one"));
+}
+
+static void check_etcd(struct diagnosis *d)
+{
+    if (!d->status->etcd_unreachable) return;
+    add(d, WARNING, "etcd_unreachable",
+        SLICE("etcd does not answer: until it does, no leader can be elected and the in-sync set "
+              "cannot change"),
+        SLICE("check etcd, and etcdEndpoints with its login and TLS keys"));
+}
+
+void replication_diagnose(const struct config *cfg, struct arena *arena,
+                          struct replication_status *status)
+{
+    struct diagnosis d = {cfg, arena, status};
+    bool leads = replication_status_leads(status);
+    status->findings.items = NULL;
+    status->findings.count = 0;
+    check_stale_etcd(&d);
+    if (leads) {
+        check_leader_count(&d);
+    } else {
+        check_follower(&d);
+    }
+    check_other_problem(&d);
+    check_etcd(&d);
+    if (!leads) return;
+    check_replicas(&d);
+    check_redundancy(&d);
+}

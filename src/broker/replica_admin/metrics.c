@@ -1,0 +1,138 @@
+/* Turns a replication status into the skylark_replication_ metrics (docs/metrics.md). */
+#include "broker/replication_status.h"
+#include "os/scrape.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { LABEL_MAX = 72 };
+
+struct output {
+    const struct metrics *metrics;
+    struct metric_page *page;
+};
+
+static void put(const struct output *out, enum metric which, const struct slice *labels,
+                int64_t value)
+{
+    metric_page_put_for(out->page, out->metrics, which, labels, value);
+}
+
+static struct slice id_label(int64_t id, char text[static LABEL_MAX])
+{
+    snprintf(text, LABEL_MAX, "%" PRId64, id);
+    return slice_text(text);
+}
+
+static void put_counters(const struct output *out, const struct replication_status *status)
+{
+    const struct replication_totals *totals = &status->totals;
+    put(out, METRIC_REPLICATION_BYTES, LABELS(SLICE("sent")), totals->sent_bytes);
+    put(out, METRIC_REPLICATION_BYTES, LABELS(SLICE("received")), totals->received_bytes);
+    const struct {
+        const char *kind;
+        int64_t count;
+    } faults[] = {
+        {"stranger", totals->strangers},
+        {"impossible_report", totals->impossible_reports},
+        {"diverged", totals->diverged},
+        {"stale_epoch", totals->stale_epochs},
+        {"corrupt_frame", totals->corrupt_frames},
+        {"store_failure", totals->store_failures},
+    };
+    for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
+        put(out, METRIC_REPLICATION_FAULTS, LABELS(slice_text(faults[i].kind)), faults[i].count);
+    }
+}
+
+static void put_failover(const struct output *out, const struct replication_status *status)
+{
+    const struct replication_totals *totals = &status->totals;
+    bool has_leader = status->role == REPLICA_LEADER || status->connected;
+    put(out, METRIC_REPLICATION_EPOCH, NULL, status->epoch);
+    put(out, METRIC_REPLICATION_HAS_LEADER, NULL, has_leader);
+    put(out, METRIC_REPLICATION_ETCD_UP, NULL, !status->etcd_unreachable);
+    put(out, METRIC_REPLICATION_ETCD_STALE, NULL, status->etcd_stale);
+    put(out, METRIC_REPLICATION_ELECTIONS, LABELS(SLICE("clean")),
+        totals->elections - totals->unclean_elections);
+    put(out, METRIC_REPLICATION_ELECTIONS, LABELS(SLICE("unclean")), totals->unclean_elections);
+}
+
+static void put_leader(const struct output *out, const struct replication_status *status)
+{
+    char id[LABEL_MAX];
+    put(out, METRIC_REPLICATION_IN_SYNC, NULL, replication_status_in_sync(status));
+    put(out, METRIC_REPLICATION_MIN_IN_SYNC, NULL, status->min_in_sync);
+    if (status->confirm_offset >= 0 && status->confirm_offset <= status->max_offset) {
+        put(out, METRIC_REPLICATION_UNCONFIRMED, NULL, status->max_offset - status->confirm_offset);
+    }
+    for (size_t i = 0; i < status->replicas.count; i++) {
+        const struct replica_status *replica = &status->replicas.items[i];
+        if (replica->removed || replication_status_is_self(status, replica)) continue;
+        /* A classic slave has no id on the stream, so the address of its connection names it. */
+        struct slice name =
+            status->mode == REPLICATION_FAILOVER ? id_label(replica->id, id) : replica->address;
+        put(out, METRIC_REPLICATION_CONNECTED, &name, replica->connected);
+        if (replica->connected && replica->lag_bytes >= 0) {
+            put(out, METRIC_REPLICATION_LAG, &name, replica->lag_bytes);
+        }
+    }
+}
+
+static void put_follower(const struct output *out, const struct replication_status *status,
+                         struct slice name)
+{
+    put(out, METRIC_REPLICATION_CONNECTED, &name, status->connected);
+    if (!status->connected || status->leader_offset < 0) return;
+    int64_t lag_bytes = status->leader_offset - status->max_offset;
+    put(out, METRIC_REPLICATION_LAG, &name, lag_bytes > 0 ? lag_bytes : 0);
+}
+
+void replication_put_series(const struct replication_status *status, const struct metrics *metrics,
+                            struct metric_page *page)
+{
+    if (status->mode == REPLICATION_NONE) return;
+    struct output out = {metrics, page};
+    char id[LABEL_MAX];
+    struct slice name = id_label(status->id, id);
+    struct slice mode = slice_text(replication_mode_names[status->mode]);
+    struct slice role = slice_text(replica_role_names[status->role]);
+    put(&out, METRIC_REPLICATION_ROLE, LABELS(mode, role, name), 1);
+    put_counters(&out, status);
+    if (status->mode == REPLICATION_FAILOVER) put_failover(&out, status);
+    if (replication_status_leads(status)) {
+        put_leader(&out, status);
+    } else {
+        put_follower(&out, status, name);
+    }
+}
+
+void replication_set_totals(const struct replication_status *status, struct metrics *metrics)
+{
+    const struct replication_totals *totals = &status->totals;
+    metric_set(metrics, METRIC_REPLICATION_BYTES, totals->sent_bytes + totals->received_bytes);
+    metric_set(metrics, METRIC_REPLICATION_ELECTIONS, totals->elections);
+    metric_set(metrics, METRIC_REPLICATION_TRUNCATIONS, totals->truncations);
+    metric_set(metrics, METRIC_REPLICATION_FAULTS,
+               totals->strangers + totals->impossible_reports + totals->diverged +
+                   totals->stale_epochs + totals->corrupt_frames + totals->store_failures);
+}
+
+void replication_scrape(const struct config *cfg, const struct replication_status *status,
+                        struct scrape *scrape)
+{
+    struct metrics metrics = {.base = NULL};
+    struct metric_names names = {
+        .cluster = cfg->broker.cluster,
+        .node_type = "broker",
+        .node_id = cfg->broker.name,
+        .in_delta = cfg->metrics.in_delta,
+        .labels = cfg->metrics.labels,
+    };
+    metrics_break_down_as(&metrics, &names, (size_t)cfg->metrics.limit);
+    replication_put_series(status, &metrics, &scrape->page);
+    metric_page_put_for(&scrape->page, &metrics, METRIC_REPLICATION_TRUNCATIONS, NULL,
+                        status->totals.truncations);
+    metrics_done(&metrics);
+    scrape_done(scrape);
+}

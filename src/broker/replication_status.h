@@ -1,0 +1,36 @@
+/* replication_status.h: the replication state of the broker, for the features that show it.
+ *
+ * The state comes from broker_options.replication_status, which the failover owner or classic
+ * replication sets. Implemented in replica_admin/. Thread: broker loop.
+ */
+#ifndef SKYLARK_BROKER_REPLICATION_STATUS_H
+#define SKYLARK_BROKER_REPLICATION_STATUS_H
+
+#include "base/metric_page.h"
+#include "broker/broker.h"
+#include "codec/body/body_replication.h"
+
+/* For an owner that has no broker, as a follower: */
+bool replication_is_query(int32_t code);
+struct call;
+void replication_answer(const struct config *cfg, const struct replication_status *status,
+                        struct call *call);
+void replication_scrape(const struct config *cfg, const struct replication_status *status,
+                        struct scrape *scrape);
+
+/* Fills in the current status, without findings. Its lists and texts lie in the arena. */
+void replication_status_read(struct broker *b, struct arena *arena, struct replication_status *out);
+
+/* Derives status->findings from the rest of the status. Errors come before warnings. */
+void replication_diagnose(const struct config *cfg, struct arena *arena,
+                          struct replication_status *status);
+
+/* Sets the totals of the replication counters, which GET_BROKER_RUNTIME_INFO reports. */
+void replication_set_totals(const struct replication_status *status, struct metrics *metrics);
+
+/* Adds the replication series that have labels or are gauges. `metrics` supplies the labels of the
+ * process. Adds nothing for a broker that does not replicate. */
+void replication_put_series(const struct replication_status *status, const struct metrics *metrics,
+                            struct metric_page *page);
+
+#endif
