@@ -1,0 +1,78 @@
+/* sender.h: the leader's side of replication. It listens for followers, sends each one the commit
+ * log from where that follower needs it, and verifies the offsets that they report.
+ *
+ * The sender confirms nothing itself: its owner reads the links and calls store_confirm(). Offsets
+ * count bytes in the commit log. Thread: broker loop.
+ */
+#ifndef SKYLARK_REPLICATION_SENDER_H
+#define SKYLARK_REPLICATION_SENDER_H
+
+#include "net/loop.h"
+#include "replication/counters.h"
+#include "replication/epochs.h"
+
+struct sender;
+struct store;
+
+enum {
+    SENDER_LINKS_MAX = 32,      /* Followers at a time; further ones are refused. */
+    SENDER_HANDSHAKES_MAX = 16, /* Connections that are no link yet; the oldest gives way. */
+};
+
+/* The connection of one follower. A classic connection becomes a link with its first report, and
+ * any other when it has authenticated. */
+struct replica_link {
+    int64_t id;      /* 0 on the classic stream. Otherwise a new link replaces one of its id. */
+    uint64_t serial; /* Unique within the sender; a newer connection has a higher number. */
+    struct addr remote;
+    int64_t offset;   /* The follower has the log up to here; -1 before the first valid report. */
+    int64_t heard_ms; /* Monotonic time of the last frame from the follower. */
+    /* The latest monotonic time at which the log ended at or below `offset`; 0 if none is known. */
+    int64_t caught_up_ms;
+};
+
+struct sender_options {
+    struct loop *loop;
+    struct store *store; /* Outlives the sender, which takes its store_on_progress(). */
+    struct addr listen;
+    const struct epoch_list *epochs; /* Borrowed, and not empty. NULL selects the classic stream. */
+    struct slice secret;             /* Copied. Followers must know it; not used if classic. */
+    int64_t heartbeat_ms;            /* An idle link gets a frame at least this often. */
+    int64_t silence_ms;              /* A connection without a frame for so long is closed. */
+    int64_t batch_bytes;             /* The most log bytes in a frame; at most 512 KiB are used. */
+    /* A follower that connects further behind than this gains so much per second. 0: no limit. */
+    int64_t catch_up_bytes_per_second;
+    struct replication_counters *counters; /* Required. */
+    /* Decides whether a peer may follow: when a classic connection is accepted, or when any other
+     * has authenticated. NULL admits all. It must not free the sender. */
+    bool (*admit)(void *ctx, const struct replica_link *link);
+    /* Announces a report, a new link or a closed link. It must not free the sender. */
+    void (*changed)(void *ctx);
+    void *ctx;
+};
+
+/* Starts listening. Errors: ADDRESS, NETWORK. */
+err_t sender_new(const struct sender_options *options, struct sender **out) MUST_CHECK;
+
+/* Closes all connections, without a callback. NULL is fine. It removes a turn hook, so it must not
+ * be called from one, such as a callback of the store. */
+void sender_free(struct sender *sender);
+
+/* Returns the address that the sender listens at. */
+struct addr sender_address(const struct sender *sender);
+
+/* Returns the next link, or NULL after the last. *at starts at 0. Links may be dropped meanwhile.
+ * The pointer is valid until control returns to the loop. */
+const struct replica_link *sender_next(const struct sender *sender, size_t *at);
+
+/* Closes the link of a replica id, if there is one. `changed` follows in a later turn. */
+void sender_drop(struct sender *sender, int64_t id);
+
+/* Closes a link that sender_next() returned. `changed` follows in a later turn. */
+void sender_drop_link(struct sender *sender, const struct replica_link *link);
+
+/* Sets the confirm offset, which never goes back. Followers get it with the next frame, and within
+ * 2 ms if there is none. The classic stream does not carry it. */
+void sender_set_confirmed(struct sender *sender, int64_t offset);
+
+#endif
