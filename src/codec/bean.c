@@ -130,7 +130,8 @@ const struct bean_type bean_i64 = {i64_read, i64_write, NULL};
 
 static void bool_read(struct json *j, FIELD, void *m) { *(bool *)m = json_bool(j); }
 static void bool_write(struct json_out *w, FIELD, const void *m) { json_put_bool(w, *(const bool *)m); }
-const struct bean_type bean_bool = {bool_read, bool_write, NULL};
+static bool bool_absent(FIELD, const void *m) { return f->optional && !*(const bool *)m; }
+const struct bean_type bean_bool = {bool_read, bool_write, bool_absent};
 
 static void double_read(struct json *j, FIELD, void *m) { *(double *)m = json_double(j); }
 static void double_write(struct json_out *w, FIELD, const void *m) { json_put_double(w, *(const double *)m); }

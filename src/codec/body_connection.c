@@ -21,6 +21,7 @@ static const struct bean_field consumer_rows[] = {
     ROW(consumer_connections, from, "consumeFromWhere", choice, consume_from_names),
     ROW(consumer_connections, type, "consumeType", choice, consume_type_names),
     ROW(consumer_connections, model, "messageModel", choice, message_model_names),
+    {"simpleConsumers", offsetof(struct consumer_connections, simple), &bean_bool, NULL, true},
     ROW(consumer_connections, subscriptions, "subscriptionTable", table, &subscription_table),
 };
 static const struct consumer_connections blank = {.type = CONSUME_NONE, .model = MODEL_NONE, .from = FROM_NONE};

@@ -23,6 +23,7 @@ struct consumer_connections {
     int32_t type;                       /* enum consume_type */
     int32_t model;                      /* enum message_model */
     int32_t from;                       /* enum consume_from */
+    bool simple;                        /* ours: all are gRPC SimpleConsumers */
 };
 
 extern const struct bean producer_connections_bean;

@@ -157,6 +157,7 @@ TEST(grpc_relay, tools_see_who_consumes_through_a_proxy)
     EXPECT_TEXT(all.connections.items[0].client_id, "c");
     EXPECT_EQ(all.connections.items[0].version, 513);
     EXPECT_EQ(all.type, CONSUME_ACTIVELY);
+    EXPECT_EQ(all.simple, true);
     EXPECT_EQ(all.subscriptions.count, 1);
     EXPECT_TEXT(all.subscriptions.items[0].topic, "T");
     EXPECT_TEXT(all.subscriptions.items[0].expression, "*");

@@ -122,7 +122,7 @@ static struct slice track(struct job *j, const struct reply *members, const stru
     struct consumer_connections c;
     if (members->code == ERR_NOT_ONLINE) return SLICE("NOT_ONLINE");
     if (!job_read(j, members, &consumer_connections_bean, &c)) return SLICE("UNKNOWN");
-    if (c.type == CONSUME_ACTIVELY) return SLICE("PULL");
+    if (c.type == CONSUME_ACTIVELY && !c.simple) return SLICE("PULL");
     if (c.model == MODEL_BROADCASTING) return SLICE("CONSUME_BROADCASTING");
     return progress_of(j, progress, m, &c);
 }

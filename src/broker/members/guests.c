@@ -101,8 +101,9 @@ void guests_describe(const struct guests *g, struct slice group, struct arena *a
     }
     map_done(&topics);
     /* The Java proxy registers a SimpleConsumer with this type too. */
-    if (reply->type == CONSUME_NONE)
-        reply->type = all_simple ? CONSUME_ACTIVELY : CONSUME_PASSIVELY;
+    if (reply->type != CONSUME_NONE) return;
+    reply->type = all_simple ? CONSUME_ACTIVELY : CONSUME_PASSIVELY;
+    reply->simple = all_simple;
 }
 
 const struct guest *guests_next(const struct guests *g, struct slice group, size_t *at)
