@@ -35,6 +35,8 @@ err_t auth_open(const struct auth_options *options, struct fs *fs, struct tasks 
 err_t auth_close(struct auth *a) MUST_CHECK;
 /* Done when all changes so far are on disk. */
 void auth_when_saved(struct auth *a, struct saver_waiter *w);
+/* Returns the saver of the file, for saver_attach(). */
+struct saver *auth_saver(struct auth *a);
 
 /* --- users --- */
 /* NULL: there is none. */

@@ -263,3 +263,5 @@ void auth_delete_user(struct auth *a, struct slice name)
     account_free(account);
     auth_changed(a);
 }
+
+struct saver *auth_saver(struct auth *a) { return &a->saver; }

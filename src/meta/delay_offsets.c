@@ -145,3 +145,5 @@ void delay_offsets_save(struct delay_offsets *d, const int64_t safe[static DELAY
     d->log_offset = log_offset;
     saver_mark(&d->saver);
 }
+
+struct saver *delay_offsets_saver(struct delay_offsets *d) { return &d->saver; }

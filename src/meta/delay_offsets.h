@@ -30,5 +30,7 @@ err_t delay_offsets_write_now(struct delay_offsets *d, int64_t log_offset) MUST_
 int64_t delay_offsets_log(const struct delay_offsets *d);
 /* The file's text, with what has been set so far. */
 void delay_offsets_encode(const struct delay_offsets *d, enum json_style style, struct buf *out);
+/* Returns the saver of the file, for saver_attach(). */
+struct saver *delay_offsets_saver(struct delay_offsets *d);
 
 #endif

@@ -338,3 +338,5 @@ const struct group *groups_next(const struct groups *g, size_t *at)
 
 struct data_version groups_version(const struct groups *g) { return g->version; }
 void groups_when_saved(struct groups *g, struct saver_waiter *w) { saver_wait(&g->saver, w); }
+
+struct saver *groups_saver(struct groups *g) { return &g->saver; }

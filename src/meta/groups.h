@@ -58,5 +58,7 @@ struct data_version groups_version(const struct groups *g);
 /* The table for 201; borrows from g, lists lie in the arena. */
 void groups_table(const struct groups *g, struct arena *arena, struct group_table *out);
 void groups_when_saved(struct groups *g, struct saver_waiter *w);
+/* Returns the saver of the file, for saver_attach(). */
+struct saver *groups_saver(struct groups *g);
 
 #endif

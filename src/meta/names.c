@@ -25,6 +25,7 @@ static const char *const closed_topics[] = {
     "TRANS_CHECK_MAX_TIME_TOPIC",
     "SELF_TEST_TOPIC",
     "OFFSET_MOVED_EVENT",
+    STATE_TOPIC,
     NULL,
 };
 

@@ -18,6 +18,13 @@ extern const char *const system_topic_names[];
 bool topic_name_is_system(struct slice topic);
 /* Topics that clients may not send to. */
 bool topic_name_is_closed(struct slice topic);
+/* Holds the replicated state of a failover group, users' secrets included. It is never in the
+ * table of topics, and no request may read, write or delete it. */
+#define STATE_TOPIC "rmq_sys_skylark_state"
+static inline bool topic_name_is_state(struct slice topic)
+{
+    return slice_eq(topic, SLICE(STATE_TOPIC));
+}
 bool group_name_is_system(struct slice group);
 
 static inline bool topic_name_is_retry(struct slice topic) { return slice_starts(topic, SLICE("%RETRY%")); }

@@ -28,11 +28,15 @@ struct offsets {
     void *log_ctx;
     bool changed;
     bool lmq;
+    bool tracks;                    /* see offsets_track_changes() */
+    struct list changed_entries;    /* struct entry that have a changed queue */
+    struct map removed_keys;        /* of removed entries; the values mean nothing */
 };
 
 struct entry {
     struct group_offsets offsets;
     size_t cap;
+    struct list_node in_changed;
     char names[];                   /* topic@group */
 };
 
@@ -56,6 +60,7 @@ static struct entry *find(const struct offsets *o, struct slice topic, struct sl
 static void entry_free(void *p)
 {
     struct entry *e = p;
+    list_remove(&e->in_changed);
     free(e->offsets.queues);
     free(e);
 }
@@ -67,6 +72,7 @@ static struct entry *find_or_add(struct offsets *o, struct slice topic, struct s
     struct entry *e = map_get(&o->map, key.text);
     if (e) return e;
     e = must_zero(sizeof *e + key.text.n);
+    list_node_init(&e->in_changed);
     memcpy(e->names, key.bytes, key.text.n);
     e->offsets.topic = slice_of(e->names, topic.n);
     e->offsets.group = slice_of(e->names + topic.n + 1, group.n);
@@ -119,6 +125,21 @@ static struct queue_offsets *add_queue(struct offsets *o, struct slice topic, st
     g->queues[at] = (struct queue_offsets){.queue_id = queue_id, .committed = -1, .pulled = -1, .reset = -1};
     g->count++;
     return &g->queues[at];
+}
+
+static void track_queue(struct offsets *o, struct slice topic, struct slice group,
+                        struct queue_offsets *q)
+{
+    if (!o->tracks || q->changed) return;
+    struct entry *e = find(o, topic, group);
+    q->changed = true;
+    if (!list_linked(&e->in_changed)) list_add(&o->changed_entries, &e->in_changed);
+}
+
+static void track_removal(struct offsets *o, const struct entry *e)
+{
+    size_t key_bytes = e->offsets.topic.n + 1 + e->offsets.group.n;
+    if (o->tracks) map_put(&o->removed_keys, slice_of(e->names, key_bytes), o);
 }
 
 /* --- the file --- */
@@ -304,6 +325,7 @@ static void flush_fire(void *ctx)
 static void offsets_free(struct offsets *o)
 {
     map_done_with(&o->map, entry_free);
+    map_done(&o->removed_keys);
     free(o);
 }
 
@@ -327,6 +349,7 @@ err_t offsets_open(const struct offsets_options *options, struct fs *fs, struct 
 {
     struct offsets *o = must_zero(sizeof *o);
     o->tasks = tasks;
+    list_init(&o->changed_entries);
     o->log_offset = -1;
     o->flush_interval_ms = options->flush_interval_ms;
     o->version_step = options->version_step > 0 ? options->version_step : 1;
@@ -398,7 +421,10 @@ void offsets_commit(struct offsets *o, struct slice client, struct slice topic, 
     if (queue_offset < q->committed)
         log_warn("offset.backwards client=%.*s group=\"%.*s\" topic=\"%.*s\" queue=%d from=%lld to=%lld", SLICE_ARG(client),
                  SLICE_ARG(group), SLICE_ARG(topic), queue_id, (long long)q->committed, (long long)queue_offset);
-    if (q->committed != queue_offset) o->changed = true;
+    if (q->committed != queue_offset) {
+        o->changed = true;
+        track_queue(o, topic, group, q);
+    }
     if (q->committed != queue_offset || !q->uncommitted_since_ms)
         q->uncommitted_since_ms = tasks_mono_ms(o->tasks);
     q->committed = queue_offset;
@@ -438,6 +464,7 @@ void offsets_reset(struct offsets *o, struct slice topic, struct slice group, in
     q->reset = queue_offset;
     q->committed = queue_offset;
     o->changed = true;
+    track_queue(o, topic, group, q);
 }
 
 bool offsets_reset_pending(const struct offsets *o, struct slice topic, struct slice group, int32_t queue_id)
@@ -452,6 +479,7 @@ int64_t offsets_take_reset(struct offsets *o, struct slice topic, struct slice g
     if (!q) return -1;
     int64_t offset = q->reset;
     q->reset = -1;
+    if (offset >= 0) track_queue(o, topic, group, q);
     return offset;
 }
 
@@ -464,6 +492,7 @@ static void remove_matching(struct offsets *o, struct slice topic, struct slice 
         if (topic.p && !slice_eq(topic, e->offsets.topic)) continue;
         if (group.p && !slice_eq(group, e->offsets.group)) continue;
         map_remove(&o->map, m->key);
+        track_removal(o, e);
         entry_free(e);
         o->changed = true;
     }
@@ -477,6 +506,7 @@ void offsets_remove(struct offsets *o, struct slice topic, struct slice group)
     struct key key;
     struct entry *e = make_key(topic, group, &key) ? map_remove(&o->map, key.text) : NULL;
     if (!e) return;
+    track_removal(o, e);
     entry_free(e);
     o->changed = true;
 }
@@ -518,4 +548,51 @@ void offsets_when_saved(struct offsets *o, struct saver_waiter *w)
 {
     offsets_flush(o);
     saver_wait(&o->saver, w);
+}
+
+struct saver *offsets_saver(struct offsets *o) { return &o->saver; }
+
+/* --- changes one by one --- */
+
+void offsets_track_changes(struct offsets *o) { o->tracks = true; }
+
+bool offsets_has_changes(const struct offsets *o)
+{
+    return o->removed_keys.count || !list_empty(&o->changed_entries);
+}
+
+/* Removals come first: an entry that was removed and added again is in both sets. */
+void offsets_take_changes(struct offsets *o, void (*each)(void *ctx, const struct offset_change *c),
+                          void *ctx)
+{
+    const struct map_entry *m;
+    for (size_t at = 0; each && (m = map_next(&o->removed_keys, &at));) {
+        struct offset_change c = {.group = m->key, .removed = true};
+        slice_split(&c.group, '@', &c.topic);
+        each(ctx, &c);
+    }
+    map_done(&o->removed_keys);
+    LIST_EACH(&o->changed_entries, node) {
+        const struct group_offsets *g = &LIST_OWNER(node, struct entry, in_changed)->offsets;
+        list_remove(node);
+        for (struct queue_offsets *q = g->queues; q < g->queues + g->count; q++) {
+            struct offset_change c = {g->topic, g->group, false, q->queue_id, q->committed,
+                                      q->reset};
+            if (q->changed && each) each(ctx, &c);
+            q->changed = false;
+        }
+    }
+}
+
+void offsets_apply_change(struct offsets *o, const struct offset_change *c)
+{
+    if (c->removed) {
+        offsets_remove(o, c->topic, c->group);
+        return;
+    }
+    struct queue_offsets *q = add_queue(o, c->topic, c->group, c->queue_id);
+    if (!q) return;
+    q->committed = c->committed;
+    q->reset = c->reset;
+    o->changed = true;
 }

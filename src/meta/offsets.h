@@ -28,6 +28,7 @@ enum { PULL_WAITS = -1 };
 
 struct queue_offsets {
     int32_t queue_id;
+    bool changed;           /* since offsets_take_changes() */
     int64_t committed;      /* -1: none, also below */
     int64_t pulled;         /* where the last pull ended; for lag only */
     int64_t reset;          /* to be told to the next pull */
@@ -100,5 +101,26 @@ void offsets_when_saved(struct offsets *o, struct saver_waiter *w);
 int64_t offsets_follow_log(struct offsets *o, int64_t (*log_end)(void *ctx), void *ctx);
 /* Writes the file and blocks until it is on disk. Only for use during start-up. */
 err_t offsets_write_now(struct offsets *o) MUST_CHECK;
+/* Returns the saver of the file, for saver_attach(). */
+struct saver *offsets_saver(struct offsets *o);
+
+/* --- changes one by one, for replication --- */
+
+struct offset_change {
+    struct slice topic, group;
+    bool removed;           /* all offsets of the group on the topic; the fields below are unused */
+    int32_t queue_id;
+    int64_t committed, reset;
+};
+
+/* Starts to track committed offsets, pending resets and removals. */
+void offsets_track_changes(struct offsets *o);
+/* Returns whether offsets_take_changes() would report anything. */
+bool offsets_has_changes(const struct offsets *o);
+/* Reports what has changed since the last call, each queue once. `each` may be NULL. */
+void offsets_take_changes(struct offsets *o, void (*each)(void *ctx, const struct offset_change *c),
+                          void *ctx);
+/* Repeats a change that another table has reported. */
+void offsets_apply_change(struct offsets *o, const struct offset_change *c);
 
 #endif

@@ -124,3 +124,5 @@ err_t request_modes_close(struct request_modes *m)
     free(m);
     return e;
 }
+
+struct saver *request_modes_saver(struct request_modes *m) { return &m->saver; }

@@ -22,5 +22,7 @@ void request_modes_set(struct request_modes *m, const struct request_mode *mode)
 /* The file's text. */
 void request_modes_encode(const struct request_modes *m, enum json_style style, struct buf *out);
 void request_modes_when_saved(struct request_modes *m, struct saver_waiter *w);
+/* Returns the saver of the file, for saver_attach(). */
+struct saver *request_modes_saver(struct request_modes *m);
 
 #endif

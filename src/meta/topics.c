@@ -139,6 +139,7 @@ static int32_t within(int32_t queues) { return queues < 0 ? 0 : queues > TOPIC_Q
 static void put_from_file(struct topics *t, const struct topic_config *config)
 {
     struct topic_config c = *config;
+    if (topic_name_is_state(c.name)) return;   /* an entry would make it readable */
     c.read_queues = within(c.read_queues);
     c.write_queues = within(c.write_queues);
     if (!c.name.n || c.name.n > RETRY_TOPIC_NAME_MAX) {
@@ -330,7 +331,8 @@ bool topics_is_system(const struct topics *t, struct slice name)
 err_t topics_check_name(const struct topics *t, struct slice name)
 {
     err_t e = topic_name_check(name);
-    if (!e && t->options.check_system_names && topics_is_system(t, name))
+    bool checked = t->options.check_system_names || topic_name_is_state(name);
+    if (!e && checked && topics_is_system(t, name))
         e = err_new(ERR_INVALID, "The topic[%.*s] is conflict with system topic.", SLICE_ARG(name));
     return e;
 }
@@ -436,3 +438,15 @@ void topics_table(const struct topics *t, struct arena *arena, struct topic_tabl
     for (size_t at = 0; (topic = topics_next(t, &at));) out->topics.items[out->topics.count++] = topic->config;
 }
 
+struct saver *topics_saver(struct topics *t) { return &t->saver; }
+
+/* The attribute counts hours, as in the tiered storage of Apache RocketMQ, the only one of its
+ * stores that heeds it. A file may hold any text there. */
+int64_t topic_reserved_ms(const struct topic *topic)
+{
+    enum { HOUR_MS = 3600000 };
+    int64_t hours;
+    struct slice text = attribute(&topic->config, SLICE("reserve.time"));
+    if (!slice_to_i64(text, &hours) || hours < 0) return -1;
+    return hours > INT64_MAX / HOUR_MS ? INT64_MAX : hours * HOUR_MS;
+}

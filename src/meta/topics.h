@@ -93,5 +93,10 @@ struct data_version topics_version(const struct topics *t);
 void topics_table(const struct topics *t, struct arena *arena, struct topic_table *out);
 /* done runs when the changes so far are on disk. */
 void topics_when_saved(struct topics *t, struct saver_waiter *w);
+/* Returns the saver of the file, for saver_attach(). */
+struct saver *topics_saver(struct topics *t);
+/* Returns how long the topic's messages are kept, by its attribute reserve.time; negative: as long
+ * as fileReservedTime says. */
+int64_t topic_reserved_ms(const struct topic *topic);
 
 #endif

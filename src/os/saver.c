@@ -113,6 +113,7 @@ void saver_init(struct saver *s, struct fs *fs, struct tasks *tasks, const char 
 {
     *s = (struct saver){.fs = fs, .tasks = tasks, .path = must_strdup(path), .encode = encode, .ctx = ctx, .write = fs_replace_file};
     list_init(&s->waiters);
+    list_init(&s->entry_waiters);
     timer_init(&s->retry, retry_fire, s);
 }
 
@@ -137,17 +138,27 @@ err_t saver_write_now(struct saver *s)
     return e;
 }
 
+static void job_cancel(struct saver *s)
+{
+    struct saver_job *job = s->job;
+    pthread_mutex_lock(&job->lock);   /* waits for a writing that has begun */
+    job->cancelled = true;
+    pthread_mutex_unlock(&job->lock);
+    move_all(&job->waiters, &s->waiters);
+    job->saver = NULL;
+}
+
 err_t saver_done(struct saver *s)
 {
     struct saver_job *job = s->job;
     err_t e = NULL;
     if (!s->path) return NULL;
-    if (job) {
-        pthread_mutex_lock(&job->lock);   /* waits for a writing that has begun */
-        job->cancelled = true;
-        pthread_mutex_unlock(&job->lock);
-        move_all(&job->waiters, &s->waiters);
-        job->saver = NULL;
+    if (job) job_cancel(s);
+    if (s->journal) {
+        err_t stopped = err_new(ERR_NOT_AVAILABLE, "the broker stopped before it had replicated "
+                                                   "the change, which may be lost");
+        saver_fail_waiters(s, stopped);
+        err_free(stopped);
     }
     if (job || s->dirty) e = saver_write_now(s);
     tell_all(&s->waiters, e ? err_new(err_code(e), "%s", err_text(e)) : NULL);
@@ -160,7 +171,8 @@ err_t saver_done(struct saver *s)
 void saver_mark(struct saver *s)
 {
     s->dirty = true;
-    if (!s->job && !s->retry.armed) job_start(s);
+    if (s->journal) s->journal->changed(s->journal);
+    else if (!s->job && !s->retry.armed) job_start(s);
 }
 
 void saver_wait(struct saver *s, struct saver_waiter *w)
@@ -170,8 +182,60 @@ void saver_wait(struct saver *s, struct saver_waiter *w)
         w->done(w, NULL);
         return;
     }
+    if (s->journal) {
+        list_add(s->dirty ? &s->waiters : &s->entry_waiters, &w->node);
+        if (s->dirty) s->journal->changed(s->journal);
+        return;
+    }
     list_add(s->dirty ? &s->waiters : &s->job->waiters, &w->node);
     if (s->dirty && !s->job) job_start(s);   /* somebody waits: do not sit out the pause after a failure */
+}
+
+/* --- with a journal --- */
+
+void saver_run_waiters(struct list *waiters, err_t e)
+{
+    struct list due;
+    list_move(waiters, &due);
+    while (!list_empty(&due)) {
+        struct saver_waiter *w = LIST_OWNER(list_first(&due), struct saver_waiter, node);
+        list_remove(&w->node);
+        w->done(w, e ? err_new(err_code(e), "%s", err_text(e)) : NULL);
+    }
+}
+
+void saver_attach(struct saver *s, struct saver_journal *journal)
+{
+    if (s->job) {
+        job_cancel(s);
+        s->job = NULL;
+        s->dirty = true;
+    }
+    timer_stop(s->tasks, &s->retry);
+    s->journal = journal;
+}
+
+void saver_begin_entry(struct saver *s, struct buf *out)
+{
+    assert(s->journal && s->dirty && !s->in_entry);
+    s->encode(s->ctx, out);
+    move_all(&s->waiters, &s->entry_waiters);
+    s->dirty = false;
+    s->in_entry = true;
+}
+
+void saver_end_entry(struct saver *s, err_t e)
+{
+    assert(s->in_entry);
+    s->in_entry = false;
+    if (e) s->dirty = true;
+    saver_run_waiters(&s->entry_waiters, e);
+}
+
+void saver_fail_waiters(struct saver *s, err_t e)
+{
+    saver_run_waiters(&s->entry_waiters, e);
+    saver_run_waiters(&s->waiters, e);
 }
 
 /* NOT_FOUND also for a file without anything in it. */

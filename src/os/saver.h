@@ -24,6 +24,11 @@ struct saver_waiter {
     void (*done)(struct saver_waiter *w, err_t e);   /* takes e */
 };
 
+/* Takes the place of the file as the durable home of a saver's state: see saver_attach(). */
+struct saver_journal {
+    void (*changed)(struct saver_journal *journal); /* asks for a saver_begin_entry() soon */
+};
+
 struct saver {
     struct fs *fs;
     struct tasks *tasks;
@@ -35,6 +40,9 @@ struct saver {
     struct saver_job *job;                           /* being written, or NULL */
     struct list waiters;                             /* for the next job */
     struct timer retry;
+    struct saver_journal *journal;                   /* NULL: changes go to the file */
+    bool in_entry;                                   /* the journal is storing a text */
+    struct list entry_waiters;                       /* for that text */
 };
 
 void saver_init(struct saver *s, struct fs *fs, struct tasks *tasks, const char *path,
@@ -49,9 +57,26 @@ err_t saver_done(struct saver *s) MUST_CHECK;
 err_t saver_write_now(struct saver *s) MUST_CHECK;
 void saver_mark(struct saver *s);
 /* All that was marked so far is on disk. */
-static inline bool saver_is_clean(const struct saver *s) { return !s->dirty && !s->job; }
+static inline bool saver_is_clean(const struct saver *s)
+{
+    return !s->dirty && !s->job && !s->in_entry;
+}
 /* `done` runs when all that was marked so far is on disk: at once when it already is. */
 void saver_wait(struct saver *s, struct saver_waiter *w);
+
+/* From now on the journal stores the changes, and "on disk" means that it has stored them. Only
+ * saver_done() still writes the file, and it fails the waiters. The journal outlives the saver.
+ * Blocks while a write of the file is under way. */
+void saver_attach(struct saver *s, struct saver_journal *journal);
+/* For the journal: appends the text of a dirty saver to `out`. */
+void saver_begin_entry(struct saver *s, struct buf *out);
+/* For the journal: that text is stored, or with an error it is lost and the saver is dirty again.
+ * Runs its waiters. Borrows e. */
+void saver_end_entry(struct saver *s, err_t e);
+/* For the journal: fails all waiters. Their changes may still be stored later. Borrows e. */
+void saver_fail_waiters(struct saver *s, err_t e);
+/* Runs and removes the waiters that are in the list now, each with a copy of e. Borrows e. */
+void saver_run_waiters(struct list *waiters, err_t e);
 
 /* Reads the file, or its .bak when the file is missing, empty or cannot be read; `decode` is called with each candidate until
  * one is good. No file at all is no error: *out_found is false then. The text is valid during the call only. */

@@ -225,3 +225,38 @@ err_t timers_discard_if_ahead(const char *root, struct fs *fs, int64_t queue_end
     timer_files_done(&files);
     return e;
 }
+
+err_t timers_read_check(const char *root, struct fs *fs, struct timer_check *out)
+{
+    struct timer_files files;
+    struct timer_load l = {.files = &files};
+    timer_files_init(&files, fs, root, 0);
+    err_t e = read_check(&l);
+    if (!e) *out = l.check;
+    timer_files_done(&files);
+    return e;
+}
+
+static bool exists(struct fs *fs, const char *path)
+{
+    struct file_info info;
+    err_t e = fs_info(fs, path, &info);
+    bool missing = err_code(e) == ERR_NOT_FOUND;
+    err_free(e);
+    return !missing;
+}
+
+err_t timers_restart_at(const char *root, struct fs *fs, const struct timer_check *check)
+{
+    struct timer_files files;
+    struct timer_load l = {.files = &files};
+    timer_files_init(&files, fs, root, 0);
+    bool any = exists(fs, files.wheel) || exists(fs, files.log_folder);
+    err_t e = fs_remove_tree(fs, files.wheel);
+    if (!e) e = fs_remove_tree(fs, files.log_folder);
+    if (!e && any) e = fs_sync_folder(fs, root);
+    if (!e) e = read_check(&l);
+    if (!e && memcmp(&l.check, check, sizeof *check)) e = timer_files_write_check(&files, check);
+    timer_files_done(&files);
+    return e;
+}

@@ -38,6 +38,13 @@ struct timers_begin {
  * queue_end, the end of that topic, the commit log has lost messages that the wheel still names.
  * The wheel is then discarded, and timers_begin() reports it as lost. Blocks. Errors: IO. */
 err_t timers_discard_if_ahead(const char *root, struct fs *fs, int64_t queue_end) MUST_CHECK;
+/* Reads the checkpoint of closed timers. Without one, *out is zero, with log_offset -1. Blocks.
+ * Errors: IO. */
+err_t timers_read_check(const char *root, struct fs *fs, struct timer_check *out) MUST_CHECK;
+/* Removes the wheel and log of closed timers and writes this checkpoint, whose `flushed` must be 0.
+ * The next start fills a new wheel from check->queue_offset on. Blocks. Errors: IO, DISK_FULL. */
+err_t timers_restart_at(const char *root, struct fs *fs,
+                        const struct timer_check *check) MUST_CHECK;
 /* Begins to look at the files. */
 struct timers *timers_new(const struct timers_options *options, struct fs *fs, struct tasks *tasks);
 /* Writes all there is, and this checkpoint; NULL: nothing. Frees t, in any case; a job may end after it. NULL is fine. */
