@@ -1,0 +1,159 @@
+"""Runs real etcd on free ports, and talks to it with etcdctl."""
+
+import functools
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+
+from kit import skylark
+from kit.node import run
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+USER, PASSWORD = "skylark", "a password: 100% secret"
+ROOT_LOGIN = "root:root-password"
+
+
+@functools.cache
+def program(name):
+    """Returns the path of etcd or etcdctl, and fetches them if they are missing."""
+    search = f"{ROOT / 'build/etcd'}{os.pathsep}{os.environ['PATH']}"
+    if not shutil.which(name, path=search):
+        run(ROOT / "tools/install", "etcd")
+    return shutil.which(name, path=search)
+
+
+class Certificates:
+    """A CA, with one certificate for a server at `host` and one for a client."""
+
+    def __init__(self, directory, host=skylark.HOST):
+        directory.mkdir()
+        self.directory = directory
+        self.ca, ca_key = self.create("ca")
+        signed = ["-CA", self.ca, "-CAkey", ca_key, "-addext", "basicConstraints=CA:FALSE"]
+        self.server = self.create("server", *signed, "-addext", f"subjectAltName=IP:{host}")
+        self.client = self.create("client", *signed)
+
+    def create(self, name, *options):
+        certificate, key = self.directory / f"{name}.pem", self.directory / f"{name}.key"
+        command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2"
+        files = "-out", certificate, "-keyout", key
+        run(*command.split(), "-subj", f"/CN={name}", *files, *options)
+        return certificate, key
+
+
+class Etcd:
+    """A started cluster. With `certificates` it demands TLS and a client certificate.
+
+    `quick` shortens etcd's own elections and password hashing.
+    """
+
+    def __init__(self, directory, size=1, *, host=skylark.HOST, certificates=None, quick=True):
+        self.directory, self.certificates, self.has_login = directory / "etcd", certificates, False
+        self.directory.mkdir()
+        self.scheme = "https" if certificates else "http"
+        ports = skylark.free_ports(size, together=2)
+        self.addresses = [f"{host}:{port}" for port in ports]
+        self.endpoints = ",".join(self.addresses)
+        self.peers = [f"http://{skylark.HOST}:{port + 1}" for port in ports]
+        self.options = ["--logger=zap", "--log-level=warn", "--enable-grpc-gateway=false"]
+        if quick:
+            election_ms = 100 if size == 1 else 500
+            self.options += [f"--election-timeout={election_ms}", "--bcrypt-cost=4"]
+            self.options += [f"--heartbeat-interval={election_ms // 10}"]
+        if certificates:
+            self.options += ["--client-cert-auth", f"--trusted-ca-file={certificates.ca}"]
+            self.options += [f"--cert-file={certificates.server[0]}"]
+            self.options += [f"--key-file={certificates.server[1]}"]
+        self.members = [self.prepare_member(index) for index in range(size)]
+        self.start()
+
+    def identity(self, index):
+        """Returns the options that etcd and `etcdctl snapshot restore` share."""
+        cluster = ",".join(f"m{i}={peer}" for i, peer in enumerate(self.peers))
+        return [
+            f"--name=m{index}",
+            f"--data-dir={self.directory}/m{index}",
+            f"--initial-cluster={cluster}",
+            f"--initial-advertise-peer-urls={self.peers[index]}",
+        ]
+
+    def prepare_member(self, index):
+        url = f"{self.scheme}://{self.addresses[index]}"
+        command = [program("etcd"), *self.identity(index), *self.options]
+        command += [f"--listen-peer-urls={self.peers[index]}"]
+        command += [f"--listen-client-urls={url}", f"--advertise-client-urls={url}"]
+        # etcd 3.4 starts on arm64 only with this variable.
+        environment = {"ETCD_UNSUPPORTED_ARCH": "arm64"}
+        return skylark.Process(command, [], self.directory / f"m{index}.log", environment)
+
+    def start(self):
+        """Starts the members that are not running, and waits for a quorum."""
+        for member in self.members:
+            if not member.child or member.child.poll() is not None:
+                member.start_unwatched()
+
+        def is_serving():
+            for member in self.members:
+                assert member.child.poll() is None, member.log.read_text()[-2000:]
+            # After a refused connection etcdctl pauses for a second.
+            if not all(skylark.answers(int(peer.split(":")[2])) for peer in self.peers):
+                return False
+            command = self.control_command("get", "health", "--command-timeout=500ms")
+            return subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+        skylark.wait_for("etcd", is_serving, seconds=60, every=0.1)
+
+    def kill(self):
+        for member in self.members:
+            member.kill()
+
+    def freeze(self, index):
+        self.members[index].child.send_signal(signal.SIGSTOP)
+
+    def control_command(self, *words, endpoints=None):
+        command = ["env", "ETCDCTL_API=3", "no_proxy=*", "NO_PROXY=*", program("etcdctl"), *words]
+        command += [f"--endpoints={endpoints or self.endpoints}"]
+        if self.certificates:
+            certificate, key = self.certificates.client
+            command += [f"--cacert={self.certificates.ca}", f"--cert={certificate}", f"--key={key}"]
+        return command + ([f"--user={ROOT_LOGIN}"] if self.has_login else [])
+
+    def control(self, *words, endpoints=None):
+        """Runs etcdctl, and returns its output."""
+        return run(*self.control_command(*words, endpoints=endpoints))
+
+    def require_login(self, prefix="/skylark/"):
+        """Enables authentication. USER may read and write the keys with this prefix."""
+        self.control("user", "add", ROOT_LOGIN)
+        self.control("user", "grant-role", "root", "root")
+        self.control("user", "add", USER, f"--new-user-password={PASSWORD}")
+        self.control("role", "add", USER)
+        self.control("role", "grant-permission", USER, "--prefix", "readwrite", prefix)
+        self.control("user", "grant-role", USER, USER)
+        self.control("auth", "enable")
+        self.has_login = True
+
+    def back_up(self):
+        path = self.directory / "backup.db"
+        self.control("snapshot", "save", path, endpoints=self.addresses[0])
+        return path
+
+    def restore(self, backup):
+        """Replaces the data of all members with a backup, and starts them."""
+        self.kill()
+        for index in range(len(self.members)):
+            shutil.rmtree(self.directory / f"m{index}")
+            self.control("snapshot", "restore", backup, *self.identity(index))
+        self.start()
+
+    def broker_settings(self):
+        settings = [f"etcdEndpoints={self.endpoints}"]
+        if self.certificates:
+            certificate, key = self.certificates.client
+            settings += [f"etcdCaFile={self.certificates.ca}"]
+            settings += [f"etcdCertFile={certificate}", f"etcdKeyFile={key}"]
+        if self.has_login:
+            settings += [f"etcdUser={USER}", f"etcdPassword={PASSWORD}"]
+        return settings
