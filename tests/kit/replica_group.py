@@ -1,0 +1,267 @@
+"""A failover group of real processes: etcd, a name server and replicas, with a simple producer."""
+
+import itertools
+import json
+import re
+import shutil
+import signal
+import socket
+import threading
+import time
+
+from crash import load
+
+from kit import servers, skylark
+from kit.etcd_server import Etcd
+from kit.node import run
+
+NAME, TOPIC = "b", "Orders"
+GET_REPLICATION_STATUS = 90061
+
+
+class Connection(load.Caller):
+    """A caller of any "HOST:PORT", for use in a `with` statement."""
+
+    def __init__(self, address, timeout=20):
+        host, port = address.split(":")
+        self.address, self.opaque, self.data = address, 0, b""
+        self.socket = socket.create_connection((host, int(port)), timeout)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
+
+    def send(self, body, topic=TOPIC):
+        """Sends to queue 0, and returns the header of the response."""
+        fields = {"a": "P", "b": topic, "c": "TBW102", "d": "1", "e": "0", "f": "0", "g": "1"}
+        return self.call(load.SEND_V2, fields | {"h": "0", "i": "", "n": NAME}, body)[0]
+
+
+class Replica:
+    """A broker that is not yet started. `prefix` runs it in another network namespace."""
+
+    def __init__(self, binary, directory, settings, host=skylark.HOST, prefix=()):
+        self.process = servers.prepare(binary, directory, "broker", [])
+        self.process.command[:0] = prefix
+        port = self.process.broker_port
+        self.host, self.address, self.store = host, f"{host}:{port}", self.process.data / "store"
+        self.conf = self.process.data.with_suffix(".conf")
+        self.own_settings = [f"bindAddress={host}", f"haListenPort={port + 1}"]
+        self.process.command += ["-c", str(self.conf)]
+        self.configure(settings)
+
+    def __repr__(self):
+        return self.address
+
+    def configure(self, settings):
+        self.conf.write_text("\n".join([*self.own_settings, *settings, ""]))
+
+    def start(self):
+        self.process.start_unwatched()
+
+    def stop(self):
+        assert self.process.stop(60), self.log()[-3000:]
+
+    def kill(self):
+        self.process.kill()
+
+    def freeze(self):
+        self.process.child.send_signal(signal.SIGSTOP)
+
+    def thaw(self):
+        self.process.child.send_signal(signal.SIGCONT)
+
+    def wipe(self):
+        self.kill()
+        shutil.rmtree(self.process.data)
+
+    def log(self):
+        return self.process.log.read_text(errors="replace") if self.process.child else ""
+
+    def status(self, timeout=5):
+        """Returns the replication status, or an empty one if the broker does not answer."""
+        try:
+            with Connection(self.address, timeout) as connection:
+                header, body = connection.call(GET_REPLICATION_STATUS, {})
+            return json.loads(body) if header["code"] == 0 else {}
+        except OSError:
+            return {}
+
+    def read_log(self, end):
+        """Returns the start of the commit log, which must still be in its first file."""
+        with (self.store / "commitlog" / ("0" * 20)).open("rb") as file:
+            return file.read(end)
+
+
+class Group:
+    """Starts etcd and a name server, and prepares the replicas. `network` is from kit.network."""
+
+    def __init__(self, binary, directory, settings=(), *, size=3, etcd=None, network=None):
+        self.binary, self.directory = binary, directory
+        host = network.address if network else skylark.HOST
+        self.etcd = etcd or Etcd(directory, host=host)
+        self.names = servers.start(binary, directory, "namesrv", f"bindAddress={host}")
+        self.namesrv = f"{host}:{self.names.namesrv_port}"
+        self.single_settings = [f"namesrvAddr={self.namesrv}", *settings]
+        self.settings = [*self.single_settings, *self.etcd.broker_settings()]
+        places = [network.add_host() if network else () for _ in range(size)]
+        self.replicas = [Replica(binary, directory, self.settings, *place) for place in places]
+
+    def start(self):
+        """Starts all replicas at once, creates TOPIC, and returns the leader."""
+        for replica in self.replicas:
+            replica.start()
+        leader = self.wait_until_in_sync()
+        self.create_topic(leader)
+        return leader
+
+    def create_topic(self, leader):
+        with Connection(leader.address) as connection:
+            servers.create_topic(connection, TOPIC)
+        self.wait_for("the topic's route", lambda: self.route(TOPIC).get("0") == leader.address)
+
+    def admin(self, *words):
+        options = "-n", self.namesrv, "--json", "--timeout", "60000"
+        return json.loads(run(self.binary, "admin", *words, *options))
+
+    def route(self, topic="TBW102"):
+        """Returns the addresses in the name server's route by broker id, which is a string."""
+        with Connection(self.namesrv) as names:
+            header, body = names.call(servers.ROUTE, {"topic": topic})
+        if header["code"] != 0:
+            return {}
+        (group,) = json.loads(re.sub(rb"([{,])(\d+):", rb'\1"\2":', body))["brokerDatas"]
+        return group["brokerAddrs"]
+
+    def leader(self):
+        """Returns the replica that the route shows as the master, or None."""
+        address = self.route().get("0")
+        return next((replica for replica in self.replicas if replica.address == address), None)
+
+    def others(self, *replicas):
+        return [replica for replica in self.replicas if replica not in replicas]
+
+    def wait_for(self, what, find, seconds=60, every=0.02):
+        """Returns the first true result of `find`. A failure shows the ends of the logs."""
+        results = [None]
+
+        def is_found():
+            for replica in self.replicas:
+                status = replica.process.child and replica.process.child.poll()
+                assert status in (None, 0, -signal.SIGKILL), f"{replica} ended with {status}"
+            results[0] = find()
+            return results[0]
+
+        try:
+            skylark.wait_for(what, is_found, seconds, every)
+        except (TimeoutError, AssertionError) as error:
+            logs = "".join(f"\n--- {r}\n{r.log()[-2500:]}" for r in self.replicas)
+            raise AssertionError(f"{error}{logs}") from None
+        return results[0]
+
+    def wait_until_in_sync(self, members=None, seconds=60):
+        """Waits until exactly these replicas (default: all) are in sync. Returns their leader."""
+        addresses = sorted(replica.address for replica in members or self.replicas)
+
+        def find():
+            leader = self.leader()
+            status = leader.status() if leader and leader.address in addresses else {}
+            if status.get("role") != "leader" or status.get("problem"):
+                return None
+            in_sync = [r for r in status["replicas"] if r["inSync"]]
+            connected = all(r["connected"] or r["id"] == status["id"] for r in in_sync)
+            return connected and sorted(r["address"] for r in in_sync) == addresses and leader
+
+        return self.wait_for(f"{addresses} in sync", find, seconds)
+
+    def wait_for_successor(self, old, every=0.02):
+        def find():
+            leader = self.leader()
+            return leader is not old and leader
+
+        return self.wait_for(f"a successor of {old}", find, every=every)
+
+    def wait_until_equal(self):
+        """Waits until all are in sync, compares their commit logs, and returns the leader."""
+        leader = self.wait_until_in_sync()
+        end = leader.status()["maxOffset"]
+        self.wait_for("the confirmation", lambda: leader.status().get("confirmOffset", -1) >= end)
+        logs = {replica.read_log(end) for replica in self.replicas}
+        assert end > 0 and len(logs) == 1, "the commit logs differ"
+        return leader
+
+
+class Producer(threading.Thread):
+    """Sends numbered messages to TOPIC, one at a time, during a `with` statement.
+
+    It stays with one `address`, or else asks for the route again after each failure. A send has
+    failed after so many `attempts`.
+    """
+
+    numbers = itertools.count()
+
+    def __init__(self, group, address=None, *, attempts=1, timeout=20):
+        super().__init__(daemon=True)
+        self.group, self.address, self.attempts, self.timeout = group, address, attempts, timeout
+        self.acknowledged, self.failures = [], []  # (queue offset, body); texts
+        self.connection, self.stopping = None, threading.Event()
+
+    def __enter__(self):
+        self.start()
+        self.wait_for_progress()
+        return self
+
+    def __exit__(self, *_):
+        self.stopping.set()
+        self.join()
+        self.disconnect()
+
+    def disconnect(self):
+        if self.connection:
+            self.connection.close()
+        self.connection = None
+
+    def attempt(self, body):
+        """Returns None, or the reason of the failure."""
+        try:
+            if not self.connection:
+                address = self.address or self.group.route(TOPIC).get("0")
+                if not address:
+                    return "the route has no master"
+                self.connection = Connection(address, self.timeout)
+            header = self.connection.send(body)
+        except OSError as error:
+            return repr(error)
+        if header["code"] != 0:
+            return f"code {header['code']}: {header.get('remark')}"
+        self.acknowledged.append((int(header["extFields"]["queueOffset"]), body))
+        return None
+
+    def run(self):
+        while not self.stopping.wait(0.002):
+            body = b"message %d" % next(self.numbers)
+            for _ in range(self.attempts):
+                failure = self.attempt(body)
+                if not failure:
+                    break
+                self.disconnect()
+            else:
+                self.failures.append(failure)
+                time.sleep(0.02)
+
+    def wait_for_progress(self, count=20):
+        goal = len(self.acknowledged) + count
+        try:
+            self.group.wait_for("acknowledged sends", lambda: len(self.acknowledged) >= goal)
+        except AssertionError as error:
+            raise AssertionError(f"last failures: {self.failures[-3:]}\n{error}") from None
+
+    def verify(self, address):
+        """Checks that the broker has each acknowledged message at its offset."""
+        with Connection(address) as connection:
+            stored = load.read_queue(connection, TOPIC, 0)
+        lost = [(at, body) for at, body in self.acknowledged if stored[at : at + 1] != [body]]
+        assert not lost, f"{len(lost)} of {len(self.acknowledged)} are lost: {lost[:5]}"
