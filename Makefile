@@ -1,16 +1,23 @@
 # Two commands:  make run    builds a release and starts the server with its data in ./data
 #                make test   builds and runs every kind of test; the last line is 'N passed, N failed, N skipped'
+#                make cluster    etcd, two name servers and three replicas on loopback
 #                make test-full  the whole matrix: all arrangements, all SDKs, valgrind, more seeds
 #                make install / make deb    the program and what belongs to it below PREFIX; a Debian package
 #                make night  the random ones for hours: power cuts, kills, simulated clusters, broken input, clients of all kinds
 #                make lint   formatters, linters and type checkers
-.PHONY: run test test-full lint night release configure-release install deb api
+.PHONY: run cluster test test-full lint night release configure-release install deb api
 DATA ?= ./data
+PORT_SHIFT ?= 0
 PREFIX ?= /usr/local
 
 run: configure-release
 	cmake --build build/release --target skylark
 	exec build/release/src/app/skylark server --data $(DATA)
+
+cluster: configure-release
+	tools/install etcd
+	cmake --build build/release --target skylark
+	exec tools/cluster build/release/src/app/skylark $(DATA)/cluster $(PORT_SHIFT)
 
 test:
 	tools/install build test lint
