@@ -486,8 +486,8 @@ HOT_PATH __attribute__((noinline)) static err_t append_one(struct store *s, cons
     return append_all(s, m, 1, out);
 }
 
-err_t store_append(struct store *s, const struct message *m, size_t count, bool wait_sync, append_done *done, void *ctx,
-                   struct appended *out)
+err_t store_append(struct store *s, const struct message *m, size_t count, enum store_wait wait,
+                   append_done *done, void *ctx, struct appended *out)
 {
     assert_on_loop(s->tasks);
     assert(count > 0);
@@ -495,7 +495,7 @@ err_t store_append(struct store *s, const struct message *m, size_t count, bool 
     err_t e = count > 1 ? append_several(s, m, count, out) : rarely(s->options.lmq) ? append_light(s, m, out) : append_one(s, m, out);
     if (rarely(e)) return e;
     if (s->index) index_note(s->index, m, out, count);
-    remember_append(s, wait_sync, done, ctx);
+    remember_append(s, wait != STORE_WAIT_WRITE, done, ctx);
     return NULL;
 }
 

@@ -45,6 +45,13 @@ struct flush_least {
     int64_t thorough_ms;
 };
 
+/* How the log is copied between brokers: see replica.h. */
+enum store_replication {
+    STORE_ALONE,
+    STORE_CLASSIC,  /* Fixed roles. Readers see a message before the slaves have it. */
+    STORE_FAILOVER, /* Readers see a message only after store_confirm() has passed it. */
+};
+
 struct store_options {
     const char *root;               /* storePathRootDir */
     const char *log_folder;         /* storePathCommitLog: one, or several with commas; NULL: root/commitlog */
@@ -80,6 +87,13 @@ struct store_options {
     void (*progress)(void *ctx, int64_t done, int64_t total);
     void *progress_ctx;
     int64_t (*mono_us)(void);       /* a clock, to tell how long syncs take; NULL: it is not told. Thread: any */
+    enum store_replication replication;
+    bool is_replica;                /* The log grows by store_replicate(); appends are refused. */
+    int64_t replica_timeout_ms;     /* slaveTimeout: an append's wait for replicas; 0 means 3000. */
+    /* Called on the loop when the last job of a closed store has ended, possibly from inside
+     * store_close(), and never after a failed store_open(). May be NULL. */
+    void (*released)(void *ctx);
+    void *released_ctx;
 };
 
 /* Takes the folder's lock, recovers what an earlier run left, and starts the housekeeping timers.
@@ -90,6 +104,9 @@ void store_set_clean_rules(struct store *s, const struct clean_options *rules);
 /* Messages of a topic are kept for so long, not as long as the others (reserve.time): shorter, they are not shown any more within a
  * round of cleaning after it; longer, log files that hold them stay unless there is no room. < 0: as the others. */
 void store_reserve(struct store *s, struct slice topic, int64_t reserved_ms);
+/* From the next cleaning round on, no log file that ends after this offset is deleted, even when
+ * the disk is full. INT64_MAX, the default, sets no limit. */
+void store_keep_from(struct store *s, int64_t log_offset);
 /* Old files go now, whatever the hour. */
 void store_clean_now(struct store *s);
 /* Answers what is pending, flushes everything, writes the checkpoint, removes `abort`. Frees s in any case. */
@@ -102,7 +119,17 @@ struct appended {
     int32_t size;
 };
 
+/* What the answer to an append waits for. With STORE_FAILOVER every append waits until it is
+ * visible, and the value only selects the error of a timeout. */
+enum store_wait {
+    STORE_WAIT_WRITE = false, /* The write, also with SYNC_FLUSH (property WAIT=false). */
+    STORE_WAIT_DISK = true,   /* The write, and with SYNC_FLUSH the sync. */
+    STORE_WAIT_REPLICAS,      /* As STORE_WAIT_DISK, and then store_confirm(). */
+};
+
 /* e NULL: stored, as durable as asked. ERR_FLUSH_DISK_TIMEOUT: stored, not known to be on disk. Others: not stored.
+ * With STORE_FAILOVER that timeout also means "not confirmed": the message may still be taken back.
+ * ERR_FLUSH_SLAVE_TIMEOUT (STORE_WAIT_REPLICAS only): stored here, but not confirmed in time.
  * The receiver uses up e. */
 typedef void append_done(void *ctx, err_t e);
 
@@ -110,11 +137,11 @@ typedef void append_done(void *ctx, err_t e);
  * them may be a batch that stays one record (SYS_FLAG_INNER_BATCH, inner_count): it takes as many offsets as it has messages, and gets
  * the property INNER_BASE. With options.lmq a single message that names light queues (further_queues) is found there, too; it gets the
  * property INNER_MULTI_QUEUE_OFFSET. In a call with several of them they may name none.
- * Has copied what m points to when it returns. wait_sync false answers at the end of the turn also in SYNC (property WAIT=false).
+ * Has copied what m points to when it returns.
  * Refused (done will not run): MESSAGE_ILLEGAL (too long), NOT_AVAILABLE / DISK_FULL (writing is off; the text says why), LMQ_QUOTA (too many
  * light queues). */
-err_t store_append(struct store *s, const struct message *m, size_t count, bool wait_sync, append_done *done, void *ctx,
-                   struct appended *out) MUST_CHECK;
+err_t store_append(struct store *s, const struct message *m, size_t count, enum store_wait wait,
+                   append_done *done, void *ctx, struct appended *out) MUST_CHECK;
 
 enum read_status {
     READ_FOUND,
@@ -194,6 +221,8 @@ bool store_is_cold(const struct store *s);
 void store_fetch(struct store *s, struct store_fetch *f);
 /* What was needed is not, after all: store_is_cold() is false. */
 void store_forget_cold(struct store *s);
+/* While true, reads block instead of reporting cold data. Only for start-up and promotion. */
+void store_wait_for_disk(struct store *s, bool waits);
 /* After it f->done does not run. Harmless when nothing is under way. */
 void store_fetch_cancel(struct store_fetch *f);
 
@@ -246,6 +275,12 @@ int64_t store_time_of(struct store *s, struct slice topic, int32_t queue_id, int
 int64_t store_log_min(struct store *s);
 int64_t store_log_max(struct store *s);
 int64_t store_log_flushed(struct store *s);
+/* Returns the offset below which the log can no longer change: it is synced, and with
+ * STORE_FAILOVER visible too. Saved progress must not name a later offset. */
+int64_t store_log_final(struct store *s);
+/* Returns the log offset of the topic's newest visible record, or -1 if it has none. Call it with
+ * store_wait_for_disk() on. */
+int64_t store_topic_end(struct store *s, struct slice topic);
 
 /* Removes all queues of a topic and their files. Records stay in the log. */
 void store_delete_topic(struct store *s, struct slice topic);
