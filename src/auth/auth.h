@@ -30,6 +30,10 @@ struct account {
 
 /* Checks first_user and inner_user of the options without opening anything. Errors: BODY, CONFIG. */
 err_t auth_check_options(const struct auth_options *options) MUST_CHECK;
+/* Reads the text of innerClientAuthenticationCredentials; the outputs borrow from it or lie in the
+ * arena. Returns false if it is empty or invalid. */
+bool auth_read_credentials(struct slice text, struct arena *arena, struct slice *out_access_key,
+                           struct slice *out_secret_key);
 /* Makes the two users of the options if they are not there; both may do everything. Errors: IO, BODY, CONFIG. */
 err_t auth_open(const struct auth_options *options, struct fs *fs, struct tasks *tasks, struct auth **out) MUST_CHECK;
 err_t auth_close(struct auth *a) MUST_CHECK;
@@ -61,6 +65,11 @@ err_t auth_delete_acl(struct auth *a, struct slice subject, struct slice policy_
 err_t auth_get_acl(const struct auth *a, struct slice subject, const struct acl_info **out) MUST_CHECK;
 /* Those whose subject, and whose entries' resources, hold these texts (n 0: all). Lists lie in the arena, texts are a's. */
 void auth_list_acls(const struct auth *a, struct slice subject, struct slice resource, struct arena *arena, struct acl_info_list *out);
+
+/* --- source addresses --- */
+/* An address, or one with the length of a network ("10.0.0.0/8", "fd00::/8"). */
+bool source_is_valid(struct slice text);
+bool source_matches(struct slice text, struct slice ip);
 
 /* --- decisions --- */
 enum resource_type { RESOURCE_NONE = -1, RESOURCE_ANY, RESOURCE_CLUSTER, RESOURCE_NAMESPACE, RESOURCE_TOPIC, RESOURCE_GROUP };

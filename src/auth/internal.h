@@ -37,9 +37,4 @@ err_t acl_check(const struct acl_info *acl) MUST_CHECK;
 void account_set_acl(struct account *account, const struct acl_info *acl);
 void auth_changed(struct auth *a);
 
-/* --- source.c --- */
-/* An address, or one with the length of a network ("10.0.0.0/8", "fd00::/8"). */
-bool source_is_valid(struct slice text);
-bool source_matches(struct slice text, struct slice ip);
-
 #endif

@@ -134,6 +134,21 @@ static const struct bean_field credentials_rows[] = {
 };
 static const struct bean credentials_bean = BEAN(struct credentials, credentials_rows, NULL);
 
+bool auth_read_credentials(struct slice text, struct arena *arena, struct slice *out_access_key,
+                           struct slice *out_secret_key)
+{
+    struct credentials c;
+    if (!text.n) return false;
+    err_t e = bean_decode(&credentials_bean, text, arena, "credentials", &c);
+    if (e) {
+        err_drop(e, "auth_check_options() reports invalid credentials");
+        return false;
+    }
+    *out_access_key = c.access_key;
+    *out_secret_key = c.secret_key;
+    return true;
+}
+
 /* One who may do everything, unless he is there. */
 static err_t make_super(struct auth *a, struct slice name, struct slice password, const char *key)
 {

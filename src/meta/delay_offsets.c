@@ -128,6 +128,17 @@ void delay_offsets_set(struct delay_offsets *d, int32_t level, int64_t queue_off
     if (++d->changes % d->version_step == 0) data_version_next(&d->version, tasks_wall_ms(d->tasks));
 }
 
+err_t delay_offsets_replace(struct delay_offsets *d, struct slice text, int64_t log_offset)
+{
+    struct delay_offsets master = {.version = d->version};
+    err_t e = decode_file(&master, text);
+    if (e) return e;
+    memcpy(d->now, master.now, sizeof d->now);
+    d->version = master.version;
+    delay_offsets_save(d, d->now, log_offset);
+    return NULL;
+}
+
 int64_t delay_offsets_log(const struct delay_offsets *d) { return d->log_offset; }
 
 err_t delay_offsets_write_now(struct delay_offsets *d, int64_t log_offset)

@@ -26,6 +26,10 @@ void delay_offsets_save(struct delay_offsets *d, const int64_t safe[static DELAY
 /* Writes the offsets that have been set, with log_offset as in delay_offsets_save(), and blocks
  * until they are on disk. Only for use during start-up. */
 err_t delay_offsets_write_now(struct delay_offsets *d, int64_t log_offset) MUST_CHECK;
+/* Saves the offsets of a slave's master, from its reply to GET_ALL_DELAY_OFFSET, with log_offset as
+ * in delay_offsets_save(). Errors: BODY; nothing has changed then. */
+err_t delay_offsets_replace(struct delay_offsets *d, struct slice text,
+                            int64_t log_offset) MUST_CHECK;
 /* The place of the log that was saved last, or loaded; -1: none was. */
 int64_t delay_offsets_log(const struct delay_offsets *d);
 /* The file's text, with what has been set so far. */

@@ -156,6 +156,16 @@ static void encode_file(void *ctx, struct buf *out)
     arena_done(&arena);
 }
 
+static void put_table(struct groups *g, const struct group_table *table)
+{
+    for (size_t i = 0; i < table->groups.count; i++) put(g, &table->groups.items[i]);
+    for (size_t i = 0; i < table->forbidden.count; i++) {
+        const struct forbidden_group *f = &table->forbidden.items[i];
+        for (size_t k = 0; k < f->topics.count; k++)
+            set_forbidden_bits(g, f->group, f->topics.items[k].topic, f->topics.items[k].bits);
+    }
+}
+
 static err_t decode_file(void *ctx, struct slice text)
 {
     struct groups *g = ctx;
@@ -163,12 +173,7 @@ static err_t decode_file(void *ctx, struct slice text)
     struct group_table table;
     arena.limit = (size_t)1 << 30;   /* our own file */
     err_t e = bean_decode(&group_table_bean, text, &arena, "groups", &table);
-    for (size_t i = 0; !e && i < table.groups.count; i++) put(g, &table.groups.items[i]);
-    for (size_t i = 0; !e && i < table.forbidden.count; i++) {
-        const struct forbidden_group *f = &table.forbidden.items[i];
-        for (size_t k = 0; k < f->topics.count; k++)
-            set_forbidden_bits(g, f->group, f->topics.items[k].topic, f->topics.items[k].bits);
-    }
+    if (!e) put_table(g, &table);
     if (!e && table.version) g->version = *table.version;
     arena_done(&arena);
     return e;
@@ -312,6 +317,23 @@ void groups_disable(struct groups *g, struct slice name)
     struct group *group = map_get(&g->map, name);
     if (!group || !group->config.consume_enable) return;
     group->config.consume_enable = false;
+    changed(g);
+}
+
+void groups_replace(struct groups *g, const struct group_table *table)
+{
+    struct map wanted = MAP_EMPTY;
+    const struct map_entry *entry;
+    for (size_t i = 0; i < table->groups.count; i++)
+        map_put(&wanted, table->groups.items[i].name, g);
+    for (size_t at = 0; (entry = map_next(&g->map, &at));) {
+        const struct group *group = entry->value;
+        if (!group->system && !map_get(&wanted, entry->key))
+            group_free(map_remove(&g->map, entry->key));
+    }
+    map_done(&wanted);
+    map_done_with(&g->forbidden, forbidden_free);
+    put_table(g, table);
     changed(g);
 }
 

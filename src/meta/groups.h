@@ -42,6 +42,8 @@ const struct group *groups_find_or_create(struct groups *g, struct slice name);
 err_t groups_set(struct groups *g, const struct group_config *wanted) MUST_CHECK;
 /* The group may not consume any more, until an administrator allows it again. */
 void groups_disable(struct groups *g, struct slice name);
+/* Makes the groups and their prohibitions those of a slave's master. System groups stay. */
+void groups_replace(struct groups *g, const struct group_table *table);
 /* False when there was none. */
 bool groups_delete(struct groups *g, struct slice name);
 

@@ -511,6 +511,39 @@ void offsets_remove(struct offsets *o, struct slice topic, struct slice group)
     o->changed = true;
 }
 
+/* The master's offset was within its queue. Recording it as pulled lets a later start move it back
+ * if the queue is shorter here, as when its messages had expired before the slave joined. */
+static void adopt_offset(struct offsets *o, struct queue_offsets *q, int64_t committed)
+{
+    if (q->committed == committed) return;
+    q->committed = q->pulled = committed;
+    q->reset = -1;
+    o->changed = true;
+}
+
+static void adopt_table(struct offsets *o, const struct offsets *master)
+{
+    const struct group_offsets *g;
+    for (size_t at = 0; (g = offsets_next(o, &at));) {
+        for (struct queue_offsets *q = g->queues; q < g->queues + g->count; q++)
+            adopt_offset(o, q, offsets_query(master, g->topic, g->group, q->queue_id));
+        if (!find(master, g->topic, g->group)) offsets_remove(o, g->topic, g->group);
+    }
+    for (size_t at = 0; (g = offsets_next(master, &at));) {
+        for (const struct queue_offsets *q = g->queues; q < g->queues + g->count; q++)
+            adopt_offset(o, add_queue(o, g->topic, g->group, q->queue_id), q->committed);
+    }
+}
+
+err_t offsets_replace(struct offsets *o, struct slice text)
+{
+    struct offsets master = {.lmq = o->lmq};
+    err_t e = decode_file(&master, text);
+    if (!e) adopt_table(o, &master);
+    map_done_with(&master.map, entry_free);
+    return e;
+}
+
 void offsets_clone(struct offsets *o, struct slice from, struct slice to, struct slice topic)
 {
     struct arena arena = ARENA_EMPTY;

@@ -73,6 +73,10 @@ bool offsets_reset_pending(const struct offsets *o, struct slice topic, struct s
 /* The pending offset, which is pending no longer; -1 when there is none. */
 int64_t offsets_take_reset(struct offsets *o, struct slice topic, struct slice group, int32_t queue_id);
 
+/* Makes the committed offsets those of a slave's master, from its reply to GET_ALL_CONSUMER_OFFSET.
+ * Errors: BODY; nothing has changed then. */
+err_t offsets_replace(struct offsets *o, struct slice text) MUST_CHECK;
+
 void offsets_remove_group(struct offsets *o, struct slice group);
 void offsets_remove_topic(struct offsets *o, struct slice topic);
 void offsets_remove(struct offsets *o, struct slice topic, struct slice group);

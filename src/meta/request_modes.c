@@ -99,6 +99,22 @@ static err_t decode_file(void *ctx, struct slice text)
     return e;
 }
 
+err_t request_modes_replace(struct request_modes *m, struct slice text)
+{
+    struct request_modes master = {.topics = MAP_EMPTY};
+    struct buf before = BUF_EMPTY, after = BUF_EMPTY;
+    err_t e = decode_file(&master, text);
+    if (e) return e;
+    request_modes_encode(m, JSON_RAW, &before);
+    request_modes_encode(&master, JSON_RAW, &after);
+    map_done_with(&m->topics, free_groups);
+    m->topics = master.topics;
+    if (!slice_eq(buf_slice(&before), buf_slice(&after))) saver_mark(&m->saver);
+    buf_done(&before);
+    buf_done(&after);
+    return NULL;
+}
+
 err_t request_modes_open(const char *folder, struct fs *fs, struct tasks *tasks, struct request_modes **out)
 {
     struct request_modes *m = must_zero(sizeof *m);

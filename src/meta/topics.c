@@ -393,6 +393,15 @@ err_t topics_set(struct topics *t, const struct topic_config *wanted, bool *out_
     return e;
 }
 
+void topics_put(struct topics *t, const struct topic_config *config)
+{
+    const struct topic *topic = map_get(&t->map, config->name);
+    if (topic && topic_config_eq(&topic->config, config)) return;
+    put_from_file(t, config);
+    topic = map_get(&t->map, config->name);
+    if (topic) changed(t, topic);
+}
+
 void topics_remove(struct topics *t, struct slice name)
 {
     struct topic *topic = map_remove(&t->map, name);

@@ -74,6 +74,9 @@ bool topics_is_saved(const struct topics *t, const struct topic *topic);
 err_t topics_set(struct topics *t, const struct topic_config *wanted, bool *out_changed) MUST_CHECK;
 /* Errors: INVALID for what clients may not delete. Deleting what is not there is fine. */
 err_t topics_delete(struct topics *t, struct slice name) MUST_CHECK;
+/* Adds or replaces a topic as a slave's master has it, with the limits that apply to topics.json.
+ * `config->attributes` holds values, not edits. Nothing happens if the topic is already equal. */
+void topics_put(struct topics *t, const struct topic_config *config);
 /* The broker deletes one of its own making, whatever its name. */
 void topics_remove(struct topics *t, struct slice name);
 /* Whether clients may change a topic of that name. Errors: INVALID. */
