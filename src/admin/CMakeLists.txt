@@ -18,6 +18,7 @@ room(admin
     cluster/doctor.c
     cluster/doctor_groups.c
     cluster/doctor_host.c
+    cluster/doctor_replicas.c
     cluster/export.c
     cluster/metrics.c
     cluster/route.c
@@ -54,6 +55,9 @@ room(admin
     params.c
     outcome.c
     outcome_output.c
+    replica/change.c
+    replica/status.c
+    replica/survey.c
     scale/apply.c
     scale/command.c
     scale/plan.c
@@ -81,6 +85,7 @@ room(admin
     open_test.c
     outcome_test.c
     params_test.c
+    replica/replica_test.c
     session_fixture.c
     watch_test.c
   USES os codec rpc

@@ -24,6 +24,9 @@ struct asking {
     struct heard *heard;
     answered *done;
     void *ctx;
+    struct tasks *tasks;        /* outlives the admin */
+    struct timer timeout;       /* of a request with a timeout of its own */
+    int64_t timeout_ms;
 };
 
 /* Memory that stays until the admin is freed. */
@@ -234,6 +237,7 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct asking *q = ctx;
     struct slice body = {NULL, 0};
+    timer_stop(q->tasks, &q->timeout);
     if (!list_linked(&q->node)) {
         err_free(e);   /* its fate was told at the deadline, or the admin is gone */
         free(q);
@@ -244,6 +248,17 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     e = take_reply(q->admin, e, reply, q->address, &body);
     q->done(q->ctx, e, body);
     free(q);
+}
+
+static void on_timeout(void *ctx)
+{
+    struct asking *q = ctx;
+    if (!list_linked(&q->node)) return;
+    list_remove(&q->node);
+    if (q->heard) *q->heard = (struct heard){.code = -1};
+    err_t e = err_new(ERR_TIMEOUT, "%.*s: no answer within %lld ms", SLICE_ARG(q->address),
+                      (long long)q->timeout_ms);
+    q->done(q->ctx, e, (struct slice){NULL, 0});
 }
 
 void admin_ask(struct admin *a, struct slice address, const struct request *r, answered *done, void *ctx)
@@ -258,6 +273,10 @@ void admin_ask(struct admin *a, struct slice address, const struct request *r, a
     *q = (struct asking){.admin = a, .address = arena_copy(&a->jobs, address), .done = done, .ctx = ctx};
     q->heard_kind = r->heard_kind;
     q->heard = r->heard;
+    q->tasks = rpc_tasks(a->options.loop);
+    q->timeout_ms = r->timeout_ms;
+    timer_init(&q->timeout, on_timeout, q);
+    if (r->timeout_ms) timer_start(q->tasks, &q->timeout, r->timeout_ms);
     list_add(&a->asking, &q->node);
     struct rpc_request request = {
         .code = r->code, .kind = r->kind, .header = r->header, .body = r->body,

@@ -31,10 +31,22 @@ static struct slice master_address(const struct route_broker *b)
     return (struct slice){NULL, 0};
 }
 
+static void add_masterless(struct finding *f, const struct route_broker *b)
+{
+    struct masters *m = &f->masters;
+    if (!f->topic.p || !b->addresses.count) return;
+    struct admin_broker *slave = arena_list_add(admin_arena(f->admin), (void **)&m->masterless.items,
+                                                &m->masterless.count, sizeof *slave);
+    if (slave) *slave = (struct admin_broker){b->cluster, b->name, b->addresses.items[0].text};
+}
+
 static void add_master(struct finding *f, const struct route_broker *b, int32_t queues)
 {
     struct slice address = master_address(b);
-    if (!address.n) return;
+    if (!address.n) {
+        add_masterless(f, b);
+        return;
+    }
     struct master *m = arena_list_add(admin_arena(f->admin), (void **)&f->masters.list.items, &f->masters.list.count, sizeof *m);
     if (m) *m = (struct master){.broker = {.cluster = b->cluster, .name = b->name, .address = address}, .queues = queues};
 }

@@ -149,6 +149,7 @@ extern const struct command message_find_commands[], message_read_commands[], me
     message_queue_commands[], message_dump_commands[], dlq_commands[];
 extern const struct command client_commands[], route_commands[], doctor_commands[], export_commands[], export_metrics_commands[];
 extern const struct command group_list_commands[], group_view_commands[], group_change_commands[], group_reset_commands[], group_status_commands[], monitor_commands[];
+extern const struct command replica_status_commands[], replica_change_commands[];
 extern const struct command group_class_commands[], scale_commands[];
 
 #endif

@@ -104,6 +104,7 @@ const struct line world_broker[] = {
     {REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, 0, "{\"offsetTable\":{{\"brokerName\":\"a\",\"queueId\":0,\"topic\":\"T\"}:7}}"},
     {REQUEST_UPDATE_CONSUMER_OFFSET, 0, ""},
     {REQUEST_SET_MESSAGE_REQUEST_MODE, 0, ""},
+    {REQUEST_GET_REPLICATION_STATUS, 0, "{'mode':'none','role':'master'}"},
     {REQUEST_GET_HOST_FACTS, 0, "{}"},
     {REQUEST_WHY_GROUP, 0, "{'causes':[{'cause':'slow_message','warning':true,'finding':'stuck',"
                            "'remedy':'unblock it'},{'cause':'dead_letters','finding':'old'}]}"},

@@ -249,7 +249,8 @@ static bool is_tested_elsewhere(const char *name)
 {
     static const char *const others[] = {"why queue", "why group", "why message", "why send", "transaction list", "transaction resume", "getBrokerEpoch", "decodeMessageId", "dlq show",
                                          "group scale", "group update", "group classes",
-                                         "group drop-class",
+                                         "group drop-class", "replica status", "replica transfer",
+                                         "replica add", "replica remove", "replica elect",
                                          "dlq resend", "message tail", "updateStaticTopic", "remappingStaticTopic"};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (!strcmp(others[i], name)) return true;

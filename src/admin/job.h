@@ -51,10 +51,11 @@ struct job {
     struct cluster_info cluster;    /* after job_cluster */
     struct topic_route route;       /* after job_route; no brokers: there is no such topic */
     struct members brokers;         /* after job_brokers */
+    struct members followers;       /* after job_all_brokers: those that it left out */
     void *state;                    /* the operation's own */
     struct slice topic;             /* of job_route */
-    job_phase *next, *found, *chosen;
-    bool slaves;                    /* of job_all_brokers */
+    job_phase *next, *found, *chosen, *surveyed;
+    bool slaves;                    /* of job_replicas */
     size_t waiting;
     size_t failures_kept;           /* by job_keep */
     struct random random;
@@ -124,8 +125,13 @@ void job_route(struct job *j, struct slice topic, bool must, job_phase *next);
 /* j->brokers by what was given: brokerAddr (or the broker of all commands' options): that one; clusterName: its masters, else all masters.
  * Fails when there are none. */
 void job_brokers(struct job *j, job_phase *next);
-/* The same with slaves. */
+/* The same with slaves. Followers of a failover group go into j->followers instead: they forward
+ * requests to their leader, which would get each request several times. */
 void job_all_brokers(struct job *j, job_phase *next);
+/* As job_brokers, with slaves and followers, for the requests that each replica answers itself. */
+void job_replicas(struct job *j, job_phase *next);
+/* Returns the timeout of a request that only prepares the work: a part of the command's. */
+int64_t job_probe_timeout_ms(const struct job *j);
 /* The masters of a topic into j->brokers, and its route; with the broker option that broker alone, and no route. Fails when there are none. */
 void job_topic_masters(struct job *j, struct slice topic, job_phase *next);
 /* The masters of j->route into j->brokers. Fails when there are none. */

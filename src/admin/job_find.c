@@ -1,6 +1,8 @@
 /* Which servers a job asks: name servers, brokers by what was given, brokers of a topic. */
 #include "admin/job.h"
 
+#include "codec/body/body_replication.h"
+
 #include <stdlib.h>
 
 /* --- name servers: all are asked, the first good answer counts --- */
@@ -216,7 +218,64 @@ static void find_brokers(struct job *j, bool slaves, job_phase *next)
 }
 
 void job_brokers(struct job *j, job_phase *next) { find_brokers(j, false, next); }
-void job_all_brokers(struct job *j, job_phase *next) { find_brokers(j, true, next); }
+void job_replicas(struct job *j, job_phase *next) { find_brokers(j, true, next); }
+
+int64_t job_probe_timeout_ms(const struct job *j)
+{
+    return admin_options(j->admin)->timeout_ms / 3 + 1;
+}
+
+/* Returns whether the answer to GET_REPLICATION_STATUS comes from a failover group. */
+static bool has_failover(struct job *j, const struct reply *r)
+{
+    struct replication_status status;
+    if (r->code) return false;
+    err_t e = bean_decode(&replication_status_bean, r->body, job_arena(j), "status", &status);
+    bool failover = !e && status.mode == REPLICATION_FAILOVER;
+    err_free(e);   /* The group is then taken for a master with slaves. */
+    return failover;
+}
+
+static void set_followers_aside(struct job *j)
+{
+    struct members all = j->brokers;
+    struct slice failover_group = {NULL, 0};
+    size_t kept = 0, answer = 0;
+    j->followers.list.items = job_take(j, all.list.count * sizeof *all.list.items);
+    j->followers.list.count = 0;
+    for (size_t i = 0; i < all.list.count; i++) {
+        struct member m = all.list.items[i];
+        const struct reply *r = answer < j->replies.list.count ? j->replies.list.items[answer] : NULL;
+        if (r && r->tag == &all.list.items[i]) {
+            if (has_failover(j, r)) failover_group = m.broker.name;
+            answer++;
+        }
+        if (m.id && failover_group.p && slice_eq(m.broker.name, failover_group))
+            j->followers.list.items[j->followers.list.count++] = m;
+        else all.list.items[kept++] = m;
+    }
+    j->brokers.list.count = kept;
+    j->surveyed(j);
+}
+
+/* The route does not tell a follower from a slave, so each master that has either is asked. */
+static void ask_for_modes(struct job *j)
+{
+    struct request r = {.code = REQUEST_GET_REPLICATION_STATUS,
+                        .timeout_ms = job_probe_timeout_ms(j)};
+    for (size_t i = 0; i + 1 < j->brokers.list.count; i++) {
+        const struct member *m = &j->brokers.list.items[i];
+        if (!m->id && slice_eq(m->broker.name, m[1].broker.name)) job_ask(j, &m->broker, &r, m);
+    }
+    if (j->asked.list.count) job_wait(j, set_followers_aside);
+    else j->surveyed(j);
+}
+
+void job_all_brokers(struct job *j, job_phase *next)
+{
+    j->surveyed = next;
+    job_replicas(j, ask_for_modes);
+}
 
 static void choose_masters(struct job *j)
 {

@@ -16,6 +16,7 @@ struct request {
     struct slice body;                      /* p NULL: none */
     const struct header_kind *heard_kind;   /* NULL: the answer's header is of no interest */
     struct heard *heard;                    /* stays until `done`; NULL likewise */
+    int64_t timeout_ms;                     /* 0: until the operation's deadline */
 };
 
 /* What an answer says besides its body, also one that is not SUCCESS; filled before `done` runs. */
@@ -59,6 +60,8 @@ struct master {
 
 struct masters {
     BEAN_LIST(struct master) list;
+    /* One slave or follower of each broker group that has the topic and no master. */
+    BEAN_LIST(struct admin_broker) masterless;
 };
 
 /* e NULL: there is at least one. Takes e. */

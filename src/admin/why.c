@@ -118,6 +118,21 @@ static err_t choose(const struct inquiry *q, const struct masters *all, struct m
     return NULL;
 }
 
+/* No broker can explain a send to a group without a master, so the route has to. */
+static void explain_masterless(struct inquiry *q, const struct masters *m)
+{
+    struct admin_reasons *out = q->out;
+    for (size_t i = 0; i < m->masterless.count; i++) {
+        struct admin_reason *r = arena_list_add(admin_arena(q->admin), (void **)&out->list.items,
+                                                &out->list.count, sizeof *r);
+        if (!r) return;
+        r->broker = m->masterless.items[i];
+        r->why.sentence = SLICE("this broker group has no master in the route, only slaves or "
+                                "followers, so producers do not send to it. Start its master, or "
+                                "see why no leader is elected with 'skylark admin replica status'");
+    }
+}
+
 static void on_masters(void *ctx, err_t e, const struct masters *m)
 {
     struct inquiry *q = ctx;
@@ -126,6 +141,12 @@ static void on_masters(void *ctx, err_t e, const struct masters *m)
         err_free(e);
         q->anywhere = false;
         find_masters(q->admin, (struct slice){NULL, 0}, on_masters, q);
+        return;
+    }
+    if (q->request.code == REQUEST_WHY_SEND) explain_masterless(q, m);
+    if (e && q->out->list.count) {
+        err_free(e);   /* The reasons say that there is no master. */
+        on_all_reasons(q, NULL);
         return;
     }
     if (!e && q->queue) e = choose(q, m, &chosen);

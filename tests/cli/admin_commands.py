@@ -116,6 +116,11 @@ class World:
         (self.folder / "secret.txt").write_text("pass word\n")
         assert call("user", "create", "alice", "--password", "secret", "-n", self.namesrv)[0] == 0
         self.epochs = peers.Server({1007: b'{"brokerId":0,"brokerName":"m","clusterName":"C","epochList":[{"endOffset":9,"epoch":1,"startOffset":0}],"maxOffset":9}'})
+        status = {"mode": "failover", "role": "leader", "id": 1, "epoch": 1, "leaderId": 1,
+                  "leaderAddress": "mq1:10911", "maxOffset": 9, "confirmOffset": 9,
+                  "replicas": [{"id": 1, "address": "mq1:10911", "inSync": True}],
+                  "findings": [{"name": "single_copy", "finding": "one copy", "remedy": "add"}]}
+        self.epochs.bodies.update(dict.fromkeys((90061, 90062), json.dumps(status).encode()))
 
     def split_group(self):
         """Gives group "split" two classes, one of them without members. Returns that one's id."""
@@ -242,6 +247,11 @@ LINES = [
     ("listAcl -c DefaultCluster -r Other", "Topic:Other"), ("copyAcl -f {broker} -t {broker}", "User:alice"), ("deleteAcl -b {broker} -s User:{user} -r Topic:T", "ACL deleted"),
     ("acl delete {user} --yes", "ACL deleted"), ("user delete {user} --yes", "user deleted"), ("deleteUser -c DefaultCluster -u {user}", "user deleted"),
     ("updateStaticTopic -t Static -qn {count} -b b-1", "1        b-1         1"), ("remappingStaticTopic -t Static -c DefaultCluster", "logicOffset"),
+    ("replica status", "b-1         none"), ("replica status --broker {epochs}", "single_copy"),
+    ("replica transfer --broker {epochs}", "leadership transferred"),
+    ("replica add 2 --broker {epochs}", "replica admitted"),
+    ("replica remove 2 --broker {epochs}", "replica removed"),
+    ("replica elect 1 --unclean --broker {epochs}", "elected by force"),
     ("why group billing", "queue 0 of Orders since the broker started"),
     ("route diff", "no differences"), ("doctor", "healthy  true"), ("why queue billing Orders 0", "no consumer has pulled"),
     ("why message Orders KEY1", "the message is stored at"), ("why send Orders", "would be accepted"),
@@ -251,6 +261,8 @@ REFUSED = [
     *((f"{line} {{broker}}", "another kind or version") for line in (   # a broker of ours is neither a controller nor a container
         "getControllerMetaData -a", "getControllerConfig -a", "updateControllerConfig -k a -v b -a", "getSyncStateSet -b b-1 -a",
         "electMaster -b 1 -bn b-1 -c C -a", "cleanBrokerMetadata -bn b-1 -l -a", "addBroker -b x.conf -c", "removeBroker -b C:b-1:0 -c")),
+    ("getSyncStateSet -b b-1 -a {broker}", "skylark admin replica status"),
+    ("replica transfer", "needs brokers with etcdEndpoints"), ("replica elect 1", "--unclean"),
     ("getBrokerEpoch -b b-1", "only for controllerMode"), ("consumerStatus -g billing", "no answer within"),
     ("subscription check billing", "no answer within"), ("timer cancel Orders x", "recallHandle"), ("dlq resend shipping --all --yes", "no dead letters"),
     ("switchTimerEngine -c DefaultCluster -e R", "no RocksDB"), ("switchTimerEngine -c DefaultCluster -e X", "F .files. or R"),

@@ -125,7 +125,7 @@ static void ask_epochs(struct job *j)
                              SLICE_ARG(name)));
 }
 
-static void broker_epochs(struct job *j) { job_all_brokers(j, ask_epochs); }
+static void broker_epochs(struct job *j) { job_replicas(j, ask_epochs); }
 
 static const struct param epoch_params[] = {
     {"clusterName", "c", PARAM_VALUE, "CLUSTER", "All brokers of this cluster."},
@@ -224,7 +224,7 @@ const struct command broker_care_commands[] = {
     {.name = "resetMasterFlushOffset", .params = flush_params, .start = reset_flush_offset,
      .summary = "Set the master flush offset on a slave."},
     {.name = "getBrokerEpoch", .params = epoch_params, .start = broker_epochs,
-     .summary = "Show the epochs of brokers in controller mode."},
+     .summary = "Show the epochs of brokers in a failover group or in controller mode."},
     {.name = "getColdDataFlowCtrInfo", .params = cold_params, .one_of = "brokerAddr|clusterName", .start = cold_info,
      .summary = "Show cold-read usage and thresholds of consumer groups."},
     {.name = "updateColdDataFlowCtrGroupConfig", .params = set_cold_params, .one_of = "brokerAddr|clusterName", .start = set_cold,

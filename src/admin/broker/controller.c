@@ -1,5 +1,6 @@
 /* Controllers of the original: getControllerMetaData, getControllerConfig, updateControllerConfig, getSyncStateSet, electMaster,
- * cleanBrokerMetadata. Skylark's servers are none; those that a cluster of the original has answer.
+ * cleanBrokerMetadata. Skylark has no controller, but the leader of a failover group answers
+ * getControllerMetaData, getSyncStateSet and electMaster for its own group.
  * What changes replicas is asked of the controller that leads, which any of them knows. */
 #include "admin/broker/broker.h"
 #include "codec/body/body_replicas.h"
@@ -279,7 +280,8 @@ static void clean(struct job *j)
     else ask_who_leads(j, ask_cleaning);
 }
 
-#define CONTROLLER {"controllerAddress", "a", PARAM_NEEDED, "ADDR[;ADDR...]", "Controller addresses."}
+#define CONTROLLER {"controllerAddress", "a", PARAM_NEEDED, "ADDR[;ADDR...]", \
+    "Controller addresses; for a Skylark failover group, the address of one of its brokers."}
 
 static const struct param controller_params[] = {CONTROLLER, {.name = NULL}};
 static const struct param set_params[] = {
@@ -313,18 +315,33 @@ static const struct param clean_params[] = {
     {.name = NULL},
 };
 
+static const struct command_hint status_hints[] = {
+    {ERR_NOT_SUPPORTED, "for Skylark brokers, use 'skylark admin replica status'"},
+    {.text = NULL},
+};
+static const struct command_hint elect_hints[] = {
+    {ERR_NOT_SUPPORTED, "for a Skylark failover group, use 'skylark admin replica transfer'"},
+    {.text = NULL},
+};
+static const struct command_hint clean_hints[] = {
+    {ERR_NOT_SUPPORTED, "for a Skylark failover group, use 'skylark admin replica remove'"},
+    {.text = NULL},
+};
+
 const struct command controller_commands[] = {
     {.name = "getControllerMetaData", .params = controller_params, .start = get_metadata,
+     .hints = status_hints,
      .summary = "Show the controller leader and its peers."},
     {.name = "getControllerConfig", .params = controller_params, .start = get_config,
      .summary = "Show the configuration of controllers."},
     {.name = "updateControllerConfig", .params = set_params, .start = set_config,
      .summary = "Set a configuration key on controllers."},
     {.name = "getSyncStateSet", .params = replica_params, .one_of = "clusterName|brokerName", .start = get_replicas,
+     .hints = status_hints,
      .summary = "Show the in-sync replicas (SyncStateSet) known to the controller."},
-    {.name = "electMaster", .params = elect_params, .start = elect,
+    {.name = "electMaster", .params = elect_params, .start = elect, .hints = elect_hints,
      .summary = "Elect a replica as the master of its broker group."},
-    {.name = "cleanBrokerMetadata", .params = clean_params, .start = clean,
+    {.name = "cleanBrokerMetadata", .params = clean_params, .start = clean, .hints = clean_hints,
      .summary = "Remove broker metadata from the controller."},
     {.name = NULL},
 };

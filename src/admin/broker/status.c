@@ -68,6 +68,16 @@ static void put_totals(struct table *t, const struct member *m, const struct kv_
     row_number(t, kv_number(kv, "msgGetTotalTodayNow") - kv_number(kv, "msgGetTotalTodayMorning"));
 }
 
+/* A follower has no figures of its own: it forwards the request to its leader. */
+static void put_follower(struct table *t, const struct member *m)
+{
+    row_text(t, m->broker.cluster);
+    row_text(t, m->broker.name);
+    row_number(t, m->id);
+    row_text(t, m->broker.address);
+    while (t->cells.count % t->width) row_none(t);
+}
+
 static void on_runtime(struct job *j)
 {
     bool totals = param_has(j->params, "moreStats");
@@ -80,6 +90,8 @@ static void on_runtime(struct job *j)
         if (totals) put_totals(t, r->tag, &kv);
         else put_broker(j, t, r->tag, &kv);
     }
+    for (size_t i = 0; !totals && i < j->followers.list.count; i++)
+        put_follower(t, &j->followers.list.items[i]);
     table_sort(t, 3);
     job_end_with(j, &j->replies);
 }
@@ -255,7 +267,7 @@ static void ask_replicas(struct job *j)
     job_ask_all(j, &r, on_replicas);
 }
 
-static void ha_status(struct job *j) { job_all_brokers(j, ask_replicas); }
+static void ha_status(struct job *j) { job_replicas(j, ask_replicas); }
 
 static const struct param ha_params[] = {
     BROKER_OR_CLUSTER,

@@ -3,6 +3,7 @@
 
 #include "admin/cluster/doctor.h"
 #include "admin/group/group.h"
+#include "admin/replica/survey.h"
 #include "base/map.h"
 #include "codec/subscription_set.h"
 
@@ -193,18 +194,18 @@ static void ask_about_groups(struct job *j, const struct reply *r)
     }
 }
 
-/* Three answers of each broker: how it is, its groups, its topics. */
+/* Each broker says how it is, in the answer with a tag. A master also lists its groups and topics. */
 static void on_brokers(struct job *j)
 {
     struct slice version = {NULL, 0};
     struct replies all = j->replies;
     for (size_t i = 0; i < all.list.count; i++)
-        if (i % 3 == 0) check_broker(j, all.list.items[i], &version);
+        if (all.list.items[i]->tag) check_broker(j, all.list.items[i], &version);
         else ask_about_groups(j, all.list.items[i]);
     job_wait(j, on_groups);
 }
 
-static void ask_brokers(struct job *j)
+void doctor_brokers(struct job *j)
 {
     struct all_groups_header *g = job_take(j, sizeof *g);
     struct all_topics_header *t = job_take(j, sizeof *t);
@@ -213,7 +214,8 @@ static void ask_brokers(struct job *j)
     struct request topics = {.code = REQUEST_GET_ALL_TOPIC_CONFIG, .kind = &all_topics_kind, .header = t};
     for (size_t i = 0; i < j->brokers.list.count; i++) {
         const struct admin_broker *b = &j->brokers.list.items[i].broker;
-        job_ask(j, b, &how, NULL);
+        job_ask(j, b, &how, b);
+        if (j->brokers.list.items[i].id) continue;   /* A slave has its master's groups. */
         job_ask(j, b, &groups, NULL);
         job_ask(j, b, &topics, NULL);
     }
@@ -231,10 +233,12 @@ static size_t count_brokers(struct job *j, const struct reply *r)
     return n;
 }
 
+static void ask_replicas(struct job *j) { replica_survey_ask(j, doctor_replicas); }
+
 static void on_topic_lists(struct job *j)
 {
     ((struct examination *)j->state)->topic_lists = j->replies;
-    job_all_brokers(j, ask_brokers);
+    job_replicas(j, ask_replicas);
 }
 
 static void on_names(struct job *j)
@@ -279,7 +283,8 @@ const struct command doctor_commands[] = {
              "wrong. Routes, address and disk space are checked on every broker. On Skylark\n"
              "brokers, so are open files, kernel settings, disk sync time, clock, VIP port\n"
              "and the certificate of the gRPC port in the same process, and each online\n"
-             "group is diagnosed as by 'why group'. The last column says what to do.\n\n"
+             "group is diagnosed as by 'why group'. Replication is checked as by 'replica\n"
+             "status'. The last column says what to do.\n\n"
              "Example:\n"
              "  skylark admin doctor\n"},
     {.name = NULL},

@@ -15,6 +15,11 @@ struct examination {
 
 /* One row. `help` says what to change; it is left out when all is fine. */
 void doctor_put(struct job *j, enum verdict verdict, const char *check, struct slice of, struct slice finding, const char *help);
+/* The phase after replica_survey_ask(): adds the findings about replication, leaves in j->brokers
+ * those that answer for themselves, and calls doctor_brokers(). */
+void doctor_replicas(struct job *j);
+/* Checks each of j->brokers, and the topics and groups of the masters among them. */
+void doctor_brokers(struct job *j);
 /* Asks a broker for the diagnosis of a group that has consumers there. */
 void doctor_ask_causes(struct job *j, const struct admin_broker *broker, struct slice group);
 /* The phase after those requests: adds a row for each warning, then calls doctor_hosts(). */

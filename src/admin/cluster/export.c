@@ -56,7 +56,7 @@ static void ask_configs(struct job *j)
     job_ask_all(j, &r, on_configs);
 }
 
-static void export_configs(struct job *j) { job_all_brokers(j, ask_configs); }
+static void export_configs(struct job *j) { job_brokers(j, ask_configs); }
 
 static const struct param config_params[] = {
     {"clusterName", "c", PARAM_NEEDED, "CLUSTER", "Cluster name."},
@@ -294,6 +294,7 @@ static void ask_all_of(struct job *j)
         {REQUEST_GET_ALL_PRODUCER_INFO, "producers"},
         {REQUEST_GET_BROKER_HA_STATUS, "replicas"}, {REQUEST_GET_COLD_DATA_FLOW_CTR_INFO, "cold reads"},
         {REQUEST_GET_OPEN_TRANSACTIONS, "transactions"},
+        {REQUEST_GET_REPLICATION_STATUS, "replication"},
     };
     struct all_topics_header *t = job_take(j, sizeof *t);
     struct all_groups_header *g = job_take(j, sizeof *g);
@@ -311,6 +312,10 @@ static void ask_all_of(struct job *j)
         job_ask(j, b, &topics, "topics");
         job_ask(j, b, &groups, "groups");
         job_ask(j, b, &progress, "progress");
+    }
+    for (size_t i = 0; i < j->followers.list.count; i++) {
+        struct request r = {.code = REQUEST_GET_REPLICATION_STATUS};
+        job_ask(j, &j->followers.list.items[i].broker, &r, "replication");
     }
     job_wait(j, write_bundle);
 }

@@ -6,7 +6,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { TEXT_MAX = 640 };
+enum { TEXT_MAX = 640, DISK_WARNING_PERCENT = 75 };
 
 enum severity {
     WARNING,
@@ -197,6 +197,14 @@ static void check_etcd(struct diagnosis *d)
         SLICE("check etcd, and etcdEndpoints with its login and TLS keys"));
 }
 
+static void check_follower_disk(struct diagnosis *d)
+{
+    int32_t percent = d->status->disk_used_percent;
+    if (percent < DISK_WARNING_PERCENT || d->status->role == REPLICA_LEADER) return;
+    add(d, WARNING, "follower_disk", text(d, "the disk of this follower is %d %% full", percent),
+        SLICE("free disk space, or lower fileReservedTime in its configuration and restart it"));
+}
+
 void replication_diagnose(const struct config *cfg, struct arena *arena,
                           struct replication_status *status)
 {
@@ -212,6 +220,7 @@ void replication_diagnose(const struct config *cfg, struct arena *arena,
     }
     check_other_problem(&d);
     check_etcd(&d);
+    check_follower_disk(&d);
     if (!leads) return;
     check_replicas(&d);
     check_redundancy(&d);

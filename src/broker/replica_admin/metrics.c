@@ -133,6 +133,10 @@ void replication_scrape(const struct config *cfg, const struct replication_statu
     replication_put_series(status, &metrics, &scrape->page);
     metric_page_put_for(&scrape->page, &metrics, METRIC_REPLICATION_TRUNCATIONS, NULL,
                         status->totals.truncations);
+    if (status->disk_used_percent >= 0) {
+        metric_page_put_for(&scrape->page, &metrics, METRIC_DISK_USED, NULL,
+                            status->disk_used_percent);
+    }
     metrics_done(&metrics);
     scrape_done(scrape);
 }

@@ -49,6 +49,7 @@ static const struct bean finding_bean = BEAN(struct replication_finding, finding
 static const struct bean_field status_rows[] = {
     ROW(replication_status, confirm_offset, "confirmOffset", i64, NULL),
     ROW(replication_status, connected, "connected", bool, NULL),
+    ROW(replication_status, disk_used_percent, "diskUsedPercent", i32, NULL),
     ROW(replication_status, diverged, "diverged", bool, NULL),
     ROW(replication_status, epoch, "epoch", i32, NULL),
     ROW(replication_status, epochs, "epochs", list, &log_epoch_bean),
@@ -75,6 +76,7 @@ const struct replication_status replication_status_blank = {
     .max_offset = -1,
     .confirm_offset = -1,
     .leader_offset = -1,
+    .disk_used_percent = -1,
 };
 const struct bean replication_status_bean =
     BEAN(struct replication_status, status_rows, &replication_status_blank);

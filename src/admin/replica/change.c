@@ -1,0 +1,285 @@
+/* skylark admin replica transfer | add | remove | elect: the commands that change a failover group.
+ * They find the broker to ask; that broker decides whether the change is safe. */
+#include "admin/replica/survey.h"
+
+#include <inttypes.h>
+
+enum { TIMEOUT_MS = 15000, ANY_REPLICA = -1 };
+
+#define UNCLEAN_RISK                                                                               \
+    "acknowledged messages that this replica lacks are lost for good, also on the other replicas"
+
+struct change {
+    struct replica_command_header header;
+    const char *done; /* the line that reports success */
+    bool is_election;
+};
+
+static void on_changed(struct job *job)
+{
+    const struct change *change = job->state;
+    const struct reply *reply = job->replies.list.items[0];
+    struct replication_status status;
+    if (reply->silent) {
+        job_fail(job, err_new(ERR_REFUSED,
+                              "%.*s; the change may have been made all the same: check with "
+                              "'skylark admin replica status'",
+                              SLICE_ARG(reply->text)));
+        return;
+    }
+    if (job_read(job, reply, &replication_status_bean, &status)) {
+        outcome_line(&job->outcome, "%s", change->done);
+        outcome_text(&job->outcome, SLICE("brokerName"), reply->broker.name);
+        outcome_number(&job->outcome, "leaderId", status.leader_id);
+        outcome_text(&job->outcome, SLICE("leaderAddr"), status.leader_address);
+        outcome_number(&job->outcome, "epoch", status.epoch);
+    }
+    job_end_with(job, &job->replies);
+}
+
+/* Returns the error for a survey without a failover group. */
+static err_t explain_no_group(const struct replica_survey *survey)
+{
+    const struct replica_group *first = &survey->groups.items[0];
+    const struct replica_report *report = &first->reports.items[0];
+    if (!first->view && report->failure.p) {
+        return err_new(report->reply->code ? report->reply->code : ERR_BODY, "%.*s",
+                       SLICE_ARG(report->failure));
+    }
+    return err_new(ERR_NOT_FOUND, "no broker of a failover group was found; this command needs "
+                                  "brokers with etcdEndpoints");
+}
+
+/* A group of which no replica answers may be the one that the user means, so it counts, too. */
+static bool may_have_failover(const struct replica_group *group)
+{
+    if (group->view) return replica_group_has_failover(group);
+    return group->reports.items[0].failure.p != NULL;
+}
+
+static err_t choose_group(const struct replica_survey *survey, const struct replica_group **out)
+{
+    struct buf names = BUF_EMPTY;
+    const struct replica_group *chosen = NULL;
+    size_t count = 0;
+    for (size_t i = 0; i < survey->groups.count; i++) {
+        const struct replica_group *group = &survey->groups.items[i];
+        if (!may_have_failover(group)) continue;
+        buf_printf(&names, "%s%.*s", count++ ? ", " : "", SLICE_ARG(group->name));
+        chosen = group;
+    }
+    err_t e = NULL;
+    if (count > 1) {
+        e = err_new(ERR_USAGE, "choose a broker group with --broker-name: %.*s",
+                    SLICE_ARG(buf_slice(&names)));
+    } else if (!chosen || !chosen->view) {
+        e = explain_no_group(survey);
+    } else {
+        *out = chosen;
+    }
+    buf_done(&names);
+    return e;
+}
+
+/* A follower that is connected forwards the command to its leader. */
+static err_t choose_leader(const struct replica_group *group, const struct replica_report **out)
+{
+    const struct replication_status *view = group->view->status;
+    if (view->role != REPLICA_LEADER && !view->connected) {
+        return err_new(ERR_NOT_FOUND, "the group has no leader that answers; 'skylark admin "
+                                      "replica status' says why");
+    }
+    *out = group->view;
+    return NULL;
+}
+
+static bool has_more_data(const struct replication_status *a, const struct replication_status *b)
+{
+    if (replica_log_epoch(a) != replica_log_epoch(b)) {
+        return replica_log_epoch(a) > replica_log_epoch(b);
+    }
+    return a->max_offset > b->max_offset;
+}
+
+/* Refuses a candidate while a replica with more data answers, because the loss can be avoided. */
+static err_t check_candidate(const struct replica_group *group, const struct replica_report *chosen)
+{
+    /* The followers of a working leader were asked at other moments, and may seem to be ahead. */
+    if (chosen == group->view && chosen->status->role == REPLICA_LEADER) return NULL;
+    const struct replication_status *best = chosen->status;
+    for (size_t i = 0; i < group->reports.count; i++) {
+        const struct replication_status *other = group->reports.items[i].status;
+        if (other && other->mode == REPLICATION_FAILOVER && has_more_data(other, best))
+            best = other;
+    }
+    if (best == chosen->status) return NULL;
+    return err_new(ERR_REFUSED,
+                   "replica %" PRId64 " has more data (log epoch %d, offset %" PRId64
+                   ") than replica %" PRId64 " (%d, %" PRId64 "): elect that one. To drop its data "
+                   "on purpose, name the replica to elect with --broker ADDR",
+                   best->id, replica_log_epoch(best), best->max_offset, chosen->status->id,
+                   replica_log_epoch(chosen->status), chosen->status->max_offset);
+}
+
+static err_t choose_candidate(const struct replica_group *group, int64_t id,
+                              const struct replica_report **out)
+{
+    const struct replica_report *chosen = replica_group_find(group, id);
+    if (!chosen && !group->name.p) {
+        return err_new(ERR_INVALID, "the broker at %.*s is replica %" PRId64 ", not %" PRId64,
+                       SLICE_ARG(group->view->member->broker.address), group->view->status->id, id);
+    }
+    if (!chosen) {
+        return err_new(ERR_NOT_FOUND,
+                       "no replica %" PRId64 " of %.*s answers; if it runs and the name servers do "
+                       "not list it, give its address with --broker ADDR",
+                       id, SLICE_ARG(group->name));
+    }
+    err_t e = check_candidate(group, chosen);
+    if (!e) *out = chosen;
+    return e;
+}
+
+static void on_surveyed(struct job *job)
+{
+    const struct change *change = job->state;
+    struct replica_survey survey = replica_survey_read(job);
+    const struct replica_group *group = NULL;
+    const struct replica_report *target = NULL;
+    err_t e = choose_group(&survey, &group);
+    if (!e) {
+        e = change->is_election ? choose_candidate(group, change->header.replica_id, &target)
+                                : choose_leader(group, &target);
+    }
+    if (e) {
+        job_fail(job, e);
+        return;
+    }
+    struct request request = {
+        .code = REQUEST_REPLICA_COMMAND,
+        .kind = &replica_command_kind,
+        .header = &change->header,
+    };
+    job_ask(job, &target->member->broker, &request, NULL);
+    job_wait(job, on_changed);
+}
+
+static void begin_change(struct job *job, const char *action, const char *done)
+{
+    struct change *change = job_take(job, sizeof *change);
+    *change = (struct change){
+        .header = {.action = slice_text(action), .replica_id = ANY_REPLICA},
+        .done = done,
+        .is_election = !strcmp(action, "elect"),
+    };
+    struct slice id = job_param(job, "id");
+    if (id.p && (!slice_to_i64(id, &change->header.replica_id) || change->header.replica_id < 1)) {
+        job_fail(job, err_new(ERR_USAGE,
+                              "ID must be a replica id, a number from 1 up, not \"%.*s\"; 'skylark "
+                              "admin replica status' lists the ids",
+                              SLICE_ARG(id)));
+        return;
+    }
+    job->state = change;
+    replica_survey_begin(job, on_surveyed);
+}
+
+static void transfer(struct job *job)
+{
+    begin_change(job, "transfer", "leadership transferred");
+}
+
+static void add(struct job *job)
+{
+    begin_change(job, "add", "replica admitted; it joins the in-sync set when it has caught up");
+}
+
+static void remove_replica(struct job *job)
+{
+    begin_change(job, "remove", "replica removed");
+}
+
+static void elect(struct job *job)
+{
+    if (!param_has(job->params, "unclean")) {
+        job_fail(job, err_new(ERR_USAGE, "a forced election can lose data: " UNCLEAN_RISK
+                                         ". Add --unclean to accept that, or use 'skylark admin "
+                                         "replica transfer' for a safe switch"));
+        return;
+    }
+    begin_change(job, "elect", "leader elected by force; " UNCLEAN_RISK);
+}
+
+#define GROUP_PARAM PARAM_BROKER_NAME("The broker group; needed if several have failover.")
+
+static const struct param transfer_params[] = {
+    {"id", NULL, PARAM_MORE, "ID", NULL},
+    GROUP_PARAM,
+    {.name = NULL},
+};
+static const struct param member_params[] = {
+    {"id", NULL, PARAM_WORD, "ID", NULL},
+    GROUP_PARAM,
+    {.name = NULL},
+};
+static const struct param elect_params[] = {
+    {"id", NULL, PARAM_WORD, "ID", NULL},
+    {"unclean", NULL, PARAM_SWITCH, NULL, "Accept that acknowledged messages may be lost."},
+    GROUP_PARAM,
+    {.name = NULL},
+};
+
+const struct command replica_change_commands[] = {
+    {
+        .name = "replica transfer",
+        .params = transfer_params,
+        .start = transfer,
+        .timeout_ms = TIMEOUT_MS,
+        .summary = "Hand the leadership of a failover group to an in-sync replica.",
+        .help = "Hand the leadership of a failover group to the in-sync replica ID, or to one\n"
+                "that the leader chooses. Requests wait during the switch; nothing is lost.\n\n"
+                "Example:\n"
+                "  skylark admin replica transfer 2\n",
+    },
+    {
+        .name = "replica add",
+        .params = member_params,
+        .start = add,
+        .timeout_ms = TIMEOUT_MS,
+        .summary = "Admit a removed replica to its failover group again.",
+        .help = "Admit a replica that 'replica remove' took out of its group. A new replica\n"
+                "needs no command: it joins when it starts with the group's brokerName and\n"
+                "etcdEndpoints.\n\n"
+                "Example:\n"
+                "  skylark admin replica add 3\n",
+    },
+    {
+        .name = "replica remove",
+        .params = member_params,
+        .start = remove_replica,
+        .timeout_ms = TIMEOUT_MS,
+        .summary = "Take a replica out of its failover group, and keep it out.",
+        .help = "Take a replica out of its failover group. It stays out, even if it still runs,\n"
+                "until 'replica add' admits it again. Its store is not touched. To remove the\n"
+                "leader, use 'replica transfer' first.\n\n"
+                "Example:\n"
+                "  skylark admin replica remove 3\n",
+    },
+    {
+        .name = "replica elect",
+        .params = elect_params,
+        .start = elect,
+        .timeout_ms = TIMEOUT_MS,
+        .summary = "Force a replica to become the leader; acknowledged messages may be lost.",
+        .help = "Force the replica ID to become the leader, whether or not it is in sync. Use\n"
+                "it only if all in-sync replicas are lost for good, or after etcd was restored\n"
+                "from a backup. Acknowledged messages that this replica lacks are lost for\n"
+                "good: the other replicas truncate their logs to follow it.\n\n"
+                "The command refuses while a replica with more data answers. With --broker it\n"
+                "asks only that broker, needs no name server, and compares nothing.\n\n"
+                "Examples:\n"
+                "  skylark admin replica elect 2 --unclean\n"
+                "  skylark admin replica elect 2 --unclean --broker 10.0.0.2:10911\n",
+    },
+    {.name = NULL},
+};

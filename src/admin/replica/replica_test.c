@@ -1,0 +1,293 @@
+/* The replica commands, and what other commands do when a route has slaves or followers. The
+ * servers are a name server and three scripted brokers with the name "a". */
+#include "admin/commands_fixture.h"
+
+#include <string.h>
+
+enum { NAMES, FIRST, SECOND, THIRD };
+
+#define CLUSTER(addresses)                                                                         \
+    "{'brokerAddrTable':{'a':{'brokerAddrs':{" addresses "},'brokerName':'a','cluster':'C'}},"     \
+    "'clusterAddrTable':{'C':['a']}}"
+#define WITH_MASTER CLUSTER("0:'10.0.0.2:1',2:'10.0.0.3:1',3:'10.0.0.4:1'")
+#define WITHOUT_MASTER CLUSTER("2:'10.0.0.3:1',3:'10.0.0.4:1'")
+
+#define MEMBERS                                                                                    \
+    "'replicas':[{'id':1,'address':'10.0.0.2:1','inSync':true,'connected':true},"                  \
+    "{'id':2,'address':'10.0.0.3:1','inSync':true,'connected':true,'offset':900,'lagBytes':0},"    \
+    "{'id':3,'address':'10.0.0.4:1','inSync':true,'connected':true,'offset':850,'lagBytes':50}]"
+#define FAILOVER(fields)                                                                           \
+    "{'mode':'failover','epoch':4,'minInSync':2,'epochs':[{'epoch':3,'startOffset':0},"            \
+    "{'epoch':4,'startOffset':860}]," MEMBERS "," fields "}"
+#define LED "'leaderId':1,'leaderAddress':'10.0.0.2:1',"
+#define NO_LEADER                                                                                  \
+    "'findings':[{'name':'no_leader','isError':true,'finding':'none leads','remedy':'start one'}]"
+
+static const char *const leader =
+    FAILOVER(LED "'role':'leader','id':1,'maxOffset':900,'confirmOffset':850");
+static const char *const second =
+    FAILOVER(LED "'role':'follower','id':2,'connected':true,'maxOffset':900,'leaderOffset':900");
+static const char *const third =
+    FAILOVER(LED "'role':'follower','id':3,'connected':true,'maxOffset':850,'leaderOffset':900");
+static const char *const changed =
+    "{'mode':'failover','role':'follower','epoch':5,'leaderId':2,'leaderAddress':'10.0.0.3:1'}";
+
+static struct line *answer_of(struct cluster *c, int server, int32_t request)
+{
+    struct server *s = &c->servers[server];
+    for (size_t i = 0; i < s->count; i++) {
+        if (s->lines[i].request == request) return &s->lines[i];
+    }
+    EXPECT(s->count < LINES_MAX);
+    s->lines[s->count] = (struct line){.request = request};
+    return &s->lines[s->count++];
+}
+
+static void script(struct cluster *c, int server, int32_t request, int32_t code, const char *text)
+{
+    *answer_of(c, server, request) = (struct line){request, code, text};
+}
+
+static void set_status(struct cluster *c, int server, const char *status)
+{
+    script(c, server, REQUEST_GET_REPLICATION_STATUS, status ? 0 : SILENT, status);
+}
+
+static struct cluster *group_start(void)
+{
+    struct cluster *c = world_start();
+    cluster_serve(c, SECOND, world_broker);
+    cluster_serve(c, THIRD, world_broker);
+    script(c, NAMES, REQUEST_GET_BROKER_CLUSTER_INFO, 0, WITH_MASTER);
+    set_status(c, FIRST, leader);
+    set_status(c, SECOND, second);
+    set_status(c, THIRD, third);
+    for (int i = FIRST; i <= THIRD; i++)
+        script(c, i, REQUEST_REPLICA_COMMAND, 0, changed);
+    return c;
+}
+
+static void lose_leader(struct cluster *c)
+{
+    script(c, NAMES, REQUEST_GET_BROKER_CLUSTER_INFO, 0, WITHOUT_MASTER);
+    set_status(c, SECOND, FAILOVER("'role':'candidate','id':2,'maxOffset':900," NO_LEADER));
+    set_status(c, THIRD, FAILOVER("'role':'candidate','id':3,'maxOffset':850," NO_LEADER));
+}
+
+static void make_classic(struct cluster *c)
+{
+    const char *slave = "{'mode':'classic','role':'slave','id':2,'connected':true,'maxOffset':80,"
+                        "'leaderOffset':100,'leaderAddress':'10.0.0.2:1'}";
+    script(c, NAMES, REQUEST_GET_BROKER_CLUSTER_INFO, 0, CLUSTER("0:'10.0.0.2:1',2:'10.0.0.3:1'"));
+    set_status(c, FIRST,
+               "{'mode':'classic','role':'master','maxOffset':100,'minInSync':2,"
+               "'replicas':[{'address':'10.0.0.3:777','connected':true,'inSync':true}]}");
+    set_status(c, SECOND, slave);
+}
+
+/* Runs the line. `part` must be in its output or its errors, with runs of blanks taken as one. */
+static void expect_part(struct cluster *c, const char *line, int status, const char *part)
+{
+    struct line_run run;
+    struct buf text = BUF_EMPTY;
+    cluster_forget(c);
+    line_run(&run, c, line);
+    for (const char *p = run.out_text; *p; p++) {
+        if (*p != ' ' || p[1] != ' ') buf_put_u8(&text, (uint8_t)*p);
+    }
+    buf_put(&text, run.err_text, strlen(run.err_text) + 1);
+    if (run.status != status || !strstr((const char *)text.p, part)) {
+        fail_msg("%s: status %d\n%s", line, run.status, (const char *)text.p);
+    }
+    buf_done(&text);
+    line_done(&run);
+}
+
+/* Checks that only this server got a replica command; -1: none did. */
+static void expect_command(struct cluster *c, int server, const char *action, const char *id)
+{
+    for (int i = FIRST; i <= THIRD; i++) {
+        const struct frame *frame = cluster_asked(c, i, REQUEST_REPLICA_COMMAND);
+        EXPECT_EQ(frame != NULL, i == server);
+        if (!frame) continue;
+        EXPECT_TEXT(frame_get(frame, SLICE("action")), action);
+        EXPECT_TEXT(frame_get(frame, SLICE("replicaId")), id);
+    }
+}
+
+TEST(replica, status_lists_each_replica_once)
+{
+    struct cluster *c = group_start();
+    expect_part(c, "replica status", ADMIN_FINE, "a failover 10.0.0.2:1 4 3 2 850\n");
+    expect_part(c, "replica status", ADMIN_FINE,
+                "lagBytes\n"
+                "a 1 10.0.0.2:1 leader true 4 900 0\n"
+                "a 2 10.0.0.3:1 follower true 4 900 0\n"
+                "a 3 10.0.0.4:1 follower true 3 850 50\n\n");
+    expect_part(c, "replica status --json", ADMIN_FINE, "\"findings\":[],\"allInSync\":true}");
+    expect_part(c, "replica status --broker 10.0.0.2:1", ADMIN_FINE,
+                "3 10.0.0.4:1 follower true - 850 50\n");
+    expect_part(c, "replica status --broker-name b", ADMIN_FAILED, "there is no broker \"b\"");
+    cluster_stop(c);
+}
+
+TEST(replica, status_goes_on_without_a_frozen_replica_and_believes_the_newest_leader)
+{
+    struct cluster *c = group_start();
+    set_status(c, THIRD, NULL);
+    expect_part(c, "replica status", ADMIN_FAILED, "10.0.0.4:1: no answer within 1001 ms");
+    set_status(c, THIRD,
+               "{'mode':'failover','role':'leader','id':3,'epoch':5,'minInSync':2,"
+               "'replicas':[{'id':1,'address':'10.0.0.2:1'},{'id':3,'inSync':true}]}");
+    expect_part(c, "replica status", ADMIN_FINE, "a failover 10.0.0.4:1 5 1 2 -\n");
+    expect_part(c, "replica status", ADMIN_FINE, "allInSync false");
+    set_status(c, THIRD, "{'mode':'sideways'}");
+    expect_part(c, "replica status", ADMIN_FAILED, "a 2 10.0.0.3:1 follower");
+    cluster_stop(c);
+}
+
+TEST(replica, status_shows_classic_pairs_and_java_brokers)
+{
+    struct cluster *c = group_start();
+    make_classic(c);
+    expect_part(c, "replica status", ADMIN_FINE, "a 2 10.0.0.3:1 slave - - 80 20\n");
+    expect_part(c, "replica status", ADMIN_FINE, "allInSync true");
+    expect_part(c, "replica transfer", ADMIN_FAILED, "needs brokers with etcdEndpoints");
+    set_status(c, FIRST, "{'mode':'classic','role':'master'}");
+    expect_part(c, "replica status", ADMIN_FINE, "allInSync false");
+    script(c, FIRST, REQUEST_GET_REPLICATION_STATUS, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "no");
+    expect_part(c, "replica status", ADMIN_FINE, "a 0 10.0.0.2:1 master - - - -\n");
+    cluster_stop(c);
+}
+
+TEST(replica, changes_go_to_the_leader_alone)
+{
+    struct cluster *c = group_start();
+    expect_part(c, "replica transfer", ADMIN_FINE, "leaderAddr 10.0.0.3:1\nepoch 5\n");
+    expect_command(c, FIRST, "transfer", "-1");
+    expect_part(c, "replica transfer 2 --json", ADMIN_FINE, "\"leaderId\":2");
+    expect_command(c, FIRST, "transfer", "2");
+    expect_part(c, "replica remove 3 --broker-name a", ADMIN_FINE, "replica removed");
+    expect_command(c, FIRST, "remove", "3");
+    expect_part(c, "replica add 3 --broker 10.0.0.3:1", ADMIN_FINE, "replica admitted");
+    expect_command(c, SECOND, "add", "3");
+    script(c, FIRST, REQUEST_REPLICA_COMMAND, RESPONSE_SYSTEM_ERROR, "replica 9 is not in sync");
+    expect_part(c, "replica transfer 9", ADMIN_FAILED, "broker a: replica 9 is not in sync");
+    script(c, FIRST, REQUEST_REPLICA_COMMAND, SILENT, NULL);
+    expect_part(c, "replica transfer", ADMIN_FAILED, "may have been made all the same");
+    lose_leader(c);
+    expect_part(c, "replica remove 1", ADMIN_FAILED, "has no leader that answers");
+    expect_command(c, -1, NULL, NULL);
+    cluster_stop(c);
+}
+
+TEST(replica, a_change_needs_the_name_of_its_group_unless_there_is_only_one)
+{
+    struct cluster *c = group_start();
+    script(c, NAMES, REQUEST_GET_BROKER_CLUSTER_INFO, 0,
+           "{'brokerAddrTable':{'a':{'brokerAddrs':{0:'10.0.0.2:1'},'brokerName':'a'},"
+           "'b':{'brokerAddrs':{0:'10.0.0.3:1'},'brokerName':'b'}}}");
+    set_status(c, SECOND, leader);
+    expect_part(c, "replica remove 3", ADMIN_USAGE, "--broker-name: a, b");
+    set_status(c, SECOND, NULL);
+    expect_part(c, "replica remove 3", ADMIN_USAGE, "--broker-name: a, b");
+    expect_command(c, -1, NULL, NULL);
+    set_status(c, SECOND, "{'mode':'none','role':'master'}");
+    expect_part(c, "replica remove 3", ADMIN_FINE, "replica removed");
+    expect_command(c, FIRST, "remove", "3");
+    cluster_stop(c);
+}
+
+TEST(replica, wrong_usage_asks_no_server)
+{
+    struct cluster *c = group_start();
+    expect_part(c, "replica elect 2", ADMIN_USAGE, "lost for good");
+    expect_part(c, "replica elect 2 --yes", ADMIN_USAGE, "Add --unclean");
+    expect_part(c, "replica remove 0", ADMIN_USAGE, "ID must be a replica id");
+    expect_part(c, "replica transfer two", ADMIN_USAGE, "not \"two\"");
+    expect_part(c, "replica add 2 -b 10.0.0.2:1 --broker-name a", ADMIN_USAGE, "not both");
+    for (int i = NAMES; i <= THIRD; i++)
+        EXPECT_EQ(c->servers[i].asked, 0);
+    cluster_stop(c);
+}
+
+TEST(replica, a_forced_election_needs_no_master_and_spares_the_longest_log)
+{
+    struct cluster *c = group_start();
+    lose_leader(c);
+    expect_part(c, "replica elect 3 --unclean", ADMIN_FAILED,
+                "replica 2 has more data (log epoch 4, offset 900) than replica 3 (3, 850)");
+    expect_command(c, -1, NULL, NULL);
+    expect_part(c, "replica elect 1 --unclean", ADMIN_FAILED, "no replica 1 of a answers");
+    expect_part(c, "replica elect 2 --unclean --broker 10.0.0.4:1", ADMIN_FAILED,
+                "is replica 3, not 2");
+    expect_command(c, -1, NULL, NULL);
+    expect_part(c, "replica elect 2 --unclean", ADMIN_FINE, "lost for good");
+    expect_command(c, SECOND, "elect", "2");
+    expect_part(c, "replica elect 3 --unclean --broker 10.0.0.4:1", ADMIN_FINE, "by force");
+    expect_command(c, THIRD, "elect", "3");
+    EXPECT_EQ(c->servers[NAMES].seen_count, 0);
+    cluster_stop(c);
+}
+
+TEST(replica, other_commands_leave_followers_alone)
+{
+    static const char *const lines[] = {
+        "user create bob --password x",
+        "updateBrokerConfig -c C -a true -k fileReservedTime -v 1",
+        "broker config diff",
+        "clusterList -m",
+        "exportConfigs -c C",
+        "topic update T --queues 6",
+        "bundle",
+        "doctor",
+    };
+    struct cluster *c = group_start();
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        expect_part(c, lines[i], ADMIN_FINE, "");
+        const struct server *follower = &c->servers[SECOND];
+        for (size_t k = 0; k < follower->seen_count; k++) {
+            EXPECT_EQ(follower->seen[k]->code, REQUEST_GET_REPLICATION_STATUS);
+        }
+    }
+    expect_part(c, "cluster status", ADMIN_FINE, "C a 3 10.0.0.4:1 - - -");
+    cluster_stop(c);
+}
+
+TEST(replica, slaves_get_users_but_their_groups_and_settings_count_once)
+{
+    struct cluster *c = group_start();
+    make_classic(c);
+    expect_part(c, "user create bob --password x", ADMIN_FINE, "user created");
+    EXPECT(cluster_asked(c, SECOND, REQUEST_AUTH_CREATE_USER));
+    expect_part(c, "exportConfigs -c C", ADMIN_FINE, "written");
+    EXPECT_EQ(c->servers[SECOND].seen_count, 0);
+    expect_part(c, "doctor", ADMIN_FINE, "look disk a/2 80 % full");
+    EXPECT(!cluster_asked(c, SECOND, REQUEST_GET_CONSUME_STATS));
+    EXPECT(cluster_asked(c, FIRST, REQUEST_GET_CONSUME_STATS));
+    cluster_stop(c);
+}
+
+TEST(replica, doctor_shows_findings_and_is_not_held_up_by_a_frozen_follower)
+{
+    struct cluster *c = group_start();
+    expect_part(c, "doctor", ADMIN_FINE, "fine replication a leader, in-sync replicas: 3");
+    set_status(c, THIRD, NULL);
+    expect_part(c, "doctor", ADMIN_FAILED, "wrong broker a/3 10.0.0.4:1: no answer");
+    expect_part(c, "doctor", ADMIN_FAILED, "fine broker a reachable");
+    lose_leader(c);
+    expect_part(c, "doctor", ADMIN_FAILED, "wrong no_master a the route has no master");
+    expect_part(c, "doctor", ADMIN_FAILED, "wrong no_leader a/2 none leads start one");
+    expect_part(c, "replica status", ADMIN_FAILED, "10.0.0.3:1 error no_leader none leads");
+    cluster_stop(c);
+}
+
+TEST(replica, why_send_explains_a_route_without_a_master)
+{
+    struct cluster *c = group_start();
+    script(c, NAMES, REQUEST_GET_ROUTEINFO_BY_TOPIC, 0,
+           "{'brokerDatas':[{'brokerAddrs':{'2':'10.0.0.3:1'},'brokerName':'a'}]}");
+    expect_part(c, "why send T", ADMIN_FINE, "has no master in the route");
+    expect_part(c, "why message T KEY1", ADMIN_FAILED, "has no registered master broker");
+    cluster_stop(c);
+}

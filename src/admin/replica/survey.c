@@ -1,0 +1,121 @@
+#include "admin/replica/survey.h"
+
+void replica_survey_ask(struct job *job, job_phase *next)
+{
+    struct request request = {
+        .code = REQUEST_GET_REPLICATION_STATUS,
+        .timeout_ms = job_probe_timeout_ms(job),
+    };
+    job_ask_all(job, &request, next);
+}
+
+/* Leaves only the brokers with this name in job->brokers. */
+static void keep_named(struct job *job, struct slice name)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < job->brokers.list.count; i++) {
+        struct member member = job->brokers.list.items[i];
+        if (slice_eq(member.broker.name, name)) job->brokers.list.items[kept++] = member;
+    }
+    job->brokers.list.count = kept;
+}
+
+static void ask_chosen(struct job *job)
+{
+    struct slice name = slice_trim(job_param(job, "broker-name"));
+    if (name.p) keep_named(job, name);
+    if (!job->brokers.list.count) {
+        job_fail(job, err_new(ERR_NOT_FOUND,
+                              "there is no broker \"%.*s\"; 'skylark admin replica status' lists "
+                              "the brokers",
+                              SLICE_ARG(name)));
+        return;
+    }
+    replica_survey_ask(job, job->surveyed);
+}
+
+void replica_survey_begin(struct job *job, job_phase *next)
+{
+    if (param_has(job->params, "broker-name") && admin_options(job->admin)->broker.p) {
+        job_fail(job, err_new(ERR_USAGE, "give --broker-name or a broker's address, not both"));
+        return;
+    }
+    job->surveyed = next;
+    job_replicas(job, ask_chosen);
+}
+
+static struct replica_report read_report(struct job *job, const struct reply *reply)
+{
+    struct replica_report report = {.member = reply->tag, .reply = reply};
+    if (reply->code) {
+        if (reply->code != ERR_NOT_SUPPORTED) report.failure = reply->text;
+        return report;
+    }
+    struct replication_status *status = job_take(job, sizeof *status);
+    err_t e = bean_decode(&replication_status_bean, reply->body, job_arena(job),
+                          "replication status", status);
+    if (!e && (status->mode < 0 || status->role < 0)) {
+        e = err_new(ERR_BODY, "the replication status has an unknown mode or role");
+    }
+    if (e) {
+        report.failure = job_copy(job, slice_text(err_text(e)));
+    } else {
+        report.status = status;
+    }
+    err_free(e); /* The report has its text. */
+    return report;
+}
+
+/* A leader that was deposed while it was cut off still calls itself one, in an older epoch. */
+static bool knows_more(const struct replication_status *a, const struct replication_status *b)
+{
+    if (a->epoch != b->epoch) return a->epoch > b->epoch;
+    return replication_status_leads(a) && !replication_status_leads(b);
+}
+
+struct replica_survey replica_survey_read(struct job *job)
+{
+    size_t count = job->replies.list.count;
+    struct replica_report *reports = job_take(job, (count + 1) * sizeof *reports);
+    struct replica_survey survey = {{job_take(job, (count + 1) * sizeof *survey.groups.items), 0}};
+    struct replica_group *group = NULL;
+    for (size_t i = 0; i < count; i++) { /* The brokers are sorted by name. */
+        struct replica_report *report = &reports[i];
+        *report = read_report(job, job->replies.list.items[i]);
+        if (!group || !slice_eq(group->name, report->member->broker.name)) {
+            group = &survey.groups.items[survey.groups.count++];
+            *group = (struct replica_group){report->member->broker.name, {report, 0}, NULL};
+        }
+        group->reports.count++;
+        if (report->status && (!group->view || knows_more(report->status, group->view->status))) {
+            group->view = report;
+        }
+    }
+    return survey;
+}
+
+bool replica_group_has_failover(const struct replica_group *group)
+{
+    return group->view && group->view->status->mode == REPLICATION_FAILOVER;
+}
+
+const struct replica_report *replica_group_find(const struct replica_group *group, int64_t id)
+{
+    for (size_t i = 0; i < group->reports.count; i++) {
+        const struct replication_status *status = group->reports.items[i].status;
+        if (status && status->mode == REPLICATION_FAILOVER && status->id == id) {
+            return &group->reports.items[i];
+        }
+    }
+    return NULL;
+}
+
+int32_t replica_log_epoch(const struct replication_status *status)
+{
+    int32_t epoch = 0;
+    for (size_t i = 0; i < status->epochs.count; i++) {
+        const struct log_epoch *entry = &status->epochs.items[i];
+        if (entry->start_offset < status->max_offset) epoch = entry->epoch;
+    }
+    return epoch;
+}

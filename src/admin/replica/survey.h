@@ -1,0 +1,53 @@
+/* survey.h: asks every replica for its replication status, and sorts the answers by broker group.
+ *
+ * A replica that is frozen must not use up the deadline of the whole command, so each request has
+ * a shorter timeout of its own. Everything lies in the job's memory. Thread: loop.
+ */
+#ifndef SKYLARK_ADMIN_REPLICA_SURVEY_H
+#define SKYLARK_ADMIN_REPLICA_SURVEY_H
+
+#include "admin/command.h"
+#include "codec/body/body_replication.h"
+
+/* The param that chooses one broker group. */
+#define PARAM_BROKER_NAME(help)                                                                    \
+    {                                                                                              \
+        "broker-name", NULL, PARAM_VALUE, "NAME", help                                             \
+    }
+
+struct replica_report {
+    const struct member *member; /* as the name server lists it */
+    const struct reply *reply;
+    /* NULL if it did not answer, or does not know the request, as a Java broker. */
+    const struct replication_status *status;
+    struct slice failure; /* why there is no status; p NULL for a broker that lacks the request */
+};
+
+/* The brokers with one brokerName. */
+struct replica_group {
+    struct slice name; /* p NULL: the broker was given by its address */
+    BEAN_LIST(struct replica_report) reports;
+    /* The report that knows most about the group: the master's, or that of the leader with the
+     * highest epoch; else that with the highest epoch. NULL if no replica gave a status. */
+    const struct replica_report *view;
+};
+
+struct replica_survey {
+    BEAN_LIST(struct replica_group) groups;
+};
+
+/* Asks each of job->brokers for its status. replica_survey_read() follows in `next`. */
+void replica_survey_ask(struct job *job, job_phase *next);
+/* Reads job->replies after replica_survey_ask(). */
+struct replica_survey replica_survey_read(struct job *job);
+/* Finds the replicas of the group that --broker-name names, or of all groups, or the one at
+ * --broker, and calls replica_survey_ask(). Errors: NOT_FOUND. */
+void replica_survey_begin(struct job *job, job_phase *next);
+
+bool replica_group_has_failover(const struct replica_group *group);
+/* Returns the report of the replica with this id in a failover group, or NULL. */
+const struct replica_report *replica_group_find(const struct replica_group *group, int64_t id);
+/* Returns the epoch in which the end of the replica's log was written; 0 if it has none. */
+int32_t replica_log_epoch(const struct replication_status *status);
+
+#endif
