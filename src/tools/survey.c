@@ -14,6 +14,8 @@ enum {
     MAGIC_SEARCH_BYTES = 17 << 20,
 };
 
+#define DLEDGER_FORMAT "a DLedger log (enableDLegerCommitLog)"
+
 static bool join(char out[static PATH_BYTES], const char *directory, const char *name)
 {
     return snprintf(out, PATH_BYTES, "%s/%s", directory, name) < PATH_BYTES;
@@ -89,7 +91,7 @@ static const struct {
     bool (*matches)(const struct search *search, const char *name);
     const char *format;
 } foreign_formats[] = {
-    {"", is_dledger_log, "a DLedger log (enableDLegerCommitLog)"},
+    {"", is_dledger_log, DLEDGER_FORMAT},
     {"/consumequeue", is_rocksdb, "consume queues in RocksDB (storeType)"},
     {"/consumequeue_rocksdb", is_rocksdb, "consume queues in RocksDB (storeType)"},
     {"/config/rdb", is_rocksdb_data, "topics and offsets in RocksDB (configManagerVersion)"},
@@ -105,6 +107,12 @@ static const struct {
 
 static err_t refuse(const char *root, const char *format, const char *path)
 {
+    if (!strcmp(format, DLEDGER_FORMAT))
+        return err_new(ERR_NOT_SUPPORTED,
+                       "the store in %s has %s, which this version cannot read: %s. Nothing was "
+                       "changed. Start a group with etcdEndpoints on empty stores under a new "
+                       "brokerName, and drain the DLedger group (docs/migration.md)",
+                       root, format, path);
     return err_new(ERR_NOT_SUPPORTED,
                    "the store in %s has %s, which this version cannot read: %s. Nothing was "
                    "changed. Keep the Java broker on this store; if that data is no longer in use, "
@@ -154,7 +162,7 @@ static const char *foreign_log_format(struct file *file)
     if (!magic || __builtin_popcount(magic ^ RECORD_MAGIC_V1) <= 4 || is_record_magic(head + 4))
         return NULL;
     if (get_be32(head) == 1 && is_record_magic(head + DLEDGER_HEADER_BYTES + 4))
-        return "a DLedger log (enableDLegerCommitLog)";
+        return DLEDGER_FORMAT;
     return contains_record_magic(file) ? NULL : "a commit log file of unknown format";
 }
 

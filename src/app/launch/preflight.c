@@ -3,6 +3,7 @@
 
 #include "server/certificate.h"
 #include "auth/auth.h"
+#include "base/config_rules.h"
 #include "base/utf8.h"
 #include "broker/broker.h"
 #include "net/client_limits.h"
@@ -83,10 +84,14 @@ static void check_ports_differ(struct launch *l)
     const struct config *main = launch_main_config(l);
     int32_t one_port = l->proxy ? l->proxy->edge.one_port : 0;
     int32_t broker = l->broker && !one_port ? l->broker->broker.listen_port : 0;
+    const struct config_store *store = broker ? &l->broker->store : NULL;
+    bool needs_replicas = store && store->role != SLAVE &&
+                          (store->in_sync_replicas > 1 || store->min_in_sync_replicas > 1);
     const struct port ports[] = {
         {"onePort", one_port},
         {"listenPort of the broker", broker},
         {"the VIP channel (listenPort - 2)", broker - 2},
+        {"haListenPort", needs_replicas ? store->ha_port : 0},
         {"listenPort of the name server",
          l->namesrv && !one_port ? l->namesrv->namesrv.listen_port : 0},
         {"grpcServerPort", l->proxy && !one_port ? l->proxy->edge.grpc_port : 0},
@@ -132,10 +137,12 @@ static void check_broker(struct launch *l, struct config *c)
                                             map_get(&c->changed, SLICE("haListenPort")));
     if (!has_ha_port && c->broker.listen_port > 0 && c->broker.listen_port < UINT16_MAX)
         c->store.ha_port = c->broker.listen_port + 1;
-    if (c->store.role == SYNC_MASTER)
+    c->store.min_in_sync_replicas = config_min_in_sync_replicas(c);
+    if (c->store.role == SYNC_MASTER && c->store.in_sync_replicas == 1 &&
+        c->store.min_in_sync_replicas == 1 && !c->store.etcd_endpoints)
         findings_warn(f, "broker.no_replicas role=SYNC_MASTER",
-                      "brokerRole=SYNC_MASTER, but this version has no replication: messages are "
-                      "kept on this broker alone");
+                      "brokerRole=SYNC_MASTER waits for no slave while inSyncReplicas is 1: set "
+                      "inSyncReplicas=2");
     if (c->store.role == SLAVE || !c->broker.id) return;
     findings_warn(f, "config.corrected",
                   "brokerId=%" PRId64 " is replaced by 0, the id of every master (brokerRole)",
