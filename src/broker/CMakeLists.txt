@@ -3,11 +3,14 @@ room(broker
     accounts/accounts.c
     broker.c
     advertised.c
+    feature_table.c
     lookup.c
     registration.c
     shortened_log.c
+    write_gate.c
     assign/assign.c
     assign/coordinator.c
+    assign/feature.c
     assign/sharers.c
     assign/sticky.c
     assign/topic_queues.c
@@ -24,6 +27,7 @@ room(broker
     classes/subscribers.c
     classes/table.c
     delay/came.c
+    delay/files.c
     delay/levels.c
     delay/recall.c
     delay/requests.c
@@ -32,7 +36,9 @@ room(broker
     delay/timed_enqueue.c
     disk/cold_control.c
     disk/disk.c
+    filters/feature.c
     filters/filters.c
+    hold/feature.c
     hold/hold.c
     intake/dead_letter.c
     intake/delay.c
@@ -52,6 +58,7 @@ room(broker
     lite/registry.c
     lite/subscribe.c
     lite/tools.c
+    locks/feature.c
     locks/locks.c
     locks/locks_file.c
     manage/cleaning.c
@@ -109,6 +116,7 @@ room(broker
     static/siblings.c
     static/tidy.c
     static/translate.c
+    stats/feature.c
     stats/stats.c
     stats/view.c
     transaction/check.c

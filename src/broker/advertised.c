@@ -1,6 +1,7 @@
 #include "broker/advertised.h"
 
 #include "base/log.h"
+#include "broker/feature.h"
 #include "broker/lookup.h"
 #include "broker/registration.h"
 #include "broker/state.h"
@@ -124,21 +125,28 @@ const char *advertiser_host_name(const struct advertiser *a)
     return a->host_name;
 }
 
-struct advertiser *advertiser_new(struct broker *b)
+/* Starts with the address in the broker's options. */
+static err_t advertiser_start(struct broker *b)
 {
     struct advertiser *a = must_zero(sizeof *a);
     a->broker = b;
     if (b->options.advertised_host) a->host_name = must_strdup(b->options.advertised_host);
     a->listen_port = b->cfg->broker.listen_port;
     a->bound_port = broker_address(b).port;
-    a->lookup = lookup_new(b, on_resolved, a);
-    return a;
+    a->lookup = lookup_new(&b->options, on_resolved, a);
+    feature_set_advertiser(b, a);
+    return NULL;
 }
 
-void advertiser_free(struct advertiser *a)
+/* */
+static err_t advertiser_free(struct broker *b, bool offsets_saved)
 {
-    if (!a) return;
+    struct advertiser *a = feature_advertiser(b);
+    (void)offsets_saved;
     lookup_free(a->lookup);
     free(a->host_name);
     free(a);
+    return NULL;
 }
+
+const struct feature advertiser_feature = {.start = advertiser_start, .close = advertiser_free};

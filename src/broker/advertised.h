@@ -13,11 +13,6 @@
 struct advertiser;
 struct broker;
 
-/* Starts with the address in the broker's options. */
-struct advertiser *advertiser_new(struct broker *b);
-/* NULL is fine. */
-void advertiser_free(struct advertiser *a);
-
 /* Returns the host name for routes; NULL if they carry the IP address. */
 const char *advertiser_host_name(const struct advertiser *a);
 /* Checks the value that a request gives to a key; only brokerIP1 and brokerIP2 can fail.

@@ -2,14 +2,11 @@
 
 #include "broker/accounts/accounts.h"
 #include "broker/advertised.h"
-#include "broker/assign/sticky.h"
 #include "broker/assign/topic_queues.h"
 #include "broker/classes/classes.h"
-#include "broker/delay/levels.h"
 #include "broker/delay/timed.h"
-#include "broker/group_causes.h"
+#include "broker/feature_table.h"
 #include "broker/handlers.h"
-#include "broker/intake/delay.h"
 #include "broker/lite/lite.h"
 #include "broker/metrics/collect.h"
 #include "broker/pop/pop.h"
@@ -18,15 +15,33 @@
 #include "broker/static/siblings.h"
 #include "broker/static/static.h"
 #include "broker/transaction/transaction.h"
+#include "broker/write_gate.h"
 
+#include "base/config_rules.h"
 #include "base/log.h"
+#include "rpc/watch.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
-enum { SCAN_MS = STATS_PERIOD_MS, DRAIN_LOOK_MS = 5, LINGER_MS = 250, PATH_TEXT_MAX = 4096 };
+enum { SCAN_MS = STATS_PERIOD_MS, DRAIN_LOOK_MS = 5, LINGER_MS = 250 };
+
+/* What only this file knows of a broker. */
+struct broker_life {
+    struct features features;
+    struct broker_ports own;  /* with no_listeners, only `local`: the broker calls itself by it */
+    struct broker_ports lent; /* by broker_lend_ports() */
+    struct rpc_watch watch;
+    struct timer scan;
+    struct {
+        struct timer again;
+        int64_t until_ms;
+        bool idle; /* everything is answered: until_ms is for good-byes */
+        void (*done)(void *ctx);
+        void *ctx;
+    } drain; /* at a stop: who waits for its end */
+};
 
 /* --- requests --- */
 
@@ -70,8 +85,7 @@ static void on_closed(void *ctx, struct rpc_conn *conn)
     while (!list_empty(waiting)) hold_wake(LIST_OWNER(list_first(waiting), struct waiter, in_conn), WAKE_DROPPED);
     members_closed(&b->members, conn);
     guests_closed(&b->guests, conn);
-    classes_conn_closed(b, conn);
-    lite_conn_closed(b->lite, conn);
+    FEATURES_CALL(&b->life->features, conn_closed, b, conn);
 }
 
 static void on_answered(void *ctx, const struct call *call, int32_t code)
@@ -79,9 +93,20 @@ static void on_answered(void *ctx, const struct call *call, int32_t code)
     struct broker *b = ctx;
     int64_t took_ms = tasks_mono_ms(b->tasks) - call->begun_ms;
     const struct slice status = code == RESPONSE_SUCCESS ? SLICE("success") : SLICE("failure");
-    rpc_watch_answered(&b->watch, call, code);
+    rpc_watch_answered(&b->life->watch, call, code);
+    if (code == RESPONSE_FLUSH_SLAVE_TIMEOUT) metric_add(&b->metrics, METRIC_SENDS_UNCONFIRMED, 1);
     if (call->code == REQUEST_UPDATE_AND_CREATE_TOPIC) metric_observe(&b->metrics, METRIC_TOPIC_CREATE_TIME, took_ms, LABELS(status, metric_bool(false)));
     if (call->code == REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP) metric_observe(&b->metrics, METRIC_GROUP_CREATE_TIME, took_ms, &status);
+}
+
+struct rpc_service broker_service(struct broker *b, bool trusted)
+{
+    return (struct rpc_service){
+        .handle = trusted ? on_admitted : on_call,
+        .closed = on_closed,
+        .answered = on_answered,
+        .ctx = b,
+    };
 }
 
 /* --- what parts of the broker tell each other --- */
@@ -89,13 +114,9 @@ static void on_answered(void *ctx, const struct call *call, int32_t code)
 static void on_arrived(void *ctx, struct slice topic, int32_t queue_id, int64_t first, int64_t end)
 {
     struct broker *b = ctx;
+    const struct features *f = &b->life->features;
     (void)first;
-    hold_arrived(&b->hold, topic, queue_id, end);
-    if (topic.p[0] == '%') lite_arrived(b->lite, topic);
-    if (slice_eq(topic, SLICE(DELAY_LEVELS_TOPIC))) levels_arrived(b->levels, queue_id);
-    else if (slice_eq(topic, SLICE(TIMER_TOPIC))) timed_arrived(b->timed);
-    else if (slice_eq(topic, HALF_TOPIC)) transactions_arrived(b->transactions);
-    else if (pop_is_revive_topic(b->pop, topic)) pop_revive_arrived(b->pop, queue_id);
+    for (size_t i = 0; i < f->watcher_count; i++) f->watchers[i]->arrived(b, topic, queue_id, end);
 }
 
 /* reserve.time: hours, -1 or nothing for fileReservedTime. The unit is that of the original's tiered storage, the only one of its stores
@@ -119,7 +140,7 @@ static void on_topic_changed(void *ctx, const struct topic *topic)
 {
     struct broker *b = ctx;
     if (topic) reserve(b, topic);
-    registration_topic_changed(b->registration, topic ? &topic->config : NULL);
+    registration_topic_changed(feature_registration(b), topic ? &topic->config : NULL);
     if (!topic) return;   /* store_delete_topic() is told by name */
     err_t e = store_set_compacted(b->store, topic->config.name, topic->compacted, true);
     err_drop(e,
@@ -164,68 +185,73 @@ static int32_t mode_of_group(void *ctx, struct slice group)
     return (int32_t)classes_mode(ctx, group);
 }
 
-static void sample_stats(struct broker *b)
-{
-    time_t now = (time_t)(tasks_wall_ms(b->tasks) / 1000);
-    struct tm local;
-    localtime_r(&now, &local);
-    if (b->day >= 0 && b->day != local.tm_yday)
-        stats_day_ends(&b->stats, (int64_t)store_counts(b->store).messages, metric_get(&b->metrics, METRIC_MESSAGES_OUT));
-    b->day = local.tm_yday;
-    stats_sample(&b->stats, tasks_wall_ms(b->tasks));
-}
-
 static void scan(void *ctx)
 {
     struct broker *b = ctx;
     members_expire(&b->members, b->cfg->broker.channel_expired_ms);
-    locks_expire(&b->locks);
-    quotas_expire(&b->quotas, tasks_mono_ms(b->tasks));
-    sample_stats(b);
-    static_tidy(b);
-    filters_tidy(b->filters, b->cfg->broker.filter_keep_ms);
-    timer_start(b->tasks, &b->scan, SCAN_MS);
+    FEATURES_CALL(&b->life->features, tick, b);
+    timer_start(b->tasks, &b->life->scan, SCAN_MS);
 }
 
 bool broker_has_open_half(const struct broker *b, const struct message *half)
 {
     struct half_facts facts;
-    return half_facts_read(half, &facts) && halves_find(&b->transactions->halves, facts.first_offset);
+    struct transactions *t = feature_transactions(b);
+    return t && half_facts_read(half, &facts) && halves_find(&t->halves, facts.first_offset);
 }
 
-bool broker_has_delivered(const struct broker *b, int64_t ms) { return b->timed && timed_has_delivered(b->timed, ms); }
+bool broker_has_delivered(const struct broker *b, int64_t ms)
+{
+    return feature_timed(b) && timed_has_delivered(feature_timed(b), ms);
+}
 
-bool broker_pop_is_ready(const struct broker *b) { return pop_has_started(b->pop); }
+bool broker_pop_is_ready(const struct broker *b) { return pop_has_started(feature_pop(b)); }
 
-void broker_show_pops(struct broker *b) { pop_show(b->pop); }
+void broker_show_pops(struct broker *b)
+{
+    if (feature_pop(b)) pop_show(feature_pop(b));
+}
 
-int64_t broker_revive_lag(const struct broker *b, int32_t queue_id) { return pop_revive_lag(b->pop, queue_id); }
-int64_t broker_revive_first(const struct broker *b, int32_t queue_id, struct slice *out_topic) { return pop_revive_first(b->pop, queue_id, out_topic); }
+int64_t broker_revive_lag(const struct broker *b, int32_t queue_id)
+{
+    return feature_pop(b) ? pop_revive_lag(feature_pop(b), queue_id) : -1;
+}
+
+int64_t broker_revive_first(const struct broker *b, int32_t queue_id, struct slice *out_topic)
+{
+    return pop_revive_first(feature_pop(b), queue_id, out_topic);
+}
 
 void broker_topic_deleted(struct broker *b, struct slice topic)
 {
-    pop_topic_gone(b->pop, topic);
-    lite_topic_gone(b->lite, topic);
+    FEATURES_CALL(&b->life->features, topic_deleted, b, topic);
 }
 
 void broker_group_deleted(struct broker *b, struct slice group)
 {
-    pop_group_gone(b->pop, group);
-    lite_group_gone(b->lite, group);
+    FEATURES_CALL(&b->life->features, group_deleted, b, group);
 }
 
 void broker_offset_reset(struct broker *b, struct slice topic, struct slice group, int32_t queue_id, int64_t queue_offset)
 {
-    pop_offset_reset(b->pop, topic, group, queue_id, queue_offset);
-    lite_offset_reset(b->lite, topic, group);
+    FEATURES_CALL(&b->life->features, offset_reset, b, topic, group, queue_id, queue_offset);
 }
 
-err_t broker_lite_ack(struct broker *b, const struct ack_header *h, const struct receipt_handle *handle) { return lite_ack(b->lite, h, handle); }
+bool broker_has_fast_port(const struct broker *b)
+{
+    return b->life->own.fast || b->life->lent.fast;
+}
+
+err_t broker_lite_ack(struct broker *b, const struct ack_header *h,
+                      const struct receipt_handle *handle)
+{
+    return lite_ack(feature_lite(b), h, handle);
+}
 
 err_t broker_lite_change(struct broker *b, const struct change_invisible_header *h, const struct receipt_handle *handle,
                          struct change_invisible_reply_header *out)
 {
-    return lite_change(b->lite, h, handle, out);
+    return lite_change(feature_lite(b), h, handle, out);
 }
 
 void broker_ask_sibling(struct broker *b, struct slice name, const struct rpc_request *r)
@@ -236,7 +262,7 @@ void broker_ask_sibling(struct broker *b, struct slice name, const struct rpc_re
 void broker_topic_queues(struct broker *b, struct slice topic, broker_queues_done *done, void *ctx)
 {
     if (b->stopping) done(ctx, false, NULL, 0);
-    else topic_queues_get(b->topic_queues, topic, done, ctx);
+    else topic_queues_get(feature_topic_queues(b), topic, done, ctx);
 }
 
 /* --- start --- */
@@ -251,9 +277,9 @@ struct clean_options broker_clean_rules(const struct config *cfg)
     };
 }
 
-static err_t open_store(struct broker *b)
+struct store_options broker_store_options(const struct broker_options *options)
 {
-    const struct config *cfg = b->cfg;
+    const struct config *cfg = options->config;
     struct store_options o = {
         .root = cfg->store.root, .log_folder = cfg->store.log_folder, .log_file_bytes = cfg->store.log_file_bytes,
         .queue_file_entries = (cfg->store.queue_file_bytes + 19) / 20,
@@ -266,13 +292,27 @@ static err_t open_store(struct broker *b)
         .queue_least = {cfg->store.flush_queue_pages, cfg->store.flush_queue_thorough_ms},
         .index = cfg->store.index, .index_slots = cfg->store.index_slots, .index_entries = cfg->store.index_entries,
         .lmq = cfg->store.lmq && cfg->store.multi_dispatch, .lmq_max = cfg->store.lmq_quota ? cfg->store.lmq_max : INT32_MAX,
-        .delay_levels = b->delay_levels, .clean = broker_clean_rules(cfg),
+        .clean = broker_clean_rules(cfg),
         .compaction = {
             .on = cfg->store.compaction, .log_file_bytes = cfg->store.compaction_log_bytes, .entry_file_bytes = cfg->store.compaction_entry_bytes,
             .interval_ms = cfg->store.compaction_interval_ms, .map_bytes = cfg->store.compaction_map_bytes / cfg->store.compaction_threads,
         },
-        .store_host = b->advertised, .arrived = on_arrived, .arrived_ctx = b, .mono_us = b->options.mono_us,
+        .store_host = options->advertised, .mono_us = options->mono_us,
+        .replica_timeout_ms = cfg->store.slave_timeout_ms,
     };
+    if (!o.store_host.port) o.store_host.port = options->listen.port;
+    err_drop(delay_levels_parse(slice_text(cfg->store.delay_levels), &o.delay_levels),
+             "broker_check_config() reports it");
+    return o;
+}
+
+static err_t open_store(struct broker *b)
+{
+    struct store_options o = broker_store_options(&b->options);
+    o.arrived = on_arrived;
+    o.arrived_ctx = b;
+    b->delay_levels = o.delay_levels;
+    if (b->store) return err_new(ERR_NOT_SUPPORTED, "the store cannot be promoted");
     err_t e = store_open(&o, b->options.fs, b->tasks, &b->store);
     if (!e) b->log_max_at_start = store_log_max(b->store);
     return e;
@@ -297,21 +337,10 @@ static err_t open_meta(struct broker *b, const char *folder)
         .folder = folder, .flush_interval_ms = cfg->broker.flush_offsets_ms, .version_step = cfg->broker.offset_version_step,
         .lmq = cfg->store.lmq,
     };
-    struct auth_options accounts = {
-        .folder = folder, .first_user = slice_text(cfg->broker.first_user), .inner_user = slice_text(cfg->broker.inner_user),
-    };
-    struct filters_options filters = {
-        .folder = folder, .error_percent = cfg->broker.filter_error_percent, .groups = cfg->broker.filter_groups,
-    };
     err_t e = topics_open(&topics, b->options.fs, b->tasks, &b->topics);
     if (!e) e = mappings_open(&b->mappings, folder, b->options.fs, b->tasks);
     if (!e) e = groups_open(&groups, b->options.fs, b->tasks, &b->groups);
     if (!e) e = offsets_open(&offsets, b->options.fs, b->tasks, &b->offsets);
-    if (!e) e = delay_offsets_open(folder, cfg->broker.delay_version_step, b->options.fs, b->tasks, &b->delay_offsets);
-    if (!e) e = auth_open(&accounts, b->options.fs, b->tasks, &b->auth);
-    if (!e) e = filters_open(&filters, b->options.fs, b->tasks, &b->filters);
-    if (!e) e = timer_metrics_open(folder, b->options.fs, b->tasks, &b->timer_metrics);
-    if (!e) e = request_modes_open(folder, b->options.fs, b->tasks, &b->request_modes);
     return e;
 }
 
@@ -324,62 +353,78 @@ static err_t set_compacted_topics(struct broker *b)
     return e;
 }
 
-static void locks_path(const struct broker *b, char out[static PATH_TEXT_MAX]) { snprintf(out, PATH_TEXT_MAX, "%s/config/queueLocks.json", b->cfg->store.root); }
-
-static void load_locks(struct broker *b)
-{
-    char path[PATH_TEXT_MAX];
-    locks_path(b, path);
-    locks_load(&b->locks, b->options.fs, path);
-    b->keeps_locks = true;
-}
-
-static err_t save_locks(struct broker *b)
-{
-    char path[PATH_TEXT_MAX];
-    locks_path(b, path);
-    return b->keeps_locks ? locks_save(&b->locks, b->options.fs, path) : NULL;
-}
-
 static err_t open_data(struct broker *b)
 {
-    char *folder;
-    if (asprintf(&folder, "%s/config", b->cfg->store.root) < 0) return err_new(ERR_OUT_OF_MEMORY, NULL);
     err_t e = open_store(b);   /* first: it takes the lock of the folder */
-    if (!e) e = fs_make_durable_folder(b->options.fs, folder);
-    if (!e) e = open_meta(b, folder);
-    if (!e) e = classes_open(b);
+    if (!e) e = fs_make_durable_folder(b->options.fs, b->config_directory);
+    if (!e) e = open_meta(b, b->config_directory);
+    if (!e) e = features_open(&b->life->features);
     if (!e) reserve_all(b);
-    if (!e) load_locks(b);
-    if (!e) b->sticky = sticky_open(folder, b->options.fs, b->tasks);
     if (!e) e = set_compacted_topics(b);
     if (!e) e = shortened_log_repair(b);
-    free(folder);
     return e;
 }
 
 /* The port two below the main one, for clients that send by it; without pulls. Not there when the main port is a free one. */
-static err_t listen_fast(struct broker *b, const struct rpc_service *service, const struct rpc_options *options)
+static err_t listen_fast(const struct broker_options *o, const struct rpc_service *service,
+                         const struct rpc_options *options, struct rpc_listener **out)
 {
-    struct addr at = b->options.listen;
+    struct addr at = o->listen;
     if (at.port < 3) return NULL;
     at.port -= 2;
-    return rpc_listen(b->options.loop, &at, PORT_FAST, service, options, &b->fast_port);
+    return rpc_listen(o->loop, &at, PORT_FAST, service, options, out);
+}
+
+err_t broker_ports_open(const struct broker_options *o, const struct rpc_service *clients,
+                        const struct rpc_service *trusted, struct broker_ports *out)
+{
+    struct broker_ports ports = {0};
+    struct rpc_options options = rpc_options_default();
+    options.idle_close_ms = (int64_t)o->config->netty.idle_seconds * 1000;
+    options.server_tls = o->server_tls;
+    options.tls_mode = (enum tls_mode)o->config->netty.tls;
+    err_t e = clients ? rpc_listen(o->loop, &o->listen, PORT_MAIN, clients, &options, &ports.main)
+                      : NULL;
+    if (!e && clients) e = listen_fast(o, clients, &options, &ports.fast);
+    if (e) {
+        broker_ports_close(&ports);
+        return e;
+    }
+    ports.local = rpc_listen_local(o->loop, PORT_MAIN, trusted, &options);
+    *out = ports;
+    return NULL;
+}
+
+void broker_ports_close(struct broker_ports *ports)
+{
+    rpc_listener_close(ports->main);
+    rpc_listener_close(ports->fast);
+    rpc_listener_close(ports->local);
+    *ports = (struct broker_ports){0};
+}
+
+static void count_connections(const struct broker_ports *ports, struct metrics *metrics)
+{
+    rpc_listener_count_in(ports->main, metrics);
+    rpc_listener_count_in(ports->fast, metrics);
+    rpc_listener_count_in(ports->local, metrics);
 }
 
 static err_t listen(struct broker *b)
 {
-    struct rpc_service service = {.handle = on_call, .closed = on_closed, .ctx = b, .answered = on_answered};
-    struct rpc_options options = rpc_options_default();
-    options.idle_close_ms = (int64_t)b->cfg->netty.idle_seconds * 1000;
-    options.metrics = &b->metrics;
-    options.server_tls = b->options.server_tls;
-    options.tls_mode = (enum tls_mode)b->cfg->netty.tls;
-    err_t e = rpc_listen(b->options.loop, &b->options.listen, PORT_MAIN, &service, &options, &b->main_port);
-    if (!e) e = listen_fast(b, &service, &options);
-    service.handle = on_admitted;
-    if (!e) b->local = rpc_listen_local(b->options.loop, PORT_MAIN, &service, &options);
-    return e;
+    struct rpc_service clients = broker_service(b, false), trusted = broker_service(b, true);
+    err_t e = broker_ports_open(&b->options, b->options.no_listeners ? NULL : &clients, &trusted,
+                                &b->life->own);
+    if (e) return e;
+    count_connections(&b->life->own, &b->metrics);
+    if (!b->options.advertised.port) b->advertised.port = broker_address(b).port;
+    return NULL;
+}
+
+void broker_lend_ports(struct broker *b, const struct broker_ports *ports)
+{
+    b->life->lent = *ports;
+    count_connections(ports, &b->metrics);
 }
 
 err_t broker_check_config(const struct config *cfg)
@@ -391,7 +436,8 @@ err_t broker_check_config(const struct config *cfg)
     if (cfg->broker.authorization)
         return err_new(ERR_CONFIG, "authorizationEnabled=true is not supported: this version does "
                                    "not check permissions");
-    err_t e = advertiser_check_value(SLICE("brokerIP1"), slice_text(cfg->broker.ip1));
+    err_t e = config_check_replication(cfg);
+    if (!e) e = advertiser_check_value(SLICE("brokerIP1"), slice_text(cfg->broker.ip1));
     if (!e) e = advertiser_check_value(SLICE("brokerIP2"), slice_text(cfg->broker.ip2));
     return e ? e : delay_levels_parse(slice_text(cfg->store.delay_levels), &levels);
 }
@@ -405,61 +451,64 @@ static void break_down(struct broker *b)
     metrics_break_down_as(&b->metrics, &n, (size_t)b->cfg->metrics.limit);
 }
 
-err_t broker_new(const struct broker_options *options, struct broker **out)
+static struct broker_role first_role(const struct broker_options *o)
 {
-    err_t e = broker_check_config(options->config);
-    if (e) return e;
+    if (o->role) return (struct broker_role){.kind = o->role->kind, .epoch = o->role->epoch};
+    bool is_slave = o->config->store.role == SLAVE;
+    return (struct broker_role){.kind = is_slave ? BROKER_SLAVE : BROKER_LEADER};
+}
+
+/* NULL is fine. */
+static err_t close_store(const struct broker_options *o, struct store *store)
+{
+    if (!store) return NULL;
+    if (o->closing_store) o->closing_store(o->replication_ctx);
+    return store_close(store);
+}
+
+/* Returns a broker that has opened nothing yet, and that broker_free() accepts. */
+static struct broker *broker_alloc(const struct broker_options *options)
+{
     struct broker *b = must_zero(sizeof *b);
+    struct buf directory = BUF_EMPTY;
     b->options = *options;
     b->cfg = options->config;
-    e = delay_levels_parse(slice_text(b->cfg->store.delay_levels), &b->delay_levels);
-    if (e) {
-        free(b);
-        return e;
-    }
+    b->first_role = first_role(options);
     b->tasks = rpc_tasks(options->loop);
     b->start_ms = tasks_wall_ms(b->tasks);
     b->advertised = options->advertised;
     if (!b->advertised.port) b->advertised.port = options->listen.port;
-    b->region = slice_text(b->cfg->broker.region_id);
     b->cluster = slice_text(b->cfg->broker.cluster);
-    b->trace_on = b->cfg->broker.trace_on ? SLICE("true") : SLICE("false");
+    buf_printf(&directory, "%s/config", b->cfg->store.root);
+    b->config_directory = must_dup(buf_slice(&directory));
+    buf_done(&directory);
     random_init(&b->random, options->seed);
     members_init(&b->members, b->tasks, &b->cfg->broker.subscription_consistency, on_group_changed, on_view_changed, b);
     b->members.mode_of_group = mode_of_group;
     b->guests = GUESTS_EMPTY;
-    hold_init(&b->hold, b->tasks);
-    list_init(&b->disk_waits);
-    cold_control_init(&b->cold);
     locks_init(&b->locks, b->tasks);
-    b->quotas = QUOTAS_EMPTY;
     stats_init(&b->stats);
-    b->watch = (struct rpc_watch){.tasks = b->tasks, .metrics = &b->metrics, .config = b->cfg};
     if (b->cfg->metrics.exporter != METRICS_DISABLE) break_down(b);
-    b->day = -1;
-    b->tidied_ms = tasks_mono_ms(b->tasks);
-    timer_init(&b->scan, scan, b);
+    b->life = must_zero(sizeof *b->life);
+    b->life->features.broker = b;
+    b->life->features.is_leader = b->first_role.kind == BROKER_LEADER;
+    b->life->watch =
+        (struct rpc_watch){.tasks = b->tasks, .metrics = &b->metrics, .config = b->cfg};
+    timer_init(&b->life->scan, scan, b);
+    return b;
+}
+
+err_t broker_new(const struct broker_options *options, struct broker **out)
+{
+    err_t e = broker_check_config(options->config);
+    if (e) return keep_first_error(e, close_store(options, options->store));
+    struct broker *b = broker_alloc(options);
+    b->store = options->store;
     e = open_data(b);
     if (!e) e = listen(b);
-    if (e) {
-        err_drop(broker_free(b), "only the first error is reported");
-        return e;
-    }
-    b->advertised.port = options->advertised.port ? options->advertised.port : rpc_listener_addr(b->main_port).port;
-    saver_init_config(&b->config_saver, options->fs, b->tasks, options->config, CONFIG_BROKER);
-    b->advertiser = advertiser_new(b);
-    b->registration = registration_new(b);
-    b->topic_queues = topic_queues_new(b);
-    b->transactions = transactions_new(b);
-    timer_start(b->tasks, &b->scan, SCAN_MS);
-    b->levels = levels_new(b);
-    if (b->cfg->store.timer_wheel) b->timed = timed_new(b);
-    b->lite = lite_new(b);
-    e = pop_new(b, &b->pop);
-    if (e) {
-        err_drop(broker_free(b), "only the first error is reported");
-        return e;
-    }
+    if (!e) e = features_start(&b->life->features);
+    if (e) return keep_first_error(e, broker_free(b));
+    timer_start(b->tasks, &b->life->scan, SCAN_MS);
     *out = b;
     return NULL;
 }
@@ -470,9 +519,9 @@ err_t broker_new(const struct broker_options *options, struct broker **out)
 static void wait_for_good_byes(struct broker *b, bool idle)
 {
     int64_t until_ms = tasks_mono_ms(b->tasks) + LINGER_MS;
-    if (!idle || b->drain.idle) return;
-    b->drain.idle = true;
-    if (until_ms < b->drain.until_ms) b->drain.until_ms = until_ms;
+    if (!idle || b->life->drain.idle) return;
+    b->life->drain.idle = true;
+    if (until_ms < b->life->drain.until_ms) b->life->drain.until_ms = until_ms;
 }
 
 /* What came in is answered, and the answers are sent, or have had their time. Who is owed nothing is told at once that nothing more comes, and
@@ -480,87 +529,94 @@ static void wait_for_good_byes(struct broker *b, bool idle)
 static void look_drained(void *ctx)
 {
     struct broker *b = ctx;
-    bool main_over = rpc_listener_settle(b->main_port), fast_over = rpc_listener_settle(b->fast_port);
-    bool idle = rpc_listener_is_idle(b->main_port) && rpc_listener_is_idle(b->fast_port);
+    const struct broker_ports *own = &b->life->own;
+    bool main_over = rpc_listener_settle(own->main), fast_over = rpc_listener_settle(own->fast);
+    bool idle = rpc_listener_is_idle(own->main) && rpc_listener_is_idle(own->fast);
     wait_for_good_byes(b, idle);
-    if (!(main_over && fast_over) && tasks_mono_ms(b->tasks) < b->drain.until_ms) {
-        timer_start(b->tasks, &b->drain.again, DRAIN_LOOK_MS);
+    if (!(main_over && fast_over) && tasks_mono_ms(b->tasks) < b->life->drain.until_ms) {
+        timer_start(b->tasks, &b->life->drain.again, DRAIN_LOOK_MS);
         return;
     }
     if (!idle)
         log_warn("broker.not_drained ms=%lld text=\"the shutdown drain timed out; closing "
                  "connections with requests still in flight\"", (long long)b->cfg->broker.drain_ms);
-    b->drain.done(b->drain.ctx);
+    b->life->drain.done(b->life->drain.ctx);
 }
 
 /* No name server sends anybody here any more. Nothing more is read, so that who sends something now learns at once that it was not taken. */
 static void begin_drain(void *ctx)
 {
     struct broker *b = ctx;
-    rpc_listener_quiesce(b->main_port);
-    rpc_listener_quiesce(b->fast_port);
+    rpc_listener_quiesce(b->life->own.main);
+    rpc_listener_quiesce(b->life->own.fast);
     hold_end_waits(&b->hold);
-    b->drain.until_ms = tasks_mono_ms(b->tasks) + b->cfg->broker.drain_ms;
-    timer_init(&b->drain.again, look_drained, b);
-    timer_start(b->tasks, &b->drain.again, 0);
+    b->life->drain.until_ms = tasks_mono_ms(b->tasks) + b->cfg->broker.drain_ms;
+    timer_init(&b->life->drain.again, look_drained, b);
+    timer_start(b->tasks, &b->life->drain.again, 0);
 }
 
 void broker_stop(struct broker *b, void (*done)(void *ctx), void *ctx)
 {
     b->stopping = true;
-    b->drain.done = done;
-    b->drain.ctx = ctx;
-    registration_end(b->registration, begin_drain, b);
+    b->life->drain.done = done;
+    b->life->drain.ctx = ctx;
+    registration_end(feature_registration(b), begin_drain, b);
+}
+
+void broker_end_waits(struct broker *b)
+{
+    b->hold.holds_nothing = true;
+    hold_end_waits(&b->hold);
+}
+
+void broker_resume_waits(struct broker *b) { b->hold.holds_nothing = false; }
+
+static void abandon_calls(const struct broker_ports *ports)
+{
+    rpc_listener_abandon_calls(ports->main);
+    rpc_listener_abandon_calls(ports->fast);
+    rpc_listener_abandon_calls(ports->local);
+}
+
+/* The features forget the connections of lent ports just as those that close. */
+static void end_connections(struct broker *b)
+{
+    struct rpc_service service = broker_service(b, false);
+    rpc_listener_detach(b->life->lent.main, &service);
+    rpc_listener_detach(b->life->lent.fast, &service);
+    rpc_listener_detach(b->life->lent.local, &service);
+    count_connections(&b->life->lent, NULL);
+    broker_ports_close(&b->life->own);
 }
 
 err_t broker_free(struct broker *b)
 {
     if (!b) return NULL;
+    struct features *features = &b->life->features;
     b->stopping = true;
-    group_causes_stop(b);
-    registration_free(b->registration);
-    b->registration = NULL;
-    siblings_end(b);
-    topic_queues_free(b->topic_queues);
-    b->topic_queues = NULL;
-    timer_stop(b->tasks, &b->scan);
-    timer_stop(b->tasks, &b->drain.again);
-    levels_stop(b->levels);
-    transactions_end(b->transactions);
-    timed_stop(b->timed);
-    pop_stop(b->pop);
-    lite_stop(b->lite);
-    classes_stop(b);
-    hold_done(&b->hold);
-    cold_control_end(b);
-    disk_end(b);   /* also for those whom their waking sent there */
-    err_t e = b->store ? store_close(b->store) : NULL;   /* answers what waits for the disk, while the connections are there */
-    transactions_free(b->transactions, !e);
-    levels_free(b->levels, !e);
-    err_t locked = e ? NULL : save_locks(b), timers = timed_free(b->timed, !e), popped = pop_free(b->pop, !e);
-    rpc_listener_close(b->main_port);
-    rpc_listener_close(b->fast_port);
-    rpc_listener_close(b->local);
-    lite_free(b->lite);
-    err_drop(sticky_close(b->sticky), "without the file, queues are reassigned");
-    err_t mapped = mappings_close(&b->mappings);   /* before the topics: its waiters go on to wait for them */
-    err_t offsets = offsets_close(b->offsets), classes = classes_close(b, !offsets);
-    err_t saved[] = {timers, popped, locked, mapped, auth_close(b->auth), timer_metrics_close(b->timer_metrics), filters_close(b->filters), request_modes_close(b->request_modes), delay_offsets_close(b->delay_offsets), offsets, classes, groups_close(b->groups), topics_close(b->topics), saver_done(&b->config_saver)};
-    for (size_t i = 0; i < sizeof saved / sizeof *saved; i++) {
-        if (!e) e = saved[i];
-        else err_drop(saved[i], "only the first error is reported");
-    }
-    advertiser_free(b->advertiser);
-    collector_free(b->collector);
+    timer_stop(b->tasks, &b->life->scan);
+    timer_stop(b->tasks, &b->life->drain.again);
+    abandon_calls(&b->life->lent);
+    FEATURES_CALL(features, stop, b);
+    /* This answers what waits for the disk, while the connections are there. */
+    err_t e = close_store(&b->options, b->store);
+    e = keep_first_error(e, features_store_closed(features, !e));
+    end_connections(b);
+    /* Before the topics: the waiters of the mappings go on to wait for them. */
+    e = keep_first_error(e, mappings_close(&b->mappings));
+    err_t offsets = offsets_close(b->offsets);
+    err_t closed = features_close(features, !offsets);
+    e = keep_first_error(keep_first_error(e, offsets), closed);
+    e = keep_first_error(e, groups_close(b->groups));
+    e = keep_first_error(e, topics_close(b->topics));
     metrics_done(&b->metrics);
     members_done(&b->members);
     guests_done(&b->guests);
     locks_done(&b->locks);
-    cold_control_done(&b->cold);
-    quotas_done(&b->quotas);
     stats_done(&b->stats);
-    refusals_done(&b->refusals);
     buf_done(&b->scratch);
+    free(b->config_directory);
+    free(b->life);
     free(b);
     return e;
 }
@@ -571,16 +627,24 @@ void broker_scrape(struct broker *b, struct scrape *s) { collector_begin(b, s); 
 
 void broker_health(struct broker *b, struct health *out)
 {
-    const char *why = NULL;
+    const char *why = write_gate_refusal(b);
+    bool is_refused = why && b->first_role.kind == BROKER_LEADER;
     out->ready = false;
     if (b->stopping) snprintf(out->why, sizeof out->why, "the broker is stopping");
-    else if (!store_is_writable(b->store, &why))
+    else if (is_refused || !store_is_writable(b->store, &why))
         snprintf(out->why, sizeof out->why, "the broker is not writable: %s", why);
-    else if (!registration_is_known(b->registration))
+    else if (!registration_is_known(feature_registration(b)))
         snprintf(out->why, sizeof out->why,
                  "the broker has not registered with any name server yet");
     else out->ready = true;
 }
 
-struct addr broker_address(const struct broker *b) { return rpc_listener_addr(b->main_port); }
-struct local_port *broker_local_port(const struct broker *b) { return rpc_listener_port(b->local); }
+struct addr broker_address(const struct broker *b)
+{
+    return b->life->own.main ? rpc_listener_addr(b->life->own.main) : b->advertised;
+}
+
+struct local_port *broker_local_port(const struct broker *b)
+{
+    return rpc_listener_port(b->life->own.local);
+}

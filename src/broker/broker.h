@@ -8,18 +8,31 @@
 #include "base/addr.h"
 #include "base/config.h"
 #include "os/file.h"
+#include "rpc/rpc.h"
+#include "store/store.h"
 
+struct arena;
 struct broker;
 struct local_port;
 struct loop;
 struct health;
 struct host_facts;
+struct replication_status;
 struct resolved;
 struct scrape;
 struct tls;
 
 /* Finds the addresses of a host, as network_resolve_all() does. Thread: worker */
 typedef err_t broker_resolver(struct slice host, uint16_t port, struct resolved *out);
+
+enum broker_role_kind { BROKER_LEADER, BROKER_SLAVE };
+
+struct broker_role {
+    enum broker_role_kind kind;
+    int32_t epoch;
+    const char *refusal; /* NULL, or why nothing may be appended now */
+    int64_t group_start; /* the log offset at which the group's first epoch begins */
+};
 
 struct broker_options {
     struct loop *loop;
@@ -44,6 +57,23 @@ struct broker_options {
     int64_t (*mono_us)(void);       /* a clock, for how long syncs take; NULL: that is not told */
     void (*inspect)(void *ctx, struct host_facts *out);   /* adds what the machine knows; NULL: nothing. Thread: worker */
     void *inspect_ctx;              /* outlives the loop */
+
+    /* The rest is for automatic failover, and zero otherwise. */
+
+    /* Borrowed, and may change at any time. Appends are refused with NOT_AVAILABLE unless it says
+     * leader, in the epoch that it had in broker_new(), without a refusal. The broker registers as
+     * id 0, with that epoch as its state version. */
+    const struct broker_role *role;
+    /* An open replica in which everything is visible. broker_new() takes it, also if it fails. */
+    struct store *store;
+    /* The broker listens on no address: see broker_lend_ports(). `advertised` has the port. */
+    bool no_listeners;
+    void (*replication_status)(void *ctx, struct arena *arena, struct replication_status *out);
+    /* Takes a REPLICA_COMMAND request that the broker has authenticated. */
+    void (*replica_command)(void *ctx, struct call *call);
+    /* Runs right before the broker closes its store, also in a broker_new() that fails. */
+    void (*closing_store)(void *ctx);
+    void *replication_ctx;
 };
 
 /* Returns the first setting for which broker_new() would refuse to start. Errors: CONFIG. */
@@ -67,5 +97,76 @@ void broker_health(struct broker *b, struct health *out);
 struct addr broker_address(const struct broker *b);
 /* For other loops of the process: rpc_peer_new_local(). Valid until broker_free(). */
 struct local_port *broker_local_port(const struct broker *b);
+
+/* --- for an owner that replaces the broker when its role changes --- */
+
+/* Returns the options with which the broker would open its store, without `arrived`. */
+struct store_options broker_store_options(const struct broker_options *options);
+
+enum { BROKER_ADDRESS_MAX = 320 };
+/* Writes "host:port" of the main port and of the replication port, as name servers are told. */
+void broker_format_addresses(const struct broker_options *o, struct addr advertised,
+                             char address[static BROKER_ADDRESS_MAX],
+                             char ha[static BROKER_ADDRESS_MAX]);
+
+struct broker_ports {
+    struct rpc_listener *main;
+    struct rpc_listener *fast; /* NULL if the main port is a free one */
+    struct rpc_listener *local;
+};
+
+/* Listens as a broker with these options does. `trusted` serves the local port. If `clients` is
+ * NULL, only that port is opened. */
+err_t broker_ports_open(const struct broker_options *o, const struct rpc_service *clients,
+                        const struct rpc_service *trusted, struct broker_ports *out) MUST_CHECK;
+void broker_ports_close(struct broker_ports *ports);
+/* Names the ports from which the owner passes calls to broker_service(). They must outlive the
+ * broker. broker_free() then answers the calls that it gives up with SERVICE_NOT_AVAILABLE, and
+ * leaves the connections open, with nothing of the broker in them. */
+void broker_lend_ports(struct broker *b, const struct broker_ports *ports);
+/* Returns the handlers of the broker's ports. Calls to a trusted service are not authenticated. */
+struct rpc_service broker_service(struct broker *b, bool trusted);
+
+/* Answers all long polls now, and each new one at once. Background appends, such as deliveries of
+ * delayed messages, go on until the role has a refusal. */
+void broker_end_waits(struct broker *b);
+/* Undoes broker_end_waits(). */
+void broker_resume_waits(struct broker *b);
+/* Appends all state that is only in memory. `done` runs when it is in the log or cannot be, and
+ * never after broker_free(). */
+void broker_save_state(struct broker *b, void (*done)(void *ctx), void *ctx);
+
+/* --- for a follower, which has no broker --- */
+
+struct follower_registration;
+struct state_mirror;
+
+/* Keeps the follower registered with the name servers under `id`, without topics. Copies *o, and
+ * calls its first_registration_done. */
+struct follower_registration *follower_registration_new(const struct broker_options *o,
+                                                        struct addr advertised, int64_t id);
+/* Returns whether a name server has the follower in its routes, or none is configured. */
+bool follower_registration_is_known(const struct follower_registration *f);
+/* Unregisters. `done` runs when all name servers have answered or timed out: maybe inside this
+ * call, and at the latest inside follower_registration_free(), which it must not call itself. */
+void follower_registration_end(struct follower_registration *f, void (*done)(void *ctx), void *ctx);
+/* NULL is fine. */
+void follower_registration_free(struct follower_registration *f);
+
+/* Applies the confirmed state records of a replica (topic deletion, compaction, retention), and
+ * keeps the files in config/ close to current. */
+struct state_mirror *state_mirror_new(const struct broker_options *o, struct store *replica);
+/* Call it before the store is closed or promoted. */
+void state_mirror_free(struct state_mirror *m);
+
+/* Returns whether replication_answer() takes requests with this code. They describe one replica,
+ * and must not be forwarded. */
+bool replication_is_query(int32_t code);
+/* Answers such a request from the status. */
+void replication_answer(const struct config *cfg, const struct replication_status *status,
+                        struct call *call);
+/* Fills in a follower's metrics page and sends it back. */
+void replication_scrape(const struct config *cfg, const struct replication_status *status,
+                        struct scrape *scrape);
 
 #endif

@@ -27,7 +27,4 @@ struct group_causes_query {
  * Returns roughly how many queues it examined. */
 size_t group_causes_list(struct broker *broker, const struct group_causes_query *query);
 
-/* Drops the explanations that wait for consumers, and frees all running info. */
-void group_causes_stop(struct broker *broker);
-
 #endif

@@ -79,11 +79,11 @@ static void on_resolved(struct work *w)
     buf_done(&addresses);
 }
 
-struct lookup *lookup_new(const struct broker *b, lookup_done *done, void *ctx)
+struct lookup *lookup_new(const struct broker_options *o, lookup_done *done, void *ctx)
 {
     struct lookup *l = must_zero(sizeof *l);
-    l->tasks = b->tasks;
-    l->resolve = b->options.resolve;
+    l->tasks = rpc_tasks(o->loop);
+    l->resolve = o->resolve;
     l->done = done;
     l->ctx = ctx;
     l->work = (struct work){.run = resolve_on_worker, .done = on_resolved};

@@ -9,7 +9,7 @@
 #include "base/err.h"
 #include "base/slice.h"
 
-struct broker;
+struct broker_options;
 struct lookup;
 
 /* `addresses` is "IP:PORT;IP:PORT;...", valid during the call. If e is set, a name could not be
@@ -17,7 +17,7 @@ struct lookup;
 typedef void lookup_done(void *ctx, err_t e, struct slice addresses);
 
 /* Creates an idle lookup that uses the broker's resolver. */
-struct lookup *lookup_new(const struct broker *b, lookup_done *done, void *ctx);
+struct lookup *lookup_new(const struct broker_options *o, lookup_done *done, void *ctx);
 /* Resolves "HOST:PORT;HOST:PORT;...", replacing any earlier request. `done` runs in a later turn.
  */
 void lookup_start(struct lookup *l, const char *hosts);

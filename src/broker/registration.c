@@ -2,6 +2,7 @@
 
 #include "broker/advertised.h"
 #include "broker/classes/classes.h"
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/lookup.h"
 #include "codec/body/body_lists.h"
@@ -38,7 +39,12 @@ struct told {
 };
 
 struct registration {
-    struct broker *broker;
+    struct broker *broker;          /* NULL: of a follower, which registers no topics */
+    struct broker_options options;
+    const struct config *cfg;
+    struct tasks *tasks;
+    int64_t id;
+    struct addr follower_address;
     struct list servers;
     struct timer regular;
     struct timer soon;              /* changes of one turn go out together */
@@ -80,29 +86,52 @@ static void encode_body(struct registration *r, struct buf *out)
 {
     struct arena arena = ARENA_EMPTY;
     struct register_body body = {.filter_servers = {NULL, 0}};
-    topics_table(r->broker->topics, &arena, &body.table);
-    keep_changed(r, &body.table);
-    mappings_add_routes(&r->broker->mappings, &arena, &body.table);
-    limit_permissions(r->broker, &body.table);
+    struct data_version version = {0};
+    if (r->broker) {
+        topics_table(r->broker->topics, &arena, &body.table);
+        keep_changed(r, &body.table);
+        mappings_add_routes(&r->broker->mappings, &arena, &body.table);
+        limit_permissions(r->broker, &body.table);
+        version = *body.table.version;
+        /* Name servers give id 0 to the highest state version. */
+        if (r->options.role) version.state_version = r->broker->first_role.epoch;
+    }
+    body.table.version = &version;
     register_body_encode(&body, r->broker->cfg->broker.compressed_register, out);
     arena_done(&arena);
 }
 
-/* host:port as it is told to others; host NULL: the advertised one. */
-static void put_address(const struct broker *b, const char *host, int32_t port, char out[static 320])
+/* host:port as it is told to others; host NULL: the IP address of `a`. */
+static void put_address(struct addr a, const char *host, int32_t port, char out[static 320])
 {
-    struct addr a = b->advertised;
     char text[ADDR_TEXT_MAX];
     a.port = (uint16_t)port;
-    if (!host || !*host) host = advertiser_host_name(b->advertiser);
     if (host) snprintf(out, 320, strchr(host, ':') && host[0] != '[' ? "[%.255s]:%d" : "%.255s:%d", host, port);
     else snprintf(out, 320, "%s", addr_format(&a, text));
 }
 
+void broker_format_addresses(const struct broker_options *o, struct addr advertised,
+                             char address[static BROKER_ADDRESS_MAX],
+                             char ha[static BROKER_ADDRESS_MAX])
+{
+    const char *ha_host = o->config->broker.ip2;
+    if (!ha_host || !*ha_host) ha_host = o->advertised_host;
+    put_address(advertised, o->advertised_host, advertised.port, address);
+    put_address(advertised, ha_host, o->config->store.ha_port, ha);
+}
+
 void registration_addresses(const struct broker *b, char address[static REGISTRATION_ADDRESS_MAX], char ha[static REGISTRATION_ADDRESS_MAX])
 {
-    put_address(b, NULL, b->advertised.port, address);
-    put_address(b, b->cfg->broker.ip2, b->cfg->store.ha_port, ha);
+    struct broker_options now = b->options;
+    now.advertised_host = advertiser_host_name(feature_advertiser(b));
+    broker_format_addresses(&now, b->advertised, address, ha);
+}
+
+static void own_addresses(const struct registration *r, char address[static BROKER_ADDRESS_MAX],
+                          char ha[static BROKER_ADDRESS_MAX])
+{
+    if (r->broker) registration_addresses(r->broker, address, ha);
+    else broker_format_addresses(&r->options, r->follower_address, address, ha);
 }
 
 /* --- rounds --- */
@@ -149,7 +178,8 @@ static void on_registered(void *ctx, err_t e, const struct rpc_reply *reply)
     struct told *told = ctx;
     if (!e && reply->frame->code != RESPONSE_SUCCESS)
         e = err_new(ERR_REFUSED, "code %d: %.*s", reply->frame->code, SLICE_ARG(reply->frame->remark));
-    if (!e) take_order_table(told->round->registration->broker, reply->frame->body);
+    struct broker *b = told->round->registration->broker;
+    if (!e && b) take_order_table(b, reply->frame->body);
     log_outcome(told->server, e);
     err_free(e);
     end_part(told->round);
@@ -179,19 +209,22 @@ static void tell(struct name_server *s, struct round *round, const struct rpc_re
 
 static void register_everywhere(struct registration *r, int64_t timeout_ms, void (*done)(void *ctx), void *ctx)
 {
-    struct broker *b = r->broker;
     struct buf body = BUF_EMPTY;
     char address[320], ha[320];
-    if (b->cfg->broker.register_all_topics) r->all = true;
+    if (r->cfg->broker.register_all_topics) r->all = true;
     if (r->all) r->deleted = false;
     encode_body(r, &body);
     map_done(&r->changed);
     r->all = false;
-    registration_addresses(b, address, ha);
+    own_addresses(r, address, ha);
     struct register_broker_header h = {
-        .broker_addr = slice_text(address), .broker_id = b->cfg->broker.id, .broker_name = slice_text(b->cfg->broker.name),
-        .cluster_name = slice_text(b->cfg->broker.cluster), .ha_server_addr = slice_text(ha),
-        .body_crc32 = (int32_t)register_crc(buf_slice(&body)), .compressed = b->cfg->broker.compressed_register,
+        .broker_addr = slice_text(address),
+        .broker_id = r->id,
+        .broker_name = slice_text(r->cfg->broker.name),
+        .cluster_name = slice_text(r->cfg->broker.cluster),
+        .ha_server_addr = slice_text(ha),
+        .body_crc32 = (int32_t)register_crc(buf_slice(&body)),
+        .compressed = r->cfg->broker.compressed_register,
     };
     header_set(&h, register_broker, body_crc32);
     header_set(&h, register_broker, compressed);
@@ -209,7 +242,7 @@ static void register_everywhere(struct registration *r, int64_t timeout_ms, void
 static void end_first_round(void *ctx)
 {
     struct registration *r = ctx;
-    const struct broker_options *o = &r->broker->options;
+    const struct broker_options *o = &r->options;
     if (r->first_round_over) return;
     r->first_round_over = true;
     if (o->first_registration_done) o->first_registration_done(o->events_ctx);
@@ -219,24 +252,24 @@ static void register_all_topics(struct registration *r)
 {
     bool knows_servers = !r->lookup || r->looked_up;
     r->all = true;
-    register_everywhere(r, r->broker->cfg->broker.register_timeout_ms,
+    register_everywhere(r, r->cfg->broker.register_timeout_ms,
                         knows_servers ? end_first_round : NULL, r);
 }
 
 static bool has_name_servers(const struct registration *r)
 {
-    const char *list = r->broker->cfg->broker.namesrv_addr;
+    const char *list = r->cfg->broker.namesrv_addr;
     return list && list[strspn(list, "; \t")];
 }
 
 static void regular(void *ctx)
 {
     struct registration *r = ctx;
-    int64_t period = r->broker->cfg->broker.register_period_ms;
+    int64_t period = r->cfg->broker.register_period_ms;
     if (period < PERIOD_MIN_MS) period = PERIOD_MIN_MS;
     if (period > PERIOD_MAX_MS) period = PERIOD_MAX_MS;
-    timer_start(r->broker->tasks, &r->regular, period);
-    if (r->lookup) lookup_start(r->lookup, r->broker->cfg->broker.namesrv_addr);
+    timer_start(r->tasks, &r->regular, period);
+    if (r->lookup) lookup_start(r->lookup, r->cfg->broker.namesrv_addr);
     register_all_topics(r);
 }
 
@@ -264,7 +297,7 @@ static struct name_server *add_server(struct registration *r, struct slice addre
 {
     struct name_server *s = must_zero(sizeof *s);
     s->address = must_dup(address);
-    const struct broker_options *o = &r->broker->options;
+    const struct broker_options *o = &r->options;
     struct rpc_options options = rpc_options_default();
     options.tls = o->client_tls;
     if (o->local_namesrv && slice_eq(address, slice_text(o->local_namesrv_at)))
@@ -318,25 +351,29 @@ static void on_looked_up(void *ctx, err_t e, struct slice addresses)
     if (take_servers(r, addresses, r->lookup_failed) || is_first) register_all_topics(r);
 }
 
-struct registration *registration_new(struct broker *b)
+/* Name servers from namesrvAddr; none is fine. registration_configured() starts it. */
+static struct registration *registration_new(const struct broker_options *o, int64_t id)
 {
     struct registration *r = must_zero(sizeof *r);
-    r->broker = b;
+    r->options = *o;
+    r->cfg = o->config;
+    r->tasks = rpc_tasks(o->loop);
+    r->id = id;
     list_init(&r->servers);
     timer_init(&r->regular, regular, r);
     timer_init(&r->soon, soon, r);
-    if (b->cfg->broker.namesrv_dns_lookup) r->lookup = lookup_new(b, on_looked_up, r);
-    registration_configured(r);
+    if (r->cfg->broker.namesrv_dns_lookup) r->lookup = lookup_new(o, on_looked_up, r);
     return r;
 }
 
-void registration_free(struct registration *r)
+/* `done` never runs after it. */
+static void registration_free(struct registration *r)
 {
     if (!r) return;
     r->first_round_over = true;   /* the rounds that end below are not reported */
     lookup_free(r->lookup);
-    timer_stop(r->broker->tasks, &r->regular);
-    timer_stop(r->broker->tasks, &r->soon);
+    timer_stop(r->tasks, &r->regular);
+    timer_stop(r->tasks, &r->soon);
     LIST_EACH(&r->servers, node) drop_server(LIST_OWNER(node, struct name_server, node));
     map_done(&r->changed);
     free(r);
@@ -346,13 +383,13 @@ void registration_configured(struct registration *r)
 {
     if (r->ended) return;
     if (!r->lookup || !has_name_servers(r))
-        take_servers(r, slice_text(r->broker->cfg->broker.namesrv_addr), false);
+        take_servers(r, slice_text(r->cfg->broker.namesrv_addr), false);
     if (has_name_servers(r)) {
         regular(r);
         return;
     }
     if (r->lookup) lookup_cancel(r->lookup);
-    timer_stop(r->broker->tasks, &r->regular);
+    timer_stop(r->tasks, &r->regular);
     end_first_round(r);
 }
 
@@ -372,7 +409,7 @@ void registration_topic_changed(struct registration *r, const struct topic_confi
     if (!r || r->ended || list_empty(&r->servers)) return;
     if (topic) map_put(&r->changed, topic->name, r);
     else r->deleted = true;
-    timer_start(r->broker->tasks, &r->soon, 0);
+    timer_start(r->tasks, &r->soon, 0);
 }
 
 void registration_now(struct registration *r, void (*done)(void *ctx), void *ctx)
@@ -381,7 +418,7 @@ void registration_now(struct registration *r, void (*done)(void *ctx), void *ctx
         done(ctx);
         return;
     }
-    if (!r->deleted) timer_stop(r->broker->tasks, &r->soon);
+    if (!r->deleted) timer_stop(r->tasks, &r->soon);
     register_everywhere(r, CHANGE_TIMEOUT_MS, done, ctx);
 }
 
@@ -403,15 +440,16 @@ static void on_unregistered(void *ctx, err_t e, const struct rpc_reply *reply)
 
 void registration_end(struct registration *r, void (*done)(void *ctx), void *ctx)
 {
-    struct broker *b = r->broker;
-    char address[320];
+    char address[320], ha[320];
     r->ended = true;
-    timer_stop(b->tasks, &r->regular);
-    timer_stop(b->tasks, &r->soon);
-    put_address(b, NULL, b->advertised.port, address);
+    timer_stop(r->tasks, &r->regular);
+    timer_stop(r->tasks, &r->soon);
+    own_addresses(r, address, ha);
     struct unregister_broker_header h = {
-        .broker_addr = slice_text(address), .broker_id = b->cfg->broker.id, .broker_name = slice_text(b->cfg->broker.name),
-        .cluster_name = slice_text(b->cfg->broker.cluster),
+        .broker_addr = slice_text(address),
+        .broker_id = r->id,
+        .broker_name = slice_text(r->cfg->broker.name),
+        .cluster_name = slice_text(r->cfg->broker.cluster),
     };
     struct rpc_request request = {
         .code = REQUEST_UNREGISTER_BROKER, .kind = &unregister_broker_kind, .header = &h, .timeout_ms = UNREGISTER_TIMEOUT_MS,
@@ -423,4 +461,59 @@ void registration_end(struct registration *r, void (*done)(void *ctx), void *ctx
         if (s->registered) tell(s, round, &request);
     }
     end_part(round);
+}
+
+/* --- of a broker --- */
+
+static err_t start_registration(struct broker *b)
+{
+    struct registration *r = registration_new(&b->options, b->options.role ? 0 : b->cfg->broker.id);
+    r->broker = b;
+    feature_set_registration(b, r);
+    registration_configured(r);
+    return NULL;
+}
+
+static void stop_registration(struct broker *b)
+{
+    registration_free(feature_registration(b));
+    feature_set_registration(b, NULL);
+}
+
+const struct feature registration_feature = {
+    .start = start_registration,
+    .stop = stop_registration,
+};
+
+/* --- of a follower --- */
+
+struct follower_registration {
+    struct registration *registration;
+};
+
+struct follower_registration *follower_registration_new(const struct broker_options *o,
+                                                        struct addr advertised, int64_t id)
+{
+    struct follower_registration *f = must_zero(sizeof *f);
+    f->registration = registration_new(o, id);
+    f->registration->follower_address = advertised;
+    registration_configured(f->registration);
+    return f;
+}
+
+bool follower_registration_is_known(const struct follower_registration *f)
+{
+    return registration_is_known(f->registration);
+}
+
+void follower_registration_end(struct follower_registration *f, void (*done)(void *ctx), void *ctx)
+{
+    registration_end(f->registration, done, ctx);
+}
+
+void follower_registration_free(struct follower_registration *f)
+{
+    if (!f) return;
+    registration_free(f->registration);
+    free(f);
 }

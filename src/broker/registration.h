@@ -11,11 +11,6 @@
 struct broker;
 struct registration;
 
-/* Name servers from namesrvAddr; none is fine. The first round starts at once. */
-struct registration *registration_new(struct broker *b);
-/* `done` never runs after it. */
-void registration_free(struct registration *r);
-
 /* A topic was made or changed; NULL: deleted. Told with the others of this turn. */
 void registration_topic_changed(struct registration *r, const struct topic_config *topic);
 /* namesrvAddr, brokerPermission or an address was set: registers all topics again. */

@@ -1,11 +1,13 @@
 #include "broker/shortened_log.h"
 
+#include "broker/feature.h"
 #include "broker/intake/delay.h"
 #include "broker/pop/pop.h"
 #include "broker/state.h"
 
 #include "base/log.h"
 #include "codec/lmq.h"
+#include "meta/delay_offsets.h"
 
 #include <inttypes.h>
 
@@ -30,7 +32,7 @@ static int64_t log_end(void *store)
 static err_t repair_consumer_offsets(struct broker *b)
 {
     bool shortened = offsets_follow_log(b->offsets, log_end, b->store) > b->log_max_at_start ||
-                     delay_offsets_log(b->delay_offsets) > b->log_max_at_start;
+                     delay_offsets_log(feature_delay_offsets(b)) > b->log_max_at_start;
     const struct group_offsets *g;
     bool changed = false;
     for (size_t at = 0; (g = offsets_next(b->offsets, &at));) {
@@ -47,21 +49,21 @@ static err_t repair_consumer_offsets(struct broker *b)
 
 static err_t repair_delay_offsets(struct broker *b)
 {
-    int64_t log_offset = delay_offsets_log(b->delay_offsets);
+    int64_t log_offset = delay_offsets_log(feature_delay_offsets(b));
     bool changed = log_offset > b->log_max_at_start;
     if (changed) log_offset = b->log_max_at_start;
     for (int32_t level = 1; level <= b->delay_levels.count; level++) {
-        int64_t saved = delay_offsets_get(b->delay_offsets, level);
+        int64_t saved = delay_offsets_get(feature_delay_offsets(b), level);
         int64_t end = store_max_offset(b->store, SLICE(DELAY_LEVELS_TOPIC), level - 1);
         if (saved <= end) continue;
         log_warn("delay.offset_corrected level=%d from=%" PRId64 " to=%" PRId64
                  " text=\"the saved delivery offset was beyond the end of the delay queue, and was "
                  "moved back\"",
                  level, saved, end);
-        delay_offsets_set(b->delay_offsets, level, end);
+        delay_offsets_set(feature_delay_offsets(b), level, end);
         changed = true;
     }
-    return changed ? delay_offsets_write_now(b->delay_offsets, log_offset) : NULL;
+    return changed ? delay_offsets_write_now(feature_delay_offsets(b), log_offset) : NULL;
 }
 
 err_t shortened_log_repair(struct broker *b)

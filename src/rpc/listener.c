@@ -1,5 +1,6 @@
 #include "rpc/rpc_internal.h"
 
+#include "base/metrics.h"
 #include "net/local.h"
 #include "net/tls.h"
 
@@ -79,6 +80,41 @@ bool rpc_listener_is_idle(const struct rpc_listener *l)
         if (c->unanswered || conn_unsent_bytes(c->conn)) return false;
     }
     return true;
+}
+
+void rpc_listener_count_in(struct rpc_listener *l, struct metrics *metrics)
+{
+    if (!l) return;
+    struct metrics *before = l->hub.options.metrics;
+    LIST_EACH(&l->hub.conns, node) {
+        if (before) metric_add(before, METRIC_CONNECTIONS, -1);
+        if (metrics) metric_add(metrics, METRIC_CONNECTIONS, 1);
+    }
+    l->hub.options.metrics = metrics;
+}
+
+size_t rpc_listener_unanswered(const struct rpc_listener *l)
+{
+    size_t count = 0;
+    if (!l) return 0;
+    LIST_EACH(&l->hub.conns, node) count += LIST_OWNER(node, struct rpc_conn, node)->unanswered;
+    return count;
+}
+
+void rpc_listener_abandon_calls(struct rpc_listener *l)
+{
+    if (!l) return;
+    LIST_EACH(&l->hub.conns, node) LIST_OWNER(node, struct rpc_conn, node)->generation++;
+}
+
+void rpc_listener_detach(struct rpc_listener *l, const struct rpc_service *service)
+{
+    if (!l) return;
+    LIST_EACH(&l->hub.conns, node) {
+        struct rpc_conn *c = LIST_OWNER(node, struct rpc_conn, node);
+        rpc_conn_fail_pending(c, "the service has ended");
+        service->closed(service->ctx, c);
+    }
 }
 
 void rpc_listener_close(struct rpc_listener *l)

@@ -39,6 +39,7 @@ struct call {
     bool unsent;                  /* oneway, or nested: its reply does not go to the connection */
     bool nested;                  /* made by call_nest() */
     bool held;                    /* it waits, or waited, for messages; who lets it wait says so */
+    uint32_t generation;          /* of its connection when it came in: see call_is_abandoned() */
     int64_t begun_ms;             /* mono_ms when it came in */
 };
 
@@ -90,6 +91,18 @@ bool rpc_listener_is_idle(const struct rpc_listener *l);
 /* Stops taking connections, closes those it took (after their pending output was offered once), frees. */
 void rpc_listener_close(struct rpc_listener *l);
 
+/* --- a listener whose connections outlive the service behind it; all accept NULL --- */
+/* Moves the count of its connections, and all later counts, to `metrics` (NULL: nowhere). */
+void rpc_listener_count_in(struct rpc_listener *l, struct metrics *metrics);
+/* Returns how many calls of its open connections are not used up. */
+size_t rpc_listener_unanswered(const struct rpc_listener *l);
+/* Marks all calls that have come in so far as abandoned. They can still be answered; call_drop()
+ * answers them with SERVICE_NOT_AVAILABLE, because no close will tell the client. */
+void rpc_listener_abandon_calls(struct rpc_listener *l);
+/* Lets each connection look closed to `service`: our pending requests end with CLOSED, and its
+ * `closed` runs. The connections stay open. */
+void rpc_listener_detach(struct rpc_listener *l, const struct rpc_service *service);
+
 /* --- connections --- */
 const struct addr *rpc_conn_remote(const struct rpc_conn *c);
 int rpc_conn_tag(const struct rpc_conn *c);
@@ -100,6 +113,16 @@ void rpc_conn_unref(struct rpc_conn *c);
 /* Of the service: what waits on behalf of the connection, for `closed` to give up. Empty when it is opened, and must be at its end. */
 struct list *rpc_conn_waiting(struct rpc_conn *c);
 void rpc_conn_close(struct rpc_conn *c, const char *why);  /* `closed` runs in this turn or the next */
+/* One pointer for the owner of the listener; NULL at first. */
+void *rpc_conn_data(const struct rpc_conn *c);
+void rpc_conn_set_data(struct rpc_conn *c, void *data);
+/* Hands a request that came earlier to `service` again. Its reply is not sent. */
+void rpc_conn_replay(struct rpc_conn *c, const struct frame *f, const struct rpc_service *service);
+
+/* Returns whether the connection has closed, or the service that got the call has ended. */
+bool call_is_abandoned(const struct call *call);
+/* Makes a call that no service has seen yet count as one that came in now. */
+void call_adopt(struct call *call);
 
 /* --- replies --- */
 /* kind and header NULL: no fields. The body is copied. */
@@ -135,6 +158,10 @@ struct rpc_request {
     bool binary;                      /* prefers the binary header; the original reads an empty field in it as absent */
     bool paced;                       /* oneway in spite of `done`, which runs without a reply when a connection has taken the request.
                                        * A peer keeps it, and all after it, while its connection is behind with earlier output */
+    /* A request of another party that is passed on: its form, language, version, remark and fields
+     * are written as they are, and `kind` is NULL. A peer borrows it until `done` runs. */
+    const struct frame *original;
+    int32_t extra_flags;              /* further bits for the header's flag */
 };
 /* To the other end of a connection that exists (broker to client). done runs with CLOSED if it closes. */
 void rpc_conn_request(struct rpc_conn *c, const struct rpc_request *r);

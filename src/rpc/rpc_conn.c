@@ -43,6 +43,8 @@ int rpc_conn_tag(const struct rpc_conn *c) { return c->tag; }
 uint64_t rpc_conn_id(const struct rpc_conn *c) { return c->id; }
 bool rpc_conn_open(const struct rpc_conn *c) { return c->conn; }
 struct list *rpc_conn_waiting(struct rpc_conn *c) { return &c->waiting; }
+void *rpc_conn_data(const struct rpc_conn *c) { return c->data; }
+void rpc_conn_set_data(struct rpc_conn *c, void *data) { c->data = data; }
 
 struct rpc_conn *rpc_conn_ref(struct rpc_conn *c)
 {
@@ -192,7 +194,7 @@ static err_t closed_error(const struct rpc_pending *p, const char *why)
                                             : err_new(ERR_CLOSED, NULL);
 }
 
-static void fail_pending(struct rpc_conn *c, const char *why)
+void rpc_conn_fail_pending(struct rpc_conn *c, const char *why)
 {
     for (uint32_t i = 0; i < c->slots; i++)
         if (c->pending[i]) finish(c->pending[i], closed_error(c->pending[i], why), NULL);
@@ -208,7 +210,7 @@ void rpc_conn_close(struct rpc_conn *c, const char *why)
     timer_stop(&c->hub->loop->tasks, &c->silence);
     count(c->hub, METRIC_CONNECTIONS, -1);
     list_remove(&c->node);
-    fail_pending(c, why);
+    rpc_conn_fail_pending(c, why);
     struct rpc_service service = c->hub->service;
     if (service.closed) service.closed(service.ctx, c);
     rpc_conn_unref(c);
@@ -225,17 +227,38 @@ static void take_reply(struct rpc_conn *c, const struct frame *f)
     finish(p, NULL, &reply);
 }
 
-static void take_request(struct rpc_conn *c, const struct frame *f)
+static inline struct call *call_new(struct rpc_conn *c, const struct frame *f)
 {
     struct call *call = must_alloc(sizeof *call);
     *call = (struct call){
         .conn = rpc_conn_ref(c), .frame = f, .body = f->body, .code = f->code, .version = f->version, .opaque = f->opaque,
         .language = f->language, .form = f->form, .oneway = f->flag & FRAME_FLAG_ONEWAY,
         .unsent = f->flag & FRAME_FLAG_ONEWAY, .begun_ms = tasks_mono_ms(&c->hub->loop->tasks),
+        .generation = c->generation,
     };
     c->unanswered++;
-    c->hub->service.handle(c->hub->service.ctx, call);
+    return call;
 }
+
+static void take_request(struct rpc_conn *c, const struct frame *f)
+{
+    c->hub->service.handle(c->hub->service.ctx, call_new(c, f));
+}
+
+void rpc_conn_replay(struct rpc_conn *c, const struct frame *f, const struct rpc_service *service)
+{
+    if (!c->conn) return;
+    struct call *call = call_new(c, f);
+    call->oneway = call->unsent = true;
+    service->handle(service->ctx, call);
+}
+
+bool call_is_abandoned(const struct call *call)
+{
+    return !call->conn->conn || call->generation != call->conn->generation;
+}
+
+void call_adopt(struct call *call) { call->generation = call->conn->generation; }
 
 static void refuse(struct rpc_conn *c, err_t e)
 {
@@ -452,6 +475,8 @@ void call_fail(struct call *call, err_t e)
 void call_drop(struct call *call)
 {
     if (call->nested) end_nested(call, NULL, (struct slice){NULL, 0});
+    else if (call->conn->conn && call_is_abandoned(call))
+        call_fail(call, err_new(ERR_NOT_AVAILABLE, "the broker is changing its role; retry"));
     else call_free(call);
 }
 
@@ -502,6 +527,18 @@ static enum frame_form request_form(const struct rpc_conn *c, const struct rpc_r
     return (r->binary || c->hub->options.within_process) && r->code <= INT16_MAX ? FRAME_BINARY : FRAME_JSON;
 }
 
+static void begin_copy(struct frame_writer *w, struct buf *out, struct frame_head head,
+                       const struct frame *original)
+{
+    head.form = original->form;
+    head.language = original->language;
+    head.version = original->version;
+    head.remark = original->remark;
+    frame_begin(w, out, &head);
+    for (size_t i = 0; i < original->count; i++)
+        frame_put(w, original->fields[i].name, original->fields[i].value);
+}
+
 void rpc_conn_request(struct rpc_conn *c, const struct rpc_request *r)
 {
     int32_t opaque = 0;
@@ -516,7 +553,9 @@ void rpc_conn_request(struct rpc_conn *c, const struct rpc_request *r)
         .flag = is_oneway(r) ? FRAME_FLAG_ONEWAY : 0, .remark = {NULL, 0},
     };
     struct frame_writer w;
-    frame_begin(&w, conn_out(c->conn), &head);
+    head.flag |= r->extra_flags;
+    if (r->original) begin_copy(&w, conn_out(c->conn), head, r->original);
+    else frame_begin(&w, conn_out(c->conn), &head);
     if (r->kind) header_write(r->kind, r->header, &w);
     if (c->hub->options.amend) c->hub->options.amend(c->hub->options.amend_ctx, r, &w);
     frame_end(&w, r->body.n);

@@ -44,6 +44,8 @@ struct rpc_conn {
     uint32_t slots;
     uint32_t in_flight;
     uint32_t sequence;
+    uint32_t generation;         /* Calls of an earlier one are abandoned. */
+    void *data;
 };
 
 void hub_init(struct rpc_hub *h, struct loop *loop, int tag, const struct rpc_service *service, const struct rpc_options *options);
@@ -51,5 +53,7 @@ void hub_init(struct rpc_hub *h, struct loop *loop, int tag, const struct rpc_se
 void hub_done(struct rpc_hub *h);
 /* The connection holds one reference while it is open. */
 struct rpc_conn *rpc_conn_new(struct rpc_hub *h, struct stream *s, const struct addr *remote);
+/* Ends our pending requests with CLOSED. */
+void rpc_conn_fail_pending(struct rpc_conn *c, const char *why);
 
 #endif

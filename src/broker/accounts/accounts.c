@@ -1,4 +1,6 @@
 #include "broker/accounts/accounts.h"
+#include "auth/auth.h"
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "rpc/reply.h"
 
@@ -17,7 +19,7 @@ err_t accounts_check(const struct broker *b, const struct call *call)
 {
     struct slice user;
     if (!b->cfg->broker.authentication || is_on(slice_text(b->cfg->broker.authentication_whitelist), call->code)) return NULL;
-    err_t e = auth_check_frame(b->auth, call->frame, call->body, &user);
+    err_t e = auth_check_frame(feature_accounts(b), call->frame, call->body, &user);
     if (e) log_debug("auth.refused code=%d why=\"%s\"", call->code, err_text(e));
     return e;
 }
@@ -26,14 +28,14 @@ err_t accounts_check(const struct broker *b, const struct call *call)
 static bool asks_as_super(const struct broker *b, const struct call *call)
 {
     struct slice name = frame_get(call->frame, SLICE("AccessKey"));
-    const struct account *account = name.n ? auth_find(b->auth, name) : NULL;
+    const struct account *account = name.n ? auth_find(feature_accounts(b), name) : NULL;
     return !name.n || (account && account->super);
 }
 
 /* Those whose way through everybody else is barred. */
 static err_t spare_super(const struct broker *b, const struct call *call, struct slice name, enum err_code code)
 {
-    const struct account *account = auth_find(b->auth, name);
+    const struct account *account = auth_find(feature_accounts(b), name);
     if (!account || !account->super || asks_as_super(b, call)) return NULL;
     return err_new(code, "The super user can only be update by super user");
 }
@@ -41,7 +43,7 @@ static err_t spare_super(const struct broker *b, const struct call *call, struct
 static void answer_change(struct broker *b, struct call *call, err_t e)
 {
     if (e) call_fail(call, e);
-    else auth_when_saved(b->auth, reply_when_saved(call));
+    else auth_when_saved(feature_accounts(b), reply_when_saved(call));
 }
 
 /* --- users: 3001 to 3005 --- */
@@ -63,7 +65,7 @@ void handle_create_user(struct broker *b, struct call *call)
     struct user_info user;
     err_t e = header_decode(&create_user_kind, call->frame, &h);
     if (!e) e = read_user(b, call, h.username, &arena, "create", &user);
-    if (!e) e = auth_create_user(b->auth, &user);
+    if (!e) e = auth_create_user(feature_accounts(b), &user);
     answer_change(b, call, e);
     arena_done(&arena);
 }
@@ -76,7 +78,7 @@ void handle_update_user(struct broker *b, struct call *call)
     err_t e = header_decode(&update_user_kind, call->frame, &h);
     if (!e) e = read_user(b, call, h.username, &arena, "update", &user);
     if (!e) e = spare_super(b, call, h.username, ERR_NO_PERMISSION);
-    if (!e) e = auth_update_user(b->auth, &user);
+    if (!e) e = auth_update_user(feature_accounts(b), &user);
     answer_change(b, call, e);
     arena_done(&arena);
 }
@@ -87,7 +89,7 @@ void handle_delete_user(struct broker *b, struct call *call)
     err_t e = header_decode(&delete_user_kind, call->frame, &h);
     if (!e && !slice_trim(h.username).n) e = err_new(ERR_NO_PERMISSION, "username can not be blank");
     if (!e) e = spare_super(b, call, h.username, ERR_NO_PERMISSION);
-    if (!e) auth_delete_user(b->auth, h.username);
+    if (!e) auth_delete_user(feature_accounts(b), h.username);
     answer_change(b, call, e);
 }
 
@@ -100,7 +102,7 @@ void handle_get_user(struct broker *b, struct call *call)
         call_fail(call, e);
         return;
     }
-    const struct account *account = auth_find(b->auth, h.username);
+    const struct account *account = auth_find(feature_accounts(b), h.username);
     if (account) reply_bean(call, NULL, NULL, &user_info_bean, &account->user);
     else call_reply_ok(call);   /* without a body: there is none */
 }
@@ -128,7 +130,7 @@ void handle_list_users(struct broker *b, struct call *call)
         return;
     }
     arena.limit = SIZE_MAX;   /* our own data */
-    for (size_t at = 0; (account = auth_next(b->auth, &at));) {
+    for (size_t at = 0; (account = auth_next(feature_accounts(b), &at));) {
         if (!holds(account->user.username, h.filter)) continue;
         struct user_info *user = arena_list_add(&arena, (void **)&list.items, &list.count, sizeof *user);
         if (user) *user = account->user;
@@ -146,7 +148,7 @@ static void set_acl(struct broker *b, struct call *call, struct slice subject)
     struct arena arena = ARENA_EMPTY;
     struct acl_info acl;
     err_t e = bean_decode(&acl_info_bean, call->body, &arena, "permissions", &acl);
-    if (!e) e = auth_set_acl(b->auth, acl.subject.n ? acl.subject : subject, &acl);
+    if (!e) e = auth_set_acl(feature_accounts(b), acl.subject.n ? acl.subject : subject, &acl);
     answer_change(b, call, e);
     arena_done(&arena);
 }
@@ -171,7 +173,7 @@ void handle_delete_acl(struct broker *b, struct call *call)
 {
     struct delete_acl_header h;
     err_t e = header_decode(&delete_acl_kind, call->frame, &h);
-    if (!e) e = auth_delete_acl(b->auth, h.subject, h.policy_type, h.resource);
+    if (!e) e = auth_delete_acl(feature_accounts(b), h.subject, h.policy_type, h.resource);
     answer_change(b, call, e);
 }
 
@@ -180,7 +182,7 @@ void handle_get_acl(struct broker *b, struct call *call)
     struct get_acl_header h;
     const struct acl_info *acl = NULL;
     err_t e = header_decode(&get_acl_kind, call->frame, &h);
-    if (!e) e = auth_get_acl(b->auth, h.subject, &acl);
+    if (!e) e = auth_get_acl(feature_accounts(b), h.subject, &acl);
     if (e) call_fail(call, e);
     else if (acl) reply_bean(call, NULL, NULL, &acl_info_bean, acl);
     else call_reply_ok(call);
@@ -197,8 +199,29 @@ void handle_list_acls(struct broker *b, struct call *call)
         call_fail(call, e);
         return;
     }
-    auth_list_acls(b->auth, h.subject_filter, h.resource_filter, &arena, &list);
+    auth_list_acls(feature_accounts(b), h.subject_filter, h.resource_filter, &arena, &list);
     acl_infos_encode(&list, &text);
     reply_text(call, &text, list.count);
     arena_done(&arena);
 }
+
+static err_t open_accounts(struct broker *b)
+{
+    struct auth_options options = {
+        .folder = b->config_directory,
+        .first_user = slice_text(b->cfg->broker.first_user),
+        .inner_user = slice_text(b->cfg->broker.inner_user),
+    };
+    struct auth *auth = NULL;
+    err_t e = auth_open(&options, b->options.fs, b->tasks, &auth);
+    feature_set_accounts(b, auth);
+    return e;
+}
+
+static err_t close_accounts(struct broker *b, bool offsets_saved)
+{
+    (void)offsets_saved;
+    return auth_close(feature_accounts(b));
+}
+
+const struct feature accounts_feature = {.open = open_accounts, .close = close_accounts};

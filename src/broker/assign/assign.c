@@ -1,3 +1,4 @@
+#include "broker/feature.h"
 #include "broker/handlers.h"
 
 #include "allocate/allocate.h"
@@ -7,6 +8,7 @@
 #include "codec/body/body_assignment.h"
 #include "codec/lmq.h"
 #include "meta/names.h"
+#include "meta/request_modes.h"
 #include "rpc/reply.h"
 
 #include "base/log.h"
@@ -36,7 +38,8 @@ struct sharing {
 
 static struct request_mode mode_of(const struct broker *b, const struct assignment_query *q)
 {
-    const struct request_mode *said = request_modes_find(b->request_modes, q->topic, q->group);
+    const struct request_mode *said =
+        request_modes_find(feature_request_modes(b), q->topic, q->group);
     if (said) return *said;
     if (topic_name_is_retry(q->topic)) return (struct request_mode){.mode = MODE_PULL};
     return (struct request_mode){.mode = b->cfg->broker.default_request_mode, .share = b->cfg->broker.default_pop_share};
@@ -189,7 +192,7 @@ void handle_query_assignment(struct broker *b, struct call *call)
         answer(q, true, &only, 1);
         return;
     }
-    topic_queues_get(b->topic_queues, q->query.topic, answer, q);
+    topic_queues_get(feature_topic_queues(b), q->query.topic, answer, q);
 }
 
 static err_t check_mode(const struct broker *b, const struct request_mode *m)
@@ -212,8 +215,8 @@ void handle_set_request_mode(struct broker *b, struct call *call)
     } else {
         log_info("group.request_mode group=\"%.*s\" topic=\"%.*s\" mode=%s share=%d", SLICE_ARG(mode.group), SLICE_ARG(mode.topic),
                  mode.mode == MODE_POP ? "POP" : "PULL", mode.share);
-        request_modes_set(b->request_modes, &mode);
-        request_modes_when_saved(b->request_modes, reply_when_saved(call));
+        request_modes_set(feature_request_modes(b), &mode);
+        request_modes_when_saved(feature_request_modes(b), reply_when_saved(call));
     }
     arena_done(&arena);
 }
@@ -221,7 +224,7 @@ void handle_set_request_mode(struct broker *b, struct call *call)
 void handle_all_request_modes(struct broker *b, struct call *call)
 {
     struct buf body = BUF_EMPTY;
-    request_modes_encode(b->request_modes, JSON_RAW, &body);
+    request_modes_encode(feature_request_modes(b), JSON_RAW, &body);
     call_reply(call, RESPONSE_SUCCESS, NULL, NULL, NULL, buf_slice(&body));
     buf_done(&body);
 }

@@ -4,6 +4,7 @@
 #include "broker/assign/sharers.h"
 #include "broker/assign/sticky.h"
 #include "broker/assign/topic_queues.h"
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "rpc/reply.h"
 
@@ -37,11 +38,11 @@ static void compute_table(struct broker *b, const struct assignment_query *q,
     struct sharer_list s = sharers_find(b, q, &arena);
     struct sticky_table t = {.group = q->group, .class_name = s.class_name, .topic = q->topic};
     if (!has_client(&s, q->client_id)) {
-        done(ctx, s.clients && !sticky_awaits_reconnects(b->sticky) ? &t : NULL);
+        done(ctx, s.clients && !sticky_awaits_reconnects(feature_sticky(b)) ? &t : NULL);
     } else if (copy_queues(queues, count, &arena, &t)) {
         t.clients.items = s.clients;
         t.clients.count = s.count;
-        sticky_rebalance(b->sticky, &t, &arena);
+        sticky_rebalance(feature_sticky(b), &t, &arena);
         done(ctx, &t);
     } else {
         done(ctx, NULL);
@@ -77,7 +78,7 @@ static void on_table(void *ctx, err_t e, const struct rpc_reply *reply)
                  "queues until that broker answers or leaves the topic's route\"",
                  f->coordinator, err_text(e));
     bool known = !e && t.topic.p;
-    if (known && t.queues.count) sticky_remember(f->broker->sticky, &t);
+    if (known && t.queues.count) sticky_remember(feature_sticky(f->broker), &t);
     f->done(f->ctx, known ? &t : NULL);
     err_drop(e, "it is logged");
     arena_done(&arena);
@@ -150,5 +151,5 @@ void handle_sticky_assignment(struct broker *b, struct call *call)
     }
     struct forwarded *f = must_alloc(sizeof *f);
     *f = (struct forwarded){b, call, header_copy(&sticky_assignment_kind, &h)};
-    topic_queues_get(b->topic_queues, f->header->topic, on_queues, f);
+    topic_queues_get(feature_topic_queues(b), f->header->topic, on_queues, f);
 }

@@ -1,5 +1,6 @@
 #include "broker/assign/topic_queues.h"
 
+#include "broker/feature.h"
 #include "broker/registration.h"
 #include "broker/state.h"
 #include "codec/body/body_route.h"
@@ -163,7 +164,7 @@ void topic_queues_get(struct topic_queues *q, struct slice topic, topic_queues_d
 {
     make_room(q);
     struct entry *e = find_or_make(q, topic);
-    struct rpc_peer *names = registration_names(q->broker->registration);
+    struct rpc_peer *names = registration_names(feature_registration(q->broker));
     if (!names) take_own(e);
     if (!names || is_fresh(e)) {
         done(ctx, e->known, e->queues, e->count);

@@ -1,6 +1,7 @@
 /* config/subscriptionClasses.json. Each write takes a snapshot of the table, waits until the
  * consumer offsets of that moment are on disk, and then writes the snapshot (invariant C2). */
 #include "broker/classes/classes_state.h"
+#include "broker/feature.h"
 
 #include "meta/names.h"
 
@@ -323,16 +324,16 @@ void class_file_mark(struct class_group *group)
 
 bool classes_are_saved(const struct broker *b, struct slice name)
 {
-    const struct class_file *file = &b->classes->file;
-    if (file->version == file->attempted_version || b->classes->stopped) return true;
-    const struct class_group *group = class_group_find(b->classes, name);
+    const struct class_file *file = &feature_classes(b)->file;
+    if (file->version == file->attempted_version || feature_classes(b)->stopped) return true;
+    const struct class_group *group = class_group_find(feature_classes(b), name);
     return !group || group->version <= file->attempted_version;
 }
 
 void classes_when_saved(struct broker *b, struct saver_waiter *waiter)
 {
-    struct class_file *file = &b->classes->file;
-    if (file->version == file->saved_version || b->classes->stopped) {
+    struct class_file *file = &feature_classes(b)->file;
+    if (file->version == file->saved_version || feature_classes(b)->stopped) {
         list_node_init(&waiter->node);
         waiter->done(waiter, NULL);
         return;

@@ -6,7 +6,7 @@
  * has the group's own name as its storage name. README.md has the rules and invariants.
  *
  * A returned slice is valid until the group's classes change; do not keep it beyond the current
- * request handler. Thread: broker loop, except that classes_open() and classes_close() block.
+ * request handler. Thread: broker loop.
  */
 #ifndef SKYLARK_BROKER_CLASSES_H
 #define SKYLARK_BROKER_CLASSES_H
@@ -17,17 +17,6 @@
 struct classes;
 
 /* --- life --- */
-
-/* Loads config/subscriptionClasses.json into b->classes. Topics, groups and offsets are open.
- * Errors: IO, BODY. */
-err_t classes_open(struct broker *b) MUST_CHECK;
-
-/* Ends background work, before the store is closed. */
-void classes_stop(struct broker *b);
-
-/* Writes what is unsaved and frees b->classes, if there is one. Call it after offsets_close(),
- * with that function's outcome. */
-err_t classes_close(struct broker *b, bool offsets_saved) MUST_CHECK;
 
 /* --- the mode --- */
 
@@ -54,9 +43,6 @@ void classes_members_changed(struct broker *b, struct slice group);
 
 /* Forgets the gRPC consumers of the proxy on this connection that b->guests does not list. */
 void classes_guests_changed(struct broker *b, const struct rpc_conn *conn);
-
-/* Forgets all that is kept about a connection that has closed. */
-void classes_conn_closed(struct broker *b, const struct rpc_conn *conn);
 
 /* Returns the first difference between the group's gRPC consumers, or between them and its members,
  * whatever the mode; NULL if there is none. It is neither logged nor counted. */

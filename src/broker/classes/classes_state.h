@@ -5,6 +5,7 @@
 #define SKYLARK_BROKER_CLASSES_STATE_H
 
 #include "broker/classes/classes.h"
+#include "broker/disk/disk.h"
 #include "codec/subscription_set.h"
 
 /* A group has at most this many class records, retired ones included. Slot 0 belongs to the class

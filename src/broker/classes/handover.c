@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "broker/intake/intake.h"
+#include "broker/write_gate.h"
 #include "codec/handle/pop_info.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
@@ -145,7 +146,7 @@ static err_t store_copy(const struct transfer *t, const struct message *m, struc
     again.further_queues = (struct slice){NULL, 0}; /* it is in its light queues already */
     struct copy *copy = must_zero(sizeof *copy);
     copy->table = table;
-    err_t e = store_append(table->broker->store, &again, 1, true, on_stored, copy, &copy->appended);
+    err_t e = write_gate_append(table->broker, &again, 1, true, on_stored, copy, &copy->appended);
     if (e)
         free(copy);
     else

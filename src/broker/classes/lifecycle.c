@@ -1,5 +1,6 @@
 /* How a class appears, goes, and is removed. README.md has the state table. */
 #include "broker/classes/classes_state.h"
+#include "broker/feature.h"
 
 #include "base/log.h"
 
@@ -263,8 +264,8 @@ void class_group_merge(struct class_group *group)
 
 void classes_group_deleted(struct broker *b, struct slice name)
 {
-    struct class_group *group = class_group_find(b->classes, name);
-    orphans_delete(b->classes, name);
+    struct class_group *group = class_group_find(feature_classes(b), name);
+    orphans_delete(feature_classes(b), name);
     if (!group) return;
     class_group_merge(group);
     for (size_t i = group->count; i-- > 0;) {
@@ -399,12 +400,12 @@ void classes_tick(void *ctx)
 
 /* --- life --- */
 
-err_t classes_open(struct broker *b)
+static err_t classes_open(struct broker *b)
 {
     struct classes *table = must_zero(sizeof *table);
     table->broker = b;
     timer_init(&table->tick, classes_tick, table);
-    b->classes = table;
+    feature_set_classes(b, table);
     err_t e = class_file_open(table);
     if (e) return e;
     orphans_find(table);
@@ -412,26 +413,26 @@ err_t classes_open(struct broker *b)
     return NULL;
 }
 
-void classes_conn_closed(struct broker *b, const struct rpc_conn *conn)
+/* Forgets all that is kept about a connection that has closed. */
+static void classes_conn_closed(struct broker *b, struct rpc_conn *conn)
 {
     uint64_t id = rpc_conn_id(conn);
-    if (b->classes) map_remove(&b->classes->tool_conns, slice_of(&id, sizeof id));
+    if (feature_classes(b)) map_remove(&feature_classes(b)->tool_conns, slice_of(&id, sizeof id));
     classes_guests_changed(b, conn);
 }
 
-void classes_stop(struct broker *b)
+/* Ends background work, before the store is closed. */
+static void classes_stop(struct broker *b)
 {
-    if (!b->classes) return;
-    b->classes->stopped = true;
-    timer_stop(b->tasks, &b->classes->tick);
-    class_file_stop(b->classes);
+    feature_classes(b)->stopped = true;
+    timer_stop(b->tasks, &feature_classes(b)->tick);
+    class_file_stop(feature_classes(b));
 }
 
-err_t classes_close(struct broker *b, bool offsets_saved)
+static err_t classes_close(struct broker *b, bool offsets_saved)
 {
-    struct classes *table = b->classes;
+    struct classes *table = feature_classes(b);
     struct map_entry *entry;
-    if (!table) return NULL;
     err_t e = class_file_close(table, offsets_saved);
     subscribers_done(table);
     for (size_t at = 0; (entry = map_next(&table->groups, &at));)
@@ -443,6 +444,12 @@ err_t classes_close(struct broker *b, bool offsets_saved)
     buf_done(&table->handover.topic);
     buf_done(&table->handover.cursor);
     free(table);
-    b->classes = NULL;
     return e;
 }
+
+const struct feature classes_feature = {
+    .open = classes_open,
+    .stop = classes_stop,
+    .close = classes_close,
+    .conn_closed = classes_conn_closed,
+};

@@ -1,5 +1,6 @@
 /* The mode of a group, and the classes of the consumers that send heartbeats. */
 #include "broker/classes/classes_state.h"
+#include "broker/feature.h"
 
 #include "codec/lmq.h"
 #include "meta/names.h"
@@ -114,7 +115,7 @@ void class_group_recount(struct class_group *group, uint64_t from_id,
 
 void classes_members_changed(struct broker *b, struct slice name)
 {
-    struct class_group *group = b->stopping ? NULL : class_group_isolated(b->classes, name);
+    struct class_group *group = b->stopping ? NULL : class_group_isolated(feature_classes(b), name);
     if (group) class_group_recount(group, 0, NULL);
 }
 
@@ -214,7 +215,7 @@ static err_t admit(struct classes *table, struct member *member)
 err_t classes_admit_member(struct broker *b, struct rpc_conn *conn, struct slice group)
 {
     struct member *member = members_find(&b->members, conn, group);
-    err_t e = member ? admit(b->classes, member) : NULL;
+    err_t e = member ? admit(feature_classes(b), member) : NULL;
     if (e) members_leave(&b->members, conn, (struct slice){NULL, 0}, group);
     return e;
 }
@@ -261,17 +262,17 @@ static void place_consumers(struct classes *table, struct slice name)
 
 void classes_apply_mode(struct broker *b, struct slice name)
 {
-    struct class_group *group = class_group_isolated(b->classes, name);
+    struct class_group *group = class_group_isolated(feature_classes(b), name);
     bool isolates = classes_mode(b, name) == CONSISTENCY_ISOLATE;
-    if (isolates && !group) place_consumers(b->classes, name);
+    if (isolates && !group) place_consumers(feature_classes(b), name);
     /* Before pop is ready, classes_tick() does the merge later. */
     if (!isolates && group && broker_pop_is_ready(b)) class_group_merge(group);
 }
 
 void classes_apply_modes(struct broker *b)
 {
-    const struct map *tables[] = {&b->members.consumers, &b->classes->subscribers,
-                                  &b->classes->groups};
+    const struct map *tables[] = {&b->members.consumers, &feature_classes(b)->subscribers,
+                                  &feature_classes(b)->groups};
     const struct map_entry *entry;
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
         for (size_t at = 0; (entry = map_next(tables[i], &at));)

@@ -1,6 +1,7 @@
 /* Shows the classes of a group to tools as one group, and answers the requests about classes. */
 #include "broker/classes/classes_state.h"
 
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/pop_progress.h"
 #include "codec/handle/pop_info.h"
@@ -17,7 +18,7 @@ static bool is_shown(const struct subscription_class *class, struct slice topic)
 bool classes_next_name(const struct broker *b, struct slice name, struct slice topic, size_t *at,
                        struct slice *out_stored_as)
 {
-    const struct class_group *group = class_group_isolated(b->classes, name);
+    const struct class_group *group = class_group_isolated(feature_classes(b), name);
     bool is_first = *at == 0;
     while (group && *at < group->count) {
         const struct subscription_class *class = group->classes[(*at)++];
@@ -50,7 +51,7 @@ static int64_t progress_of(const struct broker *b, struct slice stored_as, struc
 struct slice classes_slowest(const struct broker *b, struct slice name, struct slice topic,
                              int32_t queue_id)
 {
-    const struct class_group *group = class_group_isolated(b->classes, name);
+    const struct class_group *group = class_group_isolated(feature_classes(b), name);
     struct slice slowest = {NULL, 0}, stored_as;
     int64_t least = -1;
     if (!group || !group->was_split) return name;
@@ -69,7 +70,8 @@ struct slice classes_slowest(const struct broker *b, struct slice name, struct s
 struct slice classes_listed_group(const struct broker *b, const struct group_offsets *offsets)
 {
     struct slice none = {NULL, 0};
-    if (!b->classes || (!b->classes->groups.count && !b->classes->orphans.count)) {
+    if (!feature_classes(b) ||
+        (!feature_classes(b)->groups.count && !feature_classes(b)->orphans.count)) {
         return offsets->group;
     }
     if (handover_is_cursor_name(offsets->group)) return none;
@@ -85,7 +87,7 @@ bool classes_own_topic(const struct broker *b, struct slice topic)
 
 bool classes_subscribe_to(const struct broker *b, struct slice name, struct slice topic)
 {
-    const struct class_group *group = class_group_isolated(b->classes, name);
+    const struct class_group *group = class_group_isolated(feature_classes(b), name);
     for (size_t i = 0; group && i < group->count; i++) {
         const struct subscription_class *class = group->classes[i];
         if (!class->retired && subscription_set_find(class->set, topic)) return true;
@@ -95,7 +97,7 @@ bool classes_subscribe_to(const struct broker *b, struct slice name, struct slic
 
 bool classes_next_group(const struct broker *b, size_t *at, struct slice *out_group)
 {
-    const struct map_entry *entry = map_next(&b->classes->groups, at);
+    const struct map_entry *entry = map_next(&feature_classes(b)->groups, at);
     if (entry) *out_group = entry->key;
     return entry;
 }
@@ -104,13 +106,13 @@ void classes_note_tool(struct broker *b, const struct rpc_conn *conn)
 {
     uint64_t id = rpc_conn_id(conn);
     if (!rpc_conn_open(conn) || members_client_of(&b->members, id)) return;
-    map_put(&b->classes->tool_conns, slice_of(&id, sizeof id), b);
+    map_put(&feature_classes(b)->tool_conns, slice_of(&id, sizeof id), b);
 }
 
 bool classes_is_tool(const struct broker *b, const struct rpc_conn *conn)
 {
     uint64_t id = rpc_conn_id(conn);
-    return map_get(&b->classes->tool_conns, slice_of(&id, sizeof id));
+    return map_get(&feature_classes(b)->tool_conns, slice_of(&id, sizeof id));
 }
 
 /* --- each class --- */
@@ -235,7 +237,7 @@ static void report_class(const struct subscription_class *class, struct arena *a
 void classes_report(struct broker *b, struct slice name, struct arena *arena,
                     struct class_list *out)
 {
-    const struct class_group *group = class_group_isolated(b->classes, name);
+    const struct class_group *group = class_group_isolated(feature_classes(b), name);
     const struct group *known = groups_find(b->groups, name);
     *out = (struct class_list){
         .group = arena_copy(arena, name),
@@ -255,7 +257,7 @@ void classes_report(struct broker *b, struct slice name, struct arena *arena,
 
 static err_t check_group(const struct broker *b, struct slice name)
 {
-    if (groups_find(b->groups, name) || class_group_find(b->classes, name)) return NULL;
+    if (groups_find(b->groups, name) || class_group_find(feature_classes(b), name)) return NULL;
     return err_new(ERR_GROUP_NOT_FOUND, "group \"%.*s\" does not exist on this broker",
                    SLICE_ARG(name));
 }
@@ -279,7 +281,7 @@ void handle_get_classes(struct broker *b, struct call *call)
 static err_t drop_class(struct broker *b, const struct drop_class_header *header)
 {
     struct slice name = header->consumer_group, id = header->class_id;
-    const struct class_group *group = class_group_isolated(b->classes, name);
+    const struct class_group *group = class_group_isolated(feature_classes(b), name);
     struct subscription_class *class = group ? class_by_id(group, subscription_id_parse(id)) : NULL;
     if (!class) {
         return err_new(ERR_NOT_FOUND,

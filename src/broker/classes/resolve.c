@@ -1,5 +1,6 @@
 /* Finds the class that a request of a consumer belongs to. */
 #include "broker/classes/classes_state.h"
+#include "broker/feature.h"
 
 #include "codec/remoting/requests.h"
 #include "meta/names.h"
@@ -45,7 +46,7 @@ struct member *classes_find_member(struct broker *b, const struct class_request 
 
 uint64_t classes_sender_class(struct broker *b, const struct class_request *request)
 {
-    if (!class_group_isolated(b->classes, request->group)) return 0;
+    if (!class_group_isolated(feature_classes(b), request->group)) return 0;
     const struct member *member = classes_find_member(b, request);
     return member ? member->class_id : 0;
 }
@@ -76,12 +77,12 @@ static size_t find_candidates(const struct class_group *group, const struct clas
 
 struct slice classes_resolve(struct broker *b, const struct class_request *request)
 {
-    struct class_group *group = class_group_isolated(b->classes, request->group);
+    struct class_group *group = class_group_isolated(feature_classes(b), request->group);
     if (!group || (!group->was_split && !group->unplaced)) return request->group;
     struct member *member = classes_find_member(b, request);
     if (member && member->model == MODEL_BROADCASTING) return request->group;
     if (member && !member->class_id && !topic_name_is_retry(request->filter.topic)) {
-        err_drop(class_place_unsubscribed(b->classes, member), "the refusal was logged");
+        err_drop(class_place_unsubscribed(feature_classes(b), member), "the refusal was logged");
     }
     struct subscription_class *class = member ? class_by_id(group, member->class_id) : NULL;
     if (!class) class = class_group_only(group);
@@ -154,7 +155,7 @@ static void note_start(const struct subscription_class *class, const struct clas
 int64_t classes_rewind_offset(struct broker *b, const struct class_request *request, int64_t offset,
                               bool is_pull)
 {
-    const struct class_group *group = class_group_isolated(b->classes, request->group);
+    const struct class_group *group = class_group_isolated(feature_classes(b), request->group);
     struct member *member = group ? classes_find_member(b, request) : NULL;
     struct subscription_class *class = member ? class_by_id(group, member->class_id) : NULL;
     if (!class) return -1;
@@ -247,11 +248,12 @@ static err_t find_pop_class(struct broker *b, const struct class_request *reques
                             const struct pop_header *header, struct subscriber *subscriber,
                             struct subscription_class **out)
 {
-    const struct class_group *group = class_group_isolated(b->classes, request->group);
+    const struct class_group *group = class_group_isolated(feature_classes(b), request->group);
     const struct member *member = group && !subscriber ? classes_find_member(b, request) : NULL;
     struct subscription_class *class = member ? class_by_id(group, member->class_id) : NULL;
-    if (!subscriber && !class) return place_bare_pop(b->classes, request, header, out);
-    err_t e = subscriber ? place_subscriber(b->classes, request->group, subscriber, &class) : NULL;
+    if (!subscriber && !class) return place_bare_pop(feature_classes(b), request, header, out);
+    err_t e = subscriber ? place_subscriber(feature_classes(b), request->group, subscriber, &class)
+                         : NULL;
     if (!e) e = check_filter(class, &request->filter);
     if (e && member) members_outdated(&b->members, member->client->conn, request->group);
     if (!e) *out = class;
@@ -280,12 +282,13 @@ err_t classes_resolve_pop(struct broker *b, const struct call *call,
     err_t e = NULL;
     /* A retry topic is no part of a subscription. */
     bool is_subscribed = !topic_name_is_retry(header->topic);
-    if (header->client_id.n) e = subscriber_from_proxy(b->classes, call, header, &subscriber);
+    if (header->client_id.n)
+        e = subscriber_from_proxy(feature_classes(b), call, header, &subscriber);
     if (!e && mode == CONSISTENCY_ISOLATE && is_subscribed) {
         e = find_pop_class(b, &request, header, subscriber, &class);
     } else if (!e && mode == CONSISTENCY_REJECT && is_subscribed && !subscriber &&
                request.filter.expression.n && !classes_find_member(b, &request)) {
-        e = subscriber_check_filter(b->classes, call, header);
+        e = subscriber_check_filter(feature_classes(b), call, header);
     }
     if (e) return as_pop_refusal(e);
     if (class) note_pop(class);
@@ -296,13 +299,13 @@ err_t classes_resolve_pop(struct broker *b, const struct call *call,
 bool classes_may_pop(const struct broker *b, const struct call *call, struct slice group_name,
                      const struct pop_header *header)
 {
-    const struct class_group *group = class_group_isolated(b->classes, group_name);
+    const struct class_group *group = class_group_isolated(feature_classes(b), group_name);
     struct class_filter filter = filter_of_pop(call->code, header);
     bool has_group_name = slice_eq(header->consumer_group, group_name);
     if (!group) return has_group_name;
     if (has_group_name && (!filter.expression.n || topic_name_is_retry(header->topic))) return true;
     const struct subscription_class *class =
-        class_by_storage_name(b->classes, header->consumer_group);
+        class_by_storage_name(feature_classes(b), header->consumer_group);
     return class && could_have_sent(class, &filter);
 }
 
@@ -310,10 +313,10 @@ bool classes_may_pop(const struct broker *b, const struct call *call, struct sli
 
 int64_t classes_pop_time(const struct broker *b, struct slice stored_as, int64_t ms)
 {
-    if (!b->classes->stored.count) return ms;
-    const struct subscription_class *class = map_get(&b->classes->stored, stored_as);
+    if (!feature_classes(b)->stored.count) return ms;
+    const struct subscription_class *class = map_get(&feature_classes(b)->stored, stored_as);
     if (!class) {
-        const struct class_group *group = class_group_find(b->classes, stored_as);
+        const struct class_group *group = class_group_find(feature_classes(b), stored_as);
         if (!group || group->count == (class_by_slot(group, 0) ? 1 : 0)) return ms;
     } else if (ms <= class->slot_since_ms) {
         ms = class->slot_since_ms + 1;
@@ -324,13 +327,13 @@ int64_t classes_pop_time(const struct broker *b, struct slice stored_as, int64_t
 
 bool classes_need_handle(const struct broker *b, struct slice group)
 {
-    return b->classes->stored.count && class_group_find(b->classes, group);
+    return feature_classes(b)->stored.count && class_group_find(feature_classes(b), group);
 }
 
 struct slice classes_resolve_handle(const struct broker *b, struct slice name, int64_t pop_ms)
 {
-    if (!b->classes->stored.count) return name;
-    const struct class_group *group = class_group_find(b->classes, name);
+    if (!feature_classes(b)->stored.count) return name;
+    const struct class_group *group = class_group_find(feature_classes(b), name);
     const struct subscription_class *class =
         group ? class_by_slot(group, (int32_t)(pop_ms % CLASS_SLOTS)) : NULL;
     return class && pop_ms > class->slot_since_ms ? class_stored_as(class) : name;

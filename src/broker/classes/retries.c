@@ -1,6 +1,7 @@
 /* Decides which class gets a message of %RETRY%group. All classes read that topic, each with its
  * own offsets, and skip the retries of the others. */
 #include "broker/classes/classes_state.h"
+#include "broker/feature.h"
 
 #include "codec/stored/properties.h"
 #include "meta/names.h"
@@ -67,7 +68,7 @@ static bool has_heir(const struct class_group *group, uint64_t token, struct sli
 void classes_mark_retry(struct broker *b, struct rpc_conn *conn, struct slice name,
                         struct buf *properties)
 {
-    const struct class_group *group = class_group_isolated(b->classes, name);
+    const struct class_group *group = class_group_isolated(feature_classes(b), name);
     if (!group || !group->was_split) return;
     const struct member *member =
         classes_find_member(b, &(struct class_request){.conn = conn, .group = name});
@@ -86,7 +87,7 @@ const struct subscription_class *classes_retry_reader(const struct broker *b,
                                                       struct slice stored_as, struct slice topic)
 {
     if (!topic_name_is_retry(topic)) return NULL;
-    const struct subscription_class *class = class_by_storage_name(b->classes, stored_as);
+    const struct subscription_class *class = class_by_storage_name(feature_classes(b), stored_as);
     if (!class || !class->group->was_split) return NULL;
     return slice_eq(topic_name_group(topic), slice_text(class->group->name)) ? class : NULL;
 }

@@ -1,6 +1,7 @@
 /* Consumers that pop without sending heartbeats to this broker: the gRPC clients of proxies, and,
  * in mode reject, the senders of bare pops. Applies the modes warn and reject to them. */
 #include "broker/classes/classes_state.h"
+#include "broker/feature.h"
 
 #include "base/log.h"
 
@@ -140,9 +141,9 @@ void classes_guests_changed(struct broker *b, const struct rpc_conn *conn)
     /* Few connections have subscribers; for the others a close must not walk the table. */
     uint64_t id = rpc_conn_id(conn);
     struct slice key = slice_of(&id, sizeof id);
-    if (!b->classes || !map_get(&b->classes->subscriber_conns, key)) return;
-    remove_where(b->classes, has_left_proxy, conn);
-    if (!rpc_conn_open(conn)) map_remove(&b->classes->subscriber_conns, key);
+    if (!feature_classes(b) || !map_get(&feature_classes(b)->subscriber_conns, key)) return;
+    remove_where(feature_classes(b), has_left_proxy, conn);
+    if (!rpc_conn_open(conn)) map_remove(&feature_classes(b)->subscriber_conns, key);
 }
 
 void subscribers_done(struct classes *table)
@@ -278,13 +279,13 @@ err_t subscribers_check_member(struct classes *table, const struct member *membe
 
 err_t classes_disagreement(struct broker *b, struct slice group)
 {
-    const struct map *subscribers = subscribers_of(b->classes, group);
+    const struct map *subscribers = subscribers_of(feature_classes(b), group);
     const struct map_entry *entry;
     for (size_t at = 0; subscribers && (entry = map_next(subscribers, &at));) {
         const struct subscriber *first = entry->value;
         if (first->partial) continue;
         struct comparison c = {
-            .table = b->classes,
+            .table = feature_classes(b),
             .group = group,
             .newcomer = {first->client_id, first->set, false},
             .quiet = true,

@@ -1,5 +1,6 @@
 /* The records of groups and their classes, and how they are found. */
 #include "broker/classes/classes_state.h"
+#include "broker/feature.h"
 
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
@@ -173,16 +174,18 @@ bool class_name_is_storage_name(struct slice name)
 
 bool classes_was_dropped(const struct broker *b, struct slice name)
 {
-    return class_name_is_storage_name(name) && !map_get(&b->classes->stored, name) &&
+    return class_name_is_storage_name(name) && !map_get(&feature_classes(b)->stored, name) &&
            !groups_find(b->groups, name);
 }
 
 struct slice classes_group_name(const struct broker *b, struct slice stored_as)
 {
-    if (!b->classes || (!b->classes->stored.count && !b->classes->orphans.count)) return stored_as;
-    const struct subscription_class *class = map_get(&b->classes->stored, stored_as);
+    if (!feature_classes(b) ||
+        (!feature_classes(b)->stored.count && !feature_classes(b)->orphans.count))
+        return stored_as;
+    const struct subscription_class *class = map_get(&feature_classes(b)->stored, stored_as);
     if (class) return slice_text(class->group->name);
-    if (!map_get(&b->classes->orphans, stored_as)) return stored_as;
+    if (!map_get(&feature_classes(b)->orphans, stored_as)) return stored_as;
     const struct group *group = groups_find(b->groups, class_name_prefix(stored_as));
     return group ? group->config.name : stored_as;
 }
@@ -211,7 +214,9 @@ err_t classes_check_header(const struct broker *b, const struct frame *frame)
 {
     static const char *const fields[] = {"consumerGroup", "group",     "groupName",
                                          "srcGroup",      "destGroup", "compareGroup"};
-    if (!b->classes || (!b->classes->stored.count && !b->classes->orphans.count)) return NULL;
+    if (!feature_classes(b) ||
+        (!feature_classes(b)->stored.count && !feature_classes(b)->orphans.count))
+        return NULL;
     for (size_t i = 0; i < frame->count; i++) {
         if (!class_name_is_storage_name(frame->fields[i].value)) continue;
         for (size_t k = 0; k < sizeof fields / sizeof *fields; k++) {

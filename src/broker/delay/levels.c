@@ -1,10 +1,18 @@
-#include "broker/delay/levels.h"
-
+/* levels.c - delivers the messages that wait on a delay level, when they are due.
+ * Shape    a level is a queue of SCHEDULE_TOPIC_XXXX: everything before `next` is delivered or on its way, everything before its offset in
+ *          delay_offsets is stored in its topic. Its entries say when they are due, and of one level they are due in their order
+ * Facts    docs/protocol/semantics.md 3
+ * Threads  loop
+ * Files    config/delayOffset.json, by meta/delay_offsets.h */
 #include "broker/delay/came.h"
+#include "broker/disk/disk.h"
+#include "broker/feature.h"
 #include "broker/intake/due.h"
+#include "broker/write_gate.h"
 
 #include "base/clamped.h"
 #include "base/log.h"
+#include "meta/delay_offsets.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -96,7 +104,7 @@ static void save_soon(struct levels *l)
 
 static void note_done(struct levels *l, int32_t number, int64_t queue_offset)
 {
-    delay_offsets_set(l->broker->delay_offsets, number, queue_offset);
+    delay_offsets_set(feature_delay_offsets(l->broker), number, queue_offset);
     save_soon(l);
 }
 
@@ -126,7 +134,8 @@ static void save(void *ctx)
     struct levels *l = ctx;
     struct broker *b = l->broker;
     if (l->safe_log < 0) {
-        for (int32_t n = 0; n <= DELAY_LEVELS_MAX; n++) l->safe[n] = delay_offsets_get(b->delay_offsets, n);
+        for (int32_t n = 0; n <= DELAY_LEVELS_MAX; n++)
+            l->safe[n] = delay_offsets_get(feature_delay_offsets(b), n);
         l->safe_log = store_log_max(b->store);
         l->safe_begin = begin_of_untold(l);
     }
@@ -134,7 +143,7 @@ static void save(void *ctx)
         timer_start(b->tasks, &l->save, SAFE_RETRY_MS);
         return;
     }
-    delay_offsets_save(b->delay_offsets, l->safe, l->safe_begin);
+    delay_offsets_save(feature_delay_offsets(b), l->safe, l->safe_begin);
     l->begin = l->safe_begin;
     l->safe_log = -1;
     l->saved_mono_ms = tasks_mono_ms(b->tasks);
@@ -235,7 +244,7 @@ static err_t append(struct level *v, const struct store_entry *entry, const stru
     struct appended appended;
     struct delivery *d = must_alloc(sizeof *d);
     *d = (struct delivery){.level = v, .queue_offset = entry->queue_offset};
-    err_t e = store_append(v->levels->broker->store, m, 1, true, delivered, d, &appended);
+    err_t e = write_gate_append(v->levels->broker, m, 1, true, delivered, d, &appended);
     if (e) {
         free(d);   /* refused: delivered() will not run */
         return e;
@@ -308,7 +317,8 @@ static void wait_for(struct level *v, const struct store_entry *entry)
     v->due_offset = entry->queue_offset;
     v->due_ms = entry->tag_hash;
     v->due_mono_ms = tasks_mono_ms(b->tasks) + (wait_ms < most_ms ? wait_ms : most_ms) + 1;   /* both clocks are cut to whole ms */
-    if (delay_offsets_get(b->delay_offsets, v->number) < 0) note_done(v->levels, v->number, v->next);
+    if (delay_offsets_get(feature_delay_offsets(b), v->number) < 0)
+        note_done(v->levels, v->number, v->next);
 }
 
 static bool is_due(const struct level *v, const struct store_entry *entry)
@@ -428,8 +438,12 @@ static void run(void *ctx)
     if (ms >= 0) wake(l, ms);
 }
 
-void levels_arrived(struct levels *l, int32_t queue_id)
+/* Messages came to a queue of SCHEDULE_TOPIC_XXXX. */
+static void levels_arrived(struct broker *b, struct slice topic, int32_t queue_id, int64_t end)
 {
+    struct levels *l = feature_levels(b);
+    (void)end;
+    if (!slice_eq(topic, SLICE(DELAY_LEVELS_TOPIC))) return;
     if (!l || queue_id < 0 || queue_id >= l->broker->delay_levels.count) return;
     struct level *v = &l->level[queue_id + 1];
     if (v->state != LEVEL_EMPTY) return;
@@ -442,7 +456,7 @@ void levels_arrived(struct levels *l, int32_t queue_id)
 /* Where a level goes on; shortened_log_repair() has moved it into its queue. */
 static int64_t begins_at(struct broker *b, int32_t number)
 {
-    int64_t known = delay_offsets_get(b->delay_offsets, number);
+    int64_t known = delay_offsets_get(feature_delay_offsets(b), number);
     return known > 0 ? known : 0;
 }
 
@@ -458,7 +472,7 @@ static void look_for_what_came(struct levels *l)
 {
     struct broker *b = l->broker;
     bool behind = false;
-    l->begin = delay_offsets_log(b->delay_offsets);
+    l->begin = delay_offsets_log(feature_delay_offsets(b));
     for (int32_t n = 1; n <= b->delay_levels.count; n++) behind |= l->level[n].next < l->level[n].known_until;
     if (l->begin >= 0 && !behind) l->begin = store_log_max(b->store);
     if (l->begin < 0) save(l);   /* from here on it tells */
@@ -466,7 +480,8 @@ static void look_for_what_came(struct levels *l)
     if (l->looking) l->came = came_new(b, CAME_FROM_LEVELS, l->begin, looked, l);
 }
 
-struct levels *levels_new(struct broker *b)
+/* Begins in the next turn. Store and offsets are open. */
+static err_t levels_start(struct broker *b)
 {
     struct levels *l = must_zero(sizeof *l);
     l->broker = b;
@@ -481,12 +496,14 @@ struct levels *levels_new(struct broker *b)
     }
     look_for_what_came(l);
     wake(l, 0);
-    return l;
+    feature_set_levels(b, l);
+    return NULL;
 }
 
-void levels_stop(struct levels *l)
+/* Nothing more is delivered; what is on its way is still answered. */
+static void levels_stop(struct broker *b)
 {
-    if (!l) return;
+    struct levels *l = feature_levels(b);
     l->stopped = true;
     timer_stop(l->broker->tasks, &l->go);
     timer_stop(l->broker->tasks, &l->save);
@@ -495,13 +512,24 @@ void levels_stop(struct levels *l)
     l->came = NULL;
 }
 
-void levels_free(struct levels *l, bool synced)
+/* The store is closed; `synced`: and all that it stored is on disk. */
+static err_t levels_free(struct broker *b, bool synced)
 {
-    if (!l) return;
+    struct levels *l = feature_levels(b);
     assert(l->stopped);
     if (synced) {
-        for (int32_t n = 0; n <= DELAY_LEVELS_MAX; n++) l->safe[n] = delay_offsets_get(l->broker->delay_offsets, n);
-        delay_offsets_save(l->broker->delay_offsets, l->safe, l->stopped_log);
+        for (int32_t n = 0; n <= DELAY_LEVELS_MAX; n++)
+            l->safe[n] = delay_offsets_get(feature_delay_offsets(l->broker), n);
+        delay_offsets_save(feature_delay_offsets(l->broker), l->safe, l->stopped_log);
     }
     free(l);
+    return NULL;
 }
+
+const struct feature levels_feature = {
+    .leader_only = true,
+    .start = levels_start,
+    .stop = levels_stop,
+    .store_closed = levels_free,
+    .arrived = levels_arrived,
+};

@@ -1,5 +1,6 @@
 /* A message that waits for a time is taken back: another one, due at the same time, says so. Facts: docs/protocol/remoting.md 4 (370) */
 #include "broker/handlers.h"
+#include "broker/intake/intake_state.h"
 #include "broker/intake/put.h"
 
 #include "base/log.h"
@@ -21,7 +22,10 @@ struct pending_recall {
     char key[KEY_MAX];
 };
 
-static void put_region(void *ctx, struct frame_writer *w) { frame_put(w, SLICE("MSG_REGION"), ((const struct broker *)ctx)->region); }
+static void put_region(void *ctx, struct frame_writer *w)
+{
+    frame_put(w, SLICE("MSG_REGION"), feature_intake(ctx)->region);
+}
 
 static void answer(struct broker *b, struct call *call, int32_t code, const char *remark)
 {

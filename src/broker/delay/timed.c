@@ -1,4 +1,5 @@
 #include "broker/delay/timed_state.h"
+#include "broker/wheel.h"
 
 #include "base/log.h"
 
@@ -80,7 +81,7 @@ bool timed_has_delivered(const struct timed *t, int64_t ms)
 
 static void note_check(struct timed *t, int64_t log_offset)
 {
-    struct timer_check *c = &t->broker->timer_check;
+    struct timer_check *c = &feature_wheel(t->broker)->check;
     c->log_offset = log_offset;
     c->read_ms = safe_read_ms(t);
     c->queue_offset = c->master_queue_offset = safe_offset(t);
@@ -96,7 +97,7 @@ static void flush(void *ctx)
     if (t->flushing) return;   /* `flushed` comes */
     if (t->prepared_log < 0) {
         note_check(t, begin_of_untold(t));
-        if (!timers_prepare(t->timers, &b->timer_check)) return;
+        if (!timers_prepare(t->timers, &feature_wheel(b)->check)) return;
         t->changed = false;
         t->prepared_log = store_log_max(b->store);
     }
@@ -119,9 +120,9 @@ static void flushed(void *ctx, err_t e)
     if (!e && t->flush_fails) log_info("timer.flushed_again");
     t->flush_fails = e;
     if (e) t->changed = true;
-    else t->broker->timer_check.flushed = timers_log_end(t->timers);
+    else feature_wheel(t->broker)->check.flushed = timers_log_end(t->timers);
     err_free(e);
-    timer_metrics_save(t->broker->timer_metrics);
+    timer_metrics_save(feature_wheel(t->broker)->metrics);
     if (t->changed) timed_changed(t);
 }
 
@@ -170,14 +171,20 @@ static void run(void *ctx)
     timed_retry(t);
     if (!cfg->timer_stop_enqueue) timed_enqueue(t);
     if (!cfg->timer_stop_dequeue) timed_dequeue(t);
-    if (store_log_max(t->broker->store) - t->broker->timer_check.log_offset > CAME_LOG_BYTES) timed_changed(t);
+    if (store_log_max(t->broker->store) - feature_wheel(t->broker)->check.log_offset >
+        CAME_LOG_BYTES)
+        timed_changed(t);
     int64_t ms = next_wake(t);
     if (ms >= 0) timed_wake(t, ms);
 }
 
-void timed_arrived(struct timed *t)
+/* Messages came to the timer topic. */
+static void timed_arrived(struct broker *b, struct slice topic, int32_t queue_id, int64_t end)
 {
-    if (t) timed_wake(t, 0);
+    struct timed *t = feature_timed(b);
+    (void)queue_id;
+    (void)end;
+    if (t && slice_eq(topic, SLICE(TIMER_TOPIC))) timed_wake(t, 0);
 }
 
 /* --- life --- */
@@ -194,7 +201,7 @@ static void look_for_what_came(struct timed *t, int64_t first_ms)
 {
     struct broker *b = t->broker;
     bool behind = t->next < t->known_until || (first_ms >= 0 && first_ms < t->began_ms);
-    t->came_from = b->timer_check.log_offset;
+    t->came_from = feature_wheel(b)->check.log_offset;
     if (t->came_from > b->log_max_at_start) t->came_from = b->log_max_at_start;
     if (t->came_from < 0) flush(t);   /* from here on it tells */
     t->looking = behind && t->came_from >= 0 && t->came_from < store_log_max(b->store);
@@ -207,13 +214,13 @@ static void ready(void *ctx)
     struct broker *b = t->broker;
     const struct timers_begin *begin = timers_begin(t->timers);
     int64_t first = timers_first(t->timers), now = timed_full_tick(t, tasks_wall_ms(b->tasks));
-    int64_t flushed_to = b->timer_check.flushed;
-    b->timer_check = begin->check;
-    b->timer_check.flushed = flushed_to ? flushed_to : begin->check.flushed;
+    int64_t flushed_to = feature_wheel(b)->check.flushed;
+    feature_wheel(b)->check = begin->check;
+    feature_wheel(b)->check.flushed = flushed_to ? flushed_to : begin->check.flushed;
     t->ready = true;
     t->read_ms = begin->check.read_ms > 0 && begin->check.read_ms < now ? timed_full_tick(t, begin->check.read_ms) : now;
     if (first >= 0 && first < t->read_ms) t->read_ms = first;
-    b->timer_check.read_ms = t->read_ms;
+    feature_wheel(b)->check.read_ms = t->read_ms;
     t->next = smaller(begin->check.queue_offset, t->known_until);
     t->lost = begin->lost;
     t->lost_before_ms = begin->check.read_ms;
@@ -239,9 +246,11 @@ static int64_t roll_ticks(const struct config_store *cfg)
     return ticks < INT32_MAX / cfg->timer_tick_ms ? ticks : INT32_MAX / cfg->timer_tick_ms;   /* a unit has 32 bits for it */
 }
 
-struct timed *timed_new(struct broker *b)
+/* Looks at the files; goes on by itself when that is done. The store is open. */
+static err_t timed_start(struct broker *b)
 {
     const struct config_store *cfg = &b->cfg->store;
+    if (!cfg->timer_wheel) return NULL;
     struct timed *t = must_zero(sizeof *t);
     t->broker = b;
     /* Messages arrive while the wheel is loaded; the previous run cannot have seen those. */
@@ -260,12 +269,15 @@ struct timed *timed_new(struct broker *b)
     struct timers_options o = {
         .root = cfg->root, .tick_ms = cfg->timer_tick_ms, .log_file_bytes = cfg->timer_log_bytes, .ready = ready, .flushed = flushed, .ctx = t,
     };
-    t->timers = b->timers = timers_new(&o, b->options.fs, b->tasks);
-    return t;
+    t->timers = feature_wheel(b)->timers = timers_new(&o, b->options.fs, b->tasks);
+    feature_set_timed(b, t);
+    return NULL;
 }
 
-void timed_stop(struct timed *t)
+/* Nothing more is enqueued or delivered; what is on its way is still answered. */
+static void timed_stop(struct broker *b)
 {
+    struct timed *t = feature_timed(b);
     if (!t) return;
     t->stopped = true;
     timer_stop(t->broker->tasks, &t->go);
@@ -290,14 +302,24 @@ static void free_deliveries(struct timed *t)
     }
 }
 
-err_t timed_free(struct timed *t, bool synced)
+/* The store is closed; `synced`: and all that it stored is on disk. Blocks. */
+static err_t timed_free(struct broker *b, bool synced)
 {
+    struct timed *t = feature_timed(b);
     if (!t) return NULL;
     assert(t->stopped && t->on_their_way == 0);
     if (t->ready) note_check(t, t->stopped_log);
-    err_t e = timers_close(t->timers, t->ready && synced ? &t->broker->timer_check : NULL);
-    t->broker->timers = NULL;
+    err_t e = timers_close(t->timers, t->ready && synced ? &feature_wheel(t->broker)->check : NULL);
+    feature_wheel(t->broker)->timers = NULL;
     free_deliveries(t);
     free(t);
     return e;
 }
+
+const struct feature timed_feature = {
+    .leader_only = true,
+    .start = timed_start,
+    .stop = timed_stop,
+    .store_closed = timed_free,
+    .arrived = timed_arrived,
+};

@@ -2,6 +2,8 @@
 
 #include "base/log.h"
 #include "broker/intake/due.h"
+#include "broker/wheel.h"
+#include "broker/write_gate.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 
@@ -155,7 +157,8 @@ static const char *make_message(struct timed *t, const struct timer_unit *u, str
 
 static void count_out(struct timed_delivery *d, struct slice topic)
 {
-    if (d->unit.added_ms != INT64_MAX && !d->counted) timer_metrics_add(d->timed->broker->timer_metrics, topic, -1);
+    if (d->unit.added_ms != INT64_MAX && !d->counted)
+        timer_metrics_add(feature_wheel(d->timed->broker)->metrics, topic, -1);
     d->counted = true;
 }
 
@@ -178,7 +181,7 @@ static void send(struct timed *t, struct timed_delivery *d, struct slice record)
         delivery_end(d);
         return;
     }
-    err_t e = why ? NULL : store_append(b->store, &m, 1, true, delivered, d, &appended);
+    err_t e = why ? NULL : write_gate_append(b, &m, 1, true, delivered, d, &appended);
     if (why || err_code(e) == ERR_MESSAGE_ILLEGAL) {
         tell_lost(&d->unit, why ? why : err_text(e));
         err_free(e);
@@ -334,7 +337,7 @@ static void recount_deletes(struct timed *t, struct timed_slot *s)
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&s->deleted, &at));) {
         const struct deletion *d = e->value;
-        if (!d->used) timer_metrics_add(t->broker->timer_metrics, slice_text(d->topic), 1);
+        if (!d->used) timer_metrics_add(feature_wheel(t->broker)->metrics, slice_text(d->topic), 1);
     }
 }
 

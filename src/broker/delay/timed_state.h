@@ -5,7 +5,9 @@
 
 #include "broker/delay/came.h"
 #include "broker/delay/timed.h"
+#include "broker/disk/disk.h"
 #include "broker/intake/delay.h"
+#include "timer/timer.h"
 
 enum {
     TIMED_SLICE_MESSAGES = 256,      /* delivered in one turn */

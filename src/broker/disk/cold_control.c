@@ -1,5 +1,7 @@
 #include "broker/disk/cold_control.h"
 
+#include "broker/disk/disk.h"
+#include "broker/feature.h"
 #include "broker/handlers.h"
 
 #include "base/json.h"
@@ -18,13 +20,13 @@ struct cold_group {
     bool told;                  /* that it is over its limit, in this round */
 };
 
-void cold_control_init(struct cold_control *c)
+static void cold_control_init(struct cold_control *c)
 {
     *c = (struct cold_control){.groups = MAP_EMPTY, .limits = MAP_EMPTY};
     list_init(&c->held);
 }
 
-void cold_control_done(struct cold_control *c)
+static void cold_control_done(struct cold_control *c)
 {
     map_done_with(&c->groups, free);
     map_done_with(&c->limits, free);
@@ -35,7 +37,7 @@ void cold_control_done(struct cold_control *c)
 /* Looked at when somebody asks: a broker at rest has no timer for it. */
 static void begin_round(struct broker *b)
 {
-    struct cold_control *c = &b->cold;
+    struct cold_control *c = feature_cold_control(b);
     int64_t now = tasks_mono_ms(b->tasks);
     struct map_entry *e;
     if (now - c->round_ms < ROUND_MS) return;
@@ -55,21 +57,21 @@ void cold_control_note(struct broker *b, struct slice group, int64_t bytes)
 {
     if (!b->cfg->store.cold_control || bytes <= 0 || group_name_is_system(group)) return;
     begin_round(b);
-    struct cold_group *g = map_get(&b->cold.groups, group);
+    struct cold_group *g = map_get(&feature_cold_control(b)->groups, group);
     if (!g) {
         g = must_zero(sizeof *g);
         g->begun_ms = tasks_wall_ms(b->tasks);
-        map_put(&b->cold.groups, group, g);
+        map_put(&feature_cold_control(b)->groups, group, g);
     }
     g->bytes += bytes;
     g->last_ms = tasks_wall_ms(b->tasks);
     g->last_mono_ms = tasks_mono_ms(b->tasks);
-    b->cold.total += bytes;
+    feature_cold_control(b)->total += bytes;
 }
 
 static int64_t limit_of(const struct broker *b, struct slice group)
 {
-    const int64_t *limit = map_get(&b->cold.limits, group);
+    const int64_t *limit = map_get(&feature_cold_control(b)->limits, group);
     return limit ? *limit : b->cfg->broker.cold_group_bytes;
 }
 
@@ -77,11 +79,15 @@ bool cold_control_is_over(struct broker *b, struct slice group)
 {
     if (!b->cfg->store.cold_control) return false;
     begin_round(b);
-    struct cold_group *g = map_get(&b->cold.groups, group);
-    if (!g || (g->bytes < limit_of(b, group) && b->cold.total < b->cfg->broker.cold_total_bytes)) return false;
+    struct cold_group *g = map_get(&feature_cold_control(b)->groups, group);
+    if (!g || (g->bytes < limit_of(b, group) &&
+               feature_cold_control(b)->total < b->cfg->broker.cold_total_bytes))
+        return false;
     if (!g->told)
-        log_info("cold.held_back group=\"%.*s\" bytes=%lld limit=%lld of_all=%lld limit_of_all=%lld", SLICE_ARG(group), (long long)g->bytes,
-                 (long long)limit_of(b, group), (long long)b->cold.total, (long long)b->cfg->broker.cold_total_bytes);
+        log_info(
+            "cold.held_back group=\"%.*s\" bytes=%lld limit=%lld of_all=%lld limit_of_all=%lld",
+            SLICE_ARG(group), (long long)g->bytes, (long long)limit_of(b, group),
+            (long long)feature_cold_control(b)->total, (long long)b->cfg->broker.cold_total_bytes);
     g->told = true;
     return true;
 }
@@ -107,10 +113,10 @@ static void on_turn(void *hold)
 {
     struct cold_hold *h = hold;
     struct broker *b = h->broker;
-    b->may_read_cold = true;
+    feature_disk(b)->may_read_cold = true;
     if (rpc_conn_open(h->call->conn)) broker_dispatch(b, h->call);
     else call_drop(h->call);
-    b->may_read_cold = false;
+    feature_disk(b)->may_read_cold = false;
     hold_free(h);
 }
 
@@ -122,15 +128,16 @@ void cold_control_hold(struct broker *b, struct call *call)
     h->frame = frame_copy(call->frame);
     call->frame = h->frame;
     call->body = h->frame->body;
-    list_add(&b->cold.held, &h->node);
+    list_add(&feature_cold_control(b)->held, &h->node);
     timer_init(&h->timer, on_turn, h);
     timer_start(b->tasks, &h->timer, HOLD_MS);
 }
 
-void cold_control_end(struct broker *b)
+static void cold_control_end(struct broker *b)
 {
-    while (!list_empty(&b->cold.held)) {
-        struct cold_hold *h = LIST_OWNER(list_first(&b->cold.held), struct cold_hold, node);
+    while (!list_empty(&feature_cold_control(b)->held)) {
+        struct cold_hold *h =
+            LIST_OWNER(list_first(&feature_cold_control(b)->held), struct cold_hold, node);
         timer_stop(b->tasks, &h->timer);
         call_drop(h->call);
         hold_free(h);
@@ -157,10 +164,10 @@ static err_t read_limits(struct slice lines, struct arena *arena, struct map *ou
 
 static void set_limit(struct broker *b, struct slice group, int64_t bytes)
 {
-    int64_t *limit = map_get(&b->cold.limits, group);
+    int64_t *limit = map_get(&feature_cold_control(b)->limits, group);
     if (!limit) {
         limit = must_alloc(sizeof *limit);
-        map_put(&b->cold.limits, group, limit);
+        map_put(&feature_cold_control(b)->limits, group, limit);
     }
     *limit = bytes;
     log_info("cold.limit group=\"%.*s\" bytes=%lld", SLICE_ARG(group), (long long)bytes);
@@ -172,7 +179,7 @@ err_t cold_control_set_limits(struct broker *b, struct slice lines)
     struct map wanted = MAP_EMPTY;
     struct map_entry *m;
     err_t e = read_limits(lines, &arena, &wanted);
-    if (!e && b->cold.limits.count + wanted.count > LIMITS_MAX)
+    if (!e && feature_cold_control(b)->limits.count + wanted.count > LIMITS_MAX)
         e = err_new(ERR_INVALID,
                     "at most %d groups can have a cold-read limit; remove unused limits first",
                     LIMITS_MAX);
@@ -185,7 +192,7 @@ err_t cold_control_set_limits(struct broker *b, struct slice lines)
 
 void cold_control_remove_limit(struct broker *b, struct slice group)
 {
-    int64_t *limit = map_remove(&b->cold.limits, group);
+    int64_t *limit = map_remove(&feature_cold_control(b)->limits, group);
     if (limit) log_info("cold.limit_removed group=\"%.*s\"", SLICE_ARG(group));
     free(limit);
 }
@@ -222,13 +229,34 @@ void cold_control_describe(struct broker *b, struct buf *out)
     begin_round(b);
     json_out_init(&w, out, JSON_RAW);
     json_put_object(&w);
-    put_groups(&w, &b->cold);
+    put_groups(&w, feature_cold_control(b));
     json_put_key(&w, SLICE("configTable"));
     json_put_object(&w);
-    for (size_t at = 0; (e = map_next(&b->cold.limits, &at));) put_i64(&w, e->key, *(const int64_t *)e->value);
+    for (size_t at = 0; (e = map_next(&feature_cold_control(b)->limits, &at));)
+        put_i64(&w, e->key, *(const int64_t *)e->value);
     json_put_object_end(&w);
     put_i64(&w, SLICE("cgColdReadThreshold"), b->cfg->broker.cold_group_bytes);
     put_i64(&w, SLICE("globalColdReadThreshold"), b->cfg->broker.cold_total_bytes);
-    put_i64(&w, SLICE("globalAcc"), b->cold.total);
+    put_i64(&w, SLICE("globalAcc"), feature_cold_control(b)->total);
     json_put_object_end(&w);
 }
+
+static err_t open_control(struct broker *b)
+{
+    cold_control_init(feature_cold_control(b));
+    return NULL;
+}
+
+static err_t close_control(struct broker *b, bool offsets_saved)
+{
+    (void)offsets_saved;
+    cold_control_done(feature_cold_control(b));
+    return NULL;
+}
+
+const struct feature cold_control_feature = {
+    .state_bytes = sizeof(struct cold_control),
+    .open = open_control,
+    .stop = cold_control_end,
+    .close = close_control,
+};

@@ -23,11 +23,6 @@ struct cold_control {
     struct list held;           /* requests that wait for their turn */
 };
 
-void cold_control_init(struct cold_control *c);
-/* Drops who waits. */
-void cold_control_end(struct broker *b);
-void cold_control_done(struct cold_control *c);
-
 /* The disk was read for a pull of the group. Nothing while it is off, and for groups of the system. */
 void cold_control_note(struct broker *b, struct slice group, int64_t bytes);
 /* Whether the disk has been read enough for the group in this round, or for all. */

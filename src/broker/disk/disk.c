@@ -1,5 +1,6 @@
 #include "broker/disk/disk.h"
 
+#include "broker/feature.h"
 #include "broker/handlers.h"
 
 #include <stdlib.h>
@@ -9,25 +10,27 @@ static void on_fetched(struct store_fetch *f)
     struct disk_wait *w = LIST_OWNER(f, struct disk_wait, fetch);
     struct broker *b = w->broker;
     list_remove(&w->node);
-    b->fetched_bytes = f->bytes;
-    b->may_read_cold = true;
+    feature_disk(b)->fetched_bytes = f->bytes;
+    feature_disk(b)->may_read_cold = true;
     w->go_on(w, false);
-    b->fetched_bytes = 0;
-    b->may_read_cold = false;
+    feature_disk(b)->fetched_bytes = 0;
+    feature_disk(b)->may_read_cold = false;
 }
 
 void disk_wait(struct broker *b, struct disk_wait *w)
 {
     w->fetch = (struct store_fetch){.done = on_fetched};
     w->broker = b;
-    list_add(&b->disk_waits, &w->node);
+    list_add(&feature_disk(b)->waits, &w->node);
     store_fetch(b->store, &w->fetch);
 }
 
-void disk_end(struct broker *b)
+/* All who wait go on, at the end of the broker. */
+static void disk_end(struct broker *b)
 {
-    while (!list_empty(&b->disk_waits)) {
-        struct disk_wait *w = LIST_OWNER(list_first(&b->disk_waits), struct disk_wait, node);
+    while (!list_empty(&feature_disk(b)->waits)) {
+        struct disk_wait *w =
+            LIST_OWNER(list_first(&feature_disk(b)->waits), struct disk_wait, node);
         store_fetch_cancel(&w->fetch);
         list_remove(&w->node);
         w->go_on(w, true);
@@ -58,7 +61,7 @@ static struct again *keep_call(struct broker *b, struct call *call)
 /* At the end of the broker connections close before their callers are told. */
 static void begin_again(struct again *a, bool stopping)
 {
-    if (stopping || !rpc_conn_open(a->call->conn)) call_drop(a->call);
+    if (stopping || call_is_abandoned(a->call)) call_drop(a->call);
     else broker_dispatch(a->broker, a->call);
     free(a->frame);
     free(a);
@@ -95,3 +98,15 @@ bool disk_unsaved(struct broker *b, struct call *call, const struct topic *topic
     topics_when_saved(b->topics, &a->saved);
     return true;
 }
+
+static err_t open_disk(struct broker *b)
+{
+    list_init(&feature_disk(b)->waits);
+    return NULL;
+}
+
+const struct feature disk_feature = {
+    .state_bytes = sizeof(struct disk),
+    .open = open_disk,
+    .stop = disk_end,
+};

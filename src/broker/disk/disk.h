@@ -11,6 +11,13 @@ struct broker;
 struct call;
 struct topic;
 
+/* The state that feature_disk() returns. */
+struct disk {
+    struct list waits;     /* of struct disk_wait */
+    int64_t fetched_bytes; /* read from the disk for the request that goes on now; else 0 */
+    bool may_read_cold;    /* that request has waited once, and is not held back */
+};
+
 /* One who waits; embedded in its owner. */
 struct disk_wait {
     struct list_node node;
@@ -19,11 +26,9 @@ struct disk_wait {
     void (*go_on)(struct disk_wait *w, bool stopping);   /* stopping: there will be no answer from the store */
 };
 
-/* What was just read is not in memory: w->go_on runs when it is, or when the broker stops; b->fetched_bytes tells meanwhile what the disk was
+/* What was just read is not in memory: w->go_on runs when it is, or when the broker stops; fetched_bytes tells meanwhile what the disk was
  * read for it. */
 void disk_wait(struct broker *b, struct disk_wait *w);
-/* All who wait go on, at the end of the broker. */
-void disk_end(struct broker *b);
 
 /* For a handler, before it answers. True: what the store told it means nothing, the call is no longer the handler's, and begins anew
  * when the bytes are there. What the handler did so far it will do again. */

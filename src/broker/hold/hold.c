@@ -61,6 +61,7 @@ static void on_timeout(void *ctx) { hold_wake(ctx, WAKE_TIMEOUT); }
 
 static void begin(struct hold *h, struct waiter *w, struct hold_queue *q, int64_t deadline_ms)
 {
+    if (h->holds_nothing) deadline_ms = tasks_mono_ms(h->tasks);
     w->hold = h;
     w->queue = q;
     w->deadline_ms = deadline_ms;

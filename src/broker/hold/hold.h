@@ -40,6 +40,7 @@ struct hold {
     struct map topics;           /* -> struct hold_topic: what is watched */
     struct list parked;          /* waiters without a queue */
     size_t waiting;              /* … for a queue */
+    bool holds_nothing;          /* set by the owner: each new wait times out at once */
 };
 
 void hold_init(struct hold *h, struct tasks *tasks);

@@ -1,5 +1,6 @@
 #include "broker/intake/delay.h"
 
+#include "broker/wheel.h"
 #include "codec/stored/properties.h"
 #include "timer/timer.h"
 
@@ -79,7 +80,8 @@ static bool deliver_ms(const struct known_properties *p, int64_t now_ms, int64_t
 /* More messages in one tick than are wanted: some are refused, of twice as many all. Facts: docs/protocol/semantics.md 3 */
 static bool is_crowded(struct broker *b, int64_t slot_ms)
 {
-    int64_t limit = b->cfg->store.timer_congested, count = timers_count_at(b->timers, slot_ms);
+    int64_t limit = b->cfg->store.timer_congested,
+            count = timers_count_at(feature_wheel(b)->timers, slot_ms);
     if (count <= limit) return false;
     return count >= 2 * limit || random_below(&b->random, 1000) > 1000 * (count - limit) / (limit + 1);
 }
@@ -97,7 +99,9 @@ static int64_t slot_of(int64_t due_ms, int64_t tick_ms) { return (due_ms - 1) / 
 static err_t wait_until(struct broker *b, struct message *m, const struct known_properties *p, struct buf *text)
 {
     int64_t now_ms = tasks_wall_ms(b->tasks), due_ms;
-    if (!b->timers) return err_new(ERR_REFUSED, "accurate timer message is not enabled, timerWheelEnable is false");
+    if (!feature_wheel(b)->timers)
+        return err_new(ERR_REFUSED,
+                       "accurate timer message is not enabled, timerWheelEnable is false");
     if (!deliver_ms(p, now_ms, &due_ms)) return time_illegal(b);
     if (due_ms <= now_ms) return p->timer_delete_key.n ? time_illegal(b) : NULL;
     if (due_ms - now_ms > b->cfg->store.timer_max_delay_s * 1000) return time_illegal(b);

@@ -6,6 +6,7 @@
 
 #include "broker/intake/known_properties.h"
 #include "broker/state.h"
+#include "timer/timer.h"
 
 #define TIMER_TOPIC "rmq_sys_wheel_timer"
 

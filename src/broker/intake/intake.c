@@ -1,6 +1,7 @@
 #include "broker/intake/intake.h"
 
 #include "broker/classes/classes.h"
+#include "broker/intake/intake_state.h"
 #include "codec/bytes/java_hash.h"
 #include "codec/lmq.h"
 #include "codec/handle/message_id.h"
@@ -112,11 +113,16 @@ err_t intake_check_key(const struct topic *topic, const struct known_properties 
     return err_new(ERR_MESSAGE_ILLEGAL, "Required message key is missing");
 }
 
+static struct slice trace_on(const struct broker *b)
+{
+    return b->cfg->broker.trace_on ? SLICE("true") : SLICE("false");
+}
+
 HOT_PATH void intake_trace_fields(void *ctx, struct frame_writer *w)
 {
     const struct broker *b = ctx;
-    frame_put(w, SLICE("MSG_REGION"), b->region);
-    frame_put(w, SLICE("TRACE_ON"), b->trace_on);
+    frame_put(w, SLICE("MSG_REGION"), feature_intake(b)->region);
+    frame_put(w, SLICE("TRACE_ON"), trace_on(b));
 }
 
 bool intake_waits(const struct known_properties *p) { return !slice_eq(p->wait, SLICE("false")); }
@@ -146,8 +152,11 @@ static void put_unique_key(struct broker *b, struct buf *properties)
 {
     int64_t now = tasks_wall_ms(b->tasks);
     struct unique_id id = {
-        .client = b->advertised, .process = (uint16_t)process_id(), .loader = (uint32_t)(b->options.seed),
-        .month_ms = (uint32_t)(now - month_start_ms(now)), .counter = b->unique_counter++,
+        .client = b->advertised,
+        .process = (uint16_t)process_id(),
+        .loader = (uint32_t)(b->options.seed),
+        .month_ms = (uint32_t)(now - month_start_ms(now)),
+        .counter = feature_intake(b)->unique_counter++,
     };
     char text[MESSAGE_ID_TEXT];
     size_t n = unique_id_format(&id, text);
@@ -156,8 +165,8 @@ static void put_unique_key(struct broker *b, struct buf *properties)
 
 static void put_own_properties(struct broker *b, struct buf *text)
 {
-    properties_put(text, SLICE("MSG_REGION"), b->region);
-    properties_put(text, SLICE("TRACE_ON"), b->trace_on);
+    properties_put(text, SLICE("MSG_REGION"), feature_intake(b)->region);
+    properties_put(text, SLICE("TRACE_ON"), trace_on(b));
     properties_put(text, SLICE("CLUSTER"), b->cluster);
 }
 
@@ -253,3 +262,30 @@ HOT_PATH void intake_message(struct broker *b, const struct call *call, const st
     if (!p->unique_key.n) out->unique_key = properties_get(slice_skip(out->properties, made_at), SLICE("UNIQ_KEY"));
     *unique_key = out->unique_key;
 }
+
+static err_t open_intake(struct broker *b)
+{
+    feature_intake(b)->region = slice_text(b->cfg->broker.region_id);
+    feature_intake(b)->quotas = QUOTAS_EMPTY;
+    return NULL;
+}
+
+static void expire_quotas(struct broker *b)
+{
+    quotas_expire(&feature_intake(b)->quotas, tasks_mono_ms(b->tasks));
+}
+
+static err_t close_intake(struct broker *b, bool offsets_saved)
+{
+    (void)offsets_saved;
+    quotas_done(&feature_intake(b)->quotas);
+    refusals_done(&feature_intake(b)->refusals);
+    return NULL;
+}
+
+const struct feature intake_feature = {
+    .state_bytes = sizeof(struct intake),
+    .open = open_intake,
+    .tick = expire_quotas,
+    .close = close_intake,
+};

@@ -1,5 +1,6 @@
 #include "broker/intake/quota.h"
 
+#include "broker/intake/intake_state.h"
 #include "broker/state.h"
 
 #include <stdlib.h>
@@ -47,7 +48,7 @@ static bool is_over(int64_t paid_us, int64_t per_second, int64_t now_us) { retur
 
 bool quota_topic_is_over(const struct broker *b, struct slice topic)
 {
-    const struct quota_use *u = map_get(&b->quotas.topics, topic);
+    const struct quota_use *u = map_get(&feature_intake(b)->quotas.topics, topic);
     int64_t now_us = tasks_mono_ms(b->tasks) * 1000;
     return u && (is_over(u->messages_us, b->cfg->broker.topic_messages_quota, now_us) || is_over(u->bytes_us, b->cfg->broker.topic_bytes_quota, now_us));
 }
@@ -76,7 +77,8 @@ err_t quota_take(struct broker *b, const struct call *call, struct slice topic, 
     uint64_t id = rpc_conn_id(call->conn);
     char address[ADDR_TEXT_MAX];
     struct slice client = slice_text(addr_format(rpc_conn_remote(call->conn), address));
-    struct quota_use *t = use_of(&b->quotas.topics, topic), *c = use_of(&b->quotas.clients, slice_of(&id, sizeof id));
+    struct quota_use *t = use_of(&feature_intake(b)->quotas.topics, topic),
+                     *c = use_of(&feature_intake(b)->quotas.clients, slice_of(&id, sizeof id));
     err_t e = NULL;
     if (is_over(t->messages_us, topic_messages, now_us)) e = refuse("topic", topic, topic_messages, "messages", "sendQuotaMessagesPerTopic");
     else if (is_over(t->bytes_us, topic_bytes, now_us)) e = refuse("topic", topic, topic_bytes, "bytes", "sendQuotaBytesPerTopic");

@@ -1,3 +1,4 @@
+#include "broker/feature.h"
 #include "broker/lite/lite_state.h"
 
 #include "base/log.h"
@@ -39,9 +40,10 @@ bool lite_is_wildcard(const struct broker *b, struct slice group) { return attri
 
 /* --- life --- */
 
-struct lite *lite_new(struct broker *b)
+static err_t lite_start(struct broker *b)
 {
     struct lite *l = must_zero(sizeof *l);
+    feature_set_lite(b, l);
     l->broker = b;
     l->clients = l->topics = l->groups = MAP_EMPTY;
     list_init(&l->wildcards);
@@ -50,10 +52,10 @@ struct lite *lite_new(struct broker *b)
     l->started_ms = tasks_mono_ms(b->tasks);
     timer_init(&l->expire, lite_expire, l);
     timer_init(&l->clean, lite_clean, l);
-    if (!b->cfg->store.lmq) return l;   /* there are no lite topics then */
+    if (!b->cfg->store.lmq) return NULL;   /* there are no lite topics then */
     timer_start(b->tasks, &l->expire, b->cfg->broker.lite_check_ms);
     timer_start(b->tasks, &l->clean, b->cfg->broker.lite_clean_ms);
-    return l;
+    return NULL;
 }
 
 static void stop_share(struct lite *l, struct lite_topic *t)
@@ -61,10 +63,11 @@ static void stop_share(struct lite *l, struct lite_topic *t)
     LIST_EACH(&t->shares, node) timer_stop(l->broker->tasks, &LIST_OWNER(node, struct lite_share, in_topic)->unlock);
 }
 
-void lite_stop(struct lite *l)
+/* Before the store is closed: nobody waits any more. */
+static void lite_stop(struct broker *b)
 {
+    struct lite *l = feature_lite(b);
     struct map_entry *e;
-    if (!l) return;
     l->stopped = true;
     timer_stop(l->broker->tasks, &l->expire);
     timer_stop(l->broker->tasks, &l->clean);
@@ -72,12 +75,15 @@ void lite_stop(struct lite *l)
     lite_clean_end(l);
 }
 
-void lite_free(struct lite *l)
+/* After it. */
+static err_t lite_free(struct broker *b, bool offsets_saved)
 {
-    if (!l) return;
+    struct lite *l = feature_lite(b);
+    (void)offsets_saved;
     lite_registry_done(l);
     err_drop(order_close(&l->order), "the order state of lite topics is not persisted");
     free(l);
+    return NULL;
 }
 
 void lite_conn_closed(struct lite *l, const struct rpc_conn *conn)
@@ -143,9 +149,54 @@ void handle_lite_dispatch(struct broker *b, struct call *call)
         return;
     }
     log_often("lite.dispatch group=\"%.*s\" client=\"%.*s\"", SLICE_ARG(h.group), SLICE_ARG(h.client_id));
-    struct lite_client *c = h.client_id.n ? lite_client_find(b->lite, h.client_id) : NULL;
-    struct lite_group *g = h.client_id.n ? NULL : lite_group_find(b->lite, h.group);
-    if (c && c->group && slice_eq(c->group->name, h.group)) lite_dispatch_client(b->lite, c);
-    if (g) lite_dispatch_group(b->lite, g);
+    struct lite_client *c = h.client_id.n ? lite_client_find(feature_lite(b), h.client_id) : NULL;
+    struct lite_group *g = h.client_id.n ? NULL : lite_group_find(feature_lite(b), h.group);
+    if (c && c->group && slice_eq(c->group->name, h.group))
+        lite_dispatch_client(feature_lite(b), c);
+    if (g) lite_dispatch_group(feature_lite(b), g);
     call_reply_ok(call);
 }
+
+/* --- events of the broker --- */
+
+static void on_arrived(struct broker *b, struct slice topic, int32_t queue_id, int64_t end)
+{
+    (void)queue_id;
+    (void)end;
+    if (topic.p[0] == '%') lite_arrived(feature_lite(b), topic);
+}
+
+static void on_conn_closed(struct broker *b, struct rpc_conn *conn)
+{
+    lite_conn_closed(feature_lite(b), conn);
+}
+
+static void on_topic_deleted(struct broker *b, struct slice topic)
+{
+    lite_topic_gone(feature_lite(b), topic);
+}
+
+static void on_group_deleted(struct broker *b, struct slice group)
+{
+    lite_group_gone(feature_lite(b), group);
+}
+
+static void on_offset_reset(struct broker *b, struct slice topic, struct slice group,
+                            int32_t queue_id, int64_t queue_offset)
+{
+    (void)queue_id;
+    (void)queue_offset;
+    lite_offset_reset(feature_lite(b), topic, group);
+}
+
+const struct feature lite_feature = {
+    .leader_only = true,
+    .start = lite_start,
+    .stop = lite_stop,
+    .close = lite_free,
+    .arrived = on_arrived,
+    .conn_closed = on_conn_closed,
+    .topic_deleted = on_topic_deleted,
+    .group_deleted = on_group_deleted,
+    .offset_reset = on_offset_reset,
+};

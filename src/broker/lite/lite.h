@@ -14,12 +14,6 @@
 struct lite;
 struct receipt_handle;
 
-struct lite *lite_new(struct broker *b);
-/* Before the store is closed: nobody waits any more. NULL is fine. */
-void lite_stop(struct lite *l);
-/* After it. */
-void lite_free(struct lite *l);
-
 /* Messages came to a light queue. */
 void lite_arrived(struct lite *l, struct slice queue);
 /* The clients of the connection cannot be told anything by it any more. */

@@ -4,6 +4,7 @@
 #ifndef SKYLARK_BROKER_LITE_STATE_H
 #define SKYLARK_BROKER_LITE_STATE_H
 
+#include "broker/disk/disk.h"
 #include "broker/lite/lite.h"
 #include "broker/order/order.h"
 #include "codec/lite_topic.h"

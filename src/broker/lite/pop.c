@@ -1,4 +1,5 @@
 /* POP_LITE_MESSAGE: what came to the lite topics that a client subscribes to, or a wait for it. Facts: docs/protocol/lite.md */
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/lite/lite_state.h"
 
@@ -405,6 +406,6 @@ void handle_pop_lite(struct broker *b, struct call *call)
         refuse(call, e);
         return;
     }
-    note_attempt(b->lite, &h);
-    look(poll_new(b->lite, call, &h));
+    note_attempt(feature_lite(b), &h);
+    look(poll_new(feature_lite(b), call, &h));
 }

@@ -1,5 +1,6 @@
 /* LITE_SUBSCRIPTION_CTL: what a client subscribes to, all of it or a change. A lite topic is kept where producers send it to, and where it has
  * messages already. Facts: docs/protocol/lite.md */
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/lite/lite_state.h"
 
@@ -242,16 +243,16 @@ void handle_lite_subscriptions(struct broker *b, struct call *call)
         return;
     }
     struct lite_asking *a = must_zero(sizeof *a);
-    a->lite = b->lite;
+    a->lite = feature_lite(b);
     a->call = call;
     a->arena = ARENA_EMPTY;
     a->failed = bean_decode(&lite_subscriptions_bean, arena_copy(&a->arena, call->body), &a->arena, "lite subscriptions", &a->body);
     if (!a->failed && !a->body.entries.count) a->failed = err_new(ERR_ILLEGAL_OPERATION, "LiteSubscriptionCtlRequestBody is empty.");
-    if (!b->lite->told && !(b->cfg->store.lmq && b->cfg->store.multi_dispatch)) {
+    if (!feature_lite(b)->told && !(b->cfg->store.lmq && b->cfg->store.multi_dispatch)) {
         log_warn("lite.off: a client subscribed to lite topics, which are disabled, and will "
                  "receive no messages; set enableLmq and enableMultiDispatch to true and restart "
                  "the broker");
-        b->lite->told = true;
+        feature_lite(b)->told = true;
     }
     go_on(a);
 }

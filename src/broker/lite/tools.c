@@ -1,4 +1,5 @@
 /* What tools ask about lite topics (200074 to 200078). Facts: docs/protocol/lite.md */
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/lite/lite_state.h"
 
@@ -79,9 +80,14 @@ void handle_lite_overview(struct broker *b, struct call *call)
     struct arena arena = ARENA_EMPTY;
     struct store_counts c = store_counts(b->store);
     struct lite_overview o = {
-        .store_type = SLICE("default"), .queues_max = b->cfg->store.lmq_max, .queues = (int32_t)c.light_queues,
-        .queue_topics = (int32_t)c.queue_topics, .subscriptions = (int32_t)b->lite->subscriptions, .offsets = (int32_t)count_offsets(b),
-        .ordered = (int32_t)b->lite->order.queues.count, .events = (int32_t)count_waiting(b->lite),
+        .store_type = SLICE("default"),
+        .queues_max = b->cfg->store.lmq_max,
+        .queues = (int32_t)c.light_queues,
+        .queue_topics = (int32_t)c.queue_topics,
+        .subscriptions = (int32_t)feature_lite(b)->subscriptions,
+        .offsets = (int32_t)count_offsets(b),
+        .ordered = (int32_t)feature_lite(b)->order.queues.count,
+        .events = (int32_t)count_waiting(feature_lite(b)),
     };
     arena.limit = ARENA_BYTES;
     list_topics(b, &arena, &o);
@@ -164,7 +170,7 @@ static void on_queues(void *ctx, bool known, const struct message_queue *queues,
     info.is_here = !known || !n || slice_eq(queues[jump_hash(java_hash(h->lite_topic), n)].broker, slice_text(b->cfg->broker.name));
     arena.limit = ARENA_BYTES;
     lite_queue_name(h->parent_topic, h->lite_topic, &queue);
-    list_members(b->lite, buf_slice(&queue), h->parent_topic, &arena, &info);
+    list_members(feature_lite(b), buf_slice(&queue), h->parent_topic, &arena, &info);
     reply_bean(a->call, NULL, NULL, &lite_topic_info_bean, &info);
     arena_done(&arena);
     buf_done(&queue);
@@ -238,7 +244,7 @@ void handle_lite_client(struct broker *b, struct call *call)
     }
     struct lite_client_info info = {.client_id = h.client_id, .group = h.group, .parent = h.parent_topic, .popped_ms = -1};
     arena.limit = ARENA_BYTES;
-    describe_client(b->lite, &h, &arena, &info);
+    describe_client(feature_lite(b), &h, &arena, &info);
     reply_bean(call, NULL, NULL, &lite_client_info_bean, &info);
     arena_done(&arena);
 }

@@ -1,5 +1,6 @@
 #include "broker/advertised.h"
 #include "broker/classes/classes.h"
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/registration.h"
 #include "rpc/reply.h"
@@ -14,7 +15,6 @@ static void take_over(struct broker *b)
     topics_set_auto_create(b->topics, cfg->auto_create_topic);
     groups_set_auto_create(b->groups, cfg->auto_create_group);
     offsets_set_flush_interval(b->offsets, cfg->flush_offsets_ms);
-    b->trace_on = cfg->trace_on ? SLICE("true") : SLICE("false");
     struct clean_options clean = broker_clean_rules(b->cfg);
     store_set_clean_rules(b->store, &clean);
     log_set_level_named(b->cfg->skylark.log_level);
@@ -67,15 +67,15 @@ void handle_update_config(struct broker *b, struct call *call)
     if (is_set(call->body, SLICE("subscriptionConsistency"))) classes_apply_modes(b);
     bool permission = is_set(call->body, SLICE("brokerPermission"));
     if (permission) topics_touch(b->topics);   /* name servers look at topics of a new version only */
-    if (is_set(call->body, SLICE("brokerIP1"))) advertiser_follow_host(b->advertiser);
-    advertiser_follow_port(b->advertiser);
-    if (changes_registration(call->body)) registration_configured(b->registration);
-    if (!b->config_saver.path) {
+    if (is_set(call->body, SLICE("brokerIP1"))) advertiser_follow_host(feature_advertiser(b));
+    advertiser_follow_port(feature_advertiser(b));
+    if (changes_registration(call->body)) registration_configured(feature_registration(b));
+    if (!feature_configuration(b)->path) {
         call_reply_ok(call);
         return;
     }
-    saver_mark(&b->config_saver);
-    saver_wait(&b->config_saver, reply_when_saved(call));
+    saver_mark(feature_configuration(b));
+    saver_wait(feature_configuration(b), reply_when_saved(call));
 }
 
 void handle_get_config(struct broker *b, struct call *call)
@@ -89,3 +89,23 @@ void handle_get_config(struct broker *b, struct call *call)
     buf_done(&version);
     buf_done(&body);
 }
+
+/* Without a path in the saver, changes by request last until the end of the process. */
+static err_t start_saver(struct broker *b)
+{
+    saver_init_config(feature_configuration(b), b->options.fs, b->tasks, b->options.config,
+                      CONFIG_BROKER);
+    return NULL;
+}
+
+static err_t close_saver(struct broker *b, bool offsets_saved)
+{
+    (void)offsets_saved;
+    return saver_done(feature_configuration(b));
+}
+
+const struct feature configuration_feature = {
+    .state_bytes = sizeof(struct saver),
+    .start = start_saver,
+    .close = close_saver,
+};

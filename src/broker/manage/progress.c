@@ -1,5 +1,6 @@
 /* Offsets of groups as tools look at them, compare and copy them. Facts: docs/protocol/remoting.md 4.2, 4.3 */
 #include "broker/classes/classes.h"
+#include "broker/disk/disk.h"
 #include "broker/handlers.h"
 #include "rpc/reply.h"
 

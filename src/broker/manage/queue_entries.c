@@ -1,4 +1,5 @@
 /* The entries of a consume queue as they are, for tools. */
+#include "broker/disk/disk.h"
 #include "broker/handlers.h"
 #include "codec/body/body_queue_data.h"
 #include "rpc/reply.h"

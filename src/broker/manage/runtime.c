@@ -1,6 +1,9 @@
 /* How the broker is doing. Facts: docs/protocol/remoting.md 4.2 (28).
  * No key may be left out: rocketmq-exporter discards the whole answer if one is missing. */
+#include "broker/disk/disk.h"
 #include "broker/handlers.h"
+#include "broker/wheel.h"
+#include "meta/delay_offsets.h"
 #include "rpc/reply.h"
 
 #include "codec/body/body_lists.h"
@@ -179,7 +182,7 @@ static void put_delay_levels(struct broker *b, struct table *t)
 {
     for (int32_t level = 1; level <= DELAY_LEVELS_MAX; level++) {
         char key[40];
-        int64_t offset = delay_offsets_get(b->delay_offsets, level);
+        int64_t offset = delay_offsets_get(feature_delay_offsets(b), level);
         if (level > b->delay_levels.count) break;
         snprintf(key, sizeof key, "scheduleMessageOffset_%d", level);
         put(t, key, "%lld,%lld", (long long)(offset > 0 ? offset : 0), (long long)store_max_offset(b->store, SLICE(DELAY_LEVELS_TOPIC), level - 1));
@@ -188,11 +191,18 @@ static void put_delay_levels(struct broker *b, struct table *t)
 
 static void put_timers(struct broker *b, struct table *t)
 {
-    int64_t now = tasks_wall_ms(b->tasks), due_ms = b->timers ? timers_next(b->timers, b->timer_check.read_ms, now - now % b->cfg->store.timer_tick_ms) : -1;
-    int64_t looked_at = b->timer_check.queue_offset, max = store_max_offset(b->store, SLICE("rmq_sys_wheel_timer"), 0);
+    int64_t now = tasks_wall_ms(b->tasks),
+            due_ms = feature_wheel(b)->timers
+                         ? timers_next(feature_wheel(b)->timers, feature_wheel(b)->check.read_ms,
+                                       now - now % b->cfg->store.timer_tick_ms)
+                         : -1;
+    int64_t looked_at = feature_wheel(b)->check.queue_offset,
+            max = store_max_offset(b->store, SLICE("rmq_sys_wheel_timer"), 0);
     put_number(t, "timerReadBehind", due_ms >= 0 ? (now - due_ms) / 1000 : 0);
-    put_number(t, "timerOffsetBehind", b->timers && max > looked_at ? max - looked_at : 0);
-    put_number(t, "timerCongestNum", b->timers ? timers_count(b->timers) : 0);
+    put_number(t, "timerOffsetBehind",
+               feature_wheel(b)->timers && max > looked_at ? max - looked_at : 0);
+    put_number(t, "timerCongestNum",
+               feature_wheel(b)->timers ? timers_count(feature_wheel(b)->timers) : 0);
 }
 
 void broker_look(struct broker *b)

@@ -1,4 +1,5 @@
 #include "broker/classes/classes.h"
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/registration.h"
 #include "rpc/reply.h"
@@ -26,7 +27,7 @@ static void saved(struct saver_waiter *w, err_t e)
 {
     struct created *c = LIST_OWNER(w, struct created, waiter);
     if (e || c->deleted || c->broker->stopping) reply_outcome(c->call, e);
-    else registration_now(c->broker->registration, registered, c->call);
+    else registration_now(feature_registration(c->broker), registered, c->call);
     free(c);
 }
 
@@ -96,7 +97,7 @@ static err_t create_static(struct broker *b, const struct create_topic_header *h
     if (e) return e;
     mappings_set(&b->mappings, wanted);
     topics_touch(b->topics);   /* name servers take mappings only with a new data version */
-    registration_topic_changed(b->registration, &(struct topic_config){.name = h->topic});
+    registration_topic_changed(feature_registration(b), &(struct topic_config){.name = h->topic});
     hold_drop_topic(&b->hold, h->topic);   /* a pull may wait at a queue that has just moved */
     return NULL;
 }

@@ -1,6 +1,7 @@
 #include "broker/metrics/collect.h"
 
 #include "base/clamped.h"
+#include "broker/wheel.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
 
@@ -139,7 +140,8 @@ static enum step_result put_timing(struct collector *c)
     struct slice topic;
     int64_t count;
     while (c->budget-- > 0) {
-        if (!timer_metrics_next(c->broker->timer_metrics, &c->at, &topic, &count)) return STEP_OVER;
+        if (!timer_metrics_next(feature_wheel(c->broker)->metrics, &c->at, &topic, &count))
+            return STEP_OVER;
         collect_put(c, METRIC_TIMING_MESSAGES, LABELS(topic, on_disk[0], on_disk[1]), count);
     }
     return STEP_AGAIN;
@@ -157,7 +159,7 @@ enum { STEPS = sizeof steps / sizeof *steps };
 static void done(struct collector *c)
 {
     struct scrape *s = c->scrape;
-    c->broker->collector = NULL;
+    feature_set_collector(c->broker, NULL);
     collector_free(c);
     scrape_done(s);
 }
@@ -210,8 +212,9 @@ static void go_on(void *ctx)
 
 void collector_begin(struct broker *b, struct scrape *s)
 {
-    assert(!b->collector);
-    struct collector *c = b->collector = must_zero(sizeof *c);
+    assert(!feature_collector(b));
+    struct collector *c = must_zero(sizeof *c);
+    feature_set_collector(b, c);
     c->broker = b;
     c->scrape = s;
     c->reads = COLLECT_READS;
@@ -231,3 +234,15 @@ void collector_free(struct collector *c)
     buf_done(&c->names);
     free(c);
 }
+
+static err_t close_collector(struct broker *b, bool offsets_saved)
+{
+    (void)offsets_saved;
+    struct collector *c = feature_collector(b);
+    /* At a change of role the process goes on, and the operator's loop waits for its page. */
+    if (c && b->options.no_listeners) done(c);
+    else collector_free(c);
+    return NULL;
+}
+
+const struct feature collector_feature = {.close = close_collector};

@@ -8,6 +8,7 @@
 #ifndef SKYLARK_BROKER_COLLECT_H
 #define SKYLARK_BROKER_COLLECT_H
 
+#include "broker/disk/disk.h"
 #include "broker/state.h"
 #include "os/scrape.h"
 

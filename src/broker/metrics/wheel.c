@@ -1,5 +1,6 @@
 /* Messages that wait for a time: how far the wheel is, and when they come. Facts: docs/protocol/semantics.md 13 */
 #include "broker/metrics/collect.h"
+#include "broker/wheel.h"
 
 #include <stdio.h>
 
@@ -17,16 +18,20 @@ static int64_t tick_of(const struct broker *b, int64_t ms) { return ms - ms % b-
 static void put_due(struct collector *c)
 {
     struct broker *b = c->broker;
-    int64_t now = tasks_wall_ms(b->tasks), due_ms = timers_next(b->timers, b->timer_check.read_ms, tick_of(b, now));
-    collect_put(c, METRIC_TIMER_DEQUEUE_LAG, LABELS(local, disk), timers_count(b->timers));
+    int64_t now = tasks_wall_ms(b->tasks),
+            due_ms = timers_next(feature_wheel(b)->timers, feature_wheel(b)->check.read_ms,
+                                 tick_of(b, now));
+    collect_put(c, METRIC_TIMER_DEQUEUE_LAG, LABELS(local, disk),
+                timers_count(feature_wheel(b)->timers));
     collect_put(c, METRIC_TIMER_DEQUEUE_LATENCY, LABELS(local, disk), due_ms >= 0 ? now - due_ms : 0);
 }
 
 enum step_result collect_timers(struct collector *c)
 {
     struct broker *b = c->broker;
-    if (!b->timers) return STEP_OVER;
-    int64_t next = b->timer_check.queue_offset, max = store_max_offset(b->store, timer_topic, 0);
+    if (!feature_wheel(b)->timers) return STEP_OVER;
+    int64_t next = feature_wheel(b)->check.queue_offset,
+            max = store_max_offset(b->store, timer_topic, 0);
     int64_t lag = max > next ? max - next : 0, age_ms = lag ? -1 : 0;
     if (lag && !collect_age(c, timer_topic, 0, next, &age_ms)) return STEP_COLD;
     put_due(c);
@@ -42,7 +47,9 @@ static bool count_window(struct collector *c, int64_t end)
     int64_t tick_ms = b->cfg->store.timer_tick_ms, to = (int64_t)c->at + WINDOW_TICKS;
     if (to > end) to = end;
     int64_t from_ms = c->wheel.now_ms + (int64_t)c->at * tick_ms, to_ms = c->wheel.now_ms + to * tick_ms;
-    for (int64_t ms; (ms = timers_next(b->timers, from_ms, to_ms)) >= 0; from_ms = ms + tick_ms) c->wheel.count += timers_count_at(b->timers, ms);
+    for (int64_t ms; (ms = timers_next(feature_wheel(b)->timers, from_ms, to_ms)) >= 0;
+         from_ms = ms + tick_ms)
+        c->wheel.count += timers_count_at(feature_wheel(b)->timers, ms);
     c->at = (size_t)to;
     return to == end;
 }
@@ -58,7 +65,7 @@ static void put_part(struct collector *c)
 enum step_result collect_wheel(struct collector *c)
 {
     struct broker *b = c->broker;
-    if (!b->timers) return STEP_OVER;
+    if (!feature_wheel(b)->timers) return STEP_OVER;
     if (!c->at) {
         c->wheel.now_ms = tick_of(b, tasks_wall_ms(b->tasks));
         c->wheel.count = 0;

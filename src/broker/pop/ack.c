@@ -1,5 +1,6 @@
 /* Acknowledgements, and times that are changed. Facts: docs/protocol/pop.md 3.3, 3.4, 5 */
 #include "broker/classes/classes.h"
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/pop/pop_state.h"
 
@@ -311,8 +312,8 @@ void handle_ack(struct broker *b, struct call *call)
         ack_lite(b, call, &h);
         return;
     }
-    if (!e && !b->pop->ready) {
-        pop_later(b->pop, call);
+    if (!e && !feature_pop(b)->ready) {
+        pop_later(feature_pop(b), call);
         return;
     }
     char retry_topic[RETRY_TOPIC_NAME_MAX + 1];
@@ -327,13 +328,13 @@ void handle_ack(struct broker *b, struct call *call)
         call_fail(call, e);
         return;
     }
-    struct acking *a = acking_new(b->pop, call);
+    struct acking *a = acking_new(feature_pop(b), call);
     struct ack_of of = of_handle(h.topic, h.consumer_group, h.queue_id, &handle);
     if (handle.revive_queue != ORDERED_REVIVE_QUEUE) {
         one_less(a, ack_some(a, &of, &h.offset, 1, true));
         return;
     }
-    e = ack_ordered(b->pop, call, &of, h.offset);
+    e = ack_ordered(feature_pop(b), call, &of, h.offset);
     if (e) one_less(a, e);
     else reply_ordered(a);
 }
@@ -391,8 +392,8 @@ void handle_batch_ack(struct broker *b, struct call *call)
 {
     struct arena arena = ARENA_EMPTY;
     struct batch_ack_body body = {.acks = {NULL, 0}};
-    if (!b->pop->ready) {
-        pop_later(b->pop, call);
+    if (!feature_pop(b)->ready) {
+        pop_later(feature_pop(b), call);
         return;
     }
     err_t e = call->body.n ? bean_decode(&batch_ack_bean, call->body, &arena, "acknowledgements", &body) : NULL;
@@ -401,7 +402,7 @@ void handle_batch_ack(struct broker *b, struct call *call)
     } else if (!body.acks.count) {
         call_reply(call, RESPONSE_NO_MESSAGE, NULL, NULL, NULL, (struct slice){NULL, 0});
     } else {
-        struct acking *a = acking_new(b->pop, call);
+        struct acking *a = acking_new(feature_pop(b), call);
         bool ordered = false;
         for (size_t i = 0; i < body.acks.count; i++) ordered |= ack_entry(a, &body.acks.items[i], body.broker);
         if (ordered) reply_ordered(a);
@@ -558,8 +559,8 @@ void handle_change_invisible(struct broker *b, struct call *call)
         change_lite(b, call, &h);
         return;
     }
-    if (!e && !b->pop->ready) {
-        pop_later(b->pop, call);
+    if (!e && !feature_pop(b)->ready) {
+        pop_later(feature_pop(b), call);
         return;
     }
     char retry_topic[RETRY_TOPIC_NAME_MAX + 1];
@@ -574,7 +575,7 @@ void handle_change_invisible(struct broker *b, struct call *call)
         fail_change(call, e);
         return;
     }
-    struct acking *a = acking_new(b->pop, call);
+    struct acking *a = acking_new(feature_pop(b), call);
     struct ack_of of = of_handle(h.topic, h.consumer_group, h.queue_id, &handle);
     bool ordered = handle.revive_queue == ORDERED_REVIVE_QUEUE;
     a->change = true;

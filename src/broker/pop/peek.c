@@ -1,5 +1,6 @@
 /* PEEK_MESSAGE: what a pop would find, left where it is. Facts: docs/protocol/pop.md 2 (the same order of topics and queues), 200052 */
 #include "broker/classes/classes.h"
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/pop/pop_state.h"
 
@@ -53,7 +54,7 @@ static bool read_some(struct peek *p, struct slice topic, int32_t queue_id, int6
 static void peek_queue(struct peek *p, struct slice topic, int32_t queue_id)
 {
     struct broker *b = p->broker;
-    int64_t offset = pop_next_offset(b->pop, topic, p->header->consumer_group, queue_id);
+    int64_t offset = pop_next_offset(feature_pop(b), topic, p->header->consumer_group, queue_id);
     if (p->cold) return;
     if (offset < 0) offset = store_min_offset(b->store, topic, queue_id);
     p->cold = store_is_cold(b->store);
@@ -114,8 +115,8 @@ void handle_peek(struct broker *b, struct call *call)
         call_fail(call, e);
         return;
     }
-    if (!b->pop->ready) {
-        pop_later(b->pop, call);
+    if (!feature_pop(b)->ready) {
+        pop_later(feature_pop(b), call);
         return;
     }
     e = check(b, call, &h, text);

@@ -1,4 +1,5 @@
 #include "broker/classes/classes.h"
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/pop/pop_state.h"
 
@@ -43,7 +44,10 @@ static err_t check_first(struct broker *b, const struct pop_header *h, char *tex
     if (h->max_msg_nums < 0)
         return err_new(ERR_INVALID, "the broker[%s] cannot pop: maxMsgNums is negative", host);
     if (h->max_msg_nums > POINT_MESSAGES_MAX) return err_new(ERR_INVALID, "the broker[%s] pop message's num is greater than 32", host);
-    if (!b->timed) return err_new(ERR_REFUSED, "the broker[%s] pop message is forbidden because timerWheelEnable is false", host);
+    if (!feature_timed(b))
+        return err_new(ERR_REFUSED,
+                       "the broker[%s] pop message is forbidden because timerWheelEnable is false",
+                       host);
     return NULL;
 }
 
@@ -295,14 +299,14 @@ static void on_class_saved(struct saver_waiter *w, err_t e)
 
 static void begin(struct broker *b, struct call *call, struct pop_header *h, bool notification)
 {
-    if (!b->pop->ready) {
-        pop_later(b->pop, call);
+    if (!feature_pop(b)->ready) {
+        pop_later(feature_pop(b), call);
         return;
     }
     if (!h->born_time) h->born_time = tasks_wall_ms(b->tasks);
     err_t e = is_stopping(b);
     if (!e) e = check(b, call, h, notification);
-    struct poll *poll = e ? NULL : poll_new(b->pop, call, h, notification);
+    struct poll *poll = e ? NULL : poll_new(feature_pop(b), call, h, notification);
     bool filtered = !notification || (b->cfg->broker.notify_filtered && h->exp_type.n && h->exp.n);
     if (!e && filtered) e = pop_filter_open(poll->header->topic, poll->header->exp_type, poll->header->exp, true, &poll->filter);
     if (!e) e = enter_class(poll);
@@ -317,7 +321,7 @@ static void begin(struct broker *b, struct call *call, struct pop_header *h, boo
         refuse(call, notification, e);
         return;
     }
-    if (!notification && h->max_msg_nums) views_note(b->pop, poll->header, call);
+    if (!notification && h->max_msg_nums) views_note(feature_pop(b), poll->header, call);
     if (classes_are_saved(b, poll->group)) {
         look(poll);
         return;
@@ -363,7 +367,7 @@ void handle_polling_info(struct broker *b, struct call *call)
     }
     struct slice stored_as;
     for (size_t at = 0; !e && classes_next_name(b, h.consumer_group, h.topic, &at, &stored_as);)
-        reply.polling_num += (int32_t)wait_count(b->pop, h.topic, stored_as, h.queue_id);
+        reply.polling_num += (int32_t)wait_count(feature_pop(b), h.topic, stored_as, h.queue_id);
     if (e) call_reply(call, err_response(e), err_text(e), &polling_info_reply_kind, &reply, (struct slice){NULL, 0});
     else call_reply(call, RESPONSE_SUCCESS, no_remark, &polling_info_reply_kind, &reply, (struct slice){NULL, 0});
     err_free(e);

@@ -1,3 +1,4 @@
+#include "broker/feature.h"
 #include "broker/pop/pop_state.h"
 
 #include "broker/classes/classes.h"
@@ -319,7 +320,7 @@ static char *revive_topic_of(const struct broker *b)
     return name;
 }
 
-err_t pop_new(struct broker *b, struct pop **out)
+static err_t pop_start(struct broker *b)
 {
     struct pop *p = must_zero(sizeof *p);
     p->broker = b;
@@ -339,13 +340,14 @@ err_t pop_new(struct broker *b, struct pop **out)
     revive_log_init(p);
     err_t e = order_open(&p->order, b);
     if (!e) e = rebuild_begin(p);
-    *out = p;   /* also half made: pop_free() takes it */
+    feature_set_pop(b, p);   /* also half made: pop_free() takes it */
     return e;
 }
 
-void pop_stop(struct pop *p)
+/* Before the store is closed: nothing is handed out or put back any more. */
+static void pop_stop(struct broker *b)
 {
-    if (!p) return;
+    struct pop *p = feature_pop(b);
     struct tasks *tasks = p->broker->tasks;
     p->stopped = true;
     timer_stop(tasks, &p->due);
@@ -362,9 +364,10 @@ void pop_stop(struct pop *p)
     rebuild_end(p);
 }
 
-err_t pop_free(struct pop *p, bool clean)
+/* After it. `clean`: everything is on disk. */
+static err_t pop_free(struct broker *b, bool clean)
 {
-    if (!p) return NULL;
+    struct pop *p = feature_pop(b);
     revive_free(p);
     while (!list_empty(&p->early)) {
         struct list_node *node = list_first(&p->early);
@@ -415,3 +418,39 @@ void pop_arm_unlock(struct pop *p, int64_t at_ms)
     if (p->unlock.armed && p->unlock.due_ms <= now_ms + ms) return;
     timer_start(p->broker->tasks, &p->unlock, ms);
 }
+
+/* --- events of the broker --- */
+
+static void on_arrived(struct broker *b, struct slice topic, int32_t queue_id, int64_t end)
+{
+    struct pop *p = feature_pop(b);
+    (void)end;
+    if (pop_is_revive_topic(p, topic)) pop_revive_arrived(p, queue_id);
+}
+
+static void on_topic_deleted(struct broker *b, struct slice topic)
+{
+    pop_topic_gone(feature_pop(b), topic);
+}
+
+static void on_group_deleted(struct broker *b, struct slice group)
+{
+    pop_group_gone(feature_pop(b), group);
+}
+
+static void on_offset_reset(struct broker *b, struct slice topic, struct slice group,
+                            int32_t queue_id, int64_t queue_offset)
+{
+    pop_offset_reset(feature_pop(b), topic, group, queue_id, queue_offset);
+}
+
+const struct feature pop_feature = {
+    .leader_only = true,
+    .start = pop_start,
+    .stop = pop_stop,
+    .store_closed = pop_free,
+    .arrived = on_arrived,
+    .topic_deleted = on_topic_deleted,
+    .group_deleted = on_group_deleted,
+    .offset_reset = on_offset_reset,
+};

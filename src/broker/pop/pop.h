@@ -3,7 +3,7 @@
  * Facts    docs/protocol/pop.md
  * Files    check points and acknowledgements in the commit log (record.h); config/popLeases: what was out at a place of the log (rebuild.c);
  *          config/consumerOrderInfo.json, in the original's format (order.h)
- * Threads  loop, but pop_new and pop_free, which may block */
+ * Threads  loop, but its start and end, which may block */
 #ifndef SKYLARK_BROKER_POP_H
 #define SKYLARK_BROKER_POP_H
 
@@ -12,13 +12,6 @@
 #define REVIVE_GROUP SLICE("CID_RMQ_SYS_REVIVE_GROUP")
 
 struct pop;
-
-/* Reads what an earlier run left; pops that come before that is known wait. The store is open. Errors: IO. */
-err_t pop_new(struct broker *b, struct pop **out) MUST_CHECK;
-/* Before the store is closed: nothing is handed out or put back any more. NULL is fine. */
-void pop_stop(struct pop *p);
-/* After it. `clean`: everything is on disk. */
-err_t pop_free(struct pop *p, bool clean) MUST_CHECK;
 
 /* Whether the messages that an earlier run left in flight are known. NULL is fine. */
 bool pop_has_started(const struct pop *p);

@@ -3,6 +3,7 @@
 #ifndef SKYLARK_BROKER_POP_STATE_H
 #define SKYLARK_BROKER_POP_STATE_H
 
+#include "broker/disk/disk.h"
 #include "broker/pop/leases.h"
 #include "broker/order/order.h"
 #include "broker/pop/pop.h"

@@ -1,3 +1,4 @@
+#include "broker/feature.h"
 #include "broker/pop_progress.h"
 
 #include "broker/pop/pop_state.h"
@@ -5,15 +6,16 @@
 static const struct lease_queue *find_leases(const struct broker *broker,
                                              const struct group_queue *queue)
 {
-    if (!broker->pop) return NULL;
-    return leases_queue(&broker->pop->leases, queue->topic, queue->group, queue->queue_id, false);
+    if (!feature_pop(broker)) return NULL;
+    return leases_queue(&feature_pop(broker)->leases, queue->topic, queue->group, queue->queue_id,
+                        false);
 }
 
 static const struct order_queue *find_order(const struct broker *broker,
                                             const struct group_queue *queue)
 {
-    if (!broker->pop) return NULL;
-    return order_find(&broker->pop->order, queue->topic, queue->group, queue->queue_id);
+    if (!feature_pop(broker)) return NULL;
+    return order_find(&feature_pop(broker)->order, queue->topic, queue->group, queue->queue_id);
 }
 
 struct pop_progress pop_progress_of(const struct broker *broker, const struct group_queue *queue)
@@ -108,5 +110,6 @@ bool pop_progress_at(const struct broker *broker, const struct group_queue *queu
 const char *pop_progress_expression(const struct broker *broker, struct slice group,
                                     struct slice topic, bool *out_sql)
 {
-    return broker->pop ? views_expression(broker->pop, group, topic, out_sql) : NULL;
+    return feature_pop(broker) ? views_expression(feature_pop(broker), group, topic, out_sql)
+                               : NULL;
 }

@@ -3,6 +3,7 @@
 
 #include "broker/classes/classes.h"
 #include "broker/intake/intake.h"
+#include "broker/write_gate.h"
 
 #include "base/log.h"
 #include "codec/stored/properties.h"
@@ -247,7 +248,7 @@ static enum put_result put_retry(struct revival *r, const struct message *m, con
     struct retry_put *put = must_zero(sizeof *put);
     put->revival = r;
     put->at = r->at;
-    err_t e = store_append(p->broker->store, &retry, 1, true, put_done, put, &put->appended);
+    err_t e = write_gate_append(p->broker, &retry, 1, true, put_done, put, &put->appended);
     if (!e) {
         r->putting++;
         struct slice group = classes_group_name(p->broker, r->point->queue->group);

@@ -1,3 +1,6 @@
+#include "broker/disk/cold_control.h"
+#include "broker/disk/disk.h"
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/intake/traffic.h"
 #include "broker/pull/pull_filter.h"
@@ -400,7 +403,9 @@ static void commit_offset(struct broker *b, const struct call *call, const struc
  * that for a failure, but waits. */
 static bool hold_back(struct broker *b, struct call *call, const struct pull_header *h)
 {
-    if (!store_is_cold(b->store) || b->may_read_cold || !cold_control_is_over(b, h->consumer_group)) return false;
+    if (!store_is_cold(b->store) || feature_disk(b)->may_read_cold ||
+        !cold_control_is_over(b, h->consumer_group))
+        return false;
     struct member_group *members = members_consumers(&b->members, h->consumer_group);
     store_forget_cold(b->store);
     if (members && members->type == CONSUME_ACTIVELY) cold_control_hold(b, call);
@@ -413,7 +418,7 @@ static void pull(struct broker *b, struct call *call, const struct pull_header *
 {
     struct read_result r;
     commit_offset(b, call, h, name);
-    cold_control_note(b, h->consumer_group, b->fetched_bytes);
+    cold_control_note(b, h->consumer_group, feature_disk(b)->fetched_bytes);
     read_for(b, h, name, h->queue_offset, filter, &r);
     if (hold_back(b, call, h)) return;
     if (disk_again(b, call)) return;

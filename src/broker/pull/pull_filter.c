@@ -1,6 +1,7 @@
 #include "broker/pull/pull_filter.h"
 
 #include "base/log.h"
+#include "broker/feature.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
@@ -36,14 +37,21 @@ static err_t open_carried_tags(const struct pull_header *h, struct pull_filter *
     return NULL;
 }
 
+struct ignored_filters {
+    int64_t logged_ms; /* mono_ms of the last line about one; 0: none yet */
+};
+
+const struct feature pull_filter_feature = {.state_bytes = sizeof(struct ignored_filters)};
+
 /* With the original an expression that is wrong filters nothing when a pull brings it, and applications live with that; who reads the log
  * must not have to. */
 static void tell_ignored(struct broker *b, const struct pull_header *h, err_t why)
 {
     int64_t now_ms = tasks_mono_ms(b->tasks);
+    struct ignored_filters *ignored = feature_pull_filter(b);
     metric_add(&b->metrics, METRIC_FILTERS_IGNORED, 1);
-    if (!b->filter_ignored_ms || now_ms - b->filter_ignored_ms >= TELL_MS) {
-        b->filter_ignored_ms = now_ms;
+    if (!ignored->logged_ms || now_ms - ignored->logged_ms >= TELL_MS) {
+        ignored->logged_ms = now_ms;
         log_warn("filter.ignored group=\"%.*s\" topic=\"%.*s\" expression=\"%.*s\" error=\"%s\" "
                  "text=\"the filter expression is invalid, so the pull is not filtered; correct "
                  "the consumer's expression\"", SLICE_ARG(h->consumer_group), SLICE_ARG(h->topic),

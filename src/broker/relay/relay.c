@@ -2,6 +2,7 @@
  * 4.2 (307, 309), 4.3 (223)
  * Time     a client has so long; then, or when its connection ends, the tool hears that. A tool that goes meanwhile is no concern of the client's */
 #include "broker/classes/classes.h"
+#include "broker/disk/disk.h"
 #include "broker/handlers.h"
 #include "rpc/reply.h"
 

@@ -1,6 +1,7 @@
 /* Request and reply: a client answers a message, and the answer is pushed to the client that sent it. Facts: docs/protocol/remoting.md A17 */
 #include "broker/handlers.h"
 #include "broker/intake/intake.h"
+#include "broker/write_gate.h"
 
 #include "base/log.h"
 #include "codec/handle/message_id.h"
@@ -65,7 +66,7 @@ static void keep(struct pending_reply *p, const struct send_header *h, const str
     m.properties = h->properties;
     intake_keys(&known, &m);
     p->waits++;
-    err_t e = store_append(b->store, &m, 1, intake_waits(&known), on_stored, p, &p->appended);
+    err_t e = write_gate_append(b, &m, 1, intake_waits(&known), on_stored, p, &p->appended);
     if (e) on_stored(p, e);
 }
 

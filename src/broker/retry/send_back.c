@@ -1,4 +1,5 @@
 #include "broker/classes/classes.h"
+#include "broker/disk/disk.h"
 #include "broker/handlers.h"
 #include "broker/intake/dead_letter.h"
 #include "broker/intake/put.h"

@@ -1,9 +1,12 @@
+#include "broker/disk/disk.h"
 #include "broker/handlers.h"
 #include "broker/intake/dead_letter.h"
 #include "broker/intake/delay.h"
 #include "broker/intake/half.h"
 #include "broker/intake/intake.h"
+#include "broker/intake/intake_state.h"
 #include "broker/intake/traffic.h"
+#include "broker/write_gate.h"
 
 #include "base/log.h"
 #include "codec/bytes/java_hash.h"
@@ -43,7 +46,8 @@ static void send_failed(struct broker *b, struct call *call, err_t e)
 static void note_refused(struct broker *b, const struct call *call, struct slice topic, err_t e)
 {
     char client[ADDR_TEXT_MAX];
-    refusals_add(&b->refusals, tasks_wall_ms(b->tasks), topic, addr_format(rpc_conn_remote(call->conn), client), err_response(e), err_text(e));
+    refusals_add(&feature_intake(b)->refusals, tasks_wall_ms(b->tasks), topic,
+                 addr_format(rpc_conn_remote(call->conn), client), err_response(e), err_text(e));
 }
 
 HOT_PATH static void send_reply(struct pending_send *p, int32_t code, const char *remark)
@@ -136,7 +140,7 @@ static err_t send_one(struct broker *b, struct call *call, const struct send_hea
     e = intake_is_half(h, &known) ? intake_half(b, h, &known, &m, &text) : intake_delay(b, &m, &known, &text);
     struct pending_send *p = e ? NULL : pending_new(b, call, h, unique_key);
     if (!e) put_recall_handle(b, &m, h->topic, unique_key, &p->recall_handle);
-    if (!e) e = store_append(b->store, &m, 1, intake_waits(&known), send_done, p, &p->appended);
+    if (!e) e = write_gate_append(b, &m, 1, intake_waits(&known), send_done, p, &p->appended);
     if (e) pending_free(p);   /* refused: send_done will not run */
     else count_put(b, topic->config.name, &known, 1, p->appended.size);
     buf_done(&text);
@@ -207,7 +211,8 @@ static err_t append_batch(struct broker *b, struct call *call, const struct send
     size_t count = messages->n / sizeof(struct message);
     struct appended *appended = must_alloc(count * sizeof *appended);
     struct pending_send *p = pending_new(b, call, h, known->unique_key);
-    err_t e = store_append(b->store, (const struct message *)(const void *)messages->p, count, intake_waits(known), send_done, p, appended);
+    err_t e = write_gate_append(b, (const struct message *)(const void *)messages->p, count,
+                                intake_waits(known), send_done, p, appended);
     int64_t bytes = 0;
     for (size_t i = 0; !e && i < count; i++) bytes += appended[i].size;
     if (e) pending_free(p);
@@ -227,7 +232,7 @@ static err_t append_as_one(struct broker *b, struct call *call, const struct sen
     intake_batch(b, call, h, topic, known, count, &m);
     struct pending_send *p = pending_new(b, call, h, known->unique_key);
     p->one_record = true;
-    e = store_append(b->store, &m, 1, intake_waits(known), send_done, p, &p->appended);
+    e = write_gate_append(b, &m, 1, intake_waits(known), send_done, p, &p->appended);
     if (e) pending_free(p);
     else count_put(b, topic->config.name, known, (int64_t)count, p->appended.size);
     return e;

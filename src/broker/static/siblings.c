@@ -1,6 +1,8 @@
 #include "broker/static/siblings.h"
 
+#include "broker/feature.h"
 #include "broker/registration.h"
+#include "broker/static/static.h"
 #include "codec/body/body_route.h"
 #include "codec/remoting/requests.h"
 
@@ -75,7 +77,7 @@ static void look_up(struct sibling *s)
 {
     struct broker *b = s->broker;
     if (s->looking || tasks_mono_ms(b->tasks) < s->fresh_until_ms) return;
-    struct rpc_peer *names = registration_names(b->registration);
+    struct rpc_peer *names = registration_names(feature_registration(b));
     struct rpc_request r = {
         .code = REQUEST_GET_BROKER_CLUSTER_INFO, .timeout_ms = b->cfg->broker.forward_timeout_ms, .done = on_cluster, .ctx = s};
     s->looking = names;
@@ -85,7 +87,7 @@ static void look_up(struct sibling *s)
 
 static struct sibling *find_or_make(struct broker *b, struct slice name)
 {
-    struct sibling *s = map_get(&b->siblings, name);
+    struct sibling *s = map_get(&feature_static_topics(b)->siblings, name);
     if (s) return s;
     s = must_zero(sizeof *s);
     s->broker = b;
@@ -95,13 +97,13 @@ static struct sibling *find_or_make(struct broker *b, struct slice name)
         s->peer = rpc_peer_new_local(b->options.loop, broker_local_port(b), NULL, NULL);
         s->fresh_until_ms = INT64_MAX;
     }
-    map_put(&b->siblings, name, s);
+    map_put(&feature_static_topics(b)->siblings, name, s);
     return s;
 }
 
 void siblings_ask(struct broker *b, struct slice name, const struct rpc_request *r)
 {
-    if (!b->registration) {
+    if (!feature_registration(b)) {
         r->done(r->ctx, err_new(ERR_CLOSED, NULL), NULL);
         return;
     }
@@ -124,4 +126,7 @@ static void sibling_free(void *sibling)
     free(s);
 }
 
-void siblings_end(struct broker *b) { map_done_with(&b->siblings, sibling_free); }
+void siblings_end(struct broker *b)
+{
+    map_done_with(&feature_static_topics(b)->siblings, sibling_free);
+}

@@ -7,9 +7,13 @@
 
 #include "broker/state.h"
 
+/* The state that feature_static_topics() returns. */
+struct static_topics {
+    struct map siblings; /* the brokers that hold segments, by name */
+    int64_t tidied_ms;   /* mono_ms when they were last asked what can be forgotten */
+};
+
 /* True: the call is about a logical queue, and is taken. */
 bool static_take(struct broker *b, struct call *call);
-/* Now and then: forgets segments whose messages have expired, and queues that have moved on twice. */
-void static_tidy(struct broker *b);
 
 #endif

@@ -1,4 +1,5 @@
 /* Mappings shrink again, so that a broker that queues have left can be retired once its messages have expired. */
+#include "broker/feature.h"
 #include "broker/static/static.h"
 
 #include "broker/static/siblings.h"
@@ -109,13 +110,27 @@ static void ask_witnesses(struct broker *b, const struct queue_mapping *m, bool 
     map_done(&asked);
 }
 
-void static_tidy(struct broker *b)
+static void static_tidy(struct broker *b)
 {
+    struct static_topics *state = feature_static_topics(b);
     const struct map_entry *e;
-    if (b->stopping || tasks_mono_ms(b->tasks) - b->tidied_ms < TIDY_MS) return;
-    b->tidied_ms = tasks_mono_ms(b->tasks);
+    if (b->stopping || tasks_mono_ms(b->tasks) - state->tidied_ms < TIDY_MS) return;
+    state->tidied_ms = tasks_mono_ms(b->tasks);
     for (size_t at = 0; (e = map_next(&b->mappings.topics, &at));) {
         ask_witnesses(b, e->value, true);
         ask_witnesses(b, e->value, false);
     }
 }
+
+static err_t open_static_topics(struct broker *b)
+{
+    feature_static_topics(b)->tidied_ms = tasks_mono_ms(b->tasks);
+    return NULL;
+}
+
+const struct feature static_topics_feature = {
+    .state_bytes = sizeof(struct static_topics),
+    .open = open_static_topics,
+    .stop = siblings_end,
+    .tick = static_tidy,
+};

@@ -1,4 +1,5 @@
 /* A producer says how a transaction ended. Facts: docs/protocol/remoting.md A11 */
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/intake/put.h"
 #include "broker/transaction/transaction.h"
@@ -163,19 +164,19 @@ void handle_end_transaction(struct broker *b, struct call *call)
         call_fail(call, e);
     } else if (!has_outcome(&h)) {
         call_drop(call);   /* it is asked later, or again; as with the original there is no answer */
-    } else if (!b->transactions->ready) {
-        transactions_later(b->transactions, NULL, call);
+    } else if (!feature_transactions(b)->ready) {
+        transactions_later(feature_transactions(b), NULL, call);
     } else if ((e = find_record(b, h.commit_log_offset, &record, &m, &facts))) {
         if (!store_is_cold(b->store)) {
             call_fail(call, e);
             return;
         }
         err_free(e);
-        transactions_fetch(b->transactions, call);
+        transactions_fetch(feature_transactions(b), call);
     } else {
         e = check(&h, &m, &facts);
         if (e) call_fail(call, e);
-        else end_when_known(b->transactions, call, &h, &m, &facts);
+        else end_when_known(feature_transactions(b), call, &h, &m, &facts);
         pin_release(&record);
     }
 }

@@ -1,4 +1,5 @@
 /* What tools ask about transactions, and do to them. */
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/transaction/transaction.h"
 #include "rpc/reply.h"
@@ -51,9 +52,9 @@ static void list_open(struct broker *b, const struct open_transactions_header *h
 {
     int32_t most = header_has(h, open_transactions, max_num) && h->max_num > 0 && h->max_num < LIST_MAX ? h->max_num : LIST_MAX;
     int32_t looked = 0;
-    list->open = (int64_t)b->transactions->halves.count;
+    list->open = (int64_t)feature_transactions(b)->halves.count;
     list->next_offset = -1;
-    LIST_EACH(&b->transactions->halves.open, node) {
+    LIST_EACH(&feature_transactions(b)->halves.open, node) {
         const struct half *half = LIST_OWNER(node, struct half, node);
         if (half->queue_offset < h->from_offset) continue;
         list->next_offset = half->queue_offset;
@@ -72,8 +73,8 @@ void handle_open_transactions(struct broker *b, struct call *call)
         call_fail(call, e);
         return;
     }
-    if (!b->transactions->ready) {
-        transactions_later(b->transactions, NULL, call);
+    if (!feature_transactions(b)->ready) {
+        transactions_later(feature_transactions(b), NULL, call);
         return;
     }
     list_open(b, &h, &arena, &list);
@@ -118,7 +119,7 @@ static void resume(struct broker *b, struct call *call, const struct message *m,
     struct buf text = BUF_EMPTY;
     struct message out;
     struct resuming *r = must_zero(sizeof *r);
-    r->t = b->transactions;
+    r->t = feature_transactions(b);
     r->call = call;
     r->name = half ? half->first_offset : -1;
     half_put_back(m, r->name, 0, &text, &out);
@@ -139,8 +140,8 @@ void handle_resume_check_half(struct broker *b, struct call *call)
     int64_t log_offset;
     err_t e = header_decode(&resume_check_half_kind, call->frame, &h);
     if (!e) e = offset_id_parse(h.msg_id, &host, &log_offset);
-    if (!e && !b->transactions->ready) {
-        transactions_later(b->transactions, NULL, call);
+    if (!e && !feature_transactions(b)->ready) {
+        transactions_later(feature_transactions(b), NULL, call);
         return;
     }
     if (!e) e = store_record_at(b->store, log_offset, &record);
@@ -151,7 +152,8 @@ void handle_resume_check_half(struct broker *b, struct call *call)
     }
     struct half_facts facts;
     bool is_half = record_read(record.bytes, &m) == RECORD_WHOLE && half_facts_read(&m, &facts);
-    struct half *half = is_half ? halves_find(&b->transactions->halves, facts.first_offset) : NULL;
+    struct half *half =
+        is_half ? halves_find(&feature_transactions(b)->halves, facts.first_offset) : NULL;
     e = check_resumed(&m, half);
     if (e) call_fail(call, e);
     else resume(b, call, &m, half);

@@ -1,7 +1,9 @@
 #include "broker/transaction/transaction.h"
 
+#include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/intake/intake.h"
+#include "broker/write_gate.h"
 
 #include "base/log.h"
 #include "codec/stored/properties.h"
@@ -424,7 +426,7 @@ err_t transactions_put(struct transactions *t, struct message *m, append_done *d
     struct known_properties known;
     known_properties_read(m->properties, &known);
     intake_keys(&known, m);
-    return store_append(t->broker->store, m, 1, true, done, ctx, out);
+    return write_gate_append(t->broker, m, 1, true, done, ctx, out);
 }
 
 /* --- life --- */
@@ -436,7 +438,8 @@ static int64_t begin_of(struct broker *b, struct slice topic)
     return committed < 0 ? 0 : committed < max ? committed : max;
 }
 
-struct transactions *transactions_new(struct broker *b)
+/* --- transaction.c --- */
+static err_t transactions_start(struct broker *b)
 {
     struct transactions *t = must_zero(sizeof *t);
     t->broker = b;
@@ -453,12 +456,14 @@ struct transactions *transactions_new(struct broker *b)
     t->committed = (struct transaction_progress){.half_offset = t->halves.next, .op_offset = t->op_end};
     t->inherited_end = store_max_offset(b->store, HALF_TOPIC, 0);
     read_on(t);
-    return t;
+    feature_set_transactions(b, t);
+    return NULL;
 }
 
-void transactions_end(struct transactions *t)
+/* Before the store is closed: writes down what is known, and lets go who waits. */
+static void transactions_end(struct broker *b)
 {
-    if (!t) return;
+    struct transactions *t = feature_transactions(b);
     timer_stop(t->broker->tasks, &t->more);
     timer_stop(t->broker->tasks, &t->wake);
     checks_end(t);
@@ -493,9 +498,10 @@ struct transaction_progress transactions_progress(struct transactions *t)
     return (struct transaction_progress){begin, halves_op_begin(&t->halves, begin, t->op_end), 0};
 }
 
-void transactions_free(struct transactions *t, bool clean)
+/* After it. `clean`: everything is on disk. */
+static err_t transactions_free(struct broker *b, bool clean)
 {
-    if (!t) return;
+    struct transactions *t = feature_transactions(b);
     if (clean && t->ready) {
         struct transaction_progress p = transactions_progress(t);
         transactions_commit_progress(t, &p);
@@ -504,4 +510,20 @@ void transactions_free(struct transactions *t, bool clean)
     halves_done(&t->halves);
     outcomes_done(&t->outcomes);
     free(t);
+    return NULL;
 }
+
+static void on_arrived(struct broker *b, struct slice topic, int32_t queue_id, int64_t end)
+{
+    (void)queue_id;
+    (void)end;
+    if (slice_eq(topic, HALF_TOPIC)) transactions_arrived(feature_transactions(b));
+}
+
+const struct feature transactions_feature = {
+    .leader_only = true,
+    .start = transactions_start,
+    .stop = transactions_end,
+    .store_closed = transactions_free,
+    .arrived = on_arrived,
+};

@@ -11,6 +11,7 @@
 #ifndef SKYLARK_BROKER_TRANSACTION_H
 #define SKYLARK_BROKER_TRANSACTION_H
 
+#include "broker/disk/disk.h"
 #include "broker/intake/half.h"
 #include "broker/state.h"
 #include "broker/transaction/half_message.h"
@@ -68,14 +69,8 @@ struct transactions {
     struct transaction_progress reached, committed;
 };
 
-/* --- transaction.c --- */
-struct transactions *transactions_new(struct broker *b);
 /* Messages of the half queue became visible. */
 void transactions_arrived(struct transactions *t);
-/* Before the store is closed: writes down what is known, and lets go who waits. NULL is fine. */
-void transactions_end(struct transactions *t);
-/* After it. `clean`: everything is on disk. */
-void transactions_free(struct transactions *t, bool clean);
 
 /* The request begins again when that half message is not busy any more, or (NULL) when what arrived is read; takes the call. */
 void transactions_later(struct transactions *t, struct half *half, struct call *call);

@@ -1,7 +1,9 @@
 /* Checks how the consumers of one scope divide the queues among themselves. */
+#include "broker/feature.h"
 #include "broker/why/diagnosis.h"
 
 #include "meta/names.h"
+#include "meta/request_modes.h"
 
 #include <stdlib.h>
 
@@ -186,7 +188,7 @@ static void check_mode(struct diagnosis *diagnosis, const struct examined_topic 
                           SLICE_ARG(diagnosis->topic));
     }
     const struct request_mode *mode =
-        request_modes_find(broker->request_modes, diagnosis->topic, diagnosis->group);
+        request_modes_find(feature_request_modes(broker), diagnosis->topic, diagnosis->group);
     if (mode && mode->mode == MODE_POP && !topic->popped &&
         findings_add(diagnosis, CAUSE_POP_MODE_IGNORED, 1)) {
         findings_describe(diagnosis,

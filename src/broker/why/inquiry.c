@@ -1,5 +1,6 @@
 #include "broker/why/inquiry.h"
 
+#include "broker/disk/disk.h"
 #include "rpc/reply.h"
 
 #include <stdlib.h>

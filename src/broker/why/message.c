@@ -9,6 +9,7 @@
 #include "codec/stored/record.h"
 #include "meta/names.h"
 #include "rpc/reply.h"
+#include "timer/timer.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -330,7 +331,7 @@ static void choose_pop_retry(struct quest *q)
 static void look(struct quest *q)
 {
     enum place end = q->group.p ? PLACES : TO_BE_TRIED;
-    if (!rpc_conn_open(q->call->conn)) { /* The broker may have been freed during the search. */
+    if (call_is_abandoned(q->call)) { /* The broker may have been freed during the search. */
         call_drop(q->call);
         quest_free(q);
         return;

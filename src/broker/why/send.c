@@ -1,5 +1,6 @@
 /* Why is a send refused? (90013; docs/protocol/why.md) */
 #include "broker/handlers.h"
+#include "broker/intake/intake_state.h"
 #include "broker/why/answer.h"
 #include "meta/names.h"
 #include "rpc/reply.h"
@@ -56,7 +57,7 @@ static void may_the_topic(struct broker *b, struct slice name, struct answer_tex
 
 static void what_was_refused(struct broker *b, struct slice topic, struct answer_text *a)
 {
-    const struct refusal *r = refusals_find(&b->refusals, topic);
+    const struct refusal *r = refusals_find(&feature_intake(b)->refusals, topic);
     if (!r) return;
     long long ago = (tasks_wall_ms(b->tasks) - r->at_ms) / SECOND_MS;
     answer_fact(a, "lastRefusalSecondsAgo", "%lld", ago);

@@ -1,5 +1,6 @@
 #include "broker/why/survey.h"
 
+#include "broker/feature.h"
 #include "broker/group_causes.h"
 #include "broker/why/running_info.h"
 #include "codec/remoting/requests.h"
@@ -49,8 +50,8 @@ static void finish(struct survey *survey)
 {
     struct broker *broker = survey->broker;
     survey->finished = true;
-    map_remove(&broker->surveys->running, survey->group);
-    discard(map_put(&broker->surveys->finished, survey->group, survey));
+    map_remove(&feature_surveys(broker)->running, survey->group);
+    discard(map_put(&feature_surveys(broker)->finished, survey->group, survey));
     timer_start(broker->tasks, &survey->timer, SURVEY_KEPT_MS);
     wake_waiters(survey, false);
 }
@@ -59,7 +60,7 @@ static void on_timer(void *ctx)
 {
     struct survey *survey = ctx;
     if (survey->finished) {
-        discard(map_remove(&survey->broker->surveys->finished, survey->group));
+        discard(map_remove(&feature_surveys(survey->broker)->finished, survey->group));
     } else {
         finish(survey);
     }
@@ -163,7 +164,7 @@ static struct survey *survey_new(struct broker *broker, struct slice group)
     list_init(&survey->waiters);
     timer_init(&survey->timer, on_timer, survey);
     timer_start(broker->tasks, &survey->timer, SURVEY_DEADLINE_MS);
-    map_put(&broker->surveys->running, group, survey);
+    map_put(&feature_surveys(broker)->running, group, survey);
     return survey;
 }
 
@@ -173,9 +174,8 @@ void survey_start(struct broker *broker, struct member_group *members, struct su
         if (waiter) waiter->done(waiter, false);
         return;
     }
-    if (!broker->surveys) broker->surveys = must_zero(sizeof *broker->surveys);
     struct slice group = slice_text(members->name);
-    struct survey *running = map_get(&broker->surveys->running, group);
+    struct survey *running = map_get(&feature_surveys(broker)->running, group);
     struct survey *survey = running ? running : survey_new(broker, group);
     if (waiter) list_add(&survey->waiters, &waiter->node);
     if (running) return;
@@ -187,7 +187,7 @@ void survey_start(struct broker *broker, struct member_group *members, struct su
 
 const struct survey *survey_find(const struct broker *broker, struct slice group)
 {
-    return broker->surveys ? map_get(&broker->surveys->finished, group) : NULL;
+    return map_get(&feature_surveys(broker)->finished, group);
 }
 
 bool survey_is_current(const struct survey *survey, const struct member_group *members)
@@ -204,11 +204,14 @@ bool survey_is_current(const struct survey *survey, const struct member_group *m
     return true;
 }
 
-void group_causes_stop(struct broker *broker)
+/* Drops the explanations that wait for consumers, and frees all running info. */
+static void stop_surveys(struct broker *broker)
 {
-    if (!broker->surveys) return;
-    map_done_with(&broker->surveys->running, discard);
-    map_done_with(&broker->surveys->finished, discard);
-    free(broker->surveys);
-    broker->surveys = NULL;
+    map_done_with(&feature_surveys(broker)->running, discard);
+    map_done_with(&feature_surveys(broker)->finished, discard);
 }
+
+const struct feature surveys_feature = {
+    .state_bytes = sizeof(struct surveys),
+    .stop = stop_surveys,
+};

@@ -1,0 +1,50 @@
+#include "broker/feature.h"
+
+#include "broker/assign/sticky.h"
+#include "broker/assign/topic_queues.h"
+#include "meta/request_modes.h"
+
+static err_t open_modes(struct broker *b)
+{
+    struct request_modes *modes = NULL;
+    err_t e = request_modes_open(b->config_directory, b->options.fs, b->tasks, &modes);
+    feature_set_request_modes(b, modes);
+    return e;
+}
+
+static err_t close_modes(struct broker *b, bool offsets_saved)
+{
+    (void)offsets_saved;
+    return request_modes_close(feature_request_modes(b));
+}
+
+const struct feature request_modes_feature = {.open = open_modes, .close = close_modes};
+
+static err_t start_queues(struct broker *b)
+{
+    feature_set_topic_queues(b, topic_queues_new(b));
+    return NULL;
+}
+
+static void stop_queues(struct broker *b)
+{
+    topic_queues_free(feature_topic_queues(b));
+    feature_set_topic_queues(b, NULL);
+}
+
+const struct feature topic_queues_feature = {.start = start_queues, .stop = stop_queues};
+
+static err_t open_sticky(struct broker *b)
+{
+    feature_set_sticky(b, sticky_open(b->config_directory, b->options.fs, b->tasks));
+    return NULL;
+}
+
+static err_t close_sticky(struct broker *b, bool offsets_saved)
+{
+    (void)offsets_saved;
+    err_drop(sticky_close(feature_sticky(b)), "without the file, queues are reassigned");
+    return NULL;
+}
+
+const struct feature sticky_feature = {.open = open_sticky, .close = close_sticky};

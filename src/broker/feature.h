@@ -1,0 +1,67 @@
+/* feature.h: how a feature joins the broker: one descriptor, and one row in features.def.
+ *
+ * A feature keeps its state in a struct of its own, which feature_NAME(b) returns and
+ * feature_set_NAME(b, state) stores. All hooks may be NULL. A feature has begun when its `open` was
+ * called; if it has only a `start`, when that was. Only a feature that has begun hears of events
+ * and of the end, also if its `open` or `start` has failed. Thread: broker loop.
+ */
+#ifndef SKYLARK_BROKER_FEATURE_H
+#define SKYLARK_BROKER_FEATURE_H
+
+#include "broker/state.h"
+
+struct feature {
+    /* The feature does not begin on a slave, where its state is NULL. */
+    bool leader_only;
+    /* If not 0, the state is this many zeroed bytes, from its beginning until after `close`. */
+    size_t state_bytes;
+
+    /* The store, topics, mappings, groups and offsets are open. May block. */
+    err_t (*open)(struct broker *b);
+    /* All features are open, and the broker's address is final. No request has come yet. */
+    err_t (*start)(struct broker *b);
+    /* Ends timers and gives up waiting requests. The store is open, and still answers appends. */
+    void (*stop)(struct broker *b);
+    /* The store is closed; with `synced`, all that it stored is on disk. Connections are still
+     * open, and offsets can still be committed. May block. */
+    err_t (*store_closed)(struct broker *b, bool synced);
+    /* Connections, mappings and offsets are closed; topics and groups are not. May block. */
+    err_t (*close)(struct broker *b, bool offsets_saved);
+
+    /* Runs every STATS_PERIOD_MS. */
+    void (*tick)(struct broker *b);
+    /* Messages of a queue, which now ends at `end`, became visible. This is on the path of every
+     * send. It also runs after `stop`, while the store closes. */
+    void (*arrived)(struct broker *b, struct slice topic, int32_t queue_id, int64_t end);
+    /* Also runs between `store_closed` and `close`. */
+    void (*conn_closed)(struct broker *b, struct rpc_conn *conn);
+    void (*topic_deleted)(struct broker *b, struct slice topic);
+    void (*group_deleted)(struct broker *b, struct slice group);
+    /* An administrator moved the group's offset. */
+    void (*offset_reset)(struct broker *b, struct slice topic, struct slice group, int32_t queue_id,
+                         int64_t queue_offset);
+};
+
+enum feature_id {
+#define FEATURE(name, type) FEATURE_##name,
+#include "broker/features.def"
+#undef FEATURE
+    FEATURE_COUNT
+};
+
+_Static_assert((int)FEATURE_COUNT <= (int)FEATURES_MAX, "raise FEATURES_MAX");
+
+#define FEATURE(name, type)                                                                        \
+    extern const struct feature name##_feature;                                                    \
+    static inline struct type *feature_##name(const struct broker *b)                              \
+    {                                                                                              \
+        return b->feature_states[FEATURE_##name];                                                  \
+    }                                                                                              \
+    static inline void feature_set_##name(struct broker *b, struct type *state)                    \
+    {                                                                                              \
+        b->feature_states[FEATURE_##name] = state;                                                 \
+    }
+#include "broker/features.def"
+#undef FEATURE
+
+#endif

@@ -1,0 +1,77 @@
+#include "broker/feature_table.h"
+
+#include <stdlib.h>
+
+static const struct feature *const table[FEATURE_COUNT] = {
+#define FEATURE(name, type) &name##_feature,
+#include "broker/features.def"
+#undef FEATURE
+};
+
+err_t keep_first_error(err_t first, err_t next)
+{
+    if (!first) return next;
+    err_drop(next, "only the first error is reported");
+    return first;
+}
+
+const struct feature *features_get(const struct features *f, size_t id)
+{
+    static const struct feature absent;
+    return f->begun[id] ? table[id] : &absent;
+}
+
+/* Returns whether the feature runs in the broker's role. */
+static bool begin(struct features *f, size_t id)
+{
+    const struct feature *feature = table[id];
+    if (feature->leader_only && !f->is_leader) return false;
+    if (f->begun[id]) return true;
+    f->begun[id] = true;
+    if (feature->state_bytes) f->broker->feature_states[id] = must_zero(feature->state_bytes);
+    if (feature->arrived) f->watchers[f->watcher_count++] = feature;
+    return true;
+}
+
+err_t features_open(struct features *f)
+{
+    err_t e = NULL;
+    for (size_t id = 0; !e && id < FEATURE_COUNT; id++) {
+        if (table[id]->start && !table[id]->open) continue;
+        if (begin(f, id) && table[id]->open) e = table[id]->open(f->broker);
+    }
+    return e;
+}
+
+err_t features_start(struct features *f)
+{
+    err_t e = NULL;
+    for (size_t id = 0; !e && id < FEATURE_COUNT; id++) {
+        if (table[id]->start && begin(f, id)) e = table[id]->start(f->broker);
+    }
+    return e;
+}
+
+err_t features_store_closed(struct features *f, bool synced)
+{
+    err_t e = NULL;
+    for (size_t id = 0; id < FEATURE_COUNT; id++) {
+        const struct feature *feature = features_get(f, id);
+        if (!feature->store_closed) continue;
+        e = keep_first_error(e, feature->store_closed(f->broker, synced));
+    }
+    return e;
+}
+
+err_t features_close(struct features *f, bool offsets_saved)
+{
+    err_t e = NULL;
+    for (size_t id = 0; id < FEATURE_COUNT; id++) {
+        const struct feature *feature = features_get(f, id);
+        if (feature->close) e = keep_first_error(e, feature->close(f->broker, offsets_saved));
+        if (feature->state_bytes) free(f->broker->feature_states[id]);
+        f->broker->feature_states[id] = NULL;
+        f->begun[id] = false;
+    }
+    return e;
+}

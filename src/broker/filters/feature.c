@@ -1,0 +1,28 @@
+#include "broker/feature.h"
+
+static err_t open_filters(struct broker *b)
+{
+    struct filters_options options = {
+        .folder = b->config_directory,
+        .error_percent = b->cfg->broker.filter_error_percent,
+        .groups = b->cfg->broker.filter_groups,
+    };
+    return filters_open(&options, b->options.fs, b->tasks, &b->filters);
+}
+
+static void tidy_filters(struct broker *b)
+{
+    filters_tidy(b->filters, b->cfg->broker.filter_keep_ms);
+}
+
+static err_t close_filters(struct broker *b, bool offsets_saved)
+{
+    (void)offsets_saved;
+    return filters_close(b->filters);
+}
+
+const struct feature filters_feature = {
+    .open = open_filters,
+    .tick = tidy_filters,
+    .close = close_filters,
+};

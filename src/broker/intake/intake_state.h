@@ -1,0 +1,17 @@
+/* intake_state.h: what the steps before a send keep between requests. Thread: broker loop. */
+#ifndef SKYLARK_BROKER_INTAKE_INTAKE_STATE_H
+#define SKYLARK_BROKER_INTAKE_INTAKE_STATE_H
+
+#include "broker/feature.h"
+#include "broker/intake/quota.h"
+#include "broker/intake/refusals.h"
+
+/* The state that feature_intake() returns. */
+struct intake {
+    struct slice region;     /* regionId, which goes into every message */
+    uint16_t unique_counter; /* of the unique keys made for clients that sent none */
+    struct quotas quotas;
+    struct refusals refusals;
+};
+
+#endif

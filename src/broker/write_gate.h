@@ -1,0 +1,22 @@
+/* write_gate.h: the one way from the broker's features into the commit log (invariant B20).
+ *
+ * Only a leader may append, and with automatic failover only in the epoch in which the broker was
+ * created. Thread: broker loop.
+ */
+#ifndef SKYLARK_BROKER_WRITE_GATE_H
+#define SKYLARK_BROKER_WRITE_GATE_H
+
+#include "store/store.h"
+
+struct broker;
+
+/* Returns why the broker's role allows no append now, as a sentence; NULL if it allows them. */
+const char *write_gate_refusal(const struct broker *b);
+
+/* Calls store_append() if the role allows it. Refused (done will not run): NOT_AVAILABLE, and as
+ * store_append(). */
+err_t write_gate_append(struct broker *b, const struct message *m, size_t count,
+                        enum store_wait wait, append_done *done, void *ctx,
+                        struct appended *out) MUST_CHECK;
+
+#endif
