@@ -56,6 +56,8 @@ struct registration {
     bool looked_up;                 /* the lookup has had its first result */
     bool lookup_failed;             /* ... and its latest was an error */
     bool first_round_over;
+    char master_address[REGISTRATION_ADDRESS_MAX]; /* empty: none was reported */
+    char master_ha_address[REGISTRATION_ADDRESS_MAX];
 };
 
 /* --- what is told --- */
@@ -173,6 +175,18 @@ static void log_outcome(struct name_server *s, err_t e)
     s->complained = e;
 }
 
+static void take_master(struct registration *r, const struct frame *reply)
+{
+    struct register_broker_reply_header h;
+    err_t e = header_decode(&register_broker_reply_kind, reply, &h);
+    if (!e && h.master_addr.n && h.ha_server_addr.n) {
+        snprintf(r->master_address, sizeof r->master_address, "%.*s", SLICE_ARG(h.master_addr));
+        snprintf(r->master_ha_address, sizeof r->master_ha_address, "%.*s",
+                 SLICE_ARG(h.ha_server_addr));
+    }
+    err_drop(e, "the last known master is kept");
+}
+
 static void on_registered(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct told *told = ctx;
@@ -180,6 +194,7 @@ static void on_registered(void *ctx, err_t e, const struct rpc_reply *reply)
         e = err_new(ERR_REFUSED, "code %d: %.*s", reply->frame->code, SLICE_ARG(reply->frame->remark));
     struct broker *b = told->round->registration->broker;
     if (!e && b) take_order_table(b, reply->frame->body);
+    if (!e) take_master(told->round->registration, reply->frame);
     log_outcome(told->server, e);
     err_free(e);
     end_part(told->round);
@@ -402,6 +417,17 @@ struct rpc_peer *registration_names(const struct registration *r)
         if (!any) any = s->peer;
     }
     return any;
+}
+
+struct registered_master registration_master(const struct registration *r)
+{
+    if (!r || !r->master_address[0]) return (struct registered_master){NULL, NULL};
+    return (struct registered_master){r->master_address, r->master_ha_address};
+}
+
+void registration_refresh(struct registration *r)
+{
+    if (!r->ended && !list_empty(&r->servers)) timer_start(r->tasks, &r->soon, 0);
 }
 
 void registration_topic_changed(struct registration *r, const struct topic_config *topic)

@@ -20,6 +20,15 @@ void registration_configured(struct registration *r);
 struct rpc_peer *registration_names(const struct registration *r);
 /* Tells what has changed now; `done` runs at the end of that round. */
 void registration_now(struct registration *r, void (*done)(void *ctx), void *ctx);
+/* A slave's master, as "host:port" texts that are valid for this turn. Both are NULL until a name
+ * server has reported one, and stay when it no longer does. */
+struct registered_master {
+    const char *address;
+    const char *ha_address;
+};
+struct registered_master registration_master(const struct registration *r);
+/* Registers again soon, so that registration_master() becomes current. */
+void registration_refresh(struct registration *r);
 enum { REGISTRATION_ADDRESS_MAX = 320 };
 /* "host:port" as name servers and replicas are told. */
 void registration_addresses(const struct broker *b, char address[static REGISTRATION_ADDRESS_MAX], char ha[static REGISTRATION_ADDRESS_MAX]);

@@ -3,6 +3,7 @@
 #include "broker/classes/classes_state.h"
 #include "broker/feature.h"
 
+#include "broker/handlers.h"
 #include "meta/names.h"
 
 #include <stdlib.h>
@@ -343,6 +344,15 @@ void classes_when_saved(struct broker *b, struct saver_waiter *waiter)
     if (!file->writing_version) timer_start(b->tasks, &file->start, 0);
 }
 
+/* A slave keeps this text as its own file. */
+void handle_class_file(struct broker *b, struct call *call)
+{
+    struct buf text = BUF_EMPTY;
+    encode_table(feature_classes(b), &text);
+    call_reply(call, RESPONSE_SUCCESS, NULL, NULL, NULL, buf_slice(&text));
+    buf_done(&text);
+}
+
 /* --- life --- */
 
 static void put_text(void *ctx, struct buf *out)
@@ -364,6 +374,7 @@ err_t class_file_open(struct classes *table)
     buf_put_u8(&path, 0);
     saver_init(&file->saver, b->options.fs, b->tasks, (const char *)path.p, put_text, file);
     buf_done(&path);
+    if (b->first_role.kind == BROKER_SLAVE) return NULL; /* It only keeps its master's file. */
     err_t e = saver_load(b->options.fs, file->saver.path, decode_table, table, &found);
     return e ? err_in(e, "load the subscription classes") : NULL;
 }

@@ -407,7 +407,7 @@ static err_t classes_open(struct broker *b)
     timer_init(&table->tick, classes_tick, table);
     feature_set_classes(b, table);
     err_t e = class_file_open(table);
-    if (e) return e;
+    if (e || b->first_role.kind == BROKER_SLAVE) return e;
     orphans_find(table);
     if (table->groups.count || table->orphans.count) classes_schedule(table, 0);
     return NULL;

@@ -49,7 +49,7 @@ err_t classes_check_group(const struct broker *b, const struct group_config *wan
                    SLICE_ARG(wanted->name));
 }
 
-enum subscription_consistency classes_mode(const struct broker *b, struct slice name)
+static enum subscription_consistency configured_mode(const struct broker *b, struct slice name)
 {
     const struct group *group = groups_find(b->groups, name);
     int32_t mode = b->cfg->broker.subscription_consistency;
@@ -60,6 +60,18 @@ enum subscription_consistency classes_mode(const struct broker *b, struct slice 
     }
     if (mode == CONSISTENCY_ISOLATE && !can_have_classes(group)) return CONSISTENCY_WARN;
     return (enum subscription_consistency)mode;
+}
+
+enum subscription_consistency classes_mode(const struct broker *b, struct slice name)
+{
+    enum subscription_consistency mode = configured_mode(b, name);
+    bool is_slave = b->first_role.kind == BROKER_SLAVE;
+    return is_slave && mode == CONSISTENCY_ISOLATE ? CONSISTENCY_WARN : mode;
+}
+
+bool classes_is_isolated(const struct broker *b, struct slice name)
+{
+    return configured_mode(b, name) == CONSISTENCY_ISOLATE;
 }
 
 /* --- counting --- */
