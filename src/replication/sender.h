@@ -46,7 +46,8 @@ struct sender_options {
     /* Decides whether a peer may follow: when a classic connection is accepted, or when any other
      * has authenticated. NULL admits all. It must not free the sender. */
     bool (*admit)(void *ctx, const struct replica_link *link);
-    /* Announces a report, a new link or a closed link. It must not free the sender. */
+    /* Announces a report, a new or closed link, or progress of the store. It may run inside the
+     * store's listener, and must not free the sender. */
     void (*changed)(void *ctx);
     void *ctx;
 };

@@ -1,0 +1,18 @@
+room(replication
+  SOURCES
+    challenge.c
+    classic_frame.c
+    epoch_frame.c
+    epochs.c
+    faults.c
+    overlap.c
+    receiver.c
+    receiver_handshake.c
+    receiver_stream.c
+    reconcile.c
+    sender.c
+    sender_input.c
+    sender_output.c
+    throttle.c
+  USES os codec net store
+  LIBS OpenSSL::Crypto)

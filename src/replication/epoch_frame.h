@@ -1,0 +1,69 @@
+/* epoch_frame.h: encodes and decodes the replication stream of a failover group, without I/O.
+ *
+ * HANDSHAKE, TRANSFER and REPORT begin with the bytes of Apache RocketMQ's AutoSwitch frames, and
+ * Skylark's extension follows them. The other kinds are Skylark's own. Every header ends with its
+ * checksum, so a corrupt size is noticed before the body is awaited. Layouts:
+ * docs/protocol/replication.md. Thread: any.
+ */
+#ifndef SKYLARK_REPLICATION_EPOCH_FRAME_H
+#define SKYLARK_REPLICATION_EPOCH_FRAME_H
+
+#include "replication/epochs.h"
+
+enum {
+    NONCE_BYTES = 16,
+    PROOF_BYTES = 32,
+    EPOCH_LIST_MAX_BYTES = 64 << 20, /* More than five million epochs. */
+};
+
+enum frame_source { FROM_FOLLOWER, FROM_LEADER };
+
+/* In the order of a connection. Each comment names the fields that the kind carries. */
+enum epoch_frame_kind {
+    FRAME_HELLO,     /* Follower: epoch, id, nonce. */
+    FRAME_CHALLENGE, /* Leader: epoch, nonce, proof. */
+    FRAME_PROOF,     /* Follower: proof. */
+    FRAME_REFUSAL,   /* Leader, instead of the handshake: the follower is not admitted. */
+    FRAME_HANDSHAKE, /* Leader: log_end, epoch, log_first, file_bytes; the body lists its epochs. */
+    FRAME_REPORT,    /* Follower: offset, start. */
+    FRAME_TRANSFER,  /* Leader: offset, epoch, epoch_start, confirmed, log_end; log bytes. */
+    FRAME_KINDS,
+};
+
+/* All 64-bit fields are between 0 and LOG_OFFSET_MAX, but a report's offset may be -1. */
+struct epoch_frame {
+    enum epoch_frame_kind kind;
+    int32_t epoch;
+    int64_t id;
+    uint8_t nonce[NONCE_BYTES];
+    uint8_t proof[PROOF_BYTES];
+    int64_t log_first, log_end, file_bytes; /* They describe the leader's commit log. */
+    /* TRANSFER: where the body belongs. REPORT: how far the log is durable; -1 promises nothing. */
+    int64_t offset;
+    int64_t start; /* Where the leader is to begin; only the first report's value counts. */
+    int64_t epoch_start;
+    int64_t confirmed;
+    struct slice body; /* Borrowed. A TRANSFER without a body is a heartbeat. */
+};
+
+/* Appends the header of a frame. The caller sends the body after it. */
+void epoch_frame_encode_header(const struct epoch_frame *frame, struct buf *out);
+
+/* Tells the size of the frame that begins at p, or 0 if its header is incomplete.
+ * Errors: FRAME if it is no frame of that source, CORRUPT if the header fails its checksum. */
+err_t epoch_frame_size(enum frame_source source, const uint8_t *p, size_t n,
+                       size_t *out) MUST_CHECK;
+
+/* Decodes the whole frame that epoch_frame_size() accepted.
+ * Errors: FRAME if a field is out of range, CORRUPT if the body fails its checksum. */
+err_t epoch_frame_decode(enum frame_source source, const uint8_t *p,
+                         struct epoch_frame *out) MUST_CHECK;
+
+/* Appends the body of a HANDSHAKE. */
+void epoch_frame_encode_epochs(const struct epoch_list *list, struct buf *out);
+
+/* Decodes the body of a HANDSHAKE, and checks it against the header. Errors: CORRUPT. */
+err_t epoch_frame_decode_epochs(const struct epoch_frame *handshake,
+                                struct epoch_list *out) MUST_CHECK;
+
+#endif
