@@ -10,14 +10,6 @@
 #include "broker/broker.h"
 #include "codec/body/body_replication.h"
 
-/* For an owner that has no broker, as a follower: */
-bool replication_is_query(int32_t code);
-struct call;
-void replication_answer(const struct config *cfg, const struct replication_status *status,
-                        struct call *call);
-void replication_scrape(const struct config *cfg, const struct replication_status *status,
-                        struct scrape *scrape);
-
 /* Fills in the current status, without findings. Its lists and texts lie in the arena. */
 void replication_status_read(struct broker *b, struct arena *arena, struct replication_status *out);
 

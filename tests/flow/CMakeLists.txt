@@ -36,6 +36,7 @@ room_test(flow_test
     consistency_flow.c
     stats_flow.c
     timer_flow.c
+    replica_admin_flow.c
     reply_flow.c
     relay_flow.c
     cold_control_flow.c

@@ -121,36 +121,49 @@ static err_t check_candidate(const struct replica_group *group, const struct rep
                    replica_log_epoch(chosen->status), chosen->status->max_offset);
 }
 
+/* A replica that has started on a stale record has no id, and can be named only by its address. */
+static err_t choose_by_address(const struct replica_report *report, int64_t *id,
+                               const struct replica_report **out)
+{
+    int64_t own_id = report->status->id;
+    if (*id != ANY_REPLICA && own_id >= 0 && *id != own_id) {
+        return err_new(ERR_INVALID, "the broker at %.*s is replica %" PRId64 ", not %" PRId64,
+                       SLICE_ARG(report->member->broker.address), own_id, *id);
+    }
+    *id = own_id;
+    *out = report;
+    return NULL;
+}
+
 static err_t choose_candidate(const struct replica_group *group, int64_t id,
                               const struct replica_report **out)
 {
     const struct replica_report *chosen = replica_group_find(group, id);
-    if (!chosen && !group->name.p) {
-        return err_new(ERR_INVALID, "the broker at %.*s is replica %" PRId64 ", not %" PRId64,
-                       SLICE_ARG(group->view->member->broker.address), group->view->status->id, id);
-    }
     if (!chosen) {
-        return err_new(ERR_NOT_FOUND,
-                       "no replica %" PRId64 " of %.*s answers; if it runs and the name servers do "
-                       "not list it, give its address with --broker ADDR",
-                       id, SLICE_ARG(group->name));
+        return err_new(ERR_NOT_FOUND, "no replica %" PRId64 " of %.*s answers", id,
+                       SLICE_ARG(group->name));
     }
     err_t e = check_candidate(group, chosen);
     if (!e) *out = chosen;
     return e;
 }
 
+static err_t choose_target(struct change *change, const struct replica_group *group,
+                           const struct replica_report **out)
+{
+    if (!change->is_election) return choose_leader(group, out);
+    if (!group->name.p) return choose_by_address(group->view, &change->header.replica_id, out);
+    return choose_candidate(group, change->header.replica_id, out);
+}
+
 static void on_surveyed(struct job *job)
 {
-    const struct change *change = job->state;
+    struct change *change = job->state;
     struct replica_survey survey = replica_survey_read(job);
     const struct replica_group *group = NULL;
     const struct replica_report *target = NULL;
     err_t e = choose_group(&survey, &group);
-    if (!e) {
-        e = change->is_election ? choose_candidate(group, change->header.replica_id, &target)
-                                : choose_leader(group, &target);
-    }
+    if (!e) e = choose_target(change, group, &target);
     if (e) {
         job_fail(job, e);
         return;
@@ -207,6 +220,11 @@ static void elect(struct job *job)
                                          "replica transfer' for a safe switch"));
         return;
     }
+    if (!param_has(job->params, "id") && !admin_options(job->admin)->broker.p) {
+        job_fail(job,
+                 err_new(ERR_USAGE, "name the replica to elect: give its ID, or --broker ADDR"));
+        return;
+    }
     begin_change(job, "elect", "leader elected by force; " UNCLEAN_RISK);
 }
 
@@ -223,7 +241,7 @@ static const struct param member_params[] = {
     {.name = NULL},
 };
 static const struct param elect_params[] = {
-    {"id", NULL, PARAM_WORD, "ID", NULL},
+    {"id", NULL, PARAM_MORE, "ID", NULL},
     {"unclean", NULL, PARAM_SWITCH, NULL, "Accept that acknowledged messages may be lost."},
     GROUP_PARAM,
     {.name = NULL},
@@ -269,6 +287,7 @@ const struct command replica_change_commands[] = {
         .name = "replica elect",
         .params = elect_params,
         .start = elect,
+        .hints = replica_hints,
         .timeout_ms = TIMEOUT_MS,
         .summary = "Force a replica to become the leader; acknowledged messages may be lost.",
         .help = "Force the replica ID to become the leader, whether or not it is in sync. Use\n"
@@ -276,10 +295,10 @@ const struct command replica_change_commands[] = {
                 "from a backup. Acknowledged messages that this replica lacks are lost for\n"
                 "good: the other replicas truncate their logs to follow it.\n\n"
                 "The command refuses while a replica with more data answers. With --broker it\n"
-                "asks only that broker, needs no name server, and compares nothing.\n\n"
+                "asks only that broker, needs neither ID nor name server, and compares nothing.\n\n"
                 "Examples:\n"
                 "  skylark admin replica elect 2 --unclean\n"
-                "  skylark admin replica elect 2 --unclean --broker 10.0.0.2:10911\n",
+                "  skylark admin replica elect --unclean --broker 10.0.0.2:10911\n",
     },
     {.name = NULL},
 };

@@ -203,6 +203,7 @@ TEST(replica, wrong_usage_asks_no_server)
     struct cluster *c = group_start();
     expect_part(c, "replica elect 2", ADMIN_USAGE, "lost for good");
     expect_part(c, "replica elect 2 --yes", ADMIN_USAGE, "Add --unclean");
+    expect_part(c, "replica elect --unclean", ADMIN_USAGE, "give its ID, or --broker");
     expect_part(c, "replica remove 0", ADMIN_USAGE, "ID must be a replica id");
     expect_part(c, "replica transfer two", ADMIN_USAGE, "not \"two\"");
     expect_part(c, "replica add 2 -b 10.0.0.2:1 --broker-name a", ADMIN_USAGE, "not both");
@@ -227,6 +228,11 @@ TEST(replica, a_forced_election_needs_no_master_and_spares_the_longest_log)
     expect_part(c, "replica elect 3 --unclean --broker 10.0.0.4:1", ADMIN_FINE, "by force");
     expect_command(c, THIRD, "elect", "3");
     EXPECT_EQ(c->servers[NAMES].seen_count, 0);
+    expect_part(c, "replica elect --unclean --broker 10.0.0.4:1", ADMIN_FINE, "by force");
+    expect_command(c, THIRD, "elect", "3");
+    set_status(c, THIRD, "{'mode':'failover','role':'candidate','id':-1,'etcdStale':true}");
+    expect_part(c, "replica elect --unclean --broker 10.0.0.4:1", ADMIN_FINE, "by force");
+    expect_command(c, THIRD, "elect", "-1");
     cluster_stop(c);
 }
 

@@ -205,6 +205,7 @@ const struct command replica_status_commands[] = {
         .name = "replica status",
         .params = status_params,
         .start = show_status,
+        .hints = replica_hints,
         .summary = "Show the role and lag of each replica, and what is wrong with replication.",
         .help = "Show each broker group with its leader, each replica with its role and lag,\n"
                 "and the findings with their remedies. allInSync is true if every replica is\n"

@@ -1,5 +1,10 @@
 #include "admin/replica/survey.h"
 
+const struct command_hint replica_hints[] = {
+    {ERR_NOT_FOUND, "a replica that is not registered can be asked with --broker HOST:PORT"},
+    {.text = NULL},
+};
+
 void replica_survey_ask(struct job *job, job_phase *next)
 {
     struct request request = {

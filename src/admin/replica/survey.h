@@ -15,6 +15,9 @@
         "broker-name", NULL, PARAM_VALUE, "NAME", help                                             \
     }
 
+/* Says how to reach a replica that the name servers do not list. */
+extern const struct command_hint replica_hints[];
+
 struct replica_report {
     const struct member *member; /* as the name server lists it */
     const struct reply *reply;

@@ -1,9 +1,8 @@
-/* What tools and other brokers ask of a broker as a whole (43, 305, 907, 2004). */
+/* What tools and other brokers ask of a broker as a whole (43, 305, 2004). */
 #include "broker/handlers.h"
 #include "rpc/reply.h"
 
 #include "base/log.h"
-#include "codec/body/body_ha.h"
 #include "codec/body/body_lists.h"
 
 #include <stdio.h>
@@ -11,7 +10,8 @@
 void handle_all_offsets(struct broker *b, struct call *call)
 {
     struct buf body = BUF_EMPTY;
-    offsets_encode(b->offsets, JSON_RAW, true, &body);
+    /* A Java slave cannot parse pullOffsetTable. */
+    offsets_encode(b->offsets, JSON_RAW, call->language != LANGUAGE_JAVA, &body);
     call_reply(call, RESPONSE_SUCCESS, NULL, NULL, NULL, buf_slice(&body));
     buf_done(&body);
 }
@@ -28,13 +28,6 @@ void handle_system_topics(struct broker *b, struct call *call)
     }
     reply_bean(call, NULL, NULL, &topic_list_bean, &list);
     arena_done(&arena);
-}
-
-/* A broker without replicas: nobody is connected. */
-void handle_ha_status(struct broker *b, struct call *call)
-{
-    struct ha_status status = {.master = b->cfg->broker.id == 0, .log_max_offset = store_log_max(b->store)};
-    reply_bean(call, NULL, NULL, &ha_status_bean, &status);
 }
 
 /* How the original has its kernel read ahead; files are read by need here. */

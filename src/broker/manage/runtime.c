@@ -4,6 +4,7 @@
 #include "broker/handlers.h"
 #include "broker/wheel.h"
 #include "meta/delay_offsets.h"
+#include "broker/replication_status.h"
 #include "rpc/reply.h"
 
 #include "codec/body/body_lists.h"
@@ -205,11 +206,21 @@ static void put_timers(struct broker *b, struct table *t)
                feature_wheel(b)->timers ? timers_count(feature_wheel(b)->timers) : 0);
 }
 
+static void look_at_replication(struct broker *b)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct replication_status status;
+    replication_status_read(b, &arena, &status);
+    replication_set_totals(&status, &b->metrics);
+    arena_done(&arena);
+}
+
 void broker_look(struct broker *b)
 {
     struct store_counts c = store_counts(b->store);
     struct metrics *m = &b->metrics;
     broker_show_pops(b);
+    look_at_replication(b);
     metric_set(m, METRIC_COMPACTED, (int64_t)c.compacted_messages);
     metric_set(m, METRIC_COMPACTIONS, (int64_t)c.compactions);
     metric_set(m, METRIC_DISAGREEMENTS, b->members.disagreements);

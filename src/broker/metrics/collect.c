@@ -1,6 +1,7 @@
 #include "broker/metrics/collect.h"
 
 #include "base/clamped.h"
+#include "broker/replication_status.h"
 #include "broker/wheel.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
@@ -78,6 +79,15 @@ static void put_syncs(struct collector *c)
     buf_done(&labels);
 }
 
+static void put_replication(struct collector *c)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct replication_status status;
+    replication_status_read(c->broker, &arena, &status);
+    replication_put_series(&status, &c->broker->metrics, &c->scrape->page);
+    arena_done(&arena);
+}
+
 static enum step_result put_gauges(struct collector *c)
 {
     struct broker *b = c->broker;
@@ -85,6 +95,7 @@ static enum step_result put_gauges(struct collector *c)
     collect_put(c, METRIC_UPTIME, NULL, (tasks_wall_ms(b->tasks) - b->start_ms) / 1000);
     put_store(c);
     put_syncs(c);
+    put_replication(c);
     return STEP_OVER;
 }
 

@@ -223,7 +223,7 @@ void handle_elect_master(struct broker *b, struct call *call)
         .done = on_transferred,
         .ctx = election,
     };
-    call_nest(call, &request, broker_dispatch, b);
+    call_nest(call, &request, b->options.replica_command, b->options.replication_ctx);
 }
 
 void handle_clean_broker_data(struct broker *b, struct call *call)

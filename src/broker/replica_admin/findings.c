@@ -2,6 +2,8 @@
  * `why send`. Pure logic, without I/O. The names are listed in docs/failover.md. */
 #include "broker/replication_status.h"
 
+#include "base/config_rules.h"
+
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -56,32 +58,32 @@ static void check_stale_etcd(struct diagnosis *d)
 {
     if (!d->status->etcd_stale) return;
     add(d, ERROR, "etcd_stale",
-        SLICE("the group's record in etcd is missing or older than this replica's log, as after a "
+        SLICE("the group's record in etcd is missing or older than this replica knows, as after a "
               "restore from a backup; no leader can be elected"),
-        SLICE("elect the replica with the highest epoch and the longest log: 'skylark admin "
-              "replica elect ID --unclean'"));
+        SLICE("run 'skylark admin replica elect ID --unclean' for the current leader; if there is "
+              "none, for the replica with the highest logEpoch and maxOffset"));
 }
 
 static void check_leader_count(struct diagnosis *d)
 {
     const struct replication_status *status = d->status;
+    bool is_classic = status->mode != REPLICATION_FAILOVER;
     int32_t in_sync = replication_status_in_sync(status);
     if (in_sync >= status->min_in_sync) return;
-    if (status->mode == REPLICATION_FAILOVER) {
-        add(d, ERROR_FOR_SENDS, "too_few_in_sync",
-            text(d,
-                 "sends are refused: %d in-sync replica%s connected, and minInSyncReplicas is %d",
-                 in_sync, in_sync == 1 ? " is" : "s are", status->min_in_sync),
-            SLICE("start the missing replicas, or let them catch up; 'skylark admin replica "
-                  "status' lists them"));
-        return;
-    }
-    add(d, ERROR_FOR_SENDS, "too_few_in_sync",
-        text(d,
-             "sends are stored but not confirmed (FLUSH_SLAVE_TIMEOUT): they need %d copies, and "
-             "the master has %d in-sync slave%s",
-             status->min_in_sync, in_sync - 1, in_sync == 2 ? "" : "s"),
-        SLICE("start the slaves and check that they reach haListenPort, or lower inSyncReplicas"));
+    int32_t least = is_classic ? config_min_in_sync_replicas(d->cfg) : status->min_in_sync;
+    struct slice finding =
+        in_sync < least
+            ? text(d,
+                   "sends are refused: %d in-sync replica%s connected, and minInSyncReplicas is %d",
+                   in_sync, in_sync == 1 ? " is" : "s are", least)
+            : text(d,
+                   "sends are stored but not confirmed (FLUSH_SLAVE_TIMEOUT): they need %d copies, "
+                   "and the master has %d in-sync slave%s",
+                   status->min_in_sync, in_sync - 1, in_sync == 2 ? "" : "s");
+    const char *remedy = is_classic ? "start the slaves, and check that they reach haListenPort"
+                                    : "start the missing replicas, or let them catch up; 'skylark "
+                                      "admin replica status' lists them";
+    add(d, ERROR_FOR_SENDS, "too_few_in_sync", finding, slice_text(remedy));
 }
 
 static void check_follower(struct diagnosis *d)
@@ -108,9 +110,15 @@ static void check_follower(struct diagnosis *d)
         return;
     } else if (!is_classic && status->leader_id < 0) {
         add(d, ERROR_FOR_SENDS, "no_leader",
-            text(d, "the group has no leader%.*s", SLICE_ARG(problem_suffix(d))),
-            SLICE("start a replica of the in-sync set, and check etcd. If all of them are lost for "
-                  "good, see 'skylark admin replica elect --help'"));
+            text(d, "this replica finds no working leader%.*s", SLICE_ARG(problem_suffix(d))),
+            SLICE("start the replicas of the in-sync set, and check that etcd and their "
+                  "haListenPort can be reached. If all of them are lost for good, see 'skylark "
+                  "admin replica elect --help'"));
+    } else if (!is_classic && status->leader_id == status->id) {
+        add(d, ERROR_FOR_SENDS, "promoting",
+            text(d, "this replica is named as the leader, but does not serve yet%.*s",
+                 SLICE_ARG(problem_suffix(d))),
+            SLICE("if this lasts for more than a few seconds, check etcd and this broker's log"));
     } else {
         struct slice address = status->leader_address;
         add(d, ERROR, "not_following",
@@ -165,11 +173,13 @@ static void check_redundancy(struct diagnosis *d)
 {
     const struct replication_status *status = d->status;
     if (status->mode != REPLICATION_FAILOVER) {
-        if (d->cfg->store.role != SYNC_MASTER || d->cfg->store.in_sync_replicas > 1) return;
+        if (d->cfg->store.role != SYNC_MASTER || d->cfg->store.in_sync_replicas > 1 ||
+            config_min_in_sync_replicas(d->cfg) > 1)
+            return;
         add(d, WARNING, "waits_for_nobody",
             SLICE("brokerRole=SYNC_MASTER with inSyncReplicas=1 acknowledges sends without "
                   "waiting for a slave"),
-            SLICE("set inSyncReplicas=2 and totalReplicas=2 on the master"));
+            SLICE("run a slave, and set inSyncReplicas=2 on the master"));
         return;
     }
     int32_t in_sync = replication_status_in_sync(status);

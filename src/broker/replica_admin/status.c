@@ -12,7 +12,9 @@ void replication_status_read(struct broker *b, struct arena *arena, struct repli
     *out = replication_status_blank;
     out->id = b->cfg->broker.id;
     out->max_offset = store_log_max(b->store);
-    (void)arena;
+    if (b->options.replication_status) {
+        b->options.replication_status(b->options.replication_ctx, arena, out);
+    }
     out->totals.unconfirmed_sends = metric_get(&b->metrics, METRIC_SENDS_UNCONFIRMED);
 }
 
@@ -53,6 +55,7 @@ static void reply_ha_status(const struct replication_status *status, struct aren
         ha.in_sync = replication_status_in_sync(status) - 1;
     } else {
         ha.client.master = status->leader_address;
+        ha.client.master_flush_offset = status->master_flush_offset;
         ha.client.max_offset = status->max_offset;
     }
     reply_bean(call, NULL, NULL, &ha_status_bean, &ha);
@@ -105,8 +108,19 @@ void handle_replication_status(struct broker *b, struct call *call)
     arena_done(&arena);
 }
 
+void handle_ha_status(struct broker *b, struct call *call)
+{
+    handle_replication_status(b, call);
+}
+
 void handle_replica_command(struct broker *b, struct call *call)
 {
-    call_fail(call,
-              err_new(ERR_REFUSED, "broker %s is not in a failover group", b->cfg->broker.name));
+    if (!b->options.replica_command) {
+        call_fail(call, err_new(ERR_REFUSED,
+                                "broker %s is not in a failover group: its role is fixed by "
+                                "brokerRole. Replica commands need etcdEndpoints",
+                                b->cfg->broker.name));
+        return;
+    }
+    b->options.replica_command(b->options.replication_ctx, call);
 }

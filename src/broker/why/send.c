@@ -1,9 +1,12 @@
 /* Why is a send refused? (90013; docs/protocol/why.md) */
 #include "broker/handlers.h"
 #include "broker/intake/intake_state.h"
+#include "broker/replication_status.h"
 #include "broker/why/answer.h"
 #include "meta/names.h"
 #include "rpc/reply.h"
+
+#include <ctype.h>
 
 enum { SECOND_MS = 1000 };
 
@@ -22,6 +25,28 @@ static void may_the_broker(struct broker *b, struct answer_text *a)
     if (!store_is_writable(b->store, &why))
         answer_say(a, "the store is not writable: %s. Check the disk with 'skylark admin doctor', "
                    "and read the broker's log", why);
+}
+
+static void check_replication(struct broker *b, struct answer_text *a)
+{
+    struct replication_status status;
+    replication_status_read(b, &a->arena, &status);
+    if (status.mode == REPLICATION_NONE) return;
+    answer_fact(a, "role", "%s", replica_role_names[status.role]);
+    if (status.role == REPLICA_SLAVE) {
+        answer_say(a, "this broker is a slave, and accepts no messages. Send to its master; "
+                   "'skylark admin replica status' shows it");
+        return;
+    }
+    answer_fact(a, "inSyncReplicas", "%d", replication_status_in_sync(&status));
+    answer_fact(a, "minInSyncReplicas", "%d", status.min_in_sync);
+    replication_diagnose(b->cfg, &a->arena, &status);
+    for (size_t i = 0; i < status.findings.count; i++) {
+        const struct replication_finding *f = &status.findings.items[i];
+        if (!f->affects_sends || !f->remedy.n) continue;
+        answer_say(a, "%.*s. %c%.*s", SLICE_ARG(f->finding), toupper(f->remedy.p[0]),
+                   SLICE_ARG(slice_skip(f->remedy, 1)));
+    }
 }
 
 static void may_the_topic(struct broker *b, struct slice name, struct answer_text *a)
@@ -78,6 +103,7 @@ void handle_why_send(struct broker *b, struct call *call)
         return;
     }
     may_the_broker(b, &a);
+    check_replication(b, &a);
     may_the_topic(b, h.topic, &a);
     what_was_refused(b, h.topic, &a);
     answer_say(&a, "a valid message would be accepted, and no recent send to this topic was "
