@@ -42,6 +42,13 @@ room(store
     recovery/claims.c
     recovery/recovery.c
     recovery/redispatch.c
+    replication/confirm.c
+    replication/placement.c
+    replication/raw_log.c
+    replication/receive.c
+    replication/replay.c
+    replication/role.c
+    replication/truncate.c
   TESTS
     fault_test.c
     golden_test.c
@@ -63,6 +70,12 @@ room(store
     read/cold_test.c
     read/past_share_test.c
     recovery/recovery_test.c
+    replication/confirm_test.c
+    replication/pair_fixture.c
+    replication/receive_test.c
+    replication/replay_test.c
+    replication/replica_model_test.c
+    replication/truncate_test.c
   USES os codec
   TEST_KIT fake_tasks.c sim_fs.c
   TEST_LIBS PkgConfig::JANSSON)

@@ -80,7 +80,7 @@ static void tell_arrivals(struct store *s)
 
 /* --- answers --- */
 
-static void answer_upto(struct fifo *waiting, int64_t upto)
+void dispatch_answer_upto(struct fifo *waiting, int64_t upto)
 {
     struct waiting_append *w;
     while ((w = fifo_front(waiting)) && w->log_end <= upto) {
@@ -105,7 +105,7 @@ void dispatch_answer_overdue(void *store)
     if (w) timer_start(s->tasks, &s->answer_timer, w->due_ms - now);
 }
 
-void dispatch_upto(struct store *s, int64_t upto, int64_t upto_ms)
+void dispatch_publish(struct store *s, int64_t upto, int64_t upto_ms)
 {
     if (upto <= s->visible) return;
     assert(!s->options.sync_flush || upto <= s->synced);   /* S1 */
@@ -115,9 +115,15 @@ void dispatch_upto(struct store *s, int64_t upto, int64_t upto_ms)
     s->visible_ms = upto_ms;
     if (s->index) index_advance(s->index, upto);
     if (s->compaction) compaction_note(s->compaction);
-    answer_upto(&s->appends, upto);
+    dispatch_answer_upto(&s->appends, upto);
+    if (rarely(s->options.replication)) confirm_answer(s);
     tell_arrivals(s);
     if (fifo_empty(&s->records)) queues_bury(&s->queues);
+}
+
+void dispatch_upto(struct store *s, int64_t upto, int64_t upto_ms)
+{
+    if (!replication_defers_visibility(&s->replication)) dispatch_publish(s, upto, upto_ms);
 }
 
 static err_t unstick_queue(void *ctx, struct consume_queue *q) { return q->pending.n ? write_queue(ctx, q) : NULL; }
@@ -174,6 +180,8 @@ static void fail_turn(struct store *s, err_t e)
     forget_unwritten(s);
     take_behind(&s->appends, s->log.written, &failed);
     take_behind(&s->early, s->log.written, &failed);
+    take_behind(&s->replication.waiting, s->log.written, &failed);
+    if (s->options.is_replica) receive_write_failed(s);
     store_stop_writing(s, STORE_FULL, copy_of(e));
     fail_all(&failed, e);
 }
@@ -182,10 +190,17 @@ void dispatch_fail_waiting(struct store *s, err_t e)
 {
     struct buf failed = BUF_EMPTY;
     take_behind(&s->appends, -1, &failed);
+    take_behind(&s->replication.waiting, s->visible, &failed);
     fail_all(&failed, e);
 }
 
 /* --- the end of a turn --- */
+
+/* An asynchronous master waits for no replica, and only has a progress listener. */
+static bool is_replicated(const struct store *s)
+{
+    return rarely(s->options.replication != STORE_ALONE || s->replication.on_progress);
+}
 
 void dispatch_write_early(struct store *s)
 {
@@ -202,14 +217,17 @@ static void write_turn(struct store *s)
     else s->written_ms = s->last_ms;
     if (s->options.sync_flush) flush_log(s);
     else dispatch_upto(s, s->log.written, s->written_ms);
-    answer_upto(&s->early, s->log.written);
+    dispatch_answer_upto(&s->early, s->log.written);
+    if (is_replicated(s)) confirm_step(s);
 }
 
-static bool has_work(const struct store *s)
+static bool has_work(struct store *s)
 {
     const struct waiting_append *w = fifo_front(&s->early);
     if (s->log.turn.n || (w && w->log_end <= s->log.written)) return true;
-    if (!s->options.sync_flush) return s->visible < s->log.written;
+    if (is_replicated(s) && confirm_has_work(s)) return true;
+    if (!s->options.sync_flush)
+        return s->visible < s->log.written && !replication_defers_visibility(&s->replication);
     return s->synced < s->log.written && !s->log_sync.running && s->mode < STORE_BROKEN && !s->closed;
 }
 
@@ -218,6 +236,8 @@ void dispatch_turn_end(void *store)
     struct store *s = store;
     for (int round = 0; round < ROUNDS_MAX && has_work(s); round++) write_turn(s);
     if (has_work(s) && !s->closed) timer_start(s->tasks, &s->again_timer, 0);
+    else if (rarely(s->again_timer.armed)) timer_stop(s->tasks, &s->again_timer);
+    if (rarely(s->options.replication)) confirm_turn_ended(s);
     if (!s->closed) burst_turn_ended(&s->burst, s->synced);
     cold_turn_ended(&s->cold, s->log.written);
     flush_arm(s);

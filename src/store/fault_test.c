@@ -1247,7 +1247,7 @@ TEST(fault, whatever_call_fails_from_then_on_no_acknowledged_message_is_lost)
 TEST(fault, a_part_of_the_log_that_the_disk_cannot_read_is_named_by_the_start)
 {
     int named = 0;
-    for (uint64_t nth = 1; nth <= 12; nth++) {
+    for (uint64_t nth = 1; nth <= 14; nth++) {
         struct store_fixture *f = store_fixture_new(1);
         struct store *s;
         store_fixture_open(f);

@@ -61,7 +61,8 @@ bool store_read_log(struct store *s, int64_t log_offset, size_t max_bytes, struc
  * DISK_FULL, IO and NOT_AVAILABLE (this store cannot write now). */
 err_t store_replicate(struct store *s, int64_t log_offset, struct slice bytes) MUST_CHECK;
 
-/* Returns where the next bytes for store_replicate() belong. */
+/* Returns where the next bytes for store_replicate() belong; on a leader, the end of the log
+ * including the appends of this iteration. */
 int64_t store_replicate_position(struct store *s);
 
 /* Writes the whole records received so far and forgets an incomplete one, so that the position is

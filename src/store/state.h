@@ -15,6 +15,7 @@
 #include "store/queue/queues.h"
 #include "store/cleaning/retention.h"
 #include "store/log/scrub.h"
+#include "store/replication/replication.h"
 #include "store/store.h"
 
 #include <stdatomic.h>
@@ -36,6 +37,7 @@ struct waiting_append {
     void *ctx;
     int64_t log_end;
     int64_t due_ms;
+    bool blames_replicas;        /* A timeout after the sync is ERR_FLUSH_SLAVE_TIMEOUT. */
 };
 
 /* Entries that became visible: what `arrived` is told. */
@@ -124,6 +126,7 @@ struct cleaning {
     struct buf paths;            /* queue and index files to remove, each with a zero byte */
     struct retention retention;  /* topics with a time of their own */
     int64_t log_first, log_end;
+    int64_t keep_from;           /* See store_keep_from(). */
     int64_t log_file_bytes;
     struct store_fetch fetch;    /* of entries that tell which files of a queue are old */
     struct unused_maps unused;   /* the loop's */
@@ -199,6 +202,7 @@ struct store {
     int64_t recent_bytes;
     uint64_t deletions;          /* topics deleted in this run */
     struct store_counts counts;
+    struct replication replication;
 };
 
 /* A sync of queues failed: entries may read as zeros that are there again after the next start. */
@@ -211,6 +215,10 @@ void dispatch_turn_end(void *store);
 void dispatch_write_early(struct store *s);
 /* Makes everything below `upto` visible and answers for it. */
 void dispatch_upto(struct store *s, int64_t upto, int64_t upto_ms);
+/* As dispatch_upto(), which leaves this to confirm.c in a store that defers visibility. */
+void dispatch_publish(struct store *s, int64_t upto, int64_t upto_ms);
+/* Gives a successful answer to the appends in the queue that end at or before the offset. */
+void dispatch_answer_upto(struct fifo *waiting, int64_t upto);
 /* Answers whoever waits with a copy of e. Takes e. */
 void dispatch_fail_waiting(struct store *s, err_t e);
 void dispatch_answer_overdue(void *store);
@@ -225,6 +233,8 @@ void flush_log(struct store *s);
 void flush_arm(struct store *s);
 /* Everything, at once. Blocks. */
 err_t flush_all(struct store *s) MUST_CHECK;
+/* Syncs the queues and writes the checkpoint of a store that is being opened. Blocks. */
+err_t flush_checkpoint_now(struct store *s) MUST_CHECK;
 /* Writes and syncs that file. Thread: any that may block. */
 err_t flush_checkpoint(struct fs *fs, const char *path, const struct checkpoint *c) MUST_CHECK;
 bool flush_is_idle(const struct store *s);
@@ -268,6 +278,10 @@ void store_stop_writing(struct store *s, enum store_mode mode, err_t e);
 /* From STORE_FULL back to STORE_WRITABLE, if all that could not be written can be now; else it is tried again in a second.
  * After a failed write of the log that takes a sync, whose end calls this again (S23). */
 void store_try_writing(void *store);
+/* Returns why the log cannot be written now, or NULL. */
+err_t store_check_writable(const struct store *s) MUST_CHECK;
+/* Sets *out to whether the path exists. Thread: any that may block. */
+err_t store_file_exists(struct fs *fs, const char *path, bool *out) MUST_CHECK;
 /* Empty ones. */
 void store_init_queues(struct store *s);
 /* What a topic keeps never changes. Queues of the other kind were made out of a log that does not tell of a single message what its topic

@@ -98,6 +98,7 @@ static struct store *store_new(const struct store_options *options, struct fs *f
     resync_init(s);
     mend_init(s);
     clean_init(s);
+    replication_init(s);
     timer_init(&s->answer_timer, dispatch_answer_overdue, s);
     timer_init(&s->retry_timer, store_try_writing, s);
     timer_init(&s->again_timer, again, s);
@@ -122,6 +123,7 @@ static void store_free(struct store *s)
     resync_done(s);
     mend_done(&s->mend);
     clean_done(s);
+    replication_done(s);
     file_close(s->lock);
     free(s->why);
     free(s->checkpoint_path);
@@ -134,7 +136,12 @@ void store_job_ended(void *store)
     struct store *s = store;
     bool compaction_idle = !s->compaction || compaction_is_idle(s->compaction);
     bool idle = flush_is_idle(s) && clean_is_idle(s) && cold_is_idle(&s->cold) && scrub_is_idle(&s->scrub) && compaction_idle;
-    if (s->closed && !s->index && idle && burst_is_idle(&s->burst) && mend_is_idle(&s->mend)) store_free(s);
+    idle = idle && burst_is_idle(&s->burst) && mend_is_idle(&s->mend);
+    if (!s->closed || s->index || !idle) return;
+    void (*released)(void *ctx) = s->options.released;
+    void *ctx = s->options.released_ctx;
+    store_free(s);
+    if (released) released(ctx);
 }
 
 static err_t take_lock(struct store *s)
@@ -169,7 +176,7 @@ static err_t load_checkpoint(struct store *s)
     return e;
 }
 
-static err_t file_exists(struct fs *fs, const char *path, bool *out)
+err_t store_file_exists(struct fs *fs, const char *path, bool *out)
 {
     struct file_info info;
     err_t e = fs_info(fs, path, &info);
@@ -212,15 +219,20 @@ static err_t expect_log(const struct store *s)
 static err_t open_files(struct store *s)
 {
     bool abnormal;
+    int64_t truncated_to = -1;
     err_t e = fs_make_durable_folder(s->fs, s->options.root);
     if (!e) e = log_folders_make(&s->log_folders, s->fs);
-    if (!e) e = fs_make_folder(s->fs, s->queues.files.folder[QUEUE_OF_SINGLES]);
     if (!e) e = take_lock(s);
+    if (!e) e = truncate_resume(s, &truncated_to);
+    if (!e) e = fs_make_folder(s->fs, s->queues.files.folder[QUEUE_OF_SINGLES]);
     if (e) return e;
     char *path = path_in(s->options.root, "abort");
-    e = file_exists(s->fs, path, &abnormal);
+    e = store_file_exists(s->fs, path, &abnormal);
+    if (truncated_to >= 0) abnormal = true;
     if (!e) s->ended_badly = abnormal;
     if (!e) e = load_checkpoint(s);
+    if (!e) e = replication_before_recovery(s);
+    if (!e && truncated_to >= 0) truncate_fit_checkpoint(s, truncated_to);
     if (!e) e = fs_list(s->fs, s->options.root, remove_leftover, s);
     if (!e) e = queues_discover(&s->queues);
     if (!e) {
@@ -241,6 +253,7 @@ static err_t check_options(const struct store_options *o)
     if (strlen(o->root) > ROOT_BYTES_MAX)
         return err_new(ERR_CONFIG, "the store path (storePathRootDir) is longer than %d bytes: %s",
                        ROOT_BYTES_MAX, o->root);
+    assert(!o->is_replica || o->replication != STORE_ALONE);
     if (o->log_file_bytes >= RECORD_SMALLEST && o->queue_file_entries > 0 && o->batch_file_entries >= 0) return NULL;
     return err_new(ERR_CONFIG, "store files of %" PRId64 " bytes and %" PRId64 " entries are too "
                    "small: raise mappedFileSizeCommitLog or mappedFileSizeConsumeQueue",
@@ -255,15 +268,17 @@ err_t store_open(const struct store_options *options, struct fs *fs, struct task
     const char *log_root = options->log_root ? options->log_root : options->root;
     e = log_folders_parse(log_root, options->log_folder, options->read_only_folders, &s->log_folders);
     if (!e) e = open_files(s);
+    s->synced = s->log.written;
+    if (!e && options->index) s->index = find_index_new(s);
+    if (!e) e = replication_after_recovery(s);
     if (e) {
         e = err_in(e, "open the store in %s", options->root);
+        index_free(s->index);
         store_free(s);
         return e;
     }
-    s->synced = s->visible = s->log.written;
     s->log.cold = s->queues.files.cold = &s->cold;
     s->cold.waits = false;
-    if (options->index) s->index = find_index_new(s);
     scrub_begin(&s->scrub, tasks, &s->log, options->scrub_bytes_per_second, store_job_ended, s);
     burst_init(&s->burst, tasks, &s->log, options->burst_cache_bytes, store_job_ended, s);
     tasks_on_turn_end(tasks, &s->turn_end);
@@ -309,7 +324,10 @@ err_t store_close(struct store *s)
     err_t e = flush_all(s);
     if (s->compaction) compaction_stop(s->compaction);
     if (e) dispatch_fail_waiting(s, err_new(ERR_CLOSED, "the store is closing: %s", err_text(e)));
-    if (!e && !store_doubts_queues(s) && s->mode < STORE_BROKEN) e = mark_good_stop(s);
+    confirm_close(s);
+    /* Records without entries need a recovery, also if a Java broker opens the store next. */
+    bool complete = s->visible == s->log.written && !store_doubts_queues(s);
+    if (!e && complete && s->mode < STORE_BROKEN) e = mark_good_stop(s);
     file_close(s->lock);
     s->lock = NULL;
     bool index_idle = !s->index || index_is_idle(s->index);
@@ -330,6 +348,11 @@ RARE_PATH static err_t refuse(const struct store *s)
                        s->cleaning.used_percent, s->options.clean.full_percent);
     return err_new(s->mode == STORE_FULL ? ERR_DISK_FULL : ERR_NOT_AVAILABLE,
                    "the store is not writable: %s", s->why);
+}
+
+err_t store_check_writable(const struct store *s)
+{
+    return s->mode != STORE_WRITABLE || s->cleaning.crowded || s->closed ? refuse(s) : NULL;
 }
 
 static size_t topic_max(struct slice topic)
@@ -492,9 +515,13 @@ err_t store_append(struct store *s, const struct message *m, size_t count, enum 
     assert_on_loop(s->tasks);
     assert(count > 0);
     if (s->mode != STORE_WRITABLE || s->cleaning.crowded || s->closed) return refuse(s);
+    bool replicated = s->options.replication != STORE_ALONE;
+    err_t refusal = rarely(replicated) ? confirm_check_append(s) : NULL;
+    if (rarely(refusal)) return refusal;
     err_t e = count > 1 ? append_several(s, m, count, out) : rarely(s->options.lmq) ? append_light(s, m, out) : append_one(s, m, out);
     if (rarely(e)) return e;
     if (s->index) index_note(s->index, m, out, count);
+    if (rarely(replicated) && confirm_hold_answer(s, wait, done, ctx)) return NULL;
     remember_append(s, wait != STORE_WAIT_WRITE, done, ctx);
     return NULL;
 }
@@ -541,6 +568,8 @@ void store_fetch(struct store *s, struct store_fetch *f)
 }
 
 void store_forget_cold(struct store *s) { cold_forget(&s->cold); }
+
+void store_wait_for_disk(struct store *s, bool waits) { s->cold.waits = waits; }
 
 void store_fetch_cancel(struct store_fetch *f) { cold_cancel(f); }
 
@@ -598,6 +627,20 @@ static void remove_queues(struct store *s, struct slice topic)
     store_discard_folder(s, path);
 }
 
+/* On a replica, later records belong to a topic that was created again. A failover leader stays
+ * within the confirmed log if it can, because a truncation below the offset undoes the deletion. */
+static int64_t deletion_offset(struct store *s, struct slice topic)
+{
+    struct queue_topic *t = map_get(&s->queues.topics, topic);
+    if (s->replication.replay.active) return s->visible;
+    if (!s->replication.gated) return s->log.written;
+    LIST_EACH(&t->queues, node) {
+        const struct consume_queue *q = LIST_OWNER(node, struct consume_queue, in_topic);
+        if (q->next != consume_queue_pending_end(q)) return s->log.written;
+    }
+    return s->visible;
+}
+
 void store_delete_topic(struct store *s, struct slice topic)
 {
     assert_on_loop(s->tasks);
@@ -605,7 +648,9 @@ void store_delete_topic(struct store *s, struct slice topic)
     if (s->compaction) compaction_delete(s->compaction, topic);
     if (!map_get(&s->queues.topics, topic)) return;   /* no message was ever written */
     dispatch_write_early(s);                          /* S16: behind a write that fails, new records would lie before the mark */
-    deleted_topics_add(&s->deleted_topics, topic, commit_log_first(&s->log), s->checkpoint.resume_offset, s->log.written);
+    int64_t end = deletion_offset(s, topic);
+    deleted_topics_add(&s->deleted_topics, topic, commit_log_first(&s->log),
+                       s->checkpoint.resume_offset, end);
     remove_queues(s, topic);
 }
 
@@ -700,12 +745,13 @@ static void replace_queues(struct store *s, struct slice topic, enum queue_kind 
     struct buf all = BUF_EMPTY;
     log_warn("store.queues_replaced topic=\"%.*s\" type=%s text=\"the topic's queue.type changed; "
              "replacing its consume queues\"", SLICE_ARG(topic), types[kind]);
+    bool waited = s->cold.waits;
     s->cold.waits = true;   /* such a topic is rare, and small */
     LIST_EACH(&t->queues, node) {
         struct taken taken = take_entries(s, LIST_OWNER(node, struct consume_queue, in_topic));
         buf_put(&all, &taken, sizeof taken);
     }
-    s->cold.waits = false;
+    s->cold.waits = waited;
     remove_queues(s, topic);
     for (size_t at = 0; at < all.n; at += sizeof(struct taken)) {
         struct taken taken;

@@ -27,6 +27,7 @@ struct rebuild {
     struct inline_tasks tasks;
     struct store *store;
     struct checkpoint checkpoint;
+    int64_t confirmed;   /* The old checkpoint's offset. */
 };
 
 /* --- 2: what only the old queues know --- */
@@ -174,6 +175,7 @@ static err_t copy_checkpoint(struct rebuild *r)
     err_t e = recovery_expect_log(&old, view_log_first(&r->v), view_log_limit(&r->v));
     if (e) return e;
     r->checkpoint.master_flushed = old.master_flushed;
+    r->confirmed = old.resume_offset;
     return write_checkpoint(r, &(struct checkpoint){.log_ms = old.log_ms, .queues_ms = old.queues_ms, .resume_offset = old.resume_offset});
 }
 
@@ -269,7 +271,13 @@ static err_t put_checkpoint(struct rebuild *r)
     char old[PATH_BYTES], fresh[PATH_BYTES];
     view_path(&r->v, "checkpoint", old);
     snprintf(fresh, sizeof fresh, "%.*s/checkpoint", PATH_BYTES - 16, r->fresh);
-    err_t e = write_checkpoint(r, &r->checkpoint);
+    char marker[PATH_BYTES];
+    struct checkpoint c = r->checkpoint;
+    view_path(&r->v, FAILOVER_MARKER, marker);
+    /* In failover mode the checkpoint also says how much of the log is confirmed. */
+    if (is_there(r->v.fs, marker) && r->confirmed < c.resume_offset)
+        c = (struct checkpoint){.index_ms = c.index_ms, .resume_offset = r->confirmed};
+    err_t e = write_checkpoint(r, &c);
     return e ? e : fs_rename(r->v.fs, fresh, old);
 }
 
@@ -310,6 +318,11 @@ static err_t rebuild(struct rebuild *r)
     err_t e = expect_log(r);
     if (!e) e = take_lock(r);
     if (e) return e;
+    char note[PATH_BYTES];
+    view_path(&r->v, TRUNCATION_NOTE, note);
+    if (is_there(r->v.fs, note))
+        return err_new(ERR_REFUSED, "a truncation of the commit log in %s is unfinished: start the "
+                       "broker once, stop it, then rebuild", r->v.root);
     view_path(&r->v, FRESH, r->fresh);
     e = fs_remove_tree(r->v.fs, r->fresh);   /* of one that was interrupted */
     if (!e) e = build(r);

@@ -107,6 +107,7 @@ static void choose_log_files(struct store *s)
     int64_t limit = s->checkpoint.resume_offset < s->synced ? s->checkpoint.resume_offset : s->synced;
     int64_t needed = s->compaction ? compaction_log_limit(s->compaction) : INT64_MAX;
     if (needed < limit) limit = needed;
+    if (c->keep_from < limit) limit = c->keep_from;
     size_t most = (size_t)s->options.clean.batch < CLEAN_BATCH_MAX ? (size_t)s->options.clean.batch : CLEAN_BATCH_MAX;
     for (c->count = 0; c->count < most && c->count + 1 < s->log.files.count; c->count++) {
         const struct mapped_file *f = s->log.files.all[c->count];
@@ -226,7 +227,7 @@ void clean_init(struct store *s)
 {
     s->cleaning = (struct cleaning){
         .work = {.run = run_round, .done = round_done}, .fs = s->fs, .root = s->options.root,
-        .log_folders = &s->log_folders, .fetch = {.done = on_fetched},
+        .log_folders = &s->log_folders, .fetch = {.done = on_fetched}, .keep_from = INT64_MAX,
     };
     retention_init(&s->cleaning.retention, &s->queues);
     timer_init(&s->cleaning.timer, begin_round, s);
@@ -250,6 +251,8 @@ void store_reserve(struct store *s, struct slice topic, int64_t reserved_ms)
     if (reserved_ms < 0) queues_each_of(&s->queues, topic, show_all);
     else if (s->options.clean.interval_ms > 0) timer_start(s->tasks, &s->cleaning.timer, SOON_MS);   /* more may follow in this turn */
 }
+
+void store_keep_from(struct store *s, int64_t log_offset) { s->cleaning.keep_from = log_offset; }
 
 void store_clean_now(struct store *s)
 {

@@ -314,6 +314,14 @@ void compaction_delete(struct compaction *c, struct slice topic)
     remove_doomed(c);
 }
 
+void compaction_restart(struct compaction *c, struct slice topic)
+{
+    struct compaction_topic *t = map_get(&c->topics, topic);
+    if (!t) return;
+    t->doomed = true;
+    remove_doomed(c);
+}
+
 struct opening {
     struct compaction *c;
     struct slice topic;
@@ -348,6 +356,26 @@ static struct compaction_topic *topic_get(struct compaction *c, struct slice nam
     t->name = slice_of(must_dup(name), name.n);
     map_put(&c->topics, name, t);
     return t;
+}
+
+static void fit_topic(void *ctx, const char *name)
+{
+    struct opening *o = ctx;
+    if (o->e || !queue_topic_is_legal(slice_text(name))) return;
+    struct compaction_topic *t = topic_get(o->c, slice_text(name));
+    bool was_on = t->on;
+    t->on = true;
+    o->e = open_queues(o->c, t->name);
+    t->on = was_on;
+}
+
+err_t compaction_fit_to_queues(struct compaction *c)
+{
+    struct opening o = {.c = c};
+    char path[PATH_BYTES];
+    snprintf(path, sizeof path, "%s/%s", c->folder, kinds[0]);
+    err_t e = fs_list(c->s->fs, path, fit_topic, &o);
+    return e ? e : o.e;
 }
 
 err_t compaction_set(struct compaction *c, struct slice topic, bool on, bool made)

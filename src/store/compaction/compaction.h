@@ -25,6 +25,10 @@ void compaction_free(struct compaction *c);
 err_t compaction_set(struct compaction *c, struct slice topic, bool on, bool made) MUST_CHECK;
 /* The topic is deleted, its files too. */
 void compaction_delete(struct compaction *c, struct slice topic);
+/* Removes the topic's files, because a queue's offsets went back. The topic stays compacted. */
+void compaction_restart(struct compaction *c, struct slice topic);
+/* Cuts every compaction log on disk back to the end of its queue. Blocks. Errors: IO. */
+err_t compaction_fit_to_queues(struct compaction *c) MUST_CHECK;
 /* A message that no file of the compaction log holds may not be stored: MESSAGE_ILLEGAL. */
 err_t compaction_check_size(const struct compaction *c, struct slice topic, int32_t queue_id, size_t bytes) MUST_CHECK;
 /* Messages became visible. */

@@ -90,7 +90,9 @@ static bool add_item(struct compaction *c, struct queue_entry e)
 {
     struct compaction_feed *f = &c->feed;
     if (store_doubts_queues(c->s) && !queue_entry_is_written(e)) return false;   /* it is written again (S7) */
-    if (e.log_offset + e.size > c->s->synced && e.log_offset < c->s->log.written) return false;
+    /* In failover mode a start hides what follows the checkpoint until it is confirmed again. */
+    int64_t kept = c->s->replication.gated ? c->s->checkpoint.resume_offset : c->s->synced;
+    if (e.log_offset + e.size > kept && e.log_offset < c->s->log.written) return false;
     struct mapped_file *file = mapped_files_at(&c->s->log.files, e.log_offset);
     int64_t queue_offset = f->next++;
     if (e.size < RECORD_SMALLEST || !file || e.size > mapped_file_end(file) - e.log_offset) return true;   /* no record is there */

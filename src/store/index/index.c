@@ -57,6 +57,7 @@ struct index {
     struct index_file **files;      /* by name, oldest first; of the running job, else of the loop */
     size_t count, cap;
     int64_t first;                  /* where the log began when it was opened */
+    int64_t opened_end;             /* Where it ended; a replica may not see that far yet. */
     int64_t done;                   /* records below it have their keys here */
     struct buf fresh;               /* struct index_key of messages as they were appended … */
     int64_t fresh_from;             /* … from this place on; what lies before it is read from the log. INT64_MAX: the next one's */
@@ -490,7 +491,7 @@ static void begin_job(struct index *ix)
     take_queries(ix, !more || j->repairs ? INT64_MAX : j->bytes.bytes.n ? ix->done + (int64_t)j->bytes.bytes.n : j->to);
     if (!more && list_empty(&j->queries)) return;
     timer_stop(ix->options.tasks, &ix->timer);
-    j->limit = ix->visible;
+    j->limit = ix->visible > ix->opened_end ? ix->visible : ix->opened_end;
     j->now_ms = tasks_wall_ms(ix->options.tasks);
     j->running = true;
     tasks_work(ix->options.tasks, &j->work);
@@ -565,6 +566,12 @@ void index_begin_at(struct index *ix, int64_t log_first, struct buf *paths)
     if (ix->done < log_first) ix->done = log_first;
 }
 
+void index_restart(struct index *ix, int64_t log_offset)
+{
+    assert(!ix->job.running);
+    ix->first = ix->opened_end = ix->done = ix->fresh_from = ix->visible = log_offset;
+}
+
 bool index_is_idle(const struct index *ix) { return !ix->job.running; }
 
 struct index_state index_state(const struct index *ix)
@@ -626,7 +633,7 @@ struct index *index_new(const struct index_options *options, int64_t log_first, 
     const struct index_file *f = newest(ix);
     if (ix->sure_ms > (f ? f->end_ms : 0)) ix->sure_ms = f ? f->end_ms : 0;   /* a power cut may bring back a file that was removed */
     ix->first = log_first;
-    ix->fresh_from = log_end;
+    ix->fresh_from = ix->opened_end = log_end;
     go_on_behind_files(ix, log_end);
     /* After a crash slots may be on disk without their entries, and without the header that would tell of either. */
     ix->unsure = f && (options->ended_badly || f->end_ms > options->sure_ms || f->next == 1 || f->doubtful);

@@ -49,6 +49,8 @@ void index_advance(struct index *ix, int64_t end);
 /* The log begins at log_first now. Files that hold nothing newer are let go (never the newest), and their paths, each with a zero byte,
  * added to `paths`. While a job is running it does nothing. */
 void index_begin_at(struct index *ix, int64_t log_first, struct buf *paths);
+/* The empty log now begins at this offset. Only while index_is_idle(). */
+void index_restart(struct index *ix, int64_t log_offset);
 /* As of the last job that ended. */
 struct index_state {
     int64_t sure_ms;             /* store time up to which the index is surely on disk; for the checkpoint */

@@ -51,6 +51,16 @@ err_t commit_log_start(struct commit_log *l, int64_t end)
     return begin_file(l, end);
 }
 
+err_t commit_log_restart(struct commit_log *l, int64_t start)
+{
+    err_t e = NULL;
+    while (!e && l->files.count) e = mapped_files_remove_last(&l->files);
+    /* If the old file came back after a power cut, files would be missing in between. */
+    if (!e) e = log_folders_sync(l->files.folders, l->files.fs);
+    l->padded = l->room_until = 0;
+    return e ? e : commit_log_start(l, start);
+}
+
 /* Half a file ahead is time enough: even 1 GB/s takes half a second to get there. */
 static void prepare_next(struct commit_log *l, const struct mapped_file *f)
 {
@@ -134,6 +144,12 @@ static err_t roll(struct commit_log *l, struct mapped_file *current, int64_t lef
     }
     l->written = next;
     return NULL;
+}
+
+err_t commit_log_roll(struct commit_log *l)
+{
+    struct mapped_file *f = mapped_files_at(&l->files, commit_log_end(l));
+    return roll(l, f, mapped_file_end(f) - commit_log_end(l));
 }
 
 RARE_PATH static err_t find_room(struct commit_log *l, size_t bytes)

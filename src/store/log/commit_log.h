@@ -39,6 +39,11 @@ void commit_log_close(struct commit_log *l);
 /* Records end here; the first file is made when there is none. */
 err_t commit_log_start(struct commit_log *l, int64_t end) MUST_CHECK;
 
+/* Replaces the files of an empty log by one that starts at the offset. Blocks for a sync. */
+err_t commit_log_restart(struct commit_log *l, int64_t start) MUST_CHECK;
+/* Writes what has been taken and a blank, and continues in the next file. */
+err_t commit_log_roll(struct commit_log *l) MUST_CHECK;
+
 static inline int64_t commit_log_end(const struct commit_log *l) { return l->written + (int64_t)l->turn.n; }
 /* Written by this process: the queue entry that points there was made with it. */
 static inline bool commit_log_wrote(const struct commit_log *l, int64_t at) { return at >= l->checked_below; }

@@ -178,22 +178,32 @@ void queues_each_of(struct queues *qs, struct slice topic, void (*each)(struct c
 
 /* --- deleting --- */
 
+static void retire_queue(struct queues *qs, struct consume_queue *q)
+{
+    uint8_t key[QUEUE_KEY_BYTES];
+    map_remove(&qs->by_key, queue_key(q->topic->name, q->queue_id, key));
+    consume_queue_rest(q);
+    list_remove(&q->in_dirty);
+    q->deleted = true;
+    consume_queue_count(q);
+    list_remove(&q->in_topic);
+    list_add(&qs->graveyard.queues, &q->in_topic);
+    q->topic = &qs->graveyard;
+}
+
+struct consume_queue *queues_replace(struct queues *qs, struct consume_queue *q)
+{
+    struct slice topic = q->topic->name;
+    retire_queue(qs, q);
+    *recent_of(qs, q->queue_id) = NULL;
+    return queues_get(qs, topic, q->queue_id, q->kind);
+}
+
 void queues_delete(struct queues *qs, struct slice topic)
 {
     struct queue_topic *t = map_remove(&qs->topics, topic);
     if (!t) return;
-    LIST_EACH(&t->queues, node) {
-        struct consume_queue *q = LIST_OWNER(node, struct consume_queue, in_topic);
-        uint8_t key[QUEUE_KEY_BYTES];
-        map_remove(&qs->by_key, queue_key(t->name, q->queue_id, key));
-        consume_queue_rest(q);
-        list_remove(&q->in_dirty);
-        q->deleted = true;
-        consume_queue_count(q);
-        list_remove(&q->in_topic);
-        list_add(&qs->graveyard.queues, &q->in_topic);
-        q->topic = &qs->graveyard;
-    }
+    LIST_EACH(&t->queues, node) retire_queue(qs, LIST_OWNER(node, struct consume_queue, in_topic));
     memset(qs->recent, 0, sizeof qs->recent);
     qs->light -= name_is_lmq(t->name);
     free_topic(t);

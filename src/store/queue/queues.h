@@ -44,6 +44,8 @@ void queues_each_of(struct queues *qs, struct slice topic, void (*each)(struct c
 
 /* Takes a topic's queues out of the table. They live on, marked deleted, until queues_bury(). */
 void queues_delete(struct queues *qs, struct slice topic);
+/* Deletes one queue in the same way, and returns an empty one in its place. */
+struct consume_queue *queues_replace(struct queues *qs, struct consume_queue *q);
 /* Nothing points to deleted queues any more. */
 void queues_bury(struct queues *qs);
 

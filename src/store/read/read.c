@@ -28,6 +28,20 @@ int64_t store_max_offset(struct store *s, struct slice topic, int32_t queue_id)
     return q ? consume_queue_max(q) : 0;
 }
 
+int64_t store_topic_end(struct store *s, struct slice topic)
+{
+    struct queue_topic *t = map_get(&s->queues.topics, topic);
+    int64_t newest = -1;
+    if (!t) return newest;
+    LIST_EACH(&t->queues, node) {
+        struct queue_entry last;
+        if (!consume_queue_last(LIST_OWNER(node, struct consume_queue, in_topic), &last)) continue;
+        bool has_record = queue_entry_is_written(last) && !queue_entry_is_filler(last);
+        if (has_record && last.log_offset > newest) newest = last.log_offset;
+    }
+    return newest;
+}
+
 /* --- reading a run of messages --- */
 
 struct reading {
@@ -232,7 +246,8 @@ err_t store_record_at(struct store *s, int64_t log_offset, struct pinned *out)
     assert_on_loop(s->tasks);
     struct message m;
     struct slice record;
-    if (!commit_log_read(&s->log, log_offset, &m, &record))
+    bool hidden = s->replication.gated && log_offset >= s->visible;
+    if (hidden || !commit_log_read(&s->log, log_offset, &m, &record))
         return err_new(store_is_cold(s) ? ERR_NOT_IN_MEMORY : ERR_NOT_FOUND,
                        "no message starts at commit log offset %lld", (long long)log_offset);
     *out = commit_log_pin(&s->log, log_offset, record);

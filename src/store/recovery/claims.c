@@ -66,7 +66,7 @@ static bool fits(struct consume_queue *q, int64_t queue_offset, int64_t log_offs
 }
 
 /* S9: a hole is filled with the entry that follows it; it keeps the offsets right and is never served. */
-static void fill_hole(struct consume_queue *q, const struct queue_entry *e)
+void claims_fill_hole(struct consume_queue *q, const struct queue_entry *e)
 {
     log_warn("store.queue_hole topic=\"%.*s\" queue=%d first=%" PRId64 " end=%" PRId64
              " text=\"the messages at these queue offsets are lost; consumers skip them\"",
@@ -82,7 +82,7 @@ static err_t fill_up_to(struct consume_queue *q, const struct queue_entry *next)
         err_t e = consume_queue_begin_at(q, next->queue_offset);
         if (e) return e;
     }
-    if (next->queue_offset > consume_queue_pending_end(q)) fill_hole(q, next);
+    if (next->queue_offset > consume_queue_pending_end(q)) claims_fill_hole(q, next);
     return NULL;
 }
 

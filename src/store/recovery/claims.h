@@ -25,6 +25,8 @@ void claims_done(struct claims *c);
 err_t claims_add(struct claims *c, struct slice topic, int32_t queue_id, int64_t queue_offset, const struct message *m) MUST_CHECK;
 /* A record whose body is damaged keeps its place in its queue, if what it says of itself fits. */
 err_t claims_add_damaged(struct claims *c, const struct message *m) MUST_CHECK;
+/* Repeats the entry in a queue of single messages up to its offset, and logs the hole (S9). */
+void claims_fill_hole(struct consume_queue *q, const struct queue_entry *e);
 /* The log has ended: those that still wait are decided. */
 err_t claims_end(struct claims *c) MUST_CHECK;
 

@@ -2,6 +2,7 @@
 
 #include "base/clamped.h"
 #include "base/log.h"
+#include "codec/lmq.h"
 #include "codec/stored/record.h"
 #include "store/recovery/claims.h"
 #include "store/queue/queue_ends.h"
@@ -9,6 +10,7 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* How a store becomes whole again (facts: docs/protocol/store.md 6; where we differ it says so):
@@ -38,6 +40,10 @@ struct recovery {
     bool abnormal;
     int64_t from;                    /* what begins before it is surely on disk */
     int64_t end;                     /* of the records */
+    int64_t visible;                 /* Entries are built up to here: `end`, or less (S24). */
+    bool hides_tail;                 /* The log after the checkpoint is not known to be confirmed. */
+    bool wants_all_topics;           /* Queues are missing that no known deletion explains. */
+    struct map restored;             /* Topics whose deletion lies beyond the end of the log. */
     int64_t reaches;                 /* the log does not end before it, whatever is damaged there */
     int64_t dispatched;              /* end of the last record that has an entry; -1: none has */
     int64_t spoiled;                 /* a queue's end is damaged: records from here on are looked at again; INT64_MAX: none is */
@@ -127,10 +133,19 @@ static int64_t start_by_time(const struct recovery *r)
     return commit_log_first(r->log);
 }
 
+/* In failover mode the scan must pass the checkpoint's offset, whatever the times say. */
+static int64_t start_by_offset(const struct recovery *r)
+{
+    const struct mapped_files *files = &r->log->files;
+    size_t i = files->count - 1;
+    while (i > 0 && files->all[i]->start > r->s->checkpoint.resume_offset) i--;
+    return files->all[i]->start;
+}
+
 /* Our own checkpoints name the place itself. It may be older than what the original wrote since. */
 static int64_t start_of_scan(const struct recovery *r)
 {
-    int64_t start = start_by_time(r);
+    int64_t start = r->s->replication.was_gated ? start_by_offset(r) : start_by_time(r);
     int64_t resume = r->s->checkpoint.resume_offset;
     const struct mapped_file *f = resume > start ? mapped_files_at(&r->log->files, resume) : NULL;
     if (!f) return start;
@@ -178,7 +193,9 @@ static int64_t sector_end(int64_t at) { return (at / SECTOR_BYTES + 1) * SECTOR_
  * size, which is no zero within LENGTH_BYTES. */
 static bool never_synced(const struct recovery *r, const struct mapped_file *f, int64_t at, int64_t next)
 {
-    if (!r->abnormal || !r->s->options.sync_flush || at < r->reaches) return false;
+    /* A replicated log must stay a prefix of the leader's, which sends the rest again. */
+    bool cuts = r->s->options.sync_flush || r->s->options.is_replica || r->s->replication.was_gated;
+    if (!r->abnormal || !cuts || at < r->reaches) return false;
     if (record_store_ms(mapped_file_from(mapped_files_at(&r->log->files, next), next).p) < sure_ms(&r->s->checkpoint)) return false;
     int64_t end = (next < mapped_file_end(f) ? next : mapped_file_end(f)) - f->start;
     int64_t first = at - f->start, sector = sector_end(first + LENGTH_BYTES - 1);
@@ -230,9 +247,13 @@ static void scan(struct recovery *r)
     int64_t at = r->from, resume = r->s->checkpoint.resume_offset;
     const struct mapped_file *f;
     if (resume > at && mapped_files_at(&r->log->files, resume)) r->reaches = resume;
+    r->visible = at;
     while ((f = mapped_files_at(&r->log->files, at))) {
+        size_t damaged = damage_count(&r->log->damage);
         int64_t next = step(r, f, at);
         if (next < 0) break;
+        if (!r->hides_tail || next <= resume) r->visible = next;
+        else if (damage_count(&r->log->damage) > damaged) replay_add_gap(r->s, at, next);
         if (r->abnormal && at < r->s->checkpoint.counted_at) r->counted_early += messages_at(f, at);
         at = next;
         tell_progress(r, at);
@@ -289,13 +310,16 @@ struct share {
 static err_t load_queue(void *ctx, struct consume_queue *q)
 {
     struct recovery *r = ctx;
-    err_t e = consume_queue_load(q, r->abnormal ? r->from : r->end);
+    int64_t limit = r->abnormal ? r->from : r->visible;
+    /* Entries between the limit and this offset are expected, and no sign of corruption. */
+    int64_t stale_end = r->s->replication.truncated ? INT64_MAX : r->abnormal ? r->end : r->visible;
+    err_t e = consume_queue_load(q, limit);
     if (e) return e;
     q->new_files = r->abnormal;   /* whoever was killed may not have got to making their names durable */
     struct queue_entry last = queue_entry_filler();
     bool disagrees = last_disagrees(r, q);
     if (disagrees) consume_queue_cut(q, q->end - 1);
-    q->spoiled |= disagrees || consume_queue_is_spoiled(q, r->abnormal ? r->from : r->end, r->end);
+    q->spoiled |= disagrees || consume_queue_is_spoiled(q, limit, stale_end);
     if (q->end > 0 && consume_queue_get(q, q->end - 1, &last) && !queue_entry_is_filler(last)) {
         int64_t behind = clamped_plus(last.log_offset, last.size);
         if (behind > r->dispatched) r->dispatched = behind;
@@ -368,7 +392,36 @@ static err_t check_count(struct recovery *r)
              "entries are missing; scanning the whole commit log to rebuild them\"",
              queues->files.counted, expected);
     r->spoiled = commit_log_first(r->log);
+    r->wants_all_topics = r->s->replication.was_gated;   /* A real deletion is in the log. */
     return queues_each(queues, distrust_queue, NULL);
+}
+
+/* S26: if the log has lost the place of a deletion, the topic may still exist in the group, and its
+ * queues are rebuilt from the whole log.
+ * The file of deleted topics changes only after they are synced. */
+static err_t undo_lost_deletions(struct recovery *r)
+{
+    struct store *s = r->s;
+    struct map_entry *entry;
+    err_t e = NULL;
+    if (!s->replication.was_gated && !s->replication.truncated) return NULL;
+    for (size_t at = 0; !e && (entry = map_next(&s->deleted_topics.ends, &at));) {
+        struct slice topic = entry->key;
+        if (*(const int64_t *)entry->value <= r->end) continue;
+        log_warn("store.deletion_undone topic=\"%.*s\" text=\"the deletion was not replicated; "
+                 "rebuilding the topic's queues from the commit log\"", SLICE_ARG(topic));
+        for (int kind = 0; kind < QUEUE_KINDS && !e; kind++) {
+            char path[PATH_BYTES];
+            snprintf(path, sizeof path, "%s/%.*s", s->queues.files.folder[kind], SLICE_ARG(topic));
+            e = fs_remove_tree(s->fs, path);
+        }
+        queues_delete(&s->queues, topic);
+        map_put(&r->restored, topic, r);
+        free(map_remove(&s->deleted_topics.ends, topic));
+        r->spoiled = commit_log_first(r->log);
+        s->replication.deletions_undone = true;
+    }
+    return e;
 }
 
 /* --- 5: entries for all that follows --- */
@@ -376,7 +429,9 @@ static err_t check_count(struct recovery *r)
 /* A topic without queues was deleted, though nothing may say so: by the original, or a moment before a kill. */
 static bool is_wanted(const struct recovery *r, struct slice topic, const struct message *m)
 {
-    return m->log_offset >= r->unknown || map_get(&r->s->queues.topics, topic);
+    if (m->log_offset >= r->unknown || map_get(&r->s->queues.topics, topic)) return true;
+    /* The deletions of light queues are forgotten early. */
+    return map_get(&r->restored, topic) || (r->wants_all_topics && !name_is_lmq(topic));
 }
 
 static err_t add_entries(const struct recovery *r, struct claims *claims, const struct message *m)
@@ -396,7 +451,7 @@ static err_t redispatch(struct recovery *r, int64_t from)
     struct claims claims;
     err_t e = NULL;
     claims_init(&claims, r->s, r->dispatched);
-    for (int64_t at = from; at < r->end && !e;) {
+    for (int64_t at = from; at < r->visible && !e;) {
         const struct mapped_file *f = mapped_files_at(&r->log->files, at);
         struct message m;
         enum record_kind kind = record_read(mapped_file_from(f, at), &m);
@@ -404,7 +459,7 @@ static err_t redispatch(struct recovery *r, int64_t from)
         if (is_good(r, at, kind, &m)) e = add_entries(r, &claims, &m);
         else if (kind == RECORD_WHOLE && m.log_offset == at && !record_body_intact(&m)) e = claims_add_damaged(&claims, &m);
         int64_t next = step(r, f, at);
-        at = next < 0 ? r->end : next;
+        at = next < 0 ? r->visible : next;
         tell_progress(r, at);
     }
     if (!e) e = claims_end(&claims);
@@ -486,6 +541,7 @@ err_t recovery_run(struct store *s, bool abnormal)
 {
     struct recovery r = {.s = s, .log = &s->log, .abnormal = abnormal, .dispatched = -1, .spoiled = INT64_MAX};
     if (!s->log.files.count) return start_empty(s);
+    r.hides_tail = s->replication.gated && s->replication.was_gated;
     err_t e = check_beginnings(&r);
     if (e) return e;
     r.from = start_of_scan(&r);
@@ -494,16 +550,23 @@ err_t recovery_run(struct store *s, bool abnormal)
     scan(&r);
     e = cut_log(&r);
     if (e) return e;
-    if (!abnormal && queue_ends_load(&s->queues, s->tasks, s->options.root, r.end)) r.dispatched = r.end;
-    else e = load_queues(&r);
+    e = undo_lost_deletions(&r);
+    bool as_stopped = !e && !abnormal && !r.restored.count;
+    if (as_stopped && queue_ends_load(&s->queues, s->tasks, s->options.root, r.visible))
+        r.dispatched = r.visible;
+    else if (!e)
+        e = load_queues(&r);
     if (!e) e = check_count(&r);
     if (!e) e = commit_log_start(&s->log, r.end);
-    if (!e) e = deleted_topics_fit(&s->deleted_topics, commit_log_first(&s->log), r.end);
+    if (!e && !r.restored.count)
+        e = deleted_topics_fit(&s->deleted_topics, commit_log_first(&s->log), r.end);
     r.unknown = start_of_unknown(&r);
     if (!e) e = redispatch(&r, start_of_redispatch(&r));
     if (!e) e = queues_each(&s->queues, finish_queue, &r);
     if (!e && abnormal) e = sync_log(&r);
     if (!e) mapped_files_seal(&s->log.files, s->log.written);
+    s->visible = r.visible;
+    map_done(&r.restored);
     log_debug("store.open root=\"%s\" last_stop=%s log_end=%" PRId64 " scanned_from=%" PRId64, s->options.root,
               abnormal ? "abnormal" : "good", r.end, r.from);
     return e;

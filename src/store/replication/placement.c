@@ -1,0 +1,247 @@
+/* placement.c: keeps a replica's queues at the offsets that the leader's records state (S27).
+ *
+ * Almost every record continues its queue. Otherwise the queue begins in the middle (a new
+ * replica), restarts at 0 (the topic was created again), or skips records that were lost. No
+ * checksum covers a queue offset, so any other jump is followed only when the queue's next record
+ * agrees with it.
+ */
+#include "store/state.h"
+
+#include "base/log.h"
+#include "codec/stored/record.h"
+#include "store/compaction/compaction.h"
+#include "store/recovery/claims.h"
+#include "store/recovery/redispatch.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum {
+    HOLE_ENTRIES_MAX = 1 << 20, /* After a longer jump the queue restarts at the new offset. */
+    FILLERS_PER_BUDGET_UNIT = 16,
+    NEW_QUEUE_BUDGET_UNITS = 64, /* A new queue costs a directory and a file. */
+};
+
+/* Entry numbers are turned into byte offsets, which must not overflow. */
+static bool is_possible_offset(int64_t queue_offset)
+{
+    return queue_offset >= 0 && queue_offset < INT64_C(1) << 56;
+}
+
+static bool is_unused(const struct consume_queue *q)
+{
+    return q->first < 0 && q->end == 0 && !q->pending.n;
+}
+
+/* Lets an unused queue begin at an offset. The fillers before it are pending. */
+static void begin_queue(struct store *s, struct consume_queue *q, int64_t queue_offset)
+{
+    assert(is_unused(q));
+    q->next = queue_offset;
+    if (q->kind == QUEUE_OF_BATCHES || queue_offset == 0) return;
+    struct queue_entry filler = queue_entry_filler();
+    int64_t file_entries = consume_queue_file_entries(q);
+    q->end = (queue_offset - 1) / file_entries * file_entries;
+    for (int64_t i = q->end; i < queue_offset; i++)
+        consume_queue_put(q, &filler);
+    s->replication.budget -= (queue_offset - q->end) / FILLERS_PER_BUDGET_UNIT;
+}
+
+/* Returns the queue that replaces q, and begins at that offset. */
+static struct consume_queue *restart_queue(struct store *s, struct consume_queue *q,
+                                           int64_t queue_offset)
+{
+    if (queue_offset < q->next) {
+        log_info("store.queue_restarted topic=\"%.*s\" queue=%d from=%" PRId64 " to=%" PRId64
+                 " text=\"the leader has restarted the queue; its earlier messages are dropped\"",
+                 SLICE_ARG(q->topic->name), q->queue_id, q->next, queue_offset);
+        if (s->compaction) compaction_restart(s->compaction, q->topic->name);
+    }
+    if (!is_unused(q)) {
+        char folder[PATH_BYTES];
+        consume_queue_folder(q, folder);
+        q = queues_replace(&s->queues, q);
+        mend_forget_deleted(&s->mend);
+        store_discard_folder(s, folder);
+    }
+    begin_queue(s, q, queue_offset);
+    return q;
+}
+
+/* After a crash a queue that began in the middle may have nothing but its fillers left. */
+static bool has_no_message(struct consume_queue *q)
+{
+    struct queue_entry last;
+    if (!q->pending.n && (q->first < 0 || q->end <= q->first)) return true;
+    return consume_queue_last(q, &last) && queue_entry_is_filler(last);
+}
+
+static void skip_to(struct store *s, struct consume_queue *q, const struct queue_entry *next)
+{
+    q->next = next->queue_offset;
+    if (q->kind == QUEUE_OF_BATCHES) return;
+    claims_fill_hole(q, next);
+    s->log.checked_below = s->log.written; /* Readers look for holes only below this offset. */
+}
+
+/* Returns the queue that continues at the entry's offset. */
+static struct consume_queue *jump_to(struct store *s, struct consume_queue *q,
+                                     const struct queue_entry *entry)
+{
+    int64_t distance = entry->queue_offset - q->next;
+    if (distance > 0 && distance <= HOLE_ENTRIES_MAX) {
+        skip_to(s, q, entry);
+        return q;
+    }
+    int64_t kept = consume_queue_seek(q, entry->queue_offset);
+    if (distance > 0 || q->pending.n || kept <= q->first)
+        return restart_queue(s, q, entry->queue_offset);
+    consume_queue_cut(q, kept);
+    if (q->inherited > kept) q->inherited = kept;
+    err_drop(consume_queue_trim(q), "later entries overwrite the stale ones");
+    return q;
+}
+
+static void hold_as_suspect(struct store *s, const struct consume_queue *q,
+                            const struct queue_entry *entry)
+{
+    uint8_t key[QUEUE_KEY_BYTES];
+    struct queue_entry *suspect = must_alloc(sizeof *suspect);
+    *suspect = *entry;
+    map_put(&s->replication.replay.suspects, queue_key(q->topic->name, q->queue_id, key), suspect);
+    log_error("store.damaged_offset topic=\"%.*s\" queue=%d log_offset=%" PRId64 " states=%" PRId64
+              " expected=%" PRId64 " text=\"the record has an unexpected queue offset and waits "
+              "for the queue's next record; check the leader's disk\"",
+              SLICE_ARG(q->topic->name), q->queue_id, entry->log_offset, entry->queue_offset,
+              q->next);
+}
+
+/* The caller frees the result, which may be NULL. */
+static struct queue_entry *take_suspect(struct store *s, const struct consume_queue *q)
+{
+    uint8_t key[QUEUE_KEY_BYTES];
+    struct map *suspects = &s->replication.replay.suspects;
+    if (!suspects->count) return NULL;
+    return map_remove(suspects, queue_key(q->topic->name, q->queue_id, key));
+}
+
+/* Returns the queue with the suspect's entry added if `entry` explains the suspect, or NULL. */
+static struct consume_queue *resolve_suspect(struct store *s, struct consume_queue *q,
+                                             struct queue_entry suspect,
+                                             const struct queue_entry *entry)
+{
+    int64_t suspect_offset = entry->queue_offset - suspect.count;
+    if (suspect_offset == q->next) {
+        suspect.queue_offset = q->next;
+    } else if (suspect_offset >= 0 && suspect_offset == suspect.queue_offset) {
+        q = jump_to(s, q, &suspect);
+    } else {
+        return NULL;
+    }
+    consume_queue_put(q, &suspect);
+    return q;
+}
+
+/* Returns the queue that continues at the entry's offset, or NULL if the offset is not believed. */
+static struct consume_queue *follow_offset(struct store *s, struct consume_queue *q,
+                                           const struct queue_entry *entry,
+                                           const struct queue_entry *suspect)
+{
+    if (!is_possible_offset(entry->queue_offset)) return NULL;
+    if (entry->queue_offset == 0 || has_no_message(q))
+        return restart_queue(s, q, entry->queue_offset);
+    struct consume_queue *resolved = suspect ? resolve_suspect(s, q, *suspect, entry) : NULL;
+    if (resolved) return resolved;
+    int64_t missing = entry->queue_offset - q->next;
+    bool were_lost = missing > 0 && missing <= s->replication.replay.gap_bytes / RECORD_SMALLEST;
+    return were_lost ? jump_to(s, q, entry) : NULL;
+}
+
+/* A message may name a light queue twice. Only the entries of this record are still waiting. */
+static bool has_waiting_entry(const struct store *s, const struct consume_queue *q)
+{
+    for (size_t at = s->records.head; at < s->records.items.n;) {
+        struct waiting_record record;
+        memcpy(&record, s->records.items.p + at, sizeof record);
+        if (record.queue == q) return true;
+        at += sizeof record;
+    }
+    return false;
+}
+
+/* Returns the queue that gets the entry now, or NULL. May wait for one read of a queue file. */
+RARE_PATH static struct consume_queue *reconcile(struct store *s, struct consume_queue *q,
+                                                 const struct queue_entry *entry,
+                                                 const struct queue_entry *suspect)
+{
+    dispatch_publish(s, entry->log_offset, s->replication.replay.last_ms);
+    if (has_waiting_entry(s, q)) return NULL;
+    bool waited = s->cold.waits;
+    s->cold.waits = true;
+    struct consume_queue *followed = follow_offset(s, q, entry, suspect);
+    s->cold.waits = waited;
+    if (!followed) hold_as_suspect(s, q, entry);
+    return followed;
+}
+
+void placement_add(struct store *s, const struct message *m, struct slice topic, int32_t queue_id,
+                   int64_t queue_offset)
+{
+    struct consume_queue *q = queues_find(&s->queues, topic, queue_id);
+    if (!q) {
+        if (queue_id < 0 || !queue_topic_is_legal(topic)) return;
+        q = queues_get(&s->queues, topic, queue_id, redispatch_kind(m));
+        s->replication.budget -= NEW_QUEUE_BUDGET_UNITS;
+    }
+    struct queue_entry entry = redispatch_entry(m, queue_offset, &s->options.delay_levels);
+    struct queue_entry *suspect = take_suspect(s, q);
+    if (queue_offset != q->next) q = reconcile(s, q, &entry, suspect);
+    free(suspect);
+    if (!q) return;
+    q->next = queue_entry_end(entry);
+    struct waiting_record *record = fifo_push(&s->records, sizeof *record);
+    *record = (struct waiting_record){
+        .queue = q,
+        .log_offset = entry.log_offset,
+        .tag_hash = entry.tag_hash,
+        .queue_offset = queue_offset,
+        .store_ms = entry.store_ms,
+        .size = entry.size,
+        .count = entry.count,
+    };
+}
+
+/* --- Queues that have no record in this log --- */
+
+void store_each_queue_end(struct store *s, void (*each)(void *ctx, const struct store_queue_end *),
+                          void *ctx)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&s->queues.by_key, &at));) {
+        const struct consume_queue *q = entry->value;
+        struct store_queue_end end = {q->topic->name, q->queue_id, q->next,
+                                      q->kind == QUEUE_OF_BATCHES};
+        if (q->next > 0) each(ctx, &end);
+    }
+}
+
+err_t store_continue_queue(struct store *s, const struct store_queue_end *end)
+{
+    assert_on_loop(s->tasks);
+    if (end->queue_id < 0 || !queue_topic_is_legal(end->topic) ||
+        !is_possible_offset(end->next_offset))
+        return err_new(ERR_INVALID, "queue %d of topic \"%.*s\" cannot continue at offset %" PRId64,
+                       end->queue_id, SLICE_ARG(end->topic), end->next_offset);
+    struct consume_queue *q = queues_find(&s->queues, end->topic, end->queue_id);
+    if (q && q->next > 0) return NULL;
+    enum queue_kind kind = end->batches ? QUEUE_OF_BATCHES : QUEUE_OF_SINGLES;
+    err_t e = end->batches ? store_expect_kind(s, end->topic, end->queue_id, kind) : NULL;
+    if (e) return e;
+    q = queues_get(&s->queues, end->topic, end->queue_id, kind);
+    e = consume_queue_write(restart_queue(s, q, end->next_offset));
+    if (!e) return NULL;
+    s->stuck = true;
+    store_stop_writing(s, STORE_FULL, err_new(err_code(e), "%s", err_text(e)));
+    return e;
+}
