@@ -56,6 +56,7 @@ void broker_dispatch(void *broker, struct call *call)
 #define REQUEST(room, name, code, handler, rights, port) CASE_##room(name, handler, port)
 #define CALL(name, code)
 #include "catalog/requests.def"
+#include "store/replica.h"
 #undef REQUEST
 #undef CALL
     }
@@ -312,8 +313,9 @@ static err_t open_store(struct broker *b)
     o.arrived = on_arrived;
     o.arrived_ctx = b;
     b->delay_levels = o.delay_levels;
-    if (b->store) return err_new(ERR_NOT_SUPPORTED, "the store cannot be promoted");
-    err_t e = store_open(&o, b->options.fs, b->tasks, &b->store);
+    err_t e = NULL;
+    if (b->store) store_promote(b->store, &o);
+    else e = store_open(&o, b->options.fs, b->tasks, &b->store);
     if (!e) b->log_max_at_start = store_log_max(b->store);
     return e;
 }

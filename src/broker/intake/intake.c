@@ -125,7 +125,16 @@ HOT_PATH void intake_trace_fields(void *ctx, struct frame_writer *w)
     frame_put(w, SLICE("TRACE_ON"), trace_on(b));
 }
 
-bool intake_waits(const struct known_properties *p) { return !slice_eq(p->wait, SLICE("false")); }
+enum store_wait intake_wait(const struct broker *b, const struct known_properties *p)
+{
+    if (b->options.role) return STORE_WAIT_REPLICAS; /* Failover mode ignores WAIT=false. */
+    return slice_eq(p->wait, SLICE("false")) ? STORE_WAIT_WRITE : STORE_WAIT_DISK;
+}
+
+bool intake_timed_out(err_t e)
+{
+    return err_code(e) == ERR_FLUSH_DISK_TIMEOUT || err_code(e) == ERR_FLUSH_SLAVE_TIMEOUT;
+}
 
 void intake_common(const struct call *call, const struct send_header *h, const struct topic *topic, struct message *out)
 {

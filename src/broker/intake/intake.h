@@ -43,6 +43,8 @@ void intake_keys(const struct known_properties *p, struct message *out);
 void intake_trace_fields(void *ctx, struct frame_writer *w);
 
 /* The message waits for the disk unless the client said WAIT=false. */
-bool intake_waits(const struct known_properties *p);
+enum store_wait intake_wait(const struct broker *b, const struct known_properties *p);
+/* True if the error of an append means "stored, but not flushed or confirmed in time". */
+bool intake_timed_out(err_t e);
 
 #endif

@@ -48,7 +48,10 @@ static void one_is_over(struct pending_reply *p)
 static void on_stored(void *ctx, err_t e)
 {
     struct pending_reply *p = ctx;
-    p->stored = !e || err_code(e) == ERR_FLUSH_DISK_TIMEOUT;
+    p->stored = !e || intake_timed_out(e);
+    /* A single broker answers for the push alone, as the Java broker does. */
+    bool unconfirmed = err_code(e) == ERR_FLUSH_SLAVE_TIMEOUT || p->broker->options.role;
+    if (intake_timed_out(e) && unconfirmed && !p->e) p->e = err_new(err_code(e), "%s", err_text(e));
     if (!p->stored) log_warn("reply.not_kept requester=\"%s\" why=\"%s\"", p->requester ? p->requester : "", err_text(e));
     err_free(e);
     one_is_over(p);
@@ -66,7 +69,7 @@ static void keep(struct pending_reply *p, const struct send_header *h, const str
     m.properties = h->properties;
     intake_keys(&known, &m);
     p->waits++;
-    err_t e = write_gate_append(b, &m, 1, intake_waits(&known), on_stored, p, &p->appended);
+    err_t e = write_gate_append(b, &m, 1, intake_wait(b, &known), on_stored, p, &p->appended);
     if (e) on_stored(p, e);
 }
 
@@ -80,6 +83,7 @@ static void on_pushed(void *ctx, err_t e, const struct rpc_reply *reply)
     if (e || reply->frame->code != RESPONSE_SUCCESS) {
         log_warn("reply.not_pushed requester=\"%s\" why=\"%s\"", p->requester,
                  e ? err_text(e) : "the requesting client rejected the reply message");
+        err_free(p->e);   /* A failed push matters more than a timeout of the stored copy. */
         p->e = not_pushed(p);
     }
     err_free(e);

@@ -78,7 +78,7 @@ static void send_done(void *ctx, err_t e)
     struct pending_send *p = ctx;
     stats_put_took(&p->broker->stats, tasks_mono_ms(p->broker->tasks) - p->begun_ms);
     if (!e) send_reply(p, RESPONSE_SUCCESS, NULL);
-    else if (err_code(e) == ERR_FLUSH_DISK_TIMEOUT) send_reply(p, RESPONSE_FLUSH_DISK_TIMEOUT, err_text(e)), err_free(e);
+    else if (intake_timed_out(e)) send_reply(p, err_response(e), err_text(e)), err_free(e);
     else send_failed(p->broker, p->call, e);
     pending_free(p);
 }
@@ -140,7 +140,7 @@ static err_t send_one(struct broker *b, struct call *call, const struct send_hea
     e = intake_is_half(h, &known) ? intake_half(b, h, &known, &m, &text) : intake_delay(b, &m, &known, &text);
     struct pending_send *p = e ? NULL : pending_new(b, call, h, unique_key);
     if (!e) put_recall_handle(b, &m, h->topic, unique_key, &p->recall_handle);
-    if (!e) e = write_gate_append(b, &m, 1, intake_waits(&known), send_done, p, &p->appended);
+    if (!e) e = write_gate_append(b, &m, 1, intake_wait(b, &known), send_done, p, &p->appended);
     if (e) pending_free(p);   /* refused: send_done will not run */
     else count_put(b, topic->config.name, &known, 1, p->appended.size);
     buf_done(&text);
@@ -212,7 +212,7 @@ static err_t append_batch(struct broker *b, struct call *call, const struct send
     struct appended *appended = must_alloc(count * sizeof *appended);
     struct pending_send *p = pending_new(b, call, h, known->unique_key);
     err_t e = write_gate_append(b, (const struct message *)(const void *)messages->p, count,
-                                intake_waits(known), send_done, p, appended);
+                                intake_wait(b, known), send_done, p, appended);
     int64_t bytes = 0;
     for (size_t i = 0; !e && i < count; i++) bytes += appended[i].size;
     if (e) pending_free(p);
@@ -232,7 +232,7 @@ static err_t append_as_one(struct broker *b, struct call *call, const struct sen
     intake_batch(b, call, h, topic, known, count, &m);
     struct pending_send *p = pending_new(b, call, h, known->unique_key);
     p->one_record = true;
-    e = write_gate_append(b, &m, 1, intake_waits(known), send_done, p, &p->appended);
+    e = write_gate_append(b, &m, 1, intake_wait(b, known), send_done, p, &p->appended);
     if (e) pending_free(p);
     else count_put(b, topic->config.name, known, (int64_t)count, p->appended.size);
     return e;
