@@ -14,5 +14,13 @@ room(replication
     sender_input.c
     sender_output.c
     throttle.c
+  TESTS
+    classic_stream_test.c
+    epoch_stream_test.c
+    epochs_test.c
+    frames_test.c
+    stream_fixture.c
+    stream_test.c
   USES os codec net store
-  LIBS OpenSSL::Crypto)
+  LIBS OpenSSL::Crypto
+  TEST_LIBS sim sim_disk)

@@ -107,8 +107,7 @@ TEST(epoch_frame, h7_any_flipped_bit_is_an_error_without_waiting_for_more_bytes)
             bytes.p[bit / 8] ^= 1 << bit % 8;
             err_t e = decode(s->source, buf_slice(&bytes), &decoded);
             bytes.p[bit / 8] ^= 1 << bit % 8;
-            /* One bit can turn a marker into that of a longer header, which then fails later. */
-            EXPECT(err_code(e) == ERR_CORRUPT || err_code(e) == ERR_FRAME || (e && bit < 32));
+            EXPECT(err_code(e) == ERR_CORRUPT || err_code(e) == ERR_FRAME);
             err_free(e);
         }
         buf_done(&bytes);
