@@ -110,6 +110,20 @@ room(broker
     replica_admin/findings.c
     replica_admin/metrics.c
     replica_admin/status.c
+    replicated/batch.c
+    replicated/deletions.c
+    replicated/delta.c
+    replicated/feature.c
+    replicated/mirror.c
+    replicated/offset_changes.c
+    replicated/queue_ends.c
+    replicated/replay.c
+    replicated/requests.c
+    replicated/sources.c
+    replicated/state_files.c
+    replicated/state_log.c
+    replicated/timer_progress.c
+    replicated/topic_policies.c
     reply/reply.c
     retry/send_back.c
     send/send.c
@@ -151,6 +165,7 @@ room(broker
     members/members_test.c
     metrics/collect_test.c
     pop/leases_test.c
+    replicated/batch_test.c
     stats/stats_test.c
     transaction/halves_test.c
   USES os codec allocate rpc meta filter auth store timer

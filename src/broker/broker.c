@@ -11,6 +11,7 @@
 #include "broker/metrics/collect.h"
 #include "broker/pop/pop.h"
 #include "broker/registration.h"
+#include "broker/replicated/replicated.h"
 #include "broker/shortened_log.h"
 #include "broker/static/siblings.h"
 #include "broker/static/static.h"
@@ -20,6 +21,7 @@
 #include "base/config_rules.h"
 #include "base/log.h"
 #include "rpc/watch.h"
+#include "store/replica.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -56,7 +58,6 @@ void broker_dispatch(void *broker, struct call *call)
 #define REQUEST(room, name, code, handler, rights, port) CASE_##room(name, handler, port)
 #define CALL(name, code)
 #include "catalog/requests.def"
-#include "store/replica.h"
 #undef REQUEST
 #undef CALL
     }
@@ -67,6 +68,7 @@ static void on_admitted(void *ctx, struct call *call)
 {
     struct broker *b = ctx;
     err_t e = classes_check_header(b, call->frame);
+    if (!e && replicated_is_on(b)) e = replicated_check_request(b, call->code);
     if (e) call_fail(call, e);
     else if (!b->mappings.topics.count || !static_take(b, call)) broker_dispatch(b, call);
 }
@@ -120,15 +122,9 @@ static void on_arrived(void *ctx, struct slice topic, int32_t queue_id, int64_t 
     for (size_t i = 0; i < f->watcher_count; i++) f->watchers[i]->arrived(b, topic, queue_id, end);
 }
 
-/* reserve.time: hours, -1 or nothing for fileReservedTime. The unit is that of the original's tiered storage, the only one of its stores
- * that heeds it. */
 static void reserve(struct broker *b, const struct topic *topic)
 {
-    enum { HOUR_MS = 3600000 };
-    int64_t hours = -1;
-    struct slice text = topic_attribute(&topic->config, SLICE("reserve.time"));
-    if (text.p && (!slice_to_i64(text, &hours) || hours < 0)) hours = -1;   /* a file may say anything */
-    store_reserve(b->store, topic->config.name, hours > INT64_MAX / HOUR_MS ? INT64_MAX : hours * HOUR_MS);
+    store_reserve(b->store, topic->config.name, topic_reserved_ms(topic));
 }
 
 static void reserve_all(struct broker *b)
@@ -359,6 +355,7 @@ static err_t open_data(struct broker *b)
 {
     err_t e = open_store(b);   /* first: it takes the lock of the folder */
     if (!e) e = fs_make_durable_folder(b->options.fs, b->config_directory);
+    if (!e) e = replicated_restore(b);
     if (!e) e = open_meta(b, b->config_directory);
     if (!e) e = features_open(&b->life->features);
     if (!e) reserve_all(b);
@@ -509,6 +506,7 @@ err_t broker_new(const struct broker_options *options, struct broker **out)
     e = open_data(b);
     if (!e) e = listen(b);
     if (!e) e = features_start(&b->life->features);
+    if (!e) e = replicated_start(b);
     if (e) return keep_first_error(e, broker_free(b));
     timer_start(b->tasks, &b->life->scan, SCAN_MS);
     *out = b;
@@ -573,6 +571,12 @@ void broker_end_waits(struct broker *b)
 
 void broker_resume_waits(struct broker *b) { b->hold.holds_nothing = false; }
 
+void broker_save_state(struct broker *b, void (*done)(void *ctx), void *ctx)
+{
+    ops_flush(feature_transactions(b));
+    replicated_save(b, done, ctx);
+}
+
 static void abandon_calls(const struct broker_ports *ports)
 {
     rpc_listener_abandon_calls(ports->main);
@@ -611,6 +615,7 @@ err_t broker_free(struct broker *b)
     e = keep_first_error(keep_first_error(e, offsets), closed);
     e = keep_first_error(e, groups_close(b->groups));
     e = keep_first_error(e, topics_close(b->topics));
+    replicated_free(b);
     metrics_done(&b->metrics);
     members_done(&b->members);
     guests_done(&b->guests);

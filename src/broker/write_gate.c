@@ -1,6 +1,8 @@
 #include "broker/write_gate.h"
+#include "broker/replicated/replicated.h"
 
 #include "broker/state.h"
+#include "meta/names.h"
 
 const char *write_gate_refusal(const struct broker *b)
 {
@@ -17,5 +19,15 @@ err_t write_gate_append(struct broker *b, const struct message *m, size_t count,
 {
     const char *refusal = write_gate_refusal(b);
     if (refusal) return err_new(ERR_NOT_AVAILABLE, "%s", refusal);
-    return store_append(b->store, m, count, wait, done, ctx, out);
+    /* A delayed message names its own destination, which could be this topic. */
+    if (rarely(topic_name_is_state(m->topic)))
+        return err_new(ERR_MESSAGE_ILLEGAL, "only the broker may write to %s", STATE_TOPIC);
+    err_t e = replicated_is_on(b) ? replicated_check_append(b, m) : NULL;
+    return e ? e : store_append(b->store, m, count, wait, done, ctx, out);
+}
+
+err_t write_gate_append_state(struct broker *b, const struct message *m, append_done *done,
+                              void *ctx, struct appended *out)
+{
+    return store_append(b->store, m, 1, true, done, ctx, out);
 }

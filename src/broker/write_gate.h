@@ -13,10 +13,15 @@ struct broker;
 /* Returns why the broker's role allows no append now, as a sentence; NULL if it allows them. */
 const char *write_gate_refusal(const struct broker *b);
 
-/* Calls store_append() if the role allows it. Refused (done will not run): NOT_AVAILABLE, and as
- * store_append(). */
+/* Calls store_append() if the role allows it, and no deletion of the topic awaits its confirmation.
+ * Refused (done will not run): NOT_AVAILABLE, MESSAGE_ILLEGAL, and as store_append(). */
 err_t write_gate_append(struct broker *b, const struct message *m, size_t count,
                         enum store_wait wait, append_done *done, void *ctx,
                         struct appended *out) MUST_CHECK;
+
+/* Appends a record of the state topic, which write_gate_append() refuses. The caller asks
+ * write_gate_refusal() once for each batch, except for the batch that founds a group. */
+err_t write_gate_append_state(struct broker *b, const struct message *m, append_done *done,
+                              void *ctx, struct appended *out) MUST_CHECK;
 
 #endif

@@ -2,6 +2,7 @@
 #include "auth/auth.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
+#include "broker/replicated/replicated.h"
 #include "rpc/reply.h"
 
 #include "base/log.h"
@@ -215,6 +216,7 @@ static err_t open_accounts(struct broker *b)
     struct auth *auth = NULL;
     err_t e = auth_open(&options, b->options.fs, b->tasks, &auth);
     feature_set_accounts(b, auth);
+    if (!e) replicated_attach(b, STATE_ACCOUNTS, auth_saver(auth));
     return e;
 }
 

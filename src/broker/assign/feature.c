@@ -2,6 +2,7 @@
 
 #include "broker/assign/sticky.h"
 #include "broker/assign/topic_queues.h"
+#include "broker/replicated/replicated.h"
 #include "meta/request_modes.h"
 
 static err_t open_modes(struct broker *b)
@@ -9,6 +10,7 @@ static err_t open_modes(struct broker *b)
     struct request_modes *modes = NULL;
     err_t e = request_modes_open(b->config_directory, b->options.fs, b->tasks, &modes);
     feature_set_request_modes(b, modes);
+    if (!e) replicated_attach(b, STATE_REQUEST_MODES, request_modes_saver(modes));
     return e;
 }
 
@@ -37,6 +39,7 @@ const struct feature topic_queues_feature = {.start = start_queues, .stop = stop
 static err_t open_sticky(struct broker *b)
 {
     feature_set_sticky(b, sticky_open(b->config_directory, b->options.fs, b->tasks));
+    replicated_attach(b, STATE_STICKY, sticky_saver(feature_sticky(b)));
     return NULL;
 }
 

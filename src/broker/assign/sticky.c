@@ -259,3 +259,8 @@ err_t sticky_close(struct sticky *s)
     free(s);
     return e;
 }
+
+struct saver *sticky_saver(struct sticky *s)
+{
+    return &s->saver;
+}

@@ -30,6 +30,8 @@ struct sticky;
 struct sticky *sticky_open(const char *directory, struct fs *fs, struct tasks *tasks);
 /* Saves pending changes and frees `s`, which may be NULL. Errors: IO. */
 err_t sticky_close(struct sticky *s) MUST_CHECK;
+/* Returns the saver of the file, for saver_attach(). */
+struct saver *sticky_saver(struct sticky *s);
 
 /* Returns whether the broker started less than STICKY_RECONNECT_MS ago. */
 bool sticky_awaits_reconnects(const struct sticky *s);

@@ -2,6 +2,7 @@
  * consumer offsets of that moment are on disk, and then writes the snapshot (invariant C2). */
 #include "broker/classes/classes_state.h"
 #include "broker/feature.h"
+#include "broker/replicated/replicated.h"
 
 #include "broker/handlers.h"
 #include "meta/names.h"
@@ -376,7 +377,10 @@ err_t class_file_open(struct classes *table)
     buf_done(&path);
     if (b->first_role.kind == BROKER_SLAVE) return NULL; /* It only keeps its master's file. */
     err_t e = saver_load(b->options.fs, file->saver.path, decode_table, table, &found);
-    return e ? err_in(e, "load the subscription classes") : NULL;
+    if (e) return err_in(e, "load the subscription classes");
+    if (replicated_is_on(b)) encode_table(table, &file->text);
+    replicated_attach(b, STATE_CLASSES, &file->saver);
+    return NULL;
 }
 
 void class_file_stop(struct classes *table)

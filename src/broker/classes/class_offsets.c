@@ -2,6 +2,7 @@
 #include "broker/classes/classes_state.h"
 
 #include "broker/pop_progress.h"
+#include "broker/replicated/replicated.h"
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
 
@@ -306,7 +307,7 @@ void class_delete_retry_topic(struct broker *b, struct slice topic)
 {
     if (!topics_find(b->topics, topic)) return;
     topics_remove(b->topics, topic);
-    store_delete_topic(b->store, topic);
+    replicated_delete_queues(b, topic);
     offsets_remove_topic(b->offsets, topic);
     stats_forget_topic(&b->stats, topic);
 }

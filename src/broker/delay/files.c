@@ -1,6 +1,7 @@
 /* files.c: opens and closes the progress files of delayed messages. A slave has them too, although
  * it delivers nothing: tools read them, and it may become the master. */
 #include "broker/wheel.h"
+#include "broker/replicated/replicated.h"
 #include "meta/delay_offsets.h"
 
 static err_t open_offsets(struct broker *b)
@@ -9,6 +10,7 @@ static err_t open_offsets(struct broker *b)
     err_t e = delay_offsets_open(b->config_directory, b->cfg->broker.delay_version_step,
                                  b->options.fs, b->tasks, &offsets);
     feature_set_delay_offsets(b, offsets);
+    if (!e) replicated_attach(b, STATE_DELAY_OFFSETS, delay_offsets_saver(offsets));
     return e;
 }
 

@@ -139,7 +139,7 @@ static void save(void *ctx)
         l->safe_log = store_log_max(b->store);
         l->safe_begin = begin_of_untold(l);
     }
-    if (store_log_flushed(b->store) < l->safe_log) {
+    if (store_log_final(b->store) < l->safe_log) {
         timer_start(b->tasks, &l->save, SAFE_RETRY_MS);
         return;
     }

@@ -2,6 +2,7 @@
 #include "broker/handlers.h"
 #include "broker/intake/intake_state.h"
 #include "broker/intake/put.h"
+#include "broker/replicated/replicated.h"
 
 #include "base/log.h"
 #include "codec/stored/properties.h"
@@ -36,7 +37,8 @@ static void recalled(void *ctx, err_t e)
 {
     struct pending_recall *p = ctx;
     struct recall_reply_header reply = {.msg_id = slice_of(p->key, p->key_bytes)};
-    bool stored = !e || err_code(e) == ERR_FLUSH_DISK_TIMEOUT;
+    e = replicated_append_outcome(p->broker, e);
+    bool stored = !e;
     if (stored) call_reply_more(p->call, RESPONSE_SUCCESS, NULL, &recall_reply_kind, &reply, put_region, p->broker, (struct slice){NULL, 0});
     else answer(p->broker, p->call, RESPONSE_SYSTEM_ERROR, "recall failed, execute error");
     err_free(e);

@@ -1,4 +1,5 @@
 #include "broker/delay/timed_state.h"
+#include "broker/replicated/replicated.h"
 #include "broker/wheel.h"
 
 #include "base/log.h"
@@ -89,19 +90,32 @@ static void note_check(struct timed *t, int64_t log_offset)
     c->counter++;
 }
 
+static void replicate_progress(struct timed *t)
+{
+    const struct timer_check *check = &feature_wheel(t->broker)->check;
+    struct buf text = BUF_EMPTY;
+    timer_ranges_prune(&t->waiting, check->read_ms);
+    struct timer_progress progress = {check->read_ms, check->queue_offset, check->log_offset,
+                                      t->tick_ms, t->waiting};
+    timer_progress_encode(&progress, &text);
+    replicated_set(t->broker, STATE_TIMER, &text);
+}
+
 /* A power cut takes what the commit log has not on disk, and must not leave files behind that say it was delivered. */
 static void flush(void *ctx)
 {
     struct timed *t = ctx;
     struct broker *b = t->broker;
     if (t->flushing) return;   /* `flushed` comes */
+    if (timed_is_rebuilding(t)) return;   /* its progress calls timed_changed() */
     if (t->prepared_log < 0) {
         note_check(t, begin_of_untold(t));
+        if (replicated_is_on(b)) replicate_progress(t);
         if (!timers_prepare(t->timers, &feature_wheel(b)->check)) return;
         t->changed = false;
         t->prepared_log = store_log_max(b->store);
     }
-    if (store_log_flushed(b->store) < t->prepared_log) {
+    if (store_log_final(b->store) < t->prepared_log) {
         timer_start(b->tasks, &t->flush, SAFE_RETRY_MS);
         return;
     }
@@ -208,6 +222,17 @@ static void look_for_what_came(struct timed *t, int64_t first_ms)
     if (t->looking) t->came = came_new(b, CAME_FROM_TIMER, t->came_from, looked, t);
 }
 
+/* A checkpoint of timers_restart_at() says how far another broker's wheel had read. */
+static void inherit_progress(struct timed *t, const struct timers_begin *begin)
+{
+    struct timer_progress progress;
+    if (begin->lost || begin->check.flushed) return;
+    t->rebuild_until = smaller(begin->check.master_queue_offset, t->known_until);
+    if (!replicated_is_on(t->broker)) return;
+    if (timer_progress_decode(replicated_get(t->broker, STATE_TIMER), &progress))
+        t->inherited = progress.ranges;
+}
+
 static void ready(void *ctx)
 {
     struct timed *t = ctx;
@@ -224,6 +249,7 @@ static void ready(void *ctx)
     t->next = smaller(begin->check.queue_offset, t->known_until);
     t->lost = begin->lost;
     t->lost_before_ms = begin->check.read_ms;
+    inherit_progress(t, begin);
     log_info("timer.ready waiting=%lld queue_offset=%lld behind=%lld", (long long)timers_count(t->timers), (long long)t->next,
              (long long)(t->known_until - t->next));
     t->began_ms = now;
@@ -308,8 +334,11 @@ static err_t timed_free(struct broker *b, bool synced)
     struct timed *t = feature_timed(b);
     if (!t) return NULL;
     assert(t->stopped && t->on_their_way == 0);
+    bool saves = t->ready && synced && !timed_is_rebuilding(t);
     if (t->ready) note_check(t, t->stopped_log);
-    err_t e = timers_close(t->timers, t->ready && synced ? &feature_wheel(t->broker)->check : NULL);
+    err_t e = timers_close(t->timers, saves ? &feature_wheel(t->broker)->check : NULL);
+    timer_ranges_done(&t->inherited);
+    timer_ranges_done(&t->waiting);
     feature_wheel(t->broker)->timers = NULL;
     free_deliveries(t);
     free(t);

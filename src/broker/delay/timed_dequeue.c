@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "broker/intake/due.h"
+#include "broker/replicated/replicated.h"
 #include "broker/wheel.h"
 #include "broker/write_gate.h"
 #include "codec/stored/properties.h"
@@ -368,6 +369,19 @@ static bool send_slot(struct timed *t, struct timed_slot *s)
 
 /* --- taking slots --- */
 
+/* The wheel becomes the earlier one of its own rebuild, unless it was still being rebuilt. */
+static void restart_from_ranges(struct timed *t)
+{
+    if (!timed_is_rebuilding(t)) {
+        timer_ranges_done(&t->inherited);
+        t->inherited = t->waiting;
+        t->waiting = (struct timer_ranges){0};
+        t->rebuild_until = t->next;
+        t->lost_before_ms = t->read_ms;
+    }
+    timer_ranges_done(&t->waiting);
+}
+
 void timed_begin_again(struct timed *t, err_t why)
 {
     log_error("timer.wheel_lost error=\"%s\" text=\"rebuilding the timer wheel from the timer "
@@ -375,10 +389,11 @@ void timed_begin_again(struct timed *t, err_t why)
     err_free(why);
     timers_reset(t->timers);
     if (!t->flushing) t->prepared_log = -1;
-    t->lost_before_ms = t->read_ms;
+    if (replicated_is_on(t->broker)) restart_from_ranges(t);
+    else t->lost_before_ms = t->read_ms;
     t->next = 0;
     t->known_until = store_max_offset(t->broker->store, SLICE(TIMER_TOPIC), 0);
-    t->lost = true;
+    t->lost = !replicated_is_on(t->broker);
     timed_changed(t);
 }
 

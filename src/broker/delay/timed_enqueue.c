@@ -1,4 +1,5 @@
 #include "broker/delay/timed_state.h"
+#include "broker/replicated/replicated.h"
 #include "broker/wheel.h"
 
 #include "base/clamped.h"
@@ -14,7 +15,7 @@ enum { ENTRIES_AT_ONCE = 64 };
 /* What a message of the timer topic says of itself. */
 struct timed_message {
     struct slice real_topic;
-    int64_t out_ms, born_ms;
+    int64_t out_ms, born_ms, store_ms;
     bool deletes;
 };
 
@@ -28,6 +29,7 @@ static const char *read_message(struct slice record, int64_t queue_offset, struc
     out->real_topic = properties_get(m.properties, SLICE("REAL_TOPIC"));
     out->deletes = properties_get(m.properties, SLICE("TIMER_DEL_UNIQKEY")).n;
     out->born_ms = m.born_ms;
+    out->store_ms = m.store_ms;
     if (!slice_to_i64(properties_get(m.properties, SLICE("TIMER_OUT_MS")), &out->out_ms)
         || out->out_ms < 0)
         return "the message has no valid TIMER_OUT_MS property";
@@ -52,14 +54,26 @@ static void put_in_wheel(struct timed *t, const struct timed_message *m, const s
         .topic_hash = java_hash(m->real_topic),
     };
     while (!timers_add(t->timers, &u)) u.delay_ms += (int32_t)t->tick_ms;   /* the slot still holds what is long due: a tick later, then */
+    if (replicated_is_on(t->broker))
+        timer_ranges_add(&t->waiting, entry->queue_offset, entry->queue_offset + 1,
+                         timer_unit_time_ms(&u));
     timer_metrics_add(feature_wheel(t->broker)->metrics, m->real_topic, m->deletes ? -1 : 1);
     stats_add(&t->broker->stats, STATS_TIMERS_IN, t->broker->cluster, 1);
     metric_count(&t->broker->metrics, METRIC_TIMER_ENQUEUES, 1, LABELS(m->real_topic, SLICE("local"), SLICE("disk")));
 }
 
-/* It was delivered before wheel and log were lost. */
-static bool was_delivered(const struct timed *t, const struct timed_message *m)
+/* Returns the message's slot as of its store time, which is the same on every broker. */
+static int64_t stored_slot(const struct timed *t, const struct timed_message *m, int32_t *flags)
 {
+    return slot_for(t, m->out_ms, timed_full_tick(t, m->store_ms), flags);
+}
+
+/* It was delivered before wheel and log were lost. */
+static bool was_delivered(const struct timed *t, const struct timed_message *m,
+                          int64_t queue_offset)
+{
+    int32_t flags = 0;
+    if (queue_offset < t->rebuild_until) return stored_slot(t, m, &flags) < t->lost_before_ms;
     return t->lost && timed_full_tick(t, m->out_ms) < t->lost_before_ms;
 }
 
@@ -74,16 +88,22 @@ static void count_wait(struct broker *b, const struct timed_message *m)
 static void place(struct timed *t, const struct timed_message *m, const struct store_entry *entry)
 {
     int64_t now_tick = timed_full_tick(t, tasks_wall_ms(t->broker->tasks));
-    if (entry->queue_offset < t->known_until && (timers_has(t->timers, entry->log_offset) || was_delivered(t, m))) return;
+    if (entry->queue_offset < t->known_until &&
+        (timers_has(t->timers, entry->log_offset) || was_delivered(t, m, entry->queue_offset)))
+        return;
     count_wait(t->broker, m);
     bool set_back = now_tick < t->read_ms && m->out_ms >= now_tick && m->out_ms < t->read_ms;   /* the clock */
     if (set_back) t->read_ms = timed_full_tick(t, m->out_ms);
-    if (timed_full_tick(t, m->out_ms) >= t->read_ms) {
-        put_in_wheel(t, m, entry, now_tick);
+    /* The next leader must come to the same slot, to know whether the message has rolled. */
+    bool shared = replicated_is_on(t->broker);
+    int32_t flags = TIMER_NORMAL;
+    if ((shared ? stored_slot(t, m, &flags) : timed_full_tick(t, m->out_ms)) >= t->read_ms) {
+        put_in_wheel(t, m, entry, shared ? timed_full_tick(t, m->store_ms) : now_tick);
         return;
     }
-    if (m->deletes) return;   /* too late */
-    struct timer_unit u = {.flags = TIMER_NORMAL, .added_ms = INT64_MAX, .log_offset = entry->log_offset, .size = entry->size};
+    if (m->deletes && !(flags & TIMER_ROLLS)) return;   /* too late */
+    struct timer_unit u = {.flags = flags, .added_ms = INT64_MAX, .log_offset = entry->log_offset,
+                           .size = entry->size};
     timed_deliver_now(t, &u, entry->queue_offset);
 }
 
@@ -100,7 +120,8 @@ static bool look_at(struct timed *t, const struct store_entry *entry)
     }
     const char *why = e ? "the message's commit log record is deleted or corrupt"
         : read_message(record.bytes, entry->queue_offset, &m);
-    bool expired = e && t->lost;   /* read again from the beginning: the oldest are gone, and were delivered */
+    /* read again from the beginning: the oldest are gone, and were delivered */
+    bool expired = e && (t->lost || timed_is_rebuilding(t));
     if (why && !expired)
         log_error("timer.not_delivered queue_offset=%" PRId64 " log_offset=%" PRId64 " text=\"%s\"", entry->queue_offset, entry->log_offset, why);
     if (!why) place(t, &m, entry);
@@ -137,6 +158,14 @@ static void passed(struct timed *t, int64_t next)
     timers_forget_known(t->timers);
 }
 
+/* Returns the first queue offset from `next` on that an earlier leader may not have finished. */
+static int64_t skip_finished(const struct timed *t, int64_t next)
+{
+    if (next >= t->rebuild_until || !replicated_is_on(t->broker)) return next;
+    int64_t unfinished = timer_ranges_next(&t->inherited, next);
+    return unfinished < t->rebuild_until ? unfinished : t->rebuild_until;
+}
+
 void timed_enqueue(struct timed *t)
 {
     struct store_entry entries[ENTRIES_AT_ONCE];
@@ -152,6 +181,7 @@ void timed_enqueue(struct timed *t)
             cold = !look_at(t, &entries[i]);
             if (!cold) next = entries[i].queue_offset + 1;
         }
+        next = skip_finished(t, next);
         passed(t, next);
     }
     if (cold) wait_for_disk(t);

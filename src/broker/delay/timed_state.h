@@ -7,6 +7,7 @@
 #include "broker/delay/timed.h"
 #include "broker/disk/disk.h"
 #include "broker/intake/delay.h"
+#include "broker/replicated/timer_progress.h"
 #include "timer/timer.h"
 
 enum {
@@ -58,6 +59,10 @@ struct timed {
     int64_t known_until;             /* before it, messages may have a unit already, or have been delivered (timers_begin.lost) */
     bool lost;
     int64_t lost_before_ms;          /* what was due in slots before it is delivered */
+    int64_t rebuild_until;           /* below it, another wheel has finished the slots before
+                                      * lost_before_ms; see timed_is_rebuilding() */
+    struct timer_ranges inherited;   /* hold that wheel's unfinished messages, in failover mode */
+    struct timer_ranges waiting;     /* hold this wheel's messages, in failover mode */
     struct came *came;               /* what was delivered before the last stop and the checkpoint does not tell; NULL: nothing */
     bool looking;                    /* for that: nothing goes on meanwhile */
     int64_t began_ms;                /* what came lies in slots before it */
@@ -99,6 +104,10 @@ void timed_changed(struct timed *t);
 int64_t timed_full_tick(const struct timed *t, int64_t ms);
 /* Whatever is delivered from now on, or was and is not told, lies behind it in the commit log. */
 int64_t timed_log_from(const struct timed *t);
+
+/* Returns whether the wheel still lacks messages that an earlier one had. The earlier progress then
+ * says more than this wheel's, so none is saved. */
+static inline bool timed_is_rebuilding(const struct timed *t) { return t->next < t->rebuild_until; }
 
 /* --- timed_enqueue.c --- */
 void timed_enqueue(struct timed *t);

@@ -1,4 +1,5 @@
 #include "broker/feature.h"
+#include "broker/replicated/replicated.h"
 
 static err_t open_filters(struct broker *b)
 {
@@ -7,7 +8,9 @@ static err_t open_filters(struct broker *b)
         .error_percent = b->cfg->broker.filter_error_percent,
         .groups = b->cfg->broker.filter_groups,
     };
-    return filters_open(&options, b->options.fs, b->tasks, &b->filters);
+    err_t e = filters_open(&options, b->options.fs, b->tasks, &b->filters);
+    if (!e) replicated_attach(b, STATE_FILTERS, filters_saver(b->filters));
+    return e;
 }
 
 static void tidy_filters(struct broker *b)

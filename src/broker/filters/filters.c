@@ -456,3 +456,5 @@ const struct filter *filters_find(const struct filters *f, struct slice group, s
 }
 
 size_t filters_count(const struct filters *f) { return f->count; }
+
+struct saver *filters_saver(struct filters *f) { return &f->saver; }

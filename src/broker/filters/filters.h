@@ -26,6 +26,8 @@ struct filters_options {
 /* Errors: IO, BODY. */
 err_t filters_open(const struct filters_options *options, struct fs *fs, struct tasks *tasks, struct filters **out) MUST_CHECK;
 err_t filters_close(struct filters *f) MUST_CHECK;
+/* Returns the saver of the file, for saver_attach(). */
+struct saver *filters_saver(struct filters *f);
 
 /* Whether consumers may subscribe by that type, which is not TAG; `on`: enablePropertyFilter. Errors: REFUSED, SUBSCRIPTION_PARSE. */
 err_t filters_check_type(struct slice type, bool on) MUST_CHECK;

@@ -1,6 +1,7 @@
 /* Lite topics that got no message for as long as their topic says (lite.topic.expiration) are deleted. They are looked through in slices, and
  * where the time of a last message is not in memory a worker reads it. Facts: docs/protocol/lite.md */
 #include "broker/lite/lite_state.h"
+#include "broker/replicated/replicated.h"
 
 #include "base/log.h"
 
@@ -35,7 +36,7 @@ void lite_delete_queue(struct lite *l, struct slice parent, struct slice queue)
     }
     offsets_remove(b->offsets, queue, SLICE("TOOLS_CONSUMER"));
     lite_forget_queue(l, queue);
-    store_delete_topic(b->store, queue);
+    replicated_delete_queues(b, queue);
     hold_drop_topic(&b->hold, queue);
 }
 

@@ -22,6 +22,7 @@ static void remove_lock(struct locks *l, struct slice key)
 {
     struct queue_lock *lock = map_remove(&l->queues, key);
     l->bytes -= LOCK_ENTRY_BYTES + key.n + strlen(lock->client_id);
+    l->changes++;
     free_lock(lock);
 }
 
@@ -77,6 +78,7 @@ bool locks_take(struct locks *l, struct slice group, const struct message_queue 
         l->bytes -= slice_text(lock->client_id).n;
         give_to(lock, group, q, client_id);
         l->bytes += strlen(lock->client_id);
+        l->changes++;
     }
     lock->taken_ms = tasks_mono_ms(l->tasks);
     return true;

@@ -8,6 +8,7 @@
 #ifndef SKYLARK_BROKER_LOCKS_H
 #define SKYLARK_BROKER_LOCKS_H
 
+#include "base/buf.h"
 #include "base/map.h"
 #include "codec/body/body_queue.h"
 #include "os/file.h"
@@ -17,6 +18,7 @@ struct locks {
     struct tasks *tasks;
     struct map queues;      /* group, topic, broker, queue id -> struct queue_lock */
     size_t bytes;           /* as LOCKS_MAX_BYTES counts them */
+    uint64_t changes;       /* counts grants and removals, not renewals */
 };
 
 enum { LOCK_LIVES_MS = 60000 };
@@ -38,6 +40,11 @@ void locks_release(struct locks *l, struct slice group, const struct message_que
 void locks_move(struct locks *l, struct slice from, struct slice to, struct slice client_id);
 /* Forgets locks that have expired, so that queues of consumers long gone cost nothing. */
 void locks_expire(struct locks *l);
+
+/* Appends the owner of each lock, for the followers of a failover group. */
+void locks_encode(const struct locks *l, struct buf *out);
+/* Gives each lock of such a text to its owner for a full lease. Errors: CORRUPT. */
+err_t locks_decode(struct locks *l, struct slice text) MUST_CHECK;
 
 /* Both block: at the start and the end. */
 err_t locks_save(const struct locks *l, struct fs *fs, const char *path) MUST_CHECK;

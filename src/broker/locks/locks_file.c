@@ -1,5 +1,6 @@
 /* Locks over a clean stop. */
 #include "broker/locks/locks_state.h"
+#include "broker/replicated/cursor.h"
 
 #include "base/clamped.h"
 #include "base/log.h"
@@ -103,4 +104,31 @@ void locks_load(struct locks *l, struct fs *fs, const char *path)
     gone = fs_remove_for_good(fs, path);   /* after a kill or a power cut nobody knows who has locked what since */
     err_drop(gone, "expired queue locks are not restored from a leftover file");
     buf_done(&text);
+}
+
+/* --- for followers --- */
+
+void locks_encode(const struct locks *l, struct buf *out)
+{
+    const struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&l->queues, &at));) {
+        const struct queue_lock *lock = e->value;
+        buf_put_slice(out, e->key);
+        buf_put_counted(out, slice_text(lock->client_id));
+    }
+}
+
+err_t locks_decode(struct locks *l, struct slice text)
+{
+    for (struct cursor c = {text}; c.rest.n;) {
+        struct message_queue q;
+        struct slice group = cursor_counted(&c);
+        q.topic = cursor_counted(&c);
+        q.broker = cursor_counted(&c);
+        q.queue_id = (int32_t)cursor_u32(&c);
+        struct slice client_id = cursor_counted(&c);
+        if (c.failed) return err_new(ERR_CORRUPT, "the replicated queue locks are malformed");
+        locks_take(l, group, &q, client_id);
+    }
+    return NULL;
 }

@@ -1,5 +1,6 @@
 /* What an operator has removed before its time. Facts: docs/protocol/remoting-codes.tsv (306, 316, 329). */
 #include "broker/handlers.h"
+#include "broker/replicated/replicated.h"
 #include "rpc/reply.h"
 
 #include "base/log.h"
@@ -42,9 +43,9 @@ void handle_clean_unused_topics(struct broker *b, struct call *call)
         struct slice name = slice_text((const char *)rest.p);
         log_info("topic.files_removed topic=\"%.*s\" text=\"deleting the consume queues of a topic "
                  "that is not configured on this broker\"", SLICE_ARG(name));
-        store_delete_topic(b->store, name);
+        replicated_delete_queues(b, name);
         rest = slice_skip(rest, name.n + 1);
     }
     buf_done(&u.names);
-    call_reply_ok(call);
+    replicated_wait(b, reply_when_saved(call));
 }

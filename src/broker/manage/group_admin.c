@@ -1,5 +1,6 @@
 #include "broker/classes/classes.h"
 #include "broker/handlers.h"
+#include "broker/replicated/replicated.h"
 #include "rpc/reply.h"
 
 #include "base/log.h"
@@ -78,7 +79,9 @@ void handle_group_forbidden(struct broker *b, struct call *call)
     }
     if (header_has(&h, group_forbidden, readable)) groups_set_read_forbidden(b->groups, h.group, h.topic, !h.readable);
     struct group_readable reply = {h.group, h.topic, !groups_is_read_forbidden(b->groups, h.group, h.topic)};
-    reply_bean(call, NULL, NULL, &group_readable_bean, &reply);
+    if (header_has(&h, group_forbidden, readable))
+        replicated_reply_bean(b, call, &group_readable_bean, &reply);
+    else reply_bean(call, NULL, NULL, &group_readable_bean, &reply);
 }
 
 void handle_all_groups(struct broker *b, struct call *call)

@@ -2,6 +2,7 @@
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
+#include "broker/replicated/replicated.h"
 #include "rpc/reply.h"
 
 #include "codec/body/body_progress.h"
@@ -170,7 +171,8 @@ void handle_clone_offset(struct broker *b, struct call *call)
     err_t e = header_decode(&clone_offset_kind, call->frame, &h);
     if (!e) add_topics(b, &h, &arena, (void **)&topics, &count);
     for (size_t i = 0; i < count; i++) clone_topic(b, &h, topics[i]);
-    reply_outcome(call, e);
+    if (e) call_fail(call, e);
+    else replicated_wait(b, reply_when_saved(call));
     arena_done(&arena);
 }
 

@@ -1,5 +1,6 @@
 #include "broker/classes/classes.h"
 #include "broker/handlers.h"
+#include "broker/replicated/replicated.h"
 #include "rpc/reply.h"
 
 #include "codec/body/body_queue.h"
@@ -26,7 +27,7 @@ void handle_lock(struct broker *b, struct call *call)
         struct message_queue *q = arena_list_add(&arena, (void **)&reply.queues.items, &reply.queues.count, sizeof *q);
         if (q) *q = r.queues.items[i];
     }
-    reply_bean(call, NULL, NULL, &lock_reply_bean, &reply);
+    replicated_reply_bean(b, call, &lock_reply_bean, &reply);
     arena_done(&arena);
 }
 
@@ -44,6 +45,7 @@ void handle_unlock(struct broker *b, struct call *call)
         for (size_t i = 0; i < r.queues.count; i++)
             locks_release(&b->locks, stored_as, &r.queues.items[i], r.client_id);
     }
-    reply_outcome(call, e);
+    if (e) call_fail(call, e);
+    else replicated_wait(b, reply_when_saved(call));
     arena_done(&arena);
 }

@@ -1,6 +1,7 @@
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
+#include "broker/replicated/replicated.h"
 #include "base/log.h"
 #include "codec/lite_topic.h"
 
@@ -182,7 +183,7 @@ void handle_view_message(struct broker *b, struct call *call)
         return;
     }
     struct pinned record;
-    e = store_record_at(b->store, h.offset, &record);
+    e = replicated_client_record_at(b, h.offset, &record);
     if (disk_again(b, call)) {
         err_free(e);
         return;

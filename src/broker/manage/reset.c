@@ -1,6 +1,7 @@
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
+#include "broker/replicated/replicated.h"
 #include "rpc/reply.h"
 
 #include "base/log.h"
@@ -204,6 +205,6 @@ void handle_reset_offset(struct broker *b, struct call *call)
     if (!e && !h.dry_run && b->cfg->broker.reset_on_server) reset_here(b, &h, &table);
     else if (!e && !h.dry_run) tell_members(b, call, &h, &table);
     if (e) call_fail(call, e);
-    else reply_bean(call, NULL, NULL, &offset_table_bean, &table);
+    else replicated_reply_bean(b, call, &offset_table_bean, &table);
     arena_done(&arena);
 }

@@ -2,6 +2,7 @@
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/registration.h"
+#include "broker/replicated/replicated.h"
 #include "rpc/reply.h"
 
 #include "base/log.h"
@@ -45,7 +46,8 @@ static void reply_when_known(struct broker *b, struct call *call)
     c->broker = b;
     c->call = call;
     c->deleted = call->code == REQUEST_DELETE_TOPIC_IN_BROKER;
-    saver_wait(&b->mappings.saver, &c->waiter);
+    if (replicated_is_on(b)) replicated_wait(b, &c->waiter);   /* also for a deletion's queues */
+    else saver_wait(&b->mappings.saver, &c->waiter);
 }
 
 static err_t set_topic(struct broker *b, const struct topic_config *wanted, bool *changed)
@@ -81,7 +83,7 @@ void handle_create_topic(struct broker *b, struct call *call)
     if (!e) e = create_from_header(b, &h, &changed);
     if (e) call_fail(call, e);
     else if (changed) reply_when_known(b, call);
-    else call_reply_ok(call);
+    else replicated_wait(b, reply_when_saved(call));
 }
 
 static err_t create_static(struct broker *b, const struct create_topic_header *h, struct queue_mapping *wanted, struct arena *arena)
@@ -125,7 +127,7 @@ void handle_create_topics(struct broker *b, struct call *call)
     for (size_t i = 0; !e && i < list.topics.count; i++) e = set_topic(b, &list.topics.items[i], &changed);
     if (e) call_fail(call, e);
     else if (changed) reply_when_known(b, call);
-    else call_reply_ok(call);
+    else replicated_wait(b, reply_when_saved(call));
     arena_done(&arena);
 }
 
@@ -133,7 +135,7 @@ void handle_create_topics(struct broker *b, struct call *call)
 
 static void forget_topic(struct broker *b, struct slice name)
 {
-    store_delete_topic(b->store, name);
+    replicated_delete_queues(b, name);
     mappings_remove(&b->mappings, name);
     offsets_remove_topic(b->offsets, name);
     stats_forget_topic(&b->stats, name);

@@ -1,6 +1,7 @@
 #include "broker/order/order_file.h"
 
 #include "broker/classes/classes.h"
+#include "broker/replicated/replicated.h"
 #include "codec/handle/pop_info.h"
 
 #include <stdio.h>
@@ -432,6 +433,7 @@ size_t order_in_flight(const struct order *o, struct slice topic, struct slice g
 void order_init(struct order *o, struct broker *b)
 {
     *o = (struct order){.broker = b, .queues = MAP_EMPTY, .syncs = b->cfg->store.flush_disk_type == SYNC_FLUSH};
+    o->syncs |= replicated_is_on(b);
     timer_init(&o->flush, on_flush, o);
 }
 

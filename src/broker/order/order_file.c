@@ -1,5 +1,6 @@
 /* config/consumerOrderInfo.json. Facts: docs/protocol/store.md 8 */
 #include "broker/order/order_file.h"
+#include "broker/replicated/replicated.h"
 
 #include "base/json.h"
 
@@ -299,6 +300,7 @@ err_t order_open(struct order *o, struct broker *b)
     err_t e = saver_load(b->options.fs, path, order_file_decode, o, &found);
     free(path);
     order_begin(o);
+    if (!e) replicated_attach(b, STATE_ORDER, &o->saver);
     return e;
 }
 

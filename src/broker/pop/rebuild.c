@@ -6,6 +6,7 @@
 #include "broker/pop/pop_state.h"
 
 #include "broker/intake/delay.h"
+#include "broker/replicated/replicated.h"
 
 #include "base/log.h"
 #include "codec/stored/properties.h"
@@ -300,7 +301,7 @@ static void on_save(void *ctx)
         p->changed = false;
         encode(p, p->snapshot_log);
     }
-    if (p->snapshot_log >= 0 && store_log_flushed(b->store) >= p->snapshot_log) {
+    if (p->snapshot_log >= 0 && store_log_final(b->store) >= p->snapshot_log) {
         saver_mark(&p->saver);
         p->written_log = p->snapshot_log;
         p->snapshot_log = -1;
@@ -407,6 +408,7 @@ err_t rebuild_begin(struct pop *p)
     bool found = load(p, &r->leases, &log_offset);
     err_t e = log_offset > store_log_max(b->store) ? discard_snapshot(p) : NULL;
     if (!e) e = forget_lost_order(p);
+    replicated_attach(b, STATE_POP, &p->saver);
     int64_t from = begin_of(p, found, log_offset, &p->complete);
     if (found) p->written_log = log_offset;
     r->tail = (struct store_tail){.take = take, .done = done};

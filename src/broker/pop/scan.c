@@ -2,6 +2,7 @@
 
 #include "broker/handlers.h"
 #include "broker/intake/traffic.h"
+#include "broker/replicated/replicated.h"
 
 #include "base/log.h"
 #include "codec/stored/properties.h"
@@ -104,10 +105,8 @@ static void point_stored(void *ctx, err_t e)
     point->storing = false;
     q->storing--;
     poll->storing--;
-    if (err_code(e) == ERR_FLUSH_DISK_TIMEOUT) {
-        err_drop(e, "the messages are delivered, and redelivered if their checkpoint is lost");
-        e = NULL;
-    }
+    /* After a timeout a single broker delivers the messages, again if their checkpoint is lost. */
+    e = replicated_append_outcome(p->broker, e);
     if (!e && point->next_offset >= 0) commit(p, q, point->next_offset);
     if (e) take_back(p, point);
     if (e && !poll->failed) poll->failed = e;
@@ -611,7 +610,8 @@ static void ordered_saved(struct saver_waiter *w, err_t e)
 {
     struct poll *poll = LIST_OWNER(w, struct poll, saved);
     poll->storing--;
-    err_drop(e, "the messages are delivered, and may be redelivered after a power failure");
+    if (e && !poll->failed && replicated_is_on(poll->pop->broker)) poll->failed = e;
+    else err_drop(e, "the messages are delivered, and may be redelivered after a power failure");
     poll_stored(poll);
 }
 

@@ -4,6 +4,7 @@
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
+#include "broker/replicated/replicated.h"
 #include "rpc/reply.h"
 
 #include "codec/body/body_progress.h"
@@ -106,7 +107,7 @@ static err_t find_record(struct broker *b, struct slice id, struct pinned *out)
     struct addr host;
     int64_t log_offset;
     err_t e = offset_id_parse(id, &host, &log_offset);
-    if (!e) e = store_record_at(b->store, log_offset, out);
+    if (!e) e = replicated_client_record_at(b, log_offset, out);
     return e;
 }
 

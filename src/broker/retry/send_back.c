@@ -3,6 +3,7 @@
 #include "broker/handlers.h"
 #include "broker/intake/dead_letter.h"
 #include "broker/intake/put.h"
+#include "broker/replicated/replicated.h"
 
 #include "codec/handle/message_id.h"
 #include "codec/stored/properties.h"
@@ -173,7 +174,7 @@ void handle_send_back(struct broker *b, struct call *call)
     if (!e) e = retry_topic(b, &h, group, &topic);
     if (e) goto fail;
 
-    e = store_record_at(b->store, h.offset, &record);
+    e = replicated_client_record_at(b, h.offset, &record);
     if (disk_again(b, call)) {
         err_free(e);
         return;

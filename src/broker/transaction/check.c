@@ -239,7 +239,8 @@ static void on_fetched(struct disk_wait *w, bool stopping)
 /* What was reached in an earlier round counts when the log is on disk up to there. */
 static void note_progress(struct transactions *t)
 {
-    if (t->reached.log_end && store_log_flushed(t->broker->store) >= t->reached.log_end) transactions_commit_progress(t, &t->reached);
+    if (t->reached.log_end && store_log_final(t->broker->store) >= t->reached.log_end)
+        transactions_commit_progress(t, &t->reached);
     t->reached = transactions_progress(t);
     t->reached.log_end = store_log_max(t->broker->store);
 }

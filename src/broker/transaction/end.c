@@ -2,11 +2,13 @@
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/intake/put.h"
+#include "broker/replicated/replicated.h"
 #include "broker/transaction/transaction.h"
 
 #include "base/clamped.h"
 #include "base/log.h"
 #include "codec/stored/record.h"
+#include "rpc/reply.h"
 
 #include <stdlib.h>
 
@@ -56,6 +58,16 @@ static err_t check(const struct end_transaction_header *h, const struct message 
     return NULL;
 }
 
+/* A failover can truncate a half message, and give its offsets to another one. */
+static err_t check_key(const struct end_transaction_header *h, const struct half_facts *facts)
+{
+    struct slice key = facts->unique_key;
+    bool can_tell = key.n && h->transaction_id.n;
+    if (!can_tell || slice_eq(h->transaction_id, key) || slice_eq(h->msg_id, key)) return NULL;
+    return err_new(ERR_REFUSED, "the half message at this offset belongs to another transaction; "
+                                "this one's half message was lost in a failover");
+}
+
 static void on_stored(void *ctx, err_t e)
 {
     struct ending *end = ctx;
@@ -65,13 +77,14 @@ static void on_stored(void *ctx, err_t e)
     if (e && err_code(e) != ERR_FLUSH_DISK_TIMEOUT) {   /* not stored: it stays open */
         call_fail(end->call, e);
     } else {
-        err_free(e);
+        e = replicated_append_outcome(t->broker, e);
+        if (e) t->unconfirmed_end = store_log_max(t->broker->store);
         count_end(t, end);
         if (end->commits) transactions_ended(t, half, OUTCOME_COMMITTED);
         if (end->commits && !end->call->oneway) ops_flush(t);   /* answered is written down, also for the original after a kill */
         /* The op record of a rollback is what was just stored. */
         if (!end->commits) transactions_forget(t, half, OUTCOME_ROLLED_BACK);
-        call_reply_ok(end->call);
+        reply_outcome(end->call, e);
     }
     free(end);
 }
@@ -175,6 +188,7 @@ void handle_end_transaction(struct broker *b, struct call *call)
         transactions_fetch(feature_transactions(b), call);
     } else {
         e = check(&h, &m, &facts);
+        if (!e && replicated_is_on(b)) e = check_key(&h, &facts);
         if (e) call_fail(call, e);
         else end_when_known(feature_transactions(b), call, &h, &m, &facts);
         pin_release(&record);

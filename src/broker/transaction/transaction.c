@@ -3,11 +3,13 @@
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/intake/intake.h"
+#include "broker/replicated/replicated.h"
 #include "broker/write_gate.h"
 
 #include "base/log.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
+#include "store/replica.h"
 
 #include <stdlib.h>
 
@@ -233,6 +235,7 @@ void transactions_fetch(struct transactions *t, struct call *call)
 /* --- answers to repeated ends --- */
 
 struct repeated_end {
+    struct broker *broker;
     struct call *call;
     bool commits;
 };
@@ -240,10 +243,10 @@ struct repeated_end {
 static void on_rollback_stored(void *ctx, err_t e)
 {
     struct repeated_end *end = ctx;
-    if (e && err_code(e) != ERR_FLUSH_DISK_TIMEOUT) {
+    e = replicated_append_outcome(end->broker, e);
+    if (e) {
         call_fail(end->call, e);
     } else {
-        err_free(e);
         outcome_answer(OUTCOME_ROLLED_BACK, end->commits, end->call);
     }
     free(end);
@@ -260,7 +263,7 @@ static void answer_when_stored(struct transactions *t, struct call *call, int64_
     }
     struct half ended = {.first_offset = first_offset, .queue_offset = first_offset};
     struct repeated_end *end = must_alloc(sizeof *end);
-    *end = (struct repeated_end){call, commits};
+    *end = (struct repeated_end){t->broker, call, commits};
     ops_flush(t);
     err_t e = ops_write(t, &ended, on_rollback_stored, end);
     if (e) on_rollback_stored(end, e);
@@ -390,7 +393,10 @@ void transactions_answer_ended(struct transactions *t, struct call *call, const 
     enum { LOOKUPS_MAX = 1024 };
     enum outcome known = outcomes_find(&t->outcomes, facts->first_offset);
     bool is_final = known == OUTCOME_COMMITTED || known == OUTCOME_ROLLED_BACK;
-    if (is_final || call->oneway || !facts->unique_key.n || !t->broker->cfg->store.index) {
+    if (store_log_visible(t->broker->store) < t->unconfirmed_end) {
+        call_fail(call, err_new(ERR_NOT_AVAILABLE, "the in-sync replicas have not confirmed the "
+                                                   "latest transaction outcomes yet; retry"));
+    } else if (is_final || call->oneway || !facts->unique_key.n || !t->broker->cfg->store.index) {
         answer_when_stored(t, call, facts->first_offset, known, commits);
     } else if (t->lookup_count >= LOOKUPS_MAX) {
         call_fail(call, err_new(ERR_BUSY,

@@ -53,6 +53,7 @@ struct transactions {
     bool ops_refused;               /* by the store; tried again each second */
     size_t ops_writing;             /* op records that the store has not confirmed yet */
     struct timer ops_timer;
+    int64_t unconfirmed_end;        /* of the log, when an end last timed out on a leader */
 
     /* Asking. */
     struct timer round;

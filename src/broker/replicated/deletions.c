@@ -1,0 +1,92 @@
+/* Deletes a topic's queues only when every in-sync replica has the record of it, and keeps messages
+ * out of them until then (invariant R4). */
+#include "broker/replicated/state_log.h"
+
+#include "codec/lmq.h"
+#include "codec/stored/properties.h"
+
+#include <stdlib.h>
+
+void replicated_delete_queues(struct broker *b, struct slice topic)
+{
+    struct state_log *log = b->state_log;
+    if (!log) {
+        store_delete_topic(b->store, topic);
+    } else if (!map_get(&log->deletions, topic)) {
+        map_put(&log->deletions, topic, must_zero(sizeof(struct deletion)));
+        state_log_wake(log);
+    }
+}
+
+static err_t check_topic(const struct state_log *log, struct slice topic)
+{
+    if (!map_get(&log->deletions, topic)) return NULL;
+    return err_new(ERR_NOT_AVAILABLE,
+                   "the deletion of topic %.*s is not confirmed by the replicas yet; retry",
+                   SLICE_ARG(topic));
+}
+
+err_t replicated_check_append(const struct broker *b, const struct message *m)
+{
+    const struct state_log *log = b->state_log;
+    if (!log || !log->deletions.count) return NULL;
+    err_t e = check_topic(log, m->topic);
+    struct slice light_queues = properties_get(m->properties, SLICE("INNER_MULTI_DISPATCH"));
+    for (struct slice name; !e && light_queues.n && slice_split(&light_queues, ',', &name);) {
+        e = check_topic(log, name);
+    }
+    return e;
+}
+
+/* A topic that was created again still shows its old queues, and a consumer may have committed an
+ * offset in them. That offset would skip the first messages of the new queues. */
+static void remove_offsets(struct state_log *log)
+{
+    struct offsets *offsets = log->broker->offsets;
+    const struct group_offsets *g;
+    for (size_t at = 0; log->deletions.count && (g = offsets_next(offsets, &at));) {
+        if (map_get(&log->deletions, g->topic)) offsets_remove(offsets, g->topic, g->group);
+    }
+}
+
+void state_deletions_put(struct state_log *log, struct buf *batch)
+{
+    const struct map_entry *entry;
+    remove_offsets(log);
+    for (size_t at = 0; (entry = map_next(&log->deletions, &at));) {
+        struct deletion *deletion = entry->value;
+        deletion->in_flight = true;
+        batch_put_deletion(batch, entry->key);
+    }
+}
+
+static void delete_queues(struct broker *b, struct slice name)
+{
+    const struct topic *again = name_is_lmq(name) ? NULL : topics_find(b->topics, name);
+    store_delete_topic(b->store, name);
+    if (!again) return;
+    store_reserve(b->store, name, topic_reserved_ms(again));
+    err_drop(store_set_compacted(b->store, name, again->compacted, true),
+             "the topic's messages are stored only in the commit log until the next start");
+    broker_topic_deleted(b, name);
+    hold_drop_topic(&b->hold, name);
+}
+
+void state_deletions_end(struct state_log *log, bool confirmed)
+{
+    struct map due = MAP_EMPTY;
+    const struct map_entry *entry;
+    if (confirmed) remove_offsets(log);
+    for (size_t at = 0; (entry = map_next(&log->deletions, &at));) {
+        struct deletion *deletion = entry->value;
+        bool is_due = confirmed && deletion->in_flight;
+        deletion->in_flight = false;
+        if (!is_due) continue;
+        map_put(&due, entry->key, deletion);
+        map_remove(&log->deletions, entry->key);
+    }
+    /* The features that hear of a deletion may ask for further ones. */
+    for (size_t at = 0; (entry = map_next(&due, &at));)
+        delete_queues(log->broker, entry->key);
+    map_done_with(&due, free);
+}

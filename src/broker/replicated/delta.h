@@ -1,0 +1,18 @@
+/* delta.h: describes a text by what it shares with its previous version.
+ *
+ * The format is in docs/protocol/replicated-state.md. Texts are shorter than 4 GiB. No I/O; any
+ * thread.
+ */
+#ifndef SKYLARK_BROKER_REPLICATED_DELTA_H
+#define SKYLARK_BROKER_REPLICATED_DELTA_H
+
+#include "base/buf.h"
+
+/* Appends the operations that turn `before` into `after`. Takes time linear in both. */
+void delta_encode(struct slice before, struct slice after, struct buf *out);
+
+/* Appends the text that `delta` makes of `before`. Returns false if the delta is malformed or `out`
+ * would grow past `limit_bytes`; `out` then holds a part of the text. */
+bool delta_apply(struct slice before, struct slice delta, size_t limit_bytes, struct buf *out);
+
+#endif

@@ -1,0 +1,197 @@
+/* Restores the state when a broker becomes the leader, and joins the state log to the broker. */
+#include "broker/replicated/state_log.h"
+
+#include "base/log.h"
+#include "broker/feature.h"
+#include "broker/intake/delay.h"
+#include "broker/replicated/offset_changes.h"
+#include "broker/replicated/queue_ends.h"
+#include "broker/replicated/replay.h"
+#include "broker/replicated/state_files.h"
+#include "broker/replicated/timer_progress.h"
+#include "meta/names.h"
+#include "timer/timer.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* --- restoring --- */
+
+static int64_t at_most(int64_t value, int64_t limit)
+{
+    return value < limit ? value : limit;
+}
+
+/* The local wheel does not say which queue offsets it holds, so the range covers them all. */
+static err_t adopt_timer_progress(struct state_log *log)
+{
+    struct broker *b = log->broker;
+    struct timer_check check;
+    err_t e = timers_read_check(b->cfg->store.root, b->options.fs, &check);
+    if (e) return e;
+    int64_t checked = check.queue_offset;
+    if (!check.flushed && check.master_queue_offset > checked) checked = check.master_queue_offset;
+    bool has_time = check.read_ms > 0 && check.read_ms < INT64_MAX / 2;
+    int64_t now_ms = tasks_wall_ms(b->tasks);
+    struct timer_progress progress = {
+        .read_ms = has_time ? check.read_ms : now_ms - now_ms % b->cfg->store.timer_tick_ms,
+        .checked =
+            at_most(checked > 0 ? checked : 0, store_max_offset(b->store, SLICE(TIMER_TOPIC), 0)),
+        .log_offset =
+            at_most(check.log_offset < 0 ? INT64_MAX : check.log_offset, store_log_max(b->store)),
+        .tick_ms = b->cfg->store.timer_tick_ms,
+    };
+    int64_t first = check.flushed || check.queue_offset < 0 ? 0 : check.queue_offset;
+    if (first < progress.checked) {
+        timer_ranges_add(&progress.ranges, first, progress.checked, INT64_MAX);
+    }
+    timer_progress_encode(&progress, &log->image.items[STATE_TIMER]);
+    timer_ranges_done(&progress.ranges);
+    return NULL;
+}
+
+static err_t read_log(struct state_log *log)
+{
+    struct broker *b = log->broker;
+    struct batch_reader reader = {0};
+    struct map deleted = MAP_EMPTY;
+    err_t e = state_replay(b->store, b->options.role->group_start, &reader, &deleted);
+    if (reader.has_image) {
+        state_image_take(&log->image, &reader.image, UINT32_MAX);
+        store_keep_from(b->store, reader.full_log_offset);
+        log->is_founding = false;
+        e = state_queue_ends_apply(b->store, replicated_get(b, STATE_QUEUE_ENDS), &deleted);
+    }
+    map_done(&deleted);
+    batch_reader_done(&reader);
+    if (!e) return NULL;
+    return err_in(e,
+                  "replay the state (to use the files in %s instead, create the file "
+                  "useLocalState there)",
+                  b->config_directory);
+}
+
+static err_t restore(struct state_log *log)
+{
+    log->is_founding = true;
+    err_t e = state_files_are_preferred(log->files) ? NULL : read_log(log);
+    if (!e && log->is_founding) e = adopt_timer_progress(log);
+    if (e) return e;
+    uint32_t items = log->is_founding ? state_item_bit(STATE_TIMER) : UINT32_MAX;
+    return state_files_restore(log->files, items);
+}
+
+err_t replicated_restore(struct broker *b)
+{
+    const char *root = b->cfg->store.root;
+    if (!b->options.role) {
+        bool was_in_group = store_max_offset(b->store, SLICE(STATE_TOPIC), 0) > 0;
+        return was_in_group ? state_files_set_preferred(root, b->options.fs) : NULL;
+    }
+    if (b->cfg->store.max_message_bytes < STATE_RECORD_MIN_BYTES) {
+        return err_new(ERR_CONFIG, "a failover group needs a maxMessageSize of at least %d",
+                       STATE_RECORD_MIN_BYTES);
+    }
+    struct state_log *log = must_zero(sizeof *log);
+    state_log_init(log, b);
+    log->files = state_files_new(root, b->options.fs, b->tasks, &log->image);
+    b->state_log = log;
+    return restore(log);
+}
+
+/* --- the features' items --- */
+
+void replicated_attach(struct broker *b, enum state_item item, struct saver *saver)
+{
+    struct state_log *log = b->state_log;
+    if (!log) return;
+    assert(!log->is_running && !log->savers[item]);
+    log->savers[item] = saver;
+    saver_attach(saver, &log->journal);
+    /* A start may have changed what it loaded. Pop has no text until its next snapshot. */
+    if (item != STATE_POP) saver_mark(saver);
+}
+
+struct slice replicated_get(const struct broker *b, enum state_item item)
+{
+    return buf_slice(&b->state_log->image.items[item]);
+}
+
+void replicated_set(struct broker *b, enum state_item item, struct buf *text)
+{
+    struct state_log *log = b->state_log;
+    buf_done(&log->staged.items[item]);
+    log->staged.items[item] = *text;
+    log->staged_items |= state_item_bit(item);
+    *text = BUF_EMPTY;
+}
+
+/* --- life --- */
+
+static err_t open_state(struct broker *b)
+{
+    if (!replicated_is_on(b)) return NULL;
+    err_t e = offset_changes_apply(b->offsets, replicated_get(b, STATE_OFFSET_CHANGES));
+    if (!e) e = locks_decode(&b->locks, replicated_get(b, STATE_LOCKS));
+    if (e) return e;
+    offsets_track_changes(b->offsets);
+    replicated_attach(b, STATE_TOPICS, topics_saver(b->topics));
+    replicated_attach(b, STATE_MAPPINGS, &b->mappings.saver);
+    replicated_attach(b, STATE_GROUPS, groups_saver(b->groups));
+    replicated_attach(b, b->cfg->store.lmq ? STATE_LMQ_OFFSETS : STATE_OFFSETS,
+                      offsets_saver(b->offsets));
+    return NULL;
+}
+
+/* The founder of a group has no follower yet, so the write gate is closed. Its state still has to
+ * be in the log before any message, because a follower may take over after any record. */
+static err_t found_group(struct state_log *log)
+{
+    err_t e = state_files_load(log->files, &log->image);
+    if (e) return e;
+    state_log_append(log);
+    e = log->flight.failure;
+    if (e) return err_new(err_code(e), "append the state to the commit log: %s", err_text(e));
+    store_keep_from(log->broker->store, log->flight.log_offset);
+    return NULL;
+}
+
+err_t replicated_start(struct broker *b)
+{
+    struct state_log *log = b->state_log;
+    if (!log) return NULL;
+    err_t e = log->is_founding ? found_group(log) : NULL;
+    if (e) return e;
+    log_info("state.restored source=%s bytes=%zu", log->is_founding ? "files" : "log",
+             state_image_bytes(&log->image));
+    log->is_running = true;
+    state_log_wake(log);
+    timer_start(b->tasks, &log->tick, STATE_TICK_MS);
+    return NULL;
+}
+
+/* The files are written here, before the savers that close later write newer ones. */
+static void stop_state(struct broker *b)
+{
+    struct state_log *log = b->state_log;
+    if (!log) return;
+    state_log_stop(log);
+    state_files_free(log->files);
+    log->files = NULL;
+}
+
+void replicated_free(struct broker *b)
+{
+    struct state_log *log = b->state_log;
+    if (!log) return;
+    assert(!log->flight.unanswered);
+    if (log->files) state_files_free(log->files);
+    err_free(log->flight.failure);
+    map_done_with(&log->deletions, free);
+    state_image_done(&log->staged);
+    state_image_done(&log->image);
+    free(log);
+    b->state_log = NULL;
+}
+
+const struct feature replicated_feature = {.open = open_state, .stop = stop_state};

@@ -1,0 +1,124 @@
+/* Keeps a request from being acknowledged before its effect would survive a failover (R3), and from
+ * reading the state topic (R9). */
+#include "broker/replicated/state_log.h"
+
+#include "broker/write_gate.h"
+#include "codec/remoting/requests.h"
+#include "codec/stored/record.h"
+#include "meta/names.h"
+
+#include <stdlib.h>
+
+/* A lock is among them even if it is only renewed: another leader may give the queue away. */
+static bool changes_state(int32_t code)
+{
+    switch (code) {
+    case REQUEST_UPDATE_AND_CREATE_TOPIC:
+    case REQUEST_UPDATE_AND_CREATE_TOPIC_LIST:
+    case REQUEST_UPDATE_AND_CREATE_STATIC_TOPIC:
+    case REQUEST_DELETE_TOPIC_IN_BROKER:
+    case REQUEST_CLEAN_UNUSED_TOPIC:
+    case REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP:
+    case REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST:
+    case REQUEST_DELETE_SUBSCRIPTIONGROUP:
+    case REQUEST_DROP_SUBSCRIPTION_CLASS:
+    case REQUEST_INVOKE_BROKER_TO_RESET_OFFSET:
+    case REQUEST_CLONE_GROUP_OFFSET:
+    case REQUEST_SET_MESSAGE_REQUEST_MODE:
+    case REQUEST_AUTH_CREATE_USER:
+    case REQUEST_AUTH_UPDATE_USER:
+    case REQUEST_AUTH_DELETE_USER:
+    case REQUEST_AUTH_CREATE_ACL:
+    case REQUEST_AUTH_UPDATE_ACL:
+    case REQUEST_AUTH_DELETE_ACL:
+    case REQUEST_LOCK_BATCH_MQ: return true;
+    default: return false;
+    }
+}
+
+err_t replicated_check_request(const struct broker *b, int32_t code)
+{
+    const char *why = replicated_is_on(b) && changes_state(code) ? write_gate_refusal(b) : NULL;
+    return why ? err_new(ERR_NOT_AVAILABLE, "%s", why) : NULL;
+}
+
+err_t replicated_append_outcome(const struct broker *b, err_t e)
+{
+    if (err_code(e) != ERR_FLUSH_DISK_TIMEOUT) return e;
+    err_free(e);
+    if (!replicated_is_on(b)) return NULL;
+    return err_new(ERR_NOT_AVAILABLE, "the in-sync replicas did not confirm the request in time, "
+                                      "so it may or may not take effect; retry");
+}
+
+err_t replicated_client_record_at(const struct broker *b, int64_t log_offset, struct pinned *out)
+{
+    struct pinned record;
+    struct message m;
+    err_t e = store_record_at(b->store, log_offset, &record);
+    if (e) return e;
+    if (record_read(record.bytes, &m) == RECORD_WHOLE && !topic_name_is_state(m.topic)) {
+        *out = record;
+        return NULL;
+    }
+    pin_release(&record);
+    return err_new(ERR_NOT_FOUND, "no message starts at commit log offset %lld",
+                   (long long)log_offset);
+}
+
+/* --- replies with a body --- */
+
+struct held_reply {
+    struct saver_waiter waiter;
+    struct call *call;
+    struct buf body;
+};
+
+static void send_reply(struct saver_waiter *waiter, err_t e)
+{
+    struct held_reply *reply = LIST_OWNER(waiter, struct held_reply, waiter);
+    if (e) {
+        call_fail(reply->call, e);
+    } else {
+        call_reply(reply->call, RESPONSE_SUCCESS, NULL, NULL, NULL, buf_slice(&reply->body));
+    }
+    buf_done(&reply->body);
+    free(reply);
+}
+
+void replicated_reply_bean(struct broker *b, struct call *call, const struct bean *bean,
+                           const void *value)
+{
+    struct held_reply *reply = must_zero(sizeof *reply);
+    reply->waiter.done = send_reply;
+    reply->call = call;
+    bean_encode(bean, value, JSON_RAW, &reply->body);
+    replicated_wait(b, &reply->waiter);
+}
+
+/* --- a planned switch --- */
+
+struct saving {
+    struct saver_waiter waiter;
+    struct state_log *log;
+    void (*done)(void *ctx);
+    void *ctx;
+};
+
+static void end_saving(struct saver_waiter *waiter, err_t e)
+{
+    struct saving *saving = LIST_OWNER(waiter, struct saving, waiter);
+    struct saving copy = *saving;
+    free(saving);
+    err_drop(e, "the next leader starts from the state that was confirmed");
+    if (copy.log->is_running) copy.done(copy.ctx);
+}
+
+void replicated_save(struct broker *b, void (*done)(void *ctx), void *ctx)
+{
+    struct state_log *log = b->state_log;
+    struct saving *saving = must_alloc(sizeof *saving);
+    *saving = (struct saving){{.done = end_saving}, log, done, ctx};
+    list_add(&log->waiters, &saving->waiter.node);
+    state_log_wake(log);
+}

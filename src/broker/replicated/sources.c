@@ -1,0 +1,78 @@
+/* Collects the broker's state for a batch. All of it is taken in one step, so a batch is a state
+ * that the leader really had (invariant R1). */
+#include "broker/replicated/offset_changes.h"
+#include "broker/replicated/queue_ends.h"
+#include "broker/replicated/state_log.h"
+#include "broker/replicated/topic_policies.h"
+
+/* The list of offset changes may always grow this large before the file is taken again. */
+enum { OFFSET_CHANGES_BYTES = 1 << 20 };
+
+static enum state_item offsets_item(const struct state_log *log)
+{
+    return log->savers[STATE_LMQ_OFFSETS] ? STATE_LMQ_OFFSETS : STATE_OFFSETS;
+}
+
+bool state_sources_have_changes(const struct state_log *log)
+{
+    const struct broker *b = log->broker;
+    for (enum state_item i = 0; i < STATE_ITEMS; i++) {
+        if (log->savers[i] && log->savers[i]->dirty) return true;
+    }
+    return log->needs_full || log->staged_items || log->deletions.count ||
+           log->lock_changes != b->locks.changes || offsets_has_changes(b->offsets);
+}
+
+static uint32_t collect_savers(struct state_log *log, struct state_image *out)
+{
+    uint32_t items = 0;
+    for (enum state_item i = 0; i < STATE_ITEMS; i++) {
+        if (!log->savers[i] || !log->savers[i]->dirty) continue;
+        saver_begin_entry(log->savers[i], &out->items[i]);
+        items |= state_item_bit(i);
+    }
+    return items;
+}
+
+static uint32_t collect_offset_changes(struct state_log *log, bool has_file, struct buf *out)
+{
+    struct offsets *offsets = log->broker->offsets;
+    if (has_file) {
+        offset_changes_restart(offsets, out);
+    } else if (offsets_has_changes(offsets)) {
+        buf_put_slice(out, buf_slice(&log->image.items[STATE_OFFSET_CHANGES]));
+        offset_changes_append(offsets, out);
+    } else {
+        return 0;
+    }
+    return state_item_bit(STATE_OFFSET_CHANGES);
+}
+
+uint32_t state_sources_collect(struct state_log *log, struct state_image *out)
+{
+    struct broker *b = log->broker;
+    enum state_item offsets = offsets_item(log);
+    size_t changes_bytes = log->image.items[STATE_OFFSET_CHANGES].n;
+    if (changes_bytes > OFFSET_CHANGES_BYTES + log->image.items[offsets].n) {
+        offsets_flush(b->offsets);
+    }
+    uint32_t items = log->staged_items | collect_savers(log, out);
+    state_image_take(out, &log->staged, log->staged_items);
+    log->staged_items = 0;
+    items |= collect_offset_changes(log, items & state_item_bit(offsets),
+                                    &out->items[STATE_OFFSET_CHANGES]);
+    if (items & state_item_bit(STATE_TOPICS)) {
+        topic_policies_encode(b->topics, &out->items[STATE_POLICIES]);
+        items |= state_item_bit(STATE_POLICIES);
+    }
+    if (log->lock_changes != b->locks.changes) {
+        locks_encode(&b->locks, &out->items[STATE_LOCKS]);
+        log->lock_changes = b->locks.changes;
+        items |= state_item_bit(STATE_LOCKS);
+    }
+    if (log->flight.full) {
+        state_queue_ends_encode(b->store, &out->items[STATE_QUEUE_ENDS]);
+        items |= state_item_bit(STATE_QUEUE_ENDS);
+    }
+    return items;
+}

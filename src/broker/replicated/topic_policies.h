@@ -1,0 +1,21 @@
+/* topic_policies.h: the attributes of topics that a follower's store has to obey.
+ *
+ * Only topics with a retention time of their own or with compaction are listed, so a follower need
+ * not parse topics.json. Thread: the store's loop.
+ */
+#ifndef SKYLARK_BROKER_REPLICATED_TOPIC_POLICIES_H
+#define SKYLARK_BROKER_REPLICATED_TOPIC_POLICIES_H
+
+#include "meta/topics.h"
+#include "store/store.h"
+
+/* Appends the text of STATE_POLICIES. */
+void topic_policies_encode(const struct topics *topics, struct buf *out);
+
+/* Sets the policies of `after` in the store, and lifts those that only `before` lists. With
+ * `at_start` the existing compaction logs are opened, which blocks; otherwise they are dropped for
+ * a topic whose compaction starts now. Failures are logged. */
+void topic_policies_apply(struct store *store, struct slice before, struct slice after,
+                          bool at_start);
+
+#endif
