@@ -11,6 +11,7 @@ import org.apache.rocketmq.client.producer.SendCallback;
 import org.apache.rocketmq.client.producer.SendResult;
 import org.apache.rocketmq.common.consumer.ConsumeFromWhere;
 import org.apache.rocketmq.common.message.Message;
+import org.apache.rocketmq.remoting.exception.RemotingException;
 
 /**
  * Sends messages, consumes them, and checks that each of them came: Exchange [COUNT] [TOPIC] [both|send|receive] [RUN]
@@ -21,10 +22,24 @@ public class Exchange {
     static final int IN_FLIGHT = 1000;
     static final long DEADLINE_MS = 120_000;
 
+    /** The first request of a cold JVM can miss the client's 3 s limit for routes, and would fail all sends queued behind it. */
+    static void connect(DefaultMQProducer producer, String topic) {
+        for (int attempt = 1; ; attempt++) {
+            try {
+                producer.fetchPublishMessageQueues(topic);
+                return;
+            } catch (Exception e) {
+                boolean timedOut = e.getCause() instanceof RemotingException;
+                if (!timedOut || attempt == 5) return;   // the first send creates a missing topic, or reports the error
+            }
+        }
+    }
+
     static void send(String topic, String run, int count) throws Exception {
         DefaultMQProducer producer = new DefaultMQProducer("exchange_producer");
         producer.setNamesrvAddr(SERVER);
         producer.start();
+        connect(producer, topic);
         Semaphore room = new Semaphore(IN_FLIGHT);
         AtomicInteger failed = new AtomicInteger();
         SendCallback answer = new SendCallback() {
