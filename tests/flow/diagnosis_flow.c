@@ -678,3 +678,33 @@ TEST(diagnosis, a_consumer_may_leave_and_the_broker_may_stop_while_it_is_asked)
     flow_free_broker(flow);
     end(&scene);
 }
+
+TEST(diagnosis, a_client_is_asked_about_one_group_at_a_time)
+{
+    static const char *const groups[] = {"G", "H", "I"};
+    struct scene scene;
+    begin(&scene, 1, 1);
+    struct caller *client = join(&scene, "a")->caller;
+    int32_t asked[3];
+    for (size_t i = 0; i < 3; i++) {
+        struct why_group_header header = {.consumer_group = slice_text(groups[i])};
+        flow_subscribe(scene.flow, client, "a", groups[i], "T", "*", 1);
+        asked[i] = caller_request(scene.flow->caller, REQUEST_WHY_GROUP, &why_group_kind, &header,
+                                  SLICE(""));
+    }
+    for (size_t i = 0; i < 2; i++) {
+        struct answer *question =
+            caller_asked(client, REQUEST_GET_CONSUMER_RUNNING_INFO, ASKED_WITHIN_MS);
+        assert_non_null(question);
+        assert_null(caller_asked(client, REQUEST_GET_CONSUMER_RUNNING_INFO, ASKED_WITHIN_MS));
+        if (!i) caller_answer(client, question, RESPONSE_SUCCESS, SLICE(""), SLICE("{}"));
+        answer_free(question);
+    }
+    leave(&scene, &scene.consumers[0]); /* with one question open, and one waiting */
+    for (size_t i = 0; i < 3; i++) {
+        struct answer *answer = caller_reply(scene.flow->caller, asked[i], ASKED_WITHIN_MS);
+        assert_non_null(answer);
+        answer_free(answer);
+    }
+    end(&scene);
+}

@@ -13,6 +13,19 @@ enum { OLDEST_VERSION_WITH_RUNNING_INFO = 62 };
 struct surveys {
     struct map running; /* group -> struct survey */
     struct map finished;
+    struct map clients; /* connection id -> struct question_queue */
+};
+
+/* The questions for one client, which gets one at a time. The Java client may ask a broker for an
+ * offset while it answers, and handles that reply in the same small thread pool. If questions fill
+ * the pool, it stalls for 5 s and closes its connection. */
+struct question_queue {
+    struct surveys *surveys; /* NULL once the broker has stopped */
+    struct rpc_conn *conn;
+    uint64_t conn_id;
+    struct list waiting;             /* struct surveyed_consumer */
+    struct surveyed_consumer *asked; /* NULL between two questions */
+    bool is_asking;                  /* ask_next() is running */
 };
 
 static void free_if_unused(struct survey *survey)
@@ -77,14 +90,73 @@ static void count_reply(struct survey *survey)
     }
 }
 
+static void ask_next(struct question_queue *queue);
+
 static void on_running_info(void *ctx, err_t error, const struct rpc_reply *reply)
 {
-    struct surveyed_consumer *consumer = ctx;
+    struct question_queue *queue = ctx;
+    struct surveyed_consumer *consumer = queue->asked;
     if (!error && !consumer->survey->finished && reply->frame->code == RESPONSE_SUCCESS) {
         error = running_info_read(reply->frame->body, consumer);
     }
     err_drop(error, "the explanation says that this consumer was not checked");
+    queue->asked = NULL;
     count_reply(consumer->survey);
+    if (!queue->is_asking) ask_next(queue);
+}
+
+static void send_question(struct question_queue *queue, struct surveyed_consumer *consumer)
+{
+    struct running_info_header header = {
+        .consumer_group = consumer->survey->group,
+        .client_id = consumer->client_id,
+    };
+    header_set(&header, running_info, jstack_enable);
+    struct rpc_request request = {
+        .code = REQUEST_GET_CONSUMER_RUNNING_INFO,
+        .kind = &running_info_kind,
+        .header = &header,
+        .timeout_ms = SURVEY_DEADLINE_MS,
+        .done = on_running_info,
+        .ctx = queue,
+    };
+    queue->asked = consumer;
+    rpc_conn_request(queue->conn, &request);
+}
+
+/* Frees the queue when no question is left. A question to a closed connection fails at once. */
+static void ask_next(struct question_queue *queue)
+{
+    queue->is_asking = true;
+    while (!queue->asked && !list_empty(&queue->waiting)) {
+        struct surveyed_consumer *consumer =
+            LIST_OWNER(list_first(&queue->waiting), struct surveyed_consumer, in_queue);
+        list_remove(&consumer->in_queue);
+        if (consumer->survey->finished) {
+            count_reply(consumer->survey);
+        } else {
+            send_question(queue, consumer);
+        }
+    }
+    queue->is_asking = false;
+    if (queue->asked) return;
+    if (queue->surveys) {
+        map_remove(&queue->surveys->clients, slice_of(&queue->conn_id, sizeof queue->conn_id));
+    }
+    rpc_conn_unref(queue->conn);
+    free(queue);
+}
+
+static struct question_queue *queue_of(struct surveys *surveys, struct rpc_conn *conn)
+{
+    uint64_t id = rpc_conn_id(conn);
+    struct question_queue *queue = map_get(&surveys->clients, slice_of(&id, sizeof id));
+    if (queue) return queue;
+    queue = must_zero(sizeof *queue);
+    *queue = (struct question_queue){.surveys = surveys, .conn = rpc_conn_ref(conn), .conn_id = id};
+    list_init(&queue->waiting);
+    map_put(&surveys->clients, slice_of(&id, sizeof id), queue);
+    return queue;
 }
 
 static void ask_consumer(struct survey *survey, const struct member *member)
@@ -97,21 +169,10 @@ static void ask_consumer(struct survey *survey, const struct member *member)
         .client_id = arena_copy(&survey->arena, slice_text(member->client->id)),
     };
     if (member->client->version < OLDEST_VERSION_WITH_RUNNING_INFO) return;
-    struct running_info_header header = {
-        .consumer_group = survey->group,
-        .client_id = consumer->client_id,
-    };
-    header_set(&header, running_info, jstack_enable);
-    struct rpc_request request = {
-        .code = REQUEST_GET_CONSUMER_RUNNING_INFO,
-        .kind = &running_info_kind,
-        .header = &header,
-        .timeout_ms = SURVEY_DEADLINE_MS,
-        .done = on_running_info,
-        .ctx = consumer,
-    };
+    struct question_queue *queue = queue_of(survey->broker->surveys, member->client->conn);
     survey->pending++;
-    rpc_conn_request(member->client->conn, &request);
+    list_add(&queue->waiting, &consumer->in_queue);
+    ask_next(queue);
 }
 
 static void ask_consumers(struct survey *survey, struct member_group *members)
@@ -204,11 +265,19 @@ bool survey_is_current(const struct survey *survey, const struct member_group *m
     return true;
 }
 
+/* The queue frees itself when its open question ends. */
+static void detach_queue(void *value)
+{
+    struct question_queue *queue = value;
+    queue->surveys = NULL;
+}
+
 void group_causes_stop(struct broker *broker)
 {
     if (!broker->surveys) return;
     map_done_with(&broker->surveys->running, discard);
     map_done_with(&broker->surveys->finished, discard);
+    map_done_with(&broker->surveys->clients, detach_queue);
     free(broker->surveys);
     broker->surveys = NULL;
 }

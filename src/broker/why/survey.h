@@ -23,6 +23,7 @@ struct threshold {
 };
 
 struct surveyed_consumer {
+    struct list_node in_queue; /* while it waits for its client's earlier answers */
     struct survey *survey;
     uint64_t conn_id;
     uint64_t class_id;
