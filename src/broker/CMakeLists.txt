@@ -84,6 +84,14 @@ room(broker
     metrics/connections.c
     metrics/lag.c
     metrics/wheel.c
+    master_slave/master.c
+    master_slave/master_client.c
+    master_slave/master_slave.c
+    master_slave/progress_copy.c
+    master_slave/slave.c
+    master_slave/slave_hosts.c
+    master_slave/slave_refusals.c
+    master_slave/table_copy.c
     members/agreement.c
     members/guests.c
     members/members.c
@@ -168,6 +176,6 @@ room(broker
     replicated/batch_test.c
     stats/stats_test.c
     transaction/halves_test.c
-  USES os codec allocate rpc meta filter auth store timer
+  USES os codec allocate rpc meta filter auth store timer replication
   TEST_KIT fake_tasks.c
   TEST_LIBS call_kit sim_disk)

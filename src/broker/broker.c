@@ -9,6 +9,7 @@
 #include "broker/handlers.h"
 #include "broker/lite/lite.h"
 #include "broker/metrics/collect.h"
+#include "broker/pair.h"
 #include "broker/pop/pop.h"
 #include "broker/registration.h"
 #include "broker/replicated/replicated.h"
@@ -67,6 +68,7 @@ void broker_dispatch(void *broker, struct call *call)
 static void on_admitted(void *ctx, struct call *call)
 {
     struct broker *b = ctx;
+    if (rarely(pair_is_slave(b)) && pair_slave_refuses(b, call)) return;
     err_t e = classes_check_header(b, call->frame);
     if (!e && replicated_is_on(b)) e = replicated_check_request(b, call->code);
     if (e) call_fail(call, e);
@@ -98,6 +100,9 @@ static void on_answered(void *ctx, const struct call *call, int32_t code)
     const struct slice status = code == RESPONSE_SUCCESS ? SLICE("success") : SLICE("failure");
     rpc_watch_answered(&b->life->watch, call, code);
     if (code == RESPONSE_FLUSH_SLAVE_TIMEOUT) metric_add(&b->metrics, METRIC_SENDS_UNCONFIRMED, 1);
+    if (call->code == REQUEST_GET_ALL_DELAY_OFFSET || call->code == REQUEST_GET_TIMER_CHECK_POINT ||
+        call->code == REQUEST_EXCHANGE_BROKER_HA_INFO)
+        pair_note_slave_request(b, call);
     if (call->code == REQUEST_UPDATE_AND_CREATE_TOPIC) metric_observe(&b->metrics, METRIC_TOPIC_CREATE_TIME, took_ms, LABELS(status, metric_bool(false)));
     if (call->code == REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP) metric_observe(&b->metrics, METRIC_GROUP_CREATE_TIME, took_ms, &status);
 }
@@ -296,6 +301,8 @@ struct store_options broker_store_options(const struct broker_options *options)
         },
         .store_host = options->advertised, .mono_us = options->mono_us,
         .replica_timeout_ms = cfg->store.slave_timeout_ms,
+        .replication = cfg->store.role == ASYNC_MASTER ? STORE_ALONE : STORE_CLASSIC,
+        .is_replica = cfg->store.role == SLAVE,
     };
     if (!o.store_host.port) o.store_host.port = options->listen.port;
     err_drop(delay_levels_parse(slice_text(cfg->store.delay_levels), &o.delay_levels),
@@ -429,13 +436,11 @@ void broker_lend_ports(struct broker *b, const struct broker_ports *ports)
 err_t broker_check_config(const struct config *cfg)
 {
     struct delay_levels levels;
-    if (cfg->store.role == SLAVE)
-        return err_new(ERR_CONFIG,
-                       "brokerRole=SLAVE is not supported: this version has no replication");
     if (cfg->broker.authorization)
         return err_new(ERR_CONFIG, "authorizationEnabled=true is not supported: this version does "
                                    "not check permissions");
     err_t e = config_check_replication(cfg);
+    if (!e) e = pair_check_config(cfg);
     if (!e) e = advertiser_check_value(SLICE("brokerIP1"), slice_text(cfg->broker.ip1));
     if (!e) e = advertiser_check_value(SLICE("brokerIP2"), slice_text(cfg->broker.ip2));
     return e ? e : delay_levels_parse(slice_text(cfg->store.delay_levels), &levels);
@@ -643,6 +648,8 @@ void broker_health(struct broker *b, struct health *out)
     else if (!registration_is_known(feature_registration(b)))
         snprintf(out->why, sizeof out->why,
                  "the broker has not registered with any name server yet");
+    else if ((why = pair_unready_reason(b)))
+        snprintf(out->why, sizeof out->why, "the slave is not ready: %s", why);
     else out->ready = true;
 }
 

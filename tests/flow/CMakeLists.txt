@@ -82,6 +82,12 @@ room_test(group_flow_test
     sticky_flow.c
   USES grpc_world admin)
 
+# A master and its slaves. A process that loses its power leaks what its workers were busy with.
+room_test(pair_flow_test
+  SOURCES classes_kit.c pair_flow.c pair_kit.c takeover_flow.c
+  USES flow_kit namesrv)
+set_tests_properties(pair_flow_test PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
+
 # The same scenarios, on a machine that is short of memory.
 add_test(NAME flow_test_evicted COMMAND flow_test)
 set_tests_properties(flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT FLOW_EVICTS=1)

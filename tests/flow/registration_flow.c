@@ -336,7 +336,7 @@ TEST(settings, sends_before_their_time_are_refused)
     flow_stop(f);
 }
 
-TEST(settings, a_slave_that_would_not_follow_its_master_does_not_start)
+TEST(settings, a_slave_with_the_id_of_its_master_does_not_start)
 {
     struct flow *f = flow_start(NULL);
     struct broker_options o = {.config = &f->config};

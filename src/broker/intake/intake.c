@@ -1,4 +1,5 @@
 #include "broker/intake/intake.h"
+#include "broker/pair.h"
 
 #include "broker/classes/classes.h"
 #include "broker/intake/intake_state.h"
@@ -128,7 +129,9 @@ HOT_PATH void intake_trace_fields(void *ctx, struct frame_writer *w)
 enum store_wait intake_wait(const struct broker *b, const struct known_properties *p)
 {
     if (b->options.role) return STORE_WAIT_REPLICAS; /* Failover mode ignores WAIT=false. */
-    return slice_eq(p->wait, SLICE("false")) ? STORE_WAIT_WRITE : STORE_WAIT_DISK;
+    if (slice_eq(p->wait, SLICE("false"))) return STORE_WAIT_WRITE;
+    bool is_synchronous = b->cfg->store.role == SYNC_MASTER && pair_send_waits(b);
+    return is_synchronous ? STORE_WAIT_REPLICAS : STORE_WAIT_DISK;
 }
 
 bool intake_timed_out(err_t e)

@@ -1,6 +1,7 @@
 /* What the original's replicas and tools ask, answered as by one that has neither controller nor RocksDB (354, 355, 906, 908, 1007, 5001,
  * 200056). */
 #include "broker/handlers.h"
+#include "broker/pair.h"
 #include "broker/registration.h"
 #include "rpc/reply.h"
 
@@ -9,8 +10,7 @@
 /* Epochs are those of a controller's masters. */
 void handle_epochs(struct broker *b, struct call *call)
 {
-    (void)b;
-    call_fail(call, err_new(ERR_REFUSED, "this request only for controllerMode "));
+    handle_replication_status(b, call);
 }
 
 /* Who does not say where its master is asks where this one is. */
@@ -24,7 +24,7 @@ void handle_exchange_ha_info(struct broker *b, struct call *call)
         return;
     }
     if (h.master_ha_address.p || b->cfg->broker.id != 0) {
-        call_reply_ok(call);   /* tells a follower of its master; nobody follows here */
+        call_reply_ok(call);   /* A slave takes its master from the name server. */
         return;
     }
     registration_addresses(b, address, ha);
@@ -38,10 +38,7 @@ void handle_reset_flush_offset(struct broker *b, struct call *call)
 {
     struct reset_flush_offset_header h;
     err_t e = header_decode(&reset_flush_offset_kind, call->frame, &h);
-    if (!e && b->cfg->broker.id != 0)
-        e = err_new(ERR_REFUSED,
-                    "RESET_MASTER_FLUSH_OFFSET is not supported: this broker does not replicate "
-                    "from a master");
+    if (!e && pair_is_slave(b)) pair_set_master_flush_offset(b, h.master_flush_offset);
     if (e) call_fail(call, e);
     else call_reply_ok(call);
 }

@@ -3,6 +3,7 @@
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/intake/traffic.h"
+#include "broker/pair.h"
 #include "broker/pull/pull_filter.h"
 
 #include "base/log.h"
@@ -125,6 +126,21 @@ static int32_t scan_entries(const struct broker *b, int32_t asked)
     return asked < usual ? usual : asked > most ? most : asked;
 }
 
+/* The master may have what a slave lacks, so the consumer keeps its offset and waits. */
+static void keep_offset_on_slave(const struct broker *b, int64_t offset, struct read_result *r)
+{
+    if (b->cfg->store.offset_check_in_slave) return;
+    if (code_of(r->status, offset) != RESPONSE_PULL_OFFSET_MOVED) return;
+    r->status = READ_OFFSET_AT_END;
+    r->next_offset = offset;
+}
+
+/* A consumer that has caught up belongs with the master, if there is one. */
+static bool returns_to_master(const struct broker *b, const struct read_result *r)
+{
+    return pair_is_slave(b) && !r->far_behind && pair_has_live_master(b);
+}
+
 static void read_for(struct broker *b, const struct pull_header *h, struct slice name,
                      int64_t offset, struct pull_filter *filter, struct read_result *out)
 {
@@ -139,12 +155,14 @@ static void read_for(struct broker *b, const struct pull_header *h, struct slice
         .filter = pull_filter_begin(filter),
     };
     store_read(b->store, &r, out);
+    if (pair_is_slave(b)) keep_offset_on_slave(b, offset, out);
 }
 
 /* Where the group had better pull the next time: one that is far behind reads what only the disk has, and a slave may do that for it. */
 static int64_t best_broker(const struct broker *b, const struct group *group, bool far_behind)
 {
     if (!b->cfg->broker.slave_read || !group) return 0;
+    if (far_behind && classes_is_isolated(b, group->config.name)) return 0; /* slaves refuse it */
     return far_behind ? group->config.slow_broker_id : group->config.broker_id;
 }
 
@@ -157,6 +175,10 @@ static void reply_pull(struct broker *b, struct call *call, const struct pull_he
         .min_offset = r->min_offset, .max_offset = r->max_offset,
         .topic_sys_flag = topic ? topic->config.sys_flag : 0, .group_sys_flag = group ? group->config.sys_flag : 0,
     };
+    if (returns_to_master(b, r)) {
+        reply.suggest_which_broker_id = 0;
+        if (code == RESPONSE_PULL_NOT_FOUND) code = RESPONSE_PULL_RETRY_IMMEDIATELY;
+    }
     header_set(&reply, pull_reply, topic_sys_flag);
     header_set(&reply, pull_reply, group_sys_flag);
     call_reply_pinned(call, code, remark, &pull_reply_kind, &reply, r->slice, r->slices);
@@ -423,6 +445,7 @@ static void pull(struct broker *b, struct call *call, const struct pull_header *
     if (hold_back(b, call, h)) return;
     if (disk_again(b, call)) return;
     bool may_wait = h->sys_flag & PULL_MAY_WAIT && h->suspend_timeout_millis > 0 && !call->oneway;
+    if (returns_to_master(b, &r)) may_wait = false;
     if (!may_wait || code_of(r.status, h->queue_offset) != RESPONSE_PULL_NOT_FOUND) {
         answer(b, call, h, name, &r);
     } else if (b->hold.waiting >= (size_t)b->cfg->netty.max_held_pulls) {

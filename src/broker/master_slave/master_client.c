@@ -1,0 +1,137 @@
+#include "broker/master_slave/master_client.h"
+
+#include "broker/feature.h"
+#include "auth/auth.h"
+#include "codec/body/body_lists.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+enum { REQUEST_TIMEOUT_MS = 10000 };
+
+struct master_client {
+    char *address;
+    struct rpc_peer *peer;
+    struct arena memory; /* of the credentials */
+    struct slice access_key;
+    struct slice secret_key;
+    master_reply_fn *done; /* NULL: no request is in flight */
+    void *ctx;
+};
+
+/* The signature covers the fields as the master reads them, so they are encoded and read back. */
+static void sign_request(void *ctx, const struct rpc_request *request, struct frame_writer *out)
+{
+    const struct master_client *client = ctx;
+    struct buf bytes = BUF_EMPTY;
+    struct frame_writer writer;
+    struct frame signed_part;
+    char signature[SIGNATURE_TEXT];
+    frame_begin(&writer, &bytes, &(struct frame_head){.form = FRAME_BINARY});
+    if (request->kind) header_write(request->kind, request->header, &writer);
+    frame_put(&writer, SLICE("AccessKey"), client->access_key);
+    frame_end(&writer, 0);
+    err_t e = frame_decode(bytes.p, bytes.n, &signed_part);
+    if (!e) {
+        auth_sign_frame(&signed_part, request->body, client->secret_key, signature);
+        frame_put(out, SLICE("AccessKey"), client->access_key);
+        frame_put(out, SLICE("Signature"), slice_text(signature));
+    }
+    err_drop(e, "the master refuses the unsigned request");
+    buf_done(&bytes);
+}
+
+struct master_client *master_client_new(struct broker *b, const char *address)
+{
+    struct master_client *client = must_zero(sizeof *client);
+    struct rpc_options options = rpc_options_default();
+    client->address = must_strdup(address);
+    client->memory = ARENA_EMPTY;
+    options.tls = b->options.client_tls;
+    options.strict_timeouts = true;
+    if (auth_read_credentials(slice_text(b->cfg->broker.inner_user), &client->memory,
+                              &client->access_key, &client->secret_key)) {
+        options.amend = sign_request;
+        options.amend_ctx = client;
+    }
+    client->peer = rpc_peer_new(b->options.loop, slice_text(address), NULL, &options);
+    return client;
+}
+
+void master_client_free(struct master_client *client)
+{
+    if (!client) return;
+    client->done = NULL;
+    rpc_peer_free(client->peer);
+    arena_done(&client->memory);
+    free(client->address);
+    free(client);
+}
+
+const char *master_client_address(const struct master_client *client)
+{
+    return client->address;
+}
+
+static err_t check_reply(const struct frame *reply)
+{
+    if (reply->code == RESPONSE_SUCCESS) return NULL;
+    bool is_unknown = reply->code == RESPONSE_REQUEST_CODE_NOT_SUPPORTED;
+    return err_new(is_unknown ? ERR_NOT_SUPPORTED : ERR_REFUSED, "code %d: %.*s", reply->code,
+                   SLICE_ARG(reply->remark));
+}
+
+static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct master_client *client = ctx;
+    master_reply_fn *done = client->done;
+    if (!done) {
+        err_drop(e, "the connection to the master is being closed");
+        return;
+    }
+    client->done = NULL;
+    if (!e) e = check_reply(reply->frame);
+    done(client->ctx, e, e ? NULL : reply->frame);
+}
+
+void master_client_ask(struct master_client *client, int32_t code, const struct header_kind *kind,
+                       const void *header, master_reply_fn *done, void *ctx)
+{
+    assert(!client->done);
+    client->done = done;
+    client->ctx = ctx;
+    struct rpc_request request = {
+        .code = code,
+        .kind = kind,
+        .header = header,
+        .timeout_ms = REQUEST_TIMEOUT_MS,
+        .done = on_reply,
+        .ctx = client,
+    };
+    rpc_peer_request(client->peer, &request);
+}
+
+static bool read_number(const struct kv_table *table, struct slice key, int64_t *out)
+{
+    for (size_t i = 0; i < table->pairs.count; i++) {
+        const struct pair *pair = &table->pairs.items[i];
+        if (slice_eq(pair->key, key)) return slice_to_i64(pair->value, out);
+    }
+    return false;
+}
+
+err_t master_log_decode(struct slice body, struct master_log *out)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct kv_table table;
+    struct master_log log = {0, 0};
+    err_t e = bean_decode(&kv_table_bean, body, &arena, "runtime info", &table);
+    if (!e && !(read_number(&table, SLICE("commitLogMinOffset"), &log.min_offset) &&
+                read_number(&table, SLICE("commitLogMaxOffset"), &log.max_offset)))
+        e = err_new(ERR_BODY, "the master's runtime info lacks the offsets of its commit log");
+    arena_done(&arena);
+    /* A Java broker without a log file reports -1. */
+    if (log.min_offset < 0) log.min_offset = 0;
+    if (!e) *out = log;
+    return e;
+}

@@ -1,0 +1,113 @@
+/* The feature's descriptor, and the functions of broker/pair.h that depend on its state. */
+#include "broker/feature.h"
+#include "broker/master_slave/master.h"
+#include "broker/master_slave/slave.h"
+#include "broker/master_slave/slave_hosts.h"
+#include "broker/pair.h"
+
+/* At most one side is set; neither is in a failover group, or after the stop. */
+struct master_slave {
+    struct master *master;
+    struct slave *slave;
+    struct replication_counters counters;
+    int64_t master_flush_offset;
+    err_t stop_error;
+};
+
+err_t pair_check_config(const struct config *cfg)
+{
+    return slave_hosts_check_allowed(cfg->store.ha_allowed_hosts);
+}
+
+void pair_note_slave_request(struct broker *b, const struct call *call)
+{
+    struct master *master = feature_master_slave(b)->master;
+    if (master) master_note_slave_request(master, call);
+}
+
+err_t pair_check_send(const struct broker *b)
+{
+    const struct master *master = feature_master_slave(b)->master;
+    return master ? master_check_send(master) : NULL;
+}
+
+/* After the stop nothing confirms a send, so it must not be acknowledged either. */
+bool pair_send_waits(const struct broker *b)
+{
+    const struct master *master = feature_master_slave(b)->master;
+    return !master || master_copies_needed(master) > 1;
+}
+
+bool pair_has_live_master(const struct broker *b)
+{
+    const struct slave *slave = feature_master_slave(b)->slave;
+    return slave && slave_is_streaming(slave);
+}
+
+const char *pair_unready_reason(const struct broker *b)
+{
+    const struct slave *slave = feature_master_slave(b)->slave;
+    return slave ? slave_unready_reason(slave) : NULL;
+}
+
+void pair_set_master_flush_offset(struct broker *b, int64_t log_offset)
+{
+    feature_master_slave(b)->master_flush_offset = log_offset;
+}
+
+static void read_status(void *ctx, struct arena *arena, struct replication_status *out)
+{
+    const struct master_slave *pair = ctx;
+    const struct replication_counters *counters = &pair->counters;
+    if (pair->master) master_status(pair->master, arena, out);
+    if (pair->slave) slave_status(pair->slave, arena, out);
+    out->master_flush_offset = pair->master_flush_offset;
+    out->totals.strangers = (int64_t)counters->strangers;
+    out->totals.impossible_reports = (int64_t)counters->impossible_reports;
+    out->totals.diverged = (int64_t)counters->diverged;
+    out->totals.corrupt_frames = (int64_t)counters->corrupt_frames;
+    out->totals.store_failures = (int64_t)counters->store_failures;
+    out->totals.sent_bytes = (int64_t)counters->sent_bytes;
+    out->totals.received_bytes = (int64_t)counters->received_bytes;
+}
+
+static err_t start_side(struct broker *b)
+{
+    struct master_slave *pair = feature_master_slave(b);
+    if (b->options.role) return NULL;
+    b->options.replication_status = read_status;
+    b->options.replication_ctx = pair;
+    return pair_is_slave(b) ? slave_new(b, &pair->counters, &pair->slave)
+                            : master_new(b, &pair->counters, &pair->master);
+}
+
+static void stop_side(struct broker *b)
+{
+    struct master_slave *pair = feature_master_slave(b);
+    master_free(pair->master);
+    pair->master = NULL;
+    pair->stop_error = slave_free(pair->slave);
+    pair->slave = NULL;
+}
+
+static err_t report_stop_error(struct broker *b, bool offsets_saved)
+{
+    (void)offsets_saved;
+    return feature_master_slave(b)->stop_error;
+}
+
+static void note_arrival(struct broker *b, struct slice topic, int32_t queue_id, int64_t end)
+{
+    struct slave *slave = feature_master_slave(b)->slave;
+    (void)queue_id;
+    (void)end;
+    if (rarely(slave)) slave_note_arrival(slave, topic);
+}
+
+const struct feature master_slave_feature = {
+    .state_bytes = sizeof(struct master_slave),
+    .start = start_side,
+    .stop = stop_side,
+    .close = report_stop_error,
+    .arrived = note_arrival,
+};

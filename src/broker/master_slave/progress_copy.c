@@ -1,0 +1,285 @@
+#include "broker/master_slave/progress_copy.h"
+
+#include "base/log.h"
+#include "broker/feature.h"
+#include "broker/wheel.h"
+#include "meta/delay_offsets.h"
+#include "codec/remoting/requests.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { LOG_POLL_MS = 50, PATH_BYTES = 4096 };
+
+/* The parts of a copy, in the order in which they are fetched. The classes come before the offsets,
+ * because the class file must never be newer than the offset file. The log's end comes last. */
+enum part { PART_CLASSES, PART_OFFSETS, PART_DELAY, PART_TIMER, PART_LOG, PART_COUNT };
+
+static const struct {
+    int32_t code;
+    const char *name;
+    bool is_optional; /* A Java master has no classes, and timers can be turned off. */
+} parts[PART_COUNT] = {
+    [PART_CLASSES] = {REQUEST_GET_CLASS_FILE, "subscription classes", true},
+    [PART_OFFSETS] = {REQUEST_GET_ALL_CONSUMER_OFFSET, "consumer offsets", false},
+    [PART_DELAY] = {REQUEST_GET_ALL_DELAY_OFFSET, "delay level offsets", false},
+    [PART_TIMER] = {REQUEST_GET_TIMER_CHECK_POINT, "timer checkpoint", true},
+    [PART_LOG] = {REQUEST_GET_BROKER_RUNTIME_INFO, "end of the log", false},
+};
+
+enum copy_state { COPY_IDLE, COPY_FETCHING, COPY_AWAITS_LOG, COPY_AWAITS_OFFSET_FILE };
+
+struct progress_copy {
+    struct broker *broker;
+    void (*done)(void *ctx, err_t e);
+    void *ctx;
+    enum copy_state state;
+    bool has_applied;
+    bool apply_failed;
+    struct master_client *master;
+    enum part fetching;
+    struct buf texts[PART_COUNT]; /* empty: the master does not have that part */
+    int64_t log_end;              /* of the master, after the copy was taken */
+    int64_t earlier_log_end;      /* Deliveries that the copy does not include lie after it. */
+    struct timer log_poll;
+    struct saver_waiter offsets_saved;
+    struct timer_check timer_check;
+    struct saver timer_saver; /* Its path is the root of the store. */
+    struct buf class_file;
+    struct saver class_saver;
+};
+
+/* --- files --- */
+
+static void encode_timer_check(void *ctx, struct buf *out)
+{
+    const struct progress_copy *copy = ctx;
+    timer_check_encode(&copy->timer_check, buf_take(out, TIMER_CHECK_BYTES));
+}
+
+static err_t write_timer_check(struct fs *fs, const char *root, struct slice bytes)
+{
+    struct timer_check check;
+    timer_check_decode(bytes, &check);
+    return timers_restart_at(root, fs, &check);
+}
+
+/* A slave keeps no wheel. With this checkpoint a master reads the whole timer topic, and skips what
+ * was delivered: the messages below master_queue_offset that were due before read_ms. */
+static struct timer_check without_wheel(const struct timer_check *check)
+{
+    struct timer_check result = *check;
+    if (check->queue_offset) result.master_queue_offset = check->queue_offset;
+    result.queue_offset = 0;
+    result.flushed = 0;
+    result.tick_ms = 0;
+    return result;
+}
+
+static err_t discard_timer_wheel(struct broker *b)
+{
+    struct timer_check check;
+    struct slice topic;
+    int64_t count;
+    err_t e = timers_read_check(b->cfg->store.root, b->options.fs, &check);
+    if (e) return e;
+    /* The messages are counted again when the wheel is rebuilt. */
+    for (size_t at = 0; timer_metrics_next(feature_wheel(b)->metrics, &at, &topic, &count);) {
+        timer_metrics_add(feature_wheel(b)->metrics, topic, -count);
+    }
+    timer_metrics_save(feature_wheel(b)->metrics);
+    check = without_wheel(&check);
+    return timers_restart_at(b->cfg->store.root, b->options.fs, &check);
+}
+
+static err_t discard_pop_state(const struct broker *b)
+{
+    static const char *const names[] = {"popLeases.bak", "popLeases", "consumerOrderInfo.json.bak",
+                                        "consumerOrderInfo.json"};
+    char path[PATH_BYTES];
+    err_t e = NULL;
+    for (size_t i = 0; !e && i < sizeof names / sizeof *names; i++) {
+        snprintf(path, sizeof path, "%s/%s", b->config_directory, names[i]);
+        e = fs_remove_tree(b->options.fs, path);
+    }
+    return e ? e : fs_sync_folder(b->options.fs, b->config_directory);
+}
+
+static void encode_class_file(void *ctx, struct buf *out)
+{
+    const struct progress_copy *copy = ctx;
+    buf_put_slice(out, buf_slice(&copy->class_file));
+}
+
+/* --- applying --- */
+
+static void save_classes(struct saver_waiter *waiter, err_t e)
+{
+    struct progress_copy *copy = LIST_OWNER(waiter, struct progress_copy, offsets_saved);
+    struct slice text = buf_slice(&copy->texts[PART_CLASSES]);
+    copy->state = COPY_IDLE;
+    if (!e && text.n && !slice_eq(text, buf_slice(&copy->class_file))) {
+        buf_clear(&copy->class_file);
+        buf_put_slice(&copy->class_file, text);
+        saver_mark(&copy->class_saver);
+    }
+    err_drop(e, "the failed write is logged, and the next copy is written again");
+}
+
+static void apply_timer_check(struct progress_copy *copy)
+{
+    struct timer_check check;
+    timer_check_decode(buf_slice(&copy->texts[PART_TIMER]), &check);
+    /* A master that is still loading its wheel reports zeros. */
+    if (check.read_ms <= 0 || check.queue_offset < 0 || check.master_queue_offset < 0) return;
+    check.log_offset = copy->earlier_log_end;
+    copy->timer_check = without_wheel(&check);
+    saver_mark(&copy->timer_saver);
+}
+
+static void apply(struct progress_copy *copy)
+{
+    struct broker *b = copy->broker;
+    err_t e = offsets_replace(b->offsets, buf_slice(&copy->texts[PART_OFFSETS]));
+    if (!e)
+        e = delay_offsets_replace(feature_delay_offsets(b), buf_slice(&copy->texts[PART_DELAY]),
+                                  copy->earlier_log_end);
+    if (e && !copy->apply_failed)
+        log_error("slave.progress_not_applied why=\"%s\" text=\"the master's offsets cannot be "
+                  "read; after a takeover, consumers would get messages again\"",
+                  err_text(e));
+    copy->apply_failed = e;
+    copy->state = e ? COPY_IDLE : COPY_AWAITS_OFFSET_FILE;
+    err_free(e);
+    if (copy->apply_failed) return;
+    apply_timer_check(copy);
+    copy->has_applied = true;
+    offsets_when_saved(b->offsets, &copy->offsets_saved);
+}
+
+static void apply_when_log_is_synced(void *ctx)
+{
+    struct progress_copy *copy = ctx;
+    struct broker *b = copy->broker;
+    if (store_log_final(b->store) >= copy->log_end) {
+        apply(copy);
+    } else {
+        timer_start(b->tasks, &copy->log_poll, LOG_POLL_MS);
+    }
+}
+
+/* --- fetching --- */
+
+static void on_part(void *ctx, err_t e, const struct frame *reply);
+
+static void fetch(struct progress_copy *copy, enum part part)
+{
+    copy->fetching = part;
+    buf_clear(&copy->texts[part]);
+    master_client_ask(copy->master, parts[part].code, NULL, NULL, on_part, copy);
+}
+
+static err_t take_log_end(struct progress_copy *copy, struct slice body)
+{
+    struct master_log log;
+    err_t e = master_log_decode(body, &log);
+    if (e) return e;
+    copy->earlier_log_end = copy->log_end < log.max_offset ? copy->log_end : log.max_offset;
+    copy->log_end = log.max_offset;
+    return NULL;
+}
+
+static void on_part(void *ctx, err_t e, const struct frame *reply)
+{
+    struct progress_copy *copy = ctx;
+    enum part part = copy->fetching;
+    if (!e) buf_put_slice(&copy->texts[part], reply->body);
+    if (!e && part == PART_LOG) e = take_log_end(copy, reply->body);
+    if (parts[part].is_optional &&
+        (err_code(e) == ERR_NOT_SUPPORTED || err_code(e) == ERR_REFUSED)) {
+        err_drop(e, "the master does not have this part");
+        e = NULL;
+    }
+    if (!e && part != PART_LOG) {
+        fetch(copy, part + 1);
+        return;
+    }
+    copy->state = e ? COPY_IDLE : COPY_AWAITS_LOG;
+    if (!e) apply_when_log_is_synced(copy);
+    copy->done(copy->ctx, err_in(e, "copy the %s", parts[part].name));
+}
+
+void progress_copy_start(struct progress_copy *copy, struct master_client *master)
+{
+    if (copy->state != COPY_IDLE) {
+        copy->done(copy->ctx, NULL);
+        return;
+    }
+    copy->state = COPY_FETCHING;
+    copy->master = master;
+    fetch(copy, PART_CLASSES);
+}
+
+/* --- life --- */
+
+err_t progress_copy_new(struct broker *b, void (*done)(void *ctx, err_t e), void *ctx,
+                        struct progress_copy **out)
+{
+    char path[PATH_BYTES];
+    err_t e = discard_timer_wheel(b);
+    if (!e) e = discard_pop_state(b);
+    if (e) return err_in(e, "prepare the store for brokerRole=SLAVE");
+    struct progress_copy *copy = must_zero(sizeof *copy);
+    copy->broker = b;
+    copy->done = done;
+    copy->ctx = ctx;
+    timer_init(&copy->log_poll, apply_when_log_is_synced, copy);
+    list_node_init(&copy->offsets_saved.node);
+    copy->offsets_saved.done = save_classes;
+    saver_init(&copy->timer_saver, b->options.fs, b->tasks, b->cfg->store.root, encode_timer_check,
+               copy);
+    copy->timer_saver.write = write_timer_check;
+    snprintf(path, sizeof path, "%s/subscriptionClasses.json", b->config_directory);
+    saver_init(&copy->class_saver, b->options.fs, b->tasks, path, encode_class_file, copy);
+    *out = copy;
+    return NULL;
+}
+
+err_t progress_copy_free(struct progress_copy *copy)
+{
+    timer_stop(copy->broker->tasks, &copy->log_poll);
+    list_remove(&copy->offsets_saved.node);
+    err_t e = saver_done(&copy->timer_saver);
+    err_t classes = saver_done(&copy->class_saver);
+    if (e) err_drop(classes, "only the first error is reported");
+    for (size_t i = 0; i < PART_COUNT; i++) {
+        buf_done(&copy->texts[i]);
+    }
+    buf_done(&copy->class_file);
+    free(copy);
+    return e ? e : classes;
+}
+
+void progress_copy_begin_session(struct progress_copy *copy, int64_t master_log_end)
+{
+    if (copy->state != COPY_AWAITS_LOG) copy->log_end = master_log_end;
+}
+
+void progress_copy_cancel(struct progress_copy *copy)
+{
+    struct broker *b = copy->broker;
+    bool lacks_records = copy->state == COPY_AWAITS_LOG && store_log_max(b->store) < copy->log_end;
+    if (copy->state != COPY_FETCHING && !lacks_records) return;
+    timer_stop(b->tasks, &copy->log_poll);
+    copy->state = COPY_IDLE;
+}
+
+int64_t progress_copy_master_log_end(const struct progress_copy *copy)
+{
+    return copy->log_end;
+}
+
+bool progress_copy_has_applied(const struct progress_copy *copy)
+{
+    return copy->has_applied;
+}

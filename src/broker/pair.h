@@ -1,0 +1,41 @@
+/* pair.h: what the rest of the broker needs to know about master and slave.
+ *
+ * Implemented in master_slave/. The functions can be called on any broker: a single one is a master
+ * without slaves. Thread: broker loop.
+ */
+#ifndef SKYLARK_BROKER_PAIR_H
+#define SKYLARK_BROKER_PAIR_H
+
+#include "broker/state.h"
+
+static inline bool pair_is_slave(const struct broker *b)
+{
+    return b->cfg->store.role == SLAVE;
+}
+
+/* Checks the keys of master and slave that base/config_rules.h cannot judge. Errors: CONFIG. */
+err_t pair_check_config(const struct config *cfg) MUST_CHECK;
+
+/* Notes an answered request that slaves make, so that a master looks for its slaves. */
+void pair_note_slave_request(struct broker *b, const struct call *call);
+
+/* Refuses a send while fewer than minInSyncReplicas replicas are in sync. Errors: REFUSED. */
+err_t pair_check_send(const struct broker *b) MUST_CHECK;
+
+/* Returns whether a send to this SYNC_MASTER must wait for a slave now. */
+bool pair_send_waits(const struct broker *b);
+
+/* On a slave: answers a request that it does not serve, and returns whether it did. */
+bool pair_slave_refuses(struct broker *b, struct call *call);
+
+/* Returns whether the broker is a slave whose stream from the master is up. */
+bool pair_has_live_master(const struct broker *b);
+
+/* Returns why a slave is not ready; NULL if it is, or if the broker is no slave. */
+const char *pair_unready_reason(const struct broker *b);
+
+/* Keeps the value of RESET_MASTER_FLUSH_OFFSET. As in Apache RocketMQ without an acting master, it
+ * is only reported by GET_BROKER_HA_STATUS. */
+void pair_set_master_flush_offset(struct broker *b, int64_t log_offset);
+
+#endif
