@@ -62,6 +62,7 @@ void heartbeat_to(struct sky_client *c, struct link *l, int64_t timeout_ms, rpc_
     describe(c, &body);
     struct rpc_request r = {
         .code = REQUEST_HEART_BEAT, .body = buf_slice(&body), .timeout_ms = timeout_ms, .done = done, .ctx = ctx};
+    r.prompt = true;
     l->owed_goodbye = true;
     rpc_peer_request(l->peer, &r);
     buf_done(&body);

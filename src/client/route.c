@@ -17,6 +17,7 @@ struct broker_state {
     struct arena arena;
     BEAN_LIST(struct id_text) addresses;
     bool needed;
+    bool is_replicated;
 };
 
 /* --- brokers and links --- */
@@ -42,8 +43,12 @@ static bool same_addresses(const struct broker_state *b, const struct route_brok
 /* Addresses of a broker as the newest route tells them; those who are new hear of us at once. */
 static void take_broker(struct sky_client *c, const struct route_broker *r)
 {
-    if (same_addresses(map_get(&c->routes.brokers, r->name), r)) return;
+    const struct broker_state *old = map_get(&c->routes.brokers, r->name);
+    if (same_addresses(old, r)) return;
     struct broker_state *b = must_zero(sizeof *b);
+    b->is_replicated = old && old->is_replicated;
+    for (size_t i = 0; i < r->addresses.count; i++)
+        b->is_replicated |= r->addresses.items[i].id != 0;
     b->arena = ARENA_EMPTY;
     b->addresses.items = arena_take(&b->arena, r->addresses.count * sizeof *r->addresses.items);
     for (size_t i = 0; b->addresses.items && i < r->addresses.count; i++) {
@@ -82,8 +87,42 @@ void routes_each_address(struct sky_client *c, bool replicas, void (*f)(struct s
 static void link_free(void *p)
 {
     struct link *l = p;
-    if (l) rpc_peer_free(l->peer);
+    if (!l) return;
+    rpc_peer_free(l->peer);
+    free(l->address);
     free(l);
+}
+
+bool routes_is_replicated(const struct sky_client *c, struct slice broker)
+{
+    const struct broker_state *b = map_get(&c->routes.brokers, broker);
+    return b && b->is_replicated;
+}
+
+void routes_locate(struct sky_client *c, struct slice broker)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&c->routes.topics, &at));) {
+        struct topic_state *t = e->value;
+        for (size_t i = 0; !t->borrowed && i < t->route.brokers.count; i++) {
+            if (!slice_eq(t->route.brokers.items[i].name, broker)) continue;
+            routes_ask(t);
+            return;
+        }
+    }
+}
+
+/* A former master that still answers forwards what it gets, so its requests go on. */
+static void on_suspect(void *ctx, struct rpc_peer *peer, bool silent)
+{
+    const struct link *l = ctx;
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&l->client->routes.brokers, &at));) {
+        if (!slice_eq(routes_address(l->client, e->key, 0), slice_text(l->address))) continue;
+        routes_locate(l->client, e->key);
+        return;
+    }
+    if (silent) rpc_peer_disconnect(peer);
 }
 
 struct link *routes_link(struct sky_client *c, struct slice address)
@@ -93,6 +132,9 @@ struct link *routes_link(struct sky_client *c, struct slice address)
     struct rpc_options options = access_rpc_options(c);
     l = must_zero(sizeof *l);
     l->peer = rpc_peer_new(c->loop, address, &c->service, &options);
+    l->client = c;
+    l->address = must_dup(address);
+    rpc_peer_watch(l->peer, on_suspect, l);
     map_put(&c->routes.links, address, l);
     return l;
 }
@@ -177,6 +219,13 @@ static bool has_master(const struct topic_route *r, struct slice broker)
         for (size_t k = 0; k < r->brokers.items[i].addresses.count; k++)
             if (r->brokers.items[i].addresses.items[k].id == 0) return true;
     }
+    return false;
+}
+
+bool routes_lack_master(const struct topic_state *t)
+{
+    for (size_t i = 0; i < t->route.brokers.count; i++)
+        if (!has_master(&t->route, t->route.brokers.items[i].name)) return true;
     return false;
 }
 

@@ -43,6 +43,8 @@ struct route_wait {
 
 /* A connection to an address of a broker. */
 struct link {
+    struct sky_client *client;
+    char *address;
     struct rpc_peer *peer;
     bool heard;                    /* it took the last heartbeat */
     bool owed_goodbye;             /* it was sent a heartbeat, whatever came of it; or a one-way message, which a good-bye flushes */
@@ -67,6 +69,12 @@ void routes_need(struct topic_state *t, int32_t new_queues, struct route_wait *w
 void routes_forget(struct route_wait *w);
 /* Asks again, unless that is under way. */
 void routes_ask(struct topic_state *t);
+/* Asks again for one route that names the broker, which updates its addresses for all topics. */
+void routes_locate(struct sky_client *c, struct slice broker);
+/* Returns whether a route has ever shown a slave or follower of the broker. */
+bool routes_is_replicated(const struct sky_client *c, struct slice broker);
+/* Returns whether a broker of the topic's route has no master. */
+bool routes_lack_master(const struct topic_state *t);
 /* What a proxy answered: the route in a name server's form, or e (taken). */
 void routes_answer(struct topic_state *t, struct sky_error *e, struct slice route);
 

@@ -3,6 +3,7 @@ room(namesrv
     handle_config.c
     handle_register.c
     handle_route.c
+    held_routes.c
     kv.c
     namesrv.c
     notify.c

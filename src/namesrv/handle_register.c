@@ -55,6 +55,7 @@ void handle_register_broker(struct namesrv *ns, struct call *call)
     }
     if (e) call_fail(call, e);
     else reply_registered(ns, call, &master);
+    if (!e && h.broker_id == 0) held_routes_release(ns);
     arena_done(&arena);
 }
 
@@ -67,6 +68,7 @@ void handle_unregister_broker(struct namesrv *ns, struct call *call)
         return;
     }
     route_table_unregister(ns->routes, h.broker_name, h.broker_addr, h.broker_id);
+    route_table_note_losses(ns->routes, tasks_mono_ms(ns->tasks));
     call_reply_ok(call);
 }
 

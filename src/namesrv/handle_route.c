@@ -28,7 +28,7 @@ static enum json_style style_for(const struct call *call, const struct route_hea
     return call->version >= VERSION_4_9_4 || h->accept_standard_json_only ? JSON_STRICT : JSON_RAW;
 }
 
-void handle_route(struct namesrv *ns, struct call *call)
+void route_answer(struct namesrv *ns, struct call *call)
 {
     struct route_header h;
     struct topic_route route;
@@ -44,6 +44,11 @@ void handle_route(struct namesrv *ns, struct call *call)
         buf_done(&text);
     }
     arena_done(&arena);
+}
+
+void handle_route(struct namesrv *ns, struct call *call)
+{
+    if (!held_routes_take(ns, call)) route_answer(ns, call);
 }
 
 void handle_cluster_info(struct namesrv *ns, struct call *call)

@@ -27,7 +27,8 @@ static void handle(void *ctx, struct call *call)
 static void closed(void *ctx, struct rpc_conn *conn)
 {
     struct namesrv *ns = ctx;
-    route_table_conn_closed(ns->routes, rpc_conn_id(conn));
+    if (route_table_conn_closed(ns->routes, rpc_conn_id(conn)))
+        route_table_note_losses(ns->routes, tasks_mono_ms(ns->tasks));
 }
 
 static void answered(void *ctx, const struct call *call, int32_t code) { rpc_watch_answered(&((struct namesrv *)ctx)->watch, call, code); }
@@ -128,6 +129,7 @@ err_t namesrv_new(struct config *config, struct fs *fs, struct loop *loop, struc
     ns->watch = (struct rpc_watch){.tasks = ns->tasks, .metrics = &ns->metrics, .config = config};
     if (config->metrics.exporter != METRICS_DISABLE) break_down(ns);
     ns->started_ms = tasks_mono_ms(ns->tasks);
+    held_routes_init(ns);
     timer_init(&ns->scan, scan_fire, ns);
     timer_start(ns->tasks, &ns->scan, config->namesrv.scan_ms);
     *out = ns;
@@ -138,6 +140,7 @@ err_t namesrv_free(struct namesrv *ns)
 {
     if (!ns) return NULL;
     timer_stop(ns->tasks, &ns->scan);
+    held_routes_done(ns);
     notify_done(ns);
     err_t e = saver_done(&ns->kv_saver);
     err_t second = saver_done(&ns->config_saver);

@@ -71,12 +71,13 @@ struct broker {
     int topics;
     int64_t id;
     bool compressed, wrong_crc;
+    int64_t epoch;
 };
 
 static struct answer *register_by(struct caller *c, struct broker b)
 {
     struct arena arena = ARENA_EMPTY;
-    struct data_version version = {0, 1, 2};
+    struct data_version version = {b.epoch, 1, 2};
     struct register_body body = {.table = {.version = &version, .mapping_version = &version}};
     struct buf text = BUF_EMPTY;
     for (int i = 0; i < b.topics; i++) {
@@ -338,4 +339,70 @@ TEST(namesrv, missing_fields_and_broken_bodies_are_answered_and_change_nothing)
     caller_close(c);
     caller_close(broker);
     stop(f);
+}
+
+/* --- elections --- */
+
+static struct caller *join_group(struct fixture *f, const char *address, int64_t id, int64_t epoch)
+{
+    struct caller *c = open_caller(f);
+    struct broker b = {.name = "g", .address = address, .id = id, .epoch = epoch};
+    b.topics = id ? 0 : 3;
+    expect_code(register_by(c, b), 0);
+    return c;
+}
+
+static int32_t begin_route(struct caller *c)
+{
+    struct route_header h = {.topic = SLICE("WireTopic"), .accept_standard_json_only = true};
+    header_set(&h, route, accept_standard_json_only);
+    return caller_request(c, REQUEST_GET_ROUTEINFO_BY_TOPIC, &route_kind, &h, slice_of(NULL, 0));
+}
+
+static void expect_addresses(struct answer *a, const char *addresses)
+{
+    EXPECT(a);
+    EXPECT(memmem(a->frame.body.p, a->frame.body.n, addresses, strlen(addresses)));
+    answer_free(a);
+}
+
+TEST(election, a_route_request_waits_for_the_next_master_which_keeps_its_id_against_the_old_one)
+{
+    struct fixture *f = start(1);
+    struct caller *master = join_group(f, "10.0.1.1:1", 0, 1);
+    struct caller *follower = join_group(f, "10.0.1.2:1", 2, 0);
+    struct caller *client = open_caller(f);
+    caller_close(master);
+    sim_run_for(f->sim, 100);
+    int32_t request = begin_route(client);
+    EXPECT(!caller_reply(client, request, 500));
+    caller_close(follower);   /* the group is empty for a moment */
+    EXPECT(!caller_reply(client, request, 500));
+    struct caller *next = join_group(f, "10.0.1.2:1", 0, 2);
+    expect_addresses(caller_reply(client, request, 80), "{\"0\":\"10.0.1.2:1\"}");
+    master = join_group(f, "10.0.1.1:1", 0, 1);
+    expect_addresses(caller_reply(client, begin_route(client), 80), "{\"0\":\"10.0.1.2:1\"}");
+    caller_close(master);
+    caller_close(next);
+    caller_close(client);
+    stop(f);
+}
+
+TEST(election, the_wait_ends_after_two_seconds_and_a_group_without_epochs_has_none)
+{
+    for (int64_t epoch = 0; epoch <= 1; epoch++) {
+        struct fixture *f = start(1);
+        struct caller *master = join_group(f, "10.0.1.1:1", 0, epoch);
+        struct caller *follower = join_group(f, "10.0.1.2:1", 2, 0);
+        struct caller *client = open_caller(f);
+        caller_close(master);
+        sim_run_for(f->sim, 100);
+        int32_t request = begin_route(client);
+        if (epoch) EXPECT(!caller_reply(client, request, 1800));
+        expect_addresses(caller_reply(client, request, 400), "{\"2\":\"10.0.1.2:1\"}");
+        expect_addresses(caller_reply(client, begin_route(client), 80), "{\"2\":\"10.0.1.2:1\"}");
+        caller_close(follower);
+        caller_close(client);
+        stop(f);
+    }
 }

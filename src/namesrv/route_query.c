@@ -82,6 +82,22 @@ bool route_table_route(const struct route_table *t, const struct route_question 
     return true;
 }
 
+bool route_table_has_topic(const struct route_table *t, struct slice topic)
+{
+    return map_get(&t->topics, topic);
+}
+
+int64_t route_table_master_lost_ms(const struct route_table *t, struct slice name)
+{
+    const struct topic *topic = map_get(&t->topics, name);
+    int64_t lost_ms = INT64_MIN;
+    for (size_t i = 0; topic && i < topic->count; i++) {
+        const struct group *g = topic->entries[i].group;
+        if (g->is_loss_noted && g->master_lost_ms > lost_ms) lost_ms = g->master_lost_ms;
+    }
+    return lost_ms;
+}
+
 static struct named_list *find_cluster(struct arena *arena, struct cluster_info *out, const char *cluster)
 {
     for (size_t i = 0; i < out->clusters.count; i++)

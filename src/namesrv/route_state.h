@@ -23,6 +23,9 @@ struct group {
     char *name;
     char *zone;                                 /* NULL: none */
     bool enable_acting_master;
+    bool elects;                                /* its last master had an epoch (stateVersion) */
+    bool is_loss_noted;                         /* it has no master, since master_lost_ms */
+    int64_t master_lost_ms;
     struct broker **brokers;                    /* ascending id, never none (N1) */
     size_t count;
 };

@@ -324,6 +324,19 @@ static struct broker *seat(struct group *g, const struct registration *r, int64_
     return b;
 }
 
+static void note_loss(struct group *g, int64_t now_ms)
+{
+    bool is_lost = g->elects && !group_has_master(g);
+    if (is_lost && !g->is_loss_noted) g->master_lost_ms = now_ms;
+    g->is_loss_noted = is_lost;
+}
+
+void route_table_note_losses(struct route_table *t, int64_t now_ms)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&t->groups, &at));) note_loss(e->value, now_ms);
+}
+
 enum registered route_table_register(struct route_table *t, const struct registration *r, int64_t now_ms,
                                      struct master *out_master)
 {
@@ -337,6 +350,8 @@ enum registered route_table_register(struct route_table *t, const struct registr
     struct broker *b = seat(g, r, now_ms, &changed);
     bool prime_slave = r->knows_acting_master && b->id != 0 && g->brokers[0] == b;
     if (b->id == 0 || prime_slave) take_topics(t, g, r, changed, prime_slave && g->enable_acting_master);
+    if (b->id == 0) g->elects = b->version.state_version > 0;
+    note_loss(g, now_ms);
     tell_master(g, b, out_master);
     if (b->id < smallest) tell_min_change(t, g, (struct slice){NULL, 0});
     return REGISTERED;
@@ -376,7 +391,13 @@ static bool came_by(const struct broker *b, const void *ctx) { return b->conn_id
 static bool is_silent(const struct broker *b, const void *ctx) { return b->seen_ms + b->timeout_ms < *(const int64_t *)ctx; }
 
 size_t route_table_conn_closed(struct route_table *t, uint64_t conn_id) { return sweep(t, came_by, &conn_id, "disconnected"); }
-size_t route_table_expire(struct route_table *t, int64_t now_ms) { return sweep(t, is_silent, &now_ms, "silent"); }
+
+size_t route_table_expire(struct route_table *t, int64_t now_ms)
+{
+    size_t count = sweep(t, is_silent, &now_ms, "silent");
+    route_table_note_losses(t, now_ms);
+    return count;
+}
 
 void route_table_touch(struct route_table *t, struct slice group, struct slice address, int64_t now_ms)
 {

@@ -59,6 +59,8 @@ size_t route_table_conn_closed(struct route_table *t, uint64_t conn_id);
 size_t route_table_brokers(const struct route_table *t);
 /* Takes out the brokers that were silent for longer than they promised; how many they were. */
 size_t route_table_expire(struct route_table *t, int64_t now_ms);
+/* Notes the time for the groups whose master has just unregistered or disconnected. */
+void route_table_note_losses(struct route_table *t, int64_t now_ms);
 /* A sign of life. */
 void route_table_touch(struct route_table *t, struct slice group, struct slice address, int64_t now_ms);
 /* What the broker registered last; NULL: it is not here. */
@@ -80,6 +82,10 @@ struct route_question {
 };
 /* False: the topic has no queues, or none of a broker that is here. */
 bool route_table_route(const struct route_table *t, const struct route_question *q, struct arena *arena, struct topic_route *out);
+bool route_table_has_topic(const struct route_table *t, struct slice topic);
+/* Returns the latest time at which a group of the topic that elects its masters, and has none now,
+ * lost it; INT64_MIN if there is no such group. */
+int64_t route_table_master_lost_ms(const struct route_table *t, struct slice topic);
 void route_table_clusters(const struct route_table *t, struct arena *arena, struct cluster_info *out);
 void route_table_members(const struct route_table *t, struct slice cluster, struct slice group, struct arena *arena,
                          struct broker_group *out);

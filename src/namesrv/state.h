@@ -24,6 +24,11 @@ struct namesrv {
     struct rpc_watch watch;
     const struct tls *client_tls;       /* for the peers; NULL: plaintext */
     struct map peers;                   /* address -> struct rpc_peer: brokers that were told of a change */
+    struct {
+        struct list requests;
+        size_t count;
+        struct timer check;
+    } held;                             /* route requests that wait for an election */
 };
 
 static const int64_t BROKER_TIMEOUT_MS = 120000;   /* of a broker that does not say */
@@ -43,5 +48,16 @@ static const int64_t BROKER_TIMEOUT_MS = 120000;   /* of a broker that does not 
 /* A route table's callback: tells the brokers of the group (905), if that is wanted. */
 void notify_min_changed(void *ctx, const struct min_change *change);
 void notify_done(struct namesrv *ns);
+
+/* Answers a route request from the table as it is now. */
+void route_answer(struct namesrv *ns, struct call *call);
+
+void held_routes_init(struct namesrv *ns);
+/* Answers all held requests. */
+void held_routes_done(struct namesrv *ns);
+/* Holds a route request if a group of its topic is electing a master. Returns whether it did. */
+bool held_routes_take(struct namesrv *ns, struct call *call);
+/* Answers the held requests whose wait is over. */
+void held_routes_release(struct namesrv *ns);
 
 #endif

@@ -10,6 +10,8 @@
 #include <stdlib.h>
 
 enum { NAMESRV = 0, REFRESH_MS = 30000, ASK_MS = 3000, NAMESRVS_MAX = 16 };
+/* The relay cannot tell a frozen master from an idle one, so masters with replicas are polled. */
+enum { REPLICATED_REFRESH_MS = 300 };
 
 struct broker_place {
     char *name;
@@ -26,6 +28,10 @@ struct proxy_remoting {
     size_t broker_count;
     struct rpc_peer *names;            /* asked for brokers */
     struct timer refresh;
+    size_t names_index;                /* of that name server */
+    bool names_failed;                 /* its last request got no answer */
+    bool is_asking;
+    bool has_replicas;                 /* a group with several brokers was seen */
 };
 
 /* --- brokers that are known --- */
@@ -42,6 +48,10 @@ static void learn(struct proxy_remoting *m, const struct route_broker *b)
     struct slice address = {NULL, 0};
     for (size_t i = 0; i < b->addresses.count; i++)
         if (b->addresses.items[i].id == 0) address = b->addresses.items[i].text;
+    if (b->addresses.count > 1 && !m->has_replicas) {
+        m->has_replicas = true;
+        timer_start(rpc_tasks(m->options.loop), &m->refresh, REPLICATED_REFRESH_MS);
+    }
     if (!address.p || !b->name.n) return;
     size_t known = find_broker(m, b->name);
     if (!known && m->broker_count == sizeof m->brokers / sizeof *m->brokers) {
@@ -50,6 +60,8 @@ static void learn(struct proxy_remoting *m, const struct route_broker *b)
     }
     struct broker_place *place = &m->brokers[known ? known - 1 : m->broker_count++];
     if (!known) place->name = must_dup(b->name);
+    else if (!slice_eq(slice_text(place->address), address))
+        rpc_relay_server_moved(m->relay, known);
     free(place->address);
     place->address = must_dup(address);
 }
@@ -59,6 +71,8 @@ static void on_cluster_info(void *ctx, err_t e, const struct rpc_reply *reply)
     struct proxy_remoting *m = ctx;
     struct arena arena = ARENA_EMPTY;
     struct cluster_info info = {.brokers = {NULL, 0}};
+    m->is_asking = false;
+    m->names_failed = e;
     if (!e) e = bean_decode(&cluster_info_bean, reply->frame->body, &arena, "cluster info", &info);
     if (!e)
         for (size_t i = 0; i < info.brokers.count; i++) learn(m, &info.brokers.items[i]);
@@ -67,12 +81,21 @@ static void on_cluster_info(void *ctx, err_t e, const struct rpc_reply *reply)
     arena_done(&arena);
 }
 
+static struct rpc_peer *peer_to(struct proxy_remoting *m, struct slice address);
+
 static void refresh(void *ctx)
 {
     struct proxy_remoting *m = ctx;
     struct rpc_request r = {.code = REQUEST_GET_BROKER_CLUSTER_INFO, .timeout_ms = ASK_MS, .done = on_cluster_info, .ctx = m};
+    timer_start(rpc_tasks(m->options.loop), &m->refresh,
+                m->has_replicas ? REPLICATED_REFRESH_MS : REFRESH_MS);
+    if (m->is_asking) return;
+    if (m->names_failed && m->namesrv_count > 1) {
+        rpc_peer_free(m->names);
+        m->names = peer_to(m, m->namesrvs[++m->names_index % m->namesrv_count]);
+    }
+    m->is_asking = true;
     rpc_peer_request(m->names, &r);
-    timer_start(rpc_tasks(m->options.loop), &m->refresh, REFRESH_MS);
 }
 
 /* --- where a request goes --- */

@@ -15,6 +15,7 @@ struct place {
     struct rpc_listener *listener;
     int calls, heartbeats, oneway;
     int32_t last;
+    const char *cluster; /* of the name server; NULL: the usual one */
 };
 
 struct scene {
@@ -42,6 +43,7 @@ static void handle_names(void *ctx, struct call *call)
     p->calls++;
     struct slice topic = frame_get(call->frame, SLICE("topic"));
     const char *body = call->code == REQUEST_GET_BROKER_CLUSTER_INFO ? cluster : slice_eq(topic, SLICE("Strict")) ? strict_route : raw_route;
+    if (p->cluster && body == cluster) body = p->cluster;
     if (slice_eq(topic, SLICE("None"))) call_fail(call, err_new(ERR_TOPIC_NOT_FOUND, "none"));
     else call_reply(call, RESPONSE_SUCCESS, NULL, NULL, NULL, slice_text(body));
 }
@@ -233,5 +235,23 @@ TEST(remoting, keys_of_the_proxy_are_shown_and_changed_while_it_runs)
     a = ask(s, REQUEST_UPDATE_BROKER_CONFIG, NULL, NULL, SLICE("grpcServerPort=1\n"));
     EXPECT(a->frame.code != RESPONSE_SUCCESS);
     answer_free(a);
+    stop(s);
+}
+
+TEST(remoting, a_client_of_a_frozen_master_is_closed_and_then_reaches_the_new_one)
+{
+    struct scene *s = start(1);
+    answer_free(ask(s, REQUEST_GET_ROUTEINFO_BY_TOPIC, "topic", "Raw", (struct slice){NULL, 0}));
+    answer_free(ask(s, WHO, "bname", "b0", (struct slice){NULL, 0}));
+    sim_process_freeze(s->brokers[0].process, true);
+    EXPECT(!caller_ended(s->c, 2000));
+    s->names.cluster = "{\"brokerAddrTable\":{\"b0\":{\"brokerAddrs\":{0:\"10.0.1.1:10911\"},"
+                       "\"brokerName\":\"b0\",\"cluster\":\"C\"}},\"clusterAddrTable\":{}}";
+    EXPECT(caller_ended(s->c, 1000));
+    caller_close(s->c);
+    s->c = caller_open(s->sim, s->client_loop, "10.0.0.3", PORT);
+    answer_free(ask(s, WHO, "bname", "b0", (struct slice){NULL, 0}));
+    EXPECT_EQ(s->brokers[1].calls, 1);
+    sim_process_freeze(s->brokers[0].process, false);
     stop(s);
 }

@@ -26,10 +26,60 @@ struct rpc_peer {
     struct connect *connecting;
     struct rpc_conn *conn;        /* NULL while there is none */
     struct list waiting;
+    struct {
+        rpc_suspect *suspect;     /* NULL: the peer is not watched */
+        void *ctx;
+        struct timer check;
+        uint64_t received_bytes;  /* at the last check */
+        bool has_failed;          /* since the last check */
+    } watch;
 };
 
 static void send_waiting(void *ctx);
 static void fail_waiting(struct rpc_peer *p, err_t e);
+
+static void arm_watch(struct rpc_peer *p, int64_t delay_ms)
+{
+    if (p->watch.suspect && !p->watch.check.armed)
+        timer_start(rpc_tasks(p->hub.loop), &p->watch.check, delay_ms);
+}
+
+static void note_failure(struct rpc_peer *p)
+{
+    p->watch.has_failed = true;
+    arm_watch(p, 0);
+}
+
+static int64_t oldest_prompt_ms(const struct rpc_peer *p)
+{
+    int64_t oldest_ms = p->conn ? rpc_conn_oldest_prompt_ms(p->conn) : INT64_MAX;
+    LIST_EACH(&p->waiting, node) {
+        const struct waiting *w = LIST_OWNER(node, struct waiting, node);
+        if (w->request.prompt) return w->begun_ms < oldest_ms ? w->begun_ms : oldest_ms;
+    }
+    return oldest_ms;
+}
+
+static void check_watch(void *ctx)
+{
+    struct rpc_peer *p = ctx;
+    int64_t oldest_ms = oldest_prompt_ms(p);
+    uint64_t received = rpc_peer_conn_id(p) ? conn_received_bytes(p->conn->conn) : 0;
+    bool is_overdue = oldest_ms <= tasks_mono_ms(rpc_tasks(p->hub.loop)) - RPC_SILENCE_MS;
+    bool is_silent = is_overdue && received == p->watch.received_bytes;
+    bool has_failed = p->watch.has_failed;
+    p->watch.received_bytes = received;
+    p->watch.has_failed = false;
+    if (has_failed || oldest_ms != INT64_MAX) arm_watch(p, RPC_WATCH_MS);
+    if (has_failed || is_silent) p->watch.suspect(p->watch.ctx, p, is_silent);
+}
+
+void rpc_peer_watch(struct rpc_peer *p, rpc_suspect *suspect, void *ctx)
+{
+    p->watch.suspect = suspect;
+    p->watch.ctx = ctx;
+    timer_init(&p->watch.check, check_watch, p);
+}
 
 static void peer_handle(void *ctx, struct call *call)
 {
@@ -42,6 +92,7 @@ static void peer_closed(void *ctx, struct rpc_conn *c)
 {
     struct rpc_peer *p = ctx;
     p->conn = NULL;
+    note_failure(p);
     if (!p->connecting && !list_empty(&p->waiting)) fail_waiting(p, err_new(ERR_CLOSED, NULL));
     if (p->service.closed) p->service.closed(p->service.ctx, c);
 }
@@ -123,6 +174,7 @@ static void on_connected(void *ctx, err_t e, struct stream *s)
     struct rpc_peer *p = ctx;
     p->connecting = NULL;
     if (e) {
+        note_failure(p);
         fail_waiting(p, err_in(e, "%s", p->address));
         return;
     }
@@ -174,6 +226,7 @@ static bool must_wait(const struct rpc_peer *p, const struct rpc_request *r)
 
 void rpc_peer_request(struct rpc_peer *p, const struct rpc_request *r)
 {
+    if (r->prompt) arm_watch(p, RPC_WATCH_MS);
     if (!must_wait(p, r)) {
         rpc_conn_request(p->conn, r);
         return;
@@ -186,9 +239,22 @@ void rpc_peer_request(struct rpc_peer *p, const struct rpc_request *r)
 
 uint64_t rpc_peer_conn_id(const struct rpc_peer *p) { return p->conn && rpc_conn_open(p->conn) ? rpc_conn_id(p->conn) : 0; }
 
+void rpc_peer_disconnect(struct rpc_peer *p)
+{
+    struct rpc_conn *c = p->conn ? rpc_conn_ref(p->conn) : NULL;
+    if (p->connecting) connect_cancel(p->connecting);
+    p->connecting = NULL;
+    fail_waiting(p, err_new(ERR_CLOSED, "the server does not answer"));
+    if (!c) return;
+    rpc_conn_close(c, "the server does not answer");
+    rpc_conn_unref(c);
+}
+
 void rpc_peer_free(struct rpc_peer *p)
 {
     if (!p) return;
+    if (p->watch.suspect) timer_stop(rpc_tasks(p->hub.loop), &p->watch.check);
+    p->watch.suspect = NULL;
     p->hub.options.reconnect_at_once = false;
     if (p->connecting) connect_cancel(p->connecting);
     fail_waiting(p, err_new(ERR_CLOSED, NULL));

@@ -16,6 +16,7 @@ enum {
     SCAN_MS = 5000,
     HEAD_BYTES = 8,                     /* total, form and length of the header */
     CONNECT_MS = 3000,
+    MOVED_GRACE_MS = 300,
     WATCHED_MAX = 1024,                 /* of one client at a time */
 };
 
@@ -27,6 +28,7 @@ struct end {
     struct connect *connecting;
     char *address;                      /* of a server that is reached by TLS */
     struct buf waiting;                 /* frames, until it is connected */
+    bool is_moved;                      /* its server has moved, and has said nothing since */
 };
 
 struct relayed {
@@ -49,6 +51,7 @@ struct rpc_relay {
     struct conn_group group;
     struct list all;
     struct timer scan;
+    struct timer moved;
     struct buf head;                    /* a header that is decoded */
     struct buf changed;                 /* a frame that is sent instead of another */
     struct frame frame;
@@ -257,6 +260,7 @@ static err_t begin_connect(struct end *e, size_t server)
     struct local_port *here = r->options.place(r->options.ctx, server, &address);
     err_t error = here ? local_connect(r->loop, here, &e->of->remote, &s) : addr_split(address, &host, &port);
     if (error) return error;
+    e->is_moved = false;
     free(e->address);
     e->address = !here && r->options.tls ? must_dup(address) : NULL;
     if (here) begin_with(e, s);
@@ -374,6 +378,7 @@ static void on_server_frame(void *ctx, uint8_t *p, size_t n)
         return;
     }
     struct slice frame = slice_of(p, n);
+    end->is_moved = false;
     if (f->flag & FRAME_FLAG_RESPONSE && x->owed) x->owed--;
     if (!(f->flag & FRAME_FLAG_RESPONSE)) x->asked_by = end;
     else if (x->watched.n && was_watched(x, f->opaque)) frame = look_at_reply(x->relay, f, frame);
@@ -411,6 +416,33 @@ bool rpc_relay_settle(struct rpc_relay *r)
     return list_empty(&r->all);
 }
 
+void rpc_relay_server_moved(struct rpc_relay *r, size_t server)
+{
+    LIST_EACH(&r->all, node) {
+        struct relayed *x = LIST_OWNER(node, struct relayed, node);
+        if (server < x->count && x->servers[server]) x->servers[server]->is_moved = true;
+    }
+    timer_start(&r->loop->tasks, &r->moved, MOVED_GRACE_MS);
+}
+
+static bool uses_moved_server(const struct relayed *x)
+{
+    for (size_t i = 0; i < x->count; i++) {
+        const struct end *e = x->servers[i];
+        if (e && e->is_moved && (e->conn || e->connecting)) return true;
+    }
+    return false;
+}
+
+static void close_moved(void *ctx)
+{
+    struct rpc_relay *r = ctx;
+    LIST_EACH(&r->all, node) {
+        struct relayed *x = LIST_OWNER(node, struct relayed, node);
+        if (uses_moved_server(x)) close_all(x, "the broker has moved");
+    }
+}
+
 size_t rpc_relay_unsent(const struct rpc_relay *r)
 {
     size_t sum = 0;
@@ -441,6 +473,7 @@ struct rpc_relay *rpc_relay_new(struct loop *loop, const struct rpc_relay_option
     list_init(&r->all);
     conn_group_init(&r->group, loop);
     timer_init(&r->scan, scan, r);
+    timer_init(&r->moved, close_moved, r);
     if (options->idle_close_ms) timer_start(&loop->tasks, &r->scan, SCAN_MS);
     return r;
 }
@@ -449,6 +482,7 @@ void rpc_relay_free(struct rpc_relay *r)
 {
     if (!r) return;
     timer_stop(&r->loop->tasks, &r->scan);
+    timer_stop(&r->loop->tasks, &r->moved);
     while (!list_empty(&r->all)) close_all(LIST_OWNER(list_first(&r->all), struct relayed, node), "shutdown");
     conn_group_done(&r->group);
     buf_done(&r->head);

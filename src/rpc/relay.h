@@ -42,6 +42,9 @@ struct rpc_relay_options {
 struct rpc_relay *rpc_relay_new(struct loop *loop, const struct rpc_relay_options *options);
 /* Takes the stream of a client. */
 void rpc_relay_take(struct rpc_relay *r, struct stream *s, const struct addr *remote);
+/* The server has another address now. Clients stay on their connections to the old one as long as
+ * these deliver something within a short grace period; the others are closed, and connect again. */
+void rpc_relay_server_moved(struct rpc_relay *r, size_t server);
 /* Bytes that were said and not taken, all connections together. */
 size_t rpc_relay_unsent(const struct rpc_relay *r);
 /* Reads nothing more of its clients: what came in so far is answered. Nobody is given to it after that. */

@@ -158,6 +158,7 @@ struct rpc_request {
     bool binary;                      /* prefers the binary header; the original reads an empty field in it as absent */
     bool paced;                       /* oneway in spite of `done`, which runs without a reply when a connection has taken the request.
                                        * A peer keeps it, and all after it, while its connection is behind with earlier output */
+    bool prompt;                      /* a healthy server answers at once: see rpc_peer_watch() */
     /* A request of another party that is passed on: its form, language, version, remark and fields
      * are written as they are, and `kind` is NULL. A peer borrows it until `done` runs. */
     const struct frame *original;
@@ -179,6 +180,14 @@ struct rpc_peer *rpc_peer_new_local(struct loop *loop, struct local_port *port, 
 void rpc_peer_request(struct rpc_peer *p, const struct rpc_request *r);
 /* rpc_conn_id() of its connection; 0 while it has none. */
 uint64_t rpc_peer_conn_id(const struct rpc_peer *p);
+/* Reports a server that seems to be gone, at most every RPC_WATCH_MS and from a timer. `silent`: a
+ * prompt request has waited RPC_SILENCE_MS, and nothing has arrived lately. Otherwise a connection
+ * attempt has failed, or the connection has closed. */
+enum { RPC_WATCH_MS = 150, RPC_SILENCE_MS = 600 };
+typedef void rpc_suspect(void *ctx, struct rpc_peer *p, bool silent);
+void rpc_peer_watch(struct rpc_peer *p, rpc_suspect *suspect, void *ctx);
+/* Ends all requests with CLOSED. The next request makes a new connection. */
+void rpc_peer_disconnect(struct rpc_peer *p);
 /* Pending requests end with CLOSED. */
 void rpc_peer_free(struct rpc_peer *p);
 

@@ -19,6 +19,7 @@ struct rpc_pending {
     int64_t sent_ms, due_ms;
     uint64_t received_bytes; /* of the connection, when the request was made */
     int32_t opaque;
+    bool prompt;
     rpc_done *done;
     void *ctx;
     struct timer timeout;
@@ -119,6 +120,16 @@ static int64_t silence_grace_ms(const struct rpc_conn *c, int64_t sent_ms)
     }
     int64_t grace_ms = until_ms - tasks_mono_ms(&c->hub->loop->tasks);
     return grace_ms < SILENCE_GRACE_MAX_MS ? grace_ms : SILENCE_GRACE_MAX_MS;
+}
+
+int64_t rpc_conn_oldest_prompt_ms(const struct rpc_conn *c)
+{
+    int64_t oldest_ms = INT64_MAX;
+    for (uint32_t i = 0; c->in_flight && i < c->slots; i++) {
+        const struct rpc_pending *p = c->pending[i];
+        if (p && p->prompt && p->sent_ms < oldest_ms) oldest_ms = p->sent_ms;
+    }
+    return oldest_ms;
 }
 
 static bool begins_silence(const struct rpc_pending *p)
@@ -513,6 +524,7 @@ static err_t add_pending(struct rpc_conn *c, const struct rpc_request *r, int32_
     struct rpc_pending *p = pending_new(c);
     p->conn = c;
     p->opaque = *opaque;
+    p->prompt = r->prompt;
     p->done = r->done;
     p->ctx = r->ctx;
     limit_time(p, r->timeout_ms);

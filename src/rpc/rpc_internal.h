@@ -53,6 +53,8 @@ void hub_init(struct rpc_hub *h, struct loop *loop, int tag, const struct rpc_se
 void hub_done(struct rpc_hub *h);
 /* The connection holds one reference while it is open. */
 struct rpc_conn *rpc_conn_new(struct rpc_hub *h, struct stream *s, const struct addr *remote);
+/* Returns when the oldest pending prompt request was sent; INT64_MAX if there is none. */
+int64_t rpc_conn_oldest_prompt_ms(const struct rpc_conn *c);
 /* Ends our pending requests with CLOSED. */
 void rpc_conn_fail_pending(struct rpc_conn *c, const char *why);
 

@@ -220,7 +220,9 @@ void handle_consumer_connections(struct broker *b, struct call *call)
     struct consumer_connections reply = {
         .type = CONSUME_NONE, .model = MODEL_CLUSTERING, .from = FROM_LAST_OFFSET};
     if (g) reply.type = g->type, reply.model = g->model, reply.from = g->from;
-    for (struct list_node *n = g ? g->members.head.next : NULL; g && n != &g->members.head; n = n->next) put_connection(MEMBER_OF(n)->client, &arena, &clients);
+    for (struct list_node *n = g ? g->members.head.next : NULL; g && n != &g->members.head;
+         n = n->next)
+        if (!members_is_alias(MEMBER_OF(n))) put_connection(MEMBER_OF(n)->client, &arena, &clients);
     reply.connections.items = clients.connections.items;
     reply.connections.count = clients.connections.count;
     if (g) put_subscriptions(g, &arena, &reply);
@@ -242,7 +244,10 @@ void handle_producer_connections(struct broker *b, struct call *call)
     }
     struct arena arena = ARENA_EMPTY;
     struct producer_connections reply = {.connections = {NULL, 0}};
-    MEMBERS_EACH(g, node) put_connection(MEMBER_OF(node)->client, &arena, &reply);
+    MEMBERS_EACH(g, node) {
+        const struct member *one = MEMBER_OF(node);
+        if (!members_is_alias(one)) put_connection(one->client, &arena, &reply);
+    }
     reply_bean(call, NULL, NULL, &producer_connections_bean, &reply);
     arena_done(&arena);
 }

@@ -76,6 +76,7 @@ struct client *members_client(struct members *m, struct call *call, struct slice
     if (!map_get(&m->by_id, client_id)) map_put(&m->by_id, client_id, c);   /* a later one of that id has gone */
     c->language = call->language;
     c->version = call->version;
+    c->is_forwarded = call->frame && call->frame->flag & FRAME_FLAG_FORWARDED;
     c->seen_ms = tasks_mono_ms(m->tasks);
     return c;
 }
@@ -106,6 +107,20 @@ static void tell(struct member_group *g)
 }
 
 void members_rebalance(struct member_group *g) { tell(g); }
+
+/* Of several forwarded connections without a direct one, the first counts. */
+bool members_is_alias(const struct member *one)
+{
+    bool is_earlier = true;
+    if (!one->client->is_forwarded) return false;
+    MEMBERS_EACH(one->group, node) {
+        const struct client *other = MEMBER_OF(node)->client;
+        if (other == one->client) is_earlier = false;
+        else if ((is_earlier || !other->is_forwarded) && !strcmp(other->id, one->client->id))
+            return true;
+    }
+    return false;
+}
 
 static struct member_group *get_group(struct members *m, struct slice name, bool producer)
 {

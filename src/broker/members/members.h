@@ -22,6 +22,7 @@ struct client {
     struct list consumers;         /* of struct member, in_client */
     struct list producers;
     size_t producer_count;
+    bool is_forwarded;             /* the connection is a follower's, on behalf of the client */
 };
 
 /* What a member asks for of one topic. */
@@ -131,6 +132,9 @@ const struct subscription *members_subscription(struct member_group *g, struct s
 const struct member *members_member(struct members *m, struct rpc_conn *conn, struct member_group *g);
 /* Returns the member of the group on this connection, or NULL. */
 struct member *members_find(struct members *m, struct rpc_conn *conn, struct slice group);
+/* Returns whether the member is only the connection through a follower of a client that is in the
+ * group by another connection too. Lists of members leave it out. */
+bool members_is_alias(const struct member *one);
 /* Tells the group's members to rebalance. */
 void members_rebalance(struct member_group *g);
 /* Writes what inconsistent subscriptions do to the group and what cures it; returns `text`. */

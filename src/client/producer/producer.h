@@ -63,7 +63,7 @@ struct sending {
     struct mail mail;
     struct work work;            /* of its callback */
     struct route_wait route_wait;
-    struct timer timeout;        /* while it waits for a route */
+    struct timer timeout;        /* while it waits for a route, or for a new master */
     struct sky_producer *producer;
     struct topic_state *topic;   /* loop */
     char *topic_name;
@@ -93,6 +93,7 @@ struct sending {
     const char *broker;          /* of this try, and the last one before it; NULL: none yet */
     struct buf broker_text;      /* what `broker` points to */
     int32_t queue_id;
+    bool keeps_queue;            /* further tries go to the same queue, at its new master */
 
     struct hooked *hooked; /* NULL: the producer has no hooks */
     /* Of a send that the library makes for itself: told on the loop, just before it is freed. It is not counted. */

@@ -11,6 +11,8 @@
 #include <stdlib.h>
 
 enum { SPARE_BYTES_MAX = 2 << 20, SPARE_BODY_MAX = 16 << 10 };
+/* The pause between tries while a replicated group may be electing a new master. */
+enum { FAILOVER_PAUSE_MS = 100 };
 
 /* All but its buffers. */
 static void clear(struct sending *s)
@@ -204,6 +206,7 @@ static struct sky_error *choose(struct sending *s)
     struct topic_state *t = s->topic;
     const struct sky_queue *q = NULL;
     struct sky_queue wanted = {s->how.broker, s->how.queue_id};
+    if (s->keeps_queue) return NULL;
     if (s->how.broker) q = &wanted;
     else if (!t->count)
         return error_new(
@@ -271,6 +274,33 @@ static bool may_try_again(const struct sending *s)
            now_ms(s) < s->deadline_ms;
 }
 
+static void after_pause(void *ctx)
+{
+    struct sending *s = ctx;
+    if (s->reply) sending_finish(s);
+    else try_next(s);
+}
+
+/* Returns whether another try follows after a pause, because a replica may be taking over. Such
+ * tries are limited by the timeout alone. A send to a chosen queue waits only if its caller does:
+ * later messages could overtake it otherwise. */
+static bool awaits_new_master(struct sending *s)
+{
+    struct sky_client *c = client_of(s);
+    bool is_bound = sending_is_bound(s);
+    if (c->v2 || c->ending) return false;
+    if (s->broker ? !routes_is_replicated(c, slice_text(s->broker)) : !routes_lack_master(s->topic))
+        return false;
+    routes_ask(s->topic);
+    if (s->oneway || s->reply || !s->producer->options.retries) return false;
+    if (is_bound && !s->waited_for) return false;
+    if (now_ms(s) + 2 * FAILOVER_PAUSE_MS > s->deadline_ms) return false;
+    s->keeps_queue = is_bound && s->broker;
+    timer_init(&s->timeout, after_pause, s);
+    timer_start(c->tasks, &s->timeout, FAILOVER_PAUSE_MS);
+    return true;
+}
+
 static void note_fault(struct sending *s, bool failed, bool refused)
 {
     struct sky_producer *p = s->producer;
@@ -283,7 +313,7 @@ static void on_no_answer(struct sending *s, struct sky_error *e)
     log_info("send.failed topic=\"%s\" broker=\"%s\" try=%d error=%s", s->topic_name, s->broker, s->tries, sky_code_name(sky_error_code(e)));
     set_error(s, e);
     if (may_try_again(s)) try_next(s);
-    else sending_finish(s);
+    else if (!awaits_new_master(s)) sending_finish(s);
 }
 
 static void on_refused(struct sending *s, struct sky_error *e)
@@ -293,8 +323,11 @@ static void on_refused(struct sending *s, struct sky_error *e)
     log_info("send.refused topic=\"%s\" broker=\"%s\" try=%d code=%d", s->topic_name, s->broker, s->tries, code);
     set_error(s, e);
     if (code == RESPONSE_TOPIC_NOT_EXIST || code == RESPONSE_NO_PERMISSION) routes_ask(s->topic);
+    if (code == RESPONSE_SERVICE_NOT_AVAILABLE &&
+        routes_is_replicated(client_of(s), slice_text(s->broker)))
+        routes_ask(s->topic);
     if (may_retry_code(code) && may_try_again(s)) try_next(s);
-    else sending_finish(s);
+    else if (code != RESPONSE_SERVICE_NOT_AVAILABLE || !awaits_new_master(s)) sending_finish(s);
 }
 
 static void on_stored(struct sending *s, struct sky_receipt *r)
@@ -361,6 +394,7 @@ static void request(struct sending *s, struct link *l)
                             .done = s->oneway ? on_handed_over : on_reply,
                             .ctx = s,
                             .binary = true,
+                            .prompt = true,
                             .paced = s->oneway};
     l->owed_goodbye |= s->oneway;
     rpc_peer_request(l->peer, &r); /* s may be gone now */
@@ -402,14 +436,16 @@ static void try_next(struct sending *s)
         s->begun_ms = now_ms(s);
         struct sky_error *e = choose(s);
         if (e) {
-            fail(s, e);
+            bool has_no_queue = sky_error_code(e) == SKY_NO_ROUTE;
+            set_error(s, e);
+            if (!has_no_queue || !awaits_new_master(s)) sending_finish(s);
             return;
         }
         address = routes_address(client_of(s), slice_text(s->broker), 0);
         if (address.p) break;
         set_error(s, error_new(SKY_NO_ROUTE, 0, "the broker has no master"));
         if (may_try_again(s)) continue;
-        sending_finish(s);
+        if (!awaits_new_master(s)) sending_finish(s);
         return;
     }
     if (client_of(s)->v2) v2_send(s, address, try_time_ms(s));

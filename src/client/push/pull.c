@@ -190,6 +190,8 @@ static void on_pulled(void *ctx, err_t e, const struct rpc_reply *reply)
     }
     log_info("pull.failed topic=\"%s\" broker=\"%s\" queue=%d why=\"%s\"", q->topic, q->broker, q->id, err_text(e));
     err_free(e);
+    if (routes_is_replicated(client_of(q->consumer), slice_text(q->broker)))
+        routes_locate(client_of(q->consumer), slice_text(q->broker));
     q->read_from = 0;
     pull_later(q, ERROR_PAUSE_MS);
 }

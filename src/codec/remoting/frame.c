@@ -156,10 +156,15 @@ static void copy_slice(struct slice *s, uint8_t **at)
     *at += s->n;
 }
 
+size_t frame_copy_bytes(const struct frame *f)
+{
+    return offsetof(struct frame, fields) + f->count * sizeof *f->fields + borrowed_bytes(f);
+}
+
 struct frame *frame_copy(const struct frame *f)
 {
     size_t head = offsetof(struct frame, fields) + f->count * sizeof *f->fields;
-    struct frame *copy = must_alloc(head + borrowed_bytes(f));
+    struct frame *copy = must_alloc(frame_copy_bytes(f));
     uint8_t *at = (uint8_t *)copy + head;
     memcpy(copy, f, head);
     copy_slice(&copy->remark, &at);

@@ -11,6 +11,8 @@
 
 enum frame_form { FRAME_JSON = 0, FRAME_BINARY = 1 };
 enum { FRAME_FLAG_RESPONSE = 1, FRAME_FLAG_ONEWAY = 2 };
+/* Skylark's own: a follower has forwarded the request to the leader of its group. */
+enum { FRAME_FLAG_FORWARDED = 1 << 8 };
 enum { FRAME_LENGTH_BYTES = 4, FRAME_MAX_BYTES = 16777216, FRAME_FIELDS_MAX = 128 };
 
 enum language {
@@ -53,6 +55,8 @@ struct slice frame_get(const struct frame *f, struct slice name);
 
 /* One piece of memory with all that f borrows, for a request that is looked at again later. Released with free(). */
 struct frame *frame_copy(const struct frame *f);
+/* Returns the size of that piece of memory. */
+size_t frame_copy_bytes(const struct frame *f);
 
 /* What stands in a header besides its fields. */
 struct frame_head {

@@ -14,6 +14,8 @@
 #include "meta/names.h"
 
 enum { SEND_MS = 2000, BATCH_HEAD_BYTES = 20, DEFAULT_QUEUES = 4, RUNS_MAX = 1024 };
+/* A send to a replicated group is repeated this long, within the SDKs' default timeout of 3 s. */
+enum { FAILOVER_WAIT_MS = 2700 };
 
 struct sending {
     struct request *request;
@@ -23,6 +25,8 @@ struct sending {
     struct v2_send_result_entry *entries;
     size_t begin, end;               /* the run that is being sent */
     const struct route_part *part;
+    int64_t retry_until_ms;          /* mono */
+    struct broker_retry retry;
 };
 
 static struct slice unique_key(const struct v2_message *m) { return m->system_properties->message_id; }
@@ -158,10 +162,32 @@ static void answer_stored(struct sending *s, const struct send_reply_header *h)
     finish_run(s);
 }
 
+static void send_again(struct broker_retry *retry)
+{
+    struct sending *s = LIST_OWNER(retry, struct sending, retry);
+    if (s->request->call) send_run(s);
+    else request_free(s->request);
+}
+
+/* Returns whether the run will be sent again, because another replica may be taking over. */
+static bool awaits_new_master(struct sending *s)
+{
+    const struct proxy *p = s->request->proxy;
+    if (!s->part->broker->is_replicated || p->ending || p->leaving) return false;
+    if (tasks_mono_ms(p->tasks) >= s->retry_until_ms) return false;
+    s->retry.run = send_again;
+    broker_retry_later(s->part->broker, &s->retry);
+    return true;
+}
+
 static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct sending *s = ctx;
     struct send_reply_header h;
+    if ((e || reply->frame->code == RESPONSE_SERVICE_NOT_AVAILABLE) && awaits_new_master(s)) {
+        err_drop(e, "the send is repeated");
+        return;
+    }
     if (e) {
         facts_doubt(&s->request->proxy->facts, s->topic);
         fail_run_with(s, e);
@@ -225,9 +251,18 @@ static void send_run(struct sending *s)
     struct rpc_request q = {
         .code = batch ? REQUEST_SEND_BATCH_MESSAGE : REQUEST_SEND_MESSAGE_V2, .kind = &send_v2_kind, .header = &h,
         .body = batch ? buf_slice(&body) : first->body, .timeout_ms = SEND_MS, .done = on_reply, .ctx = s,
+        .prompt = true,
     };
     broker_request(queue->part->broker, &q);
     buf_done(&body);
+}
+
+static bool lacks_master(const struct route *route)
+{
+    for (size_t i = 0; i < route->part_count; i++) {
+        if (!route->parts[i].has_master) return true;
+    }
+    return false;
 }
 
 static void with_facts(struct request *r)
@@ -249,6 +284,7 @@ static void with_facts(struct request *r)
     } else if (r->wanted.route->writable_count) {
         send_run(s);
     } else {
+        if (lacks_master(r->wanted.route)) facts_doubt(&r->proxy->facts, s->topic);
         request_refuse(r, V2_CODE_FORBIDDEN, "no writable queue");
     }
 }
@@ -295,6 +331,7 @@ void serve_send_message(struct request *r)
     s->properties = request_take(r, q->messages.count * sizeof *s->properties);
     for (size_t i = 0; i < q->messages.count; i++)
         if (!check_message(s, &q->messages.items[i], &s->properties[i])) return;
+    s->retry_until_ms = tasks_mono_ms(r->proxy->tasks) + FAILOVER_WAIT_MS;
     r->state = s;
     request_want(r, WANT_ROUTE | WANT_TYPE, s->topic, (struct slice){NULL, 0}, with_facts);
 }

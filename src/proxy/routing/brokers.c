@@ -36,6 +36,27 @@ static void retired_free(struct retired *r)
     free(r);
 }
 
+static void run_retries(void *ctx)
+{
+    struct broker_peer *b = ctx;
+    struct list due;
+    timer_stop(b->proxy->tasks, &b->pause);
+    list_move(&b->retries, &due);
+    while (!list_empty(&due)) {
+        struct broker_retry *retry = LIST_OWNER(list_first(&due), struct broker_retry, node);
+        list_remove(&retry->node);
+        retry->run(retry);
+    }
+}
+
+void broker_retry_later(struct broker_peer *b, struct broker_retry *retry)
+{
+    list_add(&b->retries, &retry->node);
+    if (b->pause.armed) return;
+    timer_start(b->proxy->tasks, &b->pause, BROKER_RETRY_PAUSE_MS);
+    facts_locate_broker(&b->proxy->facts, b);
+}
+
 void brokers_close(struct brokers *b)
 {
     LIST_EACH(&b->retired, node) retired_free(LIST_OWNER(node, struct retired, node));
@@ -45,6 +66,7 @@ void brokers_close(struct brokers *b)
         struct rpc_peer *peer = broker->peer;
         broker->peer = NULL;
         rpc_peer_free(peer);
+        run_retries(broker);
     }
 }
 
@@ -74,12 +96,21 @@ struct rpc_peer *brokers_connect(struct proxy *p, struct slice address, const st
     return peer ? peer : rpc_peer_new(p->loop, address, service, &o);
 }
 
+/* A former master that still answers forwards what it gets, so its requests go on. */
+static void on_suspect(void *ctx, struct rpc_peer *peer, bool silent)
+{
+    struct broker_peer *b = ctx;
+    if (peer == b->peer) facts_locate_broker(&b->proxy->facts, b);
+    else if (silent) rpc_peer_disconnect(peer);
+}
+
 static void use_address(struct broker_peer *b, struct slice address)
 {
     struct rpc_service service = {.handle = handle, .ctx = b};
     free(b->address);
     b->address = must_dup(address);
     b->peer = brokers_connect(b->proxy, address, &service);
+    rpc_peer_watch(b->peer, on_suspect, b);
     b->knows_no_guests = false;
     questions_changed(&b->proxy->questions);
 }
@@ -104,6 +135,8 @@ struct broker_peer *brokers_put(struct brokers *all, struct slice name, struct s
         b = must_zero(sizeof *b);
         b->proxy = all->proxy;
         b->name = must_dup(name);
+        list_init(&b->retries);
+        timer_init(&b->pause, run_retries, b);
         map_put(&all->by_name, name, b);
     }
     use_address(b, address);

@@ -10,6 +10,12 @@
 
 struct proxy;
 
+/* A request that is to be repeated after the broker's address was looked up again. */
+struct broker_retry {
+    struct list_node node;
+    void (*run)(struct broker_retry *retry);
+};
+
 struct broker_peer {
     struct proxy *proxy;
     char *name;
@@ -17,6 +23,9 @@ struct broker_peer {
     struct rpc_peer *peer;          /* NULL: the proxy ends */
     bool knows_no_guests;           /* it takes no 90021 */
     int64_t failed_ms;              /* mono: when it did not answer last; 0: never */
+    bool is_replicated;             /* a route has shown a slave or follower of it */
+    struct list retries;            /* of struct broker_retry */
+    struct timer pause;             /* armed while there are some */
 };
 
 struct brokers {
@@ -34,6 +43,10 @@ struct broker_peer *brokers_put(struct brokers *b, struct slice name, struct sli
 /* NULL: nobody told of it. */
 struct broker_peer *brokers_find(const struct brokers *b, struct slice name);
 void broker_request(struct broker_peer *b, const struct rpc_request *r);
+enum { BROKER_RETRY_PAUSE_MS = 100 };
+/* Asks for the broker's address, and runs `retry` within BROKER_RETRY_PAUSE_MS, or in
+ * brokers_close(). The proxy must not be ending. */
+void broker_retry_later(struct broker_peer *b, struct broker_retry *retry);
 /* Frees peers that were replaced long enough ago. */
 void brokers_scan(struct brokers *b);
 /* A peer to any address, by the means the options give. The service may be NULL. */

@@ -221,6 +221,7 @@ static void send_question(struct fact *f, struct broker_peer *broker)
     struct get_topic_config_header topic = {.topic = slice_text(f->name)};
     struct get_group_config_header group = {.group = slice_text(f->name)};
     struct rpc_request q = {.timeout_ms = ASK_MS, .done = on_broker_reply, .ctx = f};
+    q.prompt = true;
     q.code = f->kind == TYPE ? REQUEST_GET_TOPIC_CONFIG : REQUEST_GET_SUBSCRIPTIONGROUP_CONFIG;
     q.kind = f->kind == TYPE ? &get_topic_config_kind : &get_group_config_kind;
     q.header = f->kind == TYPE ? (const void *)&topic : &group;
@@ -322,6 +323,24 @@ void facts_doubt(struct facts *all, struct slice topic)
 {
     struct fact *f = map_get(&all->tables[ROUTE], topic);
     if (f) f->doubted = true;
+}
+
+static bool names_broker(const struct route *route, const struct broker_peer *broker)
+{
+    for (size_t i = 0; route && i < route->part_count; i++)
+        if (route->parts[i].broker == broker) return true;
+    return false;
+}
+
+void facts_locate_broker(struct facts *all, const struct broker_peer *broker)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&all->tables[ROUTE], &at));) {
+        struct fact *f = e->value;
+        if (!names_broker(f->value, broker)) continue;
+        if (!f->loading) load(f);
+        return;
+    }
 }
 
 static void scan(struct map *table, int64_t oldest_ms)

@@ -99,6 +99,8 @@ void facts_want(struct request *r, unsigned what, struct slice topic, struct sli
 void facts_release(struct request *r);
 /* The next who wants a topic's route asks anew: something is wrong with it. */
 void facts_doubt(struct facts *f, struct slice topic);
+/* Asks again for one route that names the broker, which updates its address for all topics. */
+void facts_locate_broker(struct facts *f, const struct broker_peer *broker);
 /* Forgets what nobody used for long. */
 void facts_scan(struct facts *f);
 

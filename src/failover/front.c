@@ -1,0 +1,263 @@
+/* front.c: the ports, their connections, and the choice of where a request goes. */
+#include "failover/front_state.h"
+
+#include "base/log.h"
+#include "codec/remoting/requests.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+enum { DRAIN_CHECK_MS = 5, DRAIN_LINGER_MS = 250 };
+
+/* --- connections --- */
+
+static struct front_client *client_of(struct replica_front *front, struct rpc_conn *conn,
+                                      bool trusted)
+{
+    struct front_client *client = rpc_conn_data(conn);
+    if (client) return client;
+    client = must_zero(sizeof *client);
+    client->front = front;
+    client->conn = conn;
+    client->trusted = trusted;
+    client->active_until_ms = INT64_MIN;
+    kept_heartbeats_init(&client->heartbeats, &front->heartbeat_budget);
+    list_init(&client->requests);
+    list_add(&front->clients, &client->node);
+    rpc_conn_set_data(conn, client);
+    return client;
+}
+
+static void on_closed(void *ctx, struct rpc_conn *conn)
+{
+    struct replica_front *front = ctx;
+    struct front_client *client = rpc_conn_data(conn);
+    if (front->broker) front->services[0].closed(front->services[0].ctx, conn);
+    if (!client) return;
+    rpc_conn_set_data(conn, NULL);
+    front_drop_requests(client);
+    front_retire_upstream(client, 0);
+    kept_heartbeats_done(&client->heartbeats);
+    list_remove(&client->node);
+    free(client);
+}
+
+static bool is_active(const struct front_client *client)
+{
+    return !list_empty(&client->requests) ||
+           tasks_mono_ms(client->front->tasks) < client->active_until_ms;
+}
+
+/* --- requests --- */
+
+/* Consumers send heartbeats to every replica. One that uses the leader directly must not also be
+ * connected to it through each follower. */
+static bool answers_membership_here(const struct front_client *client, const struct call *call)
+{
+    bool is_forwarded = call->frame->flag & FRAME_FLAG_FORWARDED;
+    return !client->front->broker && !is_forwarded && !is_active(client);
+}
+
+static void take_call(struct replica_front *front, struct call *call, bool trusted)
+{
+    const struct replica_front_options *options = &front->options;
+    bool serves = front->mode == FRONT_SERVING;
+    if (!serves && options->take && options->take(options->ctx, call, trusted)) return;
+    struct front_client *client = client_of(front, call->conn, trusted);
+    bool is_membership =
+        call->code == REQUEST_HEART_BEAT || call->code == REQUEST_UNREGISTER_CLIENT;
+    bool is_for_every_replica = is_membership && kept_heartbeats_note(&client->heartbeats, call);
+    if (!is_for_every_replica) client->active_until_ms = call->begun_ms + FRONT_IDLE_MS;
+    if (serves && !client->held_count) {
+        front->services[trusted].handle(front->services[trusted].ctx, call);
+    } else if (is_for_every_replica && answers_membership_here(client, call)) {
+        front_retire_upstream(client, 0);
+        kept_heartbeats_answer(call);
+    } else {
+        front_request_take(client, call);
+    }
+}
+
+static void on_call(void *ctx, struct call *call)
+{
+    take_call(ctx, call, false);
+}
+
+static void on_trusted_call(void *ctx, struct call *call)
+{
+    take_call(ctx, call, true);
+}
+
+static void on_answered(void *ctx, const struct call *call, int32_t code)
+{
+    const struct replica_front *front = ctx;
+    if (front->broker) front->services[0].answered(front->services[0].ctx, call, code);
+}
+
+/* --- modes --- */
+
+/* The address is NULL if this replica is the leader. */
+static void change_leader(struct replica_front *front, char *address)
+{
+    free(front->leader_address);
+    front->leader_address = address;
+    LIST_EACH(&front->clients, node) {
+        front_retire_upstream(LIST_OWNER(node, struct front_client, node), FRONT_FORMER_LEADER_MS);
+    }
+}
+
+static void replay_heartbeat(void *ctx, const struct frame *frame)
+{
+    const struct front_client *client = ctx;
+    rpc_conn_replay(client->conn, frame, &client->front->services[client->trusted]);
+}
+
+static void attach_broker(struct replica_front *front, struct broker *broker)
+{
+    const struct config *config = front->options.broker->config;
+    int64_t since_ms = tasks_mono_ms(front->tasks) - config->broker.channel_expired_ms;
+    assert(!front->broker);
+    front->broker = broker;
+    front->services[false] = broker_service(broker, false);
+    front->services[true] = broker_service(broker, true);
+    broker_lend_ports(broker, &front->ports);
+    change_leader(front, NULL);
+    LIST_EACH(&front->clients, node) {
+        struct front_client *client = LIST_OWNER(node, struct front_client, node);
+        kept_heartbeats_each(&client->heartbeats, since_ms, replay_heartbeat, client);
+    }
+}
+
+void replica_front_serve(struct replica_front *front, struct broker *broker)
+{
+    if (front->broker != broker) attach_broker(front, broker);
+    front->mode = FRONT_SERVING;
+    front_release_held(front);
+}
+
+void replica_front_hold(struct replica_front *front)
+{
+    front->mode = FRONT_HOLDING;
+}
+
+void replica_front_release_broker(struct replica_front *front)
+{
+    front->broker = NULL;
+    replica_front_hold(front);
+}
+
+void replica_front_forward(struct replica_front *front, struct slice leader_address)
+{
+    assert(!front->broker && leader_address.n);
+    if (!slice_eq(slice_text(front->leader_address), leader_address))
+        change_leader(front, must_dup(leader_address));
+    front->mode = FRONT_FORWARDING;
+    front_release_held(front);
+}
+
+/* --- life --- */
+
+static void check_drained(void *ctx)
+{
+    struct replica_front *front = ctx;
+    const struct broker_ports *ports = &front->ports;
+    int64_t now_ms = tasks_mono_ms(front->tasks);
+    bool main_ended = rpc_listener_settle(ports->main);
+    bool fast_ended = rpc_listener_settle(ports->fast);
+    bool is_idle = rpc_listener_is_idle(ports->main) && rpc_listener_is_idle(ports->fast);
+    /* A client that has all its answers, and does not close, is not waited for. */
+    if (is_idle && now_ms + DRAIN_LINGER_MS < front->drain.until_ms)
+        front->drain.until_ms = now_ms + DRAIN_LINGER_MS;
+    if ((!main_ended || !fast_ended) && now_ms < front->drain.until_ms) {
+        timer_start(front->tasks, &front->drain.check, DRAIN_CHECK_MS);
+        return;
+    }
+    if (!is_idle)
+        log_warn("front.not_drained text=\"shutdownWaitMillis is over; closing connections with "
+                 "requests in flight\"");
+    front->drain.done(front->drain.ctx);
+}
+
+void replica_front_stop(struct replica_front *front, void (*done)(void *ctx), void *ctx)
+{
+    const struct config *config = front->options.broker->config;
+    rpc_listener_quiesce(front->ports.main);
+    rpc_listener_quiesce(front->ports.fast);
+    /* Forwarded long polls would otherwise keep their connections until the time is over. */
+    LIST_EACH(&front->clients, node) {
+        struct front_client *client = LIST_OWNER(node, struct front_client, node);
+        if (!client->trusted) front_retire_upstream(client, FRONT_FORMER_LEADER_MS);
+    }
+    front->drain.done = done;
+    front->drain.ctx = ctx;
+    front->drain.until_ms = tasks_mono_ms(front->tasks) + config->broker.drain_ms;
+    timer_start(front->tasks, &front->drain.check, 0);
+}
+
+err_t replica_front_new(const struct replica_front_options *options, struct replica_front **out)
+{
+    struct replica_front *front = must_zero(sizeof *front);
+    struct rpc_service clients = {
+        .handle = on_call,
+        .closed = on_closed,
+        .answered = on_answered,
+        .ctx = front,
+    };
+    struct rpc_service trusted = clients;
+    trusted.handle = on_trusted_call;
+    front->options = *options;
+    front->tasks = rpc_tasks(options->broker->loop);
+    list_init(&front->clients);
+    list_init(&front->upstreams);
+    front_hold_init(front);
+    timer_init(&front->drain.check, check_drained, front);
+    err_t e = broker_ports_open(options->broker, &clients, &trusted, &front->ports);
+    if (e) {
+        free(front);
+        return e;
+    }
+    *out = front;
+    return NULL;
+}
+
+void replica_front_free(struct replica_front *front)
+{
+    if (!front) return;
+    assert(!front->broker);
+    broker_ports_close(&front->ports);
+    front_free_upstreams(front);
+    assert(!front->request_count);
+    timer_stop(front->tasks, &front->retry);
+    timer_stop(front->tasks, &front->drain.check);
+    free(front->leader_address);
+    free(front);
+}
+
+size_t replica_front_in_flight(const struct replica_front *front)
+{
+    const struct broker_ports *ports = &front->ports;
+    size_t unanswered = rpc_listener_unanswered(ports->main) +
+                        rpc_listener_unanswered(ports->fast) +
+                        rpc_listener_unanswered(ports->local);
+    return unanswered > front->request_count ? unanswered - front->request_count : 0;
+}
+
+size_t replica_front_clients(const struct replica_front *front)
+{
+    size_t count = 0;
+    LIST_EACH(&front->clients, node) {
+        const struct front_client *client = LIST_OWNER(node, struct front_client, node);
+        count += !client->trusted && is_active(client);
+    }
+    return count;
+}
+
+struct addr replica_front_address(const struct replica_front *front)
+{
+    return rpc_listener_addr(front->ports.main);
+}
+
+struct local_port *replica_front_local_port(const struct replica_front *front)
+{
+    return rpc_listener_port(front->ports.local);
+}

@@ -1,0 +1,230 @@
+/* front_forward.c: passes a client's requests to the leader, and the leader's requests back.
+ *
+ * Each client connection has its own connection to the leader, because a broker knows a client by
+ * its connection. A forwarded request carries FRAME_FLAG_FORWARDED and is never forwarded a second
+ * time: a replica that does not lead returns it, and the first one holds it again.
+ */
+#include "failover/front_state.h"
+
+#include "codec/remoting/requests.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+enum {
+    /* Longer than any long poll. The party that made the request has its own timeout. */
+    FORWARD_TIMEOUT_MS = 630000,
+    CLIENT_TIMEOUT_MS = 120000,
+};
+
+/* The reply field with which a replica returns a forwarded request unexecuted. */
+#define RETURNED_FIELD SLICE("skylarkNotLeader")
+
+struct upstream {
+    struct list_node node;
+    struct replica_front *front;
+    struct front_client *client; /* NULL once it is retired */
+    struct rpc_peer *peer;
+    size_t pending;
+    struct timer end;
+};
+
+/* --- replies --- */
+
+static void put_fields(void *ctx, struct frame_writer *w)
+{
+    const struct frame *frame = ctx;
+    for (size_t i = 0; i < frame->count; i++) {
+        frame_put(w, frame->fields[i].name, frame->fields[i].value);
+    }
+}
+
+static void pass_reply(struct call *call, const struct frame *reply)
+{
+    char *remark = reply->remark.p ? must_dup(reply->remark) : NULL;
+    call_reply_more(call, reply->code, remark, NULL, NULL, put_fields, (void *)reply, reply->body);
+    free(remark);
+}
+
+/* --- requests of the leader to the client --- */
+
+static void on_client_reply(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    if (e)
+        call_fail(ctx, e);
+    else
+        pass_reply(ctx, reply->frame);
+}
+
+static void on_leader_request(void *ctx, struct call *call)
+{
+    const struct upstream *upstream = ctx;
+    if (!upstream->client) {
+        call_fail(call, err_new(ERR_CLOSED, "the client no longer uses this connection"));
+        return;
+    }
+    bool is_oneway = call->oneway;
+    struct rpc_request request = {
+        .code = call->code,
+        .original = call->frame,
+        .body = call->body,
+        .timeout_ms = CLIENT_TIMEOUT_MS,
+        .done = is_oneway ? NULL : on_client_reply,
+        .ctx = call,
+    };
+    rpc_conn_request(upstream->client->conn, &request);
+    if (is_oneway) call_drop(call);
+}
+
+/* --- the connection to the leader --- */
+
+static void upstream_free(void *ctx)
+{
+    struct upstream *upstream = ctx;
+    assert(!upstream->client);
+    rpc_peer_free(upstream->peer);
+    timer_stop(upstream->front->tasks, &upstream->end);
+    list_remove(&upstream->node);
+    free(upstream);
+}
+
+void front_free_upstreams(struct replica_front *front)
+{
+    LIST_EACH(&front->upstreams, node)
+        upstream_free(LIST_OWNER(node, struct upstream, node));
+}
+
+void front_retire_upstream(struct front_client *client, int64_t grace_ms)
+{
+    struct upstream *upstream = client->upstream;
+    if (!upstream) return;
+    bool expects_replies = upstream->pending && rpc_peer_conn_id(upstream->peer);
+    client->upstream = NULL;
+    upstream->client = NULL;
+    timer_start(client->front->tasks, &upstream->end, expects_replies ? grace_ms : 0);
+}
+
+/* The next request gets a new connection, which begins with the client's heartbeats. */
+static void retire(struct upstream *upstream)
+{
+    if (upstream->client) front_retire_upstream(upstream->client, FRONT_FORMER_LEADER_MS);
+}
+
+static void on_upstream_closed(void *ctx, struct rpc_conn *conn)
+{
+    (void)conn;
+    retire(ctx);
+}
+
+static void on_leader_reply(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct front_request *request = ctx;
+    struct upstream *upstream = request->upstream;
+    bool is_unexecuted = e ? !request->was_sent : frame_get(reply->frame, RETURNED_FIELD).p != NULL;
+    upstream->pending--;
+    if (is_unexecuted) retire(upstream);
+    if (!upstream->client && !upstream->pending)
+        timer_start(upstream->front->tasks, &upstream->end, 0);
+    if (is_unexecuted) {
+        err_drop(e, "the request is held, and tried again");
+        front_request_hold_again(request);
+        return;
+    }
+    if (e) {
+        call_fail(request->call,
+                  err_new(ERR_NOT_AVAILABLE,
+                          "the leader did not answer the forwarded request (%s), which may or may "
+                          "not have taken effect; retry",
+                          err_text(e)));
+        err_free(e);
+    } else {
+        pass_reply(request->call, reply->frame);
+    }
+    front_request_free(request);
+}
+
+/* The peer calls this for each request that it writes to a connection. */
+static void note_sent(void *ctx, const struct rpc_request *r, struct frame_writer *w)
+{
+    (void)ctx;
+    (void)w;
+    if (r->done == on_leader_reply) ((struct front_request *)r->ctx)->was_sent = true;
+}
+
+/* A oneway request asks for a reply too, so that it is not lost if it is returned. */
+static void send_frame(struct upstream *upstream, const struct frame *frame, rpc_done *done,
+                       void *ctx)
+{
+    struct rpc_request request = {
+        .code = frame->code,
+        .original = frame,
+        .extra_flags = FRAME_FLAG_FORWARDED,
+        .body = frame->body,
+        .timeout_ms = FORWARD_TIMEOUT_MS,
+        .done = done,
+        .ctx = ctx,
+    };
+    rpc_peer_request(upstream->peer, &request);
+}
+
+static void on_heartbeat_reply(void *copy, err_t e, const struct rpc_reply *reply)
+{
+    (void)reply;
+    err_drop(e, "the request behind the heartbeat fails too");
+    free(copy);
+}
+
+static void send_heartbeat(void *upstream, const struct frame *frame)
+{
+    struct frame *copy = frame_copy(frame);
+    send_frame(upstream, copy, on_heartbeat_reply, copy);
+}
+
+static void open_upstream(struct front_client *client)
+{
+    struct replica_front *front = client->front;
+    const struct broker_options *broker = front->options.broker;
+    struct upstream *upstream = must_zero(sizeof *upstream);
+    struct rpc_service service = {
+        .handle = on_leader_request,
+        .closed = on_upstream_closed,
+        .ctx = upstream,
+    };
+    struct rpc_options options = rpc_options_default();
+    options.tls = broker->client_tls;
+    options.amend = note_sent;
+    options.idle_close_ms = 0; /* it ends with the client's connection */
+    upstream->front = front;
+    upstream->client = client;
+    upstream->peer =
+        rpc_peer_new(broker->loop, slice_text(front->leader_address), &service, &options);
+    timer_init(&upstream->end, upstream_free, upstream);
+    list_add(&front->upstreams, &upstream->node);
+    client->upstream = upstream;
+    int64_t since_ms = tasks_mono_ms(front->tasks) - broker->config->broker.channel_expired_ms;
+    kept_heartbeats_each(&client->heartbeats, since_ms, send_heartbeat, upstream);
+}
+
+/* --- requests of the client --- */
+
+static void put_returned_field(void *ctx, struct frame_writer *w)
+{
+    (void)ctx;
+    frame_put(w, RETURNED_FIELD, SLICE("true"));
+}
+
+void front_forward_request(struct front_client *client, struct front_request *request)
+{
+    if (request->frame->flag & FRAME_FLAG_FORWARDED) {
+        call_reply_more(request->call, RESPONSE_SERVICE_NOT_AVAILABLE,
+                        "this broker is not the leader of its group", NULL, NULL,
+                        put_returned_field, NULL, (struct slice){NULL, 0});
+        front_request_free(request);
+        return;
+    }
+    if (!client->upstream) open_upstream(client);
+    request->upstream = client->upstream;
+    request->upstream->pending++;
+    request->was_sent = false;
+    send_frame(request->upstream, request->frame, on_leader_reply, request);
+}
