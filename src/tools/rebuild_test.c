@@ -1,6 +1,8 @@
 /* rebuild_test.c - queues and index made anew are those that the store has written, and no interruption leaves a store that is not whole. */
 #include "tools/tools_fixture.h"
 
+#include "store/replica.h"
+
 #include <string.h>
 
 static void expect_same(struct buf *before, struct buf *after)
@@ -200,5 +202,24 @@ TEST(rebuild, a_disk_without_room_leaves_the_store_as_it_was)
     sim_fs_set_space(t->s->disk, -1);
     store_fixture_open(t->s);
     expect_all(t);
+    tools_fixture_free(t);
+}
+
+TEST(rebuild, confirms_nothing_in_a_failover_store_and_waits_for_a_truncation)
+{
+    struct tools_fixture *t = tools_fixture_new(false);
+    struct store_fixture *f = t->s;
+    f->options.replication = STORE_FAILOVER;
+    store_fixture_open(f);
+    struct appended unconfirmed = store_fixture_append(f, "A", 0, "unconfirmed");
+    store_fixture_close(f);
+    EXPECT_OK(tools_fixture_rebuild(t));
+    store_fixture_open(f);
+    EXPECT_EQ(store_log_confirmed(f->store), unconfirmed.log_offset);
+    EXPECT_EQ(store_fixture_max(f, "A", 0), unconfirmed.queue_offset);
+    store_fixture_close(f);
+
+    EXPECT_OK(store_truncate(&f->options, sim_fs_disk(f->disk), unconfirmed.log_offset));
+    EXPECT_ERR(tools_fixture_rebuild(t), ERR_REFUSED);
     tools_fixture_free(t);
 }

@@ -1,6 +1,6 @@
 #include "store/replication/pair_fixture.h"
 
-#include <stdlib.h>
+#include "store/state.h"
 
 static struct appended append_waiting(struct store_fixture *f, enum store_wait wait)
 {
@@ -218,6 +218,19 @@ TEST(confirm, cleaning_keeps_unconfirmed_files_and_those_asked_for)
         pair_checkpoint(f);
         EXPECT_EQ(store_log_min(f->store), (i + 1) * PAIR_FILE_BYTES);
     }
+    store_fixture_free(f);
+}
+
+TEST(confirm, a_leader_refuses_appends_while_256_mib_are_unconfirmed)
+{
+    struct store_fixture *f = open_leader(STORE_FAILOVER, false);
+    struct message m = store_fixture_message("T", 0, "body");
+    struct appended at;
+    f->store->visible = 1 - (256 << 20); /* As if so much had been written before offset 0. */
+    append_waiting(f, STORE_WAIT_REPLICAS);
+    EXPECT_ERR(store_fixture_try(f, &m, &at), ERR_NOT_AVAILABLE);
+    pair_confirm(f, INT64_MAX);
+    EXPECT_EQ(append_waiting(f, STORE_WAIT_REPLICAS).queue_offset, 1);
     store_fixture_free(f);
 }
 

@@ -333,7 +333,7 @@ static void run(uint64_t seed)
 static void print_failed_seed(void)
 {
     if (running_seed)
-        fprintf(stderr, "the replica model failed with SEED=%" PRIu64 "\n", running_seed);
+        fprintf(stderr, "seed %" PRIu64 " failed in the replica model\n", running_seed);
 }
 
 TEST(model, a_replica_equals_its_leader_through_crashes_and_failovers)

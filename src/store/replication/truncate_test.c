@@ -135,11 +135,10 @@ static bool crash_at_step(uint64_t nth, bool empties)
 
 TEST(truncate, a_crash_at_any_step_leaves_the_old_log_or_the_truncated_one)
 {
-    uint64_t stride = store_fixture_seeds() > 60 ? 1 : 2;
     for (int empties = 0; empties < 2; empties++) {
         uint64_t nth = 1;
         while (crash_at_step(nth, empties))
-            nth += stride;
+            nth++;
         EXPECT(nth > 20);
     }
 }
