@@ -67,6 +67,28 @@ TEST(takeover, timer_messages_are_delivered_once)
     expect_delayed_once("TIMER_DELAY_SEC=1", "TIMER_DELAY_SEC=60");
 }
 
+TEST(takeover, a_timer_message_that_has_not_rolled_yet_is_kept)
+{
+#define SHORT_WINDOW "timerRollWindowSlot=30\n"
+    struct pair_world *w = pair_new();
+    struct flow *master = pair_start(w, OLD, SHORT_WINDOW "timerStopEnqueue=true");
+    pair_start(w, NEW, AS_SLAVE SHORT_WINDOW);
+    send_ok(master, "TIMER_DELAY_SEC=100", "far");
+    sim_run_for(w->sim, 25000);
+    /* It enters the wheel 25 s late, so it rolls later than its store time suggests. */
+    EXPECT_EQ(flow_code(master, REQUEST_UPDATE_BROKER_CONFIG, NULL, NULL, "timerStopEnqueue=false",
+                        NULL),
+              RESPONSE_SUCCESS);
+    send_ok(master, "TIMER_DELAY_SEC=10", "near");
+    sim_run_for(w->sim, 22000);
+    pair_cut_power(master);
+    pair_stop(&w->nodes[NEW]);
+    master = pair_start(w, NEW, SHORT_WINDOW);
+    sim_run_for(w->sim, LATE_MS);
+    EXPECT_TEXT(pair_bodies(master, "T"), "near far");
+    pair_free(w);
+}
+
 TEST(takeover, progress_is_not_copied_ahead_of_the_log)
 {
     struct pair_world *w = start_synchronous_pair();
