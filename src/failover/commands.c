@@ -1,0 +1,265 @@
+/* Carries out an operator's requests: transfer, add, remove, and the forced election. */
+#include "failover/node.h"
+
+#include "auth/auth.h"
+#include "base/log.h"
+#include "codec/remoting/requests.h"
+#include "rpc/reply.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { COMMAND_MS = 2500, ACCOUNTS_FRESH_MS = 10000, PATH_TEXT = 4096 };
+
+static const char *const command_names[] = {
+    [COMMAND_TRANSFER] = "transfer",
+    [COMMAND_ADD] = "add",
+    [COMMAND_REMOVE] = "remove",
+    [COMMAND_ELECT] = "elect",
+};
+
+static void reply_status(struct failover *node, struct call *call)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct replication_status status;
+    failover_status(node, &arena, &status);
+    reply_bean(call, NULL, NULL, &replication_status_bean, &status);
+    arena_done(&arena);
+}
+
+/* --- checks --- */
+
+static err_t check_removal(struct failover *node, int64_t id)
+{
+    if (id == node->id) {
+        return err_new(ERR_REFUSED,
+                       "replica %" PRId64 " is the leader; run 'skylark admin replica transfer' "
+                       "first",
+                       id);
+    }
+    const struct peer *peer = in_sync_peer(node, id);
+    if (!peer || !in_sync_is_healthy(node, peer)) return NULL;
+    int32_t remaining = 0; /* The leader takes the place of the removed one in this count. */
+    for (size_t i = 0; i < node->leader.peer_count; i++)
+        remaining += in_sync_is_healthy(node, &node->leader.peers[i]);
+    if (remaining >= node->min_in_sync) return NULL;
+    return err_new(ERR_REFUSED,
+                   "without replica %" PRId64 " the group would have fewer than "
+                   "minInSyncReplicas=%d and refuse sends; start another replica first",
+                   id, node->min_in_sync);
+}
+
+static err_t check_election(struct failover *node, int64_t id)
+{
+    if (node->id >= 0 && id != node->id) {
+        return err_new(ERR_REFUSED, "this broker is replica %" PRId64 ", not replica %" PRId64,
+                       node->id, id);
+    }
+    if (node->follower.streaming) {
+        return err_new(ERR_REFUSED,
+                       "replica %" PRId64 " leads the group and is alive; %s",
+                       node->view.record.leader_id,
+                       node->view.stale ? "elect that one to repair the record in etcd"
+                                        : "use 'skylark admin replica transfer'");
+    }
+    if (node->phase == PHASE_CLOSED) {
+        return err_new(ERR_REFUSED, "the store of this replica is not open: %s",
+                       status_problem(node));
+    }
+    return NULL;
+}
+
+static err_t begin(struct failover *node, enum command_kind kind, int64_t id)
+{
+    if (node->command.call || node->stop.stage) {
+        return err_new(ERR_REFUSED, "this replica is stopping, or busy with another command");
+    }
+    if (!node->view.reachable) {
+        return err_new(ERR_REFUSED, "%s",
+                       *node->view.trouble ? node->view.trouble : "etcd has not answered yet");
+    }
+    if (kind == COMMAND_ELECT) return check_election(node, id);
+    if (!node->broker) return err_new(ERR_REFUSED, "this replica is not the leader");
+    if (node->view.stale) return err_new(ERR_REFUSED, "%s", node->view.trouble);
+    if (kind == COMMAND_TRANSFER && id < 0) return transfer_begin(node, id);
+    if (!group_member_by_id(&node->view.record, id)) {
+        return err_new(ERR_REFUSED,
+                       "the group has no replica %" PRId64 "; a new one joins by itself when it "
+                       "starts with the same brokerName and etcdEndpoints",
+                       id);
+    }
+    if (kind == COMMAND_TRANSFER && id != node->id) return transfer_begin(node, id);
+    return kind == COMMAND_REMOVE ? check_removal(node, id) : NULL;
+}
+
+static err_t decode(const struct call *call, enum command_kind *kind, int64_t *id)
+{
+    struct replica_command_header header;
+    err_t e = header_decode(&replica_command_kind, call->frame, &header);
+    if (e) return e;
+    *id = header.replica_id;
+    for (size_t i = 0; i < sizeof command_names / sizeof *command_names; i++) {
+        if (!slice_eq(header.action, slice_text(command_names[i]))) continue;
+        *kind = (enum command_kind)i;
+        return NULL;
+    }
+    return err_new(ERR_INVALID, "the action must be transfer, add, remove or elect");
+}
+
+void commands_handle(void *ctx, struct call *call)
+{
+    struct failover *node = ctx;
+    enum command_kind kind = COMMAND_TRANSFER;
+    int64_t id = -1;
+    err_t e = decode(call, &kind, &id);
+    if (!e) e = begin(node, kind, id);
+    if (e) {
+        call_fail(call, e);
+        return;
+    }
+    char client[ADDR_TEXT_MAX];
+    log_info("failover.command action=%s id=%" PRId64 " client=%s", command_names[kind], id,
+             addr_format(rpc_conn_remote(call->conn), client));
+    node->command = (struct command){
+        .call = call,
+        .kind = kind,
+        .id = id,
+        .epoch = node->view.has_record ? node->view.record.epoch : 0,
+        .deadline_ms = node_now(node) + COMMAND_MS,
+    };
+    node_wake(node);
+}
+
+/* --- carrying them out --- */
+
+bool commands_edit(struct failover *node, struct group_record *draft)
+{
+    const struct command *command = &node->command;
+    bool edits = command->kind == COMMAND_ADD || command->kind == COMMAND_REMOVE;
+    struct group_member *member = group_member_by_id(draft, command->id);
+    if (!command->call || !edits || !member) return false;
+    bool was_removed = member->removed;
+    member->removed = command->kind == COMMAND_REMOVE;
+    return member->removed != was_removed;
+}
+
+/* The new record must be newer than all that this replica or etcd has seen. */
+static void force_election(struct failover *node)
+{
+    const struct record_view *view = &node->view;
+    struct group_record draft = view->record;
+    struct group_member *self = view->has_record ? membership_enter(node, &draft) : NULL;
+    if (self) {
+        for (size_t i = 0; i < draft.count; i++)
+            draft.members[i].in_sync = &draft.members[i] == self;
+        self->removed = false;
+        draft.leader_id = self->id;
+    } else {
+        membership_found(node, &draft);
+    }
+    const int32_t epochs[] = {view->record.epoch, view->stale_epoch, epochs_last(&node->epochs)};
+    for (size_t i = 0; i < sizeof epochs / sizeof *epochs; i++) {
+        if (draft.epoch < epochs[i]) draft.epoch = epochs[i];
+    }
+    draft.unclean_epoch = ++draft.epoch;
+    if (draft.version < view->stale_version) draft.version = view->stale_version;
+    record_view_swap(node, &draft);
+}
+
+static bool has_taken_effect(struct failover *node)
+{
+    const struct command *command = &node->command;
+    const struct group_member *leader = node_leader(node);
+    if (!leader || node->view.stale) return false;
+    if (command->kind == COMMAND_ELECT) return leader == node_self(node);
+    if (command->kind == COMMAND_TRANSFER) {
+        return command->id < 0 ? leader->id != node->id : leader->id == command->id;
+    }
+    const struct group_member *member = group_member_by_id(&node->view.record, command->id);
+    return command->kind == COMMAND_REMOVE ? !member || member->removed : member && !member->removed;
+}
+
+static void fail_command(struct failover *node, const char *why)
+{
+    struct call *call = node->command.call;
+    node->command.call = NULL;
+    call_fail(call, err_new(ERR_REFUSED,
+                            "the %s did not complete: %s; 'skylark admin replica status' shows "
+                            "whether it has taken effect since",
+                            command_names[node->command.kind], why));
+}
+
+void commands_step(struct failover *node)
+{
+    struct command *command = &node->command;
+    struct call *call = command->call;
+    if (!call) return;
+    if (has_taken_effect(node)) {
+        command->call = NULL;
+        reply_status(node, call);
+    } else if (node_now(node) >= command->deadline_ms) {
+        fail_command(node, "etcd did not answer in time");
+    } else if (command->kind == COMMAND_ELECT) {
+        if (record_view_is_idle(node)) force_election(node);
+    } else if (!node->broker || node->view.record.epoch != command->epoch) {
+        fail_command(node, "another replica was elected meanwhile");
+    } else if (command->kind == COMMAND_TRANSFER && node->leader.transfer.stage == TRANSFER_NONE) {
+        fail_command(node, "the replica or etcd failed meanwhile");
+    }
+}
+
+/* --- requests to a replica that has no broker --- */
+
+static void close_accounts(struct failover *node)
+{
+    if (node->accounts) err_drop(auth_close(node->accounts), "a follower changes no account");
+    node->accounts = NULL;
+}
+
+/* A follower knows the users from the file that it copies from the leader. */
+static err_t authenticate(struct failover *node, const struct call *call)
+{
+    if (!node->cfg->broker.authentication) return NULL;
+    if (!node->accounts || node_now(node) - node->accounts_ms > ACCOUNTS_FRESH_MS) {
+        char folder[PATH_TEXT];
+        snprintf(folder, sizeof folder, "%s/config", node->cfg->store.root);
+        struct auth_options options = {.folder = folder};
+        close_accounts(node);
+        node->accounts_ms = node_now(node);
+        err_t e = auth_open(&options, node->options.fs, node->tasks, &node->accounts);
+        if (e) return e;
+    }
+    struct slice user;
+    return auth_check_frame(node->accounts, call->frame, call->body, &user);
+}
+
+static bool is_election(const struct call *call)
+{
+    return call->code == REQUEST_REPLICA_COMMAND &&
+           slice_eq(frame_get(call->frame, SLICE("action")), SLICE("elect"));
+}
+
+bool commands_take(void *ctx, struct call *call, bool trusted)
+{
+    struct failover *node = ctx;
+    if (!replication_is_query(call->code) && !is_election(call)) return false;
+    err_t e = trusted ? NULL : authenticate(node, call);
+    if (e) {
+        call_fail(call, e);
+    } else if (is_election(call)) {
+        commands_handle(node, call);
+    } else {
+        struct arena arena = ARENA_EMPTY;
+        struct replication_status status;
+        failover_status(node, &arena, &status);
+        replication_answer(node->cfg, &status, call);
+        arena_done(&arena);
+    }
+    return true;
+}
+
+void commands_done(struct failover *node)
+{
+    if (node->command.call) fail_command(node, "the replica has stopped");
+    close_accounts(node);
+}

@@ -1,0 +1,193 @@
+/* Promotes an elected replica to leader, and demotes it. */
+#include "failover/node.h"
+
+#include "base/log.h"
+#include "failover/front.h"
+#include "replication/sender.h"
+#include "store/replica.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { UNWRITABLE_SILENCES = 3, FRAME_BYTES = 512 << 10 };
+
+static struct addr replication_port(const struct failover *node)
+{
+    struct addr at = node->options.listen;
+    at.port = (uint16_t)node->cfg->store.ha_port;
+    return at;
+}
+
+static void refuse_stream(void *ctx, struct stream *stream, const struct addr *remote)
+{
+    (void)ctx;
+    (void)remote;
+    stream_close(stream);
+}
+
+err_t leader_check_port(struct failover *node)
+{
+    struct addr at = replication_port(node);
+    struct listener_events events = {.accepted = refuse_stream};
+    struct listener *listener;
+    err_t e = loop_listen(node->options.loop, &at, &events, &listener);
+    if (!e) listener_close(listener);
+    err_t named = e ? err_new(ERR_CONFIG, "haListenPort cannot be used: %s", err_text(e)) : NULL;
+    err_free(e);
+    return named;
+}
+
+/* A replica that knows the secret but is not in our copy of the record has only just joined. */
+static bool admit(void *ctx, const struct replica_link *link)
+{
+    struct failover *node = ctx;
+    const struct group_member *member = group_member_by_id(&node->view.record, link->id);
+    if (!member) record_view_poll(node, 0);
+    return link->id != node->id && !(member && member->removed);
+}
+
+static void on_links_changed(void *ctx)
+{
+    struct failover *node = ctx;
+    in_sync_confirm(node);
+    if (node->phase == PHASE_PROMOTING || node->leader.transfer.stage != TRANSFER_NONE) {
+        node_wake(node);
+    }
+}
+
+static err_t start_sender(struct failover *node)
+{
+    const struct config *cfg = node->cfg;
+    struct sender_options options = {
+        .loop = node->options.loop,
+        .store = node->store,
+        .listen = replication_port(node),
+        .epochs = &node->epochs,
+        .secret = slice_text(node->view.record.secret),
+        .heartbeat_ms = follower_heartbeat_ms(node),
+        .silence_ms = node->silence_ms,
+        .batch_bytes = FRAME_BYTES,
+        .catch_up_bytes_per_second = cfg->store.ha_bytes_per_second,
+        .counters = &node->counters,
+        .admit = admit,
+        .changed = on_links_changed,
+        .ctx = node,
+    };
+    return sender_new(&options, &node->leader.sender);
+}
+
+/* No role without the file (H11). After a failure the epoch counts as used. */
+static err_t save_epoch(struct failover *node, int64_t start)
+{
+    epochs_begin(&node->epochs, node->view.record.epoch, start);
+    return epochs_save(node->options.fs, node->epochs_path, &node->epochs);
+}
+
+void leader_begin(struct failover *node)
+{
+    const struct group_record *record = &node->view.record;
+    store_replicate_reset(node->store);
+    int64_t start = store_log_max(node->store);
+    if (store_replicate_position(node->store) != start) return; /* The turn's end writes it. */
+    node->leader = (struct leader){
+        .epoch_start = start,
+        .confirmed = store_log_confirmed(node->store),
+        .elected_ms = node_now(node),
+        .writable_ms = node_now(node),
+    };
+    err_t e = save_epoch(node, start);
+    if (!e) e = start_sender(node);
+    if (e) {
+        node_failed(node, err_in(e, "become leader in epoch %d", record->epoch));
+        return;
+    }
+    char set[GROUP_SET_TEXT];
+    bool unclean = record->unclean_epoch == record->epoch;
+    log_info("failover.elected id=%" PRId64 " epoch=%d in_sync=%s log_offset=%" PRId64
+             " unclean=%s",
+             node->id, record->epoch, group_format_set(record, set), start,
+             unclean ? "true" : "false");
+    node->elections++;
+    node->unclean_elections += unclean;
+    node->role = (struct broker_role){.kind = BROKER_LEADER, .epoch = record->epoch};
+    node->role.group_start = node->epochs.items[0].start;
+    node->phase = PHASE_PROMOTING;
+    in_sync_load(node);
+    node_wake(node);
+}
+
+/* If broker_new() fails, the store is still ours to close. */
+static void start_broker(struct failover *node)
+{
+    struct broker_options options = node->options;
+    options.store = node->store;
+    options.seed = random_u64(&node->random);
+    state_mirror_free(node->mirror);
+    node->mirror = NULL;
+    err_t e = broker_new(&options, &node->broker);
+    tasks_refresh(node->tasks);
+    if (e) {
+        node_failed(node, err_in(e, "start the broker as leader in epoch %d", node->role.epoch));
+        err_drop(leader_end(node), "only the first error is reported");
+        err_drop(local_store_close(node), "only the first error is reported");
+        return;
+    }
+    node->phase = PHASE_LEADING;
+    node->trouble[0] = node->forwarding_to[0] = 0;
+    node->leader.join_offset = store_log_end(node->store);
+    log_info("failover.leading id=%" PRId64 " epoch=%d ms=%" PRId64, node->id, node->role.epoch,
+             node_now(node) - node->leader.elected_ms);
+    replica_front_serve(node->front, node->broker);
+}
+
+err_t leader_end(struct failover *node)
+{
+    node->role.kind = BROKER_SLAVE;
+    node->role.refusal = "this broker is no longer the leader of its group";
+    sender_free(node->leader.sender);
+    node->leader.sender = NULL;
+    node->leader.transfer.stage = TRANSFER_NONE;
+    node->phase = PHASE_FOLLOWING;
+    node->follower.elect_ms = node_now(node) + 3 * node->silence_ms;
+    if (!node->broker) return NULL;
+    node->led_until_ms = node_now(node);
+    return local_store_close(node);
+}
+
+static void step_down(struct failover *node, const char *why)
+{
+    log_info("failover.stepped_down epoch=%d why=\"%s\"", node->role.epoch, why);
+    err_drop(leader_end(node), "the store recovers when it is reopened");
+    node_wake(node);
+}
+
+/* Returns whether the store has been unwritable for so long that another replica should lead. */
+static bool disk_has_failed(struct failover *node)
+{
+    const char *why;
+    if (store_is_writable(node->store, &why)) node->leader.writable_ms = node_now(node);
+    return node_now(node) - node->leader.writable_ms > UNWRITABLE_SILENCES * node->silence_ms;
+}
+
+void leader_step(struct failover *node)
+{
+    struct leader *leader = &node->leader;
+    if (node->view.record.epoch != node->role.epoch) {
+        step_down(node, "the group has a newer epoch");
+        return;
+    }
+    if (leader->transfer.stage != TRANSFER_NONE) transfer_step(node);
+    in_sync_step(node);
+    bool disk_failed = disk_has_failed(node);
+    if (node->phase == PHASE_LEADING) {
+        if (!disk_failed || leader->transfer.stage != TRANSFER_NONE || node->stop.stage) return;
+        leader->writable_ms = node_now(node);
+        err_drop(transfer_begin(node, -1), "no other replica can lead either");
+    } else if (node->stop.stage) {
+        step_down(node, "the process is stopping");
+    } else if (store_log_visible(node->store) >= leader->epoch_start) {
+        start_broker(node);
+    } else if (disk_failed) {
+        step_down(node, "its store is not writable");
+    }
+}

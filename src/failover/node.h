@@ -1,0 +1,291 @@
+/* node.h: the state of a replica, shared by the files of this module.
+ *
+ * Callbacks only record what happened and call node_wake(). All decisions are made in the step
+ * functions, which run from a timer and look at the current state. The exception is the confirm
+ * offset, which moves in the turn of each report. Times are monotonic, in ms.
+ */
+#ifndef SKYLARK_FAILOVER_NODE_H
+#define SKYLARK_FAILOVER_NODE_H
+
+#include "failover/failover.h"
+#include "failover/identity.h"
+#include "os/random.h"
+#include "replication/counters.h"
+#include "replication/epochs.h"
+#include "rpc/rpc.h"
+
+#define EPOCH_FILE "epochFileCheckpoint"
+
+enum { NODE_TEXT = 512 };
+
+enum node_phase {
+    PHASE_CLOSED,    /* The store is closed, to be truncated or reopened. */
+    PHASE_FOLLOWING, /* The store is a replica, with or without a stream. */
+    PHASE_PROMOTING, /* Elected: the in-sync set is copying the end of our log. */
+    PHASE_LEADING,   /* The broker runs. */
+};
+
+/* What is known of the group's record in etcd. */
+struct record_view {
+    struct etcd *etcd;
+    char *key;
+    struct group_record record; /* The last one that was accepted. */
+    bool has_record;
+    struct buf value; /* What etcd returned last; swaps compare with it. */
+    bool has_value;
+    bool was_read;  /* etcd has answered at least once. */
+    bool busy;      /* An operation is in flight. There is at most one. */
+    bool reachable; /* The last operation was answered. */
+    bool stale;     /* `value` is missing, invalid or older than what this replica knows. */
+    int32_t stale_epoch; /* The epoch in a stale value, or 0. */
+    int64_t stale_version;
+    int64_t answered_ms; /* When the last operation ended. */
+    char trouble[NODE_TEXT]; /* Why etcd is unreachable or stale. */
+};
+
+struct follower {
+    struct receiver *receiver;
+    int32_t epoch; /* of the leader that it follows or tries to */
+    bool streaming;
+    bool leader_failed; /* Reason enough for an election. */
+    bool diverged;
+    int32_t corrupt_streams; /* in a row, without progress */
+    int64_t corrupt_at;      /* the log's end at the last one */
+    int64_t connect_ms;      /* No attempt before. */
+    int64_t elect_ms;        /* No election before. */
+    int64_t unwritable_ms;   /* Since when it would stand but for its disk; else 0. */
+    int64_t leader_offset;
+    char trouble[NODE_TEXT]; /* Why the last stream ended, or empty. */
+};
+
+/* The leader's view of another member. */
+struct peer {
+    int64_t id;
+    bool recorded;  /* in the in-sync set in etcd */
+    bool joining;   /* It is close enough to be waited for, and will be added. */
+    bool uncertain; /* A swap that adds it may still take effect (H4). */
+    bool connected;
+    int64_t offset; /* -1 unless it is connected and has reported */
+    int64_t caught_up_ms;
+    int64_t changed_ms; /* When `connected` last changed. */
+    int64_t joining_ms;
+};
+
+enum transfer_stage { TRANSFER_NONE, TRANSFER_DRAINING, TRANSFER_SAVING, TRANSFER_SWAPPING };
+
+struct leader {
+    struct sender *sender;
+    struct peer peers[GROUP_MEMBERS_MAX];
+    size_t peer_count;
+    int32_t set_size; /* of the recorded in-sync set */
+    int64_t epoch_start;
+    int64_t join_offset; /* A follower needs at least this much of the log to join the set. */
+    int64_t confirmed;
+    int64_t elected_ms;
+    int64_t writable_ms;       /* When the store was last seen writable. */
+    int64_t uncertain_version; /* of the record that the uncertain swap expects */
+    char refusal[NODE_TEXT];
+    bool told_refusal; /* The log says that writes are refused. */
+    struct {
+        enum transfer_stage stage;
+        int64_t target_id;
+        int64_t began_ms;
+        bool saved;
+    } transfer;
+};
+
+enum command_kind { COMMAND_TRANSFER, COMMAND_ADD, COMMAND_REMOVE, COMMAND_ELECT };
+
+/* An operator's request that waits for etcd. There is at most one. */
+struct command {
+    struct call *call; /* NULL: none */
+    enum command_kind kind;
+    int64_t id;
+    int32_t epoch; /* when it began */
+    int64_t deadline_ms;
+};
+
+enum stop_stage { STOP_NONE, STOP_HANDOVER, STOP_LINGER, STOP_UNREGISTER, STOP_DRAIN };
+
+struct failover {
+    struct broker_options options; /* as each broker gets them */
+    struct broker_options owner;   /* as they were given */
+    const struct config *cfg;
+    struct tasks *tasks;
+    struct random random;
+    uint64_t (*secure_random)(void);
+    struct timer step;
+    int64_t silence_ms;
+    int32_t min_in_sync;
+    int64_t started_ms;
+    char address[GROUP_ADDRESS_TEXT], ha_address[GROUP_ADDRESS_TEXT];
+
+    struct identity identity;
+    int64_t id; /* -1 until it is a member */
+    struct epoch_list epochs;
+    char *epochs_path;
+    struct record_view view;
+
+    enum node_phase phase;
+    struct store *store;          /* NULL while closed. A broker owns it while there is one. */
+    struct store_watch *watch;    /* Set until the last job of a closed store has ended. */
+    int64_t truncate_to;          /* -1: nothing to truncate */
+    int64_t retry_ms;             /* After a local failure, no attempt before. */
+    char trouble[NODE_TEXT];      /* That failure, or empty. */
+    struct state_mirror *mirror;  /* while the store is a replica */
+    struct broker *broker;        /* while leading */
+    struct broker_role role;
+    int64_t led_until_ms; /* -1: it has never led */
+    struct replica_front *front;
+    char forwarding_to[GROUP_ADDRESS_TEXT]; /* empty: it holds or serves */
+    struct follower_registration *registration;
+    int64_t registered_id;
+    bool has_registered;
+
+    struct follower follower;
+    struct leader leader;
+    struct command command;
+    struct auth *accounts; /* a follower's copy, for its own requests */
+    int64_t accounts_ms;
+    struct replication_counters counters;
+    int64_t elections, unclean_elections, truncations;
+
+    struct {
+        enum stop_stage stage;
+        bool hurried, unregistered;
+        void (*done)(void *ctx);
+        void *ctx;
+    } stop;
+};
+
+static inline int64_t node_now(const struct failover *node)
+{
+    return tasks_mono_ms(node->tasks);
+}
+
+/* --- failover.c --- */
+
+/* Runs the step functions in the next turn. */
+void node_wake(struct failover *node);
+
+/* Returns this replica's entry in the record, or NULL. */
+struct group_member *node_self(struct failover *node);
+
+/* Returns the leader's entry in the record, or NULL if no record is known. */
+struct group_member *node_leader(struct failover *node);
+
+/* Writes 128 random bits in hex. */
+void node_random_token(struct failover *node, char out[static GROUP_TOKEN_TEXT]);
+
+/* Logs a local failure, keeps it for the status, and delays the next attempt. Takes e. */
+void node_failed(struct failover *node, err_t e);
+
+/* --- local_store.c --- */
+
+/* Opens the store as a replica, and enters PHASE_FOLLOWING. Blocks. */
+err_t local_store_open(struct failover *node) MUST_CHECK;
+
+/* Frees the broker, or closes the replica, and enters PHASE_CLOSED. Blocks. */
+err_t local_store_close(struct failover *node) MUST_CHECK;
+
+/* In PHASE_CLOSED: truncates the store if that is due, and reopens it. */
+void local_store_step(struct failover *node);
+
+/* Stops waiting for the jobs of a closed store. */
+void local_store_abandon(struct failover *node);
+
+/* --- record_view.c --- */
+
+void record_view_init(struct failover *node, const struct tls *tls);
+void record_view_done(struct failover *node);
+
+/* Reads the record if the last answer is older than `period_ms`. */
+void record_view_poll(struct failover *node, int64_t period_ms);
+
+/* Returns whether a swap can be sent now. */
+bool record_view_is_idle(const struct failover *node);
+
+/* Replaces the value that etcd returned last by `draft`, with the next version. */
+void record_view_swap(struct failover *node, struct group_record *draft);
+
+/* --- membership.c --- */
+
+/* Founds or joins the group. Returns whether this replica is a member, also on its disk. */
+bool membership_step(struct failover *node);
+
+/* Makes `draft` a record with a new secret and this replica alone, as leader in epoch 0. */
+void membership_found(struct failover *node, struct group_record *draft);
+
+/* Returns this replica's entry in `draft`, which is added if needed. NULL: there is no room. */
+struct group_member *membership_enter(struct failover *node, struct group_record *draft);
+
+/* --- follower.c --- */
+
+void follower_step(struct failover *node);
+
+/* Returns how often both ends of an idle stream send a frame. */
+int64_t follower_heartbeat_ms(const struct failover *node);
+
+/* Ends the stream, if there is one. */
+void follower_disconnect(struct failover *node);
+
+/* --- leader.c --- */
+
+/* Checks that the replication port can be opened, long before it is needed. Errors: CONFIG. */
+err_t leader_check_port(struct failover *node) MUST_CHECK;
+
+/* Begins the promotion to the record's epoch. If the phase stays, the next step tries again. */
+void leader_begin(struct failover *node);
+
+void leader_step(struct failover *node);
+
+/* Stops leading. The phase becomes PHASE_CLOSED or PHASE_FOLLOWING. */
+err_t leader_end(struct failover *node) MUST_CHECK;
+
+/* --- in_sync.c --- */
+
+/* Takes over the members of the record. */
+void in_sync_load(struct failover *node);
+
+/* Reads the links, and moves the confirm offset. */
+void in_sync_confirm(struct failover *node);
+
+/* Opens or closes the write gate, and swaps the record if the set should change. */
+void in_sync_step(struct failover *node);
+
+/* Returns the leader's view of a member, or NULL. */
+struct peer *in_sync_peer(struct failover *node, int64_t id);
+
+/* Returns whether the peer is in the set, connected and keeping up. */
+bool in_sync_is_healthy(struct failover *node, const struct peer *peer);
+
+/* --- transfer.c --- */
+
+/* Begins to hand the leadership to a replica, or to the best one if `id` is -1. Errors: REFUSED. */
+err_t transfer_begin(struct failover *node, int64_t id) MUST_CHECK;
+
+void transfer_step(struct failover *node);
+
+/* --- commands.c --- */
+
+/* Takes a REPLICA_COMMAND request. `ctx` is the node. */
+void commands_handle(void *ctx, struct call *call);
+
+/* Takes the requests that a replica without a broker answers itself. `ctx` is the node. */
+bool commands_take(void *ctx, struct call *call, bool trusted);
+
+/* Answers the waiting command if it has taken effect, or its time is over. */
+void commands_step(struct failover *node);
+
+/* Applies a waiting add or remove to the leader's draft. Returns whether that changed it. */
+bool commands_edit(struct failover *node, struct group_record *draft);
+
+/* Fails the waiting command, and frees the accounts. */
+void commands_done(struct failover *node);
+
+/* --- status.c --- */
+
+/* Returns why this replica takes no sends or does not copy, or "". Valid until the next step. */
+const char *status_problem(struct failover *node);
+
+#endif

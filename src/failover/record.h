@@ -1,0 +1,64 @@
+/* record.h: the record of a broker group, as it is stored in etcd. No I/O. Thread: any. */
+#ifndef SKYLARK_FAILOVER_RECORD_H
+#define SKYLARK_FAILOVER_RECORD_H
+
+#include "base/buf.h"
+#include "base/err.h"
+
+enum {
+    GROUP_MEMBERS_MAX = 16, /* including removed ones */
+    GROUP_TOKEN_TEXT = 33,  /* 128 bits in hex, and a zero byte */
+    GROUP_ADDRESS_TEXT = 320,
+};
+
+struct group_member {
+    int64_t id;
+    char token[GROUP_TOKEN_TEXT]; /* Identifies the store, so a wiped replica is a new member. */
+    char address[GROUP_ADDRESS_TEXT];
+    char ha_address[GROUP_ADDRESS_TEXT];
+    bool in_sync;
+    bool removed; /* An operator keeps it out. */
+};
+
+struct group_record {
+    char group_id[GROUP_TOKEN_TEXT];
+    char secret[GROUP_TOKEN_TEXT]; /* Authenticates the replication stream. */
+    int64_t version;               /* Rises with every swap, so no value occurs twice. */
+    int32_t epoch;
+    int32_t unclean_epoch; /* The latest epoch that began with a forced election, or 0. */
+    int64_t leader_id;     /* Always a member of the in-sync set. */
+    int64_t next_id;
+    size_t count;
+    struct group_member members[GROUP_MEMBERS_MAX]; /* in the order of their ids */
+};
+
+/* Appends the record as JSON. */
+void group_record_encode(const struct group_record *record, struct buf *out);
+
+/* Parses and checks a record. Errors: BODY, CORRUPT. */
+err_t group_record_decode(struct slice text, struct group_record *out) MUST_CHECK;
+
+/* Returns the member with this id, or NULL. */
+struct group_member *group_member_by_id(struct group_record *record, int64_t id);
+
+/* Returns the member with this token, or NULL. */
+struct group_member *group_member_by_token(struct group_record *record, const char *token);
+
+/* Adds a member with the next id, outside the in-sync set. A full record gives up its oldest
+ * removed member. Returns NULL if there is no room. */
+struct group_member *group_add_member(struct group_record *record, const char *token);
+
+/* Deletes a member. Pointers to later members become invalid. */
+void group_delete_member(struct group_record *record, struct group_member *member);
+
+/* Returns the size of the in-sync set. */
+int32_t group_in_sync_count(const struct group_record *record);
+
+/* Writes the ids of the in-sync set as "1,2,3", and returns `text`. */
+enum { GROUP_SET_TEXT = GROUP_MEMBERS_MAX * 21 };
+const char *group_format_set(const struct group_record *record, char text[static GROUP_SET_TEXT]);
+
+/* Returns whether the text has the form of a token. */
+bool group_is_token(struct slice text);
+
+#endif

@@ -1,0 +1,175 @@
+/* Reads and swaps the group's record in etcd, and rejects one that has gone back in time. */
+#include "failover/node.h"
+
+#include "base/log.h"
+#include "etcd/etcd.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { ETCD_TIMEOUT_MS = 2000, PAUSE_AFTER_ERROR_MS = 100 };
+
+static struct slice text_or_empty(const char *text)
+{
+    return slice_text(text ? text : "");
+}
+
+void record_view_init(struct failover *node, const struct tls *tls)
+{
+    const struct config *cfg = node->cfg;
+    struct etcd_options options = {
+        .endpoints = slice_text(cfg->store.etcd_endpoints),
+        .tls = tls,
+        .user = text_or_empty(cfg->store.etcd_user),
+        .password = text_or_empty(cfg->store.etcd_password),
+        .timeout_ms = ETCD_TIMEOUT_MS,
+    };
+    struct buf key = BUF_EMPTY;
+    buf_put_slice(&key, text_or_empty(cfg->store.etcd_prefix));
+    buf_printf(&key, "/%s/%s", cfg->broker.cluster, cfg->broker.name);
+    node->view.key = must_dup(buf_slice(&key));
+    buf_done(&key);
+    node->view.etcd = etcd_new(node->options.loop, &options);
+    node->view.answered_ms = INT64_MIN / 2;
+}
+
+void record_view_done(struct failover *node)
+{
+    etcd_free(node->view.etcd);
+    buf_done(&node->view.value);
+    free(node->view.key);
+}
+
+/* A forced election starts a new history, in which versions may be lower. */
+static err_t check_record(struct failover *node, const struct group_record *found)
+{
+    const struct record_view *view = &node->view;
+    if (*node->identity.group_id && strcmp(node->identity.group_id, found->group_id) != 0) {
+        return err_new(ERR_REFUSED, "it belongs to another group than this store");
+    }
+    int32_t epoch = epochs_last(&node->epochs);
+    if (view->has_record && view->record.epoch > epoch) epoch = view->record.epoch;
+    if (found->epoch < epoch) {
+        return err_new(ERR_REFUSED, "it has epoch %d, and this replica has seen epoch %d",
+                       found->epoch, epoch);
+    }
+    if (!view->has_record || found->unclean_epoch > epoch) return NULL;
+    if (found->version > view->record.version) return NULL;
+    struct buf known = BUF_EMPTY;
+    group_record_encode(&view->record, &known);
+    bool same = slice_eq(buf_slice(&known), buf_slice(&view->value));
+    buf_done(&known);
+    if (same) return NULL;
+    return err_new(ERR_REFUSED, "it has version %" PRId64 ", and this replica has seen %" PRId64,
+                   found->version, view->record.version);
+}
+
+static void mark_stale(struct failover *node, err_t e)
+{
+    struct record_view *view = &node->view;
+    snprintf(view->trouble, sizeof view->trouble, "the group's record in etcd cannot be used: %s",
+             err_text(e));
+    if (!view->stale) {
+        log_error("failover.etcd_stale key=\"%s\" why=\"%s\" text=\"etcd may have been restored "
+                  "from a backup; there are no elections until 'skylark admin replica elect ID "
+                  "--unclean' is run for the last leader\"",
+                  view->key, err_text(e));
+    }
+    view->stale = true;
+    err_free(e);
+}
+
+static void accept_record(struct failover *node, const struct group_record *found)
+{
+    struct record_view *view = &node->view;
+    if (view->stale) log_info("failover.etcd_current key=\"%s\"", view->key);
+    view->stale = false;
+    view->record = *found;
+    view->has_record = true;
+    if (node->leader.sender) in_sync_load(node);
+}
+
+static void take_value(struct failover *node, struct slice value)
+{
+    struct record_view *view = &node->view;
+    bool unchanged = view->was_read && view->has_value == (value.p != NULL) &&
+                     slice_eq(buf_slice(&view->value), value.p ? value : buf_slice(&view->value));
+    if (unchanged && !view->stale) return;
+    view->was_read = true;
+    view->has_value = value.p;
+    buf_clear(&view->value);
+    if (value.p) buf_put_slice(&view->value, value);
+    view->stale_epoch = 0;
+    view->stale_version = 0;
+    if (!value.p) {
+        if (*node->identity.group_id || view->has_record) {
+            mark_stale(node, err_new(ERR_NOT_FOUND, "it is missing"));
+        } else {
+            view->stale = false;
+        }
+        return;
+    }
+    struct group_record found;
+    err_t e = group_record_decode(value, &found);
+    if (!e) {
+        view->stale_epoch = found.epoch;
+        view->stale_version = found.version;
+        e = check_record(node, &found);
+    }
+    if (e)
+        mark_stale(node, e);
+    else
+        accept_record(node, &found);
+}
+
+static void on_answer(void *ctx, err_t e, const struct etcd_result *result)
+{
+    struct failover *node = ctx;
+    struct record_view *view = &node->view;
+    bool had_failed = !view->reachable && view->trouble[0];
+    view->busy = false;
+    view->reachable = !e;
+    view->answered_ms = node_now(node);
+    node_wake(node);
+    if (e) {
+        snprintf(view->trouble, sizeof view->trouble, "etcd does not answer: %s", err_text(e));
+        if (!had_failed) {
+            log_error("failover.etcd_unreachable why=\"%s\" text=\"an intact group keeps working, "
+                      "but cannot elect a leader or change its in-sync set\"",
+                      err_text(e));
+        }
+        err_free(e);
+        return;
+    }
+    if (had_failed) log_info("failover.etcd_reachable");
+    take_value(node, result->value);
+}
+
+bool record_view_is_idle(const struct failover *node)
+{
+    const struct record_view *view = &node->view;
+    if (view->busy || !view->was_read) return false;
+    return view->reachable || node_now(node) - view->answered_ms >= PAUSE_AFTER_ERROR_MS;
+}
+
+void record_view_poll(struct failover *node, int64_t period_ms)
+{
+    struct record_view *view = &node->view;
+    if (view->busy || node_now(node) - view->answered_ms < period_ms) return;
+    view->busy = true;
+    etcd_get(view->etcd, slice_text(view->key), on_answer, node);
+}
+
+void record_view_swap(struct failover *node, struct group_record *draft)
+{
+    struct record_view *view = &node->view;
+    struct buf value = BUF_EMPTY;
+    struct slice expected = {NULL, 0};
+    if (view->has_value) expected = view->value.n ? buf_slice(&view->value) : SLICE("");
+    draft->version++;
+    group_record_encode(draft, &value);
+    view->busy = true;
+    etcd_swap(view->etcd, slice_text(view->key), expected, buf_slice(&value), on_answer, node);
+    buf_done(&value);
+}

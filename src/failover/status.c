@@ -1,0 +1,147 @@
+/* Describes a replica for operators: status, metrics and readiness. */
+#include "failover/node.h"
+
+#include "os/scrape.h"
+#include "replication/receiver.h"
+#include "store/replica.h"
+
+#include <stdio.h>
+
+const char *status_problem(struct failover *node)
+{
+    const struct record_view *view = &node->view;
+    const struct group_member *self = node_self(node);
+    if (*node->trouble) return node->trouble;
+    if (node->phase == PHASE_LEADING) return node->role.refusal ? node->role.refusal : "";
+    if (node->phase == PHASE_PROMOTING) return "the new leader is waiting for its in-sync replicas";
+    if (node->phase == PHASE_CLOSED) return "the replica is reopening its store";
+    if (node->follower.streaming) return "";
+    if ((view->stale || !view->reachable) && *view->trouble) return view->trouble;
+    if (!self) return "the replica has not joined its group yet";
+    if (self->removed) return "the replica was removed; 'skylark admin replica add' admits it again";
+    return *node->follower.trouble ? node->follower.trouble : "the replica is looking for a leader";
+}
+
+static int32_t role_of(struct failover *node)
+{
+    const struct group_member *leader = node_leader(node);
+    if (node->phase == PHASE_LEADING && leader && leader->id == node->id) return REPLICA_LEADER;
+    bool has_leader = leader && leader->id != node->id && !node->follower.leader_failed;
+    return has_leader ? REPLICA_FOLLOWER : REPLICA_CANDIDATE;
+}
+
+static void add_replicas(struct failover *node, struct arena *arena, struct replication_status *out)
+{
+    const struct group_record *record = &node->view.record;
+    for (size_t i = 0; i < record->count; i++) {
+        const struct group_member *member = &record->members[i];
+        struct replica_status *replica = arena_list_add(arena, (void **)&out->replicas.items,
+                                                        &out->replicas.count, sizeof *replica);
+        if (!replica) return;
+        const struct peer *peer = node->leader.sender ? in_sync_peer(node, member->id) : NULL;
+        int64_t offset = peer ? peer->offset : -1;
+        if (member->id == node->id) offset = out->max_offset;
+        *replica = (struct replica_status){
+            .id = member->id,
+            .address = arena_copy(arena, slice_text(member->address)),
+            .connected = member->id == node->id || (peer && peer->connected),
+            .in_sync = member->in_sync,
+            .removed = member->removed,
+            .offset = offset,
+            .lag_bytes = node->leader.sender && offset >= 0 ? out->max_offset - offset : -1,
+        };
+    }
+}
+
+static void add_epochs(struct failover *node, struct arena *arena, struct replication_status *out)
+{
+    size_t count = epochs_count_upto(&node->epochs, out->max_offset);
+    for (size_t i = 0; i < count; i++) {
+        const struct epoch_entry *entry = &node->epochs.items[i];
+        struct log_epoch *epoch =
+            arena_list_add(arena, (void **)&out->epochs.items, &out->epochs.count, sizeof *epoch);
+        if (!epoch) return;
+        int64_t end = i + 1 < count ? entry[1].start : out->max_offset;
+        *epoch = (struct log_epoch){entry->epoch, entry->start, end};
+    }
+}
+
+static struct replication_totals totals_of(const struct failover *node)
+{
+    const struct replication_counters *counters = &node->counters;
+    return (struct replication_totals){
+        .elections = node->elections,
+        .unclean_elections = node->unclean_elections,
+        .truncations = node->truncations,
+        .strangers = (int64_t)counters->strangers,
+        .impossible_reports = (int64_t)counters->impossible_reports,
+        .diverged = (int64_t)counters->diverged,
+        .stale_epochs = (int64_t)counters->stale_epochs,
+        .corrupt_frames = (int64_t)counters->corrupt_frames,
+        .store_failures = (int64_t)counters->store_failures,
+        .sent_bytes = (int64_t)counters->sent_bytes,
+        .received_bytes = (int64_t)counters->received_bytes,
+    };
+}
+
+void failover_status(struct failover *node, struct arena *arena, struct replication_status *out)
+{
+    const struct record_view *view = &node->view;
+    const struct follower *follower = &node->follower;
+    const struct group_member *leader = node_leader(node);
+    *out = replication_status_blank;
+    out->mode = REPLICATION_FAILOVER;
+    out->role = role_of(node);
+    out->id = node->id;
+    out->epoch = leader ? view->record.epoch : epochs_last(&node->epochs);
+    out->in_sync_epoch = (int32_t)view->record.version;
+    out->leader_id = -1;
+    if (leader && (out->role != REPLICA_CANDIDATE || leader == node_self(node))) {
+        out->leader_id = leader->id;
+        out->leader_address = arena_copy(arena, slice_text(leader->address));
+    }
+    out->min_in_sync = node->min_in_sync;
+    out->max_offset = node->store ? store_log_max(node->store) : -1;
+    out->confirm_offset = node->store ? store_log_confirmed(node->store) : -1;
+    out->leader_offset = follower->leader_offset ? follower->leader_offset : -1;
+    if (follower->streaming) out->leader_offset = receiver_leader_offset(follower->receiver);
+    out->connected = follower->streaming;
+    out->diverged = follower->diverged;
+    out->etcd_unreachable = !view->reachable;
+    out->etcd_stale = view->stale;
+    out->problem = arena_copy(arena, slice_text(status_problem(node)));
+    out->totals = totals_of(node);
+    add_epochs(node, arena, out);
+    add_replicas(node, arena, out);
+}
+
+void failover_scrape(struct failover *node, struct scrape *scrape)
+{
+    if (node->broker) {
+        broker_scrape(node->broker, scrape);
+        return;
+    }
+    struct arena arena = ARENA_EMPTY;
+    struct replication_status status;
+    failover_status(node, &arena, &status);
+    replication_scrape(node->cfg, &status, scrape);
+    arena_done(&arena);
+}
+
+static const char *why_not_ready(struct failover *node)
+{
+    const struct group_member *self = node_self(node);
+    if (node->stop.stage) return "the broker is stopping";
+    if (*status_problem(node) || node->broker) return status_problem(node);
+    if (!self || !self->in_sync) return "the follower is catching up with its leader";
+    if (node->registration && follower_registration_is_known(node->registration)) return "";
+    return "the broker has not registered with any name server yet";
+}
+
+void failover_health(struct failover *node, struct health *out)
+{
+    const char *why = why_not_ready(node);
+    out->ready = !*why;
+    snprintf(out->why, sizeof out->why, "%.255s", why);
+    if (out->ready && node->broker) broker_health(node->broker, out);
+}

@@ -1,0 +1,100 @@
+/* Hands the leadership to another replica without failing a request. */
+#include "failover/node.h"
+
+#include "base/log.h"
+#include "failover/front.h"
+#include "store/replica.h"
+
+#include <inttypes.h>
+
+/* Counted from the start. New requests wait meanwhile, and clients time out after 3 s. */
+enum { DRAIN_MS = 400, SAVE_MS = 700, CONFIRM_MS = 1000, GIVE_UP_MS = 2000 };
+
+static const struct peer *best_target(struct failover *node)
+{
+    const struct peer *best = NULL;
+    for (size_t i = 0; i < node->leader.peer_count; i++) {
+        const struct peer *peer = &node->leader.peers[i];
+        if (in_sync_is_healthy(node, peer) && (!best || peer->offset > best->offset)) best = peer;
+    }
+    return best;
+}
+
+err_t transfer_begin(struct failover *node, int64_t id)
+{
+    const struct peer *target = id < 0 ? best_target(node) : in_sync_peer(node, id);
+    if (node->leader.transfer.stage != TRANSFER_NONE) {
+        return err_new(ERR_REFUSED, "the leadership is already being transferred");
+    }
+    if (!node->view.reachable || node->view.stale) {
+        return err_new(ERR_REFUSED, "%s", node->view.trouble);
+    }
+    if (id < 0 && !target) return err_new(ERR_REFUSED, "no other replica is connected and in sync");
+    if (!target || !in_sync_is_healthy(node, target)) {
+        return err_new(ERR_REFUSED,
+                       "replica %" PRId64 " is not connected and in sync; see 'skylark admin "
+                       "replica status'",
+                       id);
+    }
+    log_info("failover.transferring to=%" PRId64 " epoch=%d", target->id, node->role.epoch);
+    node->leader.transfer.stage = TRANSFER_DRAINING;
+    node->leader.transfer.target_id = target->id;
+    node->leader.transfer.began_ms = node_now(node);
+    replica_front_hold(node->front);
+    broker_end_waits(node->broker);
+    node_wake(node);
+    return NULL;
+}
+
+static void on_saved(void *ctx)
+{
+    struct failover *node = ctx;
+    node->leader.transfer.saved = true;
+    node_wake(node);
+}
+
+/* A swap that is still in flight does no harm: the target has all that gets confirmed. */
+static void give_up(struct failover *node, const char *why)
+{
+    log_warn("failover.transfer_failed to=%" PRId64 " why=\"%s\"", node->leader.transfer.target_id,
+             why);
+    node->leader.transfer.stage = TRANSFER_NONE;
+    node->role.refusal = NULL;
+    broker_resume_waits(node->broker);
+    replica_front_serve(node->front, node->broker);
+}
+
+static void name_target(struct failover *node)
+{
+    struct group_record draft = node->view.record;
+    draft.leader_id = node->leader.transfer.target_id;
+    draft.epoch++;
+    record_view_swap(node, &draft);
+}
+
+void transfer_step(struct failover *node)
+{
+    struct leader *leader = &node->leader;
+    int64_t elapsed_ms = node_now(node) - leader->transfer.began_ms;
+    const struct peer *target = in_sync_peer(node, leader->transfer.target_id);
+    /* The target leaves our stream as soon as it reads that it leads. */
+    bool is_gone = !target || !target->recorded || !target->connected;
+    if (elapsed_ms > GIVE_UP_MS || (is_gone && !node->view.busy)) {
+        give_up(node, is_gone ? "the replica has left the in-sync set" : "etcd did not answer");
+        return;
+    }
+    size_t own_calls = node->command.call ? 1 : 0;
+    if (leader->transfer.stage == TRANSFER_DRAINING) {
+        if (replica_front_in_flight(node->front) > own_calls && elapsed_ms < DRAIN_MS) return;
+        leader->transfer.stage = TRANSFER_SAVING;
+        leader->transfer.saved = false;
+        broker_save_state(node->broker, on_saved, node);
+    }
+    if (leader->transfer.stage == TRANSFER_SAVING) {
+        if (!leader->transfer.saved && elapsed_ms < SAVE_MS) return;
+        leader->transfer.stage = TRANSFER_SWAPPING;
+        node->role.refusal = "the leadership is being transferred";
+    }
+    if (leader->confirmed < store_log_end(node->store) && elapsed_ms < CONFIRM_MS) return;
+    if (record_view_is_idle(node) && !node->view.stale) name_target(node);
+}
