@@ -123,16 +123,11 @@ static void on_unregistered(void *ctx)
     node_wake(node);
 }
 
-static void drain(void *ctx)
-{
-    struct failover *node = ctx;
-    replica_front_stop(node->front, node->stop.done, node->stop.ctx);
-}
-
 static void stop_step(struct failover *node)
 {
     if (node->stop.stage == STOP_HANDOVER) {
-        if (node->broker && node->leader.transfer.stage != TRANSFER_NONE) return;
+        bool is_busy = node->stop.saving || node->leader.transfer.stage != TRANSFER_NONE;
+        if (node->broker && is_busy) return;
         node->stop.stage = STOP_LINGER;
         if (must_linger(node)) {
             log_info("failover.lingering ms=%" PRId64 " text=\"forwarding for clients whose route "
@@ -148,12 +143,14 @@ static void stop_step(struct failover *node)
     if (node->stop.stage != STOP_UNREGISTER || !node->stop.unregistered) return;
     node->stop.stage = STOP_DRAIN;
     if (node->broker) broker_end_waits(node->broker);
-    drain(node);
+    replica_front_stop(node->front, node->stop.done, node->stop.ctx);
 }
 
 static void on_saved_at_stop(void *ctx)
 {
-    (void)ctx;
+    struct failover *node = ctx;
+    node->stop.saving = false;
+    node_wake(node);
 }
 
 void failover_stop(struct failover *node, void (*done)(void *ctx), void *ctx)
@@ -165,7 +162,8 @@ void failover_stop(struct failover *node, void (*done)(void *ctx), void *ctx)
         err_t e = transfer_begin(node, -1);
         if (e) {
             log_info("failover.no_handover why=\"%s\"", err_text(e));
-            broker_save_state(node->broker, on_saved_at_stop, NULL);
+            node->stop.saving = true;
+            broker_save_state(node->broker, on_saved_at_stop, node);
         }
         err_free(e);
     }

@@ -83,6 +83,11 @@ static err_t save_epoch(struct failover *node, int64_t start)
     return epochs_save(node->options.fs, node->epochs_path, &node->epochs);
 }
 
+static void let_others_go_first(struct failover *node)
+{
+    node->follower.elect_ms = node_now(node) + 3 * node->silence_ms;
+}
+
 void leader_begin(struct failover *node)
 {
     const struct group_record *record = &node->view.record;
@@ -99,6 +104,7 @@ void leader_begin(struct failover *node)
     if (!e) e = start_sender(node);
     if (e) {
         node_failed(node, err_in(e, "become leader in epoch %d", record->epoch));
+        let_others_go_first(node);
         return;
     }
     char set[GROUP_SET_TEXT];
@@ -116,11 +122,18 @@ void leader_begin(struct failover *node)
     node_wake(node);
 }
 
-/* If broker_new() fails, the store is still ours to close. */
+static void stop_sender(void *ctx)
+{
+    struct failover *node = ctx;
+    sender_free(node->leader.sender);
+    node->leader.sender = NULL;
+}
+
 static void start_broker(struct failover *node)
 {
     struct broker_options options = node->options;
     options.store = node->store;
+    options.closing_store = stop_sender;
     options.seed = random_u64(&node->random);
     state_mirror_free(node->mirror);
     node->mirror = NULL;
@@ -129,12 +142,13 @@ static void start_broker(struct failover *node)
     if (e) {
         node_failed(node, err_in(e, "start the broker as leader in epoch %d", node->role.epoch));
         err_drop(leader_end(node), "only the first error is reported");
-        err_drop(local_store_close(node), "only the first error is reported");
+        node->store = NULL; /* broker_new() has closed it. */
+        node->phase = PHASE_CLOSED;
         return;
     }
     node->phase = PHASE_LEADING;
     node->trouble[0] = node->forwarding_to[0] = 0;
-    node->leader.join_offset = store_log_end(node->store);
+    node->leader.join_offset = store_replicate_position(node->store);
     log_info("failover.leading id=%" PRId64 " epoch=%d ms=%" PRId64, node->id, node->role.epoch,
              node_now(node) - node->leader.elected_ms);
     replica_front_serve(node->front, node->broker);
@@ -144,11 +158,10 @@ err_t leader_end(struct failover *node)
 {
     node->role.kind = BROKER_SLAVE;
     node->role.refusal = "this broker is no longer the leader of its group";
-    sender_free(node->leader.sender);
-    node->leader.sender = NULL;
+    stop_sender(node);
     node->leader.transfer.stage = TRANSFER_NONE;
     node->phase = PHASE_FOLLOWING;
-    node->follower.elect_ms = node_now(node) + 3 * node->silence_ms;
+    let_others_go_first(node);
     if (!node->broker) return NULL;
     node->led_until_ms = node_now(node);
     return local_store_close(node);

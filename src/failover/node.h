@@ -152,7 +152,7 @@ struct failover {
 
     struct {
         enum stop_stage stage;
-        bool hurried, unregistered;
+        bool hurried, saving, unregistered;
         void (*done)(void *ctx);
         void *ctx;
     } stop;

@@ -103,6 +103,7 @@ void failover_status(struct failover *node, struct arena *arena, struct replicat
     out->min_in_sync = node->min_in_sync;
     out->max_offset = node->store ? store_log_max(node->store) : -1;
     out->confirm_offset = node->store ? store_log_confirmed(node->store) : -1;
+    if (node->store) out->disk_used_percent = store_counts(node->store).disk_used_percent;
     out->leader_offset = follower->leader_offset ? follower->leader_offset : -1;
     if (follower->streaming) out->leader_offset = receiver_leader_offset(follower->receiver);
     out->connected = follower->streaming;
