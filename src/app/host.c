@@ -3,11 +3,11 @@
 #include "app/banner.h"
 #include "server/certificate.h"
 #include "server/edge.h"
+#include "app/hosted_broker.h"
 #include "app/inspect.h"
 #include "server/ops.h"
 #include "server/tls_settings.h"
 #include "base/log.h"
-#include "broker/broker.h"
 #include "namesrv/namesrv.h"
 #include "net/client_limits.h"
 #include "net/loop.h"
@@ -58,9 +58,10 @@ struct host {
     struct mail ops_drained;
     struct mail edge_stopped;
     struct loop *broker_loop;
-    struct broker *broker;
+    struct hosted_broker *broker;
     pthread_t broker_thread;
     bool broker_runs;
+    struct mail hurry_broker;
     struct mail stop_broker;     /* to the broker's loop */
     struct mail broker_stopped;  /* and back */
     bool stopping, hurried;
@@ -168,13 +169,13 @@ static void tell_place(struct host *h, const struct broker_options *o)
 {
     struct addr at = o->advertised;
     char text[ADDR_TEXT_MAX];
-    if (!at.port) at.port = broker_address(h->broker).port;
+    if (!at.port) at.port = hosted_broker_address(h->broker).port;
     if (o->advertised_host) snprintf(h->broker_at, sizeof h->broker_at, "%.300s:%u", o->advertised_host, (unsigned)at.port);
     else snprintf(h->broker_at, sizeof h->broker_at, "%s", addr_format(&at, text));
     const char *host = h->broker_config->broker.ip1;
     snprintf(h->broker_told, sizeof h->broker_told, "%s%s", h->broker_at,
              host && *host ? "" : " (set brokerIP1 to change it)");
-    h->broker_bound = broker_address(h->broker);
+    h->broker_bound = hosted_broker_address(h->broker);
     h->has_vip_port = o->listen.port > 2;
 }
 
@@ -291,7 +292,7 @@ static err_t start_broker(struct host *h)
     o.inspect = inspect_host;
     o.inspect_ctx = &h->inspector;
     snprintf(h->inspector.store, sizeof h->inspector.store, "%s", c->store.root);
-    if (!e) e = broker_new(&o, &h->broker);
+    if (!e) e = hosted_broker_new(&o, &h->broker);
     if (!e) tell_place(h, &o);
     return advise(e, h->namesrv ? "broker.listenPort" : "listenPort");
 }
@@ -354,7 +355,7 @@ static err_t start_edge(struct host *h)
         o.namesrv_at = h->names_at;
     }
     if (h->broker) {
-        o.broker = broker_local_port(h->broker);
+        o.broker = hosted_broker_local_port(h->broker);
         o.is_broker_at = is_broker_at;
         o.is_broker_at_ctx = h;
         if (process_cpus() < h->proxy_config->edge.thread_from_cpus) o.loop = h->broker_loop;
@@ -367,10 +368,10 @@ static err_t start_edge(struct host *h)
 
 /* --- for operators --- */
 
-static void scrape_broker(void *ctx, struct scrape *s) { broker_scrape(ctx, s); }
+static void scrape_broker(void *ctx, struct scrape *s) { hosted_broker_scrape(ctx, s); }
 static void scrape_namesrv(void *ctx, struct scrape *s) { namesrv_scrape(ctx, s); }
 static void scrape_edge(void *ctx, struct scrape *s) { edge_scrape(ctx, s); }
-static void broker_is_well(void *ctx, struct health *out) { broker_health(ctx, out); }
+static void broker_is_well(void *ctx, struct health *out) { hosted_broker_health(ctx, out); }
 static void namesrv_is_well(void *ctx, struct health *out) { namesrv_health(ctx, out); }
 static void edge_is_well(void *ctx, struct health *out) { edge_health(ctx, out); }
 
@@ -413,7 +414,7 @@ static void broker_has_stopped(void *ctx)
 static void begin_stop(struct mail *m)
 {
     struct host *h = (struct host *)((char *)m - offsetof(struct host, stop_broker));
-    broker_stop(h->broker, broker_has_stopped, h);
+    hosted_broker_stop(h->broker, broker_has_stopped, h);
 }
 
 static void stop_what_is_behind(struct host *h)
@@ -434,12 +435,20 @@ static void edge_has_stopped(struct mail *m)
     stop_what_is_behind(h);
 }
 
-/* A second signal: gRPC calls that are waited for end now. */
+static void hurry_broker(struct mail *m)
+{
+    struct host *h = LIST_OWNER(m, struct host, hurry_broker);
+    if (h->broker) hosted_broker_hurry(h->broker);
+}
+
+/* A second signal: gRPC calls that are waited for end now, and a former leader stops forwarding. */
 static void hurry(struct host *h)
 {
-    if (h->hurried || !h->edge) return;
+    if (h->hurried) return;
     h->hurried = true;
-    edge_hurry(h->edge);
+    if (h->edge) edge_hurry(h->edge);
+    h->hurry_broker.deliver = hurry_broker;
+    if (h->broker) tasks_post(rpc_tasks(h->broker_loop), &h->hurry_broker);
 }
 
 static void stop_edge(struct host *h)
@@ -640,7 +649,8 @@ static err_t stop(struct host *h)
     edge_free(h->edge);
     join_broker(h);
     ops_free(h->ops);   /* nobody posts to it any more, nor it to them */
-    err_t e = broker_free(h->broker);
+    err_t e = hosted_broker_free(h->broker);
+    h->broker = NULL;
     close_tls(&h->broker_tls);
     real_loop_free(h->broker_loop);
     rpc_listener_close(h->names_local);

@@ -1,11 +1,11 @@
 /* Judges the merged configuration and the store before anything is opened or written. */
 #include "app/launch/launch.h"
 
+#include "app/hosted_broker.h"
 #include "server/certificate.h"
 #include "auth/auth.h"
 #include "base/config_rules.h"
 #include "base/utf8.h"
-#include "broker/broker.h"
 #include "net/client_limits.h"
 #include "os/network.h"
 #include "os/process.h"
@@ -132,6 +132,7 @@ static void check_broker(struct launch *l, struct config *c)
         .inner_user = slice_text(c->broker.inner_user),
     };
     findings_error(f, broker_check_config(c));
+    findings_error(f, hosted_broker_check(c));
     findings_error(f, auth_check_options(&users));
     bool has_ha_port = c->store.ha_port && (settings_find(&l->settings, "haListenPort") ||
                                             map_get(&c->changed, SLICE("haListenPort")));

@@ -1,0 +1,130 @@
+/* Chooses between a plain broker and a replica of a failover group. */
+#include "app/hosted_broker.h"
+
+#include "etcd/etcd.h"
+#include "failover/failover.h"
+#include "os/random.h"
+#include "server/tls_settings.h"
+
+#include <stdlib.h>
+
+/* Exactly one of `broker` and `replica` is set. */
+struct hosted_broker {
+    struct broker *broker;
+    struct failover *replica;
+    struct tls *etcd_tls;
+};
+
+static bool is_set(const char *text)
+{
+    return text && *text;
+}
+
+static err_t load_client_certificate(const struct config *config, struct tls *tls)
+{
+    struct buf certificate = BUF_EMPTY, key = BUF_EMPTY;
+    err_t e = tls_settings_read_pem(config->store.etcd_cert, &certificate);
+    if (!e) e = tls_settings_read_pem(config->store.etcd_key, &key);
+    if (!e) e = tls_client_identify(tls, buf_slice(&certificate), buf_slice(&key), NULL);
+    buf_done(&certificate);
+    buf_done(&key);
+    return err_in(e, "etcdCertFile and etcdKeyFile");
+}
+
+/* *out may be set even after an error. */
+static err_t open_etcd_tls(const struct config *config, struct tls **out)
+{
+    if (!is_set(config->store.etcd_ca)) return NULL;
+    struct buf trusted = BUF_EMPTY;
+    err_t e = tls_settings_read_pem(config->store.etcd_ca, &trusted);
+    if (!e) e = tls_client_new(trusted.n ? buf_slice(&trusted) : SLICE(""), out);
+    buf_done(&trusted);
+    if (e) return err_in(e, "etcdCaFile");
+    return is_set(config->store.etcd_cert) ? load_client_certificate(config, *out) : NULL;
+}
+
+err_t hosted_broker_check(const struct config *config)
+{
+    if (!failover_is_configured(config)) {
+        return is_set(config->store.root) ? failover_check_alone(config, fs_real()) : NULL;
+    }
+    struct tls *tls = NULL;
+    err_t e = etcd_check_endpoints(slice_text(config->store.etcd_endpoints));
+    if (!e) e = open_etcd_tls(config, &tls);
+    tls_free(tls);
+    return e;
+}
+
+static err_t start_replica(struct hosted_broker *hosted, const struct broker_options *options)
+{
+    err_t e = open_etcd_tls(options->config, &hosted->etcd_tls);
+    struct failover_options more = {.etcd_tls = hosted->etcd_tls, .secure_random = random_seed};
+    return e ? e : failover_new(options, &more, &hosted->replica);
+}
+
+static err_t start_broker(struct hosted_broker *hosted, const struct broker_options *options)
+{
+    err_t e = failover_check_alone(options->config, options->fs);
+    return e ? e : broker_new(options, &hosted->broker);
+}
+
+err_t hosted_broker_new(const struct broker_options *options, struct hosted_broker **out)
+{
+    struct hosted_broker *hosted = must_zero(sizeof *hosted);
+    err_t e = failover_is_configured(options->config) ? start_replica(hosted, options)
+                                                      : start_broker(hosted, options);
+    if (e)
+        err_drop(hosted_broker_free(hosted), "nothing was started");
+    else
+        *out = hosted;
+    return e;
+}
+
+void hosted_broker_stop(struct hosted_broker *hosted, void (*done)(void *ctx), void *ctx)
+{
+    if (hosted->replica)
+        failover_stop(hosted->replica, done, ctx);
+    else
+        broker_stop(hosted->broker, done, ctx);
+}
+
+void hosted_broker_hurry(struct hosted_broker *hosted)
+{
+    if (hosted->replica) failover_hurry(hosted->replica);
+}
+
+err_t hosted_broker_free(struct hosted_broker *hosted)
+{
+    if (!hosted) return NULL;
+    err_t e = hosted->replica ? failover_free(hosted->replica) : broker_free(hosted->broker);
+    tls_free(hosted->etcd_tls);
+    free(hosted);
+    return e;
+}
+
+void hosted_broker_scrape(struct hosted_broker *hosted, struct scrape *scrape)
+{
+    if (hosted->replica)
+        failover_scrape(hosted->replica, scrape);
+    else
+        broker_scrape(hosted->broker, scrape);
+}
+
+void hosted_broker_health(struct hosted_broker *hosted, struct health *out)
+{
+    if (hosted->replica)
+        failover_health(hosted->replica, out);
+    else
+        broker_health(hosted->broker, out);
+}
+
+struct addr hosted_broker_address(const struct hosted_broker *hosted)
+{
+    return hosted->replica ? failover_address(hosted->replica) : broker_address(hosted->broker);
+}
+
+struct local_port *hosted_broker_local_port(const struct hosted_broker *hosted)
+{
+    if (hosted->replica) return failover_local_port(hosted->replica);
+    return broker_local_port(hosted->broker);
+}

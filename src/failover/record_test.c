@@ -1,0 +1,101 @@
+/* Tests the group record and the identity file. */
+#include "failover/identity.h"
+#include "failover/record.h"
+#include "kit/sim_fs.h"
+#include "kit/test.h"
+
+#include <stdio.h>
+
+#define TOKEN "0123456789abcdef0123456789abcdef"
+
+static struct group_member *add(struct group_record *record)
+{
+    char token[GROUP_TOKEN_TEXT];
+    snprintf(token, sizeof token, "%032x", (unsigned)record->next_id);
+    struct group_member *member = group_add_member(record, token);
+    if (!member) return NULL;
+    snprintf(member->address, sizeof member->address, "mq%d:10911", (int)member->id);
+    snprintf(member->ha_address, sizeof member->ha_address, "mq%d:10912", (int)member->id);
+    return member;
+}
+
+static struct group_record three_members(void)
+{
+    struct group_record record = {TOKEN, TOKEN, .version = 7, .epoch = 3, .next_id = 1};
+    for (int i = 0; i < 3; i++)
+        add(&record);
+    record.leader_id = 2;
+    record.members[1].in_sync = record.members[2].in_sync = true;
+    record.members[0].removed = true;
+    return record;
+}
+
+static err_t round_trip(const struct group_record *record, struct group_record *out)
+{
+    struct buf text = BUF_EMPTY;
+    group_record_encode(record, &text);
+    err_t e = group_record_decode(buf_slice(&text), out);
+    buf_done(&text);
+    return e;
+}
+
+TEST(group_record, is_read_back)
+{
+    struct group_record record = three_members(), read;
+    char set[GROUP_SET_TEXT];
+    EXPECT_OK(round_trip(&record, &read));
+    EXPECT_EQ(read.version, 7);
+    EXPECT_EQ(read.epoch, 3);
+    EXPECT_EQ(read.leader_id, 2);
+    EXPECT_EQ(read.next_id, 4);
+    EXPECT_EQ(read.members[0].removed, true);
+    EXPECT_TEXT(slice_text(read.members[2].ha_address), "mq3:10912");
+    EXPECT_TEXT(slice_text(group_format_set(&read, set)), "2,3");
+}
+
+TEST(group_record, is_refused_if_it_contradicts_itself)
+{
+    struct group_record broken[6], read;
+    for (size_t i = 0; i < 6; i++)
+        broken[i] = three_members();
+    broken[0].leader_id = 1;
+    broken[1].members[2].id = 2;
+    broken[2].members[2].removed = true;
+    broken[3].epoch = INT32_MAX;
+    broken[4].members[0].address[1] = '\n';
+    memcpy(broken[5].members[0].token, broken[5].members[1].token, GROUP_TOKEN_TEXT);
+    for (size_t i = 0; i < 6; i++)
+        EXPECT_ERR(round_trip(&broken[i], &read), ERR_CORRUPT);
+    EXPECT_ERR(group_record_decode(SLICE("{\"format\":2}"), &read), ERR_CORRUPT);
+    EXPECT_ERR(group_record_decode(SLICE("leader"), &read), ERR_BODY);
+}
+
+TEST(group_record, gives_up_a_removed_member_when_it_is_full)
+{
+    struct group_record record = three_members();
+    while (record.count < GROUP_MEMBERS_MAX)
+        add(&record);
+    assert_non_null(add(&record));
+    assert_null(group_member_by_id(&record, 1));
+    assert_null(add(&record));
+    EXPECT_EQ(record.count, GROUP_MEMBERS_MAX);
+}
+
+TEST(identity, is_empty_without_a_file_and_refused_when_damaged)
+{
+    struct sim_fs *disk = sim_fs_new(1);
+    struct fs *fs = sim_fs_disk(disk);
+    struct identity identity, unjoined = {TOKEN, ""}, joined = {TOKEN, TOKEN};
+    EXPECT_OK(identity_load(fs, "/store", &identity));
+    EXPECT_TEXT(slice_text(identity.token), "");
+    EXPECT_OK(identity_save(fs, "/store", &unjoined));
+    EXPECT_OK(identity_load(fs, "/store", &identity));
+    EXPECT_TEXT(slice_text(identity.token), TOKEN);
+    EXPECT_TEXT(slice_text(identity.group_id), "");
+    EXPECT_OK(identity_save(fs, "/store", &joined));
+    EXPECT_OK(identity_load(fs, "/store", &identity));
+    EXPECT_TEXT(slice_text(identity.group_id), TOKEN);
+    sim_fs_flip(disk, "/store/" IDENTITY_FILE, 40, 0x80);
+    EXPECT_ERR(identity_load(fs, "/store", &identity), ERR_CORRUPT);
+    sim_fs_free(disk);
+}
