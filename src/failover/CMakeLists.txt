@@ -1,0 +1,17 @@
+room(failover
+  SOURCES
+    commands.c
+    failover.c
+    follower.c
+    identity.c
+    in_sync.c
+    leader.c
+    local_store.c
+    membership.c
+    record.c
+    record_view.c
+    status.c
+    transfer.c
+  TESTS record_test.c
+  USES broker replication etcd
+  TEST_LIBS sim_disk)
