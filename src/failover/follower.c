@@ -66,7 +66,9 @@ static bool keeps_sending_damage(struct failover *node)
 {
     struct follower *follower = &node->follower;
     int64_t end = store_log_max(node->store);
-    follower->corrupt_streams = end == follower->corrupt_at ? follower->corrupt_streams + 1 : 1;
+    bool is_repeat =
+        end == follower->corrupt_at && node_now(node) - follower->connect_ms < node->silence_ms;
+    follower->corrupt_streams = is_repeat ? follower->corrupt_streams + 1 : 1;
     follower->corrupt_at = end;
     return follower->corrupt_streams >= CORRUPT_STREAMS_MAX;
 }
@@ -157,19 +159,10 @@ static void begin_epoch(struct failover *node, bool was_leader)
     node->follower = (struct follower){.epoch = node->view.record.epoch, .elect_ms = elect_ms};
 }
 
-/* A replica with a failing disk stands only when no other has for a while. */
 static bool may_stand(struct failover *node, const struct group_member *self)
 {
-    struct follower *follower = &node->follower;
-    const char *why;
-    if (!self->in_sync || node->view.stale || node->stop.stage) return false;
-    if (store_is_writable(node->store, &why)) {
-        follower->unwritable_ms = 0;
-    } else {
-        if (!follower->unwritable_ms) follower->unwritable_ms = node_now(node);
-        if (node_now(node) - follower->unwritable_ms < 2 * node->silence_ms) return false;
-    }
-    return node_now(node) >= follower->elect_ms && record_view_is_idle(node);
+    return self->in_sync && !node->view.stale && !node->stop.stage &&
+           node_now(node) >= node->follower.elect_ms && record_view_is_idle(node);
 }
 
 /* The other members stay in the set (H9). Each has all that was confirmed, and so has this one. */

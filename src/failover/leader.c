@@ -107,6 +107,7 @@ void leader_begin(struct failover *node)
         let_others_go_first(node);
         return;
     }
+    sender_set_confirmed(node->leader.sender, node->leader.confirmed);
     char set[GROUP_SET_TEXT];
     bool unclean = record->unclean_epoch == record->epoch;
     log_info("failover.elected id=%" PRId64 " epoch=%d in_sync=%s log_offset=%" PRId64

@@ -53,7 +53,6 @@ struct follower {
     int64_t corrupt_at;      /* the log's end at the last one */
     int64_t connect_ms;      /* No attempt before. */
     int64_t elect_ms;        /* No election before. */
-    int64_t unwritable_ms;   /* Since when it would stand but for its disk; else 0. */
     int64_t leader_offset;
     char trouble[NODE_TEXT]; /* Why the last stream ended, or empty. */
 };
