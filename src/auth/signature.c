@@ -77,3 +77,12 @@ err_t auth_check_metadata(const struct auth *a, struct slice authorization, stru
     *out_user = name;
     return NULL;
 }
+
+bool auth_is_whitelisted(struct slice list, int32_t code)
+{
+    struct slice item;
+    int32_t listed;
+    while (slice_split(&list, ',', &item))
+        if (slice_to_i32(slice_trim(item), &listed) && listed == code) return true;
+    return false;
+}

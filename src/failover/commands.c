@@ -56,8 +56,7 @@ static err_t check_election(struct failover *node, int64_t id)
                        node->id, id);
     }
     if (node->follower.streaming) {
-        return err_new(ERR_REFUSED,
-                       "replica %" PRId64 " leads the group and is alive; %s",
+        return err_new(ERR_REFUSED, "replica %" PRId64 " leads the group and is alive; %s",
                        node->view.record.leader_id,
                        node->view.stale ? "elect that one to repair the record in etcd"
                                         : "use 'skylark admin replica transfer'");
@@ -176,7 +175,8 @@ static bool has_taken_effect(struct failover *node)
         return command->id < 0 ? leader->id != node->id : leader->id == command->id;
     }
     const struct group_member *member = group_member_by_id(&node->view.record, command->id);
-    return command->kind == COMMAND_REMOVE ? !member || member->removed : member && !member->removed;
+    return command->kind == COMMAND_REMOVE ? !member || member->removed
+                                           : member && !member->removed;
 }
 
 static void fail_command(struct failover *node, const char *why)
@@ -219,7 +219,9 @@ static void close_accounts(struct failover *node)
 /* A follower knows the users from the file that it copies from the leader. */
 static err_t authenticate(struct failover *node, const struct call *call)
 {
-    if (!node->cfg->broker.authentication) return NULL;
+    struct slice whitelist = slice_text(node->cfg->broker.authentication_whitelist);
+    if (!node->cfg->broker.authentication || auth_is_whitelisted(whitelist, call->code))
+        return NULL;
     if (!node->accounts || node_now(node) - node->accounts_ms > ACCOUNTS_FRESH_MS) {
         char folder[PATH_TEXT];
         snprintf(folder, sizeof folder, "%s/config", node->cfg->store.root);

@@ -138,7 +138,8 @@ static void stop_step(struct failover *node)
     if (node->stop.stage == STOP_LINGER && !must_linger(node)) {
         node->stop.stage = STOP_UNREGISTER;
         node->stop.unregistered = !node->registration;
-        if (node->registration) follower_registration_end(node->registration, on_unregistered, node);
+        if (node->registration)
+            follower_registration_end(node->registration, on_unregistered, node);
     }
     if (node->stop.stage != STOP_UNREGISTER || !node->stop.unregistered) return;
     node->stop.stage = STOP_DRAIN;

@@ -13,7 +13,7 @@
 struct failover;
 
 struct failover_options {
-    const struct tls *etcd_tls;     /* Outlives the replica. NULL selects plaintext. */
+    const struct tls *etcd_tls;      /* Outlives the replica. NULL selects plaintext. */
     uint64_t (*secure_random)(void); /* For the group's secret. NULL uses the broker's seed. */
 };
 

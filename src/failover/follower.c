@@ -12,6 +12,7 @@ enum {
     RECONNECT_MS = 20,
     SLOW_RECONNECT_MS = 250, /* after a failure that a quick retry would only repeat */
     CORRUPT_STREAMS_MAX = 3,
+    STARTING_SILENCES = 5,
     HEARTBEATS_PER_SILENCE = 6,
 };
 
@@ -73,6 +74,14 @@ static bool keeps_sending_damage(struct failover *node)
     return follower->corrupt_streams >= CORRUPT_STREAMS_MAX;
 }
 
+/* A new leader sends nothing while it loads a large state. Its successor would be no quicker. */
+static bool may_be_starting(struct failover *node)
+{
+    int64_t end = store_log_max(node->store);
+    return node_now(node) - node->follower.epoch_ms < STARTING_SILENCES * node->silence_ms &&
+           end == epochs_at(&node->epochs, end).start;
+}
+
 static void on_ended(void *ctx, err_t e)
 {
     struct failover *node = ctx;
@@ -90,20 +99,20 @@ static void on_ended(void *ctx, err_t e)
         pause_ms = was_streaming ? 0 : RECONNECT_MS;
         break;
     case ERR_TIMEOUT:
-    case ERR_ADDRESS:
-    case ERR_REFUSED:
         follower->leader_failed = true;
+        if (was_streaming && may_be_starting(node)) {
+            follower->elect_ms = node_now(node) + STARTING_SILENCES * node->silence_ms;
+        }
         break;
-    case ERR_CORRUPT:
-        follower->leader_failed = keeps_sending_damage(node);
-        break;
+    case ERR_ADDRESS:
+    case ERR_REFUSED: follower->leader_failed = true; break;
+    case ERR_CORRUPT: follower->leader_failed = keeps_sending_damage(node); break;
     case ERR_DIVERGED:
         /* The leader has lost confirmed messages that are still here. */
         follower->leader_failed = leader_offset < store_log_confirmed(node->store);
         if (follower->leader_failed) follower->elect_ms = 0;
         break;
-    default:
-        follower->leader_failed = false;
+    default: follower->leader_failed = false;
     }
     if (strncmp(follower->trouble, err_text(e), sizeof follower->trouble - 1) != 0) {
         log_warn("failover.stream_ended leader=%" PRId64 " epoch=%d why=\"%s\"",
@@ -147,8 +156,8 @@ static void connect_to(struct failover *node, const struct group_member *leader)
 static int64_t election_delay_ms(struct failover *node, bool was_leader)
 {
     if (was_leader && group_in_sync_count(&node->view.record) == 1) return 0;
-    bool may_have_lost = node->cfg->store.flush_disk_type != SYNC_FLUSH &&
-                         !node->follower.epoch && store_ended_badly(node->store);
+    bool may_have_lost = node->cfg->store.flush_disk_type != SYNC_FLUSH && !node->follower.epoch &&
+                         store_ended_badly(node->store);
     return node->silence_ms * (may_have_lost ? 5 : 2) - (was_leader ? node->silence_ms / 2 : 0);
 }
 
@@ -157,6 +166,7 @@ static void begin_epoch(struct failover *node, bool was_leader)
     follower_disconnect(node);
     int64_t elect_ms = node_now(node) + election_delay_ms(node, was_leader);
     node->follower = (struct follower){.epoch = node->view.record.epoch, .elect_ms = elect_ms};
+    node->follower.epoch_ms = node_now(node);
 }
 
 static bool may_stand(struct failover *node, const struct group_member *self)

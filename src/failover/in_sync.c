@@ -114,7 +114,8 @@ static bool is_lagging(struct failover *node, const struct peer *peer)
     const struct config *cfg = node->cfg;
     int64_t limit_ms = cfg->store.slave_timeout_ms / 2;
     if (limit_ms > cfg->store.ha_max_behind_ms) limit_ms = cfg->store.ha_max_behind_ms;
-    int64_t since_ms = peer->caught_up_ms > peer->changed_ms ? peer->caught_up_ms : peer->changed_ms;
+    int64_t since_ms =
+        peer->caught_up_ms > peer->changed_ms ? peer->caught_up_ms : peer->changed_ms;
     return peer->offset < store_log_durable(node->store) && node_now(node) - since_ms > limit_ms;
 }
 

@@ -110,10 +110,9 @@ void leader_begin(struct failover *node)
     sender_set_confirmed(node->leader.sender, node->leader.confirmed);
     char set[GROUP_SET_TEXT];
     bool unclean = record->unclean_epoch == record->epoch;
-    log_info("failover.elected id=%" PRId64 " epoch=%d in_sync=%s log_offset=%" PRId64
-             " unclean=%s",
-             node->id, record->epoch, group_format_set(record, set), start,
-             unclean ? "true" : "false");
+    log_info(
+        "failover.elected id=%" PRId64 " epoch=%d in_sync=%s log_offset=%" PRId64 " unclean=%s",
+        node->id, record->epoch, group_format_set(record, set), start, unclean ? "true" : "false");
     node->elections++;
     node->unclean_elections += unclean;
     node->role = (struct broker_role){.kind = BROKER_LEADER, .epoch = record->epoch};

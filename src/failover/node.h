@@ -33,19 +33,20 @@ struct record_view {
     bool has_record;
     struct buf value; /* What etcd returned last; swaps compare with it. */
     bool has_value;
-    bool was_read;  /* etcd has answered at least once. */
-    bool busy;      /* An operation is in flight. There is at most one. */
-    bool reachable; /* The last operation was answered. */
-    bool stale;     /* `value` is missing, invalid or older than what this replica knows. */
+    bool was_read;       /* etcd has answered at least once. */
+    bool busy;           /* An operation is in flight. There is at most one. */
+    bool reachable;      /* The last operation was answered. */
+    bool stale;          /* `value` is missing, invalid or older than what this replica knows. */
     int32_t stale_epoch; /* The epoch in a stale value, or 0. */
     int64_t stale_version;
-    int64_t answered_ms; /* When the last operation ended. */
+    int64_t answered_ms;     /* When the last operation ended. */
     char trouble[NODE_TEXT]; /* Why etcd is unreachable or stale. */
 };
 
 struct follower {
     struct receiver *receiver;
-    int32_t epoch; /* of the leader that it follows or tries to */
+    int32_t epoch;    /* of the leader that it follows or tries to */
+    int64_t epoch_ms; /* When it learnt of that epoch. */
     bool streaming;
     bool leader_failed; /* Reason enough for an election. */
     bool diverged;
@@ -126,13 +127,13 @@ struct failover {
     struct record_view view;
 
     enum node_phase phase;
-    struct store *store;          /* NULL while closed. A broker owns it while there is one. */
-    struct store_watch *watch;    /* Set until the last job of a closed store has ended. */
-    int64_t truncate_to;          /* -1: nothing to truncate */
-    int64_t retry_ms;             /* After a local failure, no attempt before. */
-    char trouble[NODE_TEXT];      /* That failure, or empty. */
-    struct state_mirror *mirror;  /* while the store is a replica */
-    struct broker *broker;        /* while leading */
+    struct store *store;         /* NULL while closed. A broker owns it while there is one. */
+    struct store_watch *watch;   /* Set until the last job of a closed store has ended. */
+    int64_t truncate_to;         /* -1: nothing to truncate */
+    int64_t retry_ms;            /* After a local failure, no attempt before. */
+    char trouble[NODE_TEXT];     /* That failure, or empty. */
+    struct state_mirror *mirror; /* while the store is a replica */
+    struct broker *broker;       /* while leading */
     struct broker_role role;
     int64_t led_until_ms; /* -1: it has never led */
     struct replica_front *front;

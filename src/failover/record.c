@@ -191,7 +191,8 @@ struct group_member *group_add_member(struct group_record *record, const char *t
 void group_delete_member(struct group_record *record, struct group_member *member)
 {
     record->count--;
-    memmove(member, member + 1, (size_t)(record->members + record->count - member) * sizeof *member);
+    memmove(member, member + 1,
+            (size_t)(record->members + record->count - member) * sizeof *member);
 }
 
 int32_t group_in_sync_count(const struct group_record *record)

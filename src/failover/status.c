@@ -18,7 +18,8 @@ const char *status_problem(struct failover *node)
     if (node->follower.streaming) return "";
     if ((view->stale || !view->reachable) && *view->trouble) return view->trouble;
     if (!self) return "the replica has not joined its group yet";
-    if (self->removed) return "the replica was removed; 'skylark admin replica add' admits it again";
+    if (self->removed)
+        return "the replica was removed; 'skylark admin replica add' admits it again";
     return *node->follower.trouble ? node->follower.trouble : "the replica is looking for a leader";
 }
 

@@ -95,6 +95,7 @@ void transfer_step(struct failover *node)
         leader->transfer.stage = TRANSFER_SWAPPING;
         node->role.refusal = "the leadership is being transferred";
     }
-    if (leader->confirmed < store_replicate_position(node->store) && elapsed_ms < CONFIRM_MS) return;
+    if (leader->confirmed < store_replicate_position(node->store) && elapsed_ms < CONFIRM_MS)
+        return;
     if (record_view_is_idle(node) && !node->view.stale) name_target(node);
 }
