@@ -3,6 +3,10 @@ room(failover
     commands.c
     failover.c
     follower.c
+    front.c
+    front_forward.c
+    front_heartbeats.c
+    front_hold.c
     identity.c
     in_sync.c
     leader.c

@@ -84,7 +84,8 @@ static void steer_registration(struct failover *node)
 {
     if (node->stop.stage >= STOP_UNREGISTER) return;
     bool leads = node->phase == PHASE_PROMOTING || node->phase == PHASE_LEADING;
-    if (leads || node->registered_id != node->id) end_registration(node);
+    bool is_replaced = node->broker && node->broker_registered;
+    if (is_replaced || node->registered_id != node->id) end_registration(node);
     if (leads || node->registration || node->id < 0) return;
     node->registered_id = node->id;
     node->registration =
@@ -94,6 +95,8 @@ static void steer_registration(struct failover *node)
 static void on_first_registration(void *ctx)
 {
     struct failover *node = ctx;
+    node->broker_registered = node->phase == PHASE_PROMOTING || node->phase == PHASE_LEADING;
+    node_wake(node);
     if (node->has_registered || !node->owner.first_registration_done) return;
     node->has_registered = true;
     node->owner.first_registration_done(node->owner.events_ctx);

@@ -132,6 +132,7 @@ static void stop_sender(void *ctx)
 static void start_broker(struct failover *node)
 {
     struct broker_options options = node->options;
+    node->broker_registered = false;
     options.store = node->store;
     options.closing_store = stop_sender;
     options.seed = random_u64(&node->random);

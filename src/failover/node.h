@@ -140,7 +140,8 @@ struct failover {
     char forwarding_to[GROUP_ADDRESS_TEXT]; /* empty: it holds or serves */
     struct follower_registration *registration;
     int64_t registered_id;
-    bool has_registered;
+    bool has_registered;    /* The owner was told of the first registration. */
+    bool broker_registered; /* The current broker has replaced the follower's entry. */
 
     struct follower follower;
     struct leader leader;
