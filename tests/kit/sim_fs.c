@@ -517,6 +517,21 @@ static err_t sim_write_at(struct file *f, int64_t at, const void *p, size_t n)
     return err_new(ERR_DISK_FULL, "write %s: no space left", file_of(f)->path);
 }
 
+/* Blocks that were never written are not touched: in a large sparse file, such as the timer wheel,
+ * the page faults would cost more than everything else. */
+static void copy_out(const struct node *n, int64_t at, uint8_t *p, size_t bytes)
+{
+    while (bytes) {
+        size_t part = (size_t)(BLOCK - at % BLOCK);
+        if (part > bytes) part = bytes;
+        if (n->flags[at / BLOCK] & TOUCHED) memcpy(p, n->bytes + at, part);
+        else memset(p, 0, part);
+        at += (int64_t)part;
+        p += part;
+        bytes -= part;
+    }
+}
+
 static err_t sim_read_at(struct file *f, int64_t at, void *p, size_t n, size_t *out_n)
 {
     struct node *node = file_of(f)->node;
@@ -525,7 +540,7 @@ static err_t sim_read_at(struct file *f, int64_t at, void *p, size_t n, size_t *
     int64_t left = node->size - at;
     size_t got = left <= 0 ? 0 : (size_t)left < n ? (size_t)left : n;
     if (got) warm(node, at, at + (int64_t)got);
-    if (got) memcpy(p, node->bytes + at, got);
+    copy_out(node, at, p, got);
     *out_n = got;
     return NULL;
 }
@@ -952,5 +967,6 @@ void sim_fs_flip(struct sim_fs *s, const char *path, int64_t at, uint8_t mask)
     assert(n && at < n->size);
     warm(n, at, at + 1);
     n->bytes[at] ^= mask;
+    n->flags[at / BLOCK] |= TOUCHED;
     if (n->before[at / BLOCK]) n->before[at / BLOCK][at % BLOCK] ^= mask;
 }

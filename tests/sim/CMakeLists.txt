@@ -9,3 +9,18 @@ foreach(mode sync async)
 endforeach()
 add_test(NAME cluster_sim_repeat COMMAND cluster_sim repeat 1)
 set_tests_properties(cluster_sim_sync cluster_sim_async cluster_sim_repeat PROPERTIES ENVIRONMENT ASAN_OPTIONS=detect_leaks=0)
+
+# A failover group: scenarios, and a seeded model. tests/sim/run_failover runs the seeds.
+add_library(failover_world STATIC ledger.c replica_group.c replica_monitor.c group_client.c
+  group_producer.c group_consumers.c failover_world.c)
+target_link_libraries(failover_world PUBLIC failover namesrv fake_etcd sim sim_disk)
+target_link_options(failover_world INTERFACE -Wl,--wrap=store_truncate)
+
+room_test(failover_flow_test SOURCES scenario.c hazards_flow.c failures_flow.c operations_flow.c
+  USES failover_world)
+
+add_executable(failover_sim failover_sim.c failover_model.c planted_bugs.c)
+target_link_libraries(failover_sim PRIVATE failover_world)
+target_link_options(failover_sim PRIVATE
+  -Wl,--wrap=sender_next,--wrap=etcd_swap,--wrap=group_record_decode)
+add_test(NAME failover_sim COMMAND failover_sim 1 4)

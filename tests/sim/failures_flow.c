@@ -1,0 +1,267 @@
+/* A failover group under failures of its replicas, their disks and etcd. */
+#include "sim/scenario.h"
+
+static int32_t epoch_of(struct scenario *s)
+{
+    return scenario_record(s).epoch;
+}
+
+/* --- replicas --- */
+
+TEST(failure, a_killed_leader_is_replaced_within_half_a_second)
+{
+    struct scenario s = scenario_start(3, 2);
+    host_kill(s.leader, STAY_DOWN);
+    EXPECT(scenario_await_send(&s) < 500);
+    scenario_finish(&s);
+}
+
+TEST(failure, a_frozen_leader_is_replaced_within_two_seconds_and_then_forwards)
+{
+    struct scenario s = scenario_start(3, 2);
+    int64_t frozen_ms = sim_now_ms(s.sim);
+    host_freeze(s.leader, true);
+    struct host *next = scenario_await_leader(&s, s.leader);
+    group_client_pin(&s.producer->client, next);
+    scenario_send(&s, 1);
+    EXPECT(sim_now_ms(s.sim) - frozen_ms < 2000);
+    host_freeze(s.leader, false);
+    EXPECT(scenario_await_whole(&s) == next);
+    group_client_pin(&s.producer->client, s.leader);
+    scenario_send(&s, 3);
+    scenario_finish(&s);
+}
+
+TEST(failure, a_frozen_follower_fails_no_send_and_starts_no_election)
+{
+    struct scenario s = scenario_start(3, 2);
+    int32_t epoch = epoch_of(&s);
+    host_freeze(s.follower, true);
+    scenario_send(&s, 3);
+    sim_run_for(s.sim, ELECTION_MS);
+    host_freeze(s.follower, false);
+    scenario_await_whole(&s);
+    EXPECT_EQ(epoch_of(&s), epoch);
+    scenario_finish(&s);
+}
+
+TEST(failure, a_leader_that_is_not_heard_is_replaced_once)
+{
+    struct scenario s = scenario_start(3, 2);
+    int32_t epoch = epoch_of(&s);
+    sim_partition_one_way(s.sim, s.leader->ip, s.follower->ip, FOREVER_MS);
+    sim_partition_one_way(s.sim, s.leader->ip, s.third->ip, FOREVER_MS);
+    scenario_await_leader(&s, s.leader);
+    scenario_await_send(&s);
+    sim_run_for(s.sim, 2 * ELECTION_MS);
+    EXPECT_EQ(epoch_of(&s), epoch + 1);
+    scenario_finish(&s);
+}
+
+TEST(failure, a_diverged_old_leader_truncates_what_only_it_has)
+{
+    struct scenario s = scenario_start(3, 2);
+    sim_run_for(s.sim, 500);
+    scenario_cut_off(&s, s.leader);
+    int32_t id = group_producer_send(s.producer, MESSAGE_PLAIN);
+    group_client_pin(&s.producer->client, scenario_await_leader(&s, s.leader));
+    scenario_await_send(&s);
+    sim_heal(s.sim);
+    scenario_await_whole(&s);
+    EXPECT_EQ(host_status(s.leader).totals.truncations, 1);
+    EXPECT(host_has_logged(s.leader, "failover.truncating"));
+    world_verify(s.world);
+    EXPECT(!s.world->ledger->messages[id].acknowledged && !s.world->ledger->messages[id].has_slot);
+    scenario_free(&s);
+}
+
+TEST(failure, delayed_messages_and_open_transactions_fail_over)
+{
+    struct scenario s = scenario_start(3, 2);
+    s.producer->leaves_open = true;
+    for (int kind = MESSAGE_PLAIN; kind <= MESSAGE_ROLLED_BACK; kind++)
+        EXPECT_EQ(world_send(s.world, (enum message_kind)kind), RESPONSE_SUCCESS);
+    host_kill(s.leader, STAY_DOWN);
+    host_wipe(s.leader);
+    scenario_finish(&s);
+}
+
+TEST(failure, jumps_of_a_day_in_the_wall_clocks_start_no_election)
+{
+    struct scenario s = scenario_start(3, 2);
+    int32_t epoch = epoch_of(&s);
+    host_set_clock(s.leader, -86400000);
+    host_set_clock(s.follower, 86400000);
+    sim_run_for(s.sim, ELECTION_MS);
+    scenario_send(&s, 3);
+    EXPECT_EQ(epoch_of(&s), epoch);
+    scenario_finish(&s);
+}
+
+TEST(failure, a_flipped_bit_in_the_stream_is_counted_and_sent_again)
+{
+    struct scenario s = scenario_start(2, 2);
+    int32_t epoch = epoch_of(&s);
+    sim_flip_next_write(s.sim, GROUP_STREAM_PORT);
+    sim_run_for(s.sim, 1000);
+    scenario_send(&s, 1);
+    int64_t corrupt_frames = host_status(s.leader).totals.corrupt_frames;
+    EXPECT_EQ(corrupt_frames + host_status(s.follower).totals.corrupt_frames, 1);
+    EXPECT_EQ(epoch_of(&s), epoch);
+    scenario_finish(&s);
+}
+
+/* --- disks --- */
+
+TEST(failure, a_wiped_follower_copies_the_log_and_replaces_its_old_id)
+{
+    struct scenario s = scenario_start(2, 2);
+    scenario_send(&s, 150);
+    EXPECT(host_status(s.leader).max_offset > GROUP_LOG_FILE_BYTES);
+    int64_t old_id = host_status(s.follower).id;
+    host_kill(s.follower, 0);
+    host_wipe(s.follower);
+    scenario_await_whole(&s);
+    sim_run_for(s.sim, 500);
+    struct group_record record = scenario_record(&s);
+    EXPECT_EQ(record.count, 2);
+    EXPECT(!group_member_by_id(&record, old_id));
+    scenario_finish(&s);
+}
+
+TEST(failure, a_wiped_leader_that_returns_first_does_not_lead)
+{
+    struct scenario s = scenario_start(2, 2);
+    host_kill(s.follower, STAY_DOWN);
+    host_kill(s.leader, 0);
+    host_wipe(s.leader);
+    sim_run_for(s.sim, 2 * ELECTION_MS);
+    EXPECT(!replica_group_leader(s.group));
+    scenario_finish(&s);
+}
+
+TEST(failure, a_follower_with_a_full_disk_leaves_the_set_and_returns)
+{
+    struct scenario s = scenario_start(3, 2);
+    sim_fs_set_space(s.follower->disk, 0);
+    scenario_send(&s, 250);
+    EXPECT_EQ(scenario_set_size(&s), 2);
+    EXPECT(host_status(s.follower).totals.store_failures > 0);
+    EXPECT(host_status(s.follower).problem.n);
+    scenario_finish(&s);
+}
+
+TEST(failure, a_leader_with_a_full_disk_hands_over)
+{
+    struct scenario s = scenario_start(3, 2);
+    sim_fs_set_space(s.leader->disk, 0);
+    group_producer_run(s.producer, 20);
+    scenario_await_leader(&s, s.leader);
+    group_producer_run(s.producer, 0);
+    scenario_await_send(&s);
+    scenario_finish(&s);
+}
+
+TEST(failure, a_follower_with_a_slow_disk_leaves_the_set_before_a_send_fails)
+{
+    struct scenario s = scenario_start(3, 2);
+    sim_process_delay_work(s.follower->process, 10000);
+    scenario_send(&s, 5);
+    EXPECT_EQ(scenario_set_size(&s), 2);
+    EXPECT(host_has_logged(s.leader, "failover.in_sync_changed"));
+    scenario_finish(&s);
+}
+
+TEST(failure, with_async_flush_a_power_cut_of_the_leader_loses_nothing)
+{
+    struct replica_group_options options = {
+        .hosts = 2, .async_flush = true, .settings = {"flushIntervalCommitLog=60000"}};
+    struct world *w = world_new(SCENARIO_SEED, &options, 2);
+    world_start(w);
+    struct scenario s = scenario_of(w);
+    scenario_send(&s, 20);
+    sim_isolate(s.sim, s.leader->ip, 100);
+    host_cut_power(s.leader, 100);
+    EXPECT(scenario_await_leader(&s, s.leader) == s.follower);
+    scenario_finish(&s);
+}
+
+/* --- etcd --- */
+
+TEST(failure, an_intact_group_works_while_etcd_is_down)
+{
+    struct scenario s = scenario_start(3, 2);
+    fake_etcd_stop(s.etcd);
+    sim_run_for(s.sim, 2 * ELECTION_MS);
+    scenario_send(&s, 3);
+    EXPECT(host_status(s.leader).etcd_unreachable);
+    EXPECT(host_has_logged(s.leader, "failover.etcd_unreachable"));
+
+    host_kill(s.leader, STAY_DOWN);
+    sim_run_for(s.sim, ELECTION_MS);
+    EXPECT(!replica_group_leader(s.group));
+    fake_etcd_start(s.etcd);
+    scenario_await_send(&s);
+    scenario_finish(&s);
+}
+
+/* Restores etcd, expects the group to notice and to work on, and repairs it as the log line says.
+ */
+static void restore_and_repair(struct scenario *s, const struct fake_etcd_snapshot *backup)
+{
+    struct host *leader = scenario_await_whole(s);
+    int32_t epoch = epoch_of(s);
+    fake_etcd_restore(s->etcd, backup);
+    sim_run_for(s->sim, ELECTION_MS);
+    EACH_HOST(s->group, h)
+    {
+        EXPECT(host_status(h).etcd_stale && host_has_logged(h, "failover.etcd_stale"));
+    }
+    EXPECT(replica_group_leader(s->group) == leader);
+    scenario_send(s, 3);
+    EXPECT_EQ(world_command(s->world, leader, "elect", host_status(leader).id), RESPONSE_SUCCESS);
+    sim_run_for(s->sim, ELECTION_MS);
+    EXPECT(epoch_of(s) > epoch);
+    EXPECT(!host_status(scenario_await_whole(s)).etcd_stale);
+}
+
+TEST(failure, etcd_restored_from_an_old_backup_is_noticed_and_repaired)
+{
+    struct scenario s = scenario_start(3, 2);
+    struct fake_etcd_snapshot *backup = fake_etcd_snapshot(s.etcd);
+    host_kill(s.leader, 500);
+    scenario_await_send(&s);
+    restore_and_repair(&s, backup);
+    scenario_finish(&s);
+}
+
+TEST(failure, an_empty_etcd_is_noticed_and_repaired)
+{
+    struct scenario s = scenario_start(3, 2);
+    restore_and_repair(&s, NULL);
+    scenario_finish(&s);
+}
+
+/* The backup has the third replica in the set, and that replica cannot know better. */
+TEST(failure, a_replica_that_only_an_old_backup_calls_in_sync_acknowledges_nothing)
+{
+    struct scenario s = scenario_start(3, 2);
+    struct fake_etcd_snapshot *backup = fake_etcd_snapshot(s.etcd);
+    host_kill(s.third, STAY_DOWN);
+    scenario_send(&s, 3);
+    host_kill(s.leader, STAY_DOWN);
+    host_kill(s.follower, STAY_DOWN);
+    fake_etcd_restore(s.etcd, backup);
+    host_start(s.third);
+    sim_run_for(s.sim, 2 * ELECTION_MS);
+    host_start(s.follower);
+    group_client_pin(&s.producer->client, s.third);
+    for (int i = 0; i < 10; i++) {
+        sim_run_for(s.sim, 500);
+        EXPECT(world_send(s.world, MESSAGE_PLAIN) != RESPONSE_SUCCESS);
+    }
+    EXPECT(host_status(s.follower).diverged);
+    EXPECT_EQ(world_command(s.world, s.follower, "elect", host_status(s.follower).id),
+              RESPONSE_SUCCESS);
+    scenario_finish(&s);
+}

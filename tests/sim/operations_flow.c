@@ -1,0 +1,179 @@
+/* A failover group as an operator forms, converts, restarts and changes it. */
+#include "sim/scenario.h"
+
+#include "failover/failover.h"
+
+enum { BUSY_PAUSE_MS = 20 };
+
+TEST(operation, replicas_that_start_together_form_one_group_with_distinct_ids)
+{
+    struct scenario s = scenario_start(3, 2);
+    struct group_record record = scenario_record(&s);
+    EXPECT_EQ(record.epoch, 1);
+    EXPECT_EQ(record.count, 3);
+    EXPECT_EQ(group_in_sync_count(&record), 3);
+    EACH_HOST(s.group, h)
+    {
+        const struct group_member *member = group_member_by_id(&record, host_status(h).id);
+        EXPECT(member && !strcmp(member->address, h->address));
+        group_client_pin(&s.producer->client, h);
+        scenario_send(&s, 1);
+    }
+    scenario_finish(&s);
+}
+
+TEST(operation, an_idle_group_holds_no_election_and_writes_nothing)
+{
+    struct scenario s = scenario_start(3, 2);
+    sim_run_for(s.sim, 2 * ELECTION_MS);
+    int swaps = fake_etcd_counts(s.etcd).swap_requests;
+    int64_t log_end = host_status(s.leader).max_offset;
+    sim_run_for(s.sim, 120000);
+    EXPECT_EQ(fake_etcd_counts(s.etcd).swap_requests, swaps);
+    EXPECT_EQ(host_status(s.leader).max_offset, log_end);
+    scenario_finish(&s);
+}
+
+TEST(operation, the_store_of_a_single_broker_becomes_a_group_with_all_its_state)
+{
+    struct world *w = world_new(SCENARIO_SEED, &(struct replica_group_options){.hosts = 2}, 1);
+    struct host *first = &w->group->hosts[0];
+    host_start_single(first);
+    world_start_clients(w, first);
+    w->producers[0].leaves_open = true;
+    for (int i = 0; i < 20; i++)
+        EXPECT_EQ(world_send(w, (enum message_kind)(i % 5)), RESPONSE_SUCCESS);
+    host_stop(first, STAY_DOWN);
+    sim_run_for(w->sim, 1000);
+    EXPECT(!first->process);
+
+    w->monitor.min_copies = 2;
+    host_start(&w->group->hosts[1]);
+    host_start(first);
+    struct scenario s = scenario_of(w);
+    EXPECT(s.leader == first);
+    EXPECT_ERR(failover_check_alone(&first->config, sim_fs_disk(first->disk)), ERR_CONFIG);
+    host_kill(first, STAY_DOWN);
+    host_wipe(first);
+    scenario_finish(&s);
+}
+
+static void start_producers(struct scenario *s)
+{
+    for (int i = 0; i < WORLD_PRODUCERS; i++)
+        group_producer_run(&s->world->producers[i], BUSY_PAUSE_MS);
+}
+
+static void expect_no_failed_send(struct scenario *s)
+{
+    for (int i = 0; i < WORLD_PRODUCERS; i++)
+        group_producer_run(&s->world->producers[i], 0);
+    sim_run_for(s->sim, CLIENT_TIMEOUT_MS);
+    EXPECT(s->world->ledger->last_id > 50);
+    EXPECT_EQ(s->world->ledger->acknowledged, s->world->ledger->last_id);
+}
+
+static void transfer_around(int hosts)
+{
+    struct scenario s = scenario_start(hosts, 2);
+    group_client_pin(&s.producer->client, s.leader);
+    start_producers(&s);
+    struct host *leader = s.leader;
+    for (int i = 0; i < hosts; i++) {
+        struct host *target = &s.group->hosts[(leader->index + 1) % hosts];
+        sim_run_for(s.sim, 300);
+        EXPECT_EQ(world_command(s.world, s.leader, "transfer", host_status(target).id),
+                  RESPONSE_SUCCESS);
+        leader = scenario_await_whole(&s);
+        EXPECT(leader == target);
+    }
+    expect_no_failed_send(&s);
+    scenario_finish(&s);
+}
+
+TEST(operation, transfers_in_a_pair_fail_no_send)
+{
+    transfer_around(2);
+}
+
+TEST(operation, transfers_among_three_fail_no_send)
+{
+    transfer_around(3);
+}
+
+/* The leader is restarted each time, which is the worst order. */
+TEST(operation, a_rolling_restart_fails_no_send)
+{
+    struct scenario s = scenario_start(3, 2);
+    for (int i = 0; i < WORLD_PRODUCERS; i++)
+        group_producer_run(&s.world->producers[i], 4 * BUSY_PAUSE_MS);
+    for (int i = 0; i < 3; i++) {
+        struct host *leader = scenario_await_whole(&s);
+        int starts = leader->starts;
+        host_stop(leader, 500);
+        EXPECT(scenario_await_whole(&s) != leader);
+        EXPECT_EQ(leader->starts, starts + 1);
+    }
+    expect_no_failed_send(&s);
+    scenario_finish(&s);
+}
+
+TEST(operation, a_transfer_to_a_replica_outside_the_set_is_refused)
+{
+    struct scenario s = scenario_start(3, 2);
+    int64_t id = host_status(s.third).id;
+    host_kill(s.third, STAY_DOWN);
+    scenario_send(&s, 1);
+    EXPECT_EQ(world_command(s.world, s.leader, "transfer", id), RESPONSE_SYSTEM_ERROR);
+    EXPECT_EQ(world_command(s.world, s.leader, "transfer", 99), RESPONSE_SYSTEM_ERROR);
+    scenario_send(&s, 1);
+    EXPECT(replica_group_leader(s.group) == s.leader);
+    scenario_finish(&s);
+}
+
+TEST(operation, a_removed_replica_stays_out_until_it_is_added)
+{
+    struct scenario s = scenario_start(3, 2);
+    int64_t id = host_status(s.third).id;
+    EXPECT_EQ(world_command(s.world, s.follower, "remove", id), RESPONSE_SUCCESS);
+    host_kill(s.third, 0);
+    scenario_send(&s, 3);
+    sim_run_for(s.sim, ELECTION_MS);
+    EXPECT_EQ(scenario_set_size(&s), 2);
+    EXPECT(!host_status(s.third).connected);
+
+    /* The leader cannot be removed, nor the replica that provides the second copy. */
+    EXPECT_EQ(world_command(s.world, s.leader, "remove", host_status(s.leader).id),
+              RESPONSE_SYSTEM_ERROR);
+    EXPECT_EQ(world_command(s.world, s.leader, "remove", host_status(s.follower).id),
+              RESPONSE_SYSTEM_ERROR);
+    EXPECT_EQ(world_command(s.world, s.leader, "add", id), RESPONSE_SUCCESS);
+    EXPECT(scenario_await_whole(&s) == s.leader);
+    scenario_finish(&s);
+}
+
+/* This loses messages, so it also shows that the checkers notice a loss. */
+TEST(operation, an_unclean_election_happens_only_by_command)
+{
+    struct scenario s = scenario_start(3, 2);
+    int64_t id = host_status(s.third).id;
+    EXPECT_EQ(world_command(s.world, s.third, "elect", id), RESPONSE_SYSTEM_ERROR);
+    host_kill(s.third, STAY_DOWN);
+    scenario_send(&s, 3);
+    sim_run_for(s.sim, 100);
+    host_kill(s.leader, STAY_DOWN);
+    host_kill(s.follower, STAY_DOWN);
+    host_start(s.third);
+    sim_run_for(s.sim, 2 * ELECTION_MS);
+    EXPECT(!replica_group_leader(s.group));
+
+    EXPECT_EQ(world_command(s.world, s.third, "elect", id), RESPONSE_SUCCESS);
+    EXPECT(scenario_await_leader(&s, NULL) == s.third);
+    EXPECT_EQ(host_status(s.third).totals.unclean_elections, 1);
+    world_heal(s.world);
+    sim_run_for(s.sim, ELECTION_MS);
+    EXPECT(world_is_whole(s.world));
+    EXPECT_EQ(host_status(s.leader).totals.truncations, 1);
+    EXPECT(slice_starts(slice_text(ledger_violation(s.world->ledger)), SLICE("unequal:")));
+    world_free(s.world);
+}
