@@ -197,15 +197,16 @@ class Group:
 class Producer(threading.Thread):
     """Sends numbered messages to TOPIC, one at a time, during a `with` statement.
 
-    It stays with one `address`, or else asks for the route again after each failure. A send has
-    failed after so many `attempts`.
+    It stays with one `address`, or else asks for the route after each failure and every
+    `poll_seconds`. It never repeats a send.
     """
 
     numbers = itertools.count()
 
-    def __init__(self, group, address=None, *, attempts=1, timeout=20):
+    def __init__(self, group, address=None, *, poll_seconds=30, timeout=20):
         super().__init__(daemon=True)
-        self.group, self.address, self.attempts, self.timeout = group, address, attempts, timeout
+        self.group, self.address, self.timeout = group, address, timeout
+        self.poll_seconds, self.next_poll = poll_seconds, 0
         self.acknowledged, self.failures = [], []  # (queue offset, body); texts
         self.connection, self.stopping = None, threading.Event()
 
@@ -227,11 +228,14 @@ class Producer(threading.Thread):
     def attempt(self, body):
         """Returns None, or the reason of the failure."""
         try:
-            if not self.connection:
+            if not self.connection or time.monotonic() > self.next_poll:
+                self.next_poll = time.monotonic() + self.poll_seconds
                 address = self.address or self.group.route(TOPIC).get("0")
                 if not address:
                     return "the route has no master"
-                self.connection = Connection(address, self.timeout)
+                if not self.connection or self.connection.address != address:
+                    self.disconnect()
+                    self.connection = Connection(address, self.timeout)
             header = self.connection.send(body)
         except OSError as error:
             return repr(error)
@@ -242,13 +246,9 @@ class Producer(threading.Thread):
 
     def run(self):
         while not self.stopping.wait(0.002):
-            body = b"message %d" % next(self.numbers)
-            for _ in range(self.attempts):
-                failure = self.attempt(body)
-                if not failure:
-                    break
+            failure = self.attempt(b"message %d" % next(self.numbers))
+            if failure:
                 self.disconnect()
-            else:
                 self.failures.append(failure)
                 time.sleep(0.02)
 
