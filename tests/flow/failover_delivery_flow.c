@@ -121,6 +121,23 @@ TEST(failover_delivery, a_recall_holds_and_the_timers_of_a_single_broker_go_on)
     replicas_stop(replicas);
 }
 
+/* The single broker reads "b" late, so it rolls later than its store time says. */
+TEST(failover_delivery, a_message_that_a_single_broker_has_not_rolled_yet_is_kept)
+{
+    struct flow *f = flow_start(SETTINGS("timerRollWindowSlot=20", "timerStopEnqueue=true"));
+    flow_make_topic(f, "T", 1);
+    send_timed(f, 90, "b");
+    send_timed(f, 23, "a");
+    sim_run_for(f->sim, 15000);
+    EXPECT_OK(config_set(&f->config, SLICE("timerStopEnqueue"), SLICE("false")));
+    sim_run_for(f->sim, 12000);
+    EXPECT_BODIES(f, "a");
+    struct replicas *replicas = replicas_found(f);
+    sim_run_for(f->sim, 70000);
+    EXPECT_BODIES(f, "ab");
+    replicas_stop(replicas);
+}
+
 TEST(failover_delivery, a_followers_store_delivers_its_timer_messages_once_when_opened_alone)
 {
     struct replicas *replicas = start(NULL);

@@ -7,19 +7,12 @@
 
 #include "base/log.h"
 
-static bool is_on(struct slice list, int32_t code)
-{
-    struct slice item;
-    int32_t listed;
-    while (slice_split(&list, ',', &item))
-        if (slice_to_i32(slice_trim(item), &listed) && listed == code) return true;
-    return false;
-}
-
 err_t accounts_check(const struct broker *b, const struct call *call)
 {
     struct slice user;
-    if (!b->cfg->broker.authentication || is_on(slice_text(b->cfg->broker.authentication_whitelist), call->code)) return NULL;
+    if (!b->cfg->broker.authentication ||
+        auth_is_whitelisted(slice_text(b->cfg->broker.authentication_whitelist), call->code))
+        return NULL;
     err_t e = auth_check_frame(feature_accounts(b), call->frame, call->body, &user);
     if (e) log_debug("auth.refused code=%d why=\"%s\"", call->code, err_text(e));
     return e;

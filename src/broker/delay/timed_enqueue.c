@@ -75,7 +75,8 @@ static bool was_delivered(const struct timed *t, const struct timed_message *m,
     int32_t flags = 0;
     /* Outside a failover group a message rolls at a time that only its wheel knew. One that is not
      * due yet is therefore kept, even if it has rolled and will then be delivered twice. */
-    int64_t done_ms = replicated_is_on(t->broker) ? stored_slot(t, m, &flags) : m->out_ms;
+    bool knows_slot = replicated_is_on(t->broker) && !timer_ranges_are_foreign(&t->inherited);
+    int64_t done_ms = knows_slot ? stored_slot(t, m, &flags) : m->out_ms;
     if (queue_offset < t->rebuild_until) return done_ms < t->lost_before_ms;
     return t->lost && timed_full_tick(t, m->out_ms) < t->lost_before_ms;
 }

@@ -43,7 +43,7 @@ static err_t adopt_timer_progress(struct state_log *log)
     };
     int64_t first = check.flushed || check.queue_offset < 0 ? 0 : check.queue_offset;
     if (first < progress.checked) {
-        timer_ranges_add(&progress.ranges, first, progress.checked, INT64_MAX);
+        timer_ranges_add(&progress.ranges, first, progress.checked, TIMER_SLOT_UNKNOWN);
     }
     timer_progress_encode(&progress, &log->image.items[STATE_TIMER]);
     timer_ranges_done(&progress.ranges);

@@ -76,6 +76,11 @@ int64_t timer_ranges_next(const struct timer_ranges *ranges, int64_t from)
     return range_at(ranges, low)->first > from ? range_at(ranges, low)->first : from;
 }
 
+bool timer_ranges_are_foreign(const struct timer_ranges *ranges)
+{
+    return range_count(ranges) && range_at(ranges, 0)->last_slot_ms == TIMER_SLOT_UNKNOWN;
+}
+
 void timer_progress_encode(const struct timer_progress *progress, struct buf *out)
 {
     buf_put_be64(out, (uint64_t)progress->read_ms);

@@ -16,6 +16,9 @@ enum {
     TIMER_RANGES_MAX = 65536,
 };
 
+/* The last slot of the one range that stands for the wheel of a broker outside the group. */
+#define TIMER_SLOT_UNKNOWN INT64_MAX
+
 /* Queue offsets [first, end) of the timer topic, none of which is due after last_slot_ms. */
 struct timer_range {
     int64_t first, end;
@@ -46,6 +49,9 @@ void timer_ranges_prune(struct timer_ranges *ranges, int64_t read_ms);
 
 /* Returns the first queue offset from `from` on that lies in a range; INT64_MAX if none does. */
 int64_t timer_ranges_next(const struct timer_ranges *ranges, int64_t from);
+
+/* Returns whether the ranges stand for the wheel of a broker outside the group. */
+bool timer_ranges_are_foreign(const struct timer_ranges *ranges);
 
 /* Appends the progress as the text of STATE_TIMER. */
 void timer_progress_encode(const struct timer_progress *progress, struct buf *out);
