@@ -26,9 +26,10 @@ int64_t store_log_confirmed(struct store *s)
     return lower(s->replication.confirmed, s->log.written);
 }
 
+/* Entries that could not be written are not readable yet, and a promotion must wait for them. */
 int64_t store_log_visible(struct store *s)
 {
-    return s->visible;
+    return s->stuck ? s->replication.reported.visible : s->visible;
 }
 
 int64_t store_log_final(struct store *s)
@@ -205,7 +206,8 @@ void store_on_progress(struct store *s, void (*fn)(void *ctx), void *ctx)
 static struct log_progress current_progress(struct store *s)
 {
     const char *why;
-    return (struct log_progress){s->log.written, s->synced, s->visible, store_is_writable(s, &why)};
+    return (struct log_progress){s->log.written, s->synced, store_log_visible(s),
+                                 store_is_writable(s, &why)};
 }
 
 static bool has_progress(struct store *s)

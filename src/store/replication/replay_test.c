@@ -235,7 +235,7 @@ TEST(replay, resumes_after_a_queue_could_not_be_written)
     pair_confirm(p.replica, 1000);
     pair_confirm(p.replica, INT64_MAX);
     EXPECT(!store_is_writable(p.replica->store, &why));
-    EXPECT(store_log_visible(p.replica->store) <= 1000);
+    EXPECT_EQ(store_log_visible(p.replica->store), 0);
     sim_fs_heal(p.replica->disk);
     pair_checkpoint(p.replica);
     pair_synchronize(p);
