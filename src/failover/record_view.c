@@ -41,7 +41,8 @@ void record_view_done(struct failover *node)
     free(node->view.key);
 }
 
-/* A forced election starts a new history, in which versions may be lower. */
+/* A forced election starts a new history, in which versions may be lower. Without one, a record
+ * that has been stale stays so: a replica that missed the lost changes may have built on it. */
 static err_t check_record(struct failover *node, const struct group_record *found)
 {
     const struct record_view *view = &node->view;
@@ -55,12 +56,17 @@ static err_t check_record(struct failover *node, const struct group_record *foun
                        found->epoch, epoch);
     }
     if (!view->has_record || found->unclean_epoch > epoch) return NULL;
-    if (found->version > view->record.version) return NULL;
+    bool is_forked = view->stale || (found->epoch == view->record.epoch &&
+                                     found->leader_id != view->record.leader_id);
+    if (!is_forked && found->version > view->record.version) return NULL;
     struct buf known = BUF_EMPTY;
     group_record_encode(&view->record, &known);
     bool same = slice_eq(buf_slice(&known), buf_slice(&view->value));
     buf_done(&known);
     if (same) return NULL;
+    if (found->version >= view->record.version) {
+        return err_new(ERR_REFUSED, "it does not follow from the record that this replica knows");
+    }
     return err_new(ERR_REFUSED, "it has version %" PRId64 ", and this replica has seen %" PRId64,
                    found->version, view->record.version);
 }
