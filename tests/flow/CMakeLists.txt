@@ -144,6 +144,6 @@ room_test(class_model
 set_tests_properties(class_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
 
 # The state of a failover group, without elections.
-room_test(failover_flow_test
+room_test(failover_state_test
   SOURCES classes_kit.c failover_delivery_flow.c failover_kit.c failover_state_flow.c
   USES flow_kit)
