@@ -154,8 +154,8 @@ TEST(pair, in_sync_replicas_can_change_while_the_master_runs)
 
 TEST(pair, a_master_degrades_down_to_min_in_sync_replicas_and_then_stores_nothing)
 {
-    struct pair_world *w = start_pair(
-        "brokerRole=SYNC_MASTER\ninSyncReplicas=3\nminInSyncReplicas=2\n", AS_SLAVE);
+    struct pair_world *w =
+        start_pair("brokerRole=SYNC_MASTER\ninSyncReplicas=3\nminInSyncReplicas=2\n", AS_SLAVE);
     struct flow *master = &w->nodes[0];
     EXPECT_EQ(send_code(master, "one"), RESPONSE_FLUSH_SLAVE_TIMEOUT);
     set_key(master, "enableAutoInSyncReplicas=true");
@@ -339,7 +339,8 @@ TEST(pair, a_slave_answers_every_request)
 static int64_t suggested_broker(struct flow *f, int64_t offset, int32_t expected_code)
 {
     struct pull_reply_header reply;
-    struct answer *a = caller_reply(f->caller, flow_pull_waiting(f, "T", 0, offset, "*", 500), 2000);
+    struct answer *a =
+        caller_reply(f->caller, flow_pull_waiting(f, "T", 0, offset, "*", 500), 2000);
     EXPECT(a);
     EXPECT_EQ(a->frame.code, expected_code);
     EXPECT_OK(header_decode(&pull_reply_kind, &a->frame, &reply));

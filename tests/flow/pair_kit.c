@@ -129,7 +129,8 @@ void pair_wipe(struct flow *f)
 struct replication_status pair_status(struct flow *f)
 {
     struct replication_status status;
-    struct answer *a = caller_call(f->caller, REQUEST_GET_REPLICATION_STATUS, NULL, NULL, SLICE(""));
+    struct answer *a =
+        caller_call(f->caller, REQUEST_GET_REPLICATION_STATUS, NULL, NULL, SLICE(""));
     EXPECT_EQ(a->frame.code, RESPONSE_SUCCESS);
     EXPECT_OK(bean_decode(&replication_status_bean, arena_copy(&f->arena, a->frame.body), &f->arena,
                           "status", &status));

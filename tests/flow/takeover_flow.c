@@ -76,9 +76,9 @@ TEST(takeover, a_timer_message_that_has_not_rolled_yet_is_kept)
     send_ok(master, "TIMER_DELAY_SEC=100", "far");
     sim_run_for(w->sim, 25000);
     /* It enters the wheel 25 s late, so it rolls later than its store time suggests. */
-    EXPECT_EQ(flow_code(master, REQUEST_UPDATE_BROKER_CONFIG, NULL, NULL, "timerStopEnqueue=false",
-                        NULL),
-              RESPONSE_SUCCESS);
+    EXPECT_EQ(
+        flow_code(master, REQUEST_UPDATE_BROKER_CONFIG, NULL, NULL, "timerStopEnqueue=false", NULL),
+        RESPONSE_SUCCESS);
     send_ok(master, "TIMER_DELAY_SEC=10", "near");
     sim_run_for(w->sim, 22000);
     pair_cut_power(master);

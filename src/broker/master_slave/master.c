@@ -44,7 +44,8 @@ static bool host_has_room(const struct master *master, const struct slaves *coun
     for (size_t i = 0; i < counted->count; i++) {
         same_host += slave_hosts_same(&counted->links[i]->remote, &link->remote);
     }
-    /* The first link of a host was admitted, and counts even if the name server has forgotten it. */
+    /* The first link of a host was admitted, and counts even if the name server has forgotten it.
+     */
     return !same_host || same_host < slave_hosts_count(master->hosts, &link->remote);
 }
 

@@ -28,7 +28,7 @@ struct slave {
     int64_t retry_ms;
     err_t stream_error; /* why the stream is down; NULL if it is up, or was not tried yet */
     enum err_code logged_failure;
-    err_t round_error;  /* of the last round of metadata */
+    err_t round_error; /* of the last round of metadata */
 
     /* The session with one master. */
     struct master_client *master; /* NULL: no name server has reported a master */
@@ -122,7 +122,8 @@ static void end_session(struct slave *slave)
 static void log_failure(struct slave *slave, err_t e)
 {
     bool is_starting = !slave->is_streaming && slave->retry_ms < RETRY_MAX_MS;
-    if (err_code(e) == slave->logged_failure || (is_starting && err_code(e) != ERR_DIVERGED)) return;
+    if (err_code(e) == slave->logged_failure || (is_starting && err_code(e) != ERR_DIVERGED))
+        return;
     slave->logged_failure = err_code(e);
     if (err_code(e) == ERR_DIVERGED) {
         log_error("slave.diverged why=\"%s\" text=\"this slave does not copy; make the broker with "

@@ -91,7 +91,8 @@ static void take_group(struct slave_hosts *hosts, const struct route_broker *gro
     buf_done(&names);
 }
 
-/* A name server that has just restarted does not list the group at all. The last list then stays. */
+/* A name server that has just restarted does not list the group at all. The last list then stays.
+ */
 static err_t take_cluster(struct slave_hosts *hosts, struct slice body)
 {
     struct arena arena = ARENA_EMPTY;
