@@ -87,7 +87,8 @@ static void partition(struct model *m, const char *a, const char *b, int64_t ms)
 static void part_two_hosts(struct model *m)
 {
     struct host *h = victim(m);
-    partition(m, h->ip, other_host(m, h)->ip, duration_ms(m));
+    struct host *other = other_host(m, h);
+    partition(m, h->ip, other->ip, duration_ms(m));
 }
 
 static void part_from_etcd(struct model *m)
