@@ -99,7 +99,7 @@ static void encode_body(struct registration *r, struct buf *out)
         if (r->options.role) version.state_version = r->broker->first_role.epoch;
     }
     body.table.version = &version;
-    register_body_encode(&body, r->broker->cfg->broker.compressed_register, out);
+    register_body_encode(&body, r->cfg->broker.compressed_register, out);
     arena_done(&arena);
 }
 
