@@ -183,11 +183,21 @@ static bool is_about_proxy(const struct proxy_remoting *m, int32_t code)
     return m->options.proxy && (code == REQUEST_UPDATE_BROKER_CONFIG || code == REQUEST_GET_BROKER_CONFIG);
 }
 
+/* A heartbeat names all groups of its client, except for a V2 heartbeat without subscriptions. */
+static enum relay_session session_of(int32_t code, struct slice body)
+{
+    struct slice partial = SLICE("\"withoutSub\":true");
+    if (code == REQUEST_UNREGISTER_CLIENT) return RELAY_SESSION_APPEND;
+    bool is_full = body.n && !memmem(body.p, body.n, partial.p, partial.n);
+    return is_full ? RELAY_SESSION_REPLACE : RELAY_SESSION_NONE;
+}
+
 static void choose(void *ctx, const struct frame *f, struct slice body, struct relay_choice *out)
 {
     const struct proxy_remoting *m = ctx;
     struct slice name = frame_get(f, is_short(f->code) ? SLICE("n") : SLICE("bname"));
     bool locks = f->code == REQUEST_LOCK_BATCH_MQ || f->code == REQUEST_UNLOCK_BATCH_MQ;
+    out->may_move = m->has_replicas;
     if (f->code == REQUEST_GET_ROUTEINFO_BY_TOPIC) {
         out->servers[0] = NAMESRV;
         out->count = 1;
@@ -201,6 +211,7 @@ static void choose(void *ctx, const struct frame *f, struct slice body, struct r
                SLICE(""));
     } else if (is_for_all(f->code)) {
         choose_all(m, out);
+        out->session = session_of(f->code, body);
     } else if (is_for_any(f->code) && !name.n) {
         choose_all(m, out);
         out->only_one = true;

@@ -16,7 +16,12 @@ enum {
     SCAN_MS = 5000,
     HEAD_BYTES = 8,                     /* total, form and length of the header */
     CONNECT_MS = 3000,
-    MOVED_GRACE_MS = 300,
+    FORMER_SILENT_MS = 1000,            /* A former server that says nothing is taken for frozen. */
+    FORMER_MAX_MS = 60000,              /* longer than any long poll */
+    FORMER_SCAN_MS = 100,
+    PENDING_MAX = 4096,                 /* opaques noted for one connection to a server */
+    SESSION_BYTES_MAX = 1 << 20,
+    ALL_SESSIONS_BYTES_MAX = 256 << 20,
     WATCHED_MAX = 1024,                 /* of one client at a time */
 };
 
@@ -28,7 +33,13 @@ struct end {
     struct connect *connecting;
     char *address;                      /* of a server that is reached by TLS */
     struct buf waiting;                 /* frames, until it is connected */
-    bool is_moved;                      /* its server has moved, and has said nothing since */
+    size_t owed;                        /* requests that wait for its replies */
+    struct buf pending;                 /* int32_t: their opaques, if the server may move */
+    enum frame_form form;               /* of the last of them */
+    bool is_moved;                      /* Its server has moved; the next turn replaces it. */
+    struct list_node node;              /* in `former`, once it is replaced */
+    int64_t replaced_ms;                /* monotonic */
+    bool is_former, has_spoken;         /* It is replaced; it has sent a frame since. */
 };
 
 struct relayed {
@@ -38,6 +49,9 @@ struct relayed {
     struct end client;
     struct end **servers;               /* by number; NULL where there is none yet */
     size_t count;
+    struct list former;                 /* ends at the old addresses of moved servers */
+    struct buf session;                 /* one-way frames that a moved server gets first */
+    bool lacks_session;                 /* It was too large to keep. */
     struct end *asked_by;               /* the server that asked the client something last */
     struct buf watched;                 /* int32_t: opaques of requests whose replies are looked at */
     bool holds_servers, holds_client;
@@ -52,6 +66,7 @@ struct rpc_relay {
     struct list all;
     struct timer scan;
     struct timer moved;
+    size_t session_bytes;               /* of all clients */
     struct buf head;                    /* a header that is decoded */
     struct buf changed;                 /* a frame that is sent instead of another */
     struct frame frame;
@@ -71,6 +86,8 @@ static void hold_servers(struct relayed *x)
     x->holds_servers = is_slow(&x->client, x->holds_servers);
     for (size_t i = 0; i < x->count; i++)
         if (x->servers[i] && x->servers[i]->conn) conn_hold(x->servers[i]->conn, x->holds_servers);
+    LIST_EACH(&x->former, node)
+        conn_hold(LIST_OWNER(node, struct end, node)->conn, x->holds_servers);
 }
 
 static void hold_client(struct relayed *x)
@@ -103,9 +120,18 @@ static void end_free(struct end *e)
     if (!e) return;
     if (e->connecting) connect_cancel(e->connecting);
     if (e->conn) conn_close(e->conn);
+    if (e->is_former) list_remove(&e->node);
+    if (e->of->asked_by == e) e->of->asked_by = NULL;
     buf_done(&e->waiting);
+    buf_done(&e->pending);
     free(e->address);
     free(e);
+}
+
+static void forget_session(struct relayed *x)
+{
+    x->relay->session_bytes -= x->session.n;
+    buf_done(&x->session);
 }
 
 static void close_all(struct relayed *x, const char *why)
@@ -114,6 +140,8 @@ static void close_all(struct relayed *x, const char *why)
     log_debug("relay.closed remote=%s why=\"%s\"", addr_format(&x->remote, text), why);
     timer_stop(&x->relay->loop->tasks, &x->look);
     for (size_t i = 0; i < x->count; i++) end_free(x->servers[i]);
+    LIST_EACH(&x->former, node) end_free(LIST_OWNER(node, struct end, node));
+    forget_session(x);
     conn_close(x->client.conn);
     list_remove(&x->node);
     buf_done(&x->watched);
@@ -129,6 +157,8 @@ static void refuse(struct relayed *x, err_t e)
     close_all(x, "invalid frame");
 }
 
+static bool drop_former(struct end *e);
+
 static void on_end(void *ctx, err_t e)
 {
     struct end *end = ctx;
@@ -137,6 +167,7 @@ static void on_end(void *ctx, err_t e)
         return;
     }
     err_drop(e, "a relayed connection has ended");
+    if (end->is_former && drop_former(end)) return;
     close_all(end->of, "the client or the broker closed the connection");
 }
 
@@ -214,6 +245,8 @@ static void give_up(struct end *e, err_t error)
     snprintf(remark, sizeof remark, "the broker cannot be reached: %s", err_text(error));
     err_free(error);
     e->waiting = BUF_EMPTY;
+    e->owed = 0;
+    buf_clear(&e->pending);
     for (size_t at = 0, size = 0; at < waiting.n; at += size) {
         err_t wrong = frame_size(waiting.p + at, waiting.n - at, &size);
         assert(!wrong && size && size <= waiting.n - at);   /* it has been cut before */
@@ -260,7 +293,6 @@ static err_t begin_connect(struct end *e, size_t server)
     struct local_port *here = r->options.place(r->options.ctx, server, &address);
     err_t error = here ? local_connect(r->loop, here, &e->of->remote, &s) : addr_split(address, &host, &port);
     if (error) return error;
-    e->is_moved = false;
     free(e->address);
     e->address = !here && r->options.tls ? must_dup(address) : NULL;
     if (here) begin_with(e, s);
@@ -286,14 +318,15 @@ static bool watch(struct relayed *x, int32_t opaque)
     return true;
 }
 
-static bool was_watched(struct relayed *x, int32_t opaque)
+/* Returns whether the opaque was there. */
+static bool remove_opaque(struct buf *opaques, int32_t opaque)
 {
-    int32_t *all = (int32_t *)(void *)x->watched.p;
-    size_t count = x->watched.n / sizeof *all;
+    int32_t *all = (int32_t *)(void *)opaques->p;
+    size_t count = opaques->n / sizeof *all;
     for (size_t i = 0; i < count; i++) {
         if (all[i] != opaque) continue;
         all[i] = all[count - 1];
-        x->watched.n -= sizeof *all;
+        opaques->n -= sizeof *all;
         return true;
     }
     return false;
@@ -323,6 +356,28 @@ static size_t first_connected(const struct relayed *x, const struct relay_choice
     return 0;
 }
 
+static void keep_session(struct relayed *x, enum relay_session kind, struct slice oneway)
+{
+    if (kind == RELAY_SESSION_REPLACE) {
+        forget_session(x);
+        x->lacks_session = false;
+    }
+    x->lacks_session |= x->session.n + oneway.n > SESSION_BYTES_MAX ||
+                        x->relay->session_bytes + oneway.n > ALL_SESSIONS_BYTES_MAX;
+    if (x->lacks_session) return;
+    buf_put_slice(&x->session, oneway);
+    x->relay->session_bytes += oneway.n;
+}
+
+static void expect_reply(struct end *e, const struct frame *f, bool may_move)
+{
+    e->of->owed++;
+    e->owed++;
+    if (!may_move || e->pending.n >= PENDING_MAX * sizeof f->opaque) return;
+    e->form = f->form;
+    buf_put(&e->pending, &f->opaque, sizeof f->opaque);
+}
+
 static void take_request(struct relayed *x, const struct frame *f, struct slice frame, struct slice body)
 {
     struct rpc_relay *r = x->relay;
@@ -338,8 +393,9 @@ static void take_request(struct relayed *x, const struct frame *f, struct slice 
     if (!c->count) answer(x, f, c->code, c->remark, buf_slice(&c->body));
     buf_done(&c->body);
     size_t others = c->count > 1 && !c->only_one ? c->count : 0, first = first_connected(x, c);
-    struct slice oneway = others ? as_oneway(r, f, body) : (struct slice){NULL, 0};
-    if (c->count && wants_reply(f)) x->owed++;
+    struct slice oneway = others || c->session ? as_oneway(r, f, body) : (struct slice){NULL, 0};
+    if (c->count && c->session) keep_session(x, c->session, oneway);
+    if (c->count && wants_reply(f)) expect_reply(end_of(x, c->servers[first]), f, c->may_move);
     for (size_t i = 0; i < others; i++)
         if (i != first) ask(x, c->servers[i], oneway);
     if (c->count) ask(x, c->servers[first], frame);
@@ -378,10 +434,12 @@ static void on_server_frame(void *ctx, uint8_t *p, size_t n)
         return;
     }
     struct slice frame = slice_of(p, n);
-    end->is_moved = false;
+    end->has_spoken = end->is_former;
+    if (f->flag & FRAME_FLAG_RESPONSE) remove_opaque(&end->pending, f->opaque);
+    if (f->flag & FRAME_FLAG_RESPONSE && end->owed) end->owed--;
     if (f->flag & FRAME_FLAG_RESPONSE && x->owed) x->owed--;
     if (!(f->flag & FRAME_FLAG_RESPONSE)) x->asked_by = end;
-    else if (x->watched.n && was_watched(x, f->opaque)) frame = look_at_reply(x->relay, f, frame);
+    else if (remove_opaque(&x->watched, f->opaque)) frame = look_at_reply(x->relay, f, frame);
     pass_on(&x->client, frame);
 }
 
@@ -394,6 +452,7 @@ void rpc_relay_take(struct rpc_relay *r, struct stream *s, const struct addr *re
     x->relay = r;
     x->remote = *remote;
     x->client.of = x;
+    list_init(&x->former);
     timer_init(&x->look, look_again, x);
     list_add(&r->all, &x->node);
     x->client.conn = conn_new(&r->group, s, &events_of_client, &limits, &x->client);
@@ -416,31 +475,97 @@ bool rpc_relay_settle(struct rpc_relay *r)
     return list_empty(&r->all);
 }
 
+/* --- servers that move --- */
+
+/* Fails the requests that it owes, and frees it. Returns false if not all of them are known. */
+static bool drop_former(struct end *e)
+{
+    struct relayed *x = e->of;
+    const int32_t *opaques = (const int32_t *)(void *)e->pending.p;
+    if (e->owed > e->pending.n / sizeof *opaques) return false;
+    for (size_t i = 0; i < e->pending.n / sizeof *opaques; i++) {
+        struct frame *request = &x->relay->frame;
+        request->form = e->form;
+        request->opaque = opaques[i];
+        request->flag = 0;
+        paid(x, request);
+        answer(x, request, RESPONSE_SERVICE_NOT_AVAILABLE,
+               "the broker has moved, and its former master did not answer; retry",
+               (struct slice){NULL, 0});
+    }
+    end_free(e);
+    return true;
+}
+
+/* Requests that were not sent yet follow the session to the new address. */
+static void follow_server(struct relayed *x, size_t server)
+{
+    struct end *e = x->servers[server];
+    if (e->conn) {
+        e->is_former = true;
+        e->replaced_ms = tasks_mono_ms(&x->relay->loop->tasks);
+        list_add(&x->former, &e->node);
+        x->servers[server] = NULL;
+        e = end_of(x, server);
+    }
+    if (e->connecting) connect_cancel(e->connecting);
+    e->connecting = NULL;
+    e->is_moved = false;
+    struct buf frames = BUF_EMPTY;
+    buf_put_slice(&frames, buf_slice(&x->session));
+    buf_put_slice(&frames, buf_slice(&e->waiting));
+    buf_done(&e->waiting);
+    e->waiting = frames;
+    err_t error = frames.n ? begin_connect(e, server) : NULL;
+    if (error) give_up(e, error);
+    look(x);
+}
+
+/* Even one that owes nothing stays for a while, so that its one-way requests arrive. */
+static bool is_finished(const struct end *former, int64_t now_ms)
+{
+    int64_t age_ms = now_ms - former->replaced_ms;
+    if (age_ms >= FORMER_MAX_MS) return true;
+    return age_ms >= FORMER_SILENT_MS && (!former->owed || !former->has_spoken);
+}
+
+/* Returns false if the client has to connect again. */
+static bool follow_servers(struct relayed *x)
+{
+    for (size_t i = 0; i < x->count; i++) {
+        if (!x->servers[i] || !x->servers[i]->is_moved) continue;
+        if (x->lacks_session) return false;
+        follow_server(x, i);
+    }
+    LIST_EACH(&x->former, node) {
+        struct end *e = LIST_OWNER(node, struct end, node);
+        if (is_finished(e, tasks_mono_ms(&x->relay->loop->tasks)) && !drop_former(e)) return false;
+    }
+    return true;
+}
+
+static void follow_moves(void *ctx)
+{
+    struct rpc_relay *r = ctx;
+    bool has_former = false;
+    LIST_EACH(&r->all, node) {
+        struct relayed *x = LIST_OWNER(node, struct relayed, node);
+        if (follow_servers(x))
+            has_former |= !list_empty(&x->former);
+        else
+            close_all(x, "the broker has moved");
+    }
+    if (has_former) timer_start(&r->loop->tasks, &r->moved, FORMER_SCAN_MS);
+}
+
+/* The work waits for the next turn, because the owner may be inside a callback of the relay. */
 void rpc_relay_server_moved(struct rpc_relay *r, size_t server)
 {
     LIST_EACH(&r->all, node) {
         struct relayed *x = LIST_OWNER(node, struct relayed, node);
         if (server < x->count && x->servers[server]) x->servers[server]->is_moved = true;
     }
-    timer_start(&r->loop->tasks, &r->moved, MOVED_GRACE_MS);
-}
-
-static bool uses_moved_server(const struct relayed *x)
-{
-    for (size_t i = 0; i < x->count; i++) {
-        const struct end *e = x->servers[i];
-        if (e && e->is_moved && (e->conn || e->connecting)) return true;
-    }
-    return false;
-}
-
-static void close_moved(void *ctx)
-{
-    struct rpc_relay *r = ctx;
-    LIST_EACH(&r->all, node) {
-        struct relayed *x = LIST_OWNER(node, struct relayed, node);
-        if (uses_moved_server(x)) close_all(x, "the broker has moved");
-    }
+    timer_start(&r->loop->tasks, &r->moved, 0);
 }
 
 size_t rpc_relay_unsent(const struct rpc_relay *r)
@@ -473,7 +598,7 @@ struct rpc_relay *rpc_relay_new(struct loop *loop, const struct rpc_relay_option
     list_init(&r->all);
     conn_group_init(&r->group, loop);
     timer_init(&r->scan, scan, r);
-    timer_init(&r->moved, close_moved, r);
+    timer_init(&r->moved, follow_moves, r);
     if (options->idle_close_ms) timer_start(&loop->tasks, &r->scan, SCAN_MS);
     return r;
 }

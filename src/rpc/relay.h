@@ -15,6 +15,9 @@ enum { RELAY_SERVERS_MAX = 256, RELAY_REFUSAL_MAX = 160 };
 struct rpc_relay;
 struct stream;
 
+/* A client's session is the requests that a server must have seen to serve it. */
+enum relay_session { RELAY_SESSION_NONE, RELAY_SESSION_REPLACE, RELAY_SESSION_APPEND };
+
 /* Where a request goes. */
 struct relay_choice {
     uint16_t servers[RELAY_SERVERS_MAX]; /* numbers of the owner. The first that the client has a connection to answers, or else the first
@@ -25,6 +28,8 @@ struct relay_choice {
     struct buf body;                     /* of that answer; the relay frees it */
     bool watch;                          /* `reply` sees the reply */
     bool only_one;                       /* those others are not asked */
+    bool may_move;                       /* The relay notes the request, to fail it after a move. */
+    enum relay_session session;
 };
 
 struct rpc_relay_options {
@@ -42,8 +47,10 @@ struct rpc_relay_options {
 struct rpc_relay *rpc_relay_new(struct loop *loop, const struct rpc_relay_options *options);
 /* Takes the stream of a client. */
 void rpc_relay_take(struct rpc_relay *r, struct stream *s, const struct addr *remote);
-/* The server has another address now. Clients stay on their connections to the old one as long as
- * these deliver something within a short grace period; the others are closed, and connect again. */
+/* The server has another address now. It gets each client's session, and all further requests. The
+ * old address may still answer its requests; if it closes, or is silent for a second, they fail
+ * with SERVICE_NOT_AVAILABLE. A client is disconnected instead if its session exceeds 1 MiB, if
+ * all sessions exceed 256 MiB, or if a failed request was not noted (at most 4,096 are). */
 void rpc_relay_server_moved(struct rpc_relay *r, size_t server);
 /* Bytes that were said and not taken, all connections together. */
 size_t rpc_relay_unsent(const struct rpc_relay *r);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 enum { SERVERS = 2, PORT = 9876, FIRST = 7, SECOND = 107, BIG = 8, HOLD = 9, ASK = 10, EVERYBODY = 11, NOBODY = 12, AWAY = 13, WATCHED = 14, BIG_BYTES = 100000 };
+enum { SESSION = 15 };
 
 struct server {
     struct loop *loop;
@@ -26,6 +27,7 @@ struct scene {
     struct server servers[SERVERS];
     struct rpc_relay *relay;
     struct listener *listener;
+    bool has_moved;              /* Server 0 is at the place of server 1. */
 };
 
 static void handle(void *ctx, struct call *call)
@@ -63,12 +65,15 @@ static void choose(void *ctx, const struct frame *f, struct slice body, struct r
         out->servers[0] = 2;
     }
     out->watch = f->code == WATCHED;
+    out->may_move = true;
+    if (f->code == SESSION) out->session = RELAY_SESSION_REPLACE;
 }
 
 static struct local_port *place(void *ctx, size_t server, struct slice *out_address)
 {
     struct scene *s = ctx;
     *out_address = SLICE("10.0.0.9:1");   /* there is nobody */
+    if (s->has_moved && !server) server = 1;
     return server < SERVERS ? rpc_listener_port(s->servers[server].listener) : NULL;
 }
 
@@ -313,5 +318,64 @@ TEST(relay, at_the_end_what_came_in_is_answered_and_who_is_owed_nothing_is_told_
     sim_run_for(s->sim, 100);
     sim_call(s->edge, settle, &x);
     EXPECT(x.over);
+    stop(s);
+}
+
+/* --- a server that moves --- */
+
+static void move_first_server(void *ctx)
+{
+    struct scene *s = ctx;
+    s->has_moved = true;
+    rpc_relay_server_moved(s->relay, 0);
+}
+
+static void expect_reply(struct scene *s, struct caller *c, int32_t opaque, int32_t code)
+{
+    struct answer *a = caller_reply(c, opaque, 2000);
+    EXPECT(a);
+    EXPECT_EQ(a->frame.code, code);
+    answer_free(a);
+    sim_run_for(s->sim, 100);
+}
+
+TEST(relay, a_client_follows_a_moved_server_with_its_session_and_loses_no_reply)
+{
+    enum { ANSWERS, IS_SILENT, CLOSES };
+    for (int former = ANSWERS; former <= CLOSES; former++) {
+        struct scene *s = start(8);
+        struct server *old = &s->servers[0];
+        struct caller *c = caller_open(s->sim, s->client, "10.0.0.1", PORT);
+        for (int i = 0; i < 2; i++) answer_free(caller_call(c, SESSION, NULL, NULL, SLICE("me")));
+        int32_t held = caller_request(c, HOLD, NULL, NULL, SLICE(""));
+        sim_run_for(s->sim, 100);
+        sim_call(s->edge, move_first_server, s);
+        sim_run_for(s->sim, 100);
+        EXPECT_EQ(s->servers[1].calls, 1);
+        expect_reply(s, c, caller_request(c, FIRST, NULL, NULL, SLICE("")), RESPONSE_SUCCESS);
+        EXPECT_EQ(s->servers[1].calls, 2);
+        if (former == ANSWERS) sim_call(old->loop, answer_kept, old);
+        if (former == CLOSES) sim_call(old->loop, close_server, old);
+        int32_t code = former == ANSWERS ? RESPONSE_SUCCESS : RESPONSE_SERVICE_NOT_AVAILABLE;
+        expect_reply(s, c, held, code);
+        if (former != ANSWERS) sim_call(old->loop, answer_kept, old);
+        if (former == CLOSES) sim_call(old->loop, listen_server, old);
+        EXPECT(!caller_ended(c, 2000));
+        EXPECT_EQ(old->gone, 1);
+        EXPECT_EQ(caller_unread(c), 0);
+        caller_close(c);
+        stop(s);
+    }
+}
+
+TEST(relay, a_client_whose_session_is_too_large_reconnects_after_a_move)
+{
+    static uint8_t large[1 << 20];
+    struct scene *s = start(9);
+    struct caller *c = caller_open(s->sim, s->client, "10.0.0.1", PORT);
+    answer_free(caller_call(c, SESSION, NULL, NULL, slice_of(large, sizeof large)));
+    sim_call(s->edge, move_first_server, s);
+    EXPECT(caller_ended(c, 1000));
+    caller_close(c);
     stop(s);
 }
