@@ -64,9 +64,16 @@ static void give_up(struct failover *node, const char *why)
     replica_front_serve(node->front, node->broker);
 }
 
+/* This replica leaves the set if two others remain and are enough. It has to reopen its store, or
+ * is stopping, so the new leader must neither wait for it nor count on it. */
 static void name_target(struct failover *node)
 {
     struct group_record draft = node->view.record;
+    struct group_member *self = group_member_by_id(&draft, node->id);
+    int32_t others = 0;
+    for (size_t i = 0; i < node->leader.peer_count; i++)
+        others += in_sync_is_healthy(node, &node->leader.peers[i]);
+    if (self && others >= 2 && others >= node->min_in_sync) self->in_sync = false;
     draft.leader_id = node->leader.transfer.target_id;
     draft.epoch++;
     record_view_swap(node, &draft);
