@@ -162,7 +162,7 @@ class Group:
             raise AssertionError(f"{error}{logs}") from None
         return results[0]
 
-    def wait_until_in_sync(self, members=None, seconds=60):
+    def wait_until_in_sync(self, members=None, seconds=60, every=0.02):
         """Waits until exactly these replicas (default: all) are in sync. Returns their leader."""
         addresses = sorted(replica.address for replica in members or self.replicas)
 
@@ -175,7 +175,7 @@ class Group:
             connected = all(r["connected"] or r["id"] == status["id"] for r in in_sync)
             return connected and sorted(r["address"] for r in in_sync) == addresses and leader
 
-        return self.wait_for(f"{addresses} in sync", find, seconds)
+        return self.wait_for(f"{addresses} in sync", find, seconds, every)
 
     def wait_for_successor(self, old, every=0.02):
         def find():
@@ -203,10 +203,10 @@ class Producer(threading.Thread):
 
     numbers = itertools.count()
 
-    def __init__(self, group, address=None, *, poll_seconds=30, timeout=20):
+    def __init__(self, group, address=None, *, poll_seconds=30, timeout=20, pause_seconds=0.002):
         super().__init__(daemon=True)
         self.group, self.address, self.timeout = group, address, timeout
-        self.poll_seconds, self.next_poll = poll_seconds, 0
+        self.poll_seconds, self.next_poll, self.pause_seconds = poll_seconds, 0, pause_seconds
         self.acknowledged, self.failures = [], []  # (queue offset, body); texts
         self.connection, self.stopping = None, threading.Event()
 
@@ -245,7 +245,7 @@ class Producer(threading.Thread):
         return None
 
     def run(self):
-        while not self.stopping.wait(0.002):
+        while not self.stopping.wait(self.pause_seconds):
             failure = self.attempt(b"message %d" % next(self.numbers))
             if failure:
                 self.disconnect()
