@@ -14,6 +14,7 @@ room(failover
     membership.c
     record.c
     record_view.c
+    slow_replicas.c
     status.c
     transfer.c
   TESTS record_test.c

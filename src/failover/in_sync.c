@@ -109,7 +109,7 @@ void in_sync_load(struct failover *node)
 /* --- who belongs in the set --- */
 
 /* A slow replica is dropped before it makes sends time out. */
-static bool is_lagging(struct failover *node, const struct peer *peer)
+bool in_sync_is_lagging(struct failover *node, const struct peer *peer)
 {
     const struct config *cfg = node->cfg;
     int64_t limit_ms = cfg->store.slave_timeout_ms / 2;
@@ -127,7 +127,7 @@ static bool has_lost_data(const struct failover *node, const struct peer *peer)
 bool in_sync_is_healthy(struct failover *node, const struct peer *peer)
 {
     return peer->recorded && peer->connected && !has_lost_data(node, peer) &&
-           !is_lagging(node, peer);
+           !in_sync_is_lagging(node, peer);
 }
 
 /* After an election, members need time to learn of it, and to truncate. */
@@ -145,12 +145,13 @@ static void update_joining(struct failover *node, struct peer *peer, bool remove
                     !peer->recorded && !removed && peer->offset >= leader->join_offset;
     bool is_level = peer->offset >= leader->confirmed;
     if (peer->joining) {
-        bool is_slow = is_level ? is_lagging(node, peer) : now_ms - peer->joining_ms > JOIN_LAG_MS;
+        bool is_slow =
+            is_level ? in_sync_is_lagging(node, peer) : now_ms - peer->joining_ms > JOIN_LAG_MS;
         peer->joining = may_join && !is_slow;
         return;
     }
     bool is_close = peer->caught_up_ms && now_ms - peer->caught_up_ms <= JOIN_LAG_MS;
-    peer->joining = may_join && (is_close || (is_level && !is_lagging(node, peer)));
+    peer->joining = may_join && (is_close || (is_level && !in_sync_is_lagging(node, peer)));
     peer->joining_ms = now_ms;
 }
 

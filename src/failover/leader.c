@@ -99,6 +99,7 @@ void leader_begin(struct failover *node)
         .confirmed = store_log_confirmed(node->store),
         .elected_ms = node_now(node),
         .writable_ms = node_now(node),
+        .disk.durable = -1,
     };
     err_t e = save_epoch(node, start);
     if (!e) e = start_sender(node);
@@ -175,12 +176,26 @@ static void step_down(struct failover *node, const char *why)
     node_wake(node);
 }
 
-/* Returns whether the store has been unwritable for so long that another replica should lead. */
+/* Returns whether the store has been unwritable or stalled for so long that another replica should
+ * lead. */
 static bool disk_has_failed(struct failover *node)
 {
     const char *why;
+    int64_t limit_ms = UNWRITABLE_SILENCES * node->silence_ms;
     if (store_is_writable(node->store, &why)) node->leader.writable_ms = node_now(node);
-    return node_now(node) - node->leader.writable_ms > UNWRITABLE_SILENCES * node->silence_ms;
+    return node_now(node) - node->leader.writable_ms > limit_ms ||
+           slow_replicas_must_hand_over(node, limit_ms);
+}
+
+/* A log that is already confirmed needs no report, but sends would be refused without followers. */
+static bool awaits_followers(struct failover *node)
+{
+    const struct leader *leader = &node->leader;
+    if (node_now(node) - leader->elected_ms >= node->silence_ms) return false;
+    int32_t copies = 1;
+    for (size_t i = 0; i < leader->peer_count; i++)
+        copies += leader->peers[i].recorded && leader->peers[i].offset >= leader->epoch_start;
+    return copies < leader->set_size && copies < node->min_in_sync;
 }
 
 void leader_step(struct failover *node)
@@ -191,15 +206,16 @@ void leader_step(struct failover *node)
         return;
     }
     if (leader->transfer.stage != TRANSFER_NONE) transfer_step(node);
+    if (node->phase == PHASE_LEADING) slow_replicas_step(node);
     in_sync_step(node);
     bool disk_failed = disk_has_failed(node);
     if (node->phase == PHASE_LEADING) {
         if (!disk_failed || leader->transfer.stage != TRANSFER_NONE || node->stop.stage) return;
-        leader->writable_ms = node_now(node);
+        leader->writable_ms = leader->disk.progress_ms = node_now(node);
         err_drop(transfer_begin(node, -1), "no other replica can lead either");
     } else if (node->stop.stage) {
         step_down(node, "the process is stopping");
-    } else if (store_log_visible(node->store) >= leader->epoch_start) {
+    } else if (store_log_visible(node->store) >= leader->epoch_start && !awaits_followers(node)) {
         start_broker(node);
     } else if (disk_failed) {
         step_down(node, "its store is not writable");

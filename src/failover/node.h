@@ -69,6 +69,7 @@ struct peer {
     int64_t caught_up_ms;
     int64_t changed_ms; /* When `connected` last changed. */
     int64_t joining_ms;
+    bool told_slow; /* The log says that it lags. */
 };
 
 enum transfer_stage { TRANSFER_NONE, TRANSFER_DRAINING, TRANSFER_SAVING, TRANSFER_SWAPPING };
@@ -86,6 +87,11 @@ struct leader {
     int64_t uncertain_version; /* of the record that the uncertain swap expects */
     char refusal[NODE_TEXT];
     bool told_refusal; /* The log says that writes are refused. */
+    struct {
+        int64_t durable;
+        int64_t progress_ms; /* When `durable` last moved, or nothing waited for a flush. */
+        bool told_slow;
+    } disk;
     struct {
         enum transfer_stage stage;
         int64_t target_id;
@@ -149,7 +155,8 @@ struct failover {
     struct auth *accounts; /* a follower's copy, for its own requests */
     int64_t accounts_ms;
     struct replication_counters counters;
-    int64_t elections, unclean_elections, truncations;
+    int64_t elections, unclean_elections, truncations, slow_replicas;
+    int64_t repaired_records, unrepaired_records;
 
     struct {
         enum stop_stage stage;
@@ -259,6 +266,17 @@ struct peer *in_sync_peer(struct failover *node, int64_t id);
 
 /* Returns whether the peer is in the set, connected and keeping up. */
 bool in_sync_is_healthy(struct failover *node, const struct peer *peer);
+
+/* Returns whether the peer has lacked a part of the durable log for too long. */
+bool in_sync_is_lagging(struct failover *node, const struct peer *peer);
+
+/* --- slow_replicas.c --- */
+
+/* While leading: logs and counts each in-sync replica that becomes slow, the leader included. */
+void slow_replicas_step(struct failover *node);
+
+/* Returns whether the leader's flush has stalled for over `limit_ms` while a follower's has not. */
+bool slow_replicas_must_hand_over(struct failover *node, int64_t limit_ms);
 
 /* --- transfer.c --- */
 

@@ -80,6 +80,9 @@ static struct replication_totals totals_of(const struct failover *node)
         .stale_epochs = (int64_t)counters->stale_epochs,
         .corrupt_frames = (int64_t)counters->corrupt_frames,
         .store_failures = (int64_t)counters->store_failures,
+        .slow_replicas = node->slow_replicas,
+        .repaired_records = node->repaired_records,
+        .unrepaired_records = node->unrepaired_records,
         .sent_bytes = (int64_t)counters->sent_bytes,
         .received_bytes = (int64_t)counters->received_bytes,
     };

@@ -39,6 +39,9 @@ static void put_counters(const struct output *out, const struct replication_stat
         {"stale_epoch", totals->stale_epochs},
         {"corrupt_frame", totals->corrupt_frames},
         {"store_failure", totals->store_failures},
+        {"slow_replica", totals->slow_replicas},
+        {"repaired_record", totals->repaired_records},
+        {"unrepaired_record", totals->unrepaired_records},
     };
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
         put(out, METRIC_REPLICATION_FAULTS, LABELS(slice_text(faults[i].kind)), faults[i].count);
@@ -115,7 +118,8 @@ void replication_set_totals(const struct replication_status *status, struct metr
     metric_set(metrics, METRIC_REPLICATION_TRUNCATIONS, totals->truncations);
     metric_set(metrics, METRIC_REPLICATION_FAULTS,
                totals->strangers + totals->impossible_reports + totals->diverged +
-                   totals->stale_epochs + totals->corrupt_frames + totals->store_failures);
+                   totals->stale_epochs + totals->corrupt_frames + totals->store_failures +
+                   totals->slow_replicas + totals->repaired_records + totals->unrepaired_records);
 }
 
 void replication_scrape(const struct config *cfg, const struct replication_status *status,

@@ -27,13 +27,16 @@ static const struct bean_field totals_rows[] = {
     ROW(replication_totals, elections, "elections", i64, NULL),
     ROW(replication_totals, impossible_reports, "impossibleReports", i64, NULL),
     ROW(replication_totals, received_bytes, "receivedBytes", i64, NULL),
+    ROW(replication_totals, repaired_records, "repairedRecords", i64, NULL),
     ROW(replication_totals, sent_bytes, "sentBytes", i64, NULL),
+    ROW(replication_totals, slow_replicas, "slowReplicas", i64, NULL),
     ROW(replication_totals, stale_epochs, "staleEpochs", i64, NULL),
     ROW(replication_totals, store_failures, "storeFailures", i64, NULL),
     ROW(replication_totals, strangers, "strangers", i64, NULL),
     ROW(replication_totals, truncations, "truncations", i64, NULL),
     ROW(replication_totals, unclean_elections, "uncleanElections", i64, NULL),
     ROW(replication_totals, unconfirmed_sends, "unconfirmedSends", i64, NULL),
+    ROW(replication_totals, unrepaired_records, "unrepairedRecords", i64, NULL),
 };
 static const struct bean totals_bean = BEAN(struct replication_totals, totals_rows, NULL);
 

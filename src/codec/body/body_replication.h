@@ -46,6 +46,9 @@ struct replication_totals {
     int64_t stale_epochs;
     int64_t corrupt_frames;
     int64_t store_failures;
+    int64_t slow_replicas;
+    int64_t repaired_records;
+    int64_t unrepaired_records; /* No other replica had an intact copy. */
     int64_t sent_bytes;
     int64_t received_bytes;
 };

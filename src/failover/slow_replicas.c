@@ -1,0 +1,65 @@
+/* Lets a leader report the replicas that hold up acknowledgements, itself included. */
+#include "failover/node.h"
+
+#include "base/log.h"
+#include "store/replica.h"
+
+#include <inttypes.h>
+
+static void report(struct failover *node, int64_t id, int64_t lag_bytes, const char *text)
+{
+    node->slow_replicas++;
+    log_warn("failover.slow_replica id=%" PRId64 " lag_bytes=%" PRId64 " text=\"%s\"", id,
+             lag_bytes, text);
+}
+
+static void check_follower(struct failover *node, struct peer *peer)
+{
+    bool is_slow = peer->recorded && peer->offset >= 0 && in_sync_is_lagging(node, peer);
+    if (is_slow && !peer->told_slow) {
+        report(node, peer->id, store_log_max(node->store) - peer->offset,
+               "this follower does not store the log in time, and leaves the in-sync set if the "
+               "set can spare it; check its disk and network");
+    }
+    peer->told_slow = is_slow;
+}
+
+static void check_own_disk(struct failover *node)
+{
+    struct leader *leader = &node->leader;
+    int64_t durable = store_log_durable(node->store);
+    int64_t lag_bytes = store_log_max(node->store) - durable;
+    if (durable != leader->disk.durable || lag_bytes <= 0) {
+        leader->disk.durable = durable;
+        leader->disk.progress_ms = node_now(node);
+    }
+    int64_t stalled_ms = node_now(node) - leader->disk.progress_ms;
+    bool is_slow = stalled_ms > node->cfg->store.slave_timeout_ms / 2;
+    if (is_slow && !leader->disk.told_slow) {
+        report(node, node->id, lag_bytes,
+               "the disk of this leader does not flush the log in time; if that lasts, a follower "
+               "with a quicker disk takes over");
+    }
+    leader->disk.told_slow = is_slow;
+}
+
+void slow_replicas_step(struct failover *node)
+{
+    for (size_t i = 0; i < node->leader.peer_count; i++)
+        check_follower(node, &node->leader.peers[i]);
+    check_own_disk(node);
+}
+
+/* A handover helps only if another disk is quicker, which is not so where all share one. */
+bool slow_replicas_must_hand_over(struct failover *node, int64_t limit_ms)
+{
+    const struct leader *leader = &node->leader;
+    if (!leader->disk.told_slow || node_now(node) - leader->disk.progress_ms <= limit_ms) {
+        return false;
+    }
+    for (size_t i = 0; i < leader->peer_count; i++) {
+        const struct peer *peer = &leader->peers[i];
+        if (in_sync_is_healthy(node, peer) && peer->offset > leader->disk.durable) return true;
+    }
+    return false;
+}
