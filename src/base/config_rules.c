@@ -172,6 +172,15 @@ static err_t check_async_copies(const char *key, int32_t copies)
 err_t config_check_replication(const struct config *c)
 {
     const struct config_store *s = &c->store;
+    const char *controller_key = c->broker.controller_mode      ? "enableControllerMode"
+                                 : c->broker.controller_all_ack ? "allAckInSyncStateSet"
+                                 : c->broker.controller_learner ? "asyncLearner"
+                                                                : NULL;
+    if (controller_key)
+        return err_new(ERR_CONFIG,
+                       "%s=true is not supported: this version has no controller mode; "
+                       "etcdEndpoints gives automatic failover",
+                       controller_key);
     const char *conflict = s->etcd_endpoints ? failover_conflict(c) : fixed_role_conflict(c);
     if (conflict) return err_new(ERR_CONFIG, "%s", conflict);
     if (s->etcd_endpoints || s->role != ASYNC_MASTER) return NULL;

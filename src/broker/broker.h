@@ -13,10 +13,12 @@
 
 struct arena;
 struct broker;
+struct epoch_list;
 struct local_port;
 struct loop;
 struct health;
 struct host_facts;
+struct replication_counters;
 struct replication_status;
 struct resolved;
 struct scrape;
@@ -32,6 +34,17 @@ struct broker_role {
     int32_t epoch;
     const char *refusal; /* NULL, or why nothing may be appended now */
     int64_t group_start; /* the log offset at which the group's first epoch begins */
+};
+
+/* The master that a RocketMQ controller has named, and what a slave needs to follow it. */
+struct broker_master {
+    const char *address; /* of its main port */
+    int32_t epoch;
+    struct epoch_list *epochs; /* the slave's own; the stream keeps them current */
+    const char *epochs_path;
+    struct replication_counters *counters;
+    /* The broker must be freed, and its log truncated. Runs from a timer, with replication_ctx. */
+    void (*must_truncate)(void *ctx, int64_t log_offset);
 };
 
 struct broker_options {
@@ -66,6 +79,8 @@ struct broker_options {
     const struct broker_role *role;
     /* An open replica in which everything is visible. broker_new() takes it, also if it fails. */
     struct store *store;
+    /* Borrowed. Only for a slave with enableControllerMode, whose `store` stays a replica. */
+    const struct broker_master *master;
     /* The broker listens on no address: see broker_lend_ports(). `advertised` has the port. */
     bool no_listeners;
     void (*replication_status)(void *ctx, struct arena *arena, struct replication_status *out);
@@ -135,6 +150,9 @@ void broker_resume_waits(struct broker *b);
 /* Appends all state that is only in memory. `done` runs when it is in the log or cannot be, and
  * never after broker_free(). */
 void broker_save_state(struct broker *b, void (*done)(void *ctx), void *ctx);
+
+/* Fills in what a broker with the option `master` knows of its stream. */
+void broker_slave_status(struct broker *b, struct arena *arena, struct replication_status *out);
 
 /* --- for a follower, which has no broker --- */
 
