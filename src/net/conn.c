@@ -229,6 +229,8 @@ static size_t complete_unit(struct conn *c, const uint8_t *p, size_t n)
     size_t want = size ? size - c->in.n : 1;
     size_t use = want < n ? want : n;
     buf_put(&c->in, p, use);
+    /* The byte that tells the size may be the unit's last one, and nothing may follow it. */
+    if (!size && use && use == n) return use + complete_unit(c, p + use, 0);
     if (size && use == want) {
         struct buf whole = c->in;
         c->in = BUF_EMPTY;

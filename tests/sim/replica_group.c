@@ -383,6 +383,7 @@ struct replica_group *replica_group_new(struct ledger *ledger,
     g->ledger = ledger;
     g->options = *options;
     g->flipped_offset = -1;
+    g->arena = ARENA_EMPTY;
     g->prints_log = getenv("TEST_LOG");
     g->sink = (struct log_sink){.level = LOG_INFO, .line = take_log_line, .ctx = g};
     log_set_sink(&g->sink);
