@@ -172,9 +172,8 @@ static void clean_store(void *ctx)
     store_clean_now(node->store);
 }
 
-static bool has_one_file(void *ctx)
+static bool has_one_file(struct node *node)
 {
-    struct node *node = ctx;
     return store_log_max(node->store) - store_log_min(node->store) <= FILE_BYTES;
 }
 
@@ -187,8 +186,12 @@ static void restore_clean_rules(void *ctx)
 void node_delete_old_files(struct node *node)
 {
     node_confirm_all(node);
-    sim_call(node->loop, clean_store, node);
-    EXPECT(sim_run_until(node->fixture->sim, has_one_file, node, 60000));
+    /* A file goes only once a checkpoint lies beyond it. */
+    for (int round = 0; round < 120 && !has_one_file(node); round++) {
+        sim_call(node->loop, clean_store, node);
+        sim_run_for(node->fixture->sim, SETTLE_MS);
+    }
+    EXPECT(has_one_file(node));
     sim_call(node->loop, restore_clean_rules, node);
 }
 

@@ -263,8 +263,9 @@ STREAM_TEST(an_idle_link_stays_up_and_caught_up)
 
 STREAM_TEST(a_follower_that_trails_steady_writes_counts_as_caught_up)
 {
+    /* A round trip takes longer than the pause between appends, so no report names the end. */
+    sim_tune(f->sim)->delay_min_us = sim_tune(f->sim)->delay_max_us = 15000;
     stream_fixture_connect(f);
-    sim_process_delay_work(f->follower.process, 50);
     for (int i = 0; i < 60; i++) {
         node_append(&f->leader, 1);
         sim_run_for(f->sim, 20);
