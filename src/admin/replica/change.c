@@ -2,6 +2,7 @@
  * They find the broker to ask; that broker decides whether the change is safe. */
 #include "admin/replica/survey.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 enum { TIMEOUT_MS = 15000, ANY_REPLICA = -1 };
@@ -163,7 +164,9 @@ static void on_surveyed(struct job *job)
     const struct replica_group *group = NULL;
     const struct replica_report *target = NULL;
     err_t e = choose_group(&survey, &group);
+    assert(e || group);
     if (!e) e = choose_target(change, group, &target);
+    assert(e || target);
     if (e) {
         job_fail(job, e);
         return;

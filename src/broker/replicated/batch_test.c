@@ -55,7 +55,7 @@ TEST(delta, random_edits_round_trip)
         for (uint32_t pieces = random_below(&random, 8); pieces; pieces--) {
             size_t from = random_below(&random, (uint32_t)before.n + 1);
             size_t n = random_below(&random, (uint32_t)(before.n - from) + 1);
-            if (n && after.n < 8000) buf_put(&after, before.p + from, n);
+            if (before.p && after.n < 8000) buf_put(&after, before.p + from, n);
             for (n = random_below(&random, 80); n; n--) {
                 buf_put_u8(&after, (uint8_t)random_below(&random, 3));
             }

@@ -79,7 +79,7 @@ struct replication_status {
     bool etcd_unreachable;
     bool etcd_stale;      /* The record in etcd is missing, or older than this replica's log. */
     struct slice problem; /* why it takes no sends or does not copy; empty if all is well */
-    int32_t disk_used_percent; /* of a follower, which answers no other request; -1: unknown */
+    int32_t disk_used_percent;   /* of a follower, which answers no other request; -1: unknown */
     int64_t master_flush_offset; /* of a slave, for GET_BROKER_HA_STATUS only */
     struct replication_totals totals;
     BEAN_LIST(struct log_epoch) epochs;
