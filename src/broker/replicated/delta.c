@@ -14,6 +14,10 @@ enum {
     MISSES_PER_STEP = 256,
 };
 
+/* Marks a block that the old text has several times. Matching it would mostly copy a few bytes from
+ * the wrong place, and then miss the block that finds the right one. */
+#define REPEATED (UINT32_C(1) << 31)
+
 struct block_index {
     uint32_t *slots; /* the position of a block in the old text, plus one; 0: empty */
     unsigned bits;
@@ -61,7 +65,10 @@ static struct block_index index_blocks(struct slice text, size_t from, size_t to
         index.bits++;
     index.slots = must_zero(sizeof *index.slots << index.bits);
     for (size_t at = from; at + BLOCK_BYTES <= to; at += BLOCK_BYTES) {
-        *slot_of(&index, text.p + at) = (uint32_t)at + 1;
+        uint32_t *slot = slot_of(&index, text.p + at);
+        if (*slot & REPEATED) continue;
+        bool is_repeated = *slot && !memcmp(text.p + *slot - 1, text.p + at, BLOCK_BYTES);
+        *slot = is_repeated ? REPEATED : (uint32_t)at + 1;
     }
     return index;
 }
@@ -86,7 +93,7 @@ static void encode_middle(struct slice before, const struct block_index *index, 
 {
     size_t at = 0;
     for (size_t misses = 0; at + BLOCK_BYTES <= rest.n;) {
-        size_t from = *slot_of(index, rest.p + at);
+        size_t from = *slot_of(index, rest.p + at) & ~REPEATED;
         size_t n = from ? common_prefix(slice_skip(before, from - 1), slice_skip(rest, at)) : 0;
         if (n < BLOCK_BYTES) {
             at += 1 + 2 * (misses++ / MISSES_PER_STEP); /* an odd step meets every alignment */
