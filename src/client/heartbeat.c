@@ -6,8 +6,7 @@
 
 /* --- what servers are told --- */
 
-/* Producers speak with masters alone; consumers may be sent to a replica. */
-static bool wants_replicas(const struct sky_client *c)
+bool client_has_consumers(const struct sky_client *c)
 {
     LIST_EACH(&c->members, node)
         if (!LIST_OWNER(node, struct member, node)->ops->produces) return true;
@@ -50,7 +49,8 @@ static void beat(void *ctx)
     if (c->v2) v2_heartbeat(c);
     if (c->v2 || list_empty(&c->members)) return;
     struct buf body = BUF_EMPTY;
-    bool replicas = wants_replicas(c);
+    /* Producers speak with masters alone; consumers may be sent to a replica. */
+    bool replicas = client_has_consumers(c);
     describe(c, &body);
     routes_each_address(c, replicas, tell, buf_slice(&body));
     buf_done(&body);

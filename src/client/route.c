@@ -8,7 +8,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { QUEUES_MAX = 1 << 20 };
+enum { QUEUES_MAX = 1 << 20, RECHECK_MS = 250 };
 
 /* By which the server makes topics that are not there. */
 static const char DEFAULT_TOPIC[] = "TBW102";
@@ -21,6 +21,8 @@ struct broker_state {
 };
 
 /* --- brokers and links --- */
+
+enum { PROBE_MS = 1000, PROBE_TIMEOUT_MS = 3000 };
 
 static void broker_free(void *p)
 {
@@ -57,6 +59,8 @@ static void take_broker(struct sky_client *c, const struct route_broker *r)
     }
     broker_free(map_put(&c->routes.brokers, r->name, b));
     heartbeat_soon(c);
+    if (b->is_replicated && !c->v2 && !c->routes.probe.armed)
+        timer_start(c->tasks, &c->routes.probe, PROBE_MS);
 }
 
 struct slice routes_address(struct sky_client *c, struct slice broker, int64_t id)
@@ -119,7 +123,7 @@ static void on_suspect(void *ctx, struct rpc_peer *peer, bool silent)
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&l->client->routes.brokers, &at));) {
         if (!slice_eq(routes_address(l->client, e->key, 0), slice_text(l->address))) continue;
-        routes_locate(l->client, e->key);
+        if (routes_is_replicated(l->client, e->key)) routes_locate(l->client, e->key);
         return;
     }
     if (silent) rpc_peer_disconnect(peer);
@@ -372,8 +376,32 @@ static void on_default_route(void *ctx, err_t e, const struct rpc_reply *reply)
     tell(t, take_answer(t, e, reply, true));
 }
 
+static void recheck(void *topic)
+{
+    routes_ask(topic);
+}
+
+/* A master that has left the route is usually restarting or being replaced, so the route is asked
+ * for again, with doubling pauses, until the regular refresh is as quick. */
+static void await_lost_master(struct topic_state *t)
+{
+    struct sky_client *c = t->client;
+    int64_t now_ms = tasks_mono_ms(c->tasks);
+    size_t masters = 0;
+    for (size_t i = 0; i < t->route.brokers.count; i++)
+        masters += has_master(&t->route, t->route.brokers.items[i].name);
+    if (!t->master_lost_ms) t->master_lost_ms = now_ms;
+    int64_t missing_ms = now_ms - t->master_lost_ms;
+    bool is_awaited = masters < t->masters || routes_lack_master(t);
+    if (!is_awaited) t->master_lost_ms = 0;
+    if (!is_awaited || missing_ms >= c->options.route_refresh_ms) t->masters = masters;
+    else if (!c->ending)
+        timer_start(c->tasks, &t->recheck, missing_ms > RECHECK_MS ? missing_ms : RECHECK_MS);
+}
+
 static void conclude(struct topic_state *t, struct sky_error *failed)
 {
+    if (!t->borrowed) await_lost_master(t);
     bool expected = sky_error_code(failed) == SKY_NO_ROUTE && (t->borrowed || topic_name_is_retry(slice_text(t->name)));
     if (failed && !t->client->ending && !expected)
         log_warn("route.failed topic=\"%s\" error=%s text=\"%s\"", t->name, sky_code_name(sky_error_code(failed)),
@@ -435,6 +463,7 @@ static void topic_free(void *p)
     struct topic_state *t = p;
     if (!t) return;
     assert(list_empty(&t->waiting) && "route waiters end before the client");
+    timer_stop(t->client->tasks, &t->recheck);
     arena_done(&t->arena);
     buf_done(&t->text);
     free(t->name);
@@ -451,12 +480,39 @@ struct topic_state *routes_topic(struct sky_client *c, struct slice name)
     t->arena = ARENA_EMPTY;
     t->next = (uint32_t)random_u64(&c->random);
     list_init(&t->waiting);
+    timer_init(&t->recheck, recheck, t);
     map_put(&c->routes.topics, name, t);
     return t;
 }
 
+static void on_probe_reply(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    (void)ctx;
+    (void)reply;
+    err_drop(e, "the link's watch reports a master that does not answer");
+}
+
+/* A long poll on a frozen master looks like an idle one, so a consumer asks each master that has
+ * replicas for something that it answers at once. on_suspect() acts on its silence. */
+static void probe_masters(void *ctx)
+{
+    struct sky_client *c = ctx;
+    struct rpc_request probe = {.code = REQUEST_CHECK_CLIENT_CONFIG, .body = SLICE("{}"),
+                                .timeout_ms = PROBE_TIMEOUT_MS, .done = on_probe_reply,
+                                .prompt = true};
+    struct map_entry *e;
+    for (size_t at = 0; !c->ending && (e = map_next(&c->routes.brokers, &at));) {
+        if (!((const struct broker_state *)e->value)->is_replicated) continue;
+        timer_start(c->tasks, &c->routes.probe, PROBE_MS);
+        struct slice master = routes_address(c, e->key, 0);
+        const struct link *l = master.p ? map_get(&c->routes.links, master) : NULL;
+        if (l && client_has_consumers(c)) rpc_peer_request(l->peer, &probe);
+    }
+}
+
 void routes_begin(struct sky_client *c)
 {
+    timer_init(&c->routes.probe, probe_masters, c);
     timer_init(&c->routes.refresh, refresh, c);
     timer_start(c->tasks, &c->routes.refresh, c->options.route_refresh_ms);
 }
@@ -464,6 +520,7 @@ void routes_begin(struct sky_client *c)
 void routes_done(struct sky_client *c)
 {
     if (c->routes.refresh.fire) timer_stop(c->tasks, &c->routes.refresh);
+    if (c->routes.probe.fire) timer_stop(c->tasks, &c->routes.probe);
     map_done_with(&c->routes.links, link_free);
     map_done_with(&c->routes.brokers, broker_free);
     map_done_with(&c->routes.topics, topic_free);

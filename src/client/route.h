@@ -31,6 +31,9 @@ struct topic_state {
     bool known;                    /* a route was told */
     bool borrowed;                 /* it is that of the topic by which others are made */
     bool asking;
+    size_t masters;                /* that the route had before it lost one */
+    int64_t master_lost_ms;        /* mono; 0: none is missing */
+    struct timer recheck;          /* armed while one is */
     struct list waiting;           /* struct route_wait */
 };
 
@@ -56,6 +59,7 @@ struct routes {
     struct map brokers;            /* struct broker_state, by name */
     struct map links;              /* struct link, by address */
     struct timer refresh;
+    struct timer probe;            /* armed while a broker is known to have replicas */
 };
 
 void routes_begin(struct sky_client *c);

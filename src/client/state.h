@@ -189,6 +189,8 @@ void inquiry_number(struct client_running *r, struct arena *arena, const char *n
 /* To all brokers, soon. Thread: loop. */
 void heartbeat_soon(struct sky_client *c);
 void heartbeat_begin(struct sky_client *c);
+/* Returns whether a member of the client consumes. */
+bool client_has_consumers(const struct sky_client *c);
 /* To one broker, now. */
 void heartbeat_to(struct sky_client *c, struct link *l, int64_t timeout_ms, rpc_done *done, void *ctx);
 /* The member's group leaves all brokers that may know of it; `goodbyes` counts those that have not answered. */

@@ -32,6 +32,7 @@ struct rpc_peer {
         struct timer check;
         uint64_t received_bytes;  /* at the last check */
         bool has_failed;          /* since the last check */
+        bool was_silent;          /* and nothing has arrived since */
     } watch;
 };
 
@@ -65,11 +66,15 @@ static void check_watch(void *ctx)
     struct rpc_peer *p = ctx;
     int64_t oldest_ms = oldest_prompt_ms(p);
     uint64_t received = rpc_peer_conn_id(p) ? conn_received_bytes(p->conn->conn) : 0;
-    bool is_overdue = oldest_ms <= tasks_mono_ms(rpc_tasks(p->hub.loop)) - RPC_SILENCE_MS;
+    if (received && received != p->watch.received_bytes) p->watch.was_silent = false;
+    /* A request that is repeated after a timeout continues the silence. */
+    int64_t limit_ms = p->watch.was_silent ? 0 : RPC_SILENCE_MS;
+    bool is_overdue = oldest_ms <= tasks_mono_ms(rpc_tasks(p->hub.loop)) - limit_ms;
     bool is_silent = is_overdue && received == p->watch.received_bytes;
     bool has_failed = p->watch.has_failed;
     p->watch.received_bytes = received;
     p->watch.has_failed = false;
+    p->watch.was_silent |= is_silent;
     if (has_failed || oldest_ms != INT64_MAX) arm_watch(p, RPC_WATCH_MS);
     if (has_failed || is_silent) p->watch.suspect(p->watch.ctx, p, is_silent);
 }

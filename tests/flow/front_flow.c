@@ -259,7 +259,7 @@ TEST(front, a_follower_forwards_both_header_forms_and_oneway_requests)
     caller_oneway(c, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &h, SLICE("oneway"));
     struct answer *a = caller_reply(c, pull, SOON_MS);
     EXPECT(a && a->frame.code == RESPONSE_SUCCESS);
-    EXPECT(memmem(a->frame.body.p, a->frame.body.n, "oneway", strlen("oneway")));
+    EXPECT(a && memmem(a->frame.body.p, a->frame.body.n, "oneway", strlen("oneway")));
     answer_free(a);
     caller_use(c, FRAME_BINARY);
     expect_stored_at(c, begin_send(c, SLICE("binary")), "1");
@@ -326,10 +326,11 @@ TEST(front, when_the_leader_ends_a_sent_request_fails_and_an_unsent_one_waits)
 {
     struct replicas *g = start_led(NULL);
     struct caller *c = connect_consumer(g, 1, "reader");
-    int32_t pull = begin_pull(c, 0);
-    EXPECT_EQ(code_of(c, pull, SOON_MS), -1);
+    replica_front_hold(g->all[0].front); /* or the ending broker would answer it */
+    int32_t sent = begin_send(c, SLICE("sent"));
+    EXPECT_EQ(code_of(c, sent, SOON_MS), -1);
     change(&g->all[0], close_front);
-    EXPECT_EQ(code_of(c, pull, SOON_MS), RESPONSE_SERVICE_NOT_AVAILABLE);
+    EXPECT_EQ(code_of(c, sent, SOON_MS), RESPONSE_SERVICE_NOT_AVAILABLE);
     sim_run_for(g->world->sim, SOON_MS);
     int32_t send = begin_send(c, SLICE("waits"));
     EXPECT_EQ(code_of(c, send, 1000), -1);
@@ -442,7 +443,7 @@ TEST(front, a_new_broker_knows_the_clients_of_connections_that_stayed_open)
     int32_t pull = begin_pull(stays, 0);
     EXPECT_EQ(code_of(stays, pull, SOON_MS), -1);
     change(&g->all[0], demote);
-    EXPECT_EQ(code_of(stays, pull, SOON_MS), RESPONSE_SERVICE_NOT_AVAILABLE);
+    EXPECT_EQ(code_of(stays, pull, SOON_MS), RESPONSE_PULL_NOT_FOUND);
     EXPECT_EQ(replica_front_in_flight(g->all[0].front), 0);
     change(&g->all[0], promote);
     EXPECT_EQ(count_members(g, 0, "stays"), 1);

@@ -110,6 +110,28 @@ TEST(rerouting, a_send_through_the_proxy_outlasts_the_end_or_freeze_of_the_maste
     }
 }
 
+/* Broker b is down when the proxy asks for the route, and back long before the regular refresh. */
+TEST(rerouting, the_proxy_soon_uses_a_broker_again_that_had_left_the_route)
+{
+    struct grpc_world *w = grpc_world_start(&(struct world_options){.seed = 1, .brokers = 2});
+    struct message stored;
+    world_topic(w, "T", 1, "");
+    EXPECT_EQ(world_send(w, world_message(w, "T", "before"))->status->code, V2_CODE_OK);
+    world_stop_broker(w, 1);
+    for (int i = 0; i < 4; i++) {
+        sim_run_for(w->sim, 100);
+        world_send(w, world_message(w, "T", "during"));
+    }
+    world_start_broker(w, 1);
+    int64_t end = world_pull(w, 1, "T", 0, 0, &stored) ? 1 : 0;
+    for (int i = 0; i < 10; i++) {
+        sim_run_for(w->sim, 200);
+        EXPECT_EQ(world_send(w, world_message(w, "T", "after"))->status->code, V2_CODE_OK);
+    }
+    EXPECT(world_pull(w, 1, "T", 0, end, &stored));
+    grpc_world_stop(w);
+}
+
 /* --- libskylark --- */
 
 struct sender {
@@ -210,4 +232,31 @@ TEST(rerouting, without_retries_a_send_fails_at_once_and_the_next_one_finds_the_
     expect_once_at_new_master(&pair);
     close_sender(pair.world, &s);
     stop(&pair, FAULT_END);
+}
+
+/* The send that fails makes the library ask for the route while the whole group is down. */
+TEST(rerouting, the_library_soon_uses_a_group_again_that_had_left_the_route)
+{
+    struct grpc_world *w = grpc_world_start(&(struct world_options){.seed = 1, .brokers = 3});
+    struct pair pair = {.world = w};
+    struct message stored;
+    world_topic(w, "T", 1, "");
+    world_stop_broker(w, 1);
+    EXPECT_OK(config_set(&w->brokers[1].config, SLICE("brokerName"), SLICE("broker-a")));
+    sim_call(w->brokers[1].loop, register_follower, &pair);
+    sim_run_for(w->sim, 100);
+    struct sender s = open_sender(w, 2);
+    begin_send(&s, "before");
+    EXPECT_EQ(await_send(w, &s, SEND_AGAIN_MS), SKY_OK);
+    sim_call(w->brokers[1].loop, free_follower, &pair);
+    world_stop_broker(w, 0);
+    for (int i = 0; i < 14; i++) {
+        if (i == 4) world_start_broker(w, 0);
+        begin_send(&s, i < 6 ? "during" : "after");
+        EXPECT_EQ(await_send(w, &s, SEND_AGAIN_MS), SKY_OK);
+        sim_run_for(w->sim, 500);
+    }
+    EXPECT(world_pull(w, 0, "T", 0, 1, &stored));
+    close_sender(w, &s);
+    grpc_world_stop(w);
 }

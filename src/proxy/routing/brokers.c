@@ -7,6 +7,7 @@
 
 /* Longer than any request waits. */
 enum { RETIRE_MS = 700000 };
+enum { PROBE_MS = 1000, PROBE_TIMEOUT_MS = 3000 };
 
 struct retired {
     struct list_node node;
@@ -65,6 +66,7 @@ void brokers_close(struct brokers *b)
         struct broker_peer *broker = e->value;
         struct rpc_peer *peer = broker->peer;
         broker->peer = NULL;
+        timer_stop(b->proxy->tasks, &broker->probe);
         rpc_peer_free(peer);
         run_retries(broker);
     }
@@ -100,8 +102,35 @@ struct rpc_peer *brokers_connect(struct proxy *p, struct slice address, const st
 static void on_suspect(void *ctx, struct rpc_peer *peer, bool silent)
 {
     struct broker_peer *b = ctx;
-    if (peer == b->peer) facts_locate_broker(&b->proxy->facts, b);
-    else if (silent) rpc_peer_disconnect(peer);
+    if (peer == b->peer && b->is_replicated) facts_locate_broker(&b->proxy->facts, b);
+    if (peer != b->peer && silent) rpc_peer_disconnect(peer);
+}
+
+static void on_probe_reply(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    (void)ctx;
+    (void)reply;
+    err_drop(e, "the peer's watch reports a master that does not answer");
+}
+
+/* A long poll on a frozen master looks like an idle one, so the master is asked for something that
+ * it answers at once. on_suspect() acts on its silence. */
+static void probe_master(void *ctx)
+{
+    struct broker_peer *b = ctx;
+    struct rpc_request probe = {.code = REQUEST_CHECK_CLIENT_CONFIG, .body = SLICE("{}"),
+                                .timeout_ms = PROBE_TIMEOUT_MS, .done = on_probe_reply,
+                                .prompt = true};
+    if (tasks_mono_ms(b->proxy->tasks) >= b->probe_until_ms) return;
+    timer_start(b->proxy->tasks, &b->probe, PROBE_MS);
+    rpc_peer_request(b->peer, &probe);
+}
+
+static void probe_during(struct broker_peer *b, int64_t timeout_ms)
+{
+    int64_t until_ms = tasks_mono_ms(b->proxy->tasks) + timeout_ms;
+    if (until_ms > b->probe_until_ms) b->probe_until_ms = until_ms;
+    if (!b->probe.armed) timer_start(b->proxy->tasks, &b->probe, PROBE_MS);
 }
 
 static void use_address(struct broker_peer *b, struct slice address)
@@ -137,6 +166,7 @@ struct broker_peer *brokers_put(struct brokers *all, struct slice name, struct s
         b->name = must_dup(name);
         list_init(&b->retries);
         timer_init(&b->pause, run_retries, b);
+        timer_init(&b->probe, probe_master, b);
         map_put(&all->by_name, name, b);
     }
     use_address(b, address);
@@ -147,6 +177,7 @@ struct broker_peer *brokers_find(const struct brokers *all, struct slice name) {
 
 void broker_request(struct broker_peer *b, const struct rpc_request *r)
 {
+    if (b->is_replicated && b->peer && r->done && !r->prompt) probe_during(b, r->timeout_ms);
     if (b->peer) rpc_peer_request(b->peer, r);
     else if (r->done) r->done(r->ctx, err_new(ERR_CLOSED, NULL), NULL);
 }

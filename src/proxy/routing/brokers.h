@@ -26,6 +26,8 @@ struct broker_peer {
     bool is_replicated;             /* a route has shown a slave or follower of it */
     struct list retries;            /* of struct broker_retry */
     struct timer pause;             /* armed while there are some */
+    struct timer probe;             /* armed while a long poll may wait at a replicated group */
+    int64_t probe_until_ms;         /* mono */
 };
 
 struct brokers {

@@ -20,6 +20,8 @@ struct fact {
     void *value;              /* struct route, const enum topic_type, struct group_facts; NULL: not known, or not there */
     err_t error;              /* why there is none; while waiters are told */
     int64_t fetched_ms, used_ms;
+    size_t masters;           /* that the route had before it lost one */
+    int64_t master_lost_ms;   /* mono; 0: none is missing */
     bool loading, doubted;
     size_t tries;             /* servers that were asked in vain */
     bool unknown;             /* one of them said that there is no such thing */
@@ -99,11 +101,33 @@ static void tell(struct fact *f)
     }
 }
 
+/* A master that has left a route is usually restarting or being replaced, so such a route is kept
+ * only as long as the master has been missing. */
+static int64_t lifetime_ms(const struct fact *f)
+{
+    enum { RECHECK_MS = 250 };
+    int64_t regular_ms = f->facts->proxy->cfg->route_refresh_s * 1000;
+    int64_t missing_ms = f->fetched_ms - f->master_lost_ms;
+    if (!f->master_lost_ms || missing_ms >= regular_ms) return regular_ms;
+    return missing_ms > RECHECK_MS ? missing_ms : RECHECK_MS;
+}
+
+static void note_masters(struct fact *f)
+{
+    const struct route *route = f->value;
+    size_t masters = 0;
+    for (size_t i = 0; i < route->part_count; i++) masters += route->parts[i].has_master;
+    bool is_awaited = masters < f->masters || masters < route->part_count;
+    if (!is_awaited || !f->master_lost_ms) f->master_lost_ms = is_awaited ? f->fetched_ms : 0;
+    if (lifetime_ms(f) >= f->facts->proxy->cfg->route_refresh_s * 1000) f->masters = masters;
+}
+
 static void loaded(struct fact *f, void *value)
 {
     forget_value(f);
     f->value = value;
     f->fetched_ms = tasks_mono_ms(f->facts->proxy->tasks);
+    if (f->kind == ROUTE) note_masters(f);
     f->loading = f->doubted = false;
     tell(f);
 }
@@ -291,7 +315,7 @@ static struct fact *fact_of(struct facts *all, int kind, struct slice name)
 static void want(struct facts *all, int kind, struct slice name, struct waiter *w)
 {
     struct fact *f = fact_of(all, kind, name);
-    bool old = f->doubted || f->used_ms - f->fetched_ms >= all->proxy->cfg->route_refresh_s * 1000;
+    bool old = f->doubted || f->used_ms - f->fetched_ms >= lifetime_ms(f);
     if (f->value && !old) {
         w->ready(w, f);
         return;
