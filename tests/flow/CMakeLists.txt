@@ -145,5 +145,6 @@ set_tests_properties(class_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_lea
 
 # The state of a failover group, without elections.
 room_test(failover_state_test
-  SOURCES classes_kit.c failover_delivery_flow.c failover_kit.c failover_state_flow.c
+  SOURCES classes_kit.c failover_delivery_flow.c failover_features_flow.c failover_kit.c
+    failover_state_flow.c
   USES flow_kit)
