@@ -1,8 +1,6 @@
 /* A master and its slaves: the stream, result codes, metadata, and what a slave answers. */
 #include "flow/pair_kit.h"
 
-#include "flow/pop_kit.h"
-
 #include <stdlib.h>
 
 #define SECOND_SLAVE "brokerRole=SLAVE\nbrokerId=2\n"
@@ -135,6 +133,7 @@ TEST(pair, h12_a_send_that_no_slave_confirms_gets_code_12_and_is_delivered)
     pair_stop(&w->nodes[1]);
     EXPECT_EQ(send_code(master, "two"), RESPONSE_FLUSH_SLAVE_TIMEOUT);
     EXPECT_EQ(flow_send(master, "T", 0, "WAIT=false", "three").code, RESPONSE_SUCCESS);
+    sim_run_for(w->sim, 1000); /* That send was answered before its sync made it visible. */
     EXPECT_TEXT(pair_bodies(master, "T"), "one two three");
     EXPECT_EQ(pair_status(master).totals.unconfirmed_sends, 1);
     pair_free(w);
@@ -286,7 +285,7 @@ TEST(pair, a_slave_refuses_what_would_write_to_its_log)
     EXPECT_EQ(sent.code, RESPONSE_SYSTEM_BUSY);
     EXPECT(strstr(sent.remark, "[REJECTREQUEST]"));
     EXPECT_EQ(flow_pull(slave, "T", 0, 0, "*").code, RESPONSE_SYSTEM_BUSY);
-    EXPECT_EQ(pop_once(slave).code, RESPONSE_SERVICE_NOT_AVAILABLE);
+    EXPECT_EQ(code_of(slave, REQUEST_POP_MESSAGE), RESPONSE_SERVICE_NOT_AVAILABLE);
     EXPECT_EQ(code_of(slave, REQUEST_CONSUMER_SEND_MSG_BACK), RESPONSE_SYSTEM_BUSY);
     EXPECT_EQ(code_of(slave, REQUEST_END_TRANSACTION), RESPONSE_SLAVE_NOT_AVAILABLE);
     EXPECT_EQ(code_of(slave, REQUEST_RECALL_MESSAGE), RESPONSE_SLAVE_NOT_AVAILABLE);

@@ -199,6 +199,7 @@ TEST(takeover, subscription_classes_keep_their_own_offsets)
     consumer_leave(&slow);
     pair_stop(slave);
     master = pair_start(w, NEW, ISOLATE);
+    sim_name(w->sim, flow_host, master->advertised); /* Consumers connect to flow_host. */
     slow = consumer_join(master, "slow", "A:y");
     fast = consumer_join(master, "fast", "A:x");
     EXPECT_TEXT(slice_text(consumer_poll(&slow)), "y1");
