@@ -97,6 +97,22 @@ TEST(epoch_stream, a_true_prefix_without_epochs_joins)
     stream_fixture_free(f);
 }
 
+TEST(epoch_stream, h8_a_shorter_log_of_another_broker_learns_that_it_has_diverged)
+{
+    struct stream_fixture *f = stream_fixture_new(STORE_FAILOVER, 1);
+    node_reopen(&f->follower, false);
+    node_append(&f->follower, 2);
+    node_reopen(&f->follower, true);
+    node_start_sender(&f->leader);
+    node_append(&f->leader, 5);
+    node_start_receiver(&f->follower);
+    sim_run_for(f->sim, SETTLE_MS);
+    EXPECT_EQ(f->follower.ended, ERR_DIVERGED);
+    stream_fixture_expect_log(f, "the leader has never sent offset");
+    EXPECT_EQ(f->leader.acknowledged, 0);
+    stream_fixture_free(f);
+}
+
 TEST(epoch_stream, h8_equal_epochs_do_not_hide_different_records)
 {
     struct stream_fixture *f = group_in_sync();

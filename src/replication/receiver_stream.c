@@ -165,6 +165,16 @@ static void take_log_bytes(struct receiver *r, int64_t offset, struct slice byte
 void receiver_take_transfer(struct receiver *r, const struct epoch_frame *frame)
 {
     r->leader_end = frame->log_end;
+    /* A leader that refuses the start answers with a heartbeat at the nearest valid one. */
+    if (r->state == RECEIVER_COMPARING && !frame->body.n && frame->offset != r->position) {
+        receiver_fail(r, FAULT_DIVERGED,
+                      err_new(ERR_DIVERGED,
+                              "this replica's log ends at %" PRId64 ", but the leader has %s "
+                              "offset %" PRId64,
+                              r->overlap.end,
+                              frame->offset > r->position ? "deleted" : "never sent", r->position));
+        return;
+    }
     r->leader_confirmed = frame->confirmed;
     take_log_bytes(r, frame->offset, frame->body);
 }

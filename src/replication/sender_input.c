@@ -21,7 +21,7 @@ static void notify_owner(struct sender *sender)
 
 static void refuse_start(struct peer *peer, int64_t valid_start, enum stream_fault fault, err_t e)
 {
-    if (!peer->sender->options.epochs) peer_send_valid_start(peer, valid_start);
+    peer_send_valid_start(peer, valid_start);
     peer_fail(peer, fault, e);
 }
 

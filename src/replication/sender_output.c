@@ -119,6 +119,6 @@ void peer_send_heartbeat(struct peer *peer)
 
 void peer_send_valid_start(struct peer *peer, int64_t offset)
 {
-    classic_frame_encode_header(&(struct classic_frame){.offset = offset}, conn_out(peer->conn));
-    conn_sent(peer->conn);
+    peer->next_offset = offset;
+    send_transfer(peer, (struct pinned){.release = NULL});
 }

@@ -90,7 +90,7 @@ void peer_send_log(struct peer *peer);
 /* Sends a frame without log bytes, unless the peer is not reading or would misread it. */
 void peer_send_heartbeat(struct peer *peer);
 
-/* Tells a classic slave, before it is closed, the nearest offset at which it could have started. */
+/* Tells a follower, before it is closed, the nearest offset at which it could have started. */
 void peer_send_valid_start(struct peer *peer, int64_t offset);
 
 #endif

@@ -74,7 +74,7 @@ static void read_status(void *ctx, struct arena *arena, struct replication_statu
 static err_t start_side(struct broker *b)
 {
     struct master_slave *pair = feature_master_slave(b);
-    if (b->options.role) return NULL;
+    if (b->options.role || b->options.replica_command) return NULL; /* The owner replicates. */
     b->options.replication_status = read_status;
     b->options.replication_ctx = pair;
     return pair_is_slave(b) ? slave_new(b, &pair->counters, &pair->slave)
