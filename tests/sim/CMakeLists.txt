@@ -24,3 +24,6 @@ target_link_libraries(failover_sim PRIVATE failover_world)
 target_link_options(failover_sim PRIVATE
   -Wl,--wrap=sender_next,--wrap=etcd_swap,--wrap=group_record_decode)
 add_test(NAME failover_sim COMMAND failover_sim 1 4)
+
+room_test(failover_applications_test SOURCES applications.c applications_flow.c
+  USES failover_world client proxy grpc)

@@ -1,0 +1,165 @@
+/* What applications on libskylark and behind the proxy see of a change of the leader. */
+#include "sim/applications.h"
+#include "kit/test.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    BUSY_PAUSE_MS = 10,
+    CALM_PAUSE_MS = 1000,
+    BUSY_MS = 200, /* on both sides of a change */
+    SEND_AGAIN_MS = 3000,
+    /* Shorter than a long poll, a route refresh, a heartbeat interval and an invisible time. */
+    DELIVERY_MS = 8000,
+    /* A message that was popped by a request whose reply was lost is invisible for this long. */
+    INVISIBLE_MS = 70000,
+};
+
+static uint64_t seed(void)
+{
+    const char *text = getenv("SEED");
+    return text ? strtoull(text, NULL, 10) : 1;
+}
+
+static struct applications *start(bool retries)
+{
+    static const struct application_options kinds[] = {
+        {"Remoting"},
+        {"RemotingOrdered", .ordered = true},
+        {"RemotingTransactions", .transactions = true},
+        {"Grpc", .grpc = true},
+        {"GrpcOrdered", .grpc = true, .ordered = true},
+        {"GrpcTransactions", .grpc = true, .transactions = true},
+    };
+    struct applications *apps = applications_start(seed());
+    for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
+        struct application_options options = kinds[i];
+        options.retries = retries;
+        applications_add(apps, options);
+    }
+    sim_run_for(apps->world->sim, 1000);
+    applications_send_every(apps, CALM_PAUSE_MS);
+    sim_run_for(apps->world->sim, 500);
+    applications_await_delivery(apps, INVISIBLE_MS);
+    return apps;
+}
+
+static void send_busily(struct applications *apps)
+{
+    applications_send_every(apps, BUSY_PAUSE_MS);
+    sim_run_for(apps->world->sim, BUSY_MS);
+}
+
+static int count_repeated(const struct application *a)
+{
+    int count = 0;
+    for (int i = 0; i < a->sent; i++)
+        count += a->times_received[i] > 1;
+    return count;
+}
+
+static void expect_flawless(struct applications *apps)
+{
+    EACH_APPLICATION(apps, a)
+    {
+        const char *topic = a->options.topic;
+        EXPECT(a->sent > 50);
+        if (a->failed) fail_msg("%s: %d sends failed, %s", topic, a->failed, a->last_failure);
+        if (count_repeated(a)) fail_msg("%s: %d messages came twice", topic, count_repeated(a));
+        if (a->options.ordered) EXPECT_EQ(a->overtaken, 0);
+    }
+}
+
+/* The producers do not retry, so they stand for stock clients too. */
+TEST(application, planned_switches_fail_no_send_and_repeat_no_message)
+{
+    struct applications *apps = start(false);
+    struct world *w = apps->world;
+    for (int i = 0; i < 3; i++) {
+        struct host *leader = world_wait_whole(w);
+        struct host *target = &w->group->hosts[(leader->index + 1) % 3];
+        send_busily(apps);
+        EXPECT_EQ(world_command(w, leader, "transfer", host_status(target).id), RESPONSE_SUCCESS);
+        EXPECT(world_wait_whole(w) == target);
+        send_busily(apps);
+        applications_await_delivery(apps, DELIVERY_MS);
+    }
+    expect_flawless(apps);
+    applications_stop(apps);
+}
+
+static bool is_down(void *host)
+{
+    return !((struct host *)host)->process;
+}
+
+static void restart(struct applications *apps, struct host *h)
+{
+    send_busily(apps);
+    host_stop(h, STAY_DOWN);
+    send_busily(apps);
+    applications_send_every(apps, CALM_PAUSE_MS);
+    EXPECT(world_wait(apps->world, is_down, h, WORLD_RECOVERY_MS));
+    send_busily(apps);
+    applications_await_delivery(apps, DELIVERY_MS);
+    applications_send_every(apps, 5 * BUSY_PAUSE_MS);
+    host_start(h);
+    EXPECT(world_wait_whole(apps->world));
+}
+
+/* The leader comes first, so that one of the others is restarted as a leader too. */
+TEST(application, a_rolling_restart_fails_no_send_and_repeats_no_message)
+{
+    struct applications *apps = start(false);
+    struct world *w = apps->world;
+    int first = world_wait_whole(w)->index;
+    for (int i = 0; i < 3; i++)
+        restart(apps, &w->group->hosts[(first + i) % 3]);
+    applications_await_delivery(apps, DELIVERY_MS);
+    expect_flawless(apps);
+    applications_stop(apps);
+}
+
+static void lose_leader(bool freezes)
+{
+    struct applications *apps = start(true);
+    struct world *w = apps->world;
+    struct host *leader = world_wait_whole(w);
+    int received[APPLICATIONS_MAX];
+    send_busily(apps);
+    int64_t fault_ms = sim_now_ms(w->sim);
+    if (freezes) {
+        host_freeze(leader, true);
+    } else {
+        host_kill(leader, STAY_DOWN);
+    }
+    applications_send_every(apps, 10 * BUSY_PAUSE_MS);
+    sim_run_for(w->sim, SEND_AGAIN_MS);
+    EACH_APPLICATION(apps, a)
+    {
+        if (a->acknowledged_ms < fault_ms + BUSY_MS)
+            fail_msg("%s does not send again, %s", a->options.topic, a->last_failure);
+        received[a - apps->all] = a->next_new;
+    }
+    applications_send_every(apps, CALM_PAUSE_MS);
+    sim_run_for(w->sim, DELIVERY_MS);
+    EACH_APPLICATION(apps, a)
+    {
+        bool may_be_blocked = a->options.grpc && a->options.ordered; /* by a lost pop reply */
+        if (!may_be_blocked && a->next_new == received[a - apps->all])
+            fail_msg("%s does not consume again", a->options.topic);
+    }
+    applications_await_delivery(apps, INVISIBLE_MS);
+    applications_stop(apps);
+}
+
+TEST(application, sends_and_deliveries_resume_soon_after_the_leader_is_killed)
+{
+    lose_leader(false);
+}
+
+TEST(application, sends_and_deliveries_resume_soon_after_the_leader_freezes)
+{
+    lose_leader(true);
+}
