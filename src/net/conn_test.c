@@ -190,6 +190,24 @@ TEST(conn, units_come_whole_and_in_order_however_the_bytes_arrive)
     }
 }
 
+static err_t four_byte_unit(const uint8_t *p, size_t n, size_t *out)
+{
+    (void)p;
+    *out = n < 4 ? 0 : 4;
+    return NULL;
+}
+
+TEST(conn, a_unit_whose_last_byte_tells_its_size_does_not_wait_for_the_next)
+{
+    static const struct conn_events fixed = {four_byte_unit, on_unit, on_end};
+    struct world w;
+    start_with(&w, 1, &fixed);
+    send_in_pieces(&w, SLICE("ab"));
+    send_in_pieces(&w, SLICE("cd"));
+    EXPECT_TEXT(buf_slice(&w.units), "abcd");
+    stop(&w);
+}
+
 TEST(conn, a_connection_may_be_closed_inside_of_a_unit_and_no_other_follows)
 {
     for (uint64_t seed = 1; seed <= 30; seed++) {

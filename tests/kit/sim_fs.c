@@ -89,13 +89,35 @@ static void set_space_back(struct sim_fs *s, struct node *n, int64_t block)
     n->flags[block] &= (uint8_t)~ALLOCATED;
 }
 
+/* Cleared ranges of SMALLEST_FILE bytes that wait for reuse, because their page faults cost more
+ * than all else that a small file does. A sanitized build keeps none, so that a stale map faults. */
+#ifdef __SANITIZE_ADDRESS__
+enum { SPARE_RANGES_MAX = 0 };
+#else
+enum { SPARE_RANGES_MAX = 512 };
+#endif
+static uint8_t *spare_ranges[SPARE_RANGES_MAX + 1];
+static int spare_range_count;
+
+static void release_range(struct node *n)
+{
+    if (!n->bytes) return;
+    if (n->capacity != SMALLEST_FILE || n->cold || spare_range_count == SPARE_RANGES_MAX) {
+        munmap(n->bytes, (size_t)n->capacity);
+        return;
+    }
+    for (int64_t b = 0; b < blocks_of(n->capacity); b++)
+        if (n->flags[b] & TOUCHED) memset(n->bytes + b * BLOCK, 0, BLOCK);
+    spare_ranges[spare_range_count++] = n->bytes;
+}
+
 static void release_content(struct sim_fs *s, struct node *n)
 {
     for (int64_t b = 0; b < blocks_of(n->capacity); b++) {
         set_space_back(s, n, b);
         free(n->before[b]);
     }
-    if (n->bytes) munmap(n->bytes, (size_t)n->capacity);
+    release_range(n);
     free(n->before);
     free(n->flags);
     buf_done(&n->dirty);
@@ -116,6 +138,7 @@ static struct node *ref(struct node *n)
 
 static uint8_t *reserve(int64_t bytes)
 {
+    if (bytes == SMALLEST_FILE && spare_range_count) return spare_ranges[--spare_range_count];
     void *p = mmap(NULL, (size_t)bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     assert(p != MAP_FAILED);
     return p;
@@ -162,7 +185,7 @@ static void make_room(struct node *n, int64_t size)
     while (capacity < size) capacity *= 2;
     uint8_t *bytes = reserve(capacity);
     if (n->size) memcpy(bytes, n->bytes, (size_t)n->size);
-    if (n->bytes) munmap(n->bytes, (size_t)n->capacity);
+    release_range(n);
     size_t old = (size_t)blocks_of(n->capacity), new = (size_t)blocks_of(capacity);
     n->before = grown(n->before, old * sizeof *n->before, new * sizeof *n->before);
     n->flags = grown(n->flags, old, new);

@@ -400,6 +400,7 @@ struct model_result failover_model_run(uint64_t seed)
     random_init(&choices, ~seed);
     int min_copies = random_below(&choices, 4) ? 2 : 1;
     struct replica_group_options options = {.hosts = random_below(&choices, 3) ? 3 : 2};
+    options.quiet = true;
     options.async_flush = !random_below(&choices, 4);
     options.settings[0] = min_copies == 2 ? "minInSyncReplicas=2" : "minInSyncReplicas=1";
 
@@ -421,7 +422,8 @@ struct model_result failover_model_run(uint64_t seed)
                                   .epochs = w->monitor.last_epoch,
                                   .truncations = w->group->truncations,
                                   .truncation_crashes = w->group->truncation_crashes,
-                                  .turns = sim_turns(w->sim)};
+                                  .turns = sim_turns(w->sim),
+                                  .trace = sim_trace(w->sim)};
     snprintf(result.violation, sizeof result.violation, "%s", w->ledger->violation);
     world_free(w);
     return result;

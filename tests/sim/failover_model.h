@@ -12,7 +12,7 @@ struct model_result {
     int64_t acknowledged;
     int64_t epochs;
     int64_t truncations, truncation_crashes;
-    uint64_t turns; /* of all loops; equal for equal seeds */
+    uint64_t turns, trace; /* of all loops; equal for equal seeds */
 };
 
 struct model_result failover_model_run(uint64_t seed);

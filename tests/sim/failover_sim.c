@@ -4,7 +4,7 @@
  *   failover_sim repeat SEED     runs a seed twice; status 1 if the runs differ
  *   failover_sim planted         plants each bug of planted_bugs.h; status 1 if one is not caught
  *
- * TEST_LOG=1 prints the replicas' logs and the faults. Each seed runs in a child process, so an
+ * TEST_LOG=1 prints the replicas' logs and the faults. Seeds run in child processes, so an
  * assertion or an endless loop is reported with its seed too.
  */
 #include "base/slice.h"
@@ -12,40 +12,73 @@
 #include "sim/planted_bugs.h"
 
 #include <inttypes.h>
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/resource.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { SEED_CPU_SECONDS = 60, PLANTED_SEEDS = 500 };
+enum { SEED_CPU_SECONDS = 60, PLANTED_SEEDS = 500, SEEDS_PER_CHILD = 100 };
 
-static _Noreturn void run_child(uint64_t seed, int result_fd)
+/* A child process that runs consecutive seeds. A new process for each would double the cost. */
+static struct {
+    pid_t pid; /* 0: none */
+    int fd;
+    uint64_t next_seed, end_seed;
+} child;
+
+static _Noreturn void run_child(int result_fd)
 {
-    setrlimit(RLIMIT_CPU, &(struct rlimit){SEED_CPU_SECONDS, SEED_CPU_SECONDS});
-    struct model_result result = failover_model_run(seed);
-    _exit(write(result_fd, &result, sizeof result) != sizeof result);
+    mallopt(M_TRIM_THRESHOLD, 256 << 20);
+    mallopt(M_MMAP_THRESHOLD, 16 << 20);
+    for (uint64_t seed = child.next_seed; seed < child.end_seed; seed++) {
+        setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = SEED_CPU_SECONDS}, NULL);
+        struct model_result result = failover_model_run(seed);
+        if (write(result_fd, &result, sizeof result) != sizeof result) _exit(1);
+    }
+    _exit(0);
 }
 
-static struct model_result run_seed(uint64_t seed)
+static void start_child(uint64_t seed, uint64_t count)
 {
-    struct model_result result = {0};
-    int fds[2], status = 0;
+    int fds[2];
     fflush(stdout);
-    pid_t child = pipe(fds) ? -1 : fork();
-    if (child < 0) {
+    child.next_seed = seed;
+    child.end_seed = seed + (count < SEEDS_PER_CHILD ? count : SEEDS_PER_CHILD);
+    child.pid = pipe(fds) ? -1 : fork();
+    if (child.pid < 0) {
         perror("failover_sim");
         exit(2);
     }
-    if (!child) run_child(seed, fds[1]);
+    if (!child.pid) {
+        close(fds[0]);
+        run_child(fds[1]);
+    }
     close(fds[1]);
-    bool has_result = read(fds[0], &result, sizeof result) == sizeof result;
-    close(fds[0]);
-    waitpid(child, &status, 0);
+    child.fd = fds[0];
+}
+
+/* Returns the result of a seed. The next `count` - 1 calls must ask for the seeds after it. */
+static struct model_result run_first_of(uint64_t seed, uint64_t count)
+{
+    struct model_result result = {0};
+    int status = 0;
+    if (!child.pid) start_child(seed, count);
+    bool has_result = read(child.fd, &result, sizeof result) == sizeof result;
+    if (has_result && ++child.next_seed < child.end_seed) return result;
+    close(child.fd);
+    waitpid(child.pid, &status, 0);
+    child.pid = 0;
     if (!has_result || status)
         snprintf(result.violation, sizeof result.violation, "crash: %s",
                  WIFSIGNALED(status) ? strsignal(WTERMSIG(status)) : "the process exited");
     return result;
+}
+
+static struct model_result run_seed(uint64_t seed)
+{
+    return run_first_of(seed, 1);
 }
 
 static int run_range(const char *program, int64_t first, int64_t count)
@@ -53,7 +86,7 @@ static int run_range(const char *program, int64_t first, int64_t count)
     struct model_result total = {0};
     int failed = 0;
     for (int64_t seed = first; seed < first + count; seed++) {
-        struct model_result result = run_seed((uint64_t)seed);
+        struct model_result result = run_first_of((uint64_t)seed, (uint64_t)(first + count - seed));
         total.acknowledged += result.acknowledged;
         total.epochs += result.epochs;
         total.truncations += result.truncations;
@@ -71,10 +104,13 @@ static int run_range(const char *program, int64_t first, int64_t count)
     return failed > 0;
 }
 
+/* The second run follows another seed in its process, which must make no difference. */
 static int run_twice(int64_t seed)
 {
-    struct model_result a = run_seed((uint64_t)seed), b = run_seed((uint64_t)seed);
-    if (a.turns && a.turns == b.turns && a.acknowledged == b.acknowledged) return 0;
+    struct model_result a = run_seed((uint64_t)seed);
+    run_first_of((uint64_t)seed - 1, 2);
+    struct model_result b = run_seed((uint64_t)seed);
+    if (a.turns && a.turns == b.turns && a.trace == b.trace) return 0;
     printf("seed %" PRId64 ": two runs differ\n", seed);
     return 1;
 }

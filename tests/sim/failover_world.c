@@ -72,13 +72,26 @@ void world_start(struct world *w)
 
 /* --- waiting --- */
 
+struct wait {
+    struct world *world;
+    bool (*condition)(void *ctx);
+    void *ctx;
+    int64_t next_ms;
+};
+
+static bool wait_is_over(void *ctx)
+{
+    struct wait *wait = ctx;
+    int64_t now_ms = sim_now_ms(wait->world->sim);
+    if (now_ms < wait->next_ms) return false;
+    wait->next_ms = now_ms + POLL_MS;
+    return ledger_violation(wait->world->ledger) || wait->condition(wait->ctx);
+}
+
 bool world_wait(struct world *w, bool (*condition)(void *ctx), void *ctx, int64_t limit_ms)
 {
-    for (int64_t waited_ms = 0; !condition(ctx); waited_ms += POLL_MS) {
-        if (waited_ms >= limit_ms || ledger_violation(w->ledger)) return false;
-        sim_run_for(w->sim, POLL_MS);
-    }
-    return true;
+    sim_run_until(w->sim, wait_is_over, &(struct wait){w, condition, ctx}, limit_ms);
+    return condition(ctx);
 }
 
 static bool follows_in_sync(struct host *h, struct host *leader)

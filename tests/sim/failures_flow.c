@@ -1,6 +1,8 @@
 /* A failover group under failures of its replicas, their disks and etcd. */
 #include "sim/scenario.h"
 
+enum { CHECKPOINT_MS = 2500 }; /* until a replica has its confirm offset on disk */
+
 static int32_t epoch_of(struct scenario *s)
 {
     return scenario_record(s).epoch;
@@ -95,6 +97,25 @@ TEST(failure, jumps_of_a_day_in_the_wall_clocks_start_no_election)
     sim_run_for(s.sim, ELECTION_MS);
     scenario_send(&s, 3);
     EXPECT_EQ(epoch_of(&s), epoch);
+    scenario_finish(&s);
+}
+
+/* The second leader saves its progress while the messages are not due by its own clock. */
+TEST(failure, delayed_messages_of_a_leader_whose_clock_is_ahead_come_once)
+{
+    struct scenario s = scenario_start(3, 2);
+    host_set_clock(s.leader, 60000);
+    sim_run_for(s.sim, 10000);
+    EXPECT_EQ(world_send(s.world, MESSAGE_DELAY_LEVEL), RESPONSE_SUCCESS);
+    sim_run_for(s.sim, 2500);
+    for (int i = 0; i < 5; i++)
+        EXPECT_EQ(world_send(s.world, MESSAGE_DELAY_LEVEL), RESPONSE_SUCCESS);
+    sim_run_for(s.sim, 1500);
+    host_kill(s.leader, 100);
+    struct host *second = scenario_await_leader(&s, s.leader);
+    sim_run_for(s.sim, 3500);
+    host_kill(second, 100);
+    sim_run_for(s.sim, ELECTION_MS);
     scenario_finish(&s);
 }
 
@@ -249,6 +270,7 @@ TEST(failure, a_replica_that_only_an_old_backup_calls_in_sync_acknowledges_nothi
     struct fake_etcd_snapshot *backup = fake_etcd_snapshot(s.etcd);
     host_kill(s.third, STAY_DOWN);
     scenario_send(&s, 3);
+    sim_run_for(s.sim, CHECKPOINT_MS);
     host_kill(s.leader, STAY_DOWN);
     host_kill(s.follower, STAY_DOWN);
     fake_etcd_restore(s.etcd, backup);

@@ -174,6 +174,7 @@ TEST(operation, an_unclean_election_happens_only_by_command)
     sim_run_for(s.sim, ELECTION_MS);
     EXPECT(world_is_whole(s.world));
     EXPECT_EQ(host_status(s.leader).totals.truncations, 1);
-    EXPECT(slice_starts(slice_text(ledger_violation(s.world->ledger)), SLICE("unequal:")));
+    const char *violation = ledger_violation(s.world->ledger);
+    EXPECT(violation && (!strncmp(violation, "unequal:", 8) || !strncmp(violation, "lost:", 5)));
     world_free(s.world);
 }

@@ -386,6 +386,7 @@ struct replica_group *replica_group_new(struct ledger *ledger,
     g->arena = ARENA_EMPTY;
     g->prints_log = getenv("TEST_LOG");
     g->sink = (struct log_sink){.level = LOG_INFO, .line = take_log_line, .ctx = g};
+    if (options->quiet && !g->prints_log) g->sink.level = LOG_SILENT;
     log_set_sink(&g->sink);
     g->etcd = fake_etcd_new(g->sim, GROUP_ETCD_IP);
     EACH_HOST(g, h)

@@ -33,9 +33,8 @@ static bool equals_confirmed(struct replica_monitor *m, int64_t log_offset, stru
 /* Compares the record or blank at `log_offset` with the confirmed log, or adds it there. Returns
  * its size, or 0 if it is not wholly confirmed or after a violation. */
 static size_t compare_record(struct replica_monitor *m, struct host *h, int64_t log_offset,
-                             int64_t confirm_offset)
+                             struct slice bytes, int64_t confirm_offset)
 {
-    struct slice bytes = host_log_bytes(h, log_offset);
     size_t size = bytes.n >= RECORD_BLANK_BYTES ? get_be32(bytes.p) : 0;
     if (size < RECORD_BLANK_BYTES || size > bytes.n) {
         ledger_fail(m->ledger, "unequal: %s has no record at %" PRId64 ", and confirms %" PRId64,
@@ -60,9 +59,11 @@ static void check_host(struct replica_monitor *m, struct host *h)
     int64_t *compared = &m->progress[h->index].compared;
     if (m->progress[h->index].start != h->starts) *compared = 0;
     m->progress[h->index].start = h->starts;
-    while (*compared < status.confirm_offset) {
-        size_t size = compare_record(m, h, *compared, status.confirm_offset);
+    for (struct slice bytes = {NULL, 0}; *compared < status.confirm_offset;) {
+        if (!bytes.n) bytes = host_log_bytes(h, *compared);
+        size_t size = compare_record(m, h, *compared, bytes, status.confirm_offset);
         if (!size) break;
+        bytes = slice_skip(bytes, size);
         *compared += (int64_t)size;
     }
 }

@@ -274,8 +274,10 @@ static bool pass_what_came(struct level *v, const struct store_entry *entry)
     return true;
 }
 
-/* False: the level cannot go on now. */
-static bool deliver(struct level *v, const struct store_entry *entry)
+static void wait_for(struct level *v, const struct store_entry *entry);
+
+/* False: the level cannot go on now. A message that is not `due` is only looked for in `came`. */
+static bool deliver(struct level *v, const struct store_entry *entry, bool due)
 {
     struct broker *b = v->levels->broker;
     struct pinned record;
@@ -289,9 +291,14 @@ static bool deliver(struct level *v, const struct store_entry *entry)
     const char *why = e ? "the message's commit log record is deleted or corrupt"
         : intake_due(b, record.bytes, SLICE(DELAY_LEVELS_TOPIC), entry->queue_offset, &m);
     bool found = !e, came = !why && has_come(v, entry, &m);
-    if (!why && !came) e = append(v, entry, &m);
+    if (!why && !came && due) e = append(v, entry, &m);
     if (found) pin_release(&record);
     if (came) return pass_what_came(v, entry);
+    if (!due) {
+        err_free(e);
+        wait_for(v, entry);
+        return false;
+    }
     if (why || err_code(e) == ERR_MESSAGE_ILLEGAL) {
         pass_over(v, entry, why ? why : err_text(e));
         err_free(e);
@@ -326,6 +333,14 @@ static bool is_due(const struct level *v, const struct store_entry *entry)
     struct broker *b = v->levels->broker;
     if (entry->tag_hash <= tasks_wall_ms(b->tasks)) return true;
     return v->due_offset == entry->queue_offset && tasks_mono_ms(b->tasks) >= v->due_mono_ms;
+}
+
+/* An earlier run with a clock that was ahead may have delivered what is not due now. A level that
+ * waited for it would count as caught up, and the next start would not find the copy. */
+static bool may_have_come(const struct level *v, const struct store_entry *entry)
+{
+    if (entry->queue_offset >= v->known_until || v->due_offset == entry->queue_offset) return false;
+    return v->came_offset == entry->queue_offset || !came_is_empty(v->levels->came);
 }
 
 static bool slice_is_used_up(const struct levels *l)
@@ -379,12 +394,13 @@ static void run_level(struct level *v)
         }
         for (size_t i = 0; i < n; i++) {
             if (slice_is_used_up(l)) return;
-            if (!is_due(v, &entries[i])) {
+            bool due = is_due(v, &entries[i]);
+            if (!due && !may_have_come(v, &entries[i])) {
                 wait_for(v, &entries[i]);
                 return;
             }
             v->state = LEVEL_LOOK;
-            if (!deliver(v, &entries[i])) return;
+            if (!deliver(v, &entries[i], due)) return;
         }
     }
 }
