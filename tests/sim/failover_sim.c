@@ -12,7 +12,6 @@
 #include "sim/planted_bugs.h"
 
 #include <inttypes.h>
-#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/time.h>
@@ -30,8 +29,6 @@ static struct {
 
 static _Noreturn void run_child(int result_fd)
 {
-    mallopt(M_TRIM_THRESHOLD, 256 << 20);
-    mallopt(M_MMAP_THRESHOLD, 16 << 20);
     for (uint64_t seed = child.next_seed; seed < child.end_seed; seed++) {
         setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = SEED_CPU_SECONDS}, NULL);
         struct model_result result = failover_model_run(seed);

@@ -119,6 +119,24 @@ TEST(failure, delayed_messages_of_a_leader_whose_clock_is_ahead_come_once)
     scenario_finish(&s);
 }
 
+/* One message is delivered before the first leader saves its progress, and one after. */
+TEST(failure, timer_messages_of_a_leader_whose_clock_is_ahead_come_once)
+{
+    struct scenario s = scenario_start(3, 2);
+    host_set_clock(s.leader, 20000);
+    for (int i = 0; i < 8; i++) {
+        EXPECT_EQ(world_send(s.world, MESSAGE_TIMER), RESPONSE_SUCCESS);
+        sim_run_for(s.sim, 700);
+    }
+    host_kill(s.leader, 100);
+    struct host *second = scenario_await_leader(&s, s.leader);
+    scenario_await_send(&s);
+    sim_run_for(s.sim, ELECTION_MS);
+    host_kill(second, 100);
+    sim_run_for(s.sim, 30000);
+    scenario_finish(&s);
+}
+
 TEST(failure, a_flipped_bit_in_the_stream_is_counted_and_sent_again)
 {
     struct scenario s = scenario_start(2, 2);

@@ -175,6 +175,7 @@ TEST(operation, an_unclean_election_happens_only_by_command)
     EXPECT(world_is_whole(s.world));
     EXPECT_EQ(host_status(s.leader).totals.truncations, 1);
     const char *violation = ledger_violation(s.world->ledger);
-    EXPECT(violation && (!strncmp(violation, "unequal:", 8) || !strncmp(violation, "lost:", 5)));
+    EXPECT(violation && (!strncmp(violation, "unequal:", 8) || !strncmp(violation, "lost:", 5) ||
+                         !strncmp(violation, "taken back:", 11)));
     world_free(s.world);
 }

@@ -268,6 +268,14 @@ err_t __wrap_store_truncate(const struct store_options *options, struct fs *fs, 
     return e;
 }
 
+int64_t __wrap_machine_memory_bytes(void);
+
+/* A seed must not depend on the real machine, and reading its limits is slow. */
+int64_t __wrap_machine_memory_bytes(void)
+{
+    return (int64_t)8 << 30;
+}
+
 void host_wipe(struct host *h)
 {
     assert(!h->process);

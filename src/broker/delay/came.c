@@ -19,6 +19,7 @@ struct came {
     struct buf found;            /* struct digest, ascending once the log is read */
     bool *taken;                 /* of each */
     size_t left;
+    int64_t last_ms;             /* the latest store time of a copy */
     struct buf scratch;          /* the worker's while it reads */
     atomic_bool gone;            /* nobody wants to know any more */
     bool reading;
@@ -66,6 +67,7 @@ static bool take(struct store_tail *t, const struct message *m)
     if (is_copy(c->from, m)) {
         struct digest d = digest_of(m, &c->scratch);
         buf_put(&c->found, &d, sizeof d);
+        if (m->store_ms > c->last_ms) c->last_ms = m->store_ms;
     }
     return !atomic_load(&c->gone);
 }
@@ -147,5 +149,7 @@ bool came_take(struct came *c, const struct message *m)
     if (--c->left == 0) forget(c);
     return true;
 }
+
+int64_t came_last_ms(const struct came *c) { return c->last_ms; }
 
 bool came_is_empty(const struct came *c) { return !c || (!c->reading && !c->left); }

@@ -3,6 +3,7 @@
 #include "broker/wheel.h"
 
 #include "base/log.h"
+#include "store/replica.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -10,6 +11,7 @@
 enum {
     LOOK_AGAIN_MS = 10000,           /* the wall clock may be set while messages wait */
     PAUSED_MS = 1000,                /* timerStopEnqueue, timerStopDequeue: how soon it is seen that they are off again */
+    CLOCK_SKEW_MAX_MS = 600000,      /* A clock further behind may deliver a message twice. */
     SAFE_RETRY_MS = 100,             /* until the commit log is on disk */
 };
 
@@ -76,6 +78,7 @@ bool timed_has_delivered(const struct timed *t, int64_t ms)
     bool behind = t->next < store_max_offset(t->broker->store, SLICE(TIMER_TOPIC), 0);
     int64_t safe_ms = safe_read_ms(t);
     if (!t->ready || t->looking || behind || !list_empty(&t->immediate)) return false;
+    if (store_log_visible(t->broker->store) < t->unconfirmed_log) return false;
     if (safe_ms >= ms) return true;
     return safe_ms == t->read_ms && timers_next(t->timers, t->read_ms, ms) < 0;   /* while nothing waits, the time is not moved on */
 }
@@ -90,10 +93,15 @@ static void note_check(struct timed *t, int64_t log_offset)
     c->counter++;
 }
 
+/* Progress with an earlier time would call finished messages unfinished. So while this clock is
+ * behind, the old progress stands, and the next leader finds the later deliveries in the log. */
 static void replicate_progress(struct timed *t)
 {
     const struct timer_check *check = &feature_wheel(t->broker)->check;
     struct buf text = BUF_EMPTY;
+    int64_t behind_ms = t->shared_read_ms - check->read_ms;
+    if (behind_ms > 0 && behind_ms <= CLOCK_SKEW_MAX_MS) return;
+    t->shared_read_ms = check->read_ms;
     timer_ranges_prune(&t->waiting, check->read_ms);
     struct timer_progress progress = {check->read_ms, check->queue_offset, check->log_offset,
                                       t->tick_ms, t->waiting};
@@ -206,6 +214,9 @@ static void timed_arrived(struct broker *b, struct slice topic, int32_t queue_id
 static void looked(void *ctx)
 {
     struct timed *t = ctx;
+    /* The earlier run may have had a clock that was ahead of this one. */
+    int64_t last_ms = timed_full_tick(t, came_last_ms(t->came));
+    if (last_ms > t->began_ms && last_ms - t->began_ms <= CLOCK_SKEW_MAX_MS) t->began_ms = last_ms;
     t->looking = false;
     timed_wake(t, 0);
 }
@@ -249,6 +260,7 @@ static void ready(void *ctx)
     t->next = smaller(begin->check.queue_offset, t->known_until);
     t->lost = begin->lost;
     t->lost_before_ms = begin->check.read_ms;
+    t->shared_read_ms = begin->check.log_offset >= 0 ? begin->check.read_ms : 0;
     inherit_progress(t, begin);
     log_info("timer.ready waiting=%lld queue_offset=%lld behind=%lld", (long long)timers_count(t->timers), (long long)t->next,
              (long long)(t->known_until - t->next));

@@ -89,6 +89,7 @@ static void delivered(void *ctx, err_t e)
     struct timed *t = d->timed;
     t->on_their_way--;
     if (err_code(e) == ERR_FLUSH_DISK_TIMEOUT) {   /* stored; flush() waits for the disk */
+        t->unconfirmed_log = store_log_max(t->broker->store);
         err_free(e);
         e = NULL;
     }

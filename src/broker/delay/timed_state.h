@@ -63,6 +63,8 @@ struct timed {
                                       * lost_before_ms; see timed_is_rebuilding() */
     struct timer_ranges inherited;   /* hold that wheel's unfinished messages, in failover mode */
     struct timer_ranges waiting;     /* hold this wheel's messages, in failover mode */
+    int64_t shared_read_ms;          /* of the latest progress in the log, in failover mode */
+    int64_t unconfirmed_log;         /* Deliveries whose wait timed out lie below it. */
     struct came *came;               /* what was delivered before the last stop and the checkpoint does not tell; NULL: nothing */
     bool looking;                    /* for that: nothing goes on meanwhile */
     int64_t began_ms;                /* what came lies in slots before it */
