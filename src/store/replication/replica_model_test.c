@@ -176,7 +176,10 @@ static void stop_somehow(struct model *m, struct store_fixture *f)
     switch (pick(m, 3)) {
     case 0: store_fixture_kill(f); break;
     case 1: store_fixture_cut_power(f); break;
-    default: sim_fs_heal(f->disk); store_fixture_close(f);
+    default:
+        sim_fs_heal(f->disk);
+        sim_fs_warm(f->disk); /* A close may wait for the disk. */
+        store_fixture_close(f);
     }
 }
 
