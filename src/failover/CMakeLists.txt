@@ -14,6 +14,7 @@ room(failover
     membership.c
     record.c
     record_view.c
+    repair.c
     slow_replicas.c
     status.c
     transfer.c

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "etcd/etcd.h"
 #include "failover/front.h"
+#include "failover/repair.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -200,6 +201,7 @@ static void step(void *ctx)
     if (node->phase == PHASE_FOLLOWING && membership_step(node)) follower_step(node);
     steer_front(node);
     steer_registration(node);
+    repair_step(node);
     record_view_poll(node, is_calm(node) ? CALM_POLL_MS : BUSY_POLL_MS);
     stop_step(node);
 }
@@ -315,6 +317,7 @@ err_t failover_free(struct failover *node)
     if (node->phase == PHASE_PROMOTING || node->phase == PHASE_LEADING) e = leader_end(node);
     if (node->store) e = local_store_close(node);
     local_store_abandon(node);
+    repair_free(node);
     node->has_registered = true;
     end_registration(node);
     if (node->front) replica_front_free(node->front);

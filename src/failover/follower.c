@@ -2,6 +2,7 @@
 #include "failover/node.h"
 
 #include "base/log.h"
+#include "failover/repair.h"
 #include "replication/receiver.h"
 #include "store/replica.h"
 
@@ -144,6 +145,7 @@ static void connect_to(struct failover *node, const struct group_member *leader)
         .streaming = on_streaming,
         .must_truncate = on_must_truncate,
         .ended = on_ended,
+        .copy = repair_take_copy,
         .ctx = node,
     };
     node->follower.receiver = receiver_new(&options);

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "failover/front.h"
+#include "failover/repair.h"
 #include "replication/sender.h"
 #include "store/replica.h"
 
@@ -71,6 +72,7 @@ static err_t start_sender(struct failover *node)
         .counters = &node->counters,
         .admit = admit,
         .changed = on_links_changed,
+        .copy = repair_take_copy,
         .ctx = node,
     };
     return sender_new(&options, &node->leader.sender);

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "failover/front.h"
+#include "failover/repair.h"
 #include "store/replica.h"
 
 #include <inttypes.h>
@@ -45,6 +46,7 @@ err_t local_store_open(struct failover *node)
     }
     watch->node = node;
     node->watch = watch;
+    repair_begin(node);
     node->mirror = state_mirror_new(&node->options, node->store);
     node->phase = PHASE_FOLLOWING;
     return NULL;

@@ -156,6 +156,7 @@ struct failover {
     int64_t accounts_ms;
     struct replication_counters counters;
     int64_t elections, unclean_elections, truncations, slow_replicas;
+    struct repair *repair; /* from the first time that the store is open */
     int64_t repaired_records, unrepaired_records;
 
     struct {

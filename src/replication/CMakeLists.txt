@@ -10,6 +10,7 @@ room(replication
     receiver_handshake.c
     receiver_stream.c
     reconcile.c
+    refetch.c
     sender.c
     sender_input.c
     sender_output.c

@@ -41,13 +41,17 @@ static const struct layout layouts[FRAME_KINDS] = {
     [FRAME_TRANSFER] = {FROM_LEADER, AUTO_SWITCH_TRANSFER, FRAME_BODY_MAX_BYTES,
         {FIELD(offset), FIELD(epoch), FIELD(epoch_start), FIELD(confirmed),
          /* extension: */ FIELD(log_end)}},
+    [FRAME_FETCH] = {FROM_EITHER, OWN_MARKER('F'), 0, {FIELD(offset), FIELD(start)}},
+    [FRAME_COPY] = {FROM_EITHER, OWN_MARKER('Y'), COPY_BYTES_MAX, {FIELD(offset), FIELD(is_busy)}},
 };
 // clang-format on
 
 static const struct layout *find_layout(enum frame_source source, uint32_t marker)
 {
-    for (size_t i = FRAME_KINDS; i-- > 0;)
-        if (layouts[i].source == source && layouts[i].marker == marker) return &layouts[i];
+    for (size_t i = FRAME_KINDS; i-- > 0;) {
+        bool may_send = layouts[i].source == source || layouts[i].source == FROM_EITHER;
+        if (may_send && layouts[i].marker == marker) return &layouts[i];
+    }
     return NULL;
 }
 

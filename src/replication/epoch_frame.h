@@ -14,9 +14,11 @@ enum {
     NONCE_BYTES = 16,
     PROOF_BYTES = 32,
     EPOCH_LIST_MAX_BYTES = 64 << 20, /* More than five million epochs. */
+    COPY_BYTES_MAX = 64 << 10,
 };
 
-enum frame_source { FROM_FOLLOWER, FROM_LEADER };
+/* Only a kind of frame can be FROM_EITHER. */
+enum frame_source { FROM_FOLLOWER, FROM_LEADER, FROM_EITHER };
 
 /* In the order of a connection. Each comment names the fields that the kind carries. */
 enum epoch_frame_kind {
@@ -27,6 +29,8 @@ enum epoch_frame_kind {
     FRAME_HANDSHAKE, /* Leader: log_end, epoch, log_first, file_bytes; the body lists its epochs. */
     FRAME_REPORT,    /* Follower: offset, start. */
     FRAME_TRANSFER,  /* Leader: offset, epoch, epoch_start, confirmed, log_end; log bytes. */
+    FRAME_FETCH,     /* Either: offset, start. */
+    FRAME_COPY,      /* Either: offset, is_busy; log bytes. */
     FRAME_KINDS,
 };
 
@@ -43,6 +47,8 @@ struct epoch_frame {
     int64_t start; /* Where the leader is to begin; only the first report's value counts. */
     int64_t epoch_start;
     int64_t confirmed;
+    /* FETCH asks for the bytes from `offset` on, of the record at `start`. COPY answers it. */
+    uint32_t is_busy;
     struct slice body; /* Borrowed. A TRANSFER without a body is a heartbeat. */
 };
 

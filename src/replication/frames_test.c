@@ -80,6 +80,10 @@ static const struct sample {
     {FROM_LEADER, {FRAME_TRANSFER, .offset = 0x500000001, .epoch = 7, .epoch_start = 5,
                    .confirmed = 6, .log_end = 0x500000004, .body = {(const uint8_t *)"abc", 3}}, 55,
      "00000002" "00000003" "0000000500000001" "00000007" "0000000000000005" "0000000000000006"},
+    {FROM_LEADER, {FRAME_FETCH, .offset = 0x500000001, .start = 4}, 24,
+     "534b4631" "0000000500000001" "0000000000000004"},
+    {FROM_FOLLOWER, {FRAME_COPY, .offset = 5, .is_busy = 1, .body = {(const uint8_t *)"abc", 3}}, 31,
+     "534b5931" "00000003" "0000000000000005" "00000001"},
 };
 // clang-format on
 
@@ -87,7 +91,7 @@ TEST(epoch_frame, each_kind_has_its_documented_bytes_and_survives_a_round_trip)
 {
     for (const struct sample *s = samples; s < samples + sizeof samples / sizeof *s; s++) {
         struct buf bytes = encode(&s->frame);
-        struct epoch_frame decoded;
+        struct epoch_frame decoded = {0};
         EXPECT_EQ(bytes.n, s->bytes);
         expect_prefix(&bytes, s->prefix);
         EXPECT_OK(decode(s->source, buf_slice(&bytes), &decoded));

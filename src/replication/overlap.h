@@ -2,7 +2,8 @@
  *
  * A follower asks for the stream from its last record on, and stores nothing until the part that it
  * already has is verified (invariant RS4). A record holds its offset, its store time and its store
- * host, so logs with different histories differ in it. Thread: broker loop.
+ * host, so logs with different histories differ in it. The checksum in its header stands for the
+ * body, so a corrupt body on either side does not keep the replicas apart. Thread: broker loop.
  */
 #ifndef SKYLARK_REPLICATION_OVERLAP_H
 #define SKYLARK_REPLICATION_OVERLAP_H
@@ -14,7 +15,7 @@ struct store;
 struct overlap {
     int64_t record_offset; /* -1 if there is no record to compare. */
     struct buf record;
-    int64_t end; /* The end of the follower's log; 0 if that is empty. */
+    int64_t end; /* The end of the follower's log; 0 if its store is empty. */
 };
 
 /* Returns the overlap of the store's log as it is now, with the record not yet loaded. */

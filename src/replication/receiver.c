@@ -107,6 +107,10 @@ static void on_epoch_frame(void *ctx, uint8_t *p, size_t n)
         receiver_reject_frame(r, e);
     else if (frame.kind == FRAME_TRANSFER && r->state >= RECEIVER_COMPARING)
         receiver_take_transfer(r, &frame);
+    else if (frame.kind == FRAME_FETCH && r->state == RECEIVER_STREAMING)
+        refetch_answer(r->conn, r->options.store, &frame, false);
+    else if (frame.kind == FRAME_COPY && r->state == RECEIVER_STREAMING)
+        refetch_deliver(&frame, 0, r->options.copy, r->options.ctx);
     else
         receiver_take_handshake_frame(r, &frame);
 }
@@ -161,7 +165,7 @@ static void on_connected(void *ctx, err_t e, struct stream *stream)
         err_drop(e, "this process was paused while it connected");
         connect_to_leader(r);
     } else if (e) {
-        receiver_end(r, e);
+        receiver_end(r, err_in(e, "reach the replication port %s", r->address));
     } else {
         struct addr local = stream_local(stream);
         r->conn = conn_new(&r->conns, stream, r->options.epochs ? &epoch_events : &classic_events,
@@ -254,6 +258,13 @@ void receiver_free(struct receiver *r)
     free((char *)r->options.epochs_path);
     free(r->address);
     free(r);
+}
+
+bool receiver_request_copy(struct receiver *r, int64_t record_offset, int64_t log_offset)
+{
+    if (r->state != RECEIVER_STREAMING) return false;
+    refetch_request(r->conn, record_offset, log_offset);
+    return true;
 }
 
 int64_t receiver_leader_offset(const struct receiver *r)

@@ -10,6 +10,7 @@
 #include "net/loop.h"
 #include "replication/counters.h"
 #include "replication/epochs.h"
+#include "replication/refetch.h"
 
 struct receiver;
 struct store;
@@ -53,6 +54,8 @@ struct receiver_options {
      *   DISK_FULL, IO, NOT_AVAILABLE  the local store failed */
     void (*ended)(void *ctx, err_t e);
     void *ctx;
+    /* Gets the answers to receiver_request_copy(), and is no event. May be NULL. */
+    log_copy_arrived *copy;
 };
 
 /* Starts connecting. */
@@ -62,6 +65,10 @@ struct receiver *receiver_new(const struct receiver_options *options);
  * blocks until it is, so a later epochs_save() wins. NULL is fine. It removes a turn hook, so it
  * must not be called from one, such as a callback of the store. */
 void receiver_free(struct receiver *receiver);
+
+/* Asks the leader for its bytes from `log_offset` on, of the record at `record_offset`. Returns
+ * false unless the receiver is streaming. */
+bool receiver_request_copy(struct receiver *receiver, int64_t record_offset, int64_t log_offset);
 
 /* Returns the end of the leader's log as far as it is known, or 0. */
 int64_t receiver_leader_offset(const struct receiver *receiver);

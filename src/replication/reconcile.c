@@ -59,7 +59,7 @@ err_t reconcile_logs(const struct log_summary *follower, const struct log_summar
         return err_new(ERR_DIVERGED,
                        "mappedFileSizeCommitLog is %" PRId64 " here and %" PRId64 " on the leader",
                        follower->file_bytes, leader->file_bytes);
-    if (follower->first == follower->end) {
+    if (follower->end == 0) {
         *out_truncate_at = NO_TRUNCATION;
         return NULL;
     }

@@ -64,6 +64,17 @@ void sender_drop(struct sender *sender, int64_t id)
     }
 }
 
+bool sender_request_copy(struct sender *sender, int64_t id, int64_t record_offset,
+                         int64_t log_offset)
+{
+    for (struct peer *peer = sender->peers; peer < slots_end(sender); peer++) {
+        if (peer->state != PEER_STREAMING || peer->link.id != id) continue;
+        refetch_request(peer->conn, record_offset, log_offset);
+        return true;
+    }
+    return false;
+}
+
 /* --- accepting --- */
 
 bool peer_become_link(struct peer *peer)

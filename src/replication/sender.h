@@ -10,6 +10,7 @@
 #include "net/loop.h"
 #include "replication/counters.h"
 #include "replication/epochs.h"
+#include "replication/refetch.h"
 
 struct sender;
 struct store;
@@ -50,6 +51,7 @@ struct sender_options {
      * store's listener, and must not free the sender. */
     void (*changed)(void *ctx);
     void *ctx;
+    log_copy_arrived *copy; /* Gets the answers to sender_request_copy(). May be NULL. */
 };
 
 /* Starts listening. Errors: ADDRESS, NETWORK. */
@@ -71,6 +73,11 @@ void sender_drop(struct sender *sender, int64_t id);
 
 /* Closes a link that sender_next() returned. `changed` follows in a later turn. */
 void sender_drop_link(struct sender *sender, const struct replica_link *link);
+
+/* Asks a follower for its bytes from `log_offset` on, of the record at `record_offset`. Returns
+ * false if that follower has no stream. */
+bool sender_request_copy(struct sender *sender, int64_t id, int64_t record_offset,
+                         int64_t log_offset);
 
 /* Sets the confirm offset, which never goes back. Followers get it with the next frame, and within
  * 2 ms if there is none. The classic stream does not carry it. */

@@ -203,6 +203,11 @@ static void on_epoch_frame(void *ctx, uint8_t *p, size_t n)
         on_end(peer, e);
     else if (frame.kind == FRAME_REPORT && peer->is_link)
         take_epoch_report(peer, &frame);
+    else if (frame.kind == FRAME_FETCH && peer->state == PEER_STREAMING)
+        refetch_answer(peer->conn, peer->sender->options.store, &frame, true);
+    else if (frame.kind == FRAME_COPY && peer->state == PEER_STREAMING)
+        refetch_deliver(&frame, peer->link.id, peer->sender->options.copy,
+                        peer->sender->options.ctx);
     else if (frame.kind == FRAME_HELLO && peer->state == PEER_AWAITS_HELLO)
         answer_hello(peer, &frame);
     else if (frame.kind == FRAME_PROOF && peer->state == PEER_AWAITS_PROOF)

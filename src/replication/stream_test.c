@@ -65,6 +65,32 @@ STREAM_TEST(a_restarted_follower_resumes_at_its_last_record_when_both_logs_are_c
     EXPECT_EQ(f->leader.counters.sent_bytes, store_log_max(f->leader.store) - resume_at);
 }
 
+STREAM_TEST(a_follower_whose_records_have_all_expired_continues_where_its_log_ends)
+{
+    node_append(&f->leader, 200);
+    stream_fixture_connect(f);
+    node_truncate(&f->follower, 2 * FILE_BYTES);
+    node_delete_old_files(&f->follower);
+    EXPECT_EQ(store_log_min(f->follower.store), store_log_max(f->follower.store));
+    stream_fixture_connect(f);
+    EXPECT_EQ(f->follower.ended, ERR_NONE);
+    EXPECT_EQ(store_log_min(f->follower.store), 2 * FILE_BYTES);
+    EXPECT_EQ(store_max_offset(f->follower.store, SLICE("T"), 0), 200);
+}
+
+STREAM_TEST(a_corrupt_body_in_the_followers_last_record_does_not_keep_it_out)
+{
+    node_append(&f->leader, 5);
+    stream_fixture_connect(f);
+    sim_fs_flip(f->follower.disk, "/store/commitlog/00000000000000000000",
+                store_last_record(f->follower.store) + 500, 1);
+    node_start_receiver(&f->follower);
+    node_append(&f->leader, 1);
+    sim_run_for(f->sim, SETTLE_MS);
+    EXPECT_EQ(f->follower.ended, ERR_NONE);
+    EXPECT_EQ(f->leader.acknowledged, 6);
+}
+
 STREAM_TEST(frames_may_end_anywhere_in_a_record)
 {
     f->leader.sender_options.batch_bytes = 37;

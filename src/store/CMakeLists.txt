@@ -46,6 +46,8 @@ room(store
     replication/placement.c
     replication/raw_log.c
     replication/receive.c
+    replication/repair.c
+    replication/repair_write.c
     replication/replay.c
     replication/role.c
     replication/truncate.c
@@ -73,6 +75,7 @@ room(store
     replication/confirm_test.c
     replication/pair_fixture.c
     replication/receive_test.c
+    replication/repair_test.c
     replication/replay_test.c
     replication/replica_model_test.c
     replication/truncate_test.c

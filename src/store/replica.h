@@ -98,6 +98,10 @@ void store_each_queue_end(struct store *s, void (*each)(void *ctx, const struct 
  * joined. Call it before each promotion, when the whole log is visible. */
 err_t store_continue_queue(struct store *s, const struct store_queue_end *end) MUST_CHECK;
 
+/* Returns whether a replica holds nothing at all, so that its log may begin at any file. A log
+ * whose records have all expired still has its queues, and continues where it ends. */
+bool store_is_empty(const struct store *s);
+
 /* Truncates the log of a closed store to a record boundary, and blocks. At or below the log's first
  * byte the store becomes empty; past its end nothing happens. A durable note comes first, and the
  * next store_open() removes all that was derived from the removed records, also after a crash. A
@@ -105,5 +109,56 @@ err_t store_continue_queue(struct store *s, const struct store_queue_end *end) M
  * Errors: LOCKED (the store is open), INVALID (the offset is inside a record), IO, DISK_FULL. */
 err_t store_truncate(const struct store_options *options, struct fs *fs,
                      int64_t log_offset) MUST_CHECK;
+
+/* --- Fetching corrupt records again (STORE_FAILOVER) --- */
+
+/* Promises that the caller settles all that store_next_damage() returns. From now on every record
+ * is verified when it is read. A reader that meets a corrupt one finds the store cold, and its
+ * store_fetch() ends when the record is repaired or given up. Call it in the iteration that opens
+ * the store. */
+void store_enable_repair(struct store *s);
+
+/* An offset at which the log should have an intact record, and has none. */
+struct store_damage {
+    int64_t log_offset;
+    bool is_certain;  /* False: perhaps no record ever began there. */
+    int64_t since_ms; /* Monotonic time since which it has been waiting. */
+};
+
+/* Returns the unsettled offsets one by one, those that a reader waits for first. After the last it
+ * returns false once, and then starts over. */
+bool store_next_damage(struct store *s, struct store_damage *out);
+
+/* Examines another replica's bytes from an offset on. Returns the size of the record or blank that
+ * they begin with, or 0 if that is corrupt or does not fit this log. A size above bytes.n means
+ * that more bytes are needed to verify it. */
+size_t store_check_copy(struct store *s, int64_t log_offset, struct slice bytes);
+
+/* Takes e. `records` were overwritten. Errors: CORRUPT (the copy is of no use), NOT_FOUND (the file
+ * has expired), IO, DISK_FULL. */
+typedef void store_repair_done(void *ctx, err_t e, int64_t records);
+
+/* Lets a worker write the intact records at the start of `bytes` over the corrupt ones of this log,
+ * and sync them. The bytes are copied; they must come from a log with the same history, and pass
+ * store_check_copy(). One repair runs at a time. `done` runs later, unless the store is closed. */
+void store_repair(struct store *s, int64_t log_offset, struct slice bytes, store_repair_done *done,
+                  void *ctx);
+
+/* Lets readers skip the record. Returns true the first time for a record that is known as corrupt. */
+bool store_give_up_repair(struct store *s, const struct store_damage *damage);
+
+/* Makes all that was given up unsettled again. */
+void store_retry_repairs(struct store *s);
+
+enum store_copy {
+    STORE_COPY_FOUND,
+    STORE_COPY_LATER, /* The bytes are being read from disk, or are being repaired. */
+    STORE_COPY_NONE,
+};
+
+/* As store_read_log(), for another replica's repair; it never leaves the store cold. With
+ * `checks_record` a record should begin at the offset, and a corrupt one is repaired first. */
+enum store_copy store_read_copy(struct store *s, int64_t log_offset, bool checks_record,
+                                size_t max_bytes, struct pinned *out);
 
 #endif

@@ -137,6 +137,7 @@ void store_job_ended(void *store)
     bool compaction_idle = !s->compaction || compaction_is_idle(s->compaction);
     bool idle = flush_is_idle(s) && clean_is_idle(s) && cold_is_idle(&s->cold) && scrub_is_idle(&s->scrub) && compaction_idle;
     idle = idle && burst_is_idle(&s->burst) && mend_is_idle(&s->mend);
+    idle = idle && !s->replication.repair.job.running;
     if (!s->closed || s->index || !idle) return;
     void (*released)(void *ctx) = s->options.released;
     void *ctx = s->options.released_ctx;

@@ -192,7 +192,8 @@ static bool is_intact(struct commit_log *l, const struct mapped_file *f, int64_t
         damage_add_entry(&l->damage, at);
         return false;
     }
-    bool whole = record_read(record, &m) == RECORD_WHOLE, known = f->scrubbed && !l->damage.full;
+    bool whole = record_read(record, &m) == RECORD_WHOLE;
+    bool known = f->scrubbed && !l->damage.full && !l->verifies_all;
     if (whole && (known || record_body_intact(&m))) return true;
     damage_add_record(&l->damage, at, "the record fails its checksum");
     return false;
@@ -213,7 +214,8 @@ bool commit_log_find(struct commit_log *l, int64_t at, int32_t size, struct slic
     if (!f || at + size > mapped_file_end(f) || !is_warm(l, f, at, size)) return false;
     const uint8_t *p = mapped_file_from(f, at).p;
     *out = slice_of(p, (size_t)size);
-    if (commit_log_wrote(l, at)) return true;   /* not looked at: its bytes need not come into a cache of ours */
+    /* not looked at: its bytes need not come into a cache of ours */
+    if (commit_log_wrote(l, at) && !rarely(l->verifies_all)) return true;
     return is_intact(l, f, at, *out);
 }
 

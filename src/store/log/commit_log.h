@@ -27,6 +27,7 @@ struct commit_log {
     int64_t spoiled;            /* bytes behind `written` that a failed write may have left, in memory or on disk */
     bool zeroed;                /* zeros were written over them; a sync that begins now does away with them */
     bool names_unsynced;        /* there may be a file whose name is not yet durable */
+    bool verifies_all;          /* Each read compares the checksum, whoever wrote the record. */
     uint64_t writes;
     struct damage damage;
     struct cold *cold;          /* NULL: the disk is waited for */

@@ -83,3 +83,19 @@ void damage_add_entry(struct damage *d, int64_t log_offset)
 }
 
 bool damage_has_record(const struct damage *d, int64_t log_offset) { return d->records.n && has(&d->records, log_offset); }
+
+bool damage_is_known(const struct damage *d, int64_t log_offset)
+{
+    return has(&d->records, log_offset) || has(&d->entries, log_offset);
+}
+
+size_t damage_record_count(const struct damage *d) { return d->records.n / sizeof(int64_t); }
+
+int64_t damage_record_at(const struct damage *d, size_t i) { return place_at(&d->records, i); }
+
+void damage_forget_records(struct damage *d, int64_t start, int64_t end)
+{
+    size_t first = rank(&d->records, start);
+    for (size_t left = rank(&d->records, end) - first; left > 0; left--)
+        d->repaired += remove_place(&d->records, place_at(&d->records, first));
+}

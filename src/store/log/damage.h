@@ -12,6 +12,7 @@ struct damage {
     struct buf records;      /* int64_t, in order: no whole, valid record is there, though one was */
     struct buf entries;      /* the same: where queue entries point to that point to no record */
     uint64_t lines;          /* written to the log */
+    size_t repaired;         /* Records that have left the list. They still count. */
     bool full;
 };
 
@@ -21,7 +22,18 @@ void damage_add_record(struct damage *d, int64_t log_offset, const char *what);
 /* Reports a queue entry that points there, once. The record that may be there is not to blame. */
 void damage_add_entry(struct damage *d, int64_t log_offset);
 bool damage_has_record(const struct damage *d, int64_t log_offset);
+/* Returns whether the offset was reported, as a record or as the target of an entry. */
+bool damage_is_known(const struct damage *d, int64_t log_offset);
+/* Returns how many records are listed. */
+size_t damage_record_count(const struct damage *d);
+/* Returns the offset of a listed record; they are in ascending order. */
+int64_t damage_record_at(const struct damage *d, size_t i);
+/* Takes the records in [start, end) off the list, after they were repaired. */
+void damage_forget_records(struct damage *d, int64_t start, int64_t end);
 /* Records, and entries that point to none. */
-static inline size_t damage_count(const struct damage *d) { return (d->records.n + d->entries.n) / sizeof(int64_t); }
+static inline size_t damage_count(const struct damage *d)
+{
+    return (d->records.n + d->entries.n) / sizeof(int64_t) + d->repaired;
+}
 
 #endif

@@ -375,7 +375,7 @@ static void queues_synced(struct work *w)
 
 static bool checkpoint_is_behind(const struct store *s)
 {
-    if (replication_is_empty(s)) return false;
+    if (store_is_empty(s)) return false;
     return !s->queues_lost && !s->stuck && s->mode < STORE_BROKEN && s->checkpoint.resume_offset != s->visible;
 }
 
@@ -464,7 +464,7 @@ static void distrust_queue_sync(struct store *s, const struct queue_sync *now)
 static err_t flush_queues_now(struct store *s)
 {
     atomic_store(&s->queue_sync.overtaken, true);
-    if (s->queues_lost || replication_is_empty(s)) return NULL;
+    if (s->queues_lost || store_is_empty(s)) return NULL;
     bool running = s->queue_sync.running;
     struct queue_sync now = {.fs = s->fs, .checkpoint_path = s->checkpoint_path, .again = !running && s->queue_sync.again};
     buf_put_slice(&now.paths, buf_slice(&s->queue_sync.paths));   /* of one that failed, or is not known to have succeeded */

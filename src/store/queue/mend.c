@@ -164,8 +164,19 @@ static void give_up(struct mend *m)
 bool mend_find(struct store *s, struct consume_queue *q, int64_t entry, struct queue_entry e, struct slice *out)
 {
     if (commit_log_find(&s->log, e.log_offset, e.size, out)) return true;
-    if (!damage_has_record(&s->log.damage, e.log_offset) && !was_searched(&s->mend, q, entry, false)) meet(s, q, entry);
+    bool blames_record = damage_has_record(&s->log.damage, e.log_offset) ||
+                         was_searched(&s->mend, q, entry, false);
+    bool names_record = queue_entry_is_written(e) && !queue_entry_is_filler(e);
+    if (names_record && repair_holds_reader(s, e.log_offset, blames_record)) return false;
+    if (!blames_record) meet(s, q, entry);
     return false;
+}
+
+void mend_hole(struct store *s, struct consume_queue *q, int64_t entry, int64_t next_log_offset)
+{
+    if (!s->replication.repair.enabled || s->cold.waits) return;
+    if (repair_holds_reader_before(s, next_log_offset)) return;
+    if (!was_searched(&s->mend, q, entry, false)) meet(s, q, entry);
 }
 
 /* Records of this run are served without a look at them, so no older entry may point there. */
@@ -208,6 +219,8 @@ void mend_forget_deleted(struct mend *m)
     m->searched.n = kept;
     if (m->queue && m->queue->deleted) give_up(m);
 }
+
+void mend_forget_searches(struct mend *m) { buf_clear(&m->searched); }
 
 void mend_stop(struct store *s)
 {

@@ -31,6 +31,10 @@ static inline bool mend_is_idle(const struct mend *m) { return !m->running; }
 size_t mend_read(struct store *s, struct consume_queue *q, int64_t from, size_t n, struct queue_entry *out);
 /* The record of an entry. False when it leads to none: the store is cold then, unless the record is to blame or was searched for before. */
 bool mend_find(struct store *s, struct consume_queue *q, int64_t entry, struct queue_entry e, struct slice *out);
+/* A reader has met a hole (S9). If its record may have been repaired, the store becomes cold. */
+void mend_hole(struct store *s, struct consume_queue *q, int64_t entry, int64_t next_log_offset);
+/* Records were repaired, so a search that was in vain may succeed now. */
+void mend_forget_searches(struct mend *m);
 /* Queues were deleted, and are not buried yet. */
 void mend_forget_deleted(struct mend *m);
 

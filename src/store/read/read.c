@@ -120,7 +120,11 @@ static bool read_entry(struct reading *g, int64_t number, struct queue_entry e)
         g->matched_none = true;
         return true;
     }
-    bool found = mend_find(g->s, g->q, number, e, &record) && !is_hole(g, e.queue_offset, e, record);
+    bool found = mend_find(g->s, g->q, number, e, &record);
+    if (found && rarely(is_hole(g, e.queue_offset, e, record))) {
+        found = false;
+        mend_hole(g->s, g->q, number, e.log_offset);
+    }
     if (store_is_cold(g->s)) return false;
     if (!found) {
         g->gone = true;
@@ -247,9 +251,11 @@ err_t store_record_at(struct store *s, int64_t log_offset, struct pinned *out)
     struct message m;
     struct slice record;
     bool hidden = s->replication.gated && log_offset >= s->visible;
-    if (hidden || !commit_log_read(&s->log, log_offset, &m, &record))
+    if (hidden || !commit_log_read(&s->log, log_offset, &m, &record)) {
+        if (!hidden) repair_hold_lookup(s, log_offset);
         return err_new(store_is_cold(s) ? ERR_NOT_IN_MEMORY : ERR_NOT_FOUND,
                        "no message starts at commit log offset %lld", (long long)log_offset);
+    }
     *out = commit_log_pin(&s->log, log_offset, record);
     return NULL;
 }

@@ -233,7 +233,7 @@ void store_replicate_reset(struct store *s)
     assert_on_loop(s->tasks);
     forget_partial(s, false);
     dispatch_write_early(s);
-    s->replication.confirmed = replication_is_empty(s) ? 0 : store_log_confirmed(s);
+    s->replication.confirmed = store_is_empty(s) ? 0 : store_log_confirmed(s);
     confirm_wake(s);
 }
 
@@ -259,7 +259,7 @@ static err_t check_offset(struct store *s, int64_t log_offset)
                        "%" PRId64,
                        position);
     if (log_offset == position && s->log.files.count) return NULL;
-    bool may_begin = replication_is_empty(s) && position == s->log.written;
+    bool may_begin = store_is_empty(s) && position == s->log.written;
     if (may_begin && log_offset >= 0 && log_offset < INT64_MAX / 2)
         return begin_log_at(s, log_offset);
     return err_new(ERR_CORRUPT,

@@ -52,6 +52,21 @@ void replay_forget_unwritten(struct store *s)
         fifo_pop_back(gaps, sizeof *gap);
 }
 
+void replay_shrink_gaps(struct store *s, int64_t start, int64_t end)
+{
+    struct fifo *gaps = &s->replication.replay.gaps;
+    size_t kept = gaps->head;
+    for (size_t at = gaps->head; at < gaps->items.n; at += sizeof(struct corrupt_range)) {
+        struct corrupt_range gap;
+        memcpy(&gap, gaps->items.p + at, sizeof gap);
+        if (gap.start >= start && gap.start < end) gap.start = end;
+        if (gap.start >= gap.end) continue;
+        memcpy(gaps->items.p + kept, &gap, sizeof gap);
+        kept += sizeof gap;
+    }
+    gaps->items.n = kept;
+}
+
 /* Returns false if the bytes are not in memory; a worker then fetches them. */
 static bool ensure_in_memory(struct store *s, struct mapped_file *f, int64_t at, int64_t bytes)
 {
@@ -164,6 +179,15 @@ static bool is_listened_to(const struct replay *replay, const struct replay_step
            slice_eq(step->message.topic, buf_slice(&replay->topic));
 }
 
+/* Entries are built only once, so a gap is not passed while another replica may fill it (S28). */
+static bool awaits_repair(struct store *s, int64_t at)
+{
+    if (!repair_is_pending(s, at, true)) return false;
+    cold_forget(&s->cold);
+    if (repair_holds_reader(s, at, true)) store_fetch(s, &s->replication.replay.fetch);
+    return true;
+}
+
 /* Moves *at over the steps that were added. The result is that of replay_upto(). */
 static bool add_steps(struct store *s, int64_t limit, int64_t *at)
 {
@@ -174,6 +198,7 @@ static bool add_steps(struct store *s, int64_t limit, int64_t *at)
         bool listened = is_listened_to(replay, &step);
         if (step.end > limit || (listened && s->closed)) return true;
         if (step.is_gap) {
+            if (awaits_repair(s, *at)) return s->closed;
             pass_gap(s, &step);
         } else if (step.has_message && !add_record(s, &step.message)) {
             return false;

@@ -8,6 +8,7 @@
 #include "store/fifo.h"
 #include "store/log/damage.h"
 #include "store/replica.h"
+#include "store/replication/repair.h"
 
 /* Exists while the last run used STORE_FAILOVER: the log after the checkpoint is unconfirmed. */
 #define FAILOVER_MARKER "failover"
@@ -60,6 +61,7 @@ struct replication {
     struct damage unreadable;             /* Of raw reads, whose offsets are not records. */
     struct reception reception;
     struct replay replay;
+    struct store_repair repair;
 };
 
 /* True if confirm.c decides what becomes visible, instead of the write or the sync alone. */
@@ -78,8 +80,6 @@ void replication_done(struct store *s);
 err_t replication_before_recovery(struct store *s) MUST_CHECK;
 /* Makes the result of recovery durable where the mode requires it. Blocks. */
 err_t replication_after_recovery(struct store *s) MUST_CHECK;
-/* True for a replica that holds nothing. It may begin at any file, so it writes no checkpoint. */
-bool replication_is_empty(const struct store *s);
 
 /* --- confirm.c --- */
 
@@ -115,8 +115,10 @@ void receive_write_failed(struct store *s);
 void replay_add_gap(struct store *s, int64_t start, int64_t end);
 /* Forgets the gaps that a failed write has dropped. */
 void replay_forget_unwritten(struct store *s);
+/* Takes the repaired range [start, end) off the gaps that begin in it. */
+void replay_shrink_gaps(struct store *s, int64_t start, int64_t end);
 /* Makes the records that end at or before the limit visible. Returns false if it must go on later:
- * the budget is spent, the log is cold, or a queue cannot be written. */
+ * the budget is spent, the log is cold or awaits a repair, or a queue cannot be written. */
 bool replay_upto(struct store *s, int64_t limit);
 
 /* --- placement.c --- */

@@ -34,9 +34,10 @@ void replication_done(struct store *s)
     fifo_done(&r->replay.gaps);
     map_done_with(&r->replay.suspects, free);
     buf_done(&r->replay.topic);
+    repair_done(s);
 }
 
-bool replication_is_empty(const struct store *s)
+bool store_is_empty(const struct store *s)
 {
     return s->options.is_replica && commit_log_end(&s->log) == commit_log_first(&s->log) &&
            !s->queues.by_key.count;
@@ -80,7 +81,7 @@ static void start_mode(struct store *s)
      * out new ones, so it replays first. */
     r->replay.active = s->options.is_replica || s->visible < s->log.written;
     r->replay.inherited_end = s->log.written;
-    r->confirmed = r->gated && !replication_is_empty(s) ? s->visible : 0;
+    r->confirmed = r->gated && !store_is_empty(s) ? s->visible : 0;
     r->reported = (struct log_progress){s->log.written, s->synced, s->visible, true};
     confirm_turn_ended(s);
     store_last_record(s); /* The search may block, which only an open should. */

@@ -1,0 +1,204 @@
+/* repair_flow.c: a failover group fetches corrupt records again. */
+#include "sim/scenario.h"
+
+#include "codec/stored/record.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    SIZE_AT = 3,
+    MAGIC_AT = 5,
+    LOG_OFFSET_AT = 35,
+    BODY_AT = RECORD_HEAD_BYTES + 1,
+    REPAIR_MS = 1500,
+    SCRUB_MS = 8000,
+};
+
+static int64_t offset_of(struct scenario *s, int32_t id)
+{
+    return s->world->ledger->messages[id].log_offset;
+}
+
+/* The monitor compares each record once per start, so it must have seen this one before. */
+static void flip(struct host *h, int64_t log_offset, uint8_t mask)
+{
+    char path[64];
+    int64_t in_file = log_offset % GROUP_LOG_FILE_BYTES;
+    snprintf(path, sizeof path, GROUP_ROOT "/commitlog/%020" PRId64, log_offset - in_file);
+    sim_fs_flip(h->disk, path, in_file, mask);
+}
+
+static struct scenario start_with_messages(int hosts, int count)
+{
+    struct scenario s = scenario_start(hosts, 2);
+    scenario_send(&s, count);
+    sim_run_for(s.sim, 500);
+    return s;
+}
+
+struct topic_reader {
+    struct world *world;
+    int64_t next_offset;
+    int count;
+};
+
+static void take_messages(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct topic_reader *reader = ctx;
+    struct group_client *client = &reader->world->admin;
+    struct pull_reply_header header;
+    struct message m;
+    err_free(e);
+    EXPECT(group_client_decode(client, &pull_reply_kind, reply->frame, &header));
+    for (struct slice body = reply->frame->body; group_client_next_record(client, &body, &m);)
+        reader->count += ledger_identify(reader->world->ledger, m.body) != 0;
+    reader->next_offset = header.next_begin_offset;
+}
+
+/* Pulls the whole topic. Returns how many messages are missing, or NO_REPLY if a pull waits. */
+static int count_missing(struct scenario *s, struct host *h)
+{
+    struct topic_reader reader = {.world = s->world};
+    for (int32_t queue = 0; queue < LEDGER_QUEUES; queue++) {
+        reader.next_offset = 0;
+        for (int64_t offset = -1; offset < reader.next_offset;) {
+            offset = reader.next_offset;
+            struct pull_header header = group_pull_header(queue, offset);
+            struct rpc_request r = {.code = REQUEST_PULL_MESSAGE,
+                                    .kind = &pull_kind,
+                                    .header = &header,
+                                    .done = take_messages,
+                                    .ctx = &reader};
+            if (group_client_call(&s->world->admin, h, &r) == NO_REPLY) return NO_REPLY;
+        }
+    }
+    return s->world->ledger->last_id - reader.count;
+}
+
+static bool have_same_first_file(struct host *a, struct host *b)
+{
+    return slice_eq(host_log_bytes(a, 0), host_log_bytes(b, 0));
+}
+
+TEST(repair, a_leaders_consumer_gets_a_record_whichever_part_of_it_is_corrupt)
+{
+    static const int places[] = {SIZE_AT, MAGIC_AT, LOG_OFFSET_AT, BODY_AT};
+    struct scenario s = start_with_messages(2, 5);
+    for (int i = 0; i < 4; i++) {
+        flip(s.leader, offset_of(&s, 2 + i) + places[i], 4);
+        EXPECT_EQ(count_missing(&s, s.leader), 0);
+        EXPECT_EQ(host_status(s.leader).totals.repaired_records, i + 1);
+    }
+    EXPECT(host_has_logged(s.leader, "store.repaired"));
+    EXPECT(have_same_first_file(s.leader, s.follower));
+    scenario_finish(&s);
+}
+
+TEST(repair, zeros_over_many_records_and_the_end_of_a_file_come_back_from_a_cold_disk)
+{
+    struct scenario s = start_with_messages(2, 150);
+    EXPECT(host_status(s.leader).max_offset > GROUP_LOG_FILE_BYTES);
+    for (int64_t at = GROUP_LOG_FILE_BYTES - 8192; at < GROUP_LOG_FILE_BYTES; at++)
+        flip(s.leader, at, host_log_bytes(s.leader, at).p[0]);
+    sim_fs_evict(s.follower->disk, GROUP_ROOT "/commitlog");
+    EXPECT_EQ(count_missing(&s, s.leader), 0);
+    EXPECT(host_status(s.leader).totals.repaired_records > 1);
+    sim_fs_warm(s.follower->disk);
+    EXPECT(have_same_first_file(s.leader, s.follower));
+    scenario_finish(&s);
+}
+
+TEST(repair, a_followers_scrub_has_a_record_repaired_that_nobody_reads)
+{
+    struct scenario s = start_with_messages(2, 3);
+    host_stop(s.follower, STAY_DOWN);
+    sim_run_for(s.sim, 1000);
+    s.group->flipped_offset = offset_of(&s, 6) + BODY_AT;
+    flip(s.follower, s.group->flipped_offset, 1);
+    host_start(s.follower);
+    sim_run_for(s.sim, SCRUB_MS);
+    EXPECT_EQ(host_status(s.follower).totals.repaired_records, 1);
+    EXPECT(have_same_first_file(s.leader, s.follower));
+    scenario_finish(&s);
+}
+
+TEST(repair, a_delayed_message_is_delivered_although_its_record_became_corrupt)
+{
+    static const enum message_kind kinds[] = {MESSAGE_DELAY_LEVEL, MESSAGE_TIMER};
+    struct scenario s = start_with_messages(2, 0);
+    for (int i = 0; i < 2; i++) {
+        EXPECT_EQ(world_send(s.world, kinds[i]), RESPONSE_SUCCESS);
+        sim_run_for(s.sim, 300);
+        flip(s.leader, offset_of(&s, s.world->ledger->last_id) + MAGIC_AT, 1);
+    }
+    sim_run_for(s.sim, 5000);
+    EXPECT_EQ(host_status(s.leader).totals.repaired_records, 2);
+    EXPECT_EQ(count_missing(&s, s.leader), 0);
+    scenario_finish(&s);
+}
+
+/* Leaves the only intact copy of a message on `third`, which is down. */
+static struct scenario start_with_the_copy_away(void)
+{
+    struct scenario s = start_with_messages(3, 3);
+    host_kill(s.third, STAY_DOWN);
+    sim_run_for(s.sim, 3000);
+    EXPECT_EQ(scenario_set_size(&s), 2);
+    s.group->flipped_offset = offset_of(&s, 2) + BODY_AT;
+    flip(s.leader, s.group->flipped_offset, 1);
+    flip(s.follower, s.group->flipped_offset, 2);
+    EXPECT_EQ(count_missing(&s, s.leader), NO_REPLY);
+    EXPECT(host_has_logged(s.leader, "failover.repair_waiting"));
+    return s;
+}
+
+TEST(repair, a_consumer_waits_for_the_replica_that_has_the_only_intact_copy)
+{
+    struct scenario s = start_with_the_copy_away();
+    scenario_send(&s, 1);
+    host_start(s.third);
+    scenario_await_whole(&s);
+    EXPECT_EQ(count_missing(&s, s.leader), 0);
+    EXPECT_EQ(host_status(s.leader).totals.unrepaired_records, 0);
+    scenario_finish(&s);
+}
+
+TEST(repair, a_record_is_skipped_once_that_replica_is_removed_and_returns_with_it)
+{
+    struct scenario s = start_with_the_copy_away();
+    struct group_record record = scenario_record(&s);
+    int64_t away = 0;
+    for (size_t i = 0; i < record.count; i++)
+        away = record.members[i].in_sync ? away : record.members[i].id;
+    EXPECT_EQ(world_command(s.world, s.leader, "remove", away), RESPONSE_SUCCESS);
+    EXPECT_EQ(count_missing(&s, s.leader), 1);
+    EXPECT_EQ(host_status(s.leader).totals.unrepaired_records, 1);
+    EXPECT(host_has_logged(s.leader, "failover.no_intact_copy"));
+
+    EXPECT_EQ(world_command(s.world, s.leader, "add", away), RESPONSE_SUCCESS);
+    host_start(s.third);
+    scenario_await_whole(&s);
+    sim_run_for(s.sim, REPAIR_MS);
+    EXPECT_EQ(count_missing(&s, s.leader), 0);
+    scenario_finish(&s);
+}
+
+TEST(repair, a_new_follower_that_copies_a_corrupt_record_has_both_repaired)
+{
+    struct scenario s = start_with_messages(3, 5);
+    s.group->flipped_offset = offset_of(&s, 2) + LOG_OFFSET_AT;
+    flip(s.leader, s.group->flipped_offset, 1);
+    host_kill(s.follower, 0);
+    host_wipe(s.follower);
+    sim_run_for(s.sim, REPAIR_MS);
+    scenario_await_whole(&s);
+    sim_run_for(s.sim, REPAIR_MS);
+    EXPECT_EQ(host_status(s.leader).totals.repaired_records, 1);
+    EXPECT_EQ(host_status(s.follower).totals.repaired_records, 1);
+    EXPECT_EQ(world_command(s.world, s.leader, "transfer", host_status(s.follower).id),
+              RESPONSE_SUCCESS);
+    EXPECT(scenario_await_whole(&s) == s.follower);
+    EXPECT_EQ(count_missing(&s, s.follower), 0);
+    scenario_finish(&s);
+}
