@@ -252,6 +252,7 @@ static void drop_front(struct buf *keys, size_t n)
 {
     size_t bytes = n * sizeof(struct index_key);
     if (bytes > keys->n) bytes = keys->n;
+    if (!bytes) return;
     memmove(keys->p, keys->p + bytes, keys->n - bytes);
     keys->n -= bytes;
 }
