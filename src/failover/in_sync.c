@@ -130,11 +130,13 @@ bool in_sync_is_healthy(struct failover *node, const struct peer *peer)
            !in_sync_is_lagging(node, peer);
 }
 
-/* After an election, members need time to learn of it, and to truncate. */
+/* After an election, members need time to learn of it, and to truncate (H9). Once clients are
+ * served, their sends wait meanwhile, so the time is shorter. */
 static bool is_expected(struct failover *node, const struct peer *peer)
 {
-    return peer->recorded && node->phase == PHASE_PROMOTING && !has_lost_data(node, peer) &&
-           node_now(node) - node->leader.elected_ms < node->silence_ms;
+    int64_t limit_ms = node->phase == PHASE_PROMOTING ? node->silence_ms : node->silence_ms / 4;
+    return peer->recorded && !has_lost_data(node, peer) &&
+           node_now(node) - node->leader.elected_ms < limit_ms;
 }
 
 static void update_joining(struct failover *node, struct peer *peer, bool removed)

@@ -138,11 +138,11 @@ static void expect_two_members(void *ctx, struct slice key, struct slice value)
     ++*(int *)ctx;
 }
 
-/* H9 */
-TEST(hazard, the_live_members_stay_in_the_set_at_an_election)
+static void elect_with_two_members_left(int min_copies)
 {
-    struct scenario s = scenario_start(3, 2);
+    struct scenario s = scenario_start(3, min_copies);
     int swaps = 0;
+    sim_run_for(s.sim, 500); /* With its whole log confirmed, the new leader serves at once. */
     fake_etcd_on_swap(s.etcd, expect_two_members, &swaps);
     group_client_pin(&s.producer->client, s.third);
     host_kill(s.leader, STAY_DOWN);
@@ -151,6 +151,13 @@ TEST(hazard, the_live_members_stay_in_the_set_at_an_election)
     EXPECT_EQ(swaps, 1);
     fake_etcd_on_swap(s.etcd, NULL, NULL);
     scenario_finish(&s);
+}
+
+/* H9 */
+TEST(hazard, the_live_members_stay_in_the_set_at_an_election)
+{
+    elect_with_two_members_left(2);
+    elect_with_two_members_left(1);
 }
 
 /* H10. Offsets play no part in an election: membership in the set decides. */

@@ -78,7 +78,7 @@ bool timed_has_delivered(const struct timed *t, int64_t ms)
     bool behind = t->next < store_max_offset(t->broker->store, SLICE(TIMER_TOPIC), 0);
     int64_t safe_ms = safe_read_ms(t);
     if (!t->ready || t->looking || behind || !list_empty(&t->immediate)) return false;
-    if (store_log_visible(t->broker->store) < t->unconfirmed_log) return false;
+    if (store_log_visible(t->broker->store) < t->delivered_log) return false;
     if (safe_ms >= ms) return true;
     return safe_ms == t->read_ms && timers_next(t->timers, t->read_ms, ms) < 0;   /* while nothing waits, the time is not moved on */
 }
@@ -99,9 +99,8 @@ static void replicate_progress(struct timed *t)
 {
     const struct timer_check *check = &feature_wheel(t->broker)->check;
     struct buf text = BUF_EMPTY;
-    int64_t behind_ms = t->shared_read_ms - check->read_ms;
+    int64_t behind_ms = t->set_back_from_ms - check->read_ms;
     if (behind_ms > 0 && behind_ms <= CLOCK_SKEW_MAX_MS) return;
-    t->shared_read_ms = check->read_ms;
     timer_ranges_prune(&t->waiting, check->read_ms);
     struct timer_progress progress = {check->read_ms, check->queue_offset, check->log_offset,
                                       t->tick_ms, t->waiting};
@@ -260,7 +259,7 @@ static void ready(void *ctx)
     t->next = smaller(begin->check.queue_offset, t->known_until);
     t->lost = begin->lost;
     t->lost_before_ms = begin->check.read_ms;
-    t->shared_read_ms = begin->check.log_offset >= 0 ? begin->check.read_ms : 0;
+    t->set_back_from_ms = begin->check.log_offset >= 0 ? begin->check.read_ms : 0;
     inherit_progress(t, begin);
     log_info("timer.ready waiting=%lld queue_offset=%lld behind=%lld", (long long)timers_count(t->timers), (long long)t->next,
              (long long)(t->known_until - t->next));

@@ -89,7 +89,6 @@ static void delivered(void *ctx, err_t e)
     struct timed *t = d->timed;
     t->on_their_way--;
     if (err_code(e) == ERR_FLUSH_DISK_TIMEOUT) {   /* stored; flush() waits for the disk */
-        t->unconfirmed_log = store_log_max(t->broker->store);
         err_free(e);
         e = NULL;
     }
@@ -99,6 +98,7 @@ static void delivered(void *ctx, err_t e)
         wait_to_retry(t, d);
         return;
     }
+    if (d->log_end > t->delivered_log) t->delivered_log = d->log_end;
     delivery_end(d);
     if (!t->go.armed) timed_wake(t, 0);
 }
@@ -196,6 +196,7 @@ static void send(struct timed *t, struct timed_delivery *d, struct slice record)
         return;
     }
     tell_taken(t);
+    d->log_end = appended.log_offset + appended.size;
     t->on_their_way++;
     t->messages++;
     stats_add(&b->stats, STATS_TIMERS_OUT, b->cluster, 1);

@@ -97,6 +97,7 @@ static void place(struct timed *t, const struct timed_message *m, const struct s
         return;
     count_wait(t->broker, m);
     bool set_back = now_tick < t->read_ms && m->out_ms >= now_tick && m->out_ms < t->read_ms;   /* the clock */
+    if (set_back && t->read_ms > t->set_back_from_ms) t->set_back_from_ms = t->read_ms;
     if (set_back) t->read_ms = timed_full_tick(t, m->out_ms);
     /* The next leader must come to the same slot, to know whether the message has rolled. */
     bool shared = replicated_is_on(t->broker);

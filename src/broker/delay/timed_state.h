@@ -40,6 +40,7 @@ struct timed_delivery {
     struct timer_unit unit;
     int64_t queue_offset;            /* of an immediate one, in the timer topic … */
     int64_t log_from;                /* … which lies behind it in the commit log when it is delivered, as those that come later */
+    int64_t log_end;                 /* of its copy, once that is appended */
     bool counted;                    /* it does not count as waiting any more */
 };
 
@@ -63,8 +64,8 @@ struct timed {
                                       * lost_before_ms; see timed_is_rebuilding() */
     struct timer_ranges inherited;   /* hold that wheel's unfinished messages, in failover mode */
     struct timer_ranges waiting;     /* hold this wheel's messages, in failover mode */
-    int64_t shared_read_ms;          /* of the latest progress in the log, in failover mode */
-    int64_t unconfirmed_log;         /* Deliveries whose wait timed out lie below it. */
+    int64_t set_back_from_ms;        /* the highest read_ms before a clock went back */
+    int64_t delivered_log;           /* Finished deliveries lie below it, but may be invisible. */
     struct came *came;               /* what was delivered before the last stop and the checkpoint does not tell; NULL: nothing */
     bool looking;                    /* for that: nothing goes on meanwhile */
     int64_t began_ms;                /* what came lies in slots before it */
