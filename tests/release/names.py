@@ -112,7 +112,8 @@ def printed_json_fields(node, directory):
 
 def http_routes(source, port):
     """Lists those of the paths in the source that the running server answers."""
-    text = "".join(path.read_text() for path in (source / "src/app").rglob("*.c"))
+    files = [*source.glob("src/app/**/*.c"), *source.glob("src/server/**/*.c")]
+    text = "".join(path.read_text() for path in files)
     for path in sorted(set(re.findall(r'"(/[a-z/-]*)"', text))):
         try:
             with urllib.request.urlopen(f"http://{skylark.HOST}:{port}{path}", timeout=60):
