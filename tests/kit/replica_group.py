@@ -238,6 +238,7 @@ class Producer(threading.Thread):
                     self.connection = Connection(address, self.timeout)
             header = self.connection.send(body)
         except OSError as error:
+            self.disconnect()
             return repr(error)
         if header["code"] != 0:
             return f"code {header['code']}: {header.get('remark')}"
