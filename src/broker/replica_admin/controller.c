@@ -154,7 +154,12 @@ static void reply_elected(const struct election *election, const struct replicat
                                                 &group.addresses.count, sizeof *member);
         if (member) *member = (struct id_text){replica->id, replica->address};
     }
-    reply_bean(election->call, &elect_master_reply_kind, &header, &member_group_reply_bean, &group);
+    /* RocketMQ's mqadmin skips this object, and fails at a bare integer key while it does. */
+    struct buf body = BUF_EMPTY;
+    bean_encode(&member_group_reply_bean, &group, JSON_STRICT, &body);
+    call_reply(election->call, RESPONSE_SUCCESS, NULL, &elect_master_reply_kind, &header,
+               buf_slice(&body));
+    buf_done(&body);
 }
 
 static void on_transferred(void *ctx, err_t e, const struct rpc_reply *reply)
