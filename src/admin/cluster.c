@@ -34,7 +34,7 @@ static struct slice master_address(const struct route_broker *b)
 static void add_masterless(struct finding *f, const struct route_broker *b)
 {
     struct masters *m = &f->masters;
-    if (!f->topic.p || !b->addresses.count) return;
+    if (!b->addresses.count) return;
     struct admin_broker *slave = arena_list_add(admin_arena(f->admin), (void **)&m->masterless.items,
                                                 &m->masterless.count, sizeof *slave);
     if (slave) *slave = (struct admin_broker){b->cluster, b->name, b->addresses.items[0].text};

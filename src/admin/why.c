@@ -143,7 +143,7 @@ static void on_masters(void *ctx, err_t e, const struct masters *m)
         find_masters(q->admin, (struct slice){NULL, 0}, on_masters, q);
         return;
     }
-    if (q->request.code == REQUEST_WHY_SEND) explain_masterless(q, m);
+    if (q->request.code == REQUEST_WHY_SEND && (q->anywhere || e)) explain_masterless(q, m);
     if (e && q->out->list.count) {
         err_free(e);   /* The reasons say that there is no master. */
         on_all_reasons(q, NULL);

@@ -295,5 +295,10 @@ TEST(replica, why_send_explains_a_route_without_a_master)
            "{'brokerDatas':[{'brokerAddrs':{'2':'10.0.0.3:1'},'brokerName':'a'}]}");
     expect_part(c, "why send T", ADMIN_FINE, "has no master in the route");
     expect_part(c, "why message T KEY1", ADMIN_FAILED, "has no registered master broker");
+
+    /* Followers register no topics, so the route is gone if they came after the last leader. */
+    lose_leader(c);
+    script(c, NAMES, REQUEST_GET_ROUTEINFO_BY_TOPIC, RESPONSE_TOPIC_NOT_EXIST, "");
+    expect_part(c, "why send T", ADMIN_FINE, "has no master in the route");
     cluster_stop(c);
 }
