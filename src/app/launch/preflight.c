@@ -144,6 +144,10 @@ static void check_broker(struct launch *l, struct config *c)
         findings_warn(f, "broker.no_replicas role=SYNC_MASTER",
                       "brokerRole=SYNC_MASTER waits for no slave while inSyncReplicas is 1: set "
                       "inSyncReplicas=2");
+    if (c->store.etcd_endpoints && !c->broker.name)
+        findings_warn(f, "config.suspicious",
+                      "etcdEndpoints is set without brokerName, so this broker forms a group named "
+                      "after its host: give all replicas the same brokerName");
     if (c->store.role == SLAVE || !c->broker.id) return;
     findings_warn(f, "config.corrected",
                   "brokerId=%" PRId64 " is replaced by 0, the id of every master (brokerRole)",
