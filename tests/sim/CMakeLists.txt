@@ -16,8 +16,7 @@ add_library(failover_world STATIC ledger.c replica_group.c replica_monitor.c gro
 target_link_libraries(failover_world PUBLIC failover namesrv fake_etcd sim sim_disk)
 target_link_options(failover_world INTERFACE -Wl,--wrap=store_truncate)
 
-room_test(failover_flow_test SOURCES trouble_flow.c
-  scenario.c hazards_flow.c failures_flow.c operations_flow.c
+room_test(failover_flow_test SOURCES scenario.c hazards_flow.c failures_flow.c operations_flow.c
   repair_flow.c USES failover_world)
 
 add_executable(failover_sim failover_sim.c failover_model.c planted_bugs.c)

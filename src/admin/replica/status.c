@@ -209,8 +209,8 @@ const struct command replica_status_commands[] = {
         .summary = "Show the role and lag of each replica, and what is wrong with replication.",
         .help = "Show each broker group with its leader, each replica with its role and lag,\n"
                 "and the findings with their remedies. allInSync is true if every replica is\n"
-                "connected and in sync. Between the steps of a rolling restart, wait for that\n"
-                "and until there are no findings.\n"
+                "connected and in sync. Wait for that between the steps of a rolling restart,\n"
+                "and go on only while there is no finding about etcd.\n"
                 "The exit status is 1 if a finding is an error or a replica does not answer.\n"
                 "Of a Java broker only the id and role are shown; use haStatus for it.\n\n"
                 "Examples:\n"
