@@ -99,10 +99,11 @@ void store_fixture_free(struct store_fixture *f)
     free(f);
 }
 
+/* `make test` sets FEW_SEEDS for the sanitized build, and runs more seeds in the optimized one. */
 uint64_t store_fixture_seeds(void)
 {
     const char *n = getenv("SEEDS");
-    return n ? strtoull(n, NULL, 10) : 60;
+    return n ? strtoull(n, NULL, 10) : getenv("FEW_SEEDS") ? 10 : 60;
 }
 
 uint64_t store_fixture_first_seed(void)

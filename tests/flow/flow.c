@@ -385,6 +385,8 @@ int64_t flow_metric(struct flow *f, const char *name)
 struct seeds flow_seeds(uint64_t usual)
 {
     const char *first = getenv("SEED"), *many = getenv("SEEDS");
+    /* `make test` sets this for the sanitized build, and runs more seeds in the optimized one. */
+    if (getenv("FEW_SEEDS")) usual = (usual + 2) / 3;
     struct seeds s = {first ? strtoull(first, NULL, 10) : 1, 0};
     s.end = s.first + (many ? strtoull(many, NULL, 10) : first ? 1 : usual);
     return s;

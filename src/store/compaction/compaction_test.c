@@ -1148,6 +1148,7 @@ TEST(compaction, random_stops_and_power_cuts_lose_no_newest_message_of_any_key)
     const char *text = getenv("COMPACTION_SEED");
     log_set_level(LOG_SILENT);
     if (text) run_model(strtoull(text, NULL, 10));
-    for (uint64_t seed = 1; seed <= 400 && !text; seed++) run_model(seed);
+    uint64_t seeds = getenv("FEW_SEEDS") ? 60 : 400;
+    for (uint64_t seed = 1; seed <= seeds && !text; seed++) run_model(seed);
     log_set_level(LOG_INFO);
 }
