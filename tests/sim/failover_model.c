@@ -1,5 +1,6 @@
 #include "sim/failover_model.h"
 
+#include "codec/stored/record.h"
 #include "sim/failover_world.h"
 
 #include <stdio.h>
@@ -205,17 +206,24 @@ static void wipe_host(struct model *m)
     host_wipe(h);
 }
 
-/* A store verifies only the records of earlier runs, so the bit flips while the host is down. */
+/* The message must survive, so another replica has it and keeps its disk. The last record of a log
+ * is spared, because a start cannot tell its flipped bit from a torn write. */
 static void flip_on_disk(struct model *m)
 {
     struct host *h = victim(m);
-    int32_t id = (int32_t)draw(m, 1, (uint32_t)m->world->ledger->last_id);
-    const struct ledger_message *message = &m->world->ledger->messages[id];
-    if (!m->may_flip || !message->acknowledged || message->kind != MESSAGE_PLAIN ||
-        message->log_offset >= host_status(h).confirm_offset)
-        return;
-    m->may_flip = false;
-    host_kill(h, duration_ms(m));
+    struct ledger *ledger = m->world->ledger;
+    int32_t id = (int32_t)draw(m, 1, (uint32_t)ledger->last_id);
+    const struct ledger_message *message = &ledger->messages[id];
+    struct slice known =
+        slice_skip(buf_slice(&m->world->monitor.confirmed), (size_t)message->log_offset);
+    if (!m->may_flip || !message->acknowledged || !known.n || !world_is_whole(m->world)) return;
+    int64_t end = message->log_offset + get_be32(known.p);
+    int64_t next_file = end - end % GROUP_LOG_FILE_BYTES + GROUP_LOG_FILE_BYTES;
+    struct slice after = host_log_bytes(h, end);
+    bool ends_file = after.n >= RECORD_BLANK_BYTES && get_be32(after.p + 4) == RECORD_MAGIC_BLANK;
+    if (host_status(h).confirm_offset <= (ends_file ? next_file : end)) return;
+    m->may_flip = m->may_wipe = false;
+    if (one_in(m, 2)) host_kill(h, duration_ms(m));
     host_flip_message(h, id);
 }
 
@@ -333,7 +341,7 @@ static const struct {
     {7, transfer},
     {4, stop_etcd},
     {8, obscure_swaps},
-    {5, flip_on_disk},
+    {10, flip_on_disk},
 };
 
 static void inject_fault(void *ctx)

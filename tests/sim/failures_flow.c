@@ -211,6 +211,28 @@ TEST(failure, a_follower_with_a_slow_disk_leaves_the_set_before_a_send_fails)
     scenario_finish(&s);
 }
 
+/* The zeros after the blank that ends a file look like sectors that a power cut has lost. */
+TEST(failure, a_flipped_bit_in_the_last_record_of_a_file_does_not_truncate_the_log)
+{
+    struct scenario s = scenario_start(2, 2);
+    const struct ledger *ledger = s.world->ledger;
+    sim_isolate(s.sim, s.world->popper.client.ip, FOREVER_MS);
+    while (GROUP_LOG_FILE_BYTES - host_status(s.leader).max_offset > 6000 ||
+           ledger->last_id % 16 != 15) {
+        EXPECT(host_status(s.leader).max_offset < GROUP_LOG_FILE_BYTES);
+        scenario_send(&s, 1);
+    }
+    int32_t last_in_file = ledger->last_id;
+    scenario_send(&s, 2);
+    sim_run_for(s.sim, 60);
+    host_kill(s.follower, 0);
+    host_flip_message(s.follower, last_in_file);
+    scenario_await_whole(&s);
+    EXPECT(host_has_logged(s.follower, "store.damaged"));
+    EXPECT(!host_has_logged(s.follower, "store.torn_tail"));
+    scenario_finish(&s);
+}
+
 TEST(failure, with_async_flush_a_power_cut_of_the_leader_loses_nothing)
 {
     struct replica_group_options options = {

@@ -136,7 +136,6 @@ void ledger_check_offset(struct ledger *l, int32_t queue, int64_t offset)
 
 static bool belongs_in_topic(const struct ledger_message *message)
 {
-    if (message->corrupted) return false;
     return message->has_slot || (message->acknowledged && message->kind != MESSAGE_ROLLED_BACK);
 }
 

@@ -40,7 +40,6 @@ struct ledger_message {
     bool acknowledged;
     struct addr acknowledged_by;
     int64_t log_offset; /* from the acknowledgement */
-    bool corrupted; /* A disk has flipped one of its bits: it may be skipped, but never altered. */
     bool has_slot;
     bool pulled;
     bool read_back;

@@ -331,9 +331,12 @@ void host_flip_message(struct host *h, int32_t id)
     struct random *random = sim_random(g->sim);
     char path[PATH_BYTES];
     assert(g->flipped_offset < 0);
-    g->flipped_offset = g->ledger->messages[id].log_offset + RECORD_HEAD_BYTES +
-                        random_below(random, (uint32_t)ledger_body(g->ledger, id).n);
-    g->ledger->messages[id].corrupted = true;
+    /* The fields that a record can vouch for: its size, magic, log offset and body. */
+    const uint32_t starts[] = {0, 4, 28, RECORD_HEAD_BYTES};
+    const uint32_t sizes[] = {4, 4, 8, (uint32_t)ledger_body(g->ledger, id).n};
+    uint32_t field = random_below(random, 4);
+    g->flipped_offset =
+        g->ledger->messages[id].log_offset + starts[field] + random_below(random, sizes[field]);
     h->damaged_ms = sim_now_ms(g->sim);
     log_info("sim.flip host=%s id=%d log_offset=%" PRId64, h->ip, id, g->flipped_offset);
     log_file_path(g->flipped_offset, path);

@@ -117,7 +117,7 @@ struct replication_status host_status(struct host *h);
 /* Returns the bytes of its commit log from an offset to the end of that file, written or not. The
  * result is empty if there is no such file. */
 struct slice host_log_bytes(struct host *h, int64_t log_offset);
-/* Flips a bit in the host's copy of the body of an acknowledged message. Once per group. */
+/* Flips a bit in the host's copy of an acknowledged message. Once per group. */
 void host_flip_message(struct host *h, int32_t id);
 /* Returns whether it has logged a line that contains the text. */
 bool host_has_logged(const struct host *h, const char *text);

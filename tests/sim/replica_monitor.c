@@ -35,15 +35,18 @@ static bool equals_confirmed(struct replica_monitor *m, int64_t log_offset, stru
 static size_t compare_record(struct replica_monitor *m, struct host *h, int64_t log_offset,
                              struct slice bytes, int64_t confirm_offset)
 {
-    size_t size = bytes.n >= RECORD_BLANK_BYTES ? get_be32(bytes.p) : 0;
+    /* A record that is known has its known size, in case the flipped bit is in that field. */
+    bool is_known = (size_t)log_offset < m->confirmed.n;
+    const uint8_t *head = is_known ? m->confirmed.p + log_offset : bytes.p;
+    size_t size = bytes.n >= RECORD_BLANK_BYTES ? get_be32(head) : 0;
     if (size < RECORD_BLANK_BYTES || size > bytes.n) {
         ledger_fail(m->ledger, "unequal: %s has no record at %" PRId64 ", and confirms %" PRId64,
                     h->ip, log_offset, confirm_offset);
         return 0;
     }
     if (log_offset + (int64_t)size > confirm_offset) return 0;
-    if ((size_t)log_offset == m->confirmed.n) buf_put(&m->confirmed, bytes.p, size);
-    size_t used = get_be32(bytes.p + 4) == RECORD_MAGIC_BLANK ? RECORD_BLANK_BYTES : size;
+    if (!is_known) buf_put(&m->confirmed, bytes.p, size);
+    size_t used = get_be32(head + 4) == RECORD_MAGIC_BLANK ? RECORD_BLANK_BYTES : size;
     if ((size_t)log_offset + size <= m->confirmed.n &&
         equals_confirmed(m, log_offset, slice_of(bytes.p, used)))
         return size;

@@ -188,6 +188,19 @@ static int64_t next_good(const struct recovery *r, const struct mapped_file *f, 
 
 static int64_t sector_end(int64_t at) { return (at / SECTOR_BYTES + 1) * SECTOR_BYTES; }
 
+/* Returns where in its file the bytes end that were written from `at` on. The zeros after a blank
+ * never were, and are no sign of a lost sector. */
+static int64_t written_end(const struct mapped_file *f, int64_t at, int64_t next)
+{
+    if (next < mapped_file_end(f)) return next - f->start;
+    struct slice rest = mapped_file_from(f, at);
+    for (size_t i = 1; i + RECORD_BLANK_BYTES <= rest.n && i < SEARCH_BYTES; i++) {
+        if (get_be32(rest.p + i) == rest.n - i && get_be32(rest.p + i + 4) == RECORD_MAGIC_BLANK)
+            return at - f->start + (int64_t)i + RECORD_BLANK_BYTES;
+    }
+    return f->size;
+}
+
 /* A sector that never reached the disk reads as it was before: zeros, behind what an earlier write put there. With SYNC_FLUSH
  * nothing behind one has been answered: the sync that would have let it had to bring this one along. A record begins with its
  * size, which is no zero within LENGTH_BYTES. */
@@ -197,7 +210,7 @@ static bool never_synced(const struct recovery *r, const struct mapped_file *f, 
     bool cuts = r->s->options.sync_flush || r->s->options.is_replica || r->s->replication.was_gated;
     if (!r->abnormal || !cuts || at < r->reaches) return false;
     if (record_store_ms(mapped_file_from(mapped_files_at(&r->log->files, next), next).p) < sure_ms(&r->s->checkpoint)) return false;
-    int64_t end = (next < mapped_file_end(f) ? next : mapped_file_end(f)) - f->start;
+    int64_t end = written_end(f, at, next);
     int64_t first = at - f->start, sector = sector_end(first + LENGTH_BYTES - 1);
     int64_t rest = (sector < end ? sector : end) - first;   /* up to the end of the sector in which its size ends */
     if (rest >= LENGTH_BYTES && is_all_zero(mapped_file_from(f, at).p, (size_t)rest)) return true;
