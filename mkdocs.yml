@@ -29,6 +29,7 @@ nav:
   - Diagnosing a consumer group: group-diagnosis.md
   - Log events: log-events.md
   - Coming from the Java broker: migration.md
+  - Under a RocketMQ controller: controller-mode.md
   - Configuration: configuration.md
   - Limits: limits.md
   - Metrics and health: metrics.md

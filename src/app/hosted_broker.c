@@ -1,17 +1,19 @@
-/* Chooses between a plain broker and a replica of a failover group. */
+/* Chooses between a plain broker, a replica of a failover group, and one under a controller. */
 #include "app/hosted_broker.h"
 
 #include "etcd/etcd.h"
+#include "failover/controller/controlled.h"
 #include "failover/failover.h"
 #include "os/random.h"
 #include "server/tls_settings.h"
 
 #include <stdlib.h>
 
-/* Exactly one of `broker` and `replica` is set. */
+/* Exactly one of `broker`, `replica` and `controlled` is set. */
 struct hosted_broker {
     struct broker *broker;
     struct failover *replica;
+    struct controlled *controlled;
     struct tls *etcd_tls;
 };
 
@@ -65,7 +67,10 @@ static err_t start_replica(struct hosted_broker *hosted, const struct broker_opt
 static err_t start_broker(struct hosted_broker *hosted, const struct broker_options *options)
 {
     err_t e = failover_check_alone(options->config, options->fs);
-    return e ? e : broker_new(options, &hosted->broker);
+    if (e) return e;
+    if (options->config->broker.controller_mode)
+        return controlled_new(options, &hosted->controlled);
+    return broker_new(options, &hosted->broker);
 }
 
 err_t hosted_broker_new(const struct broker_options *options, struct hosted_broker **out)
@@ -84,6 +89,8 @@ void hosted_broker_stop(struct hosted_broker *hosted, void (*done)(void *ctx), v
 {
     if (hosted->replica)
         failover_stop(hosted->replica, done, ctx);
+    else if (hosted->controlled)
+        controlled_stop(hosted->controlled, done, ctx);
     else
         broker_stop(hosted->broker, done, ctx);
 }
@@ -97,6 +104,7 @@ err_t hosted_broker_free(struct hosted_broker *hosted)
 {
     if (!hosted) return NULL;
     err_t e = hosted->replica ? failover_free(hosted->replica) : broker_free(hosted->broker);
+    if (hosted->controlled) e = controlled_free(hosted->controlled);
     tls_free(hosted->etcd_tls);
     free(hosted);
     return e;
@@ -106,6 +114,8 @@ void hosted_broker_scrape(struct hosted_broker *hosted, struct scrape *scrape)
 {
     if (hosted->replica)
         failover_scrape(hosted->replica, scrape);
+    else if (hosted->controlled)
+        controlled_scrape(hosted->controlled, scrape);
     else
         broker_scrape(hosted->broker, scrape);
 }
@@ -114,17 +124,21 @@ void hosted_broker_health(struct hosted_broker *hosted, struct health *out)
 {
     if (hosted->replica)
         failover_health(hosted->replica, out);
+    else if (hosted->controlled)
+        controlled_health(hosted->controlled, out);
     else
         broker_health(hosted->broker, out);
 }
 
 struct addr hosted_broker_address(const struct hosted_broker *hosted)
 {
+    if (hosted->controlled) return controlled_address(hosted->controlled);
     return hosted->replica ? failover_address(hosted->replica) : broker_address(hosted->broker);
 }
 
 struct local_port *hosted_broker_local_port(const struct hosted_broker *hosted)
 {
     if (hosted->replica) return failover_local_port(hosted->replica);
+    if (hosted->controlled) return controlled_local_port(hosted->controlled);
     return broker_local_port(hosted->broker);
 }

@@ -169,18 +169,47 @@ static err_t check_async_copies(const char *key, int32_t copies)
                    key, copies);
 }
 
+static const char *controller_conflict(const struct config *c)
+{
+    const struct config_store *s = &c->store;
+    if (s->etcd_endpoints || s->etcd_user || s->etcd_password || s->etcd_ca || s->etcd_cert ||
+        s->etcd_key)
+        return "with etcdEndpoints or the other keys of etcd: only one of the two can elect";
+    if (s->ha_master_address) return "with haMasterAddress: the controller names the master";
+    if (c->edge.one_port) return "with onePort: each replica needs its own ports";
+    if (c->broker.controller_dns_lookup)
+        return "with fetchControllerAddrByDnsLookup: list each controller in controllerAddr";
+    if ((c->broker.name && strchr(c->broker.name, '#')) || strchr(c->broker.cluster, '#'))
+        return "with a # in brokerName or brokerClusterName: the identity file cannot hold it";
+    return NULL;
+}
+
+static err_t check_controller_mode(const struct config *c)
+{
+    const char *list = c->broker.controller_addr, *conflict = controller_conflict(c);
+    size_t count = 0, valid = 0;
+    for (struct slice rest = slice_text(list), one; list && slice_split(&rest, ';', &one);) {
+        one = slice_trim(one);
+        count += one.n > 0;
+        valid += one.n && is_host_and_port(one);
+    }
+    if (!conflict && !count) conflict = "without controllerAddr: Skylark has no controller itself";
+    if (conflict)
+        return err_new(ERR_CONFIG, "enableControllerMode=true is not supported %s", conflict);
+    if (valid == count && count <= CONFIG_CONTROLLERS_MAX) return NULL;
+    return err_new(ERR_CONFIG,
+                   "controllerAddr must be at most %d addresses HOST:PORT separated by ;, not "
+                   "\"%s\"",
+                   CONFIG_CONTROLLERS_MAX, list);
+}
+
 err_t config_check_replication(const struct config *c)
 {
     const struct config_store *s = &c->store;
-    const char *controller_key = c->broker.controller_mode      ? "enableControllerMode"
-                                 : c->broker.controller_all_ack ? "allAckInSyncStateSet"
-                                 : c->broker.controller_learner ? "asyncLearner"
-                                                                : NULL;
-    if (controller_key)
-        return err_new(ERR_CONFIG,
-                       "%s=true is not supported: this version has no controller mode; "
-                       "etcdEndpoints gives automatic failover",
-                       controller_key);
+    if (c->broker.controller_mode) return check_controller_mode(c);
+    if (c->broker.controller_all_ack || c->broker.controller_learner)
+        return err_new(ERR_CONFIG, "%s=true is not supported without enableControllerMode=true",
+                       c->broker.controller_all_ack ? "allAckInSyncStateSet" : "asyncLearner");
     const char *conflict = s->etcd_endpoints ? failover_conflict(c) : fixed_role_conflict(c);
     if (conflict) return err_new(ERR_CONFIG, "%s", conflict);
     if (s->etcd_endpoints || s->role != ASYNC_MASTER) return NULL;

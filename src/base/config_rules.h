@@ -7,6 +7,8 @@
 
 #include "base/config.h"
 
+enum { CONFIG_CONTROLLERS_MAX = 16 }; /* in controllerAddr */
+
 /* Checks the text of a key that has an effect. Errors: CONFIG. */
 err_t config_check_text(struct slice key, struct slice value) MUST_CHECK;
 

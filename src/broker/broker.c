@@ -317,7 +317,8 @@ static err_t open_store(struct broker *b)
     o.arrived_ctx = b;
     b->delay_levels = o.delay_levels;
     err_t e = NULL;
-    if (b->store) store_promote(b->store, &o);
+    if (b->options.master) store_adopt_listener(b->store, &o);
+    else if (b->store) store_promote(b->store, &o);
     else e = store_open(&o, b->options.fs, b->tasks, &b->store);
     if (!e) b->log_max_at_start = store_log_max(b->store);
     return e;

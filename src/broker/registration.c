@@ -493,7 +493,8 @@ void registration_end(struct registration *r, void (*done)(void *ctx), void *ctx
 
 static err_t start_registration(struct broker *b)
 {
-    struct registration *r = registration_new(&b->options, b->options.role ? 0 : b->cfg->broker.id);
+    bool is_elected = b->options.role && !b->options.master;
+    struct registration *r = registration_new(&b->options, is_elected ? 0 : b->cfg->broker.id);
     r->broker = b;
     feature_set_registration(b, r);
     registration_configured(r);

@@ -1,6 +1,15 @@
 room(failover
   SOURCES
     commands.c
+    controller/broker_identity.c
+    controller/controlled.c
+    controller/controlled_status.c
+    controller/controller_link.c
+    controller/elected_master.c
+    controller/group_view.c
+    controller/requests.c
+    controller/roles.c
+    controller/sync_set.c
     failover.c
     follower.c
     front.c
@@ -17,7 +26,8 @@ room(failover
     repair.c
     slow_replicas.c
     status.c
+    stream_status.c
     transfer.c
-  TESTS record_test.c
+  TESTS controller/records_test.c controller/sync_set_test.c record_test.c
   USES broker replication etcd
   TEST_LIBS sim_disk)

@@ -62,7 +62,8 @@ static void take_call(struct replica_front *front, struct call *call, bool trust
 {
     const struct replica_front_options *options = &front->options;
     bool serves = front->mode == FRONT_SERVING;
-    if (!serves && options->take && options->take(options->ctx, call, trusted)) return;
+    bool is_for_owner = !serves || call->code == REQUEST_NOTIFY_BROKER_ROLE_CHANGED;
+    if (is_for_owner && options->take && options->take(options->ctx, call, trusted)) return;
     struct front_client *client = client_of(front, call->conn, trusted);
     bool is_membership =
         call->code == REQUEST_HEART_BEAT || call->code == REQUEST_UNREGISTER_CLIENT;

@@ -26,8 +26,9 @@ struct replica_front;
 struct replica_front_options {
     /* Borrowed. The front uses loop, config, listen and the TLS settings. */
     const struct broker_options *broker;
-    /* Is asked first while no broker is served, and returns whether it has taken the call. A call
-     * is trusted if it came by the local port. May be NULL. */
+    /* Is asked first while no broker is served, and always for a controller's notice. Returns
+     * whether it has taken the call. A call is trusted if it came by the local port. May be NULL.
+     */
     bool (*take)(void *ctx, struct call *call, bool trusted);
     void *ctx;
 };

@@ -1,6 +1,7 @@
 /* Describes a replica for operators: status, metrics and readiness. */
 #include "failover/node.h"
 
+#include "failover/stream_status.h"
 #include "os/scrape.h"
 #include "replication/receiver.h"
 #include "store/replica.h"
@@ -54,38 +55,16 @@ static void add_replicas(struct failover *node, struct arena *arena, struct repl
     }
 }
 
-static void add_epochs(struct failover *node, struct arena *arena, struct replication_status *out)
-{
-    size_t count = epochs_count_upto(&node->epochs, out->max_offset);
-    for (size_t i = 0; i < count; i++) {
-        const struct epoch_entry *entry = &node->epochs.items[i];
-        struct log_epoch *epoch =
-            arena_list_add(arena, (void **)&out->epochs.items, &out->epochs.count, sizeof *epoch);
-        if (!epoch) return;
-        int64_t end = i + 1 < count ? entry[1].start : out->max_offset;
-        *epoch = (struct log_epoch){entry->epoch, entry->start, end};
-    }
-}
-
 static struct replication_totals totals_of(const struct failover *node)
 {
-    const struct replication_counters *counters = &node->counters;
-    return (struct replication_totals){
-        .elections = node->elections,
-        .unclean_elections = node->unclean_elections,
-        .truncations = node->truncations,
-        .strangers = (int64_t)counters->strangers,
-        .impossible_reports = (int64_t)counters->impossible_reports,
-        .diverged = (int64_t)counters->diverged,
-        .stale_epochs = (int64_t)counters->stale_epochs,
-        .corrupt_frames = (int64_t)counters->corrupt_frames,
-        .store_failures = (int64_t)counters->store_failures,
-        .slow_replicas = node->slow_replicas,
-        .repaired_records = node->repaired_records,
-        .unrepaired_records = node->unrepaired_records,
-        .sent_bytes = (int64_t)counters->sent_bytes,
-        .received_bytes = (int64_t)counters->received_bytes,
-    };
+    struct replication_totals totals = stream_status_totals(&node->counters);
+    totals.elections = node->elections;
+    totals.unclean_elections = node->unclean_elections;
+    totals.truncations = node->truncations;
+    totals.slow_replicas = node->slow_replicas;
+    totals.repaired_records = node->repaired_records;
+    totals.unrepaired_records = node->unrepaired_records;
+    return totals;
 }
 
 void failover_status(struct failover *node, struct arena *arena, struct replication_status *out)
@@ -116,7 +95,7 @@ void failover_status(struct failover *node, struct arena *arena, struct replicat
     out->etcd_stale = view->stale;
     out->problem = arena_copy(arena, slice_text(status_problem(node)));
     out->totals = totals_of(node);
-    add_epochs(node, arena, out);
+    stream_status_add_epochs(&node->epochs, arena, out);
     add_replicas(node, arena, out);
 }
 

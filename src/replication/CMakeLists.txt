@@ -1,5 +1,6 @@
 room(replication
   SOURCES
+    autoswitch_frame.c
     challenge.c
     classic_frame.c
     epoch_frame.c
@@ -7,6 +8,7 @@ room(replication
     faults.c
     overlap.c
     receiver.c
+    receiver_autoswitch.c
     receiver_handshake.c
     receiver_stream.c
     reconcile.c
@@ -16,6 +18,7 @@ room(replication
     sender_output.c
     throttle.c
   TESTS
+    autoswitch_stream_test.c
     classic_stream_test.c
     epoch_stream_test.c
     epochs_test.c

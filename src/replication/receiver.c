@@ -1,6 +1,7 @@
 /* receiver.c: opens and watches the connection to the leader, and delivers the owner's events. */
 #include "replication/receiver_state.h"
 
+#include "replication/autoswitch_frame.h"
 #include "replication/classic_frame.h"
 
 #include <assert.h>
@@ -86,7 +87,10 @@ static void deliver_event(void *ctx)
 
 void receiver_send_frame(struct receiver *r, const struct epoch_frame *frame)
 {
-    epoch_frame_encode_header(frame, conn_out(r->conn));
+    if (r->options.is_autoswitch)
+        autoswitch_frame_encode_header(&(struct autoswitch_frame){*frame}, conn_out(r->conn));
+    else
+        epoch_frame_encode_header(frame, conn_out(r->conn));
     conn_sent(r->conn);
 }
 
@@ -131,6 +135,11 @@ static err_t leader_frame_size(const uint8_t *p, size_t n, size_t *out)
     return epoch_frame_size(FROM_LEADER, p, n, out);
 }
 
+static err_t autoswitch_master_frame_size(const uint8_t *p, size_t n, size_t *out)
+{
+    return autoswitch_frame_size(FROM_LEADER, p, n, out);
+}
+
 static void on_tick(void *ctx)
 {
     struct receiver *r = ctx;
@@ -155,6 +164,9 @@ static void on_connected(void *ctx, err_t e, struct stream *stream)
                                                       receiver_follow_store};
     static const struct conn_events epoch_events = {leader_frame_size, on_epoch_frame, on_end,
                                                     receiver_follow_store};
+    static const struct conn_events autoswitch_events = {autoswitch_master_frame_size,
+                                                         receiver_take_autoswitch_frame, on_end,
+                                                         receiver_follow_store};
     /* No report is added while one is unsent, so this limit is not reached. */
     static const struct conn_limits limits = {1 << 20, 60000};
     struct receiver *r = ctx;
@@ -168,8 +180,9 @@ static void on_connected(void *ctx, err_t e, struct stream *stream)
         receiver_end(r, err_in(e, "reach the replication port %s", r->address));
     } else {
         struct addr local = stream_local(stream);
-        r->conn = conn_new(&r->conns, stream, r->options.epochs ? &epoch_events : &classic_events,
-                           &limits, r);
+        const struct conn_events *events = r->options.epochs ? &epoch_events : &classic_events;
+        if (r->options.is_autoswitch) events = &autoswitch_events;
+        r->conn = conn_new(&r->conns, stream, events, &limits, r);
         r->liveness.heard = true;
         receiver_greet(r, &local);
     }

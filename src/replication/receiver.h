@@ -35,6 +35,11 @@ struct receiver_options {
     struct slice secret;
     bool may_drop_confirmed; /* Truncation below store_log_confirmed() is allowed. */
 
+    /* With epochs: Apache RocketMQ's AutoSwitch stream. It ignores `secret` and may_drop_confirmed,
+     * accepts a master in any epoch that is not outdated, and needs first_offset. */
+    bool is_autoswitch;
+    bool is_learner; /* Asks such a master never to wait for this replica. */
+
     /* For an empty store on the classic stream: where the master's log begins, if that log is not
      * empty. Without it a Java master sends only its last file. */
     bool has_first_offset;

@@ -31,6 +31,10 @@ static int64_t choose_classic_start(const struct receiver *r)
 void receiver_greet(struct receiver *r, const struct addr *local)
 {
     const struct receiver_options *o = &r->options;
+    if (o->is_autoswitch) {
+        receiver_greet_autoswitch(r);
+        return;
+    }
     if (!o->epochs) {
         r->reported = choose_classic_start(r);
         warn_if_not_compared(r, r->reported);

@@ -85,6 +85,17 @@ void receiver_greet(struct receiver *receiver, const struct addr *local);
 /* Handles a CHALLENGE, REFUSAL or HANDSHAKE. */
 void receiver_take_handshake_frame(struct receiver *receiver, const struct epoch_frame *frame);
 
+/* --- receiver_autoswitch.c --- */
+
+/* Speaks first on a new connection. */
+void receiver_greet_autoswitch(struct receiver *receiver);
+
+/* Handles a frame. ctx is the receiver. */
+void receiver_take_autoswitch_frame(void *ctx, uint8_t *p, size_t n);
+
+/* Ends the connection because the logs differ, for a truncation if that can help. Takes e. */
+void receiver_diverge_autoswitch(struct receiver *receiver, err_t e);
+
 /* --- receiver_stream.c --- */
 
 /* Asks the leader for the log from that offset on. */

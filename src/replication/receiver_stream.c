@@ -44,10 +44,19 @@ bool receiver_check_store(struct receiver *r)
     return false;
 }
 
+/* The store copies corrupt bytes below its confirm offset. The AutoSwitch stream has no checksum,
+ * so there the offset follows the verified records. */
+static void confirm_log(struct receiver *r)
+{
+    int64_t offset = r->leader_confirmed, end = store_log_max(r->options.store);
+    store_confirm(r->options.store, r->options.is_autoswitch && offset > end ? end : offset);
+}
+
 void receiver_follow_store(void *ctx)
 {
     struct receiver *r = ctx;
     if (!receiver_check_store(r) || r->state != RECEIVER_STREAMING) return;
+    if (r->options.is_autoswitch) confirm_log(r);
     int64_t offset = reportable_offset(r);
     if (offset > r->reported && !conn_is_behind(r->conn)) {
         r->reported = offset;
@@ -70,7 +79,7 @@ static err_t replicate_bytes(struct receiver *r, int64_t offset, struct slice by
 static void store_bytes(struct receiver *r, struct slice bytes)
 {
     assert(r->state == RECEIVER_STREAMING);
-    if (r->options.epochs) store_confirm(r->options.store, r->leader_confirmed);
+    if (r->options.epochs) confirm_log(r);
     err_t e = bytes.n ? replicate_bytes(r, r->position - (int64_t)bytes.n, bytes) : NULL;
     if (err_code(e) == ERR_CONFIG) {
         receiver_fail(r, FAULT_DIVERGED, err_new(ERR_DIVERGED, "%s", err_text(e)));
@@ -135,7 +144,10 @@ static void compare_bytes(struct receiver *r, int64_t offset, struct slice bytes
 {
     err_t e = overlap_consume(&r->overlap, offset, &bytes);
     if (e) {
-        receiver_fail(r, FAULT_DIVERGED, e);
+        if (r->options.is_autoswitch)
+            receiver_diverge_autoswitch(r, e);
+        else
+            receiver_fail(r, FAULT_DIVERGED, e);
         return;
     }
     if (r->position < r->overlap.end) return;

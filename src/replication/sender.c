@@ -148,8 +148,9 @@ static void on_accepted(void *ctx, struct stream *stream, const struct addr *rem
                           .fetch = {.done = on_fetched}};
     /* A follower's frames are a few bytes long, and must pass when clients use up the budget. */
     stream->budget = NULL;
-    peer->conn = conn_new(&sender->conns, stream,
-                          o->epochs ? &epoch_peer_events : &classic_peer_events, &limits, peer);
+    const struct conn_events *events = o->epochs ? &epoch_peer_events : &classic_peer_events;
+    if (o->is_autoswitch) events = &autoswitch_peer_events;
+    peer->conn = conn_new(&sender->conns, stream, events, &limits, peer);
     if (!sender->tick_timer.armed)
         timer_start(sender->tasks, &sender->tick_timer, peer->liveness.tick_ms);
 }

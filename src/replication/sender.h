@@ -30,6 +30,7 @@ struct replica_link {
     int64_t heard_ms; /* Monotonic time of the last frame from the follower. */
     /* The latest monotonic time at which the log ended at or below `offset`; 0 if none is known. */
     int64_t caught_up_ms;
+    bool is_learner; /* On the AutoSwitch stream: it asks never to be waited for. */
 };
 
 struct sender_options {
@@ -38,6 +39,7 @@ struct sender_options {
     struct addr listen;
     const struct epoch_list *epochs; /* Borrowed, and not empty. NULL selects the classic stream. */
     struct slice secret;             /* Copied. Followers must know it; not used if classic. */
+    bool is_autoswitch;              /* With epochs: Apache RocketMQ's stream, without a secret. */
     int64_t heartbeat_ms;            /* An idle link gets a frame at least this often. */
     int64_t silence_ms;              /* A connection without a frame for so long is closed. */
     int64_t batch_bytes;             /* The most log bytes in a frame; at most 512 KiB are used. */

@@ -2,6 +2,7 @@
 #include "replication/sender_state.h"
 
 #include "base/log.h"
+#include "replication/autoswitch_frame.h"
 #include "replication/classic_frame.h"
 
 #include <inttypes.h>
@@ -216,6 +217,56 @@ static void on_epoch_frame(void *ctx, uint8_t *p, size_t n)
         on_end(peer, err_new(ERR_FRAME, "the peer sent a frame out of order"));
 }
 
+/* --- the AutoSwitch stream --- */
+
+static void take_autoswitch_hello(struct peer *peer, const struct autoswitch_frame *hello)
+{
+    const struct sender_options *o = &peer->sender->options;
+    peer->link.id = hello->frame.id;
+    peer->link.is_learner = hello->is_learner;
+    if (o->admit && !o->admit(o->ctx, &peer->link)) {
+        peer_fail(peer, FAULT_STRANGER,
+                  err_new(ERR_REFUSED,
+                          "neither the controller nor haAllowedHosts names this IP address for "
+                          "replica %" PRId64,
+                          peer->link.id));
+    } else if (peer_become_link(peer)) {
+        send_handshake(peer);
+        notify_owner(peer->sender);
+    }
+}
+
+/* An empty slave reports 0, and gets the whole log even if it asks for the last file only. */
+static void take_autoswitch_report(struct peer *peer, struct epoch_frame *report)
+{
+    report->start = report->offset ? report->offset : store_log_min(peer->sender->options.store);
+    take_epoch_report(peer, report);
+}
+
+static void on_autoswitch_frame(void *ctx, uint8_t *p, size_t n)
+{
+    (void)n;
+    struct peer *peer = ctx;
+    struct autoswitch_frame in;
+    err_t e = autoswitch_frame_decode(FROM_FOLLOWER, p, &in);
+    note_heard(peer);
+    if (e)
+        on_end(peer, e);
+    else if (in.frame.kind == FRAME_REPORT && peer->is_link)
+        take_autoswitch_report(peer, &in.frame);
+    else if (in.frame.kind == FRAME_HELLO && peer->state == PEER_AWAITS_HELLO)
+        take_autoswitch_hello(peer, &in);
+    else
+        on_end(peer, err_new(ERR_FRAME, "the peer sent a frame out of order"));
+}
+
+static err_t autoswitch_slave_frame_size(const uint8_t *p, size_t n, size_t *out)
+{
+    return autoswitch_frame_size(FROM_FOLLOWER, p, n, out);
+}
+
+/* --- all streams --- */
+
 static void on_taken(void *ctx)
 {
     struct peer *peer = ctx;
@@ -234,3 +285,5 @@ const struct conn_events classic_peer_events = {classic_report_size, on_classic_
                                                 on_taken};
 const struct conn_events epoch_peer_events = {follower_frame_size, on_epoch_frame, on_end,
                                               on_taken};
+const struct conn_events autoswitch_peer_events = {autoswitch_slave_frame_size, on_autoswitch_frame,
+                                                   on_end, on_taken};

@@ -1,6 +1,7 @@
 /* sender_output.c: cuts the commit log into frames, and sends them without copying. */
 #include "replication/sender_state.h"
 
+#include "replication/autoswitch_frame.h"
 #include "replication/classic_frame.h"
 
 #include <inttypes.h>
@@ -10,10 +11,19 @@ enum {
     THROTTLE_STEP_MS = 10,
 };
 
+static void encode_header(const struct sender_options *o, const struct epoch_frame *frame,
+                          struct buf *out)
+{
+    if (o->is_autoswitch)
+        autoswitch_frame_encode_header(&(struct autoswitch_frame){*frame}, out);
+    else
+        epoch_frame_encode_header(frame, out);
+}
+
 void peer_send_frame(struct peer *peer, const struct epoch_frame *frame)
 {
     struct buf *out = conn_out(peer->conn);
-    epoch_frame_encode_header(frame, out);
+    encode_header(&peer->sender->options, frame, out);
     buf_put_slice(out, frame->body);
     conn_sent(peer->conn);
 }
@@ -26,6 +36,8 @@ static void send_transfer(struct peer *peer, struct pinned body)
     struct buf *out = conn_out(peer->conn);
     if (o->epochs) {
         struct epoch_entry entry = epochs_at(o->epochs, peer->next_offset);
+        /* A Java slave would record epoch 0 for the bytes that precede all epochs. */
+        if (o->is_autoswitch && !entry.epoch) entry = o->epochs->items[0];
         struct epoch_frame frame = {FRAME_TRANSFER,
                                     .offset = peer->next_offset,
                                     .epoch = entry.epoch,
@@ -33,7 +45,7 @@ static void send_transfer(struct peer *peer, struct pinned body)
                                     .confirmed = sender->confirmed,
                                     .log_end = store_log_max(o->store),
                                     .body = body.bytes};
-        epoch_frame_encode_header(&frame, out);
+        encode_header(o, &frame, out);
     } else {
         classic_frame_encode_header(&(struct classic_frame){peer->next_offset, body.bytes}, out);
     }

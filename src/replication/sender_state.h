@@ -76,8 +76,8 @@ void sender_resume_within(struct sender *sender, int64_t delay_ms);
 
 /* --- sender_input.c --- */
 
-/* The events of a classic connection, and of one with epochs. Their context is the peer. */
-extern const struct conn_events classic_peer_events, epoch_peer_events;
+/* The events of a connection, for each of the three streams. Their context is the peer. */
+extern const struct conn_events classic_peer_events, epoch_peer_events, autoswitch_peer_events;
 
 /* --- sender_output.c --- */
 

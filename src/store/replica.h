@@ -81,6 +81,9 @@ void store_on_record(struct store *s, struct slice topic,
  * from the options; store_ended_badly() becomes true. */
 void store_promote(struct store *s, const struct store_options *options);
 
+/* Takes `arrived` from the options, for a replica that is handed to a slave. */
+void store_adopt_listener(struct store *s, const struct store_options *options);
+
 /* Where a queue continues: the offset that its next message gets. */
 struct store_queue_end {
     struct slice topic;

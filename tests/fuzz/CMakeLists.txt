@@ -11,6 +11,7 @@ endfunction()
 
 fuzz(auth USES auth sim_disk fake_tasks)
 fuzz(compaction USES store sim_disk fake_tasks)
+fuzz(controller USES failover)
 fuzz(etcd USES etcd)
 fuzz(failover USES failover)
 fuzz(filter USES filter)

@@ -40,7 +40,8 @@ static void put_group(struct table *table, const struct replica_group *group)
     row_text(table, group->name);
     row_text(table, slice_text(replication_mode_names[view->mode]));
     row_text(table, leads ? group->view->member->broker.address : view->leader_address);
-    row_known(table, view->mode == REPLICATION_FAILOVER ? view->epoch : -1);
+    bool has_epoch = view->mode == REPLICATION_FAILOVER || view->mode == REPLICATION_CONTROLLER;
+    row_known(table, has_epoch ? view->epoch : -1);
     row_known(table, leads ? replication_status_in_sync(view) : -1);
     row_known(table, leads ? view->min_in_sync : -1);
     row_known(table, view->confirm_offset);

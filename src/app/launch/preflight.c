@@ -87,6 +87,7 @@ static void check_ports_differ(struct launch *l)
     const struct config_store *store = broker ? &l->broker->store : NULL;
     bool needs_replicas = store && store->role != SLAVE &&
                           (store->in_sync_replicas > 1 || store->min_in_sync_replicas > 1);
+    needs_replicas |= store && l->broker->broker.controller_mode;
     const struct port ports[] = {
         {"onePort", one_port},
         {"listenPort of the broker", broker},
@@ -139,6 +140,7 @@ static void check_broker(struct launch *l, struct config *c)
     if (!has_ha_port && c->broker.listen_port > 0 && c->broker.listen_port < UINT16_MAX)
         c->store.ha_port = c->broker.listen_port + 1;
     c->store.min_in_sync_replicas = config_min_in_sync_replicas(c);
+    if (c->broker.controller_mode) return; /* The controller assigns the role and the id. */
     if (c->store.role == SYNC_MASTER && c->store.in_sync_replicas == 1 &&
         c->store.min_in_sync_replicas == 1 && !c->store.etcd_endpoints)
         findings_warn(f, "broker.no_replicas role=SYNC_MASTER",

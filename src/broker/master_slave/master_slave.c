@@ -55,6 +55,11 @@ void pair_set_master_flush_offset(struct broker *b, int64_t log_offset)
     feature_master_slave(b)->master_flush_offset = log_offset;
 }
 
+void broker_slave_status(struct broker *b, struct arena *arena, struct replication_status *out)
+{
+    slave_status(feature_master_slave(b)->slave, arena, out);
+}
+
 static void read_status(void *ctx, struct arena *arena, struct replication_status *out)
 {
     const struct master_slave *pair = ctx;
@@ -74,6 +79,7 @@ static void read_status(void *ctx, struct arena *arena, struct replication_statu
 static err_t start_side(struct broker *b)
 {
     struct master_slave *pair = feature_master_slave(b);
+    if (b->options.master) return slave_new(b, b->options.master->counters, &pair->slave);
     if (b->options.role || b->options.replica_command) return NULL; /* The owner replicates. */
     b->options.replication_status = read_status;
     b->options.replication_ctx = pair;

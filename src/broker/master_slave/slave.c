@@ -10,6 +10,7 @@
 #include "replication/receiver.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 enum {
@@ -32,12 +33,21 @@ struct slave {
 
     /* The session with one master. */
     struct master_client *master; /* NULL: no name server has reported a master */
+    char elected_ha_address[BROKER_ADDRESS_MAX]; /* under a controller: as that master tells it */
     struct receiver *receiver;
     bool is_streaming;
     struct timer round;
     bool in_round;
     bool wants_early_round;
 };
+
+/* Returns NULL if no master is known. */
+static const char *master_address(const struct slave *slave)
+{
+    const struct broker *b = slave->broker;
+    if (b->options.master) return b->options.master->address;
+    return registration_master(feature_registration(b)).address;
+}
 
 /* --- metadata --- */
 
@@ -70,7 +80,7 @@ static void fail_session(struct slave *slave, err_t e);
 
 static bool has_master_changed(const struct slave *slave)
 {
-    const char *address = registration_master(feature_registration(slave->broker)).address;
+    const char *address = master_address(slave);
     if (!address) return false;
     return !slave->master || strcmp(address, master_client_address(slave->master)) != 0;
 }
@@ -171,6 +181,39 @@ static bool is_store_empty(const struct slave *slave)
     return store_log_max(slave->broker->store) == store_log_min(slave->broker->store);
 }
 
+static void on_must_truncate(void *ctx, int64_t offset)
+{
+    struct slave *slave = ctx;
+    const struct broker_options *options = &slave->broker->options;
+    end_session(slave);
+    options->master->must_truncate(options->replication_ctx, offset);
+}
+
+static void follow_elected_master(struct slave *slave, struct receiver_options *options)
+{
+    const struct broker *b = slave->broker;
+    options->address = slice_text(slave->elected_ha_address);
+    options->is_autoswitch = true;
+    options->is_learner = b->cfg->broker.controller_learner;
+    options->id = b->cfg->broker.id;
+    options->epoch = b->options.master->epoch;
+    options->epochs = b->options.master->epochs;
+    options->epochs_path = b->options.master->epochs_path;
+    options->must_truncate = on_must_truncate;
+}
+
+/* Only a broker that knows that it is the master names its replication port. */
+static err_t take_elected_ha_address(struct slave *slave, const struct frame *reply)
+{
+    struct exchange_ha_header header;
+    err_t e = header_decode(&exchange_ha_kind, reply, &header);
+    if (e) return e;
+    if (!header.master_ha_address.n) return err_new(ERR_REFUSED, "it has not become master yet");
+    snprintf(slave->elected_ha_address, sizeof slave->elected_ha_address, "%.*s",
+             SLICE_ARG(header.master_ha_address));
+    return NULL;
+}
+
 /* `log` is NULL if the extent of the master's log is not known. */
 static void start_stream(struct slave *slave, const struct master_log *log)
 {
@@ -192,12 +235,14 @@ static void start_stream(struct slave *slave, const struct master_log *log)
         .ended = on_stream_ended,
         .ctx = slave,
     };
+    if (b->options.master) follow_elected_master(slave, &options);
     slave->receiver = receiver_new(&options);
 }
 
 /* A Java master accepts any position, and then sends nothing. */
 static err_t check_position(struct slave *slave, const struct master_log *log)
 {
+    if (slave->broker->options.master) return NULL; /* The epochs decide. */
     int64_t own_end = store_log_max(slave->broker->store);
     if (is_store_empty(slave) || (own_end >= log->min_offset && own_end <= log->max_offset))
         return NULL;
@@ -227,7 +272,7 @@ static void on_master_log(void *ctx, err_t e, const struct frame *reply)
 static void on_greeted(void *ctx, err_t e, const struct frame *reply)
 {
     struct slave *slave = ctx;
-    (void)reply;
+    if (!e && slave->broker->options.master) e = take_elected_ha_address(slave, reply);
     if (e && err_code(e) != ERR_NOT_SUPPORTED) {
         on_master_log(slave, e, NULL);
         return;
@@ -241,7 +286,7 @@ static void begin_session(void *ctx)
 {
     struct slave *slave = ctx;
     struct broker *b = slave->broker;
-    const char *address = registration_master(feature_registration(b)).address;
+    const char *address = master_address(slave);
     end_session(slave);
     if (address) {
         slave->master = master_client_new(b, address);
@@ -305,7 +350,7 @@ const char *slave_unready_reason(const struct slave *slave)
 
 void slave_status(const struct slave *slave, struct arena *arena, struct replication_status *out)
 {
-    const char *address = registration_master(feature_registration(slave->broker)).address;
+    const char *address = master_address(slave);
     int64_t master_end = progress_copy_master_log_end(slave->progress);
     if (slave->receiver && receiver_leader_offset(slave->receiver) > master_end)
         master_end = receiver_leader_offset(slave->receiver);

@@ -70,7 +70,8 @@ static void check_leader_count(struct diagnosis *d)
     bool is_classic = status->mode != REPLICATION_FAILOVER;
     int32_t in_sync = replication_status_in_sync(status);
     if (in_sync >= status->min_in_sync) return;
-    int32_t least = is_classic ? config_min_in_sync_replicas(d->cfg) : status->min_in_sync;
+    int32_t least = status->mode == REPLICATION_CLASSIC ? config_min_in_sync_replicas(d->cfg)
+                                                        : status->min_in_sync;
     struct slice finding =
         in_sync < least
             ? text(d,
@@ -89,7 +90,7 @@ static void check_leader_count(struct diagnosis *d)
 static void check_follower(struct diagnosis *d)
 {
     const struct replication_status *status = d->status;
-    bool is_classic = status->mode == REPLICATION_CLASSIC;
+    bool is_classic = status->mode != REPLICATION_FAILOVER;
     const char *leader = is_classic ? "master" : "leader";
     const struct replica_status *self =
         is_classic ? NULL : replication_status_find(status, status->id);
@@ -108,6 +109,11 @@ static void check_follower(struct diagnosis *d)
                  leader));
     } else if (status->connected) {
         return;
+    } else if (status->mode == REPLICATION_CONTROLLER && status->role == REPLICA_CANDIDATE) {
+        add(d, ERROR_FOR_SENDS, "no_leader",
+            text(d, "this replica has no role%.*s", SLICE_ARG(problem_suffix(d))),
+            SLICE("check the controller and controllerAddr, and start the replicas that 'skylark "
+                  "admin getSyncStateSet' lists as in sync"));
     } else if (!is_classic && status->leader_id < 0) {
         add(d, ERROR_FOR_SENDS, "no_leader",
             text(d, "this replica finds no working leader%.*s", SLICE_ARG(problem_suffix(d))),
@@ -139,16 +145,17 @@ static void check_other_problem(struct diagnosis *d)
 
 static void check_replica(struct diagnosis *d, const struct replica_status *replica)
 {
-    bool has_id = d->status->mode == REPLICATION_FAILOVER;
+    bool has_id = d->status->mode != REPLICATION_CLASSIC;
     struct slice name =
         has_id ? text(d, "replica %" PRId64 " (%.*s)", replica->id, SLICE_ARG(replica->address))
                : text(d, "slave %.*s", SLICE_ARG(replica->address));
     if (!replica->connected) {
+        bool has_controller = d->status->mode == REPLICATION_CONTROLLER;
         add(d, WARNING, "replica_disconnected", text(d, "%.*s is not connected", SLICE_ARG(name)),
             text(d,
                  "start it and read its log; if its machine is gone for good, run 'skylark admin "
-                 "replica remove %" PRId64 "'",
-                 replica->id));
+                 "%s %" PRId64 "'",
+                 has_controller ? "cleanBrokerMetadata -b" : "replica remove", replica->id));
     } else if (!replica->in_sync) {
         struct slice lag = replica->lag_bytes > 0
                                ? text(d, ", %" PRId64 " bytes behind", replica->lag_bytes)
@@ -172,7 +179,7 @@ static void check_replicas(struct diagnosis *d)
 static void check_redundancy(struct diagnosis *d)
 {
     const struct replication_status *status = d->status;
-    if (status->mode != REPLICATION_FAILOVER) {
+    if (status->mode == REPLICATION_NONE || status->mode == REPLICATION_CLASSIC) {
         if (d->cfg->store.role != SYNC_MASTER || d->cfg->store.in_sync_replicas > 1 ||
             config_min_in_sync_replicas(d->cfg) > 1)
             return;

@@ -64,12 +64,12 @@ static void reply_ha_status(const struct replication_status *status, struct aren
 static void reply_epochs(const struct config *cfg, const struct replication_status *status,
                          struct call *call)
 {
-    if (status->mode != REPLICATION_FAILOVER) {
+    if (status->mode != REPLICATION_FAILOVER && status->mode != REPLICATION_CONTROLLER) {
         call_fail(call, err_new(ERR_REFUSED, "this request only for controllerMode "));
         return;
     }
     struct log_epochs epochs = {
-        .broker_id = status->role == REPLICA_LEADER ? 0 : status->id, /* as in the route */
+        .broker_id = replication_status_leads(status) ? 0 : status->id, /* as in the route */
         .max_offset = status->max_offset,
         .broker_name = slice_text(cfg->broker.name),
         .cluster_name = slice_text(cfg->broker.cluster),

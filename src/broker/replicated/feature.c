@@ -84,7 +84,8 @@ static err_t restore(struct state_log *log)
 err_t replicated_restore(struct broker *b)
 {
     const char *root = b->cfg->store.root;
-    if (!b->options.role) {
+    /* Java brokers do not understand state records. */
+    if (!b->options.role || b->cfg->broker.controller_mode) {
         bool was_in_group = store_max_offset(b->store, SLICE(STATE_TOPIC), 0) > 0;
         return was_in_group ? state_files_set_preferred(root, b->options.fs) : NULL;
     }

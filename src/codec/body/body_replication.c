@@ -5,7 +5,7 @@
         wire, offsetof(struct kind, member), &bean_##type, more, false                             \
     }
 
-const char *const replication_mode_names[] = {"none", "classic", "failover", NULL};
+const char *const replication_mode_names[] = {"none", "classic", "failover", "controller", NULL};
 const char *const replica_role_names[] = {"master",   "slave",     "leader",
                                           "follower", "candidate", NULL};
 

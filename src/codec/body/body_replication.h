@@ -8,7 +8,12 @@
 
 #include "codec/body/body_replicas.h"
 
-enum replication_mode { REPLICATION_NONE, REPLICATION_CLASSIC, REPLICATION_FAILOVER };
+enum replication_mode {
+    REPLICATION_NONE,
+    REPLICATION_CLASSIC,
+    REPLICATION_FAILOVER,
+    REPLICATION_CONTROLLER
+};
 
 enum replica_role {
     REPLICA_MASTER, /* also a broker that does not replicate */
@@ -65,7 +70,7 @@ struct replication_finding {
 struct replication_status {
     int32_t mode; /* enum replication_mode */
     int32_t role; /* enum replica_role */
-    int64_t id;   /* the replica id (-1: none yet); without failover, brokerId */
+    int64_t id;   /* the replica id (-1: none yet); in the first two modes, brokerId */
     int32_t epoch;
     int32_t in_sync_epoch;       /* grows with each change of the group's record */
     int64_t leader_id;           /* -1: there is no leader, or it is not known */

@@ -100,6 +100,12 @@ err_t replication_after_recovery(struct store *s)
     return e;
 }
 
+void store_adopt_listener(struct store *s, const struct store_options *options)
+{
+    s->options.arrived = options->arrived;
+    s->options.arrived_ctx = options->arrived_ctx;
+}
+
 void store_promote(struct store *s, const struct store_options *options)
 {
     struct replay *replay = &s->replication.replay;
@@ -108,8 +114,7 @@ void store_promote(struct store *s, const struct store_options *options)
     assert(s->visible == commit_log_end(&s->log));
     s->options.is_replica = replay->active = false;
     replay->on_record = NULL;
-    s->options.arrived = options->arrived;
-    s->options.arrived_ctx = options->arrived_ctx;
+    store_adopt_listener(s, options);
     s->options.store_host = options->store_host;
     s->ended_badly = true;
 }
