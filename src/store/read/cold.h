@@ -43,6 +43,7 @@ struct cold {
     struct cold_place place;
     const struct mapped_file *warm_file;   /* a part of it is known to be in memory, until the turn ends */
     int64_t warm_from, warm_to;
+    int64_t turn_offset;            /* The log ended here when this turn began. */
     struct past_share share;
     struct timer timer;             /* the next look, while somebody waits for his share */
     struct list waiting;            /* jobs that are still to be given away */

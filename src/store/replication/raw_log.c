@@ -15,11 +15,11 @@ int64_t store_log_file_bytes(const struct store *s)
     return s->options.log_file_bytes;
 }
 
-/* Bytes that this run wrote and has not synced yet are dirty pages, so a sender that keeps up costs
- * no system call. Earlier files end in padding, which was never written. */
+/* Bytes that this turn wrote are in memory, so a sender that keeps up costs no system call. Older
+ * ones may be evicted before the store has synced them. Earlier files end in unwritten padding. */
 static bool is_fresh(const struct store *s, const struct mapped_file *f, int64_t at)
 {
-    return at >= s->synced && s->log.written < mapped_file_end(f);
+    return at >= s->synced && at >= s->cold.turn_offset && s->log.written < mapped_file_end(f);
 }
 
 bool store_read_log(struct store *s, int64_t log_offset, size_t max_bytes, struct pinned *out)
