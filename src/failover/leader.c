@@ -144,6 +144,7 @@ static void start_broker(struct failover *node)
     err_t e = broker_new(&options, &node->broker);
     tasks_refresh(node->tasks);
     if (e) {
+        if (err_code(e) == ERR_CORRUPT) repair_note_failed_start(node);
         node_failed(node, err_in(e, "start the broker as leader in epoch %d", node->role.epoch));
         err_drop(leader_end(node), "only the first error is reported");
         node->store = NULL; /* broker_new() has closed it. */
@@ -217,7 +218,8 @@ void leader_step(struct failover *node)
         err_drop(transfer_begin(node, -1), "no other replica can lead either");
     } else if (node->stop.stage) {
         step_down(node, "the process is stopping");
-    } else if (store_log_visible(node->store) >= leader->epoch_start && !awaits_followers(node)) {
+    } else if (store_log_visible(node->store) >= leader->epoch_start && !awaits_followers(node) &&
+               !repair_delays_promotion(node)) {
         start_broker(node);
     } else if (disk_failed) {
         step_down(node, "its store is not writable");

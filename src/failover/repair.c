@@ -38,6 +38,9 @@ struct repair {
     uint64_t sources_mark;
     int64_t retry_ms, warn_ms, handover_ms; /* Each does not happen before. */
     bool wants_handover;
+    bool sweep_has_records; /* This sweep has found something to fetch. */
+    bool is_settled;        /* The last whole sweep of this phase found nothing. */
+    bool start_failed;      /* Outlives the store, until this replica leads. */
 };
 
 void repair_free(struct failover *node)
@@ -49,22 +52,36 @@ void repair_free(struct failover *node)
 
 void repair_begin(struct failover *node)
 {
+    bool start_failed = node->repair && node->repair->start_failed;
     repair_free(node);
     node->repair = must_zero(sizeof *node->repair);
+    node->repair->start_failed = start_failed;
     store_enable_repair(node->store);
+}
+
+void repair_note_failed_start(struct failover *node)
+{
+    node->repair->start_failed = true;
+}
+
+bool repair_delays_promotion(const struct failover *node)
+{
+    const struct repair *repair = node->repair;
+    return repair->start_failed && !(repair->phase == PHASE_PROMOTING && repair->is_settled);
 }
 
 /* --- choosing a source --- */
 
-/* A promotion waits only for the in-sync set, because the whole group would wait with it. */
+/* A promotion that can do without the record waits only for the in-sync set, because the whole
+ * group waits with it. */
 static bool is_worth_waiting_for(struct failover *node, const struct peer *peer)
 {
     const struct store_damage *damage = &node->repair->damage;
     const struct group_member *member = group_member_by_id(&node->view.record, peer->id);
     if (!damage->is_certain || !member || member->removed) return false;
     int64_t since_ms = peer->changed_ms < damage->since_ms ? peer->changed_ms : damage->since_ms;
-    return peer->recorded ||
-           (node->phase == PHASE_LEADING && node_now(node) - since_ms < ABSENT_WAIT_MS);
+    bool may_wait = node->phase == PHASE_LEADING || node->repair->start_failed;
+    return peer->recorded || (may_wait && node_now(node) - since_ms < ABSENT_WAIT_MS);
 }
 
 /* A follower that has reported an offset holds the leader's bytes below it (invariant RS4). */
@@ -146,8 +163,11 @@ static bool begin_record(struct failover *node)
     if (node_now(node) < repair->sweep_ms) return false;
     if (!store_next_damage(node->store, &repair->damage)) {
         repair->sweep_ms = node_now(node) + SWEEP_PAUSE_MS;
+        repair->is_settled = !repair->sweep_has_records;
+        repair->sweep_has_records = false;
         return false;
     }
+    repair->sweep_has_records = true;
     repair->source_id = repair->awaited_id = NO_SOURCE;
     repair->stage = REPAIR_READY;
     return true;
@@ -242,6 +262,9 @@ static void watch_sources(struct failover *node)
     if (node->phase != repair->phase) {
         buf_done(&repair->bytes);
         repair->stage = REPAIR_IDLE;
+        repair->is_settled = false;
+        repair->sweep_has_records = true; /* The sweep under way may have passed some. */
+        repair->start_failed &= node->phase != PHASE_LEADING;
     }
     repair->sources_mark = mark;
     repair->phase = node->phase;

@@ -19,6 +19,12 @@ void repair_step(struct failover *node);
 /* Takes an answer from the sender or the receiver. `ctx` is the node. */
 void repair_take_copy(void *ctx, const struct log_copy *copy);
 
+/* Notes that the broker could not start because of a corrupt record. */
+void repair_note_failed_start(struct failover *node);
+
+/* Returns whether a promotion must wait, because such a start would only fail again. */
+bool repair_delays_promotion(const struct failover *node);
+
 /* Frees the state. The store must be closed. */
 void repair_free(struct failover *node);
 

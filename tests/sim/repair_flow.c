@@ -2,6 +2,7 @@
 #include "sim/scenario.h"
 
 #include "codec/stored/record.h"
+#include "meta/names.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -99,7 +100,10 @@ TEST(repair, zeros_over_many_records_and_the_end_of_a_file_come_back_from_a_cold
 {
     struct scenario s = start_with_messages(2, 150);
     EXPECT(host_status(s.leader).max_offset > GROUP_LOG_FILE_BYTES);
-    for (int64_t at = GROUP_LOG_FILE_BYTES - 8192; at < GROUP_LOG_FILE_BYTES; at++)
+    int32_t first = 1;
+    while (offset_of(&s, first) < GROUP_LOG_FILE_BYTES - 8192)
+        first++;
+    for (int64_t at = offset_of(&s, first) + BODY_AT; at < GROUP_LOG_FILE_BYTES; at++)
         flip(s.leader, at, host_log_bytes(s.leader, at).p[0]);
     sim_fs_evict(s.follower->disk, GROUP_ROOT "/commitlog");
     EXPECT_EQ(count_missing(&s, s.leader), 0);
@@ -201,4 +205,33 @@ TEST(repair, a_new_follower_that_copies_a_corrupt_record_has_both_repaired)
     EXPECT(scenario_await_whole(&s) == s.follower);
     EXPECT_EQ(count_missing(&s, s.follower), 0);
     scenario_finish(&s);
+}
+
+static int64_t find_last_state_record(struct host *h)
+{
+    struct message m;
+    int64_t found = -1;
+    for (int64_t at = 0; record_read(host_log_bytes(h, at), &m) == RECORD_WHOLE;
+         at += (int64_t)record_read_size(&m)) {
+        if (slice_eq(m.topic, SLICE(STATE_TOPIC))) found = at;
+    }
+    EXPECT(found >= 0);
+    return found;
+}
+
+/* The election takes the former leader out of the set, so nobody else can lead. */
+TEST(repair, a_new_leader_with_corrupt_state_gets_it_from_the_former_one)
+{
+    static const int places[] = {BODY_AT, LOG_OFFSET_AT};
+    for (int i = 0; i < 2; i++) {
+        struct scenario s = start_with_messages(2, 3);
+        s.group->flipped_offset = find_last_state_record(s.follower) + places[i];
+        scenario_send(&s, 1);
+        sim_run_for(s.sim, 100);
+        flip(s.follower, s.group->flipped_offset, 1);
+        host_kill(s.leader, 3 * ELECTION_MS);
+        EXPECT(scenario_await_whole(&s) == s.follower);
+        EXPECT_EQ(host_status(s.follower).totals.repaired_records, 1);
+        scenario_finish(&s);
+    }
 }

@@ -136,6 +136,8 @@ static bool may_hold_reader(const struct store *s)
 
 bool repair_holds_reader(struct store *s, int64_t log_offset, bool is_certain)
 {
+    /* A read that cannot wait may be one that a promotion depends on. */
+    if (s->cold.waits) repair_is_pending(s, log_offset, true);
     if (!may_hold_reader(s) || !repair_is_pending(s, log_offset, is_certain)) return false;
     s->replication.repair.urgent = log_offset;
     cold_meet_gap(&s->cold);

@@ -43,8 +43,8 @@ void repair_done(struct store *s);
 /* Notes that no intact record was found at the offset. Returns whether another replica may still
  * supply one. `is_certain` is false if the offset itself may be wrong. */
 bool repair_is_pending(struct store *s, int64_t log_offset, bool is_certain);
-/* As repair_is_pending(), and after true the store is cold until the repair has an outcome. Nothing
- * happens if the store is cold already, closed, or waits for the disk. */
+/* As repair_is_pending(), and after true the store is cold until the repair has an outcome. Returns
+ * false if the store is cold already, closed, or waits for the disk. */
 bool repair_holds_reader(struct store *s, int64_t log_offset, bool is_certain);
 /* As repair_holds_reader(), for an offset that no queue entry vouches for. */
 void repair_hold_lookup(struct store *s, int64_t log_offset);
