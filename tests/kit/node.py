@@ -16,13 +16,20 @@ def run(*command, **options):
 
 
 class Node:
-    """Starts the server in `directory` and waits until the name server knows the broker."""
+    """Starts the server in `directory` and waits until the name server knows the broker.
 
-    def __init__(self, binary, directory, settings=()):
+    A follower registers no topics, so it is started with `waits=False`.
+    """
+
+    def __init__(self, binary, directory, settings=(), *, waits=True):
         self.binary = binary
         self.process = skylark.server(binary, directory, settings).start()
         self.namesrv, self.broker = self.process.namesrv, self.process.broker
         self.caller = load.Caller(self.process.broker_port)
+        if waits:
+            self.wait_for_route()
+
+    def wait_for_route(self):
         names = load.Caller(int(self.namesrv.split(":")[1]))
         get_route = 105, {"topic": "TBW102"}
         skylark.wait_for("the broker's registration", lambda: not names.call(*get_route)[0]["code"])

@@ -7,6 +7,7 @@ import struct
 import time
 
 from crash import load
+from kit.etcd_server import Etcd
 from kit.node import Node, run
 
 FIXTURES = pathlib.Path(__file__).resolve().parents[1] / "fixtures/release"
@@ -15,12 +16,20 @@ SEND_BATCH, POP, ACK = 320, 200050, 200051
 PULL_NOT_FOUND, POP_NOT_FOUND = 19, 210
 HALF, COMMIT, ROLLBACK = 4, 8, 12
 GET_KV, ALL_TOPICS, ALL_GROUPS = 101, 21, 201
+GROUP_KEY = "/skylark/DefaultCluster/fixture"
 
 
 def open_fixture(binary, fixture, directory, settings=()):
-    """Unpacks a fixture into `directory` and starts a server on it."""
+    """Unpacks a fixture into `directory` and starts a server on it.
+
+    A replica's store gets an etcd with its group's record, and "settings" then names that etcd.
+    """
     run("tar", "--zstd", "--no-same-owner", "-xf", fixture / "data.tar.zst", "-C", directory)
     expected = json.loads((fixture / "expected.json").read_text())
+    if "group_record" in expected:
+        etcd = Etcd(directory)
+        etcd.control("put", GROUP_KEY, expected["group_record"])
+        expected["settings"] += etcd.broker_settings()
     return Node(binary, directory, [*expected["settings"], *settings]), expected
 
 
