@@ -14,7 +14,7 @@ set_tests_properties(cluster_sim_sync cluster_sim_async cluster_sim_repeat PROPE
 add_library(failover_world STATIC ledger.c replica_group.c replica_monitor.c group_client.c
   group_producer.c group_consumers.c failover_world.c)
 target_link_libraries(failover_world PUBLIC failover namesrv fake_etcd sim sim_disk)
-target_link_options(failover_world INTERFACE -Wl,--wrap=store_truncate)
+target_link_options(failover_world INTERFACE -Wl,--wrap=store_truncate,--wrap=machine_memory_bytes)
 
 room_test(failover_flow_test SOURCES scenario.c hazards_flow.c failures_flow.c operations_flow.c
   repair_flow.c trouble_flow.c USES failover_world)
@@ -23,6 +23,11 @@ add_executable(failover_sim failover_sim.c failover_model.c planted_bugs.c)
 target_link_libraries(failover_sim PRIVATE failover_world)
 target_link_options(failover_sim PRIVATE
   -Wl,--wrap=sender_next,--wrap=etcd_swap,--wrap=group_record_decode)
+if(SKYLARK_MIMALLOC AND NOT SKYLARK_SANITIZE AND NOT SKYLARK_THREAD_SANITIZE)
+  find_package(mimalloc REQUIRED CONFIG)
+  target_link_libraries(failover_sim PRIVATE
+    "-Wl,--push-state,--no-as-needed" mimalloc "-Wl,--pop-state")
+endif()
 add_test(NAME failover_sim COMMAND failover_sim 1 4)
 
 room_test(failover_applications_test SOURCES applications.c applications_flow.c

@@ -418,7 +418,7 @@ struct model_result failover_model_run(uint64_t seed)
                       .sim = w->sim,
                       .group = w->group,
                       .may_wipe = true,
-                      .may_flip = true,
+                      .may_flip = min_copies > 1,
                       .may_jump_clocks = random_below(&choices, 2)};
     log_info("sim.model hosts=%d min_copies=%d async_flush=%d", options.hosts, min_copies,
              options.async_flush);

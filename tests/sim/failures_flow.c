@@ -1,6 +1,8 @@
 /* A failover group under failures of its replicas, their disks and etcd. */
 #include "sim/scenario.h"
 
+#include "codec/handle/receipt_handle.h"
+
 enum { CHECKPOINT_MS = 2500 }; /* until a replica has its confirm offset on disk */
 
 static int32_t epoch_of(struct scenario *s)
@@ -75,6 +77,27 @@ TEST(failure, a_diverged_old_leader_truncates_what_only_it_has)
     world_verify(s.world);
     EXPECT(!s.world->ledger->messages[id].acknowledged && !s.world->ledger->messages[id].has_slot);
     scenario_free(&s);
+}
+
+TEST(failure, a_deposed_leader_does_not_accept_the_acknowledgement_of_its_successors_pop)
+{
+    struct scenario s = scenario_start(3, 2);
+    struct receipt_handle handle = {.broker = SLICE(GROUP_BROKER_NAME),
+                                    .pop_ms = tasks_wall_ms(s.world->admin.tasks),
+                                    .invisible_ms = 60000};
+    struct buf text = BUF_EMPTY;
+    receipt_handle_write_short(&handle, &text);
+    struct ack_header header = {.consumer_group = SLICE(POPPER_GROUP),
+                                .topic = SLICE(LEDGER_TOPIC),
+                                .extra_info = buf_slice(&text)};
+    struct rpc_request r = {.code = REQUEST_ACK_MESSAGE, .kind = &ack_kind, .header = &header};
+    sim_run_for(s.sim, ELECTION_MS);
+    EXPECT_EQ(group_client_call(&s.world->admin, s.leader, &r), RESPONSE_SUCCESS);
+    scenario_cut_off(&s, s.leader);
+    sim_partition(s.sim, s.leader->ip, GROUP_ETCD_IP, FOREVER_MS);
+    EXPECT(group_client_call(&s.world->admin, s.leader, &r) > RESPONSE_SUCCESS);
+    buf_done(&text);
+    scenario_finish(&s);
 }
 
 TEST(failure, delayed_messages_and_open_transactions_fail_over)

@@ -3,6 +3,7 @@
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/pop/pop_state.h"
+#include "broker/replicated/replicated.h"
 
 #include "base/log.h"
 #include "codec/body/body_batch_ack.h"
@@ -186,10 +187,28 @@ static struct check_point *find_point(struct pop *p, const struct ack_of *of, st
     return point && is_of(p, point, of->broker) ? point : NULL;
 }
 
+static bool is_in_time(const struct pop *p, const struct ack_of *of)
+{
+    return of->due_ms > tasks_wall_ms(p->broker->tasks) && of->revive_queue >= 0 &&
+           of->revive_queue < p->revive_queue_count;
+}
+
 /* An earlier run's whose records were not all read may be out, though nobody here knows. */
 static bool may_be_out(const struct pop *p, const struct ack_of *of)
 {
-    return !p->complete && of->due_ms > tasks_wall_ms(p->broker->tasks) && of->revive_queue >= 0 && of->revive_queue < p->revive_queue_count;
+    return !p->complete && is_in_time(p, of);
+}
+
+/* In a failover group, only a confirmed record shows that a message is not out: a successor may
+ * have handed it out, or an earlier acknowledgement may still be truncated. */
+static void prove_ack(struct acking *a, const struct ack_of *of, int64_t *offsets, size_t count)
+{
+    struct pop_record r = record_of(of);
+    if (!replicated_is_on(a->pop->broker) || !is_in_time(a->pop, of)) return;
+    r.kind = count == 1 ? POP_ACK : POP_BATCH_ACK;
+    r.offsets = offsets;
+    r.offset_count = count;
+    write_ack(a, &r, of->revive_queue, of->due_ms, NULL, 0);
 }
 
 /* The message is out by another handle. */
@@ -231,7 +250,11 @@ static err_t ack_some(struct acking *a, const struct ack_of *of, int64_t *offset
     r.offsets = point ? kept : offsets;
     uint32_t bits = point ? bits_of(point, offsets, count, kept, &r.offset_count) : 0;
     if (!point && may_be_out(p, of)) r.offset_count = count;
-    if (!r.offset_count) return one && is_stale(q, offsets[0]) ? stale(of, offsets[0]) : NULL;
+    if (!r.offset_count && one && is_stale(q, offsets[0])) return stale(of, offsets[0]);
+    if (!r.offset_count) {
+        prove_ack(a, of, offsets, count);
+        return NULL;
+    }
     r.kind = one ? POP_ACK : POP_BATCH_ACK;
     metric_add(&p->broker->metrics, METRIC_POP_ACKS, (int64_t)r.offset_count);
     write_ack(a, &r, point ? point->revive_queue : of->revive_queue, point ? leases_due_ms(point) : of->due_ms, point, bits);
