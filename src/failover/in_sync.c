@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "replication/sender.h"
+#include "store/compacted_copy.h"
 #include "store/replica.h"
 
 #include <inttypes.h>
@@ -139,12 +140,20 @@ static bool is_expected(struct failover *node, const struct peer *peer)
            node_now(node) - node->leader.elected_ms < limit_ms;
 }
 
+/* A new follower gets the compacted messages that are older than the log apart from it. */
+static bool has_compacted_messages(const struct failover *node, const struct peer *peer)
+{
+    const struct replica_link *link = find_link(&node->leader, peer->id);
+    return !store_has_compacted_topics(node->store) || (link && link->has_compacted);
+}
+
 static void update_joining(struct failover *node, struct peer *peer, bool removed)
 {
     const struct leader *leader = &node->leader;
     int64_t now_ms = node_now(node);
     bool may_join = node->phase == PHASE_LEADING && node->view.reachable && !node->view.stale &&
-                    !peer->recorded && !removed && peer->offset >= leader->join_offset;
+                    !peer->recorded && !removed && peer->offset >= leader->join_offset &&
+                    has_compacted_messages(node, peer);
     bool is_level = peer->offset >= leader->confirmed;
     if (peer->joining) {
         bool is_slow =

@@ -1,6 +1,7 @@
 room(replication
   SOURCES
     autoswitch_frame.c
+    backfill.c
     challenge.c
     classic_frame.c
     epoch_frame.c

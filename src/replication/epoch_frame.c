@@ -43,6 +43,10 @@ static const struct layout layouts[FRAME_KINDS] = {
          /* extension: */ FIELD(log_end)}},
     [FRAME_FETCH] = {FROM_EITHER, OWN_MARKER('F'), 0, {FIELD(offset), FIELD(start)}},
     [FRAME_COPY] = {FROM_EITHER, OWN_MARKER('Y'), COPY_BYTES_MAX, {FIELD(offset), FIELD(is_busy)}},
+    [FRAME_GAP] = {FROM_FOLLOWER, OWN_MARKER('M'), GAP_TOPIC_BYTES_MAX,
+        {FIELD(queue_id), FIELD(start)}},
+    [FRAME_BACKFILL] = {FROM_LEADER, OWN_MARKER('O'), BACKFILL_BYTES_MAX,
+        {FIELD(queue_id), FIELD(start), FIELD(offset)}},
 };
 // clang-format on
 
@@ -115,8 +119,8 @@ err_t epoch_frame_size(enum frame_source source, const uint8_t *p, size_t n, siz
 static bool has_valid_numbers(const struct epoch_frame *f)
 {
     int64_t offset = f->kind == FRAME_REPORT && f->offset == -1 ? 0 : f->offset;
-    const int64_t numbers[] = {f->epoch, f->id,    f->log_first,   f->log_end,  f->file_bytes,
-                               offset,   f->start, f->epoch_start, f->confirmed};
+    const int64_t numbers[] = {f->epoch, f->id,    f->log_first,   f->log_end,   f->file_bytes,
+                               offset,   f->start, f->epoch_start, f->confirmed, f->queue_id};
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
         if (numbers[i] < 0 || numbers[i] > LOG_OFFSET_MAX) return false;
     return f->kind != FRAME_HELLO || f->id > 0;

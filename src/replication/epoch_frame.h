@@ -15,6 +15,8 @@ enum {
     PROOF_BYTES = 32,
     EPOCH_LIST_MAX_BYTES = 64 << 20, /* More than five million epochs. */
     COPY_BYTES_MAX = 64 << 10,
+    GAP_TOPIC_BYTES_MAX = 255,
+    BACKFILL_BYTES_MAX = 17 << 20, /* A topic, and a record with the largest maxMessageSize. */
 };
 
 /* Only a kind of frame can be FROM_EITHER. */
@@ -31,6 +33,8 @@ enum epoch_frame_kind {
     FRAME_TRANSFER,  /* Leader: offset, epoch, epoch_start, confirmed, log_end; log bytes. */
     FRAME_FETCH,     /* Either: offset, start. */
     FRAME_COPY,      /* Either: offset, is_busy; log bytes. */
+    FRAME_GAP,       /* Follower: queue_id, start; a topic, or no body if it has no gap. */
+    FRAME_BACKFILL,  /* Leader: queue_id, start, offset; a u8 length, the topic, and records. */
     FRAME_KINDS,
 };
 
@@ -49,6 +53,9 @@ struct epoch_frame {
     int64_t confirmed;
     /* FETCH asks for the bytes from `offset` on, of the record at `start`. COPY answers it. */
     uint32_t is_busy;
+    /* GAP asks for a compacted queue from the queue offset `start` on. BACKFILL has all of its
+     * records from there to the queue offset `offset`. */
+    int32_t queue_id;
     struct slice body; /* Borrowed. A TRANSFER without a body is a heartbeat. */
 };
 

@@ -82,6 +82,11 @@ static const struct sample {
      "00000002" "00000003" "0000000500000001" "00000007" "0000000000000005" "0000000000000006"},
     {FROM_LEADER, {FRAME_FETCH, .offset = 0x500000001, .start = 4}, 24,
      "534b4631" "0000000500000001" "0000000000000004"},
+    {FROM_FOLLOWER, {FRAME_GAP, .queue_id = 2, .start = 4, .body = {(const uint8_t *)"T", 1}}, 29,
+     "534b4d31" "00000001" "00000002" "0000000000000004"},
+    {FROM_LEADER, {FRAME_BACKFILL, .queue_id = 2, .start = 4, .offset = 5,
+                   .body = {(const uint8_t *)"\1T", 2}}, 38,
+     "534b4f31" "00000002" "00000002" "0000000000000004" "0000000000000005"},
     {FROM_FOLLOWER, {FRAME_COPY, .offset = 5, .is_busy = 1, .body = {(const uint8_t *)"abc", 3}}, 31,
      "534b5931" "00000003" "0000000000000005" "00000001"},
 };

@@ -2,6 +2,7 @@
 #include "replication/receiver_state.h"
 
 #include "replication/autoswitch_frame.h"
+#include "replication/backfill.h"
 #include "replication/classic_frame.h"
 
 #include <assert.h>
@@ -24,6 +25,7 @@ static void disconnect(struct receiver *r)
     r->conn = NULL;
     timer_stop(r->tasks, &r->start_timer);
     timer_stop(r->tasks, &r->tick_timer);
+    timer_stop(r->tasks, &r->backfill_timer);
 }
 
 void receiver_end(struct receiver *r, err_t e)
@@ -101,6 +103,26 @@ static void on_classic_frame(void *ctx, uint8_t *p, size_t n)
     receiver_take_classic_frame(ctx, frame.offset, frame.body);
 }
 
+static void request_backfill(void *ctx)
+{
+    struct receiver *r = ctx;
+    if (r->state == RECEIVER_STREAMING && backfill_request(r->conn, r->options.store))
+        timer_start(r->tasks, &r->backfill_timer, BACKFILL_PAUSE_MS);
+}
+
+/* Any transfer may bring the state that shows a gap. */
+static void take_transfer(struct receiver *r, const struct epoch_frame *frame)
+{
+    if (!r->backfill_timer.armed) timer_start(r->tasks, &r->backfill_timer, BACKFILL_PAUSE_MS);
+    receiver_take_transfer(r, frame);
+}
+
+static void take_backfill(struct receiver *r, const struct epoch_frame *frame)
+{
+    err_t e = backfill_take(r->options.store, frame);
+    if (e) receiver_reject_frame(r, e);
+}
+
 static void on_epoch_frame(void *ctx, uint8_t *p, size_t n)
 {
     (void)n;
@@ -110,7 +132,9 @@ static void on_epoch_frame(void *ctx, uint8_t *p, size_t n)
     if (e)
         receiver_reject_frame(r, e);
     else if (frame.kind == FRAME_TRANSFER && r->state >= RECEIVER_COMPARING)
-        receiver_take_transfer(r, &frame);
+        take_transfer(r, &frame);
+    else if (frame.kind == FRAME_BACKFILL && r->state == RECEIVER_STREAMING)
+        take_backfill(r, &frame);
     else if (frame.kind == FRAME_FETCH && r->state == RECEIVER_STREAMING)
         refetch_answer(r->conn, r->options.store, &frame, false);
     else if (frame.kind == FRAME_COPY && r->state == RECEIVER_STREAMING)
@@ -252,6 +276,7 @@ struct receiver *receiver_new(const struct receiver_options *options)
     timer_init(&r->start_timer, start, r);
     timer_init(&r->tick_timer, on_tick, r);
     timer_init(&r->event_timer, deliver_event, r);
+    timer_init(&r->backfill_timer, request_backfill, r);
     timer_start(r->tasks, &r->start_timer, 0);
     return r;
 }

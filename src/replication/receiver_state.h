@@ -34,7 +34,7 @@ struct receiver {
     struct conn *conn;
     struct liveness liveness;
     uint64_t ticked_bytes; /* The connection had received so much at the last tick. */
-    struct timer start_timer, tick_timer, event_timer;
+    struct timer start_timer, tick_timer, event_timer, backfill_timer;
 
     struct overlap overlap;
     struct store_fetch fetch;

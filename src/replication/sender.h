@@ -30,7 +30,8 @@ struct replica_link {
     int64_t heard_ms; /* Monotonic time of the last frame from the follower. */
     /* The latest monotonic time at which the log ended at or below `offset`; 0 if none is known. */
     int64_t caught_up_ms;
-    bool is_learner; /* On the AutoSwitch stream: it asks never to be waited for. */
+    bool is_learner;    /* On the AutoSwitch stream: it asks never to be waited for. */
+    bool has_compacted; /* It has said that it lacks no older message of a compacted topic. */
 };
 
 struct sender_options {

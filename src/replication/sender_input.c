@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "replication/autoswitch_frame.h"
+#include "replication/backfill.h"
 #include "replication/classic_frame.h"
 
 #include <inttypes.h>
@@ -121,6 +122,12 @@ static void take_epoch_report(struct peer *peer, const struct epoch_frame *repor
     take_report(peer, report->offset);
 }
 
+static void take_gap(struct peer *peer, const struct epoch_frame *gap)
+{
+    peer->link.has_compacted = !gap->body.n;
+    if (gap->body.n) backfill_answer(peer->conn, peer->sender->options.store, gap);
+}
+
 /* --- authentication --- */
 
 static void answer_hello(struct peer *peer, const struct epoch_frame *hello)
@@ -204,6 +211,8 @@ static void on_epoch_frame(void *ctx, uint8_t *p, size_t n)
         on_end(peer, e);
     else if (frame.kind == FRAME_REPORT && peer->is_link)
         take_epoch_report(peer, &frame);
+    else if (frame.kind == FRAME_GAP && peer->state == PEER_STREAMING)
+        take_gap(peer, &frame);
     else if (frame.kind == FRAME_FETCH && peer->state == PEER_STREAMING)
         refetch_answer(peer->conn, peer->sender->options.store, &frame, true);
     else if (frame.kind == FRAME_COPY && peer->state == PEER_STREAMING)

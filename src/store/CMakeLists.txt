@@ -5,6 +5,7 @@ room(store
     cleaning/clean.c
     cleaning/retention.c
     compaction/compaction.c
+    compaction/compaction_copy.c
     compaction/compaction_feed.c
     compaction/compaction_file.c
     compaction/compaction_log.c

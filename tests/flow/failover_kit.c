@@ -79,7 +79,12 @@ static void close_follower(void *ctx)
     struct replicas *replicas = ctx;
     state_mirror_free(replicas->mirror);
     store_on_progress(replicas->follower, NULL, NULL);
-    EXPECT_OK(store_close(replicas->follower));
+    err_t e = store_close(replicas->follower);
+    if (replicas->follower_is_off) {
+        err_free(e);
+    } else {
+        EXPECT_OK(e);
+    }
     replicas->follower = NULL;
 }
 
@@ -180,6 +185,17 @@ void replicas_fail_over(struct replicas *replicas)
     sim_fs_warm(replicas->follower_disk);
     EXPECT_OK(store_truncate(&options, o.fs, end));
     sim_call(f->loop, open_follower, replicas);
+}
+
+void replicas_cut_followers_power(struct replicas *replicas)
+{
+    sim_fs_cut_power(replicas->follower_disk);
+    replicas->follower_is_off = true;
+    sim_call(replicas->flow->loop, close_follower, replicas);
+    replicas->follower_is_off = false;
+    sim_run_for(replicas->flow->sim, SETTLE_MS);
+    sim_fs_restart(replicas->follower_disk);
+    sim_call(replicas->flow->loop, open_follower, replicas);
 }
 
 void replicas_wipe_follower(struct replicas *replicas)

@@ -14,6 +14,7 @@ struct replicas {
     struct store *leader;
     struct store *follower;
     struct sim_fs *follower_disk;
+    bool follower_is_off; /* Its disk has no power. */
     struct state_mirror *mirror;
     int64_t copy_limit; /* the follower gets no byte from this log offset on */
     struct timer copy;
@@ -34,6 +35,9 @@ void replicas_heal(struct replicas *replicas);
 /* Kills the leader and promotes the follower, which has another address. The killed replica
  * truncates its log and follows. The flow's caller is connected anew. */
 void replicas_fail_over(struct replicas *replicas);
+
+/* Cuts the follower's power, and opens its store again. */
+void replicas_cut_followers_power(struct replicas *replicas);
 
 /* Replaces the follower by one with an empty disk. */
 void replicas_wipe_follower(struct replicas *replicas);

@@ -3,6 +3,7 @@
 #include "flow/failover_kit.h"
 
 #include "codec/body/body_queue.h"
+#include "codec/handle/message_id.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
 #include "store/replica.h"
@@ -415,6 +416,21 @@ TEST(failover_state, a_delivery_waits_for_the_deletion_of_its_topic)
     replicas_stop(replicas);
 }
 
+TEST(failover_state, a_deleted_topic_stays_empty_after_a_power_cut_of_the_follower)
+{
+    struct replicas *replicas = start(SETTINGS("flushDiskType=SYNC_FLUSH"));
+    struct flow *f = replicas->flow;
+    send_ok(f, "T", "old");
+    sim_run_for(f->sim, 30000);
+    EXPECT_EQ(await(f, begin_delete(f, "T"), 1000), RESPONSE_SUCCESS);
+    flow_make_topic(f, "T", 1);
+    replicas_cut_followers_power(replicas);
+    replicas_fail_over(replicas);
+    EXPECT_EQ(flow_pull(f, "T", 0, 0, "*").count, 0);
+    EXPECT_EQ(flow_send(f, "T", 0, "", "new").queue_offset, 0);
+    replicas_stop(replicas);
+}
+
 /* --- cleaning --- */
 
 static void fill_log(struct flow *f, int messages)
@@ -519,6 +535,18 @@ TEST(failover_state, no_request_reads_the_state_topic)
               RESPONSE_SYSTEM_ERROR);
     EXPECT_EQ(flow_code(f, REQUEST_CONSUMER_SEND_MSG_BACK, &send_back_kind, &back, NULL, NULL),
               RESPONSE_SYSTEM_ERROR);
+    char id[MESSAGE_ID_TEXT];
+    struct addr host = {.port = FLOW_PORT};
+    struct consume_directly_header direct = {
+        .consumer_group = SLICE("G"),
+        .client_id = SLICE("c"),
+        .msg_id = slice_of(id, offset_id_format(&host, secret.log_offset, id)),
+    };
+    flow_subscribe(f, f->caller, "c", "G", "T", "*", 1);
+    int32_t asking = caller_request(f->caller, REQUEST_CONSUME_MESSAGE_DIRECTLY,
+                                    &consume_directly_kind, &direct, SLICE(""));
+    EXPECT(!caller_asked(f->caller, REQUEST_CONSUME_MESSAGE_DIRECTLY, 100));
+    EXPECT_EQ(await(f, asking, 100), RESPONSE_QUERY_NOT_FOUND);
     EXPECT_EQ(flow_pull(f, STATE_TOPIC, 0, 0, "*").code, RESPONSE_TOPIC_NOT_EXIST);
     EXPECT_EQ(pop_with(f, &pop).code, RESPONSE_TOPIC_NOT_EXIST);
     EXPECT(!reply_has(f, REQUEST_GET_ALL_TOPIC_CONFIG, NULL, NULL, STATE_TOPIC));

@@ -30,5 +30,5 @@ if(SKYLARK_MIMALLOC AND NOT SKYLARK_SANITIZE AND NOT SKYLARK_THREAD_SANITIZE)
 endif()
 add_test(NAME failover_sim COMMAND failover_sim 1 4)
 
-room_test(failover_applications_test SOURCES applications.c applications_flow.c
+room_test(failover_applications_test SOURCES applications.c applications_flow.c compaction_flow.c
   USES failover_world client proxy grpc)

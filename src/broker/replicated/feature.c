@@ -60,7 +60,7 @@ static err_t read_log(struct state_log *log)
         state_image_take(&log->image, &reader.image, UINT32_MAX);
         store_keep_from(b->store, reader.full_log_offset);
         log->is_founding = false;
-        e = state_queue_ends_apply(b->store, replicated_get(b, STATE_QUEUE_ENDS), &deleted);
+        e = state_queue_ends_apply(b->store, replicated_get(b, STATE_QUEUE_ENDS), &deleted, NULL);
     }
     map_done(&deleted);
     batch_reader_done(&reader);

@@ -3,11 +3,13 @@
 #include "broker/broker.h"
 
 #include "base/log.h"
+#include "broker/replicated/queue_ends.h"
 #include "broker/replicated/replay.h"
 #include "broker/replicated/state_files.h"
 #include "broker/replicated/topic_policies.h"
 #include "meta/names.h"
 #include "rpc/rpc.h"
+#include "store/compacted_copy.h"
 #include "store/replica.h"
 
 #include <stdlib.h>
@@ -19,22 +21,57 @@ struct state_mirror {
     struct buf policies; /* as the store has them */
     bool has_policies;
     bool has_files;
-    bool has_deleted;  /* in this batch; a deletion also lifts the topic's policies */
-    int64_t opened_at; /* the end of the log when the mirror started */
+    struct map deleted;   /* topics, in this batch; a deletion also lifts the topic's policies */
+    int64_t continued_at; /* the full batch whose queue ends were applied last; -1: none */
+    int64_t opened_at;    /* the end of the log when the mirror started */
 };
 
-static void update_store(struct state_mirror *mirror)
+static void update_policies(struct state_mirror *mirror)
 {
     const struct batch_reader *reader = &mirror->reader;
-    store_keep_from(mirror->store, reader->full_log_offset);
-    if (!mirror->has_deleted && !(reader->changed & state_item_bit(STATE_POLICIES))) return;
+    if (!mirror->deleted.count && !(reader->changed & state_item_bit(STATE_POLICIES))) return;
     struct slice policies = buf_slice(&reader->image.items[STATE_POLICIES]);
     topic_policies_apply(mirror->store, buf_slice(&mirror->policies), policies,
                          !mirror->has_policies);
     buf_clear(&mirror->policies);
     buf_put_slice(&mirror->policies, policies);
     mirror->has_policies = true;
-    mirror->has_deleted = false;
+}
+
+/* A compacted queue may have no message in this log at all. It must exist, so that its older
+ * messages are found to be missing, and are copied. */
+static void continue_compacted_queues(struct state_mirror *mirror)
+{
+    struct slice ends = buf_slice(&mirror->reader.image.items[STATE_QUEUE_ENDS]);
+    struct map compacted = MAP_EMPTY;
+    topic_policies_list_compacted(buf_slice(&mirror->policies), &compacted);
+    err_t e = NULL;
+    if (compacted.count) {
+        e = state_queue_ends_apply(mirror->store, ends, &mirror->deleted, &compacted);
+    }
+    if (e) {
+        log_error("state.compaction_failed error=\"%s\" text=\"cannot create the queue of a "
+                  "compacted topic on this follower; check the disk\"",
+                  err_text(e));
+    }
+    err_free(e);
+    map_done(&compacted);
+}
+
+static void update_store(struct state_mirror *mirror)
+{
+    int64_t full_log_offset = mirror->reader.full_log_offset;
+    store_keep_from(mirror->store, full_log_offset);
+    update_policies(mirror);
+    if (mirror->continued_at != full_log_offset) continue_compacted_queues(mirror);
+    mirror->continued_at = full_log_offset;
+}
+
+static void end_batch(struct state_mirror *mirror)
+{
+    mirror->reader.changed = 0;
+    map_done(&mirror->deleted);
+    mirror->deleted = MAP_EMPTY;
 }
 
 /* A store that has run outside the group has files that are newer than the state in its log. The
@@ -52,7 +89,7 @@ static void delete_topic(void *ctx, struct slice topic, int64_t log_offset)
     struct state_mirror *mirror = ctx;
     (void)log_offset;
     store_delete_topic(mirror->store, topic);
-    mirror->has_deleted = true;
+    map_put(&mirror->deleted, topic, mirror);
 }
 
 static void report_unreadable(err_t e)
@@ -69,10 +106,12 @@ static void take_record(void *ctx, const struct message *m)
     struct batch_reader *reader = &mirror->reader;
     err_t e = batch_reader_feed(reader, m->body, m->queue_offset, m->log_offset);
     if (e) report_unreadable(e);
-    if (!reader->has_image || !(reader->changed || mirror->has_deleted)) return;
-    update_store(mirror);
-    update_files(mirror, m->log_offset);
-    reader->changed = 0;
+    if (!reader->changed && !mirror->deleted.count) return;
+    if (reader->has_image) {
+        update_store(mirror);
+        update_files(mirror, m->log_offset);
+    }
+    end_batch(mirror);
 }
 
 struct state_mirror *state_mirror_new(const struct broker_options *options, struct store *replica)
@@ -83,12 +122,12 @@ struct state_mirror *state_mirror_new(const struct broker_options *options, stru
     mirror->opened_at = store_log_max(replica);
     mirror->files = state_files_new(options->config->store.root, options->fs,
                                     rpc_tasks(options->loop), &reader->image);
-    struct map deleted = MAP_EMPTY;
-    err_t e = state_replay(replica, 0, reader, &deleted);
-    map_done(&deleted);
+    mirror->continued_at = -1;
+    store_await_compacted(replica);
+    err_t e = state_replay(replica, 0, reader, &mirror->deleted);
     if (e) report_unreadable(e);
     if (reader->has_image) update_store(mirror);
-    reader->changed = 0;
+    end_batch(mirror);
     reader->deleted = delete_topic;
     reader->ctx = mirror;
     store_on_record(replica, SLICE(STATE_TOPIC), take_record, mirror);
@@ -101,6 +140,7 @@ void state_mirror_free(struct state_mirror *mirror)
     store_on_record(mirror->store, SLICE(STATE_TOPIC), NULL, NULL);
     state_files_free(mirror->files);
     batch_reader_done(&mirror->reader);
+    map_done(&mirror->deleted);
     buf_done(&mirror->policies);
     free(mirror);
 }

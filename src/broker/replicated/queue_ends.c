@@ -16,7 +16,8 @@ void state_queue_ends_encode(struct store *store, struct buf *out)
     store_each_queue_end(store, put_end, out);
 }
 
-err_t state_queue_ends_apply(struct store *store, struct slice text, const struct map *deleted)
+err_t state_queue_ends_apply(struct store *store, struct slice text, const struct map *deleted,
+                             const struct map *only)
 {
     err_t e = NULL;
     for (struct cursor c = {text}; !e && c.rest.n;) {
@@ -28,7 +29,8 @@ err_t state_queue_ends_apply(struct store *store, struct slice text, const struc
         if (c.failed || !end.topic.n || end.queue_id < 0 || end.next_offset < 0) {
             return err_new(ERR_CORRUPT, "the replicated queue ends are malformed");
         }
-        if (!map_get(deleted, end.topic)) e = store_continue_queue(store, &end);
+        if (map_get(deleted, end.topic) || (only && !map_get(only, end.topic))) continue;
+        e = store_continue_queue(store, &end);
     }
     return e;
 }

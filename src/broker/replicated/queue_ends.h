@@ -15,8 +15,9 @@
 void state_queue_ends_encode(struct store *store, struct buf *out);
 
 /* Continues the queues of the text that the store lacks, except those of the topics that are keys
- * of `deleted`. Errors: CORRUPT, and as store_continue_queue(). */
-err_t state_queue_ends_apply(struct store *store, struct slice text,
-                             const struct map *deleted) MUST_CHECK;
+ * of `deleted`. If `only` is not NULL, the topic must be one of its keys.
+ * Errors: CORRUPT, and as store_continue_queue(). */
+err_t state_queue_ends_apply(struct store *store, struct slice text, const struct map *deleted,
+                             const struct map *only) MUST_CHECK;
 
 #endif

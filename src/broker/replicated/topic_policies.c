@@ -56,3 +56,11 @@ void topic_policies_apply(struct store *store, struct slice before, struct slice
     }
     map_done(&listed);
 }
+
+void topic_policies_list_compacted(struct slice text, struct map *out)
+{
+    struct policy policy;
+    for (struct cursor c = {text}; read_policy(&c, &policy);) {
+        if (policy.compacted) map_put(out, policy.topic, out);
+    }
+}

@@ -18,4 +18,7 @@ void topic_policies_encode(const struct topics *topics, struct buf *out);
 void topic_policies_apply(struct store *store, struct slice before, struct slice after,
                           bool at_start);
 
+/* Adds the names of the compacted topics to the keys of a map. */
+void topic_policies_list_compacted(struct slice text, struct map *out);
+
 #endif

@@ -63,7 +63,7 @@ static void run_feed(struct work *w)
     const struct feed_item *items = (const struct feed_item *)(const void *)f->items.p;
     size_t n = f->items.n / sizeof *items;
     err_t e = NULL;
-    for (size_t i = 0, brought = 0; i < n && !e; i++, brought--) {
+    for (size_t i = 0, brought = f->copied.n ? n : 0; i < n && !e; i++, brought--) {
         struct message m;
         err_t unread = brought > 0 ? NULL : bring(f->log->fs, &items[i], n - i, &brought);
         bool kept = !unread && is_good(f, &items[i], &m) && compaction_key(&m).n;
@@ -138,22 +138,57 @@ static void unpin_all(struct buf *pins)
     buf_clear(pins);
 }
 
+static void begin_job(struct compaction_feed *f, struct compaction_log *l)
+{
+    size_t n = compaction_log_count(l);
+    f->log = l;
+    compaction_writer_begin(&f->writer, l->fs, l->log_folder, l->entry_folder, l->sizes,
+                            n ? compaction_log_file(l, n - 1) : NULL);
+}
+
 /* False: nothing of it is on disk yet. */
 static bool prepare(struct compaction *c, struct compaction_log *l, struct consume_queue *q)
 {
     struct compaction_feed *f = &c->feed;
-    size_t n = compaction_log_count(l);
     int64_t min = consume_queue_min(q, commit_log_first(&c->s->log));
     if (compaction_met_cold(c)) return false;
+    if (l->next < min && compaction_fills_gaps(c)) return false;
     f->next = l->next > min ? l->next : min;
     f->bytes = 0;
     f->skipped = 0;
     buf_clear(&f->items);
     collect(c, q);
     if (f->next <= l->next) return false;
-    f->log = l;
-    compaction_writer_begin(&f->writer, l->fs, l->log_folder, l->entry_folder, l->sizes, n ? compaction_log_file(l, n - 1) : NULL);
+    begin_job(f, l);
     return true;
+}
+
+bool compaction_feed_take_copy(struct compaction *c, struct compaction_log *l, struct slice records,
+                               int64_t end)
+{
+    struct compaction_feed *f = &c->feed;
+    struct message m;
+    f->next = l->next;
+    f->bytes = 0;
+    f->skipped = 0;
+    buf_clear(&f->items);
+    buf_put_slice(&f->copied, records);
+    struct slice rest = buf_slice(&f->copied);
+    while (f->next < end) {
+        if (rest.n && (record_read(rest, &m) != RECORD_WHOLE || m.queue_offset < f->next)) break;
+        if (!rest.n || m.queue_offset >= end) {
+            f->next = end;
+            break;
+        }
+        struct feed_item item = {rest.p, m.log_offset, m.queue_offset,
+                                 (int32_t)record_read_size(&m)};
+        buf_put(&f->items, &item, sizeof item);
+        f->next = m.queue_offset + 1;
+        rest = slice_skip(rest, (size_t)item.size);
+    }
+    if (f->next > l->next) begin_job(f, l);
+    else buf_done(&f->copied);
+    return f->log;
 }
 
 static void complain(struct compaction_log *l, err_t e)
@@ -221,6 +256,7 @@ err_t compaction_feed_end(struct compaction *c)
     f->e = NULL;
     f->log = NULL;
     unpin_all(&f->pins);
+    buf_done(&f->copied);
     if (e) {
         complain(l, e);
     } else {

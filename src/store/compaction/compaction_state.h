@@ -15,6 +15,7 @@ struct compaction_feed {
     struct compaction_log *log;     /* NULL: no job. The worker uses its names, folders and sizes only */
     struct buf items;               /* struct feed_item */
     struct buf pins;                /* struct mapped_file *: log files that they lie in */
+    struct buf copied;              /* the items lie here instead, if the leader sent them */
     struct compaction_writer writer;
     int64_t next;                   /* what log->next becomes */
     int64_t bytes;                  /* of the messages */
@@ -58,6 +59,7 @@ struct compaction {
     struct unused_maps unused;      /* the loop's */
     struct store_fetch fetch;       /* of a queue's entries that are not in memory */
     bool fed_last;                  /* the last job was a feed: a round has its turn */
+    bool awaits_copies;             /* store_await_compacted() */
     bool closed;
 };
 
@@ -77,8 +79,16 @@ void compaction_feed_done(struct compaction_feed *f);
 /* Prepares the job for the next queue that is behind; false: there is none. *behind: some will be, as soon as the log is synced or they
  * have waited long enough. */
 bool compaction_feed_find(struct compaction *c, bool *behind);
+/* Prepares the job that adds the leader's records below the offset `end`. No job may be running.
+ * Returns false if the log would not advance. */
+bool compaction_feed_take_copy(struct compaction *c, struct compaction_log *l, struct slice records,
+                               int64_t end);
 /* What the job has done is done: the error it ended with. */
 err_t compaction_feed_end(struct compaction *c) MUST_CHECK;
+
+/* --- compaction_copy.c --- */
+/* Returns whether a log that ends before the commit log begins waits for the leader's records. */
+bool compaction_fills_gaps(const struct compaction *c);
 
 /* --- compaction_positions.c --- */
 err_t compaction_positions_load(struct compaction *c) MUST_CHECK;

@@ -234,7 +234,8 @@ err_t store_continue_queue(struct store *s, const struct store_queue_end *end)
         return err_new(ERR_INVALID, "queue %d of topic \"%.*s\" cannot continue at offset %" PRId64,
                        end->queue_id, SLICE_ARG(end->topic), end->next_offset);
     struct consume_queue *q = queues_find(&s->queues, end->topic, end->queue_id);
-    if (q && q->next > 0) return NULL;
+    /* A queue that a crash took away has begun again at the end of its compaction log. */
+    if (q && q->next > 0 && (q->next >= end->next_offset || !has_no_message(q))) return NULL;
     enum queue_kind kind = end->batches ? QUEUE_OF_BATCHES : QUEUE_OF_SINGLES;
     err_t e = end->batches ? store_expect_kind(s, end->topic, end->queue_id, kind) : NULL;
     if (e) return e;
