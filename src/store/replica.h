@@ -147,7 +147,7 @@ typedef void store_repair_done(void *ctx, err_t e, int64_t records);
 void store_repair(struct store *s, int64_t log_offset, struct slice bytes, store_repair_done *done,
                   void *ctx);
 
-/* Lets readers skip the record. Returns true the first time for a record that is known as corrupt. */
+/* Lets readers skip the record. Returns true the first time for a known corrupt record. */
 bool store_give_up_repair(struct store *s, const struct store_damage *damage);
 
 /* Makes all that was given up unsettled again. */

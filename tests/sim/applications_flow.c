@@ -126,7 +126,7 @@ static void lose_leader(bool freezes)
     struct applications *apps = start(true);
     struct world *w = apps->world;
     struct host *leader = world_wait_whole(w);
-    int received[APPLICATIONS_MAX];
+    int received[APPLICATIONS_MAX] = {0};
     send_busily(apps);
     int64_t fault_ms = sim_now_ms(w->sim);
     if (freezes) {

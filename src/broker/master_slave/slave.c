@@ -32,7 +32,7 @@ struct slave {
     err_t round_error; /* of the last round of metadata */
 
     /* The session with one master. */
-    struct master_client *master; /* NULL: no name server has reported a master */
+    struct master_client *master;                /* NULL: no name server has reported a master */
     char elected_ha_address[BROKER_ADDRESS_MAX]; /* under a controller: as that master tells it */
     struct receiver *receiver;
     bool is_streaming;
