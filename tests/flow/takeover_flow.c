@@ -67,6 +67,28 @@ TEST(takeover, timer_messages_are_delivered_once)
     expect_delayed_once("TIMER_DELAY_SEC=1", "TIMER_DELAY_SEC=60");
 }
 
+/* A master renews its timer checkpoint only a second after a delivery. */
+TEST(takeover, a_timer_message_is_delivered_once_if_the_copied_checkpoint_lags)
+{
+    for (int joins_late = 0; joins_late <= 1; joins_late++) {
+        const char *slave_keys = AS_SLAVE "haSyncMetadataInterval=100";
+        struct pair_world *w = pair_new();
+        struct flow *master = pair_start(w, OLD, "");
+        if (!joins_late) pair_start(w, NEW, slave_keys);
+        sim_run_for(w->sim, PAIR_SETTLE_MS);
+        send_ok(master, "TIMER_DELAY_SEC=5", "once");
+        for (int i = 0; i < 1000 && !pair_bodies(master, "T").n; i++)
+            sim_run_for(w->sim, 10);
+        if (joins_late) pair_start(w, NEW, slave_keys);
+        sim_run_for(w->sim, 700);
+        EXPECT(pair_is_ready(&w->nodes[NEW]));
+        master = take_over(w, OLD, NEW);
+        sim_run_for(w->sim, 3000);
+        EXPECT_TEXT(pair_bodies(master, "T"), "once");
+        pair_free(w);
+    }
+}
+
 TEST(takeover, a_timer_message_that_has_not_rolled_yet_is_kept)
 {
 #define SHORT_WINDOW "timerRollWindowSlot=30\n"

@@ -18,7 +18,7 @@ TESTS = pathlib.Path(__file__).resolve().parent.parent
 REF_DIR = os.environ.get("REF_DIR") or str(TESTS.parent / "build/reference")
 QUERY_OFFSET, UPDATE_OFFSET, RUNTIME_INFO, END_TRANSACTION = 14, 15, 28, 37
 CREATE_GROUP, HA_STATUS, POP, ACK = 200, 907, 200050, 200051
-FLUSH_SLAVE_TIMEOUT = 12
+FLUSH_DISK_TIMEOUT, FLUSH_SLAVE_TIMEOUT = 10, 12
 SYNC_MASTER = ["brokerRole=SYNC_MASTER", "brokerId=0", "inSyncReplicas=2"]
 SLAVE = ["brokerRole=SLAVE", "brokerId=1", "slaveReadEnable=true"]
 COMMON = [
@@ -39,15 +39,16 @@ def start_namesrv(binary, directory):
 
 
 class Broker:
-    """One machine of the pair. `binary` None stands for Apache RocketMQ."""
+    """One machine of the pair. `binary` None stands for the Apache RocketMQ in `ref_dir`."""
 
-    def __init__(self, binary, directory, namesrv, keys=()):
+    def __init__(self, binary, directory, namesrv, keys=(), ref_dir=REF_DIR):
         self.binary, self.namesrv, self.keys = binary, namesrv, list(keys)
         self.port = skylark.free_ports(1, together=4)[0] + 2
         self.address = f"127.0.0.1:{self.port}"
         self.home = directory / f"broker-{self.port}"
         (self.home / "conf").mkdir(parents=True)
-        self.process = None
+        (self.home / "conf/logback_broker.xml").write_text("<configuration/>\n")  # for 4.9
+        self.ref_dir, self.process = str(ref_dir), None
 
     def start(self, keys):
         conf = self.home / "broker.conf"
@@ -61,7 +62,7 @@ class Broker:
             command += ["-XX:TieredStopAtLevel=1", "org.apache.rocketmq.broker.BrokerStartup"]
         conf.write_text("\n".join([*COMMON, *own, *self.keys, *keys, ""]))
         log = self.home / f"run-{len(list(self.home.glob('run-*')))}.log"
-        env = {"REF_DIR": REF_DIR, "ROCKETMQ_HOME": str(self.home)}
+        env = {"REF_DIR": self.ref_dir, "ROCKETMQ_HOME": str(self.home)}
         self.process = skylark.Process([*command, "-c", conf, "-n", self.namesrv], [], log, env)
         self.process.start_unwatched()
         servers.wait_for_output(self.process, "boot success", 180)

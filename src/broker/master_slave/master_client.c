@@ -2,6 +2,7 @@
 
 #include "broker/feature.h"
 #include "auth/auth.h"
+#include "codec/body/body_ha.h"
 #include "codec/body/body_lists.h"
 
 #include <assert.h>
@@ -133,5 +134,16 @@ err_t master_log_decode(struct slice body, struct master_log *out)
     /* A Java broker without a log file reports -1. */
     if (log.min_offset < 0) log.min_offset = 0;
     if (!e) *out = log;
+    return e;
+}
+
+err_t master_log_end_decode(struct slice body, int64_t *out)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct ha_status status;
+    err_t e = bean_decode(&ha_status_bean, body, &arena, "HA status", &status);
+    if (!e && !status.master) e = err_new(ERR_NOT_AVAILABLE, "that broker is no longer a master");
+    arena_done(&arena);
+    if (!e) *out = status.log_max_offset;
     return e;
 }

@@ -37,4 +37,8 @@ void master_client_ask(struct master_client *client, int32_t code, const struct 
 /* Reads the extent of the log from a reply to GET_BROKER_RUNTIME_INFO. Errors: BODY. */
 err_t master_log_decode(struct slice body, struct master_log *out) MUST_CHECK;
 
+/* Reads the end of the log from the reply to GET_BROKER_HA_STATUS. Errors: BODY; NOT_AVAILABLE if
+ * the broker is not a master. */
+err_t master_log_end_decode(struct slice body, int64_t *out) MUST_CHECK;
+
 #endif

@@ -5,15 +5,22 @@
 #include "broker/wheel.h"
 #include "meta/delay_offsets.h"
 #include "codec/remoting/requests.h"
+#include "store/replica.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { LOG_POLL_MS = 50, PATH_BYTES = 4096 };
+enum {
+    LOG_POLL_MS = 50,
+    PATH_BYTES = 4096,
+    DELIVERY_SYNC_MS = 4000,    /* A master counts a delivery only when it is on disk. */
+    FIRST_LAG_BYTES = 64 << 20, /* The first copies of a session may lag the log by so much. */
+};
 
 /* The parts of a copy, in the order in which they are fetched. The classes come before the offsets,
- * because the class file must never be newer than the offset file. The log's end comes last. */
-enum part { PART_CLASSES, PART_OFFSETS, PART_DELAY, PART_TIMER, PART_LOG, PART_COUNT };
+ * because the class file must never be newer than the offset file. The log's end comes last.
+ * Only RocketMQ 4 is asked for its runtime info, for which RocketMQ 5 scans its timer wheel. */
+enum part { PART_CLASSES, PART_OFFSETS, PART_DELAY, PART_TIMER, PART_LOG, PART_LOG_4, PART_COUNT };
 
 static const struct {
     int32_t code;
@@ -24,7 +31,8 @@ static const struct {
     [PART_OFFSETS] = {REQUEST_GET_ALL_CONSUMER_OFFSET, "consumer offsets", false},
     [PART_DELAY] = {REQUEST_GET_ALL_DELAY_OFFSET, "delay level offsets", false},
     [PART_TIMER] = {REQUEST_GET_TIMER_CHECK_POINT, "timer checkpoint", true},
-    [PART_LOG] = {REQUEST_GET_BROKER_RUNTIME_INFO, "end of the log", false},
+    [PART_LOG] = {REQUEST_GET_BROKER_HA_STATUS, "end of the log", true},
+    [PART_LOG_4] = {REQUEST_GET_BROKER_RUNTIME_INFO, "end of the log", false},
 };
 
 enum copy_state { COPY_IDLE, COPY_FETCHING, COPY_AWAITS_LOG, COPY_AWAITS_OFFSET_FILE };
@@ -41,6 +49,8 @@ struct progress_copy {
     struct buf texts[PART_COUNT]; /* empty: the master does not have that part */
     int64_t log_end;              /* of the master, after the copy was taken */
     int64_t earlier_log_end;      /* Deliveries that the copy does not include lie after it. */
+    int64_t next_earlier_log_end; /* It takes that place once it is old enough. */
+    int64_t next_earlier_ms;      /* Monotonic time at which the master's log ended there. */
     struct timer log_poll;
     struct saver_waiter offsets_saved;
     struct timer_check timer_check;
@@ -179,13 +189,32 @@ static void fetch(struct progress_copy *copy, enum part part)
     master_client_ask(copy->master, parts[part].code, NULL, NULL, on_part, copy);
 }
 
+static void mark_log_end(struct progress_copy *copy, int64_t log_end)
+{
+    copy->next_earlier_log_end = log_end;
+    copy->next_earlier_ms = tasks_mono_ms(copy->broker->tasks);
+}
+
+/* A master's progress lags its log: it renews the timer checkpoint only every timerFlushIntervalMs.
+ * A copy therefore covers only the deliveries before an end of the log that is older than that. */
+static void advance_earlier_log_end(struct progress_copy *copy)
+{
+    struct broker *b = copy->broker;
+    int64_t age_ms = tasks_mono_ms(b->tasks) - copy->next_earlier_ms;
+    if (copy->next_earlier_log_end < 0 || age_ms < b->cfg->store.timer_flush_ms + DELIVERY_SYNC_MS)
+        return;
+    copy->earlier_log_end = copy->next_earlier_log_end;
+    copy->next_earlier_log_end = -1;
+}
+
 static err_t take_log_end(struct progress_copy *copy, struct slice body)
 {
-    struct master_log log;
-    err_t e = master_log_decode(body, &log);
+    struct master_log log = {0, 0};
+    err_t e = copy->fetching == PART_LOG ? master_log_end_decode(body, &log.max_offset)
+                                         : master_log_decode(body, &log);
     if (e) return e;
-    copy->earlier_log_end = copy->log_end < log.max_offset ? copy->log_end : log.max_offset;
     copy->log_end = log.max_offset;
+    if (copy->next_earlier_log_end < 0) mark_log_end(copy, log.max_offset);
     return NULL;
 }
 
@@ -194,13 +223,14 @@ static void on_part(void *ctx, err_t e, const struct frame *reply)
     struct progress_copy *copy = ctx;
     enum part part = copy->fetching;
     if (!e) buf_put_slice(&copy->texts[part], reply->body);
-    if (!e && part == PART_LOG) e = take_log_end(copy, reply->body);
+    bool is_last = !e && part >= PART_LOG;
+    if (is_last) e = take_log_end(copy, reply->body);
     if (parts[part].is_optional &&
         (err_code(e) == ERR_NOT_SUPPORTED || err_code(e) == ERR_REFUSED)) {
         err_drop(e, "the master does not have this part");
         e = NULL;
     }
-    if (!e && part != PART_LOG) {
+    if (!e && !is_last) {
         fetch(copy, part + 1);
         return;
     }
@@ -217,6 +247,7 @@ void progress_copy_start(struct progress_copy *copy, struct master_client *maste
     }
     copy->state = COPY_FETCHING;
     copy->master = master;
+    advance_earlier_log_end(copy);
     fetch(copy, PART_CLASSES);
 }
 
@@ -262,7 +293,13 @@ err_t progress_copy_free(struct progress_copy *copy)
 
 void progress_copy_begin_session(struct progress_copy *copy, int64_t master_log_end)
 {
+    /* No older end is known yet. The start of a file is certain to be the start of a record. */
+    int64_t earlier = master_log_end > FIRST_LAG_BYTES ? master_log_end - FIRST_LAG_BYTES : 0;
+    earlier -= earlier % store_log_file_bytes(copy->broker->store);
     if (copy->state != COPY_AWAITS_LOG) copy->log_end = master_log_end;
+    if (copy->state != COPY_AWAITS_LOG || earlier < copy->earlier_log_end)
+        copy->earlier_log_end = earlier;
+    mark_log_end(copy, master_log_end);
 }
 
 void progress_copy_cancel(struct progress_copy *copy)
