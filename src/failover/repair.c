@@ -73,14 +73,15 @@ bool repair_delays_promotion(const struct failover *node)
 /* --- choosing a source --- */
 
 /* A promotion that can do without the record waits only for the in-sync set, because the whole
- * group waits with it. */
+ * group waits with it. That costs little if the set is too small to acknowledge sends anyway. */
 static bool is_worth_waiting_for(struct failover *node, const struct peer *peer)
 {
     const struct store_damage *damage = &node->repair->damage;
     const struct group_member *member = group_member_by_id(&node->view.record, peer->id);
     if (!damage->is_certain || !member || member->removed) return false;
     int64_t since_ms = peer->changed_ms < damage->since_ms ? peer->changed_ms : damage->since_ms;
-    bool may_wait = node->phase == PHASE_LEADING || node->repair->start_failed;
+    bool may_wait = node->phase == PHASE_LEADING || node->repair->start_failed ||
+                    node->leader.set_size < node->min_in_sync;
     return peer->recorded || (may_wait && node_now(node) - since_ms < ABSENT_WAIT_MS);
 }
 

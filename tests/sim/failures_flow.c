@@ -256,6 +256,20 @@ TEST(failure, a_flipped_bit_in_the_last_record_of_a_file_does_not_truncate_the_l
     scenario_finish(&s);
 }
 
+TEST(failure, a_lone_successor_with_a_corrupt_record_waits_for_the_other_copy)
+{
+    struct scenario s = scenario_start(2, 2);
+    sim_run_for(s.sim, 100);
+    host_kill(s.follower, STAY_DOWN);
+    host_flip_message(s.follower, 3);
+    host_kill(s.leader, STAY_DOWN);
+    host_start(s.follower);
+    sim_run_for(s.sim, 2 * ELECTION_MS);
+    EXPECT(host_has_logged(s.follower, "failover.elected"));
+    EXPECT(!host_has_logged(s.follower, "failover.no_intact_copy"));
+    scenario_finish(&s);
+}
+
 TEST(failure, with_async_flush_a_power_cut_of_the_leader_loses_nothing)
 {
     struct replica_group_options options = {
