@@ -142,15 +142,19 @@ TEST(failure, delayed_messages_of_a_leader_whose_clock_is_ahead_come_once)
     scenario_finish(&s);
 }
 
-/* One message is delivered before the first leader saves its progress, and one after. */
+static bool was_pulled(void *message)
+{
+    return ((const struct ledger_message *)message)->pulled;
+}
+
+/* The first leader dies between the delivery and its next progress. */
 TEST(failure, timer_messages_of_a_leader_whose_clock_is_ahead_come_once)
 {
     struct scenario s = scenario_start(3, 2);
     host_set_clock(s.leader, 20000);
-    for (int i = 0; i < 8; i++) {
-        EXPECT_EQ(world_send(s.world, MESSAGE_TIMER), RESPONSE_SUCCESS);
-        sim_run_for(s.sim, 700);
-    }
+    EXPECT_EQ(world_send(s.world, MESSAGE_TIMER), RESPONSE_SUCCESS);
+    struct ledger *ledger = s.world->ledger;
+    EXPECT(world_wait(s.world, was_pulled, &ledger->messages[ledger->last_id], ELECTION_MS));
     host_kill(s.leader, 100);
     struct host *second = scenario_await_leader(&s, s.leader);
     scenario_await_send(&s);
