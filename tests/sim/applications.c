@@ -71,6 +71,22 @@ void applications_send_every(struct applications *apps, int64_t pause_ms)
     apps->next_send_ms = 0;
 }
 
+void applications_send_for(struct applications *apps, struct application *a)
+{
+    char body[16];
+    struct world *w = apps->world;
+    struct send_header header = {.producer_group = SLICE("P"),
+                                 .topic = slice_text(a->options.topic),
+                                 .default_topic = SLICE("TBW102")};
+    snprintf(body, sizeof body, "%d", a->sent);
+    struct rpc_request r = {.code = REQUEST_SEND_MESSAGE_V2,
+                            .kind = &send_v2_kind,
+                            .header = &header,
+                            .body = slice_text(body)};
+    a->is_acknowledged[a->sent++] = true;
+    EXPECT_EQ(group_client_call(&w->admin, replica_group_leader(w->group), &r), RESPONSE_SUCCESS);
+}
+
 static enum sky_transaction commit(void *user, const struct sky_message *m)
 {
     (void)user;

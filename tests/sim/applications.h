@@ -62,6 +62,8 @@ struct applications *applications_start(uint64_t seed);
 void applications_add(struct applications *apps, struct application_options options);
 /* Makes every application send one message at a time, at this pace. 0 stops them. */
 void applications_send_every(struct applications *apps, int64_t pause_ms);
+/* Sends the application's next message from another process, straight to the leader. */
+void applications_send_for(struct applications *apps, struct application *a);
 /* Stops the sending, and runs until every acknowledged message has been consumed. Fails the test if
  * that takes longer than limit_ms. */
 void applications_await_delivery(struct applications *apps, int64_t limit_ms);

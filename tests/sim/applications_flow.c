@@ -163,3 +163,19 @@ TEST(application, sends_and_deliveries_resume_soon_after_the_leader_freezes)
 {
     lose_leader(true);
 }
+
+/* No send of these clients, or through their proxy, shows that the leader is frozen. */
+TEST(application, an_idle_consumer_leaves_a_frozen_leader_before_its_long_poll_ends)
+{
+    for (int grpc = 0; grpc < 2; grpc++) {
+        struct applications *apps = applications_start(seed());
+        struct world *w = apps->world;
+        applications_add(apps, (struct application_options){"Idle", .grpc = grpc});
+        sim_run_for(w->sim, 2000);
+        host_freeze(replica_group_leader(w->group), true);
+        sim_run_for(w->sim, SEND_AGAIN_MS);
+        applications_send_for(apps, &apps->all[0]);
+        applications_await_delivery(apps, SEND_AGAIN_MS);
+        applications_stop(apps);
+    }
+}
