@@ -416,9 +416,10 @@ TEST(trouble, a_wiped_follower_catches_up_at_the_limited_rate_and_is_ready_only_
     world_start(w);
     struct scenario s = scenario_of(w);
     scenario_send(&s, 150);
+    host_stop(s.third, STAY_DOWN);
+    sim_run_for(s.sim, ELECTION_MS);
     int64_t backlog_bytes = host_status(s.leader).max_offset;
     EXPECT(backlog_bytes > 5 * RATE);
-    host_kill(s.third, STAY_DOWN);
     host_wipe(s.third);
     host_start(s.third);
     int64_t began_ms = sim_now_ms(s.sim);
