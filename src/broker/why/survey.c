@@ -133,6 +133,7 @@ static void ask_next(struct question_queue *queue)
         struct surveyed_consumer *consumer =
             LIST_OWNER(list_first(&queue->waiting), struct surveyed_consumer, in_queue);
         list_remove(&consumer->in_queue);
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): each waiting consumer counts as pending. */
         if (consumer->survey->finished) {
             count_reply(consumer->survey);
         } else {
