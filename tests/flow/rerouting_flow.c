@@ -110,6 +110,25 @@ TEST(rerouting, a_send_through_the_proxy_outlasts_the_end_or_freeze_of_the_maste
     }
 }
 
+/* The proxy has yet to learn the topic's type. */
+TEST(rerouting, the_first_send_through_a_proxy_outlasts_the_freeze_of_the_master)
+{
+    struct pair pair = start();
+    struct grpc_world *w = pair.world;
+    struct v2_send_message_request request = {.messages = {world_message(w, "T", "during"), 1}};
+    struct slice reply;
+    inject(&pair, FAULT_FREEZE);
+    struct grpc_client_call *call =
+        world_begin(w, "p", "SendMessage", "3S", &v2_send_message_request_pb, &request);
+    elect(&pair, FAULT_FREEZE);
+    EXPECT(grpc_client_message(call, time_left_ms(&pair), &reply));
+    const struct v2_send_message_response *response =
+        world_decode(w, &v2_send_message_response_pb, reply);
+    EXPECT_EQ(response->status->code, V2_CODE_OK);
+    expect_once_at_new_master(&pair);
+    stop(&pair, FAULT_FREEZE);
+}
+
 /* Broker b is down when the proxy asks for the route, and back long before the regular refresh. */
 TEST(rerouting, the_proxy_soon_uses_a_broker_again_that_had_left_the_route)
 {

@@ -27,8 +27,13 @@ struct fact {
     bool unknown;             /* one of them said that there is no such thing */
     struct route *route;      /* of the topic, or of the cluster, while its brokers are asked */
     struct waiter on_route;
+    struct broker_retry retry;
+    int64_t retry_until_ms;   /* mono */
     struct list waiters;
 };
+
+/* Replicated groups are asked this long, within the SDKs' default timeout of 3 s. */
+enum { FAILOVER_WAIT_MS = 2700 };
 
 static void load(struct fact *f);
 
@@ -227,7 +232,7 @@ static void on_broker_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     struct fact *f = ctx;
     bool told = !e && reply->frame->code == RESPONSE_SUCCESS;
     if (!told && !f->facts->proxy->ending) {
-        f->unknown = f->unknown || !e;
+        f->unknown = f->unknown || (!e && reply->frame->code != RESPONSE_SERVICE_NOT_AVAILABLE);
         err_drop(e, "trying the next broker");
         f->tries++;
         ask_broker(f);
@@ -252,6 +257,28 @@ static void send_question(struct fact *f, struct broker_peer *broker)
     broker_request(broker, &q);
 }
 
+static void ask_brokers_again(struct broker_retry *retry)
+{
+    struct fact *f = LIST_OWNER(retry, struct fact, retry);
+    f->tries = 0;
+    ask_broker(f);
+}
+
+/* Returns whether the brokers will be asked again, because another replica may be taking over. A
+ * send would otherwise be refused for a topic type that is merely unknown. */
+static bool awaits_new_master(struct fact *f)
+{
+    if (f->unknown || tasks_mono_ms(f->facts->proxy->tasks) >= f->retry_until_ms) return false;
+    for (size_t i = 0; f->route && i < f->route->part_count; i++) {
+        struct broker_peer *broker = f->route->parts[i].broker;
+        if (!broker || !broker->is_replicated || f->facts->proxy->ending) continue;
+        f->retry.run = ask_brokers_again;
+        broker_retry_later(broker, &f->retry);
+        return true;
+    }
+    return false;
+}
+
 static void ask_broker(struct fact *f)
 {
     size_t skip = f->tries;
@@ -260,6 +287,7 @@ static void ask_broker(struct fact *f)
         send_question(f, f->route->parts[i].broker);
         return;
     }
+    if (awaits_new_master(f)) return;
     route_unref(f->route);
     f->route = NULL;
     if (f->unknown)
@@ -338,6 +366,7 @@ static void load(struct fact *f)
         ask_namesrv(f);
         return;
     }
+    f->retry_until_ms = tasks_mono_ms(p->tasks) + FAILOVER_WAIT_MS;
     f->on_route = (struct waiter){.ready = on_route, .ctx = f};
     list_node_init(&f->on_route.node);
     want(f->facts, ROUTE, slice_text(f->kind == TYPE ? f->name : p->cfg->cluster), &f->on_route);
