@@ -1,7 +1,9 @@
 /* A failover group under failures of its replicas, their disks and etcd. */
 #include "sim/scenario.h"
 
+#include "codec/handle/popped.h"
 #include "codec/handle/receipt_handle.h"
+#include "codec/stored/record.h"
 
 enum { CHECKPOINT_MS = 2500 }; /* until a replica has its confirm offset on disk */
 
@@ -96,6 +98,76 @@ TEST(failure, a_deposed_leader_does_not_accept_the_acknowledgement_of_its_succes
     scenario_cut_off(&s, s.leader);
     sim_partition(s.sim, s.leader->ip, GROUP_ETCD_IP, FOREVER_MS);
     EXPECT(group_client_call(&s.world->admin, s.leader, &r) > RESPONSE_SUCCESS);
+    buf_done(&text);
+    scenario_finish(&s);
+}
+
+enum { ORDERED_INVISIBLE_MS = 1000 };
+
+static void note_earlier_deliveries(void *out, err_t e, const struct rpc_reply *reply)
+{
+    struct pop_reply_header header;
+    struct message m;
+    EXPECT(!e);
+    if (reply->frame->code != RESPONSE_SUCCESS) return;
+    EXPECT(!header_decode(&pop_reply_kind, reply->frame, &header));
+    EXPECT_EQ(record_read(reply->frame->body, &m), RECORD_WHOLE);
+    *(int32_t *)out = popped_times(&header, &m, POP_NORMAL);
+}
+
+/* Returns the response code. `out_earlier` tells how often the first message was delivered. */
+static int32_t pop_ordered(struct scenario *s, struct host *h, int32_t *out_earlier)
+{
+    struct pop_header header = {.consumer_group = SLICE("Ordered"),
+                                .topic = SLICE(LEDGER_TOPIC),
+                                .queue_id = -1,
+                                .max_msg_nums = 32,
+                                .invisible_time = ORDERED_INVISIBLE_MS,
+                                .born_time = tasks_wall_ms(s->world->admin.tasks),
+                                .order = true};
+    header_set(&header, pop, order);
+    struct rpc_request r = {.code = REQUEST_POP_MESSAGE,
+                            .kind = &pop_kind,
+                            .header = &header,
+                            .done = note_earlier_deliveries,
+                            .ctx = out_earlier};
+    return group_client_call(&s->world->admin, h, &r);
+}
+
+/* The proxy makes a dead letter of a message whose attempts are used up. */
+TEST(failure, refused_ordered_pops_use_up_no_delivery_attempts)
+{
+    struct scenario s = scenario_start(2, 2);
+    int32_t earlier = -1;
+    host_kill(s.follower, STAY_DOWN);
+    for (int i = 0; i < 20; i++) {
+        sim_run_for(s.sim, 2 * ORDERED_INVISIBLE_MS);
+        EXPECT_EQ(pop_ordered(&s, s.leader, &earlier), RESPONSE_SERVICE_NOT_AVAILABLE);
+    }
+    host_start(s.follower);
+    EXPECT(scenario_await_whole(&s) == s.leader);
+    sim_run_for(s.sim, 2 * ORDERED_INVISIBLE_MS);
+    EXPECT_EQ(pop_ordered(&s, s.leader, &earlier), RESPONSE_SUCCESS);
+    EXPECT_EQ(earlier, 0);
+    scenario_finish(&s);
+}
+
+TEST(failure, a_deposed_leader_does_not_accept_the_acknowledgement_of_an_ordered_pop)
+{
+    struct scenario s = scenario_start(3, 2);
+    struct receipt_handle handle = {.broker = SLICE(GROUP_BROKER_NAME),
+                                    .revive_queue = ORDERED_REVIVE_QUEUE};
+    struct buf text = BUF_EMPTY;
+    receipt_handle_write_short(&handle, &text);
+    struct ack_header header = {.consumer_group = SLICE("Ordered"),
+                                .topic = SLICE(LEDGER_TOPIC),
+                                .extra_info = buf_slice(&text)};
+    struct rpc_request r = {.code = REQUEST_ACK_MESSAGE, .kind = &ack_kind, .header = &header};
+    EXPECT_EQ(group_client_call(&s.world->admin, s.leader, &r), RESPONSE_SUCCESS);
+    scenario_cut_off(&s, s.leader);
+    sim_partition(s.sim, s.leader->ip, GROUP_ETCD_IP, FOREVER_MS);
+    sim_run_for(s.sim, ELECTION_MS);
+    EXPECT_EQ(group_client_call(&s.world->admin, s.leader, &r), RESPONSE_SERVICE_NOT_AVAILABLE);
     buf_done(&text);
     scenario_finish(&s);
 }

@@ -289,6 +289,12 @@ static void ordered_saved(struct saver_waiter *w, err_t e) { one_less(LIST_OWNER
 /* Answered when that is on disk, in a broker that syncs. */
 static void reply_ordered(struct acking *a)
 {
+    /* A deposed leader does not know its successor's pops, so it has nothing to wait for. */
+    err_t e = replicated_check_change(a->pop->broker);
+    if (e) {
+        one_less(a, e);
+        return;
+    }
     a->saved.done = ordered_saved;
     order_when_saved(&a->pop->order, &a->saved);
 }

@@ -2,6 +2,7 @@
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/pop/pop_state.h"
+#include "broker/replicated/replicated.h"
 
 #include "base/log.h"
 
@@ -235,6 +236,13 @@ static void begin_look(struct poll *poll)
 
 static void look(struct poll *poll)
 {
+    /* An ordered pop counts as a delivery attempt even if it then fails to be confirmed. */
+    bool counts_attempt = poll->header->order && !poll->notification;
+    err_t e = counts_attempt ? replicated_check_change(poll->pop->broker) : NULL;
+    if (e) {
+        give_up(poll, e);
+        return;
+    }
     begin_look(poll);
     switch (poll_scan(poll)) {
     case SCAN_COLD:

@@ -52,6 +52,9 @@ void replicated_set(struct broker *b, enum state_item item, struct buf *text);
 /* Replaces store_delete_topic(). In failover mode the queues go when the deletion is confirmed. */
 void replicated_delete_queues(struct broker *b, struct slice topic);
 
+/* Refuses a change that cannot be confirmed for now. Errors: NOT_AVAILABLE. */
+err_t replicated_check_change(const struct broker *b) MUST_CHECK;
+
 /* Runs `waiter` when all changes so far are confirmed, or with NOT_AVAILABLE when that takes too
  * long. It may run at once. */
 void replicated_wait(struct broker *b, struct saver_waiter *waiter);

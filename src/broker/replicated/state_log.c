@@ -268,6 +268,12 @@ static void run_tick(void *ctx)
     if (why) fail_waiters(log, why);
 }
 
+err_t replicated_check_change(const struct broker *b)
+{
+    const char *why = replicated_is_on(b) ? obstacle(b->state_log) : NULL;
+    return why ? err_new(ERR_NOT_AVAILABLE, "changes cannot be replicated: %s", why) : NULL;
+}
+
 void replicated_wait(struct broker *b, struct saver_waiter *waiter)
 {
     struct state_log *log = b->state_log;
