@@ -256,6 +256,25 @@ TEST(failover_state, a_planned_switch_loses_no_offset)
     replicas_stop(replicas);
 }
 
+TEST(failover_state, the_offsets_of_a_group_that_is_deleted_twice_stay_removed)
+{
+    struct replicas *replicas = start(NULL);
+    struct flow *f = replicas->flow;
+    struct delete_group_header deletion = {.group_name = SLICE("G")};
+    send_ok(f, "T", "m");
+    commit(f, "G", 1);
+    for (int i = 0; i < 2; i++) {
+        deletion.clean_offset = i == 1;
+        header_set(&deletion, delete_group, clean_offset);
+        EXPECT_EQ(flow_code(f, REQUEST_DELETE_SUBSCRIPTIONGROUP, &delete_group_kind, &deletion,
+                            NULL, NULL),
+                  RESPONSE_SUCCESS);
+    }
+    replicas_fail_over(replicas);
+    EXPECT(flow_offset(f, "G", "T", 0) != 1);
+    replicas_stop(replicas);
+}
+
 TEST(failover_state, a_pending_reset_still_overrules_the_consumer)
 {
     struct replicas *replicas = start(NULL);

@@ -50,7 +50,8 @@ void handle_delete_group(struct broker *b, struct call *call)
     if (groups_delete(b->groups, h.group_name)) log_info("group.deleted group=\"%.*s\"", SLICE_ARG(h.group_name));
     stats_forget_group(&b->stats, h.group_name);
     if (h.clean_offset || lite) offsets_remove_group(b->offsets, h.group_name);
-    groups_when_saved(b->groups, reply_when_saved(call));
+    if (replicated_is_on(b)) replicated_wait(b, reply_when_saved(call));   /* also for the offsets */
+    else groups_when_saved(b->groups, reply_when_saved(call));
 }
 
 void handle_get_group(struct broker *b, struct call *call)
