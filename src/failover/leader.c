@@ -209,7 +209,7 @@ void leader_step(struct failover *node)
         return;
     }
     if (leader->transfer.stage != TRANSFER_NONE) transfer_step(node);
-    if (node->phase == PHASE_LEADING) slow_replicas_step(node);
+    slow_replicas_step(node);
     in_sync_step(node);
     bool disk_failed = disk_has_failed(node);
     if (node->phase == PHASE_LEADING) {
@@ -222,6 +222,6 @@ void leader_step(struct failover *node)
                !repair_delays_promotion(node)) {
         start_broker(node);
     } else if (disk_failed) {
-        step_down(node, "its store is not writable");
+        step_down(node, "its store is not writable, or its disk has stalled");
     }
 }

@@ -273,7 +273,7 @@ bool in_sync_is_lagging(struct failover *node, const struct peer *peer);
 
 /* --- slow_replicas.c --- */
 
-/* While leading: logs and counts each in-sync replica that becomes slow, the leader included. */
+/* Once elected: logs and counts each in-sync replica that becomes slow, the leader included. */
 void slow_replicas_step(struct failover *node);
 
 /* Returns whether the leader's flush has stalled for over `limit_ms` while a follower's has not. */

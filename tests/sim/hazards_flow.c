@@ -238,3 +238,20 @@ TEST(hazard, an_unconfirmed_send_gets_code_12_is_counted_and_may_be_delivered)
     EXPECT(last_message(&s)->pulled);
     scenario_finish(&s);
 }
+
+/* The successor's log is on a disk that stalls just before the leader dies. */
+TEST(hazard, an_elected_replica_whose_flush_stalls_makes_way)
+{
+    struct scenario s = scenario_start(3, 2);
+    sim_run_for(s.sim, 1500);
+    sim_process_delay_work(s.follower->process, 20000);
+    group_producer_send(s.producer, MESSAGE_PLAIN);
+    sim_run_for(s.sim, 100);
+    sim_partition(s.sim, s.third->ip, GROUP_ETCD_IP, 500);
+    host_kill(s.leader, STAY_DOWN);
+    sim_run_for(s.sim, 500);
+    EXPECT_EQ(scenario_record(&s).leader_id, host_status(s.follower).id);
+    sim_run_for(s.sim, 2 * ELECTION_MS);
+    EXPECT(replica_group_leader(s.group) == s.third);
+    scenario_finish(&s);
+}
