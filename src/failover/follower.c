@@ -188,6 +188,22 @@ static void stand(struct failover *node)
     record_view_swap(node, &draft);
 }
 
+/* A leader cannot see that its target is stopping, and the others would wait for this replica to
+ * start listening. It declines only once, because the next one may be stopping too. */
+static void pass_on(struct failover *node)
+{
+    if (node->stop.passed_on || node->view.stale || !record_view_is_idle(node)) return;
+    node->stop.passed_on = true;
+    struct group_record draft = node->view.record;
+    for (size_t i = 0; i < draft.count; i++) {
+        if (!draft.members[i].in_sync || draft.members[i].id == node->id) continue;
+        draft.leader_id = draft.members[i].id;
+        draft.epoch++;
+        record_view_swap(node, &draft);
+        return;
+    }
+}
+
 void follower_step(struct failover *node)
 {
     struct follower *follower = &node->follower;
@@ -202,7 +218,10 @@ void follower_step(struct failover *node)
     }
     /* An epoch is led once: after a restart, followers may have bytes that this log has lost. */
     if (is_named && node->view.record.epoch > epochs_last(&node->epochs)) {
-        if (!node->stop.stage) leader_begin(node);
+        if (node->stop.stage)
+            pass_on(node);
+        else
+            leader_begin(node);
         return;
     }
     if ((is_named || follower->leader_failed) && may_stand(node, self)) stand(node);

@@ -161,7 +161,7 @@ struct failover {
 
     struct {
         enum stop_stage stage;
-        bool hurried, saving, unregistered;
+        bool hurried, saving, unregistered, passed_on;
         void (*done)(void *ctx);
         void *ctx;
     } stop;

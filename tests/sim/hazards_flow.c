@@ -255,3 +255,27 @@ TEST(hazard, an_elected_replica_whose_flush_stalls_makes_way)
     EXPECT(replica_group_leader(s.group) == s.third);
     scenario_finish(&s);
 }
+
+static bool has_three_in_sync(void *scenario)
+{
+    return scenario_set_size(scenario) == 3;
+}
+
+/* A former leader follows while it forwards for its clients, so it looks like any other target. */
+TEST(hazard, a_transfer_to_a_stopping_replica_is_passed_on)
+{
+    struct scenario s = scenario_start(3, 2);
+    int64_t id = host_status(s.leader).id;
+    group_client_pin(&s.producer->client, s.leader);
+    scenario_send(&s, 1);
+    host_stop(s.leader, STAY_DOWN);
+    struct host *successor = scenario_await_leader(&s, s.leader);
+    EXPECT(world_wait(s.world, has_three_in_sync, &s, 1000));
+    sim_run_for(s.sim, 50);
+    EXPECT_EQ(world_command(s.world, successor, "transfer", id), RESPONSE_SUCCESS);
+    group_client_pin(&s.producer->client, successor);
+    int64_t began_ms = sim_now_ms(s.sim);
+    scenario_send(&s, 1);
+    EXPECT(sim_now_ms(s.sim) - began_ms < 1500);
+    scenario_finish(&s);
+}
