@@ -33,6 +33,14 @@ struct piece {
     struct message message;
 };
 
+/* A corrupt size may reach past all that the leader will ever send. The record's other lengths show
+ * that without waiting for it. */
+static bool ends_before(struct slice bytes, int64_t size)
+{
+    struct slice properties = record_properties(bytes);
+    return properties.p && properties.p + properties.n - bytes.p < size;
+}
+
 static enum piece_kind classify(struct slice bytes, int64_t at, int64_t file_left, struct piece *p)
 {
     p->size = RECORD_BLANK_BYTES;
@@ -45,9 +53,11 @@ static enum piece_kind classify(struct slice bytes, int64_t at, int64_t file_lef
     p->size = RECORD_SMALLEST;
     if (bytes.n < p->size) return PIECE_INCOMPLETE;
     if (record_log_offset(bytes.p) != at) return PIECE_NO_RECORD;
-    if (size + RECORD_BLANK_BYTES > file_left) return PIECE_MISFIT;
-    p->size = (size_t)size;
+    bool fits = size + RECORD_BLANK_BYTES <= file_left;
+    if ((!fits || (int64_t)bytes.n < size) && ends_before(bytes, size)) return PIECE_NO_RECORD;
+    p->size = (size_t)(size < file_left ? size : file_left);
     if (bytes.n < p->size) return PIECE_INCOMPLETE;
+    if (!fits) return PIECE_MISFIT;
     if (record_read(bytes, &p->message) != RECORD_WHOLE) return PIECE_NO_RECORD;
     return record_body_intact(&p->message) ? PIECE_RECORD : PIECE_BAD_BODY;
 }

@@ -136,6 +136,27 @@ TEST(receive, copies_corruption_in_confirmed_history_and_never_serves_it)
     }
 }
 
+TEST(receive, notices_a_size_that_reaches_past_the_end_of_the_log_or_of_the_file)
+{
+    enum { PLUS_64_KIB = 1, PLUS_4_KIB = 2 };
+    for (int i = 0; i < 4; i++) {
+        bool is_confirmed = i < 2;
+        struct pair p = pair_open(STORE_FAILOVER);
+        pair_append(p.leader, "T", 0, 3);
+        int64_t bad = store_log_max(p.leader->store);
+        pair_append(p.leader, "T", 0, 3);
+        int64_t end = store_log_max(p.leader->store);
+        pair_flip(p.leader, bad + (i % 2 ? PLUS_64_KIB : PLUS_4_KIB), i % 2 ? 0x01 : 0x10);
+        store_confirm(p.replica->store, is_confirmed ? end : bad);
+        err_t e = copy_until_error(p);
+        EXPECT_EQ(err_code(e), is_confirmed ? ERR_NONE : ERR_CORRUPT);
+        EXPECT_EQ(store_log_durable(p.replica->store), is_confirmed ? end : bad);
+        EXPECT_EQ(store_fixture_max(p.replica, "T", 0), is_confirmed ? 6 : 3);
+        err_free(e);
+        pair_free(p);
+    }
+}
+
 TEST(receive, refuses_bytes_for_another_offset_and_appends)
 {
     struct pair p = pair_open(STORE_CLASSIC);
