@@ -189,6 +189,13 @@ static void fail_command(struct failover *node, const char *why)
                             command_names[node->command.kind], why));
 }
 
+/* The operator gave up the in-sync replicas without knowing that one of them has returned. */
+static bool is_overtaken(const struct failover *node)
+{
+    const struct record_view *view = &node->view;
+    return view->has_record && !view->stale && view->record.epoch != node->command.epoch;
+}
+
 void commands_step(struct failover *node)
 {
     struct command *command = &node->command;
@@ -200,7 +207,10 @@ void commands_step(struct failover *node)
     } else if (node_now(node) >= command->deadline_ms) {
         fail_command(node, "etcd did not answer in time");
     } else if (command->kind == COMMAND_ELECT) {
-        if (record_view_is_idle(node)) force_election(node);
+        if (is_overtaken(node))
+            fail_command(node, "another replica was elected meanwhile");
+        else if (record_view_is_idle(node))
+            force_election(node);
     } else if (!node->broker || node->view.record.epoch != command->epoch) {
         fail_command(node, "another replica was elected meanwhile");
     } else if (command->kind == COMMAND_TRANSFER && node->leader.transfer.stage == TRANSFER_NONE) {

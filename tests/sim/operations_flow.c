@@ -153,6 +153,30 @@ TEST(operation, a_removed_replica_stays_out_until_it_is_added)
 }
 
 /* This loses messages, so it also shows that the checkers notice a loss. */
+static bool has_elected_the_follower(void *ctx)
+{
+    struct scenario *s = ctx;
+    return scenario_record(s).leader_id == host_status(s->follower).id;
+}
+
+TEST(operation, an_unclean_election_does_not_overrule_a_clean_one_that_came_first)
+{
+    struct scenario s = scenario_start(3, 2);
+    int64_t id = host_status(s.third).id;
+    host_kill(s.third, STAY_DOWN);
+    scenario_send(&s, 3);
+    sim_run_for(s.sim, 100);
+    host_kill(s.follower, STAY_DOWN);
+    host_kill(s.leader, STAY_DOWN);
+    host_start(s.third);
+    sim_run_for(s.sim, 2 * ELECTION_MS);
+    host_start(s.follower);
+    EXPECT(world_wait(s.world, has_elected_the_follower, &s, 2 * ELECTION_MS));
+    EXPECT_EQ(world_command(s.world, s.third, "elect", id), RESPONSE_SYSTEM_ERROR);
+    EXPECT(has_elected_the_follower(&s));
+    scenario_finish(&s);
+}
+
 TEST(operation, an_unclean_election_happens_only_by_command)
 {
     struct scenario s = scenario_start(3, 2);
