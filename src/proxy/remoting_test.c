@@ -238,7 +238,7 @@ TEST(remoting, keys_of_the_proxy_are_shown_and_changed_while_it_runs)
     stop(s);
 }
 
-TEST(remoting, a_client_of_a_frozen_master_is_closed_and_then_reaches_the_new_one)
+TEST(remoting, a_client_of_a_frozen_master_stays_connected_and_reaches_the_new_one)
 {
     struct scene *s = start(1);
     answer_free(ask(s, REQUEST_GET_ROUTEINFO_BY_TOPIC, "topic", "Raw", (struct slice){NULL, 0}));
@@ -247,9 +247,7 @@ TEST(remoting, a_client_of_a_frozen_master_is_closed_and_then_reaches_the_new_on
     EXPECT(!caller_ended(s->c, 2000));
     s->names.cluster = "{\"brokerAddrTable\":{\"b0\":{\"brokerAddrs\":{0:\"10.0.1.1:10911\"},"
                        "\"brokerName\":\"b0\",\"cluster\":\"C\"}},\"clusterAddrTable\":{}}";
-    EXPECT(caller_ended(s->c, 1000));
-    caller_close(s->c);
-    s->c = caller_open(s->sim, s->client_loop, "10.0.0.3", PORT);
+    EXPECT(!caller_ended(s->c, 1000));
     answer_free(ask(s, WHO, "bname", "b0", (struct slice){NULL, 0}));
     EXPECT_EQ(s->brokers[1].calls, 1);
     sim_process_freeze(s->brokers[0].process, false);
