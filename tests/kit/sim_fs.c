@@ -914,6 +914,13 @@ void sim_fs_free(struct sim_fs *s)
     buf_done(&s->changes);
     for (size_t at = 0; (e = map_next(&s->names, &at));) unref(s, e->value);
     for (size_t at = 0; (e = map_next(&s->durable, &at));) unref(s, e->value);
+    /* A store that was killed during a job keeps its maps, because that job never ends. */
+    for (size_t at = 0; (e = map_next(&s->maps, &at));) {
+        struct node *n = e->value;
+        n->refs -= n->maps - 1;
+        n->maps = 0;
+        unref(s, n);
+    }
     map_done(&s->names);
     map_done(&s->durable);
     map_done(&s->maps);
