@@ -132,10 +132,12 @@ bool in_sync_is_healthy(struct failover *node, const struct peer *peer)
 }
 
 /* After an election, members need time to learn of it, and to truncate (H9). Once clients are
- * served, their sends wait meanwhile, so the time is shorter. */
+ * served, their sends wait meanwhile, so the time is shorter, and ends before they time out. */
 static bool is_expected(struct failover *node, const struct peer *peer)
 {
-    int64_t limit_ms = node->phase == PHASE_PROMOTING ? node->silence_ms : node->silence_ms / 4;
+    int64_t limit_ms = node->silence_ms / 4, send_ms = node->cfg->store.slave_timeout_ms;
+    if (limit_ms > send_ms / 2) limit_ms = send_ms / 2;
+    if (node->phase == PHASE_PROMOTING) limit_ms = node->silence_ms;
     return peer->recorded && !has_lost_data(node, peer) &&
            node_now(node) - node->leader.elected_ms < limit_ms;
 }

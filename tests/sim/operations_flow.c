@@ -118,6 +118,21 @@ TEST(operation, a_rolling_restart_fails_no_send)
     scenario_finish(&s);
 }
 
+TEST(operation, a_restart_right_after_a_switch_fails_no_send_with_a_long_silence_limit)
+{
+    struct replica_group_options options = {.hosts = 3, .settings = {"replicaSilenceMillis=20000"}};
+    struct world *w = world_new(SCENARIO_SEED, &options, 2);
+    world_start(w);
+    struct scenario s = scenario_of(w);
+    int64_t id = host_status(s.follower).id;
+    EXPECT_EQ(world_command(w, s.leader, "transfer", id), RESPONSE_SUCCESS);
+    scenario_await_whole(&s);
+    host_stop(s.third, STAY_DOWN);
+    sim_run_for(s.sim, 100);
+    scenario_send(&s, 1);
+    scenario_free(&s);
+}
+
 TEST(operation, a_transfer_to_a_replica_outside_the_set_is_refused)
 {
     struct scenario s = scenario_start(3, 2);
