@@ -52,6 +52,7 @@ static void keep(struct kept_heartbeats *kept, const struct call *call, struct b
         struct kept_frame *old = LIST_OWNER(node, struct kept_frame, node);
         if (slice_eq(buf_slice(&old->groups), buf_slice(&groups))) forget(kept, old);
     }
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): forget() unlinks the frame that it frees. */
     LIST_EACH(&kept->frames, node) {
         if (has_room(kept, bytes)) break;
         forget(kept, LIST_OWNER(node, struct kept_frame, node));
