@@ -70,6 +70,7 @@ void store_fixture_close(struct store_fixture *f)
 static void bury(struct store_fixture *f)
 {
     f->dead = true;
+    if (f->options.is_replica) sim_fs_warm(f->disk);   /* its close reads the log, and may wait for the disk */
     if (f->store) err_free(store_close(f->store));
     f->store = NULL;
     fake_tasks_settle(&f->tasks);
