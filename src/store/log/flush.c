@@ -379,11 +379,19 @@ static bool checkpoint_is_behind(const struct store *s)
     return !s->queues_lost && !s->stuck && s->mode < STORE_BROKEN && s->checkpoint.resume_offset != s->visible;
 }
 
+/* A replica repeats a topic's deletion only if it replays that record, so its checkpoint must not
+ * pass the record before `topics-deleted` has the mark (S16). */
+static bool awaits_deletion_mark(struct store *s)
+{
+    return s->options.replication == STORE_FAILOVER && !saver_is_clean(&s->deleted_topics.saver);
+}
+
 static void queue_timer_fired(void *store)
 {
     struct store *s = store;
     if (s->queue_sync.running || !checkpoint_is_behind(s)) return;
-    if (!s->queues_in_doubt && !is_due(s, s->options.queue_least, s->unsynced_entry_bytes, &s->queue_flush_ms)) {
+    if (awaits_deletion_mark(s) ||
+        (!s->queues_in_doubt && !is_due(s, s->options.queue_least, s->unsynced_entry_bytes, &s->queue_flush_ms))) {
         flush_arm(s);
         return;
     }
