@@ -58,7 +58,7 @@ bool timers_has(const struct timers *t, int64_t log_offset);
 void timers_forget_known(struct timers *t);
 
 /* Adds a unit to the slot of its time (u->before is found here). False: the slot still holds what was due one turn of the wheel ago,
- * which has to go first. */
+ * which has to go first; or it was taken and is not cleared yet, which a clock that went back can cause. */
 bool timers_add(struct timers *t, const struct timer_unit *u);
 /* Time of the first slot that holds something; -1: none does. */
 int64_t timers_first(const struct timers *t);

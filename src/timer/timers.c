@@ -197,6 +197,7 @@ bool timers_add(struct timers *t, const struct timer_unit *u)
     int64_t time = timer_unit_time_ms(u) / t->options.tick_ms;
     const struct timer_slot *s = wheel_slot(&t->wheel, time);
     if (s && s->last >= 0 && s->time != time) return false;   /* one that is delivered was cleared */
+    if (wheel_holds(s, time) && *wheel_mark(&t->wheel, time)) return false;   /* the unit would be cleared with the slot */
     if (!timer_unit_fits(t->files.file_bytes, timers_log_end(t) % t->files.file_bytes)) end_file(t);
     int64_t position = timers_log_end(t);
     unit.before = s ? s->last : -1;

@@ -186,6 +186,26 @@ TEST(failover_delivery, delayed_messages_wait_for_the_write_gate)
     replicas_stop(replicas);
 }
 
+/* The clock goes back, so that a new message is due in the slot that is being delivered. */
+TEST(failover_delivery, a_timer_message_is_not_cleared_with_a_slot_that_was_taken_before_it_came)
+{
+    struct replicas *replicas = start(NULL);
+    struct flow *f = replicas->flow;
+    send_timed(f, 3, "a");
+    replicas->role.refusal = "too few replicas";
+    int64_t sent_ms = sim_now_ms(f->sim);
+    sim_run_for(f->sim, 6000);
+    sim_process_set_clock(f->process, sent_ms - sim_now_ms(f->sim));
+    replicas->role.refusal = NULL;
+    send_timed(f, 3, "b");
+    sim_run_for(f->sim, 10000);
+    EXPECT_BODIES(f, "ab");
+    replicas_fail_over(replicas);
+    sim_run_for(f->sim, 10000);
+    EXPECT_BODIES(f, "ab");
+    replicas_stop(replicas);
+}
+
 /* --- transactions --- */
 
 static struct end_transaction_header prepare(struct flow *f, const char *key)

@@ -53,7 +53,10 @@ static void put_in_wheel(struct timed *t, const struct timed_message *m, const s
         .flags = flags, .added_ms = added_ms, .delay_ms = (int32_t)(slot_ms - added_ms), .log_offset = entry->log_offset, .size = entry->size,
         .topic_hash = java_hash(m->real_topic),
     };
-    while (!timers_add(t->timers, &u)) u.delay_ms += (int32_t)t->tick_ms;   /* the slot still holds what is long due: a tick later, then */
+    while (!timers_add(t->timers, &u)) u.delay_ms += (int32_t)t->tick_ms;   /* the slot is taken, or holds what is long due: a tick later, then */
+    /* The next leader expects the message in slot_ms, so no progress is replicated before the later slot is done. */
+    int64_t done_ms = timer_unit_time_ms(&u) + t->tick_ms;
+    if (slot_ms < t->set_back_from_ms && t->set_back_from_ms < done_ms) t->set_back_from_ms = done_ms;
     if (replicated_is_on(t->broker))
         timer_ranges_add(&t->waiting, entry->queue_offset, entry->queue_offset + 1,
                          timer_unit_time_ms(&u));
