@@ -243,6 +243,7 @@ struct store_found {
     struct pinned record[FIND_MAX]; /* in the order of the log; topic and key are really those asked for */
     int64_t index_ms;               /* store time and place of the newest record in the index */
     int64_t index_offset;
+    bool incomplete;                /* the index cannot be written, so a message that was not found may still exist */
 };
 /* The receiver releases the records. */
 typedef void find_done(void *ctx, struct store_found *found);

@@ -254,6 +254,24 @@ TEST(failover_delivery, an_open_transaction_ends_on_the_new_leader_and_none_ends
     replicas_stop(replicas);
 }
 
+TEST(failover_delivery, a_commit_is_not_repeated_while_the_key_index_cannot_be_written)
+{
+    struct replicas *replicas = start(NULL);
+    struct flow *f = replicas->flow;
+    struct end_transaction_header a = prepare(f, "a");
+    caller_oneway(f->caller, REQUEST_END_TRANSACTION, &end_transaction_kind, &a, SLICE(""));
+    sim_run_for(f->sim, 10);
+    EXPECT_BODIES(f, "a");
+    replicas_fail_over(replicas);
+    sim_fs_set_space(f->disk, 0);
+    EXPECT_EQ(end(f, &a), RESPONSE_SERVICE_NOT_AVAILABLE);
+    sim_fs_set_space(f->disk, -1);
+    sim_run_for(f->sim, 3000);
+    EXPECT_EQ(end(f, &a), RESPONSE_SUCCESS);
+    EXPECT_BODIES(f, "a");
+    replicas_stop(replicas);
+}
+
 TEST(failover_delivery, an_unconfirmed_commit_is_not_acknowledged)
 {
     struct replicas *replicas = start(NULL);

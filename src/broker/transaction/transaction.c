@@ -327,17 +327,44 @@ static void looked_up(struct lookup *l, bool ended)
     }
 }
 
+static void refuse_unknown(struct call *call)
+{
+    call_fail(call, err_new(ERR_NOT_AVAILABLE, "the transaction's outcome is unknown while the key "
+                                               "index cannot be written; retry later"));
+}
+
+/* The transaction may have been committed already. The next check or end looks it up again. */
+static void leave_unknown(struct lookup *l)
+{
+    struct transactions *t = l->t;
+    if (l->call) {
+        refuse_unknown(l->call);
+        return;
+    }
+    struct half *half = halves_find(&t->halves, l->name);
+    LIST_EACH(&half->late, node) {
+        struct late_call *late = LIST_OWNER(node, struct late_call, node);
+        list_remove(node);
+        t->late_count--;
+        refuse_unknown(late->call);
+        free(late->frame);
+        free(late);
+    }
+    transactions_release(t, half);
+}
+
 static void on_found(void *ctx, struct store_found *found)
 {
     struct lookup *l = ctx;
     bool ended = l->t && has_ended(l, found);
     for (size_t i = 0; i < found->count; i++) pin_release(&found->record[i]);
-    if (l->t && !ended && l->places) {
+    if (l->t && !ended && !found->incomplete && l->places) {
         look(l);
         return;
     }
     struct transactions *t = l->t;
-    if (t) looked_up(l, ended);
+    if (t && !ended && found->incomplete) leave_unknown(l);
+    else if (t) looked_up(l, ended);
     lookup_free(l);
     if (t) checks_resume(t);
 }

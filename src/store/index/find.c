@@ -110,6 +110,7 @@ static void show_found(struct pending_find *p)
         found.index_ms = state.newest_ms;
         found.index_offset = state.newest_offset;
     }
+    found.incomplete = p->query.incomplete;
     p->done(p->ctx, &found);
     buf_done(&p->texts);
     free(p);

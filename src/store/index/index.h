@@ -71,6 +71,7 @@ struct index_query {
     int64_t need;                            /* the index's own */
     int64_t found[INDEX_FOUND_MAX];          /* places in the log, newest first; hashes agree, keys may not */
     size_t count;
+    bool incomplete;                         /* the index could not be brought up to date, so keys may be missing */
     void (*done)(struct index_query *q);     /* Thread: loop */
 };
 void index_find(struct index *ix, struct index_query *q);
