@@ -271,7 +271,7 @@ TEST(failover_state, the_offsets_of_a_group_that_is_deleted_twice_stay_removed)
                   RESPONSE_SUCCESS);
     }
     replicas_fail_over(replicas);
-    EXPECT(flow_offset(f, "G", "T", 0) != 1);
+    EXPECT_EQ(flow_offset(f, "G", "T", 0), -1);
     replicas_stop(replicas);
 }
 

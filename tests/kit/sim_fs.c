@@ -914,8 +914,9 @@ void sim_fs_free(struct sim_fs *s)
     buf_done(&s->changes);
     for (size_t at = 0; (e = map_next(&s->names, &at));) unref(s, e->value);
     for (size_t at = 0; (e = map_next(&s->durable, &at));) unref(s, e->value);
-    /* A store that was killed during a job keeps its maps, because that job never ends. */
-    for (size_t at = 0; (e = map_next(&s->maps, &at));) {
+    /* A store that was killed during a job keeps its maps, because that job never ends. On a disk
+     * that never stopped, a remaining map is a leak. */
+    for (size_t at = 0; (s->stopped || s->life) && (e = map_next(&s->maps, &at));) {
         struct node *n = e->value;
         n->refs -= n->maps - 1;
         n->maps = 0;

@@ -167,7 +167,6 @@ TEST(operation, a_removed_replica_stays_out_until_it_is_added)
     scenario_finish(&s);
 }
 
-/* This loses messages, so it also shows that the checkers notice a loss. */
 static bool has_elected_the_follower(void *ctx)
 {
     struct scenario *s = ctx;
@@ -192,6 +191,7 @@ TEST(operation, an_unclean_election_does_not_overrule_a_clean_one_that_came_firs
     scenario_finish(&s);
 }
 
+/* This loses messages, so it also shows that the checkers notice a loss. */
 TEST(operation, an_unclean_election_happens_only_by_command)
 {
     struct scenario s = scenario_start(3, 2);
