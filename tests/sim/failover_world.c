@@ -294,6 +294,18 @@ static bool puller_is_at_end(void *world)
     return true;
 }
 
+/* Gives one leader the time for a commit. An etcd write from before the end of the faults can still
+ * change the leader once, and a commit of the old leader's last 100 ms may be lost. */
+static void settle_offsets(struct world *w)
+{
+    struct host *leader = world_wait_whole(w);
+    if (!leader) return;
+    int32_t epoch = host_status(leader).epoch;
+    sim_run_for(w->sim, OFFSETS_SETTLE_MS);
+    leader = world_wait_whole(w);
+    if (leader && host_status(leader).epoch != epoch) sim_run_for(w->sim, OFFSETS_SETTLE_MS);
+}
+
 /* The pulling consumer stops committing, so the offsets can only come from the old leader. */
 static void check_next_leader(struct world *w)
 {
@@ -301,7 +313,7 @@ static void check_next_leader(struct world *w)
     if (!world_wait(w, puller_is_at_end, w, WORLD_RECOVERY_MS))
         report_stuck(w, "the pulling consumer does not reach the end");
     memcpy(committed, w->ledger->known_end, sizeof committed);
-    sim_run_for(w->sim, OFFSETS_SETTLE_MS);
+    settle_offsets(w);
     timer_stop(w->puller.client.tasks, &w->puller.commit);
     struct host *leader = world_wait_whole(w);
     if (!leader) return;
