@@ -201,11 +201,25 @@ static bool awaits_followers(struct failover *node)
     return copies < leader->set_size && copies < node->min_in_sync;
 }
 
+/* The in-sync replicas cannot get the end of a log that this replica cannot read. They would leave
+ * the set for lagging, and then nobody else could be elected. */
+static bool must_yield_promotion(const struct failover *node)
+{
+    if (node->phase != PHASE_PROMOTING || !store_log_read_is_failing(node->store)) return false;
+    for (size_t i = 0; i < node->leader.peer_count; i++)
+        if (node->leader.peers[i].recorded && node->leader.peers[i].connected) return true;
+    return false;
+}
+
 void leader_step(struct failover *node)
 {
     struct leader *leader = &node->leader;
     if (node->view.record.epoch != node->role.epoch) {
         step_down(node, "the group has a newer epoch");
+        return;
+    }
+    if (must_yield_promotion(node)) {
+        step_down(node, "its commit log cannot be read");
         return;
     }
     if (leader->transfer.stage != TRANSFER_NONE) transfer_step(node);

@@ -38,6 +38,9 @@ int64_t store_log_confirmed(struct store *s);
 /* Returns the offset below which every record has its queue entries. */
 int64_t store_log_visible(struct store *s);
 
+/* Returns whether a read of the commit log from disk has failed, and waits to be retried. */
+bool store_log_read_is_failing(const struct store *s);
+
 /* Returns the size of a commit log file (mappedFileSizeCommitLog). */
 int64_t store_log_file_bytes(const struct store *s);
 

@@ -346,6 +346,31 @@ TEST(failure, a_lone_successor_with_a_corrupt_record_waits_for_the_other_copy)
     scenario_finish(&s);
 }
 
+static bool was_elected(void *host)
+{
+    return host_has_logged(host, "failover.elected");
+}
+
+TEST(failure, a_successor_that_cannot_read_its_log_lets_another_replica_lead)
+{
+    struct scenario s = scenario_start(3, 2);
+    host_freeze(s.third, true); /* So the next message is synced, but not confirmed. */
+    group_producer_send(s.producer, MESSAGE_PLAIN);
+    sim_run_for(s.sim, 100);
+    host_kill(s.leader, STAY_DOWN);
+    EXPECT(world_wait(s.world, was_elected, s.follower, ELECTION_MS));
+    sim_fs_evict(s.follower->disk, "/");
+    sim_fs_fail(s.follower->disk, SIM_READ, 1, true, ERR_IO);
+    host_freeze(s.third, false);
+    host_start(s.leader);
+    sim_run_for(s.sim, 3 * ELECTION_MS);
+    EXPECT(host_has_logged(s.follower, "failover.stepped_down"));
+    struct host *leader = replica_group_leader(s.group);
+    EXPECT(leader && leader != s.follower);
+    scenario_await_send(&s);
+    scenario_finish(&s);
+}
+
 TEST(failure, with_async_flush_a_power_cut_of_the_leader_loses_nothing)
 {
     struct replica_group_options options = {

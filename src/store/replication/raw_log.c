@@ -39,6 +39,11 @@ bool store_read_log(struct store *s, int64_t log_offset, size_t max_bytes, struc
     return true;
 }
 
+bool store_log_read_is_failing(const struct store *s)
+{
+    return !list_empty(&s->cold.failed);
+}
+
 /* True if a record starts there, and nothing but a blank lies between it and the log's end. */
 static bool is_last_record(const struct mapped_file *f, int64_t at, int64_t end)
 {
