@@ -562,7 +562,7 @@ static void say_open_ports(const struct host *h)
     struct addr at;
     if (h->namesrv && !is_protected_by_tls(h->namesrv_config, h->namesrv_tls.certificate))
         open_ports_add(&open, rpc_listener_addr(h->names_port));
-    if (h->broker && !h->broker_config->broker.authentication &&
+    if (h->broker && !h->broker_config->security.authentication &&
         !is_protected_by_tls(h->broker_config, h->broker_tls.certificate)) {
         at = h->broker_bound;
         open_ports_add(&open, at);

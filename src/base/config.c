@@ -29,6 +29,7 @@ enum {
     OWNER_broker = CONFIG_BROKER,
     OWNER_store = CONFIG_BROKER,
     OWNER_netty = CONFIG_SERVER,
+    OWNER_security = CONFIG_SERVER,
     OWNER_edge = CONFIG_PROXY,
     OWNER_metrics = CONFIG_SERVER,
     OWNER_namesrv = CONFIG_NAMESRV,

@@ -44,6 +44,7 @@ struct config {
     struct config_broker broker;
     struct config_store store;
     struct config_netty netty;
+    struct config_security security;
     struct config_edge edge;
     struct config_metrics metrics;
     struct config_namesrv namesrv;

@@ -437,7 +437,7 @@ void broker_lend_ports(struct broker *b, const struct broker_ports *ports)
 err_t broker_check_config(const struct config *cfg)
 {
     struct delay_levels levels;
-    if (cfg->broker.authorization)
+    if (cfg->security.authorization)
         return err_new(ERR_CONFIG, "authorizationEnabled=true is not supported: this version does "
                                    "not check permissions");
     err_t e = config_check_replication(cfg);

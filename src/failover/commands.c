@@ -229,8 +229,8 @@ static void close_accounts(struct failover *node)
 /* A follower knows the users from the file that it copies from the leader. */
 static err_t authenticate(struct failover *node, const struct call *call)
 {
-    struct slice whitelist = slice_text(node->cfg->broker.authentication_whitelist);
-    if (!node->cfg->broker.authentication || auth_is_whitelisted(whitelist, call->code))
+    struct slice whitelist = slice_text(node->cfg->security.authentication_whitelist);
+    if (!node->cfg->security.authentication || auth_is_whitelisted(whitelist, call->code))
         return NULL;
     if (!node->accounts || node_now(node) - node->accounts_ms > ACCOUNTS_FRESH_MS) {
         char folder[PATH_TEXT];

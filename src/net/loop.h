@@ -20,6 +20,8 @@ struct stream {
     struct loop *loop;
     const struct stream_ops *ops;
     struct input_budget *budget; /* Set on accepted streams and those on top of them; else NULL. */
+    const char *certificate_name; /* As in struct origin; final before the first `data`. */
+    bool is_own_process;          /* As in struct origin. */
 };
 struct listener {
     struct loop *loop;

@@ -12,6 +12,7 @@
 #include "base/config.h"
 #include "base/list.h"
 #include "base/pin.h"
+#include "base/principal.h"
 #include "codec/remoting/frame.h"
 #include "codec/remoting/header.h"
 #include "os/tasks.h"
@@ -41,6 +42,7 @@ struct call {
     bool held;                    /* it waits, or waited, for messages; who lets it wait says so */
     uint32_t generation;          /* of its connection when it came in: see call_is_abandoned() */
     int64_t begun_ms;             /* mono_ms when it came in */
+    struct principal principal;   /* Set by the service's guard; anonymous until then. */
 };
 
 struct rpc_service {
@@ -105,6 +107,10 @@ void rpc_listener_detach(struct rpc_listener *l, const struct rpc_service *servi
 
 /* --- connections --- */
 const struct addr *rpc_conn_remote(const struct rpc_conn *c);
+/* Returns the facts of the connection that a guard decides by. */
+struct origin rpc_conn_origin(const struct rpc_conn *c);
+/* A trusted relay has named the client of this connection. The name, which may be NULL, is copied. */
+void rpc_conn_set_origin(struct rpc_conn *c, const struct addr *source, const char *certificate_name);
 int rpc_conn_tag(const struct rpc_conn *c);
 uint64_t rpc_conn_id(const struct rpc_conn *c);            /* unique in the process, for logs and tables */
 bool rpc_conn_open(const struct rpc_conn *c);

@@ -119,7 +119,7 @@ static err_t check_roles(const struct launch *l)
     if (c->edge.one_port && !l->proxy)
         return err_new(ERR_CONFIG, "onePort and proxyEnable=false contradict each other: the proxy "
                                    "has that port");
-    if (l->broker && l->proxy && l->broker->broker.authentication)
+    if (l->broker && l->proxy && l->broker->security.authentication)
         return err_new(ERR_CONFIG, "authenticationEnabled=true needs proxyEnable=false: the proxy "
                                    "does not authenticate its clients");
     return NULL;
@@ -129,8 +129,8 @@ static void check_broker(struct launch *l, struct config *c)
 {
     struct findings *f = &l->findings;
     struct auth_options users = {
-        .first_user = slice_text(c->broker.first_user),
-        .inner_user = slice_text(c->broker.inner_user),
+        .first_user = slice_text(c->security.first_user),
+        .inner_user = slice_text(c->security.inner_user),
     };
     findings_error(f, broker_check_config(c));
     findings_error(f, hosted_broker_check(c));
@@ -227,7 +227,7 @@ static void check_java_users(struct launch *l, const struct config *c)
                       "%s/config/users holds users in RocksDB, which this version cannot read: "
                       "move that directory out of the store, and create the users again",
                       c->store.root);
-    if (!c->broker.authentication) {
+    if (!c->security.authentication) {
         findings_warn(&l->findings, "config.users_not_read", "%s", err_text(e));
         err_free(e);
         return;

@@ -10,8 +10,8 @@
 err_t accounts_check(const struct broker *b, const struct call *call)
 {
     struct slice user;
-    if (!b->cfg->broker.authentication ||
-        auth_is_whitelisted(slice_text(b->cfg->broker.authentication_whitelist), call->code))
+    if (!b->cfg->security.authentication ||
+        auth_is_whitelisted(slice_text(b->cfg->security.authentication_whitelist), call->code))
         return NULL;
     err_t e = auth_check_frame(feature_accounts(b), call->frame, call->body, &user);
     if (e) log_debug("auth.refused code=%d why=\"%s\"", call->code, err_text(e));
@@ -203,8 +203,8 @@ static err_t open_accounts(struct broker *b)
 {
     struct auth_options options = {
         .folder = b->config_directory,
-        .first_user = slice_text(b->cfg->broker.first_user),
-        .inner_user = slice_text(b->cfg->broker.inner_user),
+        .first_user = slice_text(b->cfg->security.first_user),
+        .inner_user = slice_text(b->cfg->security.inner_user),
     };
     struct auth *auth = NULL;
     err_t e = auth_open(&options, b->options.fs, b->tasks, &auth);

@@ -50,7 +50,7 @@ struct master_client *master_client_new(struct broker *b, const char *address)
     client->memory = ARENA_EMPTY;
     options.tls = b->options.client_tls;
     options.strict_timeouts = true;
-    if (auth_read_credentials(slice_text(b->cfg->broker.inner_user), &client->memory,
+    if (auth_read_credentials(slice_text(b->cfg->security.inner_user), &client->memory,
                               &client->access_key, &client->secret_key)) {
         options.amend = sign_request;
         options.amend_ctx = client;

@@ -33,7 +33,7 @@ static bool describes_replica(int32_t code)
 /* Without a broker nobody knows the users, so a request that needs a signature waits for one. */
 static bool answer_without_broker(struct controlled *node, struct call *call, bool trusted)
 {
-    if (!replication_is_query(call->code) || (node->cfg->broker.authentication && !trusted))
+    if (!replication_is_query(call->code) || (node->cfg->security.authentication && !trusted))
         return false;
     struct arena arena = ARENA_EMPTY;
     struct replication_status status;

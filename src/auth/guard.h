@@ -1,0 +1,78 @@
+/* guard.h: decides for one server whether a request is admitted.
+ *
+ * Broker, follower, name server and proxy each have a guard. It authenticates, authorizes, limits
+ * failed logins, counts and audits. With securityReportOnly it counts and audits a refusal, and
+ * returns no error. Errors: NO_PERMISSION, with Apache RocketMQ's words; NOT_AVAILABLE while it has
+ * no accounts. Thread: the server's loop.
+ */
+#ifndef SKYLARK_AUTH_GUARD_H
+#define SKYLARK_AUTH_GUARD_H
+
+#include "auth/auth.h"
+#include "base/config.h"
+#include "base/principal.h"
+
+struct guard;
+struct metrics;
+
+/* The request needs one of `actions` on the resource. */
+struct need {
+    enum resource_type type;
+    struct slice name; /* Ignored for RESOURCE_CLUSTER, which is the guard's cluster. */
+    uint32_t actions;
+};
+
+struct guard_options {
+    const struct config_security *config; /* Outlives the guard. */
+    enum config_owner server;             /* One of broker, name server and proxy. */
+    struct slice cluster;                 /* Copied. */
+    struct tasks *tasks;
+    struct metrics *metrics; /* May be NULL. */
+};
+
+/* Returns NULL if authentication is off and there is no auditLogFile. Callers then skip the
+ * functions below, except for guard_free(). */
+struct guard *guard_new(const struct guard_options *options);
+void guard_free(struct guard *guard);
+/* Sets the accounts that decide, which are borrowed. NULL: none are known yet. */
+void guard_use_accounts(struct guard *guard, const struct auth *accounts);
+
+/* Authenticates a remoting request, and authorizes it by its row in the table of rules. */
+err_t guard_admit_frame(struct guard *guard, const struct frame *frame, struct slice body,
+                        const struct origin *origin, struct principal *out) MUST_CHECK;
+/* Reports the response code of an admitted request, for the audit log. */
+void guard_note_outcome(struct guard *guard, const struct principal *principal, int32_t code);
+
+struct grpc_credentials {
+    const char *request;    /* The protobuf name of the request, as whitelists spell it. */
+    struct slice rpc;       /* "SendMessage" */
+    struct slice authorization, date_time; /* The headers; p is NULL if one is absent. */
+};
+
+/* Authenticates a gRPC call. The caller goes on with guard_require() for each need. */
+err_t guard_authenticate_grpc(struct guard *guard, const struct grpc_credentials *credentials,
+                              const struct origin *origin, struct principal *out) MUST_CHECK;
+/* Returns whether authorizationWhitelist names this gRPC request. */
+bool guard_exempts_grpc(const struct guard *guard, const char *request);
+
+/* Authorizes one need. `request` names the request in the audit log. A retry topic is judged as its
+ * group, and what every known user may do needs no entry. */
+err_t guard_require(struct guard *guard, const struct principal *principal, struct slice request,
+                    const struct need *need) MUST_CHECK;
+/* Authorizes what only a super user may do, also when only authentication is on. */
+err_t guard_require_super(struct guard *guard, const struct principal *principal,
+                          struct slice request) MUST_CHECK;
+/* Returns what guard_require() would decide, without counting or auditing. */
+bool guard_allows(const struct guard *guard, const struct principal *principal,
+                  const struct need *need);
+/* Returns whether the principal's user has been disabled or deleted, or has a new password. */
+bool guard_is_revoked(const struct guard *guard, const struct principal *principal);
+/* Returns the user's name, valid until the accounts change; empty if there is no user. */
+struct slice guard_user_name(const struct guard *guard, const struct principal *principal);
+
+/* A proxy names its client in these fields. They count only in a request of a super user or of
+ * this process, and make its principal PRINCIPAL_DELEGATED. */
+#define ON_BEHALF_USER_FIELD SLICE("skylarkUser")
+#define ON_BEHALF_SOURCE_FIELD SLICE("skylarkSource")
+
+#endif
