@@ -1,6 +1,9 @@
 room(broker
   SOURCES
     accounts/accounts.c
+    accounts/origin.c
+    accounts/test_acl.c
+    accounts/watch_pending.c
     broker.c
     advertised.c
     feature_table.c

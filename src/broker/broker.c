@@ -56,7 +56,7 @@ void broker_dispatch(void *broker, struct call *call)
     switch (call->code) {
 #define CASE_broker(name, handler, port) case REQUEST_##name: if (is_fast && port == MAIN_PORT) break; handle_##handler(b, call); return;
 #define CASE_namesrv(name, handler, port)
-#define REQUEST(room, name, code, handler, rights, port) CASE_##room(name, handler, port)
+#define REQUEST(room, name, code, handler, port) CASE_##room(name, handler, port)
 #define CALL(name, code)
 #include "catalog/requests.def"
 #undef REQUEST

@@ -69,7 +69,7 @@ static uint16_t server_of(int32_t code)
     switch (code) {
 #define IF_namesrv(number) case number:
 #define IF_broker(number)
-#define REQUEST(room, name, number, handler, rights, port) IF_##room(number)
+#define REQUEST(room, name, number, handler, port) IF_##room(number)
 #define CALL(name, number)
 #include "catalog/requests.def"
 #undef REQUEST

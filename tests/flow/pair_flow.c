@@ -298,7 +298,7 @@ TEST(pair, a_slave_refuses_what_would_write_to_its_log)
 TEST(pair, a_slave_answers_every_request)
 {
     static const int32_t codes[] = {
-#define REQUEST(room, name, code, handler, rights, port) code,
+#define REQUEST(room, name, code, handler, port) code,
 #define CALL(name, code)
 #include "catalog/requests.def"
 #undef REQUEST

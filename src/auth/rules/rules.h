@@ -1,0 +1,49 @@
+/* rules.h: what each remoting request needs, by its row in catalog/rights.def.
+ *
+ * Pure logic: a rule reads the names in a request with the decoders that its handler uses, and
+ * knows no accounts. auth/guard.h decides. Thread: any.
+ */
+#ifndef SKYLARK_AUTH_RULES_RULES_H
+#define SKYLARK_AUTH_RULES_RULES_H
+
+#include "auth/guard.h"
+#include "base/buf.h"
+
+enum rule_access {
+    ACCESS_SUPER,         /* Super users only, also when only authentication is on. */
+    ACCESS_SUPER_OR_SELF, /* The same, and the user that rule_subject() returns. */
+    ACCESS_NEEDS,         /* A known user who has all that rule_visit_needs() reports. */
+    ACCESS_USER,          /* Any known user. */
+    ACCESS_OPEN_AT_NAMESRV, /* A name server asks for no signature; elsewhere as ACCESS_NEEDS. */
+};
+
+struct rule {
+    const char *name; /* "UPDATE_AND_CREATE_TOPIC"; NULL for a code without a row. */
+    enum rule_access access;
+    bool is_change; /* An administrative change, which the audit log records. */
+};
+
+/* Returns the rule of a request code. A code without a row gets ACCESS_SUPER, as a change. */
+const struct rule *rule_find(int32_t code);
+
+/* Judges one need, whose name is valid only during the call. An error ends the visit. */
+typedef err_t need_visitor(void *ctx, const struct need *need);
+
+/* Reports each need of the request, and returns the visitor's first error. A retry topic is
+ * reported as its group. A request that cannot be decoded gets the decoder's error, and must be
+ * refused. Nothing is allocated for sends, pulls, pops and single acks. */
+err_t rule_visit_needs(const struct frame *frame, struct slice body, need_visitor *visit,
+                       void *ctx) MUST_CHECK;
+
+/* Returns the name of the user that an ACCESS_SUPER_OR_SELF request is about, or an empty slice.
+ * It borrows from the frame. */
+struct slice rule_subject(const struct frame *frame);
+
+enum { RULE_TARGET_BYTES_MAX = 512, RULE_DETAIL_BYTES_MAX = 2048 };
+
+/* Appends, for the audit log, the request's target ("Topic:orders", "User:alice", "Cluster") and
+ * what it asks for, each cut at its limit. Neither contains a secret. It accepts any request. */
+void rule_describe(const struct frame *frame, struct slice body, struct buf *out_target,
+                   struct buf *out_detail);
+
+#endif
