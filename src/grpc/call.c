@@ -203,3 +203,12 @@ int64_t grpc_call_deadline_ms(const struct grpc_call *k) { return k->deadline_ms
 const struct addr *grpc_call_remote(const struct grpc_call *k) { return &k->conn->remote; }
 const struct addr *grpc_call_local(const struct grpc_call *k) { return &k->conn->local; }
 uint64_t grpc_call_conn_id(const struct grpc_call *k) { return k->conn->id; }
+
+/* Remoting connections are counted from 1 too, so the top bit keeps the ids apart. */
+struct origin grpc_call_origin(const struct grpc_call *k)
+{
+    const struct stream *s = conn_stream(k->conn->conn);
+    return (struct origin){.source = k->conn->remote, .certificate_name = s->certificate_name,
+                           .connection_id = k->conn->id | UINT64_C(1) << 63,
+                           .is_own_process = s->is_own_process};
+}

@@ -11,6 +11,7 @@
 #include "base/addr.h"
 #include "base/err.h"
 #include "base/pin.h"
+#include "base/principal.h"
 
 #include <stdint.h>
 
@@ -53,6 +54,9 @@ void grpc_call_forget_headers(struct grpc_call *c);
 int64_t grpc_call_deadline_ms(const struct grpc_call *c);
 /* Where the client is: the address in front of a proxy that sent one (PROXY protocol), else that of the connection. */
 const struct addr *grpc_call_remote(const struct grpc_call *c);
+/* Returns the facts of the connection that a guard decides by. No request header affects them.
+ * The certificate name is valid as long as the call. */
+struct origin grpc_call_origin(const struct grpc_call *c);
 const struct addr *grpc_call_local(const struct grpc_call *c);
 uint64_t grpc_call_conn_id(const struct grpc_call *c);       /* unique in the process: which connection */
 /* Sends one message, made of parts that follow each other; takes the pins. Goes out at the end of the turn. */

@@ -444,3 +444,4 @@ err_t conn_unframed(const uint8_t *p, size_t n, size_t *out)
     *out = n;
     return NULL;
 }
+const struct stream *conn_stream(const struct conn *c) { return c->stream; }

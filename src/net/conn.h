@@ -62,6 +62,8 @@ void conn_sent(struct conn *c);
 /* Appends pinned bytes behind what was put into conn_out() so far; takes the pin. Between conn_out() and conn_sent(). */
 void conn_out_pinned(struct conn *c, struct pinned *p);
 
+/* Returns the stream, for its certificate_name and is_own_process. Valid until conn_close(). */
+const struct stream *conn_stream(const struct conn *c);
 size_t conn_unsent_bytes(const struct conn *c);
 /* Output was not taken at once; `taken` follows. */
 bool conn_is_behind(const struct conn *c);

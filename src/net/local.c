@@ -35,6 +35,7 @@ struct local_pair {
     struct local_end end[2];              /* 0 connected, 1 accepted */
     struct local_port *port;              /* until accepted */
     struct addr remote;                   /* who connected */
+    char *certificate_name;               /* of a relayed client, or NULL */
     struct mail arrival;
 };
 
@@ -64,6 +65,7 @@ static void pair_unref(struct local_pair *p)
         buf_done(&p->end[i].spare);
     }
     pthread_mutex_destroy(&p->lock);
+    free(p->certificate_name);
     free(p);
 }
 
@@ -288,15 +290,24 @@ static struct local_pair *pair_new(struct loop *connects, struct loop *accepts)
     return pair;
 }
 
+static void set_origin(struct local_pair *pair, const struct origin *client)
+{
+    pair->remote = client ? client->source : here;
+    if (client && client->certificate_name)
+        pair->certificate_name = must_strdup(client->certificate_name);
+    pair->end[1].stream.certificate_name = pair->certificate_name;
+    pair->end[1].stream.is_own_process = !client;
+}
+
 /* The letter is posted under the lock: after local_port_close() the loop may be gone. */
-err_t local_connect(struct loop *loop, struct local_port *p, const struct addr *remote, struct stream **out)
+err_t local_connect(struct loop *loop, struct local_port *p, const struct origin *client, struct stream **out)
 {
     struct local_pair *pair = NULL;
     pthread_mutex_lock(&p->lock);
     if (!p->closed) {
         pair = pair_new(loop, p->loop);
         pair->port = p;
-        pair->remote = remote ? *remote : here;
+        set_origin(pair, client);
         p->refs++;
         tasks_post(&p->loop->tasks, &pair->arrival);
     }

@@ -7,6 +7,7 @@
 #ifndef SKYLARK_NET_LOCAL_H
 #define SKYLARK_NET_LOCAL_H
 
+#include "base/principal.h"
 #include "net/loop.h"
 
 enum { LOCAL_WINDOW = 512 * 1024 };
@@ -20,8 +21,9 @@ void local_port_close(struct local_port *p);
 struct local_port *local_port_ref(struct local_port *p);
 void local_port_unref(struct local_port *p);
 
-/* A stream to whoever has the port, usable at once. remote is told to the other end: who is connected on behalf of somebody; NULL:
- * 127.0.0.1:0. Errors: CLOSED. */
-err_t local_connect(struct loop *loop, struct local_port *p, const struct addr *remote, struct stream **out) MUST_CHECK;
+/* A stream to whoever has the port, usable at once. A relay passes its `client`: the accepted
+ * end gets that source and a copy of that certificate name, and is never is_own_process. With NULL
+ * the process connects for itself, from 127.0.0.1:0. Errors: CLOSED. */
+err_t local_connect(struct loop *loop, struct local_port *p, const struct origin *client, struct stream **out) MUST_CHECK;
 
 #endif

@@ -95,7 +95,8 @@ struct stream *replay_stream_new(struct stream *below, struct slice first)
 {
     static const struct stream_ops ops = {op_start, op_pause, op_write, op_close, op_local, op_half_close};
     struct replay *r = must_zero(sizeof *r);
-    r->stream = (struct stream){below->loop, &ops, below->budget};
+    r->stream = (struct stream){below->loop, &ops, below->budget, below->certificate_name,
+                                below->is_own_process};
     r->below = below;
     buf_put_slice(&r->first, first);
     timer_init(&r->again, give_first, r);

@@ -102,6 +102,7 @@ static err_t ask_clients_for_certificates(SSL_CTX *c, const struct tls_server_po
     SSL_CTX_set_session_id_context(c, session_context, sizeof session_context - 1);
     /* As in Java, a trusted certificate need not be a root. */
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(c), X509_V_FLAG_PARTIAL_CHAIN);
+    if (policy->verify_clients && policy->trusted.p) tls_enable_client_names(c);
     return policy->verify_clients ? tls_use_trusted(c, policy->trusted) : NULL;
 }
 

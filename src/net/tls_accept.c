@@ -26,6 +26,7 @@ static struct accept_stream *of(struct stream *s)
 static void hand_over(void *ctx, uint8_t *p, size_t n)
 {
     struct accept_stream *a = ctx;
+    a->stream.certificate_name = a->below->certificate_name;
     stream_start(a->below, a->events, a->ctx);
     a->events->data(a->ctx, p, n);
 }
@@ -123,7 +124,7 @@ struct stream *tls_stream_accept(const struct tls *t, enum tls_mode mode, struct
         .half_close = op_half_close,
     };
     struct accept_stream *a = must_zero(sizeof *a);
-    a->stream = (struct stream){below->loop, &ops, below->budget};
+    a->stream = (struct stream){below->loop, &ops, below->budget, NULL, below->is_own_process};
     a->below = below;
     a->tls = t;
     a->mode = t ? mode : TLS_DISABLED;

@@ -22,6 +22,12 @@ err_t tls_use_certificate(SSL_CTX *c, struct slice certificates, struct slice ke
 /* Makes a context trust the authorities in a PEM text; p NULL: the system's. Errors: CONFIG. */
 err_t tls_use_trusted(SSL_CTX *c, struct slice trusted) MUST_CHECK;
 
+/* Declares that a server context verifies clients against a configured trust file. */
+void tls_enable_client_names(SSL_CTX *c);
+/* Returns the common name of the client's certificate after the handshake; the caller frees it.
+ * NULL unless names are enabled, the certificate is verified, and it has one usable name. */
+char *tls_client_name_new(const SSL *ssl);
+
 /* For a new stream. Errors: CONFIG. */
 err_t tls_session_new(struct tls *t, SSL **out) MUST_CHECK;
 

@@ -40,6 +40,7 @@ static void release(struct tls_stream *t)
     if (!t->closed || t->busy) return;
     SSL_free(t->ssl);   /* and its BIOs */
     err_free(t->failed);
+    free((char *)t->stream.certificate_name);
     buf_done(&t->early);
     buf_done(&t->writing);
     free(t);
@@ -131,6 +132,7 @@ static bool shake_hands(struct tls_stream *t)
         return false;
     }
     t->ready = true;
+    t->stream.certificate_name = tls_client_name_new(t->ssl);
     input_claim_release(&t->claim);
     encrypt(t, t->early.p, t->early.n);
     buf_done(&t->early);
@@ -277,7 +279,7 @@ struct stream *tls_stream_of(SSL *ssl, err_t failed, struct stream *below)
     static const struct stream_ops ops = {op_start, op_pause, op_write, op_close, op_local, op_half_close};
     struct tls_stream *t = must_zero(sizeof *t);
     static const struct input_claim_events claim_events = {on_end, NULL, is_paused};
-    t->stream = (struct stream){below->loop, &ops, below->budget};
+    t->stream = (struct stream){below->loop, &ops, below->budget, NULL, below->is_own_process};
     input_claim_init(&t->claim, below->budget, tasks_of(t), &claim_events, t);
     t->below = below;
     t->failed = failed;

@@ -291,7 +291,9 @@ static err_t begin_connect(struct end *e, size_t server)
     struct stream *s;
     uint16_t port;
     struct local_port *here = r->options.place(r->options.ctx, server, &address);
-    err_t error = here ? local_connect(r->loop, here, &e->of->remote, &s) : addr_split(address, &host, &port);
+    struct origin client = {.source = e->of->remote,
+                            .certificate_name = conn_stream(e->of->client.conn)->certificate_name};
+    err_t error = here ? local_connect(r->loop, here, &client, &s) : addr_split(address, &host, &port);
     if (error) return error;
     free(e->address);
     e->address = !here && r->options.tls ? must_dup(address) : NULL;

@@ -47,6 +47,23 @@ struct list *rpc_conn_waiting(struct rpc_conn *c) { return &c->waiting; }
 void *rpc_conn_data(const struct rpc_conn *c) { return c->data; }
 void rpc_conn_set_data(struct rpc_conn *c, void *data) { c->data = data; }
 
+struct origin rpc_conn_origin(const struct rpc_conn *c) { return c->origin; }
+
+static void keep_certificate_name(struct rpc_conn *c, const char *name)
+{
+    char *copy = name ? must_strdup(name) : NULL;
+    free((char *)c->origin.certificate_name);
+    c->origin.certificate_name = copy;
+    c->has_origin = true;
+}
+
+void rpc_conn_set_origin(struct rpc_conn *c, const struct addr *source, const char *certificate_name)
+{
+    c->origin.source = *source;
+    c->origin.is_own_process = false;
+    keep_certificate_name(c, certificate_name);
+}
+
 struct rpc_conn *rpc_conn_ref(struct rpc_conn *c)
 {
     c->refs++;
@@ -60,6 +77,7 @@ void rpc_conn_unref(struct rpc_conn *c)
     assert(list_empty(&c->waiting));   /* R4 */
     LIST_EACH(&c->spares, node) free(LIST_OWNER(node, struct rpc_pending, node));
     free(c->pending);
+    free((char *)c->origin.certificate_name);
     free(c);
 }
 
@@ -289,6 +307,7 @@ static void on_unit(void *ctx, uint8_t *p, size_t n)
         refuse(c, e);
         return;
     }
+    if (!c->has_origin) keep_certificate_name(c, conn_stream(c->conn)->certificate_name);
     rpc_conn_ref(c);
     if (f->flag & FRAME_FLAG_RESPONSE) take_reply(c, f);
     else take_request(c, f);
@@ -323,6 +342,7 @@ struct rpc_conn *rpc_conn_new(struct rpc_hub *h, struct stream *s, const struct 
     c->remote = *remote;
     c->tag = h->tag;
     c->id = atomic_fetch_add(&ids, 1) + 1;
+    c->origin = (struct origin){*remote, NULL, c->id, s->is_own_process};
     count(h, METRIC_CONNECTIONS, 1);
     list_init(&c->waiting);
     list_init(&c->in_order);

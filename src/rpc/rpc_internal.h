@@ -30,6 +30,8 @@ struct rpc_conn {
     unsigned refs;
     uint32_t unanswered;         /* calls that are not used up */
     struct addr remote;
+    struct origin origin;        /* Owns its certificate name. */
+    bool has_origin;             /* The certificate name is final. */
     int tag;
     uint64_t id;
     struct rpc_pending **pending;   /* by slot: the low 16 bits of the opaque */
