@@ -7,6 +7,7 @@
 #ifndef SKYLARK_AUTH_AUTH_H
 #define SKYLARK_AUTH_AUTH_H
 
+#include "base/addr.h"
 #include "codec/body/body_accounts.h"
 #include "codec/remoting/frame.h"
 #include "os/saver.h"
@@ -26,6 +27,7 @@ struct account {
     struct acl_info *acl;           /* NULL: none */
     struct arena user_memory;
     struct arena acl_memory;
+    uint64_t id;                    /* unique in the process, never 0; a new password gives a new one */
 };
 
 /* Checks first_user and inner_user of the options without opening anything. Errors: BODY, CONFIG. */
@@ -45,6 +47,8 @@ struct saver *auth_saver(struct auth *a);
 /* --- users --- */
 /* NULL: there is none. */
 const struct account *auth_find(const struct auth *a, struct slice name);
+/* NULL: the user has been deleted or has a new password, or the id is of another table. */
+const struct account *auth_find_by_id(const struct auth *a, uint64_t id);
 /* In the order of their making: `for (size_t at = 0; (account = auth_next(a, &at));)`. */
 const struct account *auth_next(const struct auth *a, size_t *at);
 /* What is not given is "Normal", "enable". Errors: NO_PERMISSION (exists, no password, a name that cannot be). */

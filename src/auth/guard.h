@@ -8,19 +8,12 @@
 #ifndef SKYLARK_AUTH_GUARD_H
 #define SKYLARK_AUTH_GUARD_H
 
-#include "auth/auth.h"
+#include "auth/explain.h"
 #include "base/config.h"
 #include "base/principal.h"
 
 struct guard;
 struct metrics;
-
-/* The request needs one of `actions` on the resource. */
-struct need {
-    enum resource_type type;
-    struct slice name; /* Ignored for RESOURCE_CLUSTER, which is the guard's cluster. */
-    uint32_t actions;
-};
 
 struct guard_options {
     const struct config_security *config; /* Outlives the guard. */
@@ -30,6 +23,9 @@ struct guard_options {
     struct metrics *metrics; /* May be NULL. */
 };
 
+/* Checks the keys of the section that a guard reads, and how they go together. Errors: CONFIG,
+ * BODY; they show no secret. */
+err_t guard_check_config(const struct config_security *config) MUST_CHECK;
 /* Returns NULL if authentication is off and there is no auditLogFile. Callers then skip the
  * functions below, except for guard_free(). */
 struct guard *guard_new(const struct guard_options *options);
@@ -42,6 +38,15 @@ err_t guard_admit_frame(struct guard *guard, const struct frame *frame, struct s
                         const struct origin *origin, struct principal *out) MUST_CHECK;
 /* Reports the response code of an admitted request, for the audit log. */
 void guard_note_outcome(struct guard *guard, const struct principal *principal, int32_t code);
+/* Reports that a connection has closed. Its changes that still await their outcome are audited with
+ * the outcome UNKNOWN, as is any change after 30 s. */
+void guard_note_closed(struct guard *guard, uint64_t connection_id);
+/* Begins the audit entry of a change that no remoting frame asks for, such as an admin RPC, and sets
+ * principal->audit_id. guard_note_outcome_text() ends it. The texts are copied. */
+void guard_begin_change(struct guard *guard, struct principal *principal, struct slice request,
+                        struct slice target, struct slice detail);
+void guard_note_outcome_text(struct guard *guard, const struct principal *principal,
+                             struct slice outcome);
 
 struct grpc_credentials {
     const char *request;    /* The protobuf name of the request, as whitelists spell it. */
@@ -65,6 +70,9 @@ err_t guard_require_super(struct guard *guard, const struct principal *principal
 /* Returns what guard_require() would decide, without counting or auditing. */
 bool guard_allows(const struct guard *guard, const struct principal *principal,
                   const struct need *need);
+/* Returns whether the principal is this process or a proven super user, or authentication is off.
+ * securityReportOnly makes no difference. */
+bool guard_is_super(const struct guard *guard, const struct principal *principal);
 /* Returns whether the principal's user has been disabled or deleted, or has a new password. */
 bool guard_is_revoked(const struct guard *guard, const struct principal *principal);
 /* Returns the user's name, valid until the accounts change; empty if there is no user. */

@@ -1,0 +1,69 @@
+/* changes.h: copies of the accounts. One table lists its changes, and another applies them.
+ *
+ * Thread: the loop that owns the table.
+ */
+#ifndef SKYLARK_AUTH_CHANGES_H
+#define SKYLARK_AUTH_CHANGES_H
+
+#include "auth/auth.h"
+
+/* Returns an empty table without a file. auth_close() frees it, and cannot fail. */
+struct auth *auth_new_in_memory(void);
+/* Creates the first and the inner user of the options, unless they exist. Errors: BODY, CONFIG. */
+err_t auth_add_configured_users(struct auth *a, const struct auth_options *options) MUST_CHECK;
+
+/* Creates or replaces a whole account. `acl` may be NULL. A missing type is Normal, and a missing
+ * status is enable. The account keeps its id if the password is the same, and an identical account
+ * is no change. Errors: NO_PERMISSION, which leaves the table as it was. */
+err_t auth_put_account(struct auth *a, const struct user_info *user,
+                       const struct acl_info *acl) MUST_CHECK;
+/* Removes an account, if it exists. Unlike auth_delete_user(), it logs nothing. */
+void auth_remove_account(struct auth *a, struct slice name);
+/* auth_end_reload() removes the accounts that have not been put since the last auth_begin_reload().
+ * They all stay usable in between. */
+void auth_begin_reload(struct auth *a);
+void auth_end_reload(struct auth *a);
+
+/* How far a reader has come. All zero at first. The numbers are not negative, and below 2^53. */
+struct auth_cursor {
+    int64_t epoch;     /* Random for each table. */
+    int64_t accounts;  /* The sequence number up to which the reader has the accounts. */
+    int64_t deletions; /* The sequence number up to which the reader has the deletions. */
+};
+
+/* A reader that has missed more than AUTH_DELETIONS_MAX deletions must reload. A page ends with the
+ * account that takes it to AUTH_PAGE_ACCOUNTS accounts, or to about AUTH_PAGE_BYTES of JSON. */
+enum { AUTH_DELETIONS_MAX = 4096, AUTH_PAGE_ACCOUNTS = 512, AUTH_PAGE_BYTES = 256 << 10 };
+
+/* One page. It is valid until the table changes. Apply the deletions first. */
+struct auth_changes {
+    bool is_reload; /* This is the first page of all accounts: call auth_begin_reload(). */
+    bool has_more;  /* If false, the reader is up to date, and a reload ends. */
+    struct slice *deleted;
+    size_t deleted_count;
+    const struct account **accounts;
+    size_t account_count;
+    struct auth_cursor next;
+};
+
+/* Lists the changes after a cursor, which may be anything. The lists lie in the arena. */
+void auth_list_changes(const struct auth *a, const struct auth_cursor *after, struct arena *arena,
+                       struct auth_changes *out);
+/* Returns whether auth_list_changes() has news for this cursor. */
+bool auth_has_changes(const struct auth *a, const struct auth_cursor *after);
+/* Returns a number that grows with each change. */
+int64_t auth_sequence(const struct auth *a);
+
+/* `changed` runs inside each change, with the table complete. It must not change the table or
+ * other watchers; it usually starts a timer. Embedded in its owner. */
+struct auth_watcher {
+    struct list_node node;
+    void (*changed)(void *ctx);
+    void *ctx;
+};
+
+void auth_watch(struct auth *a, struct auth_watcher *watcher);
+/* Also allowed after auth_close(), but only for a watcher that was given to auth_watch(). */
+void auth_unwatch(struct auth_watcher *watcher);
+
+#endif
