@@ -2,6 +2,9 @@ room(base
   SOURCES
     addr.c
     arena.c
+    audit.c
+    audit_file.c
+    audit_line.c
     buf.c
     config.c
     config_file.c
@@ -21,6 +24,7 @@ room(base
     slice.c
     utf8.c
   TESTS
+    audit_test.c
     base_test.c
     config_file_test.c
     config_rules_test.c

@@ -1,4 +1,5 @@
 #include "base/log.h"
+#include "base/log_always.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -136,16 +137,12 @@ static size_t put_head(enum log_level level, char *line, size_t size)
     return n + (size_t)snprintf(line + n, size - n, ".%03ld %s ", now.tv_nsec / 1000000, names[level]);
 }
 
-void log_write(struct log_limit *limit, enum log_level level, const char *fmt, ...)
+PRINTF_LIKE(3, 0)
+static void write_line(enum log_level level, uint64_t left_out, const char *fmt, va_list args)
 {
-    uint64_t left_out = 0;
-    if (!log_enabled(level) || (limit && !sink && !log_may(limit, mono_ms(), &left_out))) return;
     char line[4096];
     size_t n = sink ? 0 : put_head(level, line, sizeof line);
-    va_list args;
-    va_start(args, fmt);
     int more = vsnprintf(line + n, sizeof line - n - TAIL_BYTES, fmt, args);
-    va_end(args);
     if (more < 0) return;
     make_printable(line + n);
     if (sink) {
@@ -157,4 +154,27 @@ void log_write(struct log_limit *limit, enum log_level level, const char *fmt, .
     line[n++] = '\n';
     ssize_t done = write(atomic_load(&target), line, n);
     (void)done;   /* there is nobody to tell that the log cannot be written */
+}
+
+void log_write(struct log_limit *limit, enum log_level level, const char *fmt, ...)
+{
+    uint64_t left_out = 0;
+    if (!log_enabled(level) || (limit && !sink && !log_may(limit, mono_ms(), &left_out))) return;
+    va_list args;
+    va_start(args, fmt);
+    write_line(level, left_out, fmt, args);
+    va_end(args);
+}
+
+PRINTF_LIKE(1, 2) static void write_info(const char *fmt, ...)
+{
+    va_list args;
+    va_start(args, fmt);
+    write_line(LOG_INFO, 0, fmt, args);
+    va_end(args);
+}
+
+void log_always(struct slice text)
+{
+    if (!sink || sink->level != LOG_SILENT) write_info("%.*s", SLICE_ARG(text));
 }
