@@ -75,10 +75,9 @@ static void on_admitted(void *ctx, struct call *call)
     else if (!b->mappings.topics.count || !static_take(b, call)) broker_dispatch(b, call);
 }
 
-/* Of clients; what comes from within the process has been let in there. */
 static void on_call(void *ctx, struct call *call)
 {
-    err_t e = accounts_check(ctx, call);
+    err_t e = rpc_conn_origin(call->conn).is_own_process ? NULL : accounts_check(ctx, call);
     if (e) call_fail(call, e);
     else on_admitted(ctx, call);
 }
@@ -107,10 +106,10 @@ static void on_answered(void *ctx, const struct call *call, int32_t code)
     if (call->code == REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP) metric_observe(&b->metrics, METRIC_GROUP_CREATE_TIME, took_ms, &status);
 }
 
-struct rpc_service broker_service(struct broker *b, bool trusted)
+struct rpc_service broker_service(struct broker *b)
 {
     return (struct rpc_service){
-        .handle = trusted ? on_admitted : on_call,
+        .handle = on_call,
         .closed = on_closed,
         .answered = on_answered,
         .ctx = b,
@@ -382,22 +381,23 @@ static err_t listen_fast(const struct broker_options *o, const struct rpc_servic
     return rpc_listen(o->loop, &at, PORT_FAST, service, options, out);
 }
 
-err_t broker_ports_open(const struct broker_options *o, const struct rpc_service *clients,
-                        const struct rpc_service *trusted, struct broker_ports *out)
+err_t broker_ports_open(const struct broker_options *o, const struct rpc_service *service,
+                        bool only_local, struct broker_ports *out)
 {
     struct broker_ports ports = {0};
     struct rpc_options options = rpc_options_default();
     options.idle_close_ms = (int64_t)o->config->netty.idle_seconds * 1000;
     options.server_tls = o->server_tls;
     options.tls_mode = (enum tls_mode)o->config->netty.tls;
-    err_t e = clients ? rpc_listen(o->loop, &o->listen, PORT_MAIN, clients, &options, &ports.main)
-                      : NULL;
-    if (!e && clients) e = listen_fast(o, clients, &options, &ports.fast);
+    err_t e = only_local
+                  ? NULL
+                  : rpc_listen(o->loop, &o->listen, PORT_MAIN, service, &options, &ports.main);
+    if (!e && !only_local) e = listen_fast(o, service, &options, &ports.fast);
     if (e) {
         broker_ports_close(&ports);
         return e;
     }
-    ports.local = rpc_listen_local(o->loop, PORT_MAIN, trusted, &options);
+    ports.local = rpc_listen_local(o->loop, PORT_MAIN, service, &options);
     *out = ports;
     return NULL;
 }
@@ -419,9 +419,8 @@ static void count_connections(const struct broker_ports *ports, struct metrics *
 
 static err_t listen(struct broker *b)
 {
-    struct rpc_service clients = broker_service(b, false), trusted = broker_service(b, true);
-    err_t e = broker_ports_open(&b->options, b->options.no_listeners ? NULL : &clients, &trusted,
-                                &b->life->own);
+    struct rpc_service service = broker_service(b);
+    err_t e = broker_ports_open(&b->options, &service, b->options.no_listeners, &b->life->own);
     if (e) return e;
     count_connections(&b->life->own, &b->metrics);
     if (!b->options.advertised.port) b->advertised.port = broker_address(b).port;
@@ -593,7 +592,7 @@ static void abandon_calls(const struct broker_ports *ports)
 /* The features forget the connections of lent ports just as those that close. */
 static void end_connections(struct broker *b)
 {
-    struct rpc_service service = broker_service(b, false);
+    struct rpc_service service = broker_service(b);
     rpc_listener_detach(b->life->lent.main, &service);
     rpc_listener_detach(b->life->lent.fast, &service);
     rpc_listener_detach(b->life->lent.local, &service);

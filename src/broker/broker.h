@@ -130,17 +130,16 @@ struct broker_ports {
     struct rpc_listener *local;
 };
 
-/* Listens as a broker with these options does. `trusted` serves the local port. If `clients` is
- * NULL, only that port is opened. */
-err_t broker_ports_open(const struct broker_options *o, const struct rpc_service *clients,
-                        const struct rpc_service *trusted, struct broker_ports *out) MUST_CHECK;
+/* Listens as a broker with these options does, or with `only_local` on the local port alone. */
+err_t broker_ports_open(const struct broker_options *o, const struct rpc_service *service,
+                        bool only_local, struct broker_ports *out) MUST_CHECK;
 void broker_ports_close(struct broker_ports *ports);
 /* Names the ports from which the owner passes calls to broker_service(). They must outlive the
  * broker. broker_free() then answers the calls that it gives up with SERVICE_NOT_AVAILABLE, and
  * leaves the connections open, with nothing of the broker in them. */
 void broker_lend_ports(struct broker *b, const struct broker_ports *ports);
-/* Returns the handlers of the broker's ports. Calls to a trusted service are not authenticated. */
-struct rpc_service broker_service(struct broker *b, bool trusted);
+/* Returns the handlers of the broker's ports. They judge a call by its connection's origin. */
+struct rpc_service broker_service(struct broker *b);
 
 /* Answers all long polls now, and each new one at once. Background appends, such as deliveries of
  * delayed messages, go on until the role has a refusal. */

@@ -20,6 +20,7 @@
 #include "store/store.h"
 
 struct broker_life;
+struct guard;
 struct state_log;
 
 enum { FEATURES_MAX = 40 };
@@ -54,6 +55,7 @@ struct broker {
     struct addr advertised;
     struct slice cluster;
     bool stopping;
+    struct guard *guard;                /* NULL with security off: see access.h */
     struct state_log *state_log;        /* NULL outside failover mode */
     void *feature_states[FEATURES_MAX];
     struct broker_life *life;           /* private to broker.c */

@@ -81,12 +81,7 @@ static void take_call(struct replica_front *front, struct call *call, bool trust
 
 static void on_call(void *ctx, struct call *call)
 {
-    take_call(ctx, call, false);
-}
-
-static void on_trusted_call(void *ctx, struct call *call)
-{
-    take_call(ctx, call, true);
+    take_call(ctx, call, rpc_conn_origin(call->conn).is_own_process);
 }
 
 static void on_answered(void *ctx, const struct call *call, int32_t code)
@@ -119,8 +114,8 @@ static void attach_broker(struct replica_front *front, struct broker *broker)
     int64_t since_ms = tasks_mono_ms(front->tasks) - config->broker.channel_expired_ms;
     assert(!front->broker);
     front->broker = broker;
-    front->services[false] = broker_service(broker, false);
-    front->services[true] = broker_service(broker, true);
+    front->services[false] = broker_service(broker);
+    front->services[true] = broker_service(broker);
     broker_lend_ports(broker, &front->ports);
     change_leader(front, NULL);
     LIST_EACH(&front->clients, node) {
@@ -204,15 +199,13 @@ err_t replica_front_new(const struct replica_front_options *options, struct repl
         .answered = on_answered,
         .ctx = front,
     };
-    struct rpc_service trusted = clients;
-    trusted.handle = on_trusted_call;
     front->options = *options;
     front->tasks = rpc_tasks(options->broker->loop);
     list_init(&front->clients);
     list_init(&front->upstreams);
     front_hold_init(front);
     timer_init(&front->drain.check, check_drained, front);
-    err_t e = broker_ports_open(options->broker, &clients, &trusted, &front->ports);
+    err_t e = broker_ports_open(options->broker, &clients, false, &front->ports);
     if (e) {
         free(front);
         return e;

@@ -192,17 +192,23 @@ void hold_drop_topic(struct hold *h, struct slice topic)
     }
 }
 
-static void end_waits(struct hold *h, struct list *waiters)
+static void end_waits(struct hold *h, struct list *waiters, hold_selector *ends, void *ctx)
 {
-    LIST_EACH(waiters, node) timer_start(h->tasks, &LIST_OWNER(node, struct waiter, node)->timer, 0);
+    LIST_EACH(waiters, node) {
+        struct waiter *w = LIST_OWNER(node, struct waiter, node);
+        if (!ends || (w->principal && ends(ctx, w->principal))) timer_start(h->tasks, &w->timer, 0);
+    }
 }
 
-void hold_end_waits(struct hold *h)
+void hold_end_waits_if(struct hold *h, hold_selector *ends, void *ctx)
 {
     struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&h->queues, &at));) end_waits(h, &((struct hold_queue *)e->value)->waiters);
-    end_waits(h, &h->parked);
+    for (size_t at = 0; (e = map_next(&h->queues, &at));)
+        end_waits(h, &((struct hold_queue *)e->value)->waiters, ends, ctx);
+    end_waits(h, &h->parked, ends, ctx);
 }
+
+void hold_end_waits(struct hold *h) { hold_end_waits_if(h, NULL, NULL); }
 
 void hold_done(struct hold *h)
 {

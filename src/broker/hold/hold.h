@@ -7,6 +7,7 @@
 #define SKYLARK_BROKER_HOLD_H
 
 #include "base/map.h"
+#include "base/principal.h"
 #include "base/slice.h"
 #include "os/tasks.h"
 
@@ -22,6 +23,7 @@ struct waiter {
     struct hold_queue *queue;    /* NULL: it waits for no queue */
     int64_t past;                /* first offset not seen yet */
     int64_t deadline_ms;         /* mono_ms */
+    const struct principal *principal; /* of the request that waits; may be NULL */
     struct timer timer;
     void (*wake)(struct waiter *w, enum wake_reason reason);
 };
@@ -46,6 +48,9 @@ struct hold {
 void hold_init(struct hold *h, struct tasks *tasks);
 /* The time of all who wait is over: they wake with WAKE_TIMEOUT, soon. */
 void hold_end_waits(struct hold *h);
+/* Does the same for the waiters that have a principal for which `ends` returns true. */
+typedef bool hold_selector(void *ctx, const struct principal *principal);
+void hold_end_waits_if(struct hold *h, hold_selector *ends, void *ctx);
 /* Wakes all waiters with WAKE_DROPPED. */
 void hold_done(struct hold *h);
 

@@ -20,6 +20,7 @@ struct client {
     int32_t version;
     int64_t seen_ms;               /* mono_ms of its last heartbeat */
     struct list consumers;         /* of struct member, in_client */
+    struct principal principal; /* of its last heartbeat */
     struct list producers;
     size_t producer_count;
     bool is_forwarded;             /* the connection is a follower's, on behalf of the client */

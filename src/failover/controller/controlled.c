@@ -57,7 +57,7 @@ static bool take_call(void *ctx, struct call *call, bool trusted)
     } else if (!node->broker) {
         return answer_without_broker(node, call, trusted);
     } else if (describes_replica(call->code)) {
-        struct rpc_service service = broker_service(node->broker, trusted);
+        struct rpc_service service = broker_service(node->broker);
         service.handle(service.ctx, call);
     } else {
         return false;
