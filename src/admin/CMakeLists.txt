@@ -29,6 +29,7 @@ room(admin
     command_transaction.c
     command_why.c
     commands.c
+    credentials.c
     group/change.c
     group/classes.c
     group/group.c
@@ -76,6 +77,7 @@ room(admin
     topic/view.c
     transaction.c
     why.c
+    yaml_tree.c
   TESTS
     admin_fixture.c
     admin_test.c
@@ -88,6 +90,14 @@ room(admin
     replica/replica_test.c
     session_fixture.c
     watch_test.c
-  USES os codec rpc
+  USES os codec rpc auth
   LIBS compress
   TEST_LIBS sim)
+
+# Only the program needs libyaml. A project that builds libskylark alone does without it.
+if(PROJECT_IS_TOP_LEVEL)
+  pkg_check_modules(YAML REQUIRED IMPORTED_TARGET GLOBAL yaml-0.1)
+else()
+  pkg_check_modules(YAML QUIET IMPORTED_TARGET GLOBAL yaml-0.1)
+endif()
+target_link_libraries(admin PRIVATE $<TARGET_NAME_IF_EXISTS:PkgConfig::YAML>)

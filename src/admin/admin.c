@@ -1,5 +1,6 @@
 #include "admin/session.h"
 
+#include "admin/credentials.h"
 #include "os/tasks.h"
 #include "rpc/rpc.h"
 
@@ -12,6 +13,7 @@ enum { RPC_GRACE_MS = 1000 };   /* our deadline comes first, and tells in its ow
 struct contact {
     struct list_node node;
     char *address;
+    const struct admin_credentials *credentials;
     struct rpc_peer *peer;
 };
 
@@ -22,6 +24,7 @@ struct asking {
     struct slice address;
     const struct header_kind *heard_kind;
     struct heard *heard;
+    const struct admin_credentials *credentials;
     answered *done;
     void *ctx;
     struct tasks *tasks;        /* outlives the admin */
@@ -157,16 +160,20 @@ void admin_pause(struct admin *a, int64_t ms, void (*then)(void *ctx), void *ctx
 
 /* --- asking --- */
 
-static struct rpc_peer *contact(struct admin *a, struct slice address)
+static struct rpc_peer *contact(struct admin *a, struct slice address,
+                                const struct admin_credentials *credentials)
 {
     LIST_EACH(&a->contacts, node) {
         struct contact *c = LIST_OWNER(node, struct contact, node);
-        if (slice_eq(slice_text(c->address), address)) return c->peer;
+        if (slice_eq(slice_text(c->address), address) && c->credentials == credentials) return c->peer;
     }
     struct contact *c = must_zero(sizeof *c);
     c->address = must_dup(address);
     struct rpc_options options = rpc_options_default();
     options.tls = a->options.tls;
+    c->credentials = credentials;
+    if (credentials->access_key[0]) options.amend = credentials_sign;
+    options.amend_ctx = (void *)credentials;
     c->peer = rpc_peer_new(a->options.loop, address, NULL, &options);
     list_add(&a->contacts, &c->node);
     return c->peer;
@@ -246,7 +253,7 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     list_remove(&q->node);
     hear(q, e, reply);
     e = take_reply(q->admin, e, reply, q->address, &body);
-    q->done(q->ctx, e, body);
+    q->done(q->ctx, admin_advise(e, q->credentials), body);
     free(q);
 }
 
@@ -273,6 +280,7 @@ void admin_ask(struct admin *a, struct slice address, const struct request *r, a
     *q = (struct asking){.admin = a, .address = arena_copy(&a->jobs, address), .done = done, .ctx = ctx};
     q->heard_kind = r->heard_kind;
     q->heard = r->heard;
+    q->credentials = r->as ? r->as : &a->options.credentials;
     q->tasks = rpc_tasks(a->options.loop);
     q->timeout_ms = r->timeout_ms;
     timer_init(&q->timeout, on_timeout, q);
@@ -282,5 +290,5 @@ void admin_ask(struct admin *a, struct slice address, const struct request *r, a
         .code = r->code, .kind = r->kind, .header = r->header, .body = r->body,
         .timeout_ms = a->options.timeout_ms + RPC_GRACE_MS, .done = on_reply, .ctx = q,
     };
-    rpc_peer_request(contact(a, address), &request);
+    rpc_peer_request(contact(a, address, q->credentials), &request);
 }

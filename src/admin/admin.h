@@ -17,7 +17,15 @@
 struct loop;
 struct admin;
 
+struct fs;
 struct tls;
+
+/* The user that signs requests. */
+struct admin_credentials {
+    char access_key[256]; /* Empty: requests are not signed. */
+    char secret_key[1025];
+    char source[256]; /* Where they come from, for error messages. */
+};
 
 struct admin_options {
     struct loop *loop;
@@ -25,6 +33,7 @@ struct admin_options {
     struct slice broker;        /* "host:port": this broker alone is asked, and no name server; p NULL: none */
     int64_t timeout_ms;         /* of an operation as a whole */
     const struct tls *tls;      /* for all connections; NULL: plaintext */
+    struct admin_credentials credentials;
 };
 
 /* For one operation after the other. */
@@ -37,6 +46,18 @@ typedef void admin_done(void *ctx, err_t e);
 
 /* Nobody answered, as far as the error tells; false for NULL. */
 bool admin_is_silence(err_t e);
+
+enum admin_refusal {
+    ADMIN_REFUSAL_NONE,   /* The error does not concern the caller's credentials. */
+    ADMIN_REFUSAL_LOGIN,  /* The credentials are missing or wrong. */
+    ADMIN_REFUSAL_RIGHTS, /* No ACL entry allows the request. */
+    ADMIN_REFUSAL_SUPER,  /* The request is for Super users only. */
+};
+
+/* Classifies the text of a server's error. */
+enum admin_refusal admin_classify_refusal(struct slice text);
+/* Takes `e`, and returns it with advice added if a server refused these credentials. */
+err_t admin_advise(err_t e, const struct admin_credentials *credentials) MUST_CHECK;
 
 /* --- results --- */
 
@@ -113,6 +134,12 @@ enum admin_consent { ADMIN_NO, ADMIN_YES, ADMIN_NOT_ASKED };
 typedef err_t admin_rocksdb_entry(void *ctx, struct slice key, struct slice value);
 typedef err_t admin_rocksdb_reader(const char *path, const char *family, admin_rocksdb_entry *each, void *ctx);
 
+/* All are false for a file that does not exist. */
+struct admin_file_facts {
+    bool is_readable_by_others; /* Its group counts as others. */
+    bool is_owned_by_other;
+};
+
 struct admin_call {
     struct loop *loop;
     const char *namesrv;        /* without -n; NULL: 127.0.0.1:9876 */
@@ -134,6 +161,11 @@ struct admin_call {
     err_t (*open_tls)(bool wanted, struct slice path, const struct tls **out);
     uint64_t random;            /* a seed */
     const char *profile;        /* without --profile; NULL: none */
+    const char *profiles_path;  /* The file that `profiles` reads; NULL if there is none. */
+    const char *access_key, *secret_key; /* From the environment; NULL if not set. */
+    const char *tools_path;              /* mqadmin's conf/tools.yml; NULL if there is none. */
+    struct admin_file_facts (*inspect_file)(const char *path); /* May be NULL. */
+    struct fs *fs; /* For the directories of `acl import`; NULL if there are none. */
     void (*done)(void *ctx, enum admin_status status);
     void *ctx;
 };
@@ -141,5 +173,10 @@ struct admin_call {
 /* What stands behind `skylark admin`: argv[0] is "admin". done runs exactly once, maybe before this returns. The call is copied,
  * argv stays until then. */
 void admin_command(const struct admin_call *call, int argc, char **argv);
+
+/* Finds credentials as a command does, given its --profile and --credentials; each may be NULL.
+ * *out_namesrv is the profile's name servers, with p NULL if it has none. Errors: USAGE. */
+err_t admin_find_access(const struct admin_call *call, const char *profile_name, const char *path,
+                        struct slice *out_namesrv, struct admin_credentials *out) MUST_CHECK;
 
 #endif

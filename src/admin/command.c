@@ -1,5 +1,6 @@
 #include "admin/command.h"
 
+#include "admin/credentials.h"
 #include "base/addr.h"
 #include "os/tasks.h"
 #include "rpc/rpc.h"
@@ -23,7 +24,10 @@ const struct param common_params[COMMON_PARAMS + 1] = {
     [COMMON_TIMEOUT] = {"timeout", NULL, PARAM_VALUE, "MS",
         "Timeout of the whole command, in ms (default 3000)."},
     [COMMON_PROFILE] = {"profile", NULL, PARAM_VALUE, "NAME",
-        "Take addresses and timeout from this section of ~/.config/skylark/profiles."},
+        "Take addresses and credentials from this section of ~/.config/skylark/profiles."},
+    [COMMON_CREDENTIALS] = {"credentials", NULL, PARAM_VALUE, "FILE",
+        "YAML with accessKey and secretKey (default: the profile's, else SKYLARK_ACCESS_KEY and "
+        "SKYLARK_SECRET_KEY)."},
     [COMMON_TLS] = {"tls", NULL, PARAM_SWITCH, NULL, "Connect with TLS."},
     [COMMON_TLS_CONFIG] = {"tls-config", NULL, PARAM_VALUE, "FILE",
                            "Connect with TLS, using the tls.client.* keys of this file."},
@@ -142,32 +146,13 @@ static err_t take_timeout(struct invocation *in, struct slice text)
         TIMEOUT_MOST_MS, SLICE_ARG(text));
 }
 
-/* Sections "[name]" of lines "key = value". */
-static err_t take_profile(struct invocation *in, struct slice wanted)
+static err_t take_profile(struct invocation *in, struct slice name, struct profile *out)
 {
-    struct slice rest = in->call.profiles ? in->call.profiles() : (struct slice){NULL, 0}, line, key;
-    bool inside = false, found = false;
-    err_t e = NULL;
-    while (!e && slice_split(&rest, '\n', &line)) {
-        line = slice_trim(line);
-        if (!line.n || line.p[0] == '#') continue;
-        if (line.p[0] == '[') {
-            inside = line.n == wanted.n + 2 && !memcmp(line.p + 1, wanted.p, wanted.n);
-            found |= inside;
-            continue;
-        }
-        if (!inside || !slice_split(&line, '=', &key)) continue;
-        key = slice_trim(key);
-        if (slice_eq(key, SLICE("namesrv"))) in->options.namesrv = slice_trim(line);
-        else if (slice_eq(key, SLICE("broker"))) in->options.broker = slice_trim(line);
-        else if (slice_eq(key, SLICE("timeout"))) e = take_timeout(in, slice_trim(line));
-        else e = err_new(ERR_USAGE,
-            "profile \"%.*s\" has an unknown key \"%.*s\"; valid keys: namesrv, broker, timeout",
-            SLICE_ARG(wanted),
-                         SLICE_ARG(key));
-    }
-    if (!e && !found) e = err_new(ERR_USAGE, "there is no profile \"%.*s\" in ~/.config/skylark/profiles", SLICE_ARG(wanted));
-    return e;
+    err_t e = profile_read(&in->call, name, out);
+    if (e) return e;
+    if (out->namesrv.p) in->options.namesrv = out->namesrv;
+    if (out->broker.p) in->options.broker = out->broker;
+    return out->timeout.p ? take_timeout(in, out->timeout) : NULL;
 }
 
 static err_t take_tls(struct invocation *in)
@@ -181,10 +166,11 @@ static err_t take_tls(struct invocation *in)
 static err_t take_common(struct invocation *in)
 {
     struct slice profile = in->common[COMMON_PROFILE];
+    struct profile section = {0};
     err_t e = NULL;
     if (!profile.p && in->call.profile) profile = slice_text(in->call.profile);
     in->json = in->common[COMMON_JSON].p != NULL;
-    if (profile.p) e = take_profile(in, profile);
+    if (profile.p) e = take_profile(in, profile, &section);
     if (in->common[COMMON_NAMESERVER_ADDR].p) in->options.namesrv = in->common[COMMON_NAMESERVER_ADDR];
     if (in->common[COMMON_NAMESRV_ADDR].p) in->options.namesrv = in->common[COMMON_NAMESRV_ADDR];
     if (in->common[COMMON_NAMESRV].p) in->options.namesrv = in->common[COMMON_NAMESRV];
@@ -192,6 +178,9 @@ static err_t take_common(struct invocation *in)
     if (!e && in->options.broker.p) e = check_addresses("--broker", in->options.broker, true);
     if (!e && in->common[COMMON_TIMEOUT].p) e = take_timeout(in, in->common[COMMON_TIMEOUT]);
     if (!e) e = take_tls(in);
+    if (!e)
+        e = credentials_find(&in->call, in->common[COMMON_CREDENTIALS], &section,
+                             &in->options.credentials);
     return e ? e : check_addresses("--namesrv", in->options.namesrv, false);
 }
 
@@ -257,6 +246,7 @@ static void begin_job(struct invocation *in)
     in->job->read_part = in->call.read_part;
     in->job->read_rocksdb = in->call.read_rocksdb;
     in->job->write_file = in->call.write_file;
+    in->job->call = &in->call;
     in->job->emit = command_emit;
     random_init(&in->job->random, in->call.random);
     job_begin(in->job, in->command->start, command_done, in);

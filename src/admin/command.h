@@ -26,7 +26,7 @@ union results {
 
 /* Options of all commands. */
 enum { COMMON_NAMESRV, COMMON_NAMESRV_ADDR, COMMON_NAMESERVER_ADDR, COMMON_BROKER, COMMON_JSON,
-       COMMON_TIMEOUT, COMMON_PROFILE, COMMON_TLS, COMMON_TLS_CONFIG, COMMON_YES,
+       COMMON_TIMEOUT, COMMON_PROFILE, COMMON_CREDENTIALS, COMMON_TLS, COMMON_TLS_CONFIG, COMMON_YES,
        COMMON_HELP, COMMON_PARAMS };
 extern const struct param common_params[COMMON_PARAMS + 1];
 
@@ -145,6 +145,7 @@ extern const struct command topic_change_commands[], topic_perm_commands[], topi
 extern const struct command broker_status_commands[], broker_config_commands[], broker_care_commands[], broker_engine_commands[];
 extern const struct command controller_commands[], container_commands[];
 extern const struct command user_commands[], acl_commands[], account_copy_commands[];
+extern const struct command acl_test_commands[], acl_import_commands[];
 extern const struct command message_find_commands[], message_read_commands[], message_send_commands[], message_rt_commands[], message_trace_commands[],
     message_queue_commands[], message_dump_commands[], dlq_commands[];
 extern const struct command client_commands[], route_commands[], doctor_commands[], export_commands[], export_metrics_commands[];

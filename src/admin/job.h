@@ -64,6 +64,7 @@ struct job {
     err_t (*read_part)(const char *path, int64_t at, size_t most, uint8_t *out, size_t *n);
     err_t (*write_file)(const char *path, struct slice text);
     admin_rocksdb_reader *read_rocksdb;
+    const struct admin_call *call;  /* of the command that runs the job; NULL: there is none */
     void (*progress)(void *ctx, int64_t done, int64_t total);   /* NULL: nobody looks */
     void *progress_ctx;
 };

@@ -16,6 +16,7 @@ struct request {
     struct slice body;                      /* p NULL: none */
     const struct header_kind *heard_kind;   /* NULL: the answer's header is of no interest */
     struct heard *heard;                    /* stays until `done`; NULL likewise */
+    const struct admin_credentials *as;     /* stays until admin_free; NULL: those of the options */
     int64_t timeout_ms;                     /* 0: until the operation's deadline */
 };
 

@@ -1,10 +1,12 @@
 #include "app/app.h"
 
 #include "admin/admin.h"
+#include "app/admin_environment.h"
 #include "app/rocksdb.h"
 #include "server/tls_settings.h"
 #include "base/log.h"
 #include "net/loop.h"
+#include "os/file.h"
 #include "os/random.h"
 
 #include <assert.h>
@@ -38,8 +40,8 @@ static void on_done(void *ctx, enum admin_status status)
 
 enum { FILE_MOST_BYTES = 16 << 20, READ_BYTES = 64 << 10, WIDTH_DEFAULT = 80 };
 
-/* Files that were read: the profiles, and one that the user named. They stay until the command has ended. */
-static struct buf texts[2];
+/* The texts of the files that were read. They stay until admin_release_files(). */
+static struct arena texts = {.limit = 256 << 20};
 
 static err_t read_into(const char *path, struct buf *text)
 {
@@ -59,8 +61,12 @@ static err_t read_into(const char *path, struct buf *text)
 
 static err_t read_file(const char *path, struct slice *out)
 {
-    err_t e = read_into(path, &texts[1]);
-    if (!e) *out = buf_slice(&texts[1]);
+    struct buf text = BUF_EMPTY;
+    err_t e = read_into(path, &text);
+    struct slice kept = !e && text.n ? arena_copy(&texts, buf_slice(&text)) : SLICE("");
+    if (!kept.p) e = err_new(ERR_IO, "%s: the files are too large together", path);
+    if (!e) *out = kept;
+    buf_done(&text);
     return e;
 }
 
@@ -101,17 +107,43 @@ static err_t write_file(const char *path, struct slice text)
 }
 
 /* SKYLARK_PROFILES, else skylark/profiles in the folder of the user's configuration. */
-static struct slice profiles(void)
+static const char *profiles_path(void)
 {
     const char *given = getenv("SKYLARK_PROFILES"), *config = getenv("XDG_CONFIG_HOME"), *home = getenv("HOME");
-    char path[4096];
+    static char path[4096];
     if (given && *given) snprintf(path, sizeof path, "%s", given);
     else if (config && *config) snprintf(path, sizeof path, "%s/skylark/profiles", config);
     else snprintf(path, sizeof path, "%s/.config/skylark/profiles", home ? home : "");
-    err_t e = read_into(path, &texts[0]);
-    err_free(e);   /* the command says that there is no such profile */
-    return buf_slice(&texts[0]);
+    return path;
 }
+
+static struct slice profiles(void)
+{
+    struct slice text = {NULL, 0};
+    err_free(read_file(profiles_path(), &text));   /* the command says that there is no such profile */
+    return text;
+}
+
+static struct admin_file_facts inspect_file(const char *path)
+{
+    struct stat s;
+    if (stat(path, &s)) return (struct admin_file_facts){0};
+    return (struct admin_file_facts){
+        .is_readable_by_others = S_ISREG(s.st_mode) && s.st_mode & (S_IRGRP | S_IROTH),
+        .is_owned_by_other = s.st_uid != geteuid()};
+}
+
+void admin_use_environment(struct admin_call *call)
+{
+    call->profiles = profiles;
+    call->profiles_path = profiles_path();
+    call->read_file = read_file;
+    call->inspect_file = inspect_file;
+    call->access_key = getenv("SKYLARK_ACCESS_KEY");
+    call->secret_key = getenv("SKYLARK_SECRET_KEY");
+}
+
+void admin_release_files(void) { arena_done(&texts); }
 
 static enum admin_consent ask_user(const char *question)
 {
@@ -165,12 +197,14 @@ int cmd_admin(int argc, char **argv)
     if (call.profile && !*call.profile) call.profile = NULL;
     call.random = random_seed();
     call.consent = ask_user;
-    call.profiles = profiles;
-    call.read_file = read_file;
+    admin_use_environment(&call);
+    call.fs = fs_real();
     call.read_part = read_part;
     call.read_rocksdb = rocksdb_read;
     call.write_file = write_file;
     is_mqadmin = !strcmp(basename(argv[0]), "mqadmin");
+    char *tools_path = is_mqadmin ? mqadmin_find_tools_file() : NULL;
+    call.tools_path = tools_path;
     call.open_tls = open_tls;
     look_at_terminal(&call);
     admin_command(&call, argc, argv);
@@ -178,6 +212,7 @@ int cmd_admin(int argc, char **argv)
     assert(r.over);
     real_loop_free(r.loop);
     tls_free(client_tls);
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) buf_done(&texts[i]);
+    free(tools_path);
+    admin_release_files();
     return (int)r.status;
 }

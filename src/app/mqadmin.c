@@ -2,11 +2,13 @@
  * lines by which the Java tool confirms a change. */
 #include "app/app.h"
 
+#include "app/admin_environment.h"
 #include "app/launch/java_environment.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <unistd.h>
 
 /* Provisioning scripts look for these lines, since the Java tool exits with 0 after most errors.
  * %t stands for the topic, %g for the group, and %b for the broker or cluster that was named. */
@@ -77,6 +79,19 @@ err_t mqadmin_configure_tls(struct config *c)
     settings_done(&settings);
     settings_done(&properties);
     return e;
+}
+
+char *mqadmin_find_tools_file(void)
+{
+    struct settings properties = {0};
+    struct buf path = BUF_EMPTY;
+    java_read_properties(&properties);
+    const struct setting *given = settings_find(&properties, "rocketmq.home.dir");
+    const char *home = given ? given->value : getenv("ROCKETMQ_HOME");
+    if (home && *home) buf_printf(&path, "%s/conf/tools.yml%c", home, 0);
+    if (path.p && access((char *)path.p, F_OK)) buf_done(&path);
+    settings_done(&properties);
+    return (char *)path.p;
 }
 
 int cmd_mqadmin(int argc, char **argv)

@@ -53,9 +53,15 @@ static bool has_stalled(struct stream_count *s, int64_t since_us)
 
 static err_t open_client(struct run *r)
 {
-    const char *namesrv = r->options.namesrv ? r->options.namesrv : r->call.namesrv;
+    struct bench_access access;
+    err_t unusable = r->call.find_access(r->options.profile, r->options.credentials, &access);
+    if (unusable) return unusable;
+    const char *namesrv = r->options.namesrv ? r->options.namesrv : access.namesrv;
+    if (!namesrv) namesrv = r->call.namesrv;
     struct sky_client_options *o = sky_client_options_new();
     struct sky_error *e = sky_client_options_set_name_servers(o, namesrv && *namesrv ? namesrv : "127.0.0.1:9876");
+    if (!e && *access.access_key)
+        e = sky_client_options_set_credentials(o, access.access_key, access.secret_key, NULL);
     if (!e) e = sky_client_open(o, &r->client);
     sky_client_options_free(o);
     return bench_error(e);

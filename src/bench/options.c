@@ -15,6 +15,11 @@ static const struct option_row {
 } rows[] = {
     {"--namesrv", "-n", "ADDR", AT(namesrv), 0, 0,
      "Name servers (default: NAMESRV_ADDR, else 127.0.0.1:9876)."},
+    {"--profile", NULL, "NAME", AT(profile), 0, 0,
+     "Take name servers and credentials from this section of ~/.config/skylark/profiles."},
+    {"--credentials", NULL, "FILE", AT(credentials), 0, 0,
+     "YAML with accessKey and secretKey (default: the profile's, else SKYLARK_ACCESS_KEY and "
+     "SKYLARK_SECRET_KEY)."},
     {"--topic", "-t", "NAME", AT(topic), 0, 0, "Topic (default SkylarkBench)."},
     {"--group", "-g", "NAME", AT(group), 0, 0, "Consumer group (default: a new one for each run)."},
     {"--count", NULL, "N", AT(count), 1, 1000000000000, "Stop after this many messages."},
@@ -49,7 +54,7 @@ void bench_help(FILE *to)
           "  mixed    Run e2e at full speed while a second group consumes the backlog.\n\n",
           to);
     for (const struct option_row *o = rows; o->name; o++)
-        fprintf(to, "  %2s %-10s %-6s %s\n", o->letter ? o->letter : "", o->name, o->argument ? o->argument : "", o->help);
+        fprintf(to, "  %2s %-13s %-6s %s\n", o->letter ? o->letter : "", o->name, o->argument ? o->argument : "", o->help);
     fputs("\nThe exit status is 1 when a send failed or a message is missing.\n\n"
           "Example:\n  skylark bench e2e --rate 5000 --seconds 30\n",
           to);

@@ -18,7 +18,7 @@ extern const char *const bench_modes[BENCH_MODES];
 /* 0 in count, seconds and rate: no limit. */
 struct bench_options {
     enum bench_mode mode;
-    const char *namesrv, *topic, *group;
+    const char *namesrv, *topic, *group, *profile, *credentials;
     int64_t count, seconds, rate, size, batch, window, threads, queues, patience_s;
     bool json, quiet, help;
 };

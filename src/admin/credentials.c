@@ -1,0 +1,286 @@
+#include "admin/credentials.h"
+
+#include "admin/yaml_tree.h"
+#include "auth/auth.h"
+#include "base/printable.h"
+#include "rpc/rpc.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+#define PROFILES_FILE "~/.config/skylark/profiles"
+#define BYTE_ORDER_MARK SLICE("\xef\xbb\xbf")
+
+static void warn(const struct admin_call *call, const char *path, const char *text)
+{
+    struct buf line = BUF_EMPTY;
+    put_printable(&line, slice_text(path));
+    fprintf(call->err, "skylark: warning: %.*s: %s\n", SLICE_ARG(buf_slice(&line)), text);
+    buf_done(&line);
+}
+
+static void warn_if_exposed(const struct admin_call *call, const char *path)
+{
+    if (!path || !call->inspect_file || !call->inspect_file(path).is_readable_by_others) return;
+    warn(call, path, "other users can read this file, which holds a secret; chmod 600 it");
+}
+
+/* --- profiles: sections "[name]" of lines "key = value" --- */
+
+static struct slice *profile_member(struct profile *p, struct slice key)
+{
+    if (slice_eq(key, SLICE("namesrv"))) return &p->namesrv;
+    if (slice_eq(key, SLICE("broker"))) return &p->broker;
+    if (slice_eq(key, SLICE("timeout"))) return &p->timeout;
+    if (slice_eq(key, SLICE("accessKey"))) return &p->access_key;
+    if (slice_eq(key, SLICE("secretKey"))) return &p->secret_key;
+    return slice_eq(key, SLICE("credentials")) ? &p->credentials_path : NULL;
+}
+
+static err_t read_profile_line(struct profile *p, struct slice line, int number)
+{
+    const uint8_t *equals = memchr(line.p, '=', line.n);
+    struct slice key = slice_trim(slice_of(line.p, equals ? (size_t)(equals - line.p) : 0));
+    bool is_word = key.n > 0;
+    for (size_t i = 0; i < key.n; i++) {
+        is_word &= isalpha(key.p[i]) != 0;
+    }
+    /* Such a line may be a secret, so it is not shown. */
+    if (!is_word)
+        return err_new(ERR_USAGE, "profile \"%.*s\": line %d must be KEY = VALUE",
+                       SLICE_ARG(p->name), number);
+    struct slice *member = profile_member(p, key);
+    if (!member)
+        return err_new(ERR_USAGE,
+                       "profile \"%.*s\" has an unknown key \"%.*s\"; valid keys: namesrv, broker, "
+                       "timeout, accessKey, secretKey, credentials",
+                       SLICE_ARG(p->name), SLICE_ARG(key));
+    *member = slice_trim(slice_skip(line, (size_t)(equals - line.p) + 1));
+    return NULL;
+}
+
+err_t profile_read(const struct admin_call *call, struct slice name, struct profile *out)
+{
+    struct slice rest = call->profiles ? call->profiles() : (struct slice){NULL, 0}, line;
+    struct profile p = {.name = name};
+    bool inside = false, found = false;
+    if (slice_starts(rest, BYTE_ORDER_MARK)) rest = slice_skip(rest, BYTE_ORDER_MARK.n);
+    for (int number = 1; slice_split(&rest, '\n', &line); number++) {
+        line = slice_trim(line);
+        if (!line.n || line.p[0] == '#') continue;
+        if (line.p[0] == '[') {
+            inside = line.n == name.n + 2 && !memcmp(line.p + 1, name.p, name.n);
+            found |= inside;
+            continue;
+        }
+        err_t e = inside ? read_profile_line(&p, line, number) : NULL;
+        if (e) return e;
+    }
+    if (!found)
+        return err_new(ERR_USAGE, "there is no profile \"%.*s\" in " PROFILES_FILE,
+                       SLICE_ARG(name));
+    *out = p;
+    return NULL;
+}
+
+/* --- sources of credentials --- */
+
+/* A place that may hold a pair, and its names for the two halves. */
+struct pair_source {
+    const char *name, *access_key_name, *secret_key_name;
+};
+
+static err_t take_pair(const struct pair_source *from, struct slice access_key,
+                       struct slice secret_key, struct admin_credentials *out)
+{
+    bool has_access_key = slice_trim(access_key).n, has_secret_key = slice_trim(secret_key).n;
+    if (!has_access_key && !has_secret_key) return NULL;
+    if (has_access_key != has_secret_key)
+        return err_new(ERR_USAGE, "%s has %s but no %s; give both or neither", from->name,
+                       has_access_key ? from->access_key_name : from->secret_key_name,
+                       has_access_key ? from->secret_key_name : from->access_key_name);
+    if (access_key.n >= sizeof out->access_key || secret_key.n >= sizeof out->secret_key)
+        return err_new(ERR_USAGE, "%s: %s can have at most %zu bytes, and %s %zu", from->name,
+                       from->access_key_name, sizeof out->access_key - 1, from->secret_key_name,
+                       sizeof out->secret_key - 1);
+    if (memchr(access_key.p, 0, access_key.n) || memchr(secret_key.p, 0, secret_key.n))
+        return err_new(ERR_USAGE, "%s: the credentials contain a NUL character", from->name);
+    snprintf(out->access_key, sizeof out->access_key, "%.*s", SLICE_ARG(access_key));
+    snprintf(out->secret_key, sizeof out->secret_key, "%.*s", SLICE_ARG(secret_key));
+    snprintf(out->source, sizeof out->source, "%s", from->name);
+    return NULL;
+}
+
+static err_t read_value(const struct admin_call *call, const char *path,
+                        const struct yaml_tree *root, const char *key, struct slice *out)
+{
+    const struct yaml_tree *value = yaml_tree_get(root, key);
+    if (!value) return NULL;
+    if (value->kind != YAML_KIND_TEXT)
+        return err_new(ERR_USAGE, "%s:%d: %s must be text; put it in quotes", path, value->line,
+                       key);
+    if (yaml_tree_is_ambiguous(value))
+        warn(call, path, "a key is used as written, but Java reads it as a number or a boolean; "
+                         "put it in quotes");
+    *out = value->text;
+    return NULL;
+}
+
+/* Other keys are ignored, as Apache RocketMQ ignores them in tools.yml. */
+static err_t parse_file(const struct admin_call *call, const char *path, struct slice text,
+                        struct admin_credentials *out)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct slice access_key = {NULL, 0}, secret_key = {NULL, 0};
+    const struct yaml_tree *root = NULL;
+    err_t e = yaml_tree_parse(text, path, &arena, &root);
+    if (!e && root->kind != YAML_KIND_MAP && root->kind != YAML_KIND_NULL)
+        e = err_new(ERR_USAGE,
+                    "%s:%d: expected the lines \"accessKey: NAME\" and \"secretKey: SECRET\", "
+                    "with a space after each colon",
+                    path, root->line);
+    if (!e) e = read_value(call, path, root, "accessKey", &access_key);
+    if (!e) e = read_value(call, path, root, "secretKey", &secret_key);
+    struct pair_source from = {path, "accessKey", "secretKey"};
+    if (!e) e = take_pair(&from, access_key, secret_key, out);
+    if (!e && out->access_key[0]) warn_if_exposed(call, path);
+    arena_done(&arena);
+    return e;
+}
+
+static err_t read_named_file(const struct admin_call *call, struct slice name,
+                             struct admin_credentials *out)
+{
+    if (!call->read_file) return err_new(ERR_USAGE, "files cannot be read here");
+    char *path = must_dup(name);
+    struct slice text;
+    err_t e = call->read_file(path, &text);
+    if (!e) e = parse_file(call, path, text, out);
+    if (!e && !out->access_key[0])
+        e = err_new(ERR_USAGE, "%s has neither accessKey nor secretKey", path);
+    free(path);
+    return e;
+}
+
+/* A tools.yml that is unreadable or empty leaves requests unsigned, as in Apache RocketMQ. */
+static err_t read_tools_file(const struct admin_call *call, struct admin_credentials *out)
+{
+    struct slice text;
+    err_t e = call->read_file(call->tools_path, &text);
+    if (!e) return parse_file(call, call->tools_path, text, out);
+    err_drop(e, "the warning reports it");
+    warn(call, call->tools_path, "cannot be read, so requests are not signed");
+    return NULL;
+}
+
+static err_t read_profile_credentials(const struct admin_call *call, const struct profile *p,
+                                      struct admin_credentials *out)
+{
+    char name[sizeof out->source];
+    snprintf(name, sizeof name, "profile \"%.*s\"", SLICE_ARG(p->name));
+    if (p->credentials_path.n && (p->access_key.n || p->secret_key.n))
+        return err_new(ERR_USAGE, "%s has both credentials and its own keys; remove one", name);
+    if (p->credentials_path.n) return read_named_file(call, p->credentials_path, out);
+    if (p->secret_key.n) warn_if_exposed(call, call->profiles_path);
+    struct pair_source from = {name, "accessKey", "secretKey"};
+    return take_pair(&from, p->access_key, p->secret_key, out);
+}
+
+static err_t search(const struct admin_call *call, struct slice path, const struct profile *profile,
+                    struct admin_credentials *out)
+{
+    static const struct pair_source environment = {"the environment", "SKYLARK_ACCESS_KEY",
+                                                   "SKYLARK_SECRET_KEY"};
+    if (path.p) return read_named_file(call, path, out);
+    err_t e = read_profile_credentials(call, profile, out);
+    if (e || out->access_key[0]) return e;
+    e = take_pair(&environment, slice_text(call->access_key), slice_text(call->secret_key), out);
+    return e || out->access_key[0] || !call->tools_path ? e : read_tools_file(call, out);
+}
+
+err_t credentials_find(const struct admin_call *call, struct slice path,
+                       const struct profile *profile, struct admin_credentials *out)
+{
+    struct admin_credentials found = {0};
+    err_t cause = search(call, path, profile, &found);
+    err_t e = cause ? err_new(ERR_USAGE, "%s", err_text(cause)) : NULL;
+    err_free(cause);
+    if (!e) *out = found;
+    return e;
+}
+
+err_t admin_find_access(const struct admin_call *call, const char *profile_name, const char *path,
+                        struct slice *out_namesrv, struct admin_credentials *out)
+{
+    struct profile profile = {0};
+    err_t e = profile_name ? profile_read(call, slice_text(profile_name), &profile) : NULL;
+    if (!e) e = credentials_find(call, slice_text(path), &profile, out);
+    if (!e) *out_namesrv = profile.namesrv;
+    return e;
+}
+
+/* --- requests and refusals --- */
+
+/* The signature covers the fields as the server reads them, so they are written and read back. */
+void credentials_sign(void *ctx, const struct rpc_request *request, struct frame_writer *out)
+{
+    const struct admin_credentials *c = ctx;
+    struct buf scratch = BUF_EMPTY;
+    struct frame_writer copy;
+    struct frame frame;
+    char signature[SIGNATURE_TEXT];
+    frame_begin(&copy, &scratch, &(struct frame_head){.form = FRAME_BINARY, .version = RPC_VERSION});
+    if (request->kind) header_write(request->kind, request->header, &copy);
+    frame_put(&copy, SLICE("AccessKey"), slice_text(c->access_key));
+    frame_end(&copy, 0);
+    err_t e = frame_decode(scratch.p, scratch.n, &frame);
+    if (!e) {
+        auth_sign_frame(&frame, request->body, slice_text(c->secret_key), signature);
+        frame_put(out, SLICE("AccessKey"), slice_text(c->access_key));
+        frame_put(out, SLICE("Signature"), slice_text(signature));
+    }
+    err_drop(e, "the server refuses the unsigned request");
+    buf_done(&scratch);
+}
+
+static bool contains(struct slice text, const char *part)
+{
+    return text.n && memmem(text.p, text.n, part, strlen(part));
+}
+
+/* The response code NO_PERMISSION also stands for a read-only topic or a user that exists, and a
+ * Java proxy does not use it, so only the words tell a refusal of the caller. */
+enum admin_refusal admin_classify_refusal(struct slice text)
+{
+    if (contains(text, "username cannot be null")) return ADMIN_REFUSAL_LOGIN;
+    if (contains(text, "check signature failed")) return ADMIN_REFUSAL_LOGIN;
+    if (contains(text, "failed logins")) return ADMIN_REFUSAL_LOGIN;
+    if (contains(text, "User:") && (contains(text, " not found") || contains(text, " is disabled")))
+        return ADMIN_REFUSAL_LOGIN;
+    if (contains(text, "has no permission to access")) return ADMIN_REFUSAL_RIGHTS;
+    if (contains(text, "super user")) return ADMIN_REFUSAL_SUPER;
+    return ADMIN_REFUSAL_NONE;
+}
+
+err_t admin_advise(err_t e, const struct admin_credentials *c)
+{
+    enum admin_refusal kind = e ? admin_classify_refusal(slice_text(err_text(e))) : 0;
+    if (kind == ADMIN_REFUSAL_NONE) return e;
+    struct buf advice = BUF_EMPTY;
+    if (!c || !c->access_key[0])
+        buf_put_text(&advice, "the server needs credentials: set SKYLARK_ACCESS_KEY and "
+                              "SKYLARK_SECRET_KEY, or give --credentials FILE or --profile NAME");
+    else if (kind == ADMIN_REFUSAL_LOGIN)
+        buf_printf(&advice, "check the access key and the secret key in %s", c->source);
+    else if (kind == ADMIN_REFUSAL_SUPER)
+        buf_printf(&advice, "the credentials in %s are not those of a Super user", c->source);
+    else
+        buf_printf(&advice,
+                   "'skylark admin acl test %s RESOURCE ACTION' explains it, and a Super user can "
+                   "grant the right with 'skylark admin acl update'",
+                   c->access_key);
+    err_t advised = err_new(err_code(e), "%s; %.*s", err_text(e), SLICE_ARG(buf_slice(&advice)));
+    buf_done(&advice);
+    err_free(e);
+    return advised;
+}

@@ -1,0 +1,16 @@
+/* admin_environment.h: where `admin`, `mqadmin` and `bench` find profiles and credentials. */
+#ifndef SKYLARK_APP_ADMIN_ENVIRONMENT_H
+#define SKYLARK_APP_ADMIN_ENVIRONMENT_H
+
+#include "admin/admin.h"
+
+/* Gives the call access to the profiles, to files, and to the credentials in the environment. */
+void admin_use_environment(struct admin_call *call);
+/* Frees the texts of all files that such calls have read. */
+void admin_release_files(void);
+
+/* Returns the path of conf/tools.yml in RocketMQ's home directory, which the caller frees, or NULL
+ * if there is no such file. */
+char *mqadmin_find_tools_file(void);
+
+#endif
