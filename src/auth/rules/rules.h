@@ -29,11 +29,21 @@ const struct rule *rule_find(int32_t code);
 /* Judges one need, whose name is valid only during the call. An error ends the visit. */
 typedef err_t need_visitor(void *ctx, const struct need *need);
 
-/* Reports each need of the request, and returns the visitor's first error. A retry topic is
- * reported as its group. A request that cannot be decoded gets the decoder's error, and must be
- * refused. Nothing is allocated for sends, pulls, pops and single acks. */
+/* Reports each need of the request, and returns the visitor's first error. A request that cannot
+ * be decoded gets the decoder's error, and must be refused. Nothing is allocated for sends, pulls,
+ * pops and single acks. */
 err_t rule_visit_needs(const struct frame *frame, struct slice body, need_visitor *visit,
                        void *ctx) MUST_CHECK;
+
+/* Reports what `actions` on a consumer group and on a topic need; a name with p NULL is left out.
+ * The queue of a lite topic counts as its parent topic. Pub or Sub on an internal topic also needs
+ * Update on the cluster. */
+err_t rule_visit_names(struct slice group, struct slice topic, uint32_t actions,
+                       need_visitor *visit, void *ctx) MUST_CHECK;
+
+/* Returns whether the topic holds records of other topics, or records that the broker acts on:
+ * delayed messages, half messages, pop checkpoints, replicated state. */
+bool rule_topic_is_internal(struct slice topic);
 
 /* Returns the name of the user that an ACCESS_SUPER_OR_SELF request is about, or an empty slice.
  * It borrows from the frame. */

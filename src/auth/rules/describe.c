@@ -1,0 +1,182 @@
+/* describe.c: a request in the words of the audit log, without its secrets. */
+#include "auth/rules/rules.h"
+
+#include "base/properties_file.h"
+#include "codec/remoting/header.h"
+#include "codec/remoting/requests.h"
+
+#include <strings.h>
+
+/* Words with spaces between them, cut where the buffer reaches `end`. */
+struct words {
+    struct buf *out;
+    size_t start;
+    size_t end;
+};
+
+static void put_text(struct words *w, struct slice text)
+{
+    size_t room = w->end - w->out->n;
+    buf_put(w->out, text.p, text.n < room ? text.n : room);
+}
+
+static void put_pair(struct words *w, struct slice name, struct slice mark, struct slice value)
+{
+    if (w->out->n > w->start) put_text(w, SLICE(" "));
+    put_text(w, name);
+    put_text(w, mark);
+    put_text(w, value);
+}
+
+static bool contains_word(struct slice name, const char *word)
+{
+    size_t n = strlen(word);
+    for (size_t at = 0; at + n <= name.n; at++)
+        if (!strncasecmp((const char *)name.p + at, word, n)) return true;
+    return false;
+}
+
+/* Goes by parts of the name, so that an unknown or mistyped key is hidden too. */
+static bool is_secret(struct slice name)
+{
+    static const char *const words[] = {"pass",   "secret", "token",  "credential",
+                                        "signat", "initau", "header", "accesskey"};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (contains_word(name, words[i])) return true;
+    return slice_eq(name, SLICE("value")); /* PUT_KV_CONFIG stores anything. */
+}
+
+static void put_setting(struct words *w, struct slice name, struct slice value)
+{
+    put_pair(w, name, SLICE("="), is_secret(name) ? SLICE("******") : value);
+}
+
+/* --- the target --- */
+
+struct target {
+    struct words words;
+    struct slice last_group; /* Requests with lists report their group again for each topic. */
+};
+
+static err_t put_need(void *ctx, const struct need *need)
+{
+    struct target *target = ctx;
+    struct slice type = slice_text(resource_type_name(need->type));
+    if (need->type == RESOURCE_GROUP) {
+        if (target->last_group.p && slice_eq(target->last_group, need->name)) return NULL;
+        target->last_group = need->name;
+    }
+    if (need->type == RESOURCE_CLUSTER)
+        put_pair(&target->words, type, SLICE(""), SLICE(""));
+    else
+        put_pair(&target->words, type, SLICE(":"), need->name);
+    return NULL;
+}
+
+static void put_user(struct words *w, const struct frame *frame)
+{
+    struct get_user_header h; /* All requests about one user have this field. */
+    err_t e = header_decode(&get_user_kind, frame, &h);
+    if (!e) put_pair(w, SLICE("User"), SLICE(":"), h.username);
+    err_free(e);
+}
+
+/* The subject of a body goes before that of the header, as in the handler. */
+static void put_subject(struct words *w, const struct frame *frame, const struct acl_info *acl)
+{
+    if (acl->subject.n)
+        put_text(w, acl->subject);
+    else
+        put_pair(w, SLICE("User"), SLICE(":"), rule_subject(frame));
+}
+
+/* --- the detail --- */
+
+static void put_fields(struct words *w, const struct frame *frame)
+{
+    for (size_t i = 0; i < frame->count; i++) {
+        const struct frame_field *field = &frame->fields[i];
+        if (field->value.n && !is_secret(field->name)) put_setting(w, field->name, field->value);
+    }
+}
+
+static void put_user_info(struct words *w, struct slice body, struct arena *arena)
+{
+    struct user_info user;
+    err_t e = bean_decode(&user_info_bean, body, arena, "user", &user);
+    if (!e && user.user_type.n) put_setting(w, SLICE("userType"), user.user_type);
+    if (!e && user.user_status.n) put_setting(w, SLICE("userStatus"), user.user_status);
+    if (!e && user.password.n) put_setting(w, SLICE("password"), SLICE(""));
+    err_free(e);
+}
+
+static void put_acl(struct words *target, struct words *detail, const struct frame *frame,
+                    struct slice body, struct arena *arena)
+{
+    struct acl_info acl;
+    struct buf text = BUF_EMPTY;
+    err_t e = bean_decode(&acl_info_bean, body, arena, "permissions", &acl);
+    if (!e) bean_encode(&acl_info_bean, &acl, JSON_RAW, &text);
+    put_subject(target, frame, e ? &(struct acl_info){0} : &acl);
+    put_text(detail, buf_slice(&text));
+    buf_done(&text);
+    err_free(e);
+}
+
+static void put_settings(struct words *w, struct slice body, struct arena *arena)
+{
+    struct properties file;
+    struct slice key;
+    struct slice value;
+    properties_file_begin(&file, body);
+    while (w->out->n < w->end && properties_file_next(&file, arena, &key, &value))
+        put_setting(w, key, value);
+}
+
+static void put_change(struct words *w, const struct frame *frame, struct slice body,
+                       struct arena *arena)
+{
+    switch (frame->code) {
+    case REQUEST_UPDATE_BROKER_CONFIG:
+    case REQUEST_UPDATE_NAMESRV_CONFIG: put_settings(w, body, arena); break;
+    case REQUEST_UPDATE_AND_CREATE_TOPIC_LIST:
+    case REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP:
+    case REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST:
+    case REQUEST_SET_MESSAGE_REQUEST_MODE:
+    case REQUEST_UPDATE_COLD_DATA_FLOW_CTR_CONFIG:
+    case REQUEST_REMOVE_COLD_DATA_FLOW_CTR_CONFIG: put_text(w, body); break;
+    default: put_fields(w, frame);
+    }
+}
+
+void rule_describe(const struct frame *frame, struct slice body, struct buf *out_target,
+                   struct buf *out_detail)
+{
+    const struct rule *rule = rule_find(frame->code);
+    struct target target = {
+        .words = {out_target, out_target->n, out_target->n + RULE_TARGET_BYTES_MAX},
+    };
+    struct words detail = {out_detail, out_detail->n, out_detail->n + RULE_DETAIL_BYTES_MAX};
+    struct arena arena = ARENA_EMPTY;
+    switch (frame->code) {
+    case REQUEST_AUTH_CREATE_USER:
+    case REQUEST_AUTH_UPDATE_USER:
+        put_user(&target.words, frame);
+        put_user_info(&detail, body, &arena);
+        break;
+    case REQUEST_AUTH_DELETE_USER:
+    case REQUEST_AUTH_GET_USER: put_user(&target.words, frame); break;
+    case REQUEST_AUTH_CREATE_ACL:
+    case REQUEST_AUTH_UPDATE_ACL: put_acl(&target.words, &detail, frame, body, &arena); break;
+    case REQUEST_AUTH_DELETE_ACL:
+    case REQUEST_AUTH_GET_ACL:
+    case REQUEST_TEST_ACL:
+        put_subject(&target.words, frame, &(struct acl_info){0});
+        put_fields(&detail, frame);
+        break;
+    default:
+        err_drop(rule_visit_needs(frame, body, put_need, &target), "the target stays incomplete");
+        if (rule->name && rule->is_change) put_change(&detail, frame, body, &arena);
+    }
+    arena_done(&arena);
+}
