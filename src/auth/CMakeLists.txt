@@ -2,6 +2,11 @@ room(auth
   SOURCES
     decide.c
     permissions.c
+    rules/describe.c
+    rules/names.c
+    rules/readers.c
+    rules/rules.c
+    rules/send.c
     sign.c
     signature.c
     source.c
