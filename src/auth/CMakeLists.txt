@@ -1,6 +1,12 @@
 room(auth
   SOURCES
+    acl_index.c
     decide.c
+    guard.c
+    guard_audit.c
+    guard_config.c
+    guard_login.c
+    login_limit.c
     permissions.c
     rules/describe.c
     rules/names.c
@@ -9,7 +15,9 @@ room(auth
     rules/send.c
     sign.c
     signature.c
+    signer.c
     source.c
+    table.c
     users.c
   TESTS
     auth_test.c

@@ -25,8 +25,6 @@ struct account {
     bool super;                     /* may do everything */
     bool disabled;
     struct acl_info *acl;           /* NULL: none */
-    struct arena user_memory;
-    struct arena acl_memory;
     uint64_t id;                    /* unique in the process, never 0; a new password gives a new one */
 };
 
@@ -61,9 +59,10 @@ void auth_delete_user(struct auth *a, struct slice name);
 bool auth_type_is_super(struct slice user_type);
 
 /* --- what they may do --- */
-/* Adds entries to those of the subject ("User:NAME"); one for the same resource is replaced. Errors: NO_PERMISSION. */
+/* Adds entries to those of the subject ("User:NAME"); they replace all that it has for the same resource in the same policy.
+ * Several for one resource in `wanted` are all kept. Errors: NO_PERMISSION. */
 err_t auth_set_acl(struct auth *a, struct slice subject, const struct acl_info *wanted) MUST_CHECK;
-/* The entry of a resource in a policy ("Custom" when n is 0), or all there are when resource.n is 0. Errors: NO_PERMISSION. */
+/* The entries of a resource in a policy ("Custom" when n is 0), or all there are when resource.n is 0. Errors: NO_PERMISSION. */
 err_t auth_delete_acl(struct auth *a, struct slice subject, struct slice policy_type, struct slice resource) MUST_CHECK;
 /* *out is NULL when the user has none. Errors: NO_PERMISSION (no such user). */
 err_t auth_get_acl(const struct auth *a, struct slice subject, const struct acl_info **out) MUST_CHECK;
@@ -82,7 +81,7 @@ enum action {
     ACTION_DELETE = 1 << 7, ACTION_GET = 1 << 8, ACTION_LIST = 1 << 9,
 };
 
-/* Whether the user may do one of these to the resource, from that address ("10.0.0.1"). A retry or dead letter topic is its group.
+/* Whether the user may do one of these to the resource, from that address ("10.0.0.1"). auth/explain.h has the rules.
  * Errors: NO_PERMISSION. */
 err_t auth_decide(const struct auth *a, struct slice user, enum resource_type type, struct slice name, uint32_t actions, struct slice source_ip) MUST_CHECK;
 

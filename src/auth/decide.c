@@ -1,96 +1,176 @@
-/* Whether somebody may do something. The rules are the original's: the entries of the policy Custom that match the request, and when there is none
- * those of Default; of them the most exact one decides. */
+/* decide.c: which resource a need is judged by, and the verdict. acl_index.c finds the entry. */
 #include "auth/internal.h"
 
-static const char *const type_words[] = {"*", "Cluster", "Namespace", "Topic", "Group"};
+#define RETRY_PREFIX SLICE("%RETRY%")
+#define DLQ_PREFIX SLICE("%DLQ%")
 
-static bool covers(const struct resource *entry, enum resource_type type, struct slice name)
+enum { ROUTE_ACTIONS = ACTION_PUB | ACTION_SUB | ACTION_GET, SHOWN_NAME_BYTES = 512 };
+
+/* Official clients ask for these by themselves, whatever the application does. */
+static bool is_needed_by_every_client(const struct need *need)
 {
-    if (entry->type == RESOURCE_ANY) return true;
-    if (entry->type != type) return false;
-    if (entry->pattern == PATTERN_ANY) return true;
-    return entry->pattern == PATTERN_LITERAL ? slice_eq(entry->name, name) : slice_starts(name, entry->name);
+    if (need->type == RESOURCE_GROUP)
+        return need->actions & ACTION_SUB && slice_eq(need->name, SLICE("CLIENT_INNER_PRODUCER"));
+    if (need->type != RESOURCE_TOPIC) return false;
+    if (slice_eq(need->name, SLICE("RMQ_SYS_TRACE_TOPIC"))) return need->actions & ACTION_PUB;
+    return need->actions == ROUTE_ACTIONS && slice_eq(need->name, SLICE("TBW102"));
 }
 
-static bool allows_one_of(const struct acl_entry_info *entry, uint32_t actions)
+/* Judges the resource as it is named. Returns whether an entry names exactly this resource. */
+static bool judge(const struct account *account, const struct need *need, const struct addr *source,
+                  struct verdict *out)
 {
-    uint32_t has = 0;
-    for (size_t i = 0; i < entry->actions.count; i++) has |= action_parse(entry->actions.items[i]);
-    return actions & ACTION_ANY || has & (actions | ACTION_ALL);
-}
-
-static bool comes_from(const struct acl_entry_info *entry, struct slice ip)
-{
-    if (!entry->source_ips.count) return true;
-    for (size_t i = 0; i < entry->source_ips.count; i++)
-        if (source_matches(entry->source_ips.items[i], ip)) return true;
-    return false;
-}
-
-/* How exact an entry is, as a number: a type before any, one name before a prefix before all names, the longer prefix first. */
-static size_t exactness(const struct resource *r)
-{
-    enum { PREFIX_BASE = 2, LITERAL_BASE = 1 << 20 };
-    if (r->type == RESOURCE_ANY) return 0;
-    return r->pattern == PATTERN_LITERAL ? LITERAL_BASE : r->pattern == PATTERN_PREFIXED ? PREFIX_BASE + r->name.n : 1;
-}
-
-struct question {
-    enum resource_type type;
-    struct slice name;
-    uint32_t actions;
-    struct slice ip;
-};
-
-/* The entry that decides; among those alike the first that allows. NULL: none matches. */
-static const struct acl_entry_info *best(const struct acl_policy_info *policy, const struct question *q)
-{
-    const struct acl_entry_info *found = NULL;
-    size_t exact = 0;
-    for (size_t i = 0; i < policy->entries.count; i++) {
-        const struct acl_entry_info *entry = &policy->entries.items[i];
-        struct resource r;
-        if (!resource_parse(entry->resource, &r) || !covers(&r, q->type, q->name)) continue;
-        if (!allows_one_of(entry, q->actions) || !comes_from(entry, q->ip)) continue;
-        bool wins = !found || exactness(&r) > exact || (exactness(&r) == exact && same_word(found->decision, "Deny") && same_word(entry->decision, "Allow"));
-        if (!wins) continue;
-        found = entry;
-        exact = exactness(&r);
+    struct acl_match match = acl_index_find(stored(account)->index, need, source);
+    *out = (struct verdict){.cause = VERDICT_NO_ENTRY, .judged = *need};
+    if (!match.allows && !match.is_literal && is_needed_by_every_client(need)) {
+        out->allowed = true;
+        out->cause = VERDICT_ANY_USER;
+    } else if (match.entry) {
+        out->allowed = match.allows;
+        out->cause = VERDICT_ENTRY;
+        out->entry = match.entry;
+        out->policy_type = match.is_default ? SLICE("Default") : SLICE("Custom");
     }
-    return found;
+    return match.is_literal;
 }
 
-static const struct acl_entry_info *decisive(const struct acl_info *acl, const struct question *q)
+/* Consumers send to the topics of their group, so Sub on the group stands for Pub on those. */
+static struct need group_need(struct slice group, uint32_t actions)
 {
-    const struct acl_entry_info *found = NULL;
-    for (int custom = 1; !found && custom >= 0; custom--)
-        for (size_t i = 0; !found && i < acl->policies.count; i++)
-            if (same_word(acl->policies.items[i].policy_type, "Custom") == custom) found = best(&acl->policies.items[i], q);
-    return found;
+    if (actions & ACTION_PUB) actions = (actions & ~(uint32_t)ACTION_PUB) | ACTION_SUB;
+    return (struct need){.type = RESOURCE_GROUP, .name = group, .actions = actions};
 }
 
-/* Topics that belong to a group stand for it. */
-static void follow_group(struct question *q)
+/* `rest` follows the prefix: "g", or for a pop retry topic "g+t" or "g_t". No group's name has a
+ * '+', but "g_t" can also be a group of its own. */
+static void judge_retry_topic(const struct account *account, const struct need *need,
+                              struct slice rest, const struct addr *source, struct verdict *out)
 {
-    static const char *const marks[] = {"%RETRY%", "%DLQ%"};
-    for (size_t i = 0; i < 2; i++) {
-        if (!slice_starts(q->name, slice_text(marks[i]))) continue;
-        q->type = RESOURCE_GROUP;
-        q->name = slice_skip(q->name, strlen(marks[i]));
+    const uint8_t *plus = rest.n ? memchr(rest.p, '+', rest.n) : NULL;
+    struct slice own = need->group;
+    struct need group =
+        group_need(plus ? slice_of(rest.p, (size_t)(plus - rest.p)) : rest, need->actions);
+    if (judge(account, &group, source, out) || out->allowed || plus) return;
+    if (!own.n || rest.n < own.n + 2 || !slice_starts(rest, own) || rest.p[own.n] != '_') return;
+    struct need topic = {
+        .type = RESOURCE_TOPIC, .name = slice_skip(rest, own.n + 1), .actions = group.actions};
+    struct verdict of_group, of_topic;
+    group.name = own;
+    judge(account, &group, source, &of_group);
+    judge(account, &topic, source, &of_topic);
+    if (of_group.allowed && of_topic.allowed) *out = of_group;
+}
+
+struct verdict auth_explain(const struct account *account, const struct need *need,
+                            const struct addr *source)
+{
+    struct verdict verdict = {.cause = VERDICT_UNKNOWN_USER, .judged = *need};
+    if (!account) return verdict;
+    if (account->disabled || account->super) {
+        verdict.allowed = !account->disabled;
+        verdict.cause = account->disabled ? VERDICT_DISABLED_USER : VERDICT_SUPER_USER;
+        return verdict;
+    }
+    bool is_topic = need->type == RESOURCE_TOPIC;
+    if ((is_topic || need->type == RESOURCE_GROUP) && slice_starts(need->name, RETRY_PREFIX)) {
+        judge_retry_topic(account, need, slice_skip(need->name, RETRY_PREFIX.n), source, &verdict);
+        return verdict;
+    }
+    judge(account, need, source, &verdict);
+    if (verdict.cause == VERDICT_NO_ENTRY && is_topic && slice_starts(need->name, DLQ_PREFIX)) {
+        struct need group = group_need(slice_skip(need->name, DLQ_PREFIX.n), need->actions);
+        judge(account, &group, source, &verdict);
+    }
+    return verdict;
+}
+
+static struct slice shown(struct slice name)
+{
+    if (!name.n) return SLICE("");
+    return slice_of(name.p, name.n < SHOWN_NAME_BYTES ? name.n : SHOWN_NAME_BYTES);
+}
+
+err_t verdict_error(const struct verdict *verdict, struct slice user, const struct addr *source)
+{
+    char ip[ADDR_TEXT_MAX] = "";
+    if (verdict->allowed) return NULL;
+    user = shown(user);
+    if (verdict->cause == VERDICT_UNKNOWN_USER)
+        return err_new(ERR_NO_PERMISSION, "User:%.*s not found.", SLICE_ARG(user));
+    if (verdict->cause == VERDICT_DISABLED_USER)
+        return err_new(ERR_NO_PERMISSION, "User:%.*s is disabled.", SLICE_ARG(user));
+    if (source) addr_format_ip(source, ip);
+    return err_new(ERR_NO_PERMISSION, "User:%.*s has no permission to access %s:%.*s from %s, %s",
+                   SLICE_ARG(user), resource_type_name(verdict->judged.type),
+                   SLICE_ARG(shown(verdict->judged.name)), ip,
+                   verdict->entry ? "the decision is deny." : "no matched policies.");
+}
+
+static void describe_need(const struct need *need, struct buf *out)
+{
+    for (uint32_t rest = need->actions; rest; rest &= rest - 1)
+        buf_printf(out, "%s%s", rest == need->actions ? "" : " or ", action_name(rest));
+    buf_printf(out, " on %s:%.*s", resource_type_name(need->type), SLICE_ARG(shown(need->name)));
+}
+
+void verdict_describe(const struct verdict *verdict, struct slice user, struct buf *out)
+{
+    user = shown(user);
+    switch (verdict->cause) {
+    case VERDICT_UNKNOWN_USER:
+        buf_printf(out, "User:%.*s does not exist.", SLICE_ARG(user));
         return;
+    case VERDICT_DISABLED_USER:
+        buf_printf(out, "User:%.*s is disabled.", SLICE_ARG(user));
+        return;
+    case VERDICT_SUPER_USER:
+        buf_printf(out, "User:%.*s is a super user.", SLICE_ARG(user));
+        return;
+    case VERDICT_ENTRY:
+        buf_printf(out, "The %.*s entry %.*s of User:%.*s %s ", SLICE_ARG(verdict->policy_type),
+                   SLICE_ARG(verdict->entry->resource), SLICE_ARG(user),
+                   verdict->allowed ? "allows" : "denies");
+        break;
+    case VERDICT_NO_ENTRY:
+        buf_printf(out, "No entry of User:%.*s matches ", SLICE_ARG(user));
+        break;
+    case VERDICT_ANY_USER:
+        buf_put_text(out, "Every user has ");
+        break;
     }
+    describe_need(&verdict->judged, out);
+    buf_put_u8(out, '.');
 }
 
-err_t auth_decide(const struct auth *a, struct slice user, enum resource_type type, struct slice name, uint32_t actions, struct slice source_ip)
+err_t need_parse(struct slice resource, struct slice actions, struct need *out)
 {
-    struct question q = {type, name, actions, source_ip};
-    if (type == RESOURCE_TOPIC || type == RESOURCE_GROUP) follow_group(&q);
-    const struct account *account = auth_find(a, user);
-    if (!account) return err_new(ERR_NO_PERMISSION, "User:%.*s not found.", SLICE_ARG(user));
-    if (account->disabled) return err_new(ERR_NO_PERMISSION, "User:%.*s is disabled.", SLICE_ARG(user));
-    if (account->super) return NULL;
-    const struct acl_entry_info *entry = account->acl ? decisive(account->acl, &q) : NULL;
-    if (entry && same_word(entry->decision, "Allow")) return NULL;
-    return err_new(ERR_NO_PERMISSION, "User:%.*s has no permission to access %s:%.*s from %.*s, %s", SLICE_ARG(user), type_words[q.type],
-                   SLICE_ARG(q.name), SLICE_ARG(source_ip), entry ? "the decision is deny." : "no matched policies.");
+    struct resource parsed;
+    struct slice word;
+    uint32_t bits = 0;
+    if (!resource_parse(resource, &parsed) || parsed.pattern != PATTERN_LITERAL || !parsed.name.n)
+        return err_new(ERR_INVALID,
+                       "the resource must be Topic:NAME, Group:NAME or Cluster:NAME, without '*'");
+    while (slice_split(&actions, ',', &word)) {
+        uint32_t bit = action_parse(slice_trim(word));
+        if (bit < ACTION_PUB) {
+            bits = 0;
+            break;
+        }
+        bits |= bit;
+    }
+    if (!bits)
+        return err_new(ERR_INVALID,
+                       "the action must be Pub, Sub, Create, Update, Delete, Get or List");
+    *out = (struct need){.type = parsed.type, .name = parsed.name, .actions = bits};
+    return NULL;
+}
+
+err_t auth_decide(const struct auth *a, struct slice user, enum resource_type type,
+                  struct slice name, uint32_t actions, struct slice source_ip)
+{
+    struct addr address;
+    const struct addr *source = source_parse_ip(source_ip, &address) ? &address : NULL;
+    struct need need = {.type = type, .name = name, .actions = actions};
+    struct verdict verdict = auth_explain(auth_find(a, user), &need, source);
+    return verdict_error(&verdict, user, source);
 }

@@ -2,14 +2,53 @@
 #ifndef SKYLARK_AUTH_INTERNAL_H
 #define SKYLARK_AUTH_INTERNAL_H
 
-#include "auth/auth.h"
+#include "auth/changes.h"
+#include "auth/explain.h"
+#include "auth/mac.h"
 #include "base/map.h"
 
-struct auth {
-    struct map accounts;            /* name -> struct account */
-    struct saver saver;
-    struct tasks *tasks;
+struct acl_index;
+
+/* A value together with its JSON, from which the file is put together. */
+struct stored_text {
+    struct slice json; /* Empty if there is no value. */
+    struct arena memory;
 };
+
+struct stored_account {
+    struct account account;
+    struct acl_index *index; /* NULL without an ACL. */
+    struct mac_key key;
+    struct stored_text user, acl;
+    struct list_node by_change;
+    int64_t sequence; /* Of its last change. */
+    uint64_t reload;  /* The last reload that has put it. */
+};
+
+struct deletion {
+    struct slice name; /* Owned. */
+    int64_t sequence;
+};
+
+struct auth {
+    struct map accounts;            /* name -> struct stored_account */
+    struct map by_id;
+    struct list by_change;          /* The account that changed last is last. */
+    struct list watchers;
+    int64_t epoch, sequence;
+    struct deletion *deletions;     /* A ring of AUTH_DELETIONS_MAX; NULL before the first. */
+    size_t deletion_count;          /* All that ever happened. */
+    int64_t forgotten_deletion;     /* The sequence number of the last one that left the ring. */
+    uint64_t reload;
+    struct saver saver;             /* Its path is NULL in a table without a file. */
+};
+
+static inline const struct stored_account *stored(const struct account *account)
+{
+    return LIST_OWNER(account, const struct stored_account, account);
+}
+
+enum { RESOURCE_TEXT_MAX = 1024 };
 
 /* "Topic:orders*": PREFIXED "orders"; "Topic:*": ANY; "*": RESOURCE_ANY. */
 enum resource_pattern { PATTERN_ANY, PATTERN_LITERAL, PATTERN_PREFIXED };
@@ -29,12 +68,57 @@ const char *action_name(uint32_t bit);
 bool same_word(struct slice a, const char *b);      /* in any case */
 /* The user named by "User:NAME"; p NULL: it names none. */
 struct slice subject_user(struct slice subject);
-/* The account by name, for changing. */
-struct account *account_get(const struct auth *a, struct slice name);
 /* Whether its entries mean something. Errors: NO_PERMISSION with the words of the original. */
 err_t acl_check(const struct acl_info *acl) MUST_CHECK;
-/* Makes the arena's list of the account what `acl` says: a copy; NULL or without policies: none. */
-void account_set_acl(struct account *account, const struct acl_info *acl);
-void auth_changed(struct auth *a);
+/* Checks an ACL that another server or the file has stored, and spells it as auth_set_acl() would.
+ * It may have no entries. The result borrows from it and lies in the arena. Errors: as above. */
+err_t acl_normalize(const struct acl_info *acl, struct arena *arena, struct acl_info *out) MUST_CHECK;
+
+/* --- table.c --- */
+/* The account by name, for changing. */
+struct stored_account *account_get(const struct auth *a, struct slice name);
+/* Creates or changes a user, who has all four texts. Returns whether anything has changed. */
+bool table_set_user(struct auth *a, const struct user_info *user, struct stored_account **out);
+/* Stores a copy of a normalized ACL; NULL or without policies: none. Returns as above. */
+bool table_set_acl(struct stored_account *account, const struct acl_info *acl);
+/* Completes a change: numbers it, saves the file and tells the watchers. */
+void table_commit(struct auth *a, struct stored_account *account);
+/* Drops all accounts without recording a change. */
+void table_clear(struct auth *a);
+void table_free(struct auth *a);
+
+/* --- source.c --- */
+struct network {
+    uint8_t ip[16];
+    uint8_t bits;
+    bool v6;
+};
+
+bool network_parse(struct slice text, struct network *out);
+bool network_contains(const struct network *network, const struct addr *address);
+
+/* --- acl_index.c --- */
+/* Compiles a normalized ACL, which must outlive the result. free() releases it. */
+struct acl_index *acl_index_new(const struct acl_info *acl);
+
+struct acl_match {
+    const struct acl_entry_info *entry; /* NULL: none matches. */
+    bool allows, is_default, is_literal;
+};
+
+/* Finds the entry that decides about exactly this resource (AU2). `source` may be NULL. */
+struct acl_match acl_index_find(const struct acl_index *index, const struct need *need,
+                                const struct addr *source);
+
+/* --- signature.c --- */
+/* Reads the headers of a gRPC call. The outputs borrow. Errors: NO_PERMISSION. */
+err_t signature_read_metadata(struct slice authorization, struct slice date_time,
+                              struct slice *out_name, struct slice *out_signature) MUST_CHECK;
+/* Checks that a name was given, and that its account, which may be NULL, can log in. */
+err_t signature_check_account(struct slice name, const struct account *account) MUST_CHECK;
+err_t signature_check_frame(const struct account *account, const struct frame *frame,
+                            struct slice body, struct slice signature) MUST_CHECK;
+err_t signature_check_date(const struct account *account, struct slice date_time,
+                           struct slice signature) MUST_CHECK;
 
 #endif

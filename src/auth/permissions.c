@@ -3,7 +3,8 @@
 
 #include "base/log.h"
 
-enum { ENTRIES_MAX = 4096, TEXT_MAX = 1024 };   /* of one user; each request that he signs may look at all of them */
+enum { ENTRIES_MAX = 4096 };                    /* of one policy; each change compiles all of them */
+enum { SAME_RESOURCE_MAX = 64 };                /* of one policy; a decision may look at all of them */
 enum { ACTIONS_MAX = 64, SOURCES_MAX = 256 };   /* of an entry */
 
 static const char *const type_names[] = {"*", "Cluster", "Namespace", "Topic", "Group"};
@@ -16,6 +17,7 @@ uint32_t action_parse(struct slice name)
     return 0;
 }
 
+const char *resource_type_name(enum resource_type type) { return type_names[type]; }
 const char *action_name(uint32_t bit) { return action_names[__builtin_ctz(bit)]; }
 
 bool resource_parse(struct slice text, struct resource *out)
@@ -58,7 +60,7 @@ static err_t check_entry(const struct acl_entry_info *entry)
 {
     struct resource r;
     uint32_t actions = 0;
-    if (!entry->resource.n || entry->resource.n > TEXT_MAX || !resource_parse(entry->resource, &r)) return refuse("The resource is null.");
+    if (!entry->resource.n || entry->resource.n > RESOURCE_TEXT_MAX || !resource_parse(entry->resource, &r)) return refuse("The resource is null.");
     if (entry->actions.count > ACTIONS_MAX || entry->source_ips.count > SOURCES_MAX)
         return err_new(ERR_NO_PERMISSION,
                        "an ACL entry can have at most %d actions and %d source IPs", ACTIONS_MAX,
@@ -99,15 +101,6 @@ static struct acl_policy_info *policy_of(struct acl_info *acl, struct slice type
     return NULL;
 }
 
-static struct acl_entry_info *entry_of(struct acl_policy_info *policy, struct slice resource)
-{
-    struct resource wanted, has;
-    if (!policy || !resource_parse(resource, &wanted)) return NULL;
-    for (size_t i = 0; i < policy->entries.count; i++)
-        if (resource_parse(policy->entries.items[i].resource, &has) && resource_eq(&has, &wanted)) return &policy->entries.items[i];
-    return NULL;
-}
-
 /* Its words as they are written, whatever their case was; words that mean nothing are left out. */
 static struct acl_entry_info normal(const struct acl_entry_info *entry, struct arena *arena)
 {
@@ -123,100 +116,181 @@ static struct acl_entry_info normal(const struct acl_entry_info *entry, struct a
     return out;
 }
 
-/* False: it would be too much. */
-static bool merge(struct acl_info *into, const struct acl_policy_info *policy, struct arena *arena)
+/* The arena has no limit. */
+static void append(struct acl_info *acl, struct slice type, const struct acl_entry_info *entry,
+                   struct arena *arena)
 {
-    struct slice type = policy_type(policy->policy_type);
-    struct acl_policy_info *to = policy_of(into, type);
+    struct acl_policy_info *to = policy_of(acl, type);
     if (!to) {
-        to = arena_list_add(arena, (void **)&into->policies.items, &into->policies.count, sizeof *to);
-        if (!to) return false;
+        to = arena_list_add(arena, (void **)&acl->policies.items, &acl->policies.count, sizeof *to);
         to->policy_type = type;
     }
-    for (size_t i = 0; i < policy->entries.count; i++) {
-        struct acl_entry_info *entry = entry_of(to, policy->entries.items[i].resource);
-        if (!entry) entry = arena_list_add(arena, (void **)&to->entries.items, &to->entries.count, sizeof *entry);
-        if (!entry || to->entries.count > ENTRIES_MAX) return false;
-        *entry = normal(&policy->entries.items[i], arena);
-    }
-    return true;
+    struct acl_entry_info *last =
+        arena_list_add(arena, (void **)&to->entries.items, &to->entries.count, sizeof *last);
+    *last = *entry;
 }
 
-static err_t find_user(const struct auth *a, struct slice subject, struct account **out, const char *unless)
+err_t acl_normalize(const struct acl_info *acl, struct arena *arena, struct acl_info *out)
+{
+    struct acl_info result = {.subject = acl->subject};
+    arena->limit = SIZE_MAX;   /* a copy that lacks something would permit something else */
+    for (size_t p = 0; p < acl->policies.count; p++) {
+        const struct acl_policy_info *policy = &acl->policies.items[p];
+        for (size_t i = 0; i < policy->entries.count; i++) {
+            err_t e = check_entry(&policy->entries.items[i]);
+            if (e) return e;
+            struct acl_entry_info entry = normal(&policy->entries.items[i], arena);
+            append(&result, policy_type(policy->policy_type), &entry, arena);
+        }
+    }
+    *out = result;
+    return NULL;
+}
+
+/* The entries that a request has for one resource of one policy. */
+struct replacement {
+    BEAN_LIST(const struct acl_entry_info *) entries;
+    bool is_placed;
+};
+
+enum { KEY_BYTES = RESOURCE_TEXT_MAX + 3 };
+
+/* Returns bytes that are the same for all spellings of a checked resource in a policy. */
+static struct slice entry_key(struct slice type, struct slice resource, uint8_t key[static KEY_BYTES])
+{
+    struct resource r = {.type = RESOURCE_NONE};
+    resource_parse(resource, &r);
+    key[0] = type.p[0];
+    key[1] = (uint8_t)r.type;
+    key[2] = (uint8_t)r.pattern;
+    return slice_of(key, (size_t)(slice_move(key + 3, r.name) - key));
+}
+
+static err_t group_by_resource(const struct acl_info *wanted, struct arena *arena, struct map *groups)
+{
+    uint8_t bytes[KEY_BYTES];
+    for (size_t p = 0; p < wanted->policies.count; p++) {
+        const struct acl_policy_info *policy = &wanted->policies.items[p];
+        for (size_t i = 0; i < policy->entries.count; i++) {
+            struct slice key = entry_key(policy->policy_type, policy->entries.items[i].resource, bytes);
+            struct replacement *group = map_get(groups, key);
+            if (!group) map_put(groups, key, group = arena_take(arena, sizeof *group));
+            if (group->entries.count == SAME_RESOURCE_MAX)
+                return err_new(ERR_NO_PERMISSION,
+                               "an ACL policy can have at most %d entries for one resource",
+                               SAME_RESOURCE_MAX);
+            const struct acl_entry_info **last = arena_list_add(
+                arena, (void **)&group->entries.items, &group->entries.count, sizeof *last);
+            *last = &policy->entries.items[i];
+        }
+    }
+    return NULL;
+}
+
+/* Appends the entries of `from`. A resource's replacements take the place of its first entry. */
+static void merge(struct acl_info *into, const struct acl_info *from, const struct map *groups,
+                  struct arena *arena)
+{
+    uint8_t bytes[KEY_BYTES];
+    for (size_t p = 0; p < from->policies.count; p++) {
+        const struct acl_policy_info *policy = &from->policies.items[p];
+        for (size_t i = 0; i < policy->entries.count; i++) {
+            const struct acl_entry_info *entry = &policy->entries.items[i];
+            struct replacement *group = map_get(groups, entry_key(policy->policy_type, entry->resource, bytes));
+            if (!group) append(into, policy->policy_type, entry, arena);
+            if (!group || group->is_placed) continue;
+            for (size_t k = 0; k < group->entries.count; k++)
+                append(into, policy->policy_type, group->entries.items[k], arena);
+            group->is_placed = true;
+        }
+    }
+}
+
+static err_t check_size(const struct acl_info *acl)
+{
+    for (size_t p = 0; p < acl->policies.count; p++)
+        if (acl->policies.items[p].entries.count > ENTRIES_MAX)
+            return err_new(ERR_NO_PERMISSION,
+                           "an ACL policy can have at most %d entries; delete unused entries first",
+                           ENTRIES_MAX);
+    return NULL;
+}
+
+static err_t find_user(const struct auth *a, struct slice subject, struct stored_account **out, const char *unless)
 {
     struct slice name = subject_user(subject);
     if (!name.p) return refuse("The subject is null.");
-    struct account *account = account_get(a, name);
+    struct stored_account *account = account_get(a, name);
     if (!account) return unless ? refuse(unless) : err_new(ERR_NO_PERMISSION, "The subject of User:%.*s is not exist.", SLICE_ARG(name));
     *out = account;
     return NULL;
 }
 
-/* A copy to change, which account_set_acl() takes from the arena. */
-static void begin_change(const struct account *account, struct arena *arena, struct acl_info *out)
-{
-    *out = (struct acl_info){.policies = {NULL, 0}};
-    arena->limit = SIZE_MAX;   /* our own data, and what was checked */
-    if (account->acl) bean_copy(&acl_info_bean, account->acl, arena, out);
-}
-
 err_t auth_set_acl(struct auth *a, struct slice subject, const struct acl_info *wanted)
 {
     struct arena arena = ARENA_EMPTY;
-    struct account *account;
-    struct acl_info acl;
+    struct map groups = MAP_EMPTY;
+    struct stored_account *account;
+    struct acl_info added, acl = {.subject = subject};
     err_t e = acl_check(wanted);
     if (!e) e = find_user(a, subject, &account, NULL);
     if (e) return e;
-    begin_change(account, &arena, &acl);
-    acl.subject = subject;
-    bool fits = true;
-    for (size_t i = 0; fits && i < wanted->policies.count; i++) fits = merge(&acl, &wanted->policies.items[i], &arena);
-    if (fits) {
-        account_set_acl(account, &acl);
-        log_info("acl.set subject=\"%.*s\"", SLICE_ARG(subject));
-        auth_changed(a);
+    e = acl_normalize(wanted, &arena, &added);
+    if (!e) e = group_by_resource(&added, &arena, &groups);
+    if (!e) {
+        if (account->account.acl) merge(&acl, account->account.acl, &groups, &arena);
+        merge(&acl, &added, &groups, &arena);
+        e = check_size(&acl);
     }
+    if (!e) {
+        log_info("acl.set subject=\"%.*s\"", SLICE_ARG(subject));
+        table_set_acl(account, &acl);
+        table_commit(a, account);
+    }
+    map_done(&groups);
     arena_done(&arena);
-    return fits ? NULL : err_new(ERR_NO_PERMISSION,
-                                 "an ACL policy can have at most %d entries; delete unused entries "
-                                 "first", ENTRIES_MAX);
+    return e;
 }
 
-static void remove_entry(struct acl_info *acl, struct slice type, struct slice resource)
+/* Appends the entries of `from`, except for those of one resource in one policy. */
+static void copy_without(struct acl_info *into, const struct acl_info *from, struct slice type,
+                         struct slice resource, struct arena *arena)
 {
-    struct acl_policy_info *policy = policy_of(acl, type);
-    struct acl_entry_info *entry = entry_of(policy, resource);
-    if (!entry) return;
-    size_t behind = policy->entries.count-- - (size_t)(entry - policy->entries.items) - 1;
-    memmove(entry, entry + 1, behind * sizeof *entry);
-    if (policy->entries.count) return;
-    size_t after = acl->policies.count-- - (size_t)(policy - acl->policies.items) - 1;
-    memmove(policy, policy + 1, after * sizeof *policy);
+    struct resource unwanted = {.type = RESOURCE_NONE}, has;
+    resource_parse(resource, &unwanted);
+    for (size_t p = 0; p < from->policies.count; p++) {
+        const struct acl_policy_info *policy = &from->policies.items[p];
+        for (size_t i = 0; i < policy->entries.count; i++) {
+            const struct acl_entry_info *entry = &policy->entries.items[i];
+            bool is_unwanted = slice_eq(policy->policy_type, type) &&
+                               resource_parse(entry->resource, &has) && resource_eq(&has, &unwanted);
+            if (!is_unwanted) append(into, policy->policy_type, entry, arena);
+        }
+    }
 }
 
 err_t auth_delete_acl(struct auth *a, struct slice subject, struct slice type, struct slice resource)
 {
     struct arena arena = ARENA_EMPTY;
-    struct account *account;
-    struct acl_info acl;
+    struct stored_account *account;
     err_t e = find_user(a, subject, &account, "The subject is not exist.");
-    if (!e && !account->acl) e = refuse("The acl is not exist.");
+    if (!e && !account->account.acl) e = refuse("The acl is not exist.");
     if (e) return e;
-    begin_change(account, &arena, &acl);
-    if (resource.n) remove_entry(&acl, policy_type(type), resource);
-    account_set_acl(account, resource.n ? &acl : NULL);
+    struct acl_info acl = {.subject = account->account.acl->subject};
+    arena.limit = SIZE_MAX;   /* our own data */
+    if (resource.n) copy_without(&acl, account->account.acl, policy_type(type), resource, &arena);
     log_info("acl.deleted subject=\"%.*s\" resource=\"%.*s\"", SLICE_ARG(subject), SLICE_ARG(resource));
-    auth_changed(a);
+    table_set_acl(account, &acl);
+    table_commit(a, account);
     arena_done(&arena);
     return NULL;
 }
 
 err_t auth_get_acl(const struct auth *a, struct slice subject, const struct acl_info **out)
 {
-    struct account *account;
+    struct stored_account *account;
     err_t e = find_user(a, subject, &account, "The subject is not exist.");
-    if (!e) *out = account->acl;
+    if (!e) *out = account->account.acl;
     return e;
 }
 

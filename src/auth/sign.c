@@ -1,31 +1,50 @@
 /* Computes signatures. Separate from verifying them, so that the client library links no accounts. */
-#include "auth/auth.h"
+/* OpenSSL 3 deprecates SHA1_Init(), but its EVP functions allocate whenever a state is copied. */
+#define OPENSSL_SUPPRESS_DEPRECATED
+#include "auth/mac.h"
 
+#include <openssl/crypto.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
-#include <openssl/params.h>
-#include <openssl/core_names.h>
 
-#include <assert.h>
-
-/* HMAC-SHA1 of parts. */
-static EVP_MAC_CTX *mac_begin(struct slice secret)
+static void absorb_key(SHA_CTX *state, const uint8_t key[static SHA_CBLOCK], uint8_t pad)
 {
-    EVP_MAC *algorithm = EVP_MAC_fetch(NULL, "HMAC", NULL);
-    EVP_MAC_CTX *mac = algorithm ? EVP_MAC_CTX_new(algorithm) : NULL;
-    EVP_MAC_free(algorithm); /* the context holds its own reference */
-    OSSL_PARAM how[] = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, "SHA1", 0), OSSL_PARAM_construct_end()};
-    int begun = mac && EVP_MAC_init(mac, secret.n ? secret.p : (const uint8_t *)"", secret.n, how);
-    assert(begun); /* it only lacks when the library is not whole */
-    return mac;
+    uint8_t block[SHA_CBLOCK];
+    for (size_t i = 0; i < SHA_CBLOCK; i++) block[i] = key[i] ^ pad;
+    SHA1_Init(state);
+    SHA1_Update(state, block, sizeof block);
+    OPENSSL_cleanse(block, sizeof block);
 }
 
-static void mac_end(EVP_MAC_CTX *mac, uint8_t out[static HMAC_BYTES])
+void mac_key_init(struct mac_key *key, struct slice secret)
 {
-    size_t n;
-    int ended = EVP_MAC_final(mac, out, &n, HMAC_BYTES);
-    assert(ended && n == HMAC_BYTES);
-    EVP_MAC_CTX_free(mac);
+    uint8_t block[SHA_CBLOCK] = {0};
+    if (secret.n > SHA_CBLOCK) {
+        SHA1_Init(&key->inner);
+        SHA1_Update(&key->inner, secret.p, secret.n);
+        SHA1_Final(block, &key->inner);
+    } else if (secret.n) {
+        memcpy(block, secret.p, secret.n);
+    }
+    absorb_key(&key->inner, block, 0x36);
+    absorb_key(&key->outer, block, 0x5c);
+    OPENSSL_cleanse(block, sizeof block);
+}
+
+void mac_key_done(struct mac_key *key) { OPENSSL_cleanse(key, sizeof *key); }
+
+static void mac_end(const struct mac_key *key, SHA_CTX *state, uint8_t out[static HMAC_BYTES])
+{
+    SHA1_Final(out, state);
+    *state = key->outer;
+    SHA1_Update(state, out, HMAC_BYTES);
+    SHA1_Final(out, state);
+}
+
+/* The first byte decides for nearly all names of a send. */
+static bool sorts_after(struct slice a, struct slice b)
+{
+    if (a.n && b.n && a.p[0] != b.p[0]) return a.p[0] > b.p[0];
+    return slice_compare(a, b) > 0;
 }
 
 /* Those that are signed, in the order of their names. Clients before 4.9.4 sign without a field that they add afterwards. */
@@ -37,28 +56,45 @@ static size_t signed_fields(const struct frame *f, const struct frame_field *out
         if (slice_eq(field->name, SLICE("Signature"))) continue;
         if (f->version < VERSION_4_9_4 && slice_eq(field->name, SLICE("_UNIQUE_KEY_QUERY"))) continue;
         size_t at = n++;
-        for (; at > 0 && slice_compare(out[at - 1]->name, field->name) > 0; at--) out[at] = out[at - 1];
+        for (; at > 0 && sorts_after(out[at - 1]->name, field->name); at--) out[at] = out[at - 1];
         out[at] = field;
     }
     return n;
 }
 
-void auth_sign_frame(const struct frame *frame, struct slice body, struct slice secret, char out[static SIGNATURE_TEXT])
+void mac_sign_frame(const struct mac_key *key, const struct frame *frame, struct slice body,
+                    char out[static SIGNATURE_TEXT])
 {
     const struct frame_field *fields[FRAME_FIELDS_MAX];
     uint8_t code[HMAC_BYTES];
     size_t n = signed_fields(frame, fields);
-    EVP_MAC_CTX *mac = mac_begin(secret);
+    SHA_CTX state = key->inner;
     for (size_t i = 0; i < n; i++)
-        if (fields[i]->value.n) EVP_MAC_update(mac, fields[i]->value.p, fields[i]->value.n);
-    if (body.n) EVP_MAC_update(mac, body.p, body.n);
-    mac_end(mac, code);
+        if (fields[i]->value.n) SHA1_Update(&state, fields[i]->value.p, fields[i]->value.n);
+    if (body.n) SHA1_Update(&state, body.p, body.n);
+    mac_end(key, &state, code);
     EVP_EncodeBlock((uint8_t *)out, code, HMAC_BYTES);
+}
+
+void mac_sign_text(const struct mac_key *key, struct slice text, uint8_t out[static HMAC_BYTES])
+{
+    SHA_CTX state = key->inner;
+    if (text.n) SHA1_Update(&state, text.p, text.n);
+    mac_end(key, &state, out);
+}
+
+void auth_sign_frame(const struct frame *frame, struct slice body, struct slice secret, char out[static SIGNATURE_TEXT])
+{
+    struct mac_key key;
+    mac_key_init(&key, secret);
+    mac_sign_frame(&key, frame, body, out);
+    mac_key_done(&key);
 }
 
 void auth_sign_text(struct slice text, struct slice secret, uint8_t out[static HMAC_BYTES])
 {
-    EVP_MAC_CTX *mac = mac_begin(secret);
-    EVP_MAC_update(mac, text.p, text.n);
-    mac_end(mac, out);
+    struct mac_key key;
+    mac_key_init(&key, secret);
+    mac_sign_text(&key, text, out);
+    mac_key_done(&key);
 }

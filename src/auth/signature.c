@@ -5,26 +5,35 @@
 
 /* --- requests --- */
 
-static err_t find_signer(const struct auth *a, struct slice name, const struct account **out)
+err_t signature_check_account(struct slice name, const struct account *account)
 {
+    enum { SHOWN_BYTES = 256 };
     if (!name.n) return err_new(ERR_NO_PERMISSION, "username cannot be null.");
-    *out = auth_find(a, name);
-    if (!*out) return err_new(ERR_NO_PERMISSION, "User:%.*s is not found.", SLICE_ARG(name));
-    if ((*out)->disabled) return err_new(ERR_NO_PERMISSION, "User:%.*s is disabled.", SLICE_ARG(name));
+    if (name.n > SHOWN_BYTES) name.n = SHOWN_BYTES;
+    if (!account) return err_new(ERR_NO_PERMISSION, "User:%.*s is not found.", SLICE_ARG(name));
+    if (account->disabled) return err_new(ERR_NO_PERMISSION, "User:%.*s is disabled.", SLICE_ARG(name));
     return NULL;
+}
+
+err_t signature_check_frame(const struct account *account, const struct frame *frame,
+                            struct slice body, struct slice signature)
+{
+    char right[SIGNATURE_TEXT];
+    if (signature.n == SIGNATURE_TEXT - 1) {
+        mac_sign_frame(&stored(account)->key, frame, body, right);
+        if (!CRYPTO_memcmp(signature.p, right, signature.n)) return NULL;
+    }
+    return err_new(ERR_NO_PERMISSION, "check signature failed.");
 }
 
 err_t auth_check_frame(const struct auth *a, const struct frame *frame, struct slice body, struct slice *out_user)
 {
     struct slice name = frame_get(frame, SLICE("AccessKey")), given = frame_get(frame, SLICE("Signature"));
-    const struct account *account;
-    char right[SIGNATURE_TEXT];
-    err_t e = find_signer(a, name, &account);
-    if (e) return e;
-    auth_sign_frame(frame, body, account->user.password, right);
-    if (given.n != SIGNATURE_TEXT - 1 || CRYPTO_memcmp(given.p, right, given.n)) return err_new(ERR_NO_PERMISSION, "check signature failed.");
-    *out_user = name;
-    return NULL;
+    const struct account *account = auth_find(a, name);
+    err_t e = signature_check_account(name, account);
+    if (!e) e = signature_check_frame(account, frame, body, given);
+    if (!e) *out_user = name;
+    return e;
 }
 
 /* --- calls --- */
@@ -63,19 +72,37 @@ static err_t read_authorization(struct slice text, struct slice *name, struct sl
     return NULL;
 }
 
-err_t auth_check_metadata(const struct auth *a, struct slice authorization, struct slice date_time, struct slice *out_user)
+err_t signature_read_metadata(struct slice authorization, struct slice date_time,
+                              struct slice *out_name, struct slice *out_signature)
 {
     struct slice name = {NULL, 0}, signature = {NULL, 0};
-    const struct account *account;
-    uint8_t right[HMAC_BYTES], given[HMAC_BYTES];
     if (authorization.n && !date_time.n) return err_new(ERR_NO_PERMISSION, "datetime is null.");
     err_t e = authorization.n ? read_authorization(authorization, &name, &signature) : NULL;
-    if (!e) e = find_signer(a, name, &account);
     if (e) return e;
-    auth_sign_text(date_time, account->user.password, right);
-    if (!read_hex(signature, given) || CRYPTO_memcmp(given, right, HMAC_BYTES)) return err_new(ERR_NO_PERMISSION, "check signature failed.");
-    *out_user = name;
+    *out_name = name;
+    *out_signature = signature;
     return NULL;
+}
+
+err_t signature_check_date(const struct account *account, struct slice date_time,
+                           struct slice signature)
+{
+    uint8_t right[HMAC_BYTES], given[HMAC_BYTES];
+    mac_sign_text(&stored(account)->key, date_time, right);
+    if (!read_hex(signature, given) || CRYPTO_memcmp(given, right, HMAC_BYTES)) return err_new(ERR_NO_PERMISSION, "check signature failed.");
+    return NULL;
+}
+
+err_t auth_check_metadata(const struct auth *a, struct slice authorization, struct slice date_time, struct slice *out_user)
+{
+    struct slice name, signature;
+    err_t e = signature_read_metadata(authorization, date_time, &name, &signature);
+    if (e) return e;
+    const struct account *account = auth_find(a, name);
+    e = signature_check_account(name, account);
+    if (!e) e = signature_check_date(account, date_time, signature);
+    if (!e) *out_user = name;
+    return e;
 }
 
 bool auth_is_whitelisted(struct slice list, int32_t code)

@@ -13,57 +13,14 @@ static const char SUPER[] = "Super", NORMAL[] = "Normal", ENABLE[] = "enable", D
 
 bool same_word(struct slice a, const char *b) { return a.n == strlen(b) && strncasecmp((const char *)a.p, b, a.n) == 0; }
 bool auth_type_is_super(struct slice user_type) { return same_word(user_type, SUPER); }
-void auth_changed(struct auth *a) { saver_mark(&a->saver); }
-struct account *account_get(const struct auth *a, struct slice name) { return map_get(&a->accounts, name); }
-const struct account *auth_find(const struct auth *a, struct slice name) { return account_get(a, name); }
 void auth_when_saved(struct auth *a, struct saver_waiter *w) { saver_wait(&a->saver, w); }
 
-const struct account *auth_next(const struct auth *a, size_t *at)
-{
-    struct map_entry *e = map_next(&a->accounts, at);
-    return e ? e->value : NULL;
-}
-
-static void account_free(void *p)
-{
-    struct account *account = p;
-    arena_done(&account->user_memory);
-    arena_done(&account->acl_memory);
-    free(account);
-}
-
 /* `user` has all four. */
-static struct account *put(struct auth *a, const struct user_info *user)
+static void put(struct auth *a, const struct user_info *user)
 {
-    struct account *account = account_get(a, user->username);
-    struct arena fresh = ARENA_EMPTY;
-    struct user_info copy;
-    bean_copy(&user_info_bean, user, &fresh, &copy);
-    if (!account) {
-        account = must_zero(sizeof *account);
-        account->user_memory = account->acl_memory = ARENA_EMPTY;
-        map_put(&a->accounts, copy.username, account);
-    }
-    arena_done(&account->user_memory);
-    account->user_memory = fresh;
-    account->user = copy;
-    account->super = auth_type_is_super(copy.user_type);
-    account->disabled = same_word(copy.user_status, DISABLE);
-    return account;
-}
-
-void account_set_acl(struct account *account, const struct acl_info *acl)
-{
-    struct arena fresh = ARENA_EMPTY;
-    struct acl_info *copy = NULL;
-    fresh.limit = SIZE_MAX;   /* what was checked; a copy that lacks something would permit something else */
-    if (acl && acl->policies.count) {
-        copy = arena_take(&fresh, sizeof *copy);
-        bean_copy(&acl_info_bean, acl, &fresh, copy);
-    }
-    arena_done(&account->acl_memory);
-    account->acl_memory = fresh;
-    account->acl = copy;
+    struct stored_account *account;
+    table_set_user(a, user, &account);
+    table_commit(a, account);
 }
 
 /* --- the file --- */
@@ -78,40 +35,48 @@ static const struct bean_field file_rows[] = {
 };
 static const struct bean file_bean = BEAN(struct accounts_file, file_rows, NULL);
 
+/* Copies the JSON that each account keeps, so that a change does not encode all accounts again. */
+static void encode_list(const struct auth *a, bool of_acls, struct buf *out)
+{
+    const struct account *account;
+    struct slice lead = SLICE("\n\t\t");
+    for (size_t at = 0; (account = auth_next(a, &at));) {
+        struct slice json = of_acls ? stored(account)->acl.json : stored(account)->user.json;
+        if (!json.n) continue;
+        buf_put_slice(out, lead);
+        buf_put_slice(out, json);
+        lead = SLICE(",\n\t\t");
+    }
+}
+
 static void encode_file(void *ctx, struct buf *out)
 {
-    struct auth *a = ctx;
-    struct arena arena = ARENA_EMPTY;
-    struct accounts_file file = {.acls = {NULL, 0}};
-    const struct account *account;
-    arena.limit = SIZE_MAX;   /* our own data */
-    file.users.items = arena_take(&arena, (a->accounts.count + 1) * sizeof *file.users.items);
-    file.acls.items = arena_take(&arena, (a->accounts.count + 1) * sizeof *file.acls.items);
-    for (size_t at = 0; (account = auth_next(a, &at));) {
-        file.users.items[file.users.count++] = account->user;
-        if (account->acl) file.acls.items[file.acls.count++] = *account->acl;
-    }
-    bean_encode(&file_bean, &file, JSON_PRETTY, out);
-    arena_done(&arena);
+    buf_put_text(out, "{\n\t\"acls\":[");
+    encode_list(ctx, true, out);
+    buf_put_text(out, "\n\t],\n\t\"users\":[");
+    encode_list(ctx, false, out);
+    buf_put_text(out, "\n\t]\n}");
 }
 
 static bool is_whole(const struct user_info *u) { return u->username.n && u->password.n && u->user_type.n && u->user_status.n; }
 
 static err_t take_acl(struct auth *a, const struct acl_info *acl)
 {
-    struct account *account = account_get(a, subject_user(acl->subject));
+    struct stored_account *account = account_get(a, subject_user(acl->subject));
+    struct arena arena = ARENA_EMPTY;
+    struct acl_info normal;
     err_t e = acl_check(acl);
-    if (e) return err_in(e, "accounts");
-    if (account) account_set_acl(account, acl);
-    return NULL;
+    if (!e) e = acl_normalize(acl, &arena, &normal);
+    if (!e && account) table_set_acl(account, &normal);
+    arena_done(&arena);
+    return e ? err_in(e, "accounts") : NULL;
 }
 
 /* Nothing stays of a file that was wrong: the one before it is read then. */
 static err_t decode_file(void *ctx, struct slice text)
 {
     struct auth *a = ctx;
-    map_done_with(&a->accounts, account_free);
-    a->accounts = MAP_EMPTY;
+    table_clear(a);
     struct arena arena = ARENA_EMPTY;
     struct accounts_file file;
     arena.limit = (size_t)1 << 30;   /* our own file */
@@ -179,25 +144,23 @@ static err_t make_users(struct auth *a, const struct auth_options *o)
     return e;
 }
 
-static void auth_free(struct auth *a)
+err_t auth_add_configured_users(struct auth *a, const struct auth_options *options)
 {
-    map_done_with(&a->accounts, account_free);
-    free(a);
+    return make_users(a, options);
 }
 
 err_t auth_check_options(const struct auth_options *options) { return make_users(NULL, options); }
 
 err_t auth_open(const struct auth_options *options, struct fs *fs, struct tasks *tasks, struct auth **out)
 {
-    struct auth *a = must_zero(sizeof *a);
-    a->tasks = tasks;
+    struct auth *a = auth_new_in_memory();
     char path[4096];
     bool found;
     snprintf(path, sizeof path, "%s/accounts.json", options->folder);
     err_t e = fs_make_durable_folder(fs, options->folder);
     if (!e) e = saver_load(fs, path, decode_file, a, &found);
     if (e) {
-        auth_free(a);
+        table_free(a);
         return err_in(e, "load the accounts");
     }
     saver_init(&a->saver, fs, tasks, path, encode_file, a);
@@ -215,7 +178,7 @@ err_t auth_close(struct auth *a)
 {
     if (!a) return NULL;
     err_t e = saver_done(&a->saver);
-    auth_free(a);
+    table_free(a);
     return e;
 }
 
@@ -248,9 +211,8 @@ err_t auth_create_user(struct auth *a, const struct user_info *wanted)
     struct user_info user = *wanted;
     user.user_type = type_or(wanted->user_type, slice_text(NORMAL));
     user.user_status = status_or(wanted->user_status, slice_text(ENABLE));
-    put(a, &user);
     log_info("user.created user=\"%.*s\" type=%.*s", SLICE_ARG(user.username), SLICE_ARG(user.user_type));
-    auth_changed(a);
+    put(a, &user);
     return NULL;
 }
 
@@ -264,19 +226,40 @@ err_t auth_update_user(struct auth *a, const struct user_info *wanted)
     if (slice_trim(wanted->password).n) user.password = wanted->password;
     user.user_type = type_or(wanted->user_type, user.user_type);
     user.user_status = status_or(wanted->user_status, user.user_status);
-    put(a, &user);
     log_info("user.updated user=\"%.*s\"", SLICE_ARG(wanted->username));
-    auth_changed(a);
+    put(a, &user);
     return NULL;
 }
 
 void auth_delete_user(struct auth *a, struct slice name)
 {
-    struct account *account = map_remove(&a->accounts, name);
-    if (!account) return;
-    log_info("user.deleted user=\"%.*s\"", SLICE_ARG(account->user.username));
-    account_free(account);
-    auth_changed(a);
+    if (!auth_find(a, name)) return;
+    log_info("user.deleted user=\"%.*s\"", SLICE_ARG(name));
+    auth_remove_account(a, name);
+}
+
+err_t auth_put_account(struct auth *a, const struct user_info *wanted, const struct acl_info *acl)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct acl_info normal = {.policies = {NULL, 0}};
+    err_t e = check_lengths(wanted);
+    if (!e && !wanted->password.n) e = err_new(ERR_NO_PERMISSION, "password can not be blank");
+    if (!e && acl) e = acl_normalize(acl, &arena, &normal);
+    if (!e) {
+        struct stored_account *account;
+        struct user_info user = *wanted;
+        uint8_t subject[sizeof "User:" + NAME_MAX_BYTES];
+        uint8_t *end = slice_move(slice_move(subject, SLICE("User:")), user.username);
+        normal.subject = slice_of(subject, (size_t)(end - subject));
+        user.user_type = type_or(wanted->user_type, slice_text(NORMAL));
+        user.user_status = status_or(wanted->user_status, slice_text(ENABLE));
+        bool changed = table_set_user(a, &user, &account);
+        changed |= table_set_acl(account, &normal);
+        account->reload = a->reload;
+        if (changed) table_commit(a, account);
+    }
+    arena_done(&arena);
+    return e;
 }
 
 struct saver *auth_saver(struct auth *a) { return &a->saver; }
