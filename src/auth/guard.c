@@ -90,8 +90,11 @@ static struct verdict decide(const struct guard *guard, const struct account *ac
 
 static err_t lack_user(const struct principal *principal)
 {
-    if (!principal->user_id) return err_new(ERR_NO_PERMISSION, "username cannot be null.");
-    return err_new(ERR_NO_PERMISSION, "the user has been deleted or has a new password.");
+    if (principal->user_id)
+        return err_new(ERR_NO_PERMISSION, "the user has been deleted or has a new password.");
+    if (principal->kind == PRINCIPAL_DELEGATED)
+        return err_new(ERR_NO_PERMISSION, "the user is not found on this broker; create it there.");
+    return err_new(ERR_NO_PERMISSION, "username cannot be null.");
 }
 
 static err_t judge_need(void *ctx, const struct need *need)
@@ -198,12 +201,11 @@ static err_t admit_trusted(struct guard *guard, struct audited_request *request,
                            struct principal *principal)
 {
     err_t e = guard_delegate(guard, request->frame, principal);
+    if (e || (principal->kind == PRINCIPAL_DELEGATED && !principal->user_id))
+        request->claimed_user = frame_get(request->frame, ON_BEHALF_USER_FIELD);
     if (usually(!e)) return NULL;
     *principal = (struct principal){.source = principal->source};
-    request->claimed_user = frame_get(request->frame, ON_BEHALF_USER_FIELD);
-    if (guard->accounts) return guard_refuse(guard, request, REFUSAL_AUTHENTICATION, e);
-    err_free(e);
-    return lack_accounts(guard);
+    return guard_refuse(guard, request, REFUSAL_AUTHENTICATION, e);
 }
 
 static err_t admit_client(struct guard *guard, const struct rule *rule, const struct origin *origin,
