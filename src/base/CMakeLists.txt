@@ -13,6 +13,7 @@ room(base
     err.c
     json_read.c
     json_write.c
+    keyed_hash.c
     log.c
     map.c
     metrics.c
@@ -21,6 +22,7 @@ room(base
     metric_text.c
     printable.c
     properties_file.c
+    secret_keys.c
     slice.c
     utf8.c
   TESTS
@@ -30,5 +32,6 @@ room(base
     config_rules_test.c
     config_test.c
     json_test.c
+    keyed_hash_test.c
     metrics_test.c
   LIBS Threads::Threads)

@@ -1,9 +1,11 @@
 #include "base/map.h"
 #include "base/buf.h"
+#include "base/keyed_hash.h"
 
 #include <stdlib.h>
 
-/* A multiply-and-fold hash over words of eight bytes; keys are names, so speed on short keys is what counts. */
+/* A multiply-and-fold hash over words of eight bytes. Files store its values, so it must never
+ * change. Anybody can compute its collisions, so tables use keyed_hash(). */
 uint64_t map_hash(struct slice key)
 {
     uint64_t h = 0x9E3779B97F4A7C15ull ^ key.n;
@@ -54,7 +56,7 @@ static size_t find_slot(const struct map *m, struct slice key, uint64_t hash)
 void *map_get(const struct map *m, struct slice key)
 {
     if (!m->count) return NULL;
-    uint32_t i = m->index[find_slot(m, key, map_hash(key))];
+    uint32_t i = m->index[find_slot(m, key, keyed_hash(key))];
     return i ? m->entries[i - 1].value : NULL;
 }
 
@@ -80,7 +82,7 @@ static void rebuild(struct map *m)
 
 void *map_put(struct map *m, struct slice key, void *value)
 {
-    uint64_t hash = map_hash(key);
+    uint64_t hash = keyed_hash(key);
     if (m->cap) {
         uint32_t i = m->index[find_slot(m, key, hash)];
         if (i) {
@@ -101,7 +103,7 @@ void *map_put(struct map *m, struct slice key, void *value)
 void *map_remove(struct map *m, struct slice key)
 {
     if (!m->count) return NULL;
-    uint32_t i = m->index[find_slot(m, key, map_hash(key))];
+    uint32_t i = m->index[find_slot(m, key, keyed_hash(key))];
     if (!i) return NULL;
     struct map_entry *e = &m->entries[i - 1];   /* its index slot stays as a tombstone until the next rebuild */
     void *value = e->value;

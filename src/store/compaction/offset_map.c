@@ -1,7 +1,7 @@
 #include "store/compaction/offset_map.h"
 
 #include "base/buf.h"
-#include "base/map.h"
+#include "base/keyed_hash.h"
 #include "codec/stored/record.h"
 #include "store/compaction/compaction_file.h"
 
@@ -51,7 +51,7 @@ static bool is_crowded(const struct offset_map *m) { return (m->count + 1) * 4 >
 
 bool offset_map_put(struct offset_map *m, struct slice key, struct slice record, int64_t queue_offset)
 {
-    uint64_t hash = map_hash(key);
+    uint64_t hash = keyed_hash(key);
     if (is_crowded(m) && m->places < m->places_max) grow(m);
     struct offset_map_entry *e = place_of(m, hash, key);
     if (e->record) {
@@ -67,6 +67,6 @@ bool offset_map_put(struct offset_map *m, struct slice key, struct slice record,
 int64_t offset_map_get(const struct offset_map *m, struct slice key)
 {
     if (!m->count) return -1;
-    const struct offset_map_entry *e = place_of(m, map_hash(key), key);
+    const struct offset_map_entry *e = place_of(m, keyed_hash(key), key);
     return e->record ? e->queue_offset : -1;
 }
