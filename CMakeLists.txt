@@ -36,6 +36,11 @@ if(SKYLARK_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link -O1 -gline-tables-only)
 endif()
 
+if(CMAKE_BUILD_TYPE MATCHES "^(Release|RelWithDebInfo|MinSizeRel)$"
+   AND NOT (SKYLARK_SANITIZE OR SKYLARK_THREAD_SANITIZE OR SKYLARK_FUZZ))
+  include(cmake/hardening.cmake)
+endif()
+
 if(SKYLARK_LTO)
   set(CMAKE_INTERPROCEDURAL_OPTIMIZATION ON)
   add_compile_options(-fno-plt)
