@@ -7,6 +7,7 @@
 #include "app/inspect.h"
 #include "server/ops.h"
 #include "server/tls_settings.h"
+#include "base/audit_output.h"
 #include "base/log.h"
 #include "namesrv/namesrv.h"
 #include "net/client_limits.h"
@@ -468,6 +469,7 @@ static void on_signal(void *ctx, int number)
 {
     struct host *h = ctx;
     if (number == SIGHUP) {
+        audit_reopen();
         err_t e = log_reopen();
         if (e) log_error("log.reopen_failed why=\"%s\"", err_text(e));
         err_free(e);
@@ -676,6 +678,7 @@ int host_run(const char *name, struct config *broker, struct config *namesrv, st
     }
     h.failed = e;
     err_t end = stop(&h);
+    audit_close();
     pthread_mutex_destroy(&h.later_lock);
     if (!e) e = end;
     else err_drop(end, "only the first error is reported");

@@ -1,6 +1,7 @@
 #include "app/app.h"
 
 #include "app/launch/launch.h"
+#include "base/audit_output.h"
 #include "base/log.h"
 #include "os/file.h"
 
@@ -54,6 +55,23 @@ static void log_as_java(struct launch *l, struct config *c)
     err_free(e);
 }
 
+static bool is_audited(const struct config *c)
+{
+    return c && (c->security.authentication || c->security.audit_file);
+}
+
+/* The process has one audit log: that of the first role that names a file. */
+static err_t open_audit_log(const struct launch *l)
+{
+    const struct config *roles[] = {l->broker, l->namesrv, l->proxy}, *chosen = NULL;
+    for (size_t i = 0; i < sizeof roles / sizeof roles[0]; i++) {
+        if (is_audited(roles[i]) && !(chosen && chosen->security.audit_file)) chosen = roles[i];
+    }
+    if (!chosen) return NULL;
+    return err_in(audit_open(chosen->security.audit_file, chosen->security.audit_file_bytes),
+                  "auditLogFile");
+}
+
 static int start(const char *name, struct launch *l)
 {
     struct config *c = launch_main_config(l);
@@ -66,6 +84,7 @@ static int start(const char *name, struct launch *l)
     }
     log_set_level_named(c->skylark.log_level);
     err_t e = log_open(c->skylark.log_file);
+    if (!e) e = open_audit_log(l);
     if (e) return command_failed(name, e);
     findings_log_warnings(&l->findings);
     return host_run(name, l->broker, l->namesrv, l->proxy);

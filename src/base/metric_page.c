@@ -1,5 +1,7 @@
 #include "base/metric_page.h"
 
+#include "base/audit_output.h"
+
 #include "base/prefetch.h"
 
 #include <assert.h>
@@ -102,14 +104,20 @@ void metric_page_put_for(struct metric_page *p, const struct metrics *m, enum me
     buf_done(&text);
 }
 
-static bool is_everybodys(enum metric which) { return which == METRIC_CONNECTIONS || which == METRIC_FRAMES_REFUSED; }
+static bool is_everybodys(enum metric which)
+{
+    return which == METRIC_CONNECTIONS || which == METRIC_FRAMES_REFUSED ||
+           which == METRIC_AUDIT_DROPPED;
+}
 
 void metric_page_put_totals(struct metric_page *p, const struct metrics *m, bool of_proxy)
 {
     for (size_t i = 0; i < METRICS_COUNT; i++) {
         enum metric which = (enum metric)i;
         bool counts = metric_rows[i].has_total && !metric_rows[i].labels[0];
-        if (counts && (is_everybodys(which) || metric_is_proxys(which) == of_proxy)) metric_page_put_for(p, m, which, NULL, m->values[i]);
+        int64_t value = which == METRIC_AUDIT_DROPPED ? audit_dropped() : m->values[i];
+        if (counts && (is_everybodys(which) || metric_is_proxys(which) == of_proxy))
+            metric_page_put_for(p, m, which, NULL, value);
     }
 }
 
