@@ -46,21 +46,69 @@ void banner_proxy_booted(const struct config *c)
     print_boot_line(c, line);
 }
 
-void open_ports_add(struct open_ports *open, struct addr at)
+void banner_security(const struct config *c)
+{
+    const struct config_security *s = &c->security;
+    if (!s->authentication) return;
+    printf("  security     authentication on, authorization %s; audit entries go to %s\n",
+           s->authorization ? "on" : "off", s->audit_file ? s->audit_file : "the log");
+    if (!s->report_only) return;
+    printf("  warning      report only: requests that would be refused are audited, and served\n");
+    log_warn("process.report_only text=\"securityReportOnly is on: requests that would be refused "
+             "are audited, and served\"");
+}
+
+static bool is_locked(const struct config *c)
+{
+    return c->security.authentication && !c->security.report_only;
+}
+
+void open_ports_add(struct open_ports *open, const struct config *c, struct addr at)
 {
     size_t n = strlen(open->text);
-    if (network_is_loopback(&at)) return;
+    if (network_is_loopback(&at) || is_locked(c)) return;
     snprintf(open->text + n, sizeof open->text - n, "%s%u", n ? "," : "", (unsigned)at.port);
+    open->has_authentication_off |= !c->security.authentication;
+}
+
+void open_ports_add_replication(struct open_ports *open, const struct config *c, struct addr at)
+{
+    open_ports_add(open, c, at);
+    if (is_locked(c) && !network_is_loopback(&at)) open->replication_port = at.port;
+}
+
+static void report_client_ports(const struct open_ports *open)
+{
+    static const char risk[] = "anyone who can reach them can read and change data and settings; "
+                               "use a firewall, or bindAddress=127.0.0.1";
+    const char *lock = open->has_authentication_off
+                           ? "to lock them, set authenticationEnabled=true, "
+                             "authorizationEnabled=true and initAuthenticationUser"
+                           : "to lock them, remove securityReportOnly";
+    printf("  warning      open to the network without authentication: ports %s\n"
+           "               %s\n"
+           "               %s\n",
+           open->text, risk, lock);
+    fflush(stdout);
+    log_warn("process.open_to_network ports=%s text=\"no authentication: %s; %s\"", open->text,
+             risk, lock);
+}
+
+static void report_replication_port(unsigned port)
+{
+    static const char advice[] = "use a firewall, or tls.replication.mode=enforcing with required "
+                                 "and verified client certificates";
+    printf("  warning      replication port %u admits replicas by their address alone\n"
+           "               %s\n",
+           port, advice);
+    fflush(stdout);
+    log_warn("process.replication_open port=%u text=\"replicas are admitted by their address "
+             "alone; %s\"",
+             port, advice);
 }
 
 void open_ports_report(const struct open_ports *open)
 {
-    static const char advice[] = "anyone who can reach them can read and change data and settings; "
-                                 "use a firewall, or bindAddress=127.0.0.1";
-    if (!*open->text) return;
-    printf("  warning      open to the network without authentication: ports %s\n"
-           "               %s\n",
-           open->text, advice);
-    fflush(stdout);
-    log_warn("process.open_to_network ports=%s text=\"no authentication: %s\"", open->text, advice);
+    if (*open->text) report_client_ports(open);
+    if (open->replication_port) report_replication_port(open->replication_port);
 }

@@ -12,13 +12,20 @@ void banner_namesrv_booted(const struct config *c, uint16_t port);
 void banner_broker_booted(const struct config *c, const char *address, const char *namesrv_addr);
 void banner_proxy_booted(const struct config *c);
 
+/* Prints what is enforced and where the audit log is; nothing with authentication off. */
+void banner_security(const struct config *c);
+
 /* The ports that other machines can use without authentication. Starts out zeroed. */
 struct open_ports {
     char text[128];
+    bool has_authentication_off; /* If not, securityReportOnly leaves them open. */
+    uint16_t replication_port;   /* Of a broker whose other ports are locked; else 0. */
 };
 
-/* Adds a port that does not authenticate its clients, unless it is bound to loopback. */
-void open_ports_add(struct open_ports *open, struct addr at);
+/* Adds a port of the server with configuration `c`, unless it is locked or bound to loopback. */
+void open_ports_add(struct open_ports *open, const struct config *c, struct addr at);
+/* Adds a replication port that admits replicas by address, unless it is bound to loopback. */
+void open_ports_add_replication(struct open_ports *open, const struct config *c, struct addr at);
 /* Prints and logs a warning if there is an open port. */
 void open_ports_report(const struct open_ports *open);
 

@@ -558,24 +558,47 @@ static bool is_protected_by_tls(const struct config *c, const struct certificate
     return c->netty.tls == TLS_ENFORCING && certificate_authenticates_clients(certificate);
 }
 
+static void add_port(struct open_ports *open, const struct config *c,
+                     const struct certificate *certificate, struct addr at)
+{
+    if (!is_protected_by_tls(c, certificate)) open_ports_add(open, c, at);
+}
+
+/* A failover group's replicas prove a secret. A plain master without these keys opens the port only
+ * when a slave has registered. */
+static bool admits_replicas_by_address(const struct host *h)
+{
+    const struct config *c = h->broker_config;
+    const struct config_store *s = &c->store;
+    const char *mode = c->netty.replication_tls;
+    bool only_tls = mode ? !strcmp(mode, "enforcing") : c->netty.tls == TLS_ENFORCING;
+    if (only_tls && certificate_authenticates_clients(h->broker_tls.certificate)) return false;
+    if (c->broker.controller_mode) return true;
+    if (s->etcd_endpoints || s->role == SLAVE) return false;
+    return s->role == SYNC_MASTER || s->total_replicas > 1 || s->ha_allowed_hosts;
+}
+
 static void say_open_ports(const struct host *h)
 {
-    struct open_ports open = {""};
+    struct open_ports open = {0};
     struct addr at;
-    if (h->namesrv && !is_protected_by_tls(h->namesrv_config, h->namesrv_tls.certificate))
-        open_ports_add(&open, rpc_listener_addr(h->names_port));
-    if (h->broker && !h->broker_config->security.authentication &&
-        !is_protected_by_tls(h->broker_config, h->broker_tls.certificate)) {
+    if (h->namesrv)
+        add_port(&open, h->namesrv_config, h->namesrv_tls.certificate,
+                 rpc_listener_addr(h->names_port));
+    if (h->broker) {
         at = h->broker_bound;
-        open_ports_add(&open, at);
+        add_port(&open, h->broker_config, h->broker_tls.certificate, at);
         at.port -= 2;   /* the VIP channel, which is absent if the kernel chose the main port */
-        if (h->has_vip_port) open_ports_add(&open, at);
+        if (h->has_vip_port) add_port(&open, h->broker_config, h->broker_tls.certificate, at);
+        at.port = (uint16_t)h->broker_config->store.ha_port;
+        if (at.port && admits_replicas_by_address(h))
+            open_ports_add_replication(&open, h->broker_config, at);
     }
-    if (h->edge && !is_protected_by_tls(h->proxy_config, edge_grpc_certificate(h->edge)))
-        open_ports_add(&open, edge_grpc_addr(h->edge));
-    if (h->edge && edge_remoting_addr(h->edge, &at) &&
-        !is_protected_by_tls(h->proxy_config, edge_remoting_certificate(h->edge)))
-        open_ports_add(&open, at);
+    if (h->edge)
+        add_port(&open, h->proxy_config, edge_grpc_certificate(h->edge), edge_grpc_addr(h->edge));
+    if (h->edge && edge_remoting_addr(h->edge, &at))
+        add_port(&open, h->proxy_config, edge_remoting_certificate(h->edge), at);
+    banner_security(h->broker ? h->broker_config : h->edge ? h->proxy_config : h->namesrv_config);
     open_ports_report(&open);
 }
 
