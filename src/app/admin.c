@@ -11,6 +11,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -95,10 +96,26 @@ static err_t make_folders(const char *path)
     return NULL;
 }
 
+/* Exports and bundles describe a whole cluster, so a file is private even if it existed. */
+static FILE *create_private(const char *path)
+{
+    struct stat status;
+    int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd < 0) return NULL;
+    bool failed = fstat(fd, &status);
+    if (!failed && S_ISREG(status.st_mode))
+        failed = (status.st_mode & 077 && fchmod(fd, 0600)) || ftruncate(fd, 0);
+    FILE *f = failed ? NULL : fdopen(fd, "wb");
+    int reason = errno;
+    if (!f) close(fd);
+    errno = reason;
+    return f;
+}
+
 static err_t write_file(const char *path, struct slice text)
 {
     err_t e = make_folders(path);
-    FILE *f = e ? NULL : fopen(path, "wb");
+    FILE *f = e ? NULL : create_private(path);
     if (e) return e;
     if (!f) return err_new(ERR_IO, "%s: %s", path, strerror(errno));
     size_t n = fwrite(text.p, 1, text.n, f);

@@ -5,6 +5,7 @@
 #include "server/edge.h"
 #include "app/hosted_broker.h"
 #include "app/inspect.h"
+#include "app/private_files.h"
 #include "server/ops.h"
 #include "server/tls_settings.h"
 #include "base/audit_output.h"
@@ -294,6 +295,7 @@ static err_t start_broker(struct host *h)
     o.inspect_ctx = &h->inspector;
     snprintf(h->inspector.store, sizeof h->inspector.store, "%s", c->store.root);
     if (!e) e = hosted_broker_new(&o, &h->broker);
+    if (!e) private_files_protect(c);
     if (!e) tell_place(h, &o);
     return advise(e, h->namesrv ? "broker.listenPort" : "listenPort");
 }

@@ -4,6 +4,7 @@
 #include "base/edit_distance.h"
 #include "base/log.h"
 #include "base/properties_file.h"
+#include "base/secret_keys.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -191,6 +192,10 @@ const char *config_nearest(struct slice key, enum config_owner owner)
 
 static err_t unknown(struct slice key, enum config_owner owner)
 {
+    struct slice secret_key = secret_key_at_start(key);
+    if (secret_key.p && secret_key.n < key.n)
+        return err_new(ERR_CONFIG, "unknown key %.*s...; did you mean %.*s=VALUE?",
+                       SLICE_ARG(secret_key), SLICE_ARG(secret_key));
     const char *nearest = config_nearest(key, owner);
     if (nearest) return err_new(ERR_CONFIG, "unknown key %.*s; did you mean %s?", SLICE_ARG(key), nearest);
     return err_new(ERR_CONFIG, "unknown key %.*s", SLICE_ARG(key));
@@ -254,6 +259,14 @@ static void put_hours(int32_t hours, struct buf *out)
     }
 }
 
+/* Errors and dumps quote the values of other keys. */
+static err_t check_no_secret_inside(struct slice key, struct slice value)
+{
+    if (config_is_secret(key) || !secret_key_is_inside(value)) return NULL;
+    return err_new(ERR_CONFIG, "the value of %.*s contains a key with a secret: give each key a "
+                   "line of its own, without a backslash at the end", SLICE_ARG(key));
+}
+
 /* Checks the value; c NULL: nothing else. */
 static err_t set_row(struct config *c, const struct key_row *row, struct slice value)
 {
@@ -299,8 +312,10 @@ err_t config_set(struct config *c, struct slice key, struct slice value)
 {
     enum config_owner owner = narrow(&key, c->owner);
     const struct key_row *row = find(key, owner);
+    if (!row && !is_ignored(key, owner)) return unknown(key, owner);
+    err_t e = check_no_secret_inside(key, value);
+    if (e) return e;
     if (row) return set_row(c, row, value);
-    if (!is_ignored(key, owner)) return unknown(key, owner);
     config_ignore(c, key, value);
     return NULL;
 }
@@ -383,12 +398,15 @@ static err_t check_update(const struct config *c, enum config_owner whose, bool 
     const struct key_row *row = find(key, whose);
     if (is_black(c, whose, key)) return err_new(ERR_NO_PERMISSION, "Can not update config in black list.");
     if (!row && !is_ignored(key, whose)) return NULL;
-    err_t e = row ? set_row(NULL, row, value) : config_check_restricted(whose, key, value);
+    err_t e = check_no_secret_inside(key, value);
+    if (!e) e = row ? set_row(NULL, row, value) : config_check_restricted(whose, key, value);
     if (!row) return e ? e : check_kept(key, value);
     if (!e && row->when == LIVE) e = check_kept(key, value);
     if (!e && row->when == LIVE && row->type == TYPE_text) e = config_check_text(key, value);
     if (!e && running) e = check_combination(c, row, value);
-    if (!e && running && row->when == FIXED && !same_value(c, row, value))
+    /* Accepting the current value of a secret would confirm a guess. */
+    if (!e && running && row->when == FIXED &&
+        (config_is_secret(key) || !same_value(c, row, value)))
         e = err_new(ERR_CONFIG, "%s cannot be changed at run time: edit the configuration file and "
                     "restart", row->name);
     return e;
@@ -407,7 +425,7 @@ static err_t change_row(struct config *c, const struct key_row *row, struct slic
 static void change_ignored(struct config *c, struct slice key, struct slice value)
 {
     config_ignore(c, key, value);
-    free(map_put(&c->changed, key, must_dup(value)));
+    if (!config_is_secret(key)) free(map_put(&c->changed, key, must_dup(value)));
 }
 
 /* A key that had no effect in the release that stored it may be read at the start only today. */
@@ -482,8 +500,9 @@ static err_t check_size(const struct config *c, struct slice text)
                    "%d bytes for all changed keys together", REQUEST_MAX_BYTES, KEPT_MAX_BYTES);
 }
 
-/* Logs the parsed entries: the raw text has line ends, which the log shows as '?'. */
-static void log_update(struct slice text)
+/* Logs the parsed entries: the raw text has line ends, which the log shows as '?'. An unknown key
+ * changes nothing, and may be a misspelt secret. */
+static void log_update(struct slice text, enum config_owner whose)
 {
     struct arena arena = ARENA_EMPTY;
     struct buf entries = BUF_EMPTY;
@@ -491,6 +510,7 @@ static void log_update(struct slice text)
     struct slice key, value;
     properties_file_begin(&p, text);
     while (properties_file_next(&p, &arena, &key, &value)) {
+        if (!(config_owners(key) & whose)) continue;
         if (config_is_secret(key)) value = SLICE("******");
         buf_printf(&entries, "%s%.*s=%.*s", entries.n ? ", " : "", SLICE_ARG(key),
                    SLICE_ARG(value));
@@ -505,7 +525,7 @@ err_t config_update(struct config *c, struct slice text, enum config_owner whose
     err_t e = check_size(c, text);
     if (!e) e = check_addressee(c, text, whose);
     if (!e) e = apply_changes(c, text, whose, true);
-    if (!e) log_update(text);
+    if (!e) log_update(text, whose);
     return e;
 }
 
@@ -584,7 +604,8 @@ void config_list_changes(const struct config *c, enum config_owner whose, struct
     for (size_t at = 0; (e = map_next(&c->changed, &at));) {
         const struct key_row *row = find(e->key, whose);
         if (!row || !same_value(c, row, slice_text(e->value))) continue;
-        buf_printf(out, "%s%s=%s", mark, row->name, (char *)e->value);
+        buf_printf(out, "%s%s=%s", mark, row->name,
+                   config_is_secret(e->key) ? "******" : (char *)e->value);
         mark = ", ";
     }
 }

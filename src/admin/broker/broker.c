@@ -1,6 +1,7 @@
 #include "admin/broker/broker.h"
 
 #include "base/properties_file.h"
+#include "base/secret_keys.h"
 
 static const struct column changed_columns[] = {{"brokerName", CELL_TEXT}, {"brokerAddr", CELL_TEXT}};
 
@@ -29,7 +30,7 @@ void broker_put_properties(struct job *j, struct table *t, struct slice name, st
     while (properties_file_next(&p, job_arena(j), &key, &value)) {
         row_text(t, name);
         row_text(t, key);
-        row_text(t, value);
+        row_text(t, value.n && secret_key_is_likely(key) ? SLICE("***") : value);
     }
 }
 

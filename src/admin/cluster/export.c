@@ -5,9 +5,8 @@
 #include "admin/topic/topic.h"
 
 #include "base/properties_file.h"
+#include "base/secret_keys.h"
 #include "codec/body/body_group_config.h"
-
-#include <strings.h>
 
 #define FOLDER_DEFAULT SLICE("/tmp/rocketmq/export")
 
@@ -26,7 +25,10 @@ static void put_properties(struct job *j, struct json_out *w, struct slice text)
     struct slice key, value;
     json_put_object(w);
     properties_file_begin(&p, text);
-    while (properties_file_next(&p, job_arena(j), &key, &value)) json_put_member(w, (const char *)job_copy(j, key).p, value);
+    while (properties_file_next(&p, job_arena(j), &key, &value)) {
+        if (value.n && secret_key_is_likely(key)) value = SLICE("***");
+        json_put_member(w, (const char *)job_copy(j, key).p, value);
+    }
     json_put_object_end(w);
 }
 
@@ -233,13 +235,8 @@ static const struct column answer_columns[] = {{"addr", CELL_TEXT}, {"what", CEL
 
 static bool is_secret(struct slice line)
 {
-    static const char *const words[] = {"secret", "password", "accesskey", "credential", "token", "authenticationuser"};
-    struct slice rest = line, key;
-    if (!slice_split(&rest, '=', &key) || !rest.n) return false;
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
-        for (size_t at = 0; at + strlen(words[i]) <= key.n; at++)
-            if (!strncasecmp((const char *)key.p + at, words[i], strlen(words[i]))) return true;
-    return false;
+    struct slice key;
+    return slice_split(&line, '=', &key) && line.n && secret_key_is_likely(key);
 }
 
 /* Settings may hold what is nobody's business. */

@@ -1,5 +1,7 @@
 #include "app/launch/arguments.h"
 
+#include "base/secret_keys.h"
+
 #include <getopt.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,11 +85,41 @@ static err_t take_option(struct arguments *a, int option, const char *value)
     }
 }
 
+#define NOT_SHOWN "(not shown, because it may contain a secret)"
+
+const char *arguments_quotable(const char *word)
+{
+    return secret_key_is_likely(slice_text(word)) ? NOT_SHOWN : word;
+}
+
+static bool sets_secret(const struct arguments *a)
+{
+    for (size_t i = 0; i < a->count; i++) {
+        const struct argument *one = &a->items[i];
+        if (one->kind == ARGUMENT_PAIR && secret_key_at_start(slice_text(one->value)).p)
+            return true;
+    }
+    return false;
+}
+
+/* getopt would print such an unknown option with its value. */
+static err_t check_secret_options(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++) {
+        struct slice name = slice_of(argv[i], strcspn(argv[i], "="));
+        if (slice_starts(name, SLICE("--")) && secret_key_is_likely(name))
+            return err_new(ERR_USAGE, "%.*s is not an option; see --help", SLICE_ARG(name));
+    }
+    return NULL;
+}
+
 /* Apache RocketMQ skips every word that is not an option. Under Skylark's own names only KEY=VALUE
  * is skipped, so that a forgotten -c is still an error. */
 static err_t take_word(struct arguments *a, const char *word)
 {
-    if (!a->java_name && !strchr(word, '='))
+    bool is_skipped = a->java_name || strchr(word, '=');
+    if (sets_secret(a)) word = NOT_SHOWN; /* the shell may have split a secret at a blank */
+    if (!is_skipped)
         return err_new(ERR_USAGE, "\"%s\" is not expected here; see --help", word);
     arguments_add(a, ARGUMENT_UNUSED, NULL, word);
     return NULL;
@@ -118,7 +150,7 @@ static void add_second_dash(int argc, char **argv)
 
 err_t arguments_parse(struct arguments *a, int argc, char **argv)
 {
-    err_t e = NULL;
+    err_t e = check_secret_options(argc, argv);
     optind = 0;
     add_second_dash(argc, argv);
     for (int option; !e && (option = getopt_long(argc, argv, "c:n:pmh", options, NULL)) >= 0;) {

@@ -36,6 +36,8 @@ struct arguments {
 err_t arguments_parse(struct arguments *a, int argc, char **argv) MUST_CHECK;
 void arguments_add(struct arguments *a, enum argument_kind kind, const char *key,
                    const char *value);
+/* Returns `word`, or a placeholder if it may contain a secret. */
+const char *arguments_quotable(const char *word);
 void arguments_done(struct arguments *a);
 
 /* Prints the options that the command takes. */

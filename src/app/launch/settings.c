@@ -1,10 +1,12 @@
 #include "app/launch/settings.h"
 
 #include "base/config_rules.h"
+#include "base/secret_keys.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
 enum { ORIGIN_MAX_BYTES = 512, FILE_MAX_KEYS = 10000 };
 
@@ -23,7 +25,26 @@ struct file_reader {
     const char *path;
     enum config_format format;
     size_t keys;
+    bool has_secret, follows_secret;
 };
+
+/* A secret that was broken over lines reads as unknown keys, which an error would name. */
+static bool may_continue_secret(struct slice key)
+{
+    bool has_role = slice_starts(key, SLICE("broker.")) || slice_starts(key, SLICE("namesrv.")) ||
+                    slice_starts(key, SLICE("proxy."));
+    return !has_role && !config_owners(key) && !config_nearest(key, CONFIG_SERVER);
+}
+
+static void warn_if_others_can_read(const char *path, struct findings *f)
+{
+    struct stat status;
+    if (stat(path, &status) || !S_ISREG(status.st_mode) || !(status.st_mode & S_IROTH)) return;
+    findings_warn(f, "config.secret_exposed",
+                  "%s contains a secret, and every user may read it: remove that permission with "
+                  "chmod o-rwx",
+                  path);
+}
 
 static err_t add_entry(void *ctx, struct slice key, struct slice value, int line)
 {
@@ -31,6 +52,11 @@ static err_t add_entry(void *ctx, struct slice key, struct slice value, int line
     char origin[ORIGIN_MAX_BYTES];
     if (++reader->keys > FILE_MAX_KEYS)
         return err_new(ERR_CONFIG, "a file may have at most %d keys", FILE_MAX_KEYS);
+    if (reader->follows_secret && may_continue_secret(key))
+        key = SLICE("(not shown, because it may be a part of the secret before it)");
+    else
+        reader->follows_secret = secret_key_is_likely(key);
+    reader->has_secret |= value.n && secret_key_at_start(key).p;
     snprintf(origin, sizeof origin, "%.400s, line %d", reader->path, line);
     settings_add(reader->settings, key, value, origin);
     reader->settings->items[reader->settings->count - 1].is_json = reader->format == CONFIG_JSON;
@@ -72,6 +98,7 @@ void settings_add_file(struct settings *s, const char *path, bool force_json, st
     if (force_json) reader.format = CONFIG_JSON;
     if (!e) e = config_file_read(buf_slice(&text), reader.format, path, add_entry, &reader);
     if (reader.format == CONFIG_PROPERTIES) warn_of_byte_order_mark(buf_slice(&text), path, f);
+    if (reader.has_secret) warn_if_others_can_read(path, f);
     findings_error(f, e);
     buf_done(&text);
 }
@@ -184,6 +211,11 @@ void settings_apply(const struct settings *s, struct config *c, struct findings 
         const struct setting *one = &s->items[i];
         const char *key = without_role(one->key), *hint = spelling_hint(one);
         size_t ignored_before = c->ignored.count;
+        if (!one->origin && one->value[0] && config_is_secret(slice_text(key)))
+            findings_warn(f, "config.secret_exposed",
+                          "%s is on the command line, which other users can read: move it to a "
+                          "configuration file",
+                          key);
         err_t e = set_key(one, c);
         if (e && set_java_bound(one, c, f))
             err_free(e);
