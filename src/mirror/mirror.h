@@ -34,8 +34,12 @@ struct mirror_options {
     bool knows_own_users;
 };
 
-/* Errors: CONFIG (no credentials to sign with, or no way to find brokers). */
+/* Without credentials the requests are unsigned. Errors: BODY, CONFIG (invalid own users). */
 err_t mirror_new(const struct mirror_options *options, struct mirror **out) MUST_CHECK;
+/* Makes a broker of this process the source for good. It needs no credentials. */
+void mirror_use_local_broker(struct mirror *mirror, struct local_port *port);
+/* Closes all connections for good, and keeps the accounts. Accepts NULL. */
+void mirror_stop(struct mirror *mirror);
 /* Accepts NULL. Guards must stop using its accounts first. */
 void mirror_free(struct mirror *mirror);
 
