@@ -3,7 +3,7 @@ room(broker
     accounts/accounts.c
     accounts/origin.c
     accounts/test_acl.c
-    accounts/watch_pending.c
+    accounts/watch.c
     broker.c
     advertised.c
     feature_table.c
@@ -91,6 +91,7 @@ room(broker
     master_slave/master_client.c
     master_slave/master_slave.c
     master_slave/progress_copy.c
+    master_slave/signed_hosts.c
     master_slave/slave.c
     master_slave/slave_hosts.c
     master_slave/slave_refusals.c
@@ -179,6 +180,6 @@ room(broker
     replicated/batch_test.c
     stats/stats_test.c
     transaction/halves_test.c
-  USES os codec allocate rpc meta filter auth store timer replication
+  USES mirror os codec allocate rpc meta filter auth store timer replication
   TEST_KIT fake_tasks.c
   TEST_LIBS call_kit sim_disk)

@@ -153,6 +153,11 @@ void broker_save_state(struct broker *b, void (*done)(void *ctx), void *ctx);
 /* Fills in what a broker with the option `master` knows of its stream. */
 void broker_slave_status(struct broker *b, struct arena *arena, struct replication_status *out);
 
+/* Returns whether authentication lets this host use a replication stream without credentials: it is
+ * off or only reports, haAllowedHosts names the host, or a super user has lately signed a slave's
+ * request there. */
+bool broker_trusts_slave_host(const struct broker *b, const struct addr *host);
+
 /* --- for a follower, which has no broker --- */
 
 struct follower_registration;

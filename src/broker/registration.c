@@ -7,6 +7,7 @@
 #include "broker/lookup.h"
 #include "codec/body/body_lists.h"
 #include "codec/body/body_register.h"
+#include "mirror/signing.h"
 
 #include "base/log.h"
 
@@ -43,6 +44,7 @@ struct registration {
     struct broker_options options;
     const struct config *cfg;
     struct tasks *tasks;
+    struct signer *signer;          /* NULL without credentials */
     int64_t id;
     struct addr follower_address;
     struct list servers;
@@ -315,6 +317,7 @@ static struct name_server *add_server(struct registration *r, struct slice addre
     const struct broker_options *o = &r->options;
     struct rpc_options options = rpc_options_default();
     options.tls = o->client_tls;
+    signing_attach(&options, r->signer);
     if (o->local_namesrv && slice_eq(address, slice_text(o->local_namesrv_at)))
         s->peer = rpc_peer_new_local(o->loop, o->local_namesrv, NULL, NULL);
     else s->peer = rpc_peer_new(o->loop, address, NULL, &options);
@@ -374,6 +377,7 @@ static struct registration *registration_new(const struct broker_options *o, int
     r->cfg = o->config;
     r->tasks = rpc_tasks(o->loop);
     r->id = id;
+    r->signer = signer_new(&r->cfg->security);
     list_init(&r->servers);
     timer_init(&r->regular, regular, r);
     timer_init(&r->soon, soon, r);
@@ -391,6 +395,7 @@ static void registration_free(struct registration *r)
     timer_stop(r->tasks, &r->soon);
     LIST_EACH(&r->servers, node) drop_server(LIST_OWNER(node, struct name_server, node));
     map_done(&r->changed);
+    signer_free(r->signer);
     free(r);
 }
 

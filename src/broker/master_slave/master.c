@@ -124,7 +124,8 @@ static bool admit(void *ctx, const struct replica_link *link)
 {
     struct master *master = ctx;
     slave_hosts_refresh(master->hosts);
-    return slave_hosts_count(master->hosts, &link->remote) > 0;
+    return slave_hosts_count(master->hosts, &link->remote) > 0 &&
+           broker_trusts_slave_host(master->broker, &link->remote);
 }
 
 static err_t open_port(struct master *master)

@@ -1,9 +1,9 @@
 #include "broker/master_slave/master_client.h"
 
 #include "broker/feature.h"
-#include "auth/auth.h"
 #include "codec/body/body_ha.h"
 #include "codec/body/body_lists.h"
+#include "mirror/signing.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -13,48 +13,20 @@ enum { REQUEST_TIMEOUT_MS = 10000 };
 struct master_client {
     char *address;
     struct rpc_peer *peer;
-    struct arena memory; /* of the credentials */
-    struct slice access_key;
-    struct slice secret_key;
+    struct signer *signer; /* NULL without credentials */
     master_reply_fn *done; /* NULL: no request is in flight */
     void *ctx;
 };
-
-/* The signature covers the fields as the master reads them, so they are encoded and read back. */
-static void sign_request(void *ctx, const struct rpc_request *request, struct frame_writer *out)
-{
-    const struct master_client *client = ctx;
-    struct buf bytes = BUF_EMPTY;
-    struct frame_writer writer;
-    struct frame signed_part;
-    char signature[SIGNATURE_TEXT];
-    frame_begin(&writer, &bytes, &(struct frame_head){.form = FRAME_BINARY});
-    if (request->kind) header_write(request->kind, request->header, &writer);
-    frame_put(&writer, SLICE("AccessKey"), client->access_key);
-    frame_end(&writer, 0);
-    err_t e = frame_decode(bytes.p, bytes.n, &signed_part);
-    if (!e) {
-        auth_sign_frame(&signed_part, request->body, client->secret_key, signature);
-        frame_put(out, SLICE("AccessKey"), client->access_key);
-        frame_put(out, SLICE("Signature"), slice_text(signature));
-    }
-    err_drop(e, "the master refuses the unsigned request");
-    buf_done(&bytes);
-}
 
 struct master_client *master_client_new(struct broker *b, const char *address)
 {
     struct master_client *client = must_zero(sizeof *client);
     struct rpc_options options = rpc_options_default();
     client->address = must_strdup(address);
-    client->memory = ARENA_EMPTY;
+    client->signer = signer_new(&b->cfg->security);
     options.tls = b->options.client_tls;
     options.strict_timeouts = true;
-    if (auth_read_credentials(slice_text(b->cfg->security.inner_user), &client->memory,
-                              &client->access_key, &client->secret_key)) {
-        options.amend = sign_request;
-        options.amend_ctx = client;
-    }
+    signing_attach(&options, client->signer);
     client->peer = rpc_peer_new(b->options.loop, slice_text(address), NULL, &options);
     return client;
 }
@@ -64,7 +36,7 @@ void master_client_free(struct master_client *client)
     if (!client) return;
     client->done = NULL;
     rpc_peer_free(client->peer);
-    arena_done(&client->memory);
+    signer_free(client->signer);
     free(client->address);
     free(client);
 }

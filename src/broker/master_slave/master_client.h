@@ -1,6 +1,6 @@
 /* master_client.h: a slave's requests to the main port of its master, one at a time.
  *
- * Requests are signed with innerClientAuthenticationCredentials, if that is set.
+ * Requests are signed with the inner credentials, if there are any.
  * Thread: broker loop.
  */
 #ifndef SKYLARK_BROKER_MASTER_CLIENT_H

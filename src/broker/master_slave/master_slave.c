@@ -1,6 +1,9 @@
 /* The feature's descriptor, and the functions of broker/pair.h that depend on its state. */
+#include "auth/guard.h"
+#include "base/log.h"
 #include "broker/feature.h"
 #include "broker/master_slave/master.h"
+#include "broker/master_slave/signed_hosts.h"
 #include "broker/master_slave/slave.h"
 #include "broker/master_slave/slave_hosts.h"
 #include "broker/pair.h"
@@ -10,6 +13,7 @@ struct master_slave {
     struct master *master;
     struct slave *slave;
     struct replication_counters counters;
+    struct signed_hosts signed_hosts;
     int64_t master_flush_offset;
     err_t stop_error;
 };
@@ -21,8 +25,24 @@ err_t pair_check_config(const struct config *cfg)
 
 void pair_note_slave_request(struct broker *b, const struct call *call)
 {
-    struct master *master = feature_master_slave(b)->master;
-    if (master) master_note_slave_request(master, call);
+    struct master_slave *pair = feature_master_slave(b);
+    if (b->guard && guard_is_super(b->guard, &call->principal))
+        signed_hosts_note(&pair->signed_hosts, &call->principal.source, tasks_mono_ms(b->tasks));
+    if (pair->master) master_note_slave_request(pair->master, call);
+}
+
+bool broker_trusts_slave_host(const struct broker *b, const struct addr *host)
+{
+    const struct config_security *security = &b->cfg->security;
+    const struct signed_hosts *hosts = &feature_master_slave(b)->signed_hosts;
+    char ip[ADDR_TEXT_MAX];
+    if (!security->authentication || slave_hosts_is_allowed(b->cfg->store.ha_allowed_hosts, host) ||
+        signed_hosts_has(hosts, host, tasks_mono_ms(b->tasks)))
+        return true;
+    log_often("master.slave_not_authenticated host=%s refused=%s text=\"no super user has signed a "
+              "slave's request from this host; give the slave the inner credentials\"",
+              addr_format_ip(host, ip), security->report_only ? "false" : "true");
+    return security->report_only;
 }
 
 err_t pair_check_send(const struct broker *b)

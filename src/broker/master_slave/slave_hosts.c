@@ -170,7 +170,7 @@ bool slave_hosts_same(const struct addr *a, const struct addr *b)
     return a->v6 == b->v6 && !memcmp(a->ip, b->ip, a->v6 ? sizeof a->ip : 4);
 }
 
-static bool is_allowed(const char *list, const struct addr *remote)
+bool slave_hosts_is_allowed(const char *list, const struct addr *remote)
 {
     char ip[ADDR_TEXT_MAX];
     addr_format_ip(remote, ip);
@@ -182,9 +182,10 @@ static bool is_allowed(const char *list, const struct addr *remote)
 
 size_t slave_hosts_count(const struct slave_hosts *hosts, const struct addr *remote)
 {
+    const char *allowed = hosts->broker->cfg->store.ha_allowed_hosts;
     size_t count = 0;
     for (size_t i = 0; i < hosts->listed_count; i++) {
         count += slave_hosts_same(&hosts->listed[i], remote);
     }
-    return count ? count : is_allowed(hosts->broker->cfg->store.ha_allowed_hosts, remote);
+    return count ? count : slave_hosts_is_allowed(allowed, remote);
 }

@@ -29,6 +29,9 @@ bool slave_hosts_any_listed(const struct slave_hosts *hosts);
 /* Returns how many slaves may run at the IP address of `remote`; 0 for a stranger. */
 size_t slave_hosts_count(const struct slave_hosts *hosts, const struct addr *remote);
 
+/* Returns whether the text of haAllowedHosts, which may be NULL, names the address. */
+bool slave_hosts_is_allowed(const char *list, const struct addr *remote);
+
 /* Returns whether the IP addresses are equal, whatever the ports. */
 bool slave_hosts_same(const struct addr *a, const struct addr *b);
 

@@ -5,6 +5,7 @@
 #include "broker/static/static.h"
 #include "codec/body/body_route.h"
 #include "codec/remoting/requests.h"
+#include "mirror/signing.h"
 
 #include <stdlib.h>
 
@@ -15,6 +16,7 @@ struct sibling {
     char *name;
     char *address;
     struct rpc_peer *peer; /* NULL: its address was never known */
+    struct signer *signer; /* NULL without credentials */
     int64_t fresh_until_ms;
     bool looking;
     struct list waiting; /* for its first address */
@@ -33,6 +35,7 @@ static void take_address(struct sibling *s, struct slice address)
     s->address = must_dup(address);
     struct rpc_options options = rpc_options_default();
     options.tls = s->broker->options.client_tls;
+    signing_attach(&options, s->signer);
     s->peer = rpc_peer_new(s->broker->options.loop, address, NULL, &options);
     rpc_peer_free(old);
 }
@@ -92,6 +95,7 @@ static struct sibling *find_or_make(struct broker *b, struct slice name)
     s = must_zero(sizeof *s);
     s->broker = b;
     s->name = must_dup(name);
+    s->signer = signer_new(&b->cfg->security);
     list_init(&s->waiting);
     if (slice_eq(name, slice_text(b->cfg->broker.name))) {
         s->peer = rpc_peer_new_local(b->options.loop, broker_local_port(b), NULL, NULL);
@@ -121,6 +125,7 @@ static void sibling_free(void *sibling)
 {
     struct sibling *s = sibling;
     rpc_peer_free(s->peer);
+    signer_free(s->signer);
     free(s->name);
     free(s->address);
     free(s);

@@ -1,7 +1,0 @@
-#include "broker/handlers.h"
-
-void handle_watch_accounts(struct broker *b, struct call *call)
-{
-    (void)b;
-    call_fail(call, err_new(ERR_NOT_SUPPORTED, " request type %d not supported", call->code));
-}
