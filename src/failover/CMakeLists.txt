@@ -14,6 +14,7 @@ room(failover
     follower.c
     front.c
     front_forward.c
+    front_guard.c
     front_heartbeats.c
     front_hold.c
     identity.c

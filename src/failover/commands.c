@@ -1,15 +1,14 @@
 /* Carries out an operator's requests: transfer, add, remove, and the forced election. */
 #include "failover/node.h"
 
-#include "auth/auth.h"
 #include "base/log.h"
 #include "codec/remoting/requests.h"
+#include "failover/front.h"
 #include "rpc/reply.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
-enum { COMMAND_MS = 2500, ACCOUNTS_FRESH_MS = 10000, PATH_TEXT = 4096 };
+enum { COMMAND_MS = 2500 };
 
 static const char *const command_names[] = {
     [COMMAND_TRANSFER] = "transfer",
@@ -220,45 +219,18 @@ void commands_step(struct failover *node)
 
 /* --- requests to a replica that has no broker --- */
 
-static void close_accounts(struct failover *node)
-{
-    if (node->accounts) err_drop(auth_close(node->accounts), "a follower changes no account");
-    node->accounts = NULL;
-}
-
-/* A follower knows the users from the file that it copies from the leader. */
-static err_t authenticate(struct failover *node, const struct call *call)
-{
-    struct slice whitelist = slice_text(node->cfg->security.authentication_whitelist);
-    if (!node->cfg->security.authentication || auth_is_whitelisted(whitelist, call->code))
-        return NULL;
-    if (!node->accounts || node_now(node) - node->accounts_ms > ACCOUNTS_FRESH_MS) {
-        char folder[PATH_TEXT];
-        snprintf(folder, sizeof folder, "%s/config", node->cfg->store.root);
-        struct auth_options options = {.folder = folder};
-        close_accounts(node);
-        node->accounts_ms = node_now(node);
-        err_t e = auth_open(&options, node->options.fs, node->tasks, &node->accounts);
-        if (e) return e;
-    }
-    struct slice user;
-    return auth_check_frame(node->accounts, call->frame, call->body, &user);
-}
-
 static bool is_election(const struct call *call)
 {
     return call->code == REQUEST_REPLICA_COMMAND &&
            slice_eq(frame_get(call->frame, SLICE("action")), SLICE("elect"));
 }
 
-bool commands_take(void *ctx, struct call *call, bool trusted)
+bool commands_take(void *ctx, struct call *call)
 {
     struct failover *node = ctx;
     if (!replication_is_query(call->code) && !is_election(call)) return false;
-    err_t e = trusted ? NULL : authenticate(node, call);
-    if (e) {
-        call_fail(call, e);
-    } else if (is_election(call)) {
+    if (!replica_front_admit(node->front, call)) return true;
+    if (is_election(call)) {
         commands_handle(node, call);
     } else {
         struct arena arena = ARENA_EMPTY;
@@ -273,5 +245,4 @@ bool commands_take(void *ctx, struct call *call, bool trusted)
 void commands_done(struct failover *node)
 {
     if (node->command.call) fail_command(node, "the replica has stopped");
-    close_accounts(node);
 }

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "codec/remoting/requests.h"
+#include "mirror/signing.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -11,15 +12,14 @@ enum { DRAIN_CHECK_MS = 5, DRAIN_LINGER_MS = 250 };
 
 /* --- connections --- */
 
-static struct front_client *client_of(struct replica_front *front, struct rpc_conn *conn,
-                                      bool trusted)
+static struct front_client *client_of(struct replica_front *front, struct rpc_conn *conn)
 {
     struct front_client *client = rpc_conn_data(conn);
     if (client) return client;
     client = must_zero(sizeof *client);
     client->front = front;
     client->conn = conn;
-    client->trusted = trusted;
+    client->is_own_process = rpc_conn_origin(conn).is_own_process;
     client->active_until_ms = INT64_MIN;
     kept_heartbeats_init(&client->heartbeats, &front->heartbeat_budget);
     list_init(&client->requests);
@@ -32,7 +32,8 @@ static void on_closed(void *ctx, struct rpc_conn *conn)
 {
     struct replica_front *front = ctx;
     struct front_client *client = rpc_conn_data(conn);
-    if (front->broker) front->services[0].closed(front->services[0].ctx, conn);
+    if (front->broker) front->service.closed(front->service.ctx, conn);
+    front_guard_note_closed(front->guard, conn);
     if (!client) return;
     rpc_conn_set_data(conn, NULL);
     front_drop_requests(client);
@@ -58,20 +59,40 @@ static bool answers_membership_here(const struct front_client *client, const str
     return !client->front->broker && !is_forwarded && !is_active(client);
 }
 
-static void take_call(struct replica_front *front, struct call *call, bool trusted)
+bool replica_front_admit(struct replica_front *front, struct call *call)
 {
+    return front_guard_admit(front->guard, call);
+}
+
+/* The origin belongs to this connection, which outlives any connection to a leader. */
+static bool takes_declaration(struct front_client *client, struct call *call)
+{
+    struct replica_front *front = client->front;
+    bool goes_to_broker = front->mode == FRONT_SERVING && !client->held_count;
+    if (goes_to_broker || !front->options.broker->config->security.authentication) return false;
+    if (front_guard_declare_origin(front->guard, call))
+        front_retire_upstream(client, FRONT_FORMER_LEADER_MS);
+    return true;
+}
+
+static void on_call(void *ctx, struct call *call)
+{
+    struct replica_front *front = ctx;
     const struct replica_front_options *options = &front->options;
     bool serves = front->mode == FRONT_SERVING;
     bool is_for_owner = !serves || call->code == REQUEST_NOTIFY_BROKER_ROLE_CHANGED;
-    if (is_for_owner && options->take && options->take(options->ctx, call, trusted)) return;
-    struct front_client *client = client_of(front, call->conn, trusted);
+    if (is_for_owner && options->take && options->take(options->ctx, call)) return;
+    struct front_client *client = client_of(front, call->conn);
+    if (call->code == REQUEST_DECLARE_ORIGIN && takes_declaration(client, call)) return;
     bool is_membership =
         call->code == REQUEST_HEART_BEAT || call->code == REQUEST_UNREGISTER_CLIENT;
+    bool may_answer_here = is_membership && answers_membership_here(client, call);
+    if (may_answer_here && !replica_front_admit(front, call)) return;
     bool is_for_every_replica = is_membership && kept_heartbeats_note(&client->heartbeats, call);
     if (!is_for_every_replica) client->active_until_ms = call->begun_ms + FRONT_IDLE_MS;
     if (serves && !client->held_count) {
-        front->services[trusted].handle(front->services[trusted].ctx, call);
-    } else if (is_for_every_replica && answers_membership_here(client, call)) {
+        front->service.handle(front->service.ctx, call);
+    } else if (is_for_every_replica && may_answer_here) {
         front_retire_upstream(client, 0);
         kept_heartbeats_answer(call);
     } else {
@@ -79,15 +100,11 @@ static void take_call(struct replica_front *front, struct call *call, bool trust
     }
 }
 
-static void on_call(void *ctx, struct call *call)
-{
-    take_call(ctx, call, rpc_conn_origin(call->conn).is_own_process);
-}
-
 static void on_answered(void *ctx, const struct call *call, int32_t code)
 {
     const struct replica_front *front = ctx;
-    if (front->broker) front->services[0].answered(front->services[0].ctx, call, code);
+    if (front->guard) front_guard_note_answer(front->guard, call, code);
+    if (front->broker) front->service.answered(front->service.ctx, call, code);
 }
 
 /* --- modes --- */
@@ -105,7 +122,7 @@ static void change_leader(struct replica_front *front, char *address)
 static void replay_heartbeat(void *ctx, const struct frame *frame)
 {
     const struct front_client *client = ctx;
-    rpc_conn_replay(client->conn, frame, &client->front->services[client->trusted]);
+    rpc_conn_replay(client->conn, frame, &client->front->service);
 }
 
 static void attach_broker(struct replica_front *front, struct broker *broker)
@@ -114,8 +131,7 @@ static void attach_broker(struct replica_front *front, struct broker *broker)
     int64_t since_ms = tasks_mono_ms(front->tasks) - config->broker.channel_expired_ms;
     assert(!front->broker);
     front->broker = broker;
-    front->services[false] = broker_service(broker);
-    front->services[true] = broker_service(broker);
+    front->service = broker_service(broker);
     broker_lend_ports(broker, &front->ports);
     change_leader(front, NULL);
     LIST_EACH(&front->clients, node) {
@@ -182,7 +198,7 @@ void replica_front_stop(struct replica_front *front, void (*done)(void *ctx), vo
     /* Forwarded long polls would otherwise keep their connections until the time is over. */
     LIST_EACH(&front->clients, node) {
         struct front_client *client = LIST_OWNER(node, struct front_client, node);
-        if (!client->trusted) front_retire_upstream(client, FRONT_FORMER_LEADER_MS);
+        if (!client->is_own_process) front_retire_upstream(client, FRONT_FORMER_LEADER_MS);
     }
     front->drain.done = done;
     front->drain.ctx = ctx;
@@ -210,6 +226,8 @@ err_t replica_front_new(const struct replica_front_options *options, struct repl
         free(front);
         return e;
     }
+    front->guard = front_guard_new(options->broker);
+    front->signer = signer_new(&options->broker->config->security);
     *out = front;
     return NULL;
 }
@@ -223,6 +241,8 @@ void replica_front_free(struct replica_front *front)
     assert(!front->request_count);
     timer_stop(front->tasks, &front->retry);
     timer_stop(front->tasks, &front->drain.check);
+    front_guard_free(front->guard);
+    signer_free(front->signer);
     free(front->leader_address);
     free(front);
 }
@@ -241,7 +261,7 @@ size_t replica_front_clients(const struct replica_front *front)
     size_t count = 0;
     LIST_EACH(&front->clients, node) {
         const struct front_client *client = LIST_OWNER(node, struct front_client, node);
-        count += !client->trusted && is_active(client);
+        count += !client->is_own_process && is_active(client);
     }
     return count;
 }

@@ -27,9 +27,8 @@ struct replica_front_options {
     /* Borrowed. The front uses loop, config, listen and the TLS settings. */
     const struct broker_options *broker;
     /* Is asked first while no broker is served, and always for a controller's notice. Returns
-     * whether it has taken the call. A call is trusted if it came by the local port. May be NULL.
-     */
-    bool (*take)(void *ctx, struct call *call, bool trusted);
+     * whether it has taken the call, which nothing has authenticated yet. May be NULL. */
+    bool (*take)(void *ctx, struct call *call);
     void *ctx;
 };
 
@@ -38,6 +37,10 @@ err_t replica_front_new(const struct replica_front_options *options,
                         struct replica_front **out) MUST_CHECK;
 /* Closes all connections. A broker that was served must have been released and freed. */
 void replica_front_free(struct replica_front *front);
+
+/* Authenticates and authorizes a call that `take` answers itself. If it returns false, it has
+ * answered the call with the refusal. */
+bool replica_front_admit(struct replica_front *front, struct call *call);
 
 /* Holds new requests. The broker, if there is one, still hears of closed connections. */
 void replica_front_hold(struct replica_front *front);

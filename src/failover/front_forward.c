@@ -2,11 +2,15 @@
  *
  * Each client connection has its own connection to the leader, because a broker knows a client by
  * its connection. A forwarded request carries FRAME_FLAG_FORWARDED and is never forwarded a second
- * time: a replica that does not lead returns it, and the first one holds it again.
+ * time: a replica that does not lead returns it, and the first one holds it again. The flag
+ * grants no right. The leader checks the client's own signature, and learns the client's address and
+ * certificate from DECLARE_ORIGIN. Only the requests of this process get the replica's signature.
  */
 #include "failover/front_state.h"
 
+#include "base/log.h"
 #include "codec/remoting/requests.h"
+#include "mirror/signing.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -15,6 +19,7 @@ enum {
     /* Longer than any long poll. The party that made the request has its own timeout. */
     FORWARD_TIMEOUT_MS = 630000,
     CLIENT_TIMEOUT_MS = 120000,
+    DECLARE_TIMEOUT_MS = FRONT_HOLD_MS,
 };
 
 /* The reply field with which a replica returns a forwarded request unexecuted. */
@@ -27,6 +32,11 @@ struct upstream {
     struct rpc_peer *peer;
     size_t pending;
     struct timer end;
+    bool is_own_process;
+    bool is_declaring; /* Nothing else is sent until the leader knows the client. */
+    struct list unsent;
+    struct addr source;
+    char *certificate_name;
 };
 
 /* --- replies --- */
@@ -85,6 +95,7 @@ static void upstream_free(void *ctx)
     rpc_peer_free(upstream->peer);
     timer_stop(upstream->front->tasks, &upstream->end);
     list_remove(&upstream->node);
+    free(upstream->certificate_name);
     free(upstream);
 }
 
@@ -143,11 +154,28 @@ static void on_leader_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     front_request_free(request);
 }
 
-/* The peer calls this for each request that it writes to a connection. */
-static void note_sent(void *ctx, const struct rpc_request *r, struct frame_writer *w)
+static void sign_declaration(const struct upstream *upstream, struct frame_writer *w)
 {
-    (void)ctx;
-    (void)w;
+    char source[ADDR_TEXT_MAX];
+    const struct frame_field fields[] = {
+        {SLICE("source"), slice_text(addr_format(&upstream->source, source))},
+        {SLICE("certificateName"), slice_text(upstream->certificate_name)},
+    };
+    struct signer_request request = {
+        .extra = fields,
+        .extra_count = upstream->certificate_name ? 2 : 1,
+    };
+    signer_sign(upstream->front->signer, &request, w);
+}
+
+/* The peer calls this for each request that it writes to a connection. */
+static void amend_request(void *ctx, const struct rpc_request *r, struct frame_writer *w)
+{
+    const struct upstream *upstream = ctx;
+    if (!r->original)
+        sign_declaration(upstream, w);
+    else if (upstream->is_own_process)
+        signing_amend_original(upstream->front->signer, r, w);
     if (r->done == on_leader_reply) ((struct front_request *)r->ctx)->was_sent = true;
 }
 
@@ -180,6 +208,61 @@ static void send_heartbeat(void *upstream, const struct frame *frame)
     send_frame(upstream, copy, on_heartbeat_reply, copy);
 }
 
+static void send_heartbeats(struct upstream *upstream)
+{
+    const struct replica_front *front = upstream->front;
+    const struct config *config = front->options.broker->config;
+    int64_t since_ms = tasks_mono_ms(front->tasks) - config->broker.channel_expired_ms;
+    kept_heartbeats_each(&upstream->client->heartbeats, since_ms, send_heartbeat, upstream);
+}
+
+/* A leader that does not know the request, such as a Java broker, judges by the replica's address.
+ * After a refusal, it might take the replica's certificate for the client's. */
+static bool may_forward_after(const struct upstream *upstream, const struct frame *reply)
+{
+    if (reply->code == RESPONSE_SUCCESS || reply->code == RESPONSE_REQUEST_CODE_NOT_SUPPORTED)
+        return true;
+    log_often("front.origin_refused code=%d why=\"%.*s\" text=\"the leader does not accept this "
+              "replica's inner credentials, which forwarding needs\"",
+              reply->code, SLICE_ARG(reply->remark));
+    return upstream->front->options.broker->config->security.report_only;
+}
+
+static void on_declared(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct upstream *upstream = ctx;
+    bool may_send = !e && upstream->client && may_forward_after(upstream, reply->frame);
+    err_drop(e, "the requests are held, and tried again");
+    upstream->is_declaring = false;
+    if (may_send)
+        send_heartbeats(upstream);
+    else
+        retire(upstream);
+    while (!list_empty(&upstream->unsent)) {
+        struct front_request *request =
+            LIST_OWNER(list_first(&upstream->unsent), struct front_request, unsent);
+        list_remove(&request->unsent);
+        if (may_send && upstream->client)
+            send_frame(upstream, request->frame, on_leader_reply, request);
+        else
+            on_leader_reply(request, err_new(ERR_CLOSED, NULL), NULL);
+    }
+}
+
+static void declare_origin(struct upstream *upstream)
+{
+    struct origin origin = rpc_conn_origin(upstream->client->conn);
+    struct rpc_request request = {
+        .code = REQUEST_DECLARE_ORIGIN,
+        .timeout_ms = DECLARE_TIMEOUT_MS,
+        .done = on_declared,
+        .ctx = upstream,
+    };
+    upstream->source = origin.source;
+    if (origin.certificate_name) upstream->certificate_name = must_strdup(origin.certificate_name);
+    rpc_peer_request(upstream->peer, &request);
+}
+
 static void open_upstream(struct front_client *client)
 {
     struct replica_front *front = client->front;
@@ -192,7 +275,8 @@ static void open_upstream(struct front_client *client)
     };
     struct rpc_options options = rpc_options_default();
     options.tls = broker->client_tls;
-    options.amend = note_sent;
+    options.amend = amend_request;
+    options.amend_ctx = upstream;
     options.idle_close_ms = 0; /* it ends with the client's connection */
     upstream->front = front;
     upstream->client = client;
@@ -201,8 +285,11 @@ static void open_upstream(struct front_client *client)
     timer_init(&upstream->end, upstream_free, upstream);
     list_add(&front->upstreams, &upstream->node);
     client->upstream = upstream;
-    int64_t since_ms = tasks_mono_ms(front->tasks) - broker->config->broker.channel_expired_ms;
-    kept_heartbeats_each(&client->heartbeats, since_ms, send_heartbeat, upstream);
+    list_init(&upstream->unsent);
+    upstream->is_own_process = client->is_own_process;
+    upstream->is_declaring =
+        broker->config->security.authentication && front->signer && !client->is_own_process;
+    if (!upstream->is_declaring) send_heartbeats(upstream);
 }
 
 /* --- requests of the client --- */
@@ -222,9 +309,15 @@ void front_forward_request(struct front_client *client, struct front_request *re
         front_request_free(request);
         return;
     }
-    if (!client->upstream) open_upstream(client);
+    bool is_first = !client->upstream;
+    if (is_first) open_upstream(client);
     request->upstream = client->upstream;
     request->upstream->pending++;
     request->was_sent = false;
-    send_frame(request->upstream, request->frame, on_leader_reply, request);
+    if (!request->upstream->is_declaring) {
+        send_frame(request->upstream, request->frame, on_leader_reply, request);
+        return;
+    }
+    list_add(&request->upstream->unsent, &request->unsent);
+    if (is_first) declare_origin(request->upstream);
 }

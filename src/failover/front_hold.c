@@ -111,7 +111,7 @@ static void release(struct front_request *request)
     } else if (tasks_mono_ms(front->tasks) - call->begun_ms >= FRONT_HOLD_MS) {
         expire(request);
     } else if (front->mode == FRONT_SERVING) {
-        const struct rpc_service *service = &front->services[client->trusted];
+        const struct rpc_service *service = &front->service;
         call_adopt(call);
         service->handle(service->ctx, call);
         front_request_free(request);

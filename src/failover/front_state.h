@@ -3,6 +3,7 @@
 #define SKYLARK_FAILOVER_FRONT_STATE_H
 
 #include "failover/front.h"
+#include "failover/front_guard.h"
 #include "failover/front_heartbeats.h"
 
 enum front_mode { FRONT_HOLDING, FRONT_SERVING, FRONT_FORWARDING };
@@ -13,7 +14,9 @@ struct replica_front {
     struct broker_ports ports;
     enum front_mode mode;
     struct broker *broker;          /* NULL: there is none */
-    struct rpc_service services[2]; /* the broker's; the index says whether it is trusted */
+    struct rpc_service service;     /* the broker's */
+    struct front_guard *guard;      /* NULL: security is off */
+    struct signer *signer;          /* NULL without credentials */
     char *leader_address;           /* of the last replica_front_forward(); NULL while leading */
     struct list clients;
     struct list upstreams; /* the retired ones too */
@@ -34,7 +37,7 @@ struct front_client {
     struct list_node node;
     struct replica_front *front;
     struct rpc_conn *conn;
-    bool trusted;
+    bool is_own_process;
     int64_t active_until_ms; /* see FRONT_IDLE_MS */
     struct kept_heartbeats heartbeats;
     struct list requests; /* of struct front_request, in the order of their arrival */
@@ -52,6 +55,7 @@ struct front_request {
     bool is_held;
     bool was_sent;             /* the leader may have got it */
     struct upstream *upstream; /* while it is forwarded */
+    struct list_node unsent;   /* while its upstream waits for the reply to DECLARE_ORIGIN */
 };
 
 /* --- front_hold.c --- */

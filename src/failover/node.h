@@ -152,8 +152,6 @@ struct failover {
     struct follower follower;
     struct leader leader;
     struct command command;
-    struct auth *accounts; /* a follower's copy, for its own requests */
-    int64_t accounts_ms;
     struct replication_counters counters;
     int64_t elections, unclean_elections, truncations, slow_replicas;
     struct repair *repair; /* from the first time that the store is open */
@@ -292,7 +290,7 @@ void transfer_step(struct failover *node);
 void commands_handle(void *ctx, struct call *call);
 
 /* Takes the requests that a replica without a broker answers itself. `ctx` is the node. */
-bool commands_take(void *ctx, struct call *call, bool trusted);
+bool commands_take(void *ctx, struct call *call);
 
 /* Answers the waiting command if it has taken effect, or its time is over. */
 void commands_step(struct failover *node);
@@ -300,7 +298,7 @@ void commands_step(struct failover *node);
 /* Applies a waiting add or remove to the leader's draft. Returns whether that changed it. */
 bool commands_edit(struct failover *node, struct group_record *draft);
 
-/* Fails the waiting command, and frees the accounts. */
+/* Fails the waiting command. */
 void commands_done(struct failover *node);
 
 /* --- status.c --- */

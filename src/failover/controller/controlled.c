@@ -3,6 +3,7 @@
 
 #include "codec/remoting/requests.h"
 #include "failover/front.h"
+#include "mirror/signing.h"
 
 #include <stdlib.h>
 
@@ -30,11 +31,10 @@ static bool describes_replica(int32_t code)
            code == REQUEST_GET_BROKER_CONFIG || code == REQUEST_EXCHANGE_BROKER_HA_INFO;
 }
 
-/* Without a broker nobody knows the users, so a request that needs a signature waits for one. */
-static bool answer_without_broker(struct controlled *node, struct call *call, bool trusted)
+static bool answer_without_broker(struct controlled *node, struct call *call)
 {
-    if (!replication_is_query(call->code) || (node->cfg->security.authentication && !trusted))
-        return false;
+    if (!replication_is_query(call->code)) return false;
+    if (!replica_front_admit(node->front, call)) return true;
     struct arena arena = ARENA_EMPTY;
     struct replication_status status;
     controlled_status(node, &arena, &status);
@@ -44,7 +44,7 @@ static bool answer_without_broker(struct controlled *node, struct call *call, bo
 }
 
 /* Anybody can send the controller's notice, so it only prompts a reading of the view (C5). */
-static bool take_call(void *ctx, struct call *call, bool trusted)
+static bool take_call(void *ctx, struct call *call)
 {
     struct controlled *node = ctx;
     if (call->code == REQUEST_NOTIFY_BROKER_ROLE_CHANGED) {
@@ -52,10 +52,11 @@ static bool take_call(void *ctx, struct call *call, bool trusted)
         controlled_wake(node);
         call_reply_ok(call);
     } else if (call->code == REQUEST_UPDATE_BROKER_CONFIG) {
+        if (!replica_front_admit(node->front, call)) return true;
         call_fail(call, err_new(ERR_REFUSED, "this broker is not the master, and changes no keys "
                                              "while it runs; edit its file and restart it"));
     } else if (!node->broker) {
-        return answer_without_broker(node, call, trusted);
+        return answer_without_broker(node, call);
     } else if (describes_replica(call->code)) {
         struct rpc_service service = broker_service(node->broker);
         service.handle(service.ctx, call);
@@ -120,6 +121,7 @@ static struct controlled *controlled_alloc(const struct broker_options *broker)
         choose_path(cfg->broker.controller_epoch_file, cfg->store.root, "epochFileCheckpoint");
     node->view.master_id = node->truncate_to = -1;
     random_init(&node->random, broker->seed);
+    node->signer = signer_new(&broker->config->security);
     timer_init(&node->step, step, node);
     return node;
 }
@@ -183,6 +185,7 @@ err_t controlled_free(struct controlled *node)
     epochs_done(&node->epochs);
     free(node->identity_path);
     free(node->epochs_path);
+    signer_free(node->signer);
     free(node);
     return e;
 }

@@ -56,6 +56,7 @@ struct controlled {
     struct random random;
     struct timer step;
     struct replica_front *front;
+    struct signer *signer; /* NULL without credentials */
     char address[BROKER_ADDRESS_MAX], ha_address[BROKER_ADDRESS_MAX];
     char *identity_path, *epochs_path;
     struct broker_identity identity;

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "codec/remoting/requests.h"
+#include "mirror/signing.h"
 #include "store/replica.h"
 
 #include <assert.h>
@@ -15,6 +16,7 @@ static struct rpc_peer *connect_to(struct controlled *node, struct slice address
     struct rpc_options options = rpc_options_default();
     options.tls = node->options.client_tls;
     options.strict_timeouts = true;
+    signing_attach(&options, node->signer);
     return rpc_peer_new(node->options.loop, address, NULL, &options);
 }
 

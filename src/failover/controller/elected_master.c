@@ -4,6 +4,7 @@
 #include "auth/auth.h"
 #include "base/log.h"
 #include "codec/remoting/requests.h"
+#include "mirror/signing.h"
 #include "store/replica.h"
 
 #include <inttypes.h>
@@ -40,8 +41,11 @@ static bool admit(void *ctx, const struct replica_link *link)
     const struct view_replica *replica = group_view_find(&node->view, link->id);
     node->view_is_due = true;
     if (!replica || link->id == node->identity.id) return false;
-    return has_ip(replica->address, &link->remote) ||
-           is_allowed_host(node->cfg->store.ha_allowed_hosts, &link->remote);
+    if (is_allowed_host(node->cfg->store.ha_allowed_hosts, &link->remote)) return true;
+    if (!has_ip(replica->address, &link->remote)) return false;
+    const struct config_security *security = &node->cfg->security;
+    return node->broker ? broker_trusts_slave_host(node->broker, &link->remote)
+                        : !security->authentication || security->report_only;
 }
 
 static const struct replica_link *find_link(const struct sender *sender, int64_t id)
@@ -114,6 +118,7 @@ static void invite_slaves(struct controlled *node)
     };
     header_set(&header, exchange_ha, master_flush_offset);
     options.tls = node->options.client_tls;
+    signing_attach(&options, node->signer);
     end_invitations(master);
     master->invite_ms = controlled_now(node) + INVITE_PAUSE_MS;
     for (size_t i = 0; i < master->set.count; i++) {
