@@ -314,6 +314,8 @@ static err_t start_namesrv(struct host *h)
     err_t e = listen_address(c, c->namesrv.listen_port, &at);
     if (one_port(h)) at = hidden;
     if (!e) e = open_tls(h, CONFIG_NAMESRV, h->loop, &h->namesrv_tls);
+    if (!e && h->broker_config)
+        e = set_text(c, "authClusterName", "%s", h->broker_config->broker.cluster);
     if (!e) e = namesrv_new(c, fs_real(), h->loop, &h->namesrv);
     if (e) return advise(e, "listenPort");
     struct rpc_service service = namesrv_service(h->namesrv);
@@ -422,6 +424,7 @@ static void begin_stop(struct mail *m)
 
 static void stop_what_is_behind(struct host *h)
 {
+    namesrv_stop_mirror(h->namesrv);
     if (!h->broker) {
         real_loop_stop(h->loop);
         return;
@@ -647,6 +650,8 @@ static err_t start(struct host *h)
     if (!e && h->namesrv_config) e = start_namesrv(h);
     if (!e && h->broker_config) e = fill_in(h);
     if (!e && h->broker_config) e = start_broker(h);
+    if (!e && h->broker && h->namesrv)
+        namesrv_use_local_broker(h->namesrv, hosted_broker_local_port(h->broker));
     if (!e && h->proxy_config) e = start_edge(h);
     if (!e) e = start_ops(h, any);
     if (e) return e;
@@ -674,6 +679,7 @@ static err_t stop(struct host *h)
     h->stopping = true;   /* a signal that comes now, after a start that failed, changes nothing */
     if (h->failed) join_broker(h);   /* gRPC clients may be at home on its loop */
     edge_free(h->edge);
+    namesrv_stop_mirror(h->namesrv);
     join_broker(h);
     ops_free(h->ops);   /* nobody posts to it any more, nor it to them */
     err_t e = hosted_broker_free(h->broker);

@@ -9,9 +9,10 @@ room(namesrv
     notify.c
     route_query.c
     route_table.c
+    security.c
   TESTS
     kv_test.c
     namesrv_test.c
     route_table_test.c
-  USES codec rpc
+  USES codec rpc mirror
   TEST_LIBS call_kit sim_disk)

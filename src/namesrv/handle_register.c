@@ -1,4 +1,5 @@
 /* Brokers: they come, say that they live, and leave. */
+#include "mirror/mirror.h"
 #include "namesrv/state.h"
 
 static struct slice order_table(struct namesrv *ns, struct buf *text)
@@ -56,6 +57,7 @@ void handle_register_broker(struct namesrv *ns, struct call *call)
     if (e) call_fail(call, e);
     else reply_registered(ns, call, &master);
     if (!e && h.broker_id == 0) held_routes_release(ns);
+    if (!e && h.broker_id == 0 && ns->mirror) mirror_note_brokers_changed(ns->mirror);
     arena_done(&arena);
 }
 

@@ -1,4 +1,6 @@
 #include "namesrv/namesrv.h"
+#include "auth/guard.h"
+#include "base/audit_output.h"
 #include "base/log.h"
 #include "codec/remoting/requests.h"
 #include "namesrv/state.h"
@@ -9,9 +11,18 @@
 
 enum { SERIES_MAX = 2000 };
 
+static bool admit(struct namesrv *ns, struct call *call)
+{
+    struct origin origin = rpc_conn_origin(call->conn);
+    err_t e = guard_admit_frame(ns->guard, call->frame, call->body, &origin, &call->principal);
+    if (e) call_fail(call, e);
+    return !e;
+}
+
 static void handle(void *ctx, struct call *call)
 {
     struct namesrv *ns = ctx;
+    if (ns->guard && !admit(ns, call)) return;
     switch (call->code) {
 #define CASE_broker(name, handler)
 #define CASE_namesrv(name, handler) case REQUEST_##name: handle_##handler(ns, call); return;
@@ -27,11 +38,17 @@ static void handle(void *ctx, struct call *call)
 static void closed(void *ctx, struct rpc_conn *conn)
 {
     struct namesrv *ns = ctx;
+    if (ns->guard) guard_note_closed(ns->guard, rpc_conn_id(conn));
     if (route_table_conn_closed(ns->routes, rpc_conn_id(conn)))
         route_table_note_losses(ns->routes, tasks_mono_ms(ns->tasks));
 }
 
-static void answered(void *ctx, const struct call *call, int32_t code) { rpc_watch_answered(&((struct namesrv *)ctx)->watch, call, code); }
+static void answered(void *ctx, const struct call *call, int32_t code)
+{
+    struct namesrv *ns = ctx;
+    rpc_watch_answered(&ns->watch, call, code);
+    if (ns->guard) guard_note_outcome(ns->guard, &call->principal, code);
+}
 
 struct rpc_service namesrv_service(struct namesrv *ns) { return (struct rpc_service){handle, closed, ns, answered}; }
 
@@ -63,6 +80,7 @@ void namesrv_scrape(struct namesrv *ns, struct scrape *s)
     metric_page_put_for(&s->page, &ns->metrics, METRIC_FRAMES_REFUSED, NULL, metric_get(&ns->metrics, METRIC_FRAMES_REFUSED));
     metric_page_put_for(&s->page, &ns->metrics, METRIC_BROKERS, NULL, (int64_t)route_table_brokers(ns->routes));
     metric_page_put_for(&s->page, &ns->metrics, METRIC_UPTIME, NULL, (tasks_mono_ms(ns->tasks) - ns->started_ms) / 1000);
+    metric_page_put_for(&s->page, &ns->metrics, METRIC_AUDIT_DROPPED, NULL, audit_dropped());
     put_series(ns, &s->page, METRIC_RPC_LATENCY);
     scrape_done(s);
 }
@@ -132,6 +150,11 @@ err_t namesrv_new(struct config *config, struct fs *fs, struct loop *loop, struc
     held_routes_init(ns);
     timer_init(&ns->scan, scan_fire, ns);
     timer_start(ns->tasks, &ns->scan, config->namesrv.scan_ms);
+    e = namesrv_open_security(ns);
+    if (e) {
+        err_drop(namesrv_free(ns), "only the first error is reported");
+        return err_in(e, "start the name server");
+    }
     *out = ns;
     return NULL;
 }
@@ -146,6 +169,7 @@ err_t namesrv_free(struct namesrv *ns)
     err_t second = saver_done(&ns->config_saver);
     if (e) err_drop(second, "only the first error is reported");
     else e = second;
+    namesrv_close_security(ns);
     route_table_free(ns->routes);
     metrics_done(&ns->metrics);
     kv_done(&ns->kv);

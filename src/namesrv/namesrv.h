@@ -19,6 +19,10 @@ struct scrape;
 err_t namesrv_new(struct config *config, struct fs *fs, struct loop *loop, struct namesrv **out) MUST_CHECK;
 /* Makes calls to brokers use TLS; NULL means plaintext. `tls` outlives the name server. */
 void namesrv_set_client_tls(struct namesrv *ns, const struct tls *tls);
+/* Takes the users from this broker of the process, and not from one that has registered. */
+void namesrv_use_local_broker(struct namesrv *ns, struct local_port *broker);
+/* Stops copying the users, before that broker stops. The known ones stay. NULL is fine. */
+void namesrv_stop_mirror(struct namesrv *ns);
 /* For rpc_listen(). */
 struct rpc_service namesrv_service(struct namesrv *ns);
 /* Where its listeners count; as long as the name server. */

@@ -1,4 +1,5 @@
 #include "codec/remoting/requests.h"
+#include "mirror/signing.h"
 #include "namesrv/state.h"
 
 enum { NOTIFY_TIMEOUT_MS = 300 };
@@ -9,6 +10,7 @@ static struct rpc_peer *find_or_add_peer(struct namesrv *ns, struct slice addres
     if (peer) return peer;
     struct rpc_options options = rpc_options_default();
     options.tls = ns->client_tls;
+    signing_attach(&options, ns->signer);
     peer = rpc_peer_new(ns->loop, address, NULL, &options);
     if (peer) map_put(&ns->peers, address, peer);
     return peer;

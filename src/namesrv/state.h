@@ -23,6 +23,9 @@ struct namesrv {
     struct metrics metrics;
     struct rpc_watch watch;
     const struct tls *client_tls;       /* for the peers; NULL: plaintext */
+    struct guard *guard;                /* NULL: security is off */
+    struct mirror *mirror;              /* NULL without authentication */
+    struct signer *signer;              /* NULL without credentials */
     struct map peers;                   /* address -> struct rpc_peer: brokers that were told of a change */
     struct {
         struct list requests;
@@ -48,6 +51,10 @@ static const int64_t BROKER_TIMEOUT_MS = 120000;   /* of a broker that does not 
 /* A route table's callback: tells the brokers of the group (905), if that is wanted. */
 void notify_min_changed(void *ctx, const struct min_change *change);
 void notify_done(struct namesrv *ns);
+
+/* Creates the guard, the mirror and the signer. namesrv_close_security() also follows an error. */
+err_t namesrv_open_security(struct namesrv *ns) MUST_CHECK;
+void namesrv_close_security(struct namesrv *ns);
 
 /* Answers a route request from the table as it is now. */
 void route_answer(struct namesrv *ns, struct call *call);

@@ -1,0 +1,73 @@
+/* The name server's guard, and the copy of a broker's accounts by which it decides. */
+#include "auth/guard.h"
+#include "mirror/mirror.h"
+#include "mirror/signing.h"
+#include "namesrv/state.h"
+
+static void list_brokers(void *ctx, struct arena *arena, struct cluster_info *out)
+{
+    const struct namesrv *ns = ctx;
+    route_table_clusters(ns->routes, arena, out);
+}
+
+static struct rpc_peer *connect_to_broker(void *ctx, struct slice address,
+                                          const struct rpc_options *options)
+{
+    const struct namesrv *ns = ctx;
+    struct rpc_options with_tls = *options;
+    with_tls.tls = ns->client_tls;
+    return rpc_peer_new(ns->loop, address, NULL, &with_tls);
+}
+
+static void use_accounts(void *ctx)
+{
+    struct namesrv *ns = ctx;
+    guard_use_accounts(ns->guard, mirror_accounts(ns->mirror));
+}
+
+err_t namesrv_open_security(struct namesrv *ns)
+{
+    const struct config *config = ns->config;
+    struct guard_options guard = {
+        .config = &config->security,
+        .server = CONFIG_NAMESRV,
+        .cluster = slice_text(config->namesrv.auth_cluster),
+        .tasks = ns->tasks,
+        .metrics = &ns->metrics,
+    };
+    struct mirror_options mirror = {
+        .loop = ns->loop,
+        .security = &config->security,
+        .server = "namesrv",
+        .cluster = config->namesrv.auth_cluster,
+        .list_brokers = list_brokers,
+        .connect = connect_to_broker,
+        .changed = use_accounts,
+        .ctx = ns,
+        .knows_own_users = true,
+    };
+    ns->signer = signer_new(&config->security);
+    ns->guard = guard_new(&guard);
+    if (!config->security.authentication) return NULL;
+    err_t e = mirror_new(&mirror, &ns->mirror);
+    if (!e) use_accounts(ns);
+    return e;
+}
+
+void namesrv_close_security(struct namesrv *ns)
+{
+    guard_free(ns->guard);
+    ns->guard = NULL;
+    mirror_free(ns->mirror);
+    signer_free(ns->signer);
+}
+
+void namesrv_use_local_broker(struct namesrv *ns, struct local_port *broker)
+{
+    if (ns->mirror) mirror_use_local_broker(ns->mirror, broker);
+}
+
+void namesrv_stop_mirror(struct namesrv *ns)
+{
+    if (ns) mirror_stop(ns->mirror);
+}
