@@ -1,5 +1,7 @@
 #include "app/launch/java_environment.h"
 
+#include "app/launch/security.h"
+
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,7 +47,8 @@ static void add_property(const struct setting *property, enum config_owner roles
 {
     const char *name = property->key;
     struct slice value = slice_text(property->value);
-    if (!strncmp(name, "tls.", 4) && strcmp(name, "tls.config.file") != 0)
+    if ((!strncmp(name, "tls.", 4) && strcmp(name, "tls.config.file") != 0) ||
+        security_has_key(name))
         settings_add(out, slice_text(name), value, property->origin);
     if (!strcmp(name, "rocketmq.namesrv.addr") && roles != CONFIG_NAMESRV)
         settings_add(out, SLICE("namesrvAddr"), value, property->origin);

@@ -1,6 +1,7 @@
 #include "app/launch/launch.h"
 
 #include "app/launch/java_environment.h"
+#include "app/launch/security.h"
 #include "os/config_writer.h"
 
 #include <limits.h>
@@ -72,13 +73,17 @@ static void read_proxy_keys(const struct sources *s, struct config *out)
 }
 
 /* Both files know some keys, such as maxMessageSize; those of the proxy's file are the proxy's. As
- * in Apache RocketMQ, its namesrvAddr is the broker's too. */
-static void scope_to_proxy(struct settings *s)
+ * in Apache RocketMQ, its namesrvAddr is the broker's too. So are its first and inner user, unless
+ * the broker has its own, because the broker stores the proxy's users. */
+static void scope_to_proxy(struct settings *s, const struct settings *of_broker)
 {
     for (size_t i = 0; i < s->count; i++) {
         struct setting *one = &s->items[i];
         struct buf key = BUF_EMPTY;
         bool is_shared = !strcmp(one->key, "namesrvAddr") && one->value[0];
+        bool is_user = !strcmp(one->key, "initAuthenticationUser") ||
+                       !strcmp(one->key, "innerClientAuthenticationCredentials");
+        is_shared |= is_user && one->value[0] && !settings_find(of_broker, one->key);
         if (is_shared || !(config_owners(slice_text(one->key)) & CONFIG_PROXY)) continue;
         buf_printf(&key, "proxy.%s", one->key);
         free(one->key);
@@ -94,7 +99,7 @@ static void enter_local_mode(struct launch *l, struct sources *s, const char *na
     if (path && (l->roles == CONFIG_PROXY || !s->last_file))
         settings_add_file(&s->files, path, false, &l->findings);
     free(path);
-    scope_to_proxy(&s->proxy_files);
+    scope_to_proxy(&s->proxy_files, &s->files);
     l->roles = CONFIG_BROKER | CONFIG_PROXY;
 }
 
@@ -130,6 +135,7 @@ static void merge_sources(struct launch *l, const struct sources *s)
     const struct setting *given = settings_find(&l->settings, "namesrvAddr");
     if (!(l->roles & CONFIG_NAMESRV) && name_servers && !(given && given->value[0]))
         settings_add(&l->settings, SLICE("namesrvAddr"), slice_text(name_servers), "NAMESRV_ADDR");
+    security_add_environment(&l->settings);
     settings_append(&l->settings, &s->command_line);
 }
 
@@ -143,15 +149,27 @@ void launch_derive(struct launch *l, struct config *c, const char *key, const ch
     findings_error(&l->findings, config_set(c, slice_text(key), slice_text(value)));
 }
 
-/* TLS keys are common to all roles, but one with the prefix of a role is for that role alone. */
-static void select_for_role(const struct settings *all, enum config_owner role,
-                            struct settings *out)
+/* Returns whether a security key has the prefix of one of `roles`. */
+static bool is_security_key_of(const char *key, unsigned roles)
+{
+    unsigned named = !strncmp(key, "proxy.", 6)     ? CONFIG_PROXY
+                     : !strncmp(key, "broker.", 7)  ? CONFIG_BROKER
+                     : !strncmp(key, "namesrv.", 8) ? CONFIG_NAMESRV
+                                                    : 0;
+    return named & roles && security_is_per_role(strchr(key, '.') + 1);
+}
+
+/* TLS and security keys are common to all roles, but one with the prefix of a role is for that role
+ * alone. A security key for a role that is not in the process stays, and is an error. */
+static void select_for_role(const struct launch *l, const struct settings *all,
+                            enum config_owner role, struct settings *out)
 {
     for (size_t i = 0; i < all->count; i++) {
         const char *key = all->items[i].key;
         bool is_for_another = (role != CONFIG_PROXY && !strncmp(key, "proxy.tls", 9)) ||
                               (role != CONFIG_BROKER && !strncmp(key, "broker.tls", 10)) ||
                               (role != CONFIG_NAMESRV && !strncmp(key, "namesrv.tls", 11));
+        is_for_another |= is_security_key_of(key, l->roles & ~role);
         if (!is_for_another) settings_append(out, &(struct settings){&all->items[i], 1});
     }
 }
@@ -160,7 +178,7 @@ static void apply_for_role(struct launch *l, const struct settings *all, struct 
                            enum config_owner role)
 {
     struct settings selected = {0};
-    select_for_role(all, role, &selected);
+    select_for_role(l, all, role, &selected);
     settings_apply(&selected, c, &l->findings);
     settings_done(&selected);
 }
@@ -184,7 +202,7 @@ static void restore_changes(struct launch *l, const struct sources *s, struct co
                             enum config_owner role)
 {
     char path[PATH_MAX];
-    struct buf text = BUF_EMPTY;
+    struct buf text = BUF_EMPTY, allowed = BUF_EMPTY;
     if (role == CONFIG_BROKER)
         snprintf(path, sizeof path, "%s/config/changed.conf", c->store.root);
     else
@@ -194,7 +212,9 @@ static void restore_changes(struct launch *l, const struct sources *s, struct co
     if (!keeps_changes_in_file(l, s, c, role) || exists) c->changes_path = must_strdup(path);
     if (!exists) return;
     err_t e = fs_read_file(fs_real(), path, CONFIG_FILE_MAX_BYTES, &text);
-    if (!e) e = err_in(config_restore(c, buf_slice(&text), role), "%s", path);
+    if (!e) security_filter_changes(l, c, path, buf_slice(&text), &allowed);
+    if (!e) e = err_in(config_restore(c, buf_slice(&allowed), role), "%s", path);
+    buf_done(&allowed);
     findings_error(&l->findings, e);
     buf_done(&text);
     apply_for_role(l, &s->command_line, c, role);

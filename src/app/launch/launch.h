@@ -3,7 +3,7 @@
  *
  * A start and `skylark config check` both call launch_prepare(), so they cannot disagree. It writes
  * no file. Precedence, lowest first: defaults, NAMESRV_ADDR, Java system properties, configuration
- * files, changed.conf, the command line. Thread: main. */
+ * files, the variables of security keys, changed.conf, the command line. Thread: main. */
 #ifndef SKYLARK_APP_LAUNCH_LAUNCH_H
 #define SKYLARK_APP_LAUNCH_LAUNCH_H
 

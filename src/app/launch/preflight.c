@@ -2,8 +2,8 @@
 #include "app/launch/launch.h"
 
 #include "app/hosted_broker.h"
+#include "app/launch/security.h"
 #include "server/certificate.h"
-#include "auth/auth.h"
 #include "base/config_rules.h"
 #include "base/utf8.h"
 #include "net/client_limits.h"
@@ -16,6 +16,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <netinet/in.h>
+#include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -119,22 +120,14 @@ static err_t check_roles(const struct launch *l)
     if (c->edge.one_port && !l->proxy)
         return err_new(ERR_CONFIG, "onePort and proxyEnable=false contradict each other: the proxy "
                                    "has that port");
-    if (l->broker && l->proxy && l->broker->security.authentication)
-        return err_new(ERR_CONFIG, "authenticationEnabled=true needs proxyEnable=false: the proxy "
-                                   "does not authenticate its clients");
     return NULL;
 }
 
 static void check_broker(struct launch *l, struct config *c)
 {
     struct findings *f = &l->findings;
-    struct auth_options users = {
-        .first_user = slice_text(c->security.first_user),
-        .inner_user = slice_text(c->security.inner_user),
-    };
     findings_error(f, broker_check_config(c));
     findings_error(f, hosted_broker_check(c));
-    findings_error(f, auth_check_options(&users));
     bool has_ha_port = c->store.ha_port && (settings_find(&l->settings, "haListenPort") ||
                                             map_get(&c->changed, SLICE("haListenPort")));
     if (!has_ha_port && c->broker.listen_port > 0 && c->broker.listen_port < UINT16_MAX)
@@ -223,9 +216,13 @@ static err_t check_path_encoding(const char *root)
 
 static void check_java_users(struct launch *l, const struct config *c)
 {
+    char marker[PATH_MAX];
+    snprintf(marker, sizeof marker, "%s/config/users.imported", c->store.root);
+    if (!access(marker, F_OK)) return;
     err_t e = err_new(ERR_CONFIG,
-                      "%s/config/users holds users in RocksDB, which this version cannot read: "
-                      "move that directory out of the store, and create the users again",
+                      "%s/config/users holds users in RocksDB, which a broker does not read: "
+                      "import them with 'skylark admin acl import', or move that directory out of "
+                      "the store",
                       c->store.root);
     if (!c->security.authentication) {
         findings_warn(&l->findings, "config.users_not_read", "%s", err_text(e));
@@ -270,6 +267,7 @@ void launch_preflight(struct launch *l)
     check_values(l, l->proxy, CONFIG_PROXY);
     findings_error(&l->findings, check_roles(l));
     if (l->broker) check_broker(l, l->broker);
+    security_preflight(l);
     check_ports_differ(l);
     check_process(l, launch_main_config(l));
     if (l->broker && l->broker->store.root) check_store(l, l->broker);
