@@ -102,8 +102,8 @@ TEST(audit, the_longest_entry_is_one_bounded_json_line_in_a_private_file)
     fclose(fopen(s.path, "w"));
     EXPECT(!chmod(s.path, 0644));
     EXPECT_OK(audit_open(s.path, FILE_BYTES));
-    audit_write(&(struct audit_entry){AUDIT_WOULD_REFUSE, "namesrv", text, true, {.v6 = true}, text,
-                                      text, text, text});
+    audit_write(&(struct audit_entry){
+        AUDIT_WOULD_REFUSE, "namesrv", text, true, {.v6 = true}, text, text, text, text});
     audit_close();
     EXPECT_EQ(count_lines(s.path, "\\u0000...\"}"), 1);
     test_folder_remove(s.directory);

@@ -119,8 +119,7 @@ static err_t take_word(struct arguments *a, const char *word)
 {
     bool is_skipped = a->java_name || strchr(word, '=');
     if (sets_secret(a)) word = NOT_SHOWN; /* the shell may have split a secret at a blank */
-    if (!is_skipped)
-        return err_new(ERR_USAGE, "\"%s\" is not expected here; see --help", word);
+    if (!is_skipped) return err_new(ERR_USAGE, "\"%s\" is not expected here; see --help", word);
     arguments_add(a, ARGUMENT_UNUSED, NULL, word);
     return NULL;
 }

@@ -40,9 +40,8 @@ static void read_argument(struct launch *l, const struct argument *a, struct sou
             settings_add(&s->command_line, slice_of(a->value, (size_t)(equals - a->value)),
                          slice_text(equals + 1), NULL);
         else
-            findings_error(&l->findings,
-                           err_new(ERR_USAGE, "--set needs KEY=VALUE, not \"%s\"",
-                                   arguments_quotable(a->value)));
+            findings_error(&l->findings, err_new(ERR_USAGE, "--set needs KEY=VALUE, not \"%s\"",
+                                                 arguments_quotable(a->value)));
         break;
     case ARGUMENT_UNUSED:
         findings_warn(&l->findings, "config.argument_skipped",
