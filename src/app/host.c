@@ -361,6 +361,7 @@ static err_t start_edge(struct host *h)
     }
     if (h->broker) {
         o.broker = hosted_broker_local_port(h->broker);
+        o.broker_security = &h->broker_config->security;
         o.is_broker_at = is_broker_at;
         o.is_broker_at_ctx = h;
         if (process_cpus() < h->proxy_config->edge.thread_from_cpus) o.loop = h->broker_loop;

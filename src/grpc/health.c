@@ -14,20 +14,20 @@ struct health {
     const char *names[NAMES_MAX];
     size_t count;
     struct list watches;
-    bool leaving;
+    bool leaving, is_unready;
 };
 
 struct check {
     struct list_node node;     /* of a watch that has begun */
     struct grpc_call *call;
-    bool watches, asked;
+    bool watches, asked, is_known;
 };
 
 static enum serving look(const struct health *h, struct slice name)
 {
     bool known = !name.n;
     for (size_t i = 0; i < h->count; i++) known |= slice_eq(name, slice_text(h->names[i]));
-    return !known ? SERVICE_UNKNOWN : h->leaving ? NOT_SERVING : SERVING;
+    return !known ? SERVICE_UNKNOWN : h->leaving || h->is_unready ? NOT_SERVING : SERVING;
 }
 
 static void answer(struct grpc_call *c, enum serving serving)
@@ -88,6 +88,7 @@ static void message(void *ctx, struct grpc_call *c, struct slice bytes)
         finish(k, GRPC_NOT_FOUND, "unknown service");
         return;
     }
+    k->is_known = serving != SERVICE_UNKNOWN;
     answer(c, serving);
     if (!k->watches) finish(k, GRPC_OK, "");
     else if (h->leaving) finish(k, GRPC_UNAVAILABLE, "the server is shutting down");
@@ -122,6 +123,16 @@ const struct grpc_service *health_service(struct health *h) { return &h->service
 void health_add(struct health *h, const char *name)
 {
     if (h->count < NAMES_MAX) h->names[h->count++] = name;
+}
+
+void health_set_ready(struct health *h, bool is_ready)
+{
+    if (h->is_unready == !is_ready) return;
+    h->is_unready = !is_ready;
+    LIST_EACH(&h->watches, node) {
+        struct check *k = LIST_OWNER(node, struct check, node);
+        if (k->is_known) answer(k->call, is_ready ? SERVING : NOT_SERVING);
+    }
 }
 
 void health_leave(struct health *h)

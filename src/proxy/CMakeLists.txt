@@ -5,6 +5,11 @@ room(proxy
     remoting.c
     request.c
     status.c
+    access/access.c
+    access/client_key.c
+    access/inner.c
+    access/review.c
+    access/rpc_rules.c
     consume/ack_message.c
     consume/change_invisible.c
     consume/consumption.c
@@ -44,5 +49,5 @@ room(proxy
     message_test.c
     remoting_test.c
     routing/facts_test.c
-  USES os codec net rpc grpc meta
+  USES os codec net rpc grpc meta auth mirror
   TEST_LIBS call_kit)

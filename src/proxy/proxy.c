@@ -2,6 +2,8 @@
 
 #include "base/log.h"
 #include "base/properties_file.h"
+#include "proxy/access/client_key.h"
+#include "proxy/access/rpc_rules.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -9,11 +11,15 @@
 enum { SCAN_MS = 5000, CLIENTS_SCAN = 2 };   /* clients are looked through every second time */
 
 static const struct rpc_row rows[] = {
-#define RPC(name, handler, asked, answered) {CALL_ROW, {(const uint8_t *)#name, sizeof #name - 1}, &v2_##asked##_pb, &v2_##answered##_pb, serve_##handler},
+#define RPC(name, handler, asked, answered) {CALL_ROW, {(const uint8_t *)#name, sizeof #name - 1}, &v2_##asked##_pb, &v2_##answered##_pb, serve_##handler, \
+                                             "apache.rocketmq.v2." #name "Request", rule_##handler},
 #include "proxy/rpcs.def"
 #undef RPC
 };
-static const struct rpc_row telemetry_row = {.data = CALL_ROW, .name = {(const uint8_t *)"Telemetry", 9}};
+const struct rpc_row telemetry_row = {
+    .data = CALL_ROW, .name = {(const uint8_t *)"Telemetry", 9},
+    .request_name = "apache.rocketmq.v2.TelemetryCommand", .rule = rule_telemetry,
+};
 
 static const struct rpc_row *find_row(struct slice method)
 {
@@ -33,23 +39,45 @@ static bool begin(void *ctx, struct grpc_call *c, struct slice method)
     return true;
 }
 
-static void begin_request(struct proxy *p, struct grpc_call *c, const struct rpc_row *row, struct slice bytes)
+static void authorize_and_serve(struct request *r, const struct principal *principal)
 {
-    struct request *r = request_new(p, c, row, grpc_call_header(c, "x-mq-client-id"));
+    bool has_id = !is_blank(r->client_id);
+    client_key_bind(r, principal);
+    err_t e = access_authorize(r);
+    if (e) access_refuse(r, e);
+    else if (has_id) r->rpc->handle(r);
+    else request_refuse_bare(r, V2_CODE_CLIENT_ID_REQUIRED, SLICE("client id cannot be empty"));
+}
+
+/* The message of a stranger is not even decoded. */
+static void admit_request(struct request *r, struct slice bytes)
+{
+    struct grpc_call *c = r->call;
+    const struct rpc_row *row = r->rpc;
+    struct principal principal = {.kind = PRINCIPAL_ANONYMOUS};
+    err_t e = access_authenticate(r->proxy, c, row, &principal);
+    if (e) {
+        access_refuse(r, e);
+        return;
+    }
     void *in = request_take(r, row->request->size);
-    err_t e = request_keep(r, bytes, row->request, in);
-    grpc_call_set_data(c, r);
+    e = request_keep(r, bytes, row->request, in);
     r->in = in;
     if (e) {   /* ended as the original ends what it cannot decode */
         log_debug("rpc.broken rpc=%.*s why=\"%s\"", SLICE_ARG(row->name), err_text(e));
         err_free(e);
         request_free(r);
         grpc_finish(c, GRPC_UNKNOWN, SLICE("Application error processing RPC"));
-    } else if (is_blank(r->client_id)) {
-        request_refuse_bare(r, V2_CODE_CLIENT_ID_REQUIRED, SLICE("client id cannot be empty"));
     } else {
-        row->handle(r);
+        authorize_and_serve(r, &principal);
     }
+}
+
+static void begin_request(struct proxy *p, struct grpc_call *c, const struct rpc_row *row, struct slice bytes)
+{
+    struct request *r = request_new(p, c, row, grpc_call_header(c, "x-mq-client-id"));
+    grpc_call_set_data(c, r);
+    if (!access_hold(r, bytes, admit_request)) admit_request(r, bytes);
 }
 
 /* What is under way for it goes on, or ends. */
@@ -110,6 +138,11 @@ err_t proxy_new(const struct proxy_options *o, struct proxy **out)
     p->cfg = &o->config->proxy;
     p->loop = o->loop;
     p->tasks = rpc_tasks(o->loop);
+    err_t e = access_init(p);
+    if (e) {
+        free(p);
+        return e;
+    }
     random_init(&p->random, o->seed);
     p->service = (struct grpc_service){"apache.rocketmq.v2.MessagingService", begin, message, half_closed, gone, p};
     p->polls = p->early = MAP_EMPTY;
@@ -197,6 +230,7 @@ void proxy_free(struct proxy *p)
     transactions_done(&p->transactions);
     facts_done(&p->facts);
     brokers_done(&p->brokers);
+    access_done(p);
     pb_out_done(&p->out);
     save_config(p);
     free(p);

@@ -25,9 +25,17 @@ struct proxy_options {
     /* How to reach a broker or name server by its address; NULL, or an answer of NULL: by a socket. The peer is the proxy's. */
     struct rpc_peer *(*connect)(void *ctx, struct slice address, const struct rpc_service *service, const struct rpc_options *options);
     void *connect_ctx;
+    /* Both get connect_ctx, and may be NULL. The first returns whether `connect` reaches the address
+     * within this process. The second runs when proxy_is_ready() turns true. */
+    bool (*is_in_process)(void *ctx, struct slice address);
+    void (*on_ready)(void *ctx);
+    struct local_port *local_broker;  /* of this process, whose accounts then decide; may be NULL */
 };
 
 err_t proxy_new(const struct proxy_options *options, struct proxy **out) MUST_CHECK;
+/* Returns false until the accounts that the proxy enforces have arrived. *out_why then says what
+ * keeps them, and is valid within the turn. */
+bool proxy_is_ready(const struct proxy *p, const char **out_why);
 /* For grpc_listen(); as long as the proxy. */
 const struct grpc_service *proxy_service(struct proxy *p);
 /* Keys that may change while running, as a properties text: all of them, or none. They are on disk soon after.
@@ -53,6 +61,9 @@ struct proxy_remoting_options {
     const char *access;               /* host:port that routes name instead of brokers' */
     int64_t idle_close_ms;
     struct proxy *proxy;              /* whose configuration is asked for and changed here (25, 26); NULL: nobody's */
+    /* The guard and the inner credentials of `proxy` serve this port too. It leaves a request to a
+     * broker of this process unchecked if these settings of that broker are the same. May be NULL. */
+    const struct config_security *local_security;
     /* The port of a broker or name server that is in this process; NULL, or an answer of NULL: by a socket. */
     struct local_port *(*local)(void *ctx, struct slice address);
     void *local_ctx;

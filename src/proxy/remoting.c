@@ -1,9 +1,11 @@
 #include "proxy/proxy.h"
 
+#include "auth/guard.h"
 #include "base/log.h"
 #include "codec/body/body_queue.h"
 #include "codec/body/body_route.h"
 #include "codec/remoting/requests.h"
+#include "proxy/access/inner.h"
 #include "rpc/relay.h"
 
 #include <stdio.h>
@@ -16,11 +18,13 @@ enum { REPLICATED_REFRESH_MS = 300 };
 struct broker_place {
     char *name;
     char *address;                     /* of its master */
+    bool checks_alike;                 /* It has always been the broker of this process, with our settings. */
 };
 
 struct proxy_remoting {
     struct proxy_remoting_options options;
     struct rpc_relay *relay;
+    struct guard *guard;               /* the proxy's; NULL: nothing is checked */
     char *text;                        /* the name servers' addresses, cut at their ; */
     struct slice namesrvs[NAMESRVS_MAX];
     size_t namesrv_count, namesrv_next;
@@ -43,6 +47,20 @@ static size_t find_broker(const struct proxy_remoting *m, struct slice name)
     return 0;
 }
 
+static bool same_text(const char *a, const char *b) { return slice_eq(slice_text(a), slice_text(b)); }
+
+/* Returns whether the broker at the address decides each request as our guard would. */
+static bool checks_alike(const struct proxy_remoting *m, struct slice address)
+{
+    const struct proxy_remoting_options *o = &m->options;
+    if (!m->guard || !o->local_security || !o->local || !o->local(o->local_ctx, address)) return false;
+    const struct config_security *own = &o->proxy->options.config->security, *its = o->local_security;
+    return own->authentication == its->authentication && own->authorization == its->authorization &&
+           own->by_certificate == its->by_certificate && own->report_only == its->report_only &&
+           same_text(own->authentication_whitelist, its->authentication_whitelist) &&
+           same_text(own->authorization_whitelist, its->authorization_whitelist);
+}
+
 static void learn(struct proxy_remoting *m, const struct route_broker *b)
 {
     struct slice address = {NULL, 0};
@@ -62,6 +80,7 @@ static void learn(struct proxy_remoting *m, const struct route_broker *b)
     if (!known) place->name = must_dup(b->name);
     else if (!slice_eq(slice_text(place->address), address))
         rpc_relay_server_moved(m->relay, known);
+    place->checks_alike = (!known || place->checks_alike) && checks_alike(m, address);
     free(place->address);
     place->address = must_dup(address);
 }
@@ -73,6 +92,7 @@ static void on_cluster_info(void *ctx, err_t e, const struct rpc_reply *reply)
     struct cluster_info info = {.brokers = {NULL, 0}};
     m->is_asking = false;
     m->names_failed = e;
+    if (!e) inner_log_refusal("a name server", reply->frame);
     if (!e) e = bean_decode(&cluster_info_bean, reply->frame->body, &arena, "cluster info", &info);
     if (!e)
         for (size_t i = 0; i < info.brokers.count; i++) learn(m, &info.brokers.items[i]);
@@ -192,9 +212,8 @@ static enum relay_session session_of(int32_t code, struct slice body)
     return is_full ? RELAY_SESSION_REPLACE : RELAY_SESSION_NONE;
 }
 
-static void choose(void *ctx, const struct frame *f, struct slice body, struct relay_choice *out)
+static void choose_servers(const struct proxy_remoting *m, const struct frame *f, struct slice body, struct relay_choice *out)
 {
-    const struct proxy_remoting *m = ctx;
     struct slice name = frame_get(f, is_short(f->code) ? SLICE("n") : SLICE("bname"));
     bool locks = f->code == REQUEST_LOCK_BATCH_MQ || f->code == REQUEST_UNLOCK_BATCH_MQ;
     out->may_move = m->has_replicas;
@@ -202,8 +221,6 @@ static void choose(void *ctx, const struct frame *f, struct slice body, struct r
         out->servers[0] = NAMESRV;
         out->count = 1;
         out->watch = true;
-    } else if (is_about_proxy(m, f->code)) {
-        configure(m, f, body, out);
     } else if (!is_served(f->code)) {
         refuse(out, RESPONSE_REQUEST_CODE_NOT_SUPPORTED,
                "the proxy does not support this request code; send it directly to a broker or name "
@@ -220,6 +237,73 @@ static void choose(void *ctx, const struct frame *f, struct slice body, struct r
     } else {
         choose_broker(m, name, out);
     }
+}
+
+/* --- who may ask --- */
+
+/* A request of the session is sent again after a move, perhaps to a broker that checks nothing. */
+static bool is_checked_by_broker(const struct proxy_remoting *m, const struct relay_choice *choice)
+{
+    if (choice->count != 1 || choice->servers[0] == NAMESRV || choice->session) return false;
+    return m->brokers[choice->servers[0] - 1].checks_alike;
+}
+
+/* Returns false if the choice has become a refusal. */
+static bool admit(const struct proxy_remoting *m, const struct frame *f, struct slice body, struct relay_choice *out)
+{
+    if (!m->guard || is_checked_by_broker(m, out)) return true;
+    err_t e = guard_admit_frame(m->guard, f, body, out->origin, &out->principal);
+    if (!e) return true;
+    *out = (struct relay_choice){.code = err_response(e), .body = BUF_EMPTY};
+    snprintf(out->remark, sizeof out->remark, "%s", err_text(e));
+    err_free(e);
+    return false;
+}
+
+static void choose(void *ctx, const struct frame *f, struct slice body, struct relay_choice *out)
+{
+    const struct proxy_remoting *m = ctx;
+    bool is_own = is_about_proxy(m, f->code);
+    if (!is_own) choose_servers(m, f, body, out);
+    if (!admit(m, f, body, out)) return;
+    if (is_own) configure(m, f, body, out);
+    if (m->guard && !out->count) guard_note_outcome(m->guard, &out->principal, out->code);
+}
+
+static void introduce(void *ctx, const struct origin *client, int32_t opaque, struct buf *out)
+{
+    const struct proxy_remoting *m = ctx;
+    inner_write_origin(m->options.proxy->access.signer, client, opaque, out);
+}
+
+/* Apache RocketMQ does not know the request, and goes on seeing the proxy's address. */
+static void on_introduced(void *ctx, const struct frame *reply)
+{
+    (void)ctx;
+    inner_log_refusal("a broker or name server", reply);
+}
+
+static bool is_revoked(void *ctx, const struct principal *principal)
+{
+    const struct proxy_remoting *m = ctx;
+    return guard_is_revoked(m->guard, principal);
+}
+
+static void on_closed(void *ctx, uint64_t connection_id)
+{
+    const struct proxy_remoting *m = ctx;
+    guard_note_closed(m->guard, connection_id);
+}
+
+static void guard_relay(struct proxy_remoting *m, struct rpc_relay_options *relay)
+{
+    const struct access *access = &m->options.proxy->access;
+    m->guard = access->guard;
+    if (m->guard) relay->closed = on_closed;
+    if (access->is_enforced) relay->is_revoked = is_revoked;
+    if (!access->mirror || !access->signer) return;
+    relay->introduce = introduce;
+    relay->introduced = on_introduced;
 }
 
 static struct slice namesrv(struct proxy_remoting *m) { return m->namesrvs[m->namesrv_next++ % m->namesrv_count]; }
@@ -289,6 +373,7 @@ static struct rpc_peer *peer_to(struct proxy_remoting *m, struct slice address)
     if (here) return rpc_peer_new_local(m->options.loop, here, NULL, NULL);
     struct rpc_options options = rpc_options_default();
     options.tls = m->options.tls;
+    if (m->options.proxy) inner_prepare_peer(m->options.proxy, address, &options);
     return rpc_peer_new(m->options.loop, address, NULL, &options);
 }
 
@@ -317,6 +402,7 @@ err_t proxy_remoting_new(const struct proxy_remoting_options *options, struct pr
         .choose = choose, .place = place, .reply = look_at_route, .ctx = m, .idle_close_ms = options->idle_close_ms,
     };
     relay.tls = options->tls;
+    if (options->proxy) guard_relay(m, &relay);
     m->relay = rpc_relay_new(options->loop, &relay);
     m->names = peer_to(m, m->namesrvs[0]);
     timer_start(rpc_tasks(options->loop), &m->refresh, 0);

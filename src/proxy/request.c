@@ -1,5 +1,6 @@
 /* One RPC: its parts, its answer, its end. */
 #include "proxy/state.h"
+#include "proxy/access/inner.h"
 #include "proxy/status.h"
 
 #include <assert.h>
@@ -74,7 +75,7 @@ void request_free(struct request *r)
     free(r);
 }
 
-void request_answer(struct request *r, const void *response)
+static void finish_call(struct request *r, const void *response)
 {
     struct pb_out *out = &r->proxy->out;
     if (r->call) {
@@ -83,18 +84,36 @@ void request_answer(struct request *r, const void *response)
         grpc_send_copy(r->call, pb_out_slice(out));
         grpc_finish(r->call, GRPC_OK, (struct slice){NULL, 0});
     }
+    r->call = NULL;
+}
+
+void request_answer(struct request *r, const void *response)
+{
+    finish_call(r, response);
     request_free(r);
 }
 
 /* All responses begin with their status. */
-static void answer_status(struct request *r, int32_t code, struct slice text)
+static void *status_response(struct request *r, int32_t code, struct slice text)
 {
     void *response = request_take(r, r->rpc->response->size);
     const struct pb_field *status = &r->rpc->response->fields[0];
     assert(status->part == &v2_status_pb);
     *(struct v2_status **)(void *)((uint8_t *)response + status->at) = status_new(r, code, text);
     if (status->case_at != PB_NOWHERE) *(int32_t *)(void *)((uint8_t *)response + status->case_at) = (int32_t)status->number;
-    request_answer(r, response);
+    return response;
+}
+
+static void answer_status(struct request *r, int32_t code, struct slice text)
+{
+    request_answer(r, status_response(r, code, text));
+}
+
+void request_interrupt(struct request *r, int32_t code, struct slice text)
+{
+    if (r->rpc->handle == serve_receive_message) receive_tell(r, code, text);
+    else finish_call(r, status_response(r, code, text));
+    if (r->gone) r->gone(r);
 }
 
 void request_refuse_bare(struct request *r, int32_t code, struct slice text) { answer_status(r, code, text); }
@@ -128,7 +147,7 @@ void request_fail(struct request *r, err_t e)
 void request_fail_reply(struct request *r, const struct frame *f)
 {
     struct slice text = f->remark.n ? arena_copy(&r->arena, f->remark) : request_printf(r, "%d", f->code);
-    refuse(r, code_of_response(f->code), utf8_valid(text) ? text : (struct slice){NULL, 0});
+    refuse(r, inner_status_code(r, f), utf8_valid(text) ? text : (struct slice){NULL, 0});
 }
 
 void request_ok(struct request *r) { answer_status(r, V2_CODE_OK, SLICE("OK")); }

@@ -9,6 +9,7 @@
 #include "codec/proto/rocketmq_v2.h"
 #include "os/random.h"
 #include "os/saver.h"
+#include "proxy/access/access.h"
 #include "proxy/routing/brokers.h"
 #include "proxy/session/clients.h"
 #include "proxy/routing/facts.h"
@@ -32,7 +33,11 @@ struct rpc_row {
     const struct pb_message *request;
     const struct pb_message *response;
     void (*handle)(struct request *r);
+    const char *request_name;      /* the protobuf name, as whitelists spell it */
+    err_t (*rule)(struct request *r, err_t (*judge)(void *r, const struct need *need));   /* access/rpc_rules.h */
 };
+
+extern const struct rpc_row telemetry_row;
 
 struct proxy {
     struct proxy_options options;
@@ -41,6 +46,7 @@ struct proxy {
     struct tasks *tasks;
     struct random random;
     struct grpc_service service;
+    struct access access;
     struct brokers brokers;
     struct facts facts;
     struct clients clients;
@@ -71,7 +77,9 @@ struct request {
     struct arena arena;            /* of the decoded request, and what is made for the answer */
     uint8_t *bytes;                /* of the request, which borrows from them */
     const void *in;                /* the decoded request */
-    struct slice client_id;
+    struct principal principal;
+    bool is_delegated;             /* a broker was told its user (access/inner.h) */
+    struct slice client_id;        /* the client's key (access/client_key.h) */
     struct client *client;         /* with that id; NULL: it has not told its settings. As of the beginning of the handler */
     struct wanted wanted;          /* what request_want() brought */
     void *state;                   /* the handler's */
@@ -96,6 +104,9 @@ void request_refuse_bare(struct request *r, int32_t code, struct slice text);
 void request_fail(struct request *r, err_t e);
 /* The same, from a broker's reply that is no success. */
 void request_fail_reply(struct request *r, const struct frame *f);
+/* Ends the call with a status now. The request goes on as if its client had gone, and may be freed
+ * on return. */
+void request_interrupt(struct request *r, int32_t code, struct slice text);
 /* OK and nothing else. */
 void request_ok(struct request *r);
 /* Frees it, when there is nothing to be said: the client is gone. */
@@ -130,6 +141,8 @@ void telemetry_begin(struct proxy *p, struct grpc_call *call);
 void telemetry_message(struct proxy *p, struct grpc_call *call, struct slice bytes);
 void telemetry_half_closed(struct proxy *p, struct grpc_call *call);
 void telemetry_gone(struct proxy *p, struct grpc_call *call);
+/* Sends the status, and ends the stream. */
+void telemetry_refuse(struct proxy *p, struct stream_of_client *s, int32_t code, struct slice text);
 /* Ends all of them. */
 void telemetry_leave(struct proxy *p);
 /* The close() of the Java SDK waits, without a limit, for a stream that it opens anew meanwhile and never ends: one that it had lost less

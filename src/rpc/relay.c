@@ -6,6 +6,7 @@
 #include "net/tls.h"
 
 #include <assert.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -23,6 +24,7 @@ enum {
     SESSION_BYTES_MAX = 1 << 20,
     ALL_SESSIONS_BYTES_MAX = 256 << 20,
     WATCHED_MAX = 1024,                 /* of one client at a time */
+    INTRODUCTION_OPAQUE = INT32_MIN,
 };
 
 struct relayed;
@@ -36,6 +38,7 @@ struct end {
     size_t owed;                        /* requests that wait for its replies */
     struct buf pending;                 /* int32_t: their opaques, if the server may move */
     enum frame_form form;               /* of the last of them */
+    bool is_introducing;                /* The reply to the introduction has not come. */
     bool is_moved;                      /* Its server has moved; the next turn replaces it. */
     struct list_node node;              /* in `former`, once it is replaced */
     int64_t replaced_ms;                /* monotonic */
@@ -45,7 +48,9 @@ struct end {
 struct relayed {
     struct list_node node;
     struct rpc_relay *relay;
+    uint64_t id;                        /* its origin's connection_id */
     struct addr remote;
+    struct principal principal;         /* of its last request that had a user */
     struct end client;
     struct end **servers;               /* by number; NULL where there is none yet */
     size_t count;
@@ -141,6 +146,7 @@ static void close_all(struct relayed *x, const char *why)
     timer_stop(&x->relay->loop->tasks, &x->look);
     for (size_t i = 0; i < x->count; i++) end_free(x->servers[i]);
     LIST_EACH(&x->former, node) end_free(LIST_OWNER(node, struct end, node));
+    if (x->relay->options.closed) x->relay->options.closed(x->relay->options.ctx, x->id);
     forget_session(x);
     conn_close(x->client.conn);
     list_remove(&x->node);
@@ -217,11 +223,27 @@ static void answer(struct relayed *x, const struct frame *f, int32_t code, const
 static const struct conn_events events_of_server;
 static const struct conn_limits limits = {.max_unsent_bytes = UNSENT_MAX, .stalled_close_ms = STALLED_MS};
 
-static void begin_with(struct end *e, struct stream *s)
+static struct origin origin_of(const struct relayed *x)
+{
+    return (struct origin){.source = x->remote, .connection_id = x->id,
+                           .certificate_name = conn_stream(x->client.conn)->certificate_name};
+}
+
+static void introduce_client(struct end *e)
+{
+    const struct rpc_relay_options *o = &e->of->relay->options;
+    struct origin client = origin_of(e->of);
+    o->introduce(o->ctx, &client, INTRODUCTION_OPAQUE, conn_out(e->conn));
+    conn_sent(e->conn);
+    e->is_introducing = true;
+}
+
+static void begin_with(struct end *e, struct stream *s, bool by_socket)
 {
     struct rpc_relay *r = e->of->relay;
     e->conn = conn_new(&r->group, s, &events_of_server, &limits, e);
     if (e->of->holds_servers) conn_hold(e->conn, true);
+    if (by_socket && r->options.introduce) introduce_client(e);
     if (!e->waiting.n) return;
     buf_put_slice(conn_out(e->conn), buf_slice(&e->waiting));
     conn_sent(e->conn);
@@ -265,7 +287,7 @@ static void on_connected(void *ctx, err_t error, struct stream *s)
     e->connecting = NULL;
     const struct tls *tls = e->of->relay->options.tls;
     if (error) give_up(e, error);
-    else begin_with(e, e->address ? tls_stream_connect_to(tls, s, e->address) : s);
+    else begin_with(e, e->address ? tls_stream_connect_to(tls, s, e->address) : s, true);
 }
 
 static struct end *end_of(struct relayed *x, size_t server)
@@ -291,13 +313,12 @@ static err_t begin_connect(struct end *e, size_t server)
     struct stream *s;
     uint16_t port;
     struct local_port *here = r->options.place(r->options.ctx, server, &address);
-    struct origin client = {.source = e->of->remote,
-                            .certificate_name = conn_stream(e->of->client.conn)->certificate_name};
+    struct origin client = origin_of(e->of);
     err_t error = here ? local_connect(r->loop, here, &client, &s) : addr_split(address, &host, &port);
     if (error) return error;
     free(e->address);
     e->address = !here && r->options.tls ? must_dup(address) : NULL;
-    if (here) begin_with(e, s);
+    if (here) begin_with(e, s, false);
     else error = loop_connect(r->loop, host, port, CONNECT_MS, on_connected, e, &e->connecting);
     return error;
 }
@@ -384,8 +405,11 @@ static void take_request(struct relayed *x, const struct frame *f, struct slice 
 {
     struct rpc_relay *r = x->relay;
     struct relay_choice *c = &r->choice;
-    *c = (struct relay_choice){.body = BUF_EMPTY};
+    struct origin origin = origin_of(x);
+    *c = (struct relay_choice){.origin = &origin, .body = BUF_EMPTY};
     r->options.choose(r->options.ctx, f, body, c);
+    c->origin = NULL;
+    if (c->principal.user_id) x->principal = c->principal;
     if (c->count && c->watch && !watch(x, f->opaque)) {
         answer(x, f, RESPONSE_SYSTEM_BUSY,
                "too many requests in flight on this connection; retry later",
@@ -435,6 +459,11 @@ static void on_server_frame(void *ctx, uint8_t *p, size_t n)
         refuse(x, e);
         return;
     }
+    if (end->is_introducing && f->flag & FRAME_FLAG_RESPONSE && f->opaque == INTRODUCTION_OPAQUE) {
+        end->is_introducing = false;
+        x->relay->options.introduced(x->relay->options.ctx, f);
+        return;
+    }
     struct slice frame = slice_of(p, n);
     end->has_spoken = end->is_former;
     if (f->flag & FRAME_FLAG_RESPONSE) remove_opaque(&end->pending, f->opaque);
@@ -450,7 +479,9 @@ static const struct conn_events events_of_server = {.size = frame_size, .unit = 
 
 void rpc_relay_take(struct rpc_relay *r, struct stream *s, const struct addr *remote)
 {
+    static atomic_ullong last_id;
     struct relayed *x = must_zero(sizeof *x);
+    x->id = (atomic_fetch_add(&last_id, 1) + 1) | UINT64_C(1) << 62;   /* The bit sets it apart from ids of rpc and grpc. */
     x->relay = r;
     x->remote = *remote;
     x->client.of = x;
@@ -587,7 +618,9 @@ static void scan(void *ctx)
     int64_t now = tasks_mono_ms(&r->loop->tasks);
     LIST_EACH(&r->all, node) {
         struct relayed *x = LIST_OWNER(node, struct relayed, node);
-        if (now - conn_active_ms(x->client.conn) > r->options.idle_close_ms) close_all(x, "idle");
+        const struct rpc_relay_options *o = &r->options;
+        if (o->idle_close_ms && now - conn_active_ms(x->client.conn) > o->idle_close_ms) close_all(x, "idle");
+        else if (o->is_revoked && x->principal.user_id && o->is_revoked(o->ctx, &x->principal)) close_all(x, "its user is revoked");
     }
     timer_start(&r->loop->tasks, &r->scan, SCAN_MS);
 }
@@ -601,7 +634,7 @@ struct rpc_relay *rpc_relay_new(struct loop *loop, const struct rpc_relay_option
     conn_group_init(&r->group, loop);
     timer_init(&r->scan, scan, r);
     timer_init(&r->moved, follow_moves, r);
-    if (options->idle_close_ms) timer_start(&loop->tasks, &r->scan, SCAN_MS);
+    if (options->idle_close_ms || options->is_revoked) timer_start(&loop->tasks, &r->scan, SCAN_MS);
     return r;
 }
 

@@ -10,7 +10,7 @@
 #include "base/buf.h"
 #include "rpc/rpc.h"
 
-enum { RELAY_SERVERS_MAX = 256, RELAY_REFUSAL_MAX = 160 };
+enum { RELAY_SERVERS_MAX = 256, RELAY_REFUSAL_MAX = 512 };
 
 struct rpc_relay;
 struct stream;
@@ -20,6 +20,8 @@ enum relay_session { RELAY_SESSION_NONE, RELAY_SESSION_REPLACE, RELAY_SESSION_AP
 
 /* Where a request goes. */
 struct relay_choice {
+    const struct origin *origin;         /* Given by the relay: the client's connection. */
+    struct principal principal;          /* If it has a user, `is_revoked` is asked about it. */
     uint16_t servers[RELAY_SERVERS_MAX]; /* numbers of the owner. The first that the client has a connection to answers, or else the first
                                           * of all; the others are asked one-way */
     size_t count;                        /* 0: the request is answered with what follows */
@@ -33,12 +35,20 @@ struct relay_choice {
 };
 
 struct rpc_relay_options {
-    /* *out is all zero before. f has no body: that stands behind it. Replies of a client go to the server that asked it last. */
+    /* *out is all zero before, but for its origin. f has no body: that stands behind it. Replies of a client go to the server that asked it last. */
     void (*choose)(void *ctx, const struct frame *f, struct slice body, struct relay_choice *out);
     /* Where a server is: a port of this process, or NULL and its "host:port", valid until the next call. */
     struct local_port *(*place)(void *ctx, size_t server, struct slice *out_address);
     /* A reply to a request that was to be watched; writes a frame to `out` to be sent instead, or nothing. NULL: none are watched. */
     void (*reply)(void *ctx, const struct frame *f, struct buf *out);
+    /* Appends a request with this opaque that names the client. Each connection by socket begins
+     * with it, and `introduced` gets the reply instead of the client. Both or neither are NULL. */
+    void (*introduce)(void *ctx, const struct origin *client, int32_t opaque, struct buf *out);
+    void (*introduced)(void *ctx, const struct frame *reply);
+    /* Is asked every 5 s about the last user of each client; true disconnects it. May be NULL. */
+    bool (*is_revoked)(void *ctx, const struct principal *principal);
+    /* A client's connection has closed. May be NULL. */
+    void (*closed)(void *ctx, uint64_t connection_id);
     void *ctx;
     int64_t idle_close_ms;               /* 0: never */
     const struct tls *tls;               /* for connections to servers; NULL: plaintext */

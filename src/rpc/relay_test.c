@@ -9,12 +9,13 @@
 #include <stdlib.h>
 
 enum { SERVERS = 2, PORT = 9876, FIRST = 7, SECOND = 107, BIG = 8, HOLD = 9, ASK = 10, EVERYBODY = 11, NOBODY = 12, AWAY = 13, WATCHED = 14, BIG_BYTES = 100000 };
-enum { SESSION = 15 };
+enum { SESSION = 15, INTRODUCTION = 16, FAR_PORT = 7000 };
 
 struct server {
     struct loop *loop;
     struct rpc_listener *listener;
     int calls, gone;
+    int32_t first_code;
     struct rpc_conn *conn;       /* of the last call; not referenced */
     struct buf kept;             /* struct call *, of HOLD */
     int answers;                 /* to questions of ours */
@@ -34,7 +35,7 @@ static void handle(void *ctx, struct call *call)
 {
     static uint8_t big[BIG_BYTES];
     struct server *s = ctx;
-    s->calls++;
+    if (!s->calls++) s->first_code = call->code;
     s->conn = call->conn;
     addr_format_ip(rpc_conn_remote(call->conn), s->remote);
     if (call->code == HOLD) buf_put(&s->kept, &call, sizeof call);
@@ -376,6 +377,69 @@ TEST(relay, a_client_whose_session_is_too_large_reconnects_after_a_move)
     answer_free(caller_call(c, SESSION, NULL, NULL, slice_of(large, sizeof large)));
     sim_call(s->edge, move_first_server, s);
     EXPECT(caller_ended(c, 1000));
+    caller_close(c);
+    stop(s);
+}
+
+/* --- servers that are reached by a socket --- */
+
+static int introductions_answered;
+
+static struct local_port *place_far(void *ctx, size_t server, struct slice *out_address)
+{
+    const struct scene *s = ctx;
+    *out_address = server || s->has_moved ? SLICE("10.0.0.1:7001") : SLICE("10.0.0.1:7000");
+    return NULL;
+}
+
+static void introduce(void *ctx, const struct origin *client, int32_t opaque, struct buf *out)
+{
+    char ip[ADDR_TEXT_MAX];
+    struct frame_writer w;
+    (void)ctx;
+    EXPECT_TEXT(slice_text(addr_format_ip(&client->source, ip)), "10.0.0.2");
+    frame_begin(&w, out, &(struct frame_head){.code = INTRODUCTION, .opaque = opaque});
+    frame_end(&w, 0);
+}
+
+static void introduced(void *ctx, const struct frame *f)
+{
+    (void)ctx;
+    introductions_answered += f->code == RESPONSE_SUCCESS;
+}
+
+static void listen_far(void *ctx)
+{
+    static struct rpc_service services[SERVERS];
+    struct scene *s = ctx;
+    struct rpc_relay_options o = {.choose = choose, .place = place_far, .introduce = introduce,
+                                  .introduced = introduced, .ctx = s};
+    rpc_relay_free(s->relay);
+    s->relay = rpc_relay_new(s->edge, &o);
+    for (int i = 0; i < SERVERS; i++) {
+        struct server *server = &s->servers[i];
+        services[i] = (struct rpc_service){.handle = handle, .ctx = server};
+        server->loop = s->edge;
+        EXPECT_OK(rpc_listen(s->edge, &(struct addr){.port = (uint16_t)(FAR_PORT + i)}, 0,
+                             &services[i], NULL, &server->listener));
+    }
+}
+
+TEST(relay, each_connection_by_socket_begins_with_an_introduction_also_after_a_move)
+{
+    struct scene *s = start(9);
+    for (int i = 0; i < SERVERS; i++) sim_call(s->servers[i].loop, close_server, &s->servers[i]);
+    sim_call(s->edge, listen_far, s);
+    struct caller *c = caller_open(s->sim, s->client, "10.0.0.1", PORT);
+    answer_free(caller_call(c, SESSION, NULL, NULL, SLICE("me")));
+    sim_call(s->edge, move_first_server, s);
+    sim_run_for(s->sim, 100);
+    for (int i = 0; i < SERVERS; i++) {
+        EXPECT_EQ(s->servers[i].first_code, INTRODUCTION);
+        EXPECT_EQ(s->servers[i].calls, 2);
+    }
+    EXPECT_EQ(introductions_answered, SERVERS);
+    EXPECT_EQ(caller_unread(c), 0);
     caller_close(c);
     stop(s);
 }

@@ -135,7 +135,7 @@ static err_t start_remoting(struct edge *e)
     snprintf(access, sizeof access, "%.255s:%d", host, port);
     struct proxy_remoting_options o = {.loop = e->loop, .namesrv_addr = e->namesrv_addr, .access = access, .idle_close_ms = idle_ms(e),
                                        .proxy = e->proxy, .local = local_port_of, .local_ctx = e,
-                                       .tls = e->client_tls};
+                                       .tls = e->client_tls, .local_security = e->options.broker_security};
     err_t error = proxy_remoting_new(&o, &e->remoting);
     return error ? error : open_front(e, port, take_for_proxy, e->remoting);
 }
@@ -173,7 +173,8 @@ static void add_service(struct edge *e, const struct grpc_service *service)
     health_add(e->health, service->name);
 }
 
-/* Health checks, and reflection for tools. */
+/* Health checks, and reflection for tools. Both stay open with authentication on: probes have no
+ * credentials, and neither shows more than the published protocol and whether the proxy serves. */
 static void add_standard_services(struct edge *e)
 {
     e->health = health_new();
@@ -195,14 +196,20 @@ static struct rpc_peer *connect_to(void *ctx, struct slice address, const struct
     return rpc_peer_new(e->loop, address, service, &by_socket);
 }
 
+static bool is_in_process(void *ctx, struct slice address) { return local_port_of(ctx, address); }
+static void on_proxy_ready(void *ctx) { health_set_ready(((struct edge *)ctx)->health, true); }
+
 static err_t start_proxy(struct edge *e)
 {
     struct proxy_options o = {
         .loop = e->loop, .config = e->options.config, .fs = fs_real(), .namesrv_addr = e->namesrv_addr, .metrics = &e->metrics,
         .seed = random_seed(), .connect = connect_to, .connect_ctx = e, .port = (uint16_t)e->config->edge.one_port,
+        .is_in_process = is_in_process, .on_ready = on_proxy_ready, .local_broker = e->options.broker,
     };
+    const char *why;
     err_t error = proxy_new(&o, &e->proxy);
     if (!error) add_service(e, proxy_service(e->proxy));
+    if (!error) health_set_ready(e->health, proxy_is_ready(e->proxy, &why));
     return error;
 }
 
@@ -264,6 +271,10 @@ void edge_health(struct edge *e, struct health *out)
 {
     out->ready = !e->closed && !grpc_server_is_draining(e->grpc);
     if (!out->ready) snprintf(out->why, sizeof out->why, "the proxy is stopping");
+    const char *why;
+    if (!out->ready || proxy_is_ready(e->proxy, &why)) return;
+    out->ready = false;
+    snprintf(out->why, sizeof out->why, "the proxy has no users and ACLs yet: %s", why);
 }
 
 /* --- stop: on the loop --- */

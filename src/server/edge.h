@@ -20,6 +20,7 @@ struct edge_options {
     struct local_port *namesrv;       /* of the name server in this process, reached as namesrv_at; NULL: there is none */
     const char *namesrv_at;
     struct local_port *broker;        /* of the broker in this process; NULL: there is none */
+    const struct config_security *broker_security; /* of that broker */
     /* Whether an address in a route means that broker. Thread: the edge's loop */
     bool (*is_broker_at)(void *ctx, struct slice address);
     void *is_broker_at_ctx;

@@ -73,6 +73,11 @@ room_test(grpc_flow_test
 add_test(NAME grpc_flow_test_evicted COMMAND grpc_flow_test)
 set_tests_properties(grpc_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT FLOW_EVICTS=1)
 
+# The proxy with authentication and authorization.
+room_test(proxy_access_flow_test
+  SOURCES grpc_access_flow.c grpc_access_kit.c grpc_identity_flow.c proxy_remoting_access_flow.c
+  USES grpc_world auth)
+
 # What clients see of a failover: the ports of replicas, and the search for the new master.
 room_test(front_flow_test
   SOURCES front_flow.c rerouting_flow.c

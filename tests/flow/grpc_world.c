@@ -266,6 +266,10 @@ const char *const *world_headers(const struct grpc_world *w, const char *client_
     headers[n++] = "x-mq-language", headers[n++] = w->language ? w->language : "JAVA";
     headers[n++] = "x-mq-client-version", headers[n++] = "5.0.7";
     if (timeout) headers[n++] = "grpc-timeout", headers[n++] = timeout;
+    if (w->authorization) {
+        headers[n++] = "authorization", headers[n++] = w->authorization;
+        headers[n++] = "x-mq-date-time", headers[n++] = WORLD_DATE_TIME;
+    }
     headers[n] = NULL;
     return headers;
 }

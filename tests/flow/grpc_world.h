@@ -21,6 +21,8 @@
 
 enum { WORLD_BROKERS_MAX = 3, WORLD_WAIT_MS = 60000, WORLD_GRPC_PORT = 8081 };
 
+#define WORLD_DATE_TIME "20260101T000000Z"
+
 struct world_broker {
     struct sim_process *process;
     struct loop *loop;
@@ -48,6 +50,7 @@ struct grpc_world {
     struct metrics metrics;         /* of the proxy's loop */
     struct grpc_client *client;     /* one connection, shared by all clients of the test */
     const char *language;           /* of those clients, as in x-mq-language; NULL: Java */
+    const char *authorization;      /* their header of that name, signed for WORLD_DATE_TIME; NULL: none */
     struct arena arena;
 };
 

@@ -1,6 +1,7 @@
 #include "proxy/consume/consumption.h"
 
 #include "codec/remoting/requests.h"
+#include "proxy/access/inner.h"
 
 #include <stdlib.h>
 
@@ -111,7 +112,7 @@ static struct burial *burial_new(struct broker_peer *broker, const struct held_m
     return b;
 }
 
-void consumption_bury(struct broker_peer *broker, const struct held_message *m,
+void consumption_bury(struct request *asker, struct broker_peer *broker, const struct held_message *m,
                       struct slice message_id, enum burial_step awaited, rpc_done *done, void *ctx)
 {
     enum { TO_DEAD_LETTERS = -1 };
@@ -129,6 +130,7 @@ void consumption_bury(struct broker_peer *broker, const struct held_message *m,
     struct rpc_request q = {
         .code = REQUEST_CONSUMER_SEND_MSG_BACK, .kind = &send_back_kind, .header = &h, .timeout_ms = CONSUMPTION_MS, .done = buried, .ctx = b,
     };
-    broker_request(broker, &q);
+    if (asker) inner_request_for(asker, broker, &q);
+    else broker_request(broker, &q);
     buf_done(&topic);
 }

@@ -3,9 +3,15 @@
 #include "proxy/consume/consumption.h"
 #include "proxy/status.h"
 
+#include "codec/lmq.h"
+#include "codec/remoting/requests.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
+
 struct forwarding {
     struct held_message message;
     struct held *borrowed;
+    struct broker_peer *broker;
 };
 
 static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
@@ -18,18 +24,81 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     else request_fail_reply(r, reply->frame);
 }
 
-static void with_facts(struct request *r)
+static void bury(struct request *r)
 {
     const struct v2_forward_message_to_dead_letter_queue_request *q = r->in;
+    struct forwarding *f = r->state;
+    consumption_bury(f->borrowed ? NULL : r, f->broker, &f->message, q->message_id, BURIAL_STORED, on_reply, r);
+}
+
+/* --- the record behind a client's handle --- */
+
+/* Returns whether the group receives the record when it subscribes to the message's topic. */
+static bool is_of_topic(const struct message *record, const struct held_message *m)
+{
+    struct slice names = properties_get(record->properties, LMQ_NAMES), name;
+    if (slice_eq(record->topic, m->topic)) return true;
+    if (slice_eq(pop_origin_topic(record->topic, m->group), m->topic)) return true;
+    while (name_is_lmq(m->topic) && slice_split(&names, ',', &name))
+        if (slice_eq(name, m->topic)) return true;
+    return false;
+}
+
+static void judge_record(struct request *r, const struct message *record)
+{
+    const struct forwarding *f = r->state;
+    err_t e = is_of_topic(record, &f->message) ? NULL : access_require_sub(r, f->message.group, record->topic);
+    /* The text of the error would show the name of that topic. */
+    if (e) request_refuse(r, access_status_code(e), "the receipt handle names a message of another topic");
+    else bury(r);
+    err_free(e);
+}
+
+static void on_record(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct request *r = ctx;
+    struct message record;
+    if (!e && reply->frame->code == RESPONSE_SUCCESS && record_read(reply->frame->body, &record) == RECORD_WHOLE) {
+        judge_record(r, &record);
+    } else if (!r->proxy->access.is_enforced) {
+        err_drop(e, "refusals are only reported");
+        bury(r);
+    } else if (e) {
+        request_fail(r, e);
+    } else if (reply->frame->code != RESPONSE_SUCCESS) {
+        request_fail_reply(r, reply->frame);
+    } else {
+        request_refuse(r, V2_CODE_INVALID_RECEIPT_HANDLE, "the receipt handle names no message");
+    }
+}
+
+/* A broker copies the record at the handle's log offset, and Apache RocketMQ does not look at its
+ * topic. The proxy therefore reads the record first. */
+static void fetch_record(struct request *r)
+{
+    struct forwarding *f = r->state;
+    struct view_message_header h = {.offset = f->message.handle.log_offset, .topic = f->message.topic};
+    struct rpc_request request = {
+        .code = REQUEST_VIEW_MESSAGE_BY_ID, .kind = &view_message_kind, .header = &h,
+        .timeout_ms = CONSUMPTION_MS, .done = on_record, .ctx = r,
+    };
+    broker_request(f->broker, &request);
+}
+
+/* --- the request --- */
+
+static void with_facts(struct request *r)
+{
     struct forwarding *f = r->state;
     struct held_message *m = &f->message;
     if (handles_wait(&r->proxy->handles, r, m, with_facts)) return;
     f->borrowed = handles_borrow(&r->proxy->handles, r, m);
-    struct broker_peer *b = request_broker(r, m->handle.broker);
+    struct broker_peer *b = f->broker = request_broker(r, m->handle.broker);
     if (m->handle.log_offset < 0 || !b) handles_return(f->borrowed, true);
     if (m->handle.log_offset < 0) request_refuse(r, V2_CODE_INVALID_RECEIPT_HANDLE, "commit log offset is empty");
     else if (!b) request_refuse(r, V2_CODE_INVALID_RECEIPT_HANDLE, "cannot find broker %.*s", SLICE_ARG(m->handle.broker));
-    else consumption_bury(b, m, q->message_id, BURIAL_STORED, on_reply, r);
+    else if (!f->borrowed && access_authorizes(r->proxy, r->rpc)) fetch_record(r);
+    else bury(r);
 }
 
 void serve_forward_to_dead_letters(struct request *r)

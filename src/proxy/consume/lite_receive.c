@@ -1,5 +1,6 @@
 /* ReceiveMessage of a lite push consumer: one broker is asked, which knows what came to the client's lite topics, and keeps the question until
  * something does. A client asks each of its brokers; one that names none of them has each asked in turn. Facts: docs/protocol/lite.md */
+#include "proxy/access/inner.h"
 #include "proxy/consume/poll.h"
 #include "proxy/status.h"
 
@@ -71,7 +72,7 @@ static void on_failed(struct lite_poll *p, err_t e, const struct frame *frame)
         end(p, code, text);
         return;
     }
-    end(p, code_of_response(frame->code), utf8_valid(frame->remark) ? arena_copy(arena, frame->remark) : SLICE(""));
+    end(p, inner_status_code(p->request, frame), utf8_valid(frame->remark) ? arena_copy(arena, frame->remark) : SLICE(""));
 }
 
 static void on_popped(void *ctx, err_t e, const struct rpc_reply *reply)
@@ -106,7 +107,7 @@ static void pop(struct lite_poll *p)
     struct rpc_request request = {
         .code = REQUEST_POP_LITE_MESSAGE, .kind = &pop_lite_kind, .header = &h, .timeout_ms = wait_ms + SLACK_MS, .done = on_popped, .ctx = p,
     };
-    broker_request(b, &request);
+    inner_request_for(p->request, b, &request);
 }
 
 /* What the broker still hands out is given back. */

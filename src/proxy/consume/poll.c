@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "codec/remoting/requests.h"
+#include "proxy/access/inner.h"
 #include "proxy/status.h"
 #include "proxy/consume/subscription.h"
 
@@ -54,7 +55,7 @@ static void end_empty(struct poll *p)
         if (poll_is_full(p)) refuse(p, V2_CODE_TOO_MANY_REQUESTS, SLICE("polling full"));
         else refuse(p, V2_CODE_MESSAGE_NOT_FOUND, SLICE("no new message"));
     } else if (p->failure_code) {
-        refuse(p, code_of_response(p->failure_code), p->failure_text);
+        refuse(p, p->failure_code, p->failure_text);
     } else {
         err_t e = p->failure;
         struct slice text =
@@ -76,7 +77,7 @@ static void note_failure(struct poll *p, struct branch *b, err_t e, const struct
     } else if (e) {
         p->failure = e;
     } else {
-        p->failure_code = f->code;
+        p->failure_code = inner_status_code(p->request, f);
         p->failure_text = f->remark.n && utf8_valid(f->remark) ? arena_copy(&p->request->arena, f->remark) : (struct slice){NULL, 0};
     }
 }
@@ -187,7 +188,8 @@ static void pop(struct poll *p, struct branch *b, int64_t wait_ms)
         .done = on_popped, .ctx = b,
     };
     p->popping = b;
-    broker_request(b->broker, &request);
+    if (wait_ms) inner_request_for(p->request, b->broker, &request);
+    else broker_request(b->broker, &request);
 }
 
 /* --- what comes next --- */

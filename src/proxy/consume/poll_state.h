@@ -47,7 +47,7 @@ struct poll {
     bool late, gone;
     bool sends_subscription;         /* a broker did not know the client's */
     err_t failure;                   /* the first broker's that failed */
-    int32_t failure_code;            /* a response code; 0: see failure */
+    int32_t failure_code;            /* a status code; 0: see failure */
     struct slice failure_text;
 };
 

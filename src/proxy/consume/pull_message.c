@@ -1,4 +1,5 @@
 /* PullMessage: messages of one queue from an offset on. The original does not serve it. */
+#include "proxy/access/inner.h"
 #include "proxy/consume/expression.h"
 #include "proxy/consume/message_out.h"
 #include "proxy/consume/offsets.h"
@@ -96,7 +97,7 @@ static void pull(struct request *r)
     struct rpc_request request = {
         .code = REQUEST_PULL_MESSAGE, .kind = &pull_kind, .header = &h, .timeout_ms = p->wait_ms + SLACK_MS, .done = on_reply, .ctx = r,
     };
-    broker_request(b, &request);
+    inner_request_for(r, b, &request);
 }
 
 void serve_pull_message(struct request *r)

@@ -1,6 +1,7 @@
 #include "proxy/consume/subscription.h"
 
 #include "base/log.h"
+#include "proxy/access/client_key.h"
 #include "proxy/checks.h"
 
 #include <stdlib.h>
@@ -62,7 +63,7 @@ struct subscriber_fields subscription_fields(const struct proxy *proxy, struct s
     const struct client *client = clients_find(&proxy->clients, client_id);
     struct subscriber_fields fields = {.client_id = {NULL, 0}};
     if (!is_known(client, group) || !client->subscription->count) return fields;
-    fields.client_id = client_id;
+    fields.client_id = client_key_id(proxy, client_id);
     fields.subscription_id = slice_of(client->subscription_id, SUBSCRIPTION_ID_TEXT - 1);
     fields.subscription = client->subscription->text;
     return fields;

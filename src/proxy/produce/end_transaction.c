@@ -1,4 +1,5 @@
 /* EndTransaction: a prepared message is committed or rolled back. Facts: docs/protocol/grpc.md 9.4 */
+#include "proxy/access/inner.h"
 #include "proxy/checks.h"
 
 #include "codec/message.h"
@@ -52,7 +53,7 @@ static void send(struct request *r, struct open_ends *transaction)
         .code = REQUEST_END_TRANSACTION, .kind = &end_transaction_kind, .header = &h,
         .timeout_ms = END_MS, .done = on_reply, .ctx = r,
     };
-    broker_request(end->broker, &request);
+    inner_request_for(r, end->broker, &request);
 }
 
 static void end_in_turn(struct request *r)

@@ -169,10 +169,24 @@ static void put_birth(struct request *r, const struct v2_system_properties *s, s
     if (timestamp_ms(s->born_timestamp, &ms)) put_number(out, PROPERTY_BORN_MS, ms);
 }
 
+static bool has_separator(struct slice text)
+{
+    return text.n && (memchr(text.p, PROPERTY_NAME_END, text.n) || memchr(text.p, PROPERTY_END, text.n));
+}
+
+/* With a separator in one of these texts a client could add properties that no rule has seen. */
+static bool check_free_texts(struct request *r, const struct v2_system_properties *s)
+{
+    if (!has_separator(s->message_id) && !has_separator(s->trace_context) && !has_separator(s->born_host)) return true;
+    request_refuse(r, V2_CODE_BAD_REQUEST, "message_id, trace_context and born_host cannot contain the bytes 0x01 and 0x02");
+    return false;
+}
+
 bool message_in_properties(struct request *r, const struct v2_message *m, struct buf *out)
 {
     const struct v2_system_properties *s = m->system_properties ? m->system_properties : &no_properties;
     if (!check_properties(r, m)) return false;
+    if (r->proxy->access.is_enforced && !check_free_texts(r, s)) return false;
     put_user_properties(m, s, out);
     properties_put(out, SLICE("TAGS"), s->tag);
     put_keys(s, out);

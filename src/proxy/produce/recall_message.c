@@ -1,4 +1,5 @@
 /* RecallMessage: a message that waits for its time is taken back. Facts: docs/protocol/grpc.md 9.5 */
+#include "proxy/access/inner.h"
 #include "proxy/checks.h"
 
 #include "codec/handle/recall_handle.h"
@@ -39,7 +40,7 @@ static void ask(struct request *r, struct slice broker_name)
     struct rpc_request request = {
         .code = REQUEST_RECALL_MESSAGE, .kind = &recall_kind, .header = &h, .timeout_ms = RECALL_MS, .done = on_reply, .ctx = r,
     };
-    broker_request(broker, &request);
+    inner_request_for(r, broker, &request);
 }
 
 static void with_facts(struct request *r)

@@ -1,6 +1,7 @@
 /* SendMessage: one message or several. A batch has one queue and one system flag, so a call is
  * split into runs of neighbours that can share them. Each run is stored before the next is sent.
  * Facts: docs/protocol/grpc.md 10 */
+#include "proxy/access/inner.h"
 #include "proxy/checks.h"
 #include "codec/bytes/jump_hash.h"
 #include "proxy/produce/message_in.h"
@@ -113,7 +114,7 @@ static void fail_run_with(struct sending *s, err_t e)
 static void fail_run_by_reply(struct sending *s, const struct frame *reply)
 {
     struct request *r = s->request;
-    int32_t code = code_of_response(reply->code);
+    int32_t code = inner_status_code(r, reply);
     /* The proxy chose the queue and the other parameters, so the client is not to blame. */
     if (reply->code == RESPONSE_INVALID_PARAMETER) code = V2_CODE_INTERNAL_SERVER_ERROR;
     if (reply->code == RESPONSE_TOPIC_NOT_EXIST) facts_doubt(&r->proxy->facts, s->topic);

@@ -303,7 +303,9 @@ static void check(struct broker_peer *from, const struct check_transaction_heade
     struct proxy *p = from->proxy;
     struct slice topic = properties_get(m->properties, PROPERTY_GROUP);   /* gRPC producers have their topic for a group */
     struct slice id = h->transaction_id.n ? h->transaction_id : properties_get(m->properties, PROPERTY_UNIQUE_KEY);
-    struct client *c = clients_producer(&p->clients, topic);
+    /* A remoting producer can give its group the name of a topic. Its message is not for the producers of that topic. */
+    bool is_foreign = p->access.is_enforced && !slice_eq(m->topic, topic);
+    struct client *c = is_foreign ? NULL : clients_producer(&p->clients, topic);
     if (!c || !is_question(m, id, topic)) {
         log_debug("transaction.nobody_to_ask topic=\"%.*s\" broker=\"%s\"", SLICE_ARG(topic), from->name);
         return;

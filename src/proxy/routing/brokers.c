@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "codec/remoting/requests.h"
+#include "proxy/access/inner.h"
 
 #include <stdlib.h>
 
@@ -90,12 +91,19 @@ static void handle(void *ctx, struct call *call)
     else call_fail(call, err_new(ERR_NOT_SUPPORTED, " request type %d not supported", call->code));
 }
 
+struct rpc_peer *brokers_open_peer(struct proxy *p, struct slice address, const struct rpc_service *service,
+                                   const struct rpc_options *options)
+{
+    struct rpc_peer *peer = p->options.connect ? p->options.connect(p->options.connect_ctx, address, service, options) : NULL;
+    return peer ? peer : rpc_peer_new(p->loop, address, service, options);
+}
+
 struct rpc_peer *brokers_connect(struct proxy *p, struct slice address, const struct rpc_service *service)
 {
     struct rpc_options o = rpc_options_default();
     o.metrics = p->options.metrics;
-    struct rpc_peer *peer = p->options.connect ? p->options.connect(p->options.connect_ctx, address, service, &o) : NULL;
-    return peer ? peer : rpc_peer_new(p->loop, address, service, &o);
+    inner_prepare_peer(p, address, &o);
+    return brokers_open_peer(p, address, service, &o);
 }
 
 /* A former master that still answers forwards what it gets, so its requests go on. */

@@ -52,6 +52,9 @@ void broker_retry_later(struct broker_peer *b, struct broker_retry *retry);
 /* Frees peers that were replaced long enough ago. */
 void brokers_scan(struct brokers *b);
 /* A peer to any address, by the means the options give. The service may be NULL. */
+struct rpc_peer *brokers_open_peer(struct proxy *p, struct slice address, const struct rpc_service *service,
+                                   const struct rpc_options *options);
+/* The same, with the proxy's metrics and signature. */
 struct rpc_peer *brokers_connect(struct proxy *p, struct slice address, const struct rpc_service *service);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "codec/remoting/requests.h"
+#include "proxy/access/inner.h"
 
 #include <stdlib.h>
 
@@ -168,6 +169,7 @@ static void on_route_reply(void *ctx, err_t e, const struct rpc_reply *reply)
         return;
     }
     const struct frame *frame = reply->frame;
+    inner_log_refusal("a name server", frame);
     if (frame->code == RESPONSE_SUCCESS) e = route_make(f->facts->proxy, slice_text(f->name), frame->body, &r);
     else if (frame->code == RESPONSE_TOPIC_NOT_EXIST) e = err_new(ERR_TOPIC_NOT_FOUND, "%.*s", SLICE_ARG(frame->remark));
     else e = err_new(ERR_INTERNAL, "name server: %.*s", SLICE_ARG(frame->remark));
@@ -232,7 +234,9 @@ static void on_broker_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     struct fact *f = ctx;
     bool told = !e && reply->frame->code == RESPONSE_SUCCESS;
     if (!told && !f->facts->proxy->ending) {
-        f->unknown = f->unknown || (!e && reply->frame->code != RESPONSE_SERVICE_NOT_AVAILABLE);
+        if (!e) inner_log_refusal("a broker", reply->frame);
+        bool has_looked = !e && reply->frame->code != RESPONSE_SERVICE_NOT_AVAILABLE && !inner_is_refusal(reply->frame);
+        f->unknown = f->unknown || has_looked;
         err_drop(e, "trying the next broker");
         f->tries++;
         ask_broker(f);

@@ -1,6 +1,7 @@
 #include "proxy/consume/early.h"
 #include "proxy/consume/lite_subscription.h"
 
+#include "auth/auth.h"
 #include "base/log.h"
 
 #include <stdlib.h>
@@ -135,7 +136,7 @@ struct client *clients_producer(struct clients *all, struct slice topic)
     struct producers *p = map_get(&all->producers, topic);
     for (size_t i = 0; p && i < p->count; i++) {
         struct client *c = p->items[p->turn++ % p->count];
-        if (c->stream) return c;
+        if (c->stream && access_may_see(all->proxy, &c->principal, topic, ACTION_PUB, SLICE(""))) return c;
     }
     return NULL;
 }

@@ -8,6 +8,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
+#include "base/principal.h"
 #include "codec/subscription_set.h"
 
 struct grpc_call;
@@ -18,11 +19,13 @@ struct stream_of_client {
     int data;                         /* CALL_STREAM */
     struct list_node node;            /* of all streams */
     struct grpc_call *call;
+    struct principal principal;       /* by the headers of the call */
     struct client *client;            /* NULL: it has not told its settings, or is gone */
 };
 
 struct client {
-    char *id;
+    char *id;                         /* its key (access/client_key.h) */
+    struct principal principal;       /* of the call that made it known last */
     int32_t type;                     /* V2_CLIENT_TYPE_… */
     bool untold;                      /* it has not told its settings here: what is known comes from its heartbeats */
     bool fifo;                        /* what it says itself, for a group nobody knows */
@@ -64,7 +67,7 @@ struct client *clients_put(struct clients *c, struct slice id);
 void client_produces(struct clients *all, struct client *c, struct slice topic);
 /* Its messages are given back. */
 void clients_remove(struct clients *all, struct client *c);
-/* One that listens, in turn; NULL: there is none. */
+/* One that listens and may still publish to the topic, in turn; NULL: there is none. */
 struct client *clients_producer(struct clients *all, struct slice topic);
 bool clients_produce(const struct clients *all, struct slice topic);
 /* Remembered until the scan after the next, unless there are very many. */

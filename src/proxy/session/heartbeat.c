@@ -23,6 +23,7 @@ static void remember_untold(struct request *r, const struct v2_heartbeat_request
 {
     if (r->client || !is_consumer(q->client_type) || !is_group(resource_name(q->group))) return;
     struct client *c = clients_put(&r->proxy->clients, r->client_id);
+    c->principal = r->principal;
     c->type = q->client_type;
     c->group = must_dup(q->group->name);
     c->untold = true;

@@ -2,10 +2,12 @@
 
 #include "proxy/state.h"
 
+#include "auth/auth.h"
 #include "base/log.h"
 #include "codec/body/body_guests.h"
 #include "codec/stored/record.h"
 #include "codec/remoting/requests.h"
+#include "proxy/access/client_key.h"
 #include "proxy/consume/message_out.h"
 
 #include <stdio.h>
@@ -66,7 +68,7 @@ static void list_consumers(const struct proxy *p, struct arena *arena, struct gu
         char address[ADDR_TEXT_MAX];
         addr_format(grpc_call_remote(c->stream->call), address);
         *row = (struct guest_row){
-            .address = arena_copy(arena, slice_text(address)), .client_id = slice_text(c->id), .group = slice_text(c->group),
+            .address = arena_copy(arena, slice_text(address)), .client_id = client_key_id(p, slice_text(c->id)), .group = slice_text(c->group),
             .language = utf8_valid(language) ? language : SLICE(""), .version = RPC_VERSION,
             .simple = c->type == V2_CLIENT_TYPE_SIMPLE_CONSUMER,
             .subscription = report_subscription(&reported, c),
@@ -150,8 +152,8 @@ static struct question *keep(struct broker_peer *from, struct call *call, const 
 /* NULL: it is not here, and the broker was told so. */
 static struct client *find_client(struct broker_peer *from, struct call *call, struct slice group, struct slice client_id)
 {
-    struct client *c = clients_find(&from->proxy->clients, client_id);
-    if (c && can_be_asked(c) && slice_eq(slice_text(c->group), group)) return c;
+    struct client *c = client_key_find_consumer(from->proxy, group, client_id);
+    if (c && can_be_asked(c)) return c;
     call_fail(call, err_new(ERR_NOT_ONLINE, "the consumer %.*s of the group %.*s is not connected to this proxy", SLICE_ARG(client_id), SLICE_ARG(group)));
     return NULL;
 }
@@ -213,7 +215,11 @@ void questions_ask_verify(struct broker_peer *from, struct call *call)
         return;
     }
     struct client *c = find_client(from, call, h.consumer_group, h.client_id);
-    if (c && !send_message(from, c, call, &m)) call_fail(call, err_new(ERR_OUT_OF_MEMORY, NULL));
+    if (!c) return;
+    if (!access_may_see(from->proxy, &c->principal, m.topic, ACTION_SUB, h.consumer_group))
+        call_fail(call, err_new(ERR_NO_PERMISSION, "the user of consumer %.*s has no permission to read the message's topic",
+                                SLICE_ARG(h.client_id)));
+    else if (!send_message(from, c, call, &m)) call_fail(call, err_new(ERR_OUT_OF_MEMORY, NULL));
 }
 
 /* --- answers --- */

@@ -1,4 +1,6 @@
 /* Telemetry: a stream on which a client tells its settings, and hears what it shall do. Facts: docs/protocol/grpc.md 5 */
+#include "proxy/access/client_key.h"
+#include "proxy/access/review.h"
 #include "proxy/checks.h"
 #include "proxy/consume/group_start.h"
 #include "proxy/consume/lite_subscription.h"
@@ -14,6 +16,8 @@
 
 /* --- the stream --- */
 
+static void refuse_access(struct proxy *p, struct stream_of_client *s, err_t e);
+
 void telemetry_begin(struct proxy *p, struct grpc_call *call)
 {
     if (p->leaving) {
@@ -25,6 +29,8 @@ void telemetry_begin(struct proxy *p, struct grpc_call *call)
     s->call = call;
     list_add(&p->clients.streams, &s->node);
     grpc_call_set_data(call, s);
+    err_t e = access_authenticate(p, call, &telemetry_row, &s->principal);
+    if (e) refuse_access(p, s, e);
 }
 
 static void stream_free(struct stream_of_client *s)
@@ -70,6 +76,21 @@ static void send(struct proxy *p, struct stream_of_client *s, const struct v2_te
 void telemetry_send(struct proxy *p, struct client *c, const struct v2_telemetry_command *command)
 {
     if (c->stream) send(p, c->stream, command);
+}
+
+void telemetry_refuse(struct proxy *p, struct stream_of_client *s, int32_t code, struct slice text)
+{
+    struct v2_status status = {code, utf8_valid(text) ? text : code_name(code)};
+    struct v2_telemetry_command command = {.status = &status};
+    send(p, s, &command);
+    end(s, GRPC_OK, "%s", "");
+}
+
+/* Takes e. */
+static void refuse_access(struct proxy *p, struct stream_of_client *s, err_t e)
+{
+    telemetry_refuse(p, s, access_status_code(e), slice_text(err_text(e)));
+    err_free(e);
 }
 
 /* --- streams of clients that have gone --- */
@@ -148,6 +169,7 @@ static void keep(struct proxy *p, struct stream_of_client *s, struct slice id, c
     if (s->client && s->client != c) s->client->stream = NULL;
     c->stream = s;
     s->client = c;
+    c->principal = s->principal;
     c->type = settings->client_type;
     c->request_timeout_ms = duration_ms(settings->request_timeout, &timeout_ms) ? timeout_ms : 0;
     c->attempts = settings->backoff_policy ? settings->backoff_policy->max_attempts : 0;
@@ -222,12 +244,17 @@ static void take_settings(struct request *r, struct stream_of_client *s, const s
 
 /* --- what comes in --- */
 
-static void without_id(struct proxy *p, struct stream_of_client *s)
+static void take_command(struct request *r, struct stream_of_client *s)
 {
-    struct v2_status status = {V2_CODE_CLIENT_ID_REQUIRED, SLICE("client id cannot be empty")};
-    struct v2_telemetry_command command = {.status = &status};
-    send(p, s, &command);
-    end(s, GRPC_OK, "%s", "");
+    const struct v2_telemetry_command *command = r->in;
+    err_t e = access_authorize(r);
+    if (!e && command->command_case == V2_TELEMETRY_COMMAND_SETTINGS) {
+        take_settings(r, s, command->settings);
+        return;
+    }
+    if (e) refuse_access(r->proxy, s, e);
+    else questions_answer(&r->proxy->questions, s->client, command);
+    request_free(r);
 }
 
 void telemetry_message(struct proxy *p, struct grpc_call *call, struct slice bytes)
@@ -235,14 +262,17 @@ void telemetry_message(struct proxy *p, struct grpc_call *call, struct slice byt
     struct stream_of_client *s = grpc_call_data(call);
     struct slice id = grpc_call_header(call, "x-mq-client-id");
     if (is_blank(id)) {
-        without_id(p, s);
+        telemetry_refuse(p, s, V2_CODE_CLIENT_ID_REQUIRED, SLICE("client id cannot be empty"));
         return;
     }
-    if (clients_said_goodbye(&p->clients, id)) {
+    if (review_stream(p, s)) return;
+    struct request *r = request_new(p, NULL, &telemetry_row, id);
+    client_key_bind(r, &s->principal);
+    if (clients_said_goodbye(&p->clients, r->client_id)) {
+        request_free(r);
         end(s, GRPC_OK, "%s", "");
         return;
     }
-    struct request *r = request_new(p, NULL, NULL, id);
     struct v2_telemetry_command *command = request_take(r, sizeof *command);
     err_t e = request_keep(r, bytes, &v2_telemetry_command_pb, command);
     if (e) {
@@ -250,11 +280,9 @@ void telemetry_message(struct proxy *p, struct grpc_call *call, struct slice byt
         err_free(e);
         request_free(r);
         end(s, GRPC_UNKNOWN, "Application error processing RPC");
-    } else if (command->command_case == V2_TELEMETRY_COMMAND_SETTINGS) {
-        take_settings(r, s, command->settings);
     } else {
-        questions_answer(&p->questions, s->client, command);
-        request_free(r);
+        r->in = command;
+        take_command(r, s);
     }
 }
 

@@ -1,0 +1,126 @@
+#include "proxy/access/inner.h"
+
+#include "auth/guard.h"
+#include "auth/signer.h"
+#include "base/log.h"
+#include "codec/remoting/requests.h"
+#include "proxy/status.h"
+
+enum { DELEGATION_FIELDS = 2 };
+
+/* It lies in the request's arena, and is the `ctx` of the request to the broker. */
+struct delegation {
+    struct frame_field fields[DELEGATION_FIELDS];
+    rpc_done *done;
+    void *ctx;
+};
+
+static void on_delegated_reply(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    const struct delegation *delegation = ctx;
+    delegation->done(delegation->ctx, e, reply);
+}
+
+static void amend_request(void *signer, const struct rpc_request *r, struct frame_writer *out)
+{
+    struct signer_request request = {.kind = r->kind, .header = r->header, .body = r->body};
+    if (r->done == on_delegated_reply) {
+        request.extra = ((const struct delegation *)r->ctx)->fields;
+        request.extra_count = DELEGATION_FIELDS;
+    }
+    signer_sign(signer, &request, out);
+}
+
+void inner_prepare_peer(const struct proxy *proxy, struct slice address,
+                        struct rpc_options *options)
+{
+    const struct proxy_options *o = &proxy->options;
+    bool is_here = o->is_in_process && o->is_in_process(o->connect_ctx, address);
+    struct signer *signer = is_here ? NULL : proxy->access.signer;
+    if (!signer && !proxy->access.is_enforced) return;
+    options->amend = amend_request;
+    options->amend_ctx = signer;
+}
+
+/* Returns an empty name if the request is not judged, or has no user. */
+static struct slice judged_user(const struct request *r)
+{
+    if (!r->proxy->access.is_enforced || !access_authorizes(r->proxy, r->rpc)) return SLICE("");
+    return guard_user_name(r->proxy->access.guard, &r->principal);
+}
+
+void inner_request_for(struct request *r, struct broker_peer *broker,
+                       const struct rpc_request *request)
+{
+    struct slice user = judged_user(r);
+    if (!user.n) {
+        broker_request(broker, request);
+        return;
+    }
+    char text[ADDR_TEXT_MAX];
+    struct slice source = slice_text(addr_format(&r->principal.source, text));
+    struct delegation *delegation = request_take(r, sizeof *delegation);
+    *delegation = (struct delegation){
+        .fields = {{ON_BEHALF_USER_FIELD, arena_copy(&r->arena, user)},
+                   {ON_BEHALF_SOURCE_FIELD, arena_copy(&r->arena, source)}},
+        .done = request->done,
+        .ctx = request->ctx,
+    };
+    struct rpc_request delegated = *request;
+    delegated.done = on_delegated_reply;
+    delegated.ctx = delegation;
+    r->is_delegated = true;
+    broker_request(broker, &delegated);
+}
+
+static bool contains(struct slice text, const char *part)
+{
+    return text.n && memmem(text.p, text.n, part, strlen(part));
+}
+
+bool inner_is_refusal(const struct frame *reply)
+{
+    if (reply->code != RESPONSE_NO_PERMISSION) return false;
+    return contains(reply->remark, "User:") || contains(reply->remark, "username") ||
+           contains(reply->remark, "signature") || contains(reply->remark, "failed logins");
+}
+
+void inner_log_refusal(const char *server, const struct frame *reply)
+{
+    if (!inner_is_refusal(reply)) return;
+    log_error("proxy.credentials_refused server=\"%s\" why=\"%.*s\" text=\"set the proxy's "
+              "innerClientAuthenticationCredentials to a Super user of that server\"",
+              server, SLICE_ARG(reply->remark));
+}
+
+int32_t inner_status_code(const struct request *r, const struct frame *reply)
+{
+    if (r->is_delegated && inner_is_refusal(reply)) return V2_CODE_UNAUTHORIZED;
+    inner_log_refusal("a broker", reply);
+    return code_of_response(reply->code);
+}
+
+void inner_write_origin(const struct signer *signer, const struct origin *client, int32_t opaque,
+                        struct buf *out)
+{
+    char source[ADDR_TEXT_MAX];
+    const struct frame_field fields[] = {
+        {SLICE("source"), slice_text(addr_format(&client->source, source))},
+        {SLICE("certificateName"), slice_text(client->certificate_name)},
+    };
+    struct signer_request request = {
+        .extra = fields,
+        .extra_count = client->certificate_name ? 2 : 1,
+    };
+    struct frame_head head = {
+        .form = FRAME_JSON,
+        .code = REQUEST_DECLARE_ORIGIN,
+        .language = LANGUAGE_OTHER,
+        .version = RPC_VERSION,
+        .opaque = opaque,
+    };
+    struct frame_writer writer;
+    frame_begin(&writer, out, &head);
+    signer_sign(signer, &request, &writer);
+    frame_end(&writer, 0);
+}
