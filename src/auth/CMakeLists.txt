@@ -21,6 +21,7 @@ room(auth
     users.c
   TESTS
     auth_test.c
+    rules/rules_test.c
   USES os codec
   LIBS OpenSSL::Crypto
   TEST_KIT fake_tasks.c sim_fs.c)

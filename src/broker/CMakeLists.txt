@@ -1,5 +1,6 @@
 room(broker
   SOURCES
+    accounts/access.c
     accounts/accounts.c
     accounts/origin.c
     accounts/test_acl.c

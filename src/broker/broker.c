@@ -19,6 +19,7 @@
 #include "broker/transaction/transaction.h"
 #include "broker/write_gate.h"
 
+#include "auth/guard.h"
 #include "base/config_rules.h"
 #include "base/log.h"
 #include "rpc/watch.h"
@@ -77,7 +78,8 @@ static void on_admitted(void *ctx, struct call *call)
 
 static void on_call(void *ctx, struct call *call)
 {
-    err_t e = rpc_conn_origin(call->conn).is_own_process ? NULL : accounts_check(ctx, call);
+    const struct broker *b = ctx;
+    err_t e = b->guard ? accounts_admit(b, call) : NULL;
     if (e) call_fail(call, e);
     else on_admitted(ctx, call);
 }
@@ -87,6 +89,7 @@ static void on_closed(void *ctx, struct rpc_conn *conn)
     struct broker *b = ctx;
     struct list *waiting = rpc_conn_waiting(conn);
     while (!list_empty(waiting)) hold_wake(LIST_OWNER(list_first(waiting), struct waiter, in_conn), WAKE_DROPPED);
+    if (b->guard) guard_note_closed(b->guard, rpc_conn_id(conn));
     members_closed(&b->members, conn);
     guests_closed(&b->guests, conn);
     FEATURES_CALL(&b->life->features, conn_closed, b, conn);
@@ -98,6 +101,8 @@ static void on_answered(void *ctx, const struct call *call, int32_t code)
     int64_t took_ms = tasks_mono_ms(b->tasks) - call->begun_ms;
     const struct slice status = code == RESPONSE_SUCCESS ? SLICE("success") : SLICE("failure");
     rpc_watch_answered(&b->life->watch, call, code);
+    if (rarely(call->principal.audit_id) && b->guard)
+        guard_note_outcome(b->guard, &call->principal, code);
     if (code == RESPONSE_FLUSH_SLAVE_TIMEOUT) metric_add(&b->metrics, METRIC_SENDS_UNCONFIRMED, 1);
     if (call->code == REQUEST_GET_ALL_DELAY_OFFSET || call->code == REQUEST_GET_TIMER_CHECK_POINT ||
         call->code == REQUEST_EXCHANGE_BROKER_HA_INFO)
@@ -436,10 +441,8 @@ void broker_lend_ports(struct broker *b, const struct broker_ports *ports)
 err_t broker_check_config(const struct config *cfg)
 {
     struct delay_levels levels;
-    if (cfg->security.authorization)
-        return err_new(ERR_CONFIG, "authorizationEnabled=true is not supported: this version does "
-                                   "not check permissions");
-    err_t e = config_check_replication(cfg);
+    err_t e = guard_check_config(&cfg->security);
+    if (!e) e = config_check_replication(cfg);
     if (!e) e = pair_check_config(cfg);
     if (!e) e = advertiser_check_value(SLICE("brokerIP1"), slice_text(cfg->broker.ip1));
     if (!e) e = advertiser_check_value(SLICE("brokerIP2"), slice_text(cfg->broker.ip2));

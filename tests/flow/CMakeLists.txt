@@ -92,6 +92,11 @@ room_test(group_flow_test
     sticky_flow.c
   USES grpc_world admin)
 
+# A broker with authentication and authorization on.
+room_test(access_flow_test
+  SOURCES access_flow.c access_kit.c access_record_flow.c
+  USES flow_kit)
+
 # A master and its slaves. A process that loses its power leaks what its workers were busy with.
 room_test(pair_flow_test
   SOURCES classes_kit.c pair_flow.c pair_kit.c takeover_flow.c

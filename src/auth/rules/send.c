@@ -21,11 +21,6 @@ static void take_property(void *ctx, struct slice name, struct slice value)
     if (slice_eq(name, SLICE("__LITE_TOPIC"))) queues->lite_topic = value;
 }
 
-static err_t need_pub(const struct reading *r, struct slice topic)
-{
-    return rule_visit_names((struct slice){0}, topic, ACTION_PUB, r->visit, r->ctx);
-}
-
 /* The light queues %LMQ%dev and %LMQ%dev%a% have the first level `dev`, as in MQTT. */
 static bool has_first_level(struct slice queue, struct slice topic)
 {
@@ -36,11 +31,13 @@ static bool has_first_level(struct slice queue, struct slice topic)
     return levels.n == topic.n || levels.p[topic.n] == '%';
 }
 
-static err_t visit_queues(const struct reading *r, struct slice topic, struct slice names)
+err_t rule_visit_light_queues(struct slice topic, struct slice names, need_visitor *visit,
+                              void *ctx)
 {
     err_t e = NULL;
     for (struct slice name; !e && names.n && slice_split(&names, ',', &name);)
-        if (name.n && !has_first_level(name, topic)) e = need_pub(r, name);
+        if (name.n && !has_first_level(name, topic))
+            e = rule_visit_names((struct slice){0}, name, ACTION_PUB, visit, ctx);
     return e;
 }
 
@@ -51,7 +48,7 @@ static err_t visit_properties(const struct reading *r, struct slice topic, struc
     properties_each(properties, take_property, &queues);
     if (queues.lite_topic.n && memchr(queues.lite_topic.p, ',', queues.lite_topic.n))
         return err_new(ERR_MESSAGE_ILLEGAL, "a lite topic's name cannot contain a comma");
-    return visit_queues(r, topic, queues.names);
+    return rule_visit_light_queues(topic, queues.names, r->visit, r->ctx);
 }
 
 /* Skylark ignores light queues in a batch, but the broker behind a proxy may not. */
@@ -74,7 +71,9 @@ err_t needs_of_send(const struct reading *r)
     bool has_long_names = code == REQUEST_SEND_MESSAGE || code == REQUEST_SEND_REPLY_MESSAGE;
     struct send_header h;
     err_t e = header_decode(has_long_names ? &send_kind : &send_v2_kind, r->frame, &h);
-    if (!e) e = need_pub(r, h.topic.p ? h.topic : SLICE(""));
+    if (e) return e;
+    e = rule_visit_names((struct slice){0}, h.topic.p ? h.topic : SLICE(""), ACTION_PUB, r->visit,
+                         r->ctx);
     if (e) return e;
     /* The group becomes a property of a half message, and must not become several. */
     if (h.producer_group.n && memchr(h.producer_group.p, PROPERTY_END, h.producer_group.n))

@@ -1,29 +1,35 @@
 #include "broker/accounts/accounts.h"
-#include "auth/auth.h"
+#include "auth/guard.h"
+#include "broker/access.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/replicated/replicated.h"
 #include "rpc/reply.h"
 
-#include "base/log.h"
-
-err_t accounts_check(const struct broker *b, const struct call *call)
+err_t accounts_admit(const struct broker *b, struct call *call)
 {
-    struct slice user;
-    if (!b->cfg->security.authentication ||
-        auth_is_whitelisted(slice_text(b->cfg->security.authentication_whitelist), call->code))
-        return NULL;
-    err_t e = auth_check_frame(feature_accounts(b), call->frame, call->body, &user);
-    if (e) log_debug("auth.refused code=%d why=\"%s\"", call->code, err_text(e));
-    return e;
+    struct origin origin = rpc_conn_origin(call->conn);
+    return guard_admit_frame(b->guard, call->frame, call->body, &origin, &call->principal);
 }
 
-/* Who may do everything asks, or nobody says who he is: then nothing is checked at all. */
+/* The guard also admits a whitelisted request, and any request while it only reports. */
+static bool is_proven_super(const struct broker *b, const struct call *call)
+{
+    return !b->guard || guard_is_super(b->guard, &call->principal);
+}
+
 static bool asks_as_super(const struct broker *b, const struct call *call)
 {
-    struct slice name = frame_get(call->frame, SLICE("AccessKey"));
-    const struct account *account = name.n ? auth_find(feature_accounts(b), name) : NULL;
-    return !name.n || (account && account->super);
+    return b->cfg->security.report_only || is_proven_super(b, call);
+}
+
+/* Only a super user sees passwords. */
+static struct user_info shown_user(const struct broker *b, const struct call *call,
+                                   const struct account *account)
+{
+    struct user_info user = account->user;
+    if (!is_proven_super(b, call)) user.password = (struct slice){NULL, 0};
+    return user;
 }
 
 /* Those whose way through everybody else is barred. */
@@ -36,6 +42,8 @@ static err_t spare_super(const struct broker *b, const struct call *call, struct
 
 static void answer_change(struct broker *b, struct call *call, err_t e)
 {
+    if (!e && (call->code == REQUEST_AUTH_UPDATE_USER || call->code == REQUEST_AUTH_DELETE_USER))
+        access_end_revoked_waits(b);
     if (e) call_fail(call, e);
     else auth_when_saved(feature_accounts(b), reply_when_saved(call));
 }
@@ -97,8 +105,12 @@ void handle_get_user(struct broker *b, struct call *call)
         return;
     }
     const struct account *account = auth_find(feature_accounts(b), h.username);
-    if (account) reply_bean(call, NULL, NULL, &user_info_bean, &account->user);
-    else call_reply_ok(call);   /* without a body: there is none */
+    if (!account) {
+        call_reply_ok(call);   /* without a body: there is none */
+        return;
+    }
+    struct user_info user = shown_user(b, call, account);
+    reply_bean(call, NULL, NULL, &user_info_bean, &user);
 }
 
 static bool holds(struct slice text, struct slice part) { return !slice_trim(part).n || memmem(text.p, text.n, part.p, part.n); }
@@ -127,7 +139,7 @@ void handle_list_users(struct broker *b, struct call *call)
     for (size_t at = 0; (account = auth_next(feature_accounts(b), &at));) {
         if (!holds(account->user.username, h.filter)) continue;
         struct user_info *user = arena_list_add(&arena, (void **)&list.items, &list.count, sizeof *user);
-        if (user) *user = account->user;
+        if (user) *user = shown_user(b, call, account);
     }
     user_infos_encode(&list, &text);
     reply_text(call, &text, list.count);
@@ -209,13 +221,24 @@ static err_t open_accounts(struct broker *b)
     struct auth *auth = NULL;
     err_t e = auth_open(&options, b->options.fs, b->tasks, &auth);
     feature_set_accounts(b, auth);
-    if (!e) replicated_attach(b, STATE_ACCOUNTS, auth_saver(auth));
-    return e;
+    if (e) return e;
+    replicated_attach(b, STATE_ACCOUNTS, auth_saver(auth));
+    b->guard = guard_new(&(struct guard_options){
+        .config = &b->cfg->security,
+        .server = CONFIG_BROKER,
+        .cluster = b->cluster,
+        .tasks = b->tasks,
+        .metrics = &b->metrics,
+    });
+    if (b->guard) guard_use_accounts(b->guard, auth);
+    return NULL;
 }
 
 static err_t close_accounts(struct broker *b, bool offsets_saved)
 {
     (void)offsets_saved;
+    guard_free(b->guard);
+    b->guard = NULL;
     return auth_close(feature_accounts(b));
 }
 

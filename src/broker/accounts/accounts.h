@@ -6,7 +6,7 @@
 
 #include "broker/state.h"
 
-/* With authenticationEnabled: that the request is signed by who it says, unless its code is on the white list. Errors: NO_PERMISSION. */
-err_t accounts_check(const struct broker *b, const struct call *call) MUST_CHECK;
+/* Lets b->guard, which must exist, judge the request, and sets call->principal. */
+err_t accounts_admit(const struct broker *b, struct call *call) MUST_CHECK;
 
 #endif

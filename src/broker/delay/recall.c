@@ -1,4 +1,5 @@
 /* A message that waits for a time is taken back: another one, due at the same time, says so. Facts: docs/protocol/remoting.md 4 (370) */
+#include "broker/access.h"
 #include "broker/handlers.h"
 #include "broker/intake/intake_state.h"
 #include "broker/intake/put.h"
@@ -126,6 +127,7 @@ void handle_recall(struct broker *b, struct call *call)
     char text[400];
     int32_t code;
     err_t e = header_decode(&recall_kind, call->frame, &h);
+    if (!e) e = access_check_append(b, call, h.topic);
     if (e) {
         call_fail(call, e);
         return;

@@ -1,4 +1,5 @@
 #include "broker/intake/intake.h"
+#include "broker/access.h"
 #include "broker/pair.h"
 
 #include "broker/classes/classes.h"
@@ -68,7 +69,8 @@ err_t intake_topic(struct broker *b, const struct call *call, struct send_header
     const struct topic *t = topics_find(b->topics, h->topic);
     if ((t && t->closed) || (!t && topic_name_is_closed(h->topic)))
         return err_new(ERR_NO_PERMISSION, "Sending message to topic[%.*s] is forbidden.", SLICE_ARG(h->topic));
-    if (!t) e = create_topic(b, h, &t);
+    if (rarely(b->guard)) e = access_check_append(b, call, h->topic);
+    if (!e && !t) e = create_topic(b, h, &t);
     if (e) return e;
     if (t->config.order && !(b->cfg->broker.permission & PERM_WRITE)) {
         char text[ADDR_TEXT_MAX];

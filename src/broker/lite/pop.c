@@ -1,4 +1,5 @@
 /* POP_LITE_MESSAGE: what came to the lite topics that a client subscribes to, or a wait for it. Facts: docs/protocol/lite.md */
+#include "broker/access.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/lite/lite_state.h"
@@ -359,7 +360,8 @@ void lite_poll_run(struct lite_poll *p, enum wake_reason reason)
         give_up(p, NULL);
         return;
     }
-    err_t e = check(b, p->header, true);
+    err_t e = access_check_waiting(b, p->call);
+    if (!e) e = check(b, p->header, true);
     if (e) {
         give_up(p, e);
         return;
@@ -386,7 +388,7 @@ static struct lite_poll *poll_new(struct lite *l, struct call *call, const struc
     p->lite = l;
     p->call = call;
     p->header = header_copy(&pop_lite_kind, h);
-    p->waiter = (struct waiter){.wake = on_wake};
+    p->waiter = (struct waiter){.wake = on_wake, .principal = &call->principal};
     p->disk.go_on = on_fetched;
     if (__builtin_add_overflow(h->born_time, h->poll_time, &p->expired_ms)) p->expired_ms = INT64_MAX;
     return p;

@@ -1,5 +1,6 @@
 /* LITE_SUBSCRIPTION_CTL: what a client subscribes to, all of it or a change. A lite topic is kept where producers send it to, and where it has
  * messages already. Facts: docs/protocol/lite.md */
+#include "broker/access.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/lite/lite_state.h"
@@ -198,6 +199,14 @@ static void finish(struct lite_asking *a)
     free(a);
 }
 
+/* A client id can belong to a consumer of another group than the one that the entry names. */
+static err_t check_client(const struct lite_asking *a, const struct lite_subscription *s)
+{
+    const struct lite_client *c = lite_client_find(a->lite, s->client_id);
+    if (!c || !c->group || slice_eq(c->group->name, s->group)) return NULL;
+    return access_require_group(a->lite->broker, a->call, c->group->name, ACTION_SUB);
+}
+
 static void go_on(struct lite_asking *a)
 {
     a->inside = true;
@@ -209,6 +218,8 @@ static void go_on(struct lite_asking *a)
                      SLICE_ARG(s->topic));
             continue;
         }
+        a->failed = check_client(a, s);
+        if (a->failed) break;
         if (s->action == LITE_PARTIAL_REMOVE) remove_some(a->lite, s);
         struct lite_client *c = s->action == LITE_COMPLETE_REMOVE ? lite_client_find(a->lite, s->client_id) : NULL;
         if (c) lite_client_leave(a->lite, c);

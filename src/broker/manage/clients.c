@@ -111,6 +111,7 @@ void handle_heartbeat(struct broker *b, struct call *call)
         return;
     }
     struct client *c = members_client(&b->members, call, hb.client_id);
+    c->principal = call->principal;
     bool must_tell = hb.fingerprint == 0;   /* a heartbeat of the first kind always gets "true" */
     e = take_consumers(b, c, &hb, &must_tell);
     for (size_t i = 0; i < hb.producers.count; i++)

@@ -1,3 +1,4 @@
+#include "broker/access.h"
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
@@ -193,5 +194,12 @@ void handle_view_message(struct broker *b, struct call *call)
         call_fail(call, err_new(ERR_REFUSED, "can not find message by the offset, %lld", (long long)h.offset));
         return;
     }
-    call_reply_pinned(call, RESPONSE_SUCCESS, NULL, NULL, NULL, &record, 1);
+    e = access_check_bytes(b, call, record.bytes, (struct slice){NULL, 0}, ACTION_GET);
+    if (!e) {
+        call_reply_pinned(call, RESPONSE_SUCCESS, NULL, NULL, NULL, &record, 1);
+        return;
+    }
+    pin_release(&record);
+    if (disk_again(b, call)) err_free(e);
+    else call_fail(call, e);
 }

@@ -1,3 +1,4 @@
+#include "broker/access.h"
 #include "broker/classes/classes.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
@@ -143,7 +144,7 @@ static struct poll *poll_new(struct pop *p, struct call *call, const struct pop_
     poll->group = poll->header->consumer_group;
     poll->filter = POP_FILTER_EMPTY;
     poll->notification = notification;
-    poll->waiter = (struct waiter){.wake = on_wake};
+    poll->waiter = (struct waiter){.wake = on_wake, .principal = &call->principal};
     poll->disk.go_on = on_fetched;
     list_node_init(&poll->in_scanning);
     timer_init(&poll->more, on_more, poll);
@@ -270,6 +271,11 @@ void poll_run(struct poll *poll, enum wake_reason reason)
     }
     if (b->stopping) {
         give_up(poll, is_stopping(b));
+        return;
+    }
+    err_t revoked = access_check_waiting(b, poll->call);
+    if (revoked) {
+        give_up(poll, revoked);
         return;
     }
     if (!classes_may_pop(b, poll->call, poll->group, poll->header)) {

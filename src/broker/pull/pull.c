@@ -1,3 +1,4 @@
+#include "broker/access.h"
 #include "broker/disk/cold_control.h"
 #include "broker/disk/disk.h"
 #include "broker/feature.h"
@@ -316,8 +317,11 @@ static void go_on(struct held_pull *held, enum wake_reason reason)
     const struct topic *topic;
     int32_t forbidden = 0;
     bool waits = false;
+    err_t revoked;
     if (!rpc_conn_open(held->call->conn)) {
         call_drop(held->call);
+    } else if ((revoked = access_check_waiting(held->broker, held->call))) {
+        call_fail(held->call, revoked);
     } else if (class_of(held->broker, held->call, held->header) != held->class_id) {
         /* It may have skipped messages by the filter of its former class. */
         redirect(held->broker, held->call, held->header, RESPONSE_PULL_RETRY_IMMEDIATELY,
@@ -370,7 +374,7 @@ static void hold_pull(struct broker *b, struct call *call, const struct pull_hea
         *filter = PULL_FILTER_EMPTY;
     }
     note(b, call, h, name, -1, PULL_WAITS, 0);
-    held->waiter = (struct waiter){.wake = on_wake};
+    held->waiter = (struct waiter){.wake = on_wake, .principal = &call->principal};
     list_add(rpc_conn_waiting(call->conn), &held->waiter.in_conn);
     hold_wait(&b->hold, &held->waiter, held->header->topic, h->queue_id, past, tasks_mono_ms(b->tasks) + wait_ms);
 }

@@ -1,6 +1,7 @@
 /* Questions of tools that only a client can answer: they are passed on, and its answer comes back. Facts: docs/protocol/remoting.md A15, A16,
  * 4.2 (307, 309), 4.3 (223)
  * Time     a client has so long; then, or when its connection ends, the tool hears that. A tool that goes meanwhile is no concern of the client's */
+#include "broker/access.h"
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
@@ -119,6 +120,8 @@ void handle_consume_directly(struct broker *b, struct call *call)
     err_t e = header_decode(&consume_directly_kind, call->frame, &h);
     if (!e) e = find_consumer(b, h.consumer_group, h.client_id, &conn);
     if (!e) e = find_record(b, h.msg_id, &record);
+    if (!e && (e = access_check_bytes(b, call, record.bytes, h.consumer_group, ACTION_SUB)))
+        pin_release(&record);
     if (!e) {
         add_facts(b, &h);
         relay(call, conn, h.consumer_group, h.client_id, &consume_directly_kind, &h, record.bytes);

@@ -1,3 +1,4 @@
+#include "broker/access.h"
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
@@ -184,7 +185,13 @@ void handle_send_back(struct broker *b, struct call *call)
         e = err_new(ERR_REFUSED, "look message by offset failed, %lld", (long long)h.offset);
         goto fail;
     }
-    if (m.sys_flag & SYS_FLAG_INNER_BATCH) e = unwrap(h.origin_msg_id, &m, &text);
+    e = access_check_record(b, call, &m, h.group, ACTION_SUB);
+    if (e && disk_again(b, call)) {
+        err_free(e);
+        pin_release(&record);
+        return;
+    }
+    if (!e && m.sys_flag & SYS_FLAG_INNER_BATCH) e = unwrap(h.origin_msg_id, &m, &text);
     if (!e) e = try_again(b, call, &h, group, topic, &m);
     if (e) goto fail;
     buf_done(&text);

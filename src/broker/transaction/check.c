@@ -1,4 +1,5 @@
 /* Producers that say nothing are asked. */
+#include "broker/access.h"
 #include "broker/handlers.h"
 #include "broker/transaction/transaction.h"
 
@@ -28,6 +29,7 @@ struct putting {
     size_t bytes;
     struct buf question;      /* ASK: the record that the producer is shown */
     struct buf group;         /* and whom to ask */
+    struct buf topic;
     char key[80];
     size_t key_bytes;
 };
@@ -36,21 +38,29 @@ static void go_on(struct transactions *t);
 
 /* --- asking --- */
 
-static struct client *next_producer(struct transactions *t, struct slice name)
+/* Any user can join a producer group, and a check carries the message. */
+static struct client *next_producer(struct transactions *t, struct slice name, struct slice topic)
 {
     struct member_group *g = members_producers(&t->broker->members, name);
     if (!g || !g->count) return NULL;
     size_t skip = t->turn++ % g->count;
-    MEMBERS_EACH(g, node)
-        if (!skip--) return MEMBER_OF(node)->client;
-    return NULL;
+    struct client *first = NULL;
+    MEMBERS_EACH(g, node) {
+        struct client *c = MEMBER_OF(node)->client;
+        bool is_skipped = skip > 0;
+        skip -= is_skipped;
+        if ((is_skipped && first) || !access_client_may_send(t->broker, c, topic)) continue;
+        if (!is_skipped) return c;
+        first = c;
+    }
+    return first;
 }
 
 static void send_question(struct putting *p)
 {
     struct transactions *t = p->t;
     struct broker *b = t->broker;
-    struct client *c = next_producer(t, buf_slice(&p->group));
+    struct client *c = next_producer(t, buf_slice(&p->group), buf_slice(&p->topic));
     char id[MESSAGE_ID_TEXT];
     if (!c) {
         log_debug("transaction.nobody_to_ask group=\"%.*s\" queue_offset=%lld", (int)p->group.n, (const char *)p->group.p,
@@ -83,6 +93,7 @@ static void write_question(struct putting *p, const struct message *m, const str
 static void note_names(struct putting *p, const struct half_facts *facts)
 {
     buf_put_slice(&p->group, facts->group);
+    buf_put_slice(&p->topic, facts->topic);
     p->key_bytes = facts->unique_key.n < sizeof p->key ? facts->unique_key.n : 0;
     if (p->key_bytes) memcpy(p->key, facts->unique_key.p, p->key_bytes);
 }
@@ -105,6 +116,7 @@ static void putting_free(struct putting *p)
     t->putting_bytes -= p->bytes;
     buf_done(&p->question);
     buf_done(&p->group);
+    buf_done(&p->topic);
     free(p);
     checks_resume(t);
 }

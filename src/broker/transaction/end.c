@@ -1,4 +1,5 @@
 /* A producer says how a transaction ended. Facts: docs/protocol/remoting.md A11 */
+#include "broker/access.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/intake/put.h"
@@ -136,13 +137,26 @@ static void end_it(struct transactions *t, struct call *call, const struct end_t
     call_fail(call, e);
 }
 
+static void refuse_end(struct transactions *t, struct call *call, err_t e)
+{
+    if (!store_is_cold(t->broker->store)) {
+        call_fail(call, e);
+        return;
+    }
+    err_free(e);
+    transactions_fetch(t, call);
+}
+
 /* Ends it, or waits until it is known how. A repeated end is told how it ended. */
 static void end_when_known(struct transactions *t, struct call *call, const struct end_transaction_header *h, const struct message *m,
                            const struct half_facts *facts)
 {
     struct half *half = halves_find(&t->halves, facts->first_offset);
+    err_t e;
     if (m->queue_offset >= t->halves.next) {
         transactions_later(t, NULL, call);
+    } else if ((e = access_check_record(t->broker, call, m, (struct slice){NULL, 0}, ACTION_PUB))) {
+        refuse_end(t, call, e);
     } else if (half && half->busy) {
         transactions_later(t, half, call);
     } else if (!half) {

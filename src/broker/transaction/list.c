@@ -1,4 +1,5 @@
 /* What tools ask about transactions, and do to them. */
+#include "broker/access.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/transaction/transaction.h"
@@ -154,8 +155,10 @@ void handle_resume_check_half(struct broker *b, struct call *call)
     bool is_half = record_read(record.bytes, &m) == RECORD_WHOLE && half_facts_read(&m, &facts);
     struct half *half =
         is_half ? halves_find(&feature_transactions(b)->halves, facts.first_offset) : NULL;
-    e = check_resumed(&m, half);
-    if (e) call_fail(call, e);
+    e = access_check_record(b, call, &m, (struct slice){NULL, 0}, ACTION_UPDATE);
+    if (!e) e = check_resumed(&m, half);
+    if (e && disk_again(b, call)) err_free(e);
+    else if (e) call_fail(call, e);
     else resume(b, call, &m, half);
     pin_release(&record);
 }

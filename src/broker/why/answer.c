@@ -1,6 +1,7 @@
 #include "broker/why/answer.h"
 
 #include "base/buf.h"
+#include "broker/access.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -58,6 +59,13 @@ struct slice answer_shorten(struct slice text, size_t most)
     if (text.n <= most) return text;
     while (most && (text.p[most] & 0xC0) == 0x80) most--;
     return slice_of(text.p, most);
+}
+
+void answer_permission(struct answer_text *a, const struct access_explanation *explanation)
+{
+    struct slice reason = buf_slice(&explanation->reason);
+    if (reason.n) answer_fact(a, "permission", "%.*s", SLICE_ARG(reason));
+    if (explanation->is_refused) answer_say(a, "%.*s", SLICE_ARG(reason));
 }
 
 void answer_done(struct answer_text *a) { arena_done(&a->arena); }

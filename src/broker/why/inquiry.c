@@ -1,5 +1,6 @@
 #include "broker/why/inquiry.h"
 
+#include "broker/access.h"
 #include "broker/disk/disk.h"
 #include "rpc/reply.h"
 
@@ -13,6 +14,7 @@ struct inquiry {
     struct call *call;
     struct buf names; /* the group and the topic of `subject` */
     struct group_queue subject;
+    struct access_explanation permission;
     inquiry_explain *explain;
     struct survey_waiter surveyed;
     struct disk_wait disk;
@@ -22,6 +24,7 @@ struct inquiry {
 static void inquiry_free(struct inquiry *inquiry)
 {
     buf_done(&inquiry->names);
+    buf_done(&inquiry->permission.reason);
     free(inquiry);
 }
 
@@ -59,6 +62,7 @@ static void answer_inquiry(struct inquiry *inquiry, bool stopping)
     } else if (diagnosis_needs_known_topics(diagnosis.broker, diagnosis.group)) {
         find_known_topics(&diagnosis);
     }
+    answer_permission(&answer, &inquiry->permission);
     diagnosis_run(&diagnosis);
     inquiry->explain(&diagnosis);
     findings_report(&diagnosis);
@@ -85,7 +89,14 @@ static void on_surveyed(struct survey_waiter *waiter, bool stopping)
 void inquiry_start(struct broker *broker, struct call *call, const struct group_queue *subject,
                    inquiry_explain *explain)
 {
+    struct access_explanation permission;
+    err_t e = access_explain(broker, call, subject->group, subject->topic, ACTION_SUB, &permission);
+    if (e) {
+        call_fail(call, e);
+        return;
+    }
     struct inquiry *inquiry = must_zero(sizeof *inquiry);
+    inquiry->permission = permission;
     inquiry->broker = broker;
     inquiry->call = call;
     inquiry->explain = explain;

@@ -1,4 +1,5 @@
 /* Why is a send refused? (90013; docs/protocol/why.md) */
+#include "broker/access.h"
 #include "broker/handlers.h"
 #include "broker/intake/intake_state.h"
 #include "broker/replication_status.h"
@@ -97,11 +98,15 @@ void handle_why_send(struct broker *b, struct call *call)
 {
     struct why_send_header h;
     struct answer_text a = ANSWER_EMPTY;
+    struct access_explanation permission = {0};
     err_t e = header_decode(&why_send_kind, call->frame, &h);
+    if (!e) e = access_explain(b, call, (struct slice){NULL, 0}, h.topic, ACTION_PUB, &permission);
     if (e) {
         call_fail(call, e);
         return;
     }
+    answer_permission(&a, &permission);
+    buf_done(&permission.reason);
     may_the_broker(b, &a);
     check_replication(b, &a);
     may_the_topic(b, h.topic, &a);

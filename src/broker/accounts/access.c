@@ -1,0 +1,182 @@
+#include "broker/access.h"
+
+#include "auth/rules/rules.h"
+#include "broker/classes/classes.h"
+#include "broker/intake/delay.h"
+#include "broker/intake/half.h"
+
+#include "codec/handle/pop_info.h"
+#include "codec/lmq.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
+#include "meta/names.h"
+
+struct judging {
+    struct broker *broker;
+    const struct call *call;
+    bool is_allowed; /* The result of try_need(). */
+};
+
+static struct slice request_name(const struct call *call)
+{
+    return slice_text(rule_find(call->code)->name);
+}
+
+err_t access_require_group(struct broker *b, const struct call *call, struct slice group,
+                         uint32_t actions)
+{
+    if (!b->guard) return NULL;
+    struct need need = {.type = RESOURCE_GROUP, .name = group, .actions = actions};
+    return guard_require(b->guard, &call->principal, request_name(call), &need);
+}
+
+err_t access_check_append(struct broker *b, const struct call *call, struct slice topic)
+{
+    if (!b->cfg->security.authentication || !rule_topic_is_internal(topic)) return NULL;
+    return guard_require_super(b->guard, &call->principal, request_name(call));
+}
+
+bool access_client_may_send(const struct broker *b, const struct client *client, struct slice topic)
+{
+    if (!b->guard) return true;
+    struct need need = {.type = RESOURCE_TOPIC, .name = topic, .actions = ACTION_PUB};
+    return guard_allows(b->guard, &client->principal, &need);
+}
+
+/* --- records --- */
+
+/* A producer can put bytes that look like a record into a message. Their lengths can reach into
+ * the messages that follow, and their properties can name another party's transaction. Only a real
+ * record has an entry in its queue. */
+static bool has_queue_entry(struct store *store, const struct message *m)
+{
+    struct store_entry entry;
+    if (store_entries(store, m->topic, m->queue_id, m->queue_offset, 1, &entry))
+        return entry.queue_offset == m->queue_offset && entry.log_offset == m->log_offset;
+    if (store_is_cold(store)) return false;
+    struct read_request of_batches = {
+        .topic = m->topic,
+        .queue_id = m->queue_id,
+        .offset = m->queue_offset,
+        .max_messages = 1,
+        .max_bytes = 1,
+        .max_scan = 1,
+    };
+    struct read_result found;
+    store_read(store, &of_batches, &found);
+    bool is_same = found.slices && record_log_offset(found.slice[0].bytes.p) == m->log_offset;
+    read_result_release(&found);
+    return is_same;
+}
+
+/* The broker writes REAL_TOPIC in these topics. Elsewhere it is whatever the producer has sent. */
+static struct slice real_topic(const struct message *m)
+{
+    bool is_held = slice_eq(m->topic, SLICE(DELAY_LEVELS_TOPIC)) ||
+                   slice_eq(m->topic, SLICE(TIMER_TOPIC)) || slice_eq(m->topic, HALF_TOPIC) ||
+                   slice_eq(m->topic, GIVEN_UP_TOPIC);
+    struct slice real = is_held ? properties_get(m->properties, HALF_REAL_TOPIC) : m->topic;
+    return real.n ? real : m->topic;
+}
+
+/* Returns the topic as entries name it: the pop retry topic of a subscription class is its group's.
+ */
+static struct slice shown_topic(const struct broker *b, struct slice topic, struct buf *text)
+{
+    if (!topic_name_is_retry(topic)) return topic;
+    struct slice name = topic_name_group(topic);
+    for (size_t n = 1; n < name.n; n++) {
+        struct slice stored_as = slice_of(name.p, n);
+        if (name.p[n] != '_' && name.p[n] != '+') continue;
+        if (!slice_eq(classes_group_name(b, stored_as), stored_as))
+            return classes_shown_topic(b, stored_as, topic, text);
+    }
+    return topic;
+}
+
+/* The group only says whose pop retry topic the record's topic may be. */
+static err_t require_need(void *ctx, const struct need *need)
+{
+    const struct judging *j = ctx;
+    if (need->type == RESOURCE_GROUP) return NULL;
+    return guard_require(j->broker->guard, &j->call->principal, request_name(j->call), need);
+}
+
+static err_t try_need(void *ctx, const struct need *need)
+{
+    struct judging *j = ctx;
+    j->is_allowed &= guard_allows(j->broker->guard, &j->call->principal, need);
+    return NULL;
+}
+
+static bool allows_light_queue(struct judging *j, const struct message *m, uint32_t actions)
+{
+    if (!properties_get(m->properties, LMQ_OFFSETS).n) return false;
+    struct slice names = properties_get(m->properties, LMQ_NAMES);
+    for (struct slice name; names.n && slice_split(&names, ',', &name);) {
+        j->is_allowed = name_is_lmq(name);
+        err_drop(rule_visit_names((struct slice){0}, name, actions, try_need, j),
+                 "try_need() never fails");
+        if (j->is_allowed) return true;
+    }
+    return false;
+}
+
+static err_t check_real_topic(struct broker *b, const struct call *call, const struct message *m,
+                              struct slice group, uint32_t actions)
+{
+    struct judging j = {.broker = b, .call = call};
+    bool reads = actions & (ACTION_SUB | ACTION_GET);
+    if (reads && allows_light_queue(&j, m, actions)) return NULL;
+    if (!group.n) group = properties_get(m->properties, SLICE("ORIGIN_GROUP"));
+    if (group.n) group = classes_group_name(b, group);
+    struct buf text = BUF_EMPTY;
+    struct slice topic = shown_topic(b, real_topic(m), &text);
+    err_t e = rule_visit_names(group, topic, actions, require_need, &j);
+    buf_done(&text);
+    return e;
+}
+
+err_t access_check_record(struct broker *b, const struct call *call, const struct message *record,
+                          struct slice group, uint32_t actions)
+{
+    if (!b->cfg->security.authentication || guard_is_super(b->guard, &call->principal)) return NULL;
+    bool is_real = has_queue_entry(b->store, record);
+    if (store_is_cold(b->store)) return err_new(ERR_NOT_IN_MEMORY, "the queue is not in memory");
+    if (!is_real) return guard_require_super(b->guard, &call->principal, request_name(call));
+    return check_real_topic(b, call, record, group, actions);
+}
+
+err_t access_check_bytes(struct broker *b, const struct call *call, struct slice record,
+                         struct slice group, uint32_t actions)
+{
+    struct message m;
+    if (!b->cfg->security.authentication) return NULL;
+    if (record_read(record, &m) != RECORD_WHOLE)
+        return err_new(ERR_NOT_FOUND, "the message's commit log record is corrupt");
+    return access_check_record(b, call, &m, group, actions);
+}
+
+/* --- long polls --- */
+
+static bool is_revoked(const struct broker *b, const struct principal *principal)
+{
+    return b->guard && guard_is_revoked(b->guard, principal);
+}
+
+err_t access_check_waiting(const struct broker *b, const struct call *call)
+{
+    if (!is_revoked(b, &call->principal)) return NULL;
+    return err_new(ERR_NO_PERMISSION, "the user was disabled or deleted, or got a new password, "
+                                      "while the request waited");
+}
+
+static bool select_revoked(void *ctx, const struct principal *principal)
+{
+    return is_revoked(ctx, principal);
+}
+
+void access_end_revoked_waits(struct broker *b)
+{
+    if (b->guard) hold_end_waits_if(&b->hold, select_revoked, b);
+}
