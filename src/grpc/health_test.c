@@ -67,6 +67,24 @@ TEST(health, who_watches_is_told_when_the_server_leaves)
     stop(f, h);
 }
 
+static void become_ready(void *ctx) { health_set_ready(ctx, true); }
+
+TEST(health, a_server_that_is_not_ready_does_not_serve_and_watchers_hear_when_it_does)
+{
+    struct health *h;
+    struct grpc_fixture *f = start(3, &h);
+    struct slice told;
+    health_set_ready(h, false);
+    struct grpc_client_call *k = grpc_client_call(f->client, "/grpc.health.v1.Health/Watch", NULL);
+    grpc_client_send(k, SLICE(""));
+    EXPECT(grpc_client_message(k, WAIT_MS, &told));
+    EXPECT_TEXT(told, "\x08\x02");
+    sim_call(f->loop, become_ready, h);
+    EXPECT(grpc_client_message(k, WAIT_MS, &told));
+    EXPECT_TEXT(told, "\x08\x01");
+    stop(f, h);
+}
+
 TEST(fields, are_read_one_by_one_and_broken_ones_end_it)
 {
     struct field_read r;

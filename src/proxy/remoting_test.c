@@ -253,3 +253,37 @@ TEST(remoting, a_client_of_a_frozen_master_stays_connected_and_reaches_the_new_o
     sim_process_freeze(s->brokers[0].process, false);
     stop(s);
 }
+
+static struct local_port *port_of_b0(void *ctx, struct slice address)
+{
+    return slice_eq(address, SLICE("10.0.1.0:10911")) ? rpc_listener_port(ctx) : NULL;
+}
+
+/* The proxy never gets accounts here, so it refuses each request that it checks. */
+TEST(remoting, only_a_broker_of_the_process_with_the_same_settings_is_left_to_check_alone)
+{
+    for (int differs = 0; differs < 2; differs++) {
+        struct scene *s = start(1);
+        struct place here = {.calls = 0};
+        struct rpc_service service = {.handle = handle_broker, .ctx = &here};
+        here.listener = rpc_listen_local(s->edge, 0, &service, NULL);
+        caller_close(s->c);
+        proxy_remoting_free(s->remoting);
+        proxy_free(s->proxy);
+        EXPECT_OK(config_set(&s->config, SLICE("authenticationEnabled"), SLICE("true")));
+        struct config_security of_broker = s->config.security;
+        of_broker.authentication = !differs;
+        EXPECT_OK(proxy_new(&(struct proxy_options){.loop = s->edge, .config = &s->config, .namesrv_addr = "10.0.0.1:9876"}, &s->proxy));
+        struct proxy_remoting_options o = {.loop = s->edge, .namesrv_addr = "10.0.0.1:9876", .access = "proxy.example.org:8080", .proxy = s->proxy,
+                                           .local = port_of_b0, .local_ctx = here.listener, .local_security = &of_broker};
+        EXPECT_OK(proxy_remoting_new(&o, &s->remoting));
+        sim_run_for(s->sim, 1000);
+        s->c = caller_open(s->sim, s->client_loop, "10.0.0.3", PORT);
+        EXPECT_EQ(code_of(ask(s, WHO, "bname", "b0", SLICE(""))), differs ? RESPONSE_SERVICE_NOT_AVAILABLE : RESPONSE_SUCCESS);
+        EXPECT_EQ(code_of(ask(s, WHO, "bname", "b1", SLICE(""))), RESPONSE_SERVICE_NOT_AVAILABLE);
+        EXPECT_EQ(code_of(ask(s, REQUEST_HEART_BEAT, NULL, NULL, SLICE("{}"))), RESPONSE_SERVICE_NOT_AVAILABLE);
+        EXPECT_EQ(here.calls, !differs);
+        rpc_listener_close(here.listener);
+        stop(s);
+    }
+}

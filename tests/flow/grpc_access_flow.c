@@ -73,10 +73,22 @@ TEST(grpc_access, every_rpc_needs_exactly_its_rights)
     access_add_user(w, "pub", "Pub", "Topic:T");
     struct v2_resource *t = world_name(w, "T"), *g = world_name(w, "g");
     struct v2_message_queue *q = &(struct v2_message_queue){.topic = t};
-#define PRODUCER(name, ...) {&(struct v2_##name##_request){__VA_ARGS__}, true, true, false}
-#define CONSUMER(name, ...) {&(struct v2_##name##_request){__VA_ARGS__}, false, true, true}
-#define OF_TOPIC(name, ...) {&(struct v2_##name##_request){__VA_ARGS__}, false, true, false}
-#define OF_GROUP(name, ...) {&(struct v2_##name##_request){__VA_ARGS__}, false, false, true}
+#define PRODUCER(name, ...)                                                                        \
+    {                                                                                              \
+        &(struct v2_##name##_request){__VA_ARGS__}, true, true, false                              \
+    }
+#define CONSUMER(name, ...)                                                                        \
+    {                                                                                              \
+        &(struct v2_##name##_request){__VA_ARGS__}, false, true, true                              \
+    }
+#define OF_TOPIC(name, ...)                                                                        \
+    {                                                                                              \
+        &(struct v2_##name##_request){__VA_ARGS__}, false, true, false                             \
+    }
+#define OF_GROUP(name, ...)                                                                        \
+    {                                                                                              \
+        &(struct v2_##name##_request){__VA_ARGS__}, false, false, true                             \
+    }
     const struct example examples[RPC_COUNT] = {
         [RPC_AckMessage] = CONSUMER(ack_message, .group = g, .topic = t),
         [RPC_ChangeInvisibleDuration] = CONSUMER(change_invisible_duration, .group = g, .topic = t),
@@ -97,7 +109,8 @@ TEST(grpc_access, every_rpc_needs_exactly_its_rights)
         [RPC_SyncLiteSubscription] = CONSUMER(sync_lite_subscription, .group = g, .topic = t),
         [RPC_UpdateOffset] = CONSUMER(update_offset, .group = g, .message_queue = q),
     };
-    for (int rpc = 0; rpc < RPC_COUNT; rpc++) expect_rule(w, rpc, &examples[rpc]);
+    for (int rpc = 0; rpc < RPC_COUNT; rpc++)
+        expect_rule(w, rpc, &examples[rpc]);
     struct message stored;
     EXPECT(world_pull(w, 0, "T", 0, 0, &stored));
     EXPECT(!world_pull(w, 0, "T", 0, 1, &stored));
@@ -247,9 +260,9 @@ TEST(grpc_access, report_only_mode_refuses_nothing)
 
 TEST(grpc_access, a_proxy_without_authentication_still_signs_its_requests)
 {
-    static const char *const inner[] = {
-        "innerClientAuthenticationCredentials={\"accessKey\":\"root\",\"secretKey\":\"root-secret\"}",
-        NULL};
+    static const char *const inner[] = {"innerClientAuthenticationCredentials={\"accessKey\":"
+                                        "\"root\",\"secretKey\":\"root-secret\"}",
+                                        NULL};
     struct grpc_world *w = access_world_start(BROKER_LOCKED, inner);
     EXPECT_EQ(send_as(w, NULL, world_message(w, "T", "x")), V2_CODE_OK);
     world_restart_proxy(w); /* It has no credentials now. */

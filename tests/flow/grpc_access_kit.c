@@ -82,8 +82,8 @@ void access_allow(struct grpc_world *w, const char *name, const char *actions, c
     snprintf(subject, sizeof subject, "User:%s", name);
     buf_printf(&body, "{\"policies\":[{\"entries\":[{\"actions\":[\"%s\"],", actions);
     if (source) buf_printf(&body, "\"sourceIps\":[\"%s\"],", source);
-    buf_printf(&body, "\"decision\":\"Allow\",\"resource\":\"%s\"}]}],\"subject\":\"%s\"}", resource,
-               subject);
+    buf_printf(&body, "\"decision\":\"Allow\",\"resource\":\"%s\"}]}],\"subject\":\"%s\"}",
+               resource, subject);
     buf_put_u8(&body, 0);
     struct create_acl_header header = {.subject = slice_text(subject)};
     change_accounts(w, REQUEST_AUTH_CREATE_ACL, &create_acl_kind, &header, (const char *)body.p);
@@ -126,9 +126,10 @@ void access_sign_with(struct grpc_world *w, const char *name, const char *secret
     uint8_t code[HMAC_BYTES];
     struct buf text = BUF_EMPTY;
     auth_sign_text(SLICE(WORLD_DATE_TIME), slice_text(secret), code);
-    buf_printf(&text, "MQv2-HMAC-SHA1 Credential=%s, SignedHeaders=x-mq-date-time, Signature=",
-               name);
-    for (size_t i = 0; i < HMAC_BYTES; i++) buf_printf(&text, "%02X", code[i]);
+    buf_printf(&text,
+               "MQv2-HMAC-SHA1 Credential=%s, SignedHeaders=x-mq-date-time, Signature=", name);
+    for (size_t i = 0; i < HMAC_BYTES; i++)
+        buf_printf(&text, "%02X", code[i]);
     buf_put_u8(&text, 0);
     w->authorization = (const char *)arena_copy(&w->arena, buf_slice(&text)).p;
     buf_done(&text);

@@ -40,7 +40,8 @@ struct slice client_key_id(const struct proxy *proxy, struct slice key)
 {
     if (!proxy->access.is_enforced) return key;
     size_t end = key.n;
-    while (end && key.p[end - 1] != SEPARATOR) end--;
+    while (end && key.p[end - 1] != SEPARATOR)
+        end--;
     return slice_of(key.p, end ? end - 1 : 0);
 }
 

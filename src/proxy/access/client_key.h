@@ -1,9 +1,9 @@
 /* client_key.h: keeps the clients of different users apart.
  *
  * A client chooses its x-mq-client-id freely. While security is enforced, the proxy therefore keeps
- * all state of a client under the key "ID#USER", in which USER is percent-encoded and so has no '#'.
- * Brokers get the key for lite subscriptions, which they keep by client alone, and the plain id
- * wherever they keep it within a group. Otherwise the key is the id. Thread: proxy loop.
+ * all state of a client under the key "ID#USER", in which USER is percent-encoded and so has no
+ * '#'. Brokers get the key for lite subscriptions, which they keep by client alone, and the plain
+ * id wherever they keep it within a group. Otherwise the key is the id. Thread: proxy loop.
  */
 #ifndef SKYLARK_PROXY_ACCESS_CLIENT_KEY_H
 #define SKYLARK_PROXY_ACCESS_CLIENT_KEY_H

@@ -23,7 +23,8 @@ bool inner_is_refusal(const struct frame *reply);
 /* Logs an error if the reply refuses a request that the proxy made in its own name. */
 void inner_log_refusal(const char *server, const struct frame *reply);
 
-/* Returns the status code for a broker's failure: UNAUTHORIZED if it has refused the user of `r`. */
+/* Returns the status code for a broker's failure: UNAUTHORIZED if it has refused the user of `r`.
+ */
 int32_t inner_status_code(const struct request *r, const struct frame *reply);
 
 /* Appends the signed DECLARE_ORIGIN request that names a relayed client to a server. */

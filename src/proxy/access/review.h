@@ -10,7 +10,8 @@
 /* Ends waiting receives and pulls, and telemetry streams, with UNAUTHORIZED. It forgets their
  * clients, whose renewed messages return to their groups. The proxy must enforce security. */
 void review_calls_and_clients(struct proxy *proxy);
-/* Ends the stream if its user is revoked and the proxy enforces security. Returns whether it did. */
+/* Ends the stream if its user is revoked and the proxy enforces security. Returns whether it did.
+ */
 bool review_stream(struct proxy *proxy, struct stream_of_client *stream);
 
 #endif

@@ -60,7 +60,8 @@ static err_t need_light_queues(struct request *r, need_visitor *judge,
     for (size_t i = 0; !e && i < message->user_properties.count; i++) {
         if (!slice_eq(message->user_properties.items[i].key, LMQ_NAMES)) continue;
         struct slice names = message->user_properties.items[i].value, name;
-        while (!e && slice_split(&names, ',', &name)) e = need_topic(r, judge, name, ACTION_PUB);
+        while (!e && slice_split(&names, ',', &name))
+            e = need_topic(r, judge, name, ACTION_PUB);
     }
     return e;
 }

@@ -9,7 +9,8 @@
 #include "auth/rules/rules.h"
 #include "proxy/state.h"
 
-/* Each passes the needs of r->in to `judge`, with `r` as its context, and returns its first error. */
+/* Each passes the needs of r->in to `judge`, with `r` as its context, and returns its first error.
+ */
 #define RPC(name, handler, asked, answered)                                                        \
     err_t rule_##handler(struct request *r, need_visitor *judge) MUST_CHECK;
 #include "proxy/rpcs.def"
