@@ -125,6 +125,14 @@ SKY_API struct sky_error *sky_client_options_set_tls(struct sky_client_options *
 SKY_API struct sky_error *sky_client_options_set_tls_trust(struct sky_client_options *o, const char *pem) SKY_MUST_CHECK;
 /* The name to expect in certificates instead of the host connected to: routes usually hold IP addresses. Errors: SKY_INVALID. */
 SKY_API struct sky_error *sky_client_options_set_tls_server_name(struct sky_client_options *o, const char *name) SKY_MUST_CHECK;
+/* Sets the certificate that the client presents to name servers, brokers and proxies that ask for
+ * one. certificate_pem holds it and its chain, and key_pem its private key, both as PEM text.
+ * password decrypts the key; NULL if it is not encrypted. Needs sky_client_options_set_tls().
+ * Errors: SKY_INVALID, also if the key does not belong to the certificate. */
+SKY_API struct sky_error *sky_client_options_set_tls_certificate(struct sky_client_options *o,
+                                                                 const char *certificate_pem,
+                                                                 const char *key_pem,
+                                                                 const char *password) SKY_MUST_CHECK;
 
 #define SKY_TRACE_TOPIC "RMQ_SYS_TRACE_TOPIC"
 /* Message trace: sends, ends of transactions and calls of push consumers are recorded in this topic, usually SKY_TRACE_TOPIC, in

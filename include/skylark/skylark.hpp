@@ -201,6 +201,13 @@ public:
         check(sky_client_options_set_tls_server_name(h_.get(), name.c_str()));
         return *this;
     }
+    client_options &tls_certificate(const std::string &certificate_pem, const std::string &key_pem,
+                                    const std::string &password = "")
+    {
+        check(sky_client_options_set_tls_certificate(h_.get(), certificate_pem.c_str(), key_pem.c_str(),
+                                                     password.empty() ? nullptr : password.c_str()));
+        return *this;
+    }
     client_options &trace(const std::string &topic = SKY_TRACE_TOPIC)
     {
         check(sky_client_options_set_trace(h_.get(), topic.c_str()));

@@ -61,6 +61,21 @@ struct sky_error *sky_client_options_set_tls_server_name(struct sky_client_optio
     return e;
 }
 
+struct sky_error *sky_client_options_set_tls_certificate(struct sky_client_options *o,
+                                                         const char *certificate_pem,
+                                                         const char *key_pem, const char *password)
+{
+    struct tls *trial = tls_new_later(slice_text(certificate_pem), slice_text(key_pem));
+    tls_server_configure(trial, &(struct tls_server_policy){.key_password = password});
+    err_t e = tls_prepare(trial);
+    tls_free(trial);
+    if (e) return sky_error_from(e);
+    option_text(certificate_pem, &o->tls_certificate);
+    option_text(key_pem, &o->tls_key);
+    option_text(password, &o->tls_key_password);
+    return NULL;
+}
+
 /* --- TLS --- */
 
 static err_t make_tls(const struct sky_client_options *o, struct tls_client_policy policy, struct tls **out)
@@ -76,9 +91,12 @@ err_t access_init(struct sky_client *c)
     struct tls_client_policy policy = {
         .server_name = o->tls_server_name, .unverified = o->tls == SKY_TLS_UNVERIFIED, .without_h2 = !o->endpoints};
     bool https = slice_starts(slice_text(o->name_server_url), SLICE("https:"));
-    if (!o->tls && (o->tls_server_name || (o->tls_trust && !https)))
+    if (!o->tls && (o->tls_server_name || o->tls_certificate || (o->tls_trust && !https)))
         return err_new(ERR_CONFIG, "TLS options are set but TLS is off: call sky_client_options_set_tls()");
     err_t e = o->tls ? make_tls(o, policy, &c->access.tls) : NULL;
+    if (!e && o->tls_certificate)
+        e = tls_client_identify(c->access.tls, slice_text(o->tls_certificate),
+                                slice_text(o->tls_key), o->tls_key_password);
     if (!e && https) e = make_tls(o, (struct tls_client_policy){.without_h2 = true}, &c->access.web_tls);
     return e;
 }

@@ -36,6 +36,7 @@ struct sky_error *option_queue(const char *topic, const struct sky_queue *queue)
 
 void option_text(const char *value, char **field)
 {
+    if (*field) explicit_bzero(*field, strlen(*field));
     free(*field);
     *field = value ? must_strdup(value) : NULL;
 }
@@ -58,7 +59,8 @@ static void each_text(struct sky_client_options *o, void (*f)(char **text))
 {
     char **texts[] = {&o->name_servers, &o->name_server_url, &o->endpoints,  &o->access_key,
                       &o->secret_key,   &o->security_token,  &o->name_space, &o->tls_trust,
-                      &o->instance,     &o->tls_server_name, &o->address,    &o->trace_topic};
+                      &o->instance,     &o->tls_server_name, &o->address,    &o->trace_topic,
+                      &o->tls_certificate, &o->tls_key, &o->tls_key_password};
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
         if (*texts[i]) f(texts[i]);
 }

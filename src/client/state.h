@@ -30,6 +30,7 @@ struct sky_client_options {
     char *name_space;
     int32_t tls; /* enum sky_tls */
     char *tls_trust, *tls_server_name;
+    char *tls_certificate, *tls_key, *tls_key_password;
     char *trace_topic; /* NULL: no trace */
     sky_statistics_fn *statistics;
     void *statistics_user;
