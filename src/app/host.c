@@ -7,7 +7,7 @@
 #include "app/inspect.h"
 #include "app/private_files.h"
 #include "server/ops.h"
-#include "server/tls_settings.h"
+#include "server/server_tls.h"
 #include "base/audit_output.h"
 #include "base/log.h"
 #include "namesrv/namesrv.h"
@@ -27,12 +27,6 @@
 #include <time.h>
 
 enum { FILES_LEAST = 1024, PATH_TEXT = 4096, PLACE_TEXT = 320, LATER_PLACES = 2 };
-
-/* The TLS of the name server or of the broker; both members are NULL for plaintext. */
-struct server_tls {
-    struct certificate *certificate;
-    struct tls *client;
-};
 
 /* The name server lives on the process's first loop, broker and gRPC clients on loops and threads of their own, or together on one
  * (edgeThreadFromCpus); a process without a name server has the first loop for signals. */
@@ -188,8 +182,7 @@ static err_t open_tls(const struct host *h, enum config_owner server, struct loo
         .config = server == CONFIG_BROKER ? h->broker_config : h->namesrv_config, .server = server,
         .keep_generated = h->namesrv_config && h->proxy_config, .tasks = rpc_tasks(loop),
     };
-    err_t e = err_in(tls_settings_open_client(o.config, &out->client), "TLS");
-    return e ? e : certificate_new(&o, &out->certificate);
+    return server_tls_open(out, &o);
 }
 
 /* The doctor command reports when this certificate expires. */
@@ -197,12 +190,6 @@ static void note_certificate(struct host *h, const struct certificate *c)
 {
     const char *path = certificate_path(c);
     if (path) snprintf(h->inspector.certificate, sizeof h->inspector.certificate, "%s", path);
-}
-
-static void close_tls(struct server_tls *t)
-{
-    certificate_free(t->certificate);
-    tls_free(t->client);
 }
 
 static void print_boot_lines(struct mail *m)
@@ -270,6 +257,7 @@ static void connect_broker_to_host(struct host *h, struct broker_options *o)
     o->resolve = network_resolve_all;
     o->server_tls = certificate_tls(h->broker_tls.certificate);
     o->client_tls = h->broker_tls.client;
+    o->replication_tls = &h->broker_tls.replication;
     o->local_namesrv = h->names_local ? rpc_listener_port(h->names_local) : NULL;
     o->local_namesrv_at = h->names_at;
     o->first_registration_done = on_first_registration;
@@ -386,6 +374,8 @@ static err_t start_ops(struct host *h, const struct config *any)
 {
     struct ops_source sources[OPS_SOURCES_MAX];
     struct ops_options o = {.config = any, .serve = any->metrics.exporter == METRICS_PROM, .sources = sources};
+    o.server = any == h->broker_config ? CONFIG_BROKER : any == h->namesrv_config ? CONFIG_NAMESRV : CONFIG_PROXY;
+    o.keep_generated = h->proxy_config && (h->namesrv_config || !h->broker_config);
     if (any->metrics.exporter == METRICS_DISABLE && !getenv("NOTIFY_SOCKET")) return NULL;
     if (h->namesrv) sources[o.count++] = (struct ops_source){"name server", rpc_tasks(h->loop), scrape_namesrv, namesrv_is_well, h->namesrv};
     if (h->broker) sources[o.count++] = (struct ops_source){"broker", rpc_tasks(h->broker_loop), scrape_broker, broker_is_well, h->broker};
@@ -555,7 +545,7 @@ static void say_ops(const struct host *h)
 {
     char text[ADDR_TEXT_MAX];
     struct addr at;
-    if (ops_addr(h->ops, &at)) printf("  metrics      http://%s/metrics for Prometheus; /healthz, /readyz\n", addr_format(&at, text));
+    if (ops_addr(h->ops, &at)) printf("  metrics      %s://%s/metrics for Prometheus; /healthz, /readyz\n", ops_scheme(h->ops), addr_format(&at, text));
 }
 
 /* In permissive mode a client avoids the certificate check by using plaintext. */
@@ -685,12 +675,12 @@ static err_t stop(struct host *h)
     ops_free(h->ops);   /* nobody posts to it any more, nor it to them */
     err_t e = hosted_broker_free(h->broker);
     h->broker = NULL;
-    close_tls(&h->broker_tls);
+    server_tls_close(&h->broker_tls);
     real_loop_free(h->broker_loop);
     rpc_listener_close(h->names_local);
     rpc_listener_close(h->names_port);
     err_t names = namesrv_free(h->namesrv);
-    close_tls(&h->namesrv_tls);
+    server_tls_close(&h->namesrv_tls);
     real_loop_free(h->loop);
     free(h->boot_namesrv_addr);
     if (e) err_drop(names, "only the first error is reported");

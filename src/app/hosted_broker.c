@@ -5,6 +5,7 @@
 #include "failover/controller/controlled.h"
 #include "failover/failover.h"
 #include "os/random.h"
+#include "server/certificate.h"
 #include "server/tls_settings.h"
 
 #include <stdlib.h>
@@ -14,7 +15,7 @@ struct hosted_broker {
     struct broker *broker;
     struct failover *replica;
     struct controlled *controlled;
-    struct tls *etcd_tls;
+    struct certificate *etcd_tls;
 };
 
 static bool is_set(const char *text)
@@ -22,27 +23,12 @@ static bool is_set(const char *text)
     return text && *text;
 }
 
-static err_t load_client_certificate(const struct config *config, struct tls *tls)
+static err_t open_etcd_tls(const struct broker_options *options, struct certificate **out)
 {
-    struct buf certificate = BUF_EMPTY, key = BUF_EMPTY;
-    err_t e = tls_settings_read_pem(config->store.etcd_cert, &certificate);
-    if (!e) e = tls_settings_read_pem(config->store.etcd_key, &key);
-    if (!e) e = tls_client_identify(tls, buf_slice(&certificate), buf_slice(&key), NULL);
-    buf_done(&certificate);
-    buf_done(&key);
-    return err_in(e, "etcdCertFile and etcdKeyFile");
-}
-
-/* *out may be set even after an error. */
-static err_t open_etcd_tls(const struct config *config, struct tls **out)
-{
-    if (!is_set(config->store.etcd_ca)) return NULL;
-    struct buf trusted = BUF_EMPTY;
-    err_t e = tls_settings_read_pem(config->store.etcd_ca, &trusted);
-    if (!e) e = tls_client_new(trusted.n ? buf_slice(&trusted) : SLICE(""), out);
-    buf_done(&trusted);
-    if (e) return err_in(e, "etcdCaFile");
-    return is_set(config->store.etcd_cert) ? load_client_certificate(config, *out) : NULL;
+    if (!is_set(options->config->store.etcd_ca)) return NULL;
+    struct tls_client_settings settings = tls_settings_for_etcd(options->config);
+    struct certificate_options o = {.config = options->config, .tasks = &options->loop->tasks};
+    return certificate_new_client(&o, &settings, out);
 }
 
 err_t hosted_broker_check(const struct config *config)
@@ -51,16 +37,18 @@ err_t hosted_broker_check(const struct config *config)
         return is_set(config->store.root) ? failover_check_alone(config, fs_real()) : NULL;
     }
     struct tls *tls = NULL;
+    struct tls_client_settings settings = tls_settings_for_etcd(config);
     err_t e = etcd_check_endpoints(slice_text(config->store.etcd_endpoints));
-    if (!e) e = open_etcd_tls(config, &tls);
+    if (!e && is_set(config->store.etcd_ca)) e = tls_settings_load_client(&settings, &tls);
     tls_free(tls);
     return e;
 }
 
 static err_t start_replica(struct hosted_broker *hosted, const struct broker_options *options)
 {
-    err_t e = open_etcd_tls(options->config, &hosted->etcd_tls);
-    struct failover_options more = {.etcd_tls = hosted->etcd_tls, .secure_random = random_seed};
+    err_t e = open_etcd_tls(options, &hosted->etcd_tls);
+    struct failover_options more = {.etcd_tls = certificate_tls(hosted->etcd_tls),
+                                    .secure_random = random_seed};
     return e ? e : failover_new(options, &more, &hosted->replica);
 }
 
@@ -105,7 +93,7 @@ err_t hosted_broker_free(struct hosted_broker *hosted)
     if (!hosted) return NULL;
     err_t e = hosted->replica ? failover_free(hosted->replica) : broker_free(hosted->broker);
     if (hosted->controlled) e = controlled_free(hosted->controlled);
-    tls_free(hosted->etcd_tls);
+    certificate_free(hosted->etcd_tls);
     free(hosted);
     return e;
 }

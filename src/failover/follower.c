@@ -136,6 +136,7 @@ static void connect_to(struct failover *node, const struct group_member *leader)
         .heartbeat_ms = follower_heartbeat_ms(node),
         .silence_ms = node->silence_ms,
         .counters = &node->counters,
+        .tls = node->options.replication_tls,
         .epochs = &node->epochs,
         .epochs_path = node->epochs_path,
         .id = node->id,

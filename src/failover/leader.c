@@ -63,6 +63,7 @@ static err_t start_sender(struct failover *node)
         .loop = node->options.loop,
         .store = node->store,
         .listen = replication_port(node),
+        .tls = node->options.replication_tls,
         .epochs = &node->epochs,
         .secret = slice_text(node->view.record.secret),
         .heartbeat_ms = follower_heartbeat_ms(node),

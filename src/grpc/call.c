@@ -31,8 +31,8 @@ static struct slice find_attribute(const struct grpc_conn *c, const char *name)
 
 struct slice grpc_call_header(const struct grpc_call *k, const char *name)
 {
-    struct slice found = grpc_headers_find(&k->headers, slice_text(name));
-    return found.p ? found : find_attribute(k->conn, name);
+    if (slice_starts(slice_text(name), SLICE("proxy_protocol_"))) return find_attribute(k->conn, name);
+    return grpc_headers_find(&k->headers, slice_text(name));
 }
 
 void grpc_call_forget_headers(struct grpc_call *k) { grpc_headers_keep_path(&k->headers); }

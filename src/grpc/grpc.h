@@ -15,6 +15,7 @@
 
 #include <stdint.h>
 
+struct config_security;
 struct grpc_call;
 struct grpc_server;
 struct loop;
@@ -46,7 +47,7 @@ struct grpc_service {
 void  grpc_call_set_data(struct grpc_call *c, void *data);   /* the service's own */
 void *grpc_call_data(const struct grpc_call *c);
 /* A request header by its lower-case name, of several the last; or what a proxy told with its PROXY header ("proxy_protocol_addr" and
- * others). Empty (p NULL) when there is none. Valid as long as the call. */
+ * others), which no request header can replace. Empty (p NULL) when there is none. Valid as long as the call. */
 struct slice grpc_call_header(const struct grpc_call *c, const char *name);
 /* Nobody asks for headers any more: their memory is given back, but for the path's. What was got of them is gone. */
 void grpc_call_forget_headers(struct grpc_call *c);
@@ -78,6 +79,7 @@ struct grpc_options {
     const struct tls *tls;            /* NULL: plaintext alone */
     bool     tls_only;                /* plaintext is refused */
     struct metrics *metrics;          /* where calls and connections are counted; NULL: nowhere */
+    const struct config_security *security; /* Whose PROXY headers count; NULL: those of all. */
 };
 /* 130 MiB, 32 KiB, 1000, 64 MiB, 120 s */
 struct grpc_options grpc_options_default(void);

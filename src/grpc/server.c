@@ -118,6 +118,7 @@ struct grpc_server *grpc_server_new(struct loop *loop, const struct grpc_service
     conn_group_init(&s->group, loop);
     enum tls_mode mode = !s->options.tls ? TLS_DISABLED : s->options.tls_only ? TLS_ENFORCING : TLS_PERMISSIVE;
     sniffer_init(&s->sniffer, loop, s->options.tls, mode, on_found, on_refused, s);
+    s->sniffer.security = s->options.security;
     timer_init(&s->scan, scan, s);
     timer_start(&loop->tasks, &s->scan, SCAN_MS);
     return s;

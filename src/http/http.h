@@ -14,6 +14,7 @@ enum { HTTP_HEAD_MAX = 8192, HTTP_CONNS_MAX = 64, HTTP_IDLE_MS = 60000 };
 
 struct http_server;
 struct http_call;
+struct tls_endpoint;
 
 struct http_service {
     /* `path` is without a query, as it was sent, and valid during the call. Answers now or later. */
@@ -23,6 +24,8 @@ struct http_service {
 
 /* Errors: NETWORK. */
 err_t http_listen(struct loop *loop, const struct addr *at, const struct http_service *service, struct http_server **out) MUST_CHECK;
+/* Serves later connections by TLS, as the endpoint says. It outlives the server. */
+void http_use_tls(struct http_server *s, const struct tls_endpoint *tls);
 struct addr http_addr(const struct http_server *s);
 /* Calls that are not answered are gone without their answers: their handlers must not answer any more. NULL is fine. */
 void http_close(struct http_server *s);

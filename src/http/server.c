@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "net/conn.h"
 #include "net/input_budget.h"
+#include "net/tls.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -14,6 +15,7 @@ struct http_server {
     struct loop *loop;
     struct listener *listener;
     struct http_service service;
+    const struct tls_endpoint *tls; /* NULL: plaintext */
     struct conn_group group;
     struct list conns;
     size_t count;
@@ -231,8 +233,10 @@ static void on_unit(void *ctx, uint8_t *p, size_t n)
 
 static void on_end(void *ctx, err_t e)
 {
+    struct http_conn *c = ctx;
+    if (err_code(e) == ERR_FRAME) log_refusal(&c->remote, err_text(e));
     err_free(e);
-    conn_end(ctx);
+    conn_end(c);
 }
 
 static void on_revoked(void *ctx, err_t why)
@@ -261,7 +265,7 @@ static void on_accepted(void *ctx, struct stream *stream, const struct addr *rem
     timer_init(&c->next, look_at_output, c);
     list_add(&s->conns, &c->node);
     s->count++;
-    c->conn = conn_new(&s->group, stream, &conn_events, &limits, c);
+    c->conn = conn_new(&s->group, tls_endpoint_accept(s->tls, stream), &conn_events, &limits, c);
 }
 
 /* --- answers --- */
@@ -342,6 +346,8 @@ err_t http_listen(struct loop *loop, const struct addr *at, const struct http_se
     *out = s;
     return NULL;
 }
+
+void http_use_tls(struct http_server *s, const struct tls_endpoint *tls) { s->tls = tls; }
 
 struct addr http_addr(const struct http_server *s) { return listener_addr(s->listener); }
 

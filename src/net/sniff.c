@@ -1,6 +1,7 @@
 #include "net/sniff.h"
 
 #include "net/proxy_header.h"
+#include "net/proxy_trust.h"
 #include "net/replay.h"
 #include "net/tls.h"
 
@@ -130,6 +131,19 @@ static void cut_front(struct newcomer *n, size_t size)
     memmove(n->in.p, n->in.p + size, n->in.n);
 }
 
+/* Returns false if the connection was refused. */
+static bool take_header(struct newcomer *n, const struct proxy_header *h)
+{
+    err_t e = proxy_trust_admit(n->sniffer->security, &n->remote);
+    if (e) {
+        give_up(n, e);
+        return false;
+    }
+    keep_header(n, h);
+    cut_front(n, h->size);
+    return true;
+}
+
 /* True: the first bytes are the client's own. */
 static bool pass_proxy(struct newcomer *n)
 {
@@ -141,8 +155,7 @@ static bool pass_proxy(struct newcomer *n)
         give_up(n, err_new(ERR_FRAME, "invalid PROXY protocol header"));
         return false;
     case PROXY_FOUND:
-        keep_header(n, &h);
-        cut_front(n, h.size);
+        if (!take_header(n, &h)) return false;
         break;
     }
     n->past_proxy = true;

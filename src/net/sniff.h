@@ -41,6 +41,7 @@ struct sniffer {
     struct list pending;
     const struct tls *tls;       /* NULL: no TLS; may be changed any time */
     enum tls_mode mode;
+    const struct config_security *security; /* For net/proxy_trust; NULL after sniffer_init(). */
     void (*found)(void *ctx, const struct sniffed *what);
     /* A connection was given up. Takes e. */
     void (*refused)(void *ctx, const struct addr *remote, err_t e);

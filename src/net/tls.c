@@ -27,6 +27,14 @@ static int choose_protocol(SSL *ssl, const unsigned char **out, unsigned char *o
     return SSL_TLSEXT_ERR_NOACK;
 }
 
+bool tls_pem_has_ended(void)
+{
+    unsigned long last = ERR_peek_last_error();
+    if (ERR_GET_LIB(last) != ERR_LIB_PEM || ERR_GET_REASON(last) != PEM_R_NO_START_LINE) return false;
+    ERR_clear_error();
+    return true;
+}
+
 static bool use_chain(SSL_CTX *c, BIO *pem)
 {
     X509 *own = PEM_read_bio_X509_AUX(pem, NULL, NULL, NULL);
@@ -36,8 +44,7 @@ static bool use_chain(SSL_CTX *c, BIO *pem)
         fine = SSL_CTX_add0_chain_cert(c, next) == 1;
         if (!fine) X509_free(next);
     }
-    if (fine) ERR_clear_error();   /* the end of the text */
-    return fine;
+    return fine && tls_pem_has_ended();
 }
 
 struct password {
@@ -91,6 +98,19 @@ static int accept_any_certificate(int verified, X509_STORE_CTX *store)
     return 1;
 }
 
+/* A resumed session is not verified again, and its new tickets would outlive the certificate. */
+static SSL_TICKET_RETURN judge_ticket(SSL *ssl, SSL_SESSION *session, const unsigned char *key_name,
+                                      size_t key_name_bytes, SSL_TICKET_STATUS status, void *ctx)
+{
+    (void)ssl, (void)key_name, (void)key_name_bytes, (void)ctx;
+    if (status != SSL_TICKET_SUCCESS && status != SSL_TICKET_SUCCESS_RENEW)
+        return SSL_TICKET_RETURN_IGNORE_RENEW;
+    const X509 *certificate = SSL_SESSION_get0_peer(session);
+    if (certificate && X509_cmp_current_time(X509_get0_notAfter(certificate)) <= 0)
+        return SSL_TICKET_RETURN_IGNORE_RENEW;
+    return status == SSL_TICKET_SUCCESS ? SSL_TICKET_RETURN_USE : SSL_TICKET_RETURN_USE_RENEW;
+}
+
 static err_t ask_clients_for_certificates(SSL_CTX *c, const struct tls_server_policy *policy)
 {
     static const unsigned char session_context[] = "skylark";
@@ -102,6 +122,7 @@ static err_t ask_clients_for_certificates(SSL_CTX *c, const struct tls_server_po
     SSL_CTX_set_session_id_context(c, session_context, sizeof session_context - 1);
     /* As in Java, a trusted certificate need not be a root. */
     X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(c), X509_V_FLAG_PARTIAL_CHAIN);
+    if (policy->verify_clients) SSL_CTX_set_session_ticket_cb(c, NULL, judge_ticket, NULL);
     if (policy->verify_clients && policy->trusted.p) tls_enable_client_names(c);
     return policy->verify_clients ? tls_use_trusted(c, policy->trusted) : NULL;
 }
@@ -124,6 +145,7 @@ err_t tls_load(struct tls *t, struct slice certificates, struct slice key)
     SSL_CTX *c = context_new();
     err_t e = tls_use_certificate(c, certificates, key, t->policy.key_password);
     if (!e) e = ask_clients_for_certificates(c, &t->policy);
+    if (!e) e = tls_use_algorithms(c, &t->policy.algorithms);
     if (e) {
         SSL_CTX_free(c);
         return e;
@@ -131,6 +153,14 @@ err_t tls_load(struct tls *t, struct slice certificates, struct slice key)
     SSL_CTX_free(t->context);
     t->context = c;
     return NULL;
+}
+
+void tls_replace(struct tls *t, struct tls *fresh)
+{
+    SSL_CTX *former = t->context;
+    t->context = fresh->context;
+    fresh->context = former;
+    tls_free(fresh);
 }
 
 err_t tls_new(struct slice certificates, struct slice key, struct tls **out)
@@ -161,6 +191,8 @@ static void free_policy(struct tls *t)
 {
     free((char *)t->policy.key_password);
     free((uint8_t *)t->policy.trusted.p);
+    free((char *)t->policy.algorithms.protocols);
+    free((char *)t->policy.algorithms.ciphers);
 }
 
 void tls_server_configure(struct tls *t, const struct tls_server_policy *policy)
@@ -169,6 +201,9 @@ void tls_server_configure(struct tls *t, const struct tls_server_policy *policy)
     t->policy = *policy;
     if (policy->key_password) t->policy.key_password = must_strdup(policy->key_password);
     if (policy->trusted.p) t->policy.trusted.p = (const uint8_t *)must_dup(policy->trusted);
+    struct tls_algorithms *own = &t->policy.algorithms;
+    if (own->protocols) own->protocols = must_strdup(own->protocols);
+    if (own->ciphers) own->ciphers = must_strdup(own->ciphers);
 }
 
 err_t tls_prepare(struct tls *t)

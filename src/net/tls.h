@@ -18,12 +18,22 @@ struct tls *tls_new_later(struct slice certificates, struct slice key);
 /* A server that generates a self-signed certificate for `host` when the first client wants TLS. */
 struct tls *tls_new_self_signed(const char *host);
 
+/* The values of tls.protocols and tls.ciphers: comma-separated names. NULL or empty: the default.
+ * A protocol version is off if `ciphers` has no suite for it. */
+struct tls_algorithms {
+    const char *protocols; /* TLSv1.2, TLSv1.3 */
+    const char *ciphers;   /* IANA or OpenSSL names */
+};
+/* Checks the names; it sets OpenSSL up only if there are any. Errors: CONFIG. */
+err_t tls_algorithms_check(const struct tls_algorithms *algorithms) MUST_CHECK;
+
 enum tls_client_auth { TLS_CLIENT_AUTH_NONE, TLS_CLIENT_AUTH_OPTIONAL, TLS_CLIENT_AUTH_REQUIRE };
 struct tls_server_policy {
     const char *key_password; /* NULL: the key is not encrypted */
     enum tls_client_auth client_auth;
     bool verify_clients;  /* false: any client certificate is accepted */
     struct slice trusted; /* PEM, for verify_clients; p NULL: the system's authorities */
+    struct tls_algorithms algorithms;
 };
 /* Copies the policy. It applies from the next tls_load() or tls_prepare() on. */
 void tls_server_configure(struct tls *t, const struct tls_server_policy *policy);
@@ -31,6 +41,11 @@ void tls_server_configure(struct tls *t, const struct tls_server_policy *policy)
 err_t tls_prepare(struct tls *t) MUST_CHECK;
 /* Streams that begin after it have the new certificate; after an error the old one stays. Errors: CONFIG. */
 err_t tls_load(struct tls *t, struct slice certificates, struct slice key) MUST_CHECK;
+/* Later streams of `t` get the certificate, trust and settings of `fresh`, which is of the same
+ * side, is loaded, and is freed here. It may have been built on another thread. */
+void tls_replace(struct tls *t, struct tls *fresh);
+/* Returns whether a client's certificate can give its stream a certificate_name. */
+bool tls_names_clients(const struct tls *t);
 void tls_free(struct tls *t);
 
 /* Takes `below`, which has not been started. What goes wrong is told by `end` of the new stream. */
@@ -40,6 +55,16 @@ struct stream *tls_stream_new(const struct tls *t, struct stream *below);
  * FRAME. t NULL means TLS_DISABLED. The result is started once, and the client sends first. */
 struct stream *tls_stream_accept(const struct tls *t, enum tls_mode mode, struct stream *below);
 
+/* The TLS of a port that has a mode of its own, and of the connections to such ports. */
+struct tls_endpoint {
+    const struct tls *server; /* NULL means TLS_DISABLED. */
+    enum tls_mode mode;
+    const char *mode_key;     /* The key that sets `mode`, for refusals; a literal. */
+    const struct tls *client; /* NULL: connections are made in plaintext. */
+};
+/* Works like tls_stream_accept(). With a NULL endpoint it returns `below`. */
+struct stream *tls_endpoint_accept(const struct tls_endpoint *endpoint, struct stream *below);
+
 /* --- the client's side --- */
 
 /* Servers must show a certificate that one of these vouches for (PEM; p NULL: those that the system trusts). Errors: CONFIG. */
@@ -48,10 +73,13 @@ err_t tls_client_new(struct slice trusted, struct tls **out) MUST_CHECK;
 struct tls_client_policy {
     const char *server_name; /* expected in every certificate instead of the host connected to; copied. NULL: the host */
     bool unverified;         /* any certificate is accepted */
-    bool any_name;           /* as in Java: names are not compared, a trusted CA need be no root */
+    bool any_name;           /* as in Java: names are not compared */
+    bool partial_chain;      /* as in Java: a trusted certificate need not be a root */
     bool without_h2;         /* no protocol is offered by ALPN */
 };
 void tls_client_configure(struct tls *t, const struct tls_client_policy *policy);
+/* Limits what the client offers, before the first stream. Errors: CONFIG. */
+err_t tls_client_restrict(struct tls *t, const struct tls_algorithms *algorithms) MUST_CHECK;
 /* Sets the certificate (PEM) that the client presents. password may be NULL. Errors: CONFIG. */
 err_t tls_client_identify(struct tls *t, struct slice certificates, struct slice key,
                           const char *password) MUST_CHECK;

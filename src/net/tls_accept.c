@@ -13,6 +13,7 @@ struct accept_stream {
     struct stream *below; /* the socket, or the TLS stream on top of it */
     const struct tls *tls;
     enum tls_mode mode;
+    const char *mode_key;
     const struct stream_events *events;
     void *ctx;
 };
@@ -43,16 +44,17 @@ static void pass_written(void *ctx)
     a->events->written(a->ctx);
 }
 
-static void refuse(struct accept_stream *a, const char *why)
+/* Takes e. */
+static void refuse(struct accept_stream *a, err_t e)
 {
     stream_pause(a->below, true);
-    pass_end(a, err_new(ERR_FRAME, "%s", why));
+    pass_end(a, e);
 }
 
 static void end_before_data(void *ctx, err_t e)
 {
     if (e)
-        refuse(ctx, err_text(e));
+        refuse(ctx, err_new(ERR_FRAME, "%s", err_text(e)));
     else
         pass_end(ctx, NULL);
     err_free(e);
@@ -71,13 +73,13 @@ static void on_first_data(void *ctx, uint8_t *p, size_t n)
     struct accept_stream *a = ctx;
     bool wants_tls = p[0] == TLS_HANDSHAKE;
     if (wants_tls && a->mode == TLS_DISABLED)
-        refuse(a, "TLS is disabled (tls.server.mode)");
+        refuse(a, err_new(ERR_FRAME, "TLS is disabled (%s)", a->mode_key));
     else if (wants_tls)
         begin_tls(a, slice_of(p, n));
     else if (a->mode != TLS_ENFORCING)
         hand_over(a, p, n);
     else
-        refuse(a, "only TLS is allowed (tls.server.mode=enforcing)");
+        refuse(a, err_new(ERR_FRAME, "only TLS is allowed (%s=enforcing)", a->mode_key));
 }
 
 static void op_start(struct stream *s, const struct stream_events *events, void *ctx)
@@ -113,7 +115,7 @@ static void op_close(struct stream *s)
     free(of(s));
 }
 
-struct stream *tls_stream_accept(const struct tls *t, enum tls_mode mode, struct stream *below)
+struct stream *tls_endpoint_accept(const struct tls_endpoint *endpoint, struct stream *below)
 {
     static const struct stream_ops ops = {
         .start = op_start,
@@ -123,10 +125,18 @@ struct stream *tls_stream_accept(const struct tls *t, enum tls_mode mode, struct
         .local = op_local,
         .half_close = op_half_close,
     };
+    if (!endpoint) return below;
     struct accept_stream *a = must_zero(sizeof *a);
     a->stream = (struct stream){below->loop, &ops, below->budget, NULL, below->is_own_process};
     a->below = below;
-    a->tls = t;
-    a->mode = t ? mode : TLS_DISABLED;
+    a->tls = endpoint->server;
+    a->mode = endpoint->server ? endpoint->mode : TLS_DISABLED;
+    a->mode_key = endpoint->mode_key;
     return &a->stream;
+}
+
+struct stream *tls_stream_accept(const struct tls *t, enum tls_mode mode, struct stream *below)
+{
+    struct tls_endpoint endpoint = {.server = t, .mode = mode, .mode_key = "tls.server.mode"};
+    return tls_endpoint_accept(&endpoint, below);
 }

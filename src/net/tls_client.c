@@ -15,8 +15,7 @@ static bool trust(SSL_CTX *c, struct slice pem)
     for (X509 *one; text && (one = PEM_read_bio_X509(text, NULL, NULL, NULL)); X509_free(one))
         count += X509_STORE_add_cert(SSL_CTX_get_cert_store(c), one) == 1;
     BIO_free(text);
-    if (count) ERR_clear_error();   /* the end of the text */
-    return count;
+    return count && tls_pem_has_ended();
 }
 
 err_t tls_use_trusted(SSL_CTX *c, struct slice trusted)
@@ -61,8 +60,13 @@ void tls_client_configure(struct tls *t, const struct tls_client_policy *policy)
     if (policy->unverified) SSL_CTX_set_verify(t->context, SSL_VERIFY_NONE, NULL);
     if (policy->without_h2) SSL_CTX_set_alpn_protos(t->context, NULL, 0);
     t->any_name = policy->any_name;
-    if (policy->any_name)
+    if (policy->partial_chain)
         X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(t->context), X509_V_FLAG_PARTIAL_CHAIN);
+}
+
+err_t tls_client_restrict(struct tls *t, const struct tls_algorithms *algorithms)
+{
+    return tls_use_algorithms(t->context, algorithms);
 }
 
 err_t tls_client_identify(struct tls *t, struct slice certificates, struct slice key,

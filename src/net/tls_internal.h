@@ -22,6 +22,11 @@ err_t tls_use_certificate(SSL_CTX *c, struct slice certificates, struct slice ke
 /* Makes a context trust the authorities in a PEM text; p NULL: the system's. Errors: CONFIG. */
 err_t tls_use_trusted(SSL_CTX *c, struct slice trusted) MUST_CHECK;
 
+/* Limits a context, which already has its key if it is a server's. Errors: CONFIG. */
+err_t tls_use_algorithms(SSL_CTX *c, const struct tls_algorithms *algorithms) MUST_CHECK;
+/* After a read of PEM has failed: returns whether the text simply ended, and clears that error. */
+bool tls_pem_has_ended(void);
+
 /* Declares that a server context verifies clients against a configured trust file. */
 void tls_enable_client_names(SSL_CTX *c);
 /* Returns the common name of the client's certificate after the handshake; the caller frees it.

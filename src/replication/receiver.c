@@ -1,6 +1,7 @@
 /* receiver.c: opens and watches the connection to the leader, and delivers the owner's events. */
 #include "replication/receiver_state.h"
 
+#include "net/tls.h"
 #include "replication/autoswitch_frame.h"
 #include "replication/backfill.h"
 #include "replication/classic_frame.h"
@@ -206,6 +207,8 @@ static void on_connected(void *ctx, err_t e, struct stream *stream)
         struct addr local = stream_local(stream);
         const struct conn_events *events = r->options.epochs ? &epoch_events : &classic_events;
         if (r->options.is_autoswitch) events = &autoswitch_events;
+        const struct tls *tls = r->options.tls ? r->options.tls->client : NULL;
+        if (tls) stream = tls_stream_connect_to(tls, stream, r->address);
         r->conn = conn_new(&r->conns, stream, events, &limits, r);
         r->liveness.heard = true;
         receiver_greet(r, &local);

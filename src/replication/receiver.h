@@ -14,6 +14,7 @@
 
 struct receiver;
 struct store;
+struct tls_endpoint;
 
 /* Slices and the path are copied. Events come from a timer, never from inside receiver_new() or the
  * store, and the receiver may be freed in any of them. */
@@ -25,6 +26,7 @@ struct receiver_options {
     int64_t heartbeat_ms; /* The leader gets a report at least this often. */
     int64_t silence_ms;   /* The connection ends after so long without a byte from the leader. */
     struct replication_counters *counters; /* Required. */
+    const struct tls_endpoint *tls;        /* Outlives the receiver. NULL: plaintext. */
 
     /* The follower's epochs. NULL selects the classic stream, which ignores this group of fields.
      * The list becomes the leader's as soon as that is durable in the file. */

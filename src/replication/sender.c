@@ -2,6 +2,7 @@
 #include "replication/sender_state.h"
 
 #include "base/log.h"
+#include "net/tls.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -77,6 +78,12 @@ bool sender_request_copy(struct sender *sender, int64_t id, int64_t record_offse
 
 /* --- accepting --- */
 
+bool sender_awaits_certificates(const struct sender *sender)
+{
+    const struct tls_endpoint *tls = sender->options.tls;
+    return tls && tls->mode != TLS_DISABLED && tls_names_clients(tls->server);
+}
+
 bool peer_become_link(struct peer *peer)
 {
     struct sender *sender = peer->sender;
@@ -132,10 +139,10 @@ static void on_accepted(void *ctx, struct stream *stream, const struct addr *rem
     struct sender *sender = ctx;
     const struct sender_options *o = &sender->options;
     struct replica_link link = {.serial = ++sender->serial, .remote = *remote, .offset = -1};
-    if (!o->epochs && o->admit && !o->admit(o->ctx, &link)) {
+    if (!o->epochs && o->admit && !sender_awaits_certificates(sender) && !o->admit(o->ctx, &link)) {
         char text[ADDR_TEXT_MAX];
         stream_fault_record(FAULT_STRANGER, o->counters, addr_format(remote, text),
-                            "this host is not known as a slave of this broker");
+                            UNKNOWN_SLAVE_TEXT);
         stream_close(stream);
         return;
     }
@@ -150,7 +157,8 @@ static void on_accepted(void *ctx, struct stream *stream, const struct addr *rem
     stream->budget = NULL;
     const struct conn_events *events = o->epochs ? &epoch_peer_events : &classic_peer_events;
     if (o->is_autoswitch) events = &autoswitch_peer_events;
-    peer->conn = conn_new(&sender->conns, stream, events, &limits, peer);
+    peer->conn =
+        conn_new(&sender->conns, tls_endpoint_accept(o->tls, stream), events, &limits, peer);
     if (!sender->tick_timer.armed)
         timer_start(sender->tasks, &sender->tick_timer, peer->liveness.tick_ms);
 }

@@ -14,6 +14,7 @@
 
 struct sender;
 struct store;
+struct tls_endpoint;
 
 enum {
     SENDER_LINKS_MAX = 32,      /* Followers at a time; further ones are refused. */
@@ -26,6 +27,7 @@ struct replica_link {
     int64_t id;      /* 0 on the classic stream. Otherwise a new link replaces one of its id. */
     uint64_t serial; /* Unique within the sender; a newer connection has a higher number. */
     struct addr remote;
+    const char *certificate_name; /* Of its verified TLS certificate, or NULL. */
     int64_t offset;   /* The follower has the log up to here; -1 before the first valid report. */
     int64_t heard_ms; /* Monotonic time of the last frame from the follower. */
     /* The latest monotonic time at which the log ended at or below `offset`; 0 if none is known. */
@@ -38,6 +40,7 @@ struct sender_options {
     struct loop *loop;
     struct store *store; /* Outlives the sender, which takes its store_on_progress(). */
     struct addr listen;
+    const struct tls_endpoint *tls;  /* Outlives the sender. NULL: plaintext. */
     const struct epoch_list *epochs; /* Borrowed, and not empty. NULL selects the classic stream. */
     struct slice secret;             /* Copied. Followers must know it; not used if classic. */
     bool is_autoswitch;              /* With epochs: Apache RocketMQ's stream, without a secret. */
@@ -48,7 +51,8 @@ struct sender_options {
     int64_t catch_up_bytes_per_second;
     struct replication_counters *counters; /* Required. */
     /* Decides whether a peer may follow: when a classic connection is accepted, or when any other
-     * has authenticated. NULL admits all. It must not free the sender. */
+     * has authenticated. If certificates can name peers, a classic one is judged at its first
+     * report instead. NULL admits all. It must not free the sender. */
     bool (*admit)(void *ctx, const struct replica_link *link);
     /* Announces a report, a new or closed link, or progress of the store. It may run inside the
      * store's listener, and must not free the sender. */

@@ -11,6 +11,7 @@
 static void note_heard(struct peer *peer)
 {
     peer->liveness.heard = true;
+    peer->link.certificate_name = conn_stream(peer->conn)->certificate_name;
     peer->link.heard_ms = tasks_mono_ms(peer->sender->tasks);
 }
 
@@ -97,6 +98,16 @@ static void take_report(struct peer *peer, int64_t offset)
     notify_owner(peer->sender);
 }
 
+/* Returns false if the peer was closed. */
+static bool admit_classic(struct peer *peer)
+{
+    const struct sender_options *o = &peer->sender->options;
+    if (!o->admit || !sender_awaits_certificates(peer->sender)) return true;
+    if (o->admit(o->ctx, &peer->link)) return true;
+    peer_fail(peer, FAULT_STRANGER, err_new(ERR_REFUSED, UNKNOWN_SLAVE_TEXT));
+    return false;
+}
+
 static void on_classic_report(void *ctx, uint8_t *p, size_t n)
 {
     (void)n;
@@ -106,7 +117,7 @@ static void on_classic_report(void *ctx, uint8_t *p, size_t n)
     if (peer->state == PEER_AWAITS_START) {
         /* An empty slave gets the whole log, and lacks nothing that precedes it. */
         int64_t start = offset ? offset : store_log_min(peer->sender->options.store);
-        if (!check_start(peer, start) || !peer_become_link(peer)) return;
+        if (!admit_classic(peer) || !check_start(peer, start) || !peer_become_link(peer)) return;
         peer->link.offset = start;
         start_streaming(peer, start);
     }

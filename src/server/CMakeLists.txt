@@ -4,6 +4,7 @@ room(server
     edge.c
     front.c
     ops.c
+    server_tls.c
     teller.c
     tls_settings.c
   USES os codec net rpc grpc http telemetry proxy)

@@ -1,9 +1,10 @@
-/* certificate.h: the certificate that one server presents, and its reloading when files change.
+/* certificate.h: the TLS context of a port or of outgoing connections, reloaded when files change.
  *
- * The certificate comes from the configured files, or is generated. A generated one is kept in
+ * A port's certificate comes from the configured files, or is generated. A generated one is kept in
  * tls/skylark.crt and tls/skylark.key below dataFolder if the caller asks for that and the
  * directory is writable. Otherwise it lives in memory, from the first TLS client on.
- * Thread: one loop. certificate_new() blocks; changed files are read by a worker.
+ * Thread: one loop. certificate_new() blocks; a worker reads and parses changed files. A context
+ * is used only on that loop, so each loop has certificates of its own.
  */
 #ifndef SKYLARK_APP_CERTIFICATE_H
 #define SKYLARK_APP_CERTIFICATE_H
@@ -13,23 +14,30 @@
 #include "os/tasks.h"
 
 struct certificate;
+struct tls_client_settings;
 
 struct certificate_options {
     const struct config *config;
     enum config_owner server; /* CONFIG_NAMESRV, CONFIG_BROKER or CONFIG_PROXY */
     bool keep_generated;      /* a generated certificate is kept below dataFolder */
-    bool without_client_auth; /* clients are not asked for certificates, whatever is configured */
+    bool without_client_auth; /* clients are asked only for authenticationByCertificate */
+    bool has_own_mode;        /* the port uses TLS even if tls.server.mode is disabled */
     struct tasks *tasks;
 };
 
-/* Returns the first error that a start would report for the TLS keys and their files, for all
- * servers in c->owner. Writes nothing. Errors: CONFIG. */
+/* Returns the first error that a start would report for the TLS keys, their files and
+ * proxyProtocolNetworks, for all servers in c->owner. Writes nothing. Errors: CONFIG. */
 err_t tls_check_config(const struct config *c) MUST_CHECK;
 
 /* Loads the certificate and starts watching its files. *out is NULL if tls.server.mode is
  * disabled; the functions below accept NULL. Errors: CONFIG. */
 err_t certificate_new(const struct certificate_options *options,
                       struct certificate **out) MUST_CHECK;
+/* Does the same for outgoing connections, with the files that the settings name. Of the options it
+ * uses `config` and `tasks`. Errors: CONFIG. */
+err_t certificate_new_client(const struct certificate_options *options,
+                             const struct tls_client_settings *settings,
+                             struct certificate **out) MUST_CHECK;
 /* Returns the context for new connections; NULL without TLS. */
 const struct tls *certificate_tls(const struct certificate *c);
 /* Returns the certificate's file; NULL without TLS or if the certificate is in memory only. */

@@ -1,8 +1,7 @@
 #include "server/edge.h"
 
-#include "server/certificate.h"
 #include "server/front.h"
-#include "server/tls_settings.h"
+#include "server/server_tls.h"
 #include "base/log.h"
 #include "base/metrics.h"
 #include "codec/proto/descriptors.h"
@@ -32,9 +31,8 @@ struct edge {
     pthread_t thread;
     bool runs;                        /* the thread */
     struct metrics metrics;
-    struct certificate *certificate;
-    struct certificate *grpc_certificate; /* NULL: the gRPC port uses `certificate` too */
-    struct tls *client_tls;           /* for calls to name servers and brokers; NULL: plaintext */
+    struct server_tls tls;
+    struct certificate *grpc_certificate; /* NULL: the gRPC port uses tls.certificate too */
     struct health *health;
     struct reflection *reflection;
     struct proxy *proxy;
@@ -65,11 +63,11 @@ bool edge_remoting_addr(const struct edge *e, struct addr *out)
     return true;
 }
 
-const struct certificate *edge_remoting_certificate(const struct edge *e) { return e->certificate; }
+const struct certificate *edge_remoting_certificate(const struct edge *e) { return e->tls.certificate; }
 
 const struct certificate *edge_grpc_certificate(const struct edge *e)
 {
-    return e->grpc_certificate ? e->grpc_certificate : e->certificate;
+    return e->grpc_certificate ? e->grpc_certificate : e->tls.certificate;
 }
 
 /* --- start --- */
@@ -80,11 +78,10 @@ static err_t start_tls(struct edge *e)
         .config = e->config, .server = CONFIG_PROXY, .tasks = &e->loop->tasks,
         .keep_generated = e->options.namesrv || !e->options.broker,
     };
-    err_t error = err_in(tls_settings_open_client(e->config, &e->client_tls), "TLS");
-    if (!error) error = certificate_new(&o, &e->certificate);
+    err_t error = server_tls_open(&e->tls, &o);
     /* The gRPC port of the Java proxy never asks for a client certificate, and its SDKs have none.
      * `skylark server` replaces no Java program, and protects all of its ports alike. */
-    if (error || e->options.namesrv || !certificate_asks_clients(e->certificate)) return error;
+    if (error || e->options.namesrv || !certificate_asks_clients(e->tls.certificate)) return error;
     o.without_client_auth = true;
     return certificate_new(&o, &e->grpc_certificate);
 }
@@ -105,7 +102,8 @@ static int64_t idle_ms(const struct edge *e) { return (int64_t)e->config->netty.
 static err_t open_front(struct edge *e, int32_t port, void (*take)(void *ctx, struct stream *s, const struct addr *remote), void *ctx)
 {
     struct front_options o = {.loop = e->loop, .grpc = e->grpc, .take = take, .take_ctx = ctx, .tls_mode = (enum tls_mode)e->config->netty.tls};
-    o.tls = certificate_tls(e->certificate);
+    o.tls = certificate_tls(e->tls.certificate);
+    o.security = &e->config->security;
     err_t error = network_resolve(slice_text(e->config->netty.bind_address), (uint16_t)port, &o.at);
     return error ? err_in(error, "bindAddress") : front_new(&o, &e->front);
 }
@@ -135,7 +133,7 @@ static err_t start_remoting(struct edge *e)
     snprintf(access, sizeof access, "%.255s:%d", host, port);
     struct proxy_remoting_options o = {.loop = e->loop, .namesrv_addr = e->namesrv_addr, .access = access, .idle_close_ms = idle_ms(e),
                                        .proxy = e->proxy, .local = local_port_of, .local_ctx = e,
-                                       .tls = e->client_tls, .local_security = e->options.broker_security};
+                                       .tls = e->tls.client, .local_security = e->options.broker_security};
     err_t error = proxy_remoting_new(&o, &e->remoting);
     return error ? error : open_front(e, port, take_for_proxy, e->remoting);
 }
@@ -159,6 +157,7 @@ static err_t start_grpc(struct edge *e)
     o.max_streams = (uint32_t)e->config->netty.grpc_max_calls;
     o.metrics = &e->metrics;
     o.tls = certificate_tls(edge_grpc_certificate(e));
+    o.security = &e->config->security;
     o.tls_only = e->config->netty.tls == TLS_ENFORCING;
     if (e->config->edge.one_port) return start_one_port(e, &o);
     err_t error = network_resolve(slice_text(e->config->netty.bind_address), (uint16_t)e->config->edge.grpc_port, &at);
@@ -192,7 +191,7 @@ static struct rpc_peer *connect_to(void *ctx, struct slice address, const struct
     struct local_port *here = local_port_of(e, address);
     if (here) return rpc_peer_new_local(e->loop, here, service, options);
     struct rpc_options by_socket = *options;
-    by_socket.tls = e->client_tls;
+    by_socket.tls = e->tls.client;
     return rpc_peer_new(e->loop, address, service, &by_socket);
 }
 
@@ -390,9 +389,8 @@ static void free_all(struct edge *e)
     close_front(e);
     grpc_server_close(e->grpc);
     proxy_free(e->proxy);
-    certificate_free(e->certificate);
+    server_tls_close(&e->tls);
     certificate_free(e->grpc_certificate);
-    tls_free(e->client_tls);
     if (!e->options.loop) real_loop_free(e->loop);
     health_free(e->health);
     reflection_free(e->reflection);

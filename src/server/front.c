@@ -47,6 +47,7 @@ err_t front_new(const struct front_options *options, struct front **out)
     }
     f->options = *options;
     sniffer_init(&f->sniffer, options->loop, options->tls, options->tls ? options->tls_mode : TLS_DISABLED, on_found, on_refused, f);
+    f->sniffer.security = options->security;
     *out = f;
     return NULL;
 }

@@ -22,6 +22,7 @@ struct front_options {
     void *take_ctx;
     const struct tls *tls;            /* NULL: plaintext alone */
     enum tls_mode tls_mode;
+    const struct config_security *security; /* Whose PROXY headers count; NULL: those of all. */
 };
 
 err_t front_new(const struct front_options *options, struct front **out) MUST_CHECK;

@@ -1,6 +1,8 @@
 #include "server/ops.h"
 
+#include "server/certificate.h"
 #include "server/teller.h"
+#include "server/tls_settings.h"
 #include "base/log.h"
 #include "base/metric_text.h"
 #include "http/http.h"
@@ -40,6 +42,8 @@ struct ops {
     struct asked asked[OPS_SOURCES_MAX];
     struct loop *loop;
     struct http_server *http;
+    struct certificate *certificate; /* NULL: the port has no TLS */
+    struct tls_endpoint tls;
     pthread_t thread;
     bool runs;
     bool draining;
@@ -401,6 +405,20 @@ static err_t open_port(struct ops *o, const struct config *c)
     return e ? err_in(e, c->metrics.host ? "metricsPromExporterHost" : "bindAddress") : http_listen(o->loop, &at, &service, &o->http);
 }
 
+static err_t start_tls(struct ops *o, const struct ops_options *options)
+{
+    struct certificate_options wanted = {.config = options->config, .server = options->server,
+                                         .keep_generated = options->keep_generated,
+                                         .has_own_mode = true, .tasks = tasks_of(o)};
+    struct tls_modes modes;
+    err_t e = tls_settings_modes(options->config, &modes);
+    if (!e && modes.metrics != TLS_DISABLED) e = certificate_new(&wanted, &o->certificate);
+    if (e) return e;
+    o->tls = (struct tls_endpoint){certificate_tls(o->certificate), modes.metrics, "tls.metrics.mode"};
+    http_use_tls(o->http, &o->tls);
+    return NULL;
+}
+
 static void *run(void *arg)
 {
     struct ops *o = arg;
@@ -412,6 +430,7 @@ static err_t start(struct ops *o, const struct ops_options *options)
 {
     err_t e = real_loop_new(&o->loop);
     if (!e && options->serve) e = open_port(o, options->config);
+    if (!e && options->serve) e = start_tls(o, options);
     if (e) return e;
     timer_init(&o->looks.patience, look_impatient, o);
     timer_init(&o->scrapes.patience, scrape_impatient, o);
@@ -455,6 +474,8 @@ bool ops_addr(const struct ops *o, struct addr *out)
     return true;
 }
 
+const char *ops_scheme(const struct ops *o) { return o->tls.mode == TLS_ENFORCING ? "https" : "http"; }
+
 void ops_free(struct ops *o)
 {
     if (!o) return;
@@ -467,6 +488,7 @@ void ops_free(struct ops *o)
     answer_all(o->looks.calls, &o->looks.count, 503, "the process has stopped\n");
     answer_all(o->scrapes.calls, &o->scrapes.count, 503, "the process has stopped\n");
     http_close(o->http);
+    certificate_free(o->certificate);
     teller_free(o->teller);
     if (o->told) found_leave(o->told);
     if (o->loop) {

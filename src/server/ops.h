@@ -25,16 +25,20 @@ struct ops_source {
 struct ops_options {
     const struct config *config;
     bool serve;                                           /* by HTTP: metricsExporterType=PROM */
+    enum config_owner server;                             /* whose certificate the port presents */
+    bool keep_generated;                                  /* as in server/certificate.h */
     const struct ops_source *sources;                     /* copied */
     size_t count;
 };
 
-/* Listens. Errors: NETWORK, ADDRESS. */
+/* Listens. Errors: NETWORK, ADDRESS, CONFIG. */
 err_t ops_new(const struct ops_options *options, struct ops **out) MUST_CHECK;
 /* Starts its thread, when the loops of its sources run: the process is ready. Errors: IO. */
 err_t ops_run(struct ops *o) MUST_CHECK;
 /* False: it serves no pages. */
 bool ops_addr(const struct ops *o, struct addr *out);
+/* Returns "https" if the port serves only TLS, else "http". */
+const char *ops_scheme(const struct ops *o);
 /* The process stops: it is not ready any more, and its sources are not asked again; then `drained` is posted to `tasks`. */
 void ops_drain(struct ops *o, struct tasks *tasks, struct mail *drained);
 /* Ends the thread. NULL is fine. */

@@ -136,6 +136,7 @@ static err_t open_port(struct master *master)
         .loop = b->options.loop,
         .store = b->store,
         .listen = b->options.listen,
+        .tls = b->options.replication_tls,
         .heartbeat_ms = cfg->ha_heartbeat_ms,
         .silence_ms = cfg->ha_housekeeping_ms,
         .batch_bytes = cfg->ha_batch_bytes,

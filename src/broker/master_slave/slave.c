@@ -229,6 +229,7 @@ static void start_stream(struct slave *slave, const struct master_log *log)
         .heartbeat_ms = cfg->ha_heartbeat_ms,
         .silence_ms = cfg->ha_housekeeping_ms,
         .counters = slave->counters,
+        .tls = b->options.replication_tls,
         .has_first_offset = log && log->max_offset > log->min_offset,
         .first_offset = log ? log->min_offset : 0,
         .streaming = on_streaming,

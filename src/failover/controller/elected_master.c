@@ -81,6 +81,7 @@ static err_t open_port(struct controlled *node)
         .loop = node->options.loop,
         .store = node->store,
         .listen = node->options.listen,
+        .tls = node->options.replication_tls,
         .epochs = node->epochs.count ? &node->epochs : NULL, /* None: only the port is checked. */
         .is_autoswitch = true,
         .heartbeat_ms = cfg->ha_heartbeat_ms,
