@@ -26,6 +26,7 @@ room(replication
     frames_test.c
     stream_fixture.c
     stream_test.c
+    tls_stream_test.c
   USES os codec net store
   LIBS OpenSSL::Crypto
   TEST_LIBS sim sim_disk)
