@@ -138,7 +138,7 @@ err_t proxy_new(const struct proxy_options *o, struct proxy **out)
     p->cfg = &o->config->proxy;
     p->loop = o->loop;
     p->tasks = rpc_tasks(o->loop);
-    err_t e = access_init(p);
+    err_t e = proxy_access_init(p);
     if (e) {
         free(p);
         return e;
@@ -230,7 +230,7 @@ void proxy_free(struct proxy *p)
     transactions_done(&p->transactions);
     facts_done(&p->facts);
     brokers_done(&p->brokers);
-    access_done(p);
+    proxy_access_done(p);
     pb_out_done(&p->out);
     save_config(p);
     free(p);

@@ -297,7 +297,7 @@ static void on_closed(void *ctx, uint64_t connection_id)
 
 static void guard_relay(struct proxy_remoting *m, struct rpc_relay_options *relay)
 {
-    const struct access *access = &m->options.proxy->access;
+    const struct proxy_access *access = &m->options.proxy->access;
     m->guard = access->guard;
     if (m->guard) relay->closed = on_closed;
     if (access->is_enforced) relay->is_revoked = is_revoked;

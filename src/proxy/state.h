@@ -46,7 +46,7 @@ struct proxy {
     struct tasks *tasks;
     struct random random;
     struct grpc_service service;
-    struct access access;
+    struct proxy_access access;
     struct brokers brokers;
     struct facts facts;
     struct clients clients;

@@ -51,7 +51,7 @@ static void drop_held(struct request *r)
 bool access_hold(struct request *r, struct slice bytes,
                  void (*resume)(struct request *r, struct slice bytes))
 {
-    struct access *access = &r->proxy->access;
+    struct proxy_access *access = &r->proxy->access;
     if (access->is_ready || r->proxy->leaving) return false;
     if (access->held_count == HELD_MAX || bytes.n > HELD_BYTES_MAX) return false;
     struct held_call *held = request_take(r, sizeof *held);
@@ -88,7 +88,7 @@ static void become_ready(struct proxy *proxy)
 static void on_accounts_changed(void *ctx)
 {
     struct proxy *proxy = ctx;
-    struct access *access = &proxy->access;
+    struct proxy_access *access = &proxy->access;
     guard_use_accounts(access->guard, mirror_accounts(access->mirror));
     if (!access->is_ready && mirror_is_loaded(access->mirror)) become_ready(proxy);
     if (!access->is_enforced || access->review.armed) return;
@@ -120,10 +120,10 @@ static err_t start_mirror(struct proxy *proxy)
     return e;
 }
 
-err_t access_init(struct proxy *proxy)
+err_t proxy_access_init(struct proxy *proxy)
 {
     const struct config_security *config = &proxy->options.config->security;
-    struct access *access = &proxy->access;
+    struct proxy_access *access = &proxy->access;
     err_t e = guard_check_config(config);
     if (!e && config->authentication) e = start_mirror(proxy);
     if (e) return e;
@@ -143,9 +143,9 @@ err_t access_init(struct proxy *proxy)
     return NULL;
 }
 
-void access_done(struct proxy *proxy)
+void proxy_access_done(struct proxy *proxy)
 {
-    struct access *access = &proxy->access;
+    struct proxy_access *access = &proxy->access;
     timer_stop(proxy->tasks, &access->review);
     guard_free(access->guard);
     mirror_free(access->mirror);

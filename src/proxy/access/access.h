@@ -16,7 +16,7 @@ struct proxy;
 struct request;
 struct rpc_row;
 
-struct access {
+struct proxy_access {
     struct guard *guard;   /* NULL without authentication and without an audit log. */
     struct mirror *mirror; /* NULL without authentication. */
     struct signer *signer; /* NULL without inner credentials. */
@@ -29,9 +29,9 @@ struct access {
 };
 
 /* Errors: CONFIG, BODY. After an error nothing is left to free. */
-err_t access_init(struct proxy *proxy) MUST_CHECK;
+err_t proxy_access_init(struct proxy *proxy) MUST_CHECK;
 /* Every request must have ended. */
-void access_done(struct proxy *proxy);
+void proxy_access_done(struct proxy *proxy);
 
 /* Finds the user of a call. Errors: NO_PERMISSION, NOT_AVAILABLE. */
 err_t access_authenticate(struct proxy *proxy, const struct grpc_call *call,

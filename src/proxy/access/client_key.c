@@ -29,7 +29,7 @@ static struct slice make_key(struct request *r, struct slice id, struct slice us
 
 void client_key_bind(struct request *r, const struct principal *principal)
 {
-    const struct access *access = &r->proxy->access;
+    const struct proxy_access *access = &r->proxy->access;
     r->principal = *principal;
     if (!access->is_enforced) return;
     r->client_id = make_key(r, r->client_id, guard_user_name(access->guard, principal));

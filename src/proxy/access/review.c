@@ -45,7 +45,7 @@ static void review_requests(struct proxy *proxy)
 
 bool review_stream(struct proxy *proxy, struct stream_of_client *stream)
 {
-    const struct access *access = &proxy->access;
+    const struct proxy_access *access = &proxy->access;
     if (!access->is_enforced || !guard_is_revoked(access->guard, &stream->principal)) return false;
     telemetry_refuse(proxy, stream, V2_CODE_UNAUTHORIZED, REVOKED_TEXT);
     return true;
