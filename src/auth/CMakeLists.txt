@@ -22,6 +22,16 @@ room(auth
   TESTS
     auth_test.c
     rules/rules_test.c
+    decide_test.c
+    guard_test.c
+    login_limit_test.c
+    signer_test.c
+    table_test.c
   USES os codec
   LIBS OpenSSL::Crypto
   TEST_KIT fake_tasks.c sim_fs.c)
+if(SKYLARK_TESTS)
+  add_executable(auth_bench auth_bench.c ${PROJECT_SOURCE_DIR}/tests/kit/fake_tasks.c)
+  target_include_directories(auth_bench PRIVATE ${PROJECT_SOURCE_DIR}/tests)
+  target_link_libraries(auth_bench PRIVATE auth)
+endif()

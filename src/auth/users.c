@@ -114,6 +114,8 @@ bool auth_read_credentials(struct slice text, struct arena *arena, struct slice 
     return true;
 }
 
+static err_t check_lengths(const struct user_info *u);
+
 /* One who may do everything, unless he is there. */
 static err_t make_super(struct auth *a, struct slice name, struct slice password, const char *key)
 {
@@ -122,7 +124,13 @@ static err_t make_super(struct auth *a, struct slice name, struct slice password
         return err_new(ERR_CONFIG,
                        "%s must contain both a user name (access key) and a password (secret key)",
                        key);
-    return !a || auth_find(a, name) ? NULL : auth_create_user(a, &user);
+    if (!a) {
+        err_t e = check_lengths(&user);
+        err_t wrong = e ? err_new(ERR_CONFIG, "%s: %s", key, err_text(e)) : NULL;
+        err_free(e);
+        return wrong;
+    }
+    return auth_find(a, name) ? NULL : auth_create_user(a, &user);
 }
 
 /* With a NULL the options are only checked. */
