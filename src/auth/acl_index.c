@@ -1,8 +1,8 @@
 /* acl_index.c: one user's entries, compiled so that their number does not affect a decision.
  *
- * A hash table leads from a resource, literal or prefix, to its entries. The hash of a name is built
- * byte by byte, so one pass yields the hashes of all its prefixes. A bit filter tells which of them
- * can be in the table. Only super users choose the keys, so the hash needs no secret seed.
+ * A hash table leads from a resource, literal or prefix, to its entries. The hash of a name is
+ * built byte by byte, so one pass yields the hashes of all its prefixes. A bit filter tells which
+ * of them can be in the table. Only super users choose the keys, so the hash needs no secret seed.
  */
 #include "auth/internal.h"
 
@@ -85,9 +85,11 @@ static void link_entry(struct acl_index *index, struct compiled_entry *entry)
         return;
     }
     uint64_t state = hash_begin(resource->type);
-    for (size_t i = 0; i < resource->name.n; i++) state = hash_step(state, resource->name.p[i]);
+    for (size_t i = 0; i < resource->name.n; i++)
+        state = hash_step(state, resource->name.p[i]);
     uint32_t hash = entry->match.is_literal ? literal_hash(state) : prefix_hash(state);
-    if (!entry->match.is_literal) index->filter[(hash & index->filter_mask) / 32] |= 1u << hash % 32;
+    if (!entry->match.is_literal)
+        index->filter[(hash & index->filter_mask) / 32] |= 1u << hash % 32;
     struct slot *slot = find_slot(index, hash, resource);
     entry->next = slot_entries(index, slot);
     *slot = (struct slot){hash, (uint32_t)(entry - index->entries) + 1};
@@ -124,7 +126,8 @@ struct acl_index *acl_index_new(const struct acl_info *acl)
             spare_bytes += policy->entries.items[i].resource.n +
                            policy->entries.items[i].source_ips.count * sizeof(struct network);
     }
-    while (slots < count * SLOTS_PER_ENTRY) slots *= 2;
+    while (slots < count * SLOTS_PER_ENTRY)
+        slots *= 2;
     size_t filter_words = slots * FILTER_BITS_PER_SLOT / 32;
     struct acl_index *index =
         must_zero(sizeof *index + count * sizeof *index->entries + slots * sizeof *index->slots +
@@ -141,7 +144,8 @@ struct acl_index *acl_index_new(const struct acl_info *acl)
         for (size_t i = 0; i < policy->entries.count; i++)
             compile_entry(&policy->entries.items[i], is_default, &spare, entry++);
     }
-    while (entry > index->entries) link_entry(index, --entry);
+    while (entry > index->entries)
+        link_entry(index, --entry);
     return index;
 }
 

@@ -85,8 +85,6 @@ enum action {
  * Errors: NO_PERMISSION. */
 err_t auth_decide(const struct auth *a, struct slice user, enum resource_type type, struct slice name, uint32_t actions, struct slice source_ip) MUST_CHECK;
 
-/* Returns whether authenticationWhitelist, a list of codes with commas, exempts the request. */
-bool auth_is_whitelisted(struct slice list, int32_t code);
 /* Whether a request is signed by who it says: AccessKey and Signature among its fields. *out_user borrows from the frame. Errors: NO_PERMISSION. */
 err_t auth_check_frame(const struct auth *a, const struct frame *frame, struct slice body, struct slice *out_user) MUST_CHECK;
 /* The same of a gRPC call: what its headers `authorization` and `x-mq-date-time` say, p NULL when they are not there. *out_user borrows. */

@@ -100,7 +100,8 @@ static void measure_decisions(uint32_t users, uint32_t entries, double seconds)
 {
     struct auth *a = auth_new_in_memory();
     double begin = cpu_seconds();
-    for (uint32_t user = 0; user < users; user++) add_account(a, user, entries);
+    for (uint32_t user = 0; user < users; user++)
+        add_account(a, user, entries);
     printf("users=%-5u entries=%-6u us_to_set_an_account=%.1f\n", users, users * entries,
            (cpu_seconds() - begin) * 1e6 / users);
     for (uint32_t active = 32; active <= ROUND; active *= 64)

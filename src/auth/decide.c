@@ -120,12 +120,8 @@ void verdict_describe(const struct verdict *verdict, struct slice user, struct b
     case VERDICT_UNKNOWN_USER:
         buf_printf(out, "User:%.*s does not exist.", SLICE_ARG(user));
         return;
-    case VERDICT_DISABLED_USER:
-        buf_printf(out, "User:%.*s is disabled.", SLICE_ARG(user));
-        return;
-    case VERDICT_SUPER_USER:
-        buf_printf(out, "User:%.*s is a super user.", SLICE_ARG(user));
-        return;
+    case VERDICT_DISABLED_USER: buf_printf(out, "User:%.*s is disabled.", SLICE_ARG(user)); return;
+    case VERDICT_SUPER_USER: buf_printf(out, "User:%.*s is a super user.", SLICE_ARG(user)); return;
     case VERDICT_ENTRY:
         buf_printf(out, "The %.*s entry %.*s of User:%.*s %s ", SLICE_ARG(verdict->policy_type),
                    SLICE_ARG(verdict->entry->resource), SLICE_ARG(user),
@@ -134,9 +130,7 @@ void verdict_describe(const struct verdict *verdict, struct slice user, struct b
     case VERDICT_NO_ENTRY:
         buf_printf(out, "No entry of User:%.*s matches ", SLICE_ARG(user));
         break;
-    case VERDICT_ANY_USER:
-        buf_put_text(out, "Every user has ");
-        break;
+    case VERDICT_ANY_USER: buf_put_text(out, "Every user has "); break;
     }
     describe_need(&verdict->judged, out);
     buf_put_u8(out, '.');

@@ -122,9 +122,8 @@ TEST(permissions, a_policy_has_at_most_4096_entries_and_64_for_one_resource)
 
 TEST(decisions, a_dead_letter_topic_is_a_topic_before_it_is_its_group)
 {
-    struct auth *a = with_entries(ENTRY("Group:*", "Sub", "Allow") //
-                                  ENTRY("Topic:%DLQ%closed", "Sub", "Deny")
-                                      ENTRY("Topic:%DLQ%open", "Get", "Allow"));
+    struct auth *a = with_entries(ENTRY("Group:*", "Sub", "Allow") ENTRY(
+        "Topic:%DLQ%closed", "Sub", "Deny") ENTRY("Topic:%DLQ%open", "Get", "Allow"));
     EXPECT(allows(a, "%DLQ%g", ACTION_SUB));
     EXPECT(!allows(a, "%DLQ%closed", ACTION_SUB));
     EXPECT(allows(a, "%DLQ%open", ACTION_GET));
@@ -146,9 +145,8 @@ TEST(decisions, a_retry_topic_needs_sub_on_the_group_in_its_name)
 
 TEST(decisions, a_pop_retry_topic_opens_only_to_its_own_group)
 {
-    struct auth *a =
-        with_entries(ENTRY("Group:g", "Sub", "Allow") ENTRY("Topic:t*", "Sub", "Allow")
-                         ENTRY("Group:g_t2", "Sub", "Deny"));
+    struct auth *a = with_entries(ENTRY("Group:g", "Sub", "Allow") ENTRY("Topic:t*", "Sub", "Allow")
+                                      ENTRY("Group:g_t2", "Sub", "Deny"));
     EXPECT(allows_in_group(a, "%RETRY%g_t", "g") && allows_in_group(a, "%RETRY%g+t", "g"));
     EXPECT(!allows_in_group(a, "%RETRY%g_t", NULL));
     EXPECT(!allows_in_group(a, "%RETRY%g_billing", "g"));
@@ -270,7 +268,8 @@ TEST(decisions, agree_with_a_naive_reference)
             const char *policy = random_below(&random, 2) ? "Custom" : "Default";
             EXPECT_OK(kit_set_entries(a, "User:u", policy, (const char *)entries.p));
             buf_done(&entries);
-            for (int i = 0; i < QUESTIONS; i++) decided += compare_random_question(a, &random);
+            for (int i = 0; i < QUESTIONS; i++)
+                decided += compare_random_question(a, &random);
         }
         EXPECT_OK(auth_close(a));
     }

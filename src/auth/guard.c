@@ -163,8 +163,8 @@ err_t guard_require_super(struct guard *guard, const struct principal *principal
 
 /* --- remoting --- */
 
-/* No whitelist opens a row that is for super users (AU7). A code without a row has no handler, so it
- * counts as such only where ACLs do. */
+/* No whitelist opens a row that is for super users (AU7). A code without a row has no handler, so
+ * it counts as such only where ACLs do. */
 static err_t judge_frame(struct judge *judge, const struct rule *rule, const struct frame *frame,
                          struct slice body)
 {
@@ -288,8 +288,10 @@ err_t guard_authenticate_grpc(struct guard *guard, const struct grpc_credentials
 {
     struct principal principal = {.source = origin->source};
     err_t e = NULL;
-    if (origin->is_own_process) principal.kind = PRINCIPAL_PROCESS;
-    else if (guard->config->authentication) e = admit_call(guard, credentials, origin, &principal);
+    if (origin->is_own_process)
+        principal.kind = PRINCIPAL_PROCESS;
+    else if (guard->config->authentication)
+        e = admit_call(guard, credentials, origin, &principal);
     if (!e) *out = principal;
     return e;
 }

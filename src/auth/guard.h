@@ -33,24 +33,25 @@ void guard_free(struct guard *guard);
 /* Sets the accounts that decide, which are borrowed. NULL: none are known yet. */
 void guard_use_accounts(struct guard *guard, const struct auth *accounts);
 
-/* Authenticates a remoting request, and authorizes it by its row in the table of rules. */
+/* Authenticates a remoting request, and authorizes it by its row in the table of rules. If the rule
+ * cannot decode the request, the error is the decoder's. */
 err_t guard_admit_frame(struct guard *guard, const struct frame *frame, struct slice body,
                         const struct origin *origin, struct principal *out) MUST_CHECK;
 /* Reports the response code of an admitted request, for the audit log. */
 void guard_note_outcome(struct guard *guard, const struct principal *principal, int32_t code);
-/* Reports that a connection has closed. Its changes that still await their outcome are audited with
- * the outcome UNKNOWN, as is any change after 30 s. */
+/* Reports that a connection has closed, and frees its proofs of login. Its changes that still await
+ * their outcome are audited with the outcome UNKNOWN, as is any change after 30 s. */
 void guard_note_closed(struct guard *guard, uint64_t connection_id);
-/* Begins the audit entry of a change that no remoting frame asks for, such as an admin RPC, and sets
- * principal->audit_id. guard_note_outcome_text() ends it. The texts are copied. */
+/* Begins the audit entry of a change that no remoting frame asks for, such as an admin RPC, and
+ * sets principal->audit_id. guard_note_outcome_text() ends it. The texts are copied. */
 void guard_begin_change(struct guard *guard, struct principal *principal, struct slice request,
                         struct slice target, struct slice detail);
 void guard_note_outcome_text(struct guard *guard, const struct principal *principal,
                              struct slice outcome);
 
 struct grpc_credentials {
-    const char *request;    /* The protobuf name of the request, as whitelists spell it. */
-    struct slice rpc;       /* "SendMessage" */
+    const char *request; /* The protobuf name of the request, as whitelists spell it. */
+    struct slice rpc;    /* "SendMessage" */
     struct slice authorization, date_time; /* The headers; p is NULL if one is absent. */
 };
 
@@ -79,7 +80,8 @@ bool guard_is_revoked(const struct guard *guard, const struct principal *princip
 struct slice guard_user_name(const struct guard *guard, const struct principal *principal);
 
 /* A proxy names its client in these fields. They count only in a request of a super user or of
- * this process, and make its principal PRINCIPAL_DELEGATED. */
+ * this process, and make its principal PRINCIPAL_DELEGATED. If this server lacks that user, the
+ * principal has no user and no rights. The source is an IP address, with or without a port. */
 #define ON_BEHALF_USER_FIELD SLICE("skylarkUser")
 #define ON_BEHALF_SOURCE_FIELD SLICE("skylarkSource")
 

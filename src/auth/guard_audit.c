@@ -152,7 +152,8 @@ void guard_audit_init(struct guard *guard)
 
 void guard_audit_done(struct guard *guard)
 {
-    LIST_EACH(&guard->open_changes, node) give_up_change(guard, node);
+    LIST_EACH(&guard->open_changes, node)
+        give_up_change(guard, node);
 }
 
 uint32_t guard_open_change(struct guard *guard, const struct audited_request *request,
@@ -161,7 +162,8 @@ uint32_t guard_open_change(struct guard *guard, const struct audited_request *re
     if (guard->open_change_count == OPEN_CHANGES_MAX)
         give_up_change(guard, guard->open_changes.head.next);
     struct open_change *change = must_zero(sizeof *change);
-    while (!change->id) change->id = (uint32_t)atomic_fetch_add(&last_audit_id, 1);
+    while (!change->id)
+        change->id = (uint32_t)atomic_fetch_add(&last_audit_id, 1);
     change->connection_id = connection_id;
     change->due_ms = tasks_mono_ms(guard->tasks) + OUTCOME_TIMEOUT_MS;
     change->texts = ARENA_EMPTY;
@@ -196,7 +198,8 @@ void guard_note_outcome(struct guard *guard, const struct principal *principal, 
 {
     char number[NUMBER_TEXT];
     if (rarely(principal->audit_id))
-        guard_note_outcome_text(guard, principal, name_or_number(response_text(code), code, number));
+        guard_note_outcome_text(guard, principal,
+                                name_or_number(response_text(code), code, number));
 }
 
 void guard_note_closed(struct guard *guard, uint64_t connection_id)

@@ -47,8 +47,8 @@ struct login {
     enum refusal_reason reason;    /* Set on failure. */
 };
 
-/* Checks the signature, or without one the certificate, and on success sets the principal's kind and
- * user. The guard has accounts. Errors: NO_PERMISSION. */
+/* Checks the signature, or without one the certificate, and on success sets the principal's kind
+ * and user. The guard has accounts. Errors: NO_PERMISSION. */
 err_t guard_log_in(struct guard *guard, struct login *login, struct principal *out) MUST_CHECK;
 /* Applies the ON_BEHALF fields of a trusted request. Errors: NO_PERMISSION. */
 err_t guard_delegate(const struct guard *guard, const struct frame *frame,

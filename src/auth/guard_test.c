@@ -31,10 +31,10 @@ struct request {
     const char *body;
 };
 
-#define ROOT  .user = "root", .password = "root-secret"
+#define ROOT .user = "root", .password = "root-secret"
 #define ALICE .user = "alice", .password = "alice-secret"
-#define BOB   .user = "bob", .password = "bob-secret"
-#define MINE  .fields = {"topic", "mine"}
+#define BOB .user = "bob", .password = "bob-secret"
+#define MINE .fields = {"topic", "mine"}
 #define ADMIT(f, ...) admit(f, (struct request){__VA_ARGS__})
 #define REFUSED(call) EXPECT_ERR(call, ERR_NO_PERMISSION)
 
@@ -112,7 +112,8 @@ static err_t admit_grpc(struct fixture *f, const char *user, const char *passwor
     if (user) {
         auth_sign_text(call.date_time, slice_text(password), code);
         buf_printf(&header, "MQv2-HMAC-SHA1 Credential=%s, Signature=", user);
-        for (size_t i = 0; i < HMAC_BYTES; i++) buf_printf(&header, "%02X", code[i]);
+        for (size_t i = 0; i < HMAC_BYTES; i++)
+            buf_printf(&header, "%02X", code[i]);
     }
     call.authorization = buf_slice(&header);
     err_t e = guard_authenticate_grpc(f->guard, &call, &f->origin, &f->principal);
@@ -405,7 +406,8 @@ TEST(guard, audits_a_change_whose_outcome_never_comes)
     EXPECT_EQ(audited(f, "UNKNOWN"), 2);
     fake_tasks_advance(&f->tasks, 10000);
     EXPECT_EQ(audited(f, "UNKNOWN"), 3);
-    for (int i = 0; i < 1025; i++) EXPECT_OK(ADMIT(f, DELETE_MINE));
+    for (int i = 0; i < 1025; i++)
+        EXPECT_OK(ADMIT(f, DELETE_MINE));
     EXPECT_EQ(audited(f, "UNKNOWN"), 4);
     guard_free(f->guard);
     f->guard = NULL;

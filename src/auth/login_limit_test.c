@@ -19,12 +19,14 @@ static bool guess(struct login_limit *limit, const char *ip, const char *name, i
 TEST(login_limit, allows_a_burst_and_then_one_failure_for_each_token)
 {
     struct login_limit *limit = login_limit_new(PER_MINUTE);
-    for (int i = 0; i < PER_MINUTE; i++) EXPECT(guess(limit, "10.0.0.1", "u", 0));
+    for (int i = 0; i < PER_MINUTE; i++)
+        EXPECT(guess(limit, "10.0.0.1", "u", 0));
     EXPECT(!guess(limit, "10.0.0.1", "u", MINUTE_MS / PER_MINUTE - 1));
     EXPECT(guess(limit, "10.0.0.1", "u", MINUTE_MS / PER_MINUTE));
     EXPECT(!guess(limit, "10.0.0.1", "u", MINUTE_MS / PER_MINUTE));
     EXPECT(guess(limit, "10.0.0.2", "u", MINUTE_MS / PER_MINUTE));
-    for (int i = 0; i < PER_MINUTE; i++) EXPECT(guess(limit, "10.0.0.1", "u", 2 * MINUTE_MS));
+    for (int i = 0; i < PER_MINUTE; i++)
+        EXPECT(guess(limit, "10.0.0.1", "u", 2 * MINUTE_MS));
     login_limit_free(limit);
 }
 
@@ -65,7 +67,8 @@ TEST(login_limit, forgets_the_oldest_address_and_connection_when_full)
     }
     EXPECT(!guess(limit, "0.0.0.1", "u", 0));
     EXPECT(guess(limit, "0.0.0.0", "u", 0));
-    for (uint64_t id = 1; id <= LOGIN_CONNECTIONS_MAX; id++) login_limit_add_proof(limit, id, 7);
+    for (uint64_t id = 1; id <= LOGIN_CONNECTIONS_MAX; id++)
+        login_limit_add_proof(limit, id, 7);
     EXPECT(login_limit_has_proof(limit, 1, 7));
     login_limit_add_proof(limit, LOGIN_CONNECTIONS_MAX + 1, 7);
     EXPECT(login_limit_has_proof(limit, 1, 7) && !login_limit_has_proof(limit, 2, 7));

@@ -47,9 +47,8 @@ static inline const struct acl_entry_info *reference_best(const struct acl_polic
 }
 
 /* Returns NULL if no entry matches. It knows nothing of retry topics and other special names. */
-static inline const struct acl_entry_info *reference_decide(const struct acl_info *acl,
-                                                            const struct need *need,
-                                                            struct slice ip)
+static inline const struct acl_entry_info *
+reference_decide(const struct acl_info *acl, const struct need *need, struct slice ip)
 {
     const struct acl_entry_info *found[2] = {NULL, NULL};
     for (size_t i = 0; acl && i < acl->policies.count; i++) {

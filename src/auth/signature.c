@@ -104,12 +104,3 @@ err_t auth_check_metadata(const struct auth *a, struct slice authorization, stru
     if (!e) *out_user = name;
     return e;
 }
-
-bool auth_is_whitelisted(struct slice list, int32_t code)
-{
-    struct slice item;
-    int32_t listed;
-    while (slice_split(&list, ',', &item))
-        if (slice_to_i32(slice_trim(item), &listed) && listed == code) return true;
-    return false;
-}

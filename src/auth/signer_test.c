@@ -7,7 +7,8 @@
 TEST(signatures, equal_the_hmac_of_openssl_for_keys_of_every_length)
 {
     uint8_t bytes[200], ours[HMAC_BYTES], theirs[HMAC_BYTES];
-    for (size_t i = 0; i < sizeof bytes; i++) bytes[i] = (uint8_t)(i * 37);
+    for (size_t i = 0; i < sizeof bytes; i++)
+        bytes[i] = (uint8_t)(i * 37);
     for (size_t n = 0; n <= sizeof bytes; n++) {
         auth_sign_text(slice_of(bytes, sizeof bytes - n), slice_of(bytes, n), ours);
         EXPECT(HMAC(EVP_sha1(), bytes, (int)n, bytes, sizeof bytes - n, theirs, NULL));

@@ -69,7 +69,8 @@ void table_clear(struct auth *a)
 void table_free(struct auth *a)
 {
     table_clear(a);
-    LIST_EACH(&a->watchers, node) list_remove(node);
+    LIST_EACH(&a->watchers, node)
+        list_remove(node);
     for (size_t i = 0; a->deletions && i < AUTH_DELETIONS_MAX; i++)
         free((void *)a->deletions[i].name.p);
     free(a->deletions);
@@ -242,7 +243,8 @@ static void list_accounts(const struct auth *a, int64_t after, struct arena *are
 {
     const struct list_node *end = &a->by_change.head, *node = end;
     size_t bytes = 0;
-    while (node->prev != end && changed_account(node->prev)->sequence > after) node = node->prev;
+    while (node->prev != end && changed_account(node->prev)->sequence > after)
+        node = node->prev;
     out->accounts = arena_take(arena, AUTH_PAGE_ACCOUNTS * sizeof(const struct account *));
     for (; node != end; node = node->next) {
         if (out->account_count == AUTH_PAGE_ACCOUNTS || bytes >= AUTH_PAGE_BYTES) {

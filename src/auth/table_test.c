@@ -103,7 +103,8 @@ static void expect_contained(const struct auth *part, const struct auth *whole)
 
 static void catch_up(const struct auth *source, struct copy *copy)
 {
-    while (copy_page(source, copy)) continue;
+    while (copy_page(source, copy))
+        continue;
     expect_contained(source, copy->accounts);
     expect_contained(copy->accounts, source);
 }
@@ -116,13 +117,16 @@ TEST(table, a_copy_converges_while_the_source_changes_between_pages)
     struct random random;
     printf("seed %d\n", SEED);
     random_init(&random, SEED);
-    for (uint32_t i = 0; i < USERS; i++) kit_add_user(source, numbered(i), "first", "Normal");
+    for (uint32_t i = 0; i < USERS; i++)
+        kit_add_user(source, numbered(i), "first", "Normal");
     for (int round = 0; round < 20; round++) {
         copy_page(source, &copy);
         for (int i = 0; i < 200; i++) {
             const char *name = numbered(random_below(&random, USERS));
-            if (random_below(&random, 2)) auth_remove_account(source, slice_text(name));
-            else kit_add_user(source, name, round % 2 ? "odd" : "even", "Normal");
+            if (random_below(&random, 2))
+                auth_remove_account(source, slice_text(name));
+            else
+                kit_add_user(source, name, round % 2 ? "odd" : "even", "Normal");
         }
     }
     kit_add_user(source, "u", "secret", "Normal");

@@ -114,7 +114,13 @@ bool auth_read_credentials(struct slice text, struct arena *arena, struct slice 
     return true;
 }
 
-static err_t check_lengths(const struct user_info *u);
+static err_t check_lengths(const struct user_info *u)
+{
+    if (!slice_trim(u->username).n) return err_new(ERR_NO_PERMISSION, "username can not be blank");
+    if (u->username.n > NAME_MAX_BYTES) return err_new(ERR_NO_PERMISSION, "username is longer than %d bytes", NAME_MAX_BYTES);
+    if (u->password.n > SECRET_MAX_BYTES) return err_new(ERR_NO_PERMISSION, "password is longer than %d bytes", SECRET_MAX_BYTES);
+    return NULL;
+}
 
 /* One who may do everything, unless he is there. */
 static err_t make_super(struct auth *a, struct slice name, struct slice password, const char *key)
@@ -191,14 +197,6 @@ err_t auth_close(struct auth *a)
 }
 
 /* --- changes --- */
-
-static err_t check_lengths(const struct user_info *u)
-{
-    if (!slice_trim(u->username).n) return err_new(ERR_NO_PERMISSION, "username can not be blank");
-    if (u->username.n > NAME_MAX_BYTES) return err_new(ERR_NO_PERMISSION, "username is longer than %d bytes", NAME_MAX_BYTES);
-    if (u->password.n > SECRET_MAX_BYTES) return err_new(ERR_NO_PERMISSION, "password is longer than %d bytes", SECRET_MAX_BYTES);
-    return NULL;
-}
 
 /* What was given and means something, spelled as it is written; else what it was. */
 static struct slice type_or(struct slice given, struct slice was)

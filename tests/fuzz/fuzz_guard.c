@@ -92,8 +92,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     struct guard *guard = guard_new(
         &(struct guard_options){&config, CONFIG_BROKER, SLICE("cluster"), &tasks.tasks, NULL});
     guard_use_accounts(guard, accounts);
-    if (p[0] % 3 == 2) offer_call(guard, slice_of(p + 1, n - 1));
-    else offer_frame(guard, slice_of(p + 1, n - 1), p[0] % 3 == 1);
+    if (p[0] % 3 == 2)
+        offer_call(guard, slice_of(p + 1, n - 1));
+    else
+        offer_frame(guard, slice_of(p + 1, n - 1), p[0] % 3 == 1);
     guard_free(guard);
     FUZZ_EXPECT(!auth_close(accounts));
     fake_tasks_done(&tasks);

@@ -40,7 +40,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     struct auth *accounts = auth_new_in_memory(), *mirror = auth_new_in_memory();
     struct user_info user = {.username = SLICE("u"), .password = SLICE("secret")};
     FUZZ_EXPECT(!auth_create_user(accounts, &user));
-    for (int i = 0; i < 4 && rest.n >= 2; i++) set_acl(accounts, fuzz_take(&rest));
+    for (int i = 0; i < 4 && rest.n >= 2; i++)
+        set_acl(accounts, fuzz_take(&rest));
     const struct account *account = auth_find(accounts, user.username);
     FUZZ_EXPECT(!auth_put_account(mirror, &account->user, account->acl));
     const struct account *copy = auth_find(mirror, user.username);
