@@ -1,0 +1,128 @@
+"""Users, signed remoting requests, and the secure mode of the suites of official clients."""
+
+import base64
+import hmac
+import json
+import os
+from typing import NamedTuple
+
+from crash import load
+
+from kit import skylark
+
+CREATE_USER, UPDATE_USER, DELETE_USER, CREATE_ACL, LIST_ACL = 3001, 3002, 3003, 3006, 3010
+NO_PERMISSION = 16
+REPLY_FLAG = 1
+
+
+class User(NamedTuple):
+    name: str
+    password: str | None  # None: the name is claimed without a signature.
+
+
+ADMIN = User("administrator", "administrator-secret")
+SETTINGS = [
+    "authenticationEnabled=true",
+    "authorizationEnabled=true",
+    "initAuthenticationUser=" + json.dumps({"username": ADMIN.name, "password": ADMIN.password}),
+]
+
+
+def sign(user, fields, body):
+    """Returns the fields with AccessKey and Signature, as the official clients write them."""
+    if user is None:
+        return fields
+    signed = fields | {"AccessKey": user.name}
+    if user.password is not None:
+        content = "".join(signed[name] for name in sorted(signed)).encode() + body
+        digest = hmac.digest(user.password.encode(), content, "sha1")
+        signed["Signature"] = base64.b64encode(digest).decode()
+    return signed
+
+
+class Reply(NamedTuple):
+    code: int
+    remark: str
+    fields: dict
+    body: bytes
+
+
+class Connection:
+    """A remoting connection on which each request may have another user; None is unsigned."""
+
+    def __init__(self, port):
+        self.socket = load.connect(port)
+        self.socket.settimeout(30)
+        self.opaque, self.input, self.replies = 0, b"", {}
+
+    def begin(self, user, code, fields=None, body=b""):
+        """Sends a request, and returns the number to pass to finish(). A body may be JSON data."""
+        if not isinstance(body, bytes):
+            body = json.dumps(body).encode()
+        texts = {name: str(value) for name, value in (fields or {}).items()}
+        self.opaque += 1
+        self.socket.sendall(load.frame(code, sign(user, texts, body), body, self.opaque))
+        return self.opaque
+
+    def finish(self, opaque):
+        while opaque not in self.replies:
+            taken = load.take_frame(self.input)
+            if not taken:
+                more = self.socket.recv(1 << 20)
+                if not more:
+                    raise ConnectionError("the server closed the connection")
+                self.input += more
+                continue
+            header, body, self.input = taken
+            if header["flag"] & REPLY_FLAG:
+                self.replies[header["opaque"]] = Reply(
+                    header["code"], header.get("remark") or "", header.get("extFields") or {}, body
+                )
+        return self.replies.pop(opaque)
+
+    def call(self, user, code, fields=None, body=b""):
+        return self.finish(self.begin(user, code, fields, body))
+
+    def administer(self, code, fields=None, body=b""):
+        """Calls as the administrator. The request must succeed."""
+        reply = self.call(ADMIN, code, fields, body)
+        assert reply.code == 0, (code, fields, reply)
+        return reply
+
+    def add_user(self, name, rights=()):
+        """Creates an ordinary user. `rights` has pairs of a resource and a list of actions."""
+        user = User(name, f"{name}-secret")
+        self.administer(
+            CREATE_USER,
+            {"username": name},
+            {"username": name, "password": user.password, "userType": "Normal"},
+        )
+        entries = [{"resource": r, "actions": list(a), "decision": "Allow"} for r, a in rights]
+        if entries:
+            policies = [{"policyType": "Custom", "entries": entries}]
+            subject = {"subject": f"User:{name}"}
+            self.administer(CREATE_ACL, subject, subject | {"policies": policies})
+        return user
+
+    def close(self):
+        self.socket.close()
+
+
+# With SECURE=1, the suites of tests/interop run their servers with SETTINGS. Their fixtures sign
+# as a user of add_suite_users() or as ADMIN; each password is the name and "-secret".
+IS_SECURE = os.environ.get("SECURE") == "1"
+SUITE_SETTINGS = SETTINGS if IS_SECURE else []
+
+
+def add_suite_users(broker_port):
+    """Creates the users of the secure mode, and checks that unsigned requests are refused."""
+    if not IS_SECURE:
+        return
+    broker = Connection(broker_port)
+    skylark.wait_for("the broker", lambda: broker.call(ADMIN, LIST_ACL).code == 0)
+    assert broker.call(None, LIST_ACL).code == NO_PERMISSION
+    broker.add_user("producer", [("Topic:*", ["Pub"])])
+    broker.add_user("consumer", [("Topic:*", ["Sub"]), ("Group:*", ["Sub"])])
+    kinds = "Topic", "Group", "Cluster"
+    broker.add_user("operator", [(f"{kind}:*", ["All"]) for kind in kinds])
+    broker.close()
