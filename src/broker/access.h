@@ -11,7 +11,7 @@
 
 /* Requires one of `actions` on a consumer group that the request reaches without naming it. */
 err_t access_require_group(struct broker *b, const struct call *call, struct slice group,
-                         uint32_t actions) MUST_CHECK;
+                           uint32_t actions) MUST_CHECK;
 
 /* Judges a record that was found by an offset from the client. It must be a stored message, not
  * bytes inside one, and the caller needs one of `actions` on its real topic or on one of its light

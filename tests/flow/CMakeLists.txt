@@ -1,4 +1,4 @@
-add_library(flow_kit STATIC flow.c pop_kit.c)
+add_library(flow_kit STATIC access_kit.c flow.c pop_kit.c)
 target_link_libraries(flow_kit PUBLIC broker call_kit sim_disk PRIVATE PkgConfig::CMOCKA)
 
 room_test(flow_test
@@ -94,7 +94,7 @@ room_test(group_flow_test
 
 # A broker with authentication and authorization on.
 room_test(access_flow_test
-  SOURCES access_flow.c access_kit.c access_record_flow.c
+  SOURCES access_flow.c access_record_flow.c failover_kit.c
   USES flow_kit)
 
 # A master and its slaves. A process that loses its power leaks what its workers were busy with.

@@ -1,5 +1,6 @@
 /* access_flow.c: what users may do at a broker, by the names in their requests. */
 #include "flow/access_kit.h"
+#include "flow/failover_kit.h"
 
 #include <stdio.h>
 
@@ -93,9 +94,8 @@ TEST(access, a_popped_retry_is_acknowledged_with_sub_alone)
                       "extraInfo=0 %.*s 1000 %.*s 1 broker-a 0 0";
     struct slice time = frame_get(again, SLICE("popTime"));
     struct slice queue = frame_get(again, SLICE("reviveQid"));
-    const struct frame *reply =
-        access_ask(f, "reader", REQUEST_ACK_MESSAGE, "", ack, "theirs", SLICE_ARG(time),
-                   SLICE_ARG(queue));
+    const struct frame *reply = access_ask(f, "reader", REQUEST_ACK_MESSAGE, "", ack, "theirs",
+                                           SLICE_ARG(time), SLICE_ARG(queue));
     EXPECT_EQ(reply->code, REFUSED);
     reply = access_ask(f, "reader", REQUEST_ACK_MESSAGE, "", ack, "mine", SLICE_ARG(time),
                        SLICE_ARG(queue));
@@ -213,8 +213,12 @@ TEST(access, no_path_or_security_key_changes_over_the_wire)
 {
     struct flow *f = access_start(NULL);
     static const char *const changes[] = {
-        "authenticationEnabled=false", "authorizationEnabled=false", "authorizationWhitelist=310",
-        "securityReportOnly=true",     "auditLogFile=/x",            "storePathRootDir=/x",
+        "authenticationEnabled=false",
+        "authorizationEnabled=false",
+        "authorizationWhitelist=310",
+        "securityReportOnly=true",
+        "auditLogFile=/x",
+        "storePathRootDir=/x",
     };
     for (size_t i = 0; i < sizeof changes / sizeof *changes; i++)
         EXPECT(tell(f, "root", REQUEST_UPDATE_BROKER_CONFIG, changes[i]));
@@ -254,6 +258,48 @@ TEST(access, the_long_polls_of_a_revoked_user_end_and_no_others)
     expect_waits_to_end(REQUEST_AUTH_DELETE_USER, "");
 }
 
+#define LITE_GROUP(name)                                                                           \
+    "{\"groupName\":\"" name "\",\"attributes\":{\"+lite.bind.topic\":\"parent\"}}"
+#define LITE_ENTRY(group, action)                                                                  \
+    "{\"subscriptionSet\":[{\"action\":\"" action "\",\"clientId\":\"of" group "\","               \
+    "\"topic\":\"parent\",\"liteTopicSet\":[\"l\"],\"group\":\""
+
+TEST(access, a_lite_consumer_keeps_to_its_group_and_its_wait_ends)
+{
+    struct flow *f =
+        access_start((const char *const[]){"enableLmq=true", "enableMultiDispatch=true", NULL});
+    const int32_t control = REQUEST_LITE_SUBSCRIPTION_CTL;
+    char fields[512];
+    access_make_topic(f, "parent", "+message.type=LITE");
+    access_add_entry(f, "reader", "Allow", "Topic:parent", "Sub");
+    EXPECT_EQ(tell(f, "root", REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, LITE_GROUP("G")), 0);
+    EXPECT_EQ(tell(f, "root", REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, LITE_GROUP("H")), 0);
+    EXPECT_EQ(tell(f, "root", control, LITE_ENTRY("H", "PARTIAL_ADD") "H\"}]}"), 0);
+    EXPECT_EQ(tell(f, "reader", control, LITE_ENTRY("G", "PARTIAL_ADD") "G\"}]}"), 0);
+    EXPECT_EQ(tell(f, "reader", control, LITE_ENTRY("H", "COMPLETE_REMOVE") "G\"}]}"), REFUSED);
+    snprintf(fields, sizeof fields,
+             POP_FIELDS "maxMsgNum=1&pollTime=20000&clientId=ofG&consumerGroup=G&topic=parent",
+             now_ms(f));
+    int32_t wait = access_begin(f->caller, "reader", REQUEST_POP_LITE_MESSAGE, fields, SLICE(""));
+    EXPECT(!access_reply(f, wait, 500));
+    EXPECT_EQ(ask(f, "root", REQUEST_AUTH_DELETE_USER, "username=reader"), 0);
+    const struct frame *reply = access_reply(f, wait, 100);
+    EXPECT(reply && reply->code == REFUSED);
+    flow_stop(f);
+}
+
+TEST(access, a_new_leader_enforces_the_entries_of_the_old_one)
+{
+    struct replicas *replicas = replicas_found(access_start(NULL));
+    struct flow *f = replicas->flow;
+    access_add_entry(f, "writer", "Allow", "Topic:theirs", "Pub");
+    access_add_entry(f, "writer", "Deny", "Topic:mine", "Pub");
+    replicas_fail_over(replicas);
+    EXPECT_EQ(send(f, "writer", "theirs", ""), 0);
+    EXPECT_EQ(send(f, "writer", "mine", ""), REFUSED);
+    replicas_stop(replicas);
+}
+
 TEST(access, only_a_super_user_declares_the_address_of_a_connection)
 {
     struct flow *f = access_start(NULL);
@@ -284,9 +330,11 @@ TEST(access, a_test_names_the_entry_that_decides)
 {
     struct flow *f = access_start(NULL);
     const char *question = "subject=User:%s&resource=Topic:%s&action=Pub";
-    struct slice body = access_ask(f, "writer", REQUEST_TEST_ACL, "", question, "writer", "mine")->body;
-    EXPECT(access_contains(body, "{\"allowed\":true,\"entry\":{\"actions\":[\"Pub\"],\"decision\":"
-                                 "\"Allow\",\"resource\":\"Topic:mine\"},\"policyType\":\"Custom\","));
+    struct slice body =
+        access_ask(f, "writer", REQUEST_TEST_ACL, "", question, "writer", "mine")->body;
+    EXPECT(access_contains(body,
+                           "{\"allowed\":true,\"entry\":{\"actions\":[\"Pub\"],\"decision\":"
+                           "\"Allow\",\"resource\":\"Topic:mine\"},\"policyType\":\"Custom\","));
     body = access_ask(f, "root", REQUEST_TEST_ACL, "", question, "writer", "theirs")->body;
     EXPECT(access_contains(body, "{\"allowed\":false,\"reason\":\""));
     EXPECT_EQ(access_ask(f, "reader", REQUEST_TEST_ACL, "", question, "writer", "mine")->code,
@@ -300,7 +348,8 @@ TEST(access, why_names_the_entry_that_decides_for_a_user)
 {
     struct flow *f = access_start(NULL);
     access_add_entry(f, "writer", "Deny", "Topic:the*", "Pub");
-    struct slice body = access_ask(f, "root", REQUEST_WHY_SEND, "", "topic=theirs&user=writer")->body;
+    struct slice body =
+        access_ask(f, "root", REQUEST_WHY_SEND, "", "topic=theirs&user=writer")->body;
     EXPECT(access_contains(body, "Topic:the*") && !access_contains(body, "would be accepted"));
     body = access_ask(f, "writer", REQUEST_WHY_SEND, "", "topic=mine&user=writer")->body;
     EXPECT(access_contains(body, "Topic:mine") && access_contains(body, "would be accepted"));

@@ -111,13 +111,13 @@ bool access_contains(struct slice text, const char *part)
     return text.n && memmem(text.p, text.n, part, strlen(part));
 }
 
-static void make_topic(struct flow *f, const char *topic)
+void access_make_topic(struct flow *f, const char *topic, const char *attributes)
 {
     const struct frame *reply =
         access_ask(f, "root", REQUEST_UPDATE_AND_CREATE_TOPIC, "",
                    "topic=%s&defaultTopic=TBW102&order=false&perm=6&readQueueNums=1&"
-                   "writeQueueNums=1&topicFilterType=SINGLE_TAG",
-                   topic);
+                   "writeQueueNums=1&topicFilterType=SINGLE_TAG&attributes=%s",
+                   topic, attributes);
     EXPECT_EQ(reply->code, 0);
 }
 
@@ -133,8 +133,8 @@ struct flow *access_start(const char *const *more)
         settings[n++] = *more;
     }
     struct flow *f = flow_start(settings);
-    make_topic(f, "mine");
-    make_topic(f, "theirs");
+    access_make_topic(f, "mine", "");
+    access_make_topic(f, "theirs", "");
     access_add_user(f, "writer");
     access_add_entry(f, "writer", "Allow", "Topic:mine", "Pub");
     access_add_user(f, "reader");

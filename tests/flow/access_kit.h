@@ -28,12 +28,16 @@ const struct frame *access_reply(struct flow *f, int32_t opaque, int64_t limit_m
 const struct frame *access_ask(struct flow *f, const char *user, int32_t code, const char *body,
                                const char *fields, ...) PRINTF_LIKE(5, 6);
 
+/* Creates a topic of one queue. `attributes` is "+key=value,...", or empty. */
+void access_make_topic(struct flow *f, const char *topic, const char *attributes);
+/* Creates an ordinary user without entries. */
 void access_add_user(struct flow *f, const char *user);
 /* Adds one entry, such as ("Allow", "Topic:t*", "Pub"). */
 void access_add_entry(struct flow *f, const char *user, const char *decision, const char *resource,
                       const char *action);
 /* Sends one message, which must be accepted, and returns its commit log offset. */
 long long access_send(struct flow *f, const char *user, const char *topic, const char *properties);
+/* Returns whether `part` occurs in the text. */
 bool access_contains(struct slice text, const char *part);
 
 #endif

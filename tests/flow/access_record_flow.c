@@ -1,8 +1,11 @@
 /* access_record_flow.c: requests that reach a record by its offset are judged by its real topic. */
 #include "flow/access_kit.h"
 
+#include "codec/body/body_classes.h"
 #include "codec/handle/message_id.h"
 #include "codec/stored/record.h"
+
+#include <stdio.h>
 
 #define HALF "TRAN_MSG\1true\2PGROUP\1P"
 
@@ -31,7 +34,8 @@ static int32_t ask_by_id(struct flow *f, const char *user, int32_t code, long lo
     struct addr host;
     EXPECT_OK(addr_parse(SLICE("10.0.0.1:10911"), &host));
     offset_id_format(&host, log_offset, id);
-    return access_ask(f, user, code, "", "topic=mine&consumerGroup=G&clientId=c&msgId=%s", id)->code;
+    return access_ask(f, user, code, "", "topic=mine&consumerGroup=G&clientId=c&msgId=%s", id)
+        ->code;
 }
 
 static struct flow *start_with_viewer(const char *const *settings)
@@ -78,16 +82,48 @@ TEST(access_record, a_consumer_sends_back_only_what_it_may_read)
 TEST(access_record, a_message_in_a_topic_of_batches_is_sent_back)
 {
     struct flow *f = access_start(NULL);
-    const struct frame *made =
-        access_ask(f, "root", REQUEST_UPDATE_AND_CREATE_TOPIC, "",
-                   "topic=batches&defaultTopic=TBW102&order=false&perm=6&readQueueNums=1&"
-                   "writeQueueNums=1&topicFilterType=SINGLE_TAG&attributes=+queue.type=BatchCQ");
-    EXPECT_EQ(made->code, 0);
+    access_make_topic(f, "batches", "+queue.type=BatchCQ");
     access_send(f, "root", "batches", "");
     long long second = access_send(f, "root", "batches", "");
     EXPECT_EQ(send_back(f, second), REFUSED);
     access_add_entry(f, "reader", "Allow", "Topic:batches", "Sub");
     EXPECT_EQ(send_back(f, second), 0);
+    flow_stop(f);
+}
+
+static void subscribe(struct caller *c, const char *tag)
+{
+    char body[512];
+    snprintf(body, sizeof body,
+             "{\"clientID\":\"%s\",\"consumerDataSet\":[{\"groupName\":\"G\",\"consumeType\":"
+             "\"CONSUME_PASSIVELY\",\"messageModel\":\"CLUSTERING\",\"subscriptionDataSet\":"
+             "[{\"topic\":\"mine\",\"subString\":\"%s\"}]}]}",
+             tag, tag);
+    int32_t opaque = access_begin(c, "reader", REQUEST_HEART_BEAT, "", slice_text(body));
+    struct answer *reply = caller_reply(c, opaque, 5000);
+    EXPECT(reply && reply->frame.code == 0);
+    answer_free(reply);
+}
+
+TEST(access_record, the_pop_retries_of_a_subscription_class_belong_to_its_group)
+{
+    struct flow *f = access_start((const char *const[]){"subscriptionConsistency=isolate", NULL});
+    struct caller *second = flow_caller(f);
+    struct class_list list;
+    char topic[256];
+    subscribe(f->caller, "a");
+    subscribe(second, "b");
+    struct slice body =
+        access_ask(f, "root", REQUEST_GET_SUBSCRIPTION_CLASSES, "", "consumerGroup=G")->body;
+    EXPECT_OK(bean_decode(&class_list_bean, body, &f->arena, "classes", &list));
+    EXPECT_EQ(list.classes.count, 2);
+    struct slice stored_as = list.classes.items[list.classes.items[0].stored_as.n == 1].stored_as;
+    EXPECT(stored_as.n > 1);
+    snprintf(topic, sizeof topic, "%%RETRY%%%.*s_mine", SLICE_ARG(stored_as));
+    EXPECT_EQ(send_back(f, access_send(f, "root", topic, "")), 0);
+    snprintf(topic, sizeof topic, "%%RETRY%%%.*s_theirs", SLICE_ARG(stored_as));
+    EXPECT_EQ(send_back(f, access_send(f, "root", topic, "")), REFUSED);
+    caller_close(second);
     flow_stop(f);
 }
 
@@ -148,11 +184,12 @@ TEST(access_record, a_recall_cannot_name_one_topic_and_carry_the_handle_of_anoth
     const int32_t codes[] = {RESPONSE_ILLEGAL_OPERATION, 0};
     const char *recall = "topic=%s&recallHandle=%.*s";
     for (size_t i = 0; i < 2; i++) {
-        const struct frame *sent = access_ask(f, "root", REQUEST_SEND_MESSAGE_V2, "x",
-                                              SEND_FIELDS "b=%s&i=TIMER_DELAY_SEC\001600", topics[i]);
+        const struct frame *sent =
+            access_ask(f, "root", REQUEST_SEND_MESSAGE_V2, "x",
+                       SEND_FIELDS "b=%s&i=TIMER_DELAY_SEC\001600", topics[i]);
         struct slice handle = frame_get(sent, SLICE("recallHandle"));
-        const struct frame *reply =
-            access_ask(f, "writer", REQUEST_RECALL_MESSAGE, "", recall, "theirs", SLICE_ARG(handle));
+        const struct frame *reply = access_ask(f, "writer", REQUEST_RECALL_MESSAGE, "", recall,
+                                               "theirs", SLICE_ARG(handle));
         EXPECT_EQ(reply->code, REFUSED);
         reply =
             access_ask(f, "writer", REQUEST_RECALL_MESSAGE, "", recall, "mine", SLICE_ARG(handle));
@@ -171,8 +208,8 @@ TEST(access_record, bytes_inside_a_message_do_not_count_as_a_record)
     struct record_place place = {.log_offset = RECORD_HEAD_BYTES, .store_host = &host};
     size_t size = record_size(&inner, &host);
     record_encode(&inner, &place, size, bytes);
-    int32_t opaque = access_begin(f->caller, "writer", REQUEST_SEND_MESSAGE_V2, SEND_FIELDS "b=mine",
-                                  slice_of(bytes, size));
+    int32_t opaque = access_begin(f->caller, "writer", REQUEST_SEND_MESSAGE_V2,
+                                  SEND_FIELDS "b=mine", slice_of(bytes, size));
     EXPECT_EQ(access_reply(f, opaque, 1000)->code, 0);
     EXPECT_EQ(view(f, "root", RECORD_HEAD_BYTES), 0); /* The store takes them for one. */
     EXPECT_EQ(view(f, "viewer", RECORD_HEAD_BYTES), REFUSED);

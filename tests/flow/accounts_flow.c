@@ -104,13 +104,14 @@ static void ask_signed(struct flow *f, const char *name, const char *secret, int
 
 TEST(accounts, requests_that_nobody_signed_are_refused_when_they_must_be_signed)
 {
-    const char *const settings[] = {"authenticationEnabled=true", "authenticationWhitelist=3001, 105", ROOT, NULL};
+    const char *const settings[] = {"authenticationEnabled=true", "authenticationWhitelist=3001, 26", ROOT, NULL};
     struct flow *f = flow_start(settings);
     ask_signed(f, NULL, NULL, 16, "username cannot be null.");
     ask_signed(f, "nobody", "12345678", 16, "User:nobody is not found.");
     ask_signed(f, "root", "wrong", 16, "check signature failed.");
     ask_signed(f, "root", "12345678", 0, "");
-    create_user(f, "u", "{\"password\":\"p\"}", 0, "");   /* on the white list */
-    ask_signed(f, "u", "p", 0, "");
+    EXPECT_EQ(flow_code(f, REQUEST_GET_BROKER_CONFIG, NULL, NULL, NULL, NULL), 0);   /* on the white list */
+    create_user(f, "u", "{\"password\":\"p\"}", 16, "username cannot be null.");   /* no list opens this one */
+    ask_signed(f, "u", "p", 16, "User:u is not found.");
     flow_stop(f);
 }

@@ -1,5 +1,6 @@
 /* Dead letters, the key index, accounts, filters, assignments and the special kinds of topics over
  * a failover. */
+#include "flow/access_kit.h"
 #include "flow/classes_kit.h"
 #include "flow/failover_kit.h"
 
@@ -187,23 +188,21 @@ static int32_t log_in(struct flow *f, const char *name, const char *password)
 TEST(failover_features, the_new_leader_enforces_changed_passwords_and_deleted_users)
 {
     struct replicas *replicas =
-        start(SETTINGS("authenticationEnabled=true", "authenticationWhitelist=17,3001,3002,3003",
-                       "initAuthenticationUser={\"username\":\"root\",\"password\":\"12345678\"}"));
+        start(SETTINGS("authenticationEnabled=true", "authenticationWhitelist=17",
+                       "initAuthenticationUser={\"username\":\"root\",\"password\":\"root-secret\"}"));
     struct flow *f = replicas->flow;
-    struct create_user_header ann = {.username = SLICE("ann")}, bob = {.username = SLICE("bob")};
-    struct update_user_header changed = {.username = SLICE("ann")};
-    struct delete_user_header deleted = {.username = SLICE("bob")};
-    EXPECT_DONE(f, REQUEST_AUTH_CREATE_USER, &create_user_kind, &ann, "{\"password\":\"old\"}");
-    EXPECT_DONE(f, REQUEST_AUTH_CREATE_USER, &create_user_kind, &bob, "{\"password\":\"old\"}");
+    const char *changed = "{\"password\":\"new\"}";
+    access_add_user(f, "ann");
+    access_add_user(f, "bob");
     replicas_fail_over(replicas);
-    EXPECT_EQ(log_in(f, "bob", "old"), RESPONSE_SUCCESS);
-    EXPECT_DONE(f, REQUEST_AUTH_UPDATE_USER, &update_user_kind, &changed, "{\"password\":\"new\"}");
-    EXPECT_DONE(f, REQUEST_AUTH_DELETE_USER, &delete_user_kind, &deleted, NULL);
+    EXPECT_EQ(log_in(f, "bob", "bob-secret"), RESPONSE_SUCCESS);
+    EXPECT_EQ(access_ask(f, "root", REQUEST_AUTH_UPDATE_USER, changed, "username=ann")->code, 0);
+    EXPECT_EQ(access_ask(f, "root", REQUEST_AUTH_DELETE_USER, "", "username=bob")->code, 0);
     replicas_fail_over(replicas);
     EXPECT_EQ(log_in(f, "ann", "new"), RESPONSE_SUCCESS);
-    EXPECT_EQ(log_in(f, "ann", "old"), RESPONSE_NO_PERMISSION);
-    EXPECT_EQ(log_in(f, "bob", "old"), RESPONSE_NO_PERMISSION);
-    EXPECT_EQ(log_in(f, "root", "12345678"), RESPONSE_SUCCESS);
+    EXPECT_EQ(log_in(f, "ann", "ann-secret"), RESPONSE_NO_PERMISSION);
+    EXPECT_EQ(log_in(f, "bob", "bob-secret"), RESPONSE_NO_PERMISSION);
+    EXPECT_EQ(log_in(f, "root", "root-secret"), RESPONSE_SUCCESS);
     replicas_stop(replicas);
 }
 

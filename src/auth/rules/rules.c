@@ -24,28 +24,30 @@ enum row_id {
 #undef RIGHT
 };
 
-#define USE    false
+#define USE false
 #define CHANGE true
-#define PUB    ACTION_PUB
-#define SUB    ACTION_SUB
+#define PUB ACTION_PUB
+#define SUB ACTION_SUB
 #define CREATE ACTION_CREATE
 #define UPDATE ACTION_UPDATE
 #define DELETE ACTION_DELETE
-#define GET    ACTION_GET
-#define LIST   ACTION_LIST
+#define GET ACTION_GET
+#define LIST ACTION_LIST
 
-#define NEEDS(wanted)              .rule.access = ACCESS_NEEDS, .actions = (wanted)
-#define AT(header, field)          offsetof(struct header##_header, field)
-#define TOPIC(header, field, want) NEEDS(want), .kind = &header##_kind, .topic_at = AT(header, field)
-#define GROUP(header, field, want) NEEDS(want), .kind = &header##_kind, .group_at = AT(header, field)
-#define BOTH(header, field, want)  GROUP(header, field, want), .topic_at = AT(header, topic)
-#define CLUSTER(want)              NEEDS(want), .whole = RESOURCE_CLUSTER
-#define ALL_TOPICS(want)           NEEDS(want), .whole = RESOURCE_TOPIC
-#define ALL_GROUPS(want)           NEEDS(want), .whole = RESOURCE_GROUP
-#define READER(name)               .rule.access = ACCESS_NEEDS, .reader = needs_of_##name
-#define OPEN_AT_NAMESRV(name)      .rule.access = ACCESS_OPEN_AT_NAMESRV, .reader = needs_of_##name
-#define SUPER                      .rule.access = ACCESS_SUPER, .reader = needs_of_nothing
-#define SUPER_OR_SELF              .rule.access = ACCESS_SUPER_OR_SELF, .reader = needs_of_nothing
+#define NEEDS(wanted) .rule.access = ACCESS_NEEDS, .actions = (wanted)
+#define AT(header, field) offsetof(struct header##_header, field)
+#define TOPIC(header, field, want)                                                                 \
+    NEEDS(want), .kind = &header##_kind, .topic_at = AT(header, field)
+#define GROUP(header, field, want)                                                                 \
+    NEEDS(want), .kind = &header##_kind, .group_at = AT(header, field)
+#define BOTH(header, field, want) GROUP(header, field, want), .topic_at = AT(header, topic)
+#define CLUSTER(want) NEEDS(want), .whole = RESOURCE_CLUSTER
+#define ALL_TOPICS(want) NEEDS(want), .whole = RESOURCE_TOPIC
+#define ALL_GROUPS(want) NEEDS(want), .whole = RESOURCE_GROUP
+#define READER(name) .rule.access = ACCESS_NEEDS, .reader = needs_of_##name
+#define OPEN_AT_NAMESRV(name) .rule.access = ACCESS_OPEN_AT_NAMESRV, .reader = needs_of_##name
+#define SUPER .rule.access = ACCESS_SUPER, .reader = needs_of_nothing
+#define SUPER_OR_SELF .rule.access = ACCESS_SUPER_OR_SELF, .reader = needs_of_nothing
 
 static const struct row rows[] = {
 #define RIGHT(request, effect, needs) {.rule.name = #request, .rule.is_change = (effect), needs},
@@ -59,7 +61,8 @@ static const struct row *find_row(int32_t code)
 {
     switch (code) {
 #define RIGHT(request, effect, rule)                                                               \
-    case REQUEST_##request: return &rows[ROW_##request];
+    case REQUEST_##request:                                                                        \
+        return &rows[ROW_##request];
 #include "catalog/rights.def"
 #undef RIGHT
     default: return &unlisted;

@@ -10,10 +10,10 @@
 #include "base/buf.h"
 
 enum rule_access {
-    ACCESS_SUPER,         /* Super users only, also when only authentication is on. */
-    ACCESS_SUPER_OR_SELF, /* The same, and the user that rule_subject() returns. */
-    ACCESS_NEEDS,         /* A known user who has all that rule_visit_needs() reports. */
-    ACCESS_USER,          /* Any known user. */
+    ACCESS_SUPER,           /* Super users only, also when only authentication is on. */
+    ACCESS_SUPER_OR_SELF,   /* The same, and the user that rule_subject() returns. */
+    ACCESS_NEEDS,           /* A known user who has all that rule_visit_needs() reports. */
+    ACCESS_USER,            /* Any known user. */
     ACCESS_OPEN_AT_NAMESRV, /* A name server asks for no signature; elsewhere as ACCESS_NEEDS. */
 };
 

@@ -3,9 +3,10 @@
 #include "codec/remoting/requests.h"
 #include "kit/test.h"
 
-#define SEND   "a=P&c=TBW102&d=4&e=0&f=0&g=1&h=0&"
-#define PULL   "commitOffset=0&maxMsgNums=1&queueId=0&queueOffset=0&subVersion=0&sysFlag=0&"       \
-               "suspendTimeoutMillis=0&"
+#define SEND "a=P&c=TBW102&d=4&e=0&f=0&g=1&h=0&"
+#define PULL                                                                                       \
+    "commitOffset=0&maxMsgNums=1&queueId=0&queueOffset=0&subVersion=0&sysFlag=0&"                  \
+    "suspendTimeoutMillis=0&"
 #define QUEUES "INNER_MULTI_DISPATCH\1"
 
 /* `fields` is "name=value&name=value". The frame is valid until the next call. */
@@ -23,7 +24,8 @@ static const struct frame *frame_of(int32_t code, const char *fields)
 
 static err_t put_need(void *ctx, const struct need *need)
 {
-    static const char *const actions[] = {"Pub", "Sub", "Create", "Update", "Delete", "Get", "List"};
+    static const char *const actions[] = {"Pub",    "Sub", "Create", "Update",
+                                          "Delete", "Get", "List"};
     struct buf *text = ctx;
     buf_printf(text, "%s%c:%.*s", text->n ? " " : "", resource_type_name(need->type)[0],
                SLICE_ARG(need->type == RESOURCE_CLUSTER ? SLICE("") : need->name));
@@ -65,10 +67,9 @@ TEST(rules, a_code_without_a_row_is_for_super_users)
 
 TEST(rules, no_rule_but_the_known_ones_admits_a_request_without_names)
 {
-    static const int32_t about_nothing[] = {REQUEST_GET_BROKER_CLUSTER_INFO,
-                                            REQUEST_BATCH_ACK_MESSAGE,
-                                            REQUEST_LITE_SUBSCRIPTION_CTL,
-                                            REQUEST_RESUME_CHECK_HALF_MESSAGE};
+    static const int32_t about_nothing[] = {
+        REQUEST_GET_BROKER_CLUSTER_INFO, REQUEST_BATCH_ACK_MESSAGE, REQUEST_LITE_SUBSCRIPTION_CTL,
+        REQUEST_RESUME_CHECK_HALF_MESSAGE};
     for (int32_t code = 0; code < 210000; code++) {
         enum rule_access access = rule_find(code)->access;
         if (access == ACCESS_SUPER || access == ACCESS_SUPER_OR_SELF) continue;

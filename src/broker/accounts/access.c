@@ -23,7 +23,7 @@ static struct slice request_name(const struct call *call)
 }
 
 err_t access_require_group(struct broker *b, const struct call *call, struct slice group,
-                         uint32_t actions)
+                           uint32_t actions)
 {
     if (!b->guard) return NULL;
     struct need need = {.type = RESOURCE_GROUP, .name = group, .actions = actions};
