@@ -314,6 +314,14 @@ TEST(access, only_a_super_user_declares_the_address_of_a_connection)
     flow_stop(f);
 }
 
+TEST(access, an_open_broker_takes_no_declared_origin)
+{
+    struct flow *f = flow_start(NULL);
+    EXPECT_EQ(ask(f, NULL, REQUEST_DECLARE_ORIGIN, "source=192.0.2.7:1"),
+              RESPONSE_REQUEST_CODE_NOT_SUPPORTED);
+    flow_stop(f);
+}
+
 TEST(access, report_only_admits_everything_but_proves_nobody)
 {
     struct flow *f = access_start((const char *const[]){"securityReportOnly=true", NULL});

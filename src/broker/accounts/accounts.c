@@ -12,7 +12,7 @@ err_t accounts_admit(const struct broker *b, struct call *call)
     return guard_admit_frame(b->guard, call->frame, call->body, &origin, &call->principal);
 }
 
-/* The guard also admits a whitelisted request, and any request while it only reports. */
+/* The guard admits any request while it only reports. */
 static bool is_proven_super(const struct broker *b, const struct call *call)
 {
     return !b->guard || guard_is_super(b->guard, &call->principal);

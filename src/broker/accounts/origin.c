@@ -9,8 +9,11 @@ enum { CERTIFICATE_NAME_BYTES_MAX = 256 };
 
 static err_t declare_origin(struct broker *b, const struct call *call)
 {
-    /* The guard also admits a whitelisted request, and any request while it only reports. */
-    if (!b->cfg->security.authentication || !guard_is_super(b->guard, &call->principal))
+    /* A relay takes NO_PERMISSION as a refusal, and goes on after this. */
+    if (!b->cfg->security.authentication)
+        return err_new(ERR_NOT_SUPPORTED, "DECLARE_ORIGIN needs authenticationEnabled=true");
+    /* The guard admits any request while it only reports. */
+    if (!guard_is_super(b->guard, &call->principal))
         return err_new(ERR_NO_PERMISSION, "DECLARE_ORIGIN needs an authenticated super user");
     struct addr source;
     err_t e = addr_parse(frame_get(call->frame, SLICE("source")), &source);

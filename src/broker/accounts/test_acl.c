@@ -109,7 +109,7 @@ static err_t begin_trial(const struct broker *b, const struct frame *frame, stru
 void handle_test_acl(struct broker *b, struct call *call)
 {
     struct slice user = rule_subject(call->frame);
-    struct trial trial = {0};
+    struct trial trial = {.broker = b};
     err_t e = user.n ? begin_trial(b, call->frame, user, &trial)
                      : err_new(ERR_INVALID, "the subject must be User:NAME");
     if (!e) e = run_trial(&trial, call->frame);
@@ -125,7 +125,7 @@ err_t access_explain(struct broker *b, const struct call *call, struct slice gro
     const struct config_security *config = &b->cfg->security;
     struct slice user = frame_get(call->frame, SLICE("user"));
     struct access_explanation explanation = {.reason = BUF_EMPTY};
-    struct trial trial = {0};
+    struct trial trial = {.broker = b};
     err_t e = NULL;
     if (user.n && config->authentication &&
         !slice_eq(user, guard_user_name(b->guard, &call->principal)))
