@@ -80,9 +80,12 @@ static bool contains(struct slice text, const char *part)
 
 bool inner_is_refusal(const struct frame *reply)
 {
+    static const char *const marks[] = {"User:", "the user ", "username", "signature", "logins"};
     if (reply->code != RESPONSE_NO_PERMISSION) return false;
-    return contains(reply->remark, "User:") || contains(reply->remark, "username") ||
-           contains(reply->remark, "signature") || contains(reply->remark, "failed logins");
+    for (size_t i = 0; i < sizeof marks / sizeof *marks; i++) {
+        if (contains(reply->remark, marks[i])) return true;
+    }
+    return false;
 }
 
 void inner_log_refusal(const char *server, const struct frame *reply)

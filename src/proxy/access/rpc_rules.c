@@ -59,9 +59,8 @@ static err_t need_light_queues(struct request *r, need_visitor *judge,
     err_t e = NULL;
     for (size_t i = 0; !e && i < message->user_properties.count; i++) {
         if (!slice_eq(message->user_properties.items[i].key, LMQ_NAMES)) continue;
-        struct slice names = message->user_properties.items[i].value, name;
-        while (!e && slice_split(&names, ',', &name))
-            e = need_topic(r, judge, name, ACTION_PUB);
+        e = rule_visit_light_queues(resource_name(message->topic),
+                                    message->user_properties.items[i].value, judge, r);
     }
     return e;
 }
