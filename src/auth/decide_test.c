@@ -120,6 +120,19 @@ TEST(permissions, a_policy_has_at_most_4096_entries_and_64_for_one_resource)
     EXPECT_OK(auth_close(a));
 }
 
+TEST(permissions, an_acl_that_would_not_fit_into_a_reply_is_refused)
+{
+    struct auth *a = with_entries(NULL);
+    struct buf entries = BUF_EMPTY;
+    for (int i = 0; i < 4096; i++)
+        buf_printf(&entries, ENTRY("Topic:%01000d", "Pub", "Allow"), i);
+    buf_put_u8(&entries, 0);
+    EXPECT_ERR(kit_set_entries(a, "User:u", "Custom", (const char *)entries.p), ERR_NO_PERMISSION);
+    EXPECT(!auth_find(a, SLICE("u"))->acl);
+    buf_done(&entries);
+    EXPECT_OK(auth_close(a));
+}
+
 TEST(decisions, a_dead_letter_topic_is_a_topic_before_it_is_its_group)
 {
     struct auth *a = with_entries(ENTRY("Group:*", "Sub", "Allow") ENTRY(

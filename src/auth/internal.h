@@ -40,6 +40,7 @@ struct auth {
     size_t deletion_count;          /* All that ever happened. */
     int64_t forgotten_deletion;     /* The sequence number of the last one that left the ring. */
     uint64_t reload;
+    size_t file_bytes;              /* When it was last written. */
     struct saver saver;             /* Its path is NULL in a table without a file. */
 };
 

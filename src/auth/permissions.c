@@ -5,6 +5,7 @@
 
 enum { ENTRIES_MAX = 4096 };                    /* of one policy; each change compiles all of them */
 enum { SAME_RESOURCE_MAX = 64 };                /* of one policy; a decision may look at all of them */
+enum { ACL_BYTES_MAX = 4 << 20 };               /* of one user, who must fit into one reply to a mirror */
 enum { ACTIONS_MAX = 64, SOURCES_MAX = 256 };   /* of an entry */
 
 static const char *const type_names[] = {"*", "Cluster", "Namespace", "Topic", "Group"};
@@ -213,7 +214,11 @@ static err_t check_size(const struct acl_info *acl)
             return err_new(ERR_NO_PERMISSION,
                            "an ACL policy can have at most %d entries; delete unused entries first",
                            ENTRIES_MAX);
-    return NULL;
+    struct buf json = BUF_EMPTY;
+    bean_encode(&acl_info_bean, acl, JSON_RAW, &json);
+    bool fits = json.n <= ACL_BYTES_MAX;
+    buf_done(&json);
+    return fits ? NULL : refuse("a user's ACL can take at most 4 MiB as JSON; delete unused entries first");
 }
 
 static err_t find_user(const struct auth *a, struct slice subject, struct stored_account **out, const char *unless)

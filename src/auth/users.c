@@ -51,11 +51,15 @@ static void encode_list(const struct auth *a, bool of_acls, struct buf *out)
 
 static void encode_file(void *ctx, struct buf *out)
 {
+    struct auth *a = ctx;
+    size_t start = out->n;
+    buf_reserve(out, a->file_bytes + a->file_bytes / 8);
     buf_put_text(out, "{\n\t\"acls\":[");
-    encode_list(ctx, true, out);
+    encode_list(a, true, out);
     buf_put_text(out, "\n\t],\n\t\"users\":[");
-    encode_list(ctx, false, out);
+    encode_list(a, false, out);
     buf_put_text(out, "\n\t]\n}");
+    a->file_bytes = out->n - start;
 }
 
 static bool is_whole(const struct user_info *u) { return u->username.n && u->password.n && u->user_type.n && u->user_status.n; }
