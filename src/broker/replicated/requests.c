@@ -51,13 +51,32 @@ err_t replicated_append_outcome(const struct broker *b, err_t e)
                                       "so it may or may not take effect; retry");
 }
 
+/* A message body can look like a record whose length reaches over the records after it. Those start
+ * with a magic number and state their own offset, unless `record` ends before that field. */
+static bool covers_other_record(struct slice record, int64_t log_offset)
+{
+    enum { MAGIC_AT = 4, MAGIC_END = 8, LOG_OFFSET_END = 36 };
+    for (size_t at = 1; at + MAGIC_END <= record.n; at++) {
+        const uint8_t *first = memchr(record.p + at + MAGIC_AT, (int)(RECORD_MAGIC_V1 >> 24),
+                                      record.n - at - MAGIC_END + 1);
+        if (!first) break;
+        at = (size_t)(first - record.p) - MAGIC_AT;
+        uint32_t magic = record_magic(record.p + at);
+        if (magic != RECORD_MAGIC_V1 && magic != RECORD_MAGIC_V2) continue;
+        if (at + LOG_OFFSET_END > record.n) return true;
+        if (record_log_offset(record.p + at) == log_offset + (int64_t)at) return true;
+    }
+    return false;
+}
+
 err_t replicated_client_record_at(const struct broker *b, int64_t log_offset, struct pinned *out)
 {
     struct pinned record;
     struct message m;
     err_t e = store_record_at(b->store, log_offset, &record);
     if (e) return e;
-    if (record_read(record.bytes, &m) == RECORD_WHOLE && !topic_name_is_state(m.topic)) {
+    if (record_read(record.bytes, &m) == RECORD_WHOLE && !topic_name_is_state(m.topic) &&
+        !covers_other_record(record.bytes, log_offset)) {
         *out = record;
         return NULL;
     }

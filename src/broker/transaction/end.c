@@ -35,7 +35,7 @@ static void count_end(struct transactions *t, const struct ending *end)
 
 static err_t find_record(struct broker *b, int64_t log_offset, struct pinned *record, struct message *m, struct half_facts *facts)
 {
-    err_t e = store_record_at(b->store, log_offset, record);
+    err_t e = replicated_client_record_at(b, log_offset, record);
     if (!e && record_read(record->bytes, m) == RECORD_WHOLE && half_facts_read(m, facts)) return NULL;
     if (e) err_drop(e, "the producer gets Apache RocketMQ's error text instead");
     else pin_release(record);

@@ -2,6 +2,7 @@
 #include "broker/access.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
+#include "broker/replicated/replicated.h"
 #include "broker/transaction/transaction.h"
 #include "rpc/reply.h"
 
@@ -145,7 +146,7 @@ void handle_resume_check_half(struct broker *b, struct call *call)
         transactions_later(feature_transactions(b), NULL, call);
         return;
     }
-    if (!e) e = store_record_at(b->store, log_offset, &record);
+    if (!e) e = replicated_client_record_at(b, log_offset, &record);
     if (e) {
         if (store_is_cold(b->store)) disk_again(b, call), err_free(e);
         else call_fail(call, e);
