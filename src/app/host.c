@@ -566,9 +566,10 @@ static bool admits_replicas_by_address(const struct host *h)
 {
     const struct config *c = h->broker_config;
     const struct config_store *s = &c->store;
-    const char *mode = c->netty.replication_tls;
-    bool only_tls = mode ? !strcmp(mode, "enforcing") : c->netty.tls == TLS_ENFORCING;
-    if (only_tls && certificate_authenticates_clients(h->broker_tls.certificate)) return false;
+    const struct server_tls *tls = &h->broker_tls;
+    const struct certificate *used = tls->certificate ? tls->certificate : tls->replication_port;
+    if (tls->replication.mode == TLS_ENFORCING && certificate_authenticates_clients(used))
+        return false;
     if (c->broker.controller_mode) return true;
     if (s->etcd_endpoints || s->role == SLAVE) return false;
     return s->role == SYNC_MASTER || s->total_replicas > 1 || s->ha_allowed_hosts;

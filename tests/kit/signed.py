@@ -1,19 +1,16 @@
-"""A remoting connection that signs its requests, and remembers the signatures."""
-
-import base64
-import hmac
+"""A caller for the helpers of kit.servers that signs as one user, and remembers the signatures."""
 
 from crash import load
+
+from kit import security
 
 
 class SignedCaller(load.Caller):
     def __init__(self, port, user, password):
         super().__init__(port)
-        self.user, self.password, self.signatures = user, password, []
+        self.user, self.signatures = security.User(user, password), []
 
     def call(self, code, fields, body=b""):
-        fields = {name: str(value) for name, value in fields.items()} | {"AccessKey": self.user}
-        text = "".join(value for _, value in sorted(fields.items())).encode() + body
-        digest = hmac.digest(self.password.encode(), text, "sha1")
-        self.signatures.append(base64.b64encode(digest).decode())
-        return super().call(code, fields | {"Signature": self.signatures[-1]}, body)
+        signed = security.sign(self.user, fields, body)
+        self.signatures.append(signed["Signature"])
+        return super().call(code, signed, body)

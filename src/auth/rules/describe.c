@@ -1,7 +1,9 @@
 /* describe.c: a request in the words of the audit log, without its secrets. */
 #include "auth/rules/rules.h"
 
+#include "base/config.h"
 #include "base/properties_file.h"
+#include "base/secret_keys.h"
 #include "codec/remoting/header.h"
 #include "codec/remoting/requests.h"
 
@@ -129,8 +131,13 @@ static void put_settings(struct words *w, struct slice body, struct arena *arena
     struct slice key;
     struct slice value;
     properties_file_begin(&file, body);
-    while (w->out->n < w->end && properties_file_next(&file, arena, &key, &value))
-        put_setting(w, key, value);
+    while (w->out->n < w->end && properties_file_next(&file, arena, &key, &value)) {
+        if (!config_owners(key)) { /* It changes nothing, and may be or hold a mistyped secret. */
+            key = SLICE("(unknown)");
+            value = SLICE("******");
+        }
+        put_setting(w, key, secret_key_is_inside(value) ? SLICE("******") : value);
+    }
 }
 
 static void put_change(struct words *w, const struct frame *frame, struct slice body,

@@ -170,8 +170,9 @@ TEST(rules, a_description_has_no_secret)
     expect_described(REQUEST_AUTH_CREATE_USER, "username=u&Signature=s",
                      "{\"password\":\"hidden\",\"userType\":\"Super\"}", "User:u",
                      "userType=Super password=******");
-    expect_described(REQUEST_UPDATE_BROKER_CONFIG, "", "a=1\ninitAuthenticationUser=hidden\n",
-                     "Cluster", "a=1 initAuthenticationUser=******");
+    expect_described(REQUEST_UPDATE_BROKER_CONFIG, "",
+                     "brokerId=1\ninitAuthenticationUser=hidden\netcdPasword=hidden\n", "Cluster",
+                     "brokerId=1 initAuthenticationUser=****** (unknown)=******");
     expect_described(REQUEST_DELETE_TOPIC_IN_BROKER, "topic=T&AccessKey=u&Signature=s", "",
                      "Topic:T", "topic=T");
     expect_described(50, "defaultTopicPerm=hidden", "hidden", "", "");
