@@ -3,6 +3,7 @@ room(admin
     account/account.c
     account/acl.c
     account/copy.c
+    account/decision.c
     account/user.c
     admin.c
     broker/broker.c
@@ -19,6 +20,7 @@ room(admin
     cluster/doctor_groups.c
     cluster/doctor_host.c
     cluster/doctor_replicas.c
+    cluster/doctor_security.c
     cluster/export.c
     cluster/metrics.c
     cluster/route.c
@@ -39,6 +41,13 @@ room(admin
     group/reset.c
     group/status.c
     group/view.c
+    import/account_set.c
+    import/command.c
+    import/java_records.c
+    import/plain_acl.c
+    import/sources.c
+    import/to_brokers.c
+    import/to_store.c
     job.c
     job_find.c
     message/direct.c
@@ -84,10 +93,13 @@ room(admin
     command_test.c
     commands_fixture.c
     commands_test.c
+    credentials_test.c
+    import/import_test.c
     open_test.c
     outcome_test.c
     params_test.c
     replica/replica_test.c
+    security_test.c
     session_fixture.c
     watch_test.c
   USES os codec rpc auth

@@ -1,6 +1,6 @@
 #include "admin/session.h"
 
-#include "admin/credentials.h"
+#include "auth/signer.h"
 #include "os/tasks.h"
 #include "rpc/rpc.h"
 
@@ -14,6 +14,7 @@ struct contact {
     struct list_node node;
     char *address;
     const struct admin_credentials *credentials;
+    struct signer *signer;      /* NULL: requests are not signed */
     struct rpc_peer *peer;
 };
 
@@ -24,6 +25,8 @@ struct asking {
     struct slice address;
     const struct header_kind *heard_kind;
     struct heard *heard;
+    const struct frame_field *extra;
+    size_t extra_count;
     const struct admin_credentials *credentials;
     answered *done;
     void *ctx;
@@ -47,6 +50,8 @@ struct admin {
     struct list asking;
     struct timer deadline, pause;
     bool expired;
+    struct frame_field why_user[2];
+    size_t why_user_count;
     admin_done *done;
     void *ctx;
 };
@@ -54,6 +59,19 @@ struct admin {
 struct arena *admin_arena(struct admin *a) { return &a->arena; }
 void *admin_take(struct admin *a, size_t n) { return arena_take(&a->jobs, n); }
 const struct admin_options *admin_options(const struct admin *a) { return &a->options; }
+
+void admin_why_for_user(struct admin *a, struct slice user, struct slice source_ip)
+{
+    a->why_user[0] = (struct frame_field){SLICE("user"), user};
+    a->why_user[1] = (struct frame_field){SLICE("sourceIp"), source_ip};
+    a->why_user_count = !user.p ? 0 : source_ip.p ? 2 : 1;
+}
+
+void admin_add_why_user(const struct admin *a, struct request *r)
+{
+    r->extra = a->why_user;
+    r->extra_count = a->why_user_count;
+}
 
 bool admin_is_late(const struct admin *a) { return a->expired; }
 
@@ -124,6 +142,7 @@ void admin_free(struct admin *a)
         struct contact *c = LIST_OWNER(list_first(&a->contacts), struct contact, node);
         list_remove(&c->node);
         rpc_peer_free(c->peer);
+        signer_free(c->signer);
         free(c->address);
         free(c);
     }
@@ -160,6 +179,14 @@ void admin_pause(struct admin *a, int64_t ms, void (*then)(void *ctx), void *ctx
 
 /* --- asking --- */
 
+static void add_fields(void *ctx, const struct rpc_request *r, struct frame_writer *w)
+{
+    const struct contact *c = ctx;
+    const struct asking *q = r->ctx;
+    struct signer_request request = {r->kind, r->header, r->body, q->extra, q->extra_count};
+    signer_sign(c->signer, &request, w);
+}
+
 static struct rpc_peer *contact(struct admin *a, struct slice address,
                                 const struct admin_credentials *credentials)
 {
@@ -172,8 +199,11 @@ static struct rpc_peer *contact(struct admin *a, struct slice address,
     struct rpc_options options = rpc_options_default();
     options.tls = a->options.tls;
     c->credentials = credentials;
-    if (credentials->access_key[0]) options.amend = credentials_sign;
-    options.amend_ctx = (void *)credentials;
+    if (credentials->access_key[0])
+        c->signer = signer_new_with_keys(slice_text(credentials->access_key),
+                                         slice_text(credentials->secret_key));
+    options.amend = add_fields;
+    options.amend_ctx = c;
     c->peer = rpc_peer_new(a->options.loop, address, NULL, &options);
     list_add(&a->contacts, &c->node);
     return c->peer;
@@ -280,6 +310,8 @@ void admin_ask(struct admin *a, struct slice address, const struct request *r, a
     *q = (struct asking){.admin = a, .address = arena_copy(&a->jobs, address), .done = done, .ctx = ctx};
     q->heard_kind = r->heard_kind;
     q->heard = r->heard;
+    q->extra = r->extra;
+    q->extra_count = r->extra_count;
     q->credentials = r->as ? r->as : &a->options.credentials;
     q->tasks = rpc_tasks(a->options.loop);
     q->timeout_ms = r->timeout_ms;

@@ -107,6 +107,9 @@ struct admin_resumed {
 
 /* --- operations. An operation of many brokers fails when none of them answered well; those that did not are in `failures` --- */
 
+/* Makes the operations admin_why_*() also judge the rights of this user, who connects from
+ * `source_ip`. Each has p NULL if absent, and stays until admin_free. */
+void admin_why_for_user(struct admin *a, struct slice user, struct slice source_ip);
 /* Why does a queue not move for a group? One reason, of the broker that has the queue; broker_name p NULL: there is but one.
  * Errors: INVALID (no broker has the queue, or several), TOPIC_NOT_FOUND, NOT_FOUND (no such broker). */
 void admin_why_queue(struct admin *a, const struct why_queue_header *h, struct slice broker_name, struct admin_reasons *out,

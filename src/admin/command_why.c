@@ -1,5 +1,5 @@
 /* skylark admin why queue | group | message | send */
-#include "admin/command.h"
+#include "admin/account/account.h"
 
 /* --- printing --- */
 
@@ -125,6 +125,18 @@ static const struct command_hint topic_hints[] = {
     {ERR_NONE, NULL},
 };
 
+#define USER_PARAMS \
+    {"user", NULL, PARAM_VALUE, "NAME", "Also check this user's rights, and name the deciding entry."}, \
+    {"sourceIp", NULL, PARAM_VALUE, "IP", "The address that this user connects from."}
+
+static err_t take_user(struct invocation *in)
+{
+    struct slice user = command_param(in, "user"), ip = command_param(in, "sourceIp");
+    if (user.p ? !user.n : ip.p != NULL) return err_new(ERR_USAGE, "--user NAME is missing");
+    admin_why_for_user(in->admin, user, ip);
+    return account_check_source_ip(ip);
+}
+
 /* --- why queue --- */
 
 static err_t begin_queue(struct invocation *in)
@@ -132,6 +144,7 @@ static err_t begin_queue(struct invocation *in)
     struct why_queue_header *h = &in->header.why_queue;
     *h = (struct why_queue_header){.consumer_group = command_param(in, "group"), .topic = command_param(in, "topic")};
     err_t e = command_number("QUEUE", command_param(in, "queue"), &h->queue_id);
+    if (!e) e = take_user(in);
     if (!e) admin_why_queue(in->admin, h, command_param(in, "broker-name"), &in->results.reasons, command_done, in);
     return e;
 }
@@ -142,6 +155,7 @@ static const struct param queue_params[] = {
     {"queue", NULL, PARAM_WORD, "QUEUE", NULL},
     {"broker-name", NULL, PARAM_VALUE, "NAME",
      "Broker of the queue, if several brokers have this queue id."},
+    USER_PARAMS,
     {.name = NULL},
 };
 
@@ -156,11 +170,12 @@ static const struct command_hint queue_hints[] = {
 static err_t begin_group(struct invocation *in)
 {
     in->header.why_group = (struct why_group_header){.consumer_group = command_param(in, "group")};
-    admin_why_group(in->admin, &in->header.why_group, &in->results.reasons, command_done, in);
-    return NULL;
+    err_t e = take_user(in);
+    if (!e) admin_why_group(in->admin, &in->header.why_group, &in->results.reasons, command_done, in);
+    return e;
 }
 
-static const struct param group_params[] = {{"group", NULL, PARAM_WORD, "GROUP", NULL}, {.name = NULL}};
+static const struct param group_params[] = {{"group", NULL, PARAM_WORD, "GROUP", NULL}, USER_PARAMS, {.name = NULL}};
 
 /* --- why message --- */
 
@@ -185,12 +200,14 @@ static const struct param message_params[] = {
 static err_t begin_send(struct invocation *in)
 {
     in->header.why_send = (struct why_send_header){.topic = command_param(in, "topic")};
-    admin_why_send(in->admin, &in->header.why_send, &in->results.reasons, command_done, in);
-    return NULL;
+    err_t e = take_user(in);
+    if (!e) admin_why_send(in->admin, &in->header.why_send, &in->results.reasons, command_done, in);
+    return e;
 }
 
 static const struct param send_params[] = {
     {"topic", NULL, PARAM_WORD, "TOPIC", NULL},
+    USER_PARAMS,
     {.name = NULL},
 };
 

@@ -13,7 +13,7 @@ static const struct command *const lists[] = {
     broker_status_commands, broker_config_commands, broker_care_commands, broker_engine_commands,
     replica_status_commands, replica_change_commands,
     controller_commands, container_commands,
-    user_commands, acl_commands, account_copy_commands,
+    user_commands, acl_commands, acl_test_commands, acl_import_commands, account_copy_commands,
     client_commands, route_commands, group_status_commands, monitor_commands, why_commands, doctor_commands, export_commands, export_metrics_commands,
 };
 

@@ -1,9 +1,7 @@
 #include "admin/credentials.h"
 
 #include "admin/yaml_tree.h"
-#include "auth/auth.h"
 #include "base/printable.h"
-#include "rpc/rpc.h"
 
 #include <ctype.h>
 #include <stdlib.h>
@@ -120,8 +118,9 @@ static err_t read_value(const struct admin_call *call, const char *path,
         return err_new(ERR_USAGE, "%s:%d: %s must be text; put it in quotes", path, value->line,
                        key);
     if (yaml_tree_is_ambiguous(value))
-        warn(call, path, "a key is used as written, but Java reads it as a number or a boolean; "
-                         "put it in quotes");
+        warn(call, path,
+             "a key is used as written, but Java reads it as a number or a boolean; "
+             "put it in quotes");
     *out = value->text;
     return NULL;
 }
@@ -173,6 +172,15 @@ static err_t read_tools_file(const struct admin_call *call, struct admin_credent
     return NULL;
 }
 
+/* Returns whether a profile's value seems to be in quotes, or to end with a comment. */
+static bool looks_decorated(struct slice value)
+{
+    if (value.n < 2) return false;
+    bool is_quoted =
+        (value.p[0] == '"' || value.p[0] == '\'') && value.p[value.n - 1] == value.p[0];
+    return is_quoted || memmem(value.p, value.n, " #", 2);
+}
+
 static err_t read_profile_credentials(const struct admin_call *call, const struct profile *p,
                                       struct admin_credentials *out)
 {
@@ -182,6 +190,8 @@ static err_t read_profile_credentials(const struct admin_call *call, const struc
         return err_new(ERR_USAGE, "%s has both credentials and its own keys; remove one", name);
     if (p->credentials_path.n) return read_named_file(call, p->credentials_path, out);
     if (p->secret_key.n) warn_if_exposed(call, call->profiles_path);
+    if (looks_decorated(p->access_key) || looks_decorated(p->secret_key))
+        warn(call, name, "quotes and # count as part of accessKey and secretKey");
     struct pair_source from = {name, "accessKey", "secretKey"};
     return take_pair(&from, p->access_key, p->secret_key, out);
 }
@@ -192,7 +202,7 @@ static err_t search(const struct admin_call *call, struct slice path, const stru
     static const struct pair_source environment = {"the environment", "SKYLARK_ACCESS_KEY",
                                                    "SKYLARK_SECRET_KEY"};
     if (path.p) return read_named_file(call, path, out);
-    err_t e = read_profile_credentials(call, profile, out);
+    err_t e = profile ? read_profile_credentials(call, profile, out) : NULL;
     if (e || out->access_key[0]) return e;
     e = take_pair(&environment, slice_text(call->access_key), slice_text(call->secret_key), out);
     return e || out->access_key[0] || !call->tools_path ? e : read_tools_file(call, out);
@@ -219,29 +229,7 @@ err_t admin_find_access(const struct admin_call *call, const char *profile_name,
     return e;
 }
 
-/* --- requests and refusals --- */
-
-/* The signature covers the fields as the server reads them, so they are written and read back. */
-void credentials_sign(void *ctx, const struct rpc_request *request, struct frame_writer *out)
-{
-    const struct admin_credentials *c = ctx;
-    struct buf scratch = BUF_EMPTY;
-    struct frame_writer copy;
-    struct frame frame;
-    char signature[SIGNATURE_TEXT];
-    frame_begin(&copy, &scratch, &(struct frame_head){.form = FRAME_BINARY, .version = RPC_VERSION});
-    if (request->kind) header_write(request->kind, request->header, &copy);
-    frame_put(&copy, SLICE("AccessKey"), slice_text(c->access_key));
-    frame_end(&copy, 0);
-    err_t e = frame_decode(scratch.p, scratch.n, &frame);
-    if (!e) {
-        auth_sign_frame(&frame, request->body, slice_text(c->secret_key), signature);
-        frame_put(out, SLICE("AccessKey"), slice_text(c->access_key));
-        frame_put(out, SLICE("Signature"), slice_text(signature));
-    }
-    err_drop(e, "the server refuses the unsigned request");
-    buf_done(&scratch);
-}
+/* --- refusals --- */
 
 static bool contains(struct slice text, const char *part)
 {
@@ -254,7 +242,7 @@ enum admin_refusal admin_classify_refusal(struct slice text)
 {
     if (contains(text, "username cannot be null")) return ADMIN_REFUSAL_LOGIN;
     if (contains(text, "check signature failed")) return ADMIN_REFUSAL_LOGIN;
-    if (contains(text, "failed logins")) return ADMIN_REFUSAL_LOGIN;
+    if (contains(text, "too many failed logins")) return ADMIN_REFUSAL_LOGIN;
     if (contains(text, "User:") && (contains(text, " not found") || contains(text, " is disabled")))
         return ADMIN_REFUSAL_LOGIN;
     if (contains(text, "has no permission to access")) return ADMIN_REFUSAL_RIGHTS;

@@ -1,4 +1,4 @@
-/* credentials.h: finds the credentials of a command, and signs its requests.
+/* credentials.h: finds the profile and the credentials of a command.
  *
  * No error or warning contains a secret. Thread: any.
  */
@@ -6,9 +6,6 @@
 #define SKYLARK_ADMIN_CREDENTIALS_H
 
 #include "admin/admin.h"
-
-struct frame_writer;
-struct rpc_request;
 
 /* A section of the profiles file. Its texts borrow from the file; p is NULL for an absent key. */
 struct profile {
@@ -21,13 +18,10 @@ struct profile {
 err_t profile_read(const struct admin_call *call, struct slice name,
                    struct profile *out) MUST_CHECK;
 
-/* Takes the first of these that exists: the file `path` (p NULL: none), the profile, the
+/* Takes the first of these that exists: the file `path` (p NULL: none), the profile (or NULL), the
  * environment, and mqadmin's tools.yml. Without any, *out has no access key. Warnings go to
  * call->err. Errors: USAGE. */
 err_t credentials_find(const struct admin_call *call, struct slice path,
                        const struct profile *profile, struct admin_credentials *out) MUST_CHECK;
-
-/* Adds AccessKey and Signature to a request. For rpc_options.amend; `ctx` is the credentials. */
-void credentials_sign(void *ctx, const struct rpc_request *request, struct frame_writer *out);
 
 #endif

@@ -179,6 +179,11 @@ bool job_good(struct job *j, const struct reply *r)
     return !r->code;
 }
 
+bool reply_is_refusal(const struct reply *r)
+{
+    return r->code && admin_classify_refusal(r->text) != ADMIN_REFUSAL_NONE;
+}
+
 bool job_read(struct job *j, const struct reply *r, const struct bean *bean, void *out)
 {
     if (!job_good(j, r)) return false;

@@ -108,6 +108,8 @@ void job_pause(struct job *j, int64_t ms, job_phase *next);
 void job_note_failure(struct job *j, const struct reply *r, struct slice text);
 /* A failed answer joins j->failures; true: it was good. */
 bool job_good(struct job *j, const struct reply *r);
+/* Returns whether the server refused the caller's credentials or rights. */
+bool reply_is_refusal(const struct reply *r);
 /* Decodes the body of a good answer; false: it failed, which is in j->failures. */
 bool job_read(struct job *j, const struct reply *r, const struct bean *bean, void *out);
 /* For the end: fine if one of those that were asked answered well, else the error of one of them, rather an answer than silence. */

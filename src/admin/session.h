@@ -16,6 +16,8 @@ struct request {
     struct slice body;                      /* p NULL: none */
     const struct header_kind *heard_kind;   /* NULL: the answer's header is of no interest */
     struct heard *heard;                    /* stays until `done`; NULL likewise */
+    const struct frame_field *extra;        /* fields that the header lacks; they stay like it */
+    size_t extra_count;
     const struct admin_credentials *as;     /* stays until admin_free; NULL: those of the options */
     int64_t timeout_ms;                     /* 0: until the operation's deadline */
 };
@@ -35,6 +37,8 @@ struct arena *admin_arena(struct admin *a);
 /* For what an operation remembers: zeroed, never NULL, good until admin_free. */
 void *admin_take(struct admin *a, size_t n);
 const struct admin_options *admin_options(const struct admin *a);
+/* Gives the request the fields that admin_why_for_user() has set. */
+void admin_add_why_user(const struct admin *a, struct request *r);
 /* For operations without an end: what both kinds of memory hold now stays until admin_free. */
 void admin_keep(struct admin *a);
 /* Gives back what they got since then. No request is under way. */

@@ -161,6 +161,7 @@ static void inquire(struct admin *a, const struct inquiry *how, struct slice top
     struct inquiry *q = admin_take(a, sizeof *q);
     *q = *how;
     q->admin = a;
+    admin_add_why_user(a, &q->request);
     *q->out = (struct admin_reasons){.list = {NULL, 0}};
     admin_begin(a, done, ctx);
     find_masters(a, topic, on_masters, q);

@@ -269,9 +269,9 @@ static err_t refuse_key(const struct yaml_tree *key, const char *path, const cha
     for (size_t i = 0; known[i]; i++) {
         buf_printf(&list, "%s%s", i ? ", " : "", known[i]);
     }
-    err_t e = err_new(ERR_CONFIG, "%s:%d: unknown key \"%.*s%s\"; valid keys: %.*s", path,
-                      key->line, SLICE_ARG(word), word.n < key->text.n ? "..." : "",
-                      SLICE_ARG(buf_slice(&list)));
+    err_t e =
+        err_new(ERR_CONFIG, "%s:%d: unknown key \"%.*s%s\"; valid keys: %.*s", path, key->line,
+                SLICE_ARG(word), word.n < key->text.n ? "..." : "", SLICE_ARG(buf_slice(&list)));
     buf_done(&list);
     return e;
 }
@@ -290,7 +290,8 @@ err_t yaml_tree_check_keys(const struct yaml_tree *map, const char *path, const 
 
 bool yaml_tree_is_ambiguous(const struct yaml_tree *scalar)
 {
-    /* The booleans, integers and floats of YAML 1.1 that Java does not print as they are written. */
+    /* The booleans, integers and floats of YAML 1.1 that Java does not print as they are written.
+     */
     static const char pattern[] = "^(yes|no|on|off|[-+]?0[0-7_]+|[-+]?0x[0-9a-f_]+|[-+]?0b[01_]+|"
                                   "\\+[0-9]+|[-+]?[0-9]+_[0-9_]*|[-+]?[1-9][0-9]*(:[0-5]?[0-9])+|"
                                   "[-+]?[0-9]*\\.[0-9]+|[-+]?[0-9.]+e[-+]?[0-9]+)$";

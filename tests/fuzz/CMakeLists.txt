@@ -9,6 +9,7 @@ function(fuzz name)
   add_dependencies(fuzz_targets fuzz_${name})
 endfunction()
 
+fuzz(acl_import USES admin)
 fuzz(auth USES auth sim_disk fake_tasks)
 fuzz(compaction USES store sim_disk fake_tasks)
 fuzz(controller USES failover)

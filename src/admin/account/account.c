@@ -1,6 +1,7 @@
 #include "admin/account/account.h"
 
 #include "admin/broker/broker.h"
+#include "auth/explain.h"
 
 static void on_changed(struct job *j)
 {
@@ -45,4 +46,21 @@ struct slice account_subject(struct job *j, struct slice text)
 {
     text = slice_trim(text);
     return text.n && !memchr(text.p, ':', text.n) ? job_text(j, "User:%.*s", SLICE_ARG(text)) : text;
+}
+
+void account_put_entry(struct job *j, struct table *t, struct slice policy_type,
+                       const struct acl_entry_info *entry)
+{
+    row_text(t, policy_type);
+    row_text(t, entry->resource);
+    row_text(t, account_join(j, entry->actions.items, entry->actions.count));
+    row_text(t, account_join(j, entry->source_ips.items, entry->source_ips.count));
+    row_text(t, entry->decision);
+}
+
+err_t account_check_source_ip(struct slice text)
+{
+    struct addr address;
+    if (!text.p || source_parse_ip(text, &address)) return NULL;
+    return err_new(ERR_USAGE, "--sourceIp must be an IP address, not \"%.*s\"", SLICE_ARG(text));
 }

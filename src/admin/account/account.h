@@ -35,5 +35,10 @@ struct slice account_join(struct job *j, const struct slice *items, size_t count
 
 /* "alice" is "User:alice" in short forms. */
 struct slice account_subject(struct job *j, struct slice text);
+/* Adds the cells policyType, resource, actions, sourceIps and decision to a row. */
+void account_put_entry(struct job *j, struct table *t, struct slice policy_type,
+                       const struct acl_entry_info *entry);
+/* Checks the value of --sourceIp, which may be absent. Errors: USAGE. */
+err_t account_check_source_ip(struct slice text) MUST_CHECK;
 
 #endif

@@ -78,11 +78,7 @@ static void put_acl(struct job *j, struct table *t, const struct reply *r, const
             const struct acl_entry_info *entry = &policy->entries.items[k];
             row_text(t, r->broker.name);
             row_text(t, acl->subject);
-            row_text(t, policy->policy_type);
-            row_text(t, entry->resource);
-            row_text(t, account_join(j, entry->actions.items, entry->actions.count));
-            row_text(t, account_join(j, entry->source_ips.items, entry->source_ips.count));
-            row_text(t, entry->decision);
+            account_put_entry(j, t, policy->policy_type, entry);
         }
     }
 }

@@ -26,6 +26,13 @@ void doctor_put(struct job *j, enum verdict verdict, const char *check, struct s
     j->bad |= verdict == VERDICT_WRONG;
 }
 
+bool doctor_is_refused(struct job *j, const struct reply *r)
+{
+    bool is_refused = reply_is_refusal(r);
+    ((struct examination *)j->state)->refused += is_refused;
+    return is_refused;
+}
+
 static void fine(struct job *j, const char *check, struct slice of, struct slice finding) { doctor_put(j, VERDICT_FINE, check, of, finding, NULL); }
 
 /* --- groups: behind and nobody there; dead letters --- */
@@ -40,7 +47,7 @@ static void take_group(struct job *j, const struct reply *r)
     struct behind *b = (struct behind *)r->tag;
     struct consumer_connections c;
     struct consume_stats s;
-    if (r->code) return;   /* nobody is online, or it never consumed */
+    if (doctor_is_refused(j, r) || r->code) return;   /* nobody is online, or it never consumed */
     if (slice_starts(r->body, SLICE("{\"consumeTps\""))) {
         if (!job_read(j, r, &consume_stats_bean, &s)) return;
         for (size_t i = 0; i < s.queues.count; i++) b->diff += consume_lag(&s.queues.items[i]);
@@ -53,7 +60,7 @@ static void take_dead(struct job *j, const struct reply *r, struct slice group)
 {
     struct topic_stats s;
     int64_t count = 0;
-    if (!job_read(j, r, &topic_stats_bean, &s)) return;
+    if (doctor_is_refused(j, r) || !job_read(j, r, &topic_stats_bean, &s)) return;
     for (size_t i = 0; i < s.queues.count; i++) count += s.queues.items[i].max_offset - s.queues.items[i].min_offset;
     if (count) doctor_put(j, VERDICT_LOOK, "dead letters", group, job_text(j, "%lld at broker %.*s", (long long)count, SLICE_ARG(r->broker.name)),
                    "skylark admin dlq show GROUP");
@@ -127,7 +134,8 @@ static void check_broker(struct job *j, const struct reply *r, struct slice *ver
     struct slice name = r->broker.name.p ? r->broker.name : r->broker.address, its;
     if (r->code) {
         doctor_put(j, VERDICT_WRONG, "broker", name, r->text,
-            "check that the broker is running, and read its log");
+            reply_is_refusal(r) ? "run doctor as a Super user"
+                                : "check that the broker is running, and read its log");
         return;
     }
     if (bean_decode(&kv_table_bean, r->body, job_arena(j), "runtime", &kv)) {
@@ -179,7 +187,7 @@ static void ask_about_groups(struct job *j, const struct reply *r)
 {
     struct group_table groups;
     struct topic_table topics;
-    if (r->code) return;
+    if (doctor_is_refused(j, r) || r->code) return;
     if (slice_starts(r->body, SLICE("{\"dataVersion\"")) && memmem(r->body.p, r->body.n, "subscriptionGroupTable", 22)) {
         if (!job_read(j, r, &group_table_bean, &groups)) return;
         for (size_t i = 0; i < groups.groups.count; i++) {
@@ -284,7 +292,8 @@ const struct command doctor_commands[] = {
              "brokers, so are open files, kernel settings, disk sync time, clock, VIP port\n"
              "and the certificate of the gRPC port in the same process, and each online\n"
              "group is diagnosed as by 'why group'. Replication is checked as by 'replica\n"
-             "status'. The last column says what to do.\n\n"
+             "status'. Authentication that is off or only reports, TLS that is not enforced\n"
+             "and brokers with different users are warnings. The last column says what to do.\n\n"
              "Example:\n"
              "  skylark admin doctor\n"},
     {.name = NULL},

@@ -10,6 +10,7 @@ enum verdict { VERDICT_FINE, VERDICT_LOOK, VERDICT_WRONG };
 struct examination {
     struct table *checks;
     struct replies topic_lists; /* of the name servers */
+    size_t refused;             /* requests that the caller has no right to */
     int64_t asked_ms;           /* wall_ms before the brokers were asked for their clocks */
 };
 
@@ -24,7 +25,11 @@ void doctor_brokers(struct job *j);
 void doctor_ask_causes(struct job *j, const struct admin_broker *broker, struct slice group);
 /* The phase after those requests: adds a row for each warning, then calls doctor_hosts(). */
 void doctor_causes(struct job *j);
-/* The last phases: limits, kernel, disk, clock, certificate and ports of j->brokers. Ends the job. */
+/* Limits, kernel, disk, clock, certificate and ports of j->brokers; then doctor_security(). */
 void doctor_hosts(struct job *j);
+/* Checks authentication and TLS of all servers, and compares the brokers' users. Ends the job. */
+void doctor_security(struct job *j);
+/* Returns whether the caller has no right to this request, and counts it for the report. */
+bool doctor_is_refused(struct job *j, const struct reply *r);
 
 #endif

@@ -159,7 +159,8 @@ static void on_producers(struct job *j)
     struct table *t = OUTCOME_TABLE(&j->outcome, "producers", producer_columns);
     for (size_t i = 0; i < all.list.count; i++) {
         struct producer_connections c;
-        if (all.list.items[i]->code == ERR_REFUSED || !job_read(j, all.list.items[i], &producer_connections_bean, &c)) continue;
+        bool is_offline = all.list.items[i]->code == ERR_REFUSED && !reply_is_refusal(all.list.items[i]);
+        if (is_offline || !job_read(j, all.list.items[i], &producer_connections_bean, &c)) continue;
         for (size_t k = 0; k < c.connections.count; k++) {
             if (has_text(t, 0, c.connections.items[k].client_id)) continue;
             row_text(t, c.connections.items[k].client_id);

@@ -107,7 +107,7 @@ static bool wants_tag(const struct consumer_connections *c, const struct message
 static struct slice progress_of(struct job *j, const struct reply *r, const struct message *m, const struct consumer_connections *c)
 {
     struct consume_stats s;
-    if (!job_read(j, r, &consume_stats_bean, &s)) return SLICE("UNKNOWN");
+    if (reply_is_refusal(r) || !job_read(j, r, &consume_stats_bean, &s)) return SLICE("UNKNOWN");
     for (size_t i = 0; i < s.queues.count; i++) {
         const struct consume_offsets *q = &s.queues.items[i];
         if (!slice_eq(q->queue.topic, m->topic) || q->queue.queue_id != m->queue_id) continue;
@@ -121,7 +121,7 @@ static struct slice track(struct job *j, const struct reply *members, const stru
 {
     struct consumer_connections c;
     if (members->code == ERR_NOT_ONLINE) return SLICE("NOT_ONLINE");
-    if (!job_read(j, members, &consumer_connections_bean, &c)) return SLICE("UNKNOWN");
+    if (reply_is_refusal(members) || !job_read(j, members, &consumer_connections_bean, &c)) return SLICE("UNKNOWN");
     if (c.type == CONSUME_ACTIVELY && !c.simple) return SLICE("PULL");
     if (c.model == MODEL_BROADCASTING) return SLICE("CONSUME_BROADCASTING");
     return progress_of(j, progress, m, &c);
@@ -160,7 +160,9 @@ static void on_groups(struct job *j)
     const struct search *s = j->state;
     const struct reply *r = j->replies.list.items[0];
     struct group_list groups = {.groups = {NULL, 0}};
-    if (job_read(j, r, &group_list_bean, &groups))
+    if (reply_is_refusal(r))
+        outcome_line(&j->outcome, "consumer groups are not shown: that needs Get on the topic");
+    else if (job_read(j, r, &group_list_bean, &groups))
         for (size_t i = 0; i < groups.groups.count; i++)
             ask_track(j, &r->broker, groups.groups.items[i], s->found.list.items[0].message.topic);
     job_wait(j, on_tracks);

@@ -1,0 +1,157 @@
+/* The checks of `doctor` that concern authentication, TLS and the brokers' accounts. */
+#include "admin/cluster/doctor.h"
+#include "admin/import/import.h"
+#include "base/properties_file.h"
+
+#include <strings.h>
+
+enum { NAMES_SHOWN = 3 };
+
+/* Returns the value of a key in a server's configuration, with p NULL if it is absent. */
+static struct slice setting(struct job *j, const struct reply *r, const char *name)
+{
+    struct properties p;
+    struct slice key, value;
+    properties_file_begin(&p, r->body);
+    while (properties_file_next(&p, job_arena(j), &key, &value)) {
+        if (slice_eq(key, slice_text(name))) return value;
+    }
+    return (struct slice){NULL, 0};
+}
+
+static bool is_word(struct slice value, const char *word)
+{
+    return value.n == strlen(word) && !strncasecmp((const char *)value.p, word, value.n);
+}
+
+static struct slice name_of(const struct reply *r)
+{
+    return r->broker.name.p ? r->broker.name : r->broker.address;
+}
+
+static void check_open_server(struct job *j, const struct reply *r)
+{
+    struct slice address = setting(j, r, "bindAddress");
+    if (slice_starts(address, SLICE("127.")) || is_word(address, "::1") ||
+        is_word(address, "[::1]") || is_word(address, "localhost")) {
+        doctor_put(j, VERDICT_FINE, "authentication", name_of(r),
+                   SLICE("off, and it listens on loopback only"), NULL);
+        return;
+    }
+    doctor_put(j, VERDICT_LOOK, "authentication", name_of(r),
+               job_text(j, "off: anyone who can reach %.*s can read and change everything",
+                        SLICE_ARG(r->broker.address)),
+               "set authenticationEnabled, authorizationEnabled and initAuthenticationUser");
+}
+
+/* Returns whether the server authenticates. A server that lacks the key is not judged. */
+static bool check_server(struct job *j, const struct reply *r)
+{
+    struct slice enabled = setting(j, r, "authenticationEnabled"), of = name_of(r);
+    struct slice tls = setting(j, r, "tls.server.mode");
+    if (is_word(enabled, "false")) check_open_server(j, r);
+    if (!is_word(enabled, "true")) return false;
+    if (is_word(setting(j, r, "securityReportOnly"), "true"))
+        doctor_put(j, VERDICT_LOOK, "authentication", of,
+                   SLICE("report-only: requests without permission are logged, but not refused"),
+                   "when the log shows no more refusals, remove securityReportOnly");
+    else if (is_word(setting(j, r, "authorizationEnabled"), "false"))
+        doctor_put(j, VERDICT_LOOK, "authentication", of,
+                   SLICE("on, but ACLs are not enforced: every user can use every topic"),
+                   "set authorizationEnabled=true");
+    else
+        doctor_put(j, VERDICT_FINE, "authentication", of, SLICE("on, with ACLs"), NULL);
+    if (tls.p && !is_word(tls, "enforcing"))
+        doctor_put(j, VERDICT_LOOK, "TLS", of,
+                   SLICE("not enforced: signed requests can be read and replayed on the network"),
+                   "set tls.server.mode=enforcing");
+    return true;
+}
+
+static void count_difference(struct buf *names, size_t *count, struct slice name)
+{
+    if (*count < NAMES_SHOWN) buf_printf(names, "%s%.*s", *count ? ", " : "", SLICE_ARG(name));
+    if (*count == NAMES_SHOWN) buf_put_text(names, ", ...");
+    ++*count;
+}
+
+static void compare_accounts(struct job *j, const struct reply *r, const struct account_set *own,
+                             const struct reply *first, const struct account_set *other)
+{
+    struct buf names = BUF_EMPTY;
+    size_t count = 0;
+    for (size_t i = 0; i < own->accounts.count; i++) {
+        const struct imported_account *a = &own->accounts.items[i];
+        const struct imported_account *b = account_set_find(other, a->user.username);
+        if (!b || !same_user(&a->user, &b->user) || !same_acl(&a->acl, &b->acl))
+            count_difference(&names, &count, a->user.username);
+    }
+    for (size_t i = 0; i < other->accounts.count; i++) {
+        struct slice name = other->accounts.items[i].user.username;
+        if (!account_set_find(own, name)) count_difference(&names, &count, name);
+    }
+    if (count)
+        doctor_put(j, VERDICT_LOOK, "users", name_of(r),
+                   job_text(j, "users or their ACLs differ from those of %.*s: %.*s",
+                            SLICE_ARG(name_of(first)), SLICE_ARG(buf_slice(&names))),
+                   "compare with 'skylark admin user list' and 'acl list'; copy with 'acl import "
+                   "--fromBroker ADDR'");
+    else
+        doctor_put(j, VERDICT_FINE, "users", name_of(r),
+                   job_text(j, "the same as those of %.*s", SLICE_ARG(name_of(first))), NULL);
+    buf_done(&names);
+}
+
+/* Each broker is compared with the first one of its cluster that has listed its accounts. */
+static void on_accounts(struct job *j)
+{
+    size_t count = j->replies.list.count / 2;
+    struct reply *const *replies = j->replies.list.items;
+    struct account_set *sets = job_take(j, (count + 1) * sizeof *sets);
+    for (size_t i = 0; i < count; i++) {
+        const struct reply *r = replies[2 * i];
+        sets[i].arena = job_arena(j);
+        err_t e = import_read_accounts(&replies[2 * i], &sets[i]);
+        if (e) {
+            doctor_put(j, VERDICT_LOOK, "users", name_of(r),
+                       job_text(j, "not compared: %s", err_text(e)), "run doctor as a Super user");
+            err_free(e);
+            sets[i].arena = NULL;
+            continue;
+        }
+        size_t first = 0;
+        while (!sets[first].arena ||
+               !slice_eq(replies[2 * first]->broker.cluster, r->broker.cluster)) {
+            first++;
+        }
+        if (first < i) compare_accounts(j, r, &sets[i], replies[2 * first], &sets[first]);
+    }
+    outcome_flag(&j->outcome, "healthy", !j->bad);
+    job_end(j);
+}
+
+static void on_configurations(struct job *j)
+{
+    const struct examination *x = j->state;
+    bool is_locked = false;
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        const struct reply *r = j->replies.list.items[i];
+        if (!doctor_is_refused(j, r) && !r->code && check_server(j, r) && r->tag) is_locked = true;
+    }
+    if (x->refused)
+        doctor_put(j, VERDICT_LOOK, "rights", SLICE("this user"),
+                   job_text(j, "refused requests: %zu, so the checks are incomplete", x->refused),
+                   "run doctor as a Super user");
+    for (size_t i = 0; is_locked && j->brokers.list.count > 1 && i < j->brokers.list.count; i++) {
+        import_ask_accounts(j, &j->brokers.list.items[i].broker, NULL);
+    }
+    job_wait(j, on_accounts);
+}
+
+void doctor_security(struct job *j)
+{
+    if (!admin_options(j->admin)->broker.p)
+        job_ask_names(j, &(struct request){.code = REQUEST_GET_NAMESRV_CONFIG,
+                                           .timeout_ms = job_probe_timeout_ms(j)});
+    job_ask_all(j, &(struct request){.code = REQUEST_GET_BROKER_CONFIG}, on_configurations);
+}
