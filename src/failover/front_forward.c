@@ -3,8 +3,9 @@
  * Each client connection has its own connection to the leader, because a broker knows a client by
  * its connection. A forwarded request carries FRAME_FLAG_FORWARDED and is never forwarded a second
  * time: a replica that does not lead returns it, and the first one holds it again. The flag
- * grants no right. The leader checks the client's own signature, and learns the client's address and
- * certificate from DECLARE_ORIGIN. Only the requests of this process get the replica's signature.
+ * grants no right. The leader checks the client's own signature, and learns the client's address
+ * and certificate from DECLARE_ORIGIN. Only the requests of this process get the replica's
+ * signature.
  */
 #include "failover/front_state.h"
 

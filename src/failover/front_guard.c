@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { CHECK_MS = 250, PATH_TEXT = 4096, CHANGES_MAX = 8 };
+enum { CHECK_MS = 250, PATH_TEXT = 4096, CHANGES_MAX = 8, CERTIFICATE_NAME_BYTES_MAX = 256 };
 
 /* One look at the file. It can outlive the guard. */
 struct accounts_load {
@@ -188,6 +188,8 @@ bool front_guard_declare_origin(struct front_guard *guard, struct call *call)
     if (guard && !guard_is_super(guard->guard, &call->principal))
         e = err_new(ERR_NO_PERMISSION, "only a super user may name the client of a connection");
     if (!e) e = addr_parse(frame_get(call->frame, SLICE("source")), &source);
+    if (!e && (name.n > CERTIFICATE_NAME_BYTES_MAX || (name.n && memchr(name.p, 0, name.n))))
+        e = err_new(ERR_INVALID, "certificateName is not a valid name");
     if (e) {
         call_fail(call, e);
         return false;

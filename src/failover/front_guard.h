@@ -1,7 +1,8 @@
 /* front_guard.h: admits the requests that a replica answers without a broker.
  *
- * The accounts are those of config/accounts.json, which a follower keeps current. A worker reads the
- * file when it has changed. Until it has any user, the configured ones count. Thread: broker loop.
+ * The accounts are those of config/accounts.json, which a follower keeps current. A worker reads
+ * the file when it has changed. Until it has any user, the configured ones count. Thread: broker
+ * loop.
  */
 #ifndef SKYLARK_FAILOVER_FRONT_GUARD_H
 #define SKYLARK_FAILOVER_FRONT_GUARD_H

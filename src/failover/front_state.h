@@ -13,11 +13,11 @@ struct replica_front {
     struct tasks *tasks;
     struct broker_ports ports;
     enum front_mode mode;
-    struct broker *broker;          /* NULL: there is none */
-    struct rpc_service service;     /* the broker's */
-    struct front_guard *guard;      /* NULL: security is off */
-    struct signer *signer;          /* NULL without credentials */
-    char *leader_address;           /* of the last replica_front_forward(); NULL while leading */
+    struct broker *broker;      /* NULL: there is none */
+    struct rpc_service service; /* the broker's */
+    struct front_guard *guard;  /* NULL: security is off */
+    struct signer *signer;      /* NULL without credentials */
+    char *leader_address;       /* of the last replica_front_forward(); NULL while leading */
     struct list clients;
     struct list upstreams; /* the retired ones too */
     size_t request_count;
@@ -38,6 +38,7 @@ struct front_client {
     struct replica_front *front;
     struct rpc_conn *conn;
     bool is_own_process;
+    bool is_mirror; /* It copies the accounts, and finds a new leader by itself. */
     int64_t active_until_ms; /* see FRONT_IDLE_MS */
     struct kept_heartbeats heartbeats;
     struct list requests; /* of struct front_request, in the order of their arrival */

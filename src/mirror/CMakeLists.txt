@@ -6,4 +6,6 @@ room(mirror
     signing.c
     source.c
     watch_body.c
-  USES auth rpc)
+  TESTS mirror_test.c
+  USES auth rpc
+  TEST_LIBS sim)

@@ -7,10 +7,10 @@
 
 struct account_copy {
     struct auth *accounts;
-    struct auth *own;     /* The configured users, which fill in for names that the source lacks. */
-    struct map shadowed;  /* Their names that the source has too. */
+    struct auth *own;    /* The configured users, which fill in for names that the source lacks. */
+    struct map shadowed; /* Their names that the source has too. */
     bool is_reloading;
-    bool is_loaded;       /* A reload has ended. */
+    bool is_loaded; /* A reload has ended. */
 };
 
 /* `own_users` may be NULL. Errors: BODY, CONFIG; account_copy_done() is needed either way. */

@@ -119,11 +119,14 @@ static void ask_name_server(struct mirror *mirror)
     };
     if (!*peer)
         *peer = mirror_connect(mirror, slice_text(finder->addresses[finder->current]), false);
+    if (!*peer) {
+        const char *address = finder->addresses[finder->current];
+        finder->current = (finder->current + 1) % finder->count;
+        end_listing(mirror, err_new(ERR_ADDRESS, "%s is not an address", address));
+        return;
+    }
     finder->is_asking = true;
-    if (*peer)
-        rpc_peer_request(*peer, &request);
-    else
-        on_listed(mirror, err_new(ERR_ADDRESS, "the address is not valid"), NULL);
+    rpc_peer_request(*peer, &request);
 }
 
 static void list_brokers(void *ctx)

@@ -18,7 +18,7 @@ struct mirror_options {
     struct loop *loop;
     const struct config_security *security; /* Outlives the mirror. */
     const char *server;                     /* "proxy" or "namesrv", for the log; a constant. */
-    const char *cluster;      /* Copied. NULL or empty: the first cluster by name. */
+    const char *cluster;                    /* Copied. NULL or empty: the first cluster by name. */
     const char *namesrv_addr; /* Copied. The name servers that list the brokers, separated by ; */
     /* Lists the brokers without a request, in place of namesrv_addr. May be NULL. */
     void (*list_brokers)(void *ctx, struct arena *arena, struct cluster_info *out);

@@ -1,7 +1,9 @@
 #include "mirror/watch_body.h"
 
 #define ROW(kind, member, wire, type, more)                                                        \
-    {wire, offsetof(struct kind, member), &bean_##type, more, false}
+    {                                                                                              \
+        wire, offsetof(struct kind, member), &bean_##type, more, false                             \
+    }
 
 static const struct bean_field cursor_rows[] = {
     ROW(auth_cursor, accounts, "accounts", i64, NULL),

@@ -80,7 +80,7 @@ room_test(proxy_access_flow_test
 
 # What clients see of a failover: the ports of replicas, and the search for the new master.
 room_test(front_flow_test
-  SOURCES front_flow.c rerouting_flow.c
+  SOURCES front_flow.c rerouting_flow.c signed_caller.c
   USES grpc_world flow_kit failover client)
 
 # Consumer groups on several brokers, and the admin commands for them.
@@ -99,7 +99,7 @@ room_test(access_flow_test
 
 # A master and its slaves. A process that loses its power leaks what its workers were busy with.
 room_test(pair_flow_test
-  SOURCES classes_kit.c pair_flow.c pair_kit.c takeover_flow.c
+  SOURCES classes_kit.c pair_flow.c pair_kit.c secure_cluster_flow.c signed_caller.c takeover_flow.c
   USES flow_kit namesrv)
 set_tests_properties(pair_flow_test PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
 

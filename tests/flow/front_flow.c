@@ -1,6 +1,7 @@
 /* front_flow.c: the ports of replicas, with real brokers behind them and roles set by the test. */
 #include "flow/flow.h"
 #include "flow/grpc_world.h"
+#include "flow/signed_caller.h"
 
 #include "auth/auth.h"
 #include "codec/body/body_queue.h"
@@ -300,6 +301,98 @@ TEST(front, the_leader_checks_the_signature_of_a_forwarded_request)
     EXPECT_EQ(code_of(c, begin_signed(c, "wrong", 1002), SOON_MS), RESPONSE_NO_PERMISSION);
     EXPECT_EQ(code_of(c, begin_send(c, SLICE("unsigned")), SOON_MS), RESPONSE_NO_PERMISSION);
     caller_close(c);
+    stop(g);
+}
+
+/* Only the creation of the topic goes unsigned. */
+static const char *const locked[] = {
+    "authenticationEnabled=true",
+    "authorizationEnabled=true",
+    "authenticationWhitelist=17",
+    "authorizationWhitelist=17",
+    ROOT_USER,
+    NULL,
+};
+
+static int32_t send_as(struct caller *c, const char *user)
+{
+    return signed_code(c, user, REQUEST_SEND_MESSAGE_V2, "a=P;b=T;c=TBW102;d=1;e=0;f=0;g=1;h=0",
+                       "body");
+}
+
+static struct caller *connect_from(struct replicas *g, const char *ip, const char *replica_ip)
+{
+    struct sim *sim = g->world->sim;
+    return caller_open(sim, sim_loop_new(sim_process_new(sim, ip)), replica_ip, PORT);
+}
+
+TEST(front, the_leader_judges_a_forwarded_request_by_the_address_of_its_client)
+{
+    struct replicas *g = start_led(locked);
+    struct caller *c = connect_from(g, "10.9.9.9", "10.0.0.3");
+    signed_add_user(c, "remote", "Topic:T", "10.9.9.9");
+    signed_add_user(c, "neighbour", "Topic:T", "10.0.0.3");
+    EXPECT_EQ(send_as(c, "remote"), RESPONSE_SUCCESS);
+    EXPECT_EQ(send_as(c, "neighbour"), RESPONSE_NO_PERMISSION);
+    EXPECT_EQ(signed_code(c, NULL, REQUEST_DECLARE_ORIGIN, "source=10.0.0.3:1", ""),
+              RESPONSE_NO_PERMISSION);
+    EXPECT_EQ(send_as(c, "neighbour"), RESPONSE_NO_PERMISSION);
+    /* A proxy in front of the follower names its own client. */
+    EXPECT_EQ(signed_code(c, "root", REQUEST_DECLARE_ORIGIN, "source=10.0.0.3:1", ""),
+              RESPONSE_SUCCESS);
+    EXPECT_EQ(send_as(c, "neighbour"), RESPONSE_SUCCESS);
+    EXPECT_EQ(send_as(c, "remote"), RESPONSE_NO_PERMISSION);
+    caller_close(c);
+    stop(g);
+}
+
+TEST(front, a_mirror_is_no_client_that_a_former_leader_waits_for)
+{
+    struct replicas *g = start_led(locked);
+    struct caller *mirror = world_connect(g->world, 1), *producer = world_connect(g->world, 1);
+    EXPECT_EQ(signed_code(mirror, "root", REQUEST_WATCH_ACCOUNTS, "", "{}"), RESPONSE_SUCCESS);
+    EXPECT_EQ(send_as(producer, "root"), RESPONSE_SUCCESS);
+    EXPECT_EQ(replica_front_clients(g->all[1].front), 1);
+    caller_close(mirror);
+    caller_close(producer);
+    stop(g);
+}
+
+TEST(front, a_follower_whose_credentials_the_leader_refuses_forwards_nothing)
+{
+    struct replicas *g = start_led(locked);
+    struct caller *leader = world_connect(g->world, 0), *follower = world_connect(g->world, 1);
+    signed_add_user(leader, "alice", "Topic:T", NULL);
+    EXPECT_EQ(signed_code(leader, "root", REQUEST_AUTH_UPDATE_USER, "username=root",
+                          "{\"password\":\"another\"}"),
+              RESPONSE_SUCCESS);
+    EXPECT_EQ(send_as(leader, "alice"), RESPONSE_SUCCESS);
+    EXPECT_EQ(send_as(follower, "alice"), RESPONSE_SERVICE_NOT_AVAILABLE);
+    caller_close(leader);
+    caller_close(follower);
+    stop(g);
+}
+
+TEST(front, neither_a_follower_nor_the_forwarded_flag_lets_an_unsigned_heartbeat_in)
+{
+    static const char heartbeat[] =
+        "{\"clientID\":\"c\",\"consumerDataSet\":[{\"groupName\":\"G\"}]}";
+    struct replicas *g = start_led(locked);
+    struct caller *leader = world_connect(g->world, 0), *follower = world_connect(g->world, 1);
+    struct frame_head head = {
+        .code = REQUEST_HEART_BEAT, .opaque = 7, .flag = FRAME_FLAG_FORWARDED};
+    struct buf bytes = BUF_EMPTY;
+    struct frame_writer w;
+    EXPECT_EQ(signed_code(follower, NULL, head.code, "", heartbeat), RESPONSE_NO_PERMISSION);
+    EXPECT_EQ(signed_code(follower, "root", head.code, "", heartbeat), RESPONSE_SUCCESS);
+    frame_begin(&w, &bytes, &head);
+    frame_end(&w, strlen(heartbeat));
+    buf_put_text(&bytes, heartbeat);
+    caller_send(leader, buf_slice(&bytes));
+    EXPECT_EQ(code_of(leader, head.opaque, SOON_MS), RESPONSE_NO_PERMISSION);
+    buf_done(&bytes);
+    caller_close(leader);
+    caller_close(follower);
     stop(g);
 }
 

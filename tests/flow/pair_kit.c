@@ -14,7 +14,6 @@ static void start_name_server(void *ctx)
 {
     struct pair_world *w = ctx;
     struct rpc_options options = rpc_options_default();
-    config_init(&w->names_config, CONFIG_NAMESRV);
     EXPECT_OK(config_set(&w->names_config, SLICE("kvConfigPath"), SLICE("/kvConfig.json")));
     EXPECT_OK(
         namesrv_new(&w->names_config, sim_fs_disk(w->names_disk), w->names_loop, &w->namesrv));
@@ -25,12 +24,19 @@ static void start_name_server(void *ctx)
 
 struct pair_world *pair_new(void)
 {
+    return pair_new_with("");
+}
+
+struct pair_world *pair_new_with(const char *settings)
+{
     struct pair_world *w = must_zero(sizeof *w);
     struct sim_options options = sim_options_default(1);
     w->sim = sim_new(&options);
     w->client_loop = sim_loop_new(sim_process_new(w->sim, PAIR_CLIENT_IP));
     w->names_loop = sim_loop_new(sim_process_new(w->sim, PAIR_NAMES_IP));
     w->names_disk = sim_fs_new(1);
+    config_init(&w->names_config, CONFIG_NAMESRV);
+    EXPECT_OK(config_load(&w->names_config, slice_text(settings), "settings"));
     sim_call(w->names_loop, start_name_server, w);
     for (int i = 0; i < PAIR_NODES; i++) {
         w->nodes[i] = (struct flow){

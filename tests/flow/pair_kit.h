@@ -35,6 +35,9 @@ struct pair_world {
 /* Starts the name server. */
 struct pair_world *pair_new(void);
 
+/* Starts the name server with the keys of a properties text. */
+struct pair_world *pair_new_with(const char *settings);
+
 /* Stops all that still runs. */
 void pair_free(struct pair_world *w);
 

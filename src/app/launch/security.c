@@ -197,7 +197,8 @@ static void check_broker_users(struct launch *l, const struct config *c)
 
 /* --- the roles of one process --- */
 
-/* A broker believes the proxy of its process, so that proxy must check all that the broker would. */
+/* A broker believes the proxy of its process, so that proxy must check all that the broker would.
+ */
 static err_t check_proxy_is_as_strict(const struct config_security *proxy,
                                       const struct config_security *broker)
 {
