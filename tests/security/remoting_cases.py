@@ -1,0 +1,318 @@
+"""For each request code, a valid request and the rights that it needs.
+
+The rights come from ACL 2.0 of Apache RocketMQ and from docs/security.md. They are deliberately
+not read from src/catalog/rights.def, which these cases check.
+"""
+
+import struct
+import time
+from typing import NamedTuple
+
+from deployment import BROKER, CLUSTER, HOUR_MS, send_fields, topic_fields
+from kit.security import ADMIN
+
+SUPER = "only a super user"
+OPEN = "no signature"
+
+
+def topic(actions, name="Orders"):
+    """A need is a resource and its actions, of which any one is enough."""
+    return f"Topic:{name}", tuple(actions.split("|"))
+
+
+def group(actions, name="billing"):
+    return f"Group:{name}", tuple(actions.split("|"))
+
+
+READ_CLUSTER = [(f"Cluster:{CLUSTER}", ("Get",))]
+CHANGE_CLUSTER = [(f"Cluster:{CLUSTER}", ("Update",))]
+CONSUME = [group("Sub"), topic("Sub")]
+CONSUME_LITE = [group("Sub", "chatters"), topic("Sub", "Chats")]
+CONSUME_OR_READ = [group("Sub|Get"), topic("Sub|Get")]
+READ_BOTH = [group("Get"), topic("Get")]
+CHANGE_BOTH = [group("Update"), topic("Update")]
+
+
+class Case(NamedTuple):
+    code: int
+    needs: list | str
+    fields: dict = {}
+    body: object = b""
+    answers: tuple = (0,)  # The response codes with the right.
+
+
+T, G = {"topic": "Orders"}, {"consumerGroup": "billing"}
+QUEUE = T | {"queueId": 0}
+NAMED = T | {"group": "billing"}
+SUBSCRIPTION = T | {"subString": "*", "expressionType": "TAG", "subVersion": 1}
+PULL = {"queueOffset": 0, "maxMsgNums": 1, "sysFlag": 4, "commitOffset": 0, "subVersion": 1}
+PULL |= G | QUEUE | {"suspendTimeoutMillis": 0, "subscription": "*", "expressionType": "TAG"}
+PREPARED, COMMIT = 4, 8
+
+
+def now_ms():
+    return int(time.time() * 1000)
+
+
+def pop_fields(poll_ms=0):
+    times = {"bornTime": now_ms(), "invisibleTime": HOUR_MS, "pollTime": poll_ms}
+    return G | QUEUE | times | {"maxMsgNums": 1, "initMode": 0}
+
+
+def long_names(fields):
+    names = "producerGroup topic defaultTopic defaultTopicQueueNums queueId sysFlag bornTimestamp"
+    short = dict(zip("abcdefghi", [*names.split(), "flag", "properties"], strict=True))
+    return {short[key]: value for key, value in fields.items() if key in short}
+
+
+def producer_cases(deployment):
+    send, publish = send_fields("Orders"), [topic("Pub")]
+    reply = send_fields("Orders", {"REPLY_TO_CLIENT": "absent", "CORRELATION_ID": "1"})
+    batch = struct.pack(">5i", 23, 0, 0, 0, 1) + b"x\0\0"
+    light = send_fields("Orders", {"INNER_MULTI_DISPATCH": "%LMQ%light"})
+    timer = deployment.send("Reminders", {"TIMER_DELIVER_MS": now_ms() + HOUR_MS})
+    recall = {"topic": "Reminders", "recallHandle": timer["recallHandle"]}
+    yield Case(10, publish, long_names(send), b"x")
+    yield Case(310, publish, send, b"x")
+    yield Case(310, publish, send | {"topic": "Decoy"}, b"x")
+    yield Case(310, [group("Sub")], send_fields("%RETRY%billing") | {"a": "shipping"}, b"x")
+    yield Case(310, [*publish, topic("Pub", "%LMQ%light")], light, b"x")
+    yield Case(320, publish, send | {"m": "true"}, batch)
+    yield Case(324, publish, long_names(reply), b"x", (1,))
+    yield Case(325, publish, reply, b"x", (1,))
+    yield Case(370, [topic("Pub", "Reminders")], recall)
+    for named in {"topic": "Payments"}, {}:
+        half = deployment.send("Payments", {"TRAN_MSG": "true", "PGROUP": "producers"}, PREPARED)
+        end = {"producerGroup": "producers", "commitOrRollback": COMMIT, "msgId": half["msgId"]}
+        end |= {"commitLogOffset": half["logOffset"], "tranStateTableOffset": half["queueOffset"]}
+        yield Case(37, [topic("Pub", "Payments")], end | named)
+    resume = {"topic": "Payments", "msgId": half["msgId"]}
+    yield Case(323, [topic("Update", "Payments")], resume, answers=(0, 1))
+
+
+def consumer_cases(record):
+    consumer = {"groupName": "billing", "consumeType": "CONSUME_PASSIVELY"}
+    consumer |= {"messageModel": "CLUSTERING", "subscriptionDataSet": [SUBSCRIPTION]}
+    lock = G | {"clientId": "c", "mqSet": [QUEUE | {"brokerName": BROKER}]}
+    send_back = {"group": "billing", "offset": record["logOffset"], "delayLevel": 18}
+    member = G | T | {"clientId": "c"}
+    yield Case(34, CONSUME, {}, {"clientID": "c", "consumerDataSet": [consumer]})
+    yield Case(38, [group("Sub|Get")], G)
+    yield Case(203, [group("Get")], G)
+    yield Case(345, READ_BOTH, NAMED)
+    yield Case(90051, CONSUME_OR_READ, member)
+    yield Case(400, CONSUME, {}, member | {"messageModel": "CLUSTERING", "strategyName": "AVG"})
+    yield Case(46, CONSUME, {}, NAMED | {"clientId": "c", "subscriptionData": SUBSCRIPTION})
+    yield Case(11, CONSUME, PULL)
+    yield Case(361, CONSUME, PULL)
+    retry = PULL | {"topic": "%RETRY%billing", "consumerGroup": "shipping"}
+    yield Case(11, [group("Sub"), group("Sub", "shipping")], retry, answers=(0, 19))
+    yield Case(15, [group("Sub|Update"), topic("Sub|Update")], G | QUEUE | {"commitOffset": 1})
+    yield Case(14, CONSUME_OR_READ, G | QUEUE)
+    yield Case(29, [topic("Sub|Get")], QUEUE | {"timestamp": 1})
+    yield Case(30, [topic("Pub|Sub|Get")], QUEUE)  # A Java producer probes brokers with it.
+    yield Case(31, [topic("Sub|Get")], QUEUE)
+    yield Case(36, CONSUME, send_back)
+    yield Case(36, CONSUME, send_back | {"originTopic": "Decoy"})
+    yield Case(41, CONSUME, {}, lock)
+    yield Case(42, CONSUME, {}, lock)
+    yield Case(35, [group("Sub")], G | {"clientID": "c"})
+
+
+def pop_one(deployment):
+    """Returns the fields of an acknowledgement, and the same as an entry of a batch."""
+    deployment.send("Orders")
+    popped = deployment.broker.administer(200050, pop_fields()).fields
+    offset, times = int(popped["startOffsetInfo"].split()[2]), [popped["popTime"], HOUR_MS]
+    handle = " ".join(map(str, [offset, *times, popped["reviveQid"], 0, BROKER, 0, offset]))
+    ack = G | QUEUE | {"extraInfo": handle, "offset": offset}
+    entry = {"c": "billing", "t": "Orders", "r": "0", "so": offset, "q": 0, "b": "AQ=="}
+    entry |= {"rq": int(popped["reviveQid"]), "pt": int(popped["popTime"]), "it": HOUR_MS}
+    return ack, entry
+
+
+def pop_cases(deployment):
+    (changed, _), (ack, _), (_, entry) = (pop_one(deployment) for _ in range(3))
+    deployment.send("Orders")
+    two = {"brokerName": BROKER, "acks": [entry, entry | {"t": "Decoy"}]}
+    lite = {"clientId": "c", "group": "chatters", "topic": "Chats"}
+    change = lite | {"action": "PARTIAL_ADD", "liteTopicSet": ["room"], "version": 1}
+    pop_lite = pop_fields() | lite | {"consumerGroup": "chatters", "maxMsgNum": 1}
+    yield Case(200050, CONSUME, pop_fields())
+    yield Case(200052, CONSUME, G | QUEUE | {"maxMsgNums": 1}, answers=(0, 19))
+    yield Case(200054, CONSUME, pop_fields())
+    yield Case(200055, READ_BOTH, G | QUEUE)
+    yield Case(200053, CONSUME, changed | {"invisibleTime": HOUR_MS})
+    yield Case(200051, CONSUME, ack)
+    yield Case(200151, [*CONSUME, topic("Sub", "Decoy")], {}, two)
+    yield Case(200071, CONSUME_LITE, {}, {"subscriptionSet": [change]})
+    yield Case(200070, CONSUME_LITE, pop_lite, answers=(0, 210))
+    yield Case(200074, READ_CLUSTER)
+    yield Case(200075, READ_CLUSTER, {"topic": "Chats"})
+    yield Case(200076, READ_CLUSTER, {"parentTopic": "Chats", "liteTopic": "room"})
+    yield Case(200077, READ_CLUSTER, lite | {"parentTopic": "Chats"})
+    yield Case(200078, READ_CLUSTER, {"group": "chatters", "topK": 1})
+    yield Case(200079, [group("Update", "chatters")], {"group": "chatters"})
+
+
+def query_cases(record):
+    query = T | {"key": "key", "maxNum": 1, "beginTimestamp": 0, "endTimestamp": 1 << 60}
+    view, absent = {"offset": record["logOffset"]}, G | {"clientId": "absent"}
+    directly = absent | {"msgId": record["msgId"], "brokerName": BROKER}
+    yield Case(12, [topic("Sub|Get")], query)
+    yield Case(32, [topic("Get")], QUEUE)
+    yield Case(33, [topic("Get")], view | T)
+    yield Case(33, [topic("Get")], view)
+    yield Case(33, [topic("Get"), topic("Get", "Decoy")], view | {"topic": "Decoy"})
+    yield Case(202, [topic("Sub|Get")], T)
+    yield Case(300, [topic("Get")], T)
+    yield Case(351, [topic("Get|Create")], T)
+    yield Case(354, [topic("Get")], T)
+    yield Case(343, [group("Get")], {"group": "billing"})
+    yield Case(352, [group("Get|Create")], {"group": "billing"})
+    yield Case(307, [group("Get")], absent, answers=(1,))
+    yield Case(309, CONSUME, directly | T, answers=(1,))
+    yield Case(208, READ_BOTH, G | T)
+    yield Case(208, [*READ_BOTH, topic("Get", "Decoy")], G | {"topicList": "Orders;Decoy"})
+    yield Case(223, READ_BOTH, NAMED, answers=(1,))
+    yield Case(303, READ_BOTH, NAMED)
+    yield Case(308, READ_BOTH, T | {"compareGroup": "billing"})
+    yield Case(321, READ_BOTH, G | QUEUE | {"index": 0, "count": 1})
+    for code in 21, 305:
+        yield Case(code, [topic("List", "*")])
+    for code in 43, 201, 402:
+        yield Case(code, [group("List", "*")])
+    for code in 26, 28, 45, 60, 61, 328, 907, 2003:
+        yield Case(code, READ_CLUSTER)
+    yield Case(204, READ_CLUSTER, {"producerGroup": "absent"}, answers=(1,))
+    yield Case(315, READ_CLUSTER, {"statsName": "TOPIC_PUT_NUMS", "statsKey": "Orders"})
+    yield Case(317, READ_CLUSTER, {"isOrder": "false"})
+    yield Case(355, READ_CLUSTER, {"configType": "topics"})
+
+
+def change_cases():
+    sizes = {"readQueueNums": 1, "writeQueueNums": 1, "perm": 6}
+    topics = {"topicConfigList": [sizes | {"topicName": name} for name in ("New", "Newer")]}
+    groups = {"groupConfigList": [{"groupName": name} for name in ("new", "newer")]}
+    mapping = {"topic": "Static", "bname": BROKER, "epoch": 1, "totalQueues": 1, "hostedQueues": {}}
+    clone = T | {"srcGroup": "billing", "destGroup": "shipping", "offline": "true"}
+    yield Case(17, [topic("Create", "New")], topic_fields("New"))
+    yield Case(18, [topic("Create", "New"), topic("Create", "Newer")], {}, topics)
+    yield Case(513, [topic("Create", "Static")], topic_fields("Static") | {"force": "true"}, mapping)
+    yield Case(215, [topic("Delete", "Obsolete")], {"topic": "Obsolete"})
+    yield Case(200, [group("Create", "new")], {}, {"groupName": "new"})
+    yield Case(225, [group("Create", "new"), group("Create", "newer")], {}, groups)
+    yield Case(207, [group("Delete", "obsolete")], {"groupName": "obsolete"})
+    yield Case(314, [group("Update", "shipping"), topic("Update"), group("Get")], clone)
+    yield Case(222, CHANGE_BOTH, NAMED | {"timestamp": -1, "isForce": "true"})
+    yield Case(353, CHANGE_BOTH, NAMED | {"readable": "true"})
+    yield Case(401, CHANGE_BOTH, {}, G | T | {"mode": "PULL", "popShareQueueNum": 1})
+    yield Case(25, CHANGE_CLUSTER, {}, b"fileReservedTime=50\n")
+    for code in 306, 316, 329, 200056:
+        yield Case(code, CHANGE_CLUSTER)
+    yield Case(2001, CHANGE_CLUSTER, {}, b"billing=1000000\n")
+    yield Case(2002, CHANGE_CLUSTER, {}, b"billing")
+    yield Case(2004, CHANGE_CLUSTER, {"READ_AHEAD_MODE": 1})
+    yield Case(5001, CHANGE_CLUSTER, {"E_T": "F"})
+
+
+def replication_cases():
+    """The broker has no replicas, so most of these end with an error of their handler."""
+    replica = {"brokerName": BROKER, "clusterName": CLUSTER, "invokeTime": 1}
+    yield Case(906, CHANGE_CLUSTER)
+    yield Case(908, CHANGE_CLUSTER, {"masterFlushOffset": 0})
+    yield Case(1002, CHANGE_CLUSTER, replica | {"brokerId": 1, "designateElect": "true"}, b"", (3,))
+    yield Case(1005, READ_CLUSTER, answers=(3,))
+    yield Case(1006, READ_CLUSTER, {}, [BROKER], (3,))
+    yield Case(1007, READ_CLUSTER, answers=(1,))
+    yield Case(1011, CHANGE_CLUSTER, replica | {"isCleanLivingBroker": "false"}, answers=(3,))
+    yield Case(90061, READ_CLUSTER)
+    yield Case(90062, CHANGE_CLUSTER, {"action": "elect", "replicaId": 1}, answers=(1,))
+
+
+def account_cases(deployment):
+    for name in "leaver", "newcomer":
+        deployment.broker.call(ADMIN, 3003, {"username": name})
+    deployment.broker.add_user("leaver", [topic("Get")])
+    user, subject = {"username": "leaver"}, {"subject": "User:leaver"}
+    newcomer = {"username": "newcomer"}
+    entry = {"resource": "Topic:Decoy", "actions": ["All"], "decision": "Allow"}
+    acl = subject | {"policies": [{"policyType": "Custom", "entries": [entry]}]}
+    yield Case(3001, SUPER, newcomer, newcomer | {"password": "newcomer-secret"})
+    yield Case(3002, SUPER, user, user | {"password": "another-secret"})
+    yield Case(3004, SUPER, user)
+    yield Case(3005, SUPER)
+    yield Case(3006, SUPER, subject, acl)
+    yield Case(3007, SUPER, subject, acl)
+    yield Case(3009, SUPER, subject)
+    yield Case(3010, SUPER)
+    yield Case(90073, SUPER, subject | {"resource": "Topic:Orders", "action": "Pub"})
+    yield Case(3008, SUPER, subject)
+    yield Case(3003, SUPER, user)
+    yield Case(90072, SUPER, {}, {"waitMillis": 0})
+
+
+def skylark_cases():
+    yield Case(90001, [topic("Get", "Payments")], {"topic": "Payments"})
+    yield Case(90011, CONSUME_OR_READ, G | QUEUE)
+    yield Case(90012, CONSUME_OR_READ, G | T | {"uniqKey": "7F00000100000000"})
+    yield Case(90013, [topic("Pub|Sub|Get")], T)
+    yield Case(90014, [group("Sub|Get")], G)
+    yield Case(90015, READ_CLUSTER)
+    yield Case(90021, SUPER, {}, {"consumers": []})
+    yield Case(90041, [group("Get")], G)
+    yield Case(90042, [group("Update")], G | {"classId": "absent"}, answers=(22,))
+    yield Case(90043, [group("List", "*")])
+
+
+def namesrv_cases(spare_address):
+    """The registered broker is a slave of another cluster, so that nobody connects to it."""
+    spare = {"clusterName": "Spare", "brokerName": "spare", "brokerId": 1}
+    spare |= {"brokerAddr": spare_address, "haServerAddr": spare_address}
+    version = {"counter": 1, "stateVersion": 0, "timestamp": 1}
+    table = {"topicConfigSerializeWrapper": {"dataVersion": version, "topicConfigTable": {}}}
+    queues = {"brokerName": BROKER, "perm": 6, "readQueueNums": 1, "writeQueueNums": 1}
+    yield Case(105, OPEN, T)
+    yield Case(106, OPEN)
+    yield Case(101, READ_CLUSTER, {"namespace": "N", "key": "old"})
+    yield Case(219, READ_CLUSTER, {"namespace": "N"})
+    yield Case(224, READ_CLUSTER, {"cluster": CLUSTER})
+    yield Case(901, READ_CLUSTER, {"clusterName": CLUSTER, "brokerName": BROKER})
+    for code in 206, 304, 311, 312, 313, 319:
+        yield Case(code, READ_CLUSTER)
+    yield Case(100, CHANGE_CLUSTER, {"namespace": "N", "key": "new", "value": "2"})
+    yield Case(102, CHANGE_CLUSTER, {"namespace": "N", "key": "old"})
+    yield Case(103, SUPER, spare, table)
+    yield Case(322, SUPER, spare, version)  # It renews a registration.
+    yield Case(904, SUPER, spare)
+    yield Case(104, SUPER, spare)
+    yield Case(205, CHANGE_CLUSTER, {"brokerName": BROKER})
+    yield Case(327, CHANGE_CLUSTER, {"brokerName": BROKER})
+    yield Case(217, CHANGE_CLUSTER, {"topic": "Routed"}, {"queueDatas": [queues]})
+    yield Case(216, [topic("Delete", "Obsolete")], {"topic": "Obsolete"})
+    yield Case(318, CHANGE_CLUSTER, {}, b"orderMessageEnable=true\n")
+
+
+def build(deployment, spare_address):
+    """Stores the records that the cases refer to. With the rights, they succeed in this order."""
+    deployment.create_resources()
+    record = deployment.send("Orders")
+    return [
+        *producer_cases(deployment),
+        *consumer_cases(record),
+        *pop_cases(deployment),
+        *query_cases(record),
+        *skylark_cases(),
+        *change_cases(),
+        *replication_cases(),
+        *account_cases(deployment),
+        *namesrv_cases(spare_address),
+        Case(90071, SUPER, {"source": "127.0.0.1:1"}),
+    ]
+
+
+# The proxy's remoting port judges these itself.
+AT_PROXY = {
+    105: Case(105, [topic("Pub|Sub|Get")], T),
+    25: Case(25, CHANGE_CLUSTER, {}, b"maxMessageSize=1000000\n"),
+}
