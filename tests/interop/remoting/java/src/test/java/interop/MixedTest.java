@@ -135,7 +135,7 @@ class MixedTest extends Suite {
     }
 
     private DefaultMQProducer impatient() throws Exception {
-        DefaultMQProducer p = configure(new DefaultMQProducer(name("pg")));
+        DefaultMQProducer p = configure(new DefaultMQProducer(name("pg"), PRODUCER));
         p.setSendMsgTimeout(2_000);
         closing(p::shutdown);
         p.start();
@@ -186,7 +186,7 @@ class MixedTest extends Suite {
     }
 
     private void sendTransactions(String topic) throws Exception {
-        TransactionMQProducer p = configure(new TransactionMQProducer(name("pg")));
+        TransactionMQProducer p = configure(new TransactionMQProducer(name("pg"), PRODUCER));
         p.setSendMsgTimeout(2_000);
         p.setTransactionListener(new TransactionListener() {
             @Override
