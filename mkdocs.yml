@@ -25,6 +25,7 @@ nav:
       - Spring Boot: how-to/spring-boot.md
   - Deploying a cluster: deploying.md
   - Production checklist: production.md
+  - Security: security.md
   - Troubleshooting: troubleshooting.md
   - Diagnosing a consumer group: group-diagnosis.md
   - Log events: log-events.md
