@@ -67,9 +67,11 @@ TEST(access_record, a_consumer_sends_back_only_what_it_may_read)
 {
     struct flow *f =
         access_start((const char *const[]){"enableLmq=true", "enableMultiDispatch=true", NULL});
+    EXPECT_EQ(send_back(f, access_send(f, "root", "theirs", "")), REFUSED);
+    struct slice topics = access_ask(f, "root", REQUEST_GET_ALL_TOPIC_CONFIG, "", "%s", "")->body;
+    EXPECT(access_contains(topics, "theirs") && !access_contains(topics, "%RETRY%G"));
     EXPECT_EQ(send_back(f, access_send(f, "root", "mine", "")), 0);
     EXPECT_EQ(send_back(f, access_send(f, "root", "%RETRY%G", "")), 0);
-    EXPECT_EQ(send_back(f, access_send(f, "root", "theirs", "")), REFUSED);
     EXPECT_EQ(send_back(f, access_send(f, "root", "%RETRY%H", "RETRY_TOPIC\1mine")), REFUSED);
     long long light = access_send(f, "root", "theirs", "INNER_MULTI_DISPATCH\1%LMQ%a,%LMQ%b");
     EXPECT_EQ(send_back(f, light), REFUSED);
@@ -214,6 +216,6 @@ TEST(access_record, bytes_inside_a_message_do_not_count_as_a_record)
     EXPECT_EQ(view(f, "root", RECORD_HEAD_BYTES), 0); /* The store takes them for one. */
     EXPECT_EQ(view(f, "viewer", RECORD_HEAD_BYTES), REFUSED);
     EXPECT_EQ(send_back(f, RECORD_HEAD_BYTES), REFUSED);
-    EXPECT_EQ(view(f, "viewer", 0), 0);
+    EXPECT_EQ(view(f, "viewer", access_send(f, "writer", "mine", "")), 0);
     flow_stop(f);
 }

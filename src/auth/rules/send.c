@@ -72,8 +72,8 @@ err_t needs_of_send(const struct reading *r)
     struct send_header h;
     err_t e = header_decode(has_long_names ? &send_kind : &send_v2_kind, r->frame, &h);
     if (e) return e;
-    e = rule_visit_names((struct slice){0}, h.topic.p ? h.topic : SLICE(""), ACTION_PUB, r->visit,
-                         r->ctx);
+    if (!h.topic.p) h.topic = SLICE("");
+    e = rule_visit_names((struct slice){0}, h.topic, ACTION_PUB, r->visit, r->ctx);
     if (e) return e;
     /* The group becomes a property of a half message, and must not become several. */
     if (h.producer_group.n && memchr(h.producer_group.p, PROPERTY_END, h.producer_group.n))

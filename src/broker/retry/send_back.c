@@ -155,6 +155,27 @@ static err_t try_again(struct broker *b, struct call *call, const struct send_ba
     return e;
 }
 
+static err_t no_record(int64_t log_offset)
+{
+    return err_new(ERR_REFUSED, "look message by offset failed, %lld", (long long)log_offset);
+}
+
+/* Runs before the group and its retry topic are created, so that a refusal changes nothing. */
+static err_t check_caller(struct broker *b, const struct call *call,
+                          const struct send_back_header *h)
+{
+    struct pinned record;
+    if (!b->cfg->security.authentication) return NULL;
+    err_t e = replicated_client_record_at(b, h->offset, &record);
+    if (e) {
+        err_drop(e, "the client gets Apache RocketMQ's remark instead");
+        return no_record(h->offset);
+    }
+    e = access_check_bytes(b, call, record.bytes, h->group, ACTION_SUB);
+    pin_release(&record);
+    return e;
+}
+
 /* A consumer could not consume a message and wants to see it again later. Facts: docs/protocol/remoting.md A6, semantics.md 4 */
 void handle_send_back(struct broker *b, struct call *call)
 {
@@ -166,6 +187,10 @@ void handle_send_back(struct broker *b, struct call *call)
     struct buf text = BUF_EMPTY;
 
     err_t e = header_decode(&send_back_kind, call->frame, &h);
+    if (!e && (e = check_caller(b, call, &h)) && disk_again(b, call)) {
+        err_free(e);
+        return;
+    }
     if (!e) group = groups_find_or_create(b->groups, h.group);
     if (!e && !group) e = err_new(ERR_GROUP_NOT_FOUND, "subscription group not exist, %.*s " SEE_FAQ, SLICE_ARG(h.group));
     if (!e && group->config.retry_queues <= 0) {
@@ -182,16 +207,10 @@ void handle_send_back(struct broker *b, struct call *call)
     }
     if (e || record_read(record.bytes, &m) != RECORD_WHOLE) {
         err_free(e);
-        e = err_new(ERR_REFUSED, "look message by offset failed, %lld", (long long)h.offset);
+        e = no_record(h.offset);
         goto fail;
     }
-    e = access_check_record(b, call, &m, h.group, ACTION_SUB);
-    if (e && disk_again(b, call)) {
-        err_free(e);
-        pin_release(&record);
-        return;
-    }
-    if (!e && m.sys_flag & SYS_FLAG_INNER_BATCH) e = unwrap(h.origin_msg_id, &m, &text);
+    if (m.sys_flag & SYS_FLAG_INNER_BATCH) e = unwrap(h.origin_msg_id, &m, &text);
     if (!e) e = try_again(b, call, &h, group, topic, &m);
     if (e) goto fail;
     buf_done(&text);
