@@ -26,6 +26,7 @@ struct fact {
     bool loading, doubted;
     size_t tries;             /* servers that were asked in vain */
     bool unknown;             /* one of them said that there is no such thing */
+    bool is_refused;          /* one of them refused the proxy's credentials */
     struct route *route;      /* of the topic, or of the cluster, while its brokers are asked */
     struct waiter on_route;
     struct broker_retry retry;
@@ -237,6 +238,7 @@ static void on_broker_reply(void *ctx, err_t e, const struct rpc_reply *reply)
         if (!e) inner_log_refusal("a broker", reply->frame);
         bool has_looked = !e && reply->frame->code != RESPONSE_SERVICE_NOT_AVAILABLE && !inner_is_refusal(reply->frame);
         f->unknown = f->unknown || has_looked;
+        f->is_refused = f->is_refused || (!e && inner_is_refusal(reply->frame));
         err_drop(e, "trying the next broker");
         f->tries++;
         ask_broker(f);
@@ -364,7 +366,7 @@ static void load(struct fact *f)
 {
     struct proxy *p = f->facts->proxy;
     f->loading = true;
-    f->unknown = false;
+    f->unknown = f->is_refused = false;
     f->tries = 0;
     if (f->kind == ROUTE) {
         ask_namesrv(f);
@@ -438,6 +440,7 @@ static void request_type(struct waiter *w, struct fact *f)
 {
     struct request *r = w->ctx;
     r->wanted.type = f->value ? *(const enum topic_type *)f->value : TOPIC_UNSPECIFIED;
+    r->wanted.is_refused = !f->value && f->is_refused;
     one_is_there(r);
 }
 

@@ -76,6 +76,7 @@ struct wanted {
     struct route *route;            /* NULL: none, and why stands in route_error */
     err_t route_error;
     enum topic_type type;           /* TOPIC_UNSPECIFIED as well when it is not known */
+    bool is_refused;                /* It is not known, because a broker has refused the proxy's credentials. */
     struct group_facts *group;      /* NULL: there is no such group */
     struct waiter waiters[WANTS];
     int waits;
