@@ -53,7 +53,9 @@ def producer_cases(channel):
     yield Case("Telemetry", [topic("Pub"), topic("Pub", "Decoy")], body=publishing)
     yield Case("SendMessage", [topic("Pub")], body={1: message()})
     yield Case("EndTransaction", [topic("Pub", "Payments")], body=end)
-    yield Case("RecallMessage", [topic("Pub", "Reminders")], body={1: {2: "Reminders"}, 2: timer[5]})
+    yield Case(
+        "RecallMessage", [topic("Pub", "Reminders")], body={1: {2: "Reminders"}, 2: timer[5]}
+    )
 
 
 def consumer_cases(channel, endpoints):

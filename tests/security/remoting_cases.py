@@ -198,7 +198,9 @@ def change_cases():
     clone = T | {"srcGroup": "billing", "destGroup": "shipping", "offline": "true"}
     yield Case(17, [topic("Create", "New")], topic_fields("New"))
     yield Case(18, [topic("Create", "New"), topic("Create", "Newer")], {}, topics)
-    yield Case(513, [topic("Create", "Static")], topic_fields("Static") | {"force": "true"}, mapping)
+    yield Case(
+        513, [topic("Create", "Static")], topic_fields("Static") | {"force": "true"}, mapping
+    )
     yield Case(215, [topic("Delete", "Obsolete")], {"topic": "Obsolete"})
     yield Case(200, [group("Create", "new")], {}, {"groupName": "new"})
     yield Case(225, [group("Create", "new"), group("Create", "newer")], {}, groups)
