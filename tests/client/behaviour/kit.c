@@ -16,7 +16,7 @@ static struct handles {
     struct sky_push_consumer *push;
 } open;
 
-const char *topic, *user;
+const char *topic, *access_key;
 bool over_grpc;
 struct sky_client_options *client_options;
 struct sky_producer_options *producer_options;
@@ -155,12 +155,12 @@ static void set_up(void)
 {
     struct sky_client_options *o = client_options = sky_client_options_new();
     topic = getenv("TOPIC");
-    user = getenv("ACCESS_KEY") ? getenv("ACCESS_KEY") : "tester";
+    access_key = getenv("ACCESS_KEY") ? getenv("ACCESS_KEY") : "tester";
     over_grpc = getenv("ENDPOINTS");
     if (over_grpc) OK(sky_client_options_set_endpoints(o, getenv("ENDPOINTS")));
     else if (getenv("NAMES_URL")) OK(sky_client_options_set_name_server_url(o, getenv("NAMES_URL")));
     else OK(sky_client_options_set_name_servers(o, getenv("NAMESRV")));
-    if (getenv("SECRET")) OK(sky_client_options_set_credentials(o, user, getenv("SECRET"), NULL));
+    if (getenv("SECRET")) OK(sky_client_options_set_credentials(o, access_key, getenv("SECRET"), NULL));
     if (getenv("TRUST")) {
         OK(sky_client_options_set_tls(o, SKY_TLS_VERIFIED));
         OK(sky_client_options_set_tls_trust(o, getenv("TRUST")));

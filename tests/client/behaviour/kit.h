@@ -28,7 +28,7 @@ bool same(const char *a, const char *b);
 
 /* Options may be changed until their handle is first asked for. All is freed after the case. */
 extern const char *topic;
-extern const char *user; /* The access key that goes with the variable SECRET. */
+extern const char *access_key; /* The user that goes with the variable SECRET. */
 extern bool over_grpc;
 extern struct sky_client_options *client_options;
 extern struct sky_producer_options *producer_options;

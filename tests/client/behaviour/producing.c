@@ -89,7 +89,7 @@ CASE(what_a_remoting_producer_compressed_is_read_by_either_transport, "normal")
     struct sky_message *m = large(20000);
     OK(sky_client_options_set_name_servers(o, getenv("NAMESRV")));
     OK(sky_client_options_set_request_timeout_ms(o, 60000));
-    if (getenv("SECRET")) OK(sky_client_options_set_credentials(o, user, getenv("SECRET"), NULL));
+    if (getenv("SECRET")) OK(sky_client_options_set_credentials(o, access_key, getenv("SECRET"), NULL));
     OK(sky_client_open(o, &remoting));
     for (enum sky_compression kind = SKY_LZ4; kind <= SKY_ZLIB; kind++) {
         struct sky_producer *p;
@@ -231,10 +231,10 @@ CASE(what_grpc_cannot_send_is_refused_at_once, "normal grpc")
 
 CASE(a_wrong_secret_is_refused_and_token_and_namespace_are_signed_too, "normal signed")
 {
-    OK(sky_client_options_set_credentials(client_options, user, "wrong", NULL));
+    OK(sky_client_options_set_credentials(client_options, access_key, "wrong", NULL));
     FAILS(sky_producer_send(producer(), numbered(0), NULL, NULL), SKY_REFUSED, "check signature failed");
     reopen();
-    OK(sky_client_options_set_credentials(client_options, user, getenv("SECRET"), "token"));
+    OK(sky_client_options_set_credentials(client_options, access_key, getenv("SECRET"), "token"));
     OK(sky_client_options_set_namespace(client_options, "instance-1"));
     send_numbers(1, 1);
     expect_numbers(1, 1);
