@@ -82,6 +82,7 @@ void namesrv_scrape(struct namesrv *ns, struct scrape *s)
     metric_page_put_for(&s->page, &ns->metrics, METRIC_UPTIME, NULL, (tasks_mono_ms(ns->tasks) - ns->started_ms) / 1000);
     metric_page_put_for(&s->page, &ns->metrics, METRIC_AUDIT_DROPPED, NULL, audit_dropped());
     put_series(ns, &s->page, METRIC_RPC_LATENCY);
+    put_series(ns, &s->page, METRIC_AUTH_REFUSALS);
     scrape_done(s);
 }
 

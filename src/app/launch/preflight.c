@@ -221,8 +221,8 @@ static void check_java_users(struct launch *l, const struct config *c)
     if (!access(marker, F_OK)) return;
     err_t e = err_new(ERR_CONFIG,
                       "%s/config/users holds users in RocksDB, which a broker does not read: "
-                      "import them with 'skylark admin acl import', or move that directory out of "
-                      "the store",
+                      "import them with 'skylark admin acl import' and its options --rocksdb and "
+                      "--store, or move that directory out of the store",
                       c->store.root);
     if (!c->security.authentication) {
         findings_warn(&l->findings, "config.users_not_read", "%s", err_text(e));
