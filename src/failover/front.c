@@ -101,9 +101,21 @@ static void on_call(void *ctx, struct call *call)
     }
 }
 
+/* Clients without credentials must not fill the budget that all connections share. */
+static void forget_unaccepted(const struct replica_front *front, const struct call *call)
+{
+    struct front_client *client = rpc_conn_data(call->conn);
+    bool is_membership =
+        call->code == REQUEST_HEART_BEAT || call->code == REQUEST_UNREGISTER_CLIENT;
+    if (client && is_membership && !front->is_replaying &&
+        front->options.broker->config->security.authentication)
+        kept_heartbeats_forget(&client->heartbeats, call->opaque);
+}
+
 static void on_answered(void *ctx, const struct call *call, int32_t code)
 {
     const struct replica_front *front = ctx;
+    if (code != RESPONSE_SUCCESS) forget_unaccepted(front, call);
     if (front->guard) front_guard_note_answer(front->guard, call, code);
     if (front->broker) front->service.answered(front->service.ctx, call, code);
 }
@@ -135,10 +147,12 @@ static void attach_broker(struct replica_front *front, struct broker *broker)
     front->service = broker_service(broker);
     broker_lend_ports(broker, &front->ports);
     change_leader(front, NULL);
+    front->is_replaying = true;
     LIST_EACH(&front->clients, node) {
         struct front_client *client = LIST_OWNER(node, struct front_client, node);
         kept_heartbeats_each(&client->heartbeats, since_ms, replay_heartbeat, client);
     }
+    front->is_replaying = false;
 }
 
 void replica_front_serve(struct replica_front *front, struct broker *broker)

@@ -128,15 +128,20 @@ static void on_upstream_closed(void *ctx, struct rpc_conn *conn)
     retire(ctx);
 }
 
+static void end_forwarding(struct upstream *upstream, bool is_unexecuted)
+{
+    upstream->pending--;
+    if (is_unexecuted) retire(upstream);
+    if (!upstream->client && !upstream->pending)
+        timer_start(upstream->front->tasks, &upstream->end, 0);
+}
+
 static void on_leader_reply(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct front_request *request = ctx;
     struct upstream *upstream = request->upstream;
     bool is_unexecuted = e ? !request->was_sent : frame_get(reply->frame, RETURNED_FIELD).p != NULL;
-    upstream->pending--;
-    if (is_unexecuted) retire(upstream);
-    if (!upstream->client && !upstream->pending)
-        timer_start(upstream->front->tasks, &upstream->end, 0);
+    end_forwarding(upstream, is_unexecuted);
     if (is_unexecuted) {
         err_drop(e, "the request is held, and tried again");
         front_request_hold_again(request);
@@ -221,12 +226,15 @@ static void send_heartbeats(struct upstream *upstream)
  * After a refusal, it might take the replica's certificate for the client's. */
 static bool may_forward_after(const struct upstream *upstream, const struct frame *reply)
 {
+    const struct config *config = upstream->front->options.broker->config;
     if (reply->code == RESPONSE_SUCCESS || reply->code == RESPONSE_REQUEST_CODE_NOT_SUPPORTED)
         return true;
+    if (frame_get(reply, RETURNED_FIELD).p) return false;
+    if (!config->security.authentication && !config->netty.client_certificate_path) return true;
     log_often("front.origin_refused code=%d why=\"%.*s\" text=\"the leader does not accept this "
               "replica's inner credentials, which forwarding needs\"",
               reply->code, SLICE_ARG(reply->remark));
-    return upstream->front->options.broker->config->security.report_only;
+    return config->security.report_only;
 }
 
 static void on_declared(void *ctx, err_t e, const struct rpc_reply *reply)
@@ -243,10 +251,12 @@ static void on_declared(void *ctx, err_t e, const struct rpc_reply *reply)
         struct front_request *request =
             LIST_OWNER(list_first(&upstream->unsent), struct front_request, unsent);
         list_remove(&request->unsent);
-        if (may_send && upstream->client)
+        if (may_send && upstream->client) {
             send_frame(upstream, request->frame, on_leader_reply, request);
-        else
-            on_leader_reply(request, err_new(ERR_CLOSED, NULL), NULL);
+        } else {
+            end_forwarding(upstream, true);
+            front_request_hold_again(request);
+        }
     }
 }
 
@@ -255,6 +265,7 @@ static void declare_origin(struct upstream *upstream)
     struct origin origin = rpc_conn_origin(upstream->client->conn);
     struct rpc_request request = {
         .code = REQUEST_DECLARE_ORIGIN,
+        .extra_flags = FRAME_FLAG_FORWARDED,
         .timeout_ms = DECLARE_TIMEOUT_MS,
         .done = on_declared,
         .ctx = upstream,
@@ -288,8 +299,7 @@ static void open_upstream(struct front_client *client)
     client->upstream = upstream;
     list_init(&upstream->unsent);
     upstream->is_own_process = client->is_own_process;
-    upstream->is_declaring =
-        broker->config->security.authentication && front->signer && !client->is_own_process;
+    upstream->is_declaring = front->signer && !client->is_own_process;
     if (!upstream->is_declaring) send_heartbeats(upstream);
 }
 

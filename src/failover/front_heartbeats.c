@@ -134,6 +134,14 @@ bool kept_heartbeats_note(struct kept_heartbeats *kept, const struct call *call)
     return true;
 }
 
+void kept_heartbeats_forget(struct kept_heartbeats *kept, int32_t opaque)
+{
+    LIST_EACH(&kept->frames, node) {
+        struct kept_frame *one = LIST_OWNER(node, struct kept_frame, node);
+        if (one->frame->opaque == opaque) forget(kept, one);
+    }
+}
+
 /* A fingerprint ignores subscription versions, and a follower sees no pulls that would reveal a
  * newer one. So it always asks for the next heartbeat in full. */
 static void put_v2_fields(void *ctx, struct frame_writer *w)

@@ -41,4 +41,7 @@ void kept_heartbeats_answer(struct call *call);
 void kept_heartbeats_each(const struct kept_heartbeats *kept, int64_t since_ms,
                           void (*each)(void *ctx, const struct frame *frame), void *ctx);
 
+/* Drops the kept request with this opaque. Not from within kept_heartbeats_each(). */
+void kept_heartbeats_forget(struct kept_heartbeats *kept, int32_t opaque);
+
 #endif

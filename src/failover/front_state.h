@@ -23,6 +23,7 @@ struct replica_front {
     size_t request_count;
     size_t request_bytes;
     struct heartbeat_budget heartbeat_budget;
+    bool is_replaying;  /* Kept heartbeats are being handed to a new broker. */
     struct timer retry; /* armed while requests are held */
     struct {
         struct timer check;

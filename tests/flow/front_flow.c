@@ -5,7 +5,7 @@
 
 #include "auth/auth.h"
 #include "codec/body/body_queue.h"
-#include "failover/front.h"
+#include "failover/front_state.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -346,6 +346,15 @@ TEST(front, the_leader_judges_a_forwarded_request_by_the_address_of_its_client)
     stop(g);
 }
 
+TEST(front, open_replicas_with_credentials_forward)
+{
+    struct replicas *g = start_led((const char *const[]){ROOT_USER, NULL});
+    struct caller *c = world_connect(g->world, 1);
+    expect_stored_at(c, begin_send(c, SLICE("unsigned")), "0");
+    caller_close(c);
+    stop(g);
+}
+
 TEST(front, a_mirror_is_no_client_that_a_former_leader_waits_for)
 {
     struct replicas *g = start_led(locked);
@@ -390,6 +399,8 @@ TEST(front, neither_a_follower_nor_the_forwarded_flag_lets_an_unsigned_heartbeat
     buf_put_text(&bytes, heartbeat);
     caller_send(leader, buf_slice(&bytes));
     EXPECT_EQ(code_of(leader, head.opaque, SOON_MS), RESPONSE_NO_PERMISSION);
+    EXPECT_EQ(g->all[0].front->heartbeat_budget.used_bytes, 0);
+    EXPECT(g->all[1].front->heartbeat_budget.used_bytes > 0);
     buf_done(&bytes);
     caller_close(leader);
     caller_close(follower);

@@ -183,10 +183,10 @@ static void check_broker_users(struct launch *l, const struct config *c)
                                "authenticationEnabled=true would lock everybody out, because the "
                                "broker has no user: set initAuthenticationUser="
                                "{\"username\":\"NAME\",\"password\":\"SECRET\"}"));
-    } else if (forwards && judges_origin) {
+    } else if (forwards && (judges_origin || l->proxy || l->namesrv)) {
         findings_error(&l->findings,
-                       err_new(ERR_CONFIG, "a replica needs credentials with which it names its "
-                                           "clients to the leader: set initAuthenticationUser or "
+                       err_new(ERR_CONFIG, "a replica needs credentials with which it forwards "
+                                           "to the leader: set initAuthenticationUser or "
                                            "innerClientAuthenticationCredentials"));
     } else if (!l->namesrv) {
         findings_warn(&l->findings, "config.no_credentials",

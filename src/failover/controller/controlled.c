@@ -25,6 +25,13 @@ static void step(void *ctx)
 
 /* --- requests that are not forwarded --- */
 
+/* Each replica has its own accounts, which it needs when it becomes the master. */
+static bool is_about_accounts(int32_t code)
+{
+    return (code >= REQUEST_AUTH_CREATE_USER && code <= REQUEST_AUTH_LIST_ACL) ||
+           code == REQUEST_TEST_ACL;
+}
+
 static bool describes_replica(int32_t code)
 {
     return replication_is_query(code) || code == REQUEST_GET_BROKER_RUNTIME_INFO ||
@@ -57,7 +64,7 @@ static bool take_call(void *ctx, struct call *call)
                                              "while it runs; edit its file and restart it"));
     } else if (!node->broker) {
         return answer_without_broker(node, call);
-    } else if (describes_replica(call->code)) {
+    } else if (describes_replica(call->code) || is_about_accounts(call->code)) {
         struct rpc_service service = broker_service(node->broker);
         service.handle(service.ctx, call);
     } else {
