@@ -47,6 +47,7 @@ target_link_libraries(client_member PRIVATE libskylark)
 target_link_libraries(client_sender PRIVATE libskylark)
 add_executable(client_scarce scarce.c round.c ${PROJECT_SOURCE_DIR}/src/client/library.c)
 target_link_libraries(client_scarce PRIVATE client)
-foreach(name malloc calloc realloc strdup vasprintf libdeflate_alloc_compressor libdeflate_alloc_decompressor nanosleep)
+foreach(name malloc calloc realloc strdup vasprintf __vasprintf_chk
+    libdeflate_alloc_compressor libdeflate_alloc_decompressor nanosleep)
   target_link_options(client_scarce PRIVATE -Wl,--wrap=${name})
 endforeach()

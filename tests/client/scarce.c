@@ -32,6 +32,10 @@ WRAP(void *, calloc, NULL, (size_t count, size_t n), (count, n))
 WRAP(void *, realloc, NULL, (void *p, size_t n), (p, n))
 WRAP(char *, strdup, NULL, (const char *text), (text))
 WRAP(int, vasprintf, -1, (char **out, const char *format, va_list args), (out, format, args))
+#if defined _FORTIFY_SOURCE && _FORTIFY_SOURCE > 0 && defined __GLIBC__
+WRAP(int, __vasprintf_chk, -1, (char **out, int flag, const char *format, va_list args),
+     (out, flag, format, args))
+#endif
 WRAP(void *, libdeflate_alloc_compressor, NULL, (int level), (level))
 WRAP(void *, libdeflate_alloc_decompressor, NULL, (void), ())
 

@@ -7,6 +7,7 @@
 #include "broker/replication_status.h"
 #include "rpc/reply.h"
 
+#include "base/audit_output.h"
 #include "codec/body/body_lists.h"
 #include "codec/stored/record.h"
 
@@ -221,6 +222,7 @@ void broker_look(struct broker *b)
     struct metrics *m = &b->metrics;
     broker_show_pops(b);
     look_at_replication(b);
+    metric_set(m, METRIC_AUDIT_DROPPED, audit_dropped());
     metric_set(m, METRIC_COMPACTED, (int64_t)c.compacted_messages);
     metric_set(m, METRIC_COMPACTIONS, (int64_t)c.compactions);
     metric_set(m, METRIC_DISAGREEMENTS, b->members.disagreements);
