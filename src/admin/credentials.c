@@ -91,7 +91,8 @@ struct pair_source {
 static err_t take_pair(const struct pair_source *from, struct slice access_key,
                        struct slice secret_key, struct admin_credentials *out)
 {
-    bool has_access_key = slice_trim(access_key).n, has_secret_key = slice_trim(secret_key).n;
+    bool has_access_key = access_key.p && slice_trim(access_key).n;
+    bool has_secret_key = secret_key.p && slice_trim(secret_key).n;
     if (!has_access_key && !has_secret_key) return NULL;
     if (has_access_key != has_secret_key)
         return err_new(ERR_USAGE, "%s has %s but no %s; give both or neither", from->name,

@@ -10,6 +10,8 @@
 
 enum { SHOWN_KEY_MAX_BYTES = 40 };
 
+static const struct yaml_tree nothing = {.line = 1, .weight = 1};
+
 struct reader {
     yaml_parser_t parser;
     yaml_event_t event; /* The current one. */
@@ -121,7 +123,7 @@ static err_t read_list(struct reader *r, int depth, struct yaml_tree *list)
 {
     err_t e = next_event(r);
     while (!e && r->event.type != YAML_SEQUENCE_END_EVENT) {
-        const struct yaml_tree *item = NULL;
+        const struct yaml_tree *item = &nothing;
         e = read_node(r, depth + 1, &item);
         if (!e) e = add_item(r, list, item);
     }
@@ -133,7 +135,7 @@ static err_t read_map(struct reader *r, int depth, struct yaml_tree *map)
     const struct yaml_tree *merged = NULL;
     err_t e = next_event(r);
     while (!e && r->event.type != YAML_MAPPING_END_EVENT) {
-        const struct yaml_tree *key = NULL, *value = NULL;
+        const struct yaml_tree *key = &nothing, *value = &nothing;
         e = read_node(r, depth + 1, &key);
         if (!e) e = read_node(r, depth + 1, &value);
         if (e) return e;
@@ -165,9 +167,11 @@ static err_t read_scalar(struct reader *r, struct yaml_tree *node)
 /* An anchor is known only after the end of its node, so no node can contain itself. */
 static err_t read_alias(struct reader *r, const struct yaml_tree **out)
 {
-    *out = map_get(&r->anchors, slice_text((const char *)r->event.data.alias.anchor));
-    if (*out) return count_nodes(r, (*out)->weight);
-    return refuse(r, event_line(r), "unknown alias; quote a value that starts with *");
+    const struct yaml_tree *node =
+        map_get(&r->anchors, slice_text((const char *)r->event.data.alias.anchor));
+    if (!node) return refuse(r, event_line(r), "unknown alias; quote a value that starts with *");
+    *out = node;
+    return count_nodes(r, node->weight);
 }
 
 static const char *event_anchor(const yaml_event_t *event)
@@ -213,12 +217,11 @@ static err_t read_node(struct reader *r, int depth, const struct yaml_tree **out
 
 static err_t read_stream(struct reader *r, const struct yaml_tree **out)
 {
-    static const struct yaml_tree nothing = {.line = 1, .weight = 1};
     const struct yaml_tree *root = &nothing;
     err_t e = next_event(r);
     if (!e) e = next_event(r);
     while (!e && r->event.type == YAML_DOCUMENT_START_EVENT) {
-        const struct yaml_tree *document = NULL;
+        const struct yaml_tree *document = &nothing;
         e = next_event(r);
         if (!e) e = read_node(r, 1, &document);
         if (!e) e = next_event(r);

@@ -49,6 +49,12 @@ static bool has_stalled(struct stream_count *s, int64_t since_us)
     return process_mono_us() - (last_us > since_us ? last_us : since_us) > s->run->options.patience_s * SECOND_US;
 }
 
+/* A push consumer keeps trying after a refusal, so it reports none. */
+static const char *rights_hint(const struct run *r)
+{
+    return r->is_signed ? ", and check that the user has Sub on the topic and on --group" : "";
+}
+
 /* --- phases --- */
 
 static err_t open_client(struct run *r)
@@ -60,7 +66,8 @@ static err_t open_client(struct run *r)
     if (!namesrv) namesrv = r->call.namesrv;
     struct sky_client_options *o = sky_client_options_new();
     struct sky_error *e = sky_client_options_set_name_servers(o, namesrv && *namesrv ? namesrv : "127.0.0.1:9876");
-    if (!e && *access.access_key)
+    r->is_signed = *access.access_key;
+    if (!e && r->is_signed)
         e = sky_client_options_set_credentials(o, access.access_key, access.secret_key, NULL);
     if (!e) e = sky_client_open(o, &r->client);
     sky_client_options_free(o);
@@ -77,7 +84,8 @@ static err_t catch_up(struct run *r)
     for (int64_t since_us = process_mono_us(); !e && !*r->call.interrupted && read_locked(s, &s->probes) < probes;
          pause_briefly(r))
         if (has_stalled(s, since_us))
-            e = err_new(ERR_REFUSED, "the first messages did not arrive; see 'skylark admin why group'");
+            e = err_new(ERR_REFUSED, "the first messages did not arrive; see 'skylark admin why group'%s",
+                        rights_hint(r));
     return e;
 }
 
@@ -120,7 +128,8 @@ static err_t consume_all(struct run *r)
     }
     err_t e = bench_error(sky_push_consumer_get_statistics(s->consumer, &has));
     if (e || has.queues || has.pulled) return e;
-    return err_new(ERR_REFUSED, "no queue was assigned; see 'skylark admin topic describe %s'", r->options.topic);
+    return err_new(ERR_REFUSED, "no queue was assigned; see 'skylark admin topic describe %s'%s",
+                   r->options.topic, rights_hint(r));
 }
 
 static err_t measure(struct run *r)

@@ -44,6 +44,7 @@ struct run {
     struct bench_call call;
     struct bench_options options;
     uint64_t id;
+    bool is_signed;
     struct sky_client *client;
     struct sky_producer *producer;
     struct stream_count streams[STREAMS];
