@@ -44,8 +44,6 @@ err_t tls_load(struct tls *t, struct slice certificates, struct slice key) MUST_
 /* Later streams of `t` get the certificate, trust and settings of `fresh`, which is of the same
  * side, is loaded, and is freed here. It may have been built on another thread. */
 void tls_replace(struct tls *t, struct tls *fresh);
-/* Returns whether a client's certificate can give its stream a certificate_name. */
-bool tls_names_clients(const struct tls *t);
 void tls_free(struct tls *t);
 
 /* Takes `below`, which has not been started. What goes wrong is told by `end` of the new stream. */

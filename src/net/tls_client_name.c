@@ -17,16 +17,6 @@ void tls_enable_client_names(SSL_CTX *c)
     if (SSL_CTX_set_app_data(c, &names_enabled) != 1) abort(); /* Memory is short. */
 }
 
-static bool has_names(const SSL_CTX *c)
-{
-    return c && SSL_CTX_get_app_data(c) == &names_enabled;
-}
-
-bool tls_names_clients(const struct tls *t)
-{
-    return t && has_names(t->context);
-}
-
 /* A NUL, a control character or outer spaces could make one name pass for another. */
 static bool is_usable(struct slice name)
 {
@@ -55,7 +45,7 @@ static char *common_name_new(const X509 *certificate)
 /* A resumed session has the certificate and the verdict of the handshake that created it. */
 char *tls_client_name_new(const SSL *ssl)
 {
-    if (!has_names(SSL_get_SSL_CTX(ssl))) return NULL;
+    if (SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl)) != &names_enabled) return NULL;
     const X509 *certificate = SSL_get0_peer_certificate(ssl);
     if (!certificate || SSL_get_verify_result(ssl) != X509_V_OK) return NULL;
     return common_name_new(certificate);

@@ -160,7 +160,6 @@ TEST(tls_name, an_unverified_certificate_names_nobody)
     struct scene s = scene_of_ann(1);
     struct slice own = buf_slice(&s.client_identity.certificate);
     EXPECT_OK(configure(&s, (struct tls_server_policy){NULL, TLS_CLIENT_AUTH_REQUIRE, false, own}));
-    EXPECT(!tls_names_clients(s.server));
     EXPECT(shake_hands(&s) && !s.name);
     EXPECT(shake_hands(&s) && s.was_resumed && !s.name);
     scene_done(&s);

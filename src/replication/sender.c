@@ -78,12 +78,6 @@ bool sender_request_copy(struct sender *sender, int64_t id, int64_t record_offse
 
 /* --- accepting --- */
 
-bool sender_awaits_certificates(const struct sender *sender)
-{
-    const struct tls_endpoint *tls = sender->options.tls;
-    return tls && tls->mode != TLS_DISABLED && tls_names_clients(tls->server);
-}
-
 bool peer_become_link(struct peer *peer)
 {
     struct sender *sender = peer->sender;
@@ -139,10 +133,10 @@ static void on_accepted(void *ctx, struct stream *stream, const struct addr *rem
     struct sender *sender = ctx;
     const struct sender_options *o = &sender->options;
     struct replica_link link = {.serial = ++sender->serial, .remote = *remote, .offset = -1};
-    if (!o->epochs && o->admit && !sender_awaits_certificates(sender) && !o->admit(o->ctx, &link)) {
+    if (!o->epochs && o->admit && !o->admit(o->ctx, &link)) {
         char text[ADDR_TEXT_MAX];
         stream_fault_record(FAULT_STRANGER, o->counters, addr_format(remote, text),
-                            UNKNOWN_SLAVE_TEXT);
+                            "this host is not known as a slave of this broker");
         stream_close(stream);
         return;
     }

@@ -51,8 +51,8 @@ struct sender_options {
     int64_t catch_up_bytes_per_second;
     struct replication_counters *counters; /* Required. */
     /* Decides whether a peer may follow: when a classic connection is accepted, or when any other
-     * has authenticated. If certificates can name peers, a classic one is judged at its first
-     * report instead. NULL admits all. It must not free the sender. */
+     * has authenticated. A classic one is judged before its TLS handshake, so it has no
+     * certificate name yet. NULL admits all. It must not free the sender. */
     bool (*admit)(void *ctx, const struct replica_link *link);
     /* Announces a report, a new or closed link, or progress of the store. It may run inside the
      * store's listener, and must not free the sender. */

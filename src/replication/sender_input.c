@@ -98,16 +98,6 @@ static void take_report(struct peer *peer, int64_t offset)
     notify_owner(peer->sender);
 }
 
-/* Returns false if the peer was closed. */
-static bool admit_classic(struct peer *peer)
-{
-    const struct sender_options *o = &peer->sender->options;
-    if (!o->admit || !sender_awaits_certificates(peer->sender)) return true;
-    if (o->admit(o->ctx, &peer->link)) return true;
-    peer_fail(peer, FAULT_STRANGER, err_new(ERR_REFUSED, UNKNOWN_SLAVE_TEXT));
-    return false;
-}
-
 static void on_classic_report(void *ctx, uint8_t *p, size_t n)
 {
     (void)n;
@@ -117,7 +107,7 @@ static void on_classic_report(void *ctx, uint8_t *p, size_t n)
     if (peer->state == PEER_AWAITS_START) {
         /* An empty slave gets the whole log, and lacks nothing that precedes it. */
         int64_t start = offset ? offset : store_log_min(peer->sender->options.store);
-        if (!admit_classic(peer) || !check_start(peer, start) || !peer_become_link(peer)) return;
+        if (!check_start(peer, start) || !peer_become_link(peer)) return;
         peer->link.offset = start;
         start_streaming(peer, start);
     }

@@ -15,8 +15,6 @@ enum {
     PEERS_MAX = SENDER_LINKS_MAX + SENDER_HANDSHAKES_MAX,
 };
 
-#define UNKNOWN_SLAVE_TEXT "this host is not known as a slave of this broker"
-
 /* A classic connection starts at PEER_AWAITS_START. */
 enum peer_state {
     PEER_UNUSED,
@@ -63,9 +61,6 @@ struct sender {
 };
 
 /* --- sender.c --- */
-
-/* Returns whether classic peers are judged after their TLS handshake, and not when they connect. */
-bool sender_awaits_certificates(const struct sender *sender);
 
 /* Makes the peer a link, in place of an older one with its id. False: it was closed instead. */
 bool peer_become_link(struct peer *peer);

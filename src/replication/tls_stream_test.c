@@ -61,12 +61,13 @@ TEST(tls_stream, each_stream_copies_the_log_and_admit_sees_the_certificate)
     for (enum stream_kind kind = 0; kind < KINDS; kind++) {
         struct secured s;
         secure(&s, kind, TLS_ENFORCING);
-        s.f->leader.sender_options.admit = admit_by_name;
+        if (kind != CLASSIC) s.f->leader.sender_options.admit = admit_by_name;
         stream_fixture_connect(s.f);
         node_append(&s.f->leader, 100);
         sim_run_for(s.f->sim, SETTLE_MS);
         stream_fixture_expect_copy(s.f);
         EXPECT_EQ(s.f->leader.acknowledged, 200);
+        EXPECT_TEXT(slice_text(node_link(&s.f->leader)->certificate_name), "replica");
         finish(&s);
     }
 }
@@ -80,6 +81,19 @@ TEST(tls_stream, a_certificate_does_not_replace_admission)
         expect_refusal(&s, FOLLOWER_IP);
         finish(&s);
     }
+}
+
+TEST(tls_stream, a_classic_stranger_is_closed_before_its_handshake)
+{
+    struct secured s;
+    secure(&s, CLASSIC, TLS_ENFORCING);
+    s.f->leader.refuses_followers = true;
+    node_start_sender(&s.f->leader);
+    struct script *stranger = script_connect(s.f);
+    sim_run_for(s.f->sim, SETTLE_MS);
+    EXPECT(stranger->closed);
+    stream_fixture_expect_log(s.f, "not known as a slave");
+    finish(&s);
 }
 
 TEST(tls_stream, the_mode_decides_between_plaintext_and_tls)
