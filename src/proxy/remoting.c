@@ -276,11 +276,16 @@ static void introduce(void *ctx, const struct origin *client, int32_t opaque, st
     inner_write_origin(m->options.proxy->access.signer, client, opaque, out);
 }
 
-/* Apache RocketMQ does not know the request, and goes on seeing the proxy's address. */
-static void on_introduced(void *ctx, const struct frame *reply)
+/* Apache RocketMQ does not know the request, and goes on seeing the proxy's address. After a
+ * refusal a server would take the client for the proxy, and for the user of its certificate. */
+static bool on_introduced(void *ctx, const struct frame *reply)
 {
-    (void)ctx;
+    const struct proxy_remoting *m = ctx;
+    const struct proxy *proxy = m->options.proxy;
+    if (reply->code == RESPONSE_SUCCESS || reply->code == RESPONSE_REQUEST_CODE_NOT_SUPPORTED) return true;
     inner_log_refusal("a broker or name server", reply);
+    bool has_certificate = m->options.tls && slice_text(proxy->options.config->netty.client_certificate_path).n;
+    return !proxy->access.is_enforced && !has_certificate;
 }
 
 static bool is_revoked(void *ctx, const struct principal *principal)
@@ -301,7 +306,7 @@ static void guard_relay(struct proxy_remoting *m, struct rpc_relay_options *rela
     m->guard = access->guard;
     if (m->guard) relay->closed = on_closed;
     if (access->is_enforced) relay->is_revoked = is_revoked;
-    if (!access->mirror || !access->signer) return;
+    if (!access->signer) return;
     relay->introduce = introduce;
     relay->introduced = on_introduced;
 }

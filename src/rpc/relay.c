@@ -83,7 +83,7 @@ struct rpc_relay {
 
 static bool is_slow(const struct end *e, bool was)
 {
-    return (e->conn ? conn_unsent_bytes(e->conn) : e->waiting.n) > (was ? HOLD_BYTES / 2 : HOLD_BYTES);
+    return (e->conn && !e->is_introducing ? conn_unsent_bytes(e->conn) : e->waiting.n) > (was ? HOLD_BYTES / 2 : HOLD_BYTES);
 }
 
 static void hold_servers(struct relayed *x)
@@ -194,7 +194,7 @@ static err_t read_head(struct rpc_relay *r, const uint8_t *p, size_t n, struct f
 
 static void pass_on(struct end *to, struct slice frame)
 {
-    if (!to->conn) {
+    if (!to->conn || to->is_introducing) {
         buf_put_slice(&to->waiting, frame);
         if (is_slow(to, false)) look(to->of);
         return;
@@ -238,16 +238,29 @@ static void introduce_client(struct end *e)
     e->is_introducing = true;
 }
 
+static void send_waiting(struct end *e)
+{
+    if (!e->waiting.n) return;
+    buf_put_slice(conn_out(e->conn), buf_slice(&e->waiting));
+    conn_sent(e->conn);
+    buf_done(&e->waiting);
+}
+
+/* Closes a connection that has carried nothing of the client. Its requests still wait. */
+static void abandon_introduction(struct end *e)
+{
+    conn_close(e->conn);
+    e->conn = NULL;
+    e->is_introducing = false;
+}
+
 static void begin_with(struct end *e, struct stream *s, bool by_socket)
 {
     struct rpc_relay *r = e->of->relay;
     e->conn = conn_new(&r->group, s, &events_of_server, &limits, e);
     if (e->of->holds_servers) conn_hold(e->conn, true);
     if (by_socket && r->options.introduce) introduce_client(e);
-    if (!e->waiting.n) return;
-    buf_put_slice(conn_out(e->conn), buf_slice(&e->waiting));
-    conn_sent(e->conn);
-    buf_done(&e->waiting);
+    else send_waiting(e);
 }
 
 static bool wants_reply(const struct frame *f) { return !(f->flag & (FRAME_FLAG_ONEWAY | FRAME_FLAG_RESPONSE)); }
@@ -449,6 +462,19 @@ static struct slice look_at_reply(struct rpc_relay *r, struct frame *f, struct s
     return r->changed.n ? buf_slice(&r->changed) : frame;
 }
 
+static void finish_introduction(struct end *e, const struct frame *reply)
+{
+    const struct rpc_relay_options *o = &e->of->relay->options;
+    if (!o->introduced(o->ctx, reply)) {
+        abandon_introduction(e);
+        give_up(e, err_new(ERR_REFUSED, "it does not trust the proxy; see the proxy's log"));
+        return;
+    }
+    e->is_introducing = false;
+    send_waiting(e);
+    look(e->of);
+}
+
 static void on_server_frame(void *ctx, uint8_t *p, size_t n)
 {
     struct end *end = ctx;
@@ -460,8 +486,7 @@ static void on_server_frame(void *ctx, uint8_t *p, size_t n)
         return;
     }
     if (end->is_introducing && f->flag & FRAME_FLAG_RESPONSE && f->opaque == INTRODUCTION_OPAQUE) {
-        end->is_introducing = false;
-        x->relay->options.introduced(x->relay->options.ctx, f);
+        finish_introduction(end, f);
         return;
     }
     struct slice frame = slice_of(p, n);
@@ -534,6 +559,7 @@ static bool drop_former(struct end *e)
 static void follow_server(struct relayed *x, size_t server)
 {
     struct end *e = x->servers[server];
+    if (e->is_introducing) abandon_introduction(e);
     if (e->conn) {
         e->is_former = true;
         e->replaced_ms = tasks_mono_ms(&x->relay->loop->tasks);

@@ -42,9 +42,10 @@ struct rpc_relay_options {
     /* A reply to a request that was to be watched; writes a frame to `out` to be sent instead, or nothing. NULL: none are watched. */
     void (*reply)(void *ctx, const struct frame *f, struct buf *out);
     /* Appends a request with this opaque that names the client. Each connection by socket begins
-     * with it, and `introduced` gets the reply instead of the client. Both or neither are NULL. */
+     * with it, and `introduced` gets the reply instead of the client. The client's requests wait
+     * for that reply, and fail if `introduced` returns false. Both or neither are NULL. */
     void (*introduce)(void *ctx, const struct origin *client, int32_t opaque, struct buf *out);
-    void (*introduced)(void *ctx, const struct frame *reply);
+    bool (*introduced)(void *ctx, const struct frame *reply);
     /* Is asked every 5 s about the last user of each client; true disconnects it. May be NULL. */
     bool (*is_revoked)(void *ctx, const struct principal *principal);
     /* A client's connection has closed. May be NULL. */

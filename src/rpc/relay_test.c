@@ -384,6 +384,7 @@ TEST(relay, a_client_whose_session_is_too_large_reconnects_after_a_move)
 /* --- servers that are reached by a socket --- */
 
 static int introductions_answered;
+static bool distrusts;
 
 static struct local_port *place_far(void *ctx, size_t server, struct slice *out_address)
 {
@@ -402,10 +403,11 @@ static void introduce(void *ctx, const struct origin *client, int32_t opaque, st
     frame_end(&w, 0);
 }
 
-static void introduced(void *ctx, const struct frame *f)
+static bool introduced(void *ctx, const struct frame *f)
 {
     (void)ctx;
     introductions_answered += f->code == RESPONSE_SUCCESS;
+    return !distrusts;
 }
 
 static void listen_far(void *ctx)
@@ -425,7 +427,7 @@ static void listen_far(void *ctx)
     }
 }
 
-TEST(relay, each_connection_by_socket_begins_with_an_introduction_also_after_a_move)
+TEST(relay, each_connection_by_socket_waits_for_its_introduction_also_after_a_move)
 {
     struct scene *s = start(9);
     for (int i = 0; i < SERVERS; i++) sim_call(s->servers[i].loop, close_server, &s->servers[i]);
@@ -439,6 +441,11 @@ TEST(relay, each_connection_by_socket_begins_with_an_introduction_also_after_a_m
         EXPECT_EQ(s->servers[i].calls, 2);
     }
     EXPECT_EQ(introductions_answered, SERVERS);
+    distrusts = true;
+    expect_reply(s, c, caller_request(c, SECOND, NULL, NULL, SLICE("")), RESPONSE_SYSTEM_ERROR);
+    EXPECT_EQ(s->servers[1].calls, 3);   /* The introduction alone has arrived. */
+    distrusts = false;
+    expect_reply(s, c, caller_request(c, SECOND, NULL, NULL, SLICE("")), RESPONSE_SUCCESS);
     EXPECT_EQ(caller_unread(c), 0);
     caller_close(c);
     stop(s);

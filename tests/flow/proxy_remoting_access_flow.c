@@ -38,12 +38,17 @@ static void close_port(void *ctx)
     proxy_remoting_free(s->remoting);
 }
 
-static void start(struct scene *s, enum broker_lock lock)
+static void start_with(struct scene *s, enum broker_lock lock, const char *const *proxy)
 {
-    struct grpc_world *w = s->world = access_world_start(lock, NULL);
+    struct grpc_world *w = s->world = access_world_start(lock, proxy);
     sim_call(w->proxy_loop, open_port, s);
     access_add_user(w, "pub", "Pub", "Topic:T");
     s->client = caller_open(w->sim, w->client_loop, "10.0.0.6", REMOTING_PORT);
+}
+
+static void start(struct scene *s, enum broker_lock lock)
+{
+    start_with(s, lock, NULL);
 }
 
 static void stop(struct scene *s)
@@ -97,6 +102,17 @@ TEST(proxy_remoting_access, a_locked_broker_judges_by_the_address_of_the_client)
     access_allow(s.world, "pub", "Pub", "Topic:U", "10.0.0.9");
     EXPECT_EQ(send_as(&s, "pub", "U"), RESPONSE_SUCCESS);
     EXPECT_EQ(caller_unread(s.client), 0);
+    stop(&s);
+}
+
+TEST(proxy_remoting_access, a_proxy_without_authentication_names_its_clients_too)
+{
+    static const char *const credentials[] = {ROOT_USER, NULL};
+    struct scene s;
+    start_with(&s, BROKER_LOCKED, credentials);
+    access_allow(s.world, "pub", "Pub", "Topic:U", "10.0.0.9");
+    EXPECT_EQ(send_as(&s, "pub", "U"), RESPONSE_SUCCESS);
+    EXPECT_EQ(send_as(&s, NULL, "U"), RESPONSE_NO_PERMISSION);
     stop(&s);
 }
 
