@@ -81,7 +81,8 @@ def producer_cases(deployment):
     yield Case(324, publish, long_names(reply), b"x", (1,))
     yield Case(325, publish, reply, b"x", (1,))
     yield Case(370, [topic("Pub", "Reminders")], recall)
-    for named in {"topic": "Payments"}, {}:
+    # The answer to a transaction check names the half topic, and older clients name none.
+    for named in {"topic": "Payments"}, {"topic": "RMQ_SYS_TRANS_HALF_TOPIC"}, {}:
         half = deployment.send("Payments", {"TRAN_MSG": "true", "PGROUP": "producers"}, PREPARED)
         end = {"producerGroup": "producers", "commitOrRollback": COMMIT, "msgId": half["msgId"]}
         end |= {"commitLogOffset": half["logOffset"], "tranStateTableOffset": half["queueOffset"]}
@@ -160,7 +161,7 @@ def query_cases(record):
     view, absent = {"offset": record["logOffset"]}, G | {"clientId": "absent"}
     directly = absent | {"msgId": record["msgId"], "brokerName": BROKER}
     yield Case(12, [topic("Sub|Get")], query)
-    yield Case(32, [topic("Get")], QUEUE)
+    yield Case(32, [topic("Sub|Get")], QUEUE)
     yield Case(33, [topic("Get")], view | T)
     yield Case(33, [topic("Get")], view)
     yield Case(33, [topic("Get"), topic("Get", "Decoy")], view | {"topic": "Decoy"})
