@@ -9,20 +9,26 @@ enum { ROUTE_ACTIONS = ACTION_PUB | ACTION_SUB | ACTION_GET, SHOWN_NAME_BYTES = 
 /* Official clients ask for these by themselves, whatever the application does. */
 static bool is_needed_by_every_client(const struct need *need)
 {
-    if (need->type == RESOURCE_GROUP)
-        return need->actions & ACTION_SUB && slice_eq(need->name, SLICE("CLIENT_INNER_PRODUCER"));
     if (need->type != RESOURCE_TOPIC) return false;
     if (slice_eq(need->name, SLICE("RMQ_SYS_TRACE_TOPIC"))) return need->actions & ACTION_PUB;
     return need->actions == ROUTE_ACTIONS && slice_eq(need->name, SLICE("TBW102"));
 }
 
-/* Judges the resource as it is named. Returns whether an entry names exactly this resource. */
-static bool judge(const struct account *account, const struct need *need, const struct addr *source,
+/* Returns how many bytes of a name the entry spells out: 0 for "Topic:*" and "*". */
+static size_t spelled_bytes(const struct acl_entry_info *entry)
+{
+    struct resource resource;
+    return entry && resource_parse(entry->resource, &resource) ? resource.name.n : 0;
+}
+
+/* Judges the resource as it is named. */
+static void judge(const struct account *account, const struct need *need, const struct addr *source,
                   struct verdict *out)
 {
     struct acl_match match = acl_index_find(stored(account)->index, need, source);
     *out = (struct verdict){.cause = VERDICT_NO_ENTRY, .judged = *need};
-    if (!match.allows && !match.is_literal && is_needed_by_every_client(need)) {
+    if (!match.allows && (need->is_implied ? !spelled_bytes(match.entry)
+                                           : !match.is_literal && is_needed_by_every_client(need))) {
         out->allowed = true;
         out->cause = VERDICT_ANY_USER;
     } else if (match.entry) {
@@ -31,7 +37,6 @@ static bool judge(const struct account *account, const struct need *need, const 
         out->entry = match.entry;
         out->policy_type = match.is_default ? SLICE("Default") : SLICE("Custom");
     }
-    return match.is_literal;
 }
 
 /* Consumers send to the topics of their group, so Sub on the group stands for Pub on those. */
@@ -41,24 +46,50 @@ static struct need group_need(struct slice group, uint32_t actions)
     return (struct need){.type = RESOURCE_GROUP, .name = group, .actions = actions};
 }
 
+static void judge_plain_or_dead_letters(const struct account *account, const struct need *need,
+                                        const struct addr *source, struct verdict *out)
+{
+    judge(account, need, source, out);
+    if (out->cause != VERDICT_NO_ENTRY || need->type != RESOURCE_TOPIC) return;
+    if (!slice_starts(need->name, DLQ_PREFIX)) return;
+    struct need group = group_need(slice_skip(need->name, DLQ_PREFIX.n), need->actions);
+    judge(account, &group, source, out);
+}
+
+/* The first `group_bytes` of `rest` are the group. The topic follows a separator. */
+static struct verdict judge_pop_retries(const struct account *account, uint32_t actions,
+                                        struct slice rest, size_t group_bytes,
+                                        const struct addr *source)
+{
+    struct need group = group_need(slice_of(rest.p, group_bytes), actions);
+    struct need topic = {.type = RESOURCE_TOPIC,
+                         .name = slice_skip(rest, group_bytes + 1),
+                         .actions = group.actions};
+    struct verdict of_group, of_topic;
+    judge(account, &group, source, &of_group);
+    if (!of_group.allowed) return of_group;
+    judge_plain_or_dead_letters(account, &topic, source, &of_topic);
+    return of_topic.allowed ? of_group : of_topic;
+}
+
 /* `rest` follows the prefix: "g", or for a pop retry topic "g+t" or "g_t". No group's name has a
  * '+', but "g_t" can also be a group of its own. */
 static void judge_retry_topic(const struct account *account, const struct need *need,
                               struct slice rest, const struct addr *source, struct verdict *out)
 {
     const uint8_t *plus = rest.n ? memchr(rest.p, '+', rest.n) : NULL;
+    if (plus) {
+        *out = judge_pop_retries(account, need->actions, rest, (size_t)(plus - rest.p), source);
+        return;
+    }
     struct slice own = need->group;
-    struct need group =
-        group_need(plus ? slice_of(rest.p, (size_t)(plus - rest.p)) : rest, need->actions);
-    if (judge(account, &group, source, out) || out->allowed || plus) return;
+    struct need group = group_need(rest, need->actions);
+    judge(account, &group, source, out);
+    /* A Deny that also matches the request's own group is weighed with that group's entries. */
+    if (out->allowed || spelled_bytes(out->entry) > own.n) return;
     if (!own.n || rest.n < own.n + 2 || !slice_starts(rest, own) || rest.p[own.n] != '_') return;
-    struct need topic = {
-        .type = RESOURCE_TOPIC, .name = slice_skip(rest, own.n + 1), .actions = group.actions};
-    struct verdict of_group, of_topic;
-    group.name = own;
-    judge(account, &group, source, &of_group);
-    judge(account, &topic, source, &of_topic);
-    if (of_group.allowed && of_topic.allowed) *out = of_group;
+    struct verdict of_both = judge_pop_retries(account, need->actions, rest, own.n, source);
+    if (of_both.allowed) *out = of_both;
 }
 
 struct verdict auth_explain(const struct account *account, const struct need *need,
@@ -76,11 +107,7 @@ struct verdict auth_explain(const struct account *account, const struct need *ne
         judge_retry_topic(account, need, slice_skip(need->name, RETRY_PREFIX.n), source, &verdict);
         return verdict;
     }
-    judge(account, need, source, &verdict);
-    if (verdict.cause == VERDICT_NO_ENTRY && is_topic && slice_starts(need->name, DLQ_PREFIX)) {
-        struct need group = group_need(slice_skip(need->name, DLQ_PREFIX.n), need->actions);
-        judge(account, &group, source, &verdict);
-    }
+    judge_plain_or_dead_letters(account, need, source, &verdict);
     return verdict;
 }
 

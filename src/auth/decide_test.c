@@ -169,6 +169,17 @@ TEST(decisions, a_pop_retry_topic_opens_only_to_its_own_group)
     EXPECT_OK(auth_close(a));
 }
 
+TEST(decisions, a_deny_for_longer_group_names_or_for_the_topic_closes_a_pop_retry_topic)
+{
+    struct auth *a = with_entries(ENTRY("*", "All", "Deny") ENTRY("Topic:t", "Sub", "Allow"));
+    EXPECT_OK(kit_set_entries(a, "User:u", "Custom", ENTRY("Group:g", "Sub", "Allow")));
+    EXPECT(allows_in_group(a, "%RETRY%g_t", "g") && allows_in_group(a, "%RETRY%g+t", "g"));
+    EXPECT(!allows_in_group(a, "%RETRY%g+secret", "g"));
+    EXPECT_OK(kit_set_entries(a, "User:u", "Custom", ENTRY("Group:g_*", "Sub", "Deny")));
+    EXPECT(!allows_in_group(a, "%RETRY%g_t", "g") && allows_in_group(a, "%RETRY%g+t", "g"));
+    EXPECT_OK(auth_close(a));
+}
+
 TEST(decisions, what_every_client_needs_is_open_unless_an_entry_names_it)
 {
     struct auth *a = with_entries(ENTRY("*", "All", "Deny"));
@@ -176,8 +187,7 @@ TEST(decisions, what_every_client_needs_is_open_unless_an_entry_names_it)
         .type = RESOURCE_GROUP, .name = SLICE("CLIENT_INNER_PRODUCER"), .actions = ACTION_SUB};
     EXPECT(allows(a, "RMQ_SYS_TRACE_TOPIC", ACTION_PUB) && allows(a, "TBW102", ROUTE));
     EXPECT(!allows(a, "RMQ_SYS_TRACE_TOPIC", ACTION_SUB) && !allows(a, "TBW102", ACTION_PUB));
-    EXPECT_EQ(ask(a, inner, "10.0.0.1").cause, VERDICT_ANY_USER);
-    inner.actions = ACTION_DELETE;
+    EXPECT_EQ(ask(a, topic("TBW102", ROUTE), "10.0.0.1").cause, VERDICT_ANY_USER);
     EXPECT(!ask(a, inner, "10.0.0.1").allowed);
     kit_update_user(a, "u", NULL, "disable");
     EXPECT(!allows(a, "TBW102", ROUTE));

@@ -1,9 +1,9 @@
 /* explain.h: a decision together with its cause.
  *
  * The name that is judged can differ from the one asked for:
- * - %RETRY%g is the group g, and sending to it needs Sub. So is %RETRY%g+t.
+ * - %RETRY%g is the group g, and sending to it needs Sub. %RETRY%g+t also needs the topic t.
  * - %RETRY%g_t is the group g_t. For a request of group g it is also open with rights on both
- *   g and t, unless an entry names exactly g_t.
+ *   g and t, unless a Deny matches g_t and not g.
  * - %DLQ%g is a topic if an entry matches it, and else the group g.
  * Thread: the loop that owns the accounts.
  */
@@ -18,6 +18,7 @@ struct need {
     struct slice name; /* A guard ignores it for RESOURCE_CLUSTER, and takes its own cluster. */
     uint32_t actions;
     struct slice group; /* The request's consumer group, if any. It counts for pop retry topics. */
+    bool is_implied;    /* Allowed unless a Deny for this name, or for a prefix of it, decides. */
 };
 
 enum verdict_cause {
@@ -26,7 +27,7 @@ enum verdict_cause {
     VERDICT_SUPER_USER,
     VERDICT_ENTRY,
     VERDICT_NO_ENTRY,
-    VERDICT_ANY_USER, /* Every client needs this, and no entry names exactly this resource. */
+    VERDICT_ANY_USER, /* Every client needs this, or it is implied, and no entry forbids it. */
 };
 
 /* Borrows from the need and the account. */

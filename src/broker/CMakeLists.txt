@@ -97,6 +97,7 @@ room(broker
     master_slave/slave_hosts.c
     master_slave/slave_refusals.c
     master_slave/table_copy.c
+    master_slave/user_copy.c
     members/agreement.c
     members/guests.c
     members/members.c

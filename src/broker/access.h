@@ -13,6 +13,17 @@
 err_t access_require_group(struct broker *b, const struct call *call, struct slice group,
                            uint32_t actions) MUST_CHECK;
 
+/* Returns whether the caller has one of `actions` on a consumer group. */
+bool access_allows_group(const struct broker *b, const struct call *call, struct slice group,
+                         uint32_t actions);
+
+/* Requires Pub on the cluster's reply topic: a reply is pushed whatever topic it names. */
+err_t access_check_reply(struct broker *b, const struct call *call) MUST_CHECK;
+
+/* Judges a request that reads %RETRY%g_t as the pop retries of its group g by the group g_t, if
+ * that group exists or the topic t does not. Call it while the request's frame is valid. */
+err_t access_check_retry_name(struct broker *b, const struct call *call) MUST_CHECK;
+
 /* Judges a record that was found by an offset from the client. It must be a stored message, not
  * bytes inside one, and the caller needs one of `actions` on its real topic or on one of its light
  * queues. `group` is the request's consumer group, if any. Also NOT_IN_MEMORY: the store is then
@@ -44,11 +55,12 @@ err_t access_explain(struct broker *b, const struct call *call, struct slice gro
                      struct slice topic, uint32_t actions,
                      struct access_explanation *out) MUST_CHECK;
 
-/* Refuses a request that has waited, if its user has been disabled or deleted meanwhile, or has a
- * new password. */
-err_t access_check_waiting(const struct broker *b, const struct call *call) MUST_CHECK;
+/* Refuses a request that has waited, if its user has been disabled or deleted meanwhile, has a new
+ * password, or has lost Sub on the group or the topic. */
+err_t access_check_waiting(struct broker *b, const struct call *call, struct slice group,
+                           struct slice topic) MUST_CHECK;
 
-/* Wakes the long polls that access_check_waiting() would refuse. Call it after users change. */
+/* Wakes the long polls of users who are revoked. Call it after users change. */
 void access_end_revoked_waits(struct broker *b);
 
 #endif

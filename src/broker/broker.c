@@ -78,7 +78,7 @@ static void on_admitted(void *ctx, struct call *call)
 
 static void on_call(void *ctx, struct call *call)
 {
-    const struct broker *b = ctx;
+    struct broker *b = ctx;
     err_t e = b->guard ? accounts_admit(b, call) : NULL;
     if (e) call_fail(call, e);
     else on_admitted(ctx, call);

@@ -12,21 +12,30 @@ static void put_own_users(struct account_copy *copy)
     }
 }
 
-err_t account_copy_init(struct account_copy *copy, const struct auth_options *own_users)
+err_t account_copy_init_into(struct account_copy *copy, struct auth *accounts,
+                             const struct auth_options *own_users)
 {
     *copy = (struct account_copy){
-        .accounts = auth_new_in_memory(),
+        .accounts = accounts,
         .own = auth_new_in_memory(),
         .shadowed = MAP_EMPTY,
+        .is_borrowed = true,
     };
-    err_t e = own_users ? auth_add_configured_users(copy->own, own_users) : NULL;
+    return own_users ? auth_add_configured_users(copy->own, own_users) : NULL;
+}
+
+err_t account_copy_init(struct account_copy *copy, const struct auth_options *own_users)
+{
+    err_t e = account_copy_init_into(copy, auth_new_in_memory(), own_users);
+    copy->is_borrowed = false;
     put_own_users(copy);
     return e;
 }
 
 void account_copy_done(struct account_copy *copy)
 {
-    err_drop(auth_close(copy->accounts), "a table in memory writes nothing");
+    if (!copy->is_borrowed)
+        err_drop(auth_close(copy->accounts), "a table in memory writes nothing");
     err_drop(auth_close(copy->own), "a table in memory writes nothing");
     map_done(&copy->shadowed);
 }

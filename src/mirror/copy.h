@@ -10,11 +10,15 @@ struct account_copy {
     struct auth *own;    /* The configured users, which fill in for names that the source lacks. */
     struct map shadowed; /* Their names that the source has too. */
     bool is_reloading;
-    bool is_loaded; /* A reload has ended. */
+    bool is_loaded;   /* A reload has ended. */
+    bool is_borrowed; /* `accounts` belongs to the caller. */
 };
 
 /* `own_users` may be NULL. Errors: BODY, CONFIG; account_copy_done() is needed either way. */
 err_t account_copy_init(struct account_copy *copy, const struct auth_options *own_users) MUST_CHECK;
+/* The same, but the copy goes into the caller's table, which the first reload replaces. */
+err_t account_copy_init_into(struct account_copy *copy, struct auth *accounts,
+                             const struct auth_options *own_users) MUST_CHECK;
 void account_copy_done(struct account_copy *copy);
 
 /* Applies a page of WATCH_ACCOUNTS. */

@@ -94,7 +94,7 @@ room_test(group_flow_test
 
 # A broker with authentication and authorization on.
 room_test(access_flow_test
-  SOURCES access_flow.c access_record_flow.c failover_kit.c
+  SOURCES access_flow.c access_indirect_flow.c access_record_flow.c failover_kit.c
   USES flow_kit)
 
 # A master and its slaves. A process that loses its power leaks what its workers were busy with.

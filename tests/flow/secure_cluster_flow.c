@@ -165,3 +165,30 @@ TEST(secure, a_registered_slave_without_credentials_gets_no_log)
     caller_close(c);
     pair_free(w);
 }
+
+static int32_t ask_max_offset(struct flow *f, const char *user)
+{
+    return signed_code(f->caller, user, REQUEST_GET_MAX_OFFSET, "topic=T;queueId=0", "");
+}
+
+TEST(secure, a_slave_copies_the_accounts_of_its_master_and_keeps_them_without_it)
+{
+    struct pair_world *w = pair_new_with(LOCKED);
+    struct flow *master = pair_start(w, 0, LOCKED);
+    struct flow *slave = pair_start(w, 1, LOCKED AS_SLAVE);
+    signed_add_user(master->caller, "alice", "Topic:T", NULL);
+    signed_add_user(master->caller, "bob", "Topic:T", NULL);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    EXPECT_EQ(ask_max_offset(slave, "alice"), 0);
+    EXPECT_EQ(ask_max_offset(slave, "bob"), 0);
+    EXPECT_EQ(signed_code(master->caller, "root", REQUEST_AUTH_DELETE_USER, "username=bob", ""), 0);
+    signed_add_user(slave->caller, "stray", "Topic:T", NULL);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    EXPECT_EQ(ask_max_offset(slave, "bob"), REFUSED);
+    EXPECT_EQ(ask_max_offset(slave, "stray"), REFUSED);
+    pair_stop(master);
+    pair_stop(slave);
+    slave = pair_start(w, 1, LOCKED AS_SLAVE);
+    EXPECT_EQ(ask_max_offset(slave, "alice"), 0);
+    pair_free(w);
+}

@@ -53,6 +53,15 @@ err_t needs_of_nothing(const struct reading *r)
     return NULL;
 }
 
+/* The answer to a check repeats the check's topic, which is the internal one of half messages. */
+err_t needs_of_end_transaction(const struct reading *r)
+{
+    struct end_transaction_header h;
+    err_t e = header_decode(&end_transaction_kind, r->frame, &h);
+    if (e || !h.topic.n || rule_topic_is_internal(h.topic)) return e;
+    return need_topic(r, h.topic, ACTION_PUB);
+}
+
 /* --- consumers --- */
 
 static err_t visit_consumer(const struct reading *r, const struct heartbeat_consumer *consumer)

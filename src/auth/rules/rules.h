@@ -41,8 +41,8 @@ err_t rule_visit_needs(const struct frame *frame, struct slice body, need_visito
 err_t rule_visit_names(struct slice group, struct slice topic, uint32_t actions,
                        need_visitor *visit, void *ctx) MUST_CHECK;
 
-/* Reports Pub on each light queue in `names`, the INNER_MULTI_DISPATCH of a message to `topic`,
- * except on those whose first level is that topic. */
+/* Reports Pub on each light queue in `names`, the INNER_MULTI_DISPATCH of a message to `topic`.
+ * The need is implied for those whose first level is that topic, unless it is the trace topic. */
 err_t rule_visit_light_queues(struct slice topic, struct slice names, need_visitor *visit,
                               void *ctx) MUST_CHECK;
 

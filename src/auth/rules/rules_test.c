@@ -27,7 +27,8 @@ static err_t put_need(void *ctx, const struct need *need)
     static const char *const actions[] = {"Pub",    "Sub", "Create", "Update",
                                           "Delete", "Get", "List"};
     struct buf *text = ctx;
-    buf_printf(text, "%s%c:%.*s", text->n ? " " : "", resource_type_name(need->type)[0],
+    buf_printf(text, "%s%s%c:%.*s", text->n ? " " : "", need->is_implied ? "implied:" : "",
+               resource_type_name(need->type)[0],
                SLICE_ARG(need->type == RESOURCE_CLUSTER ? SLICE("") : need->name));
     for (size_t i = 0; i < sizeof actions / sizeof *actions; i++)
         if (need->actions & (uint32_t)ACTION_PUB << i) buf_printf(text, "/%s", actions[i]);
@@ -101,7 +102,8 @@ TEST(rules, a_send_needs_each_light_queue_outside_its_topic)
 {
     expect_needs(REQUEST_SEND_MESSAGE_V2,
                  SEND "b=dev&i=" QUEUES "%LMQ%dev,%LMQ%dev%a%,%LMQ%devil,%LMQ%$parent$x", "x",
-                 "T:dev/Pub T:%LMQ%devil/Pub T:parent/Pub");
+                 "T:dev/Pub implied:T:%LMQ%dev/Pub implied:T:%LMQ%dev%a%/Pub "
+                 "T:%LMQ%devil/Pub T:parent/Pub");
     expect_needs(REQUEST_SEND_REPLY_MESSAGE_V2, SEND "b=T&i=" QUEUES "%LMQ%a\2" QUEUES "%LMQ%b",
                  "x", "T:T/Pub T:%LMQ%b/Pub");
     expect_needs(REQUEST_SEND_MESSAGE_V2, SEND "b=T&i=__LITE_TOPIC\1x,%LMQ%other", "x", "refused");

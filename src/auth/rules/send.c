@@ -1,12 +1,15 @@
 /* send.c: what a send needs: Pub on its topic, and on each further queue that it would reach. */
 #include "auth/rules/readers.h"
 
+#include "codec/lite_topic.h"
 #include "codec/lmq.h"
 #include "codec/remoting/header.h"
 #include "codec/remoting/requests.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/property_marks.h"
 #include "codec/stored/record.h"
+
+#define TRACE_TOPIC "RMQ_SYS_TRACE_TOPIC"
 
 /* The properties by which a message names light queues. The last value of each counts. */
 struct further_queues {
@@ -31,24 +34,43 @@ static bool has_first_level(struct slice queue, struct slice topic)
     return levels.n == topic.n || levels.p[topic.n] == '%';
 }
 
+/* Every user may send to the trace topic, so that right extends to no light queue. */
+static err_t visit_light_queue(struct slice topic, struct slice queue, need_visitor *visit,
+                               void *ctx)
+{
+    struct need need = {.type = RESOURCE_TOPIC, .name = queue, .actions = ACTION_PUB};
+    struct slice parent, lite_topic;
+    if (lite_queue_parse(queue, &parent, &lite_topic) && slice_eq(parent, SLICE(TRACE_TOPIC)))
+        return visit(ctx, &need);
+    need.is_implied = has_first_level(queue, topic) && !slice_eq(topic, SLICE(TRACE_TOPIC));
+    if (need.is_implied) return visit(ctx, &need);
+    return rule_visit_names((struct slice){0}, queue, ACTION_PUB, visit, ctx);
+}
+
 err_t rule_visit_light_queues(struct slice topic, struct slice names, need_visitor *visit,
                               void *ctx)
 {
     err_t e = NULL;
     for (struct slice name; !e && names.n && slice_split(&names, ',', &name);)
-        if (name.n && !has_first_level(name, topic))
-            e = rule_visit_names((struct slice){0}, name, ACTION_PUB, visit, ctx);
+        if (name.n) e = visit_light_queue(topic, name, visit, ctx);
     return e;
 }
 
 static err_t visit_properties(const struct reading *r, struct slice topic, struct slice properties)
 {
     struct further_queues queues = {0};
-    if (!properties.n) return NULL;
+    /* A retry has the properties of the failed message, and brokers put it in no light queue. */
+    if (!properties.n || slice_starts(topic, SLICE("%RETRY%"))) return NULL;
     properties_each(properties, take_property, &queues);
     if (queues.lite_topic.n && memchr(queues.lite_topic.p, ',', queues.lite_topic.n))
         return err_new(ERR_MESSAGE_ILLEGAL, "a lite topic's name cannot contain a comma");
-    return rule_visit_light_queues(topic, queues.names, r->visit, r->ctx);
+    err_t e = NULL;
+    if (queues.lite_topic.n && slice_eq(topic, SLICE(TRACE_TOPIC))) {
+        struct need need = {
+            .type = RESOURCE_TOPIC, .name = SLICE("%LMQ%$" TRACE_TOPIC "$"), .actions = ACTION_PUB};
+        e = r->visit(r->ctx, &need);
+    }
+    return e ? e : rule_visit_light_queues(topic, queues.names, r->visit, r->ctx);
 }
 
 /* Skylark ignores light queues in a batch, but the broker behind a proxy may not. */

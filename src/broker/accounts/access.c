@@ -7,6 +7,7 @@
 
 #include "codec/handle/pop_info.h"
 #include "codec/lmq.h"
+#include "codec/remoting/requests.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
@@ -30,6 +31,24 @@ err_t access_require_group(struct broker *b, const struct call *call, struct sli
     return guard_require(b->guard, &call->principal, request_name(call), &need);
 }
 
+bool access_allows_group(const struct broker *b, const struct call *call, struct slice group,
+                         uint32_t actions)
+{
+    struct need need = {.type = RESOURCE_GROUP, .name = group, .actions = actions};
+    return !b->guard || guard_allows(b->guard, &call->principal, &need);
+}
+
+err_t access_check_reply(struct broker *b, const struct call *call)
+{
+    if (!b->cfg->security.authorization) return NULL;
+    struct buf topic = BUF_EMPTY;
+    buf_printf(&topic, "%.*s_REPLY_TOPIC", SLICE_ARG(b->cluster));
+    struct need need = {.type = RESOURCE_TOPIC, .name = buf_slice(&topic), .actions = ACTION_PUB};
+    err_t e = guard_require(b->guard, &call->principal, request_name(call), &need);
+    buf_done(&topic);
+    return e;
+}
+
 err_t access_check_append(struct broker *b, const struct call *call, struct slice topic)
 {
     if (!b->cfg->security.authentication || !rule_topic_is_internal(topic)) return NULL;
@@ -41,6 +60,56 @@ bool access_client_may_send(const struct broker *b, const struct client *client,
     if (!b->guard) return true;
     struct need need = {.type = RESOURCE_TOPIC, .name = topic, .actions = ACTION_PUB};
     return guard_allows(b->guard, &client->principal, &need);
+}
+
+/* --- retry topics with two meanings --- */
+
+/* Returns t if the need is for %RETRY%g_t in a request of the group g; else p is NULL. */
+static struct slice popped_topic(const struct need *need)
+{
+    if (!need->group.n || !topic_name_is_retry(need->name)) return (struct slice){0};
+    struct slice rest = topic_name_group(need->name);
+    size_t n = need->group.n;
+    bool is_pop_retry = rest.n > n && slice_starts(rest, need->group) && rest.p[n] == '_';
+    return is_pop_retry ? slice_skip(rest, n + 1) : (struct slice){0};
+}
+
+static bool is_known_topic(const struct broker *b, struct slice topic)
+{
+    return name_is_lmq(topic) || topics_find(b->topics, topic);
+}
+
+static err_t require_as_named(void *ctx, const struct need *need)
+{
+    const struct judging *j = ctx;
+    return guard_require(j->broker->guard, &j->call->principal, request_name(j->call), need);
+}
+
+static err_t require_other_group(void *ctx, const struct need *need)
+{
+    const struct broker *b = ((const struct judging *)ctx)->broker;
+    struct slice topic = popped_topic(need);
+    if (!topic.p) return NULL;
+    if (is_known_topic(b, topic) && !groups_find(b->groups, topic_name_group(need->name)))
+        return NULL;
+    struct need without_group = {.type = need->type, .name = need->name, .actions = need->actions};
+    return require_as_named(ctx, &without_group);
+}
+
+/* Acknowledgements are left out: a pop of g and t hands out what the shared topic holds. */
+static bool reads_messages(int32_t code)
+{
+    return code == REQUEST_PULL_MESSAGE || code == REQUEST_LITE_PULL_MESSAGE ||
+           code == REQUEST_POP_MESSAGE || code == REQUEST_PEEK_MESSAGE ||
+           code == REQUEST_WHY_MESSAGE || code == REQUEST_QUERY_CONSUME_QUEUE;
+}
+
+err_t access_check_retry_name(struct broker *b, const struct call *call)
+{
+    if (!b->cfg->security.authorization || !reads_messages(call->code)) return NULL;
+    if (!call->principal.user_id || guard_is_super(b->guard, &call->principal)) return NULL;
+    struct judging j = {.broker = b, .call = call};
+    return rule_visit_needs(call->frame, call->body, require_other_group, &j);
 }
 
 /* --- records --- */
@@ -99,7 +168,10 @@ static err_t require_need(void *ctx, const struct need *need)
 {
     const struct judging *j = ctx;
     if (need->type == RESOURCE_GROUP) return NULL;
-    return guard_require(j->broker->guard, &j->call->principal, request_name(j->call), need);
+    struct need judged = *need;
+    struct slice topic = popped_topic(need);
+    if (topic.p && !is_known_topic(j->broker, topic)) judged.group = (struct slice){0};
+    return require_as_named(ctx, &judged);
 }
 
 static err_t try_need(void *ctx, const struct need *need)
@@ -164,11 +236,18 @@ static bool is_revoked(const struct broker *b, const struct principal *principal
     return b->guard && guard_is_revoked(b->guard, principal);
 }
 
-err_t access_check_waiting(const struct broker *b, const struct call *call)
+err_t access_check_waiting(struct broker *b, const struct call *call, struct slice group,
+                           struct slice topic)
 {
-    if (!is_revoked(b, &call->principal)) return NULL;
-    return err_new(ERR_NO_PERMISSION, "the user was disabled or deleted, or got a new password, "
-                                      "while the request waited");
+    const struct principal *principal = &call->principal;
+    if (!principal->user_id) return NULL;
+    if (is_revoked(b, principal))
+        return err_new(ERR_NO_PERMISSION, "the user was disabled or deleted, or got a new "
+                                          "password, while the request waited");
+    /* A proxy judges the names in its own waiting requests. A report was made on admission. */
+    if (principal->kind == PRINCIPAL_DELEGATED || b->cfg->security.report_only) return NULL;
+    struct judging j = {.broker = b, .call = call};
+    return rule_visit_names(group, topic, ACTION_SUB, require_as_named, &j);
 }
 
 static bool select_revoked(void *ctx, const struct principal *principal)

@@ -6,10 +6,11 @@
 #include "broker/replicated/replicated.h"
 #include "rpc/reply.h"
 
-err_t accounts_admit(const struct broker *b, struct call *call)
+err_t accounts_admit(struct broker *b, struct call *call)
 {
     struct origin origin = rpc_conn_origin(call->conn);
-    return guard_admit_frame(b->guard, call->frame, call->body, &origin, &call->principal);
+    err_t e = guard_admit_frame(b->guard, call->frame, call->body, &origin, &call->principal);
+    return e ? e : access_check_retry_name(b, call);
 }
 
 /* The guard admits any request while it only reports. */

@@ -7,6 +7,6 @@
 #include "broker/state.h"
 
 /* Lets b->guard, which must exist, judge the request, and sets call->principal. */
-err_t accounts_admit(const struct broker *b, struct call *call) MUST_CHECK;
+err_t accounts_admit(struct broker *b, struct call *call) MUST_CHECK;
 
 #endif

@@ -289,6 +289,16 @@ static struct deletion *deletion_new(struct slice topic)
     return d;
 }
 
+/* A key counts only within its topic. No topic's name contains a zero byte. */
+static struct buf deletion_key(struct slice topic, struct slice key)
+{
+    struct buf text = BUF_EMPTY;
+    buf_put_slice(&text, topic);
+    buf_put_u8(&text, 0);
+    buf_put_slice(&text, key);
+    return text;
+}
+
 /* Messages that take others back. False: one is not in memory. */
 static bool collect_deletes(struct timed *t, struct timed_slot *s)
 {
@@ -303,7 +313,11 @@ static bool collect_deletes(struct timed *t, struct timed_slot *s)
             key = properties_get(m.properties, SLICE("TIMER_DEL_UNIQKEY"));
             topic = properties_get(m.properties, SLICE("REAL_TOPIC"));
         }
-        if (key.n) free(map_put(&s->deleted, key, deletion_new(topic)));
+        if (key.n) {
+            struct buf of_topic = deletion_key(topic, key);
+            free(map_put(&s->deleted, buf_slice(&of_topic), deletion_new(topic)));
+            buf_done(&of_topic);
+        }
         if (record.bytes.n) pin_release(&record);
     }
     return true;
@@ -312,8 +326,10 @@ static bool collect_deletes(struct timed *t, struct timed_slot *s)
 /* A key that takes back messages of this topic; it has done so then. */
 static bool takes_back(struct timed_slot *s, struct slice key, struct slice topic)
 {
-    struct deletion *d = map_get(&s->deleted, key);
-    if (!d || !slice_eq(slice_text(d->topic), topic)) return false;
+    struct buf of_topic = deletion_key(topic, key);
+    struct deletion *d = map_get(&s->deleted, buf_slice(&of_topic));
+    buf_done(&of_topic);
+    if (!d) return false;
     d->used = true;
     return true;
 }

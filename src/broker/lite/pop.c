@@ -213,6 +213,8 @@ static void look_at_all(struct lite_poll *p)
     struct lite_client *c = lite_client_find(l, p->header->client_id);
     struct lite_share *s;
     if (!is_of(c, p->header)) return;
+    /* A wildcard group keeps the parent topic of its first client, also if it is bound anew. */
+    if (c->group->wildcard.p && !slice_eq(c->group->wildcard, p->header->topic)) return;
     c->popped_ms = p->pop_ms;
     for (int i = 0; !is_full(p); i++) {
         p->unfinished = i == QUEUES_AT_ONCE;
@@ -360,7 +362,7 @@ void lite_poll_run(struct lite_poll *p, enum wake_reason reason)
         give_up(p, NULL);
         return;
     }
-    err_t e = access_check_waiting(b, p->call);
+    err_t e = access_check_waiting(b, p->call, p->header->consumer_group, p->header->topic);
     if (!e) e = check(b, p->header, true);
     if (e) {
         give_up(p, e);

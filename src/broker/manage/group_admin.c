@@ -1,3 +1,4 @@
+#include "broker/access.h"
 #include "broker/classes/classes.h"
 #include "broker/handlers.h"
 #include "broker/replicated/replicated.h"
@@ -58,7 +59,10 @@ void handle_get_group(struct broker *b, struct call *call)
 {
     struct get_group_config_header h;
     err_t e = header_decode(&get_group_config_kind, call->frame, &h);
-    const struct group *g = e ? NULL : groups_find_or_create(b->groups, h.group);   /* asking makes it, as with the original */
+    const struct group *g = e ? NULL : groups_find(b->groups, h.group);
+    /* Asking creates the group, as in Apache RocketMQ, if the caller could create it otherwise. */
+    if (!e && !g && access_allows_group(b, call, h.group, ACTION_CREATE | ACTION_SUB))
+        g = groups_find_or_create(b->groups, h.group);
     if (!e && !g) e = err_new(ERR_GROUP_NOT_FOUND, "No group in this broker");
     if (e) {
         call_fail(call, e);

@@ -67,21 +67,29 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     done(client->ctx, e, e ? NULL : reply->frame);
 }
 
-void master_client_ask(struct master_client *client, int32_t code, const struct header_kind *kind,
-                       const void *header, master_reply_fn *done, void *ctx)
+static void send_request(struct master_client *client, struct rpc_request request,
+                         master_reply_fn *done, void *ctx)
 {
     assert(!client->done);
     client->done = done;
     client->ctx = ctx;
-    struct rpc_request request = {
-        .code = code,
-        .kind = kind,
-        .header = header,
-        .timeout_ms = REQUEST_TIMEOUT_MS,
-        .done = on_reply,
-        .ctx = client,
-    };
+    request.timeout_ms = REQUEST_TIMEOUT_MS;
+    request.done = on_reply;
+    request.ctx = client;
     rpc_peer_request(client->peer, &request);
+}
+
+void master_client_ask(struct master_client *client, int32_t code, const struct header_kind *kind,
+                       const void *header, master_reply_fn *done, void *ctx)
+{
+    struct rpc_request request = {.code = code, .kind = kind, .header = header};
+    send_request(client, request, done, ctx);
+}
+
+void master_client_post(struct master_client *client, int32_t code, struct slice body,
+                        master_reply_fn *done, void *ctx)
+{
+    send_request(client, (struct rpc_request){.code = code, .body = body}, done, ctx);
 }
 
 static bool read_number(const struct kv_table *table, struct slice key, int64_t *out)

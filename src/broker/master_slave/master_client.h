@@ -34,6 +34,10 @@ const char *master_client_address(const struct master_client *client);
 void master_client_ask(struct master_client *client, int32_t code, const struct header_kind *kind,
                        const void *header, master_reply_fn *done, void *ctx);
 
+/* The same for a request that has only a body, which is copied. */
+void master_client_post(struct master_client *client, int32_t code, struct slice body,
+                        master_reply_fn *done, void *ctx);
+
 /* Reads the extent of the log from a reply to GET_BROKER_RUNTIME_INFO. Errors: BODY. */
 err_t master_log_decode(struct slice body, struct master_log *out) MUST_CHECK;
 

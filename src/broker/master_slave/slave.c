@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "broker/master_slave/progress_copy.h"
 #include "broker/master_slave/table_copy.h"
+#include "broker/master_slave/user_copy.h"
 #include "broker/registration.h"
 #include "broker/feature.h"
 #include "store/replica.h"
@@ -23,6 +24,7 @@ enum {
 struct slave {
     struct broker *broker;
     struct replication_counters *counters;
+    struct user_copy *users;
     struct table_copy *tables;
     struct progress_copy *progress;
     struct timer connect;
@@ -76,6 +78,14 @@ static void on_tables_copied(void *ctx, err_t e)
     }
 }
 
+static void on_users_copied(void *ctx)
+{
+    struct slave *slave = ctx;
+    int64_t master_end = progress_copy_master_log_end(slave->progress);
+    bool has_caught_up = store_log_visible(slave->broker->store) >= master_end;
+    table_copy_start(slave->tables, slave->master, has_caught_up);
+}
+
 static void fail_session(struct slave *slave, err_t e);
 
 static bool has_master_changed(const struct slave *slave)
@@ -97,10 +107,9 @@ static void begin_round(void *ctx)
         registration_refresh(feature_registration(b));
         timer_start(b->tasks, &slave->round, b->cfg->store.ha_metadata_ms);
     } else {
-        int64_t master_end = progress_copy_master_log_end(slave->progress);
         slave->in_round = true;
         slave->wants_early_round = false;
-        table_copy_start(slave->tables, slave->master, store_log_visible(b->store) >= master_end);
+        user_copy_start(slave->users, slave->master);
     }
 }
 
@@ -314,6 +323,7 @@ err_t slave_new(struct broker *b, struct replication_counters *counters, struct 
     }
     slave->broker = b;
     slave->counters = counters;
+    slave->users = user_copy_new(b, on_users_copied, slave);
     slave->tables = table_copy_new(b, on_tables_copied, slave);
     slave->retry_ms = RETRY_MIN_MS;
     timer_init(&slave->connect, begin_session, slave);
@@ -328,6 +338,7 @@ err_t slave_free(struct slave *slave)
     if (!slave) return NULL;
     end_session(slave);
     timer_stop(slave->broker->tasks, &slave->connect);
+    user_copy_free(slave->users);
     table_copy_free(slave->tables);
     err_t e = progress_copy_free(slave->progress);
     err_free(slave->stream_error);

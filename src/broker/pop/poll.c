@@ -273,7 +273,7 @@ void poll_run(struct poll *poll, enum wake_reason reason)
         give_up(poll, is_stopping(b));
         return;
     }
-    err_t revoked = access_check_waiting(b, poll->call);
+    err_t revoked = access_check_waiting(b, poll->call, poll->group, poll->header->topic);
     if (revoked) {
         give_up(poll, revoked);
         return;

@@ -320,7 +320,8 @@ static void go_on(struct held_pull *held, enum wake_reason reason)
     err_t revoked;
     if (!rpc_conn_open(held->call->conn)) {
         call_drop(held->call);
-    } else if ((revoked = access_check_waiting(held->broker, held->call))) {
+    } else if ((revoked = access_check_waiting(held->broker, held->call,
+                                               held->header->consumer_group, held->header->topic))) {
         call_fail(held->call, revoked);
     } else if (class_of(held->broker, held->call, held->header) != held->class_id) {
         /* It may have skipped messages by the filter of its former class. */

@@ -1,4 +1,5 @@
 /* Request and reply: a client answers a message, and the answer is pushed to the client that sent it. Facts: docs/protocol/remoting.md A17 */
+#include "broker/access.h"
 #include "broker/handlers.h"
 #include "broker/intake/intake.h"
 #include "broker/write_gate.h"
@@ -137,6 +138,7 @@ static void send_reply(struct broker *b, struct call *call, const struct header_
     struct send_header h;
     const struct topic *topic;
     err_t e = header_decode(kind, call->frame, &h);
+    if (!e) e = access_check_reply(b, call);
     if (e) {
         call_fail(call, e);
         return;

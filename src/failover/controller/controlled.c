@@ -25,7 +25,7 @@ static void step(void *ctx)
 
 /* --- requests that are not forwarded --- */
 
-/* Each replica has its own accounts, which it needs when it becomes the master. */
+/* A replica copies the accounts of a Skylark master only. Under a Java master it needs its own. */
 static bool is_about_accounts(int32_t code)
 {
     return (code >= REQUEST_AUTH_CREATE_USER && code <= REQUEST_AUTH_LIST_ACL) ||
