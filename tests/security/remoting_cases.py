@@ -47,6 +47,7 @@ NAMED = T | {"group": "billing"}
 SUBSCRIPTION = T | {"subString": "*", "expressionType": "TAG", "subVersion": 1}
 PULL = {"queueOffset": 0, "maxMsgNums": 1, "sysFlag": 4, "commitOffset": 0, "subVersion": 1}
 PULL |= G | QUEUE | {"suspendTimeoutMillis": 0, "subscription": "*", "expressionType": "TAG"}
+REPLY_TOPIC = f"{CLUSTER}_REPLY_TOPIC"
 PREPARED, COMMIT = 4, 8
 
 
@@ -67,7 +68,7 @@ def long_names(fields):
 
 def producer_cases(deployment):
     send, publish = send_fields("Orders"), [topic("Pub")]
-    reply = send_fields("Orders", {"REPLY_TO_CLIENT": "absent", "CORRELATION_ID": "1"})
+    reply = send_fields(REPLY_TOPIC, {"REPLY_TO_CLIENT": "absent", "CORRELATION_ID": "1"})
     batch = struct.pack(">5i", 23, 0, 0, 0, 1) + b"x\0\0"
     light = send_fields("Orders", {"INNER_MULTI_DISPATCH": "%LMQ%light"})
     timer = deployment.send("Reminders", {"TIMER_DELIVER_MS": now_ms() + HOUR_MS})
@@ -78,8 +79,8 @@ def producer_cases(deployment):
     yield Case(310, [group("Sub")], send_fields("%RETRY%billing") | {"a": "shipping"}, b"x")
     yield Case(310, [*publish, topic("Pub", "%LMQ%light")], light, b"x")
     yield Case(320, publish, send | {"m": "true"}, batch)
-    yield Case(324, publish, long_names(reply), b"x", (1,))
-    yield Case(325, publish, reply, b"x", (1,))
+    yield Case(324, [topic("Pub", REPLY_TOPIC)], long_names(reply), b"x", (1,))
+    yield Case(325, [topic("Pub", REPLY_TOPIC)], reply, b"x", (1,))
     yield Case(370, [topic("Pub", "Reminders")], recall)
     # The answer to a transaction check names the half topic, and older clients name none.
     for named in {"topic": "Payments"}, {"topic": "RMQ_SYS_TRANS_HALF_TOPIC"}, {}:
