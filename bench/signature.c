@@ -12,7 +12,8 @@ static void hash_padded_key(SHA_CTX *state, const char *password, unsigned char 
 {
     unsigned char block[SHA_CBLOCK];
     memset(block, pad, sizeof block);
-    for (size_t i = 0; password[i]; i++) block[i] ^= (unsigned char)password[i];
+    for (size_t i = 0; password[i]; i++)
+        block[i] ^= (unsigned char)password[i];
     SHA1_Init(state);
     SHA1_Update(state, block, sizeof block);
 }
