@@ -3,6 +3,7 @@
 #include "auth/rules/rules.h"
 
 #include "base/audit.h"
+#include "base/log.h"
 #include "base/metrics.h"
 
 #include <stdatomic.h>
@@ -98,6 +99,8 @@ err_t guard_refuse(struct guard *guard, const struct audited_request *request,
         metric_count(guard->metrics, METRIC_AUTH_REFUSALS, 1,
                      LABELS(slice_text(server_name(guard)), slice_text(reasons[reason]),
                             metric_bool(is_enforced)));
+    if (is_enforced && request->frame)
+        log_debug("auth.refused code=%d why=\"%s\"", request->frame->code, err_text(e));
     struct arena texts = ARENA_EMPTY;
     struct audited_request bounded = *request;
     if (bounded.body.n > REFUSED_BODY_BYTES_MAX) bounded.body = SLICE("");
