@@ -183,12 +183,12 @@ static void check_broker_users(struct launch *l, const struct config *c)
                                "authenticationEnabled=true would lock everybody out, because the "
                                "broker has no user: set initAuthenticationUser="
                                "{\"username\":\"NAME\",\"password\":\"SECRET\"}"));
-    } else if (forwards && (judges_origin || l->proxy || l->namesrv)) {
+    } else if (forwards && (judges_origin || l->proxy)) {
         findings_error(&l->findings,
                        err_new(ERR_CONFIG, "a replica needs credentials with which it forwards "
                                            "to the leader: set initAuthenticationUser or "
                                            "innerClientAuthenticationCredentials"));
-    } else if (!l->namesrv) {
+    } else if (forwards || !l->namesrv) {
         findings_warn(&l->findings, "config.no_credentials",
                       "this broker cannot sign its requests to other servers: set "
                       "initAuthenticationUser or innerClientAuthenticationCredentials");
