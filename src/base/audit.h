@@ -13,8 +13,8 @@ enum audit_kind { AUDIT_CHANGE, AUDIT_REFUSAL, AUDIT_WOULD_REFUSE };
 /* The texts may be anything that a client has sent. They must contain no secret. */
 struct audit_entry {
     enum audit_kind kind;
-    const char *server;   /* "broker", "namesrv" or "proxy" */
-    struct slice user;    /* For a failed login, the name that was claimed. */
+    const char *server; /* "broker", "namesrv" or "proxy" */
+    struct slice user;  /* For a failed login, the name that was claimed. */
     bool is_authenticated;
     struct addr source;
     struct slice request; /* "UPDATE_AND_CREATE_TOPIC", "SendMessage" */

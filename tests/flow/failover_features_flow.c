@@ -187,9 +187,9 @@ static int32_t log_in(struct flow *f, const char *name, const char *password)
 
 TEST(failover_features, the_new_leader_enforces_changed_passwords_and_deleted_users)
 {
-    struct replicas *replicas =
-        start(SETTINGS("authenticationEnabled=true", "authenticationWhitelist=17",
-                       "initAuthenticationUser={\"username\":\"root\",\"password\":\"root-secret\"}"));
+    struct replicas *replicas = start(
+        SETTINGS("authenticationEnabled=true", "authenticationWhitelist=17",
+                 "initAuthenticationUser={\"username\":\"root\",\"password\":\"root-secret\"}"));
     struct flow *f = replicas->flow;
     const char *changed = "{\"password\":\"new\"}";
     access_add_user(f, "ann");
