@@ -3,6 +3,7 @@
 #include "admin/yaml_tree.h"
 #include "base/printable.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <stdlib.h>
 
@@ -37,6 +38,7 @@ static struct slice *profile_member(struct profile *p, struct slice key)
 
 static err_t read_profile_line(struct profile *p, struct slice line, int number)
 {
+    assert(p);
     const uint8_t *equals = memchr(line.p, '=', line.n);
     struct slice key = slice_trim(slice_of(line.p, equals ? (size_t)(equals - line.p) : 0));
     bool is_word = key.n > 0;
