@@ -29,6 +29,7 @@ struct slice grpc_call_header(const struct grpc_call *c, const char *name)
 void grpc_call_forget_headers(struct grpc_call *c) { (void)c; }
 int64_t grpc_call_deadline_ms(const struct grpc_call *c) { return (void)c, INT64_MAX; }
 const struct addr *grpc_call_remote(const struct grpc_call *c) { return &c->address; }
+struct origin grpc_call_origin(const struct grpc_call *c) { return (struct origin){.source = c->address}; }
 
 static void check_answer(struct grpc_call *c, struct slice bytes)
 {
