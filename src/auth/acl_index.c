@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 enum { SLOTS_PER_ENTRY = 2, FILTER_BITS_PER_SLOT = 32 };
+enum { CACHE_LINE_BYTES = 64, PREFETCHED_BYTES = 512 };
 
 struct compiled_entry {
     struct resource resource;
@@ -24,14 +25,14 @@ struct slot {
     uint32_t entry; /* The number of the resource's first entry plus one; 0 if the slot is free. */
 };
 
-/* One allocation, which also holds the arrays and names. */
+/* One allocation, which also holds the filter, the slots, the entries and the names. */
 struct acl_index {
     uint32_t slot_mask, filter_mask;
-    uint32_t *filter;
     struct slot *slots;
+    struct compiled_entry *entries;
     const struct compiled_entry *any_resource; /* "*" */
     const struct compiled_entry *any_name[RESOURCE_GROUP + 1];
-    struct compiled_entry entries[];
+    uint32_t filter[];
 };
 
 static uint64_t hash_step(uint64_t state, uint8_t byte)
@@ -132,11 +133,11 @@ struct acl_index *acl_index_new(const struct acl_info *acl)
     struct acl_index *index =
         must_zero(sizeof *index + count * sizeof *index->entries + slots * sizeof *index->slots +
                   filter_words * sizeof *index->filter + spare_bytes);
-    index->slots = (struct slot *)(index->entries + count);
+    index->slots = (struct slot *)(index->filter + filter_words);
     index->slot_mask = (uint32_t)slots - 1;
-    index->filter = (uint32_t *)(index->slots + slots);
+    index->entries = (struct compiled_entry *)(index->slots + slots);
     index->filter_mask = (uint32_t)filter_words * 32 - 1;
-    uint8_t *spare = (uint8_t *)(index->filter + filter_words);
+    uint8_t *spare = (uint8_t *)(index->entries + count);
     struct compiled_entry *entry = index->entries;
     for (size_t p = 0; p < acl->policies.count; p++) {
         const struct acl_policy_info *policy = &acl->policies.items[p];
@@ -207,6 +208,9 @@ struct acl_match acl_index_find(const struct acl_index *index, const struct need
 {
     struct search search = {.actions = need->actions, .source = source};
     if (!index) return (struct acl_match){.entry = NULL};
+    /* Among many users the index is not in the cache; its lines then load at the same time. */
+    for (size_t at = 0; at < PREFETCHED_BYTES; at += CACHE_LINE_BYTES)
+        __builtin_prefetch((const char *)index + at);
     if (need->type > RESOURCE_ANY) {
         search_names(index, need, &search);
         if (!search.custom) consider(&search, index->any_name[need->type]);

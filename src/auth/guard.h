@@ -55,7 +55,7 @@ struct grpc_credentials {
     struct slice authorization, date_time; /* The headers; p is NULL if one is absent. */
 };
 
-/* Authenticates a gRPC call. The caller goes on with guard_require() for each need. */
+/* Authenticates a gRPC call. The caller then calls guard_require() for each need. */
 err_t guard_authenticate_grpc(struct guard *guard, const struct grpc_credentials *credentials,
                               const struct origin *origin, struct principal *out) MUST_CHECK;
 /* Returns whether authorizationWhitelist names this gRPC request. */

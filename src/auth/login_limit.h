@@ -2,7 +2,7 @@
  *
  * Each address, or each /64 of IPv6, has a token bucket of failures that refills in a minute. While
  * it is empty, signatures from there are not checked, with two exceptions. A connection that has
- * proved a user goes on as that user, until it sends a wrong signature. And names that have not
+ * proved a user continues as that user, until it sends a wrong signature. And names that have not
  * failed in the current minute may be tried until LOGIN_NAMES_MAX have, so that one application
  * with a wrong password does not lock out its neighbors. Thread: its owner's.
  */

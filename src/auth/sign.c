@@ -40,6 +40,27 @@ static void mac_end(const struct mac_key *key, SHA_CTX *state, uint8_t out[stati
     SHA1_Final(out, state);
 }
 
+/* Collects short texts. SHA-1 is much faster on a run of blocks than on one block at a time. */
+struct gatherer {
+    SHA_CTX state;
+    size_t used;
+    uint8_t bytes[32 * SHA_CBLOCK];
+};
+
+static void gather(struct gatherer *g, struct slice text)
+{
+    size_t room = sizeof g->bytes - g->used;
+    if (text.n <= room) {
+        slice_move(g->bytes + g->used, text);
+        g->used += text.n;
+        return;
+    }
+    memcpy(g->bytes + g->used, text.p, room);
+    SHA1_Update(&g->state, g->bytes, sizeof g->bytes);
+    SHA1_Update(&g->state, text.p + room, text.n - room);
+    g->used = 0;
+}
+
 /* The first byte decides for nearly all names of a send. */
 static bool sorts_after(struct slice a, struct slice b)
 {
@@ -68,11 +89,13 @@ void mac_sign_frame(const struct mac_key *key, const struct frame *frame, struct
     const struct frame_field *fields[FRAME_FIELDS_MAX];
     uint8_t code[HMAC_BYTES];
     size_t n = signed_fields(frame, fields);
-    SHA_CTX state = key->inner;
-    for (size_t i = 0; i < n; i++)
-        if (fields[i]->value.n) SHA1_Update(&state, fields[i]->value.p, fields[i]->value.n);
-    if (body.n) SHA1_Update(&state, body.p, body.n);
-    mac_end(key, &state, code);
+    struct gatherer g;
+    g.state = key->inner;
+    g.used = 0;
+    for (size_t i = 0; i < n; i++) gather(&g, fields[i]->value);
+    gather(&g, body);
+    SHA1_Update(&g.state, g.bytes, g.used);
+    mac_end(key, &g.state, code);
     EVP_EncodeBlock((uint8_t *)out, code, HMAC_BYTES);
 }
 

@@ -16,6 +16,26 @@ TEST(signatures, equal_the_hmac_of_openssl_for_keys_of_every_length)
     }
 }
 
+TEST(signatures, equal_the_hmac_of_openssl_for_requests_of_every_length)
+{
+    static uint8_t bytes[5000];
+    uint8_t code[HMAC_BYTES];
+    char ours[SIGNATURE_TEXT], theirs[SIGNATURE_TEXT];
+    for (size_t i = 0; i < sizeof bytes; i++)
+        bytes[i] = (uint8_t)(i * 37 + i / 256);
+    for (size_t n = 0; n <= sizeof bytes; n++) {
+        size_t first = n / 2, second = n / 7;
+        struct frame frame = {.count = 2,
+                              .fields = {{SLICE("b"), slice_of(bytes + first, second)},
+                                         {SLICE("a"), slice_of(bytes, first)}}};
+        struct slice body = slice_of(bytes + first + second, n - first - second);
+        auth_sign_frame(&frame, body, SLICE("key"), ours);
+        EXPECT(HMAC(EVP_sha1(), "key", 3, bytes, n, code, NULL));
+        EVP_EncodeBlock((uint8_t *)theirs, code, HMAC_BYTES);
+        EXPECT_TEXT(slice_text(ours), theirs);
+    }
+}
+
 TEST(signer, takes_the_inner_credentials_or_else_the_first_user)
 {
     struct config_security config = {0};

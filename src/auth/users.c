@@ -221,7 +221,9 @@ err_t auth_create_user(struct auth *a, const struct user_info *wanted)
     struct user_info user = *wanted;
     user.user_type = type_or(wanted->user_type, slice_text(NORMAL));
     user.user_status = status_or(wanted->user_status, slice_text(ENABLE));
-    log_info("user.created user=\"%.*s\" type=%.*s", SLICE_ARG(user.username), SLICE_ARG(user.user_type));
+    /* A table without a file is a copy or a trial. */
+    if (a->saver.path)
+        log_info("user.created user=\"%.*s\" type=%.*s", SLICE_ARG(user.username), SLICE_ARG(user.user_type));
     put(a, &user);
     return NULL;
 }

@@ -92,7 +92,9 @@ err_t needs_of_send(const struct reading *r)
     int32_t code = r->frame->code;
     bool has_long_names = code == REQUEST_SEND_MESSAGE || code == REQUEST_SEND_REPLY_MESSAGE;
     struct send_header h;
-    err_t e = header_decode(has_long_names ? &send_kind : &send_v2_kind, r->frame, &h);
+    uint64_t wanted = 1u << send_HAS_topic | 1u << send_HAS_producer_group |
+                      1u << send_HAS_properties | 1u << send_HAS_batch;
+    err_t e = header_decode_only(has_long_names ? &send_kind : &send_v2_kind, r->frame, wanted, &h);
     if (e) return e;
     if (!h.topic.p) h.topic = SLICE("");
     e = rule_visit_names((struct slice){0}, h.topic, ACTION_PUB, r->visit, r->ctx);

@@ -68,6 +68,14 @@ static err_t set_field(const struct field_row *row, struct slice value, void *ou
     return err_new(ERR_FIELD, "the custom field <%.*s> is not a number: \"%.*s\"", SLICE_ARG(row->wire), SLICE_ARG(value));
 }
 
+static err_t check_required(const struct header_kind *kind, uint64_t missing)
+{
+    for (const struct field_row *row = kind->rows; missing; row++)
+        if (missing >> row->bit & 1)
+            return err_new(ERR_FIELD, "the custom field <%.*s> is null", SLICE_ARG(row->wire));
+    return NULL;
+}
+
 HOT_PATH err_t header_decode(const struct header_kind *kind, const struct frame *f, void *out)
 {
     memset(out, 0, kind->size);
@@ -81,11 +89,28 @@ HOT_PATH err_t header_decode(const struct header_kind *kind, const struct frame 
         present |= (uint64_t)1 << row->bit;
         guess = row + 1;
     }
-    for (const struct field_row *row = kind->rows; kind->required & ~present; row++)
-        if (row->need == REQUIRED && !(present >> row->bit & 1))
-            return err_new(ERR_FIELD, "the custom field <%.*s> is null", SLICE_ARG(row->wire));
     memcpy(out, &present, sizeof present);
-    return NULL;
+    return check_required(kind, kind->required & ~present);
+}
+
+HOT_PATH err_t header_decode_only(const struct header_kind *kind, const struct frame *f,
+                                  uint64_t wanted, void *out)
+{
+    memset(out, 0, kind->size);
+    uint64_t present = 0;
+    for (const struct field_row *row = kind->rows; row->wire.n; row++) {
+        if (!(wanted >> row->bit & 1)) continue;
+        /* From the back, because the last of several fields with one name counts. */
+        size_t i = f->count;
+        while (i && !slice_eq(f->fields[i - 1].name, row->wire))
+            i--;
+        if (!i) continue;
+        err_t e = set_field(row, f->fields[i - 1].value, out);
+        if (e) return e;
+        present |= (uint64_t)1 << row->bit;
+    }
+    memcpy(out, &present, sizeof present);
+    return check_required(kind, kind->required & wanted & ~present);
 }
 
 /* The texts stand behind the struct, in one piece of memory. */

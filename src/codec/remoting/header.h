@@ -71,6 +71,9 @@ typedef bool field_flag;
 /* Reads the frame's fields into *out (all zero first). Unknown fields are skipped.
  * Errors: FIELD, with the original's wording, when a required one is missing or a number cannot be read. */
 err_t header_decode(const struct header_kind *kind, const struct frame *f, void *out) MUST_CHECK;
+/* The same for the fields whose bits are in `wanted`. The others stay zero and are not checked. */
+err_t header_decode_only(const struct header_kind *kind, const struct frame *f, uint64_t wanted,
+                         void *out) MUST_CHECK;
 /* A copy that owns its texts; free() releases all of it. */
 void *header_copy(const struct header_kind *kind, const void *header);
 void header_write(const struct header_kind *kind, const void *header, struct frame_writer *w);
