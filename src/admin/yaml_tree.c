@@ -206,7 +206,7 @@ static err_t read_new_node(struct reader *r, int depth, const struct yaml_tree *
     return refuse_excess(r, line, YAML_MAX_ANCHORS, "anchors");
 }
 
-/* Reads the node that begins with the current event, and goes on to the event after it. */
+/* Reads the node that begins with the current event, and advances to the event after it. */
 static err_t read_node(struct reader *r, int depth, const struct yaml_tree **out)
 {
     bool is_alias = r->event.type == YAML_ALIAS_EVENT;

@@ -26,6 +26,7 @@ FEATURES = [
 ]
 MANY_FAILURES = "authenticationFailuresPerMinute=1000000"
 HOUR_MS = 3_600_000
+QUIET_SECONDS = 1.2  # No event marks the end of all effects, so the state must rest this long.
 
 
 class Deployment:
@@ -120,7 +121,7 @@ class Deployment:
         """Returns a snapshot once set-up has no more effects, such as a late registration."""
         state = self.snapshot()
         for _ in range(10):
-            time.sleep(1.2)
+            time.sleep(QUIET_SECONDS)
             earlier, state = state, self.snapshot()
             if earlier == state:
                 return state

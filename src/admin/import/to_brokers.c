@@ -2,7 +2,7 @@
  *
  * A user and its ACL need separate requests. So a new user is first created disabled, with a
  * placeholder for a password, and gets its real password last. An import that is interrupted thus
- * leaves nobody with a part of an ACL, and the next one can tell which users it must complete. */
+ * leaves no user with a part of an ACL, and the next one can tell which users it must complete. */
 #include "admin/import/import.h"
 
 #include <inttypes.h>

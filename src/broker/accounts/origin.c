@@ -9,7 +9,7 @@ enum { CERTIFICATE_NAME_BYTES_MAX = 256 };
 
 static err_t declare_origin(struct broker *b, const struct call *call)
 {
-    /* A relay takes NO_PERMISSION as a refusal, and goes on after this. */
+    /* A relay takes NO_PERMISSION as a refusal, and continues after this. */
     if (!b->cfg->security.authentication)
         return err_new(ERR_NOT_SUPPORTED, "DECLARE_ORIGIN needs authenticationEnabled=true");
     /* The guard admits any request while it only reports. */

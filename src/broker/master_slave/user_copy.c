@@ -8,7 +8,7 @@
 
 #include <stdlib.h>
 
-enum { ROUND_PAGES_MAX = 256 }; /* The next round goes on from there. */
+enum { ROUND_PAGES_MAX = 256 }; /* The next round continues from there. */
 
 struct user_copy {
     struct broker *broker;
