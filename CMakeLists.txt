@@ -32,7 +32,10 @@ if(SKYLARK_SANITIZE)
   check_linker_flag(C -fuse-ld=mold HAVE_MOLD)
   add_link_options($<$<BOOL:${HAVE_MOLD}>:-fuse-ld=mold>)
 endif()
-if(SKYLARK_FUZZ)
+if(SKYLARK_FUZZ AND CMAKE_BUILD_TYPE STREQUAL Debug)
+  # Edge counters alone are cheap enough for the unit tests to share this build with the fuzzers.
+  add_compile_options(-fsanitize-coverage=inline-8bit-counters,pc-table -gline-tables-only)
+elseif(SKYLARK_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link -O1 -gline-tables-only)
 endif()
 

@@ -158,7 +158,7 @@ static void raw_writes(const char *path, double *out_first, double *out_again)
 static double warm_appends(const char *folder, int group)
 {
     char path[1024];
-    struct file *f;
+    struct file *f = NULL;
     struct fake_tasks tasks;
     struct store *s;
     struct store_options o = options_of(folder, false);

@@ -172,7 +172,7 @@ TEST(producer, a_batch_is_one_send_in_which_each_message_has_its_id)
     odd_producer(o);
     struct sky_message *m[3];
     struct odd_outcome out = {.odd = o};
-    for (int i = 0; i < 3; i++) m[i] = sky_message_new("Orders", "abc" + i, 1);
+    for (int i = 0; i < 3; i++) m[i] = sky_message_new("Orders", &"abc"[i], 1);
     SKY_OKAY(sky_producer_send_batch_async(o->producer, (const struct sky_message *const *)m, 3, NULL, odd_sent, &out));
     odd_wait(o, &out);
     struct odd_send *s = &o->broker[0].sends[0];

@@ -97,7 +97,7 @@ static void take(struct run *r, const struct popped *p, size_t at, int attempt)
 {
     const struct popped_message *m = &p->messages[at];
     struct line *line = &r->lines[m->m.queue_id];
-    int32_t id;
+    int32_t id = -1;
     EXPECT(m->m.queue_offset < line->count && slice_to_i32(m->m.body, &id));
     struct one *it = &line->messages[m->m.queue_offset];
     EXPECT_EQ(it->id, id);
