@@ -13,6 +13,7 @@ import time
 from crash import load
 
 from kit import servers, skylark
+from kit.signed import SignedCaller
 
 TESTS = pathlib.Path(__file__).resolve().parent.parent
 REF_DIR = os.environ.get("REF_DIR") or str(TESTS.parent / "build/reference")
@@ -49,6 +50,7 @@ class Broker:
         (self.home / "conf").mkdir(parents=True)
         (self.home / "conf/logback_broker.xml").write_text("<configuration/>\n")  # for 4.9
         self.ref_dir, self.process = str(ref_dir), None
+        self.user = None  # The kit.security.User who signs the requests of call().
 
     def start(self, keys):
         conf = self.home / "broker.conf"
@@ -75,7 +77,7 @@ class Broker:
         shutil.rmtree(self.home / "store")
 
     def call(self, code, fields=None, body=b"", expect=(0,)):
-        caller = load.Caller(self.port)
+        caller = SignedCaller(self.port, *self.user) if self.user else load.Caller(self.port)
         caller.socket.settimeout(60)
         try:
             header, reply = caller.call(code, {k: str(v) for k, v in (fields or {}).items()}, body)
