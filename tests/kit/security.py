@@ -123,6 +123,7 @@ def add_suite_users(broker_port):
     assert broker.call(None, LIST_ACL).code == NO_PERMISSION
     broker.add_user("producer", [("Topic:*", ["Pub"])])
     broker.add_user("consumer", [("Topic:*", ["Sub"]), ("Group:*", ["Sub"])])
+    broker.add_user("raw", [("Topic:gr_raw_*", ["Pub", "Sub"]), ("Group:gr_raw_*", ["Sub"])])
     kinds = "Topic", "Group", "Cluster"
     broker.add_user("operator", [(f"{kind}:*", ["All"]) for kind in kinds])
     broker.close()
