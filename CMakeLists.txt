@@ -34,7 +34,9 @@ if(SKYLARK_SANITIZE)
 endif()
 if(SKYLARK_FUZZ AND CMAKE_BUILD_TYPE STREQUAL Debug)
   # Edge counters alone are cheap enough for the unit tests to share this build with the fuzzers.
-  add_compile_options(-fsanitize-coverage=inline-8bit-counters,pc-table -gline-tables-only)
+  # The last option allows NULL + 0, as gcc's sanitizer does.
+  add_compile_options(-fsanitize-coverage=inline-8bit-counters,pc-table -O1 -gline-tables-only
+    -fno-delete-null-pointer-checks)
 elseif(SKYLARK_FUZZ)
   add_compile_options(-fsanitize=fuzzer-no-link -O1 -gline-tables-only)
 endif()

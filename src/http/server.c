@@ -149,7 +149,7 @@ static void look(struct http_conn *c)
 {
     size_t done = 0, size = 0;
     c->looking = true;
-    while (!c->call && !c->body.next && !c->ends) {
+    while (c->in.n && !c->call && !c->body.next && !c->ends) {
         err_t e = http_head_size(c->in.p + done, c->in.n - done, &size);
         if (e) refuse(c, 431), err_free(e);
         if (!size) break;

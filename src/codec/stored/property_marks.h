@@ -69,8 +69,8 @@ __attribute__((always_inline)) static inline void property_take_part(const uint8
  * wrong. `take` is meant to be inlined. */
 __attribute__((always_inline)) static inline void properties_each(struct slice text, property_taker *take, void *ctx)
 {
-    const uint8_t *from = text.p, *name_end = NULL, *end = text.p + text.n;
     if (!text.n) return;
+    const uint8_t *from = text.p, *name_end = NULL, *end = text.p + text.n;
     for (const uint8_t *p = text.p; p < end; p += PROPERTY_BLOCK) {
         for (uint64_t marks = property_marks(text, p); marks; marks &= marks - 1) {
             const uint8_t *at = p + __builtin_ctzll(marks);
