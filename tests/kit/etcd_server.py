@@ -4,7 +4,6 @@ import functools
 import os
 import pathlib
 import shutil
-import signal
 import subprocess
 
 from kit import skylark
@@ -110,7 +109,7 @@ class Etcd:
             member.kill()
 
     def freeze(self, index):
-        self.members[index].child.send_signal(signal.SIGSTOP)
+        skylark.freeze(self.members[index].child)
 
     def control_command(self, *words, endpoints=None):
         command = ["env", "ETCDCTL_API=3", "no_proxy=*", "NO_PROXY=*", program("etcdctl"), *words]

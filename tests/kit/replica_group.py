@@ -69,7 +69,7 @@ class Replica:
         self.process.kill()
 
     def freeze(self):
-        self.process.child.send_signal(signal.SIGSTOP)
+        skylark.freeze(self.process.child)
 
     def thaw(self):
         self.process.child.send_signal(signal.SIGCONT)

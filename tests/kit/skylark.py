@@ -60,6 +60,12 @@ def wait_for(what, condition, seconds=30, every=0.01):
         time.sleep(every)
 
 
+def freeze(child):
+    """Returns when all threads have stopped. Until then, one of them may still answer a request."""
+    child.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, child.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+
 def answers(port):
     with socket.socket() as s:
         s.settimeout(1)
