@@ -229,7 +229,7 @@ err_t tls_settings_load_client(const struct tls_client_settings *s, struct tls *
 err_t tls_settings_open_client(const struct config *c, struct tls **out)
 {
     struct tls_modes modes;
-    struct tls_client_settings settings;
+    struct tls_client_settings settings = {0};
     err_t e = tls_settings_modes(c, &modes);
     if (e) return e;
     if (!modes.calls_use_tls) {

@@ -3,6 +3,7 @@ import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
@@ -16,16 +17,19 @@ import org.apache.rocketmq.common.message.Message;
  * Arguments: the name server and the topic. Each body is a new number.
  *
  * Each line of the input is answered with two lines: the acknowledged and the consumed numbers. The
- * line "stop" first ends the producer.
+ * line "stop" first ends the producer, "pause" waits for the send in flight and holds back the next,
+ * and "resume" releases it.
  */
 public class Traffic {
     static final Set<String> acknowledged = ConcurrentHashMap.newKeySet();
     static final Set<String> consumed = ConcurrentHashMap.newKeySet();
+    static final Semaphore turn = new Semaphore(1, true);
     static volatile boolean sending = true;
 
     static void produce(DefaultMQProducer producer, String topic) {
         for (long number = 0; sending; number++) {
             String value = Long.toString(number);
+            turn.acquireUninterruptibly();
             try {
                 Thread.sleep(20);
                 Message message = new Message(topic, value.getBytes(StandardCharsets.UTF_8));
@@ -34,6 +38,8 @@ public class Traffic {
                 }
             } catch (Exception failure) {
                 System.err.println("send " + value + " failed: " + failure.getMessage());
+            } finally {
+                turn.release();
             }
         }
     }
@@ -80,6 +86,10 @@ public class Traffic {
             if (line.equals("stop")) {
                 sending = false;
                 sender.join();
+            } else if (line.equals("pause")) {
+                turn.acquire();
+            } else if (line.equals("resume")) {
+                turn.release();
             }
             System.out.println("acknowledged " + String.join(" ", acknowledged));
             System.out.println("consumed " + String.join(" ", consumed));
