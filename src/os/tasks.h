@@ -45,6 +45,21 @@ struct turn_hook {
     void *ctx;
 };
 
+/* For implementations of a loop. A hook may register and remove hooks, also itself; one that it
+ * registers still runs in this turn. */
+static inline void turn_hooks_run(struct list *hooks)
+{
+    struct list done;
+    list_init(&done);
+    for (struct list_node *node; (node = list_first(hooks));) {
+        struct turn_hook *hook = LIST_OWNER(node, struct turn_hook, node);
+        list_remove(node);
+        list_add(&done, node);
+        hook->run(hook->ctx);
+    }
+    list_move(&done, hooks);
+}
+
 struct tasks_ops {
     int64_t (*wall_ms)(struct tasks *);
     int64_t (*mono_ms)(struct tasks *);

@@ -18,6 +18,7 @@ struct guest {
 
 struct guests {
     struct map table;               /* group, 0, client id -> struct guest */
+    struct map proxies;             /* ids of the open connections that have listed guests */
 };
 
 #define GUESTS_EMPTY ((struct guests){.table = MAP_EMPTY})

@@ -31,6 +31,9 @@ struct interest {
     struct subscription subscription;
     struct filter *filter;         /* of SQL92; NULL: it is about tags, or cannot be compiled */
     const struct member *owner;
+    /* Its place among the group's interests in the same topic (view.c). */
+    uint64_t sequence;             /* the order in which they were added; 0: it is not added */
+    struct interest *child, *next, *previous;
 };
 
 /* Up to where a member may read in a queue of its subscription class that it has not read yet. */
@@ -57,6 +60,20 @@ struct member {
     struct map checked_queues;     /* those that have passed the check */
 };
 
+struct class_size {
+    uint64_t class_id;
+    size_t members;
+};
+
+/* How many members of a group are of each kind (tally.h). */
+struct member_tally {
+    size_t of_type[CONSUME_POP - CONSUME_NONE + 1];
+    size_t of_model[MODEL_CLUSTERING - MODEL_NONE + 1];
+    size_t unplaced;               /* see member_is_unplaced() */
+    struct class_size *classes;    /* only those that have members */
+    size_t class_count;
+};
+
 struct member_group {
     char *name;
     bool producer;
@@ -66,6 +83,8 @@ struct member_group {
     enum message_model model;
     enum consume_from from;
     struct map view;               /* topic -> struct interest * of the member whose is the newest */
+    uint64_t last_sequence;        /* of its interests */
+    struct member_tally tally;
     struct members *table;
     struct timer notice;           /* armed: a change waits to be told */
 };
