@@ -231,6 +231,12 @@ static bool is_broker_at(void *ctx, struct slice address)
     return found;
 }
 
+static struct local_port *find_broker_at(void *ctx, struct slice address)
+{
+    struct host *h = ctx;
+    return is_broker_at(h, address) ? hosted_broker_local_port(h->broker) : NULL;
+}
+
 /* brokerIP1 need only be resolvable by clients: a container often cannot resolve its own name. */
 static void choose_advertised(const struct config *c, const struct addr *bound,
                               struct broker_options *o)
@@ -350,8 +356,8 @@ static err_t start_edge(struct host *h)
     if (h->broker) {
         o.broker = hosted_broker_local_port(h->broker);
         o.broker_security = &h->broker_config->security;
-        o.is_broker_at = is_broker_at;
-        o.is_broker_at_ctx = h;
+        o.broker_at = find_broker_at;
+        o.broker_at_ctx = h;
         if (process_cpus() < h->proxy_config->edge.thread_from_cpus) o.loop = h->broker_loop;
     }
     const char *port_key;

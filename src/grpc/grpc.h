@@ -21,6 +21,7 @@ struct grpc_server;
 struct loop;
 struct metrics;
 struct sniffed;
+struct stream;
 struct tls;
 
 enum grpc_status {
@@ -64,7 +65,8 @@ uint64_t grpc_call_conn_id(const struct grpc_call *c);       /* unique in the pr
 void grpc_send(struct grpc_call *c, struct pinned *parts, size_t count);
 /* As above with one part that is copied. */
 void grpc_send_copy(struct grpc_call *c, struct slice bytes);
-/* Unsent bytes of the call: who streams a lot waits until they are few. */
+/* Unsent bytes of the call: who streams a lot waits until they are few. A call that was forwarded from another loop
+ * (grpc/forward.h) passes its messages on at once, and has none. */
 size_t grpc_call_unsent(const struct grpc_call *c);
 /* Ends the call with a status; text may be empty. The call is used up. */
 void grpc_finish(struct grpc_call *c, enum grpc_status status, struct slice text);
@@ -91,6 +93,8 @@ err_t grpc_listen(struct loop *loop, const struct addr *at, const struct grpc_se
 struct grpc_server *grpc_server_new(struct loop *loop, const struct grpc_service *const *services, size_t count,
                                     const struct grpc_options *options);
 void grpc_server_take(struct grpc_server *s, const struct sniffed *what);
+/* Takes a newly accepted connection, of which nothing has been read, as the server's own port would. Not while it drains. */
+void grpc_server_accept(struct grpc_server *s, struct stream *stream, const struct addr *remote);
 struct addr grpc_server_addr(const struct grpc_server *s);
 /* Tells the clients to go (GOAWAY) and takes no new call; calls under way go on. */
 void grpc_server_drain(struct grpc_server *s);

@@ -16,11 +16,13 @@ struct grpc_options grpc_options_default(void)
     };
 }
 
-static void on_accepted(void *ctx, struct stream *stream, const struct addr *remote)
+void grpc_server_accept(struct grpc_server *s, struct stream *stream, const struct addr *remote)
 {
-    struct grpc_server *s = ctx;
+    assert(!s->draining);
     sniffer_take(&s->sniffer, stream, remote);
 }
+
+static void on_accepted(void *ctx, struct stream *stream, const struct addr *remote) { grpc_server_accept(ctx, stream, remote); }
 
 /* --- newcomers --- */
 

@@ -290,6 +290,14 @@ static struct local_pair *pair_new(struct loop *connects, struct loop *accepts)
     return pair;
 }
 
+void local_open_pair(struct loop *first, struct loop *second, struct stream **out_first, struct stream **out_second)
+{
+    struct local_pair *pair = pair_new(first, second);
+    pair->refs--;   /* No mail announces this pair. */
+    *out_first = &pair->end[0].stream;
+    *out_second = &pair->end[1].stream;
+}
+
 static void set_origin(struct local_pair *pair, const struct origin *client)
 {
     pair->remote = client ? client->source : here;

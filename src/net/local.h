@@ -26,4 +26,7 @@ void local_port_unref(struct local_port *p);
  * the process connects for itself, from 127.0.0.1:0. Errors: CLOSED. */
 err_t local_connect(struct loop *loop, struct local_port *p, const struct origin *client, struct stream **out) MUST_CHECK;
 
+/* Opens a stream between two loops without a port, and returns its end on each. Thread: any */
+void local_open_pair(struct loop *first, struct loop *second, struct stream **out_first, struct stream **out_second);
+
 #endif

@@ -1,6 +1,7 @@
 /* tls.h - TLS as a stream over a stream, of either side, by OpenSSL with its input and output in memory, so it runs on any loop.
  * Protocol TLS 1.2 and 1.3; ALPN h2 is chosen where it is offered
- * Threads  struct tls: its owner's loop; streams: loop. tls_make_certificate: any
+ * Threads  struct tls: its owner's loop, but tls_stream_new() on any loop, also during tls_replace(); streams: loop.
+ *          tls_make_certificate: any
  * Owns     a stream owns the one below it. Streams keep the certificate that was loaded when they began */
 #ifndef SKYLARK_NET_TLS_H
 #define SKYLARK_NET_TLS_H

@@ -29,7 +29,7 @@ struct proxy_options {
      * within this process. The second runs when proxy_is_ready() turns true. */
     bool (*is_in_process)(void *ctx, struct slice address);
     void (*on_ready)(void *ctx);
-    struct local_port *local_broker;  /* of this process, whose accounts then decide; may be NULL */
+    struct local_port *local_broker;  /* the first of this process, whose accounts then decide; may be NULL */
 };
 
 err_t proxy_new(const struct proxy_options *options, struct proxy **out) MUST_CHECK;
@@ -61,8 +61,8 @@ struct proxy_remoting_options {
     const char *access;               /* host:port that routes name instead of brokers' */
     int64_t idle_close_ms;
     struct proxy *proxy;              /* whose configuration is asked for and changed here (25, 26); NULL: nobody's */
-    /* The guard and the inner credentials of `proxy` serve this port too. It leaves a request to a
-     * broker of this process unchecked if these settings of that broker are the same. May be NULL. */
+    /* The guard and the inner credentials of `proxy` serve this port too. It leaves a request to the
+     * proxy's local_broker unchecked if these settings of that broker are the same. May be NULL. */
     const struct config_security *local_security;
     /* The port of a broker or name server that is in this process; NULL, or an answer of NULL: by a socket. */
     struct local_port *(*local)(void *ctx, struct slice address);

@@ -93,8 +93,7 @@ static struct local_port *local_port_of(void *ctx, struct slice address)
     struct edge *e = ctx;
     const struct edge_options *o = &e->options;
     if (o->namesrv && slice_eq(address, slice_text(o->namesrv_at))) return o->namesrv;
-    if (o->broker && o->is_broker_at(o->is_broker_at_ctx, address)) return o->broker;
-    return NULL;
+    return o->broker ? o->broker_at(o->broker_at_ctx, address) : NULL;
 }
 
 static int64_t idle_ms(const struct edge *e) { return (int64_t)e->config->netty.idle_seconds * MS_OF_S; }

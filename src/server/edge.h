@@ -19,11 +19,12 @@ struct edge_options {
     const char *namesrv_addr;         /* host:port separated by ; */
     struct local_port *namesrv;       /* of the name server in this process, reached as namesrv_at; NULL: there is none */
     const char *namesrv_at;
-    struct local_port *broker;        /* of the broker in this process; NULL: there is none */
+    struct local_port *broker;        /* of the first broker in this process, whose accounts count; NULL: there is none */
     const struct config_security *broker_security; /* of that broker */
-    /* Whether an address in a route means that broker. Thread: the edge's loop */
-    bool (*is_broker_at)(void *ctx, struct slice address);
-    void *is_broker_at_ctx;
+    /* Returns the port of the broker in this process that an address in a route means, or NULL.
+     * It is required with `broker`. Thread: the proxy's loop */
+    struct local_port *(*broker_at)(void *ctx, struct slice address);
+    void *broker_at_ctx;
     struct loop *loop;                /* to live on, with who has it; it runs until edge_free() was called. NULL: a loop and a thread of its own */
 };
 
