@@ -83,7 +83,8 @@ struct tasks {
 static inline int64_t tasks_wall_ms(struct tasks *t) { return t->ops->wall_ms(t); }
 static inline int64_t tasks_mono_ms(struct tasks *t) { return t->ops->mono_ms(t); }
 
-/* How long the loop has waited for something to do since it began, in µs: a loop whose idle time does not grow is busy. */
+/* How long the loop has waited for something to do, in µs: a loop whose idle time does not grow is busy. Only differences count, because
+ * the first call may start the measurement, which costs a system call before each sleep. */
 static inline int64_t tasks_idle_us(struct tasks *t) { return t->ops->idle_us ? t->ops->idle_us(t) : t->ops->mono_ms(t) * 1000; }
 
 /* The time is that of now. For who tells others a time, or compares the two clocks: a turn may have taken a while already. */
