@@ -18,6 +18,9 @@ struct saver_job;
 /* How a file is written. Thread: worker. */
 typedef err_t saver_write_fn(struct fs *fs, const char *path, struct slice text);
 
+/* Appends the text of a file, given a snapshot of the state. Thread: any. */
+typedef void saver_render_fn(struct slice snapshot, struct buf *out);
+
 /* Somebody who waits until the state of now is on disk. Embedded in its owner. */
 struct saver_waiter {
     struct list_node node;
@@ -36,6 +39,7 @@ struct saver {
     void (*encode)(void *ctx, struct buf *out);      /* the whole file's text */
     void *ctx;
     saver_write_fn *write;                           /* fs_replace_file, unless another is set after saver_init() */
+    saver_render_fn *render;                         /* if set after saver_init(), `encode` only takes a snapshot, and the worker makes the text */
     bool dirty;                                      /* changed since the text of the last job was made */
     struct saver_job *job;                           /* being written, or NULL */
     struct list waiters;                             /* for the next job */

@@ -40,6 +40,7 @@ struct hold {
     struct tasks *tasks;
     struct map queues;           /* topic, 0, queue id as 4 bytes -> struct hold_queue */
     struct map topics;           /* -> struct hold_topic: what is watched */
+    struct map watched_queues;   /* keys as in `queues` -> struct hold_topic: watches of one queue */
     struct list parked;          /* waiters without a queue */
     size_t waiting;              /* … for a queue */
     bool holds_nothing;          /* set by the owner: each new wait times out at once */
@@ -67,6 +68,8 @@ void hold_wake(struct waiter *w, enum wake_reason reason);
 void hold_arrived(struct hold *h, struct slice topic, int32_t queue_id, int64_t end);
 /* Neither may be called from within arrived() for a watch of another owner. */
 void hold_watch(struct hold *h, struct watch *w, struct slice topic);
+/* The same, but w is told only of arrivals in one queue. */
+void hold_watch_queue(struct hold *h, struct watch *w, struct slice topic, int32_t queue_id);
 /* Harmless when it does not watch. */
 void hold_unwatch(struct hold *h, struct watch *w);
 /* All waiters of the topic wake with WAKE_DROPPED, and who watches it is told: it is gone. */

@@ -1,13 +1,15 @@
 /* stats.h - how much each topic took and each group got, in the last minute, hour and day.
  * Facts    docs/protocol/remoting.md 4.2 (315)
- * Shape    a counter for each kind and key; stats_sample() remembers what they were every ten seconds, ten minutes, and hour, so that
- *          a minute, an hour and a day can be told. A counter that nothing was added to for longer than a day is forgotten.
+ * Shape    a counter for each kind and key, sampled every ten seconds, ten minutes, and hour, so that a minute, an hour and a day can
+ *          be told. A counter saves its past values only when it changes, so an idle one costs no time and little memory. A counter
+ *          that nothing was added to for longer than a day is forgotten.
  *          What a day brought is kept from midnight to midnight, local time.
  * Units    value counts messages or bytes, times the calls that brought them; ms are of the wall clock
  * Threads  loop */
 #ifndef SKYLARK_BROKER_STATS_H
 #define SKYLARK_BROKER_STATS_H
 
+#include "base/list.h"
 #include "base/map.h"
 
 #include <stdbool.h>
@@ -40,7 +42,8 @@ struct stats_days {
 };
 
 struct stats {
-    struct map counters[STATS_KINDS];        /* key -> struct stats_counter */
+    struct map counters[STATS_KINDS];        /* key -> struct stats_counter; a _SIZE kind is kept with its _NUMS kind */
+    struct list by_change;                   /* all counters, the longest unchanged first */
     struct stats_times times[STATS_SPANS];
     uint64_t ticks;                          /* calls of stats_sample() */
     int64_t put_times[PUT_TIMES];            /* since the last full minute */
