@@ -294,6 +294,7 @@ struct store_options broker_store_options(const struct broker_options *options)
         .queue_flush_interval_ms = cfg->store.flush_queue_ms, .max_message_bytes = cfg->store.max_message_bytes,
         .recent_percent = cfg->store.memory_ratio, .scrub_bytes_per_second = cfg->store.scrub_bytes_per_second,
         .burst_cache_bytes = cfg->store.burst_cache_bytes, .read_only_folders = cfg->store.read_only_folders,
+        .cold_read_divisor = cfg->store.cold_read_divisor,
         .log_least = {cfg->store.flush_log_pages, cfg->store.flush_log_thorough_ms},
         .queue_least = {cfg->store.flush_queue_pages, cfg->store.flush_queue_thorough_ms},
         .index = cfg->store.index, .index_slots = cfg->store.index_slots, .index_entries = cfg->store.index_entries,

@@ -146,7 +146,7 @@ static void on_accepted(void *ctx, struct stream *stream, const struct addr *rem
                           .sender = sender,
                           .liveness = liveness_start(o->heartbeat_ms, o->silence_ms),
                           .last_report = -1,
-                          .fetch = {.done = on_fetched}};
+                          .fetch = {.done = on_fetched, .for_replica = true}};
     /* A follower's frames are a few bytes long, and must pass when clients use up the budget. */
     stream->budget = NULL;
     const struct conn_events *events = o->epochs ? &epoch_peer_events : &classic_peer_events;

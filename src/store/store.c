@@ -94,6 +94,7 @@ static struct store *store_new(const struct store_options *options, struct fs *f
     store_init_queues(s);
     deleted_topics_init(&s->deleted_topics, options->root, fs, tasks);
     cold_init(&s->cold, fs, tasks, store_job_ended, s);
+    store_set_cold_read_divisor(s, options->cold_read_divisor);
     flush_init(s);
     resync_init(s);
     mend_init(s);
@@ -567,6 +568,8 @@ void store_fetch(struct store *s, struct store_fetch *f)
     assert(!s->closed);
     cold_fetch(&s->cold, f);
 }
+
+void store_set_cold_read_divisor(struct store *s, int32_t divisor) { s->cold.share.divisor = divisor; }
 
 void store_forget_cold(struct store *s) { cold_forget(&s->cold); }
 

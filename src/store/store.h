@@ -69,6 +69,7 @@ struct store_options {
     int32_t max_message_bytes;      /* maxMessageSize, 4 MiB: of one body */
     int64_t scrub_bytes_per_second; /* scrubBytesPerSecond: of what an earlier run left, looked through after the start; 0: never */
     int64_t burst_cache_bytes;      /* burstCacheBytes, 256 MiB: of a burst of writes so much stays in memory; 0: all */
+    int32_t cold_read_divisor;      /* coldReadShareDivisor: see store_set_cold_read_divisor() */
     int32_t recent_percent;         /* accessMessageInMemoryMaxRatio, 40: of the machine's memory, full of recent messages */
     struct addr store_host;         /* advertised address, goes into every record */
     bool index;                     /* messageIndexEnable: records can be found by key */
@@ -213,12 +214,17 @@ struct store_fetch {
     void (*done)(struct store_fetch *f);   /* Thread: loop. Time to ask again: it may be the turn of other bytes then */
     struct cold_job *job;                  /* the store's; NULL: nothing is under way */
     int64_t bytes;                         /* when it is done: read of the log, what is ahead included */
+    bool for_replica;                      /* Set by the caller: the cold-read throttle does not apply. */
+    bool was_throttled;                    /* When it is done: the cold-read throttle delayed it. */
 };
 /* No function that reads waits for the disk. When one needed bytes that are not in memory this is true until the loop's turn ends, and
  * what the function said means nothing: store_fetch(), and ask again. */
 bool store_is_cold(const struct store *s);
 /* Lets a worker read what was needed, and what a reader is likely to need next. When the store is closed, done runs at once. */
 void store_fetch(struct store *s, struct store_fetch *f);
+/* While the loop has no idle time, sequential fetches are limited to the ingest rate divided by this
+ * number, plus 12 MB/s. 0: no limit. */
+void store_set_cold_read_divisor(struct store *s, int32_t divisor);
 /* What was needed is not, after all: store_is_cold() is false. */
 void store_forget_cold(struct store *s);
 /* While true, reads block instead of reporting cold data. Only for start-up and promotion. */

@@ -17,6 +17,7 @@ static void take_over(struct broker *b)
     offsets_set_flush_interval(b->offsets, cfg->flush_offsets_ms);
     struct clean_options clean = broker_clean_rules(b->cfg);
     store_set_clean_rules(b->store, &clean);
+    store_set_cold_read_divisor(b->store, b->cfg->store.cold_read_divisor);
     log_set_level_named(b->cfg->skylark.log_level);
 }
 

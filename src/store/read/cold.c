@@ -28,7 +28,8 @@ struct cold_job {
     struct cold_place place;
     size_t ahead;
     int64_t share;                  /* of a reader who reads on and on: bytes that nobody has asked for yet; of others 0 */
-    bool goes_on;
+    bool goes_on;                   /* It continues a sequential read, and the throttle applies to it. */
+    bool was_throttled;
     int failures;                   /* of the disk */
     err_t e;
 };
@@ -136,7 +137,9 @@ static void give_away(struct cold *c)
 {
     LIST_EACH(&c->waiting, node) {
         struct cold_job *j = LIST_OWNER(node, struct cold_job, node);
-        if (has_room(c) && (!j->goes_on || past_share_allows(&c->share))) begin(c, j);
+        if (!has_room(c)) break;
+        if (j->goes_on && !past_share_allows(&c->share)) j->was_throttled = true;
+        else begin(c, j);
     }
     if (!list_empty(&c->waiting) && has_room(c) && !c->timer.armed) timer_start(c->tasks, &c->timer, PAST_WINDOW_MS);
 }
@@ -157,6 +160,7 @@ static void answer(struct cold_job *j)
     if (!f) return;
     f->job = NULL;
     f->bytes = j->place.file ? (int64_t)(j->place.bytes + j->ahead) : 0;
+    f->was_throttled = j->was_throttled;
     f->done(f);
 }
 
@@ -233,11 +237,12 @@ static void set_ahead(struct cold *c, struct cold_job *j)
     struct cold_stream *s = stream_at(c, p->file, p->at);
     int64_t end = p->at + (int64_t)p->bytes, left = mapped_file_end(p->file) - end;
     size_t ahead = !s ? AHEAD_MIN : s->ahead < AHEAD_MAX ? s->ahead * 2 : AHEAD_MAX;
-    size_t piece = past_share_is_pressed(&c->share) && ahead > AHEAD_PRESSED ? AHEAD_PRESSED : ahead;
-    j->goes_on = s;
+    j->goes_on = s && !j->asker->for_replica;
+    bool pressed = j->goes_on && past_share_is_pressed(&c->share);
+    size_t piece = pressed && ahead > AHEAD_PRESSED ? AHEAD_PRESSED : ahead;
     j->ahead = (int64_t)piece < left ? piece : (size_t)left;
     end += (int64_t)j->ahead;
-    if (s && end > s->end) j->share = end - s->end;
+    if (j->goes_on && end > s->end) j->share = end - s->end;
     if (s && end < s->end) end = s->end;
     if (!s) s = &c->stream[c->next_stream++ % STREAMS_MAX];
     *s = (struct cold_stream){p->file, end, ahead};

@@ -3,7 +3,7 @@
  * Shape    a reading function of the store that meets such bytes gives up, and `met` says where it stood; whoever asked lets them be
  *          fetched and asks again. What was met first is what counts.
  * Ahead    a reader that goes on where the last fetch ended gets twice as much the next time, up to AHEAD_MAX; while the loop is busy, what such
- *          readers get is bounded (past_share.h)
+ *          readers get can be bounded (past_share.h)
  * Threads  loop; a job runs on a worker and touches nothing but itself
  * Owns     the pin of the file in which bytes were met */
 #ifndef SKYLARK_STORE_COLD_H

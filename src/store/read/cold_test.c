@@ -349,6 +349,7 @@ TEST(cold, who_reads_the_past_gets_a_share_of_a_busy_loop_and_all_of_an_idle_one
     store_fixture_free(f);
 
     f = filled_in_files(20 * MESSAGES, 16 << 20);
+    store_set_cold_read_divisor(f->store, 16);
     w = (struct waiting){.fetch = {.done = tell}};
     at = 0;
     evict_all(f);
@@ -366,9 +367,10 @@ TEST(cold, who_reads_the_past_gets_a_share_of_a_busy_loop_and_all_of_an_idle_one
 }
 
 /* The most that was fetched at once for who reads 8 MB. */
-static int64_t largest_piece(int64_t busy_us_per_ms)
+static int64_t largest_piece(int32_t divisor, int64_t busy_us_per_ms)
 {
     struct store_fixture *f = filled_in_files(20 * MESSAGES, 16 << 20);
+    store_set_cold_read_divisor(f->store, divisor);
     struct waiting w = {.fetch = {.done = tell}};
     int64_t at = 0, largest = 0;
     evict_all(f);
@@ -384,8 +386,33 @@ static int64_t largest_piece(int64_t busy_us_per_ms)
 
 TEST(cold, beside_producers_at_full_speed_the_past_is_fetched_in_small_pieces)
 {
-    EXPECT(largest_piece(0) > 2 << 20);
-    EXPECT(largest_piece(1000) < 600 << 10);
+    EXPECT(largest_piece(16, 0) > 2 << 20);
+    EXPECT(largest_piece(16, 1000) < 600 << 10);
+}
+
+/* Returns whether a fetch was throttled while 8 MB were read beside producers at full speed. */
+static bool is_throttled_on_a_busy_loop(int32_t divisor, bool for_replica)
+{
+    struct store_fixture *f = filled_in_files(20 * MESSAGES, 16 << 20);
+    struct waiting w = {.fetch = {.done = tell, .for_replica = for_replica}};
+    bool throttled = false;
+    store_set_cold_read_divisor(f->store, divisor);
+    evict_all(f);
+    for (int64_t i = 0, at = 0; at < 10 * MESSAGES && !throttled; i++) {
+        for (int k = 0; k < 20; k++) store_fixture_append(f, "New", 0, body_of(k));
+        f->tasks.busy_us += 1000;
+        read_on(f, i < 45 ? NULL : &w, &at, 1);
+        throttled = w.fetch.was_throttled;
+    }
+    store_fixture_free(f);
+    return throttled;
+}
+
+TEST(cold, the_throttle_is_off_by_default_and_never_delays_a_replica)
+{
+    EXPECT(is_throttled_on_a_busy_loop(16, false));
+    EXPECT(!is_throttled_on_a_busy_loop(0, false));
+    EXPECT(!is_throttled_on_a_busy_loop(16, true));
 }
 
 TEST(cold, who_waits_is_told_when_the_store_is_closed_and_who_gave_up_is_not)

@@ -2,7 +2,6 @@
 
 enum {
     IDLE_PERCENT = 10,              /* who has so much time to spare is not busy */
-    PAST_OF_NEW = 16,               /* of as many bytes that come one of the past may go */
     AT_LEAST_PER_MS = 12 << 10,     /* so that it gets on whatever comes */
     ALONE = 16,                     /* a loop that fetches so many times what comes is busy with the past itself: that may go on */
     DEBT_MAX = 16 << 20,            /* about a second of the least share */
@@ -20,10 +19,10 @@ void past_share_turn(struct past_share *p, int64_t mono_ms, int64_t idle_us, int
     int64_t ms = mono_ms - p->since_ms, idle = idle_us - p->idle_us, came = written - p->written;
     if (ms < PAST_WINDOW_MS) return;
     bool alone = came * ALONE < p->fetched;
-    int64_t more = came / PAST_OF_NEW + ms * AT_LEAST_PER_MS;
+    int64_t more = (p->divisor ? came / p->divisor : 0) + ms * AT_LEAST_PER_MS;
     int64_t debt = alone || p->credit > 0 ? 0 : -p->credit;   /* also of a window with time to spare: a busy loop has some each second */
     p->credit = more - (debt < DEBT_MAX ? debt : DEBT_MAX);   /* what was not used does not heap up */
-    p->limited = !alone && idle * 100 < ms * 1000 * IDLE_PERCENT;
+    p->limited = p->divisor && !alone && idle * 100 < ms * 1000 * IDLE_PERCENT;
     if (p->limited && came > ms * AT_LEAST_PER_MS) p->pressed_until_ms = mono_ms + PRESSED_MS;
     p->fetched = 0;
     p->since_ms = mono_ms;

@@ -1,8 +1,8 @@
-/* past_share.h - how much of the past may be fetched while a loop is busy with what is new.
- * Why      whoever reads old messages as fast as he can takes the loop's time from producers, a byte for a byte: to copy what is old costs about as much
- *          as to take what is new. As long as the loop has time to spare nobody is held up; when it has none, the past gets a sixteenth
- * Shape    looked at in windows of a few milliseconds: what the loop did in one decides about the next
- * Threads  its owner */
+/* past_share.h: the optional throttle of cold reads, which gives producers priority over catch-up
+ * consumers (coldReadShareDivisor).
+ *
+ * While the event loop is less than 10 % idle, sequential cold reads are limited to the ingest rate
+ * divided by `divisor`, plus 12 MB/s. Each window of 20 ms decides about the next. Thread: its owner. */
 #ifndef SKYLARK_STORE_PAST_SHARE_H
 #define SKYLARK_STORE_PAST_SHARE_H
 
@@ -12,6 +12,7 @@
 enum { PAST_WINDOW_MS = 20 };
 
 struct past_share {
+    int32_t divisor;        /* 0: nothing is throttled */
     int64_t since_ms;       /* where the window began, … */
     int64_t idle_us;        /* … what the loop had been idle by then, … */
     int64_t written;        /* … and where the log ended */

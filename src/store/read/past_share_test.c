@@ -6,9 +6,9 @@
 enum { MB = 1 << 20, SECONDS = 10, WINDOWS = SECONDS * 1000 / PAST_WINDOW_MS, FETCH_BYTES = 4 * MB };
 
 /* He fetches once in each window that allows it; every nth window is an idle one (0: none). Returns MB a second. */
-static int64_t share_beside(int64_t written_mb_per_s, int nth_idle)
+static int64_t share_with(int32_t divisor, int64_t written_mb_per_s, int nth_idle)
 {
-    struct past_share p = {0};
+    struct past_share p = {.divisor = divisor};
     int64_t idle_us = 0, fetched = 0;
     for (int64_t i = 1; i <= WINDOWS; i++) {
         if (past_share_allows(&p)) past_share_spend(&p, FETCH_BYTES), fetched += FETCH_BYTES;
@@ -16,6 +16,15 @@ static int64_t share_beside(int64_t written_mb_per_s, int nth_idle)
         past_share_turn(&p, i * PAST_WINDOW_MS, idle_us, i * PAST_WINDOW_MS * written_mb_per_s * MB / 1000);
     }
     return fetched / MB / SECONDS;
+}
+
+static int64_t share_beside(int64_t written_mb_per_s, int nth_idle) { return share_with(16, written_mb_per_s, nth_idle); }
+
+TEST(past_share, the_divisor_sets_the_share_and_0_sets_no_limit)
+{
+    EXPECT_EQ(share_with(0, 256, 0), 200);
+    int64_t quarter = share_with(4, 256, 0);
+    EXPECT(quarter >= 50 && quarter <= 77);
 }
 
 TEST(past_share, a_loop_that_has_time_or_takes_nothing_new_holds_nobody_up)
@@ -33,7 +42,7 @@ TEST(past_share, a_busy_loop_gives_a_small_share_and_idle_moments_do_not_add_to_
 
 TEST(past_share, who_got_much_of_an_idle_loop_waits_about_a_second_when_it_becomes_busy)
 {
-    struct past_share p = {0};
+    struct past_share p = {.divisor = 16};
     int64_t i = 1;
     for (; i <= WINDOWS; i++) {
         past_share_spend(&p, FETCH_BYTES);
@@ -46,7 +55,7 @@ TEST(past_share, who_got_much_of_an_idle_loop_waits_about_a_second_when_it_becom
 
 TEST(past_share, a_loop_is_pressed_by_many_new_messages_and_for_a_second)
 {
-    struct past_share p = {0};
+    struct past_share p = {.divisor = 16};
     past_share_turn(&p, PAST_WINDOW_MS, 0, 1000);   /* busy, but not with these */
     EXPECT(!past_share_is_pressed(&p));
     past_share_turn(&p, 2 * PAST_WINDOW_MS, 0, 4 * MB);
@@ -59,7 +68,7 @@ TEST(past_share, a_loop_is_pressed_by_many_new_messages_and_for_a_second)
 
 TEST(past_share, a_loop_that_is_busy_with_the_past_alone_sets_no_limit)
 {
-    struct past_share p = {0};
+    struct past_share p = {.divisor = 16};
     past_share_spend(&p, FETCH_BYTES);
     past_share_turn(&p, PAST_WINDOW_MS, 0, 1000);
     past_share_spend(&p, FETCH_BYTES);

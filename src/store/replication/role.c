@@ -21,6 +21,7 @@ void replication_init(struct store *s)
     r->gated = s->options.replication == STORE_FAILOVER;
     r->last_record_end = -1;
     r->replay.fetch.done = on_fetched;
+    r->replay.fetch.for_replica = true;
     timer_init(&r->timeout_timer, confirm_answer_overdue, s);
     if (s->options.replica_timeout_ms <= 0) s->options.replica_timeout_ms = DEFAULT_TIMEOUT_MS;
 }
