@@ -38,8 +38,10 @@ room(broker
     delay/timed.c
     delay/timed_dequeue.c
     delay/timed_enqueue.c
+    disk/catch_up.c
     disk/cold_control.c
     disk/disk.c
+    disk/send_pacer.c
     filters/feature.c
     filters/filters.c
     hold/feature.c

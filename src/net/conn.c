@@ -337,6 +337,14 @@ void conn_hold(struct conn *c, bool hold)
     else timer_start(&c->group->loop->tasks, &c->timer, 0);
 }
 
+bool conn_pause_input(struct conn *c, int64_t ms)
+{
+    if (c->closed || is_blocked(c) || c->timer.armed) return false;
+    stream_pause(c->stream, true);
+    timer_start(&c->group->loop->tasks, &c->timer, ms);
+    return true;
+}
+
 static void on_end(void *ctx, err_t e)
 {
     struct conn *c = ctx;

@@ -55,6 +55,9 @@ void conn_close(struct conn *c);
 void conn_finish(struct conn *c);
 /* Nothing is read or handed over while it is held: for who passes units on to somebody who is slow. */
 void conn_hold(struct conn *c, bool hold);
+/* Reads nothing for so long; units that were read already are still handed over. Returns false, and
+ * changes nothing, if reading is stopped already. */
+bool conn_pause_input(struct conn *c, int64_t ms);
 
 /* The buffer to append output to; conn_sent() when done. Valid until then. */
 struct buf *conn_out(struct conn *c);

@@ -119,6 +119,9 @@ void rpc_conn_unref(struct rpc_conn *c);
 /* Of the service: what waits on behalf of the connection, for `closed` to give up. Empty when it is opened, and must be at its end. */
 struct list *rpc_conn_waiting(struct rpc_conn *c);
 void rpc_conn_close(struct rpc_conn *c, const char *why);  /* `closed` runs in this turn or the next */
+/* Reads nothing more from the connection for so long. Returns false if it is closed, or not being
+ * read anyway. */
+bool rpc_conn_pause_input(struct rpc_conn *c, int64_t ms);
 /* One pointer for the owner of the listener; NULL at first. */
 void *rpc_conn_data(const struct rpc_conn *c);
 void rpc_conn_set_data(struct rpc_conn *c, void *data);

@@ -43,6 +43,7 @@ const struct addr *rpc_conn_remote(const struct rpc_conn *c) { return &c->remote
 int rpc_conn_tag(const struct rpc_conn *c) { return c->tag; }
 uint64_t rpc_conn_id(const struct rpc_conn *c) { return c->id; }
 bool rpc_conn_open(const struct rpc_conn *c) { return c->conn; }
+bool rpc_conn_pause_input(struct rpc_conn *c, int64_t ms) { return c->conn && conn_pause_input(c->conn, ms); }
 struct list *rpc_conn_waiting(struct rpc_conn *c) { return &c->waiting; }
 void *rpc_conn_data(const struct rpc_conn *c) { return c->data; }
 void rpc_conn_set_data(struct rpc_conn *c, void *data) { c->data = data; }

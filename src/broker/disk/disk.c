@@ -12,9 +12,11 @@ static void on_fetched(struct store_fetch *f)
     list_remove(&w->node);
     feature_disk(b)->fetched_bytes = f->bytes;
     feature_disk(b)->may_read_cold = true;
+    feature_disk(b)->was_throttled = f->was_throttled;
     w->go_on(w, false);
     feature_disk(b)->fetched_bytes = 0;
     feature_disk(b)->may_read_cold = false;
+    feature_disk(b)->was_throttled = false;
 }
 
 void disk_wait(struct broker *b, struct disk_wait *w)

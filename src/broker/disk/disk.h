@@ -16,6 +16,7 @@ struct disk {
     struct list waits;     /* of struct disk_wait */
     int64_t fetched_bytes; /* read from the disk for the request that goes on now; else 0 */
     bool may_read_cold;    /* that request has waited once, and is not held back */
+    bool was_throttled;    /* The cold-read throttle has delayed that request. */
 };
 
 /* One who waits; embedded in its owner. */

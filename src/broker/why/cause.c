@@ -120,6 +120,11 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
                          .remedy_name = "acknowledge_or_raise_limit",
                          .remedy = "Make the consumers acknowledge sooner, or raise "
                                    "popInflightMessageThreshold"},
+    [CAUSE_COLD_READS_THROTTLED] =
+        {.name = "cold_reads_throttled",
+         .remedy_name = "lift_cold_read_throttle",
+         .remedy = "To let the group catch up, at the cost of producers, run 'skylark admin "
+                   "broker config set coldReadShareDivisor 0'"},
     [CAUSE_SLOW_MESSAGE] =
         {.name = "slow_message",
          .remedy_name = "unblock_listener",
