@@ -6,10 +6,17 @@
 
 #include "base/slice.h"
 
+/* An open file, and the address at which it is mapped. */
+struct file_mapping {
+    const uint8_t *base;
+    int descriptor;
+};
+
 struct pinned {
     struct slice bytes;
     void (*release)(void *owner);   /* NULL: nothing to release */
     void *owner;
+    const struct file_mapping *file;   /* If set, the bytes lie in it and may be sent by sendfile. */
 };
 
 static inline void pin_release(struct pinned *p)

@@ -60,6 +60,9 @@ struct stream_ops {
     void (*close)(struct stream *);
     struct addr (*local)(struct stream *);
     bool (*half_close)(struct stream *);   /* NULL: it cannot */
+    /* Writes the parts, of which the last lies in the file at the offset, as far as that needs no
+     * wait. Returns the bytes taken; stream_write() sends the rest and reports errors. May be NULL. */
+    size_t (*send_file)(struct stream *, const struct iovec *parts, size_t count, int descriptor, int64_t offset);
 };
 
 struct loop_ops {

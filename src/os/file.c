@@ -329,7 +329,7 @@ static const struct fs_ops real_ops = {
     .set_size = real_set_size, .allocate = real_allocate, .size = real_size, .map = real_map, .unmap = real_unmap,
     .lock = real_lock, .make_folder = real_make_folder, .sync_folder = real_sync_folder,
     .sync_all = real_sync_all, .used_percent = real_used_percent, .space = real_space, .remove = real_remove,
-    .rename = real_rename, .exchange = real_exchange, .info = real_info, .list = real_list,
+    .rename = real_rename, .exchange = real_exchange, .info = real_info, .list = real_list, .descriptor = fd_of,
 };
 
 struct fs *fs_real(void)

@@ -58,6 +58,7 @@ struct fs_ops {
     err_t (*used_percent)(struct fs *, const char *path, int32_t *out);
     struct disk_space (*space)(struct fs *, const char *path);
     err_t (*list)(struct fs *, const char *path, void (*each)(void *ctx, const char *name), void *ctx);
+    int (*descriptor)(struct file *);   /* The kernel's, for sendfile. NULL: files have none. */
 };
 
 struct fs {

@@ -569,6 +569,14 @@ void store_fetch(struct store *s, struct store_fetch *f)
     cold_fetch(&s->cold, f);
 }
 
+void store_attach_files(struct store *s, struct read_result *r)
+{
+    enum { SENDFILE_MIN_BYTES = 16 << 10 };   /* A smaller slice is cheaper to copy than to send by a call of its own. */
+    if (r->bytes < SENDFILE_MIN_BYTES) return;
+    for (size_t i = 0; i < r->slices; i++)
+        if (r->slice[i].bytes.n >= SENDFILE_MIN_BYTES) commit_log_attach_file(&s->log, &r->slice[i]);
+}
+
 void store_set_cold_read_divisor(struct store *s, int32_t divisor) { s->cold.share.divisor = divisor; }
 
 void store_forget_cold(struct store *s) { cold_forget(&s->cold); }

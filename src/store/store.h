@@ -193,6 +193,8 @@ struct read_result {
  * (read_result_release, or one by one). */
 void store_read(struct store *s, const struct read_request *r, struct read_result *out);
 void read_result_release(struct read_result *r);
+/* Sets `file` in the large slices of a result that goes to a socket, where that needs no wait. */
+void store_attach_files(struct store *s, struct read_result *r);
 
 /* What a queue of single messages says of one of them. */
 struct store_entry {

@@ -265,6 +265,40 @@ struct pinned commit_log_pin(struct commit_log *l, int64_t at, struct slice reco
     return (struct pinned){record, reader_done, f};
 }
 
+/* Frees the next place of the ring, unless a reader may still need the handle there. */
+static bool make_send_slot(struct commit_log *l)
+{
+    if (l->send_opens < SEND_FILES_MAX) return true;
+    struct mapped_file *old = mapped_files_at(&l->files, l->send_starts[l->send_opens % SEND_FILES_MAX]);
+    if (!old) return true;
+    if (old->readers) return false;
+    file_close(old->send_file);
+    old->send_file = NULL;
+    return true;
+}
+
+static bool open_send_file(struct commit_log *l, struct mapped_file *f)
+{
+    char path[PATH_BYTES];
+    if (!f->fs->ops->descriptor || !make_send_slot(l)) return false;
+    segment_path(path, f->folder, f->start);
+    err_t e = fs_open(f->fs, path, FILE_WRITE_CACHED, &f->send_file);
+    if (e) {
+        err_drop(e, "the bytes are sent from the mapping instead");
+        return false;
+    }
+    f->mapping = (struct file_mapping){f->bytes, f->fs->ops->descriptor(f->send_file)};
+    l->send_starts[l->send_opens++ % SEND_FILES_MAX] = f->start;
+    return true;
+}
+
+void commit_log_attach_file(struct commit_log *l, struct pinned *slice)
+{
+    if (slice->release != reader_done) return;   /* It lies in a compaction log. */
+    struct mapped_file *f = slice->owner;
+    if (f->send_file || open_send_file(l, f)) slice->file = &f->mapping;
+}
+
 int64_t commit_log_take_lag(struct commit_log *l)
 {
     int64_t lag_bytes = l->lag_bytes;

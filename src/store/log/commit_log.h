@@ -14,6 +14,8 @@
 #include "store/log/mapped_file.h"
 #include "store/log/spare_file.h"
 
+enum { SEND_FILES_MAX = 8 };
+
 struct commit_log {
     struct mapped_files files;
     struct spare_file spare;
@@ -29,6 +31,8 @@ struct commit_log {
     bool names_unsynced;        /* there may be a file whose name is not yet durable */
     bool verifies_all;          /* Each read compares the checksum, whoever wrote the record. */
     uint64_t writes;
+    int64_t send_starts[SEND_FILES_MAX];   /* a ring: starts of the files that may have a `send_file` */
+    uint64_t send_opens;
     struct damage damage;
     struct cold *cold;          /* NULL: the disk is waited for */
 };
@@ -68,6 +72,9 @@ bool commit_log_find(struct commit_log *l, int64_t at, int32_t size, struct slic
 bool commit_log_read(struct commit_log *l, int64_t at, struct message *m, struct slice *out);
 /* Keeps the file of a record that was just found. */
 struct pinned commit_log_pin(struct commit_log *l, int64_t at, struct slice record);
+/* Sets `file` in a slice that commit_log_pin() made, if a handle is available without waiting. At most
+ * SEND_FILES_MAX handles are open. */
+void commit_log_attach_file(struct commit_log *l, struct pinned *slice);
 /* How far behind the end the oldest record was that has been pinned since the last call, in bytes; 0: none was. Who reads from
  * the disk, more than a file behind, does not count. */
 int64_t commit_log_take_lag(struct commit_log *l);

@@ -13,6 +13,7 @@ void mapped_file_free(struct mapped_file *f)
 {
     if (!f) return;
     if (f->bytes) fs_unmap(f->fs, f->bytes, f->size);
+    file_close(f->send_file);
     file_close(f->file);
     free(f);
 }

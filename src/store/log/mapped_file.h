@@ -14,6 +14,8 @@
 struct mapped_file {
     struct fs *fs;
     struct file *file;       /* NULL once nothing will be written or synced any more */
+    struct file *send_file;  /* NULL, or a handle for sendfile: see commit_log_attach_file() */
+    struct file_mapping mapping; /* of that handle */
     const char *folder;      /* one of its list's; NULL of mapped_file_view() */
     const uint8_t *bytes;
     int64_t start;
