@@ -9,6 +9,7 @@
 #include "codec/body/body_topic_config.h"
 #include "os/saver.h"
 
+struct map;
 struct topics;
 
 /* Queues that a topic may have; their ids are below it. */
@@ -94,6 +95,8 @@ const struct topic *topics_next(const struct topics *t, size_t *at);
 struct data_version topics_version(const struct topics *t);
 /* The table for 21 and 103; borrows from t, lists lie in the arena. */
 void topics_table(const struct topics *t, struct arena *arena, struct topic_table *out);
+/* As topics_table(), but only with the existing topics that are keys of `names`. */
+void topics_table_of(const struct topics *t, const struct map *names, struct arena *arena, struct topic_table *out);
 /* done runs when the changes so far are on disk. */
 void topics_when_saved(struct topics *t, struct saver_waiter *w);
 /* Returns the saver of the file, for saver_attach(). */
