@@ -295,6 +295,7 @@ struct store_options broker_store_options(const struct broker_options *options)
         .recent_percent = cfg->store.memory_ratio, .scrub_bytes_per_second = cfg->store.scrub_bytes_per_second,
         .burst_cache_bytes = cfg->store.burst_cache_bytes, .read_only_folders = cfg->store.read_only_folders,
         .cold_read_divisor = cfg->store.cold_read_divisor,
+        .journal_queues = cfg->store.journal_queues,
         .log_least = {cfg->store.flush_log_pages, cfg->store.flush_log_thorough_ms},
         .queue_least = {cfg->store.flush_queue_pages, cfg->store.flush_queue_thorough_ms},
         .index = cfg->store.index, .index_slots = cfg->store.index_slots, .index_entries = cfg->store.index_entries,

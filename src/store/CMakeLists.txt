@@ -18,6 +18,12 @@ room(store
     index/find.c
     index/index.c
     index/index_file.c
+    journal/append.c
+    journal/content.c
+    journal/cycle.c
+    journal/format.c
+    journal/restore.c
+    journal/write_back.c
     log/burst.c
     log/commit_log.c
     log/damage.c
@@ -36,6 +42,7 @@ room(store
     queue/lmq.c
     queue/mend.c
     queue/queue_ends.c
+    queue/queue_tail.c
     queue/queues.c
     read/cold.c
     read/past_share.c
@@ -62,6 +69,7 @@ room(store
     compaction/compaction_test.c
     index/find_test.c
     index/index_test.c
+    journal/journal_test.c
     log/burst_test.c
     log/log_folders_test.c
     log/scrub_test.c

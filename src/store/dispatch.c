@@ -16,27 +16,42 @@ static void note_arrival(struct store *s, struct consume_queue *q, int64_t first
     if (a.end > first) buf_put(&s->arrivals, &a, sizeof a);
 }
 
-static err_t write_queue(struct store *s, struct consume_queue *q)
+/* `first` is the queue's max offset before this dispatch. */
+static err_t write_queue(struct store *s, struct consume_queue *q, int64_t first)
 {
-    int64_t first = consume_queue_max(q);
     s->unsynced_entry_bytes += (int64_t)q->pending.n;
-    err_t e = consume_queue_write(q);
+    err_t e = q->pending.n ? consume_queue_write(q) : NULL;
+    consume_queue_count(q);
     note_arrival(s, q, first);
     return e;
 }
 
-static void put_entry(struct consume_queue *q, const struct waiting_record *r)
+/* A queue that follows a deleted one needs its file at once. That makes the deletion durable, and
+ * keeps a Java broker from dispatching the old records to it. */
+static bool may_use_tail(const struct store *s, const struct consume_queue *q)
+{
+    if (rarely(q->pending.n || q->files->tail_bytes >= TAIL_BYTES_MAX)) return false;
+    return usually(q->first >= 0) || (!q->is_replacement && !deleted_topics_end(&s->deleted_topics, q->topic->name));
+}
+
+static void put_entry(struct store *s, struct consume_queue *q, const struct waiting_record *r)
 {
     struct queue_entry e = {
         .log_offset = r->log_offset, .size = r->size, .count = r->count, .tag_hash = r->tag_hash, .queue_offset = r->queue_offset,
         .store_ms = r->store_ms,
     };
-    consume_queue_put(q, &e);
+    if (!journal_is_on(&s->journal) || !may_use_tail(s, q)) {
+        consume_queue_put(q, &e);
+        return;
+    }
+    journal_add_entry(&s->journal, q, &e);
+    s->unsynced_entry_bytes += queue_kind_entry_bytes(q->kind);
 }
 
 static void touch(struct store *s, struct consume_queue *q)
 {
-    buf_put(&s->touched, &q, sizeof q);
+    struct arrival a = {.queue = q, .first = consume_queue_max(q)};
+    buf_put(&s->touched, &a, sizeof a);
     q->touched = true;
 }
 
@@ -47,7 +62,7 @@ HOT_PATH static void collect_entries(struct store *s, int64_t upto)
         struct consume_queue *q = r->queue;
         if (!q->deleted) {
             if (rarely(!q->touched)) touch(s, q);
-            put_entry(q, r);
+            put_entry(s, q, r);
         }
         fifo_pop(&s->records, sizeof *r);
     }
@@ -55,11 +70,11 @@ HOT_PATH static void collect_entries(struct store *s, int64_t upto)
 
 static void write_entries(struct store *s)
 {
-    for (size_t at = 0; at < s->touched.n; at += sizeof(struct consume_queue *)) {
-        struct consume_queue *q;
-        memcpy(&q, s->touched.p + at, sizeof q);
-        q->touched = false;
-        err_t e = write_queue(s, q);
+    for (size_t at = 0; at < s->touched.n; at += sizeof(struct arrival)) {
+        struct arrival a;
+        memcpy(&a, s->touched.p + at, sizeof a);
+        a.queue->touched = false;
+        err_t e = write_queue(s, a.queue, a.first);
         if (!e) continue;
         s->stuck = true;   /* the records are safe in the log; their entries follow as soon as there is room */
         store_stop_writing(s, STORE_FULL, err_in(e, "write consume queue entries"));
@@ -113,6 +128,7 @@ void dispatch_publish(struct store *s, int64_t upto, int64_t upto_ms)
     write_entries(s);
     s->visible = upto;
     s->visible_ms = upto_ms;
+    journal_write(s);
     if (s->index) index_advance(s->index, upto);
     if (s->compaction) compaction_note(s->compaction);
     dispatch_answer_upto(&s->appends, upto);
@@ -126,7 +142,7 @@ void dispatch_upto(struct store *s, int64_t upto, int64_t upto_ms)
     if (!replication_defers_visibility(&s->replication)) dispatch_publish(s, upto, upto_ms);
 }
 
-static err_t unstick_queue(void *ctx, struct consume_queue *q) { return q->pending.n ? write_queue(ctx, q) : NULL; }
+static err_t unstick_queue(void *ctx, struct consume_queue *q) { return q->pending.n ? write_queue(ctx, q, consume_queue_max(q)) : NULL; }
 
 err_t dispatch_unstick(struct store *s)
 {

@@ -1044,13 +1044,16 @@ static void run_with_crashes(uint64_t seed)
     model_free(m);
 }
 
-TEST(model, keeps_every_acknowledged_message_through_kills_and_power_cuts)
+static void crash_with_all_seeds(void)
 {
     for (uint64_t seed = store_fixture_first_seed(), end = seed + store_fixture_seeds(); seed < end; seed++) run_with_crashes(seed);
 }
 
+TEST(model, keeps_every_acknowledged_message_through_kills_and_power_cuts) { crash_with_all_seeds(); }
+TEST(model, journal_keeps_every_message_through_kills_and_power_cuts) { store_fixture_with_journal(crash_with_all_seeds); }
+
 /* ASYNC_FLUSH promises a power cut only what is flushed, but all that is left must be in order. */
-TEST(model, without_sync_a_power_cut_leaves_queues_of_whole_messages_in_order)
+static void cut_power_with_all_seeds(void)
 {
     for (uint64_t seed = store_fixture_first_seed(), end = seed + store_fixture_seeds(); seed < end; seed++) {
         print_message("seed %llu\n", (unsigned long long)seed);
@@ -1063,6 +1066,9 @@ TEST(model, without_sync_a_power_cut_leaves_queues_of_whole_messages_in_order)
         model_free(m);
     }
 }
+
+TEST(model, without_sync_a_power_cut_leaves_queues_of_whole_messages_in_order) { cut_power_with_all_seeds(); }
+TEST(model, journal_leaves_queues_in_order_after_a_power_cut_without_sync) { store_fixture_with_journal(cut_power_with_all_seeds); }
 
 /* --- every kind of fault, by chance --- */
 
@@ -1166,10 +1172,13 @@ static void run_with_faults(uint64_t seed)
     model_free(m);
 }
 
-TEST(model, keeps_every_acknowledged_message_whatever_the_disk_does)
+static void break_disk_with_all_seeds(void)
 {
     for (uint64_t seed = store_fixture_first_seed(), end = seed + store_fixture_seeds(); seed < end; seed++) run_with_faults(seed);
 }
+
+TEST(model, keeps_every_acknowledged_message_whatever_the_disk_does) { break_disk_with_all_seeds(); }
+TEST(model, journal_keeps_every_message_whatever_the_disk_does) { store_fixture_with_journal(break_disk_with_all_seeds); }
 
 /* These ended between the removal of a topic's queues and the first sync of those of the other kind. */
 TEST(fault, a_topic_whose_queues_are_being_replaced_is_not_taken_for_deleted)
@@ -1242,6 +1251,14 @@ TEST(fault, whatever_call_fails_from_then_on_no_acknowledged_message_is_lost)
     for_each_fault(false, true, false);
     for_each_fault(true, true, true);
 }
+
+static void fail_each_call(void)
+{
+    for_each_fault(false, false, false);
+    for_each_fault(true, true, true);
+}
+
+TEST(fault, with_a_journal_no_failing_call_loses_an_acknowledged_message) { store_fixture_with_journal(fail_each_call); }
 
 /* Not a signal, as a look at a map of it would be. */
 TEST(fault, a_part_of_the_log_that_the_disk_cannot_read_is_named_by_the_start)

@@ -11,6 +11,7 @@
 #include "store/queue/deleted_topics.h"
 #include "store/fifo.h"
 #include "store/index/index.h"
+#include "store/journal/journal.h"
 #include "store/queue/mend.h"
 #include "store/queue/queues.h"
 #include "store/cleaning/retention.h"
@@ -103,6 +104,9 @@ struct queue_sync {
     const char *folder;          /* on the disk of all queues */
     const char *checkpoint_path;
     struct checkpoint checkpoint;
+    bool keeps_checkpoint;       /* the sync is only for a mark in the queue journal */
+    const char *journal_folder;  /* after the checkpoint, segments before journal_number are deleted; NULL: none */
+    int64_t journal_number;
     atomic_bool overtaken;       /* the stop writes a newer checkpoint */
     err_t e;
     bool running;
@@ -136,6 +140,8 @@ struct cleaning {
     size_t removed;              /* set by the job: so many of `starts` are gone */
     err_t e;                     /* set by the job: the first thing that failed */
     bool asked;                  /* somebody wants old files to go at this hour too */
+    int64_t asked_offset;        /* that request stands until a round has had a checkpoint of this offset */
+    int64_t checkpoint_offset;   /* when the round began */
     bool crowded;                /* too full to write */
     bool running;
 };
@@ -158,6 +164,7 @@ struct store {
     struct log_folders log_folders;
     struct commit_log log;
     struct queues queues;
+    struct queue_journal journal;
     struct deleted_topics deleted_topics;
     struct cold cold;
     struct burst burst;
@@ -169,7 +176,7 @@ struct store {
     struct fifo appends;         /* waiting_append: answered when visible */
     struct fifo early;           /* waiting_append: answered when written (wait_sync false) */
     struct buf scratch;          /* the properties of a batch */
-    struct buf touched;          /* struct consume_queue *: of the dispatch under way */
+    struct buf touched;          /* struct arrival, without `end`: of the dispatch under way */
     struct buf arrivals;         /* struct arrival: of the dispatch under way */
     int64_t synced;              /* S1: visible <= synced in SYNC_FLUSH */
     int64_t visible;             /* log_offset up to which entries are visible */
@@ -231,6 +238,9 @@ void flush_init(struct store *s);
 void flush_log(struct store *s);
 /* Starts the timers that what happened calls for. */
 void flush_arm(struct store *s);
+/* Returns whether every visible record has its entries, and nothing is known to be lost. */
+bool flush_may_checkpoint(const struct store *s);
+void flush_add_path(struct queue_sync *job, struct path_head head, const char *path);
 /* Everything, at once. Blocks. */
 err_t flush_all(struct store *s) MUST_CHECK;
 /* Syncs the queues and writes the checkpoint of a store that is being opened. Blocks. */

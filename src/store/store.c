@@ -96,6 +96,7 @@ static struct store *store_new(const struct store_options *options, struct fs *f
     cold_init(&s->cold, fs, tasks, store_job_ended, s);
     store_set_cold_read_divisor(s, options->cold_read_divisor);
     flush_init(s);
+    journal_init(s);
     resync_init(s);
     mend_init(s);
     clean_init(s);
@@ -113,6 +114,7 @@ static void store_free(struct store *s)
     compaction_free(s->compaction);
     commit_log_close(&s->log);
     queues_done(&s->queues);
+    journal_done(s);
     deleted_topics_done(&s->deleted_topics);
     fifo_done(&s->records);
     fifo_done(&s->appends);
@@ -233,10 +235,11 @@ static err_t open_files(struct store *s)
     if (truncated_to >= 0) abnormal = true;
     if (!e) s->ended_badly = abnormal;
     if (!e) e = load_checkpoint(s);
-    if (!e) e = replication_before_recovery(s);
-    if (!e && truncated_to >= 0) truncate_fit_checkpoint(s, truncated_to);
     if (!e) e = fs_list(s->fs, s->options.root, remove_leftover, s);
     if (!e) e = queues_discover(&s->queues);
+    if (!e) e = journal_load(s, abnormal);
+    if (!e) e = replication_before_recovery(s);
+    if (!e && truncated_to >= 0) truncate_fit_checkpoint(s, truncated_to);
     if (!e) {
         s->queues.files.mend = abnormal;
         e = commit_log_open(&s->log, s->fs, s->tasks, &s->log_folders, s->options.log_file_bytes, abnormal, store_job_ended, s);
@@ -305,6 +308,7 @@ static void stop_timers(struct store *s)
 
 static err_t mark_good_stop(struct store *s)
 {
+    err_drop(journal_discard(s), "the next start deletes it");
     if (!s->stuck && clean_is_idle(s)) queue_ends_save(&s->queues, s->tasks, s->options.root, s->visible);
     char *path = path_in(s->options.root, "abort");
     err_t e = fs_remove_for_good(s->fs, path);
@@ -610,6 +614,7 @@ static void removed_folder(struct work *w)
 
 void store_discard_folder(struct store *s, const char *path)
 {
+    journal_write(s);   /* After a kill, the journal must not bring back a part of the queues. */
     struct removal *r = must_zero(sizeof *r);
     r->work = (struct work){.run = remove_folder, .done = removed_folder};
     r->fs = s->fs;
@@ -663,6 +668,7 @@ void store_delete_topic(struct store *s, struct slice topic)
     int64_t end = deletion_offset(s, topic);
     deleted_topics_add(&s->deleted_topics, topic, commit_log_first(&s->log),
                        s->checkpoint.resume_offset, end);
+    if (journal_is_on(&s->journal)) journal_add_deletion(&s->journal, topic, end);
     remove_queues(s, topic);
 }
 

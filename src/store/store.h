@@ -64,6 +64,7 @@ struct store_options {
     int64_t sync_timeout_ms;        /* syncFlushTimeout, 5000: then ERR_FLUSH_DISK_TIMEOUT */
     int64_t flush_interval_ms;      /* flushIntervalCommitLog, 500 (ASYNC) */
     int64_t queue_flush_interval_ms;/* flushIntervalConsumeQueue, 1000 */
+    int32_t journal_queues;         /* queueJournalThreshold, 64: from so many queues on, entries go through the queue journal; 0: never */
     struct flush_least log_least;   /* flushCommitLogLeastPages, flushCommitLogThoroughInterval (ASYNC) */
     struct flush_least queue_least; /* flushConsumeQueueLeastPages, flushConsumeQueueThoroughInterval; of all queues together */
     int32_t max_message_bytes;      /* maxMessageSize, 4 MiB: of one body */

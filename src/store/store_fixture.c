@@ -32,6 +32,15 @@ static void arrived(void *ctx, struct slice topic, int32_t queue_id, int64_t fir
     f->arrived_end = end;
 }
 
+static bool uses_journal;
+
+void store_fixture_with_journal(void (*test)(void))
+{
+    uses_journal = true;
+    test();
+    uses_journal = false;
+}
+
 struct store_fixture *store_fixture_new(uint64_t seed)
 {
     struct store_fixture *f = must_zero(sizeof *f);
@@ -49,6 +58,10 @@ struct store_fixture *store_fixture_new(uint64_t seed)
         .arrived = arrived,
         .arrived_ctx = f,
     };
+    if (uses_journal || getenv("JOURNAL")) {
+        f->options.journal_queues = seed % 7 == 3 ? 4 : 1;
+        f->options.queue_least.thorough_ms = 3000;
+    }
     return f;
 }
 

@@ -25,6 +25,8 @@ struct store_fixture {
 };
 
 struct store_fixture *store_fixture_new(uint64_t seed);
+/* Runs a test so that all its stores have a queue journal, with a cycle every three seconds. */
+void store_fixture_with_journal(void (*test)(void));
 void store_fixture_open(struct store_fixture *f);
 /* Closes the store well; the next open is a restart. */
 void store_fixture_close(struct store_fixture *f);

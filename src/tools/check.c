@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-enum { JSON_FILE_MAX = 256 << 20 };
+enum { JSON_FILE_MAX = 1 << 30 };
 
 enum log_step_kind check_record_at(struct check *c, struct view_reader *r, int64_t at, struct log_step *out)
 {

@@ -2,6 +2,7 @@
 
 #include "codec/stored/record.h"
 #include "store/recovery/redispatch.h"
+#include "store/state.h"
 
 /* One queue, entry by entry. */
 struct queue_check {
@@ -176,12 +177,19 @@ static void tell_missing(struct check *c)
 {
     struct map_entry *e;
     char file[PATH_BYTES];
+    bool has_journal = false;   /* A new queue has no folder while its entries are only there. */
+    view_path(&c->v, QUEUE_JOURNAL, file);
+    if (c->v.abort) err_drop(store_file_exists(c->v.fs, file, &has_journal), "the queue is reported either way");
     for (size_t at = 0; (e = map_next(&c->seen, &at));) {
         const struct seen_queue *q = e->value;
         struct slice topic = slice_of(e->key.p, e->key.n - 4);
         if (q->has_folder || !q->records) continue;
         snprintf(file, sizeof file, "%sconsumequeue/%.*s/%d", q->kind == QUEUE_OF_BATCHES ? "batch" : "", SLICE_ARG(topic),
                  (int32_t)get_be32(topic.p + topic.n));
+        if (has_journal) {
+            tell_behind(c, file, q->kind == QUEUE_OF_BATCHES ? "messages" : "entries", 0, q->next);
+            continue;
+        }
         report_add(&c->r, NOTE, file, -1,
             "rebuilds it if the checkpoint counted it and the topic has other queues, or if no "
             "queue exists at all; otherwise run 'skylark store rebuild'",

@@ -283,7 +283,8 @@ static err_t put_checkpoint(struct rebuild *r)
 
 static err_t put_in_place(struct rebuild *r)
 {
-    err_t e = trade(r, "consumequeue");
+    err_t e = trade(r, QUEUE_JOURNAL);
+    if (!e) e = trade(r, "consumequeue");
     if (!e) e = trade(r, "batchconsumequeue");
     if (!e) e = trade(r, "index");
     if (!e) e = fs_sync_folder(r->v.fs, r->v.root);

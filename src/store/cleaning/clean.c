@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "store/compaction/compaction.h"
+#include "store/queue/queue_tail.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -133,6 +134,7 @@ static void begin_round(void *store)
     c->right_hour = c->asked || is_right_hour(&s->options.clean, c->now_ms);
     c->log_first = commit_log_first(&s->log);
     c->log_end = s->visible;
+    c->checkpoint_offset = s->checkpoint.resume_offset;
     c->log_file_bytes = s->options.log_file_bytes;
     choose_log_files(s);
     unused_maps_hand_over(&c->unused, &c->freed);
@@ -152,7 +154,7 @@ static err_t clean_queue(void *ctx, struct consume_queue *q)
     struct walk *walk = ctx;
     struct store *s = walk->s;
     int64_t log_first = commit_log_first(&s->log);
-    bool searches = q->min_log_first != log_first && q->first >= 0 && q->end - q->first > consume_queue_file_entries(q);
+    bool searches = q->min_log_first != log_first && q->first >= 0 && queue_stored_end(q) - q->first > consume_queue_file_entries(q);
     if (searches && walk->searches++ >= SEARCHES_MAX) return NULL;   /* the next round's */
     size_t old = consume_queue_old_files(q, log_first);
     if (store_is_cold(s)) return NULL;   /* the next round's */
@@ -214,7 +216,7 @@ static void round_done(struct work *w)
         mapped_files_forget_first(&s->log.files, c->removed, &c->unused);
         log_info("store.log_files_removed count=%zu log_min=%" PRId64 " used_percent=%d", c->removed, commit_log_first(&s->log), c->used_percent);
     }
-    else if (c->right_hour) c->asked = false;   /* nothing old is left; what was asked during a round has the next one */
+    else if (c->right_hour && c->checkpoint_offset >= c->asked_offset) c->asked = false;   /* nothing old is left; what was asked during a round has the next one */
     retention_apply(&c->retention, &s->queues);
     s->log.spare.full = c->full_folders;
     tell_crowded(s);
@@ -258,6 +260,7 @@ void store_clean_now(struct store *s)
 {
     assert_on_loop(s->tasks);
     s->cleaning.asked = true;
+    s->cleaning.asked_offset = journal_is_on(&s->journal) ? s->visible : -1;
     begin_round(s);
 }
 

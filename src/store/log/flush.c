@@ -1,6 +1,7 @@
 #include "store/state.h"
 
 #include "base/log.h"
+#include "store/queue/queue_tail.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -285,11 +286,14 @@ static void sync_queues(struct work *w)
         q->again = true;
         e = sync_paths(q->fs, buf_slice(&q->paths), WRITE_AGAIN | SYNC);
     }
-    if (!e && !atomic_load(&q->overtaken)) e = flush_checkpoint(q->fs, q->checkpoint_path, &q->checkpoint);
+    if (!e && !q->keeps_checkpoint && !atomic_load(&q->overtaken)) {
+        e = flush_checkpoint(q->fs, q->checkpoint_path, &q->checkpoint);
+        if (!e && q->journal_folder) journal_delete_segments(q->fs, q->journal_folder, q->journal_number);
+    }
     q->e = e;
 }
 
-static void put_path(struct queue_sync *job, struct path_head head, const char *path)
+void flush_add_path(struct queue_sync *job, struct path_head head, const char *path)
 {
     buf_put(&job->paths, &head, sizeof head);
     buf_put(&job->paths, path, strlen(path) + 1);
@@ -299,19 +303,19 @@ static void put_path(struct queue_sync *job, struct path_head head, const char *
 static void put_queue(struct consume_queue *q, struct queue_sync *paths)
 {
     char folder[PATH_BYTES], path[PATH_BYTES];
-    int64_t step = consume_queue_file_entries(q);
-    for (int64_t first = q->dirty_from - q->dirty_from % step; first < q->end; first += step) {
-        int64_t from = q->dirty_from > first ? q->dirty_from : first, to = q->end < first + step ? q->end : first + step;
+    int64_t step = consume_queue_file_entries(q), end = queue_stored_end(q);
+    for (int64_t first = q->dirty_from - q->dirty_from % step; first < end; first += step) {
+        int64_t from = q->dirty_from > first ? q->dirty_from : first, to = end < first + step ? end : first + step;
         int64_t one = queue_kind_entry_bytes(q->kind);
         if (to < from) to = from;
         consume_queue_path(q, first, path);
-        put_path(paths, (struct path_head){.kind = q->kind, .from = (from - first) * one, .to = (to - first) * one}, path);
+        flush_add_path(paths, (struct path_head){.kind = q->kind, .from = (from - first) * one, .to = (to - first) * one}, path);
     }
     if (!q->new_files) return;
     consume_queue_folder(q, folder);
-    put_path(paths, (struct path_head){.folder = true}, folder);
+    flush_add_path(paths, (struct path_head){.folder = true}, folder);
     *strrchr(folder, '/') = 0;     /* the topic's */
-    put_path(paths, (struct path_head){.folder = true}, folder);
+    flush_add_path(paths, (struct path_head){.folder = true}, folder);
     q->new_files = false;
 }
 
@@ -330,9 +334,9 @@ static void queue_sync_begin(struct store *s, struct queue_sync *q)
         list_remove(node);
     }
     for (int i = 0; i < QUEUE_KINDS; i++)
-        if (names[i]) put_path(q, (struct path_head){.folder = true}, files->folder[i]);
+        if (names[i]) flush_add_path(q, (struct path_head){.folder = true}, files->folder[i]);
     /* The root holds that folder only since there is such a topic. */
-    if (names[QUEUE_OF_BATCHES]) put_path(q, (struct path_head){.folder = true}, s->options.root);
+    if (names[QUEUE_OF_BATCHES]) flush_add_path(q, (struct path_head){.folder = true}, s->options.root);
     int64_t sure = s->visible < s->synced ? s->visible : s->synced;
     q->checkpoint = s->checkpoint;
     q->checkpoint.log_ms = s->synced_ms;
@@ -341,6 +345,7 @@ static void queue_sync_begin(struct store *s, struct queue_sync *q)
     q->checkpoint.confirmed = q->checkpoint.queues_offset = q->checkpoint.resume_offset = sure;
     q->checkpoint.messages = files->counted;
     q->checkpoint.counted_at = s->visible;
+    if (journal_is_on(&s->journal)) journal_sync_begins(s, q);
 }
 
 static void forget_paths(struct queue_sync *q)
@@ -360,6 +365,7 @@ static void queues_synced(struct work *w)
     q->e = NULL;
     q->running = false;
     s->queues_in_doubt = e;
+    if (journal_is_on(&s->journal)) journal_sync_ended(s, q, !e);
     if (err_code(e) == ERR_CORRUPT) s->queues_lost = true;
     if (e) {
         log_warn("store.queues_not_synced_again until=\"%s\" text=\"%s\"",
@@ -367,16 +373,22 @@ static void queues_synced(struct work *w)
         err_free(e);
     } else {
         forget_paths(q);
-        s->checkpoint = q->checkpoint;
+        if (!q->keeps_checkpoint) s->checkpoint = s->journal.on_disk = q->checkpoint;
     }
     if (s->closed) store_job_ended(s);
     else flush_arm(s);
 }
 
-static bool checkpoint_is_behind(const struct store *s)
+bool flush_may_checkpoint(const struct store *s)
 {
-    if (store_is_empty(s)) return false;
-    return !s->queues_lost && !s->stuck && s->mode < STORE_BROKEN && s->checkpoint.resume_offset != s->visible;
+    return !store_is_empty(s) && !s->queues_lost && !s->stuck && s->mode < STORE_BROKEN;
+}
+
+static bool queues_want_sync(const struct store *s)
+{
+    if (!flush_may_checkpoint(s)) return false;
+    if (journal_is_on(&s->journal)) return s->queues_in_doubt || journal_wants_sync(s);
+    return s->checkpoint.resume_offset != s->visible;
 }
 
 /* A replica repeats a topic's deletion only if it replays that record, so its checkpoint must not
@@ -389,9 +401,10 @@ static bool awaits_deletion_mark(struct store *s)
 static void queue_timer_fired(void *store)
 {
     struct store *s = store;
-    if (s->queue_sync.running || !checkpoint_is_behind(s)) return;
-    if (awaits_deletion_mark(s) ||
-        (!s->queues_in_doubt && !is_due(s, s->options.queue_least, s->unsynced_entry_bytes, &s->queue_flush_ms))) {
+    if (s->queue_sync.running) return;
+    bool is_urgent = s->queues_in_doubt || journal_needs_sync_soon(s);
+    if (!queues_want_sync(s) || awaits_deletion_mark(s) ||
+        (!is_urgent && !is_due(s, s->options.queue_least, s->unsynced_entry_bytes, &s->queue_flush_ms))) {
         flush_arm(s);
         return;
     }
@@ -424,7 +437,7 @@ void flush_done(struct store *s)
 bool flush_is_idle(const struct store *s)
 {
     bool log_is_idle = !s->log_sync.running && !atomic_load(&s->log_sync.mailed) && !s->log.spare.running;
-    return log_is_idle && !s->queue_sync.running && !s->resync.running;
+    return log_is_idle && !s->queue_sync.running && !s->resync.running && !s->journal.is_working;
 }
 
 static void arm(struct store *s, struct timer *t, bool needed, int64_t delay_ms)
@@ -440,7 +453,9 @@ void flush_arm(struct store *s)
     bool log_is_behind = s->synced < s->log.written && s->mode < STORE_BROKEN;
     if (!sync_flush && !s->log_sync.running && burst_wants_sync(&s->burst, s->synced)) flush_log(s);
     arm(s, &s->log_timer, !sync_flush && log_is_behind && !s->log_sync.running, s->options.flush_interval_ms);
-    arm(s, &s->queue_timer, checkpoint_is_behind(s) && !s->queue_sync.running, s->options.queue_flush_interval_ms);
+    journal_advance(s);
+    bool queues_wait = queues_want_sync(s) || (journal_has_work(s) && flush_may_checkpoint(s));
+    arm(s, &s->queue_timer, queues_wait && !s->queue_sync.running, s->options.queue_flush_interval_ms);
     arm(s, &s->answer_timer, sync_flush && !fifo_empty(&s->appends), s->options.sync_timeout_ms);
 }
 
@@ -473,6 +488,9 @@ static err_t flush_queues_now(struct store *s)
 {
     atomic_store(&s->queue_sync.overtaken, true);
     if (s->queues_lost || store_is_empty(s)) return NULL;
+    if (journal_is_on(&s->journal) && s->synced < s->visible) return NULL;   /* S30: the log's sync has failed */
+    err_t e = journal_stop(s);
+    if (e) return e;
     bool running = s->queue_sync.running;
     struct queue_sync now = {.fs = s->fs, .checkpoint_path = s->checkpoint_path, .again = !running && s->queue_sync.again};
     buf_put_slice(&now.paths, buf_slice(&s->queue_sync.paths));   /* of one that failed, or is not known to have succeeded */
@@ -482,7 +500,7 @@ static err_t flush_queues_now(struct store *s)
     if (!s->queues_lost) sync_queues(&now.work);
     buf_done(&now.paths);
     s->queues_in_doubt = now.e;
-    if (!store_doubts_queues(s)) s->checkpoint = now.checkpoint;
+    if (!store_doubts_queues(s)) s->checkpoint = s->journal.on_disk = now.checkpoint;
     return now.e;
 }
 

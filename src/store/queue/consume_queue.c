@@ -2,6 +2,7 @@
 
 #include "codec/stored/record.h"
 #include "store/log/mapped_file.h"
+#include "store/queue/queue_tail.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -34,6 +35,7 @@ void queue_files_init(struct queue_files *f, struct fs *fs, const char *root, co
     f->ext_folder = must_strdup(path);
     list_init(&f->open);
     list_init(&f->dirty);
+    list_init(&f->all);
 }
 
 void queue_files_done(struct queue_files *f)
@@ -49,6 +51,7 @@ void queue_files_borrow(const struct queue_files *f, struct queue_files *out)
     memcpy(out->file_entries, f->file_entries, sizeof out->file_entries);
     list_init(&out->open);
     list_init(&out->dirty);
+    list_init(&out->all);
 }
 
 struct consume_queue *consume_queue_new(struct queue_files *files, struct queue_topic *topic, int32_t queue_id)
@@ -62,6 +65,8 @@ struct consume_queue *consume_queue_new(struct queue_files *files, struct queue_
     q->min_log_first = -1;
     list_node_init(&q->in_open);
     list_node_init(&q->in_dirty);
+    list_node_init(&q->journal.in_changed);
+    list_add(&files->all, &q->journal.in_cycle);
     list_add(&topic->queues, &q->in_topic);
     return q;
 }
@@ -83,11 +88,33 @@ static void close_file(struct consume_queue *q)
     buf_done(&q->last_page);
 }
 
+static void announce_change(struct consume_queue *q)
+{
+    if (q->files->before_change && !q->deleted) q->files->before_change(q->files->before_change_ctx, q);
+}
+
+static void leave_lists(struct consume_queue *q)
+{
+    queue_tail_cut(q, 0);
+    list_remove(&q->in_dirty);
+    list_remove(&q->journal.in_changed);
+    list_remove(&q->journal.in_cycle);
+}
+
+void consume_queue_mark_deleted(struct consume_queue *q)
+{
+    announce_change(q);
+    consume_queue_rest(q);
+    leave_lists(q);
+    q->deleted = true;
+    consume_queue_count(q);
+}
+
 void consume_queue_free(struct consume_queue *q)
 {
     close_file(q);
     buf_done(&q->pending);
-    list_remove(&q->in_dirty);
+    leave_lists(q);
     list_remove(&q->in_topic);
     free(q);
 }
@@ -107,7 +134,7 @@ void consume_queue_count(struct consume_queue *q)
 
 struct queue_snapshot consume_queue_snapshot(const struct consume_queue *q)
 {
-    struct queue_snapshot s = {.first = q->first, .end = q->end, .kind = q->kind, .queue_id = q->queue_id, .topic_bytes = (uint8_t)q->topic->name.n};
+    struct queue_snapshot s = {.first = q->first, .end = queue_stored_end(q), .kind = q->kind, .queue_id = q->queue_id, .topic_bytes = (uint8_t)q->topic->name.n};
     memcpy(s.topic, q->topic->name.p, s.topic_bytes);
     return s;
 }
@@ -209,7 +236,7 @@ static err_t open_or_make(struct consume_queue *q, int64_t entry)
     return make_file(q, entry);
 }
 
-static void mark_dirty(struct consume_queue *q, int64_t from)
+void consume_queue_mark_dirty(struct consume_queue *q, int64_t from)
 {
     if (list_linked(&q->in_dirty)) {
         if (from < q->dirty_from) q->dirty_from = from;
@@ -278,7 +305,7 @@ static err_t write_in_file(struct consume_queue *q, int64_t entry, const uint8_t
     begin_block(q, at, bytes);
     bool starting = !q->files->cold;   /* what lies behind the end is still to be looked at */
     e = starting ? file_write_at(q->file, at, p, bytes) : write_whole_pages(q, at, slice_of(p, bytes));
-    if (!e) mark_dirty(q, entry);
+    if (!e) consume_queue_mark_dirty(q, entry);
     return e;
 }
 
@@ -290,13 +317,31 @@ static void advance_max(struct consume_queue *q, const uint8_t *end)
     q->max = queue_entry_end(batch_entry_get(end - BATCH_ENTRY_BYTES));
 }
 
+/* Returns how many of the bytes from this entry on lie in its file. */
+static size_t bytes_in_file(const struct consume_queue *q, int64_t entry, size_t bytes)
+{
+    size_t left = (size_t)((file_first(q, entry) + consume_queue_file_entries(q) - entry) * entry_bytes(q));
+    return bytes < left ? bytes : left;
+}
+
+static err_t write_tail(struct consume_queue *q)
+{
+    announce_change(q);
+    while (q->tail.n) {
+        size_t n = bytes_in_file(q, queue_stored_end(q), q->tail.n);
+        err_t e = write_in_file(q, queue_stored_end(q), q->tail.p, n);
+        if (e) return e;
+        queue_tail_drop_oldest(q, (int64_t)n / entry_bytes(q));
+    }
+    return NULL;
+}
+
 err_t consume_queue_write(struct consume_queue *q)
 {
     size_t done = 0;
-    err_t e = NULL;
+    err_t e = q->pending.n ? write_tail(q) : NULL;
     while (done < q->pending.n && !e) {
-        size_t left = (size_t)((file_first(q, q->end) + consume_queue_file_entries(q) - q->end) * entry_bytes(q));
-        size_t n = q->pending.n - done < left ? q->pending.n - done : left;
+        size_t n = bytes_in_file(q, q->end, q->pending.n - done);
         e = write_in_file(q, q->end, q->pending.p + done, n);
         if (e) break;
         done += n;
@@ -324,7 +369,7 @@ static err_t overwrite_in_file(struct consume_queue *q, int64_t entry, const str
     if (e) return e;
     for (size_t i = 0; i < n; i++) consume_queue_encode(q, &entries[i], &bytes);
     e = file_write_at(q->file, (entry - q->file_first) * entry_bytes(q), bytes.p, bytes.n);
-    mark_dirty(q, entry);
+    consume_queue_mark_dirty(q, entry);
     buf_done(&bytes);
     return e;
 }
@@ -347,9 +392,12 @@ err_t consume_queue_begin_at(struct consume_queue *q, int64_t queue_offset)
     assert(q->pending.n == 0 && q->kind == QUEUE_OF_SINGLES);
     char folder[PATH_BYTES];
     consume_queue_folder(q, folder);
+    announce_change(q);
     close_file(q);
     err_t e = fs_remove_tree(q->files->fs, folder);
     if (e) return e;
+    queue_tail_cut(q, 0);
+    q->journal.due_end = 0;
     q->first = q->min_log_first = -1;
     q->end = file_first(q, queue_offset);
     struct queue_entry filler = queue_entry_filler();
@@ -383,16 +431,25 @@ static int64_t seen_from(const struct consume_queue *q, int64_t from)
     return from < q->seen_first ? 0 : q->seen_first + (int64_t)q->seen.n / entry_bytes(q) - from;
 }
 
-size_t consume_queue_read(struct consume_queue *q, int64_t from, size_t n, struct queue_entry *out)
+static size_t read_file(struct consume_queue *q, int64_t from, size_t n, struct queue_entry *out)
 {
     enum { AT_ONCE = 128 };
-    if (from < 0 || from >= q->end || !n) return 0;
-    int64_t left = min_of(file_first(q, from) + consume_queue_file_entries(q), q->end) - from;
+    int64_t left = min_of(file_first(q, from) + consume_queue_file_entries(q), queue_stored_end(q)) - from;
     int64_t count = min_of(n < AT_ONCE ? (int64_t)n : AT_ONCE, left), ahead = min_of(AHEAD_BYTES / entry_bytes(q), left);
     if (seen_from(q, from) < count) see(q, from, count > 1 && count < ahead ? ahead : count);
     count = min_of(count, seen_from(q, from));
     for (int64_t i = 0; i < count; i++) out[i] = get_entry(q, q->seen.p + (from + i - q->seen_first) * entry_bytes(q), from + i);
     return (size_t)count;
+}
+
+size_t consume_queue_read(struct consume_queue *q, int64_t from, size_t n, struct queue_entry *out)
+{
+    if (from < 0 || from >= q->end || !n) return 0;
+    int64_t stored = queue_stored_end(q);
+    size_t got = from < stored ? read_file(q, from, n, out) : 0;
+    if (from + (int64_t)got < stored) return got;
+    for (; got < n && from + (int64_t)got < q->end; got++) out[got] = queue_tail_get(q, from + (int64_t)got);
+    return got;
 }
 
 static bool get_written(struct consume_queue *q, int64_t at, struct queue_entry *out) { return consume_queue_get(q, at, out) && queue_entry_is_written(*out); }
@@ -447,6 +504,9 @@ static void find_max(struct consume_queue *q)
 
 void consume_queue_cut(struct consume_queue *q, int64_t end)
 {
+    announce_change(q);
+    queue_tail_cut(q, end);
+    if (q->journal.due_end > end) q->journal.due_end = end;
     q->end = end;
     q->min_log_first = -1;
     buf_clear(&q->pending);
@@ -651,6 +711,20 @@ err_t consume_queue_load(struct consume_queue *q, int64_t log_limit)
     return e;
 }
 
+err_t consume_queue_skip_deleted_files(struct consume_queue *q)
+{
+    char folder[PATH_BYTES];
+    struct buf starts = BUF_EMPTY;
+    int64_t stored = queue_stored_end(q);
+    if (q->first < 0 || stored - q->first <= consume_queue_file_entries(q)) return NULL;
+    consume_queue_folder(q, folder);
+    err_t e = fs_list(q->files->fs, folder, collect_file, &starts);
+    int64_t first = !e && starts.n ? file_first(q, start_at(q, &starts, 0)) : 0;
+    if (first > q->first && first < stored) q->first = first;
+    buf_done(&starts);
+    return e;
+}
+
 /* Zeros from an entry to the end of its file: cut shorter, then longer again. */
 static err_t clear_behind(struct consume_queue *q, int64_t entry)
 {
@@ -658,7 +732,7 @@ static err_t clear_behind(struct consume_queue *q, int64_t entry)
     if (e) return e;
     e = file_set_size(q->file, (entry - q->file_first) * entry_bytes(q));
     if (!e) e = file_set_size(q->file, file_bytes(q));
-    if (!e) mark_dirty(q, entry);
+    if (!e) consume_queue_mark_dirty(q, entry);
     return e;
 }
 
@@ -667,7 +741,9 @@ err_t consume_queue_trim(struct consume_queue *q)
     char folder[PATH_BYTES], path[PATH_BYTES];
     struct buf starts = BUF_EMPTY;
     consume_queue_folder(q, folder);
-    err_t e = fs_list(q->files->fs, folder, collect_file, &starts);
+    err_t e = write_tail(q);
+    if (e) return e;
+    e = fs_list(q->files->fs, folder, collect_file, &starts);
     size_t count = starts.n / sizeof(int64_t);
     bool kept = false;
     for (size_t i = 0; i < count && !e; i++) {
@@ -681,7 +757,7 @@ err_t consume_queue_trim(struct consume_queue *q)
         entry_path(q, first, path);
         e = fs_remove(q->files->fs, path);
         q->new_files = true;                         /* if the file came back, so would its old entries: S6 */
-        mark_dirty(q, q->end > 0 ? q->end - 1 : 0);
+        consume_queue_mark_dirty(q, q->end > 0 ? q->end - 1 : 0);
     }
     if (!kept) q->first = -1;
     buf_done(&starts);
@@ -885,8 +961,9 @@ int64_t consume_queue_seek(struct consume_queue *q, int64_t queue_offset)
 size_t consume_queue_old_files(struct consume_queue *q, int64_t log_first)
 {
     int64_t step = consume_queue_file_entries(q);
-    if (q->first < 0 || q->end - q->first <= step) return 0;   /* the usual case costs nothing */
-    int64_t keep = file_first(q, consume_queue_min_entry(q, log_first)), last = file_first(q, q->end - 1);
+    int64_t stored = queue_stored_end(q);
+    if (q->first < 0 || stored - q->first <= step) return 0;   /* the usual case costs nothing */
+    int64_t keep = file_first(q, consume_queue_min_entry(q, log_first)), last = file_first(q, stored - 1);
     if (keep > last) keep = last;
     return keep > q->first ? (size_t)((keep - q->first) / step) : 0;
 }

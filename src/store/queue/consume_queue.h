@@ -1,8 +1,8 @@
 /* consume_queue.h - where the messages of one queue lie in the commit log.
  * Shape    entries (codec/stored/queue_entry.h) in files of `file_entries` of them, zeros behind the last one. An entry stands for one message,
  *          and its number is the message's queue offset; or, in a queue of batches, for a record of one or more, and says which they are
- *          |<- on disk, readable ->|<- pending: to be written ->|
- *          first                  end
+ *          |<- readable: on disk, or in the tail (queue_tail.h) ->|<- pending: to be written ->|
+ *          first                                                 end
  * Facts    docs/protocol/store.md 3
  * Units    first, end, min and what is called an entry count entries; queue_offset, next and max count messages. Where an entry is a
  *          message the two are the same
@@ -34,6 +34,22 @@ struct queue_files {
     size_t open_count;
     int64_t counted;            /* the sum of `counted` of all queues (S19) */
     struct list dirty;          /* queues with entries that were not synced */
+    struct list all;            /* every queue that the journal's cycle does not still have to visit */
+    size_t tail_bytes;          /* of all queues */
+    size_t tail_count;          /* queues with a tail */
+    /* Called before a queue is deleted, or its end is changed in its files. May be NULL. */
+    void (*before_change)(void *ctx, struct consume_queue *q);
+    void *before_change_ctx;
+};
+
+/* What the queue journal keeps for each queue. */
+struct queue_in_journal {
+    uint32_t generation;        /* of the segment that `id` and `due_end` belong to */
+    uint32_t id;
+    struct list_node in_changed;
+    struct list_node in_cycle;
+    int64_t due_end;            /* this cycle writes the entries before it */
+    uint16_t write_item;        /* its place in the running write-back, from 1; 0: none */
 };
 
 struct queue_topic {
@@ -45,26 +61,11 @@ struct queue_topic {
 struct consume_queue {
     struct queue_files *files;
     struct queue_topic *topic;
-    struct list_node in_topic;
-    struct list_node in_open;
-    struct list_node in_dirty;
-    struct file *file;          /* the open one, or NULL */
-    int64_t file_first;         /* its first entry */
     int64_t first;              /* entry where the first file begins; -1: there is no file */
-    int64_t end;                /* S2: entries below it are written and visible */
+    int64_t end;                /* S2: entries below it are visible */
     int64_t max;                /* of a queue of batches: queue_offset behind the last message of the entries below `end` */
     int64_t next;               /* queue_offset of the next message */
-    int64_t min;                /* first entry whose record is still in the log … */
-    int64_t min_offset;         /* … the queue_offset of its first message … */
-    int64_t min_log_first;      /* … when that began here; -1: not known */
-    int64_t expired_below;      /* entries before it are older than their topic wants them; retention.h */
-    int64_t inherited;          /* entries before it were there when the store was opened */
     int64_t counted;            /* consume_queue_max() as it was last counted */
-    int64_t dirty_from;         /* first entry that was not synced */
-    struct buf pending;
-    struct buf last_page;       /* what lies before `end` in its page; empty when that is not known, as without an open file */
-    struct buf seen;            /* entries of the open file as they were last read, for who reads on … */
-    int64_t seen_first;         /* … from this one on */
     enum queue_kind kind;
     int32_t queue_id;
     bool touched;               /* on the list of queues that this dispatch changes */
@@ -72,9 +73,27 @@ struct consume_queue {
     bool half_made;             /* a file once got its name and not its size: a name is no proof here */
     bool spoiled;               /* while the store is opened: entries are missing at its end */
     bool deleted;
+    bool is_replacement;        /* of a queue that a replica has restarted */
+    struct buf tail;
+    struct buf pending;
+    struct queue_in_journal journal;   /* An append uses only the fields up to here. */
+    struct list_node in_topic;
+    struct list_node in_open;
+    struct list_node in_dirty;
+    struct file *file;          /* the open one, or NULL */
+    int64_t file_first;         /* its first entry */
+    int64_t min;                /* first entry whose record is still in the log … */
+    int64_t min_offset;         /* … the queue_offset of its first message … */
+    int64_t min_log_first;      /* … when that began here; -1: not known */
+    int64_t expired_below;      /* entries before it are older than their topic wants them; retention.h */
+    int64_t inherited;          /* entries before it were there when the store was opened */
+    int64_t dirty_from;         /* first entry that was not synced */
+    struct buf last_page;       /* what lies before `end` in its page; empty when that is not known, as without an open file */
+    struct buf seen;            /* entries of the open file as they were last read, for who reads on … */
+    int64_t seen_first;         /* … from this one on */
 };
 
-/* What a worker is told of a queue … */
+/* What a worker is told of a queue, which is only what its files have … */
 struct queue_snapshot {
     int64_t first, end;
     enum queue_kind kind;
@@ -136,7 +155,13 @@ bool consume_queue_any(struct consume_queue *q, int64_t entry, struct queue_entr
 bool consume_queue_last(struct consume_queue *q, struct queue_entry *out);
 /* The offset behind the last message, pending or not. */
 int64_t consume_queue_pending_end(const struct consume_queue *q);
-/* Writes what is pending: one write, or one for each file it reaches into. What fails stays pending. */
+/* The files have entries from this one on that the next sync must cover. */
+void consume_queue_mark_dirty(struct consume_queue *q, int64_t from);
+/* Moves `first` past files that cleaning has deleted. */
+err_t consume_queue_skip_deleted_files(struct consume_queue *q) MUST_CHECK;
+/* Takes the queue out of the journal, the next sync and the sum of all queues. */
+void consume_queue_mark_deleted(struct consume_queue *q);
+/* Writes what is pending, after the tail: one write, or one for each file it reaches into. What fails stays pending. */
 err_t consume_queue_write(struct consume_queue *q) MUST_CHECK;
 /* Makes the files that are missing for the entries [from, to). */
 err_t consume_queue_make_files(struct consume_queue *q, int64_t from, int64_t to) MUST_CHECK;

@@ -76,6 +76,28 @@ err_t deleted_topics_load(struct deleted_topics *d)
     return NULL;
 }
 
+static err_t write_now(struct deleted_topics *d)
+{
+    struct buf text = BUF_EMPTY;
+    encode(d, &text);
+    err_t e = fs_replace_file(d->saver.fs, d->saver.path, buf_slice(&text));
+    buf_done(&text);
+    return e;
+}
+
+err_t deleted_topics_merge(struct deleted_topics *d, const struct map *ends)
+{
+    bool changed = false;
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(ends, &at));) {
+        int64_t end = *(const int64_t *)e->value;
+        if (end <= deleted_topics_end(d, e->key)) continue;
+        put(d, e->key, end);
+        changed = true;
+    }
+    return changed ? write_now(d) : NULL;
+}
+
 err_t deleted_topics_fit(struct deleted_topics *d, int64_t first, int64_t end)
 {
     bool changed = false;
@@ -87,12 +109,7 @@ err_t deleted_topics_fit(struct deleted_topics *d, int64_t first, int64_t end)
         if (*value > end) *value = end;
         if (*value <= first) free(map_remove(&d->ends, e->key));
     }
-    if (!changed) return NULL;
-    struct buf text = BUF_EMPTY;
-    encode(d, &text);
-    err_t failed = fs_replace_file(d->saver.fs, d->saver.path, buf_slice(&text));
-    buf_done(&text);
-    return failed;
+    return changed ? write_now(d) : NULL;
 }
 
 /* Light queues come and go by the thousand: one is remembered while a start might make its entries anew. */

@@ -25,6 +25,8 @@ err_t deleted_topics_load(struct deleted_topics *d) MUST_CHECK;
 /* The log has [first, end) now. What lies before it is forgotten; and no record that is still to come is one of a topic's that was
  * deleted, although the log lost its end: on disk when this returns. Blocks. */
 err_t deleted_topics_fit(struct deleted_topics *d, int64_t first, int64_t end) MUST_CHECK;
+/* Adds deletions that the file lacks, from a map like `ends`; they are on disk when this returns. Blocks. */
+err_t deleted_topics_merge(struct deleted_topics *d, const struct map *ends) MUST_CHECK;
 /* The log has [first, end); what lies before on_disk, and is in queues, is on disk there. */
 void deleted_topics_add(struct deleted_topics *d, struct slice topic, int64_t first, int64_t on_disk, int64_t end);
 /* Records of that name before this position belonged to a topic that was deleted; 0 when none was. */

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "codec/stored/record.h"
+#include "store/queue/queue_tail.h"
 
 #include <inttypes.h>
 
@@ -140,14 +141,15 @@ static void search_ended(struct work *w)
 static void meet(struct store *s, struct consume_queue *q, int64_t entry)
 {
     struct mend *m = &s->mend;
-    if (s->closed || store_is_cold(s)) return;
+    if (s->closed || store_is_cold(s) || entry >= queue_stored_end(q)) return;
     cold_meet_gap(&s->cold);
     if (m->running || m->pause.armed) return;
     int64_t log_first = commit_log_first(&s->log), deleted = deleted_topics_end(&s->deleted_topics, q->topic->name);
+    int64_t log_end = q->tail.n ? queue_tail_get(q, queue_stored_end(q)).log_offset : s->visible;
     m->queue = q;
     m->gap = (struct gap){
         .queue = consume_queue_snapshot(q), .files = q->files, .folders = &s->log_folders, .delay_levels = s->options.delay_levels,
-        .log_file_bytes = s->options.log_file_bytes, .log_first = deleted > log_first ? deleted : log_first, .log_end = s->visible, .around = entry,
+        .log_file_bytes = s->options.log_file_bytes, .log_first = deleted > log_first ? deleted : log_first, .log_end = log_end, .around = entry,
     };
     m->running = true;
     tasks_work(s->tasks, &m->work);
@@ -164,7 +166,8 @@ static void give_up(struct mend *m)
 bool mend_find(struct store *s, struct consume_queue *q, int64_t entry, struct queue_entry e, struct slice *out)
 {
     if (commit_log_find(&s->log, e.log_offset, e.size, out)) return true;
-    bool blames_record = damage_has_record(&s->log.damage, e.log_offset) ||
+    bool blames_record = entry >= queue_stored_end(q) ||
+                         damage_has_record(&s->log.damage, e.log_offset) ||
                          was_searched(&s->mend, q, entry, false);
     bool names_record = queue_entry_is_written(e) && !queue_entry_is_filler(e);
     if (names_record && repair_holds_reader(s, e.log_offset, blames_record)) return false;

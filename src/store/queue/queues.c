@@ -182,10 +182,7 @@ static void retire_queue(struct queues *qs, struct consume_queue *q)
 {
     uint8_t key[QUEUE_KEY_BYTES];
     map_remove(&qs->by_key, queue_key(q->topic->name, q->queue_id, key));
-    consume_queue_rest(q);
-    list_remove(&q->in_dirty);
-    q->deleted = true;
-    consume_queue_count(q);
+    consume_queue_mark_deleted(q);
     list_remove(&q->in_topic);
     list_add(&qs->graveyard.queues, &q->in_topic);
     q->topic = &qs->graveyard;
@@ -196,7 +193,9 @@ struct consume_queue *queues_replace(struct queues *qs, struct consume_queue *q)
     struct slice topic = q->topic->name;
     retire_queue(qs, q);
     *recent_of(qs, q->queue_id) = NULL;
-    return queues_get(qs, topic, q->queue_id, q->kind);
+    q = queues_get(qs, topic, q->queue_id, q->kind);
+    q->is_replacement = true;
+    return q;
 }
 
 void queues_delete(struct queues *qs, struct slice topic)
@@ -207,6 +206,14 @@ void queues_delete(struct queues *qs, struct slice topic)
     memset(qs->recent, 0, sizeof qs->recent);
     qs->light -= name_is_lmq(t->name);
     free_topic(t);
+}
+
+void queues_remove(struct queues *qs, struct consume_queue *q)
+{
+    struct queue_topic *t = q->topic;
+    retire_queue(qs, q);
+    *recent_of(qs, q->queue_id) = NULL;
+    if (list_empty(&t->queues)) queues_delete(qs, t->name);
 }
 
 void queues_bury(struct queues *qs)

@@ -46,6 +46,8 @@ void queues_each_of(struct queues *qs, struct slice topic, void (*each)(struct c
 void queues_delete(struct queues *qs, struct slice topic);
 /* Deletes one queue in the same way, and returns an empty one in its place. */
 struct consume_queue *queues_replace(struct queues *qs, struct consume_queue *q);
+/* Deletes one queue in the same way, and its topic with the last one. */
+void queues_remove(struct queues *qs, struct consume_queue *q);
 /* Nothing points to deleted queues any more. */
 void queues_bury(struct queues *qs);
 

@@ -20,7 +20,8 @@
  *   4. keep of each queue the entries that are surely right                      load_queues(), check_count()
  *   5. write the entries of all records behind them                              redispatch()
  *   6. clear what lies behind the last entry of each queue                       trim
- * After a good stop step 2 begins at the end, and nothing is left to do for the others. */
+ * After a good stop step 2 begins at the end, and nothing is left to do for the others. A queue journal replaces step 4, and
+ * leaves only the last records to steps 5 and 6, unless something is in doubt (journal/restore.c). */
 
 enum {
     MARGIN_MS = 3000,                /* the original's: times in the checkpoint are not exact */
@@ -49,6 +50,7 @@ struct recovery {
     int64_t spoiled;                 /* a queue's end is damaged: records from here on are looked at again; INT64_MAX: none is */
     int64_t unknown;                 /* what lies before it is looked at for spoiled queues alone */
     int64_t counted_early;           /* messages from `from` on that the checkpoint has counted already */
+    int64_t journaled;               /* the queue journal gave the entries of the records before it; -1: it gave none */
     int64_t told;                    /* the progress, as far as it was told */
 };
 
@@ -259,7 +261,9 @@ static void scan(struct recovery *r)
 {
     int64_t at = r->from, resume = r->s->checkpoint.resume_offset;
     const struct mapped_file *f;
+    int64_t marked = r->s->replication.truncated ? 0 : r->s->journal.log_synced;
     if (resume > at && mapped_files_at(&r->log->files, resume)) r->reaches = resume;
+    if (marked > at && marked > resume && mapped_files_at(&r->log->files, marked)) r->reaches = marked;
     r->visible = at;
     while ((f = mapped_files_at(&r->log->files, at))) {
         size_t damaged = damage_count(&r->log->damage);
@@ -398,7 +402,7 @@ static err_t check_count(struct recovery *r)
 {
     struct queues *queues = &r->s->queues;
     err_t e = queues_each(queues, count_queue, NULL);
-    if (e || !count_holds(r)) return e;
+    if (e || r->journaled >= 0 || !count_holds(r)) return e;
     int64_t expected = r->s->checkpoint.messages - r->counted_early;
     if (queues->files.counted >= expected) return NULL;
     log_warn("store.queues_behind messages=%" PRId64 " expected=%" PRId64 " text=\"consume queue "
@@ -483,6 +487,7 @@ static err_t redispatch(struct recovery *r, int64_t from)
 /* Everything that the queues on disk do not know. */
 static int64_t start_of_unknown(const struct recovery *r)
 {
+    if (r->journaled >= 0) return r->journaled;
     if (r->dispatched < 0) return commit_log_first(r->log);   /* no queues at all, say their folder was removed */
     if (r->abnormal || r->dispatched >= r->from) return r->from;
     const struct mapped_file *f = mapped_files_at(&r->log->files, r->dispatched);
@@ -504,7 +509,7 @@ static err_t finish_queue(void *ctx, struct consume_queue *q)
     int64_t before = q->end;
     err_t e = consume_queue_write(q);
     if (e) return e;
-    if (r->abnormal || q->spoiled || q->end != before || list_linked(&q->in_dirty)) e = consume_queue_trim(q);
+    if ((r->abnormal && r->journaled < 0) || q->spoiled || q->end != before || list_linked(&q->in_dirty)) e = consume_queue_trim(q);
     q->next = consume_queue_max(q);
     q->inherited = q->end;
     consume_queue_count(q);
@@ -540,7 +545,9 @@ static err_t start_empty(struct store *s)
     if (s->queues.by_key.count)
         log_warn("store.no_log queues=%zu text=\"no commit log found; deleting the consume "
                  "queues\"", s->queues.by_key.count);
-    err_t e = fs_remove_tree(s->fs, folder[QUEUE_OF_BATCHES]);
+    s->checkpoint = s->journal.on_disk;
+    err_t e = journal_discard(s);
+    if (!e) e = fs_remove_tree(s->fs, folder[QUEUE_OF_BATCHES]);
     if (!e) e = fs_remove_tree(s->fs, folder[QUEUE_OF_SINGLES]);
     if (!e) e = fs_make_folder(s->fs, folder[QUEUE_OF_SINGLES]);
     if (!e) e = fs_sync_folder(s->fs, s->options.root);   /* S10: what lies in a folder without a name is lost with it */
@@ -563,10 +570,13 @@ err_t recovery_run(struct store *s, bool abnormal)
     scan(&r);
     e = cut_log(&r);
     if (e) return e;
-    e = undo_lost_deletions(&r);
+    e = journal_restore(s, (struct journal_log_facts){r.from, r.end, r.visible}, &r.journaled);
+    if (!e) e = undo_lost_deletions(&r);
     bool as_stopped = !e && !abnormal && !r.restored.count;
     if (as_stopped && queue_ends_load(&s->queues, s->tasks, s->options.root, r.visible))
         r.dispatched = r.visible;
+    else if (r.journaled >= 0)
+        r.dispatched = r.journaled;
     else if (!e)
         e = load_queues(&r);
     if (!e) e = check_count(&r);
@@ -574,11 +584,17 @@ err_t recovery_run(struct store *s, bool abnormal)
     if (!e && !r.restored.count)
         e = deleted_topics_fit(&s->deleted_topics, commit_log_first(&s->log), r.end);
     r.unknown = start_of_unknown(&r);
+    if (!e && r.journaled >= 0) e = sync_log(&r);   /* S30 */
     if (!e) e = redispatch(&r, start_of_redispatch(&r));
     if (!e) e = queues_each(&s->queues, finish_queue, &r);
-    if (!e && abnormal) e = sync_log(&r);
+    if (!e && abnormal && r.journaled < 0) e = sync_log(&r);
     if (!e) mapped_files_seal(&s->log.files, s->log.written);
     s->visible = r.visible;
+    if (r.journaled >= 0) {   /* Cleaning and compaction rely only on the file (S29). */
+        int64_t index_ms = s->checkpoint.index_ms;
+        s->checkpoint = s->journal.on_disk;
+        s->checkpoint.index_ms = index_ms;
+    }
     map_done(&r.restored);
     log_debug("store.open root=\"%s\" last_stop=%s log_end=%" PRId64 " scanned_from=%" PRId64, s->options.root,
               abnormal ? "abnormal" : "good", r.end, r.from);

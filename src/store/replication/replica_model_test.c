@@ -339,11 +339,21 @@ static void print_failed_seed(void)
         fprintf(stderr, "seed %" PRIu64 " failed in the replica model\n", running_seed);
 }
 
-TEST(model, a_replica_equals_its_leader_through_crashes_and_failovers)
+static void run_all_seeds(void)
 {
     uint64_t first = store_fixture_first_seed();
     atexit(print_failed_seed);
     for (running_seed = first; running_seed < first + store_fixture_seeds(); running_seed++)
         run(running_seed);
     running_seed = 0;
+}
+
+TEST(model, a_replica_equals_its_leader_through_crashes_and_failovers)
+{
+    run_all_seeds();
+}
+
+TEST(model, journal_keeps_a_replica_equal_to_its_leader)
+{
+    store_fixture_with_journal(run_all_seeds);
 }

@@ -112,8 +112,8 @@ static err_t cut_log(const struct target *t, int64_t offset)
 static err_t remove_derived_files(const struct target *t)
 {
     static const char *const names[] = {
-        "checkpoint", "consumequeue", "batchconsumequeue", "consumequeue_ext",
-        "index",      "compaction",   "queue-ends",        DELETED_TOPICS,
+        "checkpoint", "consumequeue", "batchconsumequeue", "consumequeue_ext", "index",
+        "compaction", "queue-ends",   DELETED_TOPICS,      QUEUE_JOURNAL,
     };
     char path[PATH_BYTES];
     err_t e = NULL;
