@@ -67,6 +67,10 @@ static void configure_broker(struct server *s)
     set(s, "flushDiskType", s->cluster->sync_flush ? "SYNC_FLUSH" : "ASYNC_FLUSH");
     set(s, "mappedFileSizeCommitLog", "131072");
     set(s, "mappedFileSizeConsumeQueue", "2000");
+    if (s->cluster->seed % 8 < 2) {
+        set(s, "queueJournalThreshold", "1");
+        set(s, "flushConsumeQueueThoroughInterval", "5000");
+    }
     set(s, "maxHashSlotNum", "1000");
     set(s, "maxIndexNum", "4000");
     set(s, "registerNameServerPeriod", "10000");

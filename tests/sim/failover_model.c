@@ -411,6 +411,10 @@ struct model_result failover_model_run(uint64_t seed)
     options.quiet = true;
     options.async_flush = !random_below(&choices, 4);
     options.settings[0] = min_copies == 2 ? "minInSyncReplicas=2" : "minInSyncReplicas=1";
+    if (seed % 4 == 0) {
+        options.settings[1] = "queueJournalThreshold=1";
+        options.settings[2] = "flushConsumeQueueThoroughInterval=5000";
+    }
 
     struct world *w = world_new(seed, &options, min_copies);
     if (random_below(&choices, 2)) sim_tune(w->sim)->window_max_bytes = 8192;
