@@ -175,6 +175,7 @@ room(broker
     why/survey.c
     why/verdict.c
   TESTS
+    disk/send_pacer_test.c
     filters/filters_test.c
     hold/hold_test.c
     locks/locks_test.c

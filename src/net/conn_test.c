@@ -174,6 +174,27 @@ TEST(conn, what_is_held_hands_over_nothing_and_loses_nothing)
     }
 }
 
+TEST(conn, paused_input_resumes_by_itself_unless_it_is_held)
+{
+    for (int held = 0; held < 2; held++) {
+        struct world w;
+        start(&w, 61);
+        struct buf sent = make_units(&w, 20);
+        EXPECT(conn_pause_input(w.conn, 10000));
+        EXPECT(!conn_pause_input(w.conn, 60000));
+        conn_hold(w.conn, held);
+        send_in_pieces(&w, buf_slice(&sent));
+        EXPECT_EQ(w.count, 0);
+        sim_run_for(w.sim, 10000);
+        EXPECT_EQ(w.count, held ? 0 : 20);
+        conn_hold(w.conn, false);
+        sim_run_for(w.sim, 1000);
+        EXPECT(slice_eq(buf_slice(&w.units), buf_slice(&sent)));
+        buf_done(&sent);
+        stop(&w);
+    }
+}
+
 TEST(conn, units_come_whole_and_in_order_however_the_bytes_arrive)
 {
     for (uint64_t seed = 1; seed <= 30; seed++) {

@@ -7,6 +7,7 @@ room_test(flow_test
     accounts_flow.c
     assign_flow.c
     batch_flow.c
+    catch_up_flow.c
     pull_flow.c
     filter_flow.c
     cold_flow.c

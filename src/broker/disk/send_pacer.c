@@ -98,10 +98,11 @@ static enum verdict judge_reader(struct send_pacer *pacer, struct pacer_reader *
     int64_t span_ms = now->mono_ms - reader->start.mono_ms;
     if (span_ms < PACER_WINDOW_MS / 2) return SERVED;
     count_disk_wait(reader, now->mono_ms);
-    bool starved = is_starved(pacer, reader, span_ms);
     bool is_gone =
         reader->last.mono_ms < reader->start.mono_ms && reader->cold_until_ms <= now->mono_ms;
     int64_t advanced = reader->position - reader->start_position;
+    /* A reader that repeats an offset, or whose filter hides its position, earns no pause. */
+    bool starved = (advanced > 0 || reader->cold_until_ms) && is_starved(pacer, reader, span_ms);
     bool is_short = advanced * 100 < (now->log_end - reader->start.log_end) * read_percent;
 
     reader->start = *now;

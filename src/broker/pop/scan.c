@@ -1,5 +1,6 @@
 #include "broker/pop/pop_state.h"
 
+#include "broker/disk/catch_up.h"
 #include "broker/handlers.h"
 #include "broker/intake/traffic.h"
 #include "broker/replicated/replicated.h"
@@ -303,6 +304,8 @@ static void read_queue(struct poll *poll, const struct scanned *t, struct lease_
     for (;;) {
         int64_t at = q->next;
         read_some(poll, t, q->queue_id, at, poll->header->max_msg_nums - (int64_t)poll->messages, &r);
+        struct catch_up_reader reader = {poll->header->consumer_group, t->topic->config.name, q->queue_id, .pops = true};
+        catch_up_note_read(poll->pop->broker, poll->call, &reader, &r);
         if (poll->cold) return;
         if (r.status == READ_FOUND) {
             take(poll, t, q, at, &r);

@@ -1,4 +1,5 @@
 #include "broker/access.h"
+#include "broker/disk/catch_up.h"
 #include "broker/disk/cold_control.h"
 #include "broker/disk/disk.h"
 #include "broker/feature.h"
@@ -448,6 +449,8 @@ static void pull(struct broker *b, struct call *call, const struct pull_header *
     cold_control_note(b, h->consumer_group, feature_disk(b)->fetched_bytes);
     read_for(b, h, name, h->queue_offset, filter, &r);
     if (hold_back(b, call, h)) return;
+    struct catch_up_reader reader = {h->consumer_group, h->topic, h->queue_id};
+    catch_up_note_read(b, call, &reader, &r);
     if (disk_again(b, call)) return;
     bool may_wait = h->sys_flag & PULL_MAY_WAIT && h->suspend_timeout_millis > 0 && !call->oneway;
     if (returns_to_master(b, &r)) may_wait = false;

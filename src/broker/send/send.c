@@ -1,3 +1,4 @@
+#include "broker/disk/catch_up.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
 #include "broker/intake/dead_letter.h"
@@ -268,6 +269,7 @@ static void send(struct broker *b, struct call *call, const struct header_kind *
     struct send_header h;
     const struct topic *topic;
     struct buf retried = BUF_EMPTY;
+    catch_up_note_send(b, call);
     err_t e = header_decode(kind, call->frame, &h);
     if (!e && b->cfg->store.min_in_sync_replicas > 1) e = pair_check_send(b);
     if (!e) e = intake_topic(b, call, &h, &topic);

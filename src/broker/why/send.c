@@ -1,5 +1,6 @@
 /* Why is a send refused? (90013; docs/protocol/why.md) */
 #include "broker/access.h"
+#include "broker/disk/catch_up.h"
 #include "broker/handlers.h"
 #include "broker/intake/intake_state.h"
 #include "broker/replication_status.h"
@@ -94,6 +95,19 @@ static void what_was_refused(struct broker *b, struct slice topic, struct answer
                "from %s: %s", ago, r->client, r->text);
 }
 
+static void check_pacing(struct broker *b, struct answer_text *a)
+{
+    struct slice reader;
+    int32_t percent = catch_up_paused_percent(b, &reader);
+    if (!percent) return;
+    answer_fact(a, "pausedPercent", "%d", percent);
+    answer_fact(a, "pausedFor", "%.*s", SLICE_ARG(reader));
+    answer_say(a, "a valid message would be accepted, but producers are paused for %d percent of "
+               "the time so that %.*s catches up (catchUpReadPercent=%d). To let its backlog grow "
+               "instead, run 'skylark admin broker config set catchUpReadPercent 0'", percent,
+               SLICE_ARG(reader), b->cfg->broker.catch_up_percent);
+}
+
 void handle_why_send(struct broker *b, struct call *call)
 {
     struct why_send_header h;
@@ -111,6 +125,7 @@ void handle_why_send(struct broker *b, struct call *call)
     check_replication(b, &a);
     may_the_topic(b, h.topic, &a);
     what_was_refused(b, h.topic, &a);
+    check_pacing(b, &a);
     answer_say(&a, "a valid message would be accepted, and no recent send to this topic was "
                "rejected. If sends fail, check the producer's log and server address");
     reply_bean(call, NULL, NULL, &why_bean, &a.why);

@@ -2,6 +2,7 @@
 #include "broker/why/diagnosis.h"
 
 #include "base/clamped.h"
+#include "broker/disk/catch_up.h"
 #include "codec/stored/properties.h"
 #include "meta/names.h"
 
@@ -329,8 +330,21 @@ static void check_queue(struct diagnosis *diagnosis, const struct examined_queue
     }
 }
 
+static void check_throttle(struct diagnosis *diagnosis, const struct examined_topic *topic)
+{
+    struct broker *broker = diagnosis->broker;
+    if (!topic->lag || !catch_up_is_throttled(broker, diagnosis->group, diagnosis->topic)) return;
+    if (!findings_add(diagnosis, CAUSE_COLD_READS_THROTTLED, 1)) return;
+    int32_t divisor = broker->cfg->store.cold_read_divisor;
+    findings_describe(diagnosis,
+                      "the backlog of topic %.*s is read from disk, which coldReadShareDivisor=%d "
+                      "limits to 1/%d of the ingest rate plus 12 MB/s while the broker is busy",
+                      SLICE_ARG(diagnosis->topic), divisor, divisor);
+}
+
 void stalls_check_topic(struct diagnosis *diagnosis, const struct examined_topic *topic)
 {
+    check_throttle(diagnosis, topic);
     struct owners *owners = find_owners(diagnosis, topic);
     for (int32_t id = 0; id < topic->topic->config.read_queues; id++) {
         if (diagnosis->only && diagnosis->only->queue_id != id) continue;
