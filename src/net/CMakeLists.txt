@@ -3,7 +3,7 @@ room(net
           client_limits.c input_budget.c tls_accept.c uv_socket.c tls_client_name.c
           tls_algorithms.c proxy_trust.c
   TESTS conn_test.c uv_test.c local_test.c sniff_test.c spin_test.c tls_test.c
-        client_limits_test.c input_budget_test.c proxy_trust_test.c tls_handshake_test.c
+        client_limits_test.c input_budget_test.c proxy_trust_test.c tls_handshake_test.c send_file_test.c
   USES os
   LIBS PkgConfig::UV OpenSSL::SSL
   TEST_LIBS sim)

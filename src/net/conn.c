@@ -151,13 +151,31 @@ static size_t gather(struct output *o, struct iovec *iov)
     return count;
 }
 
+/* Sends up to the last part that lies in a file, or as far as the stream takes it now. Returns the
+ * number of parts that are done; the next one is shortened by what was taken of it. */
+static size_t send_files(struct stream *s, const struct part *parts, struct iovec *iov, size_t count)
+{
+    size_t done = 0;
+    for (size_t i = 0; i < count && s->ops->send_file; i++) {
+        const struct pinned *p = &parts[i].pinned;
+        if (!p->file) continue;
+        size_t taken = s->ops->send_file(s, iov + done, i + 1 - done, p->file->descriptor, p->bytes.p - p->file->base);
+        while (done <= i && taken >= iov[done].iov_len) taken -= iov[done++].iov_len;
+        if (done > i) continue;
+        iov[done] = (struct iovec){(uint8_t *)iov[done].iov_base + taken, iov[done].iov_len - taken};
+        break;
+    }
+    return done;
+}
+
 static enum write_result write_output(struct conn *c, struct output *o)
 {
     struct iovec few[IOV_PARTS_MAX];
     size_t count = o->parts.n / sizeof(struct part);
     struct iovec *iov = count <= IOV_PARTS_MAX ? few : must_alloc(count * sizeof *iov);
     gather(o, iov);
-    enum write_result result = stream_write(c->stream, iov, count);
+    size_t done = send_files(c->stream, (struct part *)(void *)o->parts.p, iov, count);
+    enum write_result result = done == count ? WRITE_DONE : stream_write(c->stream, iov + done, count - done);
     if (iov != few) free(iov);
     return result;
 }

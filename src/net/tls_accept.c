@@ -109,6 +109,14 @@ static enum write_result op_write(struct stream *s, const struct iovec *parts, s
     return stream_write(of(s)->below, parts, count);
 }
 
+static size_t op_send_file(struct stream *s, const struct iovec *parts, size_t count,
+                           int descriptor, int64_t offset)
+{
+    struct stream *below = of(s)->below;
+    if (!below->ops->send_file) return 0;
+    return below->ops->send_file(below, parts, count, descriptor, offset);
+}
+
 static void op_close(struct stream *s)
 {
     stream_close(of(s)->below);
@@ -124,6 +132,7 @@ struct stream *tls_endpoint_accept(const struct tls_endpoint *endpoint, struct s
         .close = op_close,
         .local = op_local,
         .half_close = op_half_close,
+        .send_file = op_send_file,
     };
     if (!endpoint) return below;
     struct accept_stream *a = must_zero(sizeof *a);

@@ -7,6 +7,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/sendfile.h>
 
 enum {
     BACKLOG = 1024,
@@ -183,6 +184,23 @@ static enum write_result write_stream(struct stream *stream, const struct iovec 
     return WRITE_LATER;
 }
 
+static size_t send_file(struct stream *stream, const struct iovec *parts, size_t count, int descriptor, int64_t offset)
+{
+    uv_os_fd_t to;
+    if (uv_fileno((uv_handle_t *)&one(stream)->tcp, &to)) return 0;
+    size_t head_bytes = 0;
+    for (size_t i = 0; i + 1 < count; i++) head_bytes += parts[i].iov_len;
+    if (head_bytes) {
+        /* MSG_MORE lets the head leave in one packet with the bytes of the file. */
+        struct msghdr head = {.msg_iov = (struct iovec *)parts, .msg_iovlen = count - 1};
+        ssize_t taken = sendmsg(to, &head, MSG_MORE | MSG_NOSIGNAL);
+        if (taken != (ssize_t)head_bytes) return taken > 0 ? (size_t)taken : 0;
+    }
+    off_t at = offset;
+    ssize_t sent = sendfile(to, descriptor, &at, parts[count - 1].iov_len);
+    return head_bytes + (sent > 0 ? (size_t)sent : 0);
+}
+
 static void on_shutdown(uv_shutdown_t *req, int status) { (void)req, (void)status; }
 
 /* A connection that is broken tells it to the reader. */
@@ -203,7 +221,7 @@ static struct addr addr_of_stream(struct stream *stream)
 
 static const struct stream_ops uv_stream_ops = {
     .start = start_stream, .pause = pause_stream, .write = write_stream, .close = close_stream, .local = addr_of_stream,
-    .half_close = half_close_stream,
+    .half_close = half_close_stream, .send_file = send_file,
 };
 
 /* --- listeners --- */

@@ -73,6 +73,7 @@ room(store
     log/burst_test.c
     log/log_folders_test.c
     log/scrub_test.c
+    log/send_files_test.c
     log/tail_test.c
     queue/batch_queue_test.c
     queue/lmq_test.c

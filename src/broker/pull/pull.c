@@ -183,6 +183,7 @@ static void reply_pull(struct broker *b, struct call *call, const struct pull_he
     }
     header_set(&reply, pull_reply, topic_sys_flag);
     header_set(&reply, pull_reply, group_sys_flag);
+    store_attach_files(b->store, r);
     call_reply_pinned(call, code, remark, &pull_reply_kind, &reply, r->slice, r->slices);
 }
 
