@@ -136,6 +136,25 @@ TEST(log, a_flood_from_one_place_is_cut_and_costs_no_other_line)
     test_folder_remove(folder);
 }
 
+TEST(map, a_key_that_comes_and_goes_occupies_one_index_slot)
+{
+    enum { OTHERS = 1100, ROUNDS = 900 }; /* too few rounds for a rebuild */
+    struct map m = MAP_EMPTY;
+    for (int i = 0; i < OTHERS; i++) map_put(&m, slice_of(&i, sizeof i), &m);
+    size_t moves = m.moves, occupied = 0;
+    for (int round = 0; round < ROUNDS; round++) {
+        EXPECT(!map_put(&m, SLICE("often"), &moves));
+        EXPECT(map_remove(&m, SLICE("often")) == &moves);
+    }
+    EXPECT_EQ(m.moves, moves);
+    for (size_t slot = 0; slot < m.index_cap; slot++) occupied += m.index[slot] != 0;
+    EXPECT_EQ(occupied, OTHERS + 1);
+    for (int i = 0; i < OTHERS; i += 2) EXPECT(map_remove(&m, slice_of(&i, sizeof i)));
+    for (int i = 1; i < OTHERS; i += 2) EXPECT(map_put(&m, slice_of(&i, sizeof i), &moves) == &m);
+    EXPECT_EQ(m.count, OTHERS / 2);
+    map_done(&m);
+}
+
 TEST(map, keeps_insertion_order_through_removals_and_growth)
 {
     struct map m = MAP_EMPTY;

@@ -80,6 +80,16 @@ static void rebuild(struct map *m)
     for (size_t i = 0; i < n; i++) m->index[find_slot(m, entries[i].key, entries[i].hash)] = (uint32_t)i + 1;
 }
 
+/* Returns the index slot for a key that is absent. Tombstones are reused: a key that is removed and
+ * added over and over would otherwise lengthen its probe sequence each time, until a rebuild. */
+static size_t find_free_slot(const struct map *m, uint64_t hash)
+{
+    size_t mask = m->index_cap - 1;
+    size_t slot = hash & mask;
+    while (m->index[slot] && m->entries[m->index[slot] - 1].key.p) slot = (slot + 1) & mask;
+    return slot;
+}
+
 void *map_put(struct map *m, struct slice key, void *value)
 {
     uint64_t hash = keyed_hash(key);
@@ -92,7 +102,7 @@ void *map_put(struct map *m, struct slice key, void *value)
         }
     }
     if (m->used == m->cap) rebuild(m);
-    size_t slot = find_slot(m, key, hash);
+    size_t slot = find_free_slot(m, hash);
     m->entries[m->used] = (struct map_entry){slice_text(must_dup(key)), hash, value};
     m->entries[m->used].key.n = key.n;
     m->index[slot] = (uint32_t)++m->used;
@@ -105,7 +115,7 @@ void *map_remove(struct map *m, struct slice key)
     if (!m->count) return NULL;
     uint32_t i = m->index[find_slot(m, key, keyed_hash(key))];
     if (!i) return NULL;
-    struct map_entry *e = &m->entries[i - 1];   /* its index slot stays as a tombstone until the next rebuild */
+    struct map_entry *e = &m->entries[i - 1];   /* its index slot stays as a tombstone until it is reused */
     void *value = e->value;
     free((void *)e->key.p);
     e->key.p = NULL;
