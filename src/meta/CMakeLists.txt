@@ -6,6 +6,7 @@ room(meta
     mappings.c
     names.c
     offsets.c
+    offsets_snapshot.c
     request_modes.c
     timer_metrics.c
     topics.c

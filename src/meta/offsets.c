@@ -2,11 +2,12 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "codec/lmq.h"
+#include "meta/offsets_snapshot.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { NAME_MAX_BYTES = 255, KEY_MAX = 2 * NAME_MAX_BYTES + 1, FIRST_QUEUES = 4, PATH_MAX_BYTES = 4096 };
+enum { NAME_MAX_BYTES = 255, KEY_MAX = 2 * NAME_MAX_BYTES + 1, PATH_MAX_BYTES = 4096 };
 
 /* The file's key, "topic@group", is the table's too. */
 struct key {
@@ -114,7 +115,7 @@ static struct queue_offsets *add_queue(struct offsets *o, struct slice topic, st
     size_t at = place(g, queue_id);
     if (at < g->count && g->queues[at].queue_id == queue_id) return &g->queues[at];
     if (g->count == e->cap) {
-        size_t cap = e->cap ? e->cap * 2 : FIRST_QUEUES;
+        size_t cap = e->cap ? e->cap * 2 : 1;
         struct queue_offsets *more = must_alloc(cap * sizeof *more);
         if (g->count) memcpy(more, g->queues, g->count * sizeof *more);
         free(g->queues);
@@ -144,52 +145,6 @@ static void track_removal(struct offsets *o, const struct entry *e)
 
 /* --- the file --- */
 
-static void put_queue_table(struct json_out *w, const struct group_offsets *g, bool pulled)
-{
-    struct key key;
-    bool any = false;
-    for (size_t i = 0; i < g->count; i++) {
-        int64_t offset = pulled ? g->queues[i].pulled : g->queues[i].committed;
-        if (offset < 0) continue;
-        if (!any) {
-            make_key(g->topic, g->group, &key);
-            json_put_key(w, key.text);
-            json_put_object(w);
-            any = true;
-        }
-        json_put_key_i64(w, g->queues[i].queue_id);
-        json_put_i64(w, offset);
-    }
-    if (any) json_put_object_end(w);
-}
-
-static bool is_light(const struct offsets *o, const struct group_offsets *g) { return o->lmq && name_is_lmq(g->group); }
-
-static void put_table(struct json_out *w, const struct offsets *o, bool pulled)
-{
-    const struct group_offsets *g;
-    json_put_key(w, pulled ? SLICE("pullOffsetTable") : SLICE("offsetTable"));
-    json_put_object(w);
-    for (size_t at = 0; (g = offsets_next(o, &at));)
-        if (pulled || !is_light(o, g)) put_queue_table(w, g, pulled);
-    json_put_object_end(w);
-}
-
-static void put_light_table(struct json_out *w, const struct offsets *o)
-{
-    const struct group_offsets *g;
-    struct key key;
-    json_put_key(w, SLICE("lmqOffsetTable"));
-    json_put_object(w);
-    for (size_t at = 0; (g = offsets_next(o, &at));) {
-        if (!is_light(o, g) || !offsets_has_committed(g)) continue;
-        make_key(g->topic, g->group, &key);
-        json_put_key(w, key.text);
-        json_put_i64(w, g->queues[0].committed);
-    }
-    json_put_object_end(w);
-}
-
 bool offsets_has_committed(const struct group_offsets *g)
 {
     for (size_t i = 0; i < g->count; i++)
@@ -197,66 +152,31 @@ bool offsets_has_committed(const struct group_offsets *g)
     return false;
 }
 
-/* group -> BEAN_LIST of its topics; derived, the original writes it and does not read it */
-static void put_group_topics(struct json_out *w, const struct offsets *o)
+static void take_snapshot(const struct offsets *o, enum json_style style, bool with_pulled,
+                          int64_t log_offset, struct buf *out)
 {
-    struct arena arena = ARENA_EMPTY;
-    struct map groups = MAP_EMPTY;
-    struct map_entry *e;
     const struct group_offsets *g;
-    arena.limit = SIZE_MAX;
-    for (size_t at = 0; (g = offsets_next(o, &at));) {
-        if (is_light(o, g) || !offsets_has_committed(g)) continue;
-        struct named_list *list = map_get(&groups, g->group);
-        if (!list) {
-            list = arena_take(&arena, sizeof *list);
-            map_put(&groups, g->group, list);
-        }
-        *(struct slice *)arena_list_add(&arena, (void **)&list->texts.items, &list->texts.count, sizeof(struct slice)) = g->topic;
-    }
-    json_put_key(w, SLICE("groupTopicMap"));
-    json_put_object(w);
-    for (size_t at = 0; (e = map_next(&groups, &at));) {
-        const struct named_list *list = e->value;
-        json_put_key(w, e->key);
-        json_put_array(w);
-        for (size_t i = 0; i < list->texts.count; i++) json_put_text(w, list->texts.items[i]);
-        json_put_array_end(w);
-    }
-    json_put_object_end(w);
-    map_done(&groups);
-    arena_done(&arena);
-}
-
-static void encode(const struct offsets *o, enum json_style style, bool with_pulled,
-                   int64_t log_offset, struct buf *out)
-{
-    struct json_out w;
-    json_out_init(&w, out, style);
-    json_put_object(&w);
-    json_put_key(&w, SLICE("dataVersion"));
-    bean_write(&w, &data_version_bean, &o->version);
-    put_group_topics(&w, o);
-    if (o->lmq) put_light_table(&w, o);
-    put_table(&w, o, false);
-    if (with_pulled) put_table(&w, o, true);
-    if (log_offset >= 0) {
-        json_put_key(&w, SLICE("skylarkLogOffset")); /* the Java broker ignores it */
-        json_put_i64(&w, log_offset);
-    }
-    json_put_object_end(&w);
+    struct offsets_snapshot_head head = {
+        .version = o->version, .log_offset = log_offset, .style = style, .lmq = o->lmq,
+        .with_pulled = with_pulled,
+    };
+    offsets_snapshot_begin(&head, out);
+    for (size_t at = 0; (g = offsets_next(o, &at));) offsets_snapshot_add(g, out);
 }
 
 void offsets_encode(const struct offsets *o, enum json_style style, bool with_pulled,
                     struct buf *out)
 {
-    encode(o, style, with_pulled, -1, out);
+    struct buf snapshot = BUF_EMPTY;
+    take_snapshot(o, style, with_pulled, -1, &snapshot);
+    offsets_snapshot_render(buf_slice(&snapshot), out);
+    buf_done(&snapshot);
 }
 
-static void encode_file(void *ctx, struct buf *out)
+static void snapshot_for_file(void *ctx, struct buf *out)
 {
     const struct offsets *o = ctx;
-    encode(o, JSON_PRETTY, true, o->log_offset, out);
+    take_snapshot(o, JSON_PRETTY, true, o->log_offset, out);
 }
 
 static void read_table(struct json *j, struct offsets *o, bool pulled)
@@ -362,7 +282,8 @@ err_t offsets_open(const struct offsets_options *options, struct fs *fs, struct 
         offsets_free(o);
         return err_in(e, "load the consumer offsets");
     }
-    saver_init(&o->saver, fs, tasks, path, encode_file, o);
+    saver_init(&o->saver, fs, tasks, path, snapshot_for_file, o);
+    o->saver.render = offsets_snapshot_render;
     timer_init(&o->flush, flush_fire, o);
     timer_start(tasks, &o->flush, o->flush_interval_ms);
     *out = o;

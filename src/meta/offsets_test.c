@@ -85,6 +85,24 @@ TEST(offsets, are_on_disk_after_the_interval_and_survive_a_power_cut)
     meta_fixture_free(f);
 }
 
+TEST(offsets, the_file_has_the_state_of_the_flush_whatever_changes_before_the_worker_runs)
+{
+    struct meta_fixture *f = start();
+    fake_tasks_settle(&f->tasks);
+    offsets_commit(f->offsets, CLIENT, T, G, 0, 5);
+    offsets_commit(f->offsets, CLIENT, T, SLICE("H"), 0, 7);
+    offsets_flush(f->offsets);
+    offsets_remove_group(f->offsets, SLICE("H"));
+    for (int32_t id = 0; id < 100; id++) offsets_commit(f->offsets, CLIENT, T, G, id, 6);
+    fake_tasks_settle(&f->tasks);
+    meta_fixture_crash(f);
+    meta_fixture_open(f);
+    EXPECT_EQ(offsets_query(f->offsets, T, G, 0), 5);
+    EXPECT_EQ(offsets_query(f->offsets, T, G, 1), -1);
+    EXPECT_EQ(offsets_query(f->offsets, T, SLICE("H"), 0), 7);
+    meta_fixture_free(f);
+}
+
 TEST(offsets, nothing_is_written_when_nothing_changed)
 {
     struct meta_fixture *f = start();

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { RETRY_MS = 5000, FILE_LIMIT_BYTES = 256 << 20 };
+enum { RETRY_MS = 5000, FILE_LIMIT_BYTES = 1 << 30 };
 
 /* One writing of the file. The lock keeps a saver that is closing from writing at the same time; nothing else is called
  * under it but the file system. */
@@ -19,7 +19,8 @@ struct saver_job {
     struct fs *fs;
     char *path;
     saver_write_fn *write;
-    struct buf text;
+    saver_render_fn *render;
+    struct buf text;            /* with `render`, the snapshot until the job runs */
     err_t e;
     struct list waiters;
 };
@@ -54,9 +55,26 @@ static void tell_all(struct list *waiters, err_t e)
     err_free(e);
 }
 
+static void put_text(struct saver *s, struct buf *out)
+{
+    struct buf snapshot = BUF_EMPTY;
+    s->encode(s->ctx, s->render ? &snapshot : out);
+    if (s->render) s->render(buf_slice(&snapshot), out);
+    buf_done(&snapshot);
+}
+
+static void render_job(struct saver_job *job)
+{
+    struct buf snapshot = job->text;
+    job->text = BUF_EMPTY;
+    job->render(buf_slice(&snapshot), &job->text);
+    buf_done(&snapshot);
+}
+
 static void job_run(struct work *work)
 {
     struct saver_job *job = LIST_OWNER(work, struct saver_job, work);
+    if (job->render) render_job(job);
     pthread_mutex_lock(&job->lock);
     if (!job->cancelled) job->e = job->write(job->fs, job->path, buf_slice(&job->text));
     pthread_mutex_unlock(&job->lock);
@@ -93,6 +111,7 @@ static void job_start(struct saver *s)
     job->fs = s->fs;
     job->path = must_strdup(s->path);
     job->write = s->write;
+    job->render = s->render;
     s->encode(s->ctx, &job->text);
     list_init(&job->waiters);
     move_all(&s->waiters, &job->waiters);
@@ -132,7 +151,7 @@ void saver_init_config(struct saver *s, struct fs *fs, struct tasks *tasks, stru
 err_t saver_write_now(struct saver *s)
 {
     struct buf text = BUF_EMPTY;
-    s->encode(s->ctx, &text);
+    put_text(s, &text);
     err_t e = s->write(s->fs, s->path, buf_slice(&text));
     buf_done(&text);
     return e;
@@ -218,7 +237,7 @@ void saver_attach(struct saver *s, struct saver_journal *journal)
 void saver_begin_entry(struct saver *s, struct buf *out)
 {
     assert(s->journal && s->dirty && !s->in_entry);
-    s->encode(s->ctx, out);
+    put_text(s, out);
     move_all(&s->waiters, &s->entry_waiters);
     s->dirty = false;
     s->in_entry = true;
