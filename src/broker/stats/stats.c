@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum { TICKS_OF_MINUTE = 6, TICKS_OF_HOUR_SAMPLE = 60, TICKS_OF_DAY_SAMPLE = 360, TICKS_KEPT = 25 * 360 };
@@ -11,17 +12,23 @@ struct sample {
     int64_t times;
 };
 
-struct series {
-    struct sample *samples;
-    uint32_t count;
+/* Messages and bytes of one key are added together, so they share a counter. */
+enum { PART_NUMS, PART_SIZE, PARTS };
+
+/* What a counter was in the samples from `tick` on, until its next state. */
+struct counter_state {
+    uint64_t tick;
+    struct sample parts[PARTS];
 };
 
 struct stats_counter {
-    struct sample now;
-    uint64_t changed;                    /* at which tick something was added last */
-    struct series series[STATS_SPANS];
-    struct sample samples[MINUTE_SAMPLES + HOUR_SAMPLES + DAY_SAMPLES];
-    size_t key_bytes;
+    struct counter_state now;
+    struct list_node by_change;
+    struct counter_state *past;          /* oldest first; only states that a kept sample shows */
+    uint64_t first_tick;
+    uint32_t key_bytes;
+    uint8_t past_count;
+    uint8_t table;                       /* the kind in whose map it is */
     uint8_t key[];
 };
 
@@ -38,12 +45,29 @@ static const struct {
     [SPAN_MINUTE] = {MINUTE_SAMPLES, 1}, [SPAN_HOUR] = {HOUR_SAMPLES, TICKS_OF_HOUR_SAMPLE}, [SPAN_DAY] = {DAY_SAMPLES, TICKS_OF_DAY_SAMPLE},
 };
 
-void stats_init(struct stats *s) { *s = (struct stats){.ticks = 0}; }
+void stats_init(struct stats *s)
+{
+    *s = (struct stats){.ticks = 0};
+    list_init(&s->by_change);
+}
+
+static void counter_free(void *counter)
+{
+    free(((struct stats_counter *)counter)->past);
+    free(counter);
+}
 
 void stats_done(struct stats *s)
 {
-    for (int k = 0; k < STATS_KINDS; k++) map_done_with(&s->counters[k], free);
+    for (int k = 0; k < STATS_KINDS; k++) map_done_with(&s->counters[k], counter_free);
 }
+
+static enum stats_kind table_of(enum stats_kind kind)
+{
+    return kind == TOPIC_PUT_SIZE ? TOPIC_PUT_NUMS : kind == GROUP_GET_SIZE ? GROUP_GET_NUMS : kind;
+}
+
+static int part_of(enum stats_kind kind) { return table_of(kind) == kind ? PART_NUMS : PART_SIZE; }
 
 bool stats_kind_named(struct slice name, enum stats_kind *out)
 {
@@ -57,34 +81,65 @@ bool stats_kind_named(struct slice name, enum stats_kind *out)
 
 /* --- adding --- */
 
-static struct stats_counter *counter_new(struct slice key)
+static struct stats_counter *counter_new(struct stats *s, enum stats_kind table, struct slice key)
 {
     struct stats_counter *c = must_zero(sizeof *c + key.n);
-    struct sample *at = c->samples;
-    for (int i = 0; i < STATS_SPANS; at += spans[i++].samples) c->series[i].samples = at;
-    c->key_bytes = key.n;
+    c->now.tick = c->first_tick = s->ticks;
+    c->table = (uint8_t)table;
+    c->key_bytes = (uint32_t)key.n;
     if (key.n) memcpy(c->key, key.p, key.n);
+    list_add(&s->by_change, &c->by_change);
+    map_put(&s->counters[table], key, c);
     return c;
 }
 
-static struct stats_counter *counter_of(struct stats *s, enum stats_kind kind, struct slice key)
+static struct stats_counter *counter_of(struct stats *s, enum stats_kind table, struct slice key)
 {
-    struct stats_counter *c = s->last[kind];
+    struct stats_counter *c = s->last[table];
     if (c && slice_eq(slice_of(c->key, c->key_bytes), key)) return c;
-    c = map_get(&s->counters[kind], key);
-    if (!c) {
-        c = counter_new(key);
-        map_put(&s->counters[kind], key, c);
+    c = map_get(&s->counters[table], key);
+    return s->last[table] = c ? c : counter_new(s, table, key);
+}
+
+/* Returns the tick of the span's newest sample. There must be one. */
+static uint64_t newest_tick(const struct stats *s, enum stats_span span)
+{
+    return (s->ticks - 1) / spans[span].ticks * spans[span].ticks;
+}
+
+/* Returns whether some span still keeps a sample of a tick in [from, until). */
+static bool is_sampled(const struct stats *s, uint64_t from, uint64_t until)
+{
+    for (enum stats_span span = 0; span < STATS_SPANS; span++) {
+        uint64_t step = spans[span].ticks, tick = (until - 1) / step * step;
+        if (tick >= from && newest_tick(s, span) - tick < spans[span].samples * step) return true;
     }
-    return s->last[kind] = c;
+    return false;
+}
+
+/* Runs before the first change of a counter since the last sample. */
+static void begin_state(struct stats *s, struct stats_counter *c)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < c->past_count; i++) {
+        uint64_t until = i + 1 < c->past_count ? c->past[i + 1].tick : c->now.tick;
+        if (is_sampled(s, c->past[i].tick, until)) c->past[kept++] = c->past[i];
+    }
+    assert(kept <= MINUTE_SAMPLES + HOUR_SAMPLES + DAY_SAMPLES);
+    c->past = must_realloc(c->past, (kept + 1) * sizeof *c->past);
+    c->past[kept] = c->now;
+    c->past_count = (uint8_t)(kept + 1);
+    c->now.tick = s->ticks;
+    list_remove(&c->by_change);
+    list_add(&s->by_change, &c->by_change);
 }
 
 void stats_add(struct stats *s, enum stats_kind kind, struct slice key, int64_t value)
 {
-    struct stats_counter *c = counter_of(s, kind, key);
-    c->now.value += value;
-    c->now.times++;
-    c->changed = s->ticks;
+    struct stats_counter *c = counter_of(s, table_of(kind), key);
+    if (c->now.tick != s->ticks) begin_state(s, c);
+    c->now.parts[part_of(kind)].value += value;
+    c->now.parts[part_of(kind)].times++;
 }
 
 static struct buf group_key(struct slice topic, struct slice group)
@@ -111,12 +166,6 @@ static void push_time(struct stats_times *t, uint32_t most, int64_t at_ms)
     t->at_ms[t->count++] = at_ms;
 }
 
-static void push_sample(struct series *r, uint32_t most, struct sample value)
-{
-    if (r->count == most) memmove(r->samples, r->samples + 1, --r->count * sizeof *r->samples);
-    r->samples[r->count++] = value;
-}
-
 static void sample_span(struct stats *s, enum stats_span span, int64_t now_ms)
 {
     struct stats_times *t = &s->times[span];
@@ -124,19 +173,12 @@ static void sample_span(struct stats *s, enum stats_span span, int64_t now_ms)
     push_time(t, spans[span].samples, now_ms);
 }
 
-/* A new counter begins with nothing, one sample ago. */
-static void sample_counter(struct stats_counter *c, enum stats_span span)
+static void forget(struct stats *s, struct stats_counter *c)
 {
-    struct series *r = &c->series[span];
-    if (!r->count) push_sample(r, spans[span].samples, (struct sample){0, 0});
-    push_sample(r, spans[span].samples, c->now);
-}
-
-static void forget(struct stats *s, enum stats_kind kind, struct stats_counter *c)
-{
-    if (s->last[kind] == c) s->last[kind] = NULL;
-    map_remove(&s->counters[kind], slice_of(c->key, c->key_bytes));
-    free(c);
+    if (s->last[c->table] == c) s->last[c->table] = NULL;
+    map_remove(&s->counters[c->table], slice_of(c->key, c->key_bytes));
+    list_remove(&c->by_change);
+    counter_free(c);
 }
 
 /* The upper bound of each class of send times but the last, in ms. */
@@ -182,45 +224,75 @@ void stats_sample(struct stats *s, int64_t now_ms)
     if (s->ticks % TICKS_OF_MINUTE == 0) end_minute(s);
     for (int i = 0; i < STATS_SPANS; i++)
         if (s->ticks % spans[i].ticks == 0) sample_span(s, (enum stats_span)i, now_ms);
-    for (int k = 0; k < STATS_KINDS; k++) {
-        struct map_entry *e;
-        for (size_t at = 0; (e = map_next(&s->counters[k], &at));) {
-            struct stats_counter *c = e->value;
-            for (int i = 0; i < STATS_SPANS; i++)
-                if (s->ticks % spans[i].ticks == 0) sample_counter(c, (enum stats_span)i);
-            if (s->ticks - c->changed > TICKS_KEPT) forget(s, (enum stats_kind)k, c);
-        }
+    LIST_EACH(&s->by_change, node) {
+        struct stats_counter *c = LIST_OWNER(node, struct stats_counter, by_change);
+        if (s->ticks - c->now.tick <= TICKS_KEPT) break;
+        forget(s, c);
     }
     s->ticks++;
 }
 
 /* --- telling --- */
 
+static const struct stats_counter *find_counter(const struct stats *s, enum stats_kind kind, struct slice key)
+{
+    const struct stats_counter *c = map_get(&s->counters[table_of(kind)], key);
+    return c && c->now.parts[part_of(kind)].times ? c : NULL;
+}
+
+/* Returns how many periods the counter's samples of a span cover. A new counter begins with
+ * nothing, one sample before its first. */
+static uint32_t periods_of(const struct stats *s, const struct stats_counter *c, enum stats_span span)
+{
+    if (!s->ticks || newest_tick(s, span) < c->first_tick) return 0;
+    uint64_t periods = (newest_tick(s, span) - c->first_tick) / spans[span].ticks + 1;
+    return periods < spans[span].samples ? (uint32_t)periods : spans[span].samples - 1;
+}
+
+/* Returns the sample that was taken `ago` ticks before `tick`. */
+static struct sample sample_at(const struct stats_counter *c, int part, uint64_t tick, uint64_t ago)
+{
+    if (c->now.tick + ago <= tick) return c->now.parts[part];
+    for (size_t i = c->past_count; i-- > 0;)
+        if (c->past[i].tick + ago <= tick) return c->past[i].parts[part];
+    return (struct sample){0, 0};
+}
+
+/* Returns what was added in the span's last periods, of which there is at least one. */
+static struct sample added_in(const struct stats *s, const struct stats_counter *c, enum stats_kind kind,
+                              enum stats_span span, uint32_t periods)
+{
+    uint64_t tick = newest_tick(s, span);
+    struct sample last = sample_at(c, part_of(kind), tick, 0);
+    struct sample first = sample_at(c, part_of(kind), tick, (uint64_t)periods * spans[span].ticks);
+    return (struct sample){last.value - first.value, last.times - first.times};
+}
+
+static double per_second(const struct stats_times *t, uint32_t periods, int64_t added)
+{
+    int64_t took_ms = t->at_ms[t->count - 1] - t->at_ms[t->count - 1 - periods];
+    return took_ms > 0 ? (double)added * 1000 / (double)took_ms : 0;
+}
+
 bool stats_of(const struct stats *s, enum stats_kind kind, struct slice key, enum stats_span span, struct stats_sum *out)
 {
-    const struct stats_counter *c = map_get(&s->counters[kind], key);
+    const struct stats_counter *c = find_counter(s, kind, key);
+    uint32_t periods = c ? periods_of(s, c, span) : 0;
     *out = (struct stats_sum){0, 0, 0};
-    if (!c) return false;
-    const struct series *r = &c->series[span];
-    const struct stats_times *t = &s->times[span];
-    if (!r->count) return true;
-    const struct sample *first = &r->samples[0], *last = &r->samples[r->count - 1];
-    int64_t took_ms = t->at_ms[t->count - 1] - t->at_ms[t->count - r->count];
-    *out = (struct stats_sum){.value = last->value - first->value, .times = last->times - first->times};
-    if (took_ms > 0) out->per_second = (double)out->value * 1000 / (double)took_ms;
+    if (!periods) return c != NULL;
+    struct sample added = added_in(s, c, kind, span, periods);
+    *out = (struct stats_sum){added.value, added.times, per_second(&s->times[span], periods, added.value)};
     return true;
 }
 
 double stats_rate_of(const struct stats *s, enum stats_kind kind, struct slice key, enum stats_span span, bool all, bool times)
 {
-    const struct stats_counter *c = map_get(&s->counters[kind], key);
-    const struct stats_times *t = &s->times[span];
-    uint32_t count = c ? c->series[span].count : 0;
-    if (count < 2) return 0;
-    const struct sample *last = &c->series[span].samples[count - 1], *first = all ? c->series[span].samples : last - 1;
-    int64_t took_ms = t->at_ms[t->count - 1] - t->at_ms[t->count - (all ? count : 2)];
-    int64_t added = times ? last->times - first->times : last->value - first->value;
-    return took_ms > 0 ? (double)added * 1000 / (double)took_ms : 0;
+    const struct stats_counter *c = find_counter(s, kind, key);
+    uint32_t periods = c ? periods_of(s, c, span) : 0;
+    if (!periods) return 0;
+    if (!all) periods = 1;
+    struct sample added = added_in(s, c, kind, span, periods);
+    return per_second(&s->times[span], periods, times ? added.times : added.value);
 }
 
 double stats_group_rate(const struct stats *s, struct slice topic, struct slice group)
@@ -246,7 +318,7 @@ static void forget_all(struct stats *s, struct slice name, bool (*is_of)(struct 
     for (int k = 0; k < BROKER_PUT_NUMS; k++) {
         struct map_entry *e;
         for (size_t at = 0; (e = map_next(&s->counters[k], &at));)
-            if (is_of(e->key, name)) forget(s, (enum stats_kind)k, e->value);
+            if (is_of(e->key, name)) forget(s, e->value);
     }
 }
 
