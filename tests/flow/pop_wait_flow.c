@@ -178,6 +178,44 @@ TEST(pop_wait, a_topic_that_is_deleted_ends_it)
     flow_stop(f);
 }
 
+TEST(pop_wait, pops_of_single_queues_get_their_own_messages_and_end_with_the_topic)
+{
+    struct flow *f = start(NULL, 3);
+    struct pop_header h[3];
+    int32_t waiting[3];
+    for (int32_t id = 0; id < 3; id++) {
+        h[id] = waiting_pop(f, 10000);
+        h[id].queue_id = id;
+        waiting[id] = pop_begin_by(f, f->caller, &h[id]);
+    }
+    for (int round = 0; round < 3; round++) {
+        EXPECT_EQ(popped_by(f, f->caller, &h[1], waiting[1], 10).code, -1);
+        send_one(f, 1, "A");
+        EXPECT_EQ(popped_by(f, f->caller, &h[1], waiting[1], 10).count, 1);
+        waiting[1] = pop_begin_by(f, f->caller, &h[1]);
+    }
+    EXPECT_EQ(popped_by(f, f->caller, &h[0], waiting[0], 10).code, -1);
+    struct delete_topic_header d = {.topic = SLICE("T")};
+    EXPECT_EQ(flow_code(f, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &d, "", NULL), RESPONSE_SUCCESS);
+    for (int id = 0; id < 3; id++) EXPECT_EQ(popped_by(f, f->caller, &h[id], waiting[id], 10).code, RESPONSE_TOPIC_NOT_EXIST);
+    flow_stop(f);
+}
+
+TEST(pop_wait, a_pop_of_a_light_queue_waits_on_when_that_is_deleted)
+{
+    static const char *const settings[] = {"enableLmq=true", "enableMultiDispatch=true", NULL};
+    struct flow *f = flow_start(settings);
+    struct pop_header h = waiting_pop(f, 10000);
+    h.topic = SLICE("%LMQ%a");
+    int32_t one = pop_begin_by(f, f->caller, &h);
+    sim_run_for(f->sim, 10);
+    struct delete_topic_header d = {.topic = h.topic};
+    EXPECT_EQ(flow_code(f, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &d, "", NULL), RESPONSE_SUCCESS);
+    EXPECT_EQ(flow_send(f, "%LMQ%a", 0, "", "x").code, RESPONSE_SUCCESS);
+    EXPECT_EQ(popped_by(f, f->caller, &h, one, 100).count, 1);
+    flow_stop(f);
+}
+
 /* --- notifications --- */
 
 TEST(notification, tells_of_messages_and_moves_nothing)

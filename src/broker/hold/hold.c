@@ -9,13 +9,13 @@ enum { TOPIC_MAX = 256 };
 
 struct hold_queue {
     struct list waiters;
-    size_t topic_bytes;
     char *key;
     size_t key_bytes;
 };
 
 struct hold_topic {
-    struct slice name;           /* behind it */
+    struct map *table;           /* hold.topics or hold.watched_queues */
+    struct slice name;           /* its key there; behind it */
     struct list watches;
 };
 
@@ -80,7 +80,6 @@ void hold_wait(struct hold *h, struct waiter *w, struct slice topic, int32_t que
     if (!q) {
         q = must_zero(sizeof *q);
         list_init(&q->waiters);
-        q->topic_bytes = topic.n;
         q->key = must_dup(k);
         q->key_bytes = k.n;
         map_put(&h->queues, k, q);
@@ -117,34 +116,43 @@ static void wake_all(struct hold_queue *q, int64_t end, enum wake_reason reason)
 
 /* --- watching --- */
 
-void hold_watch(struct hold *h, struct watch *w, struct slice topic)
+static void add_watch(struct map *table, struct watch *w, struct slice key)
 {
-    struct hold_topic *t = map_get(&h->topics, topic);
+    struct hold_topic *t = map_get(table, key);
     if (!t) {
-        t = must_zero(sizeof *t + topic.n);
-        memcpy(t + 1, topic.p, topic.n);
-        t->name = slice_of(t + 1, topic.n);
+        t = must_zero(sizeof *t + key.n);
+        memcpy(t + 1, key.p, key.n);
+        t->table = table;
+        t->name = slice_of(t + 1, key.n);
         list_init(&t->watches);
-        map_put(&h->topics, topic, t);
+        map_put(table, key, t);
     }
     w->topic = t;
     list_add(&t->watches, &w->node);
+}
+
+void hold_watch(struct hold *h, struct watch *w, struct slice topic) { add_watch(&h->topics, w, topic); }
+
+void hold_watch_queue(struct hold *h, struct watch *w, struct slice topic, int32_t queue_id)
+{
+    char key[TOPIC_MAX + 5];
+    add_watch(&h->watched_queues, w, make_key(key, topic, queue_id));
 }
 
 void hold_unwatch(struct hold *h, struct watch *w)
 {
     struct hold_topic *t = w->topic;
     if (!t) return;
+    assert(t->table == &h->topics || t->table == &h->watched_queues);
     w->topic = NULL;
     list_remove(&w->node);
     if (!list_empty(&t->watches)) return;
-    map_remove(&h->topics, t->name);
+    map_remove(t->table, t->name);
     free(t);
 }
 
-static void tell_arrived(struct hold *h, struct slice topic, int32_t queue_id, int64_t end)
+static void tell_arrived(struct hold_topic *t, int32_t queue_id, int64_t end)
 {
-    struct hold_topic *t = h->topics.count ? map_get(&h->topics, topic) : NULL;
     if (!t) return;
     LIST_EACH(&t->watches, node) {
         struct watch *w = LIST_OWNER(node, struct watch, node);
@@ -152,9 +160,8 @@ static void tell_arrived(struct hold *h, struct slice topic, int32_t queue_id, i
     }
 }
 
-static void tell_gone(struct hold *h, struct slice topic)
+static void tell_gone(struct hold_topic *t)
 {
-    struct hold_topic *t = map_get(&h->topics, topic);
     if (!t) return;
     LIST_EACH(&t->watches, node) {
         struct watch *w = LIST_OWNER(node, struct watch, node);
@@ -172,24 +179,34 @@ static void wake_queue(struct hold *h, struct slice topic, int32_t queue_id, int
 
 void hold_arrived(struct hold *h, struct slice topic, int32_t queue_id, int64_t end)
 {
+    char key[TOPIC_MAX + 5];
     wake_queue(h, topic, queue_id, end);
-    tell_arrived(h, topic, queue_id, end);
+    if (h->watched_queues.count)
+        tell_arrived(map_get(&h->watched_queues, make_key(key, topic, queue_id)), queue_id, end);
+    if (h->topics.count) tell_arrived(map_get(&h->topics, topic), queue_id, end);
+}
+
+static bool is_key_of(struct slice key, struct slice topic)
+{
+    return key.n == topic.n + 1 + sizeof(int32_t) && slice_starts(key, topic);
+}
+
+/* Walks a table that the woken may add to, and starts again only if its entries have moved. */
+static struct map_entry *next_entry(const struct map *table, size_t *at, size_t *moves)
+{
+    if (*moves != table->moves) *at = 0;
+    *moves = table->moves;
+    return map_next(table, at);
 }
 
 void hold_drop_topic(struct hold *h, struct slice topic)
 {
-    tell_gone(h, topic);
-    bool again = true;
-    while (again) {   /* waking may change the table: begin anew after each */
-        again = false;
-        struct map_entry *e;
-        for (size_t at = 0; !again && (e = map_next(&h->queues, &at));) {
-            struct hold_queue *q = e->value;
-            if (!slice_eq(slice_of(q->key, q->topic_bytes), topic)) continue;
-            wake_all(q, INT64_MAX, WAKE_DROPPED);
-            again = true;
-        }
-    }
+    struct map_entry *e;
+    tell_gone(map_get(&h->topics, topic));
+    for (size_t at = 0, moves = 0; (e = next_entry(&h->watched_queues, &at, &moves));)
+        if (is_key_of(e->key, topic)) tell_gone(e->value);
+    for (size_t at = 0, moves = 0; (e = next_entry(&h->queues, &at, &moves));)
+        if (is_key_of(e->key, topic)) wake_all(e->value, INT64_MAX, WAKE_DROPPED);
 }
 
 static void end_waits(struct hold *h, struct list *waiters, hold_selector *ends, void *ctx)
@@ -213,8 +230,10 @@ void hold_end_waits(struct hold *h) { hold_end_waits_if(h, NULL, NULL); }
 void hold_done(struct hold *h)
 {
     struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&h->queues, &at)); at = 0) wake_all(e->value, INT64_MAX, WAKE_DROPPED);
+    for (size_t at = 0, moves = 0; (e = next_entry(&h->queues, &at, &moves));)
+        wake_all(e->value, INT64_MAX, WAKE_DROPPED);
     while (!list_empty(&h->parked)) hold_wake(LIST_OWNER(list_first(&h->parked), struct waiter, node), WAKE_DROPPED);
     map_done(&h->queues);
     map_done(&h->topics);
+    map_done(&h->watched_queues);
 }

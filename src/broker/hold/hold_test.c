@@ -254,3 +254,48 @@ TEST(hold, who_watches_a_topic_is_told_of_each_arrival_and_of_its_end)
     EXPECT_EQ(one.arrived, 1);
     stop(&f);
 }
+
+TEST(hold, a_watch_of_one_queue_is_told_of_that_queue_only_and_of_the_end_of_its_topic)
+{
+    struct fixture f;
+    struct observer one = {.watch = {.arrived = on_arrived, .gone = on_gone}};
+    struct observer two = one, other = one;
+    start(&f);
+    hold_watch_queue(&f.hold, &one.watch, SLICE("T"), 3);
+    hold_watch_queue(&f.hold, &two.watch, SLICE("T"), 4);
+    hold_watch_queue(&f.hold, &other.watch, SLICE("TT"), 3);
+    hold_arrived(&f.hold, SLICE("T"), 3, 9);
+    EXPECT(one.arrived == 1 && !two.arrived && !other.arrived);
+    hold_drop_topic(&f.hold, SLICE("T"));
+    EXPECT(one.gone == 1 && two.gone == 1 && !other.gone);
+    hold_unwatch(&f.hold, &one.watch);
+    hold_unwatch(&f.hold, &two.watch);
+    hold_unwatch(&f.hold, &other.watch);
+    EXPECT_EQ(f.hold.watched_queues.count, 0);
+    stop(&f);
+}
+
+static void wait_in_own_queue_of_u(struct waiter *w, enum wake_reason reason)
+{
+    struct guest *g = LIST_OWNER(w, struct guest, waiter);
+    on_wake(w, reason);
+    wait_for(g->fixture, g, "U", (int32_t)w->past, 0, 1000);
+}
+
+TEST(hold, dropping_a_topic_wakes_all_its_queues_while_the_woken_make_the_table_grow)
+{
+    enum { GUESTS = 100 };
+    struct fixture f;
+    struct guest guests[GUESTS] = {{.woken = 0}};
+    start(&f);
+    for (int i = 0; i < GUESTS; i++) {
+        wait_for(&f, &guests[i], "T", i, i, 1000);
+        guests[i].waiter.wake = wait_in_own_queue_of_u;
+    }
+    size_t moves = f.hold.queues.moves;
+    hold_drop_topic(&f.hold, SLICE("T"));
+    EXPECT(f.hold.queues.moves != moves);
+    for (int i = 0; i < GUESTS; i++) EXPECT_EQ(guests[i].woken, 1);
+    EXPECT_EQ(f.hold.waiting, GUESTS);
+    stop(&f);
+}

@@ -328,6 +328,7 @@ static err_t pop_start(struct broker *b)
     p->revive_topic = revive_topic_of(b);
     p->leases = LEASES_EMPTY;
     p->points = p->foreign = p->views = MAP_EMPTY;
+    list_init(&p->emptied);
     list_init(&p->late);
     list_init(&p->early);
     list_init(&p->scanning);

@@ -27,6 +27,7 @@ struct wait_point {
     struct list notifications;
     size_t pop_count;
     size_t notification_count;
+    struct list_node in_emptied;
 };
 
 /* A queue of the revive topic. What it says is done up to `committed` is what the original would commit. */
@@ -65,6 +66,7 @@ struct pop {
     size_t notifications_waiting;
     bool waking;
     struct buf woken;                /* points to be woken next */
+    struct list emptied;             /* points that were empty at some time since the last tidying */
     struct timer tidy;
 
     /* Requests that came before it was ready. */

@@ -40,7 +40,9 @@ static void watch(struct wait_point *point)
         pop_topic_name(kind, point->group, point->topic, &name);
         struct point_watch *pw = &point->watches[kind];
         *pw = (struct point_watch){.watch = {.arrived = on_arrived, .gone = on_gone}, .point = point, .kind = kind};
-        hold_watch(&point->pop->broker->hold, &pw->watch, buf_slice(&name));
+        struct hold *hold = &point->pop->broker->hold;
+        if (kind == POP_NORMAL && point->queue_id >= 0) hold_watch_queue(hold, &pw->watch, point->topic, point->queue_id);
+        else hold_watch(hold, &pw->watch, buf_slice(&name));
     }
     buf_done(&name);
 }
@@ -58,6 +60,7 @@ static struct wait_point *make_point(struct pop *p, struct slice topic, struct s
     point->queue_id = queue_id;
     list_init(&point->pops);
     list_init(&point->notifications);
+    list_node_init(&point->in_emptied);
     map_put(&p->points, point_key(key, topic, group, queue_id), point);
     watch(point);
     return point;
@@ -78,9 +81,11 @@ static void remove_point(struct wait_point *point)
 void wait_tidy(void *ctx)
 {
     struct pop *p = ctx;
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&p->points, &at));)
-        if (is_empty(e->value)) remove_point(e->value);
+    LIST_EACH(&p->emptied, node) {
+        struct wait_point *point = LIST_OWNER(node, struct wait_point, in_emptied);
+        list_remove(node);
+        if (is_empty(point)) remove_point(point);
+    }
 }
 
 void wait_done(struct pop *p)
@@ -127,7 +132,9 @@ void wait_leave(struct poll *poll)
     poll->point = NULL;
     if (poll->notification) point->notification_count--, p->notifications_waiting--;
     else point->pop_count--, p->pops_waiting--;
-    if (is_empty(point) && !p->tidy.armed) timer_start(p->broker->tasks, &p->tidy, 0);
+    if (!is_empty(point)) return;
+    if (!list_linked(&point->in_emptied)) list_add(&p->emptied, &point->in_emptied);
+    if (!p->tidy.armed) timer_start(p->broker->tasks, &p->tidy, 0);
 }
 
 enum park_result wait_park(struct poll *poll)
@@ -236,19 +243,20 @@ static void on_arrived(struct watch *w, int32_t queue_id, int64_t end)
     struct wait_point *point = pw->point;
     (void)end;
     if (is_empty(point) || point->pop->stopped) return;
-    if (pw->kind == POP_NORMAL && point->queue_id >= 0 && point->queue_id != queue_id) return;
     if (pw->kind == POP_NORMAL && is_for_nobody(point, queue_id)) return;
     note(point->pop, point);
     wake_noted(point->pop);
 }
 
-/* All find out that there is no such topic. */
+/* All find out that there is no such topic. If the name still exists, as that of a light queue does,
+ * they wait again at once; so the number of wake-ups is fixed beforehand. */
 static void on_gone(struct watch *w)
 {
     const struct point_watch *pw = LIST_OWNER(w, struct point_watch, watch);
     struct wait_point *point = pw->point;
     if (pw->kind != POP_NORMAL) return;
-    while (point->pop_count) hold_wake(&LIST_OWNER(list_first(&point->pops), struct poll, in_point)->waiter, WAKE_DROPPED);
-    while (point->notification_count)
+    for (size_t left = point->pop_count; left && point->pop_count; left--)
+        hold_wake(&LIST_OWNER(list_first(&point->pops), struct poll, in_point)->waiter, WAKE_DROPPED);
+    for (size_t left = point->notification_count; left && point->notification_count; left--)
         hold_wake(&LIST_OWNER(list_first(&point->notifications), struct poll, in_point)->waiter, WAKE_DROPPED);
 }
