@@ -29,6 +29,35 @@ static struct popped pop_for(struct flow *f, int64_t invisible_ms)
     return pop_with(f, &h);
 }
 
+static void commit_offset(struct flow *f, int32_t queue_id, int64_t offset)
+{
+    struct update_offset_header h = {.consumer_group = SLICE("G"), .topic = SLICE("T"), .queue_id = queue_id, .commit_offset = offset};
+    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &h, NULL, NULL), RESPONSE_SUCCESS);
+}
+
+TEST(pop, the_rest_counts_all_of_many_queues_and_follows_commits_and_new_queues)
+{
+    struct flow *f = start(NULL, 200);
+    EXPECT_EQ(pop_once(f).count, 0);
+    for (int32_t id = 0; id < 200; id += 20) send_some(f, id, 0, 3);
+    commit_offset(f, 120, 2);
+    commit_offset(f, 140, 3);
+    flow_make_topic(f, "T", 300);
+    send_some(f, 299, 0, 2);
+    for (int left = 30 - 5 + 2; left > 0; left--) {
+        struct pop_header h = pop_fields(f);
+        h.max_msg_nums = 1;
+        struct popped p = pop_with(f, &h);
+        EXPECT_EQ(p.count, 1);
+        EXPECT_EQ(p.reply.rest_num, left - 1);
+    }
+    EXPECT_EQ(pop_once(f).count, 0);
+    send_some(f, 7, 0, 3);
+    commit_offset(f, 7, 3);
+    EXPECT_EQ(pop_once(f).count, 0);
+    flow_stop(f);
+}
+
 TEST(pop, hands_out_messages_once_and_tells_where_they_lie)
 {
     struct flow *f = start(NULL, 2);

@@ -40,10 +40,30 @@ struct lease_queue *leases_queue(struct leases *l, struct slice topic, struct sl
     return q;
 }
 
+struct lease_row {
+    size_t count;
+    struct lease_queue *queues[];
+};
+
+struct lease_queue *const *leases_row(struct leases *l, struct slice topic, struct slice group, size_t count)
+{
+    char key[2 * NAME_MAX_BYTES + 2 + sizeof(int32_t)];
+    if (topic.n > NAME_MAX_BYTES || group.n > NAME_MAX_BYTES) return NULL;
+    struct slice k = queue_key(key, topic, group, 0);
+    struct lease_row *row = map_get(&l->rows, k);
+    if (row && row->count >= count) return row->queues;
+    row = must_alloc(sizeof *row + count * sizeof(struct lease_queue *));
+    row->count = count;
+    for (size_t id = 0; id < count; id++) row->queues[id] = leases_queue(l, topic, group, (int32_t)id, true);
+    free(map_put(&l->rows, k, row));
+    return row->queues;
+}
+
 void leases_remove_queue(struct leases *l, struct lease_queue *q)
 {
     char key[2 * NAME_MAX_BYTES + 2 + sizeof q->queue_id];
     assert(list_empty(&q->points));
+    free(map_remove(&l->rows, queue_key(key, q->topic, q->group, 0)));
     map_remove(&l->queues, queue_key(key, q->topic, q->group, q->queue_id));
     free(q);
 }
@@ -227,6 +247,7 @@ void leases_done(struct leases *l)
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&l->queues, &at));) remove_points(l, e->value);
     map_done_with(&l->queues, free);
+    map_done_with(&l->rows, free);
     map_done(&l->points);
     free(l->heap);
     *l = LEASES_EMPTY;

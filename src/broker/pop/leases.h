@@ -54,6 +54,7 @@ struct check_point {
 
 struct leases {
     struct map queues;          /* topic, 0, group, 0, queue id -> struct lease_queue */
+    struct map rows;            /* topic, 0, group, 0, four zero bytes -> struct lease_row: see leases_row() */
     struct map points;          /* queue, start_offset, pop_ms -> struct check_point */
     struct check_point **heap;  /* from 1 on, soonest first */
     size_t heap_count, heap_cap;
@@ -66,6 +67,9 @@ void leases_done(struct leases *l);
 
 /* NULL when there is none and it is not to be made. */
 struct lease_queue *leases_queue(struct leases *l, struct slice topic, struct slice group, int32_t queue_id, bool make);
+/* Returns the queues 0 to count - 1 of a topic and group, indexed by id, with one lookup; missing ones are made. The array is valid
+ * until the next call of this or of leases_remove_queue(). NULL: a name is too long. */
+struct lease_queue *const *leases_row(struct leases *l, struct slice topic, struct slice group, size_t count);
 /* Only one without check points. */
 void leases_remove_queue(struct leases *l, struct lease_queue *q);
 

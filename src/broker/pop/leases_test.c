@@ -229,3 +229,18 @@ TEST(leases, come_back_from_bytes_and_no_cut_of_them_does_harm)
     buf_done(&again);
     leases_done(&l);
 }
+
+TEST(leases, a_row_follows_queues_that_are_removed_and_added)
+{
+    struct leases l = LEASES_EMPTY;
+    struct slice topic = SLICE("T"), group = SLICE("G");
+    struct lease_queue *known = leases_queue(&l, topic, group, 1, true);
+    EXPECT(leases_row(&l, topic, group, 3)[1] == known);
+    EXPECT(leases_row(&l, topic, SLICE("H"), 3)[1] != known);
+    leases_remove_queue(&l, known);
+    for (int32_t count = 3; count <= 5; count++) {
+        struct lease_queue *const *row = leases_row(&l, topic, group, (size_t)count);
+        for (int32_t id = 0; id < count; id++) EXPECT(row[id] == leases_queue(&l, topic, group, id, false));
+    }
+    leases_done(&l);
+}

@@ -556,11 +556,33 @@ static void scan_one(struct poll *poll, const struct scanned *t, int32_t queue_i
     else scan_queue(poll, t, queue_id);
 }
 
+/* A pop of all queues takes from few of them. For each of the others this does what scan_queue()
+ * would, without its lookups. False: the queue needs scan_queue(). */
+static bool pass_over(struct poll *poll, struct slice topic, struct lease_queue *q, const struct group_offsets *offsets)
+{
+    struct broker *b = poll->pop->broker;
+    const struct queue_offsets *known = offsets && (size_t)q->queue_id < offsets->count ? &offsets->queues[q->queue_id] : NULL;
+    if (!known || known->queue_id != q->queue_id || known->reset >= 0 || q->next < 0 || known->committed > q->next) return false;
+    int64_t left = store_max_offset(b->store, topic, q->queue_id) - q->next;
+    if (left && (left < 0 || !is_full(poll) || poll->header->order)) return false;
+    poll->rest += left;
+    q->popped_ms = q->used_ms = tasks_mono_ms(b->tasks);
+    q->popped_by = rpc_conn_id(poll->call->conn);
+    return true;
+}
+
 static void scan_topic(struct poll *poll, const struct scanned *t, uint32_t shift)
 {
+    struct broker *b = poll->pop->broker;
+    struct slice topic = t->topic->config.name, group = poll->header->consumer_group;
     uint32_t n = (uint32_t)t->topic->config.read_queues;
-    bool ascending = poll->pop->broker->cfg->broker.priority_ascending;
-    for (uint32_t i = 0; i < n && !must_stop(poll); i++) scan_one(poll, t, (int32_t)(((ascending ? n - 1 - i : i) + shift) % n));
+    bool ascending = b->cfg->broker.priority_ascending;
+    struct lease_queue *const *row = poll->notification ? NULL : leases_row(&poll->pop->leases, topic, group, n);
+    const struct group_offsets *offsets = row ? offsets_find(b->offsets, topic, group) : NULL;
+    for (uint32_t i = 0; i < n && !must_stop(poll); i++) {
+        uint32_t id = ((ascending ? n - 1 - i : i) + shift) % n;
+        if (!row || !pass_over(poll, topic, row[id], offsets)) scan_one(poll, t, (int32_t)id);
+    }
 }
 
 static void scan_retry(struct poll *poll, enum pop_kind kind, uint32_t shift)
