@@ -97,6 +97,47 @@ TEST(pop_order, a_pop_that_waits_is_woken_by_the_acknowledgement_and_by_time_not
     flow_stop(f);
 }
 
+TEST(pop_order, a_batch_that_is_partly_acknowledged_still_wakes_a_pop_when_its_time_is_over)
+{
+    for (size_t acked = 0; acked < 2; acked++) {
+        struct flow *f = start(NULL);
+        for (int i = 0; i < 2; i++) send_in(f, "g", "x");
+        struct popped p = pop_ordered(f, "a");
+        EXPECT_EQ(p.count, 2);
+        EXPECT_EQ(pop_ack(f, "G", &p.messages[acked]), RESPONSE_SUCCESS);
+        struct pop_header h = ordered(f, "b");
+        h.poll_time = 30000;
+        int32_t one = pop_begin_by(f, f->caller, &h);
+        EXPECT_EQ(popped_by(f, f->caller, &h, one, 9000).code, -1);
+        EXPECT_EQ(popped_by(f, f->caller, &h, one, 1100).code, RESPONSE_SUCCESS);
+        flow_stop(f);
+    }
+}
+
+TEST(pop_order, the_file_lists_each_topic_and_group_once_with_all_its_queues)
+{
+    struct flow *f = flow_start(NULL);
+    struct buf file = BUF_EMPTY;
+    flow_make_topic(f, "T", 3);
+    for (int32_t id = 0; id < 3; id++) EXPECT_EQ(flow_send(f, "T", id, "", "x").code, RESPONSE_SUCCESS);
+    for (int restarts = 0; restarts < 2; restarts++) {
+        for (int i = 0; i < 6; i++) {
+            struct pop_header h = ordered(f, restarts ? "b" : "a");
+            h.consumer_group = i % 2 ? SLICE("G") : SLICE("H");
+            h.queue_id = i / 2;
+            EXPECT_EQ(pop_with(f, &h).count, restarts ? 0 : 1);
+        }
+        flow_restart(f);
+    }
+    EXPECT_OK(fs_read_file(sim_fs_disk(f->disk), "/store/config/consumerOrderInfo.json", 1 << 20, &file));
+    buf_put_u8(&file, 0);
+    const char *first = strstr((const char *)file.p, "\"T@G\"");
+    EXPECT(first && !strstr(first + 1, "\"T@G\""));
+    EXPECT(strstr((const char *)file.p, "\"orderInfoCount\":2,"));
+    buf_done(&file);
+    flow_stop(f);
+}
+
 TEST(pop_order, what_is_out_is_out_after_any_end)
 {
     for (int how = 0; how < 3; how++) {

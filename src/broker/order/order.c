@@ -121,7 +121,7 @@ struct order_message *order_add_message(struct order_queue *q, int64_t offset)
 {
     size_t at = find_place(q, offset);
     if (q->count == q->cap) {
-        q->cap = q->cap ? 2 * q->cap : 32;
+        q->cap = q->cap ? 2 * q->cap : 4;
         struct order_message *grown = must_alloc(q->cap * sizeof *grown);
         if (q->count) memcpy(grown, q->messages, q->count * sizeof *grown);
         free(q->messages);
@@ -355,6 +355,8 @@ enum order_result order_ack(struct order *o, struct slice topic, struct slice gr
     if (q->by_groups && (m->pop_ms != pop_ms || m->acked)) return ORDER_IGNORED;
     m->acked = true;
     *out_next = q->by_groups ? advance(q) : next_of_whole(q);
+    /* Each unlock time that passes costs a walk over all queues in order_unlocked(). */
+    if (!q->count || *out_next > q->messages[q->count - 1].offset) q->unlock_ms = -1;
     changed(o);
     return ORDER_OK;
 }

@@ -91,53 +91,56 @@ static void put_queue(struct json_out *w, const struct order_queue *q)
     json_put_object_end(w);
 }
 
-static bool is_of(const struct order_queue *q, const struct order_queue *first)
+/* The queues of one topic and group. */
+struct queue_list {
+    const struct order_queue **queues;
+    size_t count;
+};
+
+/* Fills a map from each "topic@group" to its struct queue_list. */
+static void list_by_names(const struct order *o, struct arena *arena, struct map *out)
 {
-    return slice_eq(q->topic, first->topic) && slice_eq(q->group, first->group);
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&o->queues, &at));) {
+        const struct order_queue *q = e->value;
+        struct slice names = slice_of(e->key.p, q->topic.n + 1 + q->group.n);
+        struct queue_list *list = map_get(out, names);
+        if (!list) {
+            list = arena_take(arena, sizeof *list);
+            map_put(out, names, list);
+        }
+        *(const struct order_queue **)arena_list_add(arena, (void **)&list->queues, &list->count, sizeof(struct order_queue *)) = q;
+    }
 }
 
-/* All queues of a topic and group, under the first of them. */
-static void put_names(struct json_out *w, const struct order *o, const struct order_queue *first)
+static void put_names(struct json_out *w, struct slice names, const struct queue_list *list)
 {
-    struct buf name = BUF_EMPTY;
-    struct map_entry *e;
-    buf_put_slice(&name, first->topic);
-    buf_put_u8(&name, '@');
-    buf_put_slice(&name, first->group);
-    json_put_key(w, buf_slice(&name));
+    json_put_key(w, names);
     json_put_object(w);
-    for (size_t at = 0; (e = map_next(&o->queues, &at));)
-        if (is_of(e->value, first)) put_queue(w, e->value);
+    for (size_t i = 0; i < list->count; i++) put_queue(w, list->queues[i]);
     json_put_object_end(w);
-    buf_done(&name);
-}
-
-static bool is_first(const struct order *o, const struct order_queue *q)
-{
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&o->queues, &at));)
-        if (is_of(e->value, q)) return e->value == q;
-    return false;
 }
 
 void order_file_encode(void *ctx, struct buf *out)
 {
-    const struct order *o = ctx;
+    struct arena arena = ARENA_EMPTY;
+    struct map by_names = MAP_EMPTY;
     struct map_entry *e;
     struct json_out w;
-    size_t names = 0;
-    for (size_t at = 0; (e = map_next(&o->queues, &at));) names += is_first(o, e->value);
+    arena.limit = SIZE_MAX;
+    list_by_names(ctx, &arena, &by_names);
     json_out_init(&w, out, JSON_PRETTY);
     json_put_object(&w);
-    put_number(&w, "orderInfoCount", (int64_t)names);
+    put_number(&w, "orderInfoCount", (int64_t)by_names.count);
     json_put_key(&w, SLICE("orderedConsumptionLevel"));
     json_put_text(&w, SLICE("QUEUE"));
     json_put_key(&w, SLICE("table"));
     json_put_object(&w);
-    for (size_t at = 0; (e = map_next(&o->queues, &at));)
-        if (is_first(o, e->value)) put_names(&w, o, e->value);
+    for (size_t at = 0; (e = map_next(&by_names, &at));) put_names(&w, e->key, e->value);
     json_put_object_end(&w);
     json_put_object_end(&w);
+    map_done(&by_names);
+    arena_done(&arena);
 }
 
 /* --- reading --- */
