@@ -83,9 +83,13 @@ static bool add_queue(struct collector *c, struct slice topic, const struct queu
 
 static const struct queue_offsets *queue_after(const struct group_offsets *g, int32_t queue_id)
 {
-    for (size_t i = 0; g && i < g->count; i++)
-        if (g->queues[i].queue_id > queue_id) return &g->queues[i];
-    return NULL;
+    size_t low = 0, high = g ? g->count : 0;
+    while (low < high) {
+        size_t middle = (low + high) / 2;
+        if (g->queues[middle].queue_id <= queue_id) low = middle + 1;
+        else high = middle;
+    }
+    return g && low < g->count ? &g->queues[low] : NULL;
 }
 
 static enum step_result add_topic(struct collector *c, struct slice topic, struct lag_sum *sum)
