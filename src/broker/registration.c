@@ -65,16 +65,11 @@ struct registration {
 /* --- what is told --- */
 
 /* No client asks for the route of a class's pop retry topic, and tools should not list it. */
-static bool is_told(const struct registration *r, struct slice topic)
-{
-    return (r->all || map_get(&r->changed, topic)) && !classes_own_topic(r->broker, topic);
-}
-
-static void keep_changed(const struct registration *r, struct topic_table *table)
+static void leave_out_class_topics(struct broker *b, struct topic_table *table)
 {
     size_t kept = 0;
     for (size_t i = 0; i < table->topics.count; i++)
-        if (is_told(r, table->topics.items[i].name)) table->topics.items[kept++] = table->topics.items[i];
+        if (!classes_own_topic(b, table->topics.items[i].name)) table->topics.items[kept++] = table->topics.items[i];
     table->topics.count = kept;
 }
 
@@ -92,8 +87,9 @@ static void encode_body(struct registration *r, struct buf *out)
     struct register_body body = {.filter_servers = {NULL, 0}};
     struct data_version version = {0};
     if (r->broker) {
-        topics_table(r->broker->topics, &arena, &body.table);
-        keep_changed(r, &body.table);
+        if (r->all) topics_table(r->broker->topics, &arena, &body.table);
+        else topics_table_of(r->broker->topics, &r->changed, &arena, &body.table);
+        leave_out_class_topics(r->broker, &body.table);
         mappings_add_routes(&r->broker->mappings, &arena, &body.table);
         limit_permissions(r->broker, &body.table);
         version = *body.table.version;

@@ -10,6 +10,7 @@ room(meta
     request_modes.c
     timer_metrics.c
     topics.c
+    topics_file.c
   TESTS
     golden_test.c
     groups_test.c

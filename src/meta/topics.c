@@ -4,6 +4,7 @@
 #include "codec/lmq.h"
 #include "meta/attributes.h"
 #include "meta/names.h"
+#include "meta/topics_file.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,17 +32,6 @@ struct topics {
     uint64_t saving;                    /* … or will be when `watch` is done; 0: it does not wait */
     struct saver_waiter watch;
 };
-
-/* topics.json */
-struct topics_file {
-    struct data_version version;
-    BEAN_LIST(struct topic_config) topics;
-};
-static const struct bean_field file_rows[] = {
-    {"dataVersion", offsetof(struct topics_file, version), &bean_part, &data_version_bean, false},
-    {"topicConfigTable", offsetof(struct topics_file, topics), &bean_table, &topic_config_table, false},
-};
-static const struct bean file_bean = BEAN(struct topics_file, file_rows, NULL);
 
 static void topic_free(void *p)
 {
@@ -122,15 +112,12 @@ static void changed(struct topics *t, const struct topic *topic)
 
 /* --- the file --- */
 
-static void encode_file(void *ctx, struct buf *out)
+static void take_snapshot(void *ctx, struct buf *out)
 {
-    struct topics *t = ctx;
-    struct arena arena = ARENA_EMPTY;
-    struct topic_table table;
-    topics_table(t, &arena, &table);
-    struct topics_file file = {.version = t->version, .topics = {table.topics.items, table.topics.count}};
-    bean_encode(&file_bean, &file, JSON_PRETTY, out);
-    arena_done(&arena);
+    const struct topics *t = ctx;
+    const struct topic *topic;
+    topics_snapshot_begin(&t->version, out);
+    for (size_t at = 0; (topic = topics_next(t, &at));) topics_snapshot_add(&topic->config, out);
 }
 
 static int32_t within(int32_t queues) { return queues < 0 ? 0 : queues > TOPIC_QUEUES_MAX ? TOPIC_QUEUES_MAX : queues; }
@@ -158,7 +145,7 @@ static err_t decode_file(void *ctx, struct slice text)
     struct arena arena = ARENA_EMPTY;
     struct topics_file file;
     arena.limit = (size_t)1 << 30;   /* our own file */
-    err_t e = bean_decode(&file_bean, text, &arena, "topics", &file);
+    err_t e = bean_decode(&topics_file_bean, text, &arena, "topics", &file);
     for (size_t i = 0; !e && i < file.topics.count; i++) put_from_file(t, &file.topics.items[i]);
     if (!e) t->version = file.version;
     arena_done(&arena);
@@ -229,7 +216,8 @@ err_t topics_open(const struct topics_options *options, struct fs *fs, struct ta
         topics_free(t);
         return err_in(e, "load the topics");
     }
-    saver_init(&t->saver, fs, tasks, path, encode_file, t);
+    saver_init(&t->saver, fs, tasks, path, take_snapshot, t);
+    t->saver.render = topics_snapshot_render;
     make_system_topics(t);
     t->saved = t->made;   /* each start makes the system's own again */
     t->watch.done = watched;
@@ -437,14 +425,29 @@ const struct topic *topics_next(const struct topics *t, size_t *at)
 
 struct data_version topics_version(const struct topics *t) { return t->version; }
 
-void topics_table(const struct topics *t, struct arena *arena, struct topic_table *out)
+static void begin_table(const struct topics *t, size_t most, struct arena *arena, struct topic_table *out)
 {
     arena->limit = SIZE_MAX;   /* our own data, however much */
     *out = (struct topic_table){.version = arena_take(arena, sizeof *out->version)};
     *out->version = t->version;
-    out->topics.items = arena_take(arena, (t->map.count + 1) * sizeof *out->topics.items);
+    out->topics.items = arena_take(arena, (most + 1) * sizeof *out->topics.items);
+}
+
+void topics_table(const struct topics *t, struct arena *arena, struct topic_table *out)
+{
     const struct topic *topic;
+    begin_table(t, t->map.count, arena, out);
     for (size_t at = 0; (topic = topics_next(t, &at));) out->topics.items[out->topics.count++] = topic->config;
+}
+
+void topics_table_of(const struct topics *t, const struct map *names, struct arena *arena, struct topic_table *out)
+{
+    const struct map_entry *e;
+    begin_table(t, names->count, arena, out);
+    for (size_t at = 0; (e = map_next(names, &at));) {
+        const struct topic *topic = map_get(&t->map, e->key);
+        if (topic) out->topics.items[out->topics.count++] = topic->config;
+    }
 }
 
 struct saver *topics_saver(struct topics *t) { return &t->saver; }

@@ -1,3 +1,4 @@
+#include "base/map.h"
 #include "meta/meta_fixture.h"
 
 #include <stdio.h>
@@ -381,5 +382,41 @@ TEST(topics, no_topic_is_created_past_the_limit)
     EXPECT_ERR(topics_set(f->topics, &config, &changed), ERR_INVALID);
     config.name = SLICE("t0");
     EXPECT_OK(topics_set(f->topics, &config, &changed));
+    meta_fixture_free(f);
+}
+
+TEST(topics, the_file_has_the_state_of_its_start_whatever_changes_before_the_worker_runs)
+{
+    struct meta_fixture *f = meta_fixture_new(3);
+    struct pair attribute = {SLICE("message.type"), SLICE("FIFO")};
+    struct topic_config config = {.name = SLICE("T"), .read_queues = 3, .attributes = {&attribute, 1}};
+    meta_fixture_open(f);
+    fake_tasks_settle(&f->tasks);
+    topics_put(f->topics, &config);
+    topics_remove(f->topics, config.name);
+    EXPECT_EQ(fake_tasks_run_work(&f->tasks), 1);
+    meta_fixture_crash(f);
+    meta_fixture_open(f);
+    const struct topic *found = topics_find(f->topics, config.name);
+    EXPECT(found && topic_config_eq(&found->config, &config));
+    meta_fixture_free(f);
+}
+
+TEST(topics, a_table_of_names_leaves_out_other_topics_and_names_without_a_topic)
+{
+    struct meta_fixture *f = meta_fixture_new(3);
+    struct arena arena = ARENA_EMPTY;
+    struct map names = MAP_EMPTY;
+    struct topic_table table;
+    f->topics_options.lmq = true;
+    meta_fixture_open(f);
+    map_put(&names, SLICE("Missing"), f);
+    map_put(&names, SLICE("%LMQ%a"), f);
+    map_put(&names, SLICE("BenchmarkTest"), f);
+    topics_table_of(f->topics, &names, &arena, &table);
+    EXPECT_EQ(table.topics.count, 1);
+    EXPECT_TEXT(table.topics.items[0].name, "BenchmarkTest");
+    map_done(&names);
+    arena_done(&arena);
     meta_fixture_free(f);
 }
