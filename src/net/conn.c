@@ -102,9 +102,22 @@ void conn_out_pinned(struct conn *c, struct pinned *p)
     *p = (struct pinned){{NULL, 0}, NULL, NULL};
 }
 
+/* A loop can have thousands of groups, one for each peer, so only those with work have a hook. */
+static void schedule_end_turn(struct conn_group *g)
+{
+    if (!list_linked(&g->hook.node)) tasks_on_turn_end(&g->loop->tasks, &g->hook);
+}
+
+static void cancel_end_turn(struct conn_group *g)
+{
+    if (list_linked(&g->hook.node)) tasks_off_turn_end(&g->loop->tasks, &g->hook);
+}
+
 static void mark_dirty(struct conn *c)
 {
-    if (!list_linked(&c->node)) list_add(&c->group->dirty, &c->node);
+    if (list_linked(&c->node)) return;
+    list_add(&c->group->dirty, &c->node);
+    schedule_end_turn(c->group);
 }
 
 void conn_sent(struct conn *c)
@@ -418,6 +431,7 @@ void conn_close(struct conn *c)
     stream_close(c->stream);
     list_remove(&c->node);
     list_add(&c->group->closing, &c->node);
+    schedule_end_turn(c->group);
 }
 
 static void free_closed(struct conn_group *g)
@@ -435,6 +449,7 @@ static void free_closed(struct conn_group *g)
 static void end_turn(void *ctx)
 {
     struct conn_group *g = ctx;
+    cancel_end_turn(g);
     while (!list_empty(&g->dirty)) {
         struct conn *c = LIST_OWNER(list_first(&g->dirty), struct conn, node);
         list_remove(&c->node);
@@ -452,14 +467,14 @@ void conn_group_init(struct conn_group *g, struct loop *loop)
     list_init(&g->closing);
     g->spare = must_alloc(SPARES_MAX * sizeof *g->spare);
     g->spares = 0;
-    tasks_on_turn_end(&loop->tasks, &g->hook);
+    list_node_init(&g->hook.node);
 }
 
 void conn_group_done(struct conn_group *g)
 {
     assert(list_empty(&g->dirty));
     free_closed(g);
-    tasks_off_turn_end(&g->loop->tasks, &g->hook);
+    cancel_end_turn(g);
     while (g->spares) buf_done(&g->spare[--g->spares]);
     free(g->spare);
 }

@@ -290,6 +290,34 @@ TEST(conn, output_of_a_turn_is_one_run_of_copied_and_pinned_parts)
     stop(&w);
 }
 
+static void send_once(void *ctx)
+{
+    struct world *w = ctx;
+    /* The output of the previous turn has not waited for this one. */
+    EXPECT_EQ(conn_unsent_bytes(w->conn), 0);
+    if (w->count++) return;
+    buf_put_text(conn_out(w->conn), "late");
+    conn_sent(w->conn);
+}
+
+TEST(conn, output_of_a_later_hook_is_sent_in_its_turn_and_an_idle_group_has_no_hook)
+{
+    struct world w;
+    struct turn_hook hook = {.run = send_once, .ctx = &w};
+    start(&w, 1);
+    EXPECT(!list_linked(&w.group.hook.node));
+    tasks_on_turn_end(&w.loop->tasks, &hook);
+    sim_run_for(w.sim, 100);
+    EXPECT_TEXT(buf_slice(&w.got), "late");
+    EXPECT(!list_linked(&w.group.hook.node));
+    tasks_off_turn_end(&w.loop->tasks, &hook);
+    conn_close(w.conn);
+    w.conn = NULL;
+    sim_run_for(w.sim, 100);
+    EXPECT(list_empty(&w.group.closing));
+    stop(&w);
+}
+
 TEST(conn, pins_of_unsent_parts_are_released_when_it_closes)
 {
     struct world w;

@@ -207,10 +207,7 @@ static void deliver_mail(uv_async_t *handle)
 
 static void end_turn(struct uv_loop *l)
 {
-    LIST_EACH(&l->hooks, node) {
-        struct turn_hook *hook = LIST_OWNER(node, struct turn_hook, node);
-        hook->run(hook->ctx);
-    }
+    turn_hooks_run(&l->hooks);
     l->wall_ms = 0;
 }
 

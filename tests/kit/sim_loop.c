@@ -86,10 +86,7 @@ static void begin_turn(struct sim_loop *l)
 static void end_turn(struct sim_loop *l)
 {
     struct sim *s = l->process->sim;
-    LIST_EACH(&l->hooks, n) {
-        struct turn_hook *h = LIST_OWNER(n, struct turn_hook, node);
-        h->run(h->ctx);
-    }
+    turn_hooks_run(&l->hooks);
     s->current = NULL;
     l->busy_until_us = s->now_us + sim_draw(s, 1, s->options.turn_max_us);
     if (!list_empty(&l->ready)) sim_plan_turn(l);
