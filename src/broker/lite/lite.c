@@ -86,17 +86,6 @@ static err_t lite_free(struct broker *b, bool offsets_saved)
     return NULL;
 }
 
-void lite_conn_closed(struct lite *l, const struct rpc_conn *conn)
-{
-    struct map_entry *e;
-    for (size_t at = 0; l && (e = map_next(&l->clients, &at));) {
-        struct lite_client *c = e->value;
-        if (c->conn != conn) continue;
-        rpc_conn_unref(c->conn);
-        c->conn = NULL;
-    }
-}
-
 /* --- what an administrator does --- */
 
 struct gathering {
@@ -166,11 +155,6 @@ static void on_arrived(struct broker *b, struct slice topic, int32_t queue_id, i
     if (topic.p[0] == '%') lite_arrived(feature_lite(b), topic);
 }
 
-static void on_conn_closed(struct broker *b, struct rpc_conn *conn)
-{
-    lite_conn_closed(feature_lite(b), conn);
-}
-
 static void on_topic_deleted(struct broker *b, struct slice topic)
 {
     lite_topic_gone(feature_lite(b), topic);
@@ -195,7 +179,6 @@ const struct feature lite_feature = {
     .stop = lite_stop,
     .close = lite_free,
     .arrived = on_arrived,
-    .conn_closed = on_conn_closed,
     .topic_deleted = on_topic_deleted,
     .group_deleted = on_group_deleted,
     .offset_reset = on_offset_reset,

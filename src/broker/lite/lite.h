@@ -16,8 +16,6 @@ struct receipt_handle;
 
 /* Messages came to a light queue. */
 void lite_arrived(struct lite *l, struct slice queue);
-/* The clients of the connection cannot be told anything by it any more. */
-void lite_conn_closed(struct lite *l, const struct rpc_conn *conn);
 /* A topic was deleted: so are its lite topics. */
 void lite_topic_gone(struct lite *l, struct slice topic);
 /* What a group has out is forgotten. */

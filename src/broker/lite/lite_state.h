@@ -52,7 +52,7 @@ struct lite_client {
     struct list_node in_group;
     char *topic;                     /* the parent topic of its subscriptions */
     char *attempt_id;                /* of its last pop; NULL: none */
-    struct rpc_conn *conn;           /* that it spoke by last; a reference; NULL: closed */
+    struct rpc_conn *conn;           /* that it spoke by last; a reference; may be NULL or closed */
     int64_t told_ms;                 /* mono: when it told its subscriptions last */
     int64_t popped_ms, found_ms;     /* wall: when it popped last, and found something; 0: never */
     struct list subs;                /* struct lite_sub in_client */
