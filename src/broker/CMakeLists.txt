@@ -103,6 +103,8 @@ room(broker
     members/agreement.c
     members/guests.c
     members/members.c
+    members/tally.c
+    members/view.c
     order/order.c
     order/order_file.c
     pop/ack.c
@@ -180,6 +182,8 @@ room(broker
     hold/hold_test.c
     locks/locks_test.c
     members/members_test.c
+    members/tally_test.c
+    members/view_test.c
     metrics/collect_test.c
     pop/leases_test.c
     replicated/batch_test.c

@@ -1,6 +1,7 @@
 /* The mode of a group, and the classes of the consumers that send heartbeats. */
 #include "broker/classes/classes_state.h"
 #include "broker/feature.h"
+#include "broker/members/tally.h"
 
 #include "codec/lmq.h"
 #include "meta/names.h"
@@ -76,15 +77,11 @@ bool classes_is_isolated(const struct broker *b, struct slice name)
 
 /* --- counting --- */
 
-static bool is_unplaced(const struct member *member)
+static void count_in_class(struct class_group *group, struct class_size size, size_t *counts)
 {
-    return member->subscribed && !member->class_id && member->model != MODEL_BROADCASTING;
-}
-
-static void count_consumer(struct class_group *group, uint64_t class_id, size_t *counts)
-{
-    const struct subscription_class *class = class_id ? class_by_id(group, class_id) : NULL;
-    if (class) counts[class->slot]++;
+    if (!size.class_id) return;
+    const struct subscription_class *class = class_by_id(group, size.class_id);
+    if (class) counts[class->slot] += size.members;
 }
 
 static void count_consumers(struct class_group *group, size_t *counts)
@@ -93,15 +90,13 @@ static void count_consumers(struct class_group *group, size_t *counts)
     struct member_group *members = members_consumers(&group->table->broker->members, name);
     const struct map *subscribers = subscribers_of(group->table, name);
     const struct map_entry *entry;
-    group->unplaced = 0;
-    if (members) {
-        LIST_EACH(&members->members, node) {
-            count_consumer(group, MEMBER_OF(node)->class_id, counts);
-            group->unplaced += is_unplaced(MEMBER_OF(node));
-        }
+    group->unplaced = members ? members->tally.unplaced : 0;
+    for (size_t i = 0; members && i < members->tally.class_count; i++) {
+        count_in_class(group, members->tally.classes[i], counts);
     }
     for (size_t at = 0; subscribers && (entry = map_next(subscribers, &at));) {
-        count_consumer(group, ((const struct subscriber *)entry->value)->class_id, counts);
+        const struct subscriber *subscriber = entry->value;
+        count_in_class(group, (struct class_size){subscriber->class_id, 1}, counts);
     }
 }
 
@@ -165,7 +160,7 @@ static err_t place(struct classes *table, struct member *member, const struct su
     err_t e = class_enter(table, name, set, from_id, type, &class);
     if (e) return e;
     assert(class);
-    member->class_id = set->id;
+    member_set_class(member, set->id);
     if (class != from && class->group->was_split) {
         member->offset_check = offset_check_for(member, from_id);
         map_done(&member->checked_queues);
@@ -182,7 +177,7 @@ static err_t place(struct classes *table, struct member *member, const struct su
 err_t class_place_unsubscribed(struct classes *table, struct member *member)
 {
     struct subscription_set *set = NULL;
-    err_t e = is_unplaced(member) ? class_member_subscription(member, &set) : NULL;
+    err_t e = member_is_unplaced(member) ? class_member_subscription(member, &set) : NULL;
     if (set) e = place(table, member, set);
     free(set);
     return e;
@@ -197,7 +192,7 @@ static err_t place_by_heartbeat(struct classes *table, struct member *member,
         return place(table, member, set);
     }
     if (member->class_id) {
-        member->class_id = 0;
+        member_set_class(member, 0);
         members_rebalance(member->group);
     }
     classes_members_changed(table->broker, slice_text(member->group->name));
@@ -244,7 +239,7 @@ void classes_unplace_consumers(struct classes *table, struct slice name)
     }
     if (!members) return;
     LIST_EACH(&members->members, node) {
-        MEMBER_OF(node)->class_id = 0;
+        member_set_class(MEMBER_OF(node), 0);
         MEMBER_OF(node)->offset_check = OFFSET_CHECK_NONE;
     }
     members_rebalance(members);

@@ -1,6 +1,7 @@
 #include "broker/members/agreement.h"
 
 #include "base/log.h"
+#include "broker/members/tally.h"
 #include "meta/names.h"
 
 #include <stdlib.h>
@@ -89,8 +90,11 @@ static void kind_differs(struct comparison *k, const char *what, const char *con
 static void compare_kinds(struct comparison *k)
 {
     const struct member *by_model = NULL, *by_type = NULL;
+    bool same_model = tally_all_have_model(k->group, k->says->model);
+    bool same_type = tally_all_have_type(k->group, k->says->type);
     MEMBERS_EACH(k->group, node) {
         const struct member *other = MEMBER_OF(node);
+        if ((by_model || same_model) && (by_type || same_type)) break;
         if (other->client == k->client) continue;
         if (!by_model && (int32_t)other->model != k->says->model) by_model = other;
         if (!by_type && (int32_t)other->type != k->says->type) by_type = other;

@@ -20,11 +20,18 @@ static void guest_free(void *guest)
     free(g);
 }
 
-void guests_done(struct guests *g) { map_done_with(&g->table, guest_free); }
+void guests_done(struct guests *g)
+{
+    map_done_with(&g->table, guest_free);
+    map_done(&g->proxies);
+}
 
 void guests_closed(struct guests *g, const struct rpc_conn *conn)
 {
     struct map_entry *e;
+    uint64_t id = rpc_conn_id(conn);
+    /* The close of an ordinary client must not walk the table. */
+    if (!map_remove(&g->proxies, slice_of(&id, sizeof id))) return;
     for (size_t at = 0; g->table.count && (e = map_next(&g->table, &at));) {
         struct guest *guest = e->value;
         if (guest->conn == conn) guest_free(map_remove(&g->table, e->key));
@@ -48,7 +55,9 @@ static void add(struct guests *g, struct rpc_conn *conn, const struct guest_row 
 
 void guests_told(struct guests *g, struct rpc_conn *conn, const struct guest_list *list)
 {
+    uint64_t id = rpc_conn_id(conn);
     guests_closed(g, conn);
+    map_put(&g->proxies, slice_of(&id, sizeof id), g);
     for (size_t i = 0; i < list->rows.count; i++)
         if (list->rows.items[i].group.n && list->rows.items[i].client_id.n) add(g, conn, &list->rows.items[i]);
 }

@@ -3,6 +3,8 @@
 #include "base/config.h"
 #include "base/log.h"
 #include "broker/members/agreement.h"
+#include "broker/members/tally.h"
+#include "broker/members/view.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -176,6 +178,7 @@ static struct member *add_member(struct member_group *g, struct client *c)
     list_add(g->producer ? &c->producers : &c->consumers, &one->in_client);
     c->producer_count += g->producer;
     g->count++;
+    tally_add_member(one);
     return one;
 }
 
@@ -259,40 +262,6 @@ static void keep_interests(struct member *one, const struct heartbeat_consumer *
     one->count = kept;
 }
 
-/* --- the view: of each topic the newest subscription, and of equally new ones what was said last --- */
-
-static void show(struct member_group *g, struct member *one)
-{
-    for (size_t i = 0; i < one->count; i++) {
-        struct interest *x = &one->interests[i];
-        const struct interest *known = map_get(&g->view, x->subscription.topic);
-        if (!known || known->subscription.version <= x->subscription.version) map_put(&g->view, x->subscription.topic, x);
-    }
-}
-
-static struct interest *newest_of_others(struct member_group *g, const struct member *one, struct slice topic, size_t guess)
-{
-    struct interest *newest = NULL;
-    MEMBERS_EACH(g, node) {
-        struct member *other = MEMBER_OF(node);
-        struct interest *x = other == one ? NULL : find_interest(other, topic, guess);
-        if (x && (!newest || newest->subscription.version <= x->subscription.version)) newest = x;
-    }
-    return newest;
-}
-
-/* What the member said rules no longer. */
-static void hide(struct member_group *g, const struct member *one)
-{
-    for (size_t i = 0; i < one->count; i++) {
-        struct interest *x = &one->interests[i];
-        if (map_get(&g->view, x->subscription.topic) != x) continue;
-        struct interest *next = newest_of_others(g, one, x->subscription.topic, i);
-        if (next) map_put(&g->view, x->subscription.topic, next);
-        else map_remove(&g->view, x->subscription.topic);
-    }
-}
-
 /* --- leaving --- */
 
 static void remove_member(struct members *m, struct member *one)
@@ -303,8 +272,9 @@ static void remove_member(struct members *m, struct member *one)
     list_remove(&one->in_client);
     one->client->producer_count -= g->producer;
     g->count--;
+    tally_remove_member(one);
     if (!g->producer) {
-        hide(g, one);
+        view_remove_member(one);
         m->view_changed(m->ctx, g);
         tell(g);
     }
@@ -363,7 +333,7 @@ static struct member *join(struct member_group *g, struct client *c)
 /* What a member said is not true any more; `one` NULL: it is none. Whether what it says now may be taken. */
 static err_t hear(struct members *m, struct member_group *g, struct member *one, const struct client *c, const struct heartbeat_consumer *h)
 {
-    if (one) hide(g, one);
+    if (one) view_remove_member(one);
     err_t e = members_compare(g, c, h, &m->disagreements);
     if (e && mode_of(m, h->group) == CONSISTENCY_REJECT) return e;
     err_drop(e, "the inconsistent subscription was logged, and the consumer is accepted");
@@ -373,10 +343,9 @@ static err_t hear(struct members *m, struct member_group *g, struct member *one,
 /* Who joins, or says something new. */
 static void take(struct members *m, struct member_group *g, struct member *one, const struct heartbeat_consumer *h)
 {
-    hide(g, one);
+    view_remove_member(one);
     keep_interests(one, h);
-    one->subscribed = true;
-    show(g, one);
+    view_add_member(one);
     m->view_changed(m->ctx, g);
 }
 
@@ -408,8 +377,9 @@ err_t members_consumer(struct members *m, struct client *c, const struct heartbe
         return e;
     }
     if (is_new) one = join(g, c);
-    g->type = one->type = h->type;
-    g->model = one->model = h->model;
+    member_set_kind(one, h->type, h->model, one->subscribed || is_told);
+    g->type = h->type;
+    g->model = h->model;
     g->from = h->from;
     one->seen_ms = c->seen_ms;
     if (!without_sub) {

@@ -4,6 +4,7 @@
 
 #include "base/config.h"
 #include "base/log.h"
+#include "broker/members/guests.h"
 #include "broker/members/members.h"
 #include "os/file.h"
 
@@ -246,6 +247,24 @@ TEST(members, another_message_model_is_a_disagreement)
     stop(f);
 }
 
+TEST(members, only_the_present_message_models_of_the_others_count)
+{
+    struct fixture *f = start();
+    log_set_level(LOG_ERROR);
+    EXPECT_OK(say(f, 0, "G", MODEL_BROADCASTING, 1, a));
+    beat(f, 0, "G", 1, a);
+    beat(f, 1, "G", 1, a);
+    EXPECT_EQ(f->members.disagreements, 0);
+    EXPECT_OK(say(f, 1, "G", MODEL_BROADCASTING, 1, a));
+    EXPECT_EQ(f->members.disagreements, 1);
+    beat(f, 2, "G", 1, a);   /* It agrees with the first member, but not with the second. */
+    EXPECT_EQ(f->members.disagreements, 2);
+    members_closed(&f->members, f->calls[1]->conn);
+    beat(f, 2, "G", 2, a);
+    EXPECT_EQ(f->members.disagreements, 2);
+    stop(f);
+}
+
 TEST(members, the_same_tags_in_another_order_are_no_disagreement_nor_are_retry_topics_nor_is_who_says_nothing)
 {
     struct fixture *f = start();
@@ -425,5 +444,27 @@ TEST(members, producers_have_groups_of_their_own)
     EXPECT_EQ(f->changes, 1);   /* producers share nothing */
     members_leave(&f->members, f->calls[0]->conn, SLICE("G"), (struct slice){NULL, 0});
     EXPECT(!members_producers(&f->members, SLICE("G")));
+    stop(f);
+}
+
+TEST(guests, leave_with_their_own_proxy_only)
+{
+    struct fixture *f = start();
+    struct guests guests = GUESTS_EMPTY;
+    struct guest_row rows[] = {
+        {.group = SLICE("G"), .client_id = SLICE("x")},
+        {.group = SLICE("G"), .client_id = SLICE("y")},
+    };
+    guests_told(&guests, f->calls[0]->conn, &(struct guest_list){{rows, 2}});
+    guests_told(&guests, f->calls[0]->conn, &(struct guest_list){{rows, 1}});
+    EXPECT(!guests_find(&guests, SLICE("G"), SLICE("y")));
+    guests_told(&guests, f->calls[1]->conn, &(struct guest_list){{rows + 1, 1}});
+    guests_closed(&guests, f->calls[2]->conn);
+    EXPECT_EQ(guests.table.count, 2);
+    guests_closed(&guests, f->calls[0]->conn);
+    EXPECT(!guests_find(&guests, SLICE("G"), SLICE("x")));
+    EXPECT(guests_find(&guests, SLICE("G"), SLICE("y")));
+    EXPECT_EQ(guests.proxies.count, 1);
+    guests_done(&guests);
     stop(f);
 }
