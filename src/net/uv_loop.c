@@ -34,7 +34,14 @@ static int64_t loop_wall_ms(struct tasks *t)
 
 static int64_t loop_mono_ms(struct tasks *t) { return (int64_t)uv_now(&of_tasks(t)->uv); }
 
-static int64_t loop_idle_us(struct tasks *t) { return (int64_t)((uv_metrics_idle_time(&of_tasks(t)->uv) + of_tasks(t)->spin.spent_ns) / 1000); }
+/* Idle time counts from the first call, because libuv measures it by polling twice before each
+ * sleep. Setting the option again changes nothing. */
+static int64_t loop_idle_us(struct tasks *t)
+{
+    struct uv_loop *l = of_tasks(t);
+    uv_loop_configure(&l->uv, UV_METRICS_IDLE_TIME);
+    return (int64_t)((uv_metrics_idle_time(&l->uv) + l->spin.spent_ns) / 1000);
+}
 
 static void loop_refresh(struct tasks *t)
 {
@@ -265,7 +272,6 @@ err_t real_loop_new_quiet(struct loop **out)
 {
     struct uv_loop *l = must_zero(sizeof *l);
     int failed = uv_loop_init(&l->uv);
-    if (!failed) failed = uv_loop_configure(&l->uv, UV_METRICS_IDLE_TIME);
     if (failed) {
         free(l);
         return uv_error(failed, "start an event loop");

@@ -413,6 +413,34 @@ TEST(uv, a_timer_that_starts_itself_waits_for_the_next_turn)
     real_loop_free(r.loop);
 }
 
+struct idler {
+    struct loop *loop;
+    struct timer timer;
+    int64_t first_us;
+    int waits;
+};
+
+static void wait_for_idle_time(void *ctx)
+{
+    struct idler *idler = ctx;
+    struct tasks *tasks = &idler->loop->tasks;
+    if (!idler->waits) idler->first_us = tasks_idle_us(tasks);
+    if (tasks_idle_us(tasks) > idler->first_us || ++idler->waits == 1000) real_loop_stop(idler->loop);
+    else timer_start(tasks, &idler->timer, 5);
+}
+
+TEST(uv, idle_time_grows_once_it_has_been_asked_for)
+{
+    struct idler idler = {.waits = 0};
+    EXPECT_OK(real_loop_new(&idler.loop));
+    timer_init(&idler.timer, wait_for_idle_time, &idler);
+    timer_start(&idler.loop->tasks, &idler.timer, 5);
+    real_loop_run(idler.loop);
+    EXPECT_EQ(idler.first_us, 0);
+    EXPECT(tasks_idle_us(&idler.loop->tasks) > 0);
+    real_loop_free(idler.loop);
+}
+
 /* --- threads --- */
 
 enum { LETTERS = 1000 };
