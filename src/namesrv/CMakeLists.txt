@@ -7,12 +7,16 @@ room(namesrv
     kv.c
     namesrv.c
     notify.c
+    reply_cache.c
+    route_entries.c
     route_query.c
     route_table.c
     security.c
   TESTS
     kv_test.c
     namesrv_test.c
+    reply_cache_test.c
+    route_scale_test.c
     route_table_test.c
   USES codec rpc mirror
   TEST_LIBS call_kit sim_disk)

@@ -9,17 +9,23 @@ static bool is_ready(const struct namesrv *ns)
     return !c->wait_for_service || tasks_mono_ms(ns->tasks) >= ns->started_ms + (int64_t)c->wait_seconds * 1000;
 }
 
-static err_t find_route(struct namesrv *ns, const struct call *call, struct slice topic, struct arena *arena,
-                        struct topic_route *out)
+/* Answers with the body that the cache has for `key`. Returns false if it has none. */
+static bool reply_from_cache(struct namesrv *ns, struct call *call, struct slice key)
 {
-    struct route_question q = {.topic = topic, .acting_master = ns->config->namesrv.support_acting_master};
-    if (slice_eq(frame_get(call->frame, SLICE("__ZONE_MODE")), SLICE("true")))
-        q.zone = frame_get(call->frame, SLICE("__ZONE_NAME"));
-    if (!is_ready(ns)) return err_new(ERR_REFUSED, "name server not ready");
-    if (!route_table_route(ns->routes, &q, arena, out))
-        return err_new(ERR_TOPIC_NOT_FOUND, "No topic route info in name server for the topic: %.*s" FAQ, SLICE_ARG(topic));
-    if (ns->config->namesrv.order_messages) out->order = slice_text(kv_get(&ns->kv, ORDER_SPACE, topic));
-    return NULL;
+    struct pinned body;
+    if (!reply_cache_find(&ns->replies, route_table_generation(ns->routes), key, &body)) return false;
+    call_reply_pinned(call, RESPONSE_SUCCESS, NULL, NULL, NULL, &body, 1);
+    return true;
+}
+
+static void reply_and_cache(struct namesrv *ns, struct call *call, struct slice key, const struct bean *bean,
+                            const void *value, enum json_style style)
+{
+    struct buf text = BUF_EMPTY;
+    bean_encode(bean, value, style, &text);
+    reply_cache_add(&ns->replies, key, buf_slice(&text));
+    call_reply(call, RESPONSE_SUCCESS, NULL, NULL, NULL, buf_slice(&text));
+    buf_done(&text);
 }
 
 /* Clients from 4.9.4 on read strict JSON; for the others integer keys stand bare, as they always did. */
@@ -28,22 +34,54 @@ static enum json_style style_for(const struct call *call, const struct route_hea
     return call->version >= VERSION_4_9_4 || h->accept_standard_json_only ? JSON_STRICT : JSON_RAW;
 }
 
+/* Everything outside the route table that the body of a route depends on. */
+struct route_request {
+    struct route_question question;
+    struct slice order;     /* p NULL: none */
+    enum json_style style;
+};
+
+static void put_route_key(struct buf *key, const struct route_request *r)
+{
+    const uint8_t flags[] = {(uint8_t)r->style, r->question.acting_master, r->question.zone.p != NULL, r->order.p != NULL};
+    buf_put_counted(key, r->question.topic);
+    buf_put_counted(key, r->question.zone);
+    buf_put_counted(key, r->order);
+    buf_put(key, flags, sizeof flags);
+}
+
+static void reply_from_table(struct namesrv *ns, struct call *call, const struct route_request *r, struct slice key)
+{
+    struct topic_route route;
+    struct arena arena = ARENA_EMPTY;
+    if (route_table_route(ns->routes, &r->question, &arena, &route)) {
+        route.order = r->order;
+        reply_and_cache(ns, call, key, &topic_route_bean, &route, r->style);
+    } else {
+        call_fail(call, err_new(ERR_TOPIC_NOT_FOUND, "No topic route info in name server for the topic: %.*s" FAQ,
+                                SLICE_ARG(r->question.topic)));
+    }
+    arena_done(&arena);
+}
+
 void route_answer(struct namesrv *ns, struct call *call)
 {
     struct route_header h;
-    struct topic_route route;
-    struct arena arena = ARENA_EMPTY;
     err_t e = header_decode(&route_kind, call->frame, &h);
-    if (!e) e = find_route(ns, call, h.topic, &arena, &route);
+    if (!e && !is_ready(ns)) e = err_new(ERR_REFUSED, "name server not ready");
     if (e) {
         call_fail(call, e);
-    } else {
-        struct buf text = BUF_EMPTY;
-        bean_encode(&topic_route_bean, &route, style_for(call, &h), &text);
-        call_reply(call, RESPONSE_SUCCESS, NULL, NULL, NULL, buf_slice(&text));
-        buf_done(&text);
+        return;
     }
-    arena_done(&arena);
+    struct route_request r = {.question = {.topic = h.topic, .acting_master = ns->config->namesrv.support_acting_master},
+                              .style = style_for(call, &h)};
+    if (slice_eq(frame_get(call->frame, SLICE("__ZONE_MODE")), SLICE("true")))
+        r.question.zone = frame_get(call->frame, SLICE("__ZONE_NAME"));
+    if (ns->config->namesrv.order_messages) r.order = slice_text(kv_get(&ns->kv, ORDER_SPACE, h.topic));
+    struct buf key = BUF_EMPTY;
+    put_route_key(&key, &r);
+    if (!reply_from_cache(ns, call, buf_slice(&key))) reply_from_table(ns, call, &r, buf_slice(&key));
+    buf_done(&key);
 }
 
 void handle_route(struct namesrv *ns, struct call *call)
@@ -55,8 +93,10 @@ void handle_cluster_info(struct namesrv *ns, struct call *call)
 {
     struct cluster_info info;
     struct arena arena = ARENA_EMPTY;
+    struct slice key = SLICE("brokers");   /* shorter than the key of any route */
+    if (reply_from_cache(ns, call, key)) return;
     route_table_clusters(ns->routes, &arena, &info);
-    reply_bean(call, NULL, NULL, &cluster_info_bean, &info);
+    reply_and_cache(ns, call, key, &cluster_info_bean, &info, JSON_RAW);
     arena_done(&arena);
 }
 

@@ -31,23 +31,37 @@ static void answer(struct namesrv *ns, struct held_route *held)
     free(held);
 }
 
-void held_routes_release(struct namesrv *ns)
+static bool is_electing(const struct namesrv *ns, struct slice topic, int64_t now_ms)
 {
+    /* The topic vanishes for a moment if the only follower registers again as the master. */
+    return !route_table_has_topic(ns->routes, topic) ||
+           route_table_master_lost_ms(ns->routes, topic) > now_ms - ELECTION_WAIT_MS;
+}
+
+/* Each topic is examined once, because it may have a thousand groups and as many requests. */
+static void on_check(void *ctx)
+{
+    struct namesrv *ns = ctx;
     int64_t now_ms = tasks_mono_ms(ns->tasks);
+    bool yes = true, no = false;
+    struct map electing = MAP_EMPTY; /* topic -> &yes or &no */
     LIST_EACH(&ns->held.requests, node) {
         struct held_route *held = LIST_OWNER(node, struct held_route, node);
         struct slice topic = frame_get(held->frame, SLICE("topic"));
-        /* The topic vanishes for a moment if the only follower registers again as the master. */
-        bool waits = !route_table_has_topic(ns->routes, topic) ||
-                     route_table_master_lost_ms(ns->routes, topic) > now_ms - ELECTION_WAIT_MS;
-        if (!waits || now_ms >= held->until_ms) answer(ns, held);
+        bool *waits = map_get(&electing, topic);
+        if (!waits) {
+            waits = is_electing(ns, topic, now_ms) ? &yes : &no;
+            map_put(&electing, topic, waits);
+        }
+        if (!*waits || now_ms >= held->until_ms) answer(ns, held);
     }
+    map_done(&electing);
     if (ns->held.count) timer_start(ns->tasks, &ns->held.check, CHECK_MS);
 }
 
-static void on_check(void *ctx)
+void held_routes_check_soon(struct namesrv *ns)
 {
-    held_routes_release(ctx);
+    if (ns->held.count) timer_start(ns->tasks, &ns->held.check, 0);
 }
 
 void held_routes_init(struct namesrv *ns)

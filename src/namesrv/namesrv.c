@@ -171,6 +171,7 @@ err_t namesrv_free(struct namesrv *ns)
     if (e) err_drop(second, "only the first error is reported");
     else e = second;
     namesrv_close_security(ns);
+    reply_cache_clear(&ns->replies);
     route_table_free(ns->routes);
     metrics_done(&ns->metrics);
     kv_done(&ns->kv);

@@ -6,6 +6,7 @@
 
 #include "codec/remoting/requests.h"
 #include "namesrv/namesrv.h"
+#include "namesrv/reply_cache.h"
 #include "namesrv/route_table.h"
 
 #include <stdio.h>
@@ -261,6 +262,66 @@ TEST(namesrv, order_configuration_goes_into_routes_when_it_is_on)
     stop(f);
 }
 
+/* Asks twice, so that the second reply comes from the cache. */
+static bool large_reply_has(struct caller *c, int32_t code, const char *fields, const char *text)
+{
+    bool found[2];
+    for (int i = 0; i < 2; i++) {
+        struct buf header = BUF_EMPTY, frame = BUF_EMPTY;
+        buf_printf(&header, "{\"code\":%d,\"extFields\":{\"topic\":\"WireTopic\"%s},\"opaque\":9999,\"version\":1}", code, fields);
+        buf_put_be32(&frame, (uint32_t)header.n + 4);
+        buf_put_counted(&frame, buf_slice(&header));
+        caller_send(c, buf_slice(&frame));
+        struct answer *a = caller_reply(c, 9999, 1000);
+        EXPECT(a && a->frame.body.n >= REPLY_CACHE_MIN_BODY_BYTES);
+        found[i] = memmem(a->frame.body.p, a->frame.body.n, text, strlen(text));
+        expect_code(a, RESPONSE_SUCCESS);
+        buf_done(&header);
+        buf_done(&frame);
+    }
+    EXPECT_EQ(found[0], found[1]);
+    return found[0];
+}
+
+TEST(namesrv, cached_replies_follow_the_brokers_the_request_and_the_configuration)
+{
+    enum { ROUTE = REQUEST_GET_ROUTEINFO_BY_TOPIC, BROKERS = REQUEST_GET_BROKER_CLUSTER_INFO };
+    struct fixture *f = start(12);
+    struct caller *c = open_caller(f);
+    for (int i = 0; i < 50; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "g%d", i);
+        expect_code(register_by(c, (struct broker){.name = name, .address = "m:1", .topics = 2}), 0);
+    }
+    EXPECT(large_reply_has(c, ROUTE, "", "{0:\"m:1\"}"));
+    EXPECT(large_reply_has(c, ROUTE, ",\"acceptStandardJsonOnly\":\"true\"", "{\"0\":\"m:1\"}"));
+    EXPECT(!large_reply_has(c, BROKERS, "", "n:1"));
+    expect_code(register_by(c, (struct broker){.name = "g7", .address = "n:1", .topics = 2}), 0);
+    EXPECT(large_reply_has(c, ROUTE, "", "n:1"));
+    EXPECT(large_reply_has(c, BROKERS, "", "n:1"));
+
+    struct put_kv_header put = {.namespace = SLICE("ORDER_TOPIC_CONFIG"), .key = SLICE("WireTopic"), .value = SLICE("g1:2")};
+    expect_code(caller_call(c, REQUEST_PUT_KV_CONFIG, &put_kv_kind, &put, SLICE("")), 0);
+    EXPECT(!large_reply_has(c, ROUTE, "", "g1:2"));
+    set_config(f, c, "orderMessageEnable=true\n");
+    EXPECT(large_reply_has(c, ROUTE, "", "g1:2"));
+    put.value = SLICE("g2:2");
+    expect_code(caller_call(c, REQUEST_PUT_KV_CONFIG, &put_kv_kind, &put, SLICE("")), 0);
+    EXPECT(large_reply_has(c, ROUTE, "", "g2:2"));
+
+    /* Groups without a master are in the route of every zone, which keeps that route large. */
+    for (int i = 0; i < 49; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "g%d", i + (i >= 7));
+        expect_code(register_by(c, (struct broker){.name = name, .address = "m:1", .topics = 2, .id = 1}), 0);
+    }
+    EXPECT(large_reply_has(c, ROUTE, "", "n:1"));
+    EXPECT(!large_reply_has(c, ROUTE, ",\"__ZONE_MODE\":\"true\",\"__ZONE_NAME\":\"z\"", "n:1"));
+    EXPECT(large_reply_has(c, ROUTE, ",\"__ZONE_MODE\":\"true\",\"__ZONE_NAME\":\"\"", "n:1"));
+    caller_close(c);
+    stop(f);
+}
+
 TEST(namesrv, right_after_start_it_can_be_told_to_wait)
 {
     struct fixture *f = start(9);
@@ -384,6 +445,33 @@ TEST(election, a_route_request_waits_for_the_next_master_which_keeps_its_id_agai
     expect_addresses(caller_reply(client, begin_route(client), 80), "{\"0\":\"10.0.1.2:1\"}");
     caller_close(master);
     caller_close(next);
+    caller_close(client);
+    stop(f);
+}
+
+TEST(election, a_new_master_releases_only_the_requests_whose_topic_has_no_other_election)
+{
+    struct fixture *f = start(1);
+    struct caller *masters = open_caller(f), *others = open_caller(f), *client = open_caller(f);
+    /* Both groups have WireTopic, and only g has T2. */
+    expect_code(register_by(masters, (struct broker){.name = "g", .address = "g:1", .topics = 3, .epoch = 1}), 0);
+    expect_code(register_by(masters, (struct broker){.name = "h", .address = "h:1", .topics = 2, .epoch = 1}), 0);
+    expect_code(register_by(others, (struct broker){.name = "g", .address = "g:2", .id = 2}), 0);
+    expect_code(register_by(others, (struct broker){.name = "h", .address = "h:2", .id = 2}), 0);
+    caller_close(masters);
+    sim_run_for(f->sim, 100);
+    int32_t of_both[2], of_g[2];
+    for (int i = 0; i < 2; i++) {
+        of_both[i] = begin_route(client);
+        of_g[i] = caller_request(client, REQUEST_GET_ROUTEINFO_BY_TOPIC, &route_kind, &(struct route_header){.topic = SLICE("T2")}, SLICE(""));
+    }
+    EXPECT(!caller_reply(client, of_g[0], 200));
+    expect_code(register_by(others, (struct broker){.name = "g", .address = "g:2", .topics = 3, .epoch = 2}), 0);
+    for (int i = 0; i < 2; i++) expect_addresses(caller_reply(client, of_g[i], 40), "g:2");
+    for (int i = 0; i < 2; i++) EXPECT(!caller_reply(client, of_both[i], 200));
+    expect_code(register_by(others, (struct broker){.name = "h", .address = "h:2", .topics = 2, .epoch = 2}), 0);
+    for (int i = 0; i < 2; i++) expect_addresses(caller_reply(client, of_both[i], 40), "{\"0\":\"h:2\"}");
+    caller_close(others);
     caller_close(client);
     stop(f);
 }

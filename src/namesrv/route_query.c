@@ -72,15 +72,18 @@ bool route_table_route(const struct route_table *t, const struct route_question 
     if (!topic) return false;
     arena->limit = SIZE_MAX;
     *out = (struct topic_route){.order = {NULL, 0}};
-    for (size_t i = 0; i < topic->count; i++)
-        if (!in_other_zone(topic->entries[i].group, q->zone)) add_entry(arena, &topic->entries[i], acting, out);
-    for (size_t i = 0; i < topic->mapping_count; i++) {
+    LIST_EACH(&topic->entries, node) {
+        const struct entry *e = entry_of(node);
+        if (!in_other_zone(e->group, q->zone)) add_entry(arena, e, acting, out);
+        if (!e->mapping) continue;
         struct queue_mapping *m = ADD(arena, out->mappings);
-        *m = topic->mappings[i].mapping;
-        m->broker = slice_text(topic->mappings[i].group->name);
+        *m = e->mapping->mapping;
+        m->broker = slice_text(e->group->name);
     }
     return true;
 }
+
+uint64_t route_table_generation(const struct route_table *t) { return t->generation; }
 
 bool route_table_has_topic(const struct route_table *t, struct slice topic)
 {
@@ -91,32 +94,38 @@ int64_t route_table_master_lost_ms(const struct route_table *t, struct slice nam
 {
     const struct topic *topic = map_get(&t->topics, name);
     int64_t lost_ms = INT64_MIN;
-    for (size_t i = 0; topic && i < topic->count; i++) {
-        const struct group *g = topic->entries[i].group;
+    if (!topic) return lost_ms;
+    LIST_EACH(&topic->entries, node) {
+        const struct group *g = entry_of(node)->group;
         if (g->is_loss_noted && g->master_lost_ms > lost_ms) lost_ms = g->master_lost_ms;
     }
     return lost_ms;
 }
 
-static struct named_list *find_cluster(struct arena *arena, struct cluster_info *out, const char *cluster)
+/* `known` maps names to the elements of out->clusters, which has room for all and does not move. */
+static struct named_list *find_cluster(struct map *known, struct cluster_info *out, const char *cluster)
 {
-    for (size_t i = 0; i < out->clusters.count; i++)
-        if (slice_eq(out->clusters.items[i].name, slice_text(cluster))) return &out->clusters.items[i];
-    struct named_list *fresh = ADD(arena, out->clusters);
+    struct named_list *found = map_get(known, slice_text(cluster));
+    if (found) return found;
+    struct named_list *fresh = &out->clusters.items[out->clusters.count++];
     fresh->name = slice_text(cluster);
+    map_put(known, fresh->name, fresh);
     return fresh;
 }
 
 void route_table_clusters(const struct route_table *t, struct arena *arena, struct cluster_info *out)
 {
     struct map_entry *e;
+    struct map known = MAP_EMPTY;
     arena->limit = SIZE_MAX;
     *out = (struct cluster_info){.brokers = {NULL, 0}};
+    out->clusters.items = arena_take(arena, t->groups.count * sizeof *out->clusters.items);
     for (size_t at = 0; (e = map_next(&t->groups, &at));) {
         const struct group *g = e->value;
         fill_broker(arena, g, ADD(arena, out->brokers));
-        add_text(arena, &find_cluster(arena, out, g->cluster)->texts, g->name);
+        add_text(arena, &find_cluster(&known, out, g->cluster)->texts, g->name);
     }
+    map_done(&known);
 }
 
 void route_table_members(const struct route_table *t, struct slice cluster, struct slice group, struct arena *arena,
@@ -130,16 +139,16 @@ void route_table_members(const struct route_table *t, struct slice cluster, stru
 
 static bool in_cluster(const struct topic *topic, struct slice cluster)
 {
-    for (size_t i = 0; i < topic->count; i++)
-        if (slice_eq(slice_text(topic->entries[i].group->cluster), cluster)) return true;
+    LIST_EACH(&topic->entries, node)
+        if (slice_eq(slice_text(entry_of(node)->group->cluster), cluster)) return true;
     return false;
 }
 
 static bool is_chosen(const struct topic *topic, enum topic_choice choice, struct slice cluster)
 {
-    int32_t flag = topic->entries[0].sys_flag;
+    if (choice == TOPICS_ALL) return true;
+    int32_t flag = entry_of(topic->entries.head.next)->sys_flag;
     switch (choice) {
-    case TOPICS_ALL: return true;
     case TOPICS_OF_CLUSTER: return in_cluster(topic, cluster);
     case TOPICS_UNIT: return flag & TOPIC_SYS_UNIT;
     case TOPICS_WITH_UNIT_SUB: return flag & TOPIC_SYS_UNIT_SUB;

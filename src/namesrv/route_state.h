@@ -1,12 +1,15 @@
-/* route_state.h - inside of the route table, for route_table.c (changes) and route_query.c (questions) only.
- * Invariants N1 - N4: see README.md */
+/* route_state.h - inside of the route table, for the route_*.c files only.
+ * Invariants N1 - N4 and N8: see README.md */
 #ifndef SKYLARK_NAMESRV_ROUTE_STATE_H
 #define SKYLARK_NAMESRV_ROUTE_STATE_H
 
+#include "base/list.h"
 #include "base/map.h"
 #include "namesrv/route_table.h"
 
 struct broker {
+    struct group *group;
+    struct list_node on_conn;                   /* in route_table.by_conn */
     int64_t id;
     char *address;
     char *ha_address;
@@ -16,6 +19,13 @@ struct broker {
     uint64_t conn_id;
     struct arena memory;                        /* of filter_servers */
     BEAN_LIST(struct slice) filter_servers;
+};
+
+/* A group's entries: a hash table with chaining, keyed by topic. */
+struct entry_index {
+    struct entry **buckets;                     /* 2^bits; NULL before the first entry */
+    unsigned bits;
+    size_t count;
 };
 
 struct group {
@@ -28,37 +38,46 @@ struct group {
     int64_t master_lost_ms;
     struct broker **brokers;                    /* ascending id, never none (N1) */
     size_t count;
+    struct entry_index entries;
+    struct list_node in_shrunk;                 /* in route_table.shrunk, or in no list */
+};
+
+struct mapping {
+    struct arena memory;
+    struct queue_mapping mapping;
 };
 
 /* The queues that one group has of a topic. */
 struct entry {
+    struct list_node in_topic;
+    struct entry *next_in_bucket;
+    struct topic *topic;
     struct group *group;
+    struct mapping *mapping;                    /* NULL unless the topic is static */
     int32_t read_queues;
     int32_t write_queues;
     int32_t perm;
     int32_t sys_flag;
 };
 
-struct mapping {
-    struct group *group;
-    struct arena memory;
-    struct queue_mapping mapping;
-};
-
 struct topic {
-    struct entry *entries;                      /* never none (N2) */
-    size_t count;
-    struct mapping *mappings;                   /* of static topics */
-    size_t mapping_count;
+    struct list entries;                        /* oldest first, never none (N2) */
+    size_t name_length;
+    uint8_t name[];
 };
 
 struct route_table {
     struct map groups;                          /* name -> struct group */
     struct map topics;                          /* name -> struct topic */
+    struct map by_conn;                         /* connection id -> struct list of brokers, never empty */
+    struct list shrunk;                         /* groups that lost a broker since route_table_note_losses() */
+    uint64_t generation;
     void (*min_changed)(void *ctx, const struct min_change *change);
     void *ctx;
 };
 
 static inline bool group_has_master(const struct group *g) { return g->brokers[0]->id == 0; }
+static inline struct slice topic_name(const struct topic *topic) { return slice_of(topic->name, topic->name_length); }
+static inline struct entry *entry_of(struct list_node *in_topic) { return LIST_OWNER(in_topic, struct entry, in_topic); }
 
 #endif

@@ -1,4 +1,4 @@
-#include "namesrv/route_state.h"
+#include "namesrv/route_entries.h"
 #include "base/log.h"
 
 #include <stdlib.h>
@@ -8,6 +8,7 @@ struct route_table *route_table_new(void (*min_changed)(void *ctx, const struct 
     struct route_table *t = must_zero(sizeof *t);
     t->min_changed = min_changed;
     t->ctx = ctx;
+    list_init(&t->shrunk);
     return t;
 }
 
@@ -19,10 +20,15 @@ static void broker_free(struct broker *b)
     free(b);
 }
 
-static void group_free(void *p)
+/* Takes the group out of the table, with its entries. */
+static void remove_group(struct route_table *t, struct group *g)
 {
-    struct group *g = p;
+    struct entry_cursor cursor = {0};
+    for (struct entry *e; (e = entry_next_of_group(g, &cursor));) entry_remove(t, e);
+    map_remove(&t->groups, slice_text(g->name));
+    list_remove(&g->in_shrunk);
     for (size_t i = 0; i < g->count; i++) broker_free(g->brokers[i]);
+    free(g->entries.buckets);
     free(g->brokers);
     free(g->cluster);
     free(g->name);
@@ -30,20 +36,14 @@ static void group_free(void *p)
     free(g);
 }
 
-static void topic_free(void *p)
-{
-    struct topic *topic = p;
-    for (size_t i = 0; i < topic->mapping_count; i++) arena_done(&topic->mappings[i].memory);
-    free(topic->mappings);
-    free(topic->entries);
-    free(topic);
-}
-
 void route_table_free(struct route_table *t)
 {
+    struct map_entry *e;
     if (!t) return;
-    map_done_with(&t->topics, topic_free);
-    map_done_with(&t->groups, group_free);
+    for (size_t at = 0; (e = map_next(&t->groups, &at));) remove_group(t, e->value);
+    map_done(&t->topics);
+    map_done(&t->groups);
+    map_done_with(&t->by_conn, free);
     free(t);
 }
 
@@ -57,74 +57,59 @@ size_t route_table_brokers(const struct route_table *t)
     return sum;
 }
 
-static struct entry *find_entry(struct topic *topic, const struct group *g)
+static struct entry *find_entry(const struct route_table *t, struct slice topic, const struct group *g)
 {
-    for (size_t i = 0; topic && i < topic->count; i++)
-        if (topic->entries[i].group == g) return &topic->entries[i];
-    return NULL;
+    return entry_find(map_get(&t->topics, topic), g);
 }
 
-static struct topic *find_or_add_topic(struct route_table *t, struct slice name)
+static void put_entry(struct route_table *t, struct slice topic, struct group *g, const struct route_queues *q)
 {
-    struct topic *topic = map_get(&t->topics, name);
-    if (topic) return topic;
-    topic = must_zero(sizeof *topic);
-    map_put(&t->topics, name, topic);
-    return topic;
+    struct entry *e = entry_find_or_add(t, topic, g);
+    e->read_queues = q->read_queues;
+    e->write_queues = q->write_queues;
+    e->perm = q->perm;
+    e->sys_flag = q->sys_flag;
+    t->generation++;
 }
 
-static void put_entry(struct route_table *t, struct slice name, const struct entry *e)
+/* A mapping belongs to the group's entry, and leaves with it. */
+static void put_mapping(struct route_table *t, const struct group *g, const struct queue_mapping *m, bool replace)
 {
-    struct topic *topic = find_or_add_topic(t, name);
-    struct entry *there = find_entry(topic, e->group);
-    if (!there) {
-        topic->entries = realloc(topic->entries, (topic->count + 1) * sizeof *topic->entries);
-        if (!topic->entries) abort();
-        there = &topic->entries[topic->count++];
+    struct entry *e = find_entry(t, m->topic, g);
+    if (!e || (e->mapping && !replace)) return;
+    entry_set_mapping(e, m);
+    t->generation++;
+}
+
+static void drop_entry(struct route_table *t, struct entry *e)
+{
+    entry_remove(t, e);
+    t->generation++;
+}
+
+/* --- the brokers of a connection --- */
+
+static struct slice conn_key(const uint64_t *conn_id) { return slice_of(conn_id, sizeof *conn_id); }
+
+static void unbind_conn(struct route_table *t, struct broker *b)
+{
+    if (!list_linked(&b->on_conn)) return;
+    list_remove(&b->on_conn);
+    if (list_empty(map_get(&t->by_conn, conn_key(&b->conn_id)))) free(map_remove(&t->by_conn, conn_key(&b->conn_id)));
+}
+
+static void bind_conn(struct route_table *t, struct broker *b, uint64_t conn_id)
+{
+    if (list_linked(&b->on_conn) && b->conn_id == conn_id) return;
+    unbind_conn(t, b);
+    b->conn_id = conn_id;
+    struct list *brokers = map_get(&t->by_conn, conn_key(&conn_id));
+    if (!brokers) {
+        brokers = must_alloc(sizeof *brokers);
+        list_init(brokers);
+        map_put(&t->by_conn, conn_key(&conn_id), brokers);
     }
-    *there = *e;
-}
-
-static void drop_mapping(struct topic *topic, const struct group *g)
-{
-    for (size_t i = 0; i < topic->mapping_count; i++) {
-        if (topic->mappings[i].group != g) continue;
-        arena_done(&topic->mappings[i].memory);
-        topic->mappings[i] = topic->mappings[--topic->mapping_count];
-        return;
-    }
-}
-
-static void put_mapping(struct route_table *t, struct group *g, const struct queue_mapping *m)
-{
-    struct topic *topic = map_get(&t->topics, m->topic);
-    if (!topic) return;
-    drop_mapping(topic, g);
-    topic->mappings = realloc(topic->mappings, (topic->mapping_count + 1) * sizeof *topic->mappings);
-    if (!topic->mappings) abort();
-    struct mapping *fresh = &topic->mappings[topic->mapping_count++];
-    *fresh = (struct mapping){.group = g, .memory = ARENA_EMPTY};
-    bean_copy(&queue_mapping_bean, m, &fresh->memory, &fresh->mapping);
-}
-
-/* The group has this topic no longer; a topic that nobody has goes (N2). */
-static void drop_entry(struct route_table *t, struct slice name, struct topic *topic, const struct group *g)
-{
-    struct entry *e = find_entry(topic, g);
-    if (!e) return;
-    size_t at = (size_t)(e - topic->entries);
-    memmove(e, e + 1, (topic->count - at - 1) * sizeof *e);
-    topic->count--;
-    drop_mapping(topic, g);
-    if (topic->count) return;
-    map_remove(&t->topics, name);
-    topic_free(topic);
-}
-
-static void drop_entries(struct route_table *t, const struct group *g)
-{
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&t->topics, &at));) drop_entry(t, e->key, e->value, g);
+    list_add(brokers, &b->on_conn);
 }
 
 /* --- groups --- */
@@ -143,13 +128,15 @@ static struct broker *find_id(const struct group *g, int64_t id)
     return NULL;
 }
 
-static void take_out(struct group *g, struct broker *b)
+static void take_out(struct route_table *t, struct group *g, struct broker *b)
 {
     size_t at = 0;
     while (g->brokers[at] != b) at++;
     memmove(g->brokers + at, g->brokers + at + 1, (g->count - at - 1) * sizeof *g->brokers);
     g->count--;
+    unbind_conn(t, b);
     broker_free(b);
+    t->generation++;
 }
 
 static void put_in(struct group *g, struct broker *b)
@@ -174,14 +161,12 @@ static void tell_min_change(struct route_table *t, const struct group *g, struct
     arena_done(&arena);
 }
 
-/* Without a master, topics of a group with acting masters can only be read. */
-static void wipe_write(struct route_table *t, const struct group *g)
+static void set_writable(struct route_table *t, const struct group *g, bool writable)
 {
-    struct map_entry *m;
-    for (size_t at = 0; (m = map_next(&t->topics, &at));) {
-        struct entry *e = find_entry(m->value, g);
-        if (e) e->perm &= ~PERM_WRITE;
-    }
+    struct entry_cursor cursor = {0};
+    for (struct entry *e; (e = entry_next_of_group(g, &cursor));)
+        e->perm = writable ? PERM_READ | PERM_WRITE : e->perm & ~PERM_WRITE;
+    t->generation++;
 }
 
 /* Takes a broker out of its group, with what follows from it. The group is freed when it was the last (N1). */
@@ -190,13 +175,13 @@ static void leave(struct route_table *t, struct group *g, struct broker *b, cons
     bool was_smallest = g->brokers[0] == b;
     char *address = must_strdup(b->address);
     log_info("broker.left group=\"%s\" id=%lld address=%s why=%s", g->name, (long long)b->id, address, why);
-    take_out(g, b);
+    take_out(t, g, b);
     if (!g->count) {
-        drop_entries(t, g);
-        map_remove(&t->groups, slice_text(g->name));
-        group_free(g);
+        remove_group(t, g);
     } else {
-        if (g->enable_acting_master && !group_has_master(g)) wipe_write(t, g);
+        if (!list_linked(&g->in_shrunk)) list_add(&t->shrunk, &g->in_shrunk);
+        /* Without a master, topics of a group with acting masters can only be read. */
+        if (g->enable_acting_master && !group_has_master(g)) set_writable(t, g, false);
         if (was_smallest) tell_min_change(t, g, slice_text(address));
     }
     free(address);
@@ -204,11 +189,13 @@ static void leave(struct route_table *t, struct group *g, struct broker *b, cons
 
 /* --- registration --- */
 
-static void replace_text(char **where, struct slice text)
+/* Returns whether the text has changed. */
+static bool replace_text(char **where, struct slice text)
 {
-    if (*where && slice_eq(slice_text(*where), text)) return;
+    if (*where ? slice_eq(slice_text(*where), text) : !text.p) return false;
     free(*where);
     *where = text.p ? must_dup(text) : NULL;
+    return true;
 }
 
 static struct group *find_or_add_group(struct route_table *t, const struct registration *r)
@@ -217,11 +204,14 @@ static struct group *find_or_add_group(struct route_table *t, const struct regis
     if (!g) {
         g = must_zero(sizeof *g);
         g->name = must_dup(r->group);
+        list_node_init(&g->in_shrunk);
         map_put(&t->groups, r->group, g);
     }
-    replace_text(&g->cluster, r->cluster);
-    replace_text(&g->zone, r->zone);
-    g->enable_acting_master = r->knows_acting_master && r->enable_acting_master;
+    bool acting = r->knows_acting_master && r->enable_acting_master;
+    if (replace_text(&g->cluster, r->cluster)) t->generation++;
+    if (replace_text(&g->zone, r->zone)) t->generation++;
+    if (g->enable_acting_master != acting) t->generation++;
+    g->enable_acting_master = acting;
     return g;
 }
 
@@ -238,14 +228,15 @@ static enum registered check(const struct group *g, const struct registration *r
     return !holder && r->body->table.topics.count == 1 ? REGISTERED_REFUSED : REGISTERED;
 }
 
-static void update_broker(struct broker *b, const struct registration *r, int64_t now_ms)
+static void update_broker(struct route_table *t, struct broker *b, const struct registration *r, int64_t now_ms)
 {
-    replace_text(&b->address, r->address);
+    if (replace_text(&b->address, r->address)) t->generation++;
+    if (b->filter_servers.count || r->body->filter_servers.count) t->generation++;
     replace_text(&b->ha_address, r->ha_address.p ? r->ha_address : SLICE(""));
     b->seen_ms = now_ms;
     b->timeout_ms = r->timeout_ms;
     b->version = *r->body->table.version;
-    b->conn_id = r->conn_id;
+    bind_conn(t, b, r->conn_id);
     arena_done(&b->memory);
     b->filter_servers.items = NULL;
     b->filter_servers.count = 0;
@@ -263,7 +254,7 @@ static bool is_partial(struct route_table *t, const struct group *g, const struc
 {
     const struct slice permanent[] = {SLICE("SELF_TEST_TOPIC"), slice_text(g->name)};
     for (size_t i = 0; i < sizeof permanent / sizeof *permanent; i++) {
-        bool known = find_entry(map_get(&t->topics, permanent[i]), g);
+        bool known = find_entry(t, permanent[i], g);
         if (known && !names_topic(named, permanent[i])) return true;
     }
     return false;
@@ -272,11 +263,11 @@ static bool is_partial(struct route_table *t, const struct group *g, const struc
 static void drop_missing(struct route_table *t, const struct group *g, const struct registration *r)
 {
     struct map named = MAP_EMPTY;
-    struct map_entry *e;
+    struct entry_cursor cursor = {0};
     for (size_t i = 0; i < r->body->table.topics.count; i++) map_put(&named, r->body->table.topics.items[i].name, (void *)g);
     bool partial = is_partial(t, g, &named);
-    for (size_t at = 0; !partial && (e = map_next(&t->topics, &at));)
-        if (!names_topic(&named, e->key)) drop_entry(t, e->key, e->value, g);
+    for (struct entry *e; !partial && (e = entry_next_of_group(g, &cursor));)
+        if (!names_topic(&named, topic_name(e->topic))) drop_entry(t, e);
     map_done(&named);
 }
 
@@ -287,11 +278,12 @@ static void take_topics(struct route_table *t, struct group *g, const struct reg
     if (r->delete_missing && !table->mappings.count) drop_missing(t, g, r);
     for (size_t i = 0; i < table->topics.count; i++) {
         const struct topic_config *c = &table->topics.items[i];
-        if (!c->name.n || (!all && find_entry(map_get(&t->topics, c->name), g))) continue;
-        struct entry e = {g, c->read_queues, c->write_queues, read_only ? c->perm & ~PERM_WRITE : c->perm, c->sys_flag};
-        put_entry(t, c->name, &e);
+        if (!c->name.n || (!all && find_entry(t, c->name, g))) continue;
+        struct route_queues q = {.read_queues = c->read_queues, .write_queues = c->write_queues,
+                                 .perm = read_only ? c->perm & ~PERM_WRITE : c->perm, .sys_flag = c->sys_flag};
+        put_entry(t, c->name, g, &q);
     }
-    for (size_t i = 0; all && i < table->mappings.count; i++) put_mapping(t, g, &table->mappings.items[i]);
+    for (size_t i = 0; i < table->mappings.count; i++) put_mapping(t, g, &table->mappings.items[i], all);
 }
 
 static void tell_master(const struct group *g, const struct broker *b, struct master *out)
@@ -303,11 +295,11 @@ static void tell_master(const struct group *g, const struct broker *b, struct ma
 }
 
 /* The broker's place in its group; *out_changed tells whether it is new or registers another state. */
-static struct broker *seat(struct group *g, const struct registration *r, int64_t now_ms, bool *out_changed)
+static struct broker *seat(struct route_table *t, struct group *g, const struct registration *r, int64_t now_ms, bool *out_changed)
 {
     struct broker *b = find_address(g, r->address);
     if (b && b->id != r->id) {   /* an address has one id only */
-        take_out(g, b);
+        take_out(t, g, b);
         b = NULL;
     }
     b = find_id(g, r->id);
@@ -316,11 +308,13 @@ static struct broker *seat(struct group *g, const struct registration *r, int64_
         b = must_zero(sizeof *b);
         b->memory = ARENA_EMPTY;
         b->id = r->id;
+        b->group = g;
+        list_node_init(&b->on_conn);
         put_in(g, b);
         log_info("broker.joined cluster=\"%.*s\" group=\"%.*s\" id=%lld address=%.*s", SLICE_ARG(r->cluster), SLICE_ARG(r->group),
                  (long long)r->id, SLICE_ARG(r->address));
     }
-    update_broker(b, r, now_ms);
+    update_broker(t, b, r, now_ms);
     return b;
 }
 
@@ -333,8 +327,10 @@ static void note_loss(struct group *g, int64_t now_ms)
 
 void route_table_note_losses(struct route_table *t, int64_t now_ms)
 {
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&t->groups, &at));) note_loss(e->value, now_ms);
+    LIST_EACH(&t->shrunk, node) {
+        list_remove(node);
+        note_loss(LIST_OWNER(node, struct group, in_shrunk), now_ms);
+    }
 }
 
 enum registered route_table_register(struct route_table *t, const struct registration *r, int64_t now_ms,
@@ -347,7 +343,7 @@ enum registered route_table_register(struct route_table *t, const struct registr
     struct group *g = find_or_add_group(t, r);
     int64_t smallest = g->count ? g->brokers[0]->id : 0;
     bool changed;
-    struct broker *b = seat(g, r, now_ms, &changed);
+    struct broker *b = seat(t, g, r, now_ms, &changed);
     bool prime_slave = r->knows_acting_master && b->id != 0 && g->brokers[0] == b;
     if (b->id == 0 || prime_slave) take_topics(t, g, r, changed, prime_slave && g->enable_acting_master);
     if (b->id == 0) g->elects = b->version.state_version > 0;
@@ -368,21 +364,17 @@ bool route_table_unregister(struct route_table *t, struct slice group, struct sl
     return true;
 }
 
-/* Takes out every broker for which `gone` says so. */
-static size_t sweep(struct route_table *t, bool (*gone)(const struct broker *b, const void *ctx), const void *ctx,
-                    const char *why)
+/* Takes out the group's brokers for which `gone` says so. The group may be freed. */
+static size_t sweep(struct route_table *t, struct group *g, bool (*gone)(const struct broker *b, const void *ctx),
+                    const void *ctx, const char *why)
 {
-    struct map_entry *e;
     size_t n = 0;
-    for (size_t at = 0; (e = map_next(&t->groups, &at));) {
-        struct group *g = e->value;
-        for (size_t i = g->count; i-- > 0;) {
-            if (!gone(g->brokers[i], ctx)) continue;
-            bool last = g->count == 1;
-            leave(t, g, g->brokers[i], why);
-            n++;
-            if (last) break;
-        }
+    for (size_t i = g->count; i-- > 0;) {
+        if (!gone(g->brokers[i], ctx)) continue;
+        bool last = g->count == 1;
+        leave(t, g, g->brokers[i], why);
+        n++;
+        if (last) break;
     }
     return n;
 }
@@ -390,11 +382,21 @@ static size_t sweep(struct route_table *t, bool (*gone)(const struct broker *b, 
 static bool came_by(const struct broker *b, const void *ctx) { return b->conn_id == *(const uint64_t *)ctx; }
 static bool is_silent(const struct broker *b, const void *ctx) { return b->seen_ms + b->timeout_ms < *(const int64_t *)ctx; }
 
-size_t route_table_conn_closed(struct route_table *t, uint64_t conn_id) { return sweep(t, came_by, &conn_id, "disconnected"); }
+size_t route_table_conn_closed(struct route_table *t, uint64_t conn_id)
+{
+    size_t count = 0;
+    for (struct list *brokers; (brokers = map_get(&t->by_conn, conn_key(&conn_id)));) {
+        struct group *g = LIST_OWNER(brokers->head.next, struct broker, on_conn)->group;
+        count += sweep(t, g, came_by, &conn_id, "disconnected");
+    }
+    return count;
+}
 
 size_t route_table_expire(struct route_table *t, int64_t now_ms)
 {
-    size_t count = sweep(t, is_silent, &now_ms, "silent");
+    struct map_entry *e;
+    size_t count = 0;
+    for (size_t at = 0; (e = map_next(&t->groups, &at));) count += sweep(t, e->value, is_silent, &now_ms, "silent");
     route_table_note_losses(t, now_ms);
     return count;
 }
@@ -416,27 +418,21 @@ const struct data_version *route_table_version(const struct route_table *t, stru
 int32_t route_table_set_writable(struct route_table *t, struct slice group, bool writable)
 {
     const struct group *g = map_get(&t->groups, group);
-    struct map_entry *m;
-    int32_t n = 0;
-    for (size_t at = 0; g && (m = map_next(&t->topics, &at));) {
-        struct entry *e = find_entry(m->value, g);
-        if (!e) continue;
-        e->perm = writable ? PERM_READ | PERM_WRITE : e->perm & ~PERM_WRITE;
-        n++;
-    }
-    return n;
+    if (!g) return 0;
+    set_writable(t, g, writable);
+    return (int32_t)g->entries.count;
 }
 
 void route_table_delete_topic(struct route_table *t, struct slice name, struct slice cluster)
 {
     struct topic *topic = map_get(&t->topics, name);
     if (!topic) return;
-    for (size_t i = topic->count; i-- > 0;) {
-        const struct group *g = topic->entries[i].group;
-        if (cluster.n && !slice_eq(slice_text(g->cluster), cluster)) continue;
-        bool last = topic->count == 1;
-        drop_entry(t, name, topic, g);
-        if (last) return;
+    struct list_node *next = topic->entries.head.next;
+    for (bool last = false; !last;) {   /* the topic may be freed with its last entry */
+        struct entry *e = entry_of(next);
+        next = next->next;
+        last = next == &topic->entries.head;
+        if (!cluster.n || slice_eq(slice_text(e->group->cluster), cluster)) drop_entry(t, e);
     }
 }
 
@@ -445,7 +441,6 @@ void route_table_add_topic(struct route_table *t, struct slice topic, const stru
     for (size_t i = 0; topic.n && i < route->queues.count; i++) {
         const struct route_queues *q = &route->queues.items[i];
         struct group *g = map_get(&t->groups, q->broker);
-        struct entry e = {g, q->read_queues, q->write_queues, q->perm, q->sys_flag};
-        if (g) put_entry(t, topic, &e);
+        if (g) put_entry(t, topic, g, q);
     }
 }

@@ -75,6 +75,9 @@ void route_table_delete_topic(struct route_table *t, struct slice topic, struct 
 void route_table_add_topic(struct route_table *t, struct slice topic, const struct topic_route *route);
 
 /* --- questions --- */
+/* Returns a number that changes whenever a route or the list of brokers may have changed.
+ * Heartbeats and repeated registrations leave it alone. */
+uint64_t route_table_generation(const struct route_table *t);
 struct route_question {
     struct slice topic;
     bool acting_master;         /* supportActingMaster */

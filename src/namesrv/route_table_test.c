@@ -41,7 +41,8 @@ enum { TIMEOUT_MS = 120000 };
 
 /* A registration of "b0" in cluster "c" with the topics named, separated by blanks. */
 struct visit {
-    const char *group, *address, *topics, *zone;
+    const char *group, *address, *topics, *zone, *cluster, *filter_server;
+    const char *mapped;   /* a topic that it sends a mapping for */
     int64_t id, state_version, counter, now_ms;
     uint64_t conn_id;
     bool acting, delete_missing;
@@ -59,7 +60,14 @@ static enum registered come(struct fixture *f, struct visit v)
         struct topic_config *t = arena_list_add(&arena, (void **)&body.table.topics.items, &body.table.topics.count, sizeof *t);
         *t = (struct topic_config){.name = name, .read_queues = 4, .write_queues = 4, .perm = v.perm ? v.perm : 6};
     }
-    struct registration r = {.cluster = SLICE("c"), .group = slice_text(v.group ? v.group : "b0"), .address = slice_text(v.address),
+    struct slice filter_server = slice_text(v.filter_server);
+    struct queue_mapping mapping = {.topic = slice_text(v.mapped), .epoch = v.counter};
+    body.filter_servers.items = &filter_server;
+    body.filter_servers.count = v.filter_server != NULL;
+    body.table.mappings.items = &mapping;
+    body.table.mappings.count = v.mapped != NULL;
+    struct registration r = {.cluster = slice_text(v.cluster ? v.cluster : "c"),
+                             .group = slice_text(v.group ? v.group : "b0"), .address = slice_text(v.address),
                              .ha_address = SLICE("ha"), .zone = slice_text(v.zone), .id = v.id, .timeout_ms = TIMEOUT_MS,
                              .knows_acting_master = true, .enable_acting_master = v.acting, .delete_missing = v.delete_missing,
                              .conn_id = v.conn_id, .body = &body};
@@ -110,6 +118,21 @@ TEST(route_table, a_reconnected_broker_stays_when_its_old_connection_closes)
     EXPECT(has_route(f, "T", &route));
     EXPECT_EQ(route_table_conn_closed(f->t, 2), 1);
     EXPECT(!has_route(f, "T", &route));
+    stop(f);
+}
+
+TEST(route_table, a_closed_connection_takes_out_all_its_brokers_and_no_other)
+{
+    struct fixture *f = start();
+    COME(f, .group = "b0", .address = "a:1", .conn_id = 1);
+    COME(f, .group = "b0", .address = "s:1", .conn_id = 1, .id = 1);
+    COME(f, .group = "b1", .address = "b:1", .conn_id = 1);
+    COME(f, .group = "b2", .address = "c:1", .conn_id = 1);
+    COME(f, .group = "b2", .address = "d:1", .conn_id = 2);   /* takes the place of c:1 */
+    EXPECT_EQ(route_table_conn_closed(f->t, 1), 3);
+    EXPECT_EQ(f->changes, 0);   /* the slave left before its master */
+    EXPECT_EQ(route_table_brokers(f->t), 1);
+    EXPECT(route_table_version(f->t, SLICE("b2"), SLICE("d:1")));
     stop(f);
 }
 
@@ -309,6 +332,24 @@ TEST(route_table, topics_are_deleted_from_one_cluster_or_from_all)
     stop(f);
 }
 
+TEST(route_table, a_mapping_is_in_the_route_only_while_its_group_has_the_topic)
+{
+    struct fixture *f = start();
+    struct topic_route route;
+    COME(f, .group = "b0", .address = "a:1", .topics = "T U");
+    COME(f, .group = "b1", .address = "b:1", .topics = "U V", .mapped = "T", .conn_id = 1);
+    EXPECT(has_route(f, "T", &route) && route.mappings.count == 0);
+    COME(f, .group = "b1", .address = "b:1", .topics = "T U V", .mapped = "T", .conn_id = 1);
+    EXPECT(has_route(f, "T", &route) && route.mappings.count == 1);
+    COME(f, .group = "b1", .address = "b:1", .topics = "U", .mapped = "T", .conn_id = 1, .counter = 5);
+    EXPECT(has_route(f, "T", &route) && route.mappings.count == 1);
+    EXPECT_TEXT(route.mappings.items[0].broker, "b1");
+    EXPECT_EQ(route.mappings.items[0].epoch, 5);
+    EXPECT_EQ(route_table_conn_closed(f->t, 1), 1);
+    EXPECT(has_route(f, "T", &route) && route.mappings.count == 0);
+    stop(f);
+}
+
 /* Each way in and out, at random, against what must hold whatever happens: no topic without queues, no group without
  * brokers, ids and addresses unique within a group. */
 static void expect_sound(struct fixture *f)
@@ -357,5 +398,63 @@ TEST(route_table, random_comings_and_goings_keep_it_sound)
         }
         expect_sound(f);
     }
+    stop(f);
+}
+
+static void put_answers(struct fixture *f, struct buf *out)
+{
+    struct cluster_info info;
+    route_table_clusters(f->t, &f->arena, &info);
+    bean_encode(&cluster_info_bean, &info, JSON_RAW, out);
+    for (const char *topic = "TUV"; *topic; topic++)
+        buf_put_text(out, route_text(f, (struct route_question){.topic = slice_of(topic, 1)}));
+    arena_done(&f->arena);
+}
+
+/* Each step differs from the last registration in one field, so that no change hides behind another. */
+TEST(route_table, no_answer_changes_within_a_generation)
+{
+    struct fixture *f = start();
+    struct visit v = {.address = "a:1"};
+    struct buf before = BUF_EMPTY, after = BUF_EMPTY;
+    struct route_queues queues = {SLICE("b0"), 1, 1, 6, 0};
+    uint64_t seed = 9;
+    int unchanged = 0;
+    put_answers(f, &before);
+    for (int round = 0; round < 5000; round++) {
+        seed = seed * 6364136223846793005ull + 1442695040888963407ull;
+        uint32_t r = (uint32_t)(seed >> 33), step = r / 2 % 16;
+        uint64_t generation = route_table_generation(f->t);
+        bool bit = r % 2;
+        switch (step) {
+        case 0: v.group = bit ? "b0" : "b1"; break;
+        case 1: v.address = bit ? "a:1" : "b:1"; break;
+        case 2: v.id = bit; break;
+        case 3: v.cluster = bit ? "c" : "d"; break;
+        case 4: v.zone = bit ? "z" : NULL; break;
+        case 5: v.acting = bit; break;
+        case 6: v.filter_server = bit ? "f:1" : NULL; break;
+        case 7: v.mapped = bit ? "T" : NULL; break;
+        case 8: v.topics = bit ? "T U" : "T V"; break;
+        case 9: v.delete_missing = bit; break;
+        case 10: v.counter = bit, v.perm = bit ? 4 : 6; break;
+        case 11: route_table_set_writable(f->t, SLICE("b0"), bit); break;
+        case 12: route_table_delete_topic(f->t, SLICE("T"), bit ? SLICE("c") : SLICE("")); break;
+        case 13: route_table_add_topic(f->t, SLICE("U"), &(struct topic_route){.queues = {&queues, 1}}); break;
+        default: route_table_unregister(f->t, slice_text(step % 2 ? "b0" : "b1"), SLICE("a:1"), bit);
+        }
+        if (step <= 10) come(f, v);
+        buf_clear(&after);
+        put_answers(f, &after);
+        if (route_table_generation(f->t) == generation) {
+            EXPECT(slice_eq(buf_slice(&before), buf_slice(&after)));
+            unchanged++;
+        }
+        buf_clear(&before);
+        buf_put_slice(&before, buf_slice(&after));
+    }
+    EXPECT(unchanged > 500);
+    buf_done(&before);
+    buf_done(&after);
     stop(f);
 }

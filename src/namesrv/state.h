@@ -4,6 +4,7 @@
 
 #include "namesrv/kv.h"
 #include "namesrv/namesrv.h"
+#include "namesrv/reply_cache.h"
 #include "namesrv/route_table.h"
 #include "os/saver.h"
 #include "os/scrape.h"
@@ -15,6 +16,7 @@ struct namesrv {
     struct loop *loop;
     struct tasks *tasks;
     struct route_table *routes;
+    struct reply_cache replies;         /* large routes, and the list of brokers */
     struct kv kv;
     struct saver kv_saver;
     struct saver config_saver;          /* path NULL: the configuration has no file */
@@ -64,7 +66,7 @@ void held_routes_init(struct namesrv *ns);
 void held_routes_done(struct namesrv *ns);
 /* Holds a route request if a group of its topic is electing a master. Returns whether it did. */
 bool held_routes_take(struct namesrv *ns, struct call *call);
-/* Answers the held requests whose wait is over. */
-void held_routes_release(struct namesrv *ns);
+/* Has the held requests checked in the next turn, once for all registrations of this one. */
+void held_routes_check_soon(struct namesrv *ns);
 
 #endif
