@@ -1,5 +1,6 @@
 #include "base/log.h"
 #include "base/log_always.h"
+#include "base/log_tag.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,6 +22,7 @@ static pthread_mutex_t path_lock = PTHREAD_MUTEX_INITIALIZER;
 static char *path_now;   /* guarded by path_lock */
 static pthread_mutex_t limit_lock = PTHREAD_MUTEX_INITIALIZER;   /* of every struct log_limit */
 static _Thread_local const struct log_sink *sink;
+static _Thread_local const char *tag;
 
 void log_set_level(enum log_level level) { atomic_store(&threshold, (int)level); }
 
@@ -43,6 +45,8 @@ bool log_set_level_named(const char *name)
 }
 
 void log_set_sink(const struct log_sink *s) { sink = s; }
+
+void log_tag_thread(const char *fields) { tag = fields; }
 
 bool log_enabled(enum log_level level)
 {
@@ -142,7 +146,8 @@ static void write_line(enum log_level level, uint64_t left_out, const char *fmt,
 {
     char line[4096];
     size_t n = sink ? 0 : put_head(level, line, sizeof line);
-    int more = vsnprintf(line + n, sizeof line - n - TAIL_BYTES, fmt, args);
+    size_t tag_bytes = tag ? strlen(tag) : 0;
+    int more = vsnprintf(line + n, sizeof line - n - tag_bytes - TAIL_BYTES, fmt, args);
     if (more < 0) return;
     make_printable(line + n);
     if (sink) {
@@ -150,6 +155,8 @@ static void write_line(enum log_level level, uint64_t left_out, const char *fmt,
         return;
     }
     n = strlen(line);
+    if (tag) memcpy(line + n, tag, tag_bytes);
+    n += tag_bytes;
     if (left_out) n += (size_t)snprintf(line + n, TAIL_BYTES, " left_out=%llu", (unsigned long long)left_out);
     line[n++] = '\n';
     ssize_t done = write(atomic_load(&target), line, n);
