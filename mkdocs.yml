@@ -24,6 +24,7 @@ nav:
       - Go, Python and Node.js: how-to/other-languages.md
       - Spring Boot: how-to/spring-boot.md
   - Deploying a cluster: deploying.md
+  - Using more cores: shards.md
   - Production checklist: production.md
   - Security: security.md
   - Troubleshooting: troubleshooting.md

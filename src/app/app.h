@@ -48,8 +48,9 @@ int command_failed(const char *name, err_t e);
 
 /* --- host.c: a process that runs a name server, a broker, a proxy for gRPC clients, or several of them --- */
 
-/* Runs until TERM or INT; returns the exit status. All sides change their keys on their own threads, so each has a
- * configuration of its own; NULL: that side does not run here. */
-int host_run(const char *name, struct config *broker, struct config *namesrv, struct config *proxy);
+struct launch;
+
+/* Runs the roles of the launch until TERM or INT; returns the exit status. */
+int host_run(const char *name, const struct launch *l);
 
 #endif

@@ -74,7 +74,8 @@ void open_ports_add(struct open_ports *open, const struct config *c, struct addr
 void open_ports_add_replication(struct open_ports *open, const struct config *c, struct addr at)
 {
     open_ports_add(open, c, at);
-    if (is_locked(c) && !network_is_loopback(&at)) open->replication_port = at.port;
+    if (is_locked(c) && !network_is_loopback(&at))
+        open->replication_ports[open->replication_count++] = at.port;
 }
 
 static void report_client_ports(const struct open_ports *open)
@@ -110,5 +111,7 @@ static void report_replication_port(unsigned port)
 void open_ports_report(const struct open_ports *open)
 {
     if (*open->text) report_client_ports(open);
-    if (open->replication_port) report_replication_port(open->replication_port);
+    for (size_t i = 0; i < open->replication_count; i++) {
+        report_replication_port(open->replication_ports[i]);
+    }
 }

@@ -2,6 +2,7 @@
 #ifndef SKYLARK_APP_BANNER_H
 #define SKYLARK_APP_BANNER_H
 
+#include "app/shard_names.h"
 #include "base/addr.h"
 #include "base/config.h"
 
@@ -17,9 +18,10 @@ void banner_security(const struct config *c);
 
 /* The ports that other machines can use without authentication. Starts out zeroed. */
 struct open_ports {
-    char text[128];
-    bool has_authentication_off; /* If not, securityReportOnly leaves them open. */
-    uint16_t replication_port;   /* Of a broker whose other ports are locked; else 0. */
+    char text[1024];
+    bool has_authentication_off;            /* If not, securityReportOnly leaves them open. */
+    uint16_t replication_ports[SHARDS_MAX]; /* Of the shards whose other ports are locked. */
+    size_t replication_count;
 };
 
 /* Adds a port of the server with configuration `c`, unless it is locked or bound to loopback. */

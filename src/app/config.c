@@ -234,8 +234,8 @@ static void print_verdict(const struct launch *l, const char *path)
     const struct findings *f = &l->findings;
     for (size_t i = 0; i < f->count; i++) printf("%-10s %s\n", labels[f->items[i].kind], f->items[i].text);
     say_changes(l, launch_main_config(l), l->roles);
-    if (l->broker && l->broker->store.root) {
-        const char *root = l->broker->store.root;
+    for (size_t i = 0; i < l->shard_count && l->shards[i]->store.root; i++) {
+        const char *root = l->shards[i]->store.root;
         printf("store      %s (%s)\n", root, access(root, F_OK) ? "will be created" : "exists");
     }
     printf("%s: %zu wrong, %zu without effect\n", path, findings_count(f, FINDING_ERROR),

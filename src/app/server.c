@@ -87,7 +87,7 @@ static int start(const char *name, struct launch *l)
     if (!e) e = open_audit_log(l);
     if (e) return command_failed(name, e);
     findings_log_warnings(&l->findings);
-    return host_run(name, l->broker, l->namesrv, l->proxy);
+    return host_run(name, l);
 }
 
 static int prepare_and_start(const char *name, const struct arguments *a)

@@ -10,7 +10,7 @@ enum {
     INPUT_MEMORY_PARTS = 8,
     CONNECTIONS_DEFAULT = 100000,
     MEMORY_PER_CONNECTION_BYTES = 64 << 10, /* An idle gRPC connection over TLS needs less. */
-    SPARE_FILES_MAX = 1024,                 /* For the store and for outgoing connections. */
+    SPARE_FILES_MAX = 1024,                 /* For each store and for outgoing connections. */
     SPARE_FILES_PARTS = 4,
 };
 
@@ -34,7 +34,8 @@ err_t client_limits_choose(const struct config *config, int64_t memory_bytes, in
                            struct client_limits *out)
 {
     struct client_limits chosen = {config->netty.max_connections, config->netty.input_budget_bytes};
-    int64_t sockets = open_files - smaller(SPARE_FILES_MAX, open_files / SPARE_FILES_PARTS);
+    int64_t spare_files_max = (int64_t)SPARE_FILES_MAX * config->broker.shards;
+    int64_t sockets = open_files - smaller(spare_files_max, open_files / SPARE_FILES_PARTS);
     if (chosen.input_bytes && chosen.input_bytes < INPUT_MIN_BYTES) {
         return err_new(ERR_CONFIG, "maxUnfinishedInputBytes must be 0 or at least %d, not %lld",
                        INPUT_MIN_BYTES, (long long)chosen.input_bytes);

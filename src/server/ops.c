@@ -10,7 +10,6 @@
 #include "os/network.h"
 #include "os/notify.h"
 
-#include <assert.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,9 +36,9 @@ struct round {
 };
 
 struct ops {
-    struct ops_source sources[OPS_SOURCES_MAX];
+    struct ops_source *sources;
     size_t count;
-    struct asked asked[OPS_SOURCES_MAX];
+    struct asked *asked;        /* one for each source */
     struct loop *loop;
     struct http_server *http;
     struct certificate *certificate; /* NULL: the port has no TLS */
@@ -454,9 +453,10 @@ err_t ops_run(struct ops *o)
 err_t ops_new(const struct ops_options *options, struct ops **out)
 {
     struct ops *o = must_zero(sizeof *o);
-    assert(options->count <= OPS_SOURCES_MAX);
     o->notify.fd = -1;
     o->count = options->count;
+    o->sources = must_zero(o->count * sizeof *o->sources);
+    o->asked = must_zero(o->count * sizeof *o->asked);
     for (size_t i = 0; i < o->count; i++) {
         o->sources[i] = options->sources[i];
         o->asked[i] = (struct asked){.ops = o, .source = &o->sources[i], .scrape = {.page = METRIC_PAGE_EMPTY}};
@@ -499,5 +499,7 @@ void ops_free(struct ops *o)
     for (size_t i = 0; i < o->count; i++) metric_page_done(&o->asked[i].scrape.page);
     real_loop_free(o->loop);
     notify_close(&o->notify);
+    free(o->asked);
+    free(o->sources);
     free(o);
 }

@@ -9,7 +9,7 @@
 #include "base/config.h"
 #include "os/scrape.h"
 
-enum { OPS_SOURCES_MAX = 4, OPS_ASK_MS = 2000, OPS_SCRAPE_MS = 9000 };
+enum { OPS_ASK_MS = 2000, OPS_SCRAPE_MS = 9000 };
 
 struct ops;
 

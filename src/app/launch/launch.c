@@ -2,6 +2,7 @@
 
 #include "app/launch/java_environment.h"
 #include "app/launch/security.h"
+#include "app/launch/shards.h"
 #include "os/config_writer.h"
 
 #include <limits.h>
@@ -188,6 +189,7 @@ static bool keeps_changes_in_file(struct launch *l, const struct sources *s, str
 {
     if (role == CONFIG_PROXY) return false;
     bool is_broker = role == CONFIG_BROKER;
+    if (is_broker && c->broker.shards > 1) return false; /* All shards read that file. */
     char *const *path = is_broker ? &c->broker.config_path : &c->namesrv.config_path;
     bool is_json = s->files.count && s->files.items[s->files.count - 1].is_json;
     /* A file that a Java server has written names itself, and may have been copied since. */
@@ -219,14 +221,21 @@ static void restore_changes(struct launch *l, const struct sources *s, struct co
     apply_for_role(l, &s->command_line, c, role);
 }
 
-static struct config *configure_role(struct launch *l, const struct sources *s,
-                                     enum config_owner role)
+/* Returns the role's keys without the changes by request. */
+static struct config *apply_settings(struct launch *l, enum config_owner role)
 {
-    if (!(l->roles & role)) return NULL;
     struct config *c = must_alloc(sizeof *c);
     config_init(c, l->roles);
     apply_for_role(l, &l->settings, c, role);
     launch_choose_paths(l, c, role);
+    return c;
+}
+
+static struct config *configure_role(struct launch *l, const struct sources *s,
+                                     enum config_owner role)
+{
+    if (!(l->roles & role)) return NULL;
+    struct config *c = apply_settings(l, role);
     restore_changes(l, s, c, role);
     return c;
 }
@@ -238,6 +247,25 @@ static void free_config(struct config **c)
     *c = NULL;
 }
 
+/* The derived keys are set twice: the shard's changes lie in its own store, and restoring them
+ * applies the command line again, which has the values of shard 0. */
+static void configure_shards(struct launch *l, const struct sources *s)
+{
+    if (!l->broker) return;
+    l->shards[l->shard_count++] = l->broker;
+    if (l->broker->broker.shards == 1 || !l->broker->store.root) return;
+    struct config *base = apply_settings(l, CONFIG_BROKER);
+    for (; l->shard_count < (size_t)l->broker->broker.shards; l->shard_count++) {
+        struct config *c = apply_settings(l, CONFIG_BROKER);
+        c->broker.shards = l->broker->broker.shards;
+        shards_derive(base, l->shard_count, c);
+        restore_changes(l, s, c, CONFIG_BROKER);
+        shards_derive(base, l->shard_count, c);
+        l->shards[l->shard_count] = c;
+    }
+    free_config(&base);
+}
+
 void launch_prepare(const struct arguments *arguments, struct launch *out)
 {
     struct sources sources = {0};
@@ -247,6 +275,7 @@ void launch_prepare(const struct arguments *arguments, struct launch *out)
     read_sources(out, &sources);
     merge_sources(out, &sources);
     out->broker = configure_role(out, &sources, CONFIG_BROKER);
+    configure_shards(out, &sources);
     out->namesrv = configure_role(out, &sources, CONFIG_NAMESRV);
     out->proxy = configure_role(out, &sources, CONFIG_PROXY);
     if (out->broker && out->proxy && !out->proxy->edge.enabled) free_config(&out->proxy);
@@ -263,6 +292,9 @@ struct config *launch_main_config(const struct launch *l)
 
 void launch_done(struct launch *l)
 {
+    for (size_t i = 1; i < l->shard_count; i++) {
+        free_config(&l->shards[i]);
+    }
     free_config(&l->broker);
     free_config(&l->namesrv);
     free_config(&l->proxy);

@@ -9,15 +9,18 @@
 
 #include "app/launch/arguments.h"
 #include "app/launch/settings.h"
+#include "app/shard_names.h"
 
 struct launch {
     const struct arguments *arguments;
     enum config_owner roles; /* the roles whose keys count */
     /* Each role changes its keys on its own thread, so each has a copy. NULL: it does not run. */
     struct config *broker, *namesrv, *proxy;
-    struct settings properties; /* Java system properties */
-    struct settings settings;   /* all keys that were given, in order of precedence */
-    const char *home;           /* NULL: the user has none */
+    struct config *shards[SHARDS_MAX]; /* the first is `broker` */
+    size_t shard_count;                /* 0 without a broker */
+    struct settings properties;        /* Java system properties */
+    struct settings settings;          /* all keys that were given, in order of precedence */
+    const char *home;                  /* NULL: the user has none */
     struct findings findings;
 };
 

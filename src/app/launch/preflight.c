@@ -3,6 +3,7 @@
 
 #include "app/hosted_broker.h"
 #include "app/launch/security.h"
+#include "app/launch/shards.h"
 #include "server/certificate.h"
 #include "base/config_rules.h"
 #include "base/utf8.h"
@@ -75,39 +76,68 @@ static void check_process(struct launch *l, const struct config *c)
         findings_error(f, pusher_target_read(c->metrics.grpc_target, &target));
 }
 
-struct port {
-    const char *key;
-    int32_t number; /* 0 or less: none, or any free one */
+enum { PORTS_MAX = 3 * SHARDS_MAX + 5 };
+
+struct ports {
+    struct {
+        char key[64];
+        int32_t number;
+    } items[PORTS_MAX];
+    size_t count;
 };
+
+/* A number of 0 or less means no port, or any free one. `owner` follows the key in errors. */
+static void claim_port(struct launch *l, struct ports *ports, const char *key, const char *owner,
+                       int32_t number)
+{
+    char *name = ports->items[ports->count].key;
+    if (number <= 0) return;
+    snprintf(name, sizeof ports->items->key, "%s%s", key, owner);
+    if (number > UINT16_MAX)
+        findings_error(&l->findings,
+                       err_new(ERR_CONFIG, "%s would be %d, above 65535: lower it or shardPortStep",
+                               name, number));
+    for (size_t i = 0; i < ports->count; i++) {
+        if (ports->items[i].number != number) continue;
+        findings_error(&l->findings, err_new(ERR_CONFIG, "%s and %s are both port %d",
+                                             ports->items[i].key, name, number));
+    }
+    ports->items[ports->count++].number = number;
+}
+
+/* A single master that needs no replica runs even if its replication port is taken. */
+static void claim_shard_ports(struct launch *l, struct ports *ports, size_t index)
+{
+    char owner[32] = "";
+    const struct config *c = l->shards[index];
+    const struct config_store *store = &c->store;
+    bool needs_replicas =
+        store->role != SLAVE && (store->in_sync_replicas > 1 || store->min_in_sync_replicas > 1);
+    needs_replicas = c->broker.listen_port && (needs_replicas || c->broker.controller_mode);
+    if (index) snprintf(owner, sizeof owner, " of shard %zu", index);
+    claim_port(l, ports, "listenPort", index ? owner : " of the broker", c->broker.listen_port);
+    claim_port(l, ports, "the VIP channel (listenPort - 2)", owner, c->broker.listen_port - 2);
+    if (needs_replicas || l->shard_count > 1)
+        claim_port(l, ports, "haListenPort", owner, store->ha_port);
+}
 
 static void check_ports_differ(struct launch *l)
 {
     const struct config *main = launch_main_config(l);
     int32_t one_port = l->proxy ? l->proxy->edge.one_port : 0;
-    int32_t broker = l->broker && !one_port ? l->broker->broker.listen_port : 0;
-    const struct config_store *store = broker ? &l->broker->store : NULL;
-    bool needs_replicas = store && store->role != SLAVE &&
-                          (store->in_sync_replicas > 1 || store->min_in_sync_replicas > 1);
-    needs_replicas |= store && l->broker->broker.controller_mode;
-    const struct port ports[] = {
-        {"onePort", one_port},
-        {"listenPort of the broker", broker},
-        {"the VIP channel (listenPort - 2)", broker - 2},
-        {"haListenPort", needs_replicas ? store->ha_port : 0},
-        {"listenPort of the name server",
-         l->namesrv && !one_port ? l->namesrv->namesrv.listen_port : 0},
-        {"grpcServerPort", l->proxy && !one_port ? l->proxy->edge.grpc_port : 0},
-        {"remotingListenPort", l->proxy && !one_port ? l->proxy->edge.remoting_port : 0},
-        {"metricsPromExporterPort",
-         main->metrics.exporter == METRICS_PROM && !main->metrics.host ? main->metrics.port : 0},
-    };
-    for (size_t i = 0; i < sizeof ports / sizeof *ports; i++) {
-        for (size_t k = 0; k < i; k++) {
-            if (ports[i].number <= 0 || ports[i].number != ports[k].number) continue;
-            findings_error(&l->findings, err_new(ERR_CONFIG, "%s and %s are both port %d",
-                                                 ports[k].key, ports[i].key, ports[i].number));
-        }
+    struct ports ports = {0};
+    claim_port(l, &ports, "onePort", "", one_port);
+    for (size_t i = 0; !one_port && i < l->shard_count; i++) {
+        claim_shard_ports(l, &ports, i);
     }
+    if (l->namesrv && !one_port)
+        claim_port(l, &ports, "listenPort", " of the name server", l->namesrv->namesrv.listen_port);
+    if (l->proxy && !one_port) {
+        claim_port(l, &ports, "grpcServerPort", "", l->proxy->edge.grpc_port);
+        claim_port(l, &ports, "remotingListenPort", "", l->proxy->edge.remoting_port);
+    }
+    if (main->metrics.exporter == METRICS_PROM && !main->metrics.host)
+        claim_port(l, &ports, "metricsPromExporterPort", "", main->metrics.port);
 }
 
 static err_t check_roles(const struct launch *l)
@@ -174,8 +204,8 @@ static void adopt_legacy_size(struct launch *l, const char *legacy_key, const ch
 }
 
 /* A crash can leave the newest file short; recovery repairs that. */
-static void check_file_size(struct launch *l, const struct store_survey *survey, const char *key,
-                            int64_t found_bytes, int64_t configured_bytes)
+static void check_file_size(struct launch *l, const char *root, const struct store_survey *survey,
+                            const char *key, int64_t found_bytes, int64_t configured_bytes)
 {
     if (!found_bytes || found_bytes == configured_bytes) return;
     if (survey->was_killed && found_bytes < configured_bytes) return;
@@ -183,7 +213,7 @@ static void check_file_size(struct launch *l, const struct store_survey *survey,
                    err_new(ERR_CONFIG,
                            "the store in %s has files of %" PRId64 " bytes, but files of %" PRId64
                            " bytes are configured: set %s=%" PRId64,
-                           l->broker->store.root, found_bytes, configured_bytes, key, found_bytes));
+                           root, found_bytes, configured_bytes, key, found_bytes));
 }
 
 /* Without this the start would delete the consume queues, which point into a log it cannot see. */
@@ -254,21 +284,28 @@ static void check_store(struct launch *l, struct config *c)
                       &c->store.log_file_bytes);
     adopt_legacy_size(l, "mapedFileSizeConsumeQueue", "mappedFileSizeConsumeQueue",
                       survey.queue_file_bytes, &c->store.queue_file_bytes);
-    check_file_size(l, &survey, "mappedFileSizeCommitLog", survey.log_file_bytes,
+    check_file_size(l, c->store.root, &survey, "mappedFileSizeCommitLog", survey.log_file_bytes,
                     c->store.log_file_bytes);
-    check_file_size(l, &survey, "mappedFileSizeConsumeQueue", survey.queue_file_bytes,
-                    whole_entries(c->store.queue_file_bytes));
+    check_file_size(l, c->store.root, &survey, "mappedFileSizeConsumeQueue",
+                    survey.queue_file_bytes, whole_entries(c->store.queue_file_bytes));
 }
 
 void launch_preflight(struct launch *l)
 {
-    check_values(l, l->broker, CONFIG_BROKER);
+    for (size_t i = 0; i < l->shard_count; i++) {
+        check_values(l, l->shards[i], CONFIG_BROKER);
+    }
     check_values(l, l->namesrv, CONFIG_NAMESRV);
     check_values(l, l->proxy, CONFIG_PROXY);
     findings_error(&l->findings, check_roles(l));
-    if (l->broker) check_broker(l, l->broker);
+    shards_preflight(l);
+    for (size_t i = 0; i < l->shard_count; i++) {
+        check_broker(l, l->shards[i]);
+    }
     security_preflight(l);
     check_ports_differ(l);
     check_process(l, launch_main_config(l));
-    if (l->broker && l->broker->store.root) check_store(l, l->broker);
+    for (size_t i = 0; i < l->shard_count; i++) {
+        if (l->shards[i]->store.root) check_store(l, l->shards[i]);
+    }
 }

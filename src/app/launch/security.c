@@ -188,7 +188,7 @@ static void check_broker_users(struct launch *l, const struct config *c)
                        err_new(ERR_CONFIG, "a replica needs credentials with which it forwards "
                                            "to the leader: set initAuthenticationUser or "
                                            "innerClientAuthenticationCredentials"));
-    } else if (forwards || !l->namesrv) {
+    } else if (forwards || !l->namesrv || l->shard_count > 1) {
         findings_warn(&l->findings, "config.no_credentials",
                       "this broker cannot sign its requests to other servers: set "
                       "initAuthenticationUser or innerClientAuthenticationCredentials");
