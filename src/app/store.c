@@ -1,8 +1,10 @@
 #include "app/app.h"
 
+#include "app/shard_names.h"
 #include "tools/tools.h"
 
 #include <getopt.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -10,7 +12,7 @@
 
 /* `skylark store …`: exit status 0 whole, 1 damage found (or, of rebuild, not done), 2 usage or nothing that can be read. */
 
-enum { OPTION_COMMITLOG = 256, OPTION_SET, OPTION_JSON, OPTION_MOST, OPTION_FROM, OPTION_TO, OPTION_TOPIC, OPTION_QUEUE, OPTION_KEY, OPTION_BODY, OPTION_LIMIT };
+enum { OPTION_COMMITLOG = 256, OPTION_SET, OPTION_JSON, OPTION_MOST, OPTION_FROM, OPTION_TO, OPTION_TOPIC, OPTION_QUEUE, OPTION_KEY, OPTION_BODY, OPTION_LIMIT, OPTION_SHARD };
 
 struct store_command;
 
@@ -20,6 +22,7 @@ struct store_call {
     struct tools_options tools;
     struct dump_options dump;
     int64_t most;
+    int64_t shard;               /* -1: not given */
     bool help;
 };
 
@@ -36,6 +39,7 @@ struct store_command {
 
 #define COMMON_OPTIONS                                                                            \
     {"commitlog", required_argument, NULL, OPTION_COMMITLOG}, {"config", required_argument, NULL, 'c'}, \
+    {"shard", required_argument, NULL, OPTION_SHARD},                                             \
     {"set", required_argument, NULL, OPTION_SET}, {"json", no_argument, NULL, OPTION_JSON}, {"help", no_argument, NULL, 'h'}
 
 static const struct option plain_options[] = {COMMON_OPTIONS, {NULL, 0, NULL, 0}};
@@ -57,6 +61,8 @@ static const struct option dump_options[] = {
     "  -c, --config FILE     Read file sizes from this broker.conf (mappedFileSizeConsumeQueue,\n" \
     "                        maxHashSlotNum, maxIndexNum).\n"                                      \
     "      --set KEY=VALUE   Set one broker configuration key.\n"                                  \
+    "      --shard N         Only this shard of DIR. By default dump reads shard 0, and the\n"     \
+    "                        other commands take each shard in turn.\n"                            \
     "      --json            Print JSON.\n"                                                        \
     "  -h, --help            Print this help.\n"
 
@@ -127,6 +133,12 @@ static err_t take_queue(struct store_call *c, const char *text)
     return err_new(ERR_USAGE, "--queue must be a queue id, not \"%s\"", text);
 }
 
+static err_t take_shard(struct store_call *c, const char *text)
+{
+    if (slice_to_i64(slice_text(text), &c->shard) && c->shard >= 0 && c->shard < SHARDS_MAX) return NULL;
+    return err_new(ERR_USAGE, "--shard must be between 0 and %d, not \"%s\"", SHARDS_MAX - 1, text);
+}
+
 static err_t take(struct store_call *c, int option, const char *value)
 {
     switch (option) {
@@ -142,6 +154,7 @@ static err_t take(struct store_call *c, int option, const char *value)
     case OPTION_KEY: c->dump.key = value; return NULL;
     case OPTION_BODY: c->dump.body = true; return NULL;
     case OPTION_LIMIT: return take_number("limit", value, &c->dump.limit);
+    case OPTION_SHARD: return take_shard(c, value);
     case 'h': c->help = true; return NULL;
     }
     return err_new(ERR_USAGE, "see 'skylark store %s --help'", c->command->name);   /* getopt has said which option it does not know */
@@ -269,24 +282,77 @@ static err_t read_options(struct store_call *c, int argc, char **argv)
     return e;
 }
 
-static int run(const struct store_command *command, int argc, char **argv)
+static int run_on_store(struct store_call *c)
 {
     struct progress progress = {.percent = -1};
+    int status = EXIT_FINE;
+    if (isatty(STDERR_FILENO)) {
+        c->tools.progress = show_progress;
+        c->tools.progress_ctx = &progress;
+    }
+    err_t e = c->command->run(c, &status);
+    end_progress(&progress);
+    c->tools.progress_ctx = NULL;
+    return e ? failed(c, e) : status;
+}
+
+/* --- shards --- */
+
+/* Returns -1 if the shard has no store. DIR is the store of shard 0 or the data directory above it, and the log directories that were
+ * given are those of shard 0 too. */
+static int run_on_shard(struct store_call *c, size_t index, bool with_heading)
+{
+    char below[PATH_MAX];
+    struct tools_options first = c->tools;
+    snprintf(below, sizeof below, "%.*s/store", SLICE_ARG(shard_trim_path(slice_text(first.folder))));
+    const char *found = access(below, F_OK) ? first.folder : below;
+    const char *root = c->config.store.root ? c->config.store.root : found;
+    char *store = shard_path(found, slice_text(found), index);
+    if (access(store, F_OK)) {
+        free(store);
+        return -1;
+    }
+    char *log_folder = shard_path_list(root, first.log_folder, index);
+    char *read_only_folders = shard_path_list(root, first.read_only_folders, index);
+    c->tools.folder = store;
+    c->tools.log_folder = log_folder;
+    c->tools.read_only_folders = read_only_folders;
+    if (with_heading) printf("\nshard %zu: %s\n", index, store);
+    int status = run_on_store(c);
+    c->tools = first;
+    free(store);
+    free(log_folder);
+    free(read_only_folders);
+    return status;
+}
+
+/* Returns the worst status. */
+static int run_on_shards(struct store_call *c)
+{
+    if (c->shard > 0) {
+        int status = run_on_shard(c, (size_t)c->shard, false);
+        return status >= 0 ? status : failed(c, err_new(ERR_NOT_FOUND, "%s has no shard %d", c->tools.folder, (int)c->shard));
+    }
+    int worst = run_on_store(c);
+    for (size_t i = 1; c->shard < 0 && c->command->run != run_dump && i < SHARDS_MAX; i++) {
+        int status = run_on_shard(c, i, !c->tools.json);
+        if (status > worst) worst = status;
+    }
+    return worst;
+}
+
+static int run(const struct store_command *command, int argc, char **argv)
+{
     struct store_call c = {
-        .command = command, .most = 1000, .tools = {.fs = fs_real(), .out = stdout},
+        .command = command, .most = 1000, .shard = -1, .tools = {.fs = fs_real(), .out = stdout},
         .dump = {.to = INT64_MAX, .queue_id = -1, .limit = INT64_MAX},
     };
     config_init(&c.config, CONFIG_BROKER);
     int status = EXIT_FINE;
     err_t e = read_options(&c, argc, argv);
-    if (isatty(STDERR_FILENO)) {
-        c.tools.progress = show_progress;
-        c.tools.progress_ctx = &progress;
-    }
-    if (!e && c.help) printf("usage: skylark store %s %s\n\n%s", command->name, command->arguments, command->help);
-    else if (!e) e = command->run(&c, &status);
-    end_progress(&progress);
     if (e) status = failed(&c, e);
+    else if (c.help) printf("usage: skylark store %s %s\n\n%s", command->name, command->arguments, command->help);
+    else status = run_on_shards(&c);
     config_done(&c.config);
     return status;
 }
