@@ -155,17 +155,26 @@ err_t tls_load(struct tls *t, struct slice certificates, struct slice key)
     return NULL;
 }
 
+struct tls *tls_allocate(void)
+{
+    struct tls *t = must_zero(sizeof *t);
+    pthread_mutex_init(&t->lock, NULL);
+    return t;
+}
+
 void tls_replace(struct tls *t, struct tls *fresh)
 {
+    pthread_mutex_lock(&t->lock);
     SSL_CTX *former = t->context;
     t->context = fresh->context;
+    pthread_mutex_unlock(&t->lock);
     fresh->context = former;
     tls_free(fresh);
 }
 
 err_t tls_new(struct slice certificates, struct slice key, struct tls **out)
 {
-    struct tls *t = must_zero(sizeof *t);
+    struct tls *t = tls_allocate();
     err_t e = tls_load(t, certificates, key);
     if (e) tls_free(t);
     else *out = t;
@@ -174,7 +183,7 @@ err_t tls_new(struct slice certificates, struct slice key, struct tls **out)
 
 struct tls *tls_new_later(struct slice certificates, struct slice key)
 {
-    struct tls *t = must_zero(sizeof *t);
+    struct tls *t = tls_allocate();
     buf_put_slice(&t->certificates, certificates);
     buf_put_slice(&t->key, key);
     return t;
@@ -182,7 +191,7 @@ struct tls *tls_new_later(struct slice certificates, struct slice key)
 
 struct tls *tls_new_self_signed(const char *host)
 {
-    struct tls *t = must_zero(sizeof *t);
+    struct tls *t = tls_allocate();
     t->self_signed_for = must_strdup(host);
     return t;
 }
@@ -219,9 +228,11 @@ err_t tls_prepare(struct tls *t)
 
 err_t tls_session_new(struct tls *t, SSL **out)
 {
+    pthread_mutex_lock(&t->lock);
     err_t e = t->context ? NULL : tls_prepare(t);
+    SSL *ssl = e ? NULL : SSL_new(t->context);
+    pthread_mutex_unlock(&t->lock);
     if (e) return e;
-    SSL *ssl = SSL_new(t->context);
     if (!ssl) abort();   /* memory is short */
     *out = ssl;
     return NULL;
@@ -235,5 +246,6 @@ void tls_free(struct tls *t)
     free(t->self_signed_for);
     free_policy(t);
     SSL_CTX_free(t->context);
+    pthread_mutex_destroy(&t->lock);
     free(t);
 }

@@ -48,7 +48,7 @@ err_t tls_client_new(struct slice trusted, struct tls **out)
         SSL_CTX_free(c);
         return e;
     }
-    struct tls *t = must_zero(sizeof *t);
+    struct tls *t = tls_allocate();
     t->context = c;
     *out = t;
     return NULL;

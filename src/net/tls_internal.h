@@ -6,8 +6,12 @@
 #include "net/tls.h"
 
 #include <openssl/ssl.h>
+#include <pthread.h>
 
 struct tls {
+    /* A leaf lock, held to create, replace or use a server's context. The loops of one port share the context, so that they
+     * present the same certificate and accept each other's session tickets. */
+    pthread_mutex_t lock;
     SSL_CTX *context;            /* NULL: not made yet, of these */
     struct buf certificates, key;
     char server_name[256]; /* of a client; empty: the host it connects to */
@@ -15,6 +19,9 @@ struct tls {
     char *self_signed_for; /* the host for which a certificate is still to be generated, or NULL */
     struct tls_server_policy policy; /* owns its texts */
 };
+
+/* Returns a struct without a context, for tls_free(). */
+struct tls *tls_allocate(void);
 
 /* Makes a context present a certificate. password may be NULL. Errors: CONFIG. */
 err_t tls_use_certificate(SSL_CTX *c, struct slice certificates, struct slice key,

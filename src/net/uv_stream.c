@@ -1,13 +1,17 @@
 #include "base/buf.h"
 #include "base/log.h"
 #include "net/client_limits.h"
+#include "net/handover.h"
 #include "net/input_budget.h"
 #include "net/uv_internal.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/sendfile.h>
+#include <unistd.h>
 
 enum {
     BACKLOG = 1024,
@@ -294,6 +298,40 @@ static struct addr addr_of_listener(const struct listener *l)
     uv_tcp_getsockname(&((const struct uv_listener_one *)l)->tcp, (struct sockaddr *)&s, &length);
     struct addr at = addr_of_sockaddr(&s);
     return ((const struct uv_listener_one *)l)->dual_stack ? (struct addr){.port = at.port} : at;
+}
+
+/* --- moving a connection to another loop --- */
+
+/* libuv cannot release a descriptor without closing it, so the connection lives on in a duplicate. */
+err_t real_stream_detach(struct stream *accepted, struct detached_socket *out)
+{
+    struct uv_stream_one *s = one(accepted);
+    uv_os_fd_t descriptor = -1;
+    uv_fileno((uv_handle_t *)&s->tcp, &descriptor);
+    int duplicate = fcntl(descriptor, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    err_t e = duplicate < 0 ? uv_error(-errno, "move a connection to another loop") : NULL;
+    if (!e) {
+        *out = (struct detached_socket){.descriptor = duplicate, .is_admitted = s->admitted};
+        s->admitted = false;
+    }
+    close_stream(accepted);
+    return e;
+}
+
+err_t real_stream_attach(struct loop *loop, struct detached_socket detached, struct stream **out)
+{
+    struct uv_stream_one *s = stream_new(loop);
+    s->stream.budget = loop->budget;
+    s->first_read = true;
+    s->admitted = detached.is_admitted;
+    int failed = uv_tcp_open(&s->tcp, detached.descriptor);
+    if (failed) {
+        close(detached.descriptor);
+        close_stream(&s->stream);
+        return uv_error(failed, "take a connection from another loop");
+    }
+    *out = &s->stream;
+    return NULL;
 }
 
 /* --- connecting --- */
