@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { TEXT_MAX = 256 };
-
 /* --- headers --- */
 
 void grpc_call_add_header(struct grpc_call *k, nghttp2_rcbuf *name, nghttp2_rcbuf *value)
@@ -18,9 +16,10 @@ void grpc_call_add_header(struct grpc_call *k, nghttp2_rcbuf *name, nghttp2_rcbu
 
 static struct slice known(const struct grpc_call *k, enum known_header which) { return grpc_headers_known(&k->headers, which); }
 
-static struct slice find_attribute(const struct grpc_conn *c, const char *name)
+static struct slice find_attribute(const struct grpc_call *k, const char *name)
 {
-    const char *p = (const char *)c->attributes.p, *end = p ? p + c->attributes.n : p;
+    struct slice attributes = k->conn ? buf_slice(&k->conn->attributes) : grpc_dispatched_attributes(k);
+    const char *p = (const char *)attributes.p, *end = p ? p + attributes.n : p;
     while (p < end) {
         const char *value = p + strlen(p) + 1;
         if (!strcmp(p, name)) return slice_text(value);
@@ -31,11 +30,15 @@ static struct slice find_attribute(const struct grpc_conn *c, const char *name)
 
 struct slice grpc_call_header(const struct grpc_call *k, const char *name)
 {
-    if (slice_starts(slice_text(name), SLICE("proxy_protocol_"))) return find_attribute(k->conn, name);
-    return grpc_headers_find(&k->headers, slice_text(name));
+    if (slice_starts(slice_text(name), SLICE("proxy_protocol_"))) return find_attribute(k, name);
+    return k->conn ? grpc_headers_find(&k->headers, slice_text(name)) : grpc_dispatched_header(k, slice_text(name));
 }
 
-void grpc_call_forget_headers(struct grpc_call *k) { grpc_headers_keep_path(&k->headers); }
+void grpc_call_forget_headers(struct grpc_call *k)
+{
+    if (k->conn) grpc_headers_keep_path(&k->headers);
+    else grpc_dispatched_forget_headers(k);
+}
 
 /* --- life --- */
 
@@ -85,20 +88,29 @@ void grpc_call_free(struct grpc_call *k)
     free(k);
 }
 
-/* The service knows the method: the number of names is bounded. */
-static void count(const struct grpc_call *k, enum grpc_status status)
+void grpc_observe_latency(struct metrics *m, struct slice path, enum grpc_status status, int64_t elapsed_ms)
 {
-    struct metrics *m = k->conn->server->options.metrics;
     struct slice service, method;
     char code[16];
-    if (!m || !metrics_are_broken_down(m) || !path_split(known(k, HEADER_PATH), &service, &method)) return;
+    if (!m || !metrics_are_broken_down(m) || !path_split(path, &service, &method)) return;
     snprintf(code, sizeof code, "%d", (int)status);
-    metric_observe(m, METRIC_GRPC_LATENCY, (tasks_mono_ms(&k->conn->server->loop->tasks) - k->begun_ms) * 1000, LABELS(method, slice_text(code)));
+    metric_observe(m, METRIC_GRPC_LATENCY, elapsed_ms * 1000, LABELS(method, slice_text(code)));
+}
+
+static void count(const struct grpc_call *k, enum grpc_status status)
+{
+    struct grpc_server *s = k->conn->server;
+    if (!s->options.metrics || !metrics_are_broken_down(s->options.metrics)) return;
+    grpc_observe_latency(s->options.metrics, known(k, HEADER_PATH), status, tasks_mono_ms(&s->loop->tasks) - k->begun_ms);
 }
 
 void grpc_finish(struct grpc_call *k, enum grpc_status status, struct slice text)
 {
     assert(!k->over);
+    if (!k->conn) {
+        grpc_dispatched_finish(k, status, text);
+        return;
+    }
     take_back(k);
     count(k, status);
     k->finished = true;
@@ -113,6 +125,7 @@ void grpc_call_end(struct grpc_call *k, enum grpc_status status, const char *tex
 {
     if (!take_back(k)) return;
     count(k, status);
+    k->status = status;   /* A forwarder reads it. */
     k->service->gone(k->service->ctx, k);
     k->finished = true;
     bool half_sent = grpc_call_drop_output(k);
@@ -120,18 +133,22 @@ void grpc_call_end(struct grpc_call *k, enum grpc_status status, const char *tex
         grpc_call_reset(k, NGHTTP2_CANCEL);
         return;
     }
-    k->status = status;
     status_text_encode(slice_text(text), &k->status_text);
     grpc_call_submit(k);
 }
 
 /* --- opening --- */
 
+const struct grpc_service *grpc_find_service(const struct grpc_service *const *services, size_t count, struct slice name)
+{
+    for (size_t i = 0; i < count; i++)
+        if (slice_eq(name, slice_text(services[i]->name))) return services[i];
+    return NULL;
+}
+
 static const struct grpc_service *find_service(const struct grpc_server *s, struct slice name)
 {
-    for (size_t i = 0; i < s->service_count; i++)
-        if (slice_eq(name, slice_text(s->services[i]->name))) return s->services[i];
-    return NULL;
+    return s->forwarder ? grpc_forwarder_service(s->forwarder) : grpc_find_service(s->services, s->service_count, name);
 }
 
 static void set_deadline(struct grpc_call *k, int64_t timeout_ms)
@@ -157,13 +174,18 @@ static bool refuse(struct grpc_call *k)
     return k->over;
 }
 
+const char *grpc_describe_unknown_method(struct slice path, char text[static GRPC_REFUSAL_TEXT_BYTES])
+{
+    enum { SHOWN_BYTES = GRPC_REFUSAL_TEXT_BYTES / 2 };
+    snprintf(text, GRPC_REFUSAL_TEXT_BYTES, "unknown method %.*s",
+             path.n < SHOWN_BYTES ? (int)path.n : SHOWN_BYTES, (const char *)path.p);
+    return text;
+}
+
 static void refuse_method(struct grpc_call *k)
 {
-    char text[TEXT_MAX];
-    struct slice path = known(k, HEADER_PATH);
-    snprintf(text, sizeof text, "unknown method %.*s",
-             path.n < TEXT_MAX / 2 ? (int)path.n : TEXT_MAX / 2, (const char *)path.p);
-    grpc_call_refuse(k, "200", GRPC_UNIMPLEMENTED, text);
+    char text[GRPC_REFUSAL_TEXT_BYTES];
+    grpc_call_refuse(k, "200", GRPC_UNIMPLEMENTED, grpc_describe_unknown_method(known(k, HEADER_PATH), text));
 }
 
 void grpc_call_open(struct grpc_call *k)
@@ -200,13 +222,14 @@ void grpc_call_open(struct grpc_call *k)
 void grpc_call_set_data(struct grpc_call *k, void *data) { k->data = data; }
 void *grpc_call_data(const struct grpc_call *k) { return k->data; }
 int64_t grpc_call_deadline_ms(const struct grpc_call *k) { return k->deadline_ms; }
-const struct addr *grpc_call_remote(const struct grpc_call *k) { return &k->conn->remote; }
-const struct addr *grpc_call_local(const struct grpc_call *k) { return &k->conn->local; }
-uint64_t grpc_call_conn_id(const struct grpc_call *k) { return k->conn->id; }
+const struct addr *grpc_call_remote(const struct grpc_call *k) { return k->conn ? &k->conn->remote : &grpc_dispatched_peer(k)->origin.source; }
+const struct addr *grpc_call_local(const struct grpc_call *k) { return k->conn ? &k->conn->local : &grpc_dispatched_peer(k)->local; }
+uint64_t grpc_call_conn_id(const struct grpc_call *k) { return k->conn ? k->conn->id : grpc_dispatched_peer(k)->conn_id; }
 
 /* Remoting connections are counted from 1 too, so the top bit keeps the ids apart. */
 struct origin grpc_call_origin(const struct grpc_call *k)
 {
+    if (!k->conn) return grpc_dispatched_peer(k)->origin;
     const struct stream *s = conn_stream(k->conn->conn);
     return (struct origin){.source = k->conn->remote, .certificate_name = s->certificate_name,
                            .connection_id = k->conn->id | UINT64_C(1) << 63,

@@ -77,6 +77,14 @@ struct slice grpc_headers_known(const struct grpc_headers *h, enum known_header 
     return h->known[which] ? text_of(h->list[h->known[which] - 1].value) : (struct slice){NULL, 0};
 }
 
+void grpc_headers_write(const struct grpc_headers *h, struct buf *out)
+{
+    for (uint32_t i = 0; i < h->count; i++) {
+        buf_put_counted(out, text_of(h->list[i].name));
+        buf_put_counted(out, text_of(h->list[i].value));
+    }
+}
+
 void grpc_headers_keep_path(struct grpc_headers *h)
 {
     struct grpc_headers path = {.list = NULL};

@@ -3,7 +3,7 @@
 #ifndef SKYLARK_GRPC_HEADERS_H
 #define SKYLARK_GRPC_HEADERS_H
 
-#include "base/slice.h"
+#include "base/buf.h"
 
 #include <nghttp2/nghttp2.h>
 
@@ -28,6 +28,8 @@ bool grpc_headers_add(struct grpc_headers *h, size_t max_bytes, nghttp2_rcbuf *n
 /* The last value of that name, or of a known one. p NULL: there is none. Valid until done, or until the path alone is kept. */
 struct slice grpc_headers_find(const struct grpc_headers *h, struct slice name);
 struct slice grpc_headers_known(const struct grpc_headers *h, enum known_header which);
+/* Appends the name and the value of each header, as buf_put_counted() writes them. */
+void grpc_headers_write(const struct grpc_headers *h, struct buf *out);
 /* Lets go of all but the path. */
 void grpc_headers_keep_path(struct grpc_headers *h);
 

@@ -79,6 +79,7 @@ static void message(void *ctx, struct grpc_call *c, struct slice bytes)
         return;
     }
     k->asked = true;
+    grpc_call_forget_headers(c);   /* A watch needs no credentials and may stay open, so it must be small. */
     if (!read_request(bytes, &name)) {
         finish(k, GRPC_INVALID_ARGUMENT, "the request is malformed");
         return;

@@ -52,6 +52,12 @@ static void end_too_large(struct grpc_call *k)
 
 /* --- one message --- */
 
+static bool waits_for_forwarder(const struct grpc_call *k)
+{
+    const struct grpc_forwarder *f = k->conn->server->forwarder;
+    return f && grpc_forwarder_blocks(f, k);
+}
+
 static void hand_over_zipped(struct grpc_call *k, struct slice packed)
 {
     struct buf bytes = BUF_EMPTY;
@@ -91,7 +97,7 @@ static size_t take_whole(struct grpc_call *k, struct slice bytes)
     while (!k->over && !grpc_session_is_full(k->conn)) {
         struct slice at = slice_skip(bytes, done);
         size_t size = whole_size(k, at);
-        if (!size || size > at.n) break;
+        if (!size || size > at.n || waits_for_forwarder(k)) break;
         done += size;
         hand_over(k, at.p[0], slice_of(at.p + PREFIX_BYTES, size - PREFIX_BYTES));
     }
@@ -122,6 +128,22 @@ static void keep(struct grpc_call *k, struct slice bytes)
     k->conn->unfinished += bytes.n;
 }
 
+static bool has_whole_message(const struct grpc_call *k)
+{
+    return k->in.n >= PREFIX_BYTES && k->in.n - PREFIX_BYTES >= get_be32(k->in.p + 1);
+}
+
+/* Too much is unsent, or the forwarder takes no message: what is here waits, several messages perhaps. Returns whether it does. */
+static bool hold_back(struct grpc_call *k)
+{
+    if (k->over || !k->in.n) return false;
+    if (grpc_session_is_full(k->conn)) k->conn->holds = true;
+    else if (waits_for_forwarder(k) && has_whole_message(k)) grpc_forwarder_throttle(k->conn->server->forwarder, k->conn);
+    else return false;
+    k->held = true;
+    return true;
+}
+
 /* Adds to the message that has not come whole only what it lacks, and hands it over when it has. Returns the bytes used. */
 static size_t complete(struct grpc_call *k, struct slice bytes)
 {
@@ -133,19 +155,13 @@ static size_t complete(struct grpc_call *k, struct slice bytes)
     if (!size) size = whole_size(k, buf_slice(&k->in));   /* a message without bytes is whole with its prefix */
     if (k->over || !size || k->in.n < size) return use;
     close_window(k);
+    if (hold_back(k)) return use;
     struct buf whole = k->in;
     k->in = BUF_EMPTY;
     k->conn->unfinished -= whole.n;
     hand_over(k, whole.p[0], slice_of(whole.p + PREFIX_BYTES, whole.n - PREFIX_BYTES));
     buf_done(&whole);
     return use;
-}
-
-/* Too much is unsent: what is here waits, several messages perhaps. */
-static void hold_back(struct grpc_call *k)
-{
-    if (k->over || !k->in.n || !grpc_session_is_full(k->conn)) return;
-    k->held = k->conn->holds = true;
 }
 
 static void take(struct grpc_call *k, struct slice bytes)
@@ -238,7 +254,7 @@ void grpc_call_half_close(struct grpc_call *k)
 
 void grpc_call_go_on(struct grpc_call *k)
 {
-    if (k->over || !k->held) return;
+    if (k->over || !k->held || hold_back(k)) return;
     struct buf had = k->in;
     k->held = false;
     k->in = BUF_EMPTY;

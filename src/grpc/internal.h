@@ -1,8 +1,9 @@
-/* internal.h - what server.c, session.c, call.c, inbound.c and outbound.c share. The room's own. Threads: loop */
+/* internal.h - what the files of the server share. The room's own. Threads: loop */
 #ifndef SKYLARK_GRPC_INTERNAL_H
 #define SKYLARK_GRPC_INTERNAL_H
 
 #include "base/log.h"
+#include "base/metrics.h"
 #include "grpc/grpc.h"
 #include "grpc/headers.h"
 #include "net/conn.h"
@@ -14,6 +15,8 @@
 enum { GRPC_PREFIX_BYTES = 5 };          /* in front of each message: a flag and the length */
 enum { GRPC_STREAM_WINDOW = 65535 };     /* of a call; wider while a large message comes */
 
+enum { GRPC_REFUSAL_TEXT_BYTES = 256 };
+
 struct grpc_server {
     struct loop *loop;
     struct listener *listener;           /* NULL when draining, or without a port of its own */
@@ -21,6 +24,7 @@ struct grpc_server {
     struct addr at;
     const struct grpc_service *const *services;
     size_t service_count;
+    struct grpc_forwarder *forwarder;    /* It gets all calls; NULL: the services are on this loop. */
     struct grpc_options options;
     nghttp2_session_callbacks *callbacks;
     nghttp2_option *http_options;
@@ -45,6 +49,7 @@ struct patience {
 struct grpc_conn {
     struct list_node node;               /* in the server's conns */
     struct list_node dirty;
+    struct list_node paused;             /* in the forwarder's list, while it is not read */
     struct grpc_server *server;
     struct conn *conn;
     nghttp2_session *session;
@@ -82,9 +87,24 @@ struct outgoing {
     struct pinned parts[];
 };
 
+/* The forwarder's state of a call. */
+struct grpc_forwarding {
+    uint64_t id;
+    struct list_node unannounced;
+    bool is_unconfirmed;                 /* The dispatcher may not have handled the last message yet. */
+    bool is_half_closed;
+};
+
+/* The facts of a connection that go with its calls to another loop. */
+struct grpc_peer {
+    struct origin origin;
+    struct addr local;
+    uint64_t conn_id;
+};
+
 struct grpc_call {
     struct list_node node;               /* in the connection's calls, in the order of their beginning */
-    struct grpc_conn *conn;
+    struct grpc_conn *conn;              /* NULL: it is on another loop, and the call is a dispatcher's */
     int32_t id;
     const struct grpc_service *service;  /* NULL: none has it, nor will */
     void *data;
@@ -97,6 +117,7 @@ struct grpc_call {
     bool over;                           /* the service does not have it any more */
     bool zipped;                         /* the client packs its messages */
     bool packs;                          /* ... and gets packed ones */
+    struct grpc_forwarding forwarding;
 
     struct buf in;                       /* of a message that has not come whole, or is held back */
     struct input_claim claim;            /* for `in`, and for the call until its first message */
@@ -105,7 +126,7 @@ struct grpc_call {
     size_t opening_bytes;                /* read since its headers began, until they are in */
     size_t promised;                     /* the size of that message, when the window is open for all of it */
     size_t owed;                         /* bytes that came and were not given back to the stream's window */
-    bool held;                           /* `in` waits until less is unsent */
+    bool held;                           /* `in` waits until less is unsent, or for the forwarder */
     bool closing;                        /* the client sends no more */
 
     struct list out;                     /* struct outgoing */
@@ -118,6 +139,10 @@ struct grpc_call {
     int64_t moved_ms;                    /* when the client took something last */
 };
 
+/* --- server.c --- */
+/* Adds to METRIC_CONNECTIONS or METRIC_FRAMES_REFUSED, on the loop of the services. */
+void grpc_server_count(struct grpc_server *s, enum metric which, int32_t n);
+
 /* --- session.c: a connection --- */
 void grpc_session_new(struct grpc_server *s, const struct sniffed *what);
 /* Logs why the client is refused. */
@@ -128,6 +153,8 @@ void grpc_session_close(struct grpc_conn *c, const char *why);
 void grpc_session_touch(struct grpc_conn *c);
 /* Puts what the session has to send into the connection; closes it when it is over. */
 void grpc_session_flush(struct grpc_conn *c);
+/* Hands over the messages that were held back, as far as they may go now. */
+void grpc_session_resume(struct grpc_conn *c);
 /* A call was served to its end. */
 void grpc_session_served(struct grpc_conn *c);
 /* GOAWAY, and the end when the calls are over. */
@@ -149,6 +176,12 @@ void grpc_call_open(struct grpc_call *k);
 void grpc_call_end(struct grpc_call *k, enum grpc_status status, const char *text);
 /* The stream is gone. */
 void grpc_call_free(struct grpc_call *k);
+/* Returns the service with this name, or NULL. */
+const struct grpc_service *grpc_find_service(const struct grpc_service *const *services, size_t count, struct slice name);
+/* Writes the status text for a path that no service knows, and returns it. */
+const char *grpc_describe_unknown_method(struct slice path, char text[static GRPC_REFUSAL_TEXT_BYTES]);
+/* Records the duration of a call. A service must know its method, so that the number of series is bounded. m may be NULL. */
+void grpc_observe_latency(struct metrics *m, struct slice path, enum grpc_status status, int64_t elapsed_ms);
 
 /* --- inbound.c: messages coming in --- */
 /* Prepares the call's claim on the input budget. */
@@ -176,5 +209,24 @@ void grpc_call_reset(struct grpc_call *k, uint32_t code);
 void grpc_call_refuse(struct grpc_call *k, const char *http_status, enum grpc_status status, const char *text);
 ssize_t grpc_call_read(nghttp2_session *session, int32_t id, uint8_t *buf, size_t length, uint32_t *flags, nghttp2_data_source *source, void *ctx);
 int grpc_call_write(nghttp2_session *session, nghttp2_frame *frame, const uint8_t *head, size_t length, nghttp2_data_source *source, void *ctx);
+
+/* --- forwarder.c: calls go to another loop --- */
+const struct grpc_service *grpc_forwarder_service(const struct grpc_forwarder *f);
+/* Returns whether the call's next message must wait. grpc_call_go_on() follows, if the connection was throttled. */
+bool grpc_forwarder_blocks(const struct grpc_forwarder *f, const struct grpc_call *k);
+/* Stops reading the connection if the dispatcher is behind, until it has caught up. */
+void grpc_forwarder_throttle(struct grpc_forwarder *f, struct grpc_conn *c);
+void grpc_forwarder_count(struct grpc_forwarder *f, enum metric which, int32_t n);
+/* Call it after all connections have been closed. Accepts NULL. */
+void grpc_forwarder_free(struct grpc_forwarder *f);
+
+/* --- dispatcher.c: the functions of grpc.h for a call without `conn` --- */
+const struct grpc_peer *grpc_dispatched_peer(const struct grpc_call *k);
+struct slice grpc_dispatched_attributes(const struct grpc_call *k);
+struct slice grpc_dispatched_header(const struct grpc_call *k, struct slice name);
+void grpc_dispatched_forget_headers(struct grpc_call *k);
+void grpc_dispatched_send(struct grpc_call *k, struct pinned *parts, size_t count);
+void grpc_dispatched_send_copy(struct grpc_call *k, struct slice bytes);
+void grpc_dispatched_finish(struct grpc_call *k, enum grpc_status status, struct slice text);
 
 #endif

@@ -64,11 +64,17 @@ static struct outgoing *pack(struct pinned *parts, size_t count)
 void grpc_send(struct grpc_call *k, struct pinned *parts, size_t count)
 {
     assert(!k->over);
-    queue(k, k->packs && bytes_of(parts, count) >= PACK_FROM ? pack(parts, count) : outgoing_new(parts, count, false));
+    if (!k->conn) grpc_dispatched_send(k, parts, count);
+    else queue(k, k->packs && bytes_of(parts, count) >= PACK_FROM ? pack(parts, count) : outgoing_new(parts, count, false));
 }
 
 void grpc_send_copy(struct grpc_call *k, struct slice bytes)
 {
+    if (!k->conn) {
+        assert(!k->over);
+        grpc_dispatched_send_copy(k, bytes);
+        return;
+    }
     void *copy = must_alloc(bytes.n ? bytes.n : 1);
     if (bytes.n) memcpy(copy, bytes.p, bytes.n);
     struct pinned part = {.bytes = slice_of(copy, bytes.n), .release = free, .owner = copy};

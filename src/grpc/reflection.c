@@ -153,6 +153,7 @@ static bool begin(void *ctx, struct grpc_call *c, struct slice method)
 static void message(void *ctx, struct grpc_call *c, struct slice bytes)
 {
     struct buf reply = BUF_EMPTY;
+    grpc_call_forget_headers(c);   /* The call needs no credentials and may stay open, so it must be small. */
     if (answer(ctx, bytes, &reply)) grpc_send_copy(c, buf_slice(&reply));
     else grpc_finish(c, GRPC_INVALID_ARGUMENT, SLICE("the request is malformed"));
     buf_done(&reply);

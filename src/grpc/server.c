@@ -24,13 +24,19 @@ void grpc_server_accept(struct grpc_server *s, struct stream *stream, const stru
 
 static void on_accepted(void *ctx, struct stream *stream, const struct addr *remote) { grpc_server_accept(ctx, stream, remote); }
 
+void grpc_server_count(struct grpc_server *s, enum metric which, int32_t n)
+{
+    if (s->forwarder) grpc_forwarder_count(s->forwarder, which, n);
+    else if (s->options.metrics) metric_add(s->options.metrics, which, n);
+}
+
 /* --- newcomers --- */
 
 static void tell_refused(struct grpc_server *s, const struct addr *remote, const char *why)
 {
     char text[ADDR_TEXT_MAX];
     log_often("grpc.refused remote=%s why=\"%s\"", addr_format(remote, text), why);
-    if (s->options.metrics) metric_add(s->options.metrics, METRIC_FRAMES_REFUSED, 1);
+    grpc_server_count(s, METRIC_FRAMES_REFUSED, 1);
 }
 
 static void on_refused(void *ctx, const struct addr *remote, err_t e)
@@ -177,6 +183,7 @@ void grpc_server_close(struct grpc_server *s)
     sniffer_done(&s->sniffer);
     while (!list_empty(&s->conns)) grpc_session_close(LIST_OWNER(list_first(&s->conns), struct grpc_conn, node), "shutdown");
     assert(!s->calls && list_empty(&s->dirty));
+    grpc_forwarder_free(s->forwarder);
     conn_group_done(&s->group);
     tasks_off_turn_end(&s->loop->tasks, &s->hook);
     nghttp2_session_callbacks_del(s->callbacks);

@@ -20,10 +20,7 @@ enum {
 
 static struct tasks *tasks_of(struct grpc_conn *c) { return &c->server->loop->tasks; }
 
-static void count(struct grpc_conn *c, enum metric which, int64_t n)
-{
-    if (c->server->options.metrics) metric_add(c->server->options.metrics, which, n);
-}
+static void count(struct grpc_conn *c, enum metric which, int32_t n) { grpc_server_count(c->server, which, n); }
 
 size_t grpc_session_unsent(const struct grpc_conn *c) { return c->unsent + conn_unsent_bytes(c->conn); }
 bool grpc_session_is_full(const struct grpc_conn *c) { return grpc_session_unsent(c) > c->server->options.max_unsent_bytes; }
@@ -246,13 +243,14 @@ static void pull(struct grpc_conn *c)
     conn_sent(c->conn);
 }
 
-static void go_on(void *ctx)
+void grpc_session_resume(struct grpc_conn *c)
 {
-    struct grpc_conn *c = ctx;
     c->holds = false;
     LIST_EACH(&c->calls, node) grpc_call_go_on(LIST_OWNER(node, struct grpc_call, node));
     grpc_session_touch(c);
 }
+
+static void go_on(void *ctx) { grpc_session_resume(ctx); }
 
 /* Some message has come whole meanwhile, perhaps. */
 static void settle_all(struct grpc_conn *c)
@@ -326,6 +324,7 @@ void grpc_session_new(struct grpc_server *s, const struct sniffed *what)
     c->quiet_ms = c->heard_ms = c->moved_ms = now;
     list_init(&c->calls);
     list_node_init(&c->dirty);
+    list_node_init(&c->paused);
     list_add(&s->conns, &c->node);
     timer_init(&c->again, go_on, c);
     if (nghttp2_session_server_new2(&c->session, s->callbacks, c, s->http_options)) abort();   /* memory is short */
@@ -342,6 +341,7 @@ void grpc_session_close(struct grpc_conn *c, const char *why)
     count(c, METRIC_CONNECTIONS, -1);
     timer_stop(tasks_of(c), &c->again);
     list_remove(&c->dirty);
+    list_remove(&c->paused);
     list_remove(&c->node);
     conn_close(c->conn);
     nghttp2_session_del(c->session);
