@@ -18,7 +18,7 @@ enum { REPLICATED_REFRESH_MS = 300 };
 struct broker_place {
     char *name;
     char *address;                     /* of its master */
-    bool checks_alike;                 /* It has always been the broker of this process, with our settings. */
+    bool checks_alike;                 /* It has always been the first broker of this process, with our settings. */
 };
 
 struct proxy_remoting {
@@ -49,11 +49,14 @@ static size_t find_broker(const struct proxy_remoting *m, struct slice name)
 
 static bool same_text(const char *a, const char *b) { return slice_eq(slice_text(a), slice_text(b)); }
 
-/* Returns whether the broker at the address decides each request as our guard would. */
+/* Returns whether the broker at the address decides each request as our guard would. Of several
+ * brokers in this process, that is known only of the one whose accounts the guard has copied. */
 static bool checks_alike(const struct proxy_remoting *m, struct slice address)
 {
     const struct proxy_remoting_options *o = &m->options;
-    if (!m->guard || !o->local_security || !o->local || !o->local(o->local_ctx, address)) return false;
+    if (!m->guard || !o->local_security || !o->local) return false;
+    const struct local_port *port = o->local(o->local_ctx, address), *source = o->proxy->options.local_broker;
+    if (!port || (source && port != source)) return false;
     const struct config_security *own = &o->proxy->options.config->security, *its = o->local_security;
     return own->authentication == its->authentication && own->authorization == its->authorization &&
            own->by_certificate == its->by_certificate && own->report_only == its->report_only &&

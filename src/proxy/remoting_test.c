@@ -262,9 +262,13 @@ static struct local_port *port_of_b0(void *ctx, struct slice address)
 /* The proxy never gets accounts here, so it refuses each request that it checks. */
 TEST(remoting, only_a_broker_of_the_process_with_the_same_settings_is_left_to_check_alone)
 {
-    for (int differs = 0; differs < 2; differs++) {
+    enum { ALIKE, OTHER_SETTINGS, OTHER_ACCOUNTS, KINDS };
+    for (int kind = ALIKE; kind < KINDS; kind++) {
+        bool differs = kind != ALIKE;
         struct scene *s = start(1);
-        struct place here = {.calls = 0};
+        struct place here = {.calls = 0}, first = {.calls = 0};
+        first.listener = rpc_listen_local(s->edge, 0, &(struct rpc_service){.handle = handle_broker, .ctx = &first}, NULL);
+        struct local_port *accounts = kind == OTHER_ACCOUNTS ? rpc_listener_port(first.listener) : NULL;
         struct rpc_service service = {.handle = handle_broker, .ctx = &here};
         here.listener = rpc_listen_local(s->edge, 0, &service, NULL);
         caller_close(s->c);
@@ -272,8 +276,9 @@ TEST(remoting, only_a_broker_of_the_process_with_the_same_settings_is_left_to_ch
         proxy_free(s->proxy);
         EXPECT_OK(config_set(&s->config, SLICE("authenticationEnabled"), SLICE("true")));
         struct config_security of_broker = s->config.security;
-        of_broker.authentication = !differs;
-        EXPECT_OK(proxy_new(&(struct proxy_options){.loop = s->edge, .config = &s->config, .namesrv_addr = "10.0.0.1:9876"}, &s->proxy));
+        of_broker.authentication = kind != OTHER_SETTINGS;
+        EXPECT_OK(proxy_new(&(struct proxy_options){.loop = s->edge, .config = &s->config, .namesrv_addr = "10.0.0.1:9876", .local_broker = accounts},
+                            &s->proxy));
         struct proxy_remoting_options o = {.loop = s->edge, .namesrv_addr = "10.0.0.1:9876", .access = "proxy.example.org:8080", .proxy = s->proxy,
                                            .local = port_of_b0, .local_ctx = here.listener, .local_security = &of_broker};
         EXPECT_OK(proxy_remoting_new(&o, &s->remoting));
@@ -284,6 +289,7 @@ TEST(remoting, only_a_broker_of_the_process_with_the_same_settings_is_left_to_ch
         EXPECT_EQ(code_of(ask(s, REQUEST_HEART_BEAT, NULL, NULL, SLICE("{}"))), RESPONSE_SERVICE_NOT_AVAILABLE);
         EXPECT_EQ(here.calls, !differs);
         rpc_listener_close(here.listener);
+        rpc_listener_close(first.listener);
         stop(s);
     }
 }
