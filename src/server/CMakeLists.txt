@@ -1,6 +1,7 @@
 room(server
   SOURCES
     certificate.c
+    connection_loops.c
     edge.c
     front.c
     ops.c

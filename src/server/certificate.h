@@ -3,8 +3,8 @@
  * A port's certificate comes from the configured files, or is generated. A generated one is kept in
  * tls/skylark.crt and tls/skylark.key below dataFolder if the caller asks for that and the
  * directory is writable. Otherwise it lives in memory, from the first TLS client on.
- * Thread: one loop. certificate_new() blocks; a worker reads and parses changed files. A context
- * is used only on that loop, so each loop has certificates of its own.
+ * Thread: one loop. certificate_new() blocks; a worker reads and parses changed files. Other
+ * loops may accept connections with a port's context, until the certificate is freed.
  */
 #ifndef SKYLARK_APP_CERTIFICATE_H
 #define SKYLARK_APP_CERTIFICATE_H

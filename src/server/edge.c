@@ -1,5 +1,6 @@
 #include "server/edge.h"
 
+#include "server/connection_loops.h"
 #include "server/front.h"
 #include "server/server_tls.h"
 #include "base/log.h"
@@ -10,6 +11,7 @@
 #include "grpc/reflection.h"
 #include "net/loop.h"
 #include "os/network.h"
+#include "os/process.h"
 #include "os/random.h"
 #include "os/scrape.h"
 #include "proxy/proxy.h"
@@ -21,7 +23,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { SERVICES_MAX = 8, MS_OF_S = 1000, SERIES_MAX = 2000, SETTLE_MS = 1000, SETTLE_LOOK_MS = 5 };
+enum { SERVICES_MAX = 8, MS_OF_S = 1000, SERIES_MAX = 2000, SETTLE_LOOK_MS = 5 };
+enum { CPUS_PER_LOOP = 4, DEFAULT_LOOPS_MAX = 4 };
 
 struct edge {
     struct edge_options options;
@@ -38,7 +41,9 @@ struct edge {
     struct proxy *proxy;
     const struct grpc_service *services[SERVICES_MAX];
     size_t service_count;
-    struct grpc_server *grpc;
+    struct grpc_server *grpc;         /* With connection loops it serves only the port of remoting clients. */
+    size_t loop_count;                /* this loop included */
+    struct connection_loops *connection_loops; /* NULL: this loop serves all connections */
     struct front *front;              /* the one port, or that of remoting clients; NULL: there is none */
     struct both_servers both;
     struct rpc_relay *relay;          /* behind the one port */
@@ -48,13 +53,18 @@ struct edge {
     struct timer settle;              /* while remoting clients are let go */
     int64_t settle_until_ms;
     bool settled, drained;            /* remoting clients, gRPC clients have gone */
+    bool loops_drained;               /* those of the connection loops too */
     bool told;                        /* to stop */
     bool closed;
     struct tasks *stopped_at;         /* whom to tell */
     struct mail *stopped;
 };
 
-struct addr edge_grpc_addr(const struct edge *e) { return e->relay ? front_addr(e->front) : grpc_server_addr(e->grpc); }
+struct addr edge_grpc_addr(const struct edge *e)
+{
+    if (e->connection_loops) return connection_loops_addr(e->connection_loops);
+    return e->relay ? front_addr(e->front) : grpc_server_addr(e->grpc);
+}
 
 bool edge_remoting_addr(const struct edge *e, struct addr *out)
 {
@@ -112,8 +122,6 @@ static void take_for_proxy(void *ctx, struct stream *s, const struct addr *remot
 
 static err_t start_one_port(struct edge *e, const struct grpc_options *grpc)
 {
-    assert(e->options.namesrv && e->options.broker && "the launcher checks onePort");
-    e->both = (struct both_servers){e->options.namesrv, e->options.broker};
     e->grpc = grpc_server_new(e->loop, e->services, e->service_count, grpc);
     e->relay = front_relay_new(e->loop, &e->both, idle_ms(e));
     return open_front(e, e->config->edge.one_port, take_for_both, e->relay);
@@ -124,8 +132,8 @@ static err_t start_remoting(struct edge *e)
 {
     char access[HOST_NAME_MAX_TEXT + 16], ip[ADDR_TEXT_MAX];
     int32_t port = e->config->edge.remoting_port;
-    if (!port || e->relay) return NULL;
-    struct addr grpc = grpc_server_addr(e->grpc);
+    if (!port || e->config->edge.one_port) return NULL;
+    struct addr grpc = edge_grpc_addr(e);
     struct addr here = network_reachable_address(&grpc);
     const char *host = e->config->edge.remoting_host;
     if (!host || !*host) host = addr_format_ip(&here, ip);
@@ -147,6 +155,30 @@ static void close_front(struct edge *e)
     e->remoting = NULL;
 }
 
+/* A proxy that shares the broker's loop was asked to do without threads, or has too few processors for them. */
+static size_t choose_loop_count(const struct edge *e)
+{
+    int by_cpus = process_cpus() / CPUS_PER_LOOP;
+    if (e->config->edge.loops) return (size_t)e->config->edge.loops;
+    if (e->options.loop || by_cpus < 1) return 1;
+    return by_cpus < DEFAULT_LOOPS_MAX ? (size_t)by_cpus : DEFAULT_LOOPS_MAX;
+}
+
+static void on_loops_drained(void *ctx);
+
+static err_t start_connection_loops(struct edge *e, const struct grpc_options *grpc)
+{
+    const struct config_edge *keys = &e->config->edge;
+    struct connection_loops_options o = {
+        .proxy_loop = e->loop, .count = e->loop_count - 1, .services = e->services, .service_count = e->service_count, .grpc = *grpc,
+        .one_port = keys->one_port ? &e->both : NULL, .remoting_idle_close_ms = idle_ms(e), .drained = on_loops_drained, .ctx = e,
+    };
+    e->grpc = grpc_server_new(e->loop, e->services, e->service_count, grpc);
+    uint16_t port = (uint16_t)(keys->one_port ? keys->one_port : keys->grpc_port);
+    err_t error = network_resolve(slice_text(e->config->netty.bind_address), port, &o.at);
+    return error ? err_in(error, "bindAddress") : connection_loops_new(&o, &e->connection_loops);
+}
+
 static err_t start_grpc(struct edge *e)
 {
     struct grpc_options o = grpc_options_default();
@@ -158,6 +190,10 @@ static err_t start_grpc(struct edge *e)
     o.tls = certificate_tls(edge_grpc_certificate(e));
     o.security = &e->config->security;
     o.tls_only = e->config->netty.tls == TLS_ENFORCING;
+    assert((!e->config->edge.one_port || (e->options.namesrv && e->options.broker)) && "the launcher checks onePort");
+    e->both = (struct both_servers){e->options.namesrv, e->options.broker};
+    e->loop_count = choose_loop_count(e);
+    if (e->loop_count > 1) return start_connection_loops(e, &o);
     if (e->config->edge.one_port) return start_one_port(e, &o);
     err_t error = network_resolve(slice_text(e->config->netty.bind_address), (uint16_t)e->config->edge.grpc_port, &at);
     if (error) return err_in(error, "bindAddress");
@@ -245,7 +281,8 @@ static err_t start(struct edge *e)
 
 err_t edge_run(struct edge *e)
 {
-    if (e->options.loop) return NULL;
+    err_t error = e->connection_loops ? connection_loops_run(e->connection_loops) : NULL;
+    if (error || e->options.loop) return error;
     e->runs = !pthread_create(&e->thread, NULL, run, e);
     return e->runs ? NULL
                    : err_new(ERR_IO,
@@ -254,25 +291,52 @@ err_t edge_run(struct edge *e)
 
 /* --- how it is doing --- */
 
-struct tasks *edge_tasks(struct edge *e) { return &e->loop->tasks; }
+static void put_connections_of(struct edge *e, struct scrape *s, size_t loop, int64_t connections)
+{
+    char number[24];
+    snprintf(number, sizeof number, "%zu", loop);
+    metric_page_put_for(&s->page, &e->metrics, METRIC_PROXY_LOOP_CONNECTIONS, LABELS(slice_text(number)), connections);
+}
+
+static void put_connections(struct edge *e, struct scrape *s)
+{
+    int64_t own = metric_get(&e->metrics, METRIC_CONNECTIONS);
+    for (size_t loop = 1; loop < e->loop_count; loop++) {
+        int64_t connections = connection_loops_connections(e->connection_loops, loop - 1);
+        put_connections_of(e, s, loop, connections);
+        own -= connections;
+    }
+    put_connections_of(e, s, 0, own);
+}
 
 /* What a proxy counts is little: one turn does. */
-void edge_scrape(struct edge *e, struct scrape *s)
+static void scrape_proxy(void *ctx, struct scrape *s)
 {
+    struct edge *e = ctx;
     metric_page_put_totals(&s->page, &e->metrics, true);
     metric_page_put_for(&s->page, &e->metrics, METRIC_PROXY_UP, NULL, 1);
+    put_connections(e, s);
     for (size_t at = 0; metric_page_put_series(&s->page, &e->metrics, METRIC_GRPC_LATENCY, &at, SERIES_MAX);) {}
     scrape_done(s);
 }
 
-void edge_health(struct edge *e, struct health *out)
+static void report_health(void *ctx, struct health *out)
 {
+    struct edge *e = ctx;
     out->ready = !e->closed && !grpc_server_is_draining(e->grpc);
     if (!out->ready) snprintf(out->why, sizeof out->why, "the proxy is stopping");
     const char *why;
     if (!out->ready || proxy_is_ready(e->proxy, &why)) return;
     out->ready = false;
     snprintf(out->why, sizeof out->why, "the proxy has no users and ACLs yet: %s", why);
+}
+
+size_t edge_ops_sources(struct edge *e, struct ops_source *out)
+{
+    assert(e->loop_count <= EDGE_LOOPS_MAX);
+    out[0] = (struct ops_source){.name = "proxy", .tasks = &e->loop->tasks, .scrape = scrape_proxy, .health = report_health, .ctx = e};
+    for (size_t loop = 1; loop < e->loop_count; loop++) out[loop] = connection_loops_ops_source(e->connection_loops, loop - 1);
+    return e->loop_count;
 }
 
 /* --- stop: on the loop --- */
@@ -293,6 +357,7 @@ static void close_all(void *ctx)
     timer_stop(&e->loop->tasks, &e->grace);
     timer_stop(&e->loop->tasks, &e->settle);
     close_front(e);
+    connection_loops_disconnect(e->connection_loops);
     grpc_server_close(e->grpc);
     e->grpc = NULL;
     proxy_free(e->proxy);
@@ -303,7 +368,14 @@ static void close_all(void *ctx)
 /* Not inside of a call that ends. */
 static void close_if_all_have_gone(struct edge *e)
 {
-    if (e->drained && e->settled) timer_start(&e->loop->tasks, &e->grace, 0);
+    if (e->drained && e->settled && (e->loops_drained || !e->connection_loops)) timer_start(&e->loop->tasks, &e->grace, 0);
+}
+
+static void on_loops_drained(void *ctx)
+{
+    struct edge *e = ctx;
+    e->loops_drained = true;
+    close_if_all_have_gone(e);
 }
 
 static void on_drained(void *ctx)
@@ -337,10 +409,14 @@ static void begin_stop(struct mail *m)
     e->front = NULL;
     if (e->relay) rpc_relay_quiesce(e->relay);
     if (e->remoting) proxy_remoting_quiesce(e->remoting);
-    e->settle_until_ms = tasks_mono_ms(&e->loop->tasks) + SETTLE_MS;
+    e->settle_until_ms = tasks_mono_ms(&e->loop->tasks) + FRONT_SETTLE_MS;
     timer_init(&e->settle, let_go, e);
     timer_start(&e->loop->tasks, &e->settle, 0);
     size_t calls = grpc_server_calls(e->grpc);
+    if (e->connection_loops) {
+        calls += connection_loops_calls(e->connection_loops);
+        connection_loops_drain(e->connection_loops);
+    }
     if (calls) log_info("grpc.draining calls=%zu seconds=%lld", calls, (long long)e->config->edge.shutdown_s);
     grpc_server_on_drained(e->grpc, on_drained, e);
     grpc_server_drain(e->grpc);
@@ -386,6 +462,7 @@ err_t edge_new(const struct edge_options *options, const char **out_key, struct 
 static void free_all(struct edge *e)
 {
     close_front(e);
+    connection_loops_free(e->connection_loops);
     grpc_server_close(e->grpc);
     proxy_free(e->proxy);
     server_tls_close(&e->tls);
@@ -403,15 +480,16 @@ static void free_on_loop(struct mail *m) { free_all(LIST_OWNER(m, struct edge, s
 void edge_free(struct edge *e)
 {
     if (!e) return;
-    if (e->options.loop && e->told) {   /* behind every other letter to it */
-        e->stop.deliver = free_on_loop;
-        tasks_post(&e->loop->tasks, &e->stop);
-        return;
-    }
     if (e->runs) {
         if (!e->told) real_loop_stop(e->loop);   /* the start of something else failed */
         pthread_join(e->thread, NULL);
         real_loop_adopt(e->loop);
+    }
+    connection_loops_join(e->connection_loops);
+    if (e->options.loop && e->told) {   /* behind every other letter to it */
+        e->stop.deliver = free_on_loop;
+        tasks_post(&e->loop->tasks, &e->stop);
+        return;
     }
     free_all(e);
 }

@@ -8,11 +8,12 @@
 #include "base/config.h"
 #include "os/tasks.h"
 
+enum { EDGE_LOOPS_MAX = 64 };   /* the largest value of edgeLoops */
+
 struct certificate;
 struct edge;
-struct health;
-struct scrape;
 struct local_port;
+struct ops_source;
 
 struct edge_options {
     struct config *config;
@@ -30,7 +31,7 @@ struct edge_options {
 
 /* Listens. Errors: one clear line each; *out_key is the key of the port that it is about, perhaps. */
 err_t edge_new(const struct edge_options *options, const char **out_key, struct edge **out) MUST_CHECK;
-/* Starts the thread, if it has one. Errors: IO. */
+/* Starts the thread, if it has one, and those of its connection loops (edgeLoops). Errors: IO. */
 err_t edge_run(struct edge *e) MUST_CHECK;
 struct addr edge_grpc_addr(const struct edge *e);
 /* False: there is no port for remoting clients of its own. */
@@ -38,10 +39,8 @@ bool edge_remoting_addr(const struct edge *e, struct addr *out);
 /* The certificate of the gRPC port, and of the port for remoting clients; NULL without TLS. */
 const struct certificate *edge_grpc_certificate(const struct edge *e);
 const struct certificate *edge_remoting_certificate(const struct edge *e);
-/* Metrics and health. Thread: its loop, whose services edge_tasks() gives */
-struct tasks *edge_tasks(struct edge *e);
-void edge_scrape(struct edge *e, struct scrape *s);
-void edge_health(struct edge *e, struct health *out);
+/* Writes one source of metrics and health for each of its loops, at most EDGE_LOOPS_MAX, and returns their number. Thread: as edge_new */
+size_t edge_ops_sources(struct edge *e, struct ops_source *out);
 /* Takes no new calls, gives those under way grpcShutdownTimeSeconds, ends; then `stopped` is posted to `tasks`. */
 void edge_stop(struct edge *e, struct tasks *tasks, struct mail *stopped);
 /* After edge_stop(): calls under way are given no more time. Once. Thread: as edge_stop. */

@@ -30,24 +30,27 @@ static void on_refused(void *ctx, const struct addr *remote, err_t e)
     err_free(e);
 }
 
-static void on_accepted(void *ctx, struct stream *stream, const struct addr *remote)
+void front_accept(struct front *f, struct stream *stream, const struct addr *remote) { sniffer_take(&f->sniffer, stream, remote); }
+static void on_accepted(void *ctx, struct stream *stream, const struct addr *remote) { front_accept(ctx, stream, remote); }
+
+struct front *front_new_unbound(const struct front_options *options)
 {
-    struct front *f = ctx;
-    sniffer_take(&f->sniffer, stream, remote);
+    struct front *f = must_zero(sizeof *f);
+    f->options = *options;
+    sniffer_init(&f->sniffer, options->loop, options->tls, options->tls ? options->tls_mode : TLS_DISABLED, on_found, on_refused, f);
+    f->sniffer.security = options->security;
+    return f;
 }
 
 err_t front_new(const struct front_options *options, struct front **out)
 {
-    struct front *f = must_zero(sizeof *f);
+    struct front *f = front_new_unbound(options);
     struct listener_events events = {.accepted = on_accepted, .ctx = f};
     err_t e = loop_listen(options->loop, &options->at, &events, &f->listener);
     if (e) {
         free(f);
         return e;
     }
-    f->options = *options;
-    sniffer_init(&f->sniffer, options->loop, options->tls, options->tls ? options->tls_mode : TLS_DISABLED, on_found, on_refused, f);
-    f->sniffer.security = options->security;
     *out = f;
     return NULL;
 }
@@ -57,7 +60,7 @@ struct addr front_addr(const struct front *f) { return listener_addr(f->listener
 void front_free(struct front *f)
 {
     if (!f) return;
-    listener_close(f->listener);
+    if (f->listener) listener_close(f->listener);
     sniffer_done(&f->sniffer);
     free(f);
 }

@@ -13,6 +13,9 @@ struct rpc_relay;
 struct stream;
 struct tls;
 
+/* How long a stop waits for the replies that remoting clients are owed. */
+enum { FRONT_SETTLE_MS = 1000 };
+
 struct front_options {
     struct loop *loop;
     struct addr at;
@@ -26,6 +29,10 @@ struct front_options {
 };
 
 err_t front_new(const struct front_options *options, struct front **out) MUST_CHECK;
+/* The same without a port, so options->at is not used: connections are given to front_accept(). */
+struct front *front_new_unbound(const struct front_options *options);
+/* Takes a newly accepted connection. */
+void front_accept(struct front *f, struct stream *stream, const struct addr *remote);
 struct addr front_addr(const struct front *f);
 /* Takes nobody any more; connections that were handed over stay. NULL is fine. */
 void front_free(struct front *f);

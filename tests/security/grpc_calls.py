@@ -135,8 +135,8 @@ def header_text(text):
 class Channel:
     """One connection. It sends less than the initial flow-control window on each stream."""
 
-    def __init__(self, port):
-        self.socket, self.port = load.connect(port), port
+    def __init__(self, port, connection=None):
+        self.socket, self.port = connection or load.connect(port), port
         self.socket.settimeout(30)
         self.input, self.decoder = self.socket.makefile("rb"), HeaderDecoder()
         self.calls = {}
