@@ -212,21 +212,19 @@ static err_t start_edge(struct host *h)
 /* --- for operators --- */
 
 static void scrape_namesrv(void *ctx, struct scrape *s) { namesrv_scrape(ctx, s); }
-static void scrape_edge(void *ctx, struct scrape *s) { edge_scrape(ctx, s); }
 static void namesrv_is_well(void *ctx, struct health *out) { namesrv_health(ctx, out); }
-static void edge_is_well(void *ctx, struct health *out) { edge_health(ctx, out); }
 
 /* A loop of their own, if somebody wants to hear: by HTTP, or the service manager. */
 static err_t start_ops(struct host *h, const struct config *any)
 {
-    struct ops_source sources[SHARDS_MAX + 2];
+    struct ops_source sources[1 + SHARDS_MAX + EDGE_LOOPS_MAX];
     struct ops_options o = {.config = any, .serve = any->metrics.exporter == METRICS_PROM, .sources = sources};
     o.server = any == h->broker_config ? CONFIG_BROKER : any == h->namesrv_config ? CONFIG_NAMESRV : CONFIG_PROXY;
     o.keep_generated = h->proxy_config && (h->namesrv_config || !h->broker_config);
     if (any->metrics.exporter == METRICS_DISABLE && !getenv("NOTIFY_SOCKET")) return NULL;
     if (h->namesrv) sources[o.count++] = (struct ops_source){"name server", rpc_tasks(h->loop), scrape_namesrv, namesrv_is_well, h->namesrv};
     for (size_t i = 0; i < h->shard_count; i++) sources[o.count++] = shard_ops_source(&h->shards[i]);
-    if (h->edge) sources[o.count++] = (struct ops_source){"proxy", edge_tasks(h->edge), scrape_edge, edge_is_well, h->edge};
+    if (h->edge) o.count += edge_ops_sources(h->edge, sources + o.count);
     return advise(ops_new(&o, &h->ops), "metricsPromExporterPort");
 }
 
