@@ -217,8 +217,10 @@ static void check_slow_service_loop(uint64_t seed, size_t message_bytes)
         grpc_client_call(f->client, keep_path, (const char *[]){"grpc-timeout", "1S", NULL});
     EXPECT_EQ(grpc_client_status(late, WAIT_MS), GRPC_DEADLINE_EXCEEDED);
 
-    EXPECT(grpc_server_unfinished(f->server) > 0);
-    if (count > 100) EXPECT(grpc_server_calls(f->server) < count / 2); /* The rest is not read. */
+    /* Small messages stay unread in their connections. Large ones arrive side by side. */
+    size_t waiting_bytes = grpc_server_unfinished(f->server);
+    EXPECT(waiting_bytes > 0);
+    if (count > 100) EXPECT(waiting_bytes < GRPC_FORWARD_REQUEST_BYTES);
     sim_process_freeze(f->service_process, false);
     for (size_t i = 0; i < count; i++) {
         expect_echo(calls[i], request);
