@@ -37,6 +37,9 @@ static err_t decode_registration(const struct call *call, struct register_broker
 {
     err_t e = header_decode(&register_broker_kind, call->frame, h);
     if (e) return e;
+    /* The table removes a group by its name as a C string. */
+    if (h->broker_name.n && memchr(h->broker_name.p, 0, h->broker_name.n))
+        return err_new(ERR_INVALID, "brokerName contains a NUL byte; use a name without one");
     if (h->body_crc32 && (uint32_t)h->body_crc32 != register_crc(call->body)) return err_new(ERR_REFUSED, "crc32 not match");
     return register_body_decode(call->body, h->compressed, call->version, arena, body);
 }

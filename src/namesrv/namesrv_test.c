@@ -262,6 +262,26 @@ TEST(namesrv, order_configuration_goes_into_routes_when_it_is_on)
     stop(f);
 }
 
+TEST(namesrv, a_broker_name_with_a_nul_byte_is_refused)
+{
+    struct fixture *f = start(13);
+    struct caller *c = open_caller(f);
+    struct data_version version = {0};
+    struct register_body body = {.table = {.version = &version, .mapping_version = &version}};
+    struct register_broker_header h = {.broker_addr = SLICE("m:1"), .cluster_name = SLICE("c"), .ha_server_addr = SLICE("m:2")};
+    struct buf text = BUF_EMPTY;
+    register_body_encode(&body, false, &text);
+    header_set(&h, register_broker, compressed);
+    for (int bad = 0; bad < 2; bad++) {
+        h.broker_name = slice_of(bad ? "a\0b" : "a-b", 3);
+        expect_code(caller_call(c, REQUEST_REGISTER_BROKER, &register_broker_kind, &h, buf_slice(&text)),
+                    bad ? RESPONSE_INVALID_PARAMETER : RESPONSE_SUCCESS);
+    }
+    buf_done(&text);
+    caller_close(c);
+    stop(f);
+}
+
 /* Asks twice, so that the second reply comes from the cache. */
 static bool large_reply_has(struct caller *c, int32_t code, const char *fields, const char *text)
 {

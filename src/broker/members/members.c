@@ -288,6 +288,9 @@ static void remove_member(struct members *m, struct member *one)
 
 err_t members_check_name(const char *what, struct slice name)
 {
+    /* Names are kept as C strings, by which their entries are removed from the tables. */
+    if (name.n && memchr(name.p, 0, name.n))
+        return err_new(ERR_INVALID, "the %s contains a NUL byte; use a name without one", what);
     if (name.n <= MEMBER_NAME_MAX_BYTES) return NULL;
     return err_new(ERR_INVALID,
                    "the %s has %zu bytes, more than %d; use a shorter one", what,

@@ -247,6 +247,21 @@ TEST(members, another_message_model_is_a_disagreement)
     stop(f);
 }
 
+TEST(members, a_client_id_or_producer_group_with_a_nul_byte_is_refused)
+{
+    struct fixture *f = start();
+    struct heartbeat_producer producer;
+    struct heartbeat hb = {.producers = {&producer, 1}};
+    for (int bad = 0; bad < 3; bad++) {
+        hb.client_id = slice_of(bad == 1 ? "a\0b" : "a-b", 3);
+        producer = (struct heartbeat_producer){.group = slice_of(bad == 2 ? "a\0b" : "a-b", 3)};
+        err_t e = members_check_heartbeat(&f->members, f->calls[0]->conn, &hb);
+        EXPECT(bad ? e && err_code(e) == ERR_INVALID : !e);
+        err_free(e);
+    }
+    stop(f);
+}
+
 TEST(members, only_the_present_message_models_of_the_others_count)
 {
     struct fixture *f = start();
