@@ -273,6 +273,7 @@ struct receiver *receiver_new(const struct receiver_options *options)
     r->tasks = &options->loop->tasks;
     r->liveness = liveness_start(options->heartbeat_ms, options->silence_ms);
     r->fetch.done = load_overlap;
+    r->fetch.for_replica = true;
     r->reported = -1;
     r->options.epochs_path = options->epochs ? must_strdup(options->epochs_path) : NULL;
     conn_group_init(&r->conns, options->loop);

@@ -188,6 +188,7 @@ void store_enable_repair(struct store *s)
     s->replication.repair.enabled = s->log.verifies_all = true;
     s->replication.repair.urgent = -1;
     s->replication.repair.fetch.done = on_copy_fetched;
+    s->replication.repair.fetch.for_replica = true;
 }
 
 void repair_done(struct store *s)
