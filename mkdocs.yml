@@ -25,6 +25,7 @@ nav:
       - Spring Boot: how-to/spring-boot.md
   - Deploying a cluster: deploying.md
   - Using more cores: shards.md
+  - Sizing a large cluster: scale.md
   - Production checklist: production.md
   - Security: security.md
   - Troubleshooting: troubleshooting.md
