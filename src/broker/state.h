@@ -10,6 +10,7 @@
 #include "broker/locks/locks.h"
 #include "broker/members/guests.h"
 #include "broker/members/members.h"
+#include "broker/members/tally.h"
 #include "broker/stats/stats.h"
 #include "meta/groups.h"
 #include "meta/mappings.h"

@@ -1264,7 +1264,7 @@ TEST(fault, with_a_journal_no_failing_call_loses_an_acknowledged_message) { stor
 TEST(fault, a_part_of_the_log_that_the_disk_cannot_read_is_named_by_the_start)
 {
     int named = 0;
-    for (uint64_t nth = 1; nth <= 14; nth++) {
+    for (uint64_t nth = 1; nth <= 24; nth++) {
         struct store_fixture *f = store_fixture_new(1);
         struct store *s;
         store_fixture_open(f);

@@ -65,7 +65,11 @@ static void evict(void *flow)
 {
     enum { TURNS = 7 };
     struct flow *f = flow;
-    if (++f->turns % TURNS == 0 && !f->stays_warm) flow_evict(f);
+    if (++f->turns % (TURNS + 1) == TURNS) {   /* Runs again in this turn, after the connections have written. */
+        tasks_off_turn_end(rpc_tasks(f->loop), &f->evicts);
+        tasks_on_turn_end(rpc_tasks(f->loop), &f->evicts);
+    }
+    if (f->turns % (TURNS + 1) == 0 && !f->stays_warm) flow_evict(f);
 }
 
 static void evict_from_now_on(struct flow *f)

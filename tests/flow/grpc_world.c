@@ -19,7 +19,11 @@ static void evict(void *ctx)
 {
     enum { TURNS = 7 };
     struct world_broker *b = ctx;
-    if (++b->turns % TURNS) return;
+    if (++b->turns % (TURNS + 1) == TURNS) {   /* Runs again in this turn, after the connections have written. */
+        tasks_off_turn_end(rpc_tasks(b->loop), &b->evicts);
+        tasks_on_turn_end(rpc_tasks(b->loop), &b->evicts);
+    }
+    if (b->turns % (TURNS + 1)) return;
     sim_fs_evict(b->disk, "/store/commitlog");
     sim_fs_evict(b->disk, "/store/consumequeue");
 }

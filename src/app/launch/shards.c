@@ -41,7 +41,7 @@ void shards_derive(const struct config *base, size_t index, struct config *c)
     const struct config_broker *broker = &base->broker;
     const struct config_store *store = &base->store;
     const char *name = broker->name ? broker->name : network_host_name(host), *root = store->root;
-    int32_t offset = (int32_t)index * broker->shard_port_step;
+    int32_t offset = (int32_t)index * base->broker.shard_port_step;
     derive_port(c, "listenPort", broker->listen_port, offset, &c->broker.listen_port);
     derive_port(c, "haListenPort", store->ha_port, offset, &c->store.ha_port);
     replace_text(&c->broker.name, shard_name(name, index));

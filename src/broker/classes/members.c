@@ -1,7 +1,6 @@
 /* The mode of a group, and the classes of the consumers that send heartbeats. */
 #include "broker/classes/classes_state.h"
 #include "broker/feature.h"
-#include "broker/members/tally.h"
 
 #include "codec/lmq.h"
 #include "meta/names.h"

@@ -1,15 +1,17 @@
 #include "store/journal/write_back.h"
 
+#include "os/threads.h"
 #include "store/log/segment.h"
 #include "store/queue/queue_tail.h"
 
-#include <pthread.h>
 #include <stdlib.h>
 
 enum { ITEMS_MAX = 256, BYTES_MAX = 1 << 20, THREADS = 8 };
 
 struct tail_write {
-    pthread_mutex_t lock;        /* Held while the item is written. It guards `queue`. */
+    /* Guards `queue`, and is held while the item is written. So the loop waits for one write at most,
+     * and only when it deletes or truncates this queue. */
+    struct lock lock;
     struct consume_queue *queue; /* NULL once cancelled. The worker does not follow it. */
     struct fs *fs;
     int64_t from, to; /* Entries. */
@@ -36,7 +38,7 @@ void write_back_add(struct write_back *job, struct consume_queue *q, int64_t end
                                 .entry_bytes = queue_kind_entry_bytes(q->kind),
                                 .file_entries = consume_queue_file_entries(q),
                                 .folder_at = job->bytes.n};
-    pthread_mutex_init(&item->lock, NULL);
+    lock_init(&item->lock);
     consume_queue_folder(q, folder);
     buf_put(&job->bytes, folder, strlen(folder) + 1);
     item->entries_at = job->bytes.n;
@@ -88,11 +90,11 @@ void write_back_run(struct write_back *job)
     bool failed = false;
     for (size_t i = 0; !failed && i < job->count; i++) {
         struct tail_write *item = &job->items[i];
-        pthread_mutex_lock(&item->lock);
+        lock_take(&item->lock);
         if (item->queue) item->error = write_item(job, item);
         failed = item->error;
         item->is_written = item->queue && !failed;
-        pthread_mutex_unlock(&item->lock);
+        lock_give(&item->lock);
     }
 }
 
@@ -106,9 +108,9 @@ bool write_back_cancel(struct write_back *job, struct consume_queue *q)
 {
     if (!q->journal.write_item) return false;
     struct tail_write *item = &job->items[q->journal.write_item - 1];
-    pthread_mutex_lock(&item->lock);
+    lock_take(&item->lock);
     item->queue = NULL;
-    pthread_mutex_unlock(&item->lock);
+    lock_give(&item->lock);
     q->journal.write_item = 0;
     expect_new_file(q);
     return true;
@@ -130,7 +132,7 @@ err_t write_back_finish(struct write_back *job, bool repeat, struct list *again)
     for (size_t i = 0; i < job->count; i++) {
         struct tail_write *item = &job->items[i];
         struct consume_queue *q = item->queue;
-        pthread_mutex_destroy(&item->lock);
+        lock_done(&item->lock);
         if (!first_error) first_error = item->error;
         if (!q) continue;
         q->journal.write_item = 0;

@@ -31,6 +31,7 @@ TEST(send_files, are_few_serve_only_large_slices_and_stay_open_while_a_reader_ne
     ops.descriptor = describe_file;
     fs->ops = &ops;
     f->options.log_file_bytes = FILE_BYTES;
+    f->options.max_message_bytes = 24 << 10;
     store_fixture_open(f);
     memset(body, 'x', BODY_BYTES);
     store_fixture_append(f, "Small", 0, "small");
