@@ -35,6 +35,7 @@ struct proxy_remoting {
     size_t names_index;                /* of that name server */
     bool names_failed;                 /* its last request got no answer */
     bool is_asking;
+    bool is_refresh_near;              /* the timer was set to the short interval */
     bool has_replicas;                 /* a group with several brokers was seen */
 };
 
@@ -112,6 +113,7 @@ static void refresh(void *ctx)
     struct rpc_request r = {.code = REQUEST_GET_BROKER_CLUSTER_INFO, .timeout_ms = ASK_MS, .done = on_cluster_info, .ctx = m};
     timer_start(rpc_tasks(m->options.loop), &m->refresh,
                 m->has_replicas ? REPLICATED_REFRESH_MS : REFRESH_MS);
+    m->is_refresh_near = m->has_replicas;
     if (m->is_asking) return;
     if (m->names_failed && m->namesrv_count > 1) {
         rpc_peer_free(m->names);
@@ -154,13 +156,22 @@ static void refuse(struct relay_choice *out, int32_t code, const char *fmt, stru
     snprintf(out->remark, sizeof out->remark, fmt, name.n < 64 ? (int)name.n : 64, (const char *)name.p);
 }
 
-static void choose_broker(const struct proxy_remoting *m, struct slice name, struct relay_choice *out)
+/* A client can know a broker that has registered since the last refresh, as after a restart. */
+static void refresh_soon(struct proxy_remoting *m)
+{
+    if (m->is_refresh_near) return;
+    m->is_refresh_near = true;
+    timer_start(rpc_tasks(m->options.loop), &m->refresh, REPLICATED_REFRESH_MS);
+}
+
+static void choose_broker(struct proxy_remoting *m, struct slice name, struct relay_choice *out)
 {
     size_t server = name.n ? find_broker(m, name) : m->broker_count == 1;   /* without a name: the only one */
     if (server) {
         out->servers[0] = (uint16_t)server;
         out->count = 1;
     } else if (name.n) {
+        refresh_soon(m);
         refuse(out, RESPONSE_SYSTEM_ERROR, "broker \"%.*s\" is unknown to this proxy", name);
     } else {
         refuse(out, RESPONSE_SYSTEM_ERROR,
@@ -170,7 +181,7 @@ static void choose_broker(const struct proxy_remoting *m, struct slice name, str
 }
 
 /* Locks name their broker in the queues alone. */
-static void choose_by_queues(const struct proxy_remoting *m, struct slice body, struct relay_choice *out)
+static void choose_by_queues(struct proxy_remoting *m, struct slice body, struct relay_choice *out)
 {
     struct arena arena = ARENA_EMPTY;
     struct lock_request r = {.queues = {NULL, 0}};
@@ -215,7 +226,7 @@ static enum relay_session session_of(int32_t code, struct slice body)
     return is_full ? RELAY_SESSION_REPLACE : RELAY_SESSION_NONE;
 }
 
-static void choose_servers(const struct proxy_remoting *m, const struct frame *f, struct slice body, struct relay_choice *out)
+static void choose_servers(struct proxy_remoting *m, const struct frame *f, struct slice body, struct relay_choice *out)
 {
     struct slice name = frame_get(f, is_short(f->code) ? SLICE("n") : SLICE("bname"));
     bool locks = f->code == REQUEST_LOCK_BATCH_MQ || f->code == REQUEST_UNLOCK_BATCH_MQ;
@@ -265,7 +276,7 @@ static bool admit(const struct proxy_remoting *m, const struct frame *f, struct 
 
 static void choose(void *ctx, const struct frame *f, struct slice body, struct relay_choice *out)
 {
-    const struct proxy_remoting *m = ctx;
+    struct proxy_remoting *m = ctx;
     bool is_own = is_about_proxy(m, f->code);
     if (!is_own) choose_servers(m, f, body, out);
     if (!admit(m, f, body, out)) return;
