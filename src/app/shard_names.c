@@ -2,6 +2,7 @@
 
 #include "base/buf.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 static char *insert_suffix(struct slice text, size_t at, size_t index)
@@ -30,6 +31,7 @@ struct slice shard_trim_path(struct slice path)
 
 char *shard_path(const char *root, struct slice path, size_t index)
 {
+    assert(root);
     struct slice store = shard_trim_path(slice_text(root));
     path = shard_trim_path(path);
     bool is_below = path.n > store.n && slice_starts(path, store) && path.p[store.n] == '/';

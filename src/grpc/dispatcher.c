@@ -44,6 +44,7 @@ static struct dispatched_call *dispatched_of(const struct grpc_call *k)
 
 static struct slice take_counted(struct slice *rest)
 {
+    assert(rest->p && rest->n >= COUNT_BYTES);
     struct slice text = slice_of(rest->p + COUNT_BYTES, get_be32(rest->p));
     *rest = slice_skip(*rest, COUNT_BYTES + text.n);
     return text;

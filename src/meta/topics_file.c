@@ -1,5 +1,7 @@
 #include "meta/topics_file.h"
 
+#include <assert.h>
+
 static const struct bean_field file_rows[] = {
     {"dataVersion", offsetof(struct topics_file, version), &bean_part, &data_version_bean, false},
     {"topicConfigTable", offsetof(struct topics_file, topics), &bean_table, &topic_config_table,
@@ -27,6 +29,7 @@ void topics_snapshot_add(const struct topic_config *topic, struct buf *snapshot)
 
 static void take_struct(struct slice *rest, void *out, size_t bytes)
 {
+    assert(rest->p && rest->n >= bytes);
     memcpy(out, rest->p, bytes);
     *rest = slice_skip(*rest, bytes);
 }

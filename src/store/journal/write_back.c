@@ -9,8 +9,8 @@
 enum { ITEMS_MAX = 256, BYTES_MAX = 1 << 20, THREADS = 8 };
 
 struct tail_write {
-    /* Guards `queue`, and is held while the item is written. So the loop waits for one write at most,
-     * and only when it deletes or truncates this queue. */
+    /* Guards `queue`, and is held while the item is written. So the loop waits for one write at
+     * most, and only when it deletes or truncates this queue. */
     struct lock lock;
     struct consume_queue *queue; /* NULL once cancelled. The worker does not follow it. */
     struct fs *fs;
