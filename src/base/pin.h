@@ -22,7 +22,7 @@ struct pinned {
 static inline void pin_release(struct pinned *p)
 {
     if (p->release) p->release(p->owner);
-    *p = (struct pinned){{NULL, 0}, NULL, NULL};
+    *p = (struct pinned){0};
 }
 
 #endif
