@@ -48,6 +48,16 @@ static err_t check_removal(struct failover *node, int64_t id)
                    id, node->min_in_sync);
 }
 
+/* A leader that was just elected may be alive although this replica does not follow it yet. */
+static bool has_new_leader(struct failover *node)
+{
+    const struct follower *follower = &node->follower;
+    const struct group_member *leader = node_leader(node);
+    if (!leader || leader == node_self(node) || node->view.stale) return false;
+    bool saw_election = follower->epoch_ms - node->started_ms > node->silence_ms;
+    return saw_election && node_now(node) - follower->epoch_ms < node->silence_ms;
+}
+
 static err_t check_election(struct failover *node, int64_t id)
 {
     if (node->id >= 0 && id != node->id) {
@@ -59,6 +69,12 @@ static err_t check_election(struct failover *node, int64_t id)
                        node->view.record.leader_id,
                        node->view.stale ? "elect that one to repair the record in etcd"
                                         : "use 'skylark admin replica transfer'");
+    }
+    if (has_new_leader(node)) {
+        return err_new(ERR_REFUSED,
+                       "replica %" PRId64 " has just been elected; run 'skylark admin replica "
+                       "status' to see whether the group still needs an election",
+                       node->view.record.leader_id);
     }
     if (node->phase == PHASE_CLOSED) {
         return err_new(ERR_REFUSED, "the store of this replica is not open: %s",

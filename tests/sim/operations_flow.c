@@ -173,7 +173,7 @@ static bool has_elected_the_follower(void *ctx)
     return scenario_record(s).leader_id == host_status(s->follower).id;
 }
 
-TEST(operation, an_unclean_election_does_not_overrule_a_clean_one_that_came_first)
+static void elect_after_a_clean_election(int64_t delay_ms)
 {
     struct scenario s = scenario_start(3, 2);
     int64_t id = host_status(s.third).id;
@@ -186,9 +186,18 @@ TEST(operation, an_unclean_election_does_not_overrule_a_clean_one_that_came_firs
     sim_run_for(s.sim, 2 * ELECTION_MS);
     host_start(s.follower);
     EXPECT(world_wait(s.world, has_elected_the_follower, &s, 2 * ELECTION_MS));
+    sim_run_for(s.sim, delay_ms);
     EXPECT_EQ(world_command(s.world, s.third, "elect", id), RESPONSE_SYSTEM_ERROR);
     EXPECT(has_elected_the_follower(&s));
     scenario_finish(&s);
+}
+
+/* The command arrives before the replica knows the new leader, before it follows it, or later. */
+TEST(operation, an_unclean_election_does_not_overrule_a_clean_one_that_came_first)
+{
+    for (int64_t delay_ms = 0; delay_ms < 300; delay_ms = 2 * delay_ms + 1) {
+        elect_after_a_clean_election(delay_ms);
+    }
 }
 
 /* This loses messages, so it also shows that the checkers notice a loss. */
