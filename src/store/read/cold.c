@@ -12,6 +12,7 @@ enum {
     JOBS_MAX = 8,                   /* that read at a time; workers are left for those who sync */
     LOOK_BYTES = 256 << 10,         /* of the log, looked at together … */
     FIRST_LOOK_BYTES = 48 << 10,    /* … but first in a turn: many bring one pull, and each page that is asked for costs */
+    NEAR_BYTES = 64 << 10,          /* Records further apart, as among many queues, are checked one by one. */
     AGAIN_MS = 1000,
     AHEAD_MIN = 64 << 10,
     AHEAD_MAX = 4 << 20,
@@ -66,7 +67,8 @@ bool cold_is_warm(struct cold *c, struct mapped_file *f, int64_t at, int64_t byt
 {
     if (c->waits || (f == c->warm_file && at >= c->warm_from && at + bytes <= c->warm_to)) return true;
     if (end > mapped_file_end(f)) end = mapped_file_end(f);
-    int64_t look = c->warm_file ? LOOK_BYTES : FIRST_LOOK_BYTES;
+    bool is_near = f == c->warm_file && at >= c->warm_from && at - c->warm_to < NEAR_BYTES;
+    int64_t look = is_near ? LOOK_BYTES : c->warm_file ? bytes : FIRST_LOOK_BYTES;
     if (look < bytes) look = bytes;
     if (look > end - at) look = end - at;
     int64_t warm = (int64_t)fs_in_memory(f->fs, mapped_file_from(f, at).p, (size_t)look);
