@@ -173,7 +173,7 @@ static err_t real_fetch(struct fs *fs, const uint8_t *p, size_t n, size_t ahead)
     uint8_t *from = (uint8_t *)p - before;
     (void)fs;
     (void)madvise(from, before + n + ahead, MADV_WILLNEED);   /* advice: what counts is told below */
-    while (madvise(from, before + n, MADV_POPULATE_READ)) {
+    while (n && madvise(from, before + n, MADV_POPULATE_READ)) {
         if (errno == EINTR) continue;
         if (errno == ENOMEM || errno == EAGAIN) return err_new(ERR_NOT_IN_MEMORY, "read a mapped file: %s", strerror(errno));
         if (errno != EINVAL) return err_new(ERR_IO, "read a mapped file: %s", strerror(errno == EFAULT ? EIO : errno));

@@ -46,6 +46,7 @@ room(store
     queue/queues.c
     read/cold.c
     read/past_share.c
+    read/scattered.c
     read/read.c
     recovery/claims.c
     recovery/recovery.c

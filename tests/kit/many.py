@@ -47,6 +47,16 @@ def send_to_all(port, count):
                     answered += 1
 
 
+def read_into_page_cache(directory):
+    """Reads the files below a directory. Some hosts reclaim pages after a few idle seconds."""
+    block = bytearray(1 << 20)
+    for path in directory.rglob("*"):
+        if path.is_file():
+            with path.open("rb", buffering=0) as file:
+                while file.readinto(block):
+                    pass
+
+
 def resident_mib(pid, key="VmRSS"):
     lines = pathlib.Path(f"/proc/{pid}/status").read_text().splitlines()
     return next(int(line.split()[1]) / 1024 for line in lines if line.startswith(key + ":"))

@@ -28,6 +28,8 @@ struct cold_job {
     struct store_fetch *asker;      /* NULL: nobody waits for it any more */
     struct cold_place place;
     size_t ahead;
+    struct scattered further;
+    size_t further_bytes;           /* what the worker read for them */
     int64_t share;                  /* of a reader who reads on and on: bytes that nobody has asked for yet; of others 0 */
     bool goes_on;                   /* It continues a sequential read, and the throttle applies to it. */
     bool was_throttled;
@@ -61,6 +63,7 @@ void cold_forget(struct cold *c)
 {
     c->met = c->met_gap = false;
     place_done(&c->place);
+    scattered_clear(&c->further);
 }
 
 bool cold_is_warm(struct cold *c, struct mapped_file *f, int64_t at, int64_t bytes, int64_t end, struct damage *damage)
@@ -87,6 +90,13 @@ bool cold_is_warm(struct cold *c, struct mapped_file *f, int64_t at, int64_t byt
     c->place.at = at;
     c->place.bytes = (size_t)bytes;
     return false;
+}
+
+void cold_want_also(struct cold *c, struct mapped_file *f, int64_t at, int64_t bytes)
+{
+    if (!c->place.file) return;
+    int64_t previous = c->further.count ? c->further.record[c->further.count - 1].at : c->place.at;
+    if (at - previous >= AHEAD_MIN) scattered_add(&c->further, f, at, (size_t)bytes);
 }
 
 void cold_meet_queue(struct cold *c, const char *path, int64_t at)
@@ -119,9 +129,18 @@ static void run_job(struct work *w)
     struct cold_job *j = LIST_OWNER(w, struct cold_job, work);
     const struct cold_place *p = &j->place;
     j->e = p->file ? fs_fetch(j->fs, mapped_file_from(p->file, p->at).p, p->bytes, j->ahead) : read_queue(j);
+    if (!j->e) j->further_bytes = scattered_fetch(&j->further, AHEAD_MIN);
 }
 
 static void job_done(struct work *w);
+
+static void job_free(struct cold_job *j)
+{
+    place_done(&j->place);
+    scattered_clear(&j->further);
+    err_free(j->e);
+    free(j);
+}
 
 static bool has_room(const struct cold *c) { return c->running_count < JOBS_MAX; }
 
@@ -162,7 +181,7 @@ static void answer(struct cold_job *j)
     j->asker = NULL;
     if (!f) return;
     f->job = NULL;
-    f->bytes = j->place.file ? (int64_t)(j->place.bytes + j->ahead) : 0;
+    f->bytes = j->place.file ? (int64_t)(j->place.bytes + j->ahead + j->further_bytes) : 0;
     f->was_throttled = j->was_throttled;
     f->done(f);
 }
@@ -216,9 +235,7 @@ static void job_done(struct work *w)
     answer(j);
     c->queue_waits = false;
     give_away(c);
-    place_done(&j->place);
-    err_free(j->e);
-    free(j);
+    job_free(j);
     c->ended(c->ctx);
 }
 
@@ -260,6 +277,8 @@ void cold_fetch(struct cold *c, struct store_fetch *f)
     j->asker = f;
     j->place = c->place;   /* with its pin */
     c->place.file = NULL;
+    j->further = c->further;
+    c->further.count = 0;
     if (j->place.file) set_ahead(c, j);
     f->job = j;
     list_add(c->met_gap ? &c->parked : &c->waiting, &j->node);
@@ -282,8 +301,7 @@ static void answer_all(struct list *jobs)
         struct cold_job *j = LIST_OWNER(list_first(jobs), struct cold_job, node);
         list_remove(&j->node);
         answer(j);
-        place_done(&j->place);
-        free(j);
+        job_free(j);
     }
 }
 

@@ -12,6 +12,7 @@
 #include "base/list.h"
 #include "store/log/mapped_file.h"
 #include "store/read/past_share.h"
+#include "store/read/scattered.h"
 #include "store/store.h"
 
 enum { STREAMS_MAX = 16 };
@@ -41,6 +42,7 @@ struct cold {
     bool met;
     bool met_gap;                   /* and it was no place, but entries that are being made again (mend.h) */
     struct cold_place place;
+    struct scattered further;       /* records that the same read wants behind `place` */
     const struct mapped_file *warm_file;   /* a part of it is known to be in memory, until the turn ends */
     int64_t warm_from, warm_to;
     int64_t turn_offset;            /* The log ended here when this turn began. */
@@ -62,6 +64,9 @@ void cold_init(struct cold *c, struct fs *fs, struct tasks *tasks, void (*ended)
 /* Whether the bytes of a mapped file can be looked at; if not they are what was met. `end`: of what may be asked for. Should the disk not
  * give them, `damage` has their place then; ask it first. */
 bool cold_is_warm(struct cold *c, struct mapped_file *f, int64_t at, int64_t bytes, int64_t end, struct damage *damage);
+/* The read that stopped at a cold record also wants this one, which lies behind it. It is fetched by
+ * the same job, unless it is near enough for read-ahead. */
+void cold_want_also(struct cold *c, struct mapped_file *f, int64_t at, int64_t bytes);
 /* A file of a queue has to be read from this byte on, or opened. */
 void cold_meet_queue(struct cold *c, const char *path, int64_t at);
 /* Who asks for this to be fetched waits until cold_mended(). */

@@ -152,6 +152,34 @@ TEST(cold, what_is_in_memory_goes_out_before_the_rest_is_fetched)
     store_fixture_free(f);
 }
 
+TEST(cold, records_far_apart_are_fetched_together_up_to_what_the_read_asks_for)
+{
+    enum { COUNT = 20, ASKED = 12, GAP_RECORDS = 80 };
+    struct store_fixture *f = store_fixture_new(1);
+    f->options.log_file_bytes = 256 << 10;
+    store_fixture_open(f);
+    for (int i = 0; i < COUNT; i++) {
+        store_fixture_append(f, "Even", 0, body_of(i));
+        for (int k = 0; k < GAP_RECORDS; k++) store_fixture_append(f, "Odd", 0, body_of(k));
+    }
+    fake_tasks_settle(&f->tasks);
+    fake_tasks_advance(&f->tasks, 1000);
+    fake_tasks_settle(&f->tasks);
+    sim_fs_evict(f->disk, "/store/commitlog");
+    fake_tasks_turn(&f->tasks);
+    struct read_result r;
+    read_some(f, 0, ASKED, &r);
+    EXPECT(store_is_cold(f->store));
+    store_fixture_fetch(f);
+    read_some(f, 0, COUNT, &r);
+    EXPECT(!store_is_cold(f->store));
+    EXPECT_EQ(r.messages, ASKED);
+    read_result_release(&r);
+    read_some(f, ASKED, COUNT, &r);   /* A list that nobody fetches must release its files too. */
+    EXPECT(store_is_cold(f->store));
+    store_fixture_free(f);
+}
+
 /* Asks until all is in memory. */
 #define WARM(f, call) for ((call); store_is_cold((f)->store); (call)) store_fixture_fetch(f)
 

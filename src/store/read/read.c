@@ -137,6 +137,23 @@ static bool read_entry(struct reading *g, int64_t number, struct queue_entry e)
     return add_record(g, e.log_offset, e.count > 0 ? e.count : 1, record);
 }
 
+/* The read stopped at the record of the first of these entries. If that is cold and nothing goes
+ * out, one job fetches the records for a whole reply. */
+static void want_rest(struct reading *g, const struct queue_entry *entries, size_t n)
+{
+    const struct read_filter *f = g->r->filter;
+    if (g->out->messages || !store_is_cold(g->s)) return;
+    int64_t messages = 1, bytes = entries[0].size;
+    for (size_t i = 1; i < n && messages < g->r->max_messages; i++) {
+        if (!queue_entry_is_written(entries[i])) return;
+        if (f && f->entry && !f->entry(f->ctx, consume_queue_tag_hash(g->q, entries[i]))) continue;
+        messages += entries[i].count > 0 ? entries[i].count : 1;
+        bytes += entries[i].size;
+        if (bytes > g->r->max_bytes) return;
+        commit_log_want_also(&g->s->log, entries[i].log_offset, entries[i].size);
+    }
+}
+
 static void read_entries(struct reading *g)
 {
     struct queue_entry entries[ENTRIES_AT_ONCE];
@@ -146,7 +163,9 @@ static void read_entries(struct reading *g)
         size_t n = mend_read(g->s, g->q, at, want < ENTRIES_AT_ONCE ? (size_t)want : ENTRIES_AT_ONCE, entries);
         for (size_t i = 0; i < n; i++, at++, g->scanned++) {
             g->out->next_offset = at;
-            if (!read_entry(g, at, entries[i])) return;
+            if (read_entry(g, at, entries[i])) continue;
+            want_rest(g, entries + i, n - i);
+            return;
         }
         if (!n || store_is_cold(g->s)) return;
         g->out->next_offset = at;
@@ -175,7 +194,10 @@ static void read_batches(struct reading *g)
     while (number < g->q->end && g->out->next_offset - g->r->offset < g->r->max_scan) {
         size_t n = mend_read(g->s, g->q, number, ENTRIES_AT_ONCE, entries);
         for (size_t i = 0; i < n && g->out->next_offset - g->r->offset < g->r->max_scan; i++, number++) {
-            if (!read_entry(g, number, entries[i])) return;
+            if (!read_entry(g, number, entries[i])) {
+                want_rest(g, entries + i, n - i);
+                return;
+            }
             g->out->next_offset = offset_behind(g, g->out->next_offset, &entries[i], number);
         }
         if (!n || store_is_cold(g->s)) return;
