@@ -1,5 +1,5 @@
 /* shard_names.h: derives the names and directories of a shard from those of shard 0, which keeps
- * the configured ones. Stored data depends on these rules. No I/O. Threads: any. */
+ * the configured ones. Stored data depends on these rules. No disk I/O. Threads: any. */
 #ifndef SKYLARK_APP_SHARD_NAMES_H
 #define SKYLARK_APP_SHARD_NAMES_H
 

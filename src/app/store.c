@@ -308,6 +308,12 @@ static int run_on_shard(struct store_call *c, size_t index, bool with_heading)
     const char *found = access(below, F_OK) ? first.folder : below;
     const char *root = c->config.store.root ? c->config.store.root : found;
     char *store = shard_path(found, slice_text(found), index);
+    char real[PATH_MAX];
+    if (access(store, F_OK) && realpath(found, real)) {   /* DIR may be "." or a link */
+        free(store);
+        store = shard_path(real, slice_text(real), index);
+        if (root == found) root = real;
+    }
     if (access(store, F_OK)) {
         free(store);
         return -1;

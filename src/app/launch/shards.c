@@ -170,6 +170,25 @@ static err_t check_unused_log(const struct config *c, size_t index, struct slice
     return e;
 }
 
+/* If the shard came back, it would accept users and passwords that were removed meanwhile. */
+static err_t check_unused_accounts(const struct config *c, size_t index)
+{
+    static const char *const names[] = {"accounts.json", "accounts.json.bak"};
+    char *store = shard_path(c->store.root, slice_text(c->store.root), index);
+    err_t e = NULL;
+    for (size_t i = 0; !e && i < sizeof names / sizeof *names; i++) {
+        char path[PATH_MAX];
+        snprintf(path, sizeof path, "%s/config/%s", store, names[i]);
+        if (access(path, F_OK)) continue;
+        e = err_new(ERR_CONFIG,
+                    "shards=%d leaves out shard %zu, whose users in %s would become outdated: set "
+                    "shards=%zu or more, or move that directory away",
+                    c->broker.shards, index, store, index + 1);
+    }
+    free(store);
+    return e;
+}
+
 static err_t check_unused_shard(const struct config *c, size_t index)
 {
     char usual[PATH_MAX];
@@ -182,7 +201,7 @@ static err_t check_unused_shard(const struct config *c, size_t index)
             if (slice_trim(path).n) e = check_unused_log(c, index, slice_trim(path));
         }
     }
-    return e;
+    return e ? e : check_unused_accounts(c, index);
 }
 
 void shards_preflight(struct launch *l)

@@ -18,7 +18,6 @@ static void take_over(struct broker *b)
     struct clean_options clean = broker_clean_rules(b->cfg);
     store_set_clean_rules(b->store, &clean);
     store_set_cold_read_divisor(b->store, b->cfg->store.cold_read_divisor);
-    log_set_level_named(b->cfg->skylark.log_level);
 }
 
 static bool is_set(struct slice text, struct slice name)
@@ -65,6 +64,8 @@ void handle_update_config(struct broker *b, struct call *call)
         return;
     }
     take_over(b);
+    /* The level is the process's, and another shard may have set it. */
+    if (is_set(call->body, SLICE("logLevel"))) log_set_level_named(b->cfg->skylark.log_level);
     if (is_set(call->body, SLICE("subscriptionConsistency"))) classes_apply_modes(b);
     bool permission = is_set(call->body, SLICE("brokerPermission"));
     if (permission) topics_touch(b->topics);   /* name servers look at topics of a new version only */
