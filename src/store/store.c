@@ -53,6 +53,7 @@ void store_try_writing(void *store)
         return;
     }
     if (!e) e = dispatch_unstick(s);
+    if (!e && journal_is_stuck(s)) e = err_new(ERR_IO, "a consume queue still cannot be written");
     if (e) {
         err_drop(e, "the store is still not writable; retrying in a second");
         timer_start(s->tasks, &s->retry_timer, RETRY_MS);

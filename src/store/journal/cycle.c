@@ -21,6 +21,13 @@ static void run_step(struct work *work)
     write_back_run(&LIST_OWNER(work, struct queue_journal, work)->write_back);
 }
 
+bool journal_is_stuck(const struct store *s)
+{
+    const struct queue_journal *j = &s->journal;
+    return j->is_failing && j->has_goal &&
+           s->visible - j->goal.resume_offset > s->options.log_file_bytes;
+}
+
 /* Takes e. */
 static void note_step_result(struct store *s, err_t e)
 {
@@ -31,7 +38,10 @@ static void note_step_result(struct store *s, err_t e)
                   err_text(e));
     if (e) j->retry_ms = tasks_mono_ms(s->tasks) + RETRY_MS;
     j->is_failing = e;
-    err_free(e);
+    if (journal_is_stuck(s))
+        store_stop_writing(s, STORE_FULL, e);
+    else
+        err_free(e);
 }
 
 static void step_ended(struct work *work)

@@ -96,6 +96,9 @@ void journal_advance(struct store *s);
 void journal_continue(struct store *s, int64_t position);
 /* Returns whether journal_advance() will have something to do as time passes. */
 bool journal_has_work(const struct store *s);
+/* Returns whether a tail cannot be written, and the commit log has grown by a whole file meanwhile.
+ * Writing then stops: the checkpoint cannot move, so retention could not free the disk. */
+bool journal_is_stuck(const struct store *s);
 bool journal_wants_sync(const struct store *s);
 /* Returns whether that sync must not wait for more entries. */
 bool journal_needs_sync_soon(const struct store *s);

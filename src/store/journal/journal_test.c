@@ -363,6 +363,34 @@ TEST(journal, tails_that_find_no_room_stay_readable_and_are_written_later)
     store_fixture_free(f);
 }
 
+TEST(journal, one_queue_that_cannot_be_written_stops_sends_after_another_log_file)
+{
+    static const char *const stray = "/store/consumequeue/U";
+    static char large[16000];
+    const char *why;
+    struct store_fixture *f = with_five_rounds(1);
+    EXPECT_OK(fs_replace_file(sim_fs_disk(f->disk), stray, SLICE("not a directory")));
+    store_fixture_append(f, "U", 0, "kept");
+    pass_seconds(f, CYCLE_SECONDS + 3);
+    store_fixture_expect_said(f, "store.queue_tails_not_written");
+    EXPECT(store_is_writable(f->store, &why));
+
+    memset(large, 'x', sizeof large - 1);
+    for (int i = 0; i < 70; i++)
+        store_fixture_append(f, "Large", 0, large);
+    for (int i = 0; i < 5; i++) {
+        pass_seconds(f, i ? 1 : 3);
+        EXPECT(!store_is_writable(f->store, &why));
+    }
+    EXPECT(!has_said(f, "store.writing_resumed"));
+
+    EXPECT_OK(fs_remove(sim_fs_disk(f->disk), stray));
+    pass_seconds(f, 3);
+    EXPECT(store_is_writable(f->store, &why));
+    store_fixture_expect(f, "U", 0, 0, "kept");
+    store_fixture_free(f);
+}
+
 TEST(journal, a_start_that_is_interrupted_anywhere_is_followed_by_one_that_succeeds)
 {
     for (int is_replayed = 0; is_replayed < 2; is_replayed++) {
