@@ -167,6 +167,36 @@ static size_t real_in_memory(struct fs *fs, const uint8_t *p, size_t n)
 }
 
 /* First all of it is asked for, so that the disk can read it in one go; then what is needed is waited for. */
+/* Without target nodes, move_pages(2) moves nothing, and reports the node of each page that is in
+ * the page table. Kernels without NUMA, and most containers, refuse the call. */
+static uint64_t real_which_in_memory(struct fs *fs, const struct slice *parts, size_t count)
+{
+    enum { PARTS = 64, PAGES = 256 };
+    static _Thread_local bool is_refused;
+    const void *pages[PAGES];
+    int node[PAGES];
+    uint8_t part_of[PAGES];
+    size_t page = page_bytes(), n = 0;
+    uint64_t found = 0;
+    (void)fs;
+    if (is_refused) return 0;
+    for (size_t i = 0; i < count && i < PARTS; i++) {
+        size_t before = (uintptr_t)parts[i].p % page;
+        if ((before + parts[i].n + page - 1) / page > PAGES - n) continue;
+        for (size_t at = 0; at < before + parts[i].n; at += page, n++) {
+            pages[n] = parts[i].p - before + at;
+            part_of[n] = (uint8_t)i;
+        }
+        found |= (uint64_t)1 << i;
+    }
+    if (!n) return 0;
+    is_refused = syscall(SYS_move_pages, 0, n, pages, NULL, node, 0) != 0;
+    if (is_refused) return 0;
+    for (size_t i = 0; i < n; i++)
+        if (node[i] < 0) found &= ~((uint64_t)1 << part_of[i]);
+    return found;
+}
+
 static err_t real_fetch(struct fs *fs, const uint8_t *p, size_t n, size_t ahead)
 {
     size_t before = (uintptr_t)p % page_bytes();
@@ -325,7 +355,8 @@ static err_t real_list(struct fs *fs, const char *path, void (*each)(void *ctx, 
 
 static const struct fs_ops real_ops = {
     .open = real_open, .close = real_close, .write_at = real_write_at, .read_at = real_read_at,
-    .read_cached = real_read_cached, .in_memory = real_in_memory, .fetch = real_fetch, .evict = real_evict, .sync = real_sync,
+    .read_cached = real_read_cached, .in_memory = real_in_memory, .which_in_memory = real_which_in_memory,
+    .fetch = real_fetch, .evict = real_evict, .sync = real_sync,
     .set_size = real_set_size, .allocate = real_allocate, .size = real_size, .map = real_map, .unmap = real_unmap,
     .lock = real_lock, .make_folder = real_make_folder, .sync_folder = real_sync_folder,
     .sync_all = real_sync_all, .used_percent = real_used_percent, .space = real_space, .remove = real_remove,

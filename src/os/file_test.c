@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/vfs.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 static bool is_there(struct fs *fs, const char *path)
@@ -123,6 +124,11 @@ TEST(file, mapped_bytes_that_were_evicted_are_known_and_fetched)
         size_t n = fs_in_memory(fs_real(), bytes + (1 << 20) + 5, BIG - (1 << 20) - 5);
         EXPECT(n >= 10000 && n < BIG - (1 << 20) - 5);
         EXPECT_EQ((n + 5) % 4096, 0);   /* it ends with a page */
+        const uint8_t *fetched = bytes + (1 << 20) + 5;
+        struct slice parts[] = {{bytes, 100}, {fetched, 10000}, {fetched + n - 1, 2}, {bytes, BIG}};
+        uint64_t found = fs_which_in_memory(fs_real(), parts, 4);
+        bool is_allowed = !syscall(SYS_move_pages, 0, 0, NULL, NULL, NULL, 0);
+        EXPECT_EQ(found, is_allowed ? 2 : 0);
     }
     EXPECT_OK(fs_fetch(fs_real(), bytes, BIG, 1 << 30));   /* and what is behind the map, which is nothing */
     EXPECT_EQ(fs_in_memory(fs_real(), bytes, BIG), BIG);

@@ -683,6 +683,15 @@ static size_t sim_in_memory(struct fs *fs, const uint8_t *p, size_t n)
     return warm_bytes(node, p - node->bytes, n);
 }
 
+/* Says nothing about every third part, as the real one does about pages that nobody has touched. */
+static uint64_t sim_which_in_memory(struct fs *fs, const struct slice *parts, size_t count)
+{
+    uint64_t found = 0;
+    for (size_t i = 0; i < count && i < 64; i++)
+        if (i % 3 != 2 && sim_in_memory(fs, parts[i].p, parts[i].n) == parts[i].n) found |= (uint64_t)1 << i;
+    return found;
+}
+
 static err_t sim_fetch(struct fs *fs, const uint8_t *p, size_t n, size_t ahead)
 {
     struct sim_fs *s = sim_of(fs);
@@ -888,7 +897,8 @@ static err_t sim_list(struct fs *fs, const char *path, void (*each)(void *ctx, c
 
 static const struct fs_ops sim_ops = {
     .open = sim_open, .close = sim_close, .write_at = sim_write_at, .read_at = sim_read_at,
-    .read_cached = sim_read_cached, .in_memory = sim_in_memory, .fetch = sim_fetch, .evict = sim_evict, .sync = sim_sync,
+    .read_cached = sim_read_cached, .in_memory = sim_in_memory, .which_in_memory = sim_which_in_memory,
+    .fetch = sim_fetch, .evict = sim_evict, .sync = sim_sync,
     .set_size = sim_set_size, .allocate = sim_allocate, .size = sim_size, .map = sim_map, .unmap = sim_unmap,
     .lock = sim_lock, .make_folder = sim_make_folder, .sync_folder = sim_sync_folder,
     .sync_all = sim_sync_all, .used_percent = sim_used_percent, .remove = sim_remove,

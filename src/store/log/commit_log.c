@@ -219,12 +219,11 @@ bool commit_log_find(struct commit_log *l, int64_t at, int32_t size, struct slic
     return is_intact(l, f, at, *out);
 }
 
-void commit_log_want_also(struct commit_log *l, int64_t at, int32_t size)
+struct mapped_file *commit_log_file_of(struct commit_log *l, int64_t at, int32_t size)
 {
-    if (!l->cold || size < RECORD_SMALLEST || at < 0 || at > l->written - size) return;
+    if (size < RECORD_SMALLEST || at < 0 || at > l->written - size) return NULL;
     struct mapped_file *f = mapped_files_at(&l->files, at);
-    if (!f || at + size > mapped_file_end(f) || damage_has_record(&l->damage, at)) return;
-    cold_want_also(l->cold, f, at, size);
+    return f && at + size <= mapped_file_end(f) && !damage_has_record(&l->damage, at) ? f : NULL;
 }
 
 bool commit_log_read(struct commit_log *l, int64_t at, struct message *m, struct slice *out)

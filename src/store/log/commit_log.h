@@ -68,8 +68,8 @@ err_t commit_log_repair(struct commit_log *l) MUST_CHECK;
 /* The record that a queue entry points to; false when it is gone, damaged, or not in memory (then that is what `cold` met). Borrowed until
  * the loop's turn ends. What an earlier run left is compared with its checksum, unless the scrub has been there. */
 bool commit_log_find(struct commit_log *l, int64_t at, int32_t size, struct slice *out);
-/* After commit_log_find() met a cold record: the same read wants this one too. */
-void commit_log_want_also(struct commit_log *l, int64_t at, int32_t size);
+/* The file that has the record of a queue entry; NULL if it is gone or known to be damaged. Reads nothing. */
+struct mapped_file *commit_log_file_of(struct commit_log *l, int64_t at, int32_t size);
 /* The whole, valid record that begins there; false when none does, or when it is not in memory. */
 bool commit_log_read(struct commit_log *l, int64_t at, struct message *m, struct slice *out);
 /* Keeps the file of a record that was just found. */

@@ -12,7 +12,6 @@ enum {
     JOBS_MAX = 8,                   /* that read at a time; workers are left for those who sync */
     LOOK_BYTES = 256 << 10,         /* of the log, looked at together … */
     FIRST_LOOK_BYTES = 48 << 10,    /* … but first in a turn: many bring one pull, and each page that is asked for costs */
-    NEAR_BYTES = 64 << 10,          /* Records further apart, as among many queues, are checked one by one. */
     AGAIN_MS = 1000,
     AHEAD_MIN = 64 << 10,
     AHEAD_MAX = 4 << 20,
@@ -66,8 +65,27 @@ void cold_forget(struct cold *c)
     scattered_clear(&c->further);
 }
 
+void cold_check_together(struct cold *c, const struct slice *records, size_t count)
+{
+    assert(count <= KNOWN_MAX);
+    uint64_t found = c->waits || !count ? 0 : fs_which_in_memory(c->fs, records, count);
+    c->known_count = c->known_next = 0;
+    for (size_t i = 0; i < count; i++)
+        if (found >> i & 1) c->known[c->known_count++] = records[i];
+}
+
+static bool take_known(struct cold *c, const struct mapped_file *f, int64_t at, int64_t bytes)
+{
+    if (c->known_next == c->known_count) return false;
+    struct slice next = c->known[c->known_next];
+    if (next.p != mapped_file_from(f, at).p || next.n < (size_t)bytes) return false;
+    c->known_next++;
+    return true;
+}
+
 bool cold_is_warm(struct cold *c, struct mapped_file *f, int64_t at, int64_t bytes, int64_t end, struct damage *damage)
 {
+    if (take_known(c, f, at, bytes)) return true;
     if (c->waits || (f == c->warm_file && at >= c->warm_from && at + bytes <= c->warm_to)) return true;
     if (end > mapped_file_end(f)) end = mapped_file_end(f);
     bool is_near = f == c->warm_file && at >= c->warm_from && at - c->warm_to < NEAR_BYTES;
@@ -169,6 +187,7 @@ void cold_turn_ended(struct cold *c, int64_t written)
 {
     cold_forget(c);
     c->warm_file = NULL;
+    c->known_count = c->known_next = 0;
     c->turn_offset = written;
     int64_t idle_us = c->share.divisor ? tasks_idle_us(c->tasks) : 0;   /* Measuring it costs a system call per sleep. */
     past_share_turn(&c->share, tasks_mono_ms(c->tasks), idle_us, written);

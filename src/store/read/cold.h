@@ -15,7 +15,8 @@
 #include "store/read/scattered.h"
 #include "store/store.h"
 
-enum { STREAMS_MAX = 16 };
+enum { STREAMS_MAX = 16, KNOWN_MAX = 64 };
+enum { NEAR_BYTES = 64 << 10 };     /* Records that are further apart, as among many queues, are not checked as one range. */
 enum { READ_TRIES = 3 };            /* a second apart; then bytes that the disk does not give count as damaged */
 
 /* Where a reader stood: in a mapped file (of the log, of a compaction log), or else in a file of a queue. */
@@ -45,6 +46,8 @@ struct cold {
     struct scattered further;       /* records that the same read wants behind `place` */
     const struct mapped_file *warm_file;   /* a part of it is known to be in memory, until the turn ends */
     int64_t warm_from, warm_to;
+    struct slice known[KNOWN_MAX];  /* So are these records, of the read that is under way. */
+    size_t known_count, known_next;
     int64_t turn_offset;            /* The log ended here when this turn began. */
     struct past_share share;
     struct timer timer;             /* the next look, while somebody waits for his share */
@@ -64,6 +67,9 @@ void cold_init(struct cold *c, struct fs *fs, struct tasks *tasks, void (*ended)
 /* Whether the bytes of a mapped file can be looked at; if not they are what was met. `end`: of what may be asked for. Should the disk not
  * give them, `damage` has their place then; ask it first. */
 bool cold_is_warm(struct cold *c, struct mapped_file *f, int64_t at, int64_t bytes, int64_t end, struct damage *damage);
+/* Checks up to KNOWN_MAX records together, in the order in which cold_is_warm() will be asked for
+ * them. The result replaces the previous one, and holds until the turn ends. */
+void cold_check_together(struct cold *c, const struct slice *records, size_t count);
 /* The read that stopped at a cold record also wants this one, which lies behind it. It is fetched by
  * the same job, unless it is near enough for read-ahead. */
 void cold_want_also(struct cold *c, struct mapped_file *f, int64_t at, int64_t bytes);

@@ -6,7 +6,7 @@
 
 #include <assert.h>
 
-enum { ENTRIES_AT_ONCE = 64 };
+enum { ENTRIES_AT_ONCE = KNOWN_MAX };
 
 static int64_t min_of(struct store *s, struct consume_queue *q)
 {
@@ -137,21 +137,46 @@ static bool read_entry(struct reading *g, int64_t number, struct queue_entry e)
     return add_record(g, e.log_offset, e.count > 0 ? e.count : 1, record);
 }
 
+/* Lists the records of these entries that would fill the reply, without reading anything. So it
+ * misses those whose tag is in a ConsumeQueueExt file, which costs only time. */
+static size_t list_wanted(struct reading *g, const struct queue_entry *entries, size_t n, struct scattered_record *out)
+{
+    const struct read_filter *f = g->r->filter;
+    int64_t messages = g->out->messages, bytes = (int64_t)g->out->bytes;
+    size_t count = 0;
+    for (const struct queue_entry *e = entries; e < entries + n && messages < g->r->max_messages; e++) {
+        if (f && f->entry && !f->entry(f->ctx, e->tag_hash)) continue;
+        struct mapped_file *file = commit_log_file_of(&g->s->log, e->log_offset, e->size);
+        if (!file) continue;
+        bytes += e->size;
+        if (messages && bytes > g->r->max_bytes) break;
+        messages += e->count > 0 ? e->count : 1;
+        out[count++] = (struct scattered_record){file, e->log_offset, (size_t)e->size};
+    }
+    return count;
+}
+
+/* Among many queues, asking the kernel about each record would cost more than sending it. */
+static void check_together(struct reading *g, const struct queue_entry *entries, size_t n)
+{
+    enum { WORTHWHILE = 3 };
+    struct scattered_record wanted[ENTRIES_AT_ONCE];
+    struct slice records[ENTRIES_AT_ONCE];
+    if (n < WORTHWHILE || g->r->max_messages < WORTHWHILE) return;
+    if ((uint64_t)entries[n - 1].log_offset - (uint64_t)entries[0].log_offset < (n - 1) * NEAR_BYTES) return;
+    size_t count = list_wanted(g, entries, n, wanted);
+    for (size_t i = 0; i < count; i++) records[i] = slice_of(mapped_file_from(wanted[i].file, wanted[i].at).p, wanted[i].bytes);
+    cold_check_together(&g->s->cold, records, count);
+}
+
 /* The read stopped at the record of the first of these entries. If that is cold and nothing goes
  * out, one job fetches the records for a whole reply. */
 static void want_rest(struct reading *g, const struct queue_entry *entries, size_t n)
 {
-    const struct read_filter *f = g->r->filter;
+    struct scattered_record wanted[ENTRIES_AT_ONCE];
     if (g->out->messages || !store_is_cold(g->s)) return;
-    int64_t messages = 1, bytes = entries[0].size;
-    for (size_t i = 1; i < n && messages < g->r->max_messages; i++) {
-        if (!queue_entry_is_written(entries[i])) return;
-        if (f && f->entry && !f->entry(f->ctx, consume_queue_tag_hash(g->q, entries[i]))) continue;
-        messages += entries[i].count > 0 ? entries[i].count : 1;
-        bytes += entries[i].size;
-        if (bytes > g->r->max_bytes) return;
-        commit_log_want_also(&g->s->log, entries[i].log_offset, entries[i].size);
-    }
+    size_t count = list_wanted(g, entries, n, wanted);
+    for (size_t i = 0; i < count; i++) cold_want_also(&g->s->cold, wanted[i].file, wanted[i].at, (int64_t)wanted[i].bytes);
 }
 
 static void read_entries(struct reading *g)
@@ -161,6 +186,7 @@ static void read_entries(struct reading *g)
     while (at < g->q->end && g->scanned < g->r->max_scan) {
         int64_t want = g->r->max_scan - g->scanned;
         size_t n = mend_read(g->s, g->q, at, want < ENTRIES_AT_ONCE ? (size_t)want : ENTRIES_AT_ONCE, entries);
+        check_together(g, entries, n);
         for (size_t i = 0; i < n; i++, at++, g->scanned++) {
             g->out->next_offset = at;
             if (read_entry(g, at, entries[i])) continue;
@@ -193,6 +219,7 @@ static void read_batches(struct reading *g)
     if (store_is_cold(g->s)) return;
     while (number < g->q->end && g->out->next_offset - g->r->offset < g->r->max_scan) {
         size_t n = mend_read(g->s, g->q, number, ENTRIES_AT_ONCE, entries);
+        check_together(g, entries, n);
         for (size_t i = 0; i < n && g->out->next_offset - g->r->offset < g->r->max_scan; i++, number++) {
             if (!read_entry(g, number, entries[i])) {
                 want_rest(g, entries + i, n - i);
@@ -236,6 +263,7 @@ void store_read(struct store *s, const struct read_request *r, struct read_resul
     struct reading g = {.s = s, .q = q, .r = r, .out = out};
     if (q->kind == QUEUE_OF_BATCHES) read_batches(&g);
     else read_entries(&g);
+    cold_check_together(&s->cold, NULL, 0);
     settle(s, r, out);
     if (!out->messages && g.withheld) out->status = READ_OFFSET_AT_END;   /* who waits there loses nothing; who went on would */
     else if (!out->messages) out->status = g.gone && !g.matched_none ? READ_MESSAGE_GONE : READ_NO_MATCH;

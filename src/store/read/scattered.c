@@ -10,7 +10,8 @@ void scattered_add(struct scattered *list, struct mapped_file *file, int64_t at,
 
 void scattered_clear(struct scattered *list)
 {
-    while (list->count) mapped_file_unpin(list->record[--list->count].file);
+    while (list->count)
+        mapped_file_unpin(list->record[--list->count].file);
 }
 
 static void fetch(const struct scattered_record *r, size_t wait_bytes, size_t ahead)
@@ -34,6 +35,7 @@ size_t scattered_fetch(const struct scattered *list, size_t ahead)
         total += bytes;
         cold[count++] = r;
     }
-    for (size_t i = 0; i < count; i++) fetch(cold[i], cold[i]->bytes, 0);
+    for (size_t i = 0; i < count; i++)
+        fetch(cold[i], cold[i]->bytes, 0);
     return total;
 }
