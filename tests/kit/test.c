@@ -9,9 +9,24 @@ enum { TESTS_MAX = 1000 };
 static struct CMUnitTest tests[TESTS_MAX];
 static size_t count;
 
+/* TEST_LEAVE_OUT has names of tests, separated by spaces. */
+static bool is_left_out(const char *name)
+{
+    const char *list = getenv("TEST_LEAVE_OUT");
+    if (!list) return false;
+    for (struct slice rest = slice_text(list), word; slice_split(&rest, ' ', &word);)
+        if (slice_eq(word, slice_text(name))) return true;
+    return false;
+}
+
 void test_register(const char *name, CMUnitTestFunction run)
 {
-    if (count < TESTS_MAX) tests[count++] = (struct CMUnitTest){.name = name, .test_func = run};
+    if (is_left_out(name)) return;
+    if (count == TESTS_MAX) {
+        fputs("too many tests in one program: raise TESTS_MAX\n", stderr);
+        abort();
+    }
+    tests[count++] = (struct CMUnitTest){.name = name, .test_func = run};
 }
 
 void expect_ok(err_t e, const char *what, const char *file, int line)
