@@ -1,6 +1,8 @@
 /* A master and its slaves: the stream, result codes, metadata, and what a slave answers. */
 #include "flow/pair_kit.h"
 
+#include "broker/feature.h"
+
 #include <stdlib.h>
 
 #define SECOND_SLAVE "brokerRole=SLAVE\nbrokerId=2\n"
@@ -253,6 +255,45 @@ TEST(pair, a_topic_that_is_created_again_at_any_moment_keeps_its_new_messages)
         sim_run_for(w->sim, 500);
         EXPECT_TEXT(pair_bodies(&w->nodes[1], "T"), "new");
     }
+    pair_free(w);
+}
+
+/* A Java master reads its table and the version one after the other. Returns the entry of a new
+ * topic U, which the master lists under another name until the caller corrects it. */
+static struct topic_config *create_unlisted_topic(struct flow *master)
+{
+    flow_make_topic(master, "U", 1);
+    struct topic *topic = (struct topic *)topics_find(master->broker->topics, SLICE("U"));
+    topic->config.name = SLICE("Other");
+    return &topic->config;
+}
+
+TEST(pair, a_table_that_is_older_than_its_version_costs_no_message)
+{
+    struct pair_world *w = start_pair("", AS_SLAVE);
+    struct flow *master = &w->nodes[0], *slave = &w->nodes[1];
+    struct topic_config *config = create_unlisted_topic(master);
+    sim_run_for(w->sim, 3 * PAIR_SETTLE_MS);
+    EXPECT(!pair_has_topic(slave, "U"));
+    config->name = SLICE("U");
+    EXPECT_EQ(flow_send(master, "U", 0, "", "kept").code, RESPONSE_SUCCESS);
+    sim_run_for(w->sim, 2 * PAIR_SETTLE_MS);
+    EXPECT(flow_is_there(slave, "/store/consumequeue/U"));
+    EXPECT_TEXT(pair_bodies(slave, "U"), "kept");
+    pair_free(w);
+}
+
+TEST(pair, a_table_that_is_older_than_its_version_is_copied_again)
+{
+    struct pair_world *w = start_pair("", AS_SLAVE);
+    struct flow *slave = &w->nodes[1];
+    struct topic_config *config = create_unlisted_topic(&w->nodes[0]);
+    for (int ms = 0; ms < PAIR_SETTLE_MS && !pair_has_topic(slave, "Other"); ms += 10)
+        sim_run_for(w->sim, 10);
+    EXPECT(pair_has_topic(slave, "Other"));
+    config->name = SLICE("U");
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    EXPECT(pair_has_topic(slave, "U") && !pair_has_topic(slave, "Other"));
     pair_free(w);
 }
 

@@ -10,10 +10,13 @@
 
 enum { PAGE_ENTRIES = 2000, RESTARTS_MAX = 3, TABLE_BYTES_MAX = 1 << 30 };
 
-/* The versions of a table after its last copy. While both stay, there is nothing to copy. */
+/* The versions of a table after its last copy. While both stay, there is nothing to copy.
+ * A Java master can send a new version with the table from before that change, so a version counts
+ * only when it has come with two copies. */
 struct copied_versions {
     struct data_version master;
     struct data_version own;
+    bool is_confirmed;
 };
 
 /* A topic that has queues here, but is not in the table. */
@@ -72,8 +75,14 @@ static void finish(struct table_copy *copy, err_t e)
 static bool is_current(const struct copied_versions *copied, const struct data_version *master,
                        struct data_version own)
 {
-    return master && data_version_eq(&copied->master, master) &&
+    return master && copied->is_confirmed && data_version_eq(&copied->master, master) &&
            data_version_eq(&copied->own, &own);
+}
+
+static void note_copy(struct copied_versions *copied, struct data_version master,
+                      struct data_version own)
+{
+    *copied = (struct copied_versions){master, own, data_version_eq(&copied->master, &master)};
 }
 
 /* --- pages --- */
@@ -157,7 +166,7 @@ static err_t take_group_page(struct table_copy *copy, const struct frame *reply)
         return NULL;
     }
     groups_replace(groups, &copy->groups);
-    copy->group_versions = (struct copied_versions){copy->version, groups_version(groups)};
+    note_copy(&copy->group_versions, copy->version, groups_version(groups));
     end_groups(copy);
     return NULL;
 }
@@ -273,7 +282,6 @@ static bool are_mappings_current(const struct table_copy *copy, const struct top
 
 static void end_topics(struct table_copy *copy)
 {
-    delete_unlisted_queues(copy);
     forget_pages(copy);
     ask_groups(copy);
 }
@@ -284,11 +292,11 @@ static err_t apply_topics(struct table_copy *copy, const struct topic_table *las
     if (!are_mappings_current(copy, last_page)) {
         err_t e = replace_mappings(copy);
         if (e) return e;
-        copy->mapping_versions.master = *last_page->mapping_version;
-        copy->mapping_versions.own = b->mappings.version;
+        note_copy(&copy->mapping_versions, *last_page->mapping_version, b->mappings.version);
     }
     replace_topics(copy);
-    copy->topic_versions = (struct copied_versions){copy->version, topics_version(b->topics)};
+    note_copy(&copy->topic_versions, copy->version, topics_version(b->topics));
+    delete_unlisted_queues(copy);
     end_topics(copy);
     return NULL;
 }
@@ -299,7 +307,9 @@ static err_t take_topic_page(struct table_copy *copy, const struct frame *reply)
     err_t e = decode_page(copy, &topic_table_bean, reply->body, &page);
     if (e) return e;
     if (!page.version || !page.topics.count) return incomplete_table();
-    if (is_current(&copy->topic_versions, page.version, topics_version(copy->broker->topics)) &&
+    /* Queues are deleted only on the evidence of a whole table, never of a version. */
+    if (!copy->unlisted.count &&
+        is_current(&copy->topic_versions, page.version, topics_version(copy->broker->topics)) &&
         are_mappings_current(copy, &page)) {
         end_topics(copy);
         return NULL;
