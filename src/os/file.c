@@ -166,7 +166,6 @@ static size_t real_in_memory(struct fs *fs, const uint8_t *p, size_t n)
     return n;
 }
 
-/* First all of it is asked for, so that the disk can read it in one go; then what is needed is waited for. */
 /* Without target nodes, move_pages(2) moves nothing, and reports the node of each page that is in
  * the page table. Kernels without NUMA, and most containers, refuse the call. */
 static uint64_t real_which_in_memory(struct fs *fs, const struct slice *parts, size_t count)
@@ -197,6 +196,7 @@ static uint64_t real_which_in_memory(struct fs *fs, const struct slice *parts, s
     return found;
 }
 
+/* First all of it is asked for, so that the disk can read it in one go; then what is needed is waited for. */
 static err_t real_fetch(struct fs *fs, const uint8_t *p, size_t n, size_t ahead)
 {
     size_t before = (uintptr_t)p % page_bytes();

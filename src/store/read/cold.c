@@ -187,7 +187,6 @@ void cold_turn_ended(struct cold *c, int64_t written)
 {
     cold_forget(c);
     c->warm_file = NULL;
-    c->known_count = c->known_next = 0;
     c->turn_offset = written;
     int64_t idle_us = c->share.divisor ? tasks_idle_us(c->tasks) : 0;   /* Measuring it costs a system call per sleep. */
     past_share_turn(&c->share, tasks_mono_ms(c->tasks), idle_us, written);

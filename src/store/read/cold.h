@@ -46,7 +46,7 @@ struct cold {
     struct scattered further;       /* records that the same read wants behind `place` */
     const struct mapped_file *warm_file;   /* a part of it is known to be in memory, until the turn ends */
     int64_t warm_from, warm_to;
-    struct slice known[KNOWN_MAX];  /* So are these records, of the read that is under way. */
+    struct slice known[KNOWN_MAX];  /* Records of the current read that are in the page cache. */
     size_t known_count, known_next;
     int64_t turn_offset;            /* The log ended here when this turn began. */
     struct past_share share;
@@ -68,7 +68,7 @@ void cold_init(struct cold *c, struct fs *fs, struct tasks *tasks, void (*ended)
  * give them, `damage` has their place then; ask it first. */
 bool cold_is_warm(struct cold *c, struct mapped_file *f, int64_t at, int64_t bytes, int64_t end, struct damage *damage);
 /* Checks up to KNOWN_MAX records together, in the order in which cold_is_warm() will be asked for
- * them. The result replaces the previous one, and holds until the turn ends. */
+ * them. The result replaces the previous one; a read ends by clearing it with a count of 0. */
 void cold_check_together(struct cold *c, const struct slice *records, size_t count);
 /* The read that stopped at a cold record also wants this one, which lies behind it. It is fetched by
  * the same job, unless it is near enough for read-ahead. */

@@ -175,7 +175,7 @@ TEST(cold, records_far_apart_are_fetched_together_up_to_what_the_read_asks_for)
     EXPECT(!store_is_cold(f->store));
     EXPECT_EQ(r.messages, ASKED);
     read_result_release(&r);
-    read_some(f, ASKED, COUNT, &r);   /* A list that nobody fetches must release its files too. */
+    read_some(f, ASKED, COUNT, &r);
     EXPECT(store_is_cold(f->store));
     store_fixture_free(f);
 }

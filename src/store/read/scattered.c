@@ -4,7 +4,6 @@ void scattered_add(struct scattered *list, struct mapped_file *file, int64_t at,
 {
     if (list->count == SCATTERED_MAX) return;
     mapped_file_pin(file);
-    file->was_cold = true;
     list->record[list->count++] = (struct scattered_record){file, at, bytes};
 }
 
