@@ -157,6 +157,21 @@ TEST(file, a_part_leaves_memory_though_it_is_mapped_and_reads_the_same_afterward
     test_folder_remove(folder);
 }
 
+/* The kernel starts readahead even for a read that may not wait. If this thread is preempted until the disk has answered, the read
+ * succeeds, so one attempt proves nothing. */
+static err_t read_evicted(struct file *f, const char *path, int64_t at)
+{
+    err_t e = NULL;
+    for (int attempt = 0; attempt < 100 && !e; attempt++) {
+        uint8_t got[8192];
+        size_t n = 0;
+        evict(path);
+        e = file_read_cached(f, at, got, sizeof got, &n);
+        EXPECT(e || (n == sizeof got && got[4096] == (uint8_t)(at / 4096 + 1)));
+    }
+    return e;
+}
+
 TEST(file, a_read_that_may_not_wait_gives_all_or_says_so)
 {
     char *folder = test_folder(), path[600];
@@ -169,8 +184,7 @@ TEST(file, a_read_that_may_not_wait_gives_all_or_says_so)
     EXPECT_OK(file_read_cached(f, BIG - 10, got, sizeof got, &n));
     EXPECT_EQ(n, 10);
     if (evict(path)) {
-        err_t e = file_read_cached(f, 4 << 20, got, sizeof got, &n);
-        EXPECT_ERR(e, ERR_NOT_IN_MEMORY);
+        EXPECT_ERR(read_evicted(f, path, 4 << 20), ERR_NOT_IN_MEMORY);
         EXPECT_OK(file_read_at(f, 4 << 20, got, sizeof got, &n));
         EXPECT_OK(file_read_cached(f, 4 << 20, got, sizeof got, &n));
         EXPECT_EQ(n, sizeof got);
