@@ -523,5 +523,6 @@ static void run_model(uint64_t seed)
 
 TEST(timers, random_additions_deliveries_failures_and_ends_lose_and_double_nothing)
 {
-    for (uint64_t seed = 1; seed <= 60; seed++) run_model(seed);
+    uint64_t seeds = getenv("FEW_SEEDS") ? 10 : 60;
+    for (uint64_t seed = 1; seed <= seeds; seed++) run_model(seed);
 }
