@@ -20,7 +20,7 @@ function(room_test name)
   target_compile_definitions(${name} PRIVATE FIXTURES="${PROJECT_SOURCE_DIR}/tests/fixtures")
   target_link_libraries(${name} PRIVATE ${T_USES} ${T_LIBS} PkgConfig::CMOCKA)
   if(SKYLARK_SANITIZE)
-    # Optimizing instrumented test code takes longer than running it.
+    # Saves build time. The modules under test keep their optimization.
     target_compile_options(${name} PRIVATE -O0)
   endif()
   add_test(NAME ${name} COMMAND ${name})
