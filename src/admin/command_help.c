@@ -42,7 +42,7 @@ static void put_option(struct buf *out, const struct param *p)
     buf_done(&left);
 }
 
-static bool is_option(const struct param *p) { return p->kind != PARAM_WORD && p->kind != PARAM_MORE; }
+static bool is_option(const struct param *p) { return !param_is_word(p); }
 
 static bool own_letter(const struct command *c, const struct param *common)
 {

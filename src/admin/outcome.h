@@ -45,6 +45,7 @@ struct outcome_item {
 struct outcome {
     struct arena *arena;
     BEAN_LIST(struct outcome_item) items;
+    struct slice bytes;                 /* Printed unchanged instead of the items, unless p is NULL; not in JSON. */
 };
 
 /* How it is printed. */

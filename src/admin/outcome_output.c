@@ -125,6 +125,10 @@ static size_t put_facts(const struct outcome *r, size_t from, struct buf *out)
 void outcome_print(const struct outcome *r, const struct outcome_style *style, struct buf *out)
 {
     enum item_type before = ITEM_LINE;
+    if (r->bytes.p) {
+        buf_put_slice(out, r->bytes);
+        return;
+    }
     for (size_t i = 0; i < r->items.count;) {
         const struct outcome_item *item = &r->items.items[i];
         if (i && !(item->type == ITEM_LINE && before == ITEM_LINE)) buf_put_u8(out, '\n');

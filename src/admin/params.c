@@ -21,6 +21,22 @@ struct slice param_get(const struct params *p, const char *name)
 
 bool param_has(const struct params *p, const char *name) { return param_get(p, name).p != NULL; }
 
+bool param_is_word(const struct param *p)
+{
+    return p->kind == PARAM_WORD || p->kind == PARAM_MORE || p->kind == PARAM_WORDS;
+}
+
+err_t param_add(struct params *p, const struct param *param, struct slice value)
+{
+    bool repeats = param->kind == PARAM_VALUES || param->kind == PARAM_WORDS;
+    if (repeats && p->repeated_count == PARAM_REPEATS_MAX)
+        return err_new(ERR_USAGE, "%s can be given at most %d times", param->argument,
+                       PARAM_REPEATS_MAX);
+    if (repeats) p->repeated[p->repeated_count++] = value;
+    p->given[param - p->table] = repeats ? p->repeated[0] : value;
+    return NULL;
+}
+
 err_t param_i64(const struct params *p, const char *name, int64_t unless, int64_t *out)
 {
     struct slice text = slice_trim(param_get(p, name));
@@ -112,7 +128,7 @@ struct found {
 
 static bool matches(const struct param *p, struct slice word, bool two_dashes)
 {
-    if (p->kind == PARAM_WORD || p->kind == PARAM_MORE) return false;
+    if (param_is_word(p)) return false;
     if (slice_eq(word, slice_text(p->name))) return true;
     return !two_dashes && p->letter && slice_eq(word, slice_text(p->letter));
 }
@@ -152,6 +168,8 @@ static err_t take_option(struct command_line *l, int *at, int argc, char **argv)
     struct found f;
     if (!find_option(l, slice_text(text + (two_dashes ? 2 : 1)), two_dashes, &f))
         return err_new(ERR_USAGE, "there is no option %s; see 'skylark admin %s --help'", text, l->command);
+    if (f.param->kind == PARAM_VALUES && (f.attached.p || *at + 1 < argc))
+        return param_add(l->own, f.param, f.attached.p ? f.attached : slice_text(argv[++*at]));
     if (f.param->kind == PARAM_SWITCH) {
         *f.value = SLICE("true");
         if (!strcmp(f.param->name, "help")) l->help = true;
@@ -171,8 +189,9 @@ const char *params_words(const struct param *table, char out[static 128])
     size_t n = 0;
     out[0] = 0;
     for (; table && table->name; table++) {
-        if (table->kind != PARAM_WORD && table->kind != PARAM_MORE) continue;
+        if (!param_is_word(table)) continue;
         const char *form = table->kind == PARAM_WORD ? "%s%s" : "%s[%s]";
+        if (table->kind == PARAM_WORDS) form = "%s[%s...]";
         n += (size_t)snprintf(out + n, 128 - n, form, n ? " " : "", table->argument);
         assert(n < 128);
     }
@@ -184,11 +203,10 @@ static err_t take_word(struct command_line *l, const char *word)
     const struct param *table = l->own->table;
     char words[128];
     for (size_t i = 0; table && table[i].name; i++) {
-        if ((table[i].kind != PARAM_WORD && table[i].kind != PARAM_MORE) || l->own->given[i].p) continue;
+        if (!param_is_word(&table[i]) || (l->own->given[i].p && table[i].kind != PARAM_WORDS)) continue;
         if (!*word) return err_new(ERR_USAGE,
             "an argument is empty; expected %s", params_words(table, words));
-        l->own->given[i] = slice_text(word);
-        return NULL;
+        return param_add(l->own, &table[i], slice_text(word));
     }
     params_words(table, words);
     return err_new(ERR_USAGE, "\"%s\" is not expected%s%s; see 'skylark admin %s --help'", word, *words ? " after " : "", words,

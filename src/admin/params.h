@@ -10,7 +10,7 @@
 
 #include <stdint.h>
 
-enum { PARAMS_MAX = 24 };
+enum { PARAMS_MAX = 24, PARAM_REPEATS_MAX = 1000 };
 
 enum param_kind {
     PARAM_VALUE,        /* may be given */
@@ -18,6 +18,8 @@ enum param_kind {
     PARAM_SWITCH,       /* has no value; "true" when it is there */
     PARAM_WORD,         /* without an option's name, in order; must be given */
     PARAM_MORE,         /* the same, and may be left out */
+    PARAM_VALUES,       /* An option that may be repeated. */
+    PARAM_WORDS,        /* All remaining words, or none. A table has at most one of these two kinds. */
 };
 
 /* A table of them ends with name NULL. */
@@ -33,7 +35,16 @@ struct param {
 struct params {
     const struct param *table;      /* NULL: none */
     struct slice given[PARAMS_MAX];
+    /* All values of the PARAM_VALUES or PARAM_WORDS param, in order. `given` has the first. */
+    struct slice repeated[PARAM_REPEATS_MAX];
+    size_t repeated_count;
 };
+
+/* Returns whether the param is given by its position, without a name. */
+bool param_is_word(const struct param *p);
+/* Sets the value of `param`, a row of p->table, or adds one if it may be repeated.
+ * Errors: USAGE. */
+err_t param_add(struct params *p, const struct param *param, struct slice value) MUST_CHECK;
 
 /* The value, p NULL when it was not given or the table has no such name. */
 struct slice param_get(const struct params *p, const char *name);
