@@ -1,0 +1,45 @@
+/* api.h: the HTTP API below /api/v1. Each call runs one `skylark admin` command.
+ *
+ * The caller has checked Host and Origin, and knows the visitor's credentials. Commands are signed
+ * with them, so the brokers decide on rights. Thread: loop.
+ */
+#ifndef SKYLARK_CONSOLE_API_API_H
+#define SKYLARK_CONSOLE_API_API_H
+
+#include "admin/admin.h"
+#include "http/http.h"
+
+#define API_PREFIX "/api/v1"
+
+struct api;
+
+/* What the pointers refer to outlives the API. */
+struct api_options {
+    struct loop *loop;
+    const char *namesrv;   /* "host:port", several separated by semicolons. */
+    const struct tls *tls; /* For connections to the cluster; NULL: plaintext. */
+    const char *version;   /* Of the program, for the OpenAPI document. */
+    bool authentication;   /* Whether the OpenAPI document says that calls need a login. */
+};
+
+/* Borrowed during api_serve() only. */
+struct api_request {
+    struct slice method;
+    struct slice path;  /* As sent, with API_PREFIX. */
+    struct slice query; /* As sent, without the question mark. */
+    struct slice content_type;
+    struct slice body;
+    const struct admin_credentials *credentials; /* An empty access key: requests are unsigned. */
+};
+
+struct api *api_new(const struct api_options *o);
+/* Stops all commands without answering their calls; http_close() follows. NULL is fine. */
+void api_free(struct api *api);
+
+/* Answers the call, now or later. */
+void api_serve(struct api *api, struct http_call *call, const struct api_request *request);
+
+/* Answers with the API's error document. */
+void api_reply_error(struct http_call *call, int status, const char *code, const char *message);
+
+#endif
