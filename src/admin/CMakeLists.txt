@@ -68,6 +68,8 @@ room(admin
     replica/change.c
     replica/status.c
     replica/survey.c
+    run.c
+    run_error.c
     scale/apply.c
     scale/command.c
     scale/plan.c

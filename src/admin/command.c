@@ -64,7 +64,7 @@ static const char *general_hint(enum err_code code)
     }
 }
 
-static const char *hint_for(const struct invocation *in, err_t e)
+const char *command_hint(const struct invocation *in, err_t e)
 {
     for (const struct command_hint *h = in->command->hints; h && h->text; h++)
         if (h->code == err_code(e)) return h->text;
@@ -107,10 +107,14 @@ static void say_farewell(struct mail *m)
 void command_done(void *ctx, err_t e)
 {
     struct invocation *in = ctx;
+    if (in->finish) {
+        in->finish(in, e);
+        return;
+    }
     in->farewell.deliver = say_farewell;
     if (e) {
         in->status = status_of(e);
-        command_complain(in, NULL, err_text(e), hint_for(in, e));
+        command_complain(in, NULL, err_text(e), command_hint(in, e));
         err_free(e);
     } else {
         in->status = command_print(in);

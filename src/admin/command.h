@@ -55,6 +55,7 @@ struct invocation {
     void (*next_round)(struct invocation *in);
     int64_t interval_ms;                          /* between two rounds; 0: there is one */
     int64_t rounds;                               /* to go, this one included */
+    admin_done *finish;                           /* Replaces printing; gets the invocation. NULL on a command line. */
 };
 
 struct command {
@@ -75,6 +76,8 @@ struct command {
     /* What the operation found. */
     void (*print)(const struct invocation *in, struct buf *out);
     void (*print_json)(const struct invocation *in, struct json_out *w);
+    /* The same as a table, for programs that sort it; NULL: they get print_json. */
+    void (*tabulate)(const struct invocation *in, struct outcome *out);
     /* Those that did not answer; NULL: one broker is asked. */
     const struct admin_failures *(*failures)(const union results *r);
 };
@@ -125,6 +128,8 @@ bool command_repeat(struct invocation *in, void (*begin)(struct invocation *in))
 
 /* For operations: ctx is the invocation. Prints, and ends the command. */
 void command_done(void *ctx, err_t e);
+/* Returns what the user can do about the error, or NULL. */
+const char *command_hint(const struct invocation *in, err_t e);
 /* A number of the line, from 0 on; `what` is how the error calls it. Errors: USAGE. */
 err_t command_number(const char *what, struct slice text, int32_t *out) MUST_CHECK;
 struct slice command_param(const struct invocation *in, const char *name);

@@ -66,6 +66,34 @@ static void put_list_json(const struct invocation *in, struct json_out *w)
     json_put_failures(w, &all->failures);
 }
 
+static const struct column list_columns[] = {
+    {"brokerName", CELL_TEXT},    {"brokerAddr", CELL_TEXT},        {"topic", CELL_TEXT},
+    {"queueId", CELL_NUMBER},     {"producerGroup", CELL_TEXT},     {"bornTimestamp", CELL_TIME},
+    {"checkTimes", CELL_NUMBER},  {"uniqKey", CELL_TEXT},           {"msgId", CELL_TEXT},
+    {"queueOffset", CELL_NUMBER}, {"commitLogOffset", CELL_NUMBER},
+};
+
+static void tabulate_list(const struct invocation *in, struct outcome *out)
+{
+    const struct admin_transactions *all = &in->results.transactions;
+    outcome_number(out, "open", all->open);
+    struct table *table = OUTCOME_TABLE(out, "transactions", list_columns);
+    for (size_t i = 0; i < all->list.count; i++) {
+        const struct admin_transaction *t = &all->list.items[i];
+        row_text(table, t->broker.name);
+        row_text(table, t->broker.address);
+        row_text(table, t->row.topic);
+        row_number(table, t->row.queue_id);
+        row_text(table, t->row.group);
+        row_time(table, t->row.born_ms);
+        row_number(table, t->row.checks);
+        row_text(table, t->row.key);
+        row_text(table, t->message_id);
+        row_number(table, t->row.queue_offset);
+        row_number(table, t->row.log_offset);
+    }
+}
+
 static const struct admin_failures *failures(const union results *r) { return &r->transactions.failures; }
 
 /* --- transaction resume --- */
@@ -119,6 +147,7 @@ const struct command transaction_commands[] = {
                 "  skylark admin transaction list\n"
                 "  skylark admin transaction list --topic Orders --group shop --json\n",
         .begin = begin_list, .print = put_list, .print_json = put_list_json, .failures = failures,
+        .tabulate = tabulate_list,
     },
     {
         .name = "transaction resume", .params = resume_params,

@@ -1,4 +1,4 @@
-/* outcome.h - what an operation found: facts and tables, to be printed, written as JSON, or shown by a page. The room's own.
+/* outcome.h - what an operation found: facts and tables, to be printed, written as JSON, or shown by a page.
  * Shape    items in the order they were made: a line, a fact, a table. Cells are typed, so that JSON has numbers where numbers are
  * Units    times are ms since 1970
  * Owns     nothing: all lies in the arena, names and columns are static

@@ -1,4 +1,4 @@
-/* params.h - what a command takes: options with a value, switches, words; read from a line or given by name. The room's own.
+/* params.h - what a command takes: options with a value, switches, words; read from a line or given by name.
  * Facts    docs/protocol/mqadmin.md 1 (-t TOPIC, -tTOPIC, -topic TOPIC, --topic TOPIC, --topic=TOPIC; letters may be two: -qn 8)
  * Owns     nothing: values borrow from the line
  * Threads  any */

@@ -1,0 +1,247 @@
+#include "admin/run.h"
+
+#include "admin/command.h"
+#include "rpc/rpc.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+enum { TIMEOUT_DEFAULT_MS = 3000 };
+
+struct admin_run {
+    struct invocation in;
+    struct admin_run_request request;
+    struct arena values;
+    struct timer next_step; /* Steps that free an admin cannot run inside its callbacks. */
+    err_t error;
+    struct outcome table; /* Of a command with `tabulate`. */
+    struct admin_result result;
+};
+
+static const struct command *find_command(const char *name)
+{
+    const struct command *c;
+    for (size_t i = 0; (c = command_at(i)); i++) {
+        if (!strcmp(c->name, name)) return c;
+    }
+    return NULL;
+}
+
+struct admin_command_info admin_describe_command(const char *command)
+{
+    const struct command *c = find_command(command);
+    return (struct admin_command_info){c ? c->summary : NULL, c ? c->params : NULL};
+}
+
+static void schedule(struct admin_run *run, void (*step)(void *ctx))
+{
+    timer_init(&run->next_step, step, run);
+    timer_start(rpc_tasks(run->in.options.loop), &run->next_step, 0);
+}
+
+/* --- The end --- */
+
+static void describe_error(struct admin_run *run)
+{
+    struct admin_error *error = &run->result.error;
+    *error = admin_classify_error(err_code(run->error), slice_text(err_text(run->error)));
+    /* The hints for silence name options of the command line. */
+    if (!error->hint.p && run->in.command && !admin_is_silence(run->error))
+        error->hint = slice_text(command_hint(&run->in, run->error));
+}
+
+static void collect_result(struct admin_run *run)
+{
+    const struct invocation *in = &run->in;
+    if (in->job) {
+        run->result.outcome = &in->job->outcome;
+        run->result.failures = in->job->failures;
+        run->result.is_bad = in->job->bad;
+        return;
+    }
+    if (in->command->failures) run->result.failures = *in->command->failures(&in->results);
+    if (!in->command->tabulate) return;
+    outcome_init(&run->table, admin_arena(in->admin));
+    in->command->tabulate(in, &run->table);
+    run->result.outcome = &run->table;
+}
+
+static void report(void *ctx)
+{
+    struct admin_run *run = ctx;
+    if (run->error)
+        describe_error(run);
+    else
+        collect_result(run);
+    run->request.done(run->request.ctx, run);
+}
+
+/* `ctx` is the run or its invocation, which have the same address. Takes `e`. */
+static void finish(void *ctx, err_t e)
+{
+    struct admin_run *run = ctx;
+    run->error = e;
+    schedule(run, report);
+}
+
+/* --- The start --- */
+
+static void start_job(struct admin_run *run, job_phase *first, admin_done *done)
+{
+    struct job *job = job_new(run->in.admin, &run->in.params);
+    job->progress = run->request.progress;
+    job->progress_ctx = run->request.ctx;
+    random_init(&job->random, random_seed());
+    run->in.job = job;
+    job_begin(job, first, done, run);
+}
+
+static void start_command(void *ctx)
+{
+    struct admin_run *run = ctx;
+    struct invocation *in = &run->in;
+    admin_free(in->admin);
+    in->job = NULL;
+    in->admin = admin_new(&in->options);
+    if (in->command->start) {
+        start_job(run, in->command->start, finish);
+        return;
+    }
+    err_t e = in->command->begin(in);
+    if (e) finish(run, e);
+}
+
+static bool is_listed(const struct cluster_info *cluster, struct slice address)
+{
+    for (size_t i = 0; i < cluster->brokers.count; i++) {
+        const struct route_broker *broker = &cluster->brokers.items[i];
+        for (size_t k = 0; k < broker->addresses.count; k++) {
+            if (slice_eq(broker->addresses.items[k].text, address)) return true;
+        }
+    }
+    return false;
+}
+
+static void check_broker(struct job *job)
+{
+    struct slice address = admin_options(job->admin)->broker;
+    if (is_listed(&job->cluster, address)) {
+        job_end(job);
+        return;
+    }
+    job_fail(job, err_new(ERR_NOT_FOUND, "the name servers know no broker at \"%.*s\"",
+                          SLICE_ARG(address)));
+}
+
+static void list_brokers(struct job *job)
+{
+    job_cluster(job, check_broker);
+}
+
+static void on_broker_checked(void *ctx, err_t e)
+{
+    if (e)
+        finish(ctx, e);
+    else
+        schedule(ctx, start_command);
+}
+
+static void start_broker_check(void *ctx)
+{
+    struct admin_run *run = ctx;
+    struct admin_options options = run->in.options;
+    options.timeout_ms = TIMEOUT_DEFAULT_MS;
+    run->in.admin = admin_new(&options);
+    start_job(run, list_brokers, on_broker_checked);
+}
+
+/* Commands may rely on a NUL after a value, as on a command line. */
+static struct slice copy_value(struct admin_run *run, struct slice value)
+{
+    char *room = arena_take(&run->values, value.n + 1);
+    return slice_of(slice_place(&room, value), value.n);
+}
+
+static err_t add_value(struct admin_run *run, const struct admin_value *v)
+{
+    const struct command *c = run->in.command;
+    for (const struct param *p = c->params; p && p->name; p++) {
+        if (strcmp(p->name, v->name) != 0) continue;
+        struct slice value = p->kind == PARAM_SWITCH ? SLICE("true") : copy_value(run, v->value);
+        return param_add(&run->in.params, p, value);
+    }
+    return err_new(ERR_USAGE, "'%s' has no option %s", c->name, v->name);
+}
+
+static err_t take_values(struct admin_run *run, const struct admin_run_request *request)
+{
+    const struct command *c = run->in.command;
+    run->in.params.table = c->params;
+    for (size_t i = 0; i < request->value_count; i++) {
+        err_t e = add_value(run, &request->values[i]);
+        if (e) return e;
+    }
+    for (const struct param *p = c->params; p && p->name; p++) {
+        struct slice value = run->in.params.given[p - c->params];
+        if ((p->kind == PARAM_WORD && !value.p) || (p->kind == PARAM_NEEDED && !slice_trim(value).n))
+            return err_new(ERR_USAGE, "'%s' needs a value for %s", c->name, p->name);
+    }
+    return NULL;
+}
+
+/* The commands of mqadmin are left out because their own options name servers. */
+static err_t prepare(struct admin_run *run, const struct admin_run_request *request)
+{
+    struct invocation *in = &run->in;
+    const struct command *c = find_command(request->command);
+    if (!c || command_is_mqadmin(c))
+        return err_new(ERR_NOT_SUPPORTED, "there is no command '%s'", request->command);
+    in->command = c;
+    if (!in->options.timeout_ms) in->options.timeout_ms = c->timeout_ms;
+    if (!in->options.timeout_ms) in->options.timeout_ms = TIMEOUT_DEFAULT_MS;
+    if (in->options.broker.p) in->options.broker = copy_value(run, in->options.broker);
+    return take_values(run, request);
+}
+
+struct admin_run *admin_run_start(const struct admin_run_request *request)
+{
+    struct admin_run *run = must_zero(sizeof *run);
+    run->request = (struct admin_run_request){
+        .progress = request->progress, .done = request->done, .ctx = request->ctx};
+    run->values.limit = SIZE_MAX;
+    run->in.options = request->options;
+    run->in.finish = finish;
+    err_t e = prepare(run, request);
+    if (e)
+        finish(run, e);
+    else
+        schedule(run, run->in.options.broker.p ? start_broker_check : start_command);
+    return run;
+}
+
+void admin_run_free(struct admin_run *run)
+{
+    if (!run) return;
+    timer_stop(rpc_tasks(run->in.options.loop), &run->next_step);
+    admin_free(run->in.admin);
+    err_free(run->error);
+    arena_done(&run->values);
+    explicit_bzero(&run->in.options.credentials, sizeof run->in.options.credentials);
+    free(run);
+}
+
+const struct admin_result *admin_run_result(const struct admin_run *run)
+{
+    return &run->result;
+}
+
+void admin_run_write(const struct admin_run *run, struct json_out *w)
+{
+    assert(!run->error);
+    if (!run->result.outcome) {
+        run->in.command->print_json(&run->in, w);
+        return;
+    }
+    outcome_write(run->result.outcome, w);
+    json_put_failures(w, &run->result.failures);
+}
