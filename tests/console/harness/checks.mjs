@@ -1,0 +1,73 @@
+// Checks of what a tab shows now. Each returns a list of findings, which should be empty.
+import fs from "node:fs";
+import path from "node:path";
+import { execute, requirePackage } from "./setup.mjs";
+
+/** Serious and critical findings of axe-core. */
+export async function accessibilityFindings({ page }) {
+  if (!(await page.evaluate(() => "axe" in window))) {
+    await page.evaluate(fs.readFileSync(requirePackage.resolve("axe-core/axe.min.js"), "utf8"));
+  }
+  // With preload, axe fetches the style sheets itself.
+  const options = { resultTypes: ["violations"], preload: false };
+  const violations = await page.evaluate(
+    async (all) => (await window.axe.run(all)).violations,
+    options,
+  );
+  return violations
+    .filter(({ impact }) => impact === "serious" || impact === "critical")
+    .map(({ id, nodes }) => `${id}, ${nodes.length}x: ${nodes[0].html} ${nodes[0].failureSummary}`);
+}
+
+/** Lines that show a programmer's placeholder for an unknown value. */
+export async function placeholders({ page }) {
+  const text = await page.locator("body").innerText();
+  const placeholder =
+    /(?<![\w.-])-1(?![\w,-]|\.\d)|\b(NaN|undefined|null|Infinity|Invalid Date|1970-01)\b|\[object /;
+  return text.split("\n").filter((line) => placeholder.test(line));
+}
+
+/** The texts of visible error states. */
+export async function alerts({ page }) {
+  const texts = await page.getByRole("alert").allInnerTexts();
+  return texts.filter((text) => text.trim());
+}
+
+/** A page or dialog that is wider than the window. A table may scroll in its own box. */
+export function sidewaysScrolling({ page }) {
+  return page.evaluate(() =>
+    [...document.querySelectorAll("html, body, main, dialog[open]")]
+      .filter((box) => box.scrollWidth > Math.min(box.clientWidth, window.innerWidth))
+      .map((box) => `${box.localName} is ${box.scrollWidth} px wide in ${box.clientWidth} px`),
+  );
+}
+
+/** Returns the `skylark admin` lines that the open dialog, or else the page, shows. */
+export async function shownCommands({ page }) {
+  const hasDialog = await page.locator("dialog[open]").count();
+  const texts = await page.locator(hasDialog ? "dialog[open] code" : "code").allTextContents();
+  return texts.filter((text) => text.startsWith("skylark admin"));
+}
+
+/**
+ * Runs a shown command with bash in an empty directory, where `skylark` is the only program.
+ * Throws unless bash starts exactly that program, once, and creates no file. Returns the exit
+ * status, the output, and the arguments that `skylark` got.
+ */
+export async function runInShell(cluster, command) {
+  const base = fs.mkdtempSync(path.join(cluster.directory, "shell-"));
+  const [bin, cwd, calls] = ["bin", "cwd", "calls"].map((name) => path.join(base, name));
+  for (const directory of [bin, cwd, calls]) fs.mkdirSync(directory);
+  const wrapper = `#!/bin/sh\nprintf '%s\\0' "$@" > "$CALLS/$$"\nexec "$BINARY" "$@"\n`;
+  fs.writeFileSync(path.join(bin, "skylark"), wrapper, { mode: 0o755 });
+  const env = { ...cluster.env, PATH: bin, CALLS: calls, BINARY: cluster.binary };
+  const running = execute("/bin/bash", ["--norc", "-c", command], { cwd, env, maxBuffer: 1 << 26 });
+  running.child.stdin.end();
+  const { code = 0, stdout, stderr } = await running.catch((failure) => failure);
+  const started = fs.readdirSync(calls);
+  if (started.length !== 1 || fs.readdirSync(cwd).length || /^\/bin\/bash:/m.test(stderr)) {
+    throw new Error(`the shell did more or less than run skylark: ${command}\n${stderr}`);
+  }
+  const words = fs.readFileSync(path.join(calls, started[0]), "utf8").split("\0").slice(0, -1);
+  return { status: code, output: stdout + stderr, words };
+}

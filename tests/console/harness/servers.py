@@ -1,0 +1,52 @@
+"""Runs servers with a console until standard input ends.
+
+    servers.py BINARY DIRECTORY open|secure|failover [SETTING...]
+
+Prints their addresses as one line of JSON. The exit status is 1 if `skylark server` or
+`skylark console` did not stop cleanly.
+"""
+
+import json
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2]))
+from kit import replica_group, security, servers, skylark
+
+
+def start_server(binary, directory, port, settings):
+    process = servers.start(binary, directory, "server", f"consoleListenPort={port}", *settings)
+    ports = {
+        "namesrv": process.namesrv_port,
+        "broker": process.broker_port,
+        "grpc": process.grpc_port,
+    }
+    return process, {name: f"{skylark.HOST}:{number}" for name, number in ports.items()}
+
+
+def start_failover_group(binary, directory, port, settings):
+    group = replica_group.Group(binary, directory, settings)
+    leader = group.start()
+    command = [binary, "console", "-n", group.namesrv, "--set", f"consoleListenPort={port}"]
+    process = skylark.Process(command, [port], directory / "console.log").start()
+    return process, {"namesrv": group.namesrv, "broker": leader.address}
+
+
+def main(binary, directory, kind, *settings):
+    (port,) = skylark.free_ports(1)
+    start = start_failover_group if kind == "failover" else start_server
+    settings = [*(security.SETTINGS if kind == "secure" else []), *settings]
+    try:
+        process, addresses = start(binary, pathlib.Path(directory), port, settings)
+        skylark.wait_for("the console's port", lambda: skylark.answers(port))
+        user = security.ADMIN._asdict() if kind == "secure" else None
+        facts = {"url": f"http://{skylark.HOST}:{port}", "superUser": user}
+        print(json.dumps(addresses | facts), flush=True)
+        sys.stdin.read()
+        return 0 if process.stop() else 1
+    finally:
+        skylark.end_all()
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
