@@ -1,0 +1,81 @@
+// The "Why?" button, which shows the answer of `skylark admin why`.
+
+import { api } from "../lib/api";
+import { common } from "../lib/common.texts";
+import { type Child, h } from "../lib/dom";
+import type { Maybe } from "../lib/format";
+import { button } from "./button";
+import { commandLine } from "./copy";
+import { openDialog } from "./dialog";
+import { disclosure } from "./fields";
+import { facts, stack } from "./layout";
+import { load } from "./load";
+import { notice } from "./notice";
+import { text } from "./values";
+
+export type Question =
+  | { about: "group"; group: string }
+  | { about: "queue"; group: string; topic: string; queue: number; brokerName?: Maybe<string> }
+  | { about: "message"; topic: string; id: string; group?: Maybe<string> }
+  | { about: "send"; topic: string };
+
+interface Cause {
+  finding: string;
+  remedy: string | null;
+  warning: boolean;
+}
+
+interface Explanation {
+  brokerName: string | null;
+  sentence: string | null;
+  causes?: Cause[];
+  facts?: Record<string, string | null>;
+}
+
+function subjectOf(question: Question): string {
+  switch (question.about) {
+    case "group":
+      return question.group;
+    case "queue":
+      return `${question.topic}, ${common.queue} ${question.queue}`;
+    case "message":
+      return question.id;
+    case "send":
+      return question.topic;
+  }
+}
+
+function causeNotice({ finding, remedy, warning }: Cause): Child {
+  const advice = remedy && h("p", null, h("strong", null, common.whyRemedy), remedy);
+  return notice(warning ? "warning" : "info", finding, advice);
+}
+
+function explain(explanation: Explanation): Child {
+  const known = Object.entries(explanation.facts ?? {});
+  return stack(
+    explanation.brokerName && h("h3", null, explanation.brokerName),
+    h("p", { class: "lead" }, text(explanation.sentence)),
+    explanation.causes?.map(causeNotice),
+    known.length > 0 &&
+      disclosure(common.whyFacts, facts(known.map(([name, value]) => [name, text(value)]))),
+  );
+}
+
+function openWhy(question: Question, title: string): void {
+  const { about, ...query } = question;
+  openDialog({ title, wide: true }, (dialog) => {
+    const view = load<Explanation & { brokers?: Explanation[] }>(dialog, {
+      fetch: (signal) => api.get(`/why/${about}`, { query, signal }),
+      render: (answer) => [
+        (answer.brokers ?? [answer]).map(explain),
+        answer.command && commandLine(answer.command),
+      ],
+    });
+    return view.element;
+  });
+}
+
+export function whyButton(question: Question, small = true): HTMLElement {
+  const name = common.whyOf(subjectOf(question));
+  return button(common.why, () => openWhy(question, name), { icon: "help", small, name });
+}

@@ -1,0 +1,6 @@
+// Every page and its URL.
+
+import type { Route } from "./lib/router";
+
+export const routes: readonly Route[] = [
+];
