@@ -201,6 +201,12 @@ TEST(json, escapes_surrogates_and_halves_of_them)
     EXPECT_ERR(skip_all(SLICE("\"abc\\")), ERR_BODY);
 }
 
+TEST(json, strict_output_has_no_lone_surrogate_whatever_the_bytes)
+{
+    expect_copy("\"\xED\xA0\x80\"", JSON_STRICT, "\"\\u00ed\\u00a0\\u0080\"");
+    expect_copy("\"\xC0\xA2\"", JSON_STRICT, "\"\\u00c0\\u00a2\"");
+}
+
 TEST(json, integer_keys_in_all_three_styles)
 {
     expect_copy("{0:1,'1':[],2:{}}", JSON_RAW, "{0:1,\"1\":[],2:{}}");

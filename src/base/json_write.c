@@ -1,5 +1,7 @@
 #include "base/json.h"
 
+#include "base/utf8.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -67,17 +69,10 @@ static void put_escape(struct json_out *w, uint8_t c)
 /* One code point from well-formed UTF-8; anything else is taken bytewise. */
 static uint32_t code_point(struct slice s, size_t *used)
 {
-    uint8_t c = s.p[0];
-    size_t n = c >= 0xF0 ? 4 : c >= 0xE0 ? 3 : c >= 0xC0 ? 2 : 1;
-    *used = 1;
-    if (n == 1 || n > s.n) return c;
-    uint32_t v = c & (0x7Fu >> n);
-    for (size_t i = 1; i < n; i++) {
-        if ((s.p[i] & 0xC0) != 0x80) return c;
-        v = v << 6 | (s.p[i] & 0x3F);
-    }
-    *used = n;
-    return v;
+    uint32_t v = s.p[0];
+    size_t n = utf8_decode(s, &v);
+    *used = n ? n : 1;
+    return n ? v : s.p[0];
 }
 
 static void put_ascii(struct json_out *w, uint32_t c)
