@@ -94,7 +94,7 @@ void row_flag(struct table *t, bool flag) { add_cell(t, (struct cell){.type = CE
 void row_none(struct table *t) { add_cell(t, (struct cell){.type = CELL_NONE}); }
 size_t table_rows(const struct table *t) { return t->cells.count / t->width; }
 
-static int compare_cells(const struct cell *a, const struct cell *b)
+int cell_compare(const struct cell *a, const struct cell *b)
 {
     if (a->type == CELL_TEXT && b->type == CELL_TEXT) return slice_compare(a->text, b->text);
     if (a->type == CELL_RATE && b->type == CELL_RATE) return (a->rate > b->rate) - (a->rate < b->rate);
@@ -106,7 +106,7 @@ static int by_columns(const void *a, const void *b, void *columns)
 {
     const struct cell *x = a, *y = b;
     int order = 0;
-    for (size_t i = 0; !order && i < *(const size_t *)columns; i++) order = compare_cells(&x[i], &y[i]);
+    for (size_t i = 0; !order && i < *(const size_t *)columns; i++) order = cell_compare(&x[i], &y[i]);
     return order;
 }
 

@@ -76,6 +76,8 @@ void row_rate(struct table *t, double rate);
 void row_flag(struct table *t, bool flag);
 void row_none(struct table *t);
 size_t table_rows(const struct table *t);
+/* Orders two cells of one column, as strcmp() does. */
+int cell_compare(const struct cell *a, const struct cell *b);
 /* By the first `columns` columns. */
 void table_sort(struct table *t, size_t columns);
 
