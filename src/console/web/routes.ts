@@ -1,6 +1,28 @@
 // Every page and its URL.
 
 import type { Route } from "./lib/router";
+import { auditPage } from "./pages/audit";
+import { brokerPage } from "./pages/brokers/configuration";
+import { brokersPage } from "./pages/brokers/list";
+import { clientsPage } from "./pages/clients";
+import { groupDeadLettersPage } from "./pages/dead-letters/group";
+import { deadLettersPage } from "./pages/dead-letters/list";
+import { delayedPage } from "./pages/delayed";
+import { messagePage } from "./pages/message/page";
+import { messagesPage } from "./pages/messages/page";
+import { transactionsPage } from "./pages/transactions";
+import { usersPage } from "./pages/users/page";
 
 export const routes: readonly Route[] = [
+  { path: "/messages", render: messagesPage },
+  { path: "/messages/:topic/:id", render: messagePage },
+  { path: "/dead-letters", render: deadLettersPage },
+  { path: "/dead-letters/:group", render: groupDeadLettersPage },
+  { path: "/delayed", render: delayedPage },
+  { path: "/transactions", render: transactionsPage },
+  { path: "/clients", render: clientsPage },
+  { path: "/brokers", render: brokersPage },
+  { path: "/brokers/:address", render: brokerPage },
+  { path: "/users", render: usersPage },
+  { path: "/audit", render: auditPage },
 ];

@@ -106,6 +106,7 @@ interface ConfirmOptions {
   /** A name that the user must type, for actions that destroy data. */
   typeName?: string;
   fields?: Child;
+  why?: Child;
   action: (values: Values) => Promise<void>;
 }
 
@@ -119,6 +120,7 @@ export function confirmDialog(options: ConfirmOptions): Dialog {
     fields: [h("p", null, options.message), nameField, options.fields],
     submitLabel: options.confirmLabel,
     danger: true,
+    why: options.why,
     submit(values) {
       if (typeName && values.text("confirmation") !== typeName) {
         throw new InputError(common.nameDiffers);

@@ -1,0 +1,49 @@
+// The brokers with their rates and disks, above their replicas.
+
+import { pageHeader } from "../../components/layout";
+import { pagedTable } from "../../components/paged-table";
+import { duration, percent, rate } from "../../components/values";
+import { common } from "../../lib/common.texts";
+import type { Page } from "../../lib/router";
+import { brokerLink, replicasView } from "./replicas";
+import { t } from "./texts";
+
+const REFRESH_MS = 5000;
+const HOUR_MS = 3_600_000;
+
+interface Broker {
+  clusterName: string | null;
+  brokerName: string | null;
+  brokerAddr: string;
+  version: string | null;
+  inTPS: number | null;
+  outTPS: number | null;
+  /** The age of the oldest message; 0 if the broker does not say. */
+  hours: number | null;
+  commitLogDiskRatio: string | null;
+}
+
+export function brokersPage(page: Page): void {
+  const disk = (row: Broker) => percent(parseFloat(row.commitLogDiskRatio ?? ""));
+  const oldest = ({ hours }: Broker) => duration(hours ? hours * HOUR_MS : null);
+  const figure = { numeric: true, optional: true };
+  const list = pagedTable<Broker>(page, {
+    label: t.title,
+    path: "/brokers",
+    field: "brokers",
+    everyMs: REFRESH_MS,
+    columns: [
+      { label: t.address, key: "brokerAddr", cell: (row) => brokerLink(row.brokerAddr) },
+      { label: common.broker, key: "brokerName" },
+      { label: t.cluster, key: "clusterName", optional: true },
+      { label: t.version, key: "version", optional: true },
+      { label: t.inRate, key: "inTPS", ...figure, cell: (row) => rate(row.inTPS) },
+      { label: t.outRate, key: "outTPS", ...figure, cell: (row) => rate(row.outTPS) },
+      { label: t.oldest, key: "hours", ...figure, cell: oldest },
+      { label: t.disk, key: "commitLogDiskRatio", numeric: true, cell: disk },
+    ],
+    empty: { icon: "broker", title: t.empty, hint: t.emptyHint },
+  });
+  const header = pageHeader(page, { title: t.title, description: t.description });
+  page.root.append(header, list.element, replicasView(page, list.refresh));
+}

@@ -1,0 +1,38 @@
+// The connected producers and consumers.
+
+import { excerpt, verbatim } from "../components/excerpt";
+import { pageHeader } from "../components/layout";
+import { pagedTable } from "../components/paged-table";
+import { badge, groupLink, mono } from "../components/values";
+import type { Page } from "../lib/router";
+import { t } from "./clients.texts";
+
+interface Client {
+  kind: "producer" | "consumer";
+  group: string;
+  clientId: string;
+  clientAddr: string | null;
+  language: string | null;
+  version: string | null;
+}
+
+export function clientsPage(page: Page): void {
+  const kind = (row: Client) => badge(t[row.kind], row.kind === "consumer" ? "info" : "neutral");
+  const group = (row: Client) =>
+    row.kind === "consumer" ? groupLink(row.group) : excerpt(row.group);
+  const list = pagedTable<Client>(page, {
+    label: t.title,
+    path: "/clients",
+    field: "clients",
+    columns: [
+      { label: t.id, key: "clientId", cell: (row) => verbatim(row.clientId, "code") },
+      { label: t.kind, key: "kind", cell: kind },
+      { label: t.group, key: "group", cell: group },
+      { label: t.address, key: "clientAddr", optional: true, cell: (row) => mono(row.clientAddr) },
+      { label: t.language, key: "language", optional: true },
+      { label: t.version, key: "version", optional: true },
+    ],
+    empty: { icon: "client", title: t.empty, hint: t.emptyHint },
+  });
+  page.root.append(pageHeader(page, { title: t.title, description: t.description }), list.element);
+}

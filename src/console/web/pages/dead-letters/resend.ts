@@ -1,0 +1,93 @@
+// Resending dead letters: the confirmation, and the progress of the server's operations.
+
+import { button } from "../../components/button";
+import { commandLine } from "../../components/copy";
+import { disclosure, numberField } from "../../components/fields";
+import { confirmDialog } from "../../components/form";
+import { card, progressBar, row } from "../../components/layout";
+import { load, type View } from "../../components/load";
+import { notice } from "../../components/notice";
+import { toastError } from "../../components/toast";
+import { badge, muted, rate, time } from "../../components/values";
+import { api } from "../../lib/api";
+import { common } from "../../lib/common.texts";
+import type { Child } from "../../lib/dom";
+import { formatNumber } from "../../lib/format";
+import type { Page } from "../../lib/router";
+import { ifWritable } from "../../lib/session";
+import { path } from "../../lib/url";
+import { t } from "./texts";
+
+export const DLQ_PREFIX = "%DLQ%";
+
+const DEFAULT_RATE = 100;
+const MAX_RATE = 100_000;
+const POLL_MS = 1000;
+const TONES = { running: "info", done: "ok", failed: "error", cancelled: "neutral" } as const;
+
+interface Operation {
+  id: string;
+  state: keyof typeof TONES;
+  group: string;
+  rate?: number;
+  startTimestamp: number;
+  done: number;
+  total: number | null;
+  error: { message: string; hint: string | null } | null;
+  command: string;
+}
+
+/** Without ids, all dead letters of the group are resent. */
+export function resendDialog(group: string, ids: string[] | null, onStarted: () => void): void {
+  const range = { min: 1, max: MAX_RATE, value: DEFAULT_RATE, required: true };
+  confirmDialog({
+    title: ids ? t.confirmSome(ids.length) : t.confirmAll(group),
+    message: t.consequence,
+    fields: numberField({ name: "rate", label: t.rate, hint: t.rateHint, ...range }),
+    confirmLabel: t.resend,
+    async action(values) {
+      const body = { ...(ids ? { ids } : { all: true }), rate: values.number("rate") };
+      await api.post(path`/dead-letters/${group}/resend`, { body });
+      onStarted();
+    },
+  });
+}
+
+function operationCard(operation: Operation, cancel: () => void, why: Child): HTMLElement {
+  const { state, done, total, error } = operation;
+  const counts = t.progressOf(formatNumber(done), formatNumber(total));
+  const bar = progressBar(t.progress, done, total ?? 0);
+  bar.classList.add(TONES[state]);
+  const stop = state === "running" && ifWritable(button(t.cancel, cancel, { small: true }));
+  const pace = operation.rate !== undefined && [" · ", rate(operation.rate)];
+  return card(
+    { title: t.resendIn(operation.group), actions: stop },
+    row(badge(t[state], TONES[state]), counts, muted(time(operation.startTimestamp), pace)),
+    bar,
+    error && notice("warning", error.message, error.hint, row(why)),
+    state !== "running" && disclosure(common.command, commandLine(operation.command)),
+  );
+}
+
+/**
+ * Shows a group's running resends and its latest one; without a group, all running ones.
+ * `why` gives the buttons for a failed one.
+ */
+export function resendsView(page: Page, group: string | null, why?: () => Child): View {
+  function cancel(id: string): void {
+    api.delete(path`/operations/${id}`).then(view.refresh, toastError);
+  }
+
+  function render({ operations }: { operations: Operation[] }): Child {
+    return operations
+      .filter((operation) => group === null || operation.group === group)
+      .sort((a, b) => b.startTimestamp - a.startTimestamp)
+      .filter(({ state }, index) => state === "running" || (group !== null && index === 0))
+      .map((operation) => operationCard(operation, () => cancel(operation.id), why?.()));
+  }
+
+  const fetch = (signal: AbortSignal) => api.get<{ operations: Operation[] }>("/operations", { signal });
+  const view = load(page, { fetch, render, secondary: true, everyMs: POLL_MS });
+  view.element.classList.add("optional-view");
+  return view;
+}

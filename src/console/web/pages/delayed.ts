@@ -1,0 +1,127 @@
+// Delayed messages that are not yet due, one by one and counted by topic.
+
+import { button } from "../components/button";
+import { confirmDialog, form } from "../components/form";
+import { card, pageHeader } from "../components/layout";
+import { load } from "../components/load";
+import { notice } from "../components/notice";
+import { pagedTable } from "../components/paged-table";
+import { suggestField } from "../components/suggest";
+import { type Column, table, tableState } from "../components/table";
+import { tabs } from "../components/tabs";
+import { toast } from "../components/toast";
+import { link, muted, time, topicLink } from "../components/values";
+import { api } from "../lib/api";
+import { common } from "../lib/common.texts";
+import type { Child } from "../lib/dom";
+import { formatAge, formatNumber } from "../lib/format";
+import type { Page } from "../lib/router";
+import { ifWritable, session } from "../lib/session";
+import { path, withQuery } from "../lib/url";
+import { t } from "./delayed.texts";
+import { idLink, labelColumns, type Listed, messageUrl } from "./message/preview";
+import { t as names } from "./message/texts";
+
+const MAX_LISTED = 500;
+const EMPTY = { icon: "clock", title: t.empty, hint: t.emptyHint } as const;
+
+interface Delayed extends Listed {
+  topic: string;
+  dueTimestamp: number;
+  kind: "timer" | "level";
+  cancellable: boolean;
+}
+
+interface Listing {
+  messages: Delayed[];
+  more: boolean;
+}
+
+interface Count {
+  topic: string;
+  brokerName: string | null;
+  waiting: number | null;
+}
+
+function cancelButton({ topic, msgId, offsetId }: Delayed, refresh: () => void): HTMLElement {
+  const confirm = () =>
+    confirmDialog({
+      title: t.confirm,
+      message: t.consequence(msgId, topic),
+      confirmLabel: t.cancel,
+      async action() {
+        toast(t.cancelled, await api.delete(path`/timers/${topic}/${offsetId}`));
+        refresh();
+      },
+    });
+  return button(t.cancel, confirm, { small: true, name: `${t.cancel} ${msgId}` });
+}
+
+function delayedColumns(refresh: () => void): Column<Delayed>[] {
+  const due = ({ dueTimestamp: ms }: Delayed) => [time(ms), " ", muted(formatAge(ms))];
+  const cancel = (row: Delayed) => row.cancellable && ifWritable(cancelButton(row, refresh));
+  return [
+    { label: names.id, cell: (row) => idLink(messageUrl(row.topic, row.msgId), row.msgId) },
+    { label: common.topic, key: "topic", cell: (row) => topicLink(row.topic) },
+    { label: t.due, key: "dueTimestamp", cell: due },
+    ...labelColumns,
+    { label: t.kind, optional: true, cell: (row) => t[row.kind] },
+    { label: common.actions, actions: true, cell: cancel },
+  ];
+}
+
+function messagesTab(page: Page): Child {
+  const state = tableState("dueTimestamp");
+  const columns = delayedColumns(() => view.refresh());
+  const render = ({ messages: rows, more }: Listing) => [
+    more && notice("info", t.more(formatNumber(rows.length))),
+    !session.readOnly && rows.some((row) => !row.cancellable) && muted(t.cannotCancel),
+    table({ label: t.title, columns, rows, empty: EMPTY, state }),
+  ];
+  function fetch(signal: AbortSignal) {
+    const query = { topic: page.query("topic"), limit: MAX_LISTED };
+    return api.get<Listing>("/timers/messages", { query, signal });
+  }
+  const view = load(page, { fetch, render });
+  const filter = form({
+    fields: suggestField("topics", "topic", {
+      name: "topic",
+      label: common.topic,
+      value: page.query("topic"),
+      attributes: { placeholder: t.allTopics },
+    }),
+    submitLabel: t.show,
+    submit(values) {
+      page.setQuery({ topic: values.text("topic") ?? null });
+      view.refresh();
+    },
+  });
+  filter.classList.add("inline-form");
+  return card({}, filter, view.element);
+}
+
+function countsTab(page: Page): Child {
+  const open = ({ topic }: Count) => link(withQuery("/delayed", { topic }), topic);
+  return pagedTable<Count>(page, {
+    label: t.byTopic,
+    path: "/timers",
+    field: "timers",
+    sort: "-waiting",
+    columns: [
+      { label: common.topic, key: "topic", cell: open },
+      { label: common.broker, key: "brokerName" },
+      { label: t.waiting, key: "waiting", numeric: true },
+    ],
+    empty: EMPTY,
+  }).element;
+}
+
+export function delayedPage(page: Page): void {
+  page.root.append(
+    pageHeader(page, { title: t.title, description: t.description }),
+    tabs(page, t.title, [
+      { id: "messages", label: t.list, render: messagesTab },
+      { id: "topics", label: t.byTopic, render: countsTab },
+    ]),
+  );
+}

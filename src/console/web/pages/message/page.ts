@@ -1,0 +1,131 @@
+// One message: its body, fields, properties and story.
+
+import { button } from "../../components/button";
+import { copyButton } from "../../components/copy";
+import { printable, verbatim } from "../../components/excerpt";
+import { confirmDialog } from "../../components/form";
+import { card, facts, pageHeader, row, stack } from "../../components/layout";
+import { load } from "../../components/load";
+import { emptyState } from "../../components/notice";
+import { toast } from "../../components/toast";
+import * as show from "../../components/values";
+import { whyButton } from "../../components/why";
+import { type Answer, api, ApiError } from "../../lib/api";
+import { common } from "../../lib/common.texts";
+import { type Child, h, replace } from "../../lib/dom";
+import { navigate, type Page } from "../../lib/router";
+import { ifWritable } from "../../lib/session";
+import { path, withQuery } from "../../lib/url";
+import { DLQ_PREFIX, resendDialog } from "../dead-letters/resend";
+import { confirmResume, EXHAUSTED_TOPIC } from "../transactions";
+import { t as transactions } from "../transactions.texts";
+import { bodyView } from "./body";
+import type { Listed } from "./preview";
+import { fetchStory, storyCard } from "./story";
+import { t } from "./texts";
+
+interface Message extends Listed {
+  topic: string;
+  brokerName: string | null;
+  queueId: number;
+  queueOffset: number;
+  commitLogOffset: number;
+  reconsumeTimes: number;
+  bornTimestamp: number;
+  storeTimestamp: number;
+  bornHost: string;
+  storeHost: string;
+  bodySize: number;
+  properties: { name: string; value: string | null }[];
+}
+
+/** The message is null if the broker holds it outside its topic, as it does a delayed one. */
+type Found = Answer & { message: Message | null };
+
+async function fetchMessage(page: Page, signal: AbortSignal): Promise<Found> {
+  const url = path`/topics/${page.param("topic")}/messages/${page.param("id")}`;
+  try {
+    const message = await api.get<Message>(url, { signal });
+    return { ...message, message };
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.status !== 404) throw error;
+    const story = await fetchStory(page, signal).catch(() => null);
+    if (!story?.events.length) throw error;
+    return { command: story.command ?? null, message: null };
+  }
+}
+
+function confirmSendAgain(topic: string, id: string): void {
+  confirmDialog({
+    title: t.sendAgainTitle,
+    message: t.sendAgainText(topic),
+    confirmLabel: t.sendAgain,
+    why: whyButton({ about: "send", topic }),
+    async action() {
+      const url = path`/topics/${topic}/messages/${id}/resend`;
+      const answer = await api.post<{ sent: { msgId: string }[] }>(url, { body: {} });
+      toast([t.sentAgain, answer.sent.map(({ msgId }) => show.messageLink(topic, msgId))], answer);
+    },
+  });
+}
+
+function actionFor({ topic, offsetId, properties }: Message): Child {
+  if (topic === EXHAUSTED_TOPIC) {
+    const origin = properties.find(({ name }) => name === "REAL_TOPIC")?.value;
+    return button(transactions.resume, () => confirmResume(origin ?? topic, offsetId));
+  }
+  const group = topic.startsWith(DLQ_PREFIX) && topic.slice(DLQ_PREFIX.length);
+  const confirm = group
+    ? () => resendDialog(group, [offsetId], () => navigate(path`/dead-letters/${group}`))
+    : () => confirmSendAgain(topic, offsetId);
+  return button(t.sendAgain, confirm, { icon: "send" });
+}
+
+function detailsCard(message: Message): HTMLElement {
+  return card(
+    { title: t.details },
+    facts([
+      [t.id, row(verbatim(message.msgId, "code"), copyButton(message.msgId, t.copyId))],
+      [common.topic, show.topicLink(message.topic)],
+      [t.tag, verbatim(message.tags)],
+      [t.keys, verbatim(message.keys)],
+      [t.size, show.bytes(message.bodySize)],
+      [t.born, show.time(message.bornTimestamp, true)],
+      [t.stored, show.time(message.storeTimestamp, true)],
+      [common.broker, show.text(message.brokerName)],
+      [common.queue, show.number(message.queueId)],
+      [t.offset, show.number(message.queueOffset)],
+      [t.retries, show.number(message.reconsumeTimes)],
+      [t.bornHost, show.mono(message.bornHost)],
+      [t.storeHost, show.mono(message.storeHost)],
+      [t.logOffset, show.number(message.commitLogOffset)],
+      [t.offsetId, show.mono(message.offsetId)],
+    ]),
+  );
+}
+
+function propertiesCard({ properties }: Message): HTMLElement {
+  const list = facts(properties.map(({ name, value }) => [printable(name), verbatim(value)]));
+  return card({ title: t.properties }, properties.length > 0 ? list : show.muted(t.noProperties));
+}
+
+export function messagePage(page: Page): void {
+  const [topic, id] = [page.param("topic"), page.param("id")];
+  const actions = h("span");
+
+  function render({ message }: Found): Child {
+    const hidden = { icon: "clock", title: t.notInTopic, hint: t.notInTopicHint } as const;
+    replace(actions, message && ifWritable(actionFor(message)));
+    const main = message
+      ? [card({ title: t.body }, bodyView(page, topic, id)), detailsCard(message)]
+      : card({}, emptyState(hidden));
+    const side = [storyCard(page), message && propertiesCard(message)];
+    return h("div", { class: "message-columns" }, stack(main), stack(side));
+  }
+
+  const parent = { label: printable(topic), href: withQuery("/messages", { topic }) };
+  page.root.append(
+    pageHeader(page, { title: t.title, parent, actions }),
+    load(page, { fetch: (signal) => fetchMessage(page, signal), render }).element,
+  );
+}

@@ -1,0 +1,52 @@
+// The parts that every table of messages has: a preview of the body, and the body below the row.
+
+import { linkButton } from "../../components/button";
+import { excerpt } from "../../components/excerpt";
+import { expander } from "../../components/expander";
+import type { Column } from "../../components/table";
+import { link } from "../../components/values";
+import { type Child, h } from "../../lib/dom";
+import type { Maybe } from "../../lib/format";
+import type { Page } from "../../lib/router";
+import { path } from "../../lib/url";
+import { bodyView } from "./body";
+import { t } from "./texts";
+
+export interface Listed {
+  msgId: string;
+  offsetId: string;
+  tags: Maybe<string>;
+  keys: Maybe<string>;
+}
+
+export function messageUrl(topic: string, id: string): string {
+  return path`/messages/${topic}/${id}`;
+}
+
+/** Shows the end of the id, where the ids of one producer differ. */
+export function idLink(href: string, id: string): HTMLElement {
+  const element = link(href, excerpt(id, "code"));
+  element.className = "message-id";
+  return element;
+}
+
+export function expanderColumn(page: Page, topic: string, onOpen?: () => void): Column<Listed> {
+  function panel(owner: Page, { offsetId }: Listed): Child {
+    onOpen?.();
+    const open = linkButton(t.open, messageUrl(topic, offsetId), { small: true });
+    // Several panels can be open, so their views stay out of the URL.
+    return bodyView({ ...owner, setQuery: () => undefined }, topic, offsetId, open);
+  }
+  const cell = (row: Listed) => expander(page, t.expand(row.msgId), (owner) => panel(owner, row));
+  return { label: t.details, actions: true, cell };
+}
+
+export const labelColumns: readonly Column<Listed>[] = [
+  { label: t.tag, optional: true, cell: (row) => excerpt(row.tags) },
+  { label: t.keys, optional: true, cell: (row) => excerpt(row.keys) },
+];
+
+/** Makes the cell take the width that the other columns leave. */
+export function filling(content: Child): HTMLElement {
+  return h("div", { class: "fill" }, content);
+}

@@ -1,0 +1,57 @@
+// One answer of `message browse`, and the columns that show its messages.
+
+import { excerpt } from "../../components/excerpt";
+import type { Column } from "../../components/table";
+import { badge, bytes, time } from "../../components/values";
+import { type Answer, api } from "../../lib/api";
+import { h } from "../../lib/dom";
+import type { Page } from "../../lib/router";
+import { path, type Query } from "../../lib/url";
+import * as preview from "../message/preview";
+import { t as names } from "../message/texts";
+import { t } from "./texts";
+
+export interface Row extends preview.Listed {
+  brokerName: string;
+  queueId: number;
+  queueOffset: number;
+  storeTimestamp: number;
+  bodySize: number;
+  /** Null for a binary body. */
+  preview: string | null;
+}
+
+export interface Batch extends Answer {
+  messages: Row[];
+  /** Continues towards newer messages. `more` says whether there are any now. */
+  cursor: string | null;
+  more: boolean;
+  olderCursor: string | null;
+  scanned: number | null;
+}
+
+export function fetchBatch(topic: string, query: Query, signal: AbortSignal): Promise<Batch> {
+  return api.get<Batch>(path`/topics/${topic}/messages`, { query, signal });
+}
+
+/** Returns the named parameters of the page's URL, which the API knows by the same names. */
+export function parameters(page: Page, ...wanted: string[]): Query {
+  return Object.fromEntries(wanted.map((name) => [name, page.query(name)]));
+}
+
+export function messageColumns(page: Page, topic: string, onOpen?: () => void): Column<Row>[] {
+  const position = (row: Row) =>
+    h("span", { class: "nowrap", title: row.brokerName }, `${row.queueId} / ${row.queueOffset}`);
+  const body = (row: Row) =>
+    preview.filling(row.preview === null ? badge(t.binary) : excerpt(row.preview, "code"));
+  const id = (row: Row) => preview.idLink(preview.messageUrl(topic, row.offsetId), row.msgId);
+  return [
+    preview.expanderColumn(page, topic, onOpen),
+    { label: names.id, cell: id },
+    { label: names.stored, optional: true, cell: (row) => time(row.storeTimestamp, true) },
+    { label: t.position, optional: true, cell: position },
+    ...preview.labelColumns,
+    { label: names.body, cell: body },
+    { label: names.size, numeric: true, optional: true, cell: (row) => bytes(row.bodySize) },
+  ];
+}

@@ -1,0 +1,50 @@
+// The message browser, and the choice of a topic that comes before it.
+
+import { linkButton } from "../../components/button";
+import { pageHeader } from "../../components/layout";
+import { pagedTable } from "../../components/paged-table";
+import { link, rate } from "../../components/values";
+import { common } from "../../lib/common.texts";
+import type { Page } from "../../lib/router";
+import { withQuery } from "../../lib/url";
+import { searchResults } from "./results";
+import { searchCard } from "./search";
+import { liveTail } from "./tail";
+import { t } from "./texts";
+
+interface Topic {
+  topic: string;
+  type: string | null;
+  messages: number | null;
+  inTps: number | null;
+}
+
+function topicChooser(page: Page): HTMLElement {
+  const browse = ({ topic }: Topic) => link(withQuery("/messages", { topic }), topic);
+  return pagedTable<Topic>(page, {
+    label: t.topics,
+    path: "/topics",
+    field: "topics",
+    columns: [
+      { label: common.topic, key: "topic", cell: browse },
+      { label: t.type, key: "type", optional: true },
+      { label: t.count, key: "messages", numeric: true },
+      { label: t.rate, key: "inTps", numeric: true, cell: (row) => rate(row.inTps) },
+    ],
+    empty: { title: t.noTopics, hint: t.noTopicsHint, action: linkButton(t.toTopics, "/topics") },
+  }).element;
+}
+
+export function messagesPage(page: Page): void {
+  const topic = page.query("topic");
+  if (!topic) {
+    const header = pageHeader(page, { title: t.title, description: t.chooseTopic });
+    page.root.append(header, topicChooser(page));
+    return;
+  }
+  page.root.append(
+    pageHeader(page, { title: t.title, description: t.description }),
+    searchCard(page),
+    page.query("live") ? liveTail(page, topic) : searchResults(page, topic),
+  );
+}

@@ -1,0 +1,130 @@
+// The entries of all ACLs, and the dialogs that add, change and delete one.
+
+import { button } from "../../components/button";
+import { InputError } from "../../components/error";
+import { excerpt, printable, verbatim } from "../../components/excerpt";
+import { checkField, selectField, textField } from "../../components/fields";
+import { confirmDialog, formDialog } from "../../components/form";
+import { row } from "../../components/layout";
+import { pagedTable } from "../../components/paged-table";
+import { suggestField } from "../../components/suggest";
+import { toast } from "../../components/toast";
+import { badge, muted } from "../../components/values";
+import { api } from "../../lib/api";
+import { common } from "../../lib/common.texts";
+import { type Child, h } from "../../lib/dom";
+import type { Page } from "../../lib/router";
+import { actionNames, t } from "./texts";
+
+interface Permission {
+  subject: string;
+  resource: string;
+  actions: string;
+  decision: "Allow" | "Deny";
+  sourceIps: string | null;
+  brokerName: string | null;
+}
+
+const SUBJECT_PREFIX = "User:";
+
+/** The prefix keeps a name that has a colon in one piece. */
+export function subjectOf(username: string): string {
+  return SUBJECT_PREFIX + username;
+}
+
+function usernameOf({ subject }: Permission): string {
+  return subject.startsWith(SUBJECT_PREFIX) ? subject.slice(SUBJECT_PREFIX.length) : subject;
+}
+
+function nameOf(entry: Permission, text: (resource: string, user: string) => string): string {
+  return printable(text(entry.resource, usernameOf(entry)));
+}
+
+function permissionFields(entry: Permission | null): Child {
+  const chosen = entry?.actions.split(",") ?? [];
+  const boxes = Object.entries(actionNames).map(([value, label]) =>
+    checkField({ name: "actions", label, value, checked: chosen.includes(value) }),
+  );
+  const choices = (["Allow", "Deny"] as const).map((choice) => [choice, t[choice]] as const);
+  return [
+    !entry && [
+      suggestField("users", "username", { name: "user", label: t.user, required: true }),
+      textField({ name: "resources", label: t.resources, hint: t.resourcesHint, required: true }),
+    ],
+    h("fieldset", { class: "choices" }, h("legend", null, t.actions), boxes),
+    selectField({ name: "decision", label: t.decision, value: entry?.decision, choices }),
+    textField({ name: "sourceIp", label: t.sources, hint: t.sourcesHint, value: entry?.sourceIps }),
+  ];
+}
+
+/** Adds an entry, or replaces the given one. */
+function editPermission(entry: Permission | null, refresh: () => void): void {
+  formDialog({
+    title: entry ? nameOf(entry, t.editPermission) : t.addPermission,
+    fields: permissionFields(entry),
+    submitLabel: common.save,
+    async submit(values) {
+      if (!values.checked("actions")) throw new InputError(t.chooseAction);
+      const body = {
+        subject: entry?.subject ?? subjectOf(values.text("user") ?? ""),
+        resources: entry?.resource ?? values.text("resources"),
+        actions: values.all("actions").join(","),
+        decision: values.text("decision"),
+        sourceIp: values.text("sourceIp"),
+      };
+      toast(t.permissionSaved, await api.post("/permissions", { body }));
+      refresh();
+    },
+  });
+}
+
+function deletePermission(entry: Permission, refresh: () => void): void {
+  confirmDialog({
+    title: nameOf(entry, t.deletePermission),
+    message: t.deletePermissionText,
+    confirmLabel: common.delete,
+    async action() {
+      const query = { subject: entry.subject, resources: entry.resource };
+      toast(t.permissionDeleted, await api.delete("/permissions", { query }));
+      refresh();
+    },
+  });
+}
+
+export function permissionsTab(page: Page): Child {
+  const refresh = () => list.refresh();
+  function actions(entry: Permission): Child {
+    const look = { kind: "quiet", iconOnly: true, small: true } as const;
+    const edit = () => editPermission(entry, refresh);
+    const remove = () => deletePermission(entry, refresh);
+    return row(
+      button(nameOf(entry, t.editPermission), edit, { ...look, icon: "edit" }),
+      button(nameOf(entry, t.deletePermission), remove, { ...look, icon: "trash" }),
+    );
+  }
+  const granted = (entry: Permission) => row(entry.actions.split(",").map((name) => badge(name)));
+  const decision = (entry: Permission) =>
+    badge(t[entry.decision], entry.decision === "Allow" ? "ok" : "error");
+  const sources = ({ sourceIps }: Permission) =>
+    sourceIps ? verbatim(sourceIps, "code") : muted(t.anySource);
+  const add = () => editPermission(null, refresh);
+  const list = pagedTable<Permission>(page, {
+    label: t.permissions,
+    path: "/permissions",
+    field: "permissions",
+    prefix: "acl.",
+    sort: "subject",
+    toolbar: button(t.addPermission, add, { kind: "primary", icon: "plus" }),
+    columns: [
+      { label: t.user, key: "subject", cell: (entry) => excerpt(usernameOf(entry)) },
+      { label: t.resource, key: "resource", cell: (entry) => verbatim(entry.resource, "code") },
+      { label: t.actions, cell: granted },
+      { label: t.decision, key: "decision", cell: decision },
+      { label: t.sources, cell: sources },
+      { label: common.broker, key: "brokerName", optional: true },
+      { label: common.actions, actions: true, cell: actions },
+    ],
+    empty: { icon: "user", title: t.noPermissions, hint: t.noPermissionsHint },
+  });
+  return list.element;
+}
