@@ -9,6 +9,7 @@ room(admin
     broker/broker.c
     broker/care.c
     broker/config.c
+    broker/config_help.c
     broker/container.c
     broker/controller.c
     broker/engine.c

@@ -24,4 +24,8 @@ int64_t kv_number(const struct kv_table *t, const char *key);
 /* exportMetadataInRocksDB, and rocksDBConfigToJson with a path. */
 void broker_read_rocksdb(struct job *j);
 
+/* Adds the columns live, default and help to a table of brokerAddr, key and value, which was read
+ * from j->replies. */
+void broker_describe_config(struct job *j, struct table *t);
+
 #endif

@@ -79,6 +79,7 @@ static void on_config(struct job *j)
     struct table *t = read_configs(j);
     if (key.n) keep_key(t, key);
     table_sort(t, 2);
+    if (param_has(j->params, "describe")) broker_describe_config(j, t);
     if (key.n && !table_rows(t) && !j->failures.list.count) {
         job_fail(j, err_new(ERR_NOT_FOUND,
             "no broker has a key \"%.*s\"; 'skylark admin broker config get' lists the keys",
@@ -117,6 +118,8 @@ static void diff_config(struct job *j) { job_all_brokers(j, ask_diff); }
 static const struct param get_params[] = {BROKER_OR_CLUSTER, {.name = NULL}};
 static const struct param short_get_params[] = {
     {"key", NULL, PARAM_MORE, "KEY", NULL},
+    {"describe", NULL, PARAM_SWITCH, NULL,
+     "Add each key's default, its meaning, and whether it can change while running."},
     {"cluster", NULL, PARAM_VALUE, "CLUSTER", "Only the brokers of this cluster."},
     {.name = NULL},
 };
