@@ -11,6 +11,9 @@
 
 #define API_PREFIX "/api/v1"
 
+/* Further calls get 429 while so many commands are running. */
+enum { API_CALLS_MAX = 32 };
+
 struct api;
 
 /* What the pointers refer to outlives the API. */

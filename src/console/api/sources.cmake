@@ -1,3 +1,20 @@
 # Included by ../CMakeLists.txt. Paths are relative to src/console.
-set(API_SOURCES)
+set(API_SOURCES
+  api/api.c
+  api/invocation.c
+  api/list.c
+  api/openapi.c
+  api/operations.c
+  api/reply.c
+  api/request.c
+  api/route.c
+  api/routes_access.c
+  api/routes_cluster.c
+  api/routes_groups.c
+  api/routes_messages.c
+  api/routes_own.c
+  api/routes_topics.c
+  api/schema.c
+  api/shape.c
+  api/value.c)
 set(API_TESTS)

@@ -1,0 +1,175 @@
+#include "console/api/api.h"
+
+#include "console/api/invocation.h"
+#include "console/api/openapi.h"
+#include "console/api/operations.h"
+#include "console/api/reply.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct api {
+    struct api_options options;
+    struct list calls;
+    size_t call_count;
+    struct api_operations operations;
+};
+
+/* A request whose command is running. */
+struct api_call {
+    struct list_node node;
+    struct api *api;
+    struct http_call *http;
+    struct api_input input;
+    struct admin_credentials credentials;
+    struct buf command; /* The shown line. */
+    struct admin_run *run;
+};
+
+static void free_call(struct api_call *call)
+{
+    list_remove(&call->node);
+    call->api->call_count--;
+    admin_run_free(call->run);
+    api_input_done(&call->input);
+    buf_done(&call->command);
+    explicit_bzero(&call->credentials, sizeof call->credentials);
+    free(call);
+}
+
+struct api *api_new(const struct api_options *o)
+{
+    struct api *api = must_zero(sizeof *api);
+    api->options = *o;
+    list_init(&api->calls);
+    api_operations_init(&api->operations, o->loop);
+    return api;
+}
+
+void api_free(struct api *api)
+{
+    if (!api) return;
+    LIST_EACH(&api->calls, node) {
+        free_call(LIST_OWNER(node, struct api_call, node));
+    }
+    api_operations_done(&api->operations);
+    free(api);
+}
+
+/* --- Commands --- */
+
+static struct admin_run_request prepare_run(struct api_call *call, const char *command,
+                                            void (*done)(void *ctx, struct admin_run *run))
+{
+    const struct api_options *o = &call->api->options;
+    struct admin_run_request run = {
+        .options = {.loop = o->loop,
+                    .namesrv = slice_text(o->namesrv),
+                    .tls = o->tls,
+                    .credentials = call->credentials},
+        .done = done,
+        .ctx = call,
+    };
+    api_invocation_fill(&call->input, command, &run);
+    return run;
+}
+
+static void on_done(void *ctx, struct admin_run *run)
+{
+    struct api_call *call = ctx;
+    api_send_result(call->http, &call->input, run, buf_slice(&call->command));
+    free_call(call);
+}
+
+static void start_command(struct api_call *call)
+{
+    struct admin_run_request run = prepare_run(call, call->input.route->command, on_done);
+    if (call->input.route->kind != API_BACKGROUND) {
+        call->run = admin_run_start(&run);
+        return;
+    }
+    api_operations_start(&call->api->operations, call->http, &call->input, &run,
+                         buf_slice(&call->command));
+    free_call(call);
+}
+
+/* A user may have the right to change what they may not read, so a refused probe decides nothing.
+ */
+static void on_probed(void *ctx, struct admin_run *run)
+{
+    struct api_call *call = ctx;
+    enum admin_error_kind kind = admin_run_result(run)->error.kind;
+    bool must_exist = call->input.route->probe.must_exist;
+    bool is_as_needed = kind == (must_exist ? ADMIN_ERROR_NONE : ADMIN_ERROR_NOT_FOUND);
+    if (is_as_needed || kind == ADMIN_ERROR_RIGHTS) {
+        admin_run_free(run);
+        call->run = NULL;
+        start_command(call);
+    } else if (kind != ADMIN_ERROR_NONE) {
+        on_done(call, run);
+    } else {
+        struct admin_error exists = {ADMIN_ERROR_EXISTS, SLICE("this name exists already"),
+                                     SLICE("choose another name, or edit the existing one")};
+        struct api_error error = api_error_of(&exists);
+        api_send_error(call->http, &error, buf_slice(&call->command));
+        free_call(call);
+    }
+}
+
+/* Takes `input`. */
+static void start_call(struct api *api, struct http_call *http, struct api_input *input,
+                       const struct admin_credentials *credentials)
+{
+    struct api_call *call = must_zero(sizeof *call);
+    *call = (struct api_call){
+        .api = api, .http = http, .input = *input, .credentials = *credentials};
+    list_add(&api->calls, &call->node);
+    api->call_count++;
+    api_invocation_print(&call->input, &api->options, &call->command);
+    const char *probe = input->route->probe.command;
+    if (!probe) {
+        start_command(call);
+        return;
+    }
+    /* The request's body is gone when the probe ends. */
+    assert(!api_route_has(input->route, API_IN_BODY));
+    struct admin_run_request run = prepare_run(call, probe, on_probed);
+    call->run = admin_run_start(&run);
+}
+
+/* --- Dispatch --- */
+
+/* Takes `e`. */
+static void refuse(struct http_call *call, const struct api_input *input, err_t e)
+{
+    if (input->status == 405) http_add_header(call, "Allow", slice_text(input->allow));
+    api_reply_error(call, input->status, api_error_code(input->status), err_text(e));
+    err_free(e);
+}
+
+static void send_openapi(const struct api *api, struct http_call *call)
+{
+    struct api_document document;
+    api_openapi_write(&api->options, api_document_begin(&document));
+    api_document_send(&document, call, 200);
+}
+
+void api_serve(struct api *api, struct http_call *call, const struct api_request *request)
+{
+    struct api_input input;
+    err_t e = api_input_read(request, &input);
+    if (e) {
+        refuse(call, &input, e);
+    } else if (input.route->kind == API_OPENAPI) {
+        send_openapi(api, call);
+    } else if (!input.route->command) {
+        api_operations_serve(&api->operations, call, &input, request->credentials->access_key);
+    } else if (api->call_count >= API_CALLS_MAX) {
+        http_add_header(call, "Retry-After", SLICE("1"));
+        api_reply_error(call, 429, "TOO_MANY_REQUESTS", "too many calls are under way; try again");
+    } else {
+        start_call(api, call, &input, request->credentials);
+        return;
+    }
+    api_input_done(&input);
+}

@@ -1,0 +1,188 @@
+#include "console/api/invocation.h"
+
+#include "base/utf8.h"
+
+#include <ctype.h>
+
+#define DEFAULT_NAMESRV "127.0.0.1:9876"
+
+enum { LINE_MAX_BYTES = 128 << 10 };
+
+/* --- Values --- */
+
+static const struct param *find_option(const struct param *table, const char *name)
+{
+    for (; table && table->name; table++) {
+        if (!strcmp(table->name, name)) return table;
+    }
+    return NULL;
+}
+
+/* Returns the param that gets the argument; NULL if none does, or if it is a switch that is off. */
+static const struct param *receiver(const struct api_route *route, const struct api_argument *a)
+{
+    const struct param *option = api_param_option(route, a->param);
+    bool is_off = option && option->kind == PARAM_SWITCH && slice_eq(a->value, SLICE("false"));
+    return is_off ? NULL : option;
+}
+
+void api_invocation_fill(struct api_input *input, const char *command,
+                         struct admin_run_request *out)
+{
+    const struct api_route *route = input->route;
+    const struct param *table = admin_describe_command(command).params;
+    struct admin_value *values =
+        arena_take(&input->arena, (input->arguments.count + 1) * sizeof *values);
+    size_t count = 0;
+    for (size_t i = 0; i < input->arguments.count; i++) {
+        const struct api_argument *argument = &input->arguments.items[i];
+        const struct param *option = receiver(route, argument);
+        if (argument->param->is_broker) out->options.broker = argument->value;
+        if (option && find_option(table, option->name))
+            values[count++] = (struct admin_value){option->name, argument->value};
+    }
+    if (route->fixed_option && !strcmp(command, route->command))
+        values[count++] = (struct admin_value){route->fixed_option, slice_text(route->fixed_value)};
+    out->command = command;
+    out->values = values;
+    out->value_count = count;
+}
+
+/* --- Quoting --- */
+
+/* Control characters, and those that reorder or break the line that shows them. */
+static bool is_unsafe(uint32_t c)
+{
+    return c < 0x20 || (c >= 0x7f && c <= 0x9f) || c == 0x61c || (c >= 0x200b && c <= 0x200f) ||
+           (c >= 0x2028 && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069) || c == 0xfeff;
+}
+
+/* Returns the length of the start of `text` that can stand between single quotes. */
+static size_t quotable_length(struct slice text)
+{
+    size_t length = 0, n;
+    uint32_t c;
+    while ((n = utf8_decode(slice_skip(text, length), &c)) && c != '\'' && !is_unsafe(c)) {
+        length += n;
+    }
+    return length;
+}
+
+static bool is_plain(struct slice word)
+{
+    for (size_t i = 0; i < word.n; i++) {
+        if (word.p[i] >= 0x80 || !(isalnum(word.p[i]) || strchr("%+,-./:@_", word.p[i])))
+            return false;
+    }
+    return word.n > 0;
+}
+
+/* Not every sh has $'...'. A command substitution drops a final newline, so that one is taken from
+ * the default IFS: space, tab, newline. */
+static void put_special_byte(struct buf *out, uint8_t c)
+{
+    if (c == '\'')
+        buf_put_text(out, "\\'");
+    else if (c == '\n')
+        buf_put_text(out, "\"${IFS#??}\"");
+    else
+        buf_printf(out, "\"$(printf '\\%03o')\"", c);
+}
+
+void api_shell_quote(struct buf *out, struct slice word)
+{
+    if (is_plain(word) || !word.n) {
+        buf_put_slice(out, word.n ? word : SLICE("''"));
+        return;
+    }
+    while (word.n) {
+        size_t n = quotable_length(word);
+        if (n)
+            buf_printf(out, "'%.*s'", SLICE_ARG(slice_of(word.p, n)));
+        else
+            put_special_byte(out, word.p[0]);
+        word = slice_skip(word, n ? n : 1);
+    }
+}
+
+/* --- The line --- */
+
+struct line {
+    struct buf options, words;
+    bool has_dashed_word;
+};
+
+static void put_word(struct buf *out, struct slice word)
+{
+    buf_put_u8(out, ' ');
+    api_shell_quote(out, word);
+}
+
+static const char *concealment(const struct api_route *route, const struct admin_run_request *run,
+                               const struct admin_value *value)
+{
+    for (const struct api_param *p = route->params; p && p->name; p++) {
+        const struct param *option = p->conceal ? api_param_option(route, p) : NULL;
+        if (option && !strcmp(option->name, value->name))
+            return p->conceal(run->values, run->value_count, value->value);
+    }
+    return NULL;
+}
+
+/* A replacement that starts with a dash is an option, whatever it replaces. */
+static void add_to_line(struct line *line, const struct param *option, struct slice value,
+                        const char *replacement)
+{
+    if (replacement) {
+        buf_printf(*replacement == '-' ? &line->options : &line->words, " %s", replacement);
+    } else if (param_is_word(option)) {
+        line->has_dashed_word |= slice_starts(value, SLICE("-"));
+        put_word(&line->words, value);
+    } else {
+        buf_printf(&line->options, " --%s", option->name);
+        if (option->kind != PARAM_SWITCH) put_word(&line->options, value);
+    }
+}
+
+static void add_servers(struct buf *out, const struct api_options *options, struct slice broker)
+{
+    if (broker.p) {
+        buf_put_text(out, " -b");
+        put_word(out, broker);
+    }
+    if (strcmp(options->namesrv, DEFAULT_NAMESRV) != 0) {
+        buf_put_text(out, " -n");
+        put_word(out, slice_text(options->namesrv));
+    }
+    if (options->tls) buf_put_text(out, " --tls");
+}
+
+static void put_arguments(const struct line *line, struct buf *out)
+{
+    if (!line->has_dashed_word) buf_put_slice(out, buf_slice(&line->words));
+    buf_put_slice(out, buf_slice(&line->options));
+    if (line->has_dashed_word) buf_printf(out, " --%.*s", SLICE_ARG(buf_slice(&line->words)));
+}
+
+void api_invocation_print(struct api_input *input, const struct api_options *options,
+                          struct buf *out)
+{
+    const struct api_route *route = input->route;
+    struct admin_run_request run = {NULL};
+    struct line line = {BUF_EMPTY, BUF_EMPTY, false};
+    api_invocation_fill(input, route->command, &run);
+    for (const struct param *p = admin_describe_command(run.command).params; p && p->name; p++) {
+        for (const struct admin_value *v = run.values; v < run.values + run.value_count; v++) {
+            if (!strcmp(v->name, p->name))
+                add_to_line(&line, p, v->value, concealment(route, &run, v));
+        }
+    }
+    add_servers(&line.options, options, run.options.broker);
+    buf_printf(out, "skylark admin %s", run.command);
+    if (line.options.n + line.words.n > LINE_MAX_BYTES)
+        buf_put_text(out, " --help");
+    else
+        put_arguments(&line, out);
+    buf_done(&line.options);
+    buf_done(&line.words);
+}

@@ -1,0 +1,148 @@
+#include "console/api/list.h"
+
+#include "base/printable.h"
+#include "base/utf8.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+
+struct table *api_list_find(const struct outcome *outcome, const char *name)
+{
+    for (size_t i = outcome->items.count; i-- > 0;) {
+        const struct outcome_item *item = &outcome->items.items[i];
+        if (item->type == ITEM_TABLE && slice_eq(item->name, slice_text(name))) return item->table;
+    }
+    return NULL;
+}
+
+/* --- Selection --- */
+
+/* Uses memmem() for its linear time: both texts come from strangers. */
+static bool contains(struct slice text, struct slice lowercase_part, struct buf *scratch)
+{
+    if (text.n < lowercase_part.n) return false;
+    buf_clear(scratch);
+    uint8_t *lowercase = buf_take(scratch, text.n);
+    for (size_t i = 0; i < text.n; i++) {
+        lowercase[i] = (uint8_t)tolower(text.p[i]);
+    }
+    return memmem(lowercase, text.n, lowercase_part.p, lowercase_part.n) != NULL;
+}
+
+/* Stores the matching rows in `out`, and returns their number. */
+static size_t search_rows(const struct table *table, struct slice search, const struct cell **out)
+{
+    struct buf part = BUF_EMPTY, scratch = BUF_EMPTY;
+    size_t count = 0;
+    for (size_t i = 0; i < search.n; i++) {
+        buf_put_u8(&part, (uint8_t)tolower(search.p[i]));
+    }
+    for (size_t i = 0; i < table_rows(table); i++) {
+        const struct cell *row = &table->cells.items[i * table->width];
+        bool matches = !search.n;
+        for (size_t k = 0; !matches && k < table->width; k++) {
+            matches = row[k].type == CELL_TEXT && contains(row[k].text, buf_slice(&part), &scratch);
+        }
+        if (matches) out[count++] = row;
+    }
+    buf_done(&part);
+    buf_done(&scratch);
+    return count;
+}
+
+struct order {
+    size_t column;
+    int direction;
+};
+
+/* Equal rows keep the command's order, so that pages do not overlap. */
+static int compare_rows(const void *a, const void *b, void *ctx)
+{
+    const struct order *order = ctx;
+    const struct cell *x = *(const struct cell *const *)a + order->column;
+    const struct cell *y = *(const struct cell *const *)b + order->column;
+    int result = (x->type == CELL_NONE) - (y->type == CELL_NONE);
+    if (!result) result = order->direction * cell_compare(x, y);
+    return result ? result : (x > y) - (x < y);
+}
+
+static void sort_rows(const struct table *table, const struct api_selection *selection,
+                      const struct cell **rows, size_t count)
+{
+    struct order order = {0, selection->is_descending ? -1 : 1};
+    for (; order.column < table->width; order.column++) {
+        if (slice_eq(selection->sort, slice_text(table->columns[order.column].name)))
+            qsort_r(rows, count, sizeof(const struct cell *), compare_rows, &order);
+    }
+}
+
+size_t api_list_select(struct table *table, const struct api_selection *selection)
+{
+    const struct cell **rows = must_alloc((table_rows(table) + 1) * sizeof(const struct cell *));
+    size_t total = search_rows(table, selection->search, rows);
+    sort_rows(table, selection, rows, total);
+    size_t size = selection->page_size ? (size_t)selection->page_size : total;
+    uint64_t first = (uint64_t)(selection->page - 1) * size;
+    struct buf page = BUF_EMPTY;
+    for (uint64_t i = first; i < total && i < first + size; i++) {
+        buf_put(&page, rows[i], table->width * sizeof(struct cell));
+    }
+    if (page.n) memcpy(table->cells.items, page.p, page.n);
+    table->cells.count = page.n / sizeof(struct cell);
+    buf_done(&page);
+    free(rows);
+    return total;
+}
+
+/* --- CSV --- */
+
+/* Spreadsheets skip leading blanks, and some accept the full-width forms of these signs. */
+static bool starts_formula(struct slice text)
+{
+    uint32_t c = 0;
+    size_t n;
+    while ((n = utf8_decode(text, &c)) && (c == ' ' || c == '"' || c == 0xa0 || c == 0x3000)) {
+        text = slice_skip(text, n);
+    }
+    if (c >= 0xff01 && c <= 0xff5e) c -= 0xff01 - '!';
+    return n && (c < ' ' || c == '=' || c == '+' || c == '-' || c == '@');
+}
+
+static void put_text(struct buf *out, struct slice text)
+{
+    buf_put_text(out, starts_formula(text) ? "\"'" : "\"");
+    while (text.n) {
+        uint32_t c;
+        size_t n = utf8_decode(text, &c);
+        if (n && c == '"') buf_put_u8(out, '"');
+        buf_put_slice(out, n && c ? slice_of(text.p, n) : SLICE("\xef\xbf\xbd"));
+        text = slice_skip(text, n ? n : 1);
+    }
+    buf_put_u8(out, '"');
+}
+
+static void put_cell(struct buf *out, const struct cell *cell)
+{
+    char time[TIME_TEXT_MAX];
+    switch (cell->type) {
+    case CELL_NONE: break;
+    case CELL_TEXT: put_text(out, cell->text); break;
+    case CELL_NUMBER: buf_put_i64_text(out, cell->number); break;
+    case CELL_RATE: buf_printf(out, "%.10g", cell->rate); break;
+    case CELL_FLAG: buf_put_text(out, cell->number ? "true" : "false"); break;
+    case CELL_TIME:
+        if (cell->number > 0) buf_put_text(out, time_text(cell->number, time));
+        break;
+    }
+}
+
+void api_list_write_csv(const struct table *table, struct buf *out)
+{
+    for (size_t i = 0; i < table->width; i++) {
+        buf_printf(out, "%s%s", table->columns[i].name, i + 1 < table->width ? "," : "\r\n");
+    }
+    for (size_t i = 0; i < table->cells.count; i++) {
+        put_cell(out, &table->cells.items[i]);
+        buf_put_text(out, (i + 1) % table->width ? "," : "\r\n");
+    }
+}

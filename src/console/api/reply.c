@@ -1,0 +1,164 @@
+#include "console/api/reply.h"
+
+#include "console/api/list.h"
+
+#include <ctype.h>
+
+enum { FILE_NAME_MAX = 128 };
+
+void api_put_text(struct json_out *w, const char *name, struct slice text)
+{
+    json_put_key(w, slice_text(name));
+    json_put_text(w, text);
+}
+
+void api_put_number(struct json_out *w, const char *name, int64_t number)
+{
+    json_put_key(w, slice_text(name));
+    json_put_i64(w, number);
+}
+
+/* The strict style escapes all but ASCII, so the document is valid whatever bytes a text has. */
+struct json_out *api_document_begin(struct api_document *document)
+{
+    document->text = BUF_EMPTY;
+    json_out_init(&document->w, &document->text, JSON_STRICT);
+    json_put_object(&document->w);
+    return &document->w;
+}
+
+void api_document_send(struct api_document *document, struct http_call *call, int status)
+{
+    json_put_object_end(&document->w);
+    buf_put_u8(&document->text, '\n');
+    http_reply(call, status, "application/json", buf_slice(&document->text));
+    buf_done(&document->text);
+}
+
+/* --- Errors --- */
+
+struct api_error api_error_of(const struct admin_error *error)
+{
+    static const char check_cluster[] = "check that the name servers and brokers are running";
+    static const struct {
+        int status;
+        const char *code;
+        const char *hint; /* Replaces the command's. */
+    } kinds[] = {
+        [ADMIN_ERROR_VALUE] = {409, "INVALID_VALUE"},
+        [ADMIN_ERROR_LOGIN] = {401, "UNAUTHORIZED", "log in as a user of the cluster"},
+        [ADMIN_ERROR_RIGHTS] = {403, "FORBIDDEN", "a Super user can grant the permission"},
+        [ADMIN_ERROR_NOT_FOUND] = {404, "NOT_FOUND"},
+        [ADMIN_ERROR_EXISTS] = {409, "ALREADY_EXISTS"},
+        [ADMIN_ERROR_REFUSED] = {409, "REFUSED"},
+        [ADMIN_ERROR_NOT_SUPPORTED] = {501, "NOT_SUPPORTED",
+                                       "some features need Skylark brokers"},
+        [ADMIN_ERROR_BAD_ANSWER] = {502, "BAD_ANSWER"},
+        [ADMIN_ERROR_UNAVAILABLE] = {503, "UNAVAILABLE", check_cluster},
+        [ADMIN_ERROR_TIMEOUT] = {504, "TIMEOUT", check_cluster},
+    };
+    const char *hint = kinds[error->kind].hint;
+    return (struct api_error){kinds[error->kind].status, kinds[error->kind].code, error->message,
+                              hint ? slice_text(hint) : error->hint};
+}
+
+const char *api_error_code(int status)
+{
+    switch (status) {
+    case 404: return "NOT_FOUND";
+    case 405: return "METHOD_NOT_ALLOWED";
+    case 413: return "TOO_LARGE";
+    case 415: return "UNSUPPORTED_MEDIA_TYPE";
+    default: return "BAD_REQUEST";
+    }
+}
+
+void api_error_write(const struct api_error *error, struct json_out *w)
+{
+    json_put_object(w);
+    api_put_text(w, "code", slice_text(error->code));
+    api_put_text(w, "message", error->message);
+    api_put_text(w, "hint", error->hint);
+    json_put_object_end(w);
+}
+
+void api_send_error(struct http_call *call, const struct api_error *error, struct slice command)
+{
+    struct api_document document;
+    struct json_out *w = api_document_begin(&document);
+    json_put_key(w, SLICE("error"));
+    api_error_write(error, w);
+    api_put_text(w, "command", command);
+    api_document_send(&document, call, error->status);
+}
+
+void api_reply_error(struct http_call *call, int status, const char *code, const char *message)
+{
+    struct api_error error = {status, code, slice_text(message)};
+    api_send_error(call, &error, (struct slice){NULL, 0});
+}
+
+/* --- Results --- */
+
+static void add_file_name(struct http_call *call, struct slice name, const char *extension)
+{
+    struct buf value = BUF_EMPTY;
+    buf_put_text(&value, "attachment; filename=\"");
+    for (size_t i = 0; i < name.n && i < FILE_NAME_MAX; i++) {
+        buf_put_u8(&value, name.p[i] < 0x80 && isalnum(name.p[i]) ? name.p[i] : '_');
+    }
+    buf_printf(&value, ".%s\"", extension);
+    http_add_header(call, "Content-Disposition", buf_slice(&value));
+    buf_done(&value);
+}
+
+static void send_csv(struct http_call *call, const struct table *table, size_t failure_count)
+{
+    struct buf text = BUF_EMPTY;
+    buf_put_i64_text(&text, (int64_t)failure_count);
+    http_add_header(call, "Skylark-Failures", buf_slice(&text));
+    buf_clear(&text);
+    api_list_write_csv(table, &text);
+    add_file_name(call, slice_text(table->name), "csv");
+    http_reply(call, 200, "text/csv; charset=utf-8", buf_slice(&text));
+    buf_done(&text);
+}
+
+static void put_page(struct json_out *w, const struct api_selection *selection, size_t total)
+{
+    json_put_key(w, SLICE("page"));
+    json_put_object(w);
+    api_put_number(w, "number", selection->page);
+    api_put_number(w, "size", selection->page_size);
+    api_put_number(w, "total", (int64_t)total);
+    json_put_object_end(w);
+}
+
+void api_send_result(struct http_call *call, const struct api_input *input, struct admin_run *run,
+                     struct slice command)
+{
+    const struct admin_result *result = admin_run_result(run);
+    const struct api_route *route = input->route;
+    if (result->error.kind) {
+        struct api_error error = api_error_of(&result->error);
+        api_send_error(call, &error, command);
+        return;
+    }
+    if (route->kind == API_DOWNLOAD) {
+        add_file_name(call, api_input_value(input, "id"), "bin");
+        http_reply(call, 200, "application/octet-stream", result->outcome->bytes);
+        return;
+    }
+    struct table *table = route->list ? api_list_find(result->outcome, route->list) : NULL;
+    size_t total = table ? api_list_select(table, &input->selection) : 0;
+    if (table && input->selection.is_csv) {
+        send_csv(call, table, result->failures.list.count);
+        return;
+    }
+    struct api_document document;
+    struct json_out *w = api_document_begin(&document);
+    admin_run_write(run, w);
+    if (route->list) put_page(w, &input->selection, total);
+    api_put_text(w, "command", command);
+    api_document_send(&document, call, api_route_status(route));
+}

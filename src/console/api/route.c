@@ -1,0 +1,91 @@
+#include "console/api/route.h"
+
+#include <ctype.h>
+
+const struct api_param api_list_params[] = {
+    [API_LIST_PAGE] = {"page", API_RANGE(1, INT32_MAX), .help = "Page number (default 1)."},
+    [API_LIST_PAGE_SIZE] = {"pageSize", API_RANGE(1, API_PAGE_SIZE_MAX),
+                            .help = "Rows per page (default 50)."},
+    [API_LIST_SORT] = {"sort", .help = "Column to sort by; descending with a leading minus sign. "
+                                       "Unknown values come last."},
+    [API_LIST_SEARCH] = {"q", API_TEXT, .may_be_empty = true,
+                         .help = "Only rows with this text in a text column, in any ASCII case."},
+    [API_LIST_FORMAT] = {"format", .choices = "json|csv",
+                         .help = "CSV has all matching rows, unless page or pageSize is given."},
+    {NULL},
+};
+
+const struct api_route *api_route_at(size_t i)
+{
+    static const struct api_route *const tables[] = {
+        api_topic_routes,   api_group_routes,  api_message_routes,
+        api_cluster_routes, api_access_routes, api_own_routes,
+    };
+    for (size_t t = 0; t < sizeof tables / sizeof *tables; t++) {
+        for (const struct api_route *route = tables[t]; route->path; route++) {
+            if (!i--) return route;
+        }
+    }
+    return NULL;
+}
+
+static bool is_in_path(const char *path, const char *name)
+{
+    size_t n = strlen(name);
+    for (const char *brace = strchr(path, '{'); brace; brace = strchr(brace + 1, '{')) {
+        if (!strncmp(brace + 1, name, n) && brace[n + 1] == '}') return true;
+    }
+    return false;
+}
+
+static bool takes_bytes(const struct api_route *route)
+{
+    for (const struct api_param *p = route->params; p && p->name; p++) {
+        if (p->type == API_BYTES) return true;
+    }
+    return false;
+}
+
+enum api_place api_param_place(const struct api_route *route, const struct api_param *param)
+{
+    if (param->type == API_BYTES) return API_IN_BODY;
+    if (is_in_path(route->path, param->name)) return API_IN_PATH;
+    bool has_no_body = !strcmp(route->method, "GET") || !strcmp(route->method, "DELETE");
+    return has_no_body || takes_bytes(route) ? API_IN_QUERY : API_IN_JSON;
+}
+
+bool api_route_has(const struct api_route *route, enum api_place place)
+{
+    for (const struct api_param *p = route->params; p && p->name; p++) {
+        if (api_param_place(route, p) == place) return true;
+    }
+    return false;
+}
+
+/* Returns whether `name` is `option` in camelCase, as dryRun is of dry-run. */
+static bool is_camel_case_of(const char *name, const char *option)
+{
+    for (; *option; option++, name++) {
+        int expected = *option == '-' ? toupper(*++option) : *option;
+        if (*name != expected) return false;
+    }
+    return !*name;
+}
+
+const struct param *api_param_option(const struct api_route *route, const struct api_param *param)
+{
+    if (!route->command || param->is_broker) return NULL;
+    const struct param *p = admin_describe_command(route->command).params;
+    for (; p && p->name; p++) {
+        if (param->option ? !strcmp(param->option, p->name)
+                          : is_camel_case_of(param->name, p->name))
+            return p;
+    }
+    return NULL;
+}
+
+int api_route_status(const struct api_route *route)
+{
+    if (route->kind == API_BACKGROUND) return 202;
+    return route->creates ? 201 : 200;
+}

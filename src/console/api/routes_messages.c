@@ -1,0 +1,167 @@
+/* The routes of messages: stored, dead-lettered, delayed and half. */
+#include "console/api/route.h"
+
+#include "base/utf8.h"
+
+enum { SHOWN_BODY_MAX_BYTES = 1024 };
+
+static const char *conceal_body(const struct admin_value *values, size_t count, struct slice body)
+{
+    (void)values;
+    (void)count;
+    bool is_shown = body.n <= SHOWN_BODY_MAX_BYTES && !memchr(body.p, 0, body.n);
+    return is_shown && utf8_is_valid(body) ? NULL : "--body-file FILE";
+}
+
+#define ID {"id", .max = 255, .help = "The message's msgId or offsetId."}
+#define SENT "sent:[brokerName queueId:int queueOffset:int sendResult! msgId!]!"
+#define REST "rest:[brokerAddr! offset:int! letters:int!]"
+
+const struct api_route api_message_routes[] = {
+    {
+        "GET",
+        "/topics/{topic}/messages",
+        "browseMessages",
+        "message browse",
+        API_PARAMS(API_TOPIC, {"from", API_TIME_RULE}, {"to", API_TIME_RULE},
+                   {"queue", API_QUEUE_RULE}, {"brokerName", .max = 255},
+                   {"offset", API_OFFSET_RULE}, {"key", API_TEXT}, {"id", .max = 255},
+                   {"tags", API_TEXT}, {"sql", API_TEXT, .max = 4096}, {"limit", API_RANGE(1, 500)},
+                   {"cursor", .pattern = "^[A-Za-z0-9_-]+$", .max = 32768}),
+        "messages:[msgId offsetId brokerName queueId:int! queueOffset:int! storeTimestamp:time "
+        "bornTimestamp:time tags keys bodySize:int preview]! cursor olderCursor scanned:int "
+        "more:bool",
+    },
+    {
+        "POST",
+        "/topics/{topic}/messages",
+        "sendMessage",
+        "message send",
+        API_PARAMS(API_TOPIC,
+                   {"body", API_BYTES, .is_required = true, .conceal = conceal_body,
+                    .help = "The message's body: any bytes, with any Content-Type."},
+                   {"tag", .option = "tags"}, {"keys", .option = "key"}, {"messageGroup"},
+                   {"delayMs", API_RANGE(1, 31622400000)},
+                   {"property", API_TEXT, .pattern = "^[^=]+=", .max = 8192, .max_items = 128},
+                   {"brokerName", .option = "broker", .max = 255},
+                   {"queue", API_QUEUE_RULE, .option = "qid"}),
+        SENT,
+    },
+    {
+        "GET",
+        "/topics/{topic}/messages/{id}",
+        "getMessage",
+        "message show",
+        API_PARAMS(API_TOPIC, ID),
+        "topic msgId offsetId brokerName queueId:int queueOffset:int commitLogOffset:int tags keys "
+        "bodySize:int bornHost bornTimestamp:time storeHost storeTimestamp:time sysFlag:int "
+        "reconsumeTimes:int properties:[name! value] "
+        "tracks:[consumerGroup! trackType exceptionDesc]",
+        .fixed_option = "no-body",
+    },
+    {
+        "GET",
+        "/topics/{topic}/messages/{id}/body",
+        "getMessageBody",
+        "message body",
+        API_PARAMS(API_TOPIC, ID),
+        .kind = API_DOWNLOAD,
+    },
+    {
+        "GET",
+        "/topics/{topic}/messages/{id}/story",
+        "getMessageStory",
+        "message story",
+        API_PARAMS(API_TOPIC, ID, {"group", API_NAME_RULE}),
+        "topic msgId complete:bool events:[time:time event! group detail]!",
+    },
+    {
+        "POST",
+        "/topics/{topic}/messages/{id}/resend",
+        "resendMessage",
+        "message resend",
+        API_PARAMS(API_TOPIC, ID),
+        SENT,
+    },
+    {
+        "GET",
+        "/dead-letters",
+        "listDeadLetterQueues",
+        "dlq list",
+        .response = "deadLetters:[group! brokerName letters:int lastUpdateTimestamp:time]!",
+        .list = "deadLetters",
+    },
+    {
+        "GET",
+        "/dead-letters/{group}",
+        "listDeadLetters",
+        "dlq show",
+        API_PARAMS(API_GROUP, {"offset", API_OFFSET_RULE},
+                   {"limit", API_RANGE(1, 1000), .unless_given = "50",
+                    .help = "Maximum number of messages (default 50)."},
+                   API_BROKER),
+        "message nextOffset:int " REST " deadLetters:[msgId offsetId originTopic originMessageId "
+        "brokerName queueOffset:int! tags keys reconsumeTimes:int storeTimestamp:time "
+        "bodySize:int body reason]!",
+        .fixed_option = "no-body",
+    },
+    {
+        "POST",
+        "/dead-letters/{group}/resend",
+        "resendDeadLetters",
+        "dlq resend",
+        API_PARAMS(API_GROUP,
+                   {"ids", .option = "id", .max = 255, .max_items = PARAM_REPEATS_MAX,
+                    .help = "The ids of the dead letters, or of their original messages."},
+                   {"all", API_BOOLEAN}, {"offset", API_OFFSET_RULE},
+                   {"rate", API_RANGE(1, 100000)}, API_BROKER),
+        "message sent:int resent:[msgId topic queueOffset:int] " REST,
+        .one_of = "ids|all",
+        .kind = API_BACKGROUND,
+    },
+    {
+        "GET",
+        "/timers",
+        "countDelayedMessages",
+        "timer list",
+        .response = "timers:[brokerName topic! waiting:int timestamp:time]!",
+        .list = "timers",
+    },
+    {
+        "GET",
+        "/timers/messages",
+        "listDelayedMessages",
+        "timer show",
+        API_PARAMS({"topic", API_NAME_RULE}, {"limit", API_RANGE(1, 500)}),
+        "more:bool messages:[topic msgId offsetId dueTimestamp:time storeTimestamp:time "
+        "brokerName tags keys kind cancellable:bool]!",
+    },
+    {
+        "DELETE",
+        "/timers/{topic}/{id}",
+        "cancelDelayedMessage",
+        "timer cancel",
+        API_PARAMS(API_TOPIC, {"id", .option = "handle",
+                               .help = "The message's msgId, offsetId or recall handle."}),
+        "message msgId",
+    },
+    {
+        "GET",
+        "/transactions",
+        "listTransactions",
+        "transaction list",
+        API_PARAMS({"topic", API_NAME_RULE}, {"group", .max = 255}),
+        "open:int! transactions:[brokerName brokerAddr topic queueId:int producerGroup "
+        "bornTimestamp:time checkTimes:int uniqKey msgId queueOffset:int commitLogOffset:int]!",
+        .list = "transactions",
+    },
+    {
+        "POST",
+        "/transactions/{topic}/{id}/resume",
+        "resumeTransaction",
+        "transaction resume",
+        API_PARAMS(API_TOPIC, {"id", .max = 255, .help = "The transaction's uniqKey or msgId."}),
+        "brokerName brokerAddr msgId",
+    },
+    {NULL},
+};

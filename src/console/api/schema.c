@@ -1,0 +1,222 @@
+#include "console/api/schema.h"
+
+#include "console/api/reply.h"
+#include "console/api/shape.h"
+#include "console/api/value.h"
+
+#include <assert.h>
+
+void api_put_object(struct json_out *w, const char *name)
+{
+    json_put_key(w, slice_text(name));
+    json_put_object(w);
+}
+
+void api_put_members(struct json_out *w, const char *json)
+{
+    json_put_source(w, slice_text(json));
+}
+
+static void put_array(struct json_out *w, const char *name)
+{
+    json_put_key(w, slice_text(name));
+    json_put_array(w);
+}
+
+/* --- Parameters --- */
+
+static void put_choices(struct slice rest, struct json_out *w)
+{
+    struct slice choice;
+    put_array(w, "enum");
+    while (slice_split(&rest, '|', &choice)) {
+        json_put_text(w, choice);
+    }
+    json_put_array_end(w);
+}
+
+static void put_sort_choices(const struct api_route *route, struct json_out *w)
+{
+    struct shape_member list = {0}, column;
+    struct buf choices = BUF_EMPTY;
+    shape_find(slice_text(route->response), slice_text(route->list), &list);
+    while (shape_next(&list.members, &column)) {
+        buf_printf(&choices, "|%.*s|-%.*s", SLICE_ARG(column.name), SLICE_ARG(column.name));
+    }
+    put_choices(slice_skip(buf_slice(&choices), 1), w);
+    buf_done(&choices);
+}
+
+static void put_text_rules(const struct api_route *route, const struct api_param *param,
+                           struct json_out *w)
+{
+    if (param == &api_list_params[API_LIST_SORT]) {
+        put_sort_choices(route, w);
+    } else if (param->choices) {
+        put_choices(slice_text(param->choices), w);
+    } else {
+        api_put_number(w, "minLength", !param->may_be_empty);
+        api_put_number(w, "maxLength", (int64_t)api_value_max_chars(param));
+        api_put_text(w, "pattern", slice_text(api_value_pattern(param)));
+    }
+}
+
+static void put_scalar_rules(const struct api_route *route, const struct api_param *param,
+                             struct json_out *w)
+{
+    if (param->type == API_BOOLEAN) {
+        api_put_text(w, "type", SLICE("boolean"));
+    } else if (param->type == API_INTEGER) {
+        api_put_text(w, "type", SLICE("integer"));
+        api_put_number(w, "minimum", param->min);
+        api_put_number(w, "maximum", param->max);
+    } else {
+        api_put_text(w, "type", SLICE("string"));
+        put_text_rules(route, param, w);
+    }
+}
+
+void api_schema_describe(const struct api_route *route, const struct api_param *param,
+                         struct json_out *w)
+{
+    const struct param *option = api_param_option(route, param);
+    const char *help = param->help || !option ? param->help : option->help;
+    if (help) api_put_text(w, "description", slice_text(help));
+}
+
+void api_schema_of_param(const struct api_route *route, const struct api_param *param,
+                         struct json_out *w)
+{
+    bool is_member = api_param_place(route, param) == API_IN_JSON;
+    json_put_object(w);
+    if (is_member) api_schema_describe(route, param, w);
+    if (param->max_items) {
+        api_put_text(w, "type", SLICE("array"));
+        api_put_number(w, "minItems", is_member);
+        api_put_number(w, "maxItems", (int64_t)param->max_items);
+        api_put_object(w, "items");
+    }
+    put_scalar_rules(route, param, w);
+    if (param->max_items) json_put_object_end(w);
+    json_put_object_end(w);
+}
+
+/* A boolean counts as given only if it is true. */
+static void put_one_of(const struct api_route *route, struct json_out *w)
+{
+    struct slice rest = slice_text(route->one_of), name;
+    put_array(w, "oneOf");
+    while (slice_split(&rest, '|', &name)) {
+        json_put_object(w);
+        put_array(w, "required");
+        json_put_text(w, name);
+        json_put_array_end(w);
+        for (const struct api_param *p = route->params; p->name; p++) {
+            if (p->type != API_BOOLEAN || !slice_eq(name, slice_text(p->name))) continue;
+            api_put_object(w, "properties");
+            json_put_key(w, name);
+            json_put_source(w, SLICE("{\"const\":true}"));
+            json_put_object_end(w);
+        }
+        json_put_object_end(w);
+    }
+    json_put_array_end(w);
+}
+
+void api_schema_of_body(const struct api_route *route, struct json_out *w)
+{
+    json_put_object(w);
+    api_put_members(w, "\"type\":\"object\",\"additionalProperties\":false");
+    api_put_object(w, "properties");
+    for (const struct api_param *p = route->params; p->name; p++) {
+        if (api_param_place(route, p) != API_IN_JSON) continue;
+        json_put_key(w, slice_text(p->name));
+        api_schema_of_param(route, p, w);
+    }
+    json_put_object_end(w);
+    put_array(w, "required");
+    for (const struct api_param *p = route->params; p->name; p++) {
+        if (p->is_required && api_param_place(route, p) == API_IN_JSON)
+            json_put_text(w, slice_text(p->name));
+    }
+    json_put_array_end(w);
+    if (!strcmp(route->method, "PATCH")) api_put_number(w, "minProperties", 1);
+    if (route->one_of) put_one_of(route, w);
+    json_put_object_end(w);
+}
+
+/* --- Responses --- */
+
+static void put_shape_members(struct slice shape, struct json_out *w);
+
+static void put_type(const char *type, bool is_nullable, struct json_out *w)
+{
+    json_put_key(w, SLICE("type"));
+    if (is_nullable) json_put_array(w);
+    json_put_text(w, slice_text(type));
+    if (!is_nullable) return;
+    json_put_text(w, SLICE("null"));
+    json_put_array_end(w);
+}
+
+static void put_simple_type(const struct shape_member *member, struct json_out *w)
+{
+    static const struct {
+        const char *name, *type, *more;
+    } types[] = {
+        {"", "string"},
+        {"int", "integer", "\"format\":\"int64\""},
+        {"time", "integer", "\"format\":\"int64\",\"description\":\"Milliseconds since 1970.\""},
+        {"number", "number"},
+        {"bool", "boolean"},
+        {"texts", "array", "\"items\":{\"type\":\"string\"}"},
+        {"map", "object", "\"additionalProperties\":{\"type\":[\"string\",\"null\"]}"},
+    };
+    size_t i = 0;
+    while (!slice_eq(member->type, slice_text(types[i].name))) {
+        i++;
+        assert(i < sizeof types / sizeof *types);
+    }
+    put_type(types[i].type, !member->is_required, w);
+    if (types[i].more) api_put_members(w, types[i].more);
+}
+
+static void put_member(const struct shape_member *member, struct json_out *w)
+{
+    json_put_key(w, member->name);
+    json_put_object(w);
+    if (slice_eq(member->type, SLICE("["))) {
+        put_type("array", false, w);
+        json_put_key(w, SLICE("items"));
+        api_schema_of_shape(member->members, w);
+    } else if (slice_eq(member->type, SLICE("{"))) {
+        put_type("object", !member->is_required, w);
+        put_shape_members(member->members, w);
+    } else {
+        put_simple_type(member, w);
+    }
+    json_put_object_end(w);
+}
+
+static void put_shape_members(struct slice shape, struct json_out *w)
+{
+    struct shape_member member;
+    api_put_object(w, "properties");
+    for (struct slice rest = shape; shape_next(&rest, &member);) {
+        put_member(&member, w);
+    }
+    json_put_object_end(w);
+    put_array(w, "required");
+    for (struct slice rest = shape; shape_next(&rest, &member);) {
+        if (member.is_required) json_put_text(w, member.name);
+    }
+    json_put_array_end(w);
+}
+
+void api_schema_of_shape(struct slice shape, struct json_out *w)
+{
+    json_put_object(w);
+    put_type("object", false, w);
+    put_shape_members(shape, w);
+    json_put_object_end(w);
+}
