@@ -3,6 +3,7 @@
 #include "auth/rules/rules.h"
 
 #include "base/audit.h"
+#include "base/audit_ring.h"
 #include "base/log.h"
 #include "base/metrics.h"
 
@@ -88,6 +89,12 @@ static struct audit_entry describe(const struct guard *guard, const struct audit
     return entry;
 }
 
+static void record_entry(struct guard *guard, const struct audit_entry *entry)
+{
+    audit_ring_add(entry, tasks_wall_ms(guard->tasks));
+    audit_write(entry);
+}
+
 err_t guard_refuse(struct guard *guard, const struct audited_request *request,
                    enum refusal_reason reason, err_t e)
 {
@@ -107,7 +114,7 @@ err_t guard_refuse(struct guard *guard, const struct audited_request *request,
     struct audit_entry entry = describe(guard, &bounded, &texts);
     entry.kind = is_enforced ? AUDIT_REFUSAL : AUDIT_WOULD_REFUSE;
     entry.outcome = slice_text(err_text(e));
-    audit_write(&entry);
+    record_entry(guard, &entry);
     arena_done(&texts);
     if (is_enforced) return e;
     err_free(e);
@@ -122,7 +129,7 @@ static struct open_change *change_of(struct list_node *node)
 static void close_change(struct guard *guard, struct open_change *change, struct slice outcome)
 {
     change->entry.outcome = outcome;
-    audit_write(&change->entry);
+    record_entry(guard, &change->entry);
     list_remove(&change->node);
     arena_done(&change->texts);
     free(change);

@@ -5,6 +5,7 @@ room(base
     audit.c
     audit_file.c
     audit_line.c
+    audit_ring.c
     buf.c
     config.c
     config_file.c

@@ -53,18 +53,28 @@ static void put_event(struct buf *out, enum audit_format format, const char *eve
     }
 }
 
-void audit_line_put_fields(struct buf *out, enum audit_format format,
-                           const struct audit_entry *entry)
+const char *audit_line_event(enum audit_kind kind)
 {
     static const char *const events[] = {
         [AUDIT_CHANGE] = "audit.change",
         [AUDIT_REFUSAL] = "audit.refused",
         [AUDIT_WOULD_REFUSE] = "audit.would_refuse",
     };
+    return events[kind];
+}
+
+const char *audit_line_source(const struct audit_entry *entry, char out[static ADDR_TEXT_MAX])
+{
+    return entry->source.port ? addr_format(&entry->source, out)
+                              : addr_format_ip(&entry->source, out);
+}
+
+void audit_line_put_fields(struct buf *out, enum audit_format format,
+                           const struct audit_entry *entry)
+{
     char text[ADDR_TEXT_MAX];
-    const char *source = entry->source.port ? addr_format(&entry->source, text)
-                                            : addr_format_ip(&entry->source, text);
-    put_event(out, format, events[entry->kind]);
+    const char *source = audit_line_source(entry, text);
+    put_event(out, format, audit_line_event(entry->kind));
     put_text(out, format, "server", slice_text(entry->server), NAME_BYTES);
     put_text(out, format, "user", entry->user, NAME_BYTES);
     put_key(out, format, "authenticated");

@@ -23,4 +23,10 @@ void audit_line_put(struct buf *out, enum audit_format format, struct slice fiel
 /* Returns whether a JSON line records a change. */
 bool audit_line_is_change(struct slice line);
 
+/* Returns the name of the event: "audit.change". */
+const char *audit_line_event(enum audit_kind kind);
+
+/* Returns the entry's source as text, with its port if that is known. */
+const char *audit_line_source(const struct audit_entry *entry, char out[static ADDR_TEXT_MAX]);
+
 #endif

@@ -42,3 +42,12 @@ bool utf8_is_valid(struct slice text)
     }
     return !text.n;
 }
+
+struct slice utf8_cut(struct slice text, size_t max_bytes)
+{
+    if (text.n <= max_bytes) return text;
+    size_t n = max_bytes;
+    while (n && max_bytes - n < UTF8_MAX_BYTES - 1 && (text.p[n] & 0xC0) == 0x80)
+        n--;
+    return slice_of(text.p, n);
+}

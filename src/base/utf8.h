@@ -13,6 +13,9 @@ size_t utf8_decode(struct slice text, uint32_t *out_code_point);
 /* Writes a code point of at most 0x10FFFF, and returns its length in bytes. */
 size_t utf8_encode(uint32_t code_point, uint8_t *out);
 
+/* Returns at most `max_bytes` of the text, without ending inside a character. */
+struct slice utf8_cut(struct slice text, size_t max_bytes);
+
 bool utf8_is_valid(struct slice text);
 
 #endif

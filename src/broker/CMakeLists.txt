@@ -2,6 +2,7 @@ room(broker
   SOURCES
     accounts/access.c
     accounts/accounts.c
+    accounts/audit_entries.c
     accounts/origin.c
     accounts/test_acl.c
     accounts/watch.c
@@ -38,6 +39,7 @@ room(broker
     delay/timed.c
     delay/timed_dequeue.c
     delay/timed_enqueue.c
+    delay/waiting.c
     disk/catch_up.c
     disk/cold_control.c
     disk/disk.c
@@ -67,6 +69,7 @@ room(broker
     locks/feature.c
     locks/locks.c
     locks/locks_file.c
+    manage/browse.c
     manage/cleaning.c
     manage/clients.c
     manage/cold_data.c
@@ -173,6 +176,7 @@ room(broker
     why/running_info.c
     why/send.c
     why/stalls.c
+    why/story.c
     why/subscription.c
     why/survey.c
     why/verdict.c

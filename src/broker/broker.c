@@ -206,6 +206,11 @@ bool broker_has_open_half(const struct broker *b, const struct message *half)
     return t && half_facts_read(half, &facts) && halves_find(&t->halves, facts.first_offset);
 }
 
+bool broker_knows_halves(const struct broker *b)
+{
+    return feature_transactions(b) && feature_transactions(b)->ready;
+}
+
 bool broker_has_delivered(const struct broker *b, int64_t ms)
 {
     return feature_timed(b) && timed_has_delivered(feature_timed(b), ms);

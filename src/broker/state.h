@@ -70,6 +70,8 @@ struct broker {
 void broker_dispatch(void *broker, struct call *call);
 /* Whether the half message, or the one that this is a copy of, is neither committed nor rolled back. */
 bool broker_has_open_half(const struct broker *b, const struct message *half);
+/* Returns whether the half queue has been read, so that broker_has_open_half() can be trusted. */
+bool broker_knows_halves(const struct broker *b);
 /* Whatever waited for a time and was due before ms of the wall clock is stored where it belongs. */
 bool broker_has_delivered(const struct broker *b, int64_t ms);
 /* Sets the gauges of messages that are out, and of those who wait for some. */

@@ -35,6 +35,11 @@ room(codec
     body/body_topic_config.c
     body/body_transaction.c
     body/body_why.c
+    body/body_audit.c
+    body/body_story.c
+    body/body_waiting.c
+    stored/copy_place.c
+    stored/excerpt.c
     bytes/base64.c
     bytes/crc.c
     bytes/java_hash.c

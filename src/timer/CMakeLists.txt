@@ -2,6 +2,7 @@ room(timer
   SOURCES
     files.c
     load.c
+    peek.c
     timers.c
     wheel.c
   TESTS

@@ -80,6 +80,25 @@ void timers_take_cancel(struct timers *t);
 /* Its messages are delivered; or (`again`) they are not, and it is to be found again. */
 void timers_clear(struct timers *t, int64_t slot_ms, bool again);
 
+/* Returns whether `ready` has been called. It may be asked at any time. */
+bool timers_are_ready(const struct timers *t);
+
+enum { TIMERS_PEEK_EXAMINED_MAX = 20000, TIMERS_PEEK_UNITS_MAX = 2048 };
+
+/* A read of the units that are due next. Its owner stays until `done`. */
+struct timers_peek {
+    void (*done)(struct timers_peek *peek); /* Runs later, also after timers_close(). */
+    int64_t wanted;                         /* It ends with the slot that has so many messages. */
+    bool has_topic;                         /* Only units with `topic_hash` are wanted. */
+    int32_t topic_hash;
+    struct buf units; /* The result: struct timer_unit, slot by slot, in a slot the newest first. */
+    bool is_partial;  /* The wheel has units that were not examined. */
+};
+
+/* Reads units without changing the wheel. Any number of these reads can run at a time. */
+void timers_peek(const struct timers *t, int64_t tick_ms, struct tasks *tasks,
+                 struct timers_peek *peek);
+
 /* What was added and cleared so far is to be written, then the checkpoint. False: a flush is under way. */
 bool timers_prepare(struct timers *t, const struct timer_check *check);
 /* Writes what was prepared; `flushed` runs later. Log files go that hold nothing but messages before log_min in the commit log. */

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "timer/files.h"
 #include "timer/load.h"
+#include "timer/peek.h"
 #include "timer/wheel.h"
 
 #include <assert.h>
@@ -342,6 +343,23 @@ void timers_take(struct timers *t, int64_t slot_ms, struct timers_take *take)
     take->units = BUF_EMPTY;
     give(&t->chain.job);
 }
+
+int64_t timers_copy_units(const struct timers *t, int64_t slot_ms, size_t max_units,
+                          struct buf *out)
+{
+    int64_t at = wheel_slot(&t->wheel, slot_ms / t->options.tick_ms)->last;
+    const uint8_t *p;
+    struct timer_unit u;
+    while (max_units-- && at >= 0 && (p = in_memory(t, at)) && timer_unit_decode(p, at, &u)) {
+        buf_put(out, &u, sizeof u);
+        at = u.before;
+    }
+    return at;
+}
+
+const struct timer_files *timers_files(const struct timers *t) { return &t->files; }
+
+bool timers_are_ready(const struct timers *t) { return t->ready; }
 
 void timers_take_cancel(struct timers *t)
 {

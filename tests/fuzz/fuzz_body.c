@@ -23,6 +23,9 @@
 #include "codec/body/body_topic_config.h"
 #include "codec/body/body_transaction.h"
 #include "codec/body/body_why.h"
+#include "codec/body/body_audit.h"
+#include "codec/body/body_story.h"
+#include "codec/body/body_waiting.h"
 
 static const struct bean *const beans[] = {
     &cluster_info_bean, &consume_stats_bean, &consumer_connections_bean, &consumer_list_bean, &data_version_bean,
@@ -32,6 +35,7 @@ static const struct bean *const beans[] = {
     &topic_config_bean, &topic_config_list_bean, &topic_list_bean, &topic_route_bean, &topic_stats_bean,
     &topic_table_bean, &consumer_status_bean, &time_spans_bean, &broker_progress_bean, &corrections_bean, &group_subscription_bean,
     &producer_table_bean, &open_transactions_bean, &why_bean, &batch_ack_bean, &assignment_list_bean,
+    &audit_list_bean, &story_facts_bean, &waiting_list_bean,
     &class_list_bean, &sticky_file_bean, &sticky_table_bean, &replication_status_bean,
     &client_running_bean, &guest_list_bean, &running_info_bean, &consume_result_bean, &lite_subscriptions_bean, &lite_overview_bean, &lite_parent_bean, &lite_topic_info_bean, &lite_client_info_bean, &lite_group_info_bean,
 };

@@ -220,11 +220,30 @@ err_t needs_of_why_message(const struct reading *r)
 }
 
 /* The answer has whole records, so an internal topic needs what reading it by a pull does. */
+static err_t need_records(const struct reading *r, struct slice topic)
+{
+    err_t e = need_topic(r, topic, ACTION_SUB | ACTION_GET);
+    if (e || !rule_topic_is_internal(topic)) return e;
+    return r->visit(r->ctx, &(struct need){.type = RESOURCE_CLUSTER, .actions = ACTION_UPDATE});
+}
+
 err_t needs_of_query(const struct reading *r)
 {
     struct query_message_header h;
     err_t e = header_decode(&query_message_kind, r->frame, &h);
-    if (!e) e = need_topic(r, h.topic, ACTION_SUB | ACTION_GET);
-    if (e || !rule_topic_is_internal(h.topic)) return e;
-    return r->visit(r->ctx, &(struct need){.type = RESOURCE_CLUSTER, .actions = ACTION_UPDATE});
+    return e ? e : need_records(r, h.topic);
+}
+
+err_t needs_of_browse(const struct reading *r)
+{
+    struct browse_header h;
+    err_t e = header_decode(&browse_kind, r->frame, &h);
+    return e ? e : need_records(r, h.topic);
+}
+
+err_t needs_of_waiting_messages(const struct reading *r)
+{
+    struct waiting_messages_header h;
+    err_t e = header_decode(&waiting_messages_kind, r->frame, &h);
+    return e ? e : need_topic_or_cluster(r, h.topic);
 }

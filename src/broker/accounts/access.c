@@ -101,7 +101,8 @@ static bool reads_messages(int32_t code)
 {
     return code == REQUEST_PULL_MESSAGE || code == REQUEST_LITE_PULL_MESSAGE ||
            code == REQUEST_POP_MESSAGE || code == REQUEST_PEEK_MESSAGE ||
-           code == REQUEST_WHY_MESSAGE || code == REQUEST_QUERY_CONSUME_QUEUE;
+           code == REQUEST_WHY_MESSAGE || code == REQUEST_QUERY_CONSUME_QUEUE ||
+           code == REQUEST_GET_MESSAGE_STORY;
 }
 
 err_t access_check_retry_name(struct broker *b, const struct call *call)

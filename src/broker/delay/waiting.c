@@ -1,0 +1,313 @@
+/* waiting.c: answers GET_WAITING_MESSAGES (docs/protocol/message-inspection.md).
+ *
+ * The delay levels' queue entries and the timer wheel's units name the candidates. Their records
+ * are then read over several loop iterations, and from the disk by workers.
+ */
+#include "auth/guard.h"
+#include "broker/disk/disk.h"
+#include "broker/handlers.h"
+#include "broker/wheel.h"
+
+#include "base/utf8.h"
+#include "codec/body/body_waiting.h"
+#include "codec/bytes/java_hash.h"
+#include "codec/handle/message_id.h"
+#include "codec/stored/copy_place.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
+#include "meta/delay_offsets.h"
+#include "rpc/reply.h"
+
+#include <stdlib.h>
+
+enum {
+    LISTINGS_MAX = 8, /* At a time, because each can occupy a worker. */
+    LEVEL_ENTRIES_MAX = 1024,
+    ENTRIES_AT_ONCE = 64,
+    TURN_RECORDS = 128,
+    TURN_BYTES = 4 << 20,
+    TEXT_BYTES = 256,
+};
+
+/* In the order of reading: a recall must be known before the message that it recalls. */
+enum candidate_kind { CANDIDATE_RECALL, CANDIDATE_TIMER, CANDIDATE_LEVEL };
+
+struct candidate {
+    enum candidate_kind kind;
+    int64_t due_ms; /* Of a delay level's entry. */
+    int64_t log_offset;
+};
+
+struct listing {
+    struct broker *broker;
+    struct call *call;
+    struct waiting_messages_header *header;
+    struct timers_peek peek;
+    struct buf candidates; /* struct candidate */
+    size_t next;
+    int32_t level_rows;
+    struct map recalled; /* The set of "TOPIC+KEY". */
+    struct disk_wait disk;
+    struct mail next_turn;
+    struct arena arena;
+    struct waiting_list list;
+};
+
+/* Of the brokers on this loop. A listing can outlive its broker. */
+static _Thread_local int listings;
+
+static void free_listing(struct listing *l)
+{
+    listings--;
+    free(l->header);
+    buf_done(&l->peek.units);
+    buf_done(&l->candidates);
+    map_done(&l->recalled);
+    arena_done(&l->arena);
+    free(l);
+}
+
+/* --- candidates --- */
+
+static size_t count_candidates(const struct listing *l)
+{
+    return l->candidates.n / sizeof(struct candidate);
+}
+
+static int by_kind_and_time(const void *a, const void *b)
+{
+    const struct candidate *x = a, *y = b;
+    if (x->kind != y->kind) return x->kind < y->kind ? -1 : 1;
+    if (x->due_ms != y->due_ms) return x->due_ms < y->due_ms ? -1 : 1;
+    return (x->log_offset > y->log_offset) - (x->log_offset < y->log_offset);
+}
+
+static void sort_candidates(struct listing *l)
+{
+    if (l->candidates.n)
+        qsort(l->candidates.p, count_candidates(l), sizeof(struct candidate), by_kind_and_time);
+}
+
+static void add_level(struct listing *l, int32_t level, size_t wanted)
+{
+    struct broker *b = l->broker;
+    struct store_entry entries[ENTRIES_AT_ONCE];
+    int64_t at = delay_offsets_get(feature_delay_offsets(b), level);
+    int64_t min = store_min_offset(b->store, SLICE(DELAY_LEVELS_TOPIC), level - 1);
+    if (at < min) at = min;
+    for (size_t taken = 0; taken <= wanted && !store_is_cold(b->store);) {
+        size_t n = store_entries(b->store, SLICE(DELAY_LEVELS_TOPIC), level - 1, at,
+                                 ENTRIES_AT_ONCE, entries);
+        if (!n) return;
+        for (size_t i = 0; i < n; i++) {
+            struct candidate c = {CANDIDATE_LEVEL, entries[i].tag_hash, entries[i].log_offset};
+            buf_put(&l->candidates, &c, sizeof c);
+        }
+        at = entries[n - 1].queue_offset + 1;
+        taken += n;
+    }
+}
+
+/* An entry does not name its topic, so more of them are needed when a topic is asked for. */
+static void add_levels(struct listing *l)
+{
+    size_t wanted = l->header->topic.n ? LEVEL_ENTRIES_MAX : (size_t)l->header->max_num;
+    for (int32_t level = 1; level <= l->broker->delay_levels.count; level++)
+        add_level(l, level, wanted);
+    if (count_candidates(l) <= wanted) return;
+    sort_candidates(l);
+    l->candidates.n = wanted * sizeof(struct candidate);
+    l->list.has_more = true;
+}
+
+static void add_units(struct listing *l)
+{
+    const struct timer_unit *units = (const void *)l->peek.units.p;
+    for (size_t i = 0; i < l->peek.units.n / sizeof *units; i++) {
+        struct candidate c = {.kind = CANDIDATE_TIMER, .log_offset = units[i].log_offset};
+        if (units[i].flags & TIMER_DELETES) c.kind = CANDIDATE_RECALL;
+        buf_put(&l->candidates, &c, sizeof c);
+    }
+    l->list.has_more |= l->peek.is_partial;
+}
+
+/* --- records --- */
+
+/* Returns "TOPIC+KEY". With appendTopicForTimerDeleteKey, a recall's key has that form already. */
+static struct slice recall_key(struct slice topic, struct slice key, struct buf *text)
+{
+    buf_clear(text);
+    buf_put_slice(text, topic);
+    buf_put_u8(text, '+');
+    if (slice_starts(key, buf_slice(text))) return key;
+    buf_put_slice(text, key);
+    return buf_slice(text);
+}
+
+static bool may_see(const struct listing *l, struct slice topic)
+{
+    if (l->header->topic.n) return slice_eq(topic, l->header->topic);
+    struct need need = {.type = RESOURCE_TOPIC, .name = topic, .actions = ACTION_GET};
+    return !l->broker->guard || guard_allows(l->broker->guard, &l->call->principal, &need);
+}
+
+static struct slice copy_property(struct listing *l, const struct message *m, const char *name)
+{
+    struct slice value = properties_get(m->properties, slice_text(name));
+    return arena_copy(&l->arena, utf8_cut(value, TEXT_BYTES));
+}
+
+static void add_row(struct listing *l, const struct candidate *c, const struct message *m)
+{
+    char id[MESSAGE_ID_TEXT];
+    struct waiting_message *row = arena_list_add(&l->arena, (void **)&l->list.messages.items,
+                                                 &l->list.messages.count, sizeof *row);
+    if (!row) return;
+    *row = (struct waiting_message){
+        .topic = copy_property(l, m, "REAL_TOPIC"),
+        .unique_key = copy_property(l, m, "UNIQ_KEY"),
+        .offset_id = arena_copy(&l->arena,
+                                slice_of(id, offset_id_format(&m->store_host, m->log_offset, id))),
+        .tags = copy_property(l, m, "TAGS"),
+        .keys = copy_property(l, m, "KEYS"),
+        .due_ms = c->kind == CANDIDATE_LEVEL ? c->due_ms : copy_timer_due_ms(m),
+        .store_ms = m->store_ms,
+        .is_on_level = c->kind == CANDIDATE_LEVEL,
+    };
+    l->level_rows += row->is_on_level;
+}
+
+static void take_message(struct listing *l, const struct candidate *c, const struct message *m)
+{
+    enum copy_place place = c->kind == CANDIDATE_LEVEL ? COPY_LEVEL : COPY_WHEEL;
+    struct slice topic = copy_destination(m);
+    if (!slice_eq(m->topic, copy_place_topic(place)) || !may_see(l, topic)) return;
+    struct slice name =
+        c->kind == CANDIDATE_RECALL ? SLICE("TIMER_DEL_UNIQKEY") : SLICE("UNIQ_KEY");
+    struct slice key = recall_key(topic, properties_get(m->properties, name), &l->broker->scratch);
+    if (c->kind == CANDIDATE_RECALL) {
+        map_put(&l->recalled, key, l);
+    } else if (c->kind == CANDIDATE_LEVEL || !map_get(&l->recalled, key)) {
+        add_row(l, c, m);
+    }
+}
+
+/* Returns the size of the record, which is 0 if it is gone or not in memory. */
+static size_t read_candidate(struct listing *l, const struct candidate *c)
+{
+    struct pinned record;
+    struct message m;
+    err_t e = store_record_at(l->broker->store, c->log_offset, &record);
+    if (e) {
+        err_drop(e, "a record that is gone is not delivered either");
+        return 0;
+    }
+    size_t bytes = record.bytes.n;
+    if (record_read(record.bytes, &m) == RECORD_WHOLE) take_message(l, c, &m);
+    pin_release(&record);
+    return bytes;
+}
+
+static void reply_list(struct listing *l)
+{
+    waiting_list_sort(&l->list);
+    if (l->list.messages.count > (size_t)l->header->max_num) {
+        l->list.messages.count = (size_t)l->header->max_num;
+        l->list.has_more = true;
+    }
+    reply_bean(l->call, NULL, NULL, &waiting_list_bean, &l->list);
+    free_listing(l);
+}
+
+static void read_records(struct listing *l, bool is_stopping)
+{
+    const struct candidate *candidates = (const void *)l->candidates.p;
+    if (is_stopping || call_is_abandoned(l->call)) { /* The broker may have been freed. */
+        call_drop(l->call);
+        free_listing(l);
+        return;
+    }
+    size_t records = 0, bytes = 0;
+    for (; l->next < count_candidates(l) && l->level_rows <= l->header->max_num; l->next++) {
+        if (records++ == TURN_RECORDS || bytes >= TURN_BYTES) {
+            tasks_post(l->broker->tasks, &l->next_turn);
+            return;
+        }
+        bytes += read_candidate(l, &candidates[l->next]);
+        if (store_is_cold(l->broker->store)) {
+            disk_wait(l->broker, &l->disk);
+            return;
+        }
+    }
+    reply_list(l);
+}
+
+static void resume_after_disk(struct disk_wait *w, bool is_stopping)
+{
+    read_records(LIST_OWNER(w, struct listing, disk), is_stopping);
+}
+
+static void resume_in_turn(struct mail *m)
+{
+    read_records(LIST_OWNER(m, struct listing, next_turn), false);
+}
+
+static void take_peeked(struct timers_peek *peek)
+{
+    struct listing *l = LIST_OWNER(peek, struct listing, peek);
+    add_units(l);
+    sort_candidates(l);
+    read_records(l, false);
+}
+
+/* --- the request --- */
+
+static err_t check_request(const struct broker *b, const struct waiting_messages_header *h)
+{
+    const struct timers *timers = feature_wheel(b)->timers;
+    if (h->max_num < 1 || h->max_num > WAITING_LIST_MAX)
+        return err_new(ERR_INVALID, "maxNum must be from 1 to %d", WAITING_LIST_MAX);
+    if (timers && !timers_are_ready(timers))
+        return err_new(ERR_NOT_AVAILABLE, "the timer wheel is still being loaded; retry later");
+    if (listings < LISTINGS_MAX) return NULL;
+    return err_new(ERR_BUSY, "too many listings of delayed messages are in progress; retry later");
+}
+
+static struct listing *new_listing(struct broker *b, struct call *call,
+                                   const struct waiting_messages_header *h)
+{
+    struct listing *l = must_zero(sizeof *l);
+    listings++;
+    l->broker = b;
+    l->call = call;
+    l->header = header_copy(&waiting_messages_kind, h);
+    l->peek = (struct timers_peek){.done = take_peeked,
+                                   .wanted = h->max_num,
+                                   .has_topic = h->topic.n > 0,
+                                   .topic_hash = java_hash(h->topic)};
+    l->disk.go_on = resume_after_disk;
+    l->next_turn.deliver = resume_in_turn;
+    l->arena = ARENA_EMPTY;
+    l->list.allows_recall = b->cfg->broker.recall;
+    return l;
+}
+
+void handle_waiting_messages(struct broker *b, struct call *call)
+{
+    struct waiting_messages_header h;
+    err_t e = header_decode(&waiting_messages_kind, call->frame, &h);
+    if (!e) e = check_request(b, &h);
+    if (e) {
+        call_fail(call, e);
+        return;
+    }
+    struct listing *l = new_listing(b, call, &h);
+    add_levels(l);
+    if (disk_again(b, call)) {
+        free_listing(l);
+    } else if (feature_wheel(b)->timers) {
+        timers_peek(feature_wheel(b)->timers, b->cfg->store.timer_tick_ms, b->tasks, &l->peek);
+    } else {
+        take_peeked(&l->peek);
+    }
+}
