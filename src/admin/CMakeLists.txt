@@ -2,6 +2,7 @@ room(admin
   SOURCES
     account/account.c
     account/acl.c
+    account/audit.c
     account/copy.c
     account/decision.c
     account/user.c
@@ -62,6 +63,21 @@ room(admin
     message/rt.c
     message/send.c
     message/trace.c
+    message/body.c
+    message/browse/command.c
+    message/browse/cursor.c
+    message/browse/keyed.c
+    message/browse/page.c
+    message/browse/queues.c
+    message/letters.c
+    message/letters_resend.c
+    message/locate.c
+    message/scan.c
+    message/selector.c
+    message/story/command.c
+    message/story/derive.c
+    message/story/events.c
+    message/timers.c
     output.c
     params.c
     outcome.c
@@ -105,7 +121,7 @@ room(admin
     security_test.c
     session_fixture.c
     watch_test.c
-  USES os codec rpc auth
+  USES os codec rpc filter auth
   LIBS compress
   TEST_LIBS sim)
 

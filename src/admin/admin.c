@@ -165,6 +165,11 @@ void admin_begin(struct admin *a, admin_done *done, void *ctx)
     timer_start(rpc_tasks(a->options.loop), &a->deadline, a->options.timeout_ms);
 }
 
+void admin_restart_deadline(struct admin *a)
+{
+    if (!a->expired) timer_start(rpc_tasks(a->options.loop), &a->deadline, a->options.timeout_ms);
+}
+
 void admin_end(struct admin *a, err_t e)
 {
     timer_stop(rpc_tasks(a->options.loop), &a->deadline);

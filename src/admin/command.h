@@ -153,6 +153,8 @@ extern const struct command user_commands[], acl_commands[], account_copy_comman
 extern const struct command acl_test_commands[], acl_import_commands[];
 extern const struct command message_find_commands[], message_read_commands[], message_send_commands[], message_rt_commands[], message_trace_commands[],
     message_queue_commands[], message_dump_commands[], dlq_commands[];
+extern const struct command message_browse_commands[], message_body_commands[],
+    message_story_commands[], timer_show_commands[], audit_commands[];
 extern const struct command client_commands[], route_commands[], doctor_commands[], export_commands[], export_metrics_commands[];
 extern const struct command group_list_commands[], group_view_commands[], group_change_commands[], group_reset_commands[], group_status_commands[], monitor_commands[];
 extern const struct command replica_status_commands[], replica_change_commands[];

@@ -9,11 +9,13 @@ static const struct command *const lists[] = {
     group_list_commands, group_view_commands, group_change_commands, group_reset_commands,
     group_class_commands, scale_commands,
     message_find_commands, message_read_commands, message_send_commands, message_trace_commands, message_rt_commands,
-    dlq_commands, message_queue_commands, message_dump_commands, transaction_commands,
+    message_browse_commands, message_body_commands, message_story_commands,
+    dlq_commands, message_queue_commands, timer_show_commands, message_dump_commands, transaction_commands,
     broker_status_commands, broker_config_commands, broker_care_commands, broker_engine_commands,
     replica_status_commands, replica_change_commands,
     controller_commands, container_commands,
     user_commands, acl_commands, acl_test_commands, acl_import_commands, account_copy_commands,
+    audit_commands,
     client_commands, route_commands, group_status_commands, monitor_commands, why_commands, doctor_commands, export_commands, export_metrics_commands,
 };
 

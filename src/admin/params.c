@@ -56,6 +56,17 @@ err_t param_i32(const struct params *p, const char *name, int32_t unless, int32_
     return e;
 }
 
+err_t param_count(const struct params *p, const char *name, int32_t unless, int32_t max,
+                  int32_t *out)
+{
+    int64_t n = unless;
+    err_t e = param_i64(p, name, unless, &n);
+    if (!e && param_has(p, name) && (n < 1 || n > max))
+        e = err_new(ERR_USAGE, "--%s must be from 1 to %d", name, max);
+    if (!e) *out = (int32_t)n;
+    return e;
+}
+
 err_t param_bool(const struct params *p, const char *name, bool unless, bool *out)
 {
     struct slice text = slice_trim(param_get(p, name));

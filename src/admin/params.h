@@ -53,6 +53,9 @@ bool param_has(const struct params *p, const char *name);
 err_t param_i32(const struct params *p, const char *name, int32_t unless, int32_t *out) MUST_CHECK;
 err_t param_i64(const struct params *p, const char *name, int64_t unless, int64_t *out) MUST_CHECK;
 err_t param_bool(const struct params *p, const char *name, bool unless, bool *out) MUST_CHECK;
+/* Reads a number from 1 to `max`; `unless` if it was not given. Errors: USAGE. */
+err_t param_count(const struct params *p, const char *name, int32_t unless, int32_t max,
+                  int32_t *out) MUST_CHECK;
 /* A time in ms: "now", ms since 1970, "2026-11-30#12:00:00:000" as mqadmin takes it (local time), "2026-11-30T12:00:00" (UTC), "-90s",
  * "-15m", "-2h", "-7d" before now; "beginning" is 0 and "end" is -1. Errors: USAGE. */
 err_t param_time(const struct params *p, const char *name, int64_t now_ms, int64_t unless, int64_t *out) MUST_CHECK;

@@ -75,9 +75,7 @@ static void fail_nothing(struct job *j)
     const struct search *s = j->state;
     struct slice topic = slice_trim(job_param(j, "topic"));
     if (!s->several) {
-        job_fail(j, err_new(ERR_NOT_FOUND,
-            "message \"%.*s\" of topic \"%.*s\" was not found on any broker",
-            SLICE_ARG(s->id), SLICE_ARG(topic)));
+        job_fail(j, message_not_found(topic, s->id));
         return;
     }
     outcome_line(&j->outcome,
@@ -191,7 +189,7 @@ static void report_first(struct job *j)
         return;
     }
     if (do_with(j, f)) return;
-    message_outcome(j, f, true);
+    message_outcome(j, f, !param_has(j->params, "no-body"));
     *h = (struct topic_consume_by_who_header){.topic = f->message.topic};
     struct request r = {.code = REQUEST_QUERY_TOPIC_CONSUME_BY_WHO, .kind = &topic_consume_by_who_kind, .header = h};
     job_ask(j, &f->broker, &r, NULL);
@@ -313,16 +311,29 @@ static void ask_by_id(struct job *j)
     job_wait(j, on_viewed);
 }
 
+static void take_located(struct job *j, const struct found *f)
+{
+    struct search *s = j->state;
+    if (f) founds_add(j, &s->found, f);
+    report_first(j);
+}
+
+static void locate_by_id(struct job *j)
+{
+    const struct search *s = j->state;
+    message_locate(j, slice_trim(job_param(j, "topic")), s->id, take_located);
+}
+
 static void query_id(struct job *j)
 {
     struct search *s = new_search(j, param_has(j->params, "msgId") ? "msgId" : "id");
     s->ids = s->id;
-    s->ask = ask_by_id;
+    s->ask = param_has(j->params, "msgId") ? ask_by_id : locate_by_id;
     bool any = next_id(s);
     s->several = s->ids.n > 0;
     if (!any) job_fail(j, err_new(ERR_USAGE, "no message id was given"));
-    else if (param_has(j->params, "cluster")) job_brokers(j, ask_by_id);
-    else job_topic_masters(j, slice_trim(job_param(j, "topic")), ask_by_id);
+    else if (param_has(j->params, "cluster")) job_brokers(j, s->ask);
+    else job_topic_masters(j, slice_trim(job_param(j, "topic")), s->ask);
 }
 
 /* --- by offset --- */
@@ -421,6 +432,7 @@ static const struct param offset_params[] = {
     {.name = NULL},
 };
 static const struct param show_params[] = {{"topic", NULL, PARAM_WORD, "TOPIC", NULL}, {"id", NULL, PARAM_WORD, "ID", NULL},
+                                           {"no-body", NULL, PARAM_SWITCH, NULL, "Leave out the body."},
                                            {.name = NULL}};
 static const struct param find_params[] = {
     {"topic", NULL, PARAM_WORD, "TOPIC", NULL},

@@ -1,6 +1,9 @@
 #include "admin/message/message.h"
 
+#include "base/utf8.h"
 #include "codec/handle/message_id.h"
+#include "codec/handle/pop_info.h"
+#include "codec/stored/copy_place.h"
 #include "codec/stored/properties.h"
 
 enum { BODY_SHOWN_MAX = 64 << 10 };
@@ -23,6 +26,50 @@ struct slice message_offset_id(struct job *j, const struct message *m)
     char text[MESSAGE_ID_TEXT];
     size_t n = offset_id_format(&m->store_host, m->log_offset, text);
     return job_copy(j, slice_of(text, n));
+}
+
+struct found *founds_add(struct job *j, struct founds *out, const struct found *f)
+{
+    struct found *slot =
+        arena_list_add(job_arena(j), (void **)&out->list.items, &out->list.count, sizeof *slot);
+    if (slot) *slot = *f;
+    return slot;
+}
+
+struct slice found_offset_id(struct job *j, const struct found *f)
+{
+    struct slice id = message_offset_id(j, &f->message);
+    return f->inner_number ? job_text(j, "%.*s-%d", SLICE_ARG(id), f->inner_number) : id;
+}
+
+struct slice message_retry_group(struct slice topic)
+{
+    struct slice prefix = slice_starts(topic, SLICE("%DLQ%")) ? SLICE("%DLQ%") : SLICE("%RETRY%");
+    return slice_skip(topic, prefix.n);
+}
+
+struct slice message_origin_topic(const struct message *m)
+{
+    struct slice topic = message_property(m, "DLQ_ORIGIN_TOPIC");
+    if (!topic.n) topic = message_property(m, "RETRY_TOPIC");
+    /* After a retry of a pop or gRPC consumer, these properties name %RETRY%GROUP_TOPIC. */
+    struct slice popped = pop_origin_topic(topic, message_retry_group(copy_destination(m)));
+    return popped.n ? popped : topic;
+}
+
+void message_fail_as_first_failure(struct job *j)
+{
+    const struct admin_failure *f = &j->failures.list.items[0];
+    struct reply reply = {.broker = f->broker, .text = f->text, .silent = f->silent};
+    struct reply *only = &reply;
+    reply.code = f->silent ? ERR_TIMEOUT : ERR_REFUSED;
+    job_end_with(j, &(struct replies){{&only, 1}});
+}
+
+void row_time_if_known(struct table *t, int64_t ms)
+{
+    if (ms > 0) row_time(t, ms);
+    else row_none(t);
 }
 
 struct slice message_key_of(struct job *j, const struct message *m)
@@ -57,7 +104,10 @@ struct slice message_body_text(struct job *j, const struct found *f)
     if (f->wrong.p) return job_text(j, "(%zu bytes, not opened: %.*s)", body.n, SLICE_ARG(f->wrong));
     if (f->message.sys_flag & SYS_FLAG_COMPRESSED) return job_text(j, "(%zu bytes, compressed)", body.n);
     if (f->message.sys_flag & SYS_FLAG_INNER_BATCH) return job_text(j, "(%zu bytes, a batch)", body.n);
-    if (is_text(body)) return body.n > BODY_SHOWN_MAX ? slice_of(body.p, BODY_SHOWN_MAX) : body;
+    /* Of a long body, only the start may be here, which can end inside a character. */
+    struct slice start = utf8_cut(body, (int64_t)body.n < f->body_bytes && body.n == BODY_SHOWN_MAX
+                                            ? BODY_SHOWN_MAX - 1 : BODY_SHOWN_MAX);
+    if (is_text(start)) return start;
     if (body.n > BODY_SHOWN_MAX / 2) body.n = BODY_SHOWN_MAX / 2;
     uint8_t *text = job_take(j, body.n * 2 + 1);
     for (size_t i = 0; i < body.n; i++) {
@@ -99,10 +149,10 @@ void message_row(struct job *j, struct table *t, const struct found *f, bool bod
 
 static const struct column property_columns[] = {{"name", CELL_TEXT}, {"value", CELL_TEXT}};
 
-static void put_batch(struct job *j, const struct founds *inner)
+static void put_batch(struct job *j, const struct founds *inner, bool bodies)
 {
-    struct table *t = message_table(j, true);
-    for (size_t i = 0; i < inner->list.count; i++) message_row(j, t, &inner->list.items[i], true);
+    struct table *t = message_table(j, bodies);
+    for (size_t i = 0; i < inner->list.count; i++) message_row(j, t, &inner->list.items[i], bodies);
 }
 
 void message_outcome(struct job *j, const struct found *f, bool body)
@@ -115,7 +165,7 @@ void message_outcome(struct job *j, const struct found *f, bool body)
     struct outcome *r = &j->outcome;
     opening_begin(&o);
     message_unpack(j, &o, f, &opened);
-    outcome_text(r, SLICE("offsetId"), message_offset_id(j, m));
+    outcome_text(r, SLICE("offsetId"), found_offset_id(j, f));
     outcome_text(r, SLICE("msgId"), message_key_of(j, m));
     outcome_text(r, SLICE("topic"), m->topic);
     outcome_text(r, SLICE("tags"), or_none(message_property(m, "TAGS")));
@@ -138,5 +188,5 @@ void message_outcome(struct job *j, const struct found *f, bool body)
         row_text(t, value);
     }
     table_sort(t, 1);
-    if (batch) put_batch(j, &opened);
+    if (batch) put_batch(j, &opened, body);
 }

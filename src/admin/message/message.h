@@ -10,6 +10,7 @@ struct found {
     struct admin_broker broker;
     struct message message;         /* borrows from the answer's body */
     int64_t body_bytes;             /* of the whole body, of which `message` may have the beginning alone */
+    int32_t inner_number;           /* In a batch that is one record, from 1; else 0. */
     struct slice wrong;             /* why it could not be opened; p NULL: nothing is */
 };
 
@@ -19,6 +20,18 @@ struct founds {
 
 /* The records of a body, as far as they are whole. */
 void messages_append(struct job *j, const struct admin_broker *b, struct slice body, struct founds *out);
+/* Appends a copy of *f, and returns it; NULL if the arena is full. */
+struct found *founds_add(struct job *j, struct founds *out, const struct found *f);
+/* Returns the offset id, followed by "-N" for the Nth message of a batch. */
+struct slice found_offset_id(struct job *j, const struct found *f);
+/* Returns the topic that a retry or dead letter was first sent to; p is NULL if it does not say. */
+struct slice message_origin_topic(const struct message *m);
+/* Returns the rest of a topic's name after "%RETRY%" or "%DLQ%". */
+struct slice message_retry_group(struct slice topic);
+/* Fails the job with its first failure, which must exist. */
+void message_fail_as_first_failure(struct job *j);
+/* Adds a time, or null if it is not after 1970. */
+void row_time_if_known(struct table *t, int64_t ms);
 /* UNIQ_KEY, else the offset id. */
 struct slice message_key_of(struct job *j, const struct message *m);
 struct slice message_offset_id(struct job *j, const struct message *m);
@@ -32,6 +45,7 @@ struct slice message_body_text(struct job *j, const struct found *f);
 /* How much a command may still open. */
 struct opening {
     int64_t left_bytes;
+    int64_t opened_bytes;
 };
 void opening_begin(struct opening *o);
 /* Appends the message with its body decompressed, or, of a batch, each message in it. Errors: `wrong` of one that is appended. */
@@ -42,6 +56,21 @@ struct table *message_table(struct job *j, bool bodies);
 void message_row(struct job *j, struct table *t, const struct found *f, bool body);
 /* All of one: facts, and the table "properties"; of a batch the table "messages" too. */
 void message_outcome(struct job *j, const struct found *f, bool body);
+
+/* --- locate.c --- */
+
+/* `f` is NULL if no broker has the message. */
+typedef void message_located(struct job *j, const struct found *f);
+/* Finds a message on j->brokers by its unique key or by found_offset_id(), also while it is delayed
+ * or a half message. If it is not found and a broker has failed, the job fails instead. */
+void message_locate(struct job *j, struct slice topic, struct slice id, message_located *done);
+err_t message_not_found(struct slice topic, struct slice id) MUST_CHECK;
+/* Asks for the record at a commit log offset. */
+void message_ask_view(struct job *j, const struct admin_broker *b, struct slice topic,
+                      int64_t log_offset, const void *tag);
+/* Asks for the records of a topic that have a unique key. */
+void message_ask_copies(struct job *j, const struct admin_broker *b, struct slice topic,
+                        struct slice unique_key, const void *tag);
 
 /* --- send.c --- */
 

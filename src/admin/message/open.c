@@ -8,14 +8,7 @@
 /* A body of a few bytes may say that it is large: one message, and all of a command, have a limit. */
 enum { BODY_MOST_BYTES = 32 << 20, ALL_MOST_BYTES = 256 << 20, KEPT_BYTES = 64 << 10 };
 
-void opening_begin(struct opening *o) { o->left_bytes = ALL_MOST_BYTES; }
-
-static struct found *add_found(struct job *j, struct founds *out, const struct found *f)
-{
-    struct found *slot = arena_list_add(job_arena(j), (void **)&out->list.items, &out->list.count, sizeof *slot);
-    if (slot) *slot = *f;
-    return slot;
-}
+void opening_begin(struct opening *o) { *o = (struct opening){.left_bytes = ALL_MOST_BYTES}; }
 
 /* Of a body that is only shown its beginning is kept; a batch is needed whole. */
 static err_t open_body(struct job *j, struct opening *o, struct found *f)
@@ -34,6 +27,7 @@ static err_t open_body(struct job *j, struct opening *o, struct found *f)
         m->sys_flag &= ~SYS_FLAG_COMPRESSED;
         o->left_bytes -= (int64_t)plain.n;
     }
+    o->opened_bytes += (int64_t)(e ? plain.cap : plain.n);
     buf_done(&plain);
     return e;
 }
@@ -51,15 +45,16 @@ static void take_apart(struct job *j, const struct found *batch, struct founds *
         f.message.properties = one.properties;
         f.message.sys_flag &= ~(SYS_FLAG_INNER_BATCH | SYS_FLAG_NEED_UNWRAP);
         f.message.queue_offset += n++;
+        f.inner_number = (int32_t)n;
         f.body_bytes = (int64_t)one.body.n;
-        if (!add_found(j, out, &f)) return;
+        if (!founds_add(j, out, &f)) return;
     }
     broken |= n == BATCH_COUNT_MAX && rest.n > 0;
     if (!broken && n) return;
     struct found f = *batch;
     f.message.queue_offset += n;
     f.wrong = job_text(j, n ? "the rest of the batch is corrupt" : "the batch is corrupt");
-    add_found(j, out, &f);
+    founds_add(j, out, &f);
 }
 
 void message_unpack(struct job *j, struct opening *o, const struct found *f, struct founds *out)
@@ -71,5 +66,5 @@ void message_unpack(struct job *j, struct opening *o, const struct found *f, str
         err_free(e);   /* it stands where the body would */
     }
     if (!opened.wrong.p && (f->message.sys_flag & SYS_FLAG_INNER_BATCH)) take_apart(j, &opened, out);
-    else add_found(j, out, &opened);
+    else founds_add(j, out, &opened);
 }

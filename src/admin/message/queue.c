@@ -1,9 +1,11 @@
 /* What lies behind messages: queryCq, decodeMessageId, timer list, timer cancel. */
 #include "admin/message/message.h"
 
+#include "base/clamped.h"
 #include "codec/body/body_queue_data.h"
 #include "codec/handle/message_id.h"
 #include "codec/handle/recall_handle.h"
+#include "codec/stored/copy_place.h"
 
 enum { COUNT_DEFAULT = 10 };
 
@@ -154,6 +156,10 @@ static void on_recalled(struct job *j)
     struct replies all = j->replies;
     const struct reply *r = all.list.items[0];
     const struct recall_reply_header *h = r->heard.header;
+    if (r->heard.code == RESPONSE_NO_PERMISSION && !reply_is_refusal(r)) {
+        job_fail(j, err_new(ERR_REFUSED, "%.*s; set recallMessageEnable=true on the broker", SLICE_ARG(r->text)));
+        return;
+    }
     if (r->code) {
         job_end_with(j, &all);
         return;
@@ -161,6 +167,39 @@ static void on_recalled(struct job *j)
     outcome_line(&j->outcome, "message recalled; it will not be delivered");
     if (h) outcome_text(&j->outcome, SLICE("msgId"), h->msg_id);
     job_end(j);
+}
+
+static void ask_recall(struct job *j);
+
+/* Makes the handle that the producer has got for the message. */
+static void take_located(struct job *j, const struct found *f)
+{
+    struct recall_header *h = j->state;
+    struct buf text = BUF_EMPTY;
+    if (!f || !slice_eq(copy_destination(&f->message), h->topic)) {
+        job_fail(j, err_new(ERR_NOT_FOUND,
+            "HANDLE must be the id of a waiting message of the topic, or the recallHandle returned to its producer"));
+        return;
+    }
+    enum copy_place place = copy_place_of(f->message.topic, h->topic);
+    struct slice key = message_property(&f->message, "UNIQ_KEY");
+    if (place != COPY_WHEEL || !key.n || copy_is_recall(&f->message)) {
+        job_fail(j, err_new(ERR_REFUSED, place == COPY_LEVEL
+            ? "a message on a delay level cannot be recalled"
+            : "the message is not waiting for a timer, or has no unique key"));
+        return;
+    }
+    struct slice time = job_text(j, "%lld", (long long)clamped_plus(copy_number(&f->message, "TIMER_OUT_MS"), 1));
+    recall_handle_encode(&(struct recall_handle){h->topic, f->broker.name, time, key}, &text);
+    h->recall_handle = job_copy(j, buf_slice(&text));
+    buf_done(&text);
+    ask_recall(j);
+}
+
+static void locate_timer(struct job *j)
+{
+    const struct recall_header *h = j->state;
+    message_locate(j, h->topic, h->recall_handle, take_located);
 }
 
 static void ask_recall(struct job *j)
@@ -173,9 +212,10 @@ static void ask_recall(struct job *j)
         b = (struct admin_broker){.name = job_copy(j, handle.broker), .address = job_address_of(j, handle.broker)};
     buf_done(&plain);
     struct request r = {.code = REQUEST_RECALL_MESSAGE, .kind = &recall_kind, .header = h, .heard_kind = &recall_reply_kind};
-    if (!b.name.p) {
-        job_fail(j, err_new(ERR_USAGE,
-            "HANDLE must be the recallHandle returned to the producer when it sent the message"));
+    if (!b.name.p && !j->brokers.list.count) {
+        job_masters(j, locate_timer);
+    } else if (!b.name.p) {
+        job_fail(j, err_new(ERR_REFUSED, "the message's unique key does not fit into a recall handle"));
     } else if (!b.address.p) {
         job_fail(j, err_new(ERR_NOT_FOUND, "topic \"%.*s\" has no broker \"%.*s\", which the handle names", SLICE_ARG(j->topic),
                             SLICE_ARG(b.name)));
@@ -202,7 +242,9 @@ const struct command message_queue_commands[] = {
     {.name = "timer cancel", .params = cancel_params, .start = cancel_timer,
      .summary = "Recall a delayed message before it is delivered.",
      .help = "Recall a delayed message before it is delivered. HANDLE is the recallHandle\n"
-             "returned to the producer when it sent the message.\n\n"
+             "returned to the producer when it sent the message, or an id that 'timer show'\n"
+             "lists. The broker needs recallMessageEnable=true. A message on a delay level\n"
+             "cannot be recalled.\n\n"
              "Example:\n"
              "  skylark admin timer cancel Reminders djEgUmVtaW5kZXJzIGItMSAxNzk2MDQyNDQ1MDcwIDdGMDA=\n"},
     {.name = "queryCq", .params = queue_params, .start = query_queue,

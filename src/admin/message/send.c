@@ -4,9 +4,10 @@
 
 #include "codec/bytes/compress.h"
 #include "codec/handle/message_id.h"
+#include "codec/stored/copy_place.h"
 #include "codec/stored/properties.h"
 
-enum { QUEUES_DEFAULT = 4 };
+enum { QUEUES_DEFAULT = 4, USER_PROPERTIES_BYTES = 32000, BODY_BYTES_MAX = 16 << 20 };
 
 /* Of 16 digits of chance beside the time: two commands at the same moment have different ones. */
 static struct slice new_key(struct job *j)
@@ -63,18 +64,58 @@ static void on_sent(struct job *j)
     job_end(j);
 }
 
+/* The bytes 1 and 2 separate properties, so they would add others. */
+static err_t put_property(struct buf *out, struct slice name, struct slice value)
+{
+    const struct slice parts[] = {name, value};
+    for (size_t i = 0; i < 2; i++)
+        for (size_t k = 0; k < parts[i].n; k++)
+            if (parts[i].p[k] == PROPERTY_NAME_END || parts[i].p[k] == PROPERTY_END)
+                return err_new(ERR_USAGE, "tags, keys and properties must not contain the bytes 1 and 2");
+    properties_put(out, name, value);
+    return NULL;
+}
+
+static err_t put_user_property(struct buf *out, struct slice pair)
+{
+    struct slice value = pair, name = {NULL, 0};
+    slice_split(&value, '=', &name);
+    if (!name.n || !value.n)
+        return err_new(ERR_USAGE, "--property must be NAME=VALUE, and neither may be empty");
+    if (slice_eq(name, SLICE("UNIQ_KEY")))
+        return err_new(ERR_USAGE, "--property cannot set UNIQ_KEY: each message gets a new id");
+    return put_property(out, name, value);
+}
+
+static err_t put_options(struct job *j, struct buf *out)
+{
+    int64_t delay_ms = 0;
+    err_t e = param_i64(j->params, "delay-ms", 0, &delay_ms);
+    if (!e && delay_ms < 0) e = err_new(ERR_USAGE, "--delay-ms must not be negative");
+    for (size_t i = 0; !e && i < j->params->repeated_count; i++)
+        e = put_user_property(out, j->params->repeated[i]);
+    if (!e) e = put_property(out, SLICE("KEYS"), job_param(j, "key"));
+    if (!e) e = put_property(out, SLICE("TAGS"), job_param(j, "tags"));
+    if (!e) e = put_property(out, SLICE("__SHARDINGKEY"), job_param(j, "messageGroup"));
+    if (delay_ms > 0) properties_put(out, SLICE("TIMER_DELAY_MS"), job_text(j, "%lld", (long long)delay_ms));
+    properties_put(out, SLICE("WAIT"), SLICE("true"));
+    if (e || out->n <= USER_PROPERTIES_BYTES) return e;
+    return err_new(ERR_USAGE, "tags, keys and properties together must not exceed %d bytes", USER_PROPERTIES_BYTES);
+}
+
 static err_t read_sending(struct job *j, struct sending *s)
 {
     struct buf properties = BUF_EMPTY;
-    struct slice keys = job_param(j, "key"), tags = job_param(j, "tags"), group = job_param(j, "messageGroup");
     *s = (struct sending){.topic = slice_trim(job_param(j, "topic")), .body = job_param(j, "body"), .queue_id = -1};
-    if (keys.n) properties_put(&properties, SLICE("KEYS"), keys);
-    if (tags.n) properties_put(&properties, SLICE("TAGS"), tags);
-    if (group.n) properties_put(&properties, SLICE("__SHARDINGKEY"), group);
-    properties_put(&properties, SLICE("WAIT"), SLICE("true"));
+    err_t e = put_options(j, &properties);
     s->properties = job_copy(j, buf_slice(&properties));
     buf_done(&properties);
-    return param_i32(j->params, "qid", -1, &s->queue_id);
+    if (!e && param_has(j->params, "body") == param_has(j->params, "body-file"))
+        e = err_new(ERR_USAGE, "give the body either as TEXT or with --body-file");
+    if (!e && !s->body.p) e = job_read_file(j, job_param(j, "body-file"), &s->body);
+    if (!e && s->body.n > BODY_BYTES_MAX)
+        e = err_new(ERR_USAGE, "the body must not exceed %d MiB", BODY_BYTES_MAX >> 20);
+    return e ? e : param_i32(j->params, "qid", -1, &s->queue_id);
 }
 
 /* Of several masters one by chance, unless one was named. */
@@ -91,11 +132,11 @@ static const struct admin_broker *choose_broker(struct job *j, int32_t queue_id)
 
 static void ask_send(struct job *j)
 {
-    struct sending s;
+    struct sending s = *(const struct sending *)j->state;
     struct slice *key = job_take(j, sizeof *key);
-    err_t e = read_sending(j, &s);
+    err_t e = NULL;
     const struct admin_broker *b = choose_broker(j, s.queue_id);
-    if (!e && !b)
+    if (!b)
         e = err_new(ERR_NOT_FOUND,
             "topic \"%.*s\" has no broker \"%.*s\"; 'skylark admin topic describe' lists its "
             "brokers",
@@ -115,8 +156,12 @@ static void on_send_route(struct job *j) { job_masters(j, ask_send); }
 
 static void send_message(struct job *j)
 {
-    if (param_has(j->params, "qid") && !param_has(j->params, "broker"))
-        job_fail(j, err_new(ERR_USAGE, "a queue id needs the broker name too"));
+    struct sending *s = job_take(j, sizeof *s);
+    err_t e = read_sending(j, s);
+    j->state = s;
+    if (!e && param_has(j->params, "qid") && !param_has(j->params, "broker"))
+        e = err_new(ERR_USAGE, "a queue id needs the broker name too");
+    if (e) job_fail(j, e);
     else job_route(j, slice_trim(job_param(j, "topic")), true, on_send_route);
 }
 
@@ -132,10 +177,13 @@ static const struct param send_params[] = {
 };
 static const struct param short_send_params[] = {
     {"topic", NULL, PARAM_WORD, "TOPIC", NULL},
-    {"body", NULL, PARAM_WORD, "TEXT", NULL},
+    {"body", NULL, PARAM_MORE, "TEXT", NULL},
+    {"body-file", NULL, PARAM_VALUE, "FILE", "Send the bytes of this file instead of TEXT."},
     {"key", NULL, PARAM_VALUE, "KEYS", "Message keys, separated by spaces."},
     {"tags", NULL, PARAM_VALUE, "TAG", "Message tag."},
     {"messageGroup", NULL, PARAM_VALUE, "GROUP", "Message group, for a FIFO topic."},
+    {"delay-ms", NULL, PARAM_VALUE, "N", "Deliver the message after this many milliseconds."},
+    {"property", NULL, PARAM_VALUES, "NAME=VALUE", "Add a property; may be repeated."},
     {"qid", NULL, PARAM_VALUE, "N", "Send to this queue id; needs the broker name."},
     {"broker", NULL, PARAM_VALUE, "NAME", "Send to the broker with this name."},
     {.name = NULL},
@@ -150,7 +198,7 @@ static bool is_of_delivery(struct slice name)
                                         "MAX_RECONSUME_TIMES",
         "CONSUME_START_TIME", "POP_CK", "1ST_POP_TIME", "TRAN_MSG", "PGROUP", "DLQ_ORIGIN_TOPIC", "DLQ_ORIGIN_MESSAGE_ID", "RETRY_TOPIC",
         "ORIGIN_MESSAGE_ID", "TIMER_DELAY_MS", "TIMER_DELAY_SEC", "TIMER_DELIVER_MS", "TIMER_OUT_MS", "INNER_NUM", "INNER_BASE", "__CRC32#",
-        "ORIGIN_GROUP", "DLQ_REASON"};
+        "ORIGIN_GROUP", "DLQ_REASON", "TIMER_ENQUEUE_MS", "TIMER_DEQUEUE_MS", "TIMER_ROLL_TIMES"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (slice_eq(name, slice_text(names[i]))) return true;
     return false;
@@ -174,24 +222,23 @@ struct slice message_ask_resend(struct job *j, const struct admin_broker *b, con
     return message_ask_send(j, b, &s, tag);
 }
 
-static void on_found(struct job *j)
+static void on_found(struct job *j, const struct found *f)
 {
-    struct founds all = {.list = {NULL, 0}};
     struct slice topic = slice_trim(job_param(j, "topic"));
-    for (size_t i = 0; i < j->replies.list.count; i++)
-        if (!j->replies.list.items[i]->code) messages_append(j, &j->replies.list.items[i]->broker, j->replies.list.items[i]->body, &all);
-    const struct found *f = all.list.count ? &all.list.items[0] : NULL;
     struct slice *key = job_take(j, sizeof *key);
-    if (!f) {
-        job_fail(j, err_new(ERR_NOT_FOUND,
-            "message \"%.*s\" of topic \"%.*s\" was not found on any broker",
-            SLICE_ARG(job_param(j, "id")),
-                            SLICE_ARG(topic)));
+    if (!f || !copy_is_of_topic(&f->message, topic)) {
+        job_fail(j, message_not_found(topic, job_param(j, "id")));
+        return;
+    }
+    if (copy_place_of(f->message.topic, topic) < COPY_TOPIC) {
+        job_fail(j, err_new(ERR_REFUSED,
+            "the message has not reached its topic: it is delayed, or its transaction is not committed"));
         return;
     }
     if (f->message.sys_flag & SYS_FLAG_INNER_BATCH) {
         job_fail(j, err_new(ERR_NOT_SUPPORTED,
-            "a batch cannot be resent by this command; its producer must send it again"));
+            "a batch cannot be resent by this command; add -1, -2, ... to its offset message id to "
+            "name one of its messages"));
         return;
     }
     *key = message_ask_resend(j, &f->broker, f, topic, NULL);
@@ -201,11 +248,7 @@ static void on_found(struct job *j)
 
 static void ask_original(struct job *j)
 {
-    struct query_message_header *h = job_take(j, sizeof *h);
-    *h = (struct query_message_header){.topic = slice_trim(job_param(j, "topic")), .key = slice_trim(job_param(j, "id")), .max_num = 1,
-                                       .end_timestamp = INT64_MAX, .unique_key_query = SLICE("true")};
-    struct request r = {.code = REQUEST_QUERY_MESSAGE, .kind = &query_message_kind, .header = h};
-    job_ask_all(j, &r, on_found);
+    message_locate(j, slice_trim(job_param(j, "topic")), slice_trim(job_param(j, "id")), on_found);
 }
 
 static void resend(struct job *j) { job_topic_masters(j, slice_trim(job_param(j, "topic")), ask_original); }
@@ -221,7 +264,7 @@ const struct command message_send_commands[] = {
              "  skylark admin message send Orders 'hello' --tags paid --key 4711\n"},
     {.name = "message resend", .params = resend_params, .start = resend,
      .summary = "Resend a copy of a message to its topic; every group receives it.",
-     .help = "Find a message by its unique key and send a copy to its topic as a new\n"
+     .help = "Find a message by its msgId or offsetId and send a copy to its topic as a new\n"
              "message. Every group subscribed to the topic receives it.\n\n"
              "Example:\n"
              "  skylark admin message resend Orders 7F0000010A1B2C3D4E5F000000000001\n"},

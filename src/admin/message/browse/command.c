@@ -1,0 +1,156 @@
+/* command.c: the options of `message browse`. */
+#include "admin/message/browse/browse.h"
+
+#include "base/utf8.h"
+
+enum { LIMIT_DEFAULT = 50, TIME_END = -1 };
+
+static err_t read_number(const struct params *p, const char *name, int64_t max, int64_t *out)
+{
+    err_t e = param_i64(p, name, -1, out);
+    if (e || !param_has(p, name) || (*out >= 0 && *out <= max)) return e;
+    return err_new(ERR_USAGE, "--%s must be from 0 to %lld", name, (long long)max);
+}
+
+static err_t check_position(const struct params *p)
+{
+    bool by_index = param_has(p, "key") || param_has(p, "id");
+    int ways =
+        param_has(p, "key") + param_has(p, "id") + param_has(p, "offset") + param_has(p, "cursor");
+    if (ways > 1) return err_new(ERR_USAGE, "give only one of --key, --id, --offset and --cursor");
+    if (by_index && !slice_trim(param_get(p, param_has(p, "key") ? "key" : "id")).n)
+        return err_new(ERR_USAGE, "--key and --id must not be empty");
+    return NULL;
+}
+
+static err_t read_times(struct job *j, struct browse *b)
+{
+    err_t e = param_time(j->params, "from", j->now_ms, 0, &b->from_ms);
+    if (!e) e = param_time(j->params, "to", j->now_ms, TIME_END, &b->to_ms);
+    if (e) return e;
+    if (b->to_ms == TIME_END) b->to_ms = INT64_MAX;
+    b->starts_at_end = b->from_ms == TIME_END;
+    if (b->starts_at_end) b->from_ms = 0;
+    if (b->from_ms < 0 || b->to_ms < b->from_ms)
+        return err_new(ERR_USAGE, "--from must not be before 1970, and --to not before --from");
+    return NULL;
+}
+
+/* Sets the direction, and the time at which the queues start. */
+static err_t read_start(struct job *j, struct browse *b)
+{
+    const struct params *p = j->params;
+    if (param_has(p, "cursor")) {
+        b->starts_at_end = false;
+        return cursor_decode(slice_trim(param_get(p, "cursor")), b->scan.topic, job_arena(j),
+                             &b->cursor);
+    }
+    bool by_index = param_has(p, "key") || param_has(p, "id");
+    b->cursor.is_backward = by_index || (!param_has(p, "from") && b->offset < 0);
+    if (b->cursor.is_backward) b->starts_at_end = b->to_ms == INT64_MAX;
+    if (b->starts_at_end) {
+        b->cursor.time_ms = j->now_ms;
+    } else {
+        b->cursor.time_ms = b->cursor.is_backward ? b->to_ms + 1 : b->from_ms;
+    }
+    return NULL;
+}
+
+static err_t check_sql(struct browse *b)
+{
+    err_t wrong = page_open(b);
+    page_close(b);
+    if (!wrong) return NULL;
+    err_t e = err_new(ERR_USAGE, "--sql: %s", err_text(wrong));
+    err_free(wrong);
+    return e;
+}
+
+static err_t read_options(struct job *j, struct browse *b)
+{
+    const struct params *p = j->params;
+    int64_t queue_id = -1;
+    b->scan.topic = slice_trim(param_get(p, "topic"));
+    b->scan.body_bytes = BROWSE_PREVIEW_BYTES + UTF8_MAX_BYTES;
+    b->broker_name = slice_trim(param_get(p, "broker-name"));
+    b->tags = param_get(p, "tags");
+    b->sql = param_get(p, "sql");
+    err_t e = check_position(p);
+    if (!e) e = param_count(p, "limit", LIMIT_DEFAULT, BROWSE_LIMIT_MAX, &b->limit);
+    if (!e) e = read_number(p, "queue", INT32_MAX, &queue_id);
+    if (!e) e = read_number(p, "offset", INT64_MAX, &b->offset);
+    if (!e) e = read_times(j, b);
+    if (!e) e = read_start(j, b);
+    b->queue_id = (int32_t)queue_id;
+    b->scan.is_backward = b->cursor.is_backward;
+    return e ? e : check_sql(b);
+}
+
+static void choose_brokers(struct job *j)
+{
+    const struct browse *b = j->state;
+    size_t kept = 0;
+    for (size_t i = 0; i < j->brokers.list.count; i++)
+        if (!b->broker_name.p || slice_eq(j->brokers.list.items[i].broker.name, b->broker_name))
+            j->brokers.list.items[kept++] = j->brokers.list.items[i];
+    j->brokers.list.count = kept;
+    if (!kept) {
+        job_fail(j, err_new(ERR_NOT_FOUND,
+                            "topic \"%.*s\" has no broker \"%.*s\"; 'skylark admin topic "
+                            "describe' lists its brokers",
+                            SLICE_ARG(b->scan.topic), SLICE_ARG(b->broker_name)));
+    } else if (param_has(j->params, "key")) {
+        browse_by_key(j);
+    } else if (param_has(j->params, "id")) {
+        browse_by_id(j);
+    } else {
+        browse_queues(j);
+    }
+}
+
+static void browse_topic(struct job *j)
+{
+    struct browse *b = job_take(j, sizeof *b);
+    j->state = b;
+    err_t e = read_options(j, b);
+    if (e) {
+        job_fail(j, e);
+        return;
+    }
+    page_init(j, b);
+    job_topic_masters(j, b->scan.topic, choose_brokers);
+}
+
+static const struct param browse_params[] = {
+    {"topic", NULL, PARAM_WORD, "TOPIC", NULL},
+    {"from", NULL, PARAM_VALUE, "TIME",
+     "Start at this store time: beginning, end, -2h, or a date."},
+    {"to", NULL, PARAM_VALUE, "TIME", "Only messages stored at or before this time."},
+    {"queue", NULL, PARAM_VALUE, "N", "Only the queues with this id."},
+    {"broker-name", NULL, PARAM_VALUE, "NAME", "Only the broker with this name."},
+    {"offset", NULL, PARAM_VALUE, "N", "Start at this offset in each queue."},
+    {"key", NULL, PARAM_VALUE, "KEY", "Find the newest messages with this key, 64 per broker."},
+    {"id", NULL, PARAM_VALUE, "ID", "Find the message with this msgId or offsetId."},
+    {"tags", NULL, PARAM_VALUE, "EXPR", "Only messages with these tags, such as 'a || b'."},
+    {"sql", NULL, PARAM_VALUE, "EXPR", "Only messages that match this SQL92 expression."},
+    {"limit", NULL, PARAM_VALUE, "N", "Maximum number of messages (default 50, at most 500)."},
+    {"cursor", NULL, PARAM_VALUE, "CURSOR", "Continue with the cursor or olderCursor of a result."},
+    {.name = NULL},
+};
+
+const struct command message_browse_commands[] = {
+    {.name = "message browse",
+     .params = browse_params,
+     .start = browse_topic,
+     .timeout_ms = 10000,
+     .summary = "Page through a topic's messages without consuming them.",
+     .help = "Show one page of a topic's messages: the newest first, or with --from or\n"
+             "--offset the oldest first. \"cursor\" continues with newer messages, also those\n"
+             "that arrive later, and \"olderCursor\" with older ones; repeat the filters with\n"
+             "either. A call stops after 20,000 messages, 64 MiB or 2 s, so a page can be\n"
+             "short or empty. It covers at most 4,096 queues. Get on the topic is enough, and\n"
+             "no group, offset or consumption rate changes.\n\n"
+             "Example:\n"
+             "  skylark admin message browse Orders --from -1h --sql 'amount > 100'\n"},
+    {.name = NULL},
+};

@@ -1,0 +1,192 @@
+/* letters_resend.c: sends dead letters to their original topics, in batches at the chosen rate. */
+#include "admin/message/letters.h"
+
+enum { BATCH_MAX = 32, BATCHES_PER_SECOND = 10, CATCH_UP_US = 100000 };
+
+static const struct column resent_columns[] = {
+    {"msgId", CELL_TEXT}, {"topic", CELL_TEXT}, {"queueOffset", CELL_NUMBER}};
+
+int32_t letters_batch_size(const struct letters *l)
+{
+    int32_t size = l->rate / BATCHES_PER_SECOND;
+    if (!l->rate || size > BATCH_MAX) return BATCH_MAX;
+    return size ? size : 1;
+}
+
+static void note_missing_ids(struct job *j, const struct letters *l)
+{
+    const struct reply from = {.broker = j->brokers.list.items[0].broker};
+    for (size_t i = 0; i < l->id_count; i++)
+        if (!l->ids[i].is_found)
+            job_note_failure(
+                j, &from, job_text(j, "no dead letter has the id %.*s", SLICE_ARG(l->ids[i].text)));
+}
+
+void letters_report_resent(struct job *j, struct letters *l)
+{
+    if (!l->wanted && !j->failures.list.count) {
+        job_fail(j, err_new(ERR_NOT_FOUND,
+                            l->id_count ? "group \"%.*s\" has no such dead letter; 'skylark admin "
+                                          "dlq show' lists the ids"
+                                        : "group \"%.*s\" has no dead letters",
+                            SLICE_ARG(l->group)));
+        return;
+    }
+    outcome_line(&j->outcome, "%lld of %lld sent to their topics again", (long long)l->sent,
+                 (long long)l->wanted);
+    outcome_number(&j->outcome, "sent", l->sent);
+    j->bad |= letters_report_rest(j, l);
+    if (!j->bad) note_missing_ids(j, l);
+    job_end(j);
+}
+
+/* --- where to --- */
+
+static const struct topic_route *find_route(const struct letters *l, struct slice topic)
+{
+    for (size_t i = 0; i < l->route_count; i++)
+        if (slice_eq(l->routes[i].topic, topic)) return &l->routes[i].route;
+    return NULL;
+}
+
+/* A letter stays on its broker, unless only others have its topic. */
+static struct admin_broker choose_broker(const struct letters *l, const struct found *f)
+{
+    const struct topic_route *route = find_route(l, message_origin_topic(&f->message));
+    struct admin_broker chosen = f->broker;
+    for (size_t i = 0; route && i < route->brokers.count; i++) {
+        struct slice name = route->brokers.items[i].name;
+        struct slice address = route_master_named(route->brokers.items, route->brokers.count, name);
+        if (slice_eq(name, f->broker.name)) return f->broker;
+        if (address.p) chosen = (struct admin_broker){.name = name, .address = address};
+    }
+    return chosen;
+}
+
+static void take_route(struct job *j)
+{
+    struct letters *l = j->state;
+    l->routes[l->route_count++] = (struct letters_route){j->topic, j->route};
+    job_keep(j);
+    letters_resend_found(j);
+}
+
+/* Returns true if it has asked for a route that is not known yet. */
+static bool ask_route(struct job *j, const struct letters *l)
+{
+    if (admin_options(j->admin)->broker.p || l->route_count == LETTERS_ROUTES_MAX) return false;
+    for (size_t i = 0; i < l->found.list.count; i++) {
+        struct slice topic = message_origin_topic(&l->found.list.items[i].message);
+        if (!topic.n || find_route(l, topic)) continue;
+        job_route(j, topic, false, take_route);
+        return true;
+    }
+    return false;
+}
+
+/* --- sending --- */
+
+/* It is not known whether the letter was taken, so the rest of its queue begins with it. */
+static void stop_at(struct span *span, const struct found *f)
+{
+    span->is_failed = true;
+    if (f->message.queue_offset < span->begin) span->begin = f->message.queue_offset;
+}
+
+static void put_resent(struct job *j, struct letters *l, const struct reply *r)
+{
+    const struct found *f = r->tag;
+    const struct send_reply_header *h = r->heard.header;
+    if (!l->resent) l->resent = OUTCOME_TABLE(&j->outcome, "resent", resent_columns);
+    row_text(l->resent, message_key_of(j, &f->message));
+    row_text(l->resent, message_origin_topic(&f->message));
+    if (h) {
+        row_number(l->resent, h->queue_offset);
+    } else {
+        row_none(l->resent);
+    }
+}
+
+static void pace_batch(struct job *j);
+
+static void take_results(struct job *j)
+{
+    struct letters *l = j->state;
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        const struct reply *r = j->replies.list.items[i];
+        const struct found *f = r->tag;
+        if (r->silent) stop_at(l->span, f);
+        if (r->code) {
+            job_note_failure(j, r,
+                             job_text(j, "the dead letter at offset %lld: %.*s",
+                                      (long long)f->message.queue_offset, SLICE_ARG(r->text)));
+        } else if (l->id_count) {
+            put_resent(j, l, r);
+        }
+        l->sent += !r->code;
+    }
+    if (l->id_count) {
+        int64_t total = (int64_t)l->id_count;
+        job_progress(j, l->wanted < total ? l->wanted : total, total);
+    }
+    pace_batch(j);
+}
+
+static void send_letter(struct job *j, const struct letters *l, const struct found *f)
+{
+    struct slice topic = message_origin_topic(&f->message);
+    struct admin_broker broker = choose_broker(l, f);
+    if (topic.n && !(f->message.sys_flag & SYS_FLAG_INNER_BATCH)) {
+        message_ask_resend(j, &broker, f, topic, f);
+        return;
+    }
+    job_note_failure(j, &(struct reply){.broker = f->broker},
+                     job_text(j,
+                              "%.*s cannot be resent by this command: it is a batch, or its "
+                              "original topic is unknown",
+                              SLICE_ARG(message_key_of(j, &f->message))));
+}
+
+static void send_batch(struct job *j)
+{
+    struct letters *l = j->state;
+    int32_t count = 0;
+    if (l->rate) admin_restart_deadline(j->admin);
+    for (; count < letters_batch_size(l) && l->next_letter < l->found.list.count; count++)
+        send_letter(j, l, &l->found.list.items[l->next_letter++]);
+    l->wanted += count;
+    if (l->rate) l->next_send_us += (int64_t)count * 1000000 / l->rate;
+    job_wait(j, take_results);
+}
+
+static void end_round(struct job *j, struct letters *l)
+{
+    if (l->id_count && l->found.list.count) {
+        job_keep(j);
+    } else {
+        job_forget(j);
+    }
+    l->found = (struct founds){0};
+    l->next_letter = 0;
+    letters_begin_round(j);
+}
+
+static void pace_batch(struct job *j)
+{
+    struct letters *l = j->state;
+    int64_t now_us = job_mono_ms(j) * 1000;
+    if (l->next_letter == l->found.list.count || l->span->is_failed) {
+        end_round(j, l);
+    } else if (l->next_send_us > now_us) {
+        job_pause(j, (l->next_send_us - now_us + 999) / 1000, send_batch);
+    } else {
+        /* Time that was lost is not made up for by a burst. */
+        if (l->next_send_us < now_us - CATCH_UP_US) l->next_send_us = now_us;
+        send_batch(j);
+    }
+}
+
+void letters_resend_found(struct job *j)
+{
+    if (!ask_route(j, j->state)) pace_batch(j);
+}
