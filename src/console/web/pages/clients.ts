@@ -20,6 +20,8 @@ export function clientsPage(page: Page): void {
   const kind = (row: Client) => badge(t[row.kind], row.kind === "consumer" ? "info" : "neutral");
   const group = (row: Client) =>
     row.kind === "consumer" ? groupLink(row.group) : excerpt(row.group);
+  // Brokers write a producer's address as Java does, after a slash.
+  const address = (row: Client) => mono(row.clientAddr?.replace(/^\//, ""));
   const list = pagedTable<Client>(page, {
     label: t.title,
     path: "/clients",
@@ -28,7 +30,7 @@ export function clientsPage(page: Page): void {
       { label: t.id, key: "clientId", cell: (row) => verbatim(row.clientId, "code") },
       { label: t.kind, key: "kind", cell: kind },
       { label: t.group, key: "group", cell: group },
-      { label: t.address, key: "clientAddr", optional: true, cell: (row) => mono(row.clientAddr) },
+      { label: t.address, key: "clientAddr", optional: true, cell: address },
       { label: t.language, key: "language", optional: true },
       { label: t.version, key: "version", optional: true },
     ],

@@ -13,7 +13,7 @@ import { toast } from "../components/toast";
 import { link, muted, time, topicLink } from "../components/values";
 import { api } from "../lib/api";
 import { common } from "../lib/common.texts";
-import type { Child } from "../lib/dom";
+import { type Child, h } from "../lib/dom";
 import { formatAge, formatNumber } from "../lib/format";
 import type { Page } from "../lib/router";
 import { ifWritable, session } from "../lib/session";
@@ -23,6 +23,7 @@ import { idLink, labelColumns, type Listed, messageUrl } from "./message/preview
 import { t as names } from "./message/texts";
 
 const MAX_LISTED = 500;
+const REVIVE_TOPIC_PREFIX = "rmq_sys_REVIVE_LOG_";
 const EMPTY = { icon: "clock", title: t.empty, hint: t.emptyHint } as const;
 
 interface Delayed extends Listed {
@@ -101,7 +102,10 @@ function messagesTab(page: Page): Child {
 }
 
 function countsTab(page: Page): Child {
-  const open = ({ topic }: Count) => link(withQuery("/delayed", { topic }), topic);
+  const open = ({ topic }: Count) =>
+    topic.startsWith(REVIVE_TOPIC_PREFIX)
+      ? [topic, h("p", { class: "hint" }, t.revive)]
+      : link(withQuery("/delayed", { topic }), topic);
   return pagedTable<Count>(page, {
     label: t.byTopic,
     path: "/timers",
