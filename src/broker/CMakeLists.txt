@@ -152,8 +152,19 @@ room(broker
     static/tidy.c
     static/translate.c
     stats/feature.c
+    stats/latency.c
     stats/stats.c
     stats/view.c
+    summary/ages.c
+    summary/census.c
+    summary/consumers.c
+    summary/feature.c
+    summary/groups.c
+    summary/history.c
+    summary/lag.c
+    summary/queues.c
+    summary/topics.c
+    summary/walk.c
     transaction/check.c
     transaction/end.c
     transaction/half_message.c

@@ -7,11 +7,15 @@
 #define SKYLARK_BROKER_ACCESS_H
 
 #include "auth/auth.h"
+#include "auth/explain.h"
 #include "broker/state.h"
 
 /* Requires one of `actions` on a consumer group that the request reaches without naming it. */
 err_t access_require_group(struct broker *b, const struct call *call, struct slice group,
                            uint32_t actions) MUST_CHECK;
+
+/* Returns whether the caller has a right, without counting or auditing a refusal. */
+bool access_allows(const struct broker *b, const struct call *call, const struct need *need);
 
 /* Returns whether the caller has one of `actions` on a consumer group. */
 bool access_allows_group(const struct broker *b, const struct call *call, struct slice group,

@@ -20,6 +20,7 @@ room(codec
     body/body_ha.c
     body/body_heartbeat.c
     body/body_host.c
+    body/body_summary.c
     body/body_lists.c
     body/body_lite.c
     body/body_progress.c

@@ -56,6 +56,8 @@ void groups_set_auto_create(struct groups *g, bool on);
 
 size_t groups_count(const struct groups *g);
 const struct group *groups_next(const struct groups *g, size_t *at);
+/* A walk may go on in a later turn as long as this number stays the same. */
+size_t groups_moves(const struct groups *g);
 struct data_version groups_version(const struct groups *g);
 /* The table for 201; borrows from g, lists lie in the arena. */
 void groups_table(const struct groups *g, struct arena *arena, struct group_table *out);

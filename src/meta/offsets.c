@@ -24,6 +24,7 @@ struct offsets {
     int64_t flush_interval_ms;
     int64_t version_step;
     int64_t commits;
+    uint64_t edits;
     int64_t log_offset;             /* the end of the commit log at the last flush; -1: unknown */
     int64_t (*log_end)(void *ctx);
     void *log_ctx;
@@ -40,6 +41,12 @@ struct entry {
     struct list_node in_changed;
     char names[];                   /* topic@group */
 };
+
+static void note_edit(struct offsets *o)
+{
+    o->changed = true;
+    o->edits++;
+}
 
 /* False when the names are longer than names can be. */
 static bool make_key(struct slice topic, struct slice group, struct key *key)
@@ -343,7 +350,7 @@ void offsets_commit(struct offsets *o, struct slice client, struct slice topic, 
         log_warn("offset.backwards client=%.*s group=\"%.*s\" topic=\"%.*s\" queue=%d from=%lld to=%lld", SLICE_ARG(client),
                  SLICE_ARG(group), SLICE_ARG(topic), queue_id, (long long)q->committed, (long long)queue_offset);
     if (q->committed != queue_offset) {
-        o->changed = true;
+        note_edit(o);
         track_queue(o, topic, group, q);
     }
     if (q->committed != queue_offset || !q->uncommitted_since_ms)
@@ -356,13 +363,15 @@ void offsets_note_pull(struct offsets *o, struct slice topic, struct slice group
 {
     struct queue_offsets *q = add_queue(o, topic, group, queue_id);
     if (!q) return;
+    uint64_t puller = note->puller ? note->puller : q->last.puller;
     q->last = *note;
+    q->last.puller = puller;
     /* A pull from the consumer offset, or after all was committed, restarts the wait. */
     if (queue_offset >= 0 && (note->from <= q->committed || q->pulled <= q->committed))
         q->uncommitted_since_ms = note->at_ms;
     if (queue_offset < 0 || q->pulled == queue_offset) return;
     q->pulled = queue_offset;
-    o->changed = true;
+    note_edit(o);
 }
 
 const struct queue_offsets *offsets_of_queue(const struct offsets *o, struct slice topic, struct slice group, int32_t queue_id)
@@ -384,7 +393,7 @@ void offsets_reset(struct offsets *o, struct slice topic, struct slice group, in
              queue_id, (long long)q->committed, (long long)queue_offset);
     q->reset = queue_offset;
     q->committed = queue_offset;
-    o->changed = true;
+    note_edit(o);
     track_queue(o, topic, group, q);
 }
 
@@ -415,7 +424,7 @@ static void remove_matching(struct offsets *o, struct slice topic, struct slice 
         map_remove(&o->map, m->key);
         track_removal(o, e);
         entry_free(e);
-        o->changed = true;
+        note_edit(o);
     }
 }
 
@@ -429,7 +438,7 @@ void offsets_remove(struct offsets *o, struct slice topic, struct slice group)
     if (!e) return;
     track_removal(o, e);
     entry_free(e);
-    o->changed = true;
+    note_edit(o);
 }
 
 /* The master's offset was within its queue. Recording it as pulled lets a later start move it back
@@ -439,7 +448,7 @@ static void adopt_offset(struct offsets *o, struct queue_offsets *q, int64_t com
     if (q->committed == committed) return;
     q->committed = q->pulled = committed;
     q->reset = -1;
-    o->changed = true;
+    note_edit(o);
 }
 
 static void adopt_table(struct offsets *o, const struct offsets *master)
@@ -495,6 +504,7 @@ const struct group_offsets *offsets_next(const struct offsets *o, size_t *at)
 }
 
 size_t offsets_moves(const struct offsets *o) { return o->map.moves; }
+uint64_t offsets_edits(const struct offsets *o) { return o->edits; }
 
 struct data_version offsets_version(const struct offsets *o) { return o->version; }
 
@@ -548,5 +558,5 @@ void offsets_apply_change(struct offsets *o, const struct offset_change *c)
     if (!q) return;
     q->committed = c->committed;
     q->reset = c->reset;
-    o->changed = true;
+    note_edit(o);
 }

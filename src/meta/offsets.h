@@ -22,6 +22,7 @@ struct pull_note {
     int32_t code;           /* of its answer; PULL_WAITS: it has none yet */
     int32_t messages;
     uint64_t conn;          /* id of its connection */
+    uint64_t puller;        /* the connection that last started a pull; 0 in a note: unchanged */
 };
 
 enum { PULL_WAITS = -1 };
@@ -89,6 +90,8 @@ const struct group_offsets *offsets_find(const struct offsets *o, struct slice t
 const struct group_offsets *offsets_next(const struct offsets *o, size_t *at);
 /* A walk may go on in a later turn as long as this number stays the same. */
 size_t offsets_moves(const struct offsets *o);
+/* Returns how often an offset has changed. A commit of the same offset does not count. */
+uint64_t offsets_edits(const struct offsets *o);
 /* False for a group that has only pulled. */
 bool offsets_has_committed(const struct group_offsets *g);
 struct data_version offsets_version(const struct offsets *o);

@@ -416,6 +416,7 @@ void topics_touch(struct topics *t)
 }
 
 size_t topics_count(const struct topics *t) { return t->map.count; }
+size_t topics_moves(const struct topics *t) { return t->map.moves; }
 
 const struct topic *topics_next(const struct topics *t, size_t *at)
 {

@@ -92,6 +92,8 @@ void topics_touch(struct topics *t);
 size_t topics_count(const struct topics *t);
 /* Walks: `for (size_t at = 0; (topic = topics_next(t, &at));)`; nothing may be added meanwhile. */
 const struct topic *topics_next(const struct topics *t, size_t *at);
+/* A walk may go on in a later turn as long as this number stays the same. */
+size_t topics_moves(const struct topics *t);
 struct data_version topics_version(const struct topics *t);
 /* The table for 21 and 103; borrows from t, lists lie in the arena. */
 void topics_table(const struct topics *t, struct arena *arena, struct topic_table *out);

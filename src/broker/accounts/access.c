@@ -31,11 +31,16 @@ err_t access_require_group(struct broker *b, const struct call *call, struct sli
     return guard_require(b->guard, &call->principal, request_name(call), &need);
 }
 
+bool access_allows(const struct broker *b, const struct call *call, const struct need *need)
+{
+    return !b->guard || guard_allows(b->guard, &call->principal, need);
+}
+
 bool access_allows_group(const struct broker *b, const struct call *call, struct slice group,
                          uint32_t actions)
 {
     struct need need = {.type = RESOURCE_GROUP, .name = group, .actions = actions};
-    return !b->guard || guard_allows(b->guard, &call->principal, &need);
+    return access_allows(b, call, &need);
 }
 
 err_t access_check_reply(struct broker *b, const struct call *call)

@@ -175,6 +175,15 @@ struct slice classes_listed_group(const struct broker *b, const struct group_off
 /* Returns whether a class of the group, with or without members, subscribes to the topic. */
 bool classes_subscribe_to(const struct broker *b, struct slice group, struct slice topic);
 
+/* Returns false for a topic to which the group's online consumers no longer subscribe. */
+bool classes_is_consumed(struct broker *b, struct slice group, struct slice topic);
+
+/* Calls `each` for the subscribed topics of each class, and for %RETRY%group. Returns the number of
+ * classes, which is 0 unless the group has mode isolate. */
+size_t classes_each_topic(const struct broker *b, struct slice group,
+                          void (*each)(void *ctx, struct slice stored_as, struct slice topic),
+                          void *ctx);
+
 /* Describes the group's mode and classes. Texts and lists are put into the arena. */
 void classes_report(struct broker *b, struct slice group, struct arena *arena,
                     struct class_list *out);

@@ -95,6 +95,36 @@ bool classes_subscribe_to(const struct broker *b, struct slice name, struct slic
     return false;
 }
 
+bool classes_is_consumed(struct broker *b, struct slice name, struct slice topic)
+{
+    struct member_group *members = members_consumers(&b->members, name);
+    struct slice origin = pop_origin_topic(topic, name);
+    if (!members || (origin.n && members_subscription(members, origin))) return true;
+    return members_subscription(members, topic) || classes_subscribe_to(b, name, topic);
+}
+
+size_t classes_each_topic(const struct broker *b, struct slice name,
+                          void (*each)(void *ctx, struct slice stored_as, struct slice topic),
+                          void *ctx)
+{
+    const struct class_group *group = class_group_isolated(feature_classes(b), name);
+    if (!group) return 0;
+    struct buf retry = BUF_EMPTY;
+    size_t count = 0;
+    retry_topic_name(name, &retry);
+    for (size_t i = 0; i < group->count; i++) {
+        const struct subscription_class *class = group->classes[i];
+        if (class->retired) continue;
+        count++;
+        for (size_t k = 0; k < class->set->count; k++) {
+            each(ctx, class_stored_as(class), class->set->filters[k].topic);
+        }
+        each(ctx, class_stored_as(class), buf_slice(&retry));
+    }
+    buf_done(&retry);
+    return count;
+}
+
 bool classes_next_group(const struct broker *b, size_t *at, struct slice *out_group)
 {
     const struct map_entry *entry = map_next(&feature_classes(b)->groups, at);

@@ -255,6 +255,8 @@ static void answer(struct lite_poll *p, int32_t code)
     };
     metric_add(&b->metrics, METRIC_MESSAGES_OUT, (int64_t)p->messages);
     metric_add(&b->metrics, METRIC_THROUGHPUT_OUT, (int64_t)p->body.n);
+    stats_add_delivery(&b->stats, b->cluster, p->header->topic, p->header->consumer_group,
+                       (int64_t)p->messages, (int64_t)p->body.n);
     struct pinned body = {buf_slice(&p->body), free, p->body.p};
     size_t parts = p->body.n > 0;
     call_reply_pinned(p->call, code, parts ? "FOUND" : "NO_MESSAGE_IN_QUEUE", &pop_lite_reply_kind, &reply, &body, parts);

@@ -73,19 +73,10 @@ static void put_consume_offsets(struct broker *b, struct slice topic, struct sli
     if (row->last_ms < 0) row->last_ms = 0;
 }
 
-/* A topic that the group's live consumers do not subscribe to any more is not its business, whatever it once committed. */
-static bool is_consumed(struct broker *b, struct slice group, struct slice topic)
-{
-    struct member_group *g = members_consumers(&b->members, group);
-    struct slice origin = pop_origin_topic(topic, group);
-    if (g && origin.n && members_subscription(g, origin)) return true;
-    return !g || members_subscription(g, topic) || classes_subscribe_to(b, group, topic);
-}
-
 static void put_topic_progress(struct broker *b, struct slice group, struct slice topic, struct arena *arena, struct consume_stats *stats)
 {
     const struct topic *t = topics_find(b->topics, topic);
-    if (!t || !is_consumed(b, group, topic)) return;
+    if (!t || !classes_is_consumed(b, group, topic)) return;
     stats->tps += stats_group_rate(&b->stats, topic, group);
     for (int32_t i = 0; i < t->config.read_queues; i++) put_consume_offsets(b, topic, group, i, arena, stats);
 }
@@ -129,7 +120,7 @@ static void put_group_topic(struct broker *b, const struct group_offsets *known,
     struct slice group = classes_listed_group(b, known);
     size_t number = group.p ? (size_t)map_get(rows, group) : 0;   /* counted from 1 */
     const struct topic *t = topics_find(b->topics, known->topic);
-    if (!number || !t || (ordered_only && !t->config.order) || !is_consumed(b, group, known->topic)) return;
+    if (!number || !t || (ordered_only && !t->config.order) || !classes_is_consumed(b, group, known->topic)) return;
     struct group_progress *g = &all->groups.items[number - 1];
     struct consume_stats *stats = arena_list_add(arena, (void **)&g->topics.items, &g->topics.count, sizeof *stats);
     if (!stats) return;

@@ -270,6 +270,9 @@ static void count_taken(struct poll *poll, const struct scanned *t, size_t messa
     traffic_out(poll->pop->broker, poll->header->topic, poll->group, (int64_t)messages,
                 (int64_t)bytes,
                 t->kind == POP_NORMAL ? TRAFFIC_POPPED : TRAFFIC_POPPED_RETRY);
+    struct broker *b = poll->pop->broker;
+    stats_add_delivery(&b->stats, b->cluster, poll->header->topic, poll->group, (int64_t)messages,
+                       (int64_t)bytes);
 }
 
 static void take(struct poll *poll, const struct scanned *t, struct lease_queue *q, int64_t start_offset, struct read_result *r)

@@ -202,6 +202,8 @@ static void note(struct broker *b, const struct call *call, const struct pull_he
     struct pull_note n = {
         .at_ms = tasks_mono_ms(b->tasks), .from = h->queue_offset, .code = code, .messages = messages, .conn = rpc_conn_id(call->conn),
     };
+    /* The long poll of a queue's former holder may end after the new holder's first pull. */
+    if (!call->held || code == PULL_WAITS) n.puller = n.conn;
     offsets_note_pull(b->offsets, h->topic, name, h->queue_id, next, &n);
 }
 
@@ -224,9 +226,8 @@ static void count_get(struct broker *b, const struct pull_header *h, const struc
         stats_add(&b->stats, STATS_GET_MISSES, b->cluster, 1);
         return;
     }
-    stats_add_for_group(&b->stats, GROUP_GET_NUMS, h->topic, h->consumer_group, r->messages);
-    stats_add_for_group(&b->stats, GROUP_GET_SIZE, h->topic, h->consumer_group, (int64_t)r->bytes);
-    stats_add(&b->stats, BROKER_GET_NUMS, b->cluster, r->messages);
+    stats_add_delivery(&b->stats, b->cluster, h->topic, h->consumer_group, r->messages,
+                       (int64_t)r->bytes);
 }
 
 static void answer(struct broker *b, struct call *call, const struct pull_header *h,

@@ -27,6 +27,8 @@ struct pending_send {
     struct broker *broker;
     struct call *call;
     int64_t begun_ms;                   /* mono_ms */
+    int64_t begun_us;                   /* set only if it has a weight */
+    uint32_t weight;                    /* see latency_begin() */
     int32_t queue_id;
     struct appended appended;
     struct buf batch_ids;               /* of a batch: all ids, with commas; else empty */
@@ -73,12 +75,20 @@ static void pending_free(struct pending_send *p)
     free(p);
 }
 
+static int64_t read_clock_us(const struct broker *b)
+{
+    return b->options.mono_us ? b->options.mono_us() : tasks_mono_ms(b->tasks) * 1000;
+}
+
 /* The message is stored, or not. Stored but not known to be on disk in time counts as stored: the client gets the code that
  * says so, and the message's place. */
 static void send_done(void *ctx, err_t e)
 {
     struct pending_send *p = ctx;
     stats_put_took(&p->broker->stats, tasks_mono_ms(p->broker->tasks) - p->begun_ms);
+    if (rarely(p->weight))
+        latency_add(&p->broker->stats.send_latency, read_clock_us(p->broker) - p->begun_us,
+                    p->weight);
     if (!e) send_reply(p, RESPONSE_SUCCESS, NULL);
     else if (intake_timed_out(e)) send_reply(p, err_response(e), err_text(e)), err_free(e);
     else send_failed(p->broker, p->call, e);
@@ -91,6 +101,8 @@ static struct pending_send *pending_new(struct broker *b, struct call *call, con
     p->broker = b;
     p->call = call;
     p->begun_ms = tasks_mono_ms(b->tasks);
+    p->weight = latency_begin(&b->stats.send_latency);
+    if (rarely(p->weight)) p->begun_us = read_clock_us(b);
     p->queue_id = h->queue_id;
     p->batch_ids = p->recall_handle = BUF_EMPTY;
     p->one_record = false;

@@ -60,6 +60,7 @@ static void counter_free(void *counter)
 void stats_done(struct stats *s)
 {
     for (int k = 0; k < STATS_KINDS; k++) map_done_with(&s->counters[k], counter_free);
+    buf_done(&s->key);
 }
 
 static enum stats_kind table_of(enum stats_kind kind)
@@ -158,6 +159,21 @@ void stats_add_for_group(struct stats *s, enum stats_kind kind, struct slice top
     buf_done(&key);
 }
 
+void stats_add_delivery(struct stats *s, struct slice cluster, struct slice topic,
+                        struct slice group, int64_t messages, int64_t bytes)
+{
+    if (!messages) return;
+    buf_clear(&s->key);
+    buf_put_slice(&s->key, topic);
+    buf_put_u8(&s->key, '@');
+    buf_put_slice(&s->key, group);
+    stats_add(s, GROUP_GET_NUMS, buf_slice(&s->key), messages);
+    stats_add(s, GROUP_GET_SIZE, buf_slice(&s->key), bytes);
+    stats_add(s, BROKER_GET_NUMS, cluster, messages);
+    stats_add(s, STATS_TOPIC_OUT, topic, messages);
+    stats_add(s, STATS_GROUP_OUT, group, messages);
+}
+
 /* --- sampling --- */
 
 static void push_time(struct stats_times *t, uint32_t most, int64_t at_ms)
@@ -221,6 +237,7 @@ static void end_minute(struct stats *s)
 
 void stats_sample(struct stats *s, int64_t now_ms)
 {
+    latency_end_period(&s->send_latency);
     if (s->ticks % TICKS_OF_MINUTE == 0) end_minute(s);
     for (int i = 0; i < STATS_SPANS; i++)
         if (s->ticks % spans[i].ticks == 0) sample_span(s, (enum stats_span)i, now_ms);
@@ -295,6 +312,14 @@ double stats_rate_of(const struct stats *s, enum stats_kind kind, struct slice k
     return per_second(&s->times[span], periods, times ? added.times : added.value);
 }
 
+int64_t stats_added_lately(const struct stats *s, enum stats_kind kind, struct slice key)
+{
+    const struct stats_counter *c = find_counter(s, kind, key);
+    if (!c) return 0;
+    int64_t before = s->ticks ? sample_at(c, part_of(kind), s->ticks - 1, 1).value : 0;
+    return c->now.parts[part_of(kind)].value - before;
+}
+
 double stats_group_rate(const struct stats *s, struct slice topic, struct slice group)
 {
     struct buf key = group_key(topic, group);
@@ -322,5 +347,20 @@ static void forget_all(struct stats *s, struct slice name, bool (*is_of)(struct 
     }
 }
 
-void stats_forget_topic(struct stats *s, struct slice topic) { forget_all(s, topic, is_of_topic); }
-void stats_forget_group(struct stats *s, struct slice group) { forget_all(s, group, is_of_group); }
+static void forget_key(struct stats *s, enum stats_kind kind, struct slice key)
+{
+    struct stats_counter *c = map_get(&s->counters[kind], key);
+    if (c) forget(s, c);
+}
+
+void stats_forget_topic(struct stats *s, struct slice topic)
+{
+    forget_all(s, topic, is_of_topic);
+    forget_key(s, STATS_TOPIC_OUT, topic);
+}
+
+void stats_forget_group(struct stats *s, struct slice group)
+{
+    forget_all(s, group, is_of_group);
+    forget_key(s, STATS_GROUP_OUT, group);
+}

@@ -9,8 +9,10 @@
 #ifndef SKYLARK_BROKER_STATS_H
 #define SKYLARK_BROKER_STATS_H
 
+#include "base/buf.h"
 #include "base/list.h"
 #include "base/map.h"
+#include "broker/stats/latency.h"
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -19,6 +21,7 @@
 enum stats_kind {
     TOPIC_PUT_NUMS, TOPIC_PUT_SIZE, GROUP_GET_NUMS, GROUP_GET_SIZE, SNDBCK_PUT_NUMS, BROKER_PUT_NUMS, BROKER_GET_NUMS,
     STATS_GET_MISSES, STATS_TIMERS_IN, STATS_TIMERS_OUT,   /* of the cluster's name; without a name on the wire */
+    STATS_TOPIC_OUT, STATS_GROUP_OUT,   /* deliveries of a topic and to a group; likewise without a name */
     STATS_KINDS
 };
 
@@ -51,6 +54,8 @@ struct stats {
     int64_t put_longest_ms;                  /* since the start */
     int64_t get_longest_ms;                  /* of pulls that were not held, since the start */
     struct stats_days puts, gets;
+    struct latency send_latency;
+    struct buf key;                          /* scratch space of stats_add_delivery() */
     struct stats_counter *last[STATS_KINDS]; /* found last: the next one is likely the same */
 };
 
@@ -66,6 +71,11 @@ void stats_done(struct stats *s);
 
 void stats_add(struct stats *s, enum stats_kind kind, struct slice key, int64_t value);
 void stats_add_for_group(struct stats *s, enum stats_kind kind, struct slice topic, struct slice group, int64_t value);
+/* Counts pulled or popped messages for the topic, the group, their pair and the cluster. */
+void stats_add_delivery(struct stats *s, struct slice cluster, struct slice topic,
+                        struct slice group, int64_t messages, int64_t bytes);
+/* Returns what was added in the last full period and since then. */
+int64_t stats_added_lately(const struct stats *s, enum stats_kind kind, struct slice key);
 /* A send was answered so long after it came in. */
 void stats_put_took(struct stats *s, int64_t ms);
 /* Estimates the time within which `share` (0 to 1) of the last full minute's sends were answered,

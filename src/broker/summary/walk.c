@@ -1,0 +1,121 @@
+#include "broker/summary/walk.h"
+
+#include "broker/summary/summaries.h"
+
+enum { RESTARTS_MAX = 3, BODY_MAX_BYTES = FRAME_MAX_BYTES - 4096 };
+
+static void end_walk(struct walk *walk)
+{
+    timer_stop(walk->broker->tasks, &walk->timer);
+    list_remove(&walk->node);
+    feature_summaries(walk->broker)->walk_count--;
+    if (walk->call) call_drop(walk->call);
+    buf_done(&walk->body);
+    walk->release(walk);
+}
+
+static void resume_walk(void *ctx)
+{
+    struct walk *walk = ctx;
+    walk->budget = WALK_BUDGET;
+    /* An earlier reader of this iteration may have left the store cold. */
+    store_forget_cold(walk->broker->store);
+    while (*walk->steps && !(walk->call && call_is_abandoned(walk->call))) {
+        switch ((*walk->steps)(walk)) {
+        case WALK_COLD: disk_wait(walk->broker, &walk->disk); return;
+        case WALK_MORE: timer_start(walk->broker->tasks, &walk->timer, 0); return;
+        case WALK_DONE: break;
+        }
+        walk->steps++;
+        walk->at = 0;
+    }
+    end_walk(walk);
+}
+
+static void on_fetched(struct disk_wait *wait, bool stopping)
+{
+    struct walk *walk = LIST_OWNER(wait, struct walk, disk);
+    if (stopping) {
+        end_walk(walk);
+    } else {
+        resume_walk(walk);
+    }
+}
+
+void walk_start(struct walk *walk)
+{
+    struct summaries *summaries = feature_summaries(walk->broker);
+    if (walk->call && summaries->walk_count >= WALKS_MAX) {
+        call_fail(walk->call,
+                  err_new(ERR_BUSY, "%d requests for summaries are running; try again", WALKS_MAX));
+        walk->release(walk);
+        return;
+    }
+    summaries->walk_count++;
+    list_add(&summaries->walks, &walk->node);
+    timer_init(&walk->timer, resume_walk, walk);
+    walk->disk.go_on = on_fetched;
+    walk->started_ms = tasks_mono_ms(walk->broker->tasks);
+    resume_walk(walk);
+}
+
+void walks_stop(struct list *walks)
+{
+    LIST_EACH(walks, node) {
+        end_walk(LIST_OWNER(node, struct walk, node));
+    }
+}
+
+bool walk_restarts(struct walk *walk, size_t moves)
+{
+    bool has_moved = walk->at && walk->moves != moves;
+    walk->moves = moves;
+    if (!has_moved) return false;
+    walk->at = 0;
+    /* A table that changes all the time is walked in one iteration, so that the walk ends. */
+    if (++walk->restarts >= RESTARTS_MAX) walk->budget = INT64_MAX;
+    return true;
+}
+
+bool walk_may_read(const struct walk *walk)
+{
+    return tasks_mono_ms(walk->broker->tasks) - walk->started_ms < walk->reads_for_ms;
+}
+
+bool walk_must_wait(struct walk *walk, bool *out_missed)
+{
+    if (!store_is_cold(walk->broker->store)) return false;
+    if (walk_may_read(walk)) return true;
+    store_forget_cold(walk->broker->store);
+    *out_missed = true;
+    return false;
+}
+
+void walk_open_rows(struct walk *walk)
+{
+    buf_clear(&walk->body);
+    json_out_init(&walk->json, &walk->body, JSON_STRICT);
+    json_put_object(&walk->json);
+    json_put_key(&walk->json, SLICE("rows"));
+    json_put_array(&walk->json);
+}
+
+enum walk_result walk_reply_rows(struct walk *walk)
+{
+    json_put_array_end(&walk->json);
+    json_put_object_end(&walk->json);
+    walk_reply(walk);
+    return WALK_DONE;
+}
+
+void walk_reply(struct walk *walk)
+{
+    struct call *call = walk->call;
+    walk->call = NULL;
+    if (walk->body.n > BODY_MAX_BYTES) {
+        call_fail(call, err_new(ERR_REFUSED, "the summary has %zu bytes; a reply is limited to %d",
+                                walk->body.n, BODY_MAX_BYTES));
+        return;
+    }
+    call_reply(call, RESPONSE_SUCCESS, NULL, NULL, NULL, buf_slice(&walk->body));
+}

@@ -1,0 +1,131 @@
+/* body_summary.h: the replies that describe all topics, groups or consumers of a broker at once
+ * (90044 to 90048; docs/protocol/summaries.md).
+ *
+ * A negative number is unknown, and is left out on the wire. Rates are messages per second. Texts
+ * borrow from the body, and lists lie in the arena. Thread: any.
+ */
+#ifndef SKYLARK_CODEC_BODY_SUMMARY_H
+#define SKYLARK_CODEC_BODY_SUMMARY_H
+
+#include "codec/body/body_assignment.h"
+#include "codec/body/body_connection.h"
+
+enum { SUMMARY_UNKNOWN = -1 };
+
+/* --- GET_TRAFFIC --- */
+
+struct traffic_sample {
+    int64_t time_ms; /* the broker's wall clock */
+    int64_t age_ms;  /* how long before the reply it was taken */
+    double in_tps;
+    double out_tps;
+    int64_t lag;
+    double send_p99_ms;
+    double disk_ratio;
+};
+
+struct traffic {
+    struct traffic_sample now;                /* without a lag */
+    BEAN_LIST(struct traffic_sample) history; /* oldest first */
+};
+
+extern const struct traffic_sample traffic_sample_blank;
+extern const struct bean traffic_bean;
+
+/* --- GET_TOPIC_SUMMARIES --- */
+
+struct topic_summary {
+    struct slice name;
+    struct slice type; /* the attribute message.type; p is NULL if it is not set */
+    int32_t read_queues;
+    int32_t write_queues;
+    int32_t perm;
+    bool order;
+    bool hidden; /* The caller may list the topic, but not read its statistics. */
+    int64_t messages;
+    int64_t last_store_ms;
+    double in_tps;
+    double out_tps;
+};
+
+struct topic_summaries {
+    BEAN_LIST(struct topic_summary) rows;
+};
+
+/* Returns the summary of a topic of which only the configuration is known. */
+struct topic_config;
+struct topic_summary topic_summary_of(const struct topic_config *config);
+
+extern const struct bean topic_summary_bean;
+extern const struct bean topic_summaries_bean;
+
+/* --- GET_GROUP_SUMMARIES --- */
+
+struct group_summary {
+    struct slice name;
+    bool hidden; /* The caller may list the group, but not read its statistics. */
+    int64_t consumers;
+    int32_t version; /* of the first consumer */
+    int32_t type;    /* enum consume_type */
+    int32_t model;   /* enum message_model */
+    int64_t diff;    /* the sum over the rows of GET_CONSUME_STATS */
+    int64_t lag;     /* as WHY_GROUP counts it */
+    int64_t lag_ms;  /* the age of the oldest message that is not consumed */
+    double minute_tps;
+    double tps;
+};
+
+struct group_summaries {
+    BEAN_LIST(struct group_summary) rows;
+};
+
+extern const struct group_summary group_summary_blank;
+extern const struct bean group_summary_bean;
+extern const struct bean group_summaries_bean;
+
+/* --- GET_GROUP_QUEUES --- */
+
+struct queue_summary {
+    struct slice topic;
+    struct slice broker; /* with queue_id: the logical queue, if the topic is static */
+    int32_t queue_id;
+    int64_t broker_offset;
+    int64_t consumer_offset;
+    int64_t lag;
+    int64_t lag_ms;
+    struct slice holder; /* a client id; p is NULL if no consumer holds the queue */
+    int32_t mode;        /* enum request_mode_kind */
+};
+
+struct member_summary {
+    struct slice client_id;
+    bool grpc;
+    int64_t queues; /* that it holds or shares, without those of retry topics */
+};
+
+struct group_queues {
+    struct group_summary group;
+    BEAN_LIST(struct queue_summary) queues;
+    BEAN_LIST(struct member_summary) members;
+};
+
+/* "pull" and "pop", by enum request_mode_kind. */
+extern const char *const queue_mode_names[];
+extern const struct bean group_queues_bean;
+
+/* --- GET_ALL_CONSUMERS --- */
+
+struct consumer_summary {
+    struct slice group;
+    struct connection_row connection;
+};
+
+struct consumer_summaries {
+    BEAN_LIST(struct consumer_summary) rows;
+    int64_t hidden; /* how many consumers are left out, because the caller may not see them */
+};
+
+extern const struct bean consumer_summary_bean;
+extern const struct bean consumer_summaries_bean;
+
+#endif
