@@ -21,11 +21,14 @@ room(admin
     cluster/doctor.c
     cluster/doctor_groups.c
     cluster/doctor_host.c
+    cluster/doctor_lists.c
     cluster/doctor_replicas.c
     cluster/doctor_security.c
     cluster/export.c
     cluster/metrics.c
     cluster/route.c
+    cluster/top.c
+    cluster/top_history.c
     command.c
     command_help.c
     command_print.c
@@ -36,10 +39,13 @@ room(admin
     credentials.c
     group/change.c
     group/classes.c
+    group/describe.c
+    group/detail.c
     group/group.c
     group/list.c
     group/lookup.c
     group/monitor.c
+    group/preview.c
     group/reset.c
     group/status.c
     group/view.c
@@ -92,7 +98,12 @@ room(admin
     scale/plan.c
     scale/sample.c
     scale/survey.c
+    summary/groups.c
+    summary/listing.c
+    summary/topics.c
+    summary/totals.c
     topic/change.c
+    topic/dead_letters.c
     topic/delete.c
     topic/list.c
     topic/lite.c

@@ -69,6 +69,7 @@ struct command {
     bool (*is_harmless)(const struct params *p);  /* with these nothing is asked; NULL: with none */
     int64_t timeout_ms;                           /* without --timeout; 0: 3 s. Of each round */
     int32_t interval_s;                           /* of one with the params "interval" and "rounds": without --interval; 0: one round */
+    bool redraws;                                 /* On a terminal, each round replaces the last. */
     /* An operation in phases (job.h), whose outcome is printed. Or NULL, then: */
     job_phase *start;
     /* Begins the operation, with command_done and the invocation; an error: wrong arguments, nothing has begun. */
@@ -158,6 +159,6 @@ extern const struct command message_browse_commands[], message_body_commands[],
 extern const struct command client_commands[], route_commands[], doctor_commands[], export_commands[], export_metrics_commands[];
 extern const struct command group_list_commands[], group_view_commands[], group_change_commands[], group_reset_commands[], group_status_commands[], monitor_commands[];
 extern const struct command replica_status_commands[], replica_change_commands[];
-extern const struct command group_class_commands[], scale_commands[];
+extern const struct command group_class_commands[], scale_commands[], top_commands[];
 
 #endif

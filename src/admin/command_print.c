@@ -149,6 +149,8 @@ enum admin_status command_print(struct invocation *in)
     struct outcome_style style = {.width = in->call.width, .colour = in->call.colour};
     clear_progress(in);
     if (in->emitted && !in->job->outcome.items.count) return tell_failures(in);
+    bool repeats = in->rounds > 1 || in->next_round;
+    if (in->command->redraws && repeats && style.width && !in->json) buf_put_text(&text, "\033[H\033[J");
     if (in->json) print_json(in, &text);
     else if (in->job) outcome_print(&in->job->outcome, &style, &text);
     else in->command->print(in, &text);

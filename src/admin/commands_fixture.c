@@ -106,6 +106,12 @@ const struct line world_broker[] = {
     {REQUEST_SET_MESSAGE_REQUEST_MODE, 0, ""},
     {REQUEST_GET_REPLICATION_STATUS, 0, "{'mode':'none','role':'master'}"},
     {REQUEST_GET_HOST_FACTS, 0, "{}"},
+    {REQUEST_GET_TRAFFIC, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "no"},
+    {REQUEST_GET_TOPIC_SUMMARIES, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "no"},
+    {REQUEST_GET_GROUP_SUMMARIES, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "no"},
+    {REQUEST_GET_GROUP_QUEUES, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "no"},
+    {REQUEST_GET_ALL_CONSUMERS, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "no"},
+    {REQUEST_QUERY_CONSUME_TIME_SPAN, 0, "{'consumeTimeSpanSet':[{'delayTime':4200,'messageQueue':{'brokerName':'a','queueId':0,'topic':'T'}}]}"},
     {REQUEST_WHY_GROUP, 0, "{'causes':[{'cause':'slow_message','warning':true,'finding':'stuck',"
                            "'remedy':'unblock it'},{'cause':'dead_letters','finding':'old'}]}"},
     {REQUEST_GET_BROKER_RUNTIME_INFO, 0, runtime_a},

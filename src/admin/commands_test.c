@@ -190,6 +190,7 @@ static const struct row rows[] = {
     {"bundle f.json", BROKER, REQUEST_GET_OPEN_TRANSACTIONS, NULL, NULL, "f.json"},
     {"client list", BROKER, REQUEST_GET_CONSUMER_CONNECTION_LIST, NULL, NULL, "producer  P               p@1"},
     {"route diff", NAMES, REQUEST_GET_ROUTEINFO_BY_TOPIC, NULL, NULL, "topics  3"},
+    {"top --rounds 1", BROKER, REQUEST_GET_BROKER_RUNTIME_INFO, NULL, NULL, "10.0.0.2:1  12.50  7.25    6    -"},
     {"doctor", BROKER, REQUEST_GET_TOPIC_STATS_INFO, "topic", "%DLQ%G", "look     disk             a               80 % full"},
 };
 

@@ -2,14 +2,12 @@
 #include "admin/broker/broker.h"
 
 #include "admin/cluster/doctor.h"
-#include "admin/group/group.h"
 #include "admin/replica/survey.h"
-#include "base/map.h"
-#include "codec/subscription_set.h"
 
 #include <stdlib.h>
 
 enum { DISK_WARNS_PERCENT = 75, DISK_WRONG_PERCENT = 90 };
+enum { GROUP_LIMIT_DEFAULT = 200, GROUP_LIMIT_MAX = 1000000 };
 
 static const struct column columns[] = {{"verdict", CELL_TEXT}, {"check", CELL_TEXT}, {"of", CELL_TEXT}, {"finding", CELL_TEXT},
                                         {"help", CELL_TEXT}};
@@ -34,82 +32,6 @@ bool doctor_is_refused(struct job *j, const struct reply *r)
 }
 
 static void fine(struct job *j, const char *check, struct slice of, struct slice finding) { doctor_put(j, VERDICT_FINE, check, of, finding, NULL); }
-
-/* --- groups: behind and nobody there; dead letters --- */
-
-struct behind {
-    struct slice group;
-    int64_t diff, members;
-};
-
-static void take_group(struct job *j, const struct reply *r)
-{
-    struct behind *b = (struct behind *)r->tag;
-    struct consumer_connections c;
-    struct consume_stats s;
-    if (doctor_is_refused(j, r) || r->code) return;   /* nobody is online, or it never consumed */
-    if (slice_starts(r->body, SLICE("{\"consumeTps\""))) {
-        if (!job_read(j, r, &consume_stats_bean, &s)) return;
-        for (size_t i = 0; i < s.queues.count; i++) b->diff += consume_lag(&s.queues.items[i]);
-    } else if (job_read(j, r, &consumer_connections_bean, &c)) {
-        b->members += (int64_t)c.connections.count;
-    }
-}
-
-static void take_dead(struct job *j, const struct reply *r, struct slice group)
-{
-    struct topic_stats s;
-    int64_t count = 0;
-    if (doctor_is_refused(j, r) || !job_read(j, r, &topic_stats_bean, &s)) return;
-    for (size_t i = 0; i < s.queues.count; i++) count += s.queues.items[i].max_offset - s.queues.items[i].min_offset;
-    if (count) doctor_put(j, VERDICT_LOOK, "dead letters", group, job_text(j, "%lld at broker %.*s", (long long)count, SLICE_ARG(r->broker.name)),
-                   "skylark admin dlq show GROUP");
-}
-
-static void on_groups(struct job *j)
-{
-    struct behind *last = NULL;
-    size_t groups = 0, lonely = 0;
-    for (size_t i = 0; i < j->replies.list.count; i++) {
-        struct behind *b = (struct behind *)j->replies.list.items[i]->tag;
-        if (slice_starts(b->group, SLICE("%DLQ%"))) take_dead(j, j->replies.list.items[i], slice_skip(b->group, 5));
-        else take_group(j, j->replies.list.items[i]);
-    }
-    for (size_t i = 0; i < j->replies.list.count; i++) {
-        struct behind *b = (struct behind *)j->replies.list.items[i]->tag;
-        if (b == last || slice_starts(b->group, SLICE("%DLQ%"))) continue;
-        last = b;
-        groups++;
-        if (b->members) doctor_ask_causes(j, &j->replies.list.items[i]->broker, b->group);
-        if (b->members || b->diff <= 0) continue;
-        lonely++;
-        doctor_put(j, VERDICT_LOOK, "consumer group", b->group,
-            job_text(j, "lag of %lld messages, and no consumer is online", (long long)b->diff),
-            "skylark admin group describe GROUP");
-    }
-    if (!lonely) fine(j, "consumer groups", SLICE("all"),
-        job_text(j, "%zu, none has lag without an online consumer", groups));
-    job_wait(j, doctor_causes);
-}
-
-static void ask_group(struct job *j, const struct admin_broker *broker, struct behind *b)
-{
-    struct consumer_connections_header *c = job_take(j, sizeof *c);
-    struct consume_stats_header *s = job_take(j, sizeof *s);
-    *c = (struct consumer_connections_header){.consumer_group = b->group};
-    *s = (struct consume_stats_header){.consumer_group = b->group};
-    struct request members = {.code = REQUEST_GET_CONSUMER_CONNECTION_LIST, .kind = &consumer_connections_kind, .header = c};
-    struct request progress = {.code = REQUEST_GET_CONSUME_STATS, .kind = &consume_stats_kind, .header = s};
-    job_ask(j, broker, &members, b);
-    job_ask(j, broker, &progress, b);
-}
-
-static void ask_dead(struct job *j, const struct admin_broker *broker, struct slice topic)
-{
-    struct behind *b = job_take(j, sizeof *b);
-    *b = (struct behind){.group = topic};
-    job_ask_offsets(j, broker, topic, b);
-}
 
 /* --- brokers --- */
 
@@ -153,81 +75,23 @@ static void check_broker(struct job *j, const struct reply *r, struct slice *ver
     check_disk(j, name, &kv);
 }
 
-/* Each name server must know each topic of a broker, except the pop retry topics of classes. */
-static void check_routes(struct job *j, const struct reply *broker, const struct topic_table *has)
-{
-    const struct replies *lists = &((struct examination *)j->state)->topic_lists;
-    for (size_t i = 0; broker->broker.name.p && i < lists->list.count; i++) {
-        const struct reply *r = lists->list.items[i];
-        struct arena arena = ARENA_EMPTY;
-        struct map known = MAP_EMPTY;
-        struct topic_list list;
-        size_t routed = 0, expected = 0;
-        if (r->code) continue;
-        err_t e = bean_decode(&topic_list_bean, r->body, &arena, "topics", &list);
-        for (size_t k = 0; !e && k < list.topics.count; k++)
-            if (list.topics.items[k].n) map_put(&known, list.topics.items[k], j);
-        for (size_t k = 0; k < has->topics.count; k++) {
-            if (class_name_in_retry_topic(has->topics.items[k].name).n) continue;
-            expected++;
-            routed += map_get(&known, has->topics.items[k].name) != NULL;
-        }
-        doctor_put(j, routed == expected ? VERDICT_FINE : VERDICT_LOOK, "routes",
-                   broker->broker.name,
-                   job_text(j, "%.*s knows %zu of %zu topics", SLICE_ARG(r->broker.address), routed,
-                            expected),
-                   "check the broker's namesrvAddr; skylark admin route diff");
-        err_free(e);   /* it knows none then, which the row says */
-        map_done(&known);
-        arena_done(&arena);
-    }
-}
-
-static void ask_about_groups(struct job *j, const struct reply *r)
-{
-    struct group_table groups;
-    struct topic_table topics;
-    if (doctor_is_refused(j, r) || r->code) return;
-    if (slice_starts(r->body, SLICE("{\"dataVersion\"")) && memmem(r->body.p, r->body.n, "subscriptionGroupTable", 22)) {
-        if (!job_read(j, r, &group_table_bean, &groups)) return;
-        for (size_t i = 0; i < groups.groups.count; i++) {
-            struct behind *b = job_take(j, sizeof *b);
-            b->group = groups.groups.items[i].name;
-            ask_group(j, &r->broker, b);
-        }
-    } else if (job_read(j, r, &topic_table_bean, &topics)) {
-        check_routes(j, r, &topics);
-        for (size_t i = 0; i < topics.topics.count; i++)
-            if (slice_starts(topics.topics.items[i].name, SLICE("%DLQ%"))) ask_dead(j, &r->broker, topics.topics.items[i].name);
-    }
-}
-
-/* Each broker says how it is, in the answer with a tag. A master also lists its groups and topics. */
 static void on_brokers(struct job *j)
 {
     struct slice version = {NULL, 0};
-    struct replies all = j->replies;
-    for (size_t i = 0; i < all.list.count; i++)
-        if (all.list.items[i]->tag) check_broker(j, all.list.items[i], &version);
-        else ask_about_groups(j, all.list.items[i]);
-    job_wait(j, on_groups);
+    size_t kept = 0;
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        check_broker(j, j->replies.list.items[i], &version);
+        /* A silent broker would hold up each further check. */
+        if (!j->replies.list.items[i]->silent) j->brokers.list.items[kept++] = j->brokers.list.items[i];
+    }
+    j->brokers.list.count = kept;
+    doctor_lists(j);
 }
 
 void doctor_brokers(struct job *j)
 {
-    struct all_groups_header *g = job_take(j, sizeof *g);
-    struct all_topics_header *t = job_take(j, sizeof *t);
-    struct request how = {.code = REQUEST_GET_BROKER_RUNTIME_INFO};
-    struct request groups = {.code = REQUEST_GET_ALL_SUBSCRIPTIONGROUP_CONFIG, .kind = &all_groups_kind, .header = g};
-    struct request topics = {.code = REQUEST_GET_ALL_TOPIC_CONFIG, .kind = &all_topics_kind, .header = t};
-    for (size_t i = 0; i < j->brokers.list.count; i++) {
-        const struct admin_broker *b = &j->brokers.list.items[i].broker;
-        job_ask(j, b, &how, b);
-        if (j->brokers.list.items[i].id) continue;   /* A slave has its master's groups. */
-        job_ask(j, b, &groups, NULL);
-        job_ask(j, b, &topics, NULL);
-    }
-    job_wait(j, on_brokers);
+    struct request how = {.code = REQUEST_GET_BROKER_RUNTIME_INFO, .timeout_ms = job_probe_timeout_ms(j)};
+    job_ask_all(j, &how, on_brokers);
 }
 
 /* --- name servers --- */
@@ -252,7 +116,7 @@ static void on_topic_lists(struct job *j)
 static void on_names(struct job *j)
 {
     bool well = false;
-    struct examination *x = j->state = job_take(j, sizeof *x);
+    struct examination *x = j->state;
     x->checks = OUTCOME_TABLE(&j->outcome, "checks", columns);
     x->checks->has_prose = true;
     for (size_t i = 0; i < j->replies.list.count; i++) {
@@ -279,12 +143,27 @@ static void on_names(struct job *j)
 static void examine(struct job *j)
 {
     struct request r = {.code = REQUEST_GET_BROKER_CLUSTER_INFO};
+    struct examination *x = j->state = job_take(j, sizeof *x);
+    err_t e = param_i32(j->params, "limit", GROUP_LIMIT_DEFAULT, &x->group_limit);
+    if (!e && (x->group_limit < 1 || x->group_limit > GROUP_LIMIT_MAX))
+        e = err_new(ERR_USAGE, "--limit must be between 1 and %d", GROUP_LIMIT_MAX);
+    if (e) {
+        job_fail(j, e);
+        return;
+    }
     job_ask_names(j, &r);
     job_wait(j, on_names);
 }
 
+static const struct param params[] = {
+    {"limit", NULL, PARAM_VALUE, "N",
+     "Diagnose this many online groups, and list this many with unattended lag or with dead "
+     "letters, the largest first (default 200). A group counts once for each broker."},
+    {.name = NULL},
+};
+
 const struct command doctor_commands[] = {
-    {.name = "doctor", .start = examine, .timeout_ms = 15000,
+    {.name = "doctor", .params = params, .start = examine, .timeout_ms = 15000,
      .summary = "Check name servers, brokers, disks and groups; exit status 1 on a problem.",
      .help = "Check all name servers, brokers and consumer groups. Each finding is rated\n"
              "fine, look (a warning) or wrong (an error); the exit status is 1 if any is\n"

@@ -2,7 +2,7 @@
 #ifndef SKYLARK_ADMIN_CLUSTER_DOCTOR_H
 #define SKYLARK_ADMIN_CLUSTER_DOCTOR_H
 
-#include "admin/command.h"
+#include "admin/summary/listing.h"
 
 enum verdict { VERDICT_FINE, VERDICT_LOOK, VERDICT_WRONG };
 
@@ -12,6 +12,8 @@ struct examination {
     struct replies topic_lists; /* of the name servers */
     size_t refused;             /* requests that the caller has no right to */
     int64_t asked_ms;           /* wall_ms before the brokers were asked for their clocks */
+    int32_t group_limit;        /* --limit */
+    struct listings listings;   /* of the check in hand */
 };
 
 /* One row. `help` says what to change; it is left out when all is fine. */
@@ -19,8 +21,10 @@ void doctor_put(struct job *j, enum verdict verdict, const char *check, struct s
 /* The phase after replica_survey_ask(): adds the findings about replication, leaves in j->brokers
  * those that answer for themselves, and calls doctor_brokers(). */
 void doctor_replicas(struct job *j);
-/* Checks each of j->brokers, and the topics and groups of the masters among them. */
+/* Checks each of j->brokers, removes the silent ones, and calls doctor_lists(). */
 void doctor_brokers(struct job *j);
+/* Checks the topics and groups of the masters among them; doctor_causes() follows. */
+void doctor_lists(struct job *j);
 /* Asks a broker for the diagnosis of a group that has consumers there. */
 void doctor_ask_causes(struct job *j, const struct admin_broker *broker, struct slice group);
 /* The phase after those requests: adds a row for each warning, then calls doctor_hosts(). */

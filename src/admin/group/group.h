@@ -34,6 +34,13 @@ const struct group_config *group_find_config(struct job *j, const struct reply *
 /* Fails the job because none of j->replies has the group, or with their error if all failed. */
 void group_fail_unknown(struct job *j);
 
+/* view.c: adds the facts of j->replies to GET_SUBSCRIPTIONGROUP_CONFIG; false if none has the group. */
+bool group_outcome_configs(struct job *j);
+/* describe.c: the first phase of `group describe`. */
+void group_describe(struct job *j);
+/* preview.c: shows what the reset would do at j->brokers, and ends the job. */
+void group_preview_reset(struct job *j, const struct reset_offset_header *reset);
+
 /* list.c: how all groups with a retry topic are doing, as a job's first phase. */
 void group_all_progress(struct job *j);
 

@@ -1,120 +1,70 @@
 /* How all groups are doing: consumerProgress without a group, group list. */
 #include "admin/group/group.h"
-#include "admin/topic/topic.h"
+#include "admin/summary/totals.h"
 
-#include <stdlib.h>
-
-/* One group, over all brokers. */
-struct group_row {
-    struct slice name;
-    struct consumer_connections members;
-    double tps;
-    int64_t diff;
-};
-
-struct group_rows {
-    BEAN_LIST(struct group_row *) list;
-};
+enum { MQADMIN_COLUMNS = 7 };
 
 static const struct column columns[] = {
     {"group", CELL_TEXT}, {"count", CELL_NUMBER}, {"version", CELL_TEXT}, {"type", CELL_TEXT}, {"model", CELL_TEXT}, {"tps", CELL_RATE},
-    {"diffTotal", CELL_NUMBER},
+    {"diffTotal", CELL_NUMBER}, {"lag", CELL_NUMBER}, {"lagMs", CELL_NUMBER},
 };
 
-static void add_group(struct job *j, struct group_rows *all, struct slice name)
+static void put_row(struct job *j, struct table *t, const struct group_summary *g)
 {
-    struct group_row **slot;
-    for (size_t i = 0; i < all->list.count; i++)
-        if (slice_eq(all->list.items[i]->name, name)) return;
-    slot = arena_list_add(job_arena(j), (void **)&all->list.items, &all->list.count, sizeof *slot);
-    if (!slot) return;
-    *slot = job_take(j, sizeof **slot);
-    **slot = (struct group_row){.name = name, .members = {.type = CONSUME_NONE, .model = MODEL_NONE}};
-}
-
-/* --- what is known of each --- */
-
-static void put_row(struct job *j, struct table *t, const struct group_row *g)
-{
-    const struct consumer_connections *c = &g->members;
-    bool online = c->connections.count > 0;
+    bool online = g->consumers > 0, known = g->consumers >= 0;
     row_text(t, g->name);
-    row_number(t, (int64_t)c->connections.count);
-    row_text(t, online ? client_version_text(j, c->connections.items[0].version) : SLICE("OFFLINE"));
-    if (online && c->type >= 0)
-        row_text(t, c->type == CONSUME_ACTIVELY ? SLICE("PULL") : c->type == CONSUME_POP ? SLICE("POP") : SLICE("PUSH"));
+    row_known_number(t, g->consumers);
+    row_text(t, online ? client_version_text(j, g->version) : slice_text(known ? "OFFLINE" : NULL));
+    if (online && g->type >= 0)
+        row_text(t, g->type == CONSUME_ACTIVELY ? SLICE("PULL") : g->type == CONSUME_POP ? SLICE("POP") : SLICE("PUSH"));
     else row_none(t);
-    if (online && c->model >= 0) row_text(t, slice_text(message_model_names[c->model]));
+    if (online && g->model >= 0) row_text(t, slice_text(message_model_names[g->model]));
     else row_none(t);
-    row_rate(t, g->tps);
-    row_number(t, g->diff);
-}
-
-static void take_members(struct job *j, const struct reply *r, struct group_row *g)
-{
-    struct consumer_connections c;
-    if (!job_read(j, r, &consumer_connections_bean, &c)) return;
-    if (c.connections.count > g->members.connections.count) g->members = c;
-}
-
-static void take_progress(struct job *j, const struct reply *r, struct group_row *g)
-{
-    struct consume_stats s;
-    if (!job_read(j, r, &consume_stats_bean, &s)) return;
-    g->tps += s.tps;
-    for (size_t i = 0; i < s.queues.count; i++) g->diff += consume_lag(&s.queues.items[i]);
-}
-
-/* Two answers of each broker for each group: members, progress. A broker that has nothing of a group says so, which is no failure. */
-static void on_answers(struct job *j)
-{
-    struct group_rows *all = j->state;
-    struct table *t = OUTCOME_TABLE(&j->outcome, "groups", columns);
-    for (size_t i = 0; i < j->replies.list.count; i++) {
-        const struct reply *r = j->replies.list.items[i];
-        struct group_row *g = (struct group_row *)r->tag;
-        if (r->code == ERR_NOT_ONLINE || r->code == ERR_GROUP_NOT_FOUND || r->code == ERR_TOPIC_NOT_FOUND) continue;
-        if (i % 2 == 0) take_members(j, r, g);
-        else take_progress(j, r, g);
-    }
-    for (size_t i = 0; i < all->list.count; i++) put_row(j, t, all->list.items[i]);
-    table_sort(t, 1);
-    job_end(j);
-}
-
-static void ask_group(struct job *j, struct group_row *g)
-{
-    struct consumer_connections_header *c = job_take(j, sizeof *c);
-    struct consume_stats_header *s = job_take(j, sizeof *s);
-    *c = (struct consumer_connections_header){.consumer_group = g->name};
-    *s = (struct consume_stats_header){.consumer_group = g->name};
-    struct request members = {.code = REQUEST_GET_CONSUMER_CONNECTION_LIST, .kind = &consumer_connections_kind, .header = c};
-    struct request progress = {.code = REQUEST_GET_CONSUME_STATS, .kind = &consume_stats_kind, .header = s};
-    for (size_t i = 0; i < j->brokers.list.count; i++) {
-        job_ask(j, &j->brokers.list.items[i].broker, &members, g);
-        job_ask(j, &j->brokers.list.items[i].broker, &progress, g);
-    }
-}
-
-static void ask_all(struct job *j)
-{
-    struct group_rows *all = j->state;
-    for (size_t i = 0; i < all->list.count; i++) ask_group(j, all->list.items[i]);
-    job_wait(j, on_answers);
+    row_known_rate(t, g->minute_tps);
+    if (known) row_number(t, g->diff);
+    else row_none(t);
 }
 
 /* --- which groups: those with a retry topic, for mqadmin's command --- */
 
+struct retried_groups {
+    struct group_summaries names;
+    struct listings listings;
+};
+
+static void on_retried_groups(struct job *j)
+{
+    struct retried_groups *state = j->state;
+    struct table *t = outcome_table(&j->outcome, "groups", columns, MQADMIN_COLUMNS);
+    struct group_summaries groups = total_groups(j, &state->listings, true);
+    listings_note_failures(j, &state->listings);
+    for (size_t i = 0; i < groups.rows.count; i++) put_row(j, t, &groups.rows.items[i]);
+    job_end(j);
+}
+
+static void ask_retried_groups(struct job *j)
+{
+    struct retried_groups *state = j->state;
+    listings_of_named_groups(j, &state->names, &state->listings, on_retried_groups);
+}
+
 static void on_topics(struct job *j)
 {
-    struct group_rows *all = job_take(j, sizeof *all);
+    struct retried_groups *state = j->state = job_take(j, sizeof *state);
     struct topic_list list;
     err_t e = bean_decode(&topic_list_bean, j->replies.list.items[0]->body, job_arena(j), "topic list", &list);
-    j->state = all;
-    for (size_t i = 0; !e && i < list.topics.count; i++)
-        if (slice_starts(list.topics.items[i], SLICE("%RETRY%"))) add_group(j, all, slice_skip(list.topics.items[i], 7));
-    if (e) job_fail(j, e);
-    else job_brokers(j, ask_all);
+    if (e) {
+        job_fail(j, e);
+        return;
+    }
+    state->names.rows.items = job_take(j, (list.topics.count + 1) * sizeof *state->names.rows.items);
+    for (size_t i = 0; i < list.topics.count; i++) {
+        if (!slice_starts(list.topics.items[i], SLICE("%RETRY%"))) continue;
+        struct group_summary *row = &state->names.rows.items[state->names.rows.count++];
+        *row = group_summary_blank;
+        row->name = slice_skip(list.topics.items[i], 7);
+    }
+    job_brokers(j, ask_retried_groups);
 }
 
 void group_all_progress(struct job *j)
@@ -136,28 +86,23 @@ bool group_is_internal(struct slice group)
 
 static void on_groups(struct job *j)
 {
-    struct group_rows *all = job_take(j, sizeof *all);
-    struct replies told = j->replies;
-    j->state = all;
-    for (size_t i = 0; i < told.list.count; i++) {
-        struct group_table table;
-        if (!job_read(j, told.list.items[i], &group_table_bean, &table)) continue;
-        for (size_t k = 0; k < table.groups.count; k++)
-            if (param_has(j->params, "all") || !group_is_internal(table.groups.items[k].name)) add_group(j, all, table.groups.items[k].name);
+    const struct listings *all = j->state;
+    struct table *t = OUTCOME_TABLE(&j->outcome, "groups", columns);
+    struct group_summaries groups = total_groups(j, all, param_has(j->params, "all"));
+    listings_note_failures(j, all);
+    for (size_t i = 0; i < groups.rows.count; i++) {
+        put_row(j, t, &groups.rows.items[i]);
+        row_known_number(t, groups.rows.items[i].lag);
+        row_known_number(t, groups.rows.items[i].lag_ms);
     }
-    if (all->list.count) {
-        ask_all(j);
-        return;
-    }
-    OUTCOME_TABLE(&j->outcome, "groups", columns);
-    job_end_with(j, &told);
+    listings_end(j, all);
 }
 
 static void ask_groups(struct job *j)
 {
-    struct all_groups_header *h = job_take(j, sizeof *h);
-    struct request r = {.code = REQUEST_GET_ALL_SUBSCRIPTIONGROUP_CONFIG, .kind = &all_groups_kind, .header = h};
-    job_ask_all(j, &r, on_groups);
+    struct group_summaries_header wanted = {.ages = true, .diff = true};
+    j->state = job_take(j, sizeof(struct listings));
+    listings_of_groups(j, wanted, SIZE_MAX, j->state, on_groups);
 }
 
 static void list_groups(struct job *j) { job_brokers(j, ask_groups); }
@@ -169,7 +114,14 @@ static const struct param list_params[] = {
 };
 
 const struct command group_list_commands[] = {
-    {.name = "group list", .params = list_params, .start = list_groups, .timeout_ms = 10000,
-     .summary = "List consumer groups with their online consumers and lag."},
+    {.name = "group list", .params = list_params, .start = list_groups, .timeout_ms = 30000,
+     .summary = "List consumer groups with their online consumers and lag.",
+     .help = "List consumer groups with their online consumers and lag. lag counts the\n"
+             "stored messages that are not consumed, including retries and popped messages\n"
+             "that are not acknowledged; lagMs is the age of the oldest. Both are unknown\n"
+             "for a group that broadcasts, or is offline and has no offsets. diffTotal is\n"
+             "mqadmin's figure, which also counts messages that have been deleted.\n\n"
+             "Example:\n"
+             "  skylark admin group list\n"},
     {.name = NULL},
 };

@@ -26,56 +26,11 @@ static void on_reset(struct job *j)
     job_end_with(j, &all);
 }
 
-/* A dry run only reads: a broker of the original would take a request to reset for earnest, whatever else it says. */
-
-static void on_times(struct job *j)
-{
-    struct table *t = j->state;
-    for (size_t i = 0; i < j->replies.list.count; i++) {
-        const struct reply *r = j->replies.list.items[i];
-        const struct offset_reply_header *h = r->heard.header;
-        if (job_good(j, r) && h) put_place(t, r->tag, h->offset);
-    }
-    table_sort(t, 2);
-    job_end(j);
-}
-
-static err_t find_place(struct job *j, const struct admin_broker *b, const struct topic_offsets *q, struct table *t)
-{
-    const struct reset_offset_header *h = j->state;
-    bool by_offset = header_has(h, reset_offset, offset) && h->offset >= 0;
-    if (header_has(h, reset_offset, queue_id) && h->queue_id >= 0 && h->queue_id != q->queue.queue_id) return NULL;
-    if (by_offset && (h->offset < q->min_offset || h->offset > q->max_offset))
-        return err_new(ERR_REFUSED,
-            "on broker %.*s that queue has offsets %lld to %lld", SLICE_ARG(q->queue.broker),
-                       (long long)q->min_offset, (long long)q->max_offset);
-    if (by_offset || h->timestamp < 0) put_place(t, &q->queue, by_offset ? h->offset : q->max_offset);
-    else job_ask_offset_of_time(j, b, h->topic, q->queue.queue_id, h->timestamp, &q->queue);
-    return NULL;
-}
-
-static void on_queues(struct job *j)
-{
-    struct replies all = j->replies;
-    err_t e = NULL;
-    outcome_line(&j->outcome, "dry run: these would be the new offsets; nothing was changed");
-    struct table *t = OUTCOME_TABLE(&j->outcome, "queues", offset_columns);
-    for (size_t i = 0; i < all.list.count; i++) {
-        struct topic_stats s;
-        if (!job_read(j, all.list.items[i], &topic_stats_bean, &s)) continue;
-        for (size_t k = 0; !e && k < s.queues.count; k++) e = find_place(j, &all.list.items[i]->broker, &s.queues.items[k], t);
-    }
-    j->state = t;
-    if (e) job_fail(j, e);
-    else if (j->failures.list.count == all.list.count) job_end_with(j, &all);
-    else job_wait(j, on_times);
-}
-
 static void ask_reset(struct job *j)
 {
     const struct reset_offset_header *h = j->state;
     struct request r = {.code = REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, .kind = &reset_offset_kind, .header = h};
-    if (param_has(j->params, "dry-run")) job_ask_all_offsets(j, h->topic, on_queues);
+    if (param_has(j->params, "dry-run")) group_preview_reset(j, h);
     else job_ask_all(j, &r, on_reset);
 }
 
@@ -253,7 +208,9 @@ const struct command group_reset_commands[] = {
      .asks = "makes the group skip or repeat messages of the topic:",
      .summary = "Reset a consumer group's offsets to a time or an offset.",
      .help = "Reset a consumer group's offsets to the first message at or after a time, or\n"
-             "to an offset in one queue. Online consumers follow at their next pull.\n\n"
+             "to an offset in one queue. Online consumers follow at their next pull. With\n"
+             "--dry-run, change is the number of messages that would be skipped, or, if it\n"
+             "is negative, repeated.\n\n"
              "Examples:\n"
              "  skylark admin group reset-offset billing Orders --to -2h --dry-run\n"
              "  skylark admin group reset-offset billing Orders --queue 0 --offset 4711\n"},

@@ -247,7 +247,7 @@ static void report_config(struct job *j, const struct reply *r, const struct gro
     buf_done(&text);
 }
 
-static bool report_configs(struct job *j)
+bool group_outcome_configs(struct job *j)
 {
     bool found = false;
     for (size_t i = 0; i < j->replies.list.count; i++) {
@@ -275,56 +275,34 @@ static void fail_unknown(struct job *j, const struct replies *all)
 static void on_configs(struct job *j)
 {
     struct replies all = j->replies;
-    if (report_configs(j)) job_end(j);
+    if (group_outcome_configs(j)) job_end(j);
     else fail_unknown(j, &all);
 }
 
-static void ask_config_then(struct job *j, job_phase *next)
+static void ask_configs(struct job *j)
 {
     struct get_group_config_header *h = job_take(j, sizeof *h);
     *h = (struct get_group_config_header){.group = group_name(j)};
     struct request r = {.code = REQUEST_GET_SUBSCRIPTIONGROUP_CONFIG, .kind = &get_group_config_kind, .header = h};
-    job_ask_all(j, &r, next);
+    job_ask_all(j, &r, on_configs);
 }
 
-static void ask_configs(struct job *j) { ask_config_then(j, on_configs); }
 static void consumer_config(struct job *j) { job_brokers(j, ask_configs); }
 
 static const struct param config_params[] = {{"groupName", "g", PARAM_NEEDED, "GROUP",
     "Consumer group name."}, {.name = NULL}};
 
-/* --- group describe: settings, members, progress --- */
-
-static void on_described_progress(struct job *j)
-{
-    group_outcome_progress(j);
-    job_end(j);
-}
-
-static void fold_described(struct job *j) { logical_fold_progress(j, on_described_progress); }
-
-static void on_described_members(struct job *j)
-{
-    struct consumer_connections c = group_merge_connections(j);
-    group_outcome_connections(j, &c);
-    group_ask_progress(j, group_name(j), (struct slice){NULL, 0}, fold_described);
-}
-
-static void on_described_config(struct job *j)
-{
-    struct replies all = j->replies;
-    if (report_configs(j)) group_ask_connections(j, group_name(j), on_described_members);
-    else fail_unknown(j, &all);
-}
-
-static void ask_described(struct job *j) { ask_config_then(j, on_described_config); }
-static void describe_group(struct job *j) { job_brokers(j, ask_described); }
-
 static const struct param describe_params[] = {{"group", NULL, PARAM_WORD, "GROUP", NULL}, {.name = NULL}};
 
 const struct command group_view_commands[] = {
-    {.name = "group describe", .params = describe_params, .start = describe_group,
-     .summary = "Show a consumer group's configuration, consumers and lag."},
+    {.name = "group describe", .params = describe_params, .start = group_describe, .timeout_ms = 6000,
+     .summary = "Show a consumer group's configuration, consumers and lag.",
+     .help = "Show a consumer group's configuration, its consumers, and the lag of each queue\n"
+             "in messages (lag) and in age (lagMs). In mode pull, holder is the consumer\n"
+             "that has the queue; in mode pop, all consumers share it. A consumer is idle if\n"
+             "it has no queue, apart from those of retry topics.\n\n"
+             "Example:\n"
+             "  skylark admin group describe billing\n"},
     {.name = "consumerProgress", .params = progress_params, .start = consumer_progress, .timeout_ms = 15000,
      .summary = "Show the offsets and lag of one consumer group, or of all."},
     {.name = "consumerConnection", .params = connection_params, .start = consumer_connection,

@@ -1,68 +1,6 @@
 /* Dead letters: dlq list, dlq show, dlq resend. They lie in topic %DLQ%GROUP. */
 #include "admin/message/letters.h"
-
-/* --- list: which groups have any --- */
-
-static const struct column list_columns[] = {{"group", CELL_TEXT}, {"brokerName", CELL_TEXT}, {"letters", CELL_NUMBER},
-                                             {"lastUpdateTimestamp", CELL_TIME}};
-
-struct dead {
-    struct slice group;
-};
-
-static void on_counts(struct job *j)
-{
-    struct table *t = OUTCOME_TABLE(&j->outcome, "deadLetters", list_columns);
-    for (size_t i = 0; i < j->replies.list.count; i++) {
-        struct topic_stats s;
-        const struct reply *r = j->replies.list.items[i];
-        int64_t count = 0, last = 0;
-        if (!job_read(j, r, &topic_stats_bean, &s)) continue;
-        for (size_t k = 0; k < s.queues.count; k++) {
-            count += s.queues.items[k].max_offset - s.queues.items[k].min_offset;
-            if (s.queues.items[k].last_update_ms > last) last = s.queues.items[k].last_update_ms;
-        }
-        if (!count) continue;
-        row_text(t, ((const struct dead *)r->tag)->group);
-        row_text(t, r->broker.name);
-        row_number(t, count);
-        row_time(t, last);
-    }
-    table_sort(t, 2);
-    job_end(j);
-}
-
-static void ask_count(struct job *j, const struct admin_broker *b, struct slice topic)
-{
-    struct dead *d = job_take(j, sizeof *d);
-    d->group = slice_skip(topic, 5);
-    job_ask_offsets(j, b, topic, d);
-}
-
-static void on_topics(struct job *j)
-{
-    struct replies all = j->replies;
-    bool well = false;
-    for (size_t i = 0; i < all.list.count; i++) {
-        struct topic_table table;
-        if (!job_read(j, all.list.items[i], &topic_table_bean, &table)) continue;
-        well = true;
-        for (size_t k = 0; k < table.topics.count; k++)
-            if (slice_starts(table.topics.items[k].name, SLICE("%DLQ%")))
-                ask_count(j, &all.list.items[i]->broker, table.topics.items[k].name);
-    }
-    if (well) job_wait(j, on_counts);
-    else job_end_with(j, &all);
-}
-
-static void ask_topics(struct job *j)
-{
-    struct all_topics_header *h = job_take(j, sizeof *h);
-    struct request r = {.code = REQUEST_GET_ALL_TOPIC_CONFIG, .kind = &all_topics_kind, .header = h};
-    job_ask_all(j, &r, on_topics);
-}
-
-static void list_dead(struct job *j) { job_brokers(j, ask_topics); }
+#include "admin/topic/topic.h"
 
 static bool is_not_of_all(const struct params *p) { return param_has(p, "id") || !param_has(p, "all"); }
 
@@ -86,7 +24,7 @@ static const struct param resend_params[] = {
 };
 
 const struct command dlq_commands[] = {
-    {.name = "dlq list", .start = list_dead,
+    {.name = "dlq list", .start = topic_list_dead_letters, .timeout_ms = 10000,
      .summary = "List consumer groups that have dead letters."},
     {.name = "dlq show", .params = show_params, .start = letters_show, .timeout_ms = 30000,
      .summary = "Show the messages in a group's dead-letter queue.",

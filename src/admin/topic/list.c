@@ -1,7 +1,7 @@
 /* Which topics there are: topicList, topicClusterList, topic list. */
 #include "admin/topic/topic.h"
 
-#include <stdlib.h>
+#include "admin/summary/totals.h"
 
 /* --- topicList: names alone, or with clusters and groups --- */
 
@@ -120,91 +120,40 @@ static const struct param topic_params[] = {
 
 /* --- topic list: what masters say --- */
 
-/* One line a topic, over all brokers. */
-struct topic_row {
-    struct topic_config config;
-    int32_t brokers, read_queues, write_queues;
-};
-
-struct topic_rows {
-    BEAN_LIST(struct topic_row) list;
-};
+/* A broker without summaries is asked for the messages of each topic, up to this many. */
+enum { COUNTED_BY_NAME_MAX = 1000 };
 
 static const struct column row_columns[] = {
     {"topic", CELL_TEXT}, {"type", CELL_TEXT}, {"brokers", CELL_NUMBER}, {"readQueueNums", CELL_NUMBER}, {"writeQueueNums", CELL_NUMBER},
-    {"perm", CELL_TEXT}, {"order", CELL_FLAG},
+    {"perm", CELL_TEXT}, {"order", CELL_FLAG}, {"inTps", CELL_RATE}, {"messages", CELL_NUMBER},
 };
-
-static int by_name(const void *a, const void *b)
-{
-    const struct topic_row *x = a, *y = b;
-    return slice_compare(x->config.name, y->config.name);
-}
-
-/* Clusters and brokers have topics of their names. */
-static bool is_home(const struct job *j, struct slice topic)
-{
-    for (size_t i = 0; i < j->brokers.list.count; i++)
-        if (slice_eq(topic, j->brokers.list.items[i].broker.name) || slice_eq(topic, j->brokers.list.items[i].broker.cluster)) return true;
-    return false;
-}
-
-static void add_topics(struct job *j, struct topic_rows *rows, const struct topic_table *table)
-{
-    for (size_t i = 0; i < table->topics.count; i++) {
-        const struct topic_config *c = &table->topics.items[i];
-        if ((topic_is_internal(c->name) || is_home(j, c->name)) && !param_has(j->params, "all")) continue;
-        struct topic_row *row = arena_list_add(job_arena(j), (void **)&rows->list.items, &rows->list.count, sizeof *row);
-        if (row) *row = (struct topic_row){*c, 1, c->read_queues, c->write_queues};
-    }
-}
-
-/* Those of one name become one. */
-static void merge(struct topic_rows *rows)
-{
-    size_t n = 0;
-    if (rows->list.count) qsort(rows->list.items, rows->list.count, sizeof *rows->list.items, by_name);
-    for (size_t i = 0; i < rows->list.count; i++) {
-        struct topic_row *one = &rows->list.items[i], *last = n ? &rows->list.items[n - 1] : NULL;
-        if (!last || !slice_eq(last->config.name, one->config.name)) {
-            rows->list.items[n++] = *one;
-            continue;
-        }
-        last->brokers++;
-        last->read_queues += one->read_queues;
-        last->write_queues += one->write_queues;
-    }
-    rows->list.count = n;
-}
 
 static void on_configs(struct job *j)
 {
-    struct topic_rows rows = {.list = {NULL, 0}};
+    const struct listings *all = j->state;
+    struct topic_totals totals = total_topics(j, all, param_has(j->params, "all"));
     struct table *t = OUTCOME_TABLE(&j->outcome, "topics", row_columns);
-    for (size_t i = 0; i < j->replies.list.count; i++) {
-        struct topic_table table;
-        if (job_read(j, j->replies.list.items[i], &topic_table_bean, &table)) add_topics(j, &rows, &table);
+    listings_note_failures(j, all);
+    for (size_t i = 0; i < totals.rows.count; i++) {
+        const struct topic_summary *topic = &totals.rows.items[i].summary;
+        row_text(t, topic->name);
+        row_text(t, topic->type.p ? topic->type : SLICE("NORMAL"));
+        row_number(t, totals.rows.items[i].brokers);
+        row_number(t, topic->read_queues);
+        row_number(t, topic->write_queues);
+        row_text(t, topic_perm_text(j, topic->perm));
+        row_flag(t, topic->order);
+        row_known_rate(t, topic->in_tps);
+        row_known_number(t, topic->messages);
     }
-    merge(&rows);
-    for (size_t i = 0; i < rows.list.count; i++) {
-        const struct topic_row *r = &rows.list.items[i];
-        struct slice type = topic_attribute(&r->config, SLICE("message.type"));
-        row_text(t, r->config.name);
-        row_text(t, type.p ? type : SLICE("NORMAL"));
-        row_number(t, r->brokers);
-        row_number(t, r->read_queues);
-        row_number(t, r->write_queues);
-        row_text(t, topic_perm_text(j, r->config.perm));
-        row_flag(t, r->config.order);
-    }
-    job_end_with(j, &j->replies);
+    listings_end(j, all);
 }
 
 static void ask_configs(struct job *j)
 {
-    struct all_topics_header *h = job_take(j, sizeof *h);
-    struct request r = {.code = REQUEST_GET_ALL_TOPIC_CONFIG, .kind = &all_topics_kind, .header = h};
-    job_ask_all(j, &r, on_configs);
+    struct topic_summaries_header wanted = {.messages = true};
+    j->state = job_take(j, sizeof(struct listings));
+    listings_of_topics(j, wanted, COUNTED_BY_NAME_MAX, j->state, on_configs);
 }
 
 static void list_topics(struct job *j) { job_brokers(j, ask_configs); }
@@ -217,7 +166,7 @@ static const struct param short_params[] = {
 
 const struct command topic_list_commands[] = {
     {.name = "topic list", .params = short_params, .start = list_topics,
-     .summary = "List topics with their message types and queues."},
+     .summary = "List topics with their message types, queues, rates and stored messages."},
     {.name = "topicList", .params = list_params, .start = topic_list,
      .summary = "List the names of all topics."},
     {.name = "topicClusterList", .params = topic_params, .start = topic_clusters,

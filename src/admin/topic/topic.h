@@ -18,4 +18,7 @@ bool topic_is_internal(struct slice topic);
 /* Rows of j->replies: broker and "fine"; failures as everywhere. For operations that change something. */
 void topic_report_changes(struct job *j, const char *what);
 
+/* dead_letters.c: the first phase of `dlq list`. */
+void topic_list_dead_letters(struct job *j);
+
 #endif
