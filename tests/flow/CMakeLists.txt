@@ -36,6 +36,7 @@ room_test(flow_test
     classes_pop_flow.c
     consistency_flow.c
     stats_flow.c
+    summary_flow.c
     timer_flow.c
     replica_admin_flow.c
     reply_flow.c
