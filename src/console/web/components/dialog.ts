@@ -41,6 +41,8 @@ export function openDialog(options: DialogOptions, render: (dialog: Dialog) => C
   document.body.append(element);
   replace(body, render(dialog));
   element.showModal();
-  body.querySelector<HTMLElement>("input:enabled, select:enabled, textarea, footer button")?.focus();
+  body
+    .querySelector<HTMLElement>("input:enabled, select:enabled, textarea, footer button")
+    ?.focus();
   return dialog;
 }

@@ -50,7 +50,8 @@ function whyRefused(entry: Entry): HTMLElement {
   const explain = (): Child => [
     notice("warning", printable(entry.outcome ?? common.unknown)),
     h("p", null, h("strong", null, common.whyRemedy), remedy),
-    authenticated && row(linkButton(t.check, withQuery("/users", { tab: "check", user, resource }))),
+    authenticated &&
+      row(linkButton(t.check, withQuery("/users", { tab: "check", user, resource }))),
   ];
   const open = () => openDialog({ title: name }, explain);
   return button(common.why, open, { icon: "help", small: true, name });

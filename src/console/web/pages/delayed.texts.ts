@@ -15,7 +15,8 @@ export const t = texts(
     timer: "Timer",
     level: "Delay level",
     empty: "No delayed messages",
-    emptyHint: "Send a message with a delay to a topic of type DELAY. It is listed until it is due.",
+    emptyHint:
+      "Send a message with a delay to a topic of type DELAY. It is listed until it is due.",
     more: (count: string) => `Only ${count} messages are listed. Choose a topic to see others.`,
     cannotCancel: "Only timer messages can be cancelled, on brokers with recallMessageEnable=true.",
     cancel: "Cancel delivery",

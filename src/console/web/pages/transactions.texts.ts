@@ -28,7 +28,8 @@ export const t = texts(
     emptyHint: "事务消息从发送后到提交或回滚前，会列在这里。",
     resume: "恢复回查",
     confirm: "恢复该事务的回查？",
-    consequence: "Broker 会重置回查次数，并再次向生产者询问提交还是回滚。该主题需要有在线的生产者。",
+    consequence:
+      "Broker 会重置回查次数，并再次向生产者询问提交还是回滚。该主题需要有在线的生产者。",
     resumed: "事务回查已重新开始。",
   },
 );

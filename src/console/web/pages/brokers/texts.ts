@@ -111,5 +111,10 @@ export const modeNames: Partial<Record<string, string>> = texts(
     failover: "Automatic failover",
     controller: "Controller mode",
   },
-  { none: "未启用复制", classic: "主从复制", failover: "自动主从切换", controller: "Controller 模式" },
+  {
+    none: "未启用复制",
+    classic: "主从复制",
+    failover: "自动主从切换",
+    controller: "Controller 模式",
+  },
 );

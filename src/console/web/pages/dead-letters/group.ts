@@ -103,7 +103,12 @@ function pagerOf(stepper: Stepper, { deadLetters, rest }: Letters): HTMLElement 
     button(label, () => stepper.forward(position), { small: true }),
   );
   const summary = t.listed(formatNumber(deadLetters.length));
-  return stepper.render(t.title, summary, choices[0]?.position ?? null, buttons.length > 1 && row(buttons));
+  return stepper.render(
+    t.title,
+    summary,
+    choices[0]?.position ?? null,
+    buttons.length > 1 && row(buttons),
+  );
 }
 
 export function groupDeadLettersPage(page: Page): void {
@@ -117,7 +122,9 @@ export function groupDeadLettersPage(page: Page): void {
   function resendSelected(): void {
     const ids = [...selection.ids];
     if (ids.length === 0 || ids.length > MAX_SELECTED) {
-      toastError(new InputError(ids.length ? t.selectFewer(formatNumber(MAX_SELECTED)) : t.selectFirst));
+      toastError(
+        new InputError(ids.length ? t.selectFewer(formatNumber(MAX_SELECTED)) : t.selectFirst),
+      );
       return;
     }
     resendDialog(group, ids, () => {
@@ -140,7 +147,11 @@ export function groupDeadLettersPage(page: Page): void {
   function render(answer: Letters): Child {
     const rows = answer.deadLetters;
     if (rows.length === 0 && stepper.isAtStart) {
-      return h("div", { class: "card" }, emptyState({ icon: "ok", title: t.empty, hint: t.emptyHint }));
+      return h(
+        "div",
+        { class: "card" },
+        emptyState({ icon: "ok", title: t.empty, hint: t.emptyHint }),
+      );
     }
     for (const { originTopic } of rows) if (originTopic) origins.add(originTopic);
     const columns = letterColumns(page, group, rows);

@@ -86,7 +86,8 @@ export function resendsView(page: Page, group: string | null, why?: () => Child)
       .map((operation) => operationCard(operation, () => cancel(operation.id), why?.()));
   }
 
-  const fetch = (signal: AbortSignal) => api.get<{ operations: Operation[] }>("/operations", { signal });
+  const fetch = (signal: AbortSignal) =>
+    api.get<{ operations: Operation[] }>("/operations", { signal });
   const view = load(page, { fetch, render, secondary: true, everyMs: POLL_MS });
   view.element.classList.add("optional-view");
   return view;

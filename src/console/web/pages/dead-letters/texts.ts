@@ -63,7 +63,8 @@ export const t = texts(
     resendAll: "全部重发",
     confirmAll: (group) => `重新发送 ${group} 的全部死信？`,
     confirmSome: (count) => `重新发送 ${count} 条死信？`,
-    consequence: "每条死信都会作为新消息发送到原主题。订阅该主题的所有消费组都会收到，不限于当前消费组。",
+    consequence:
+      "每条死信都会作为新消息发送到原主题。订阅该主题的所有消费组都会收到，不限于当前消费组。",
     rate: "每秒发送条数",
     rateHint: "请选择消费者能够承受的速率。",
     selectFirst: "请先选择至少一条死信。",

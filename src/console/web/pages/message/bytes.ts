@@ -51,7 +51,9 @@ function hexRow(row: Uint8Array, offset: number, width: number): HexRow {
   return {
     offset: offset.toString(16).padStart(8, "0"),
     hex: pairs.join(" ").padEnd(width * 3 - 1),
-    ascii: Array.from(row, (byte) => (isPrintable(byte) ? String.fromCharCode(byte) : ".")).join(""),
+    ascii: Array.from(row, (byte) => (isPrintable(byte) ? String.fromCharCode(byte) : ".")).join(
+      "",
+    ),
   };
 }
 

@@ -25,13 +25,13 @@ function skipSeparators(source: string, at: number): number {
 
 function stringEnd(source: string, start: number): number {
   let at = start + 1;
-  for (let code; (code = source.charCodeAt(at)) !== QUOTE; ) at += code === BACKSLASH ? 2 : 1;
+  for (let code; (code = source.charCodeAt(at)) !== QUOTE;) at += code === BACKSLASH ? 2 : 1;
   return at + 1;
 }
 
 function containerEnd(source: string, start: number): number {
   let at = start + 1;
-  for (let depth = 1; depth > 0; ) {
+  for (let depth = 1; depth > 0;) {
     const code = source.charCodeAt(at);
     if (isOpening(code)) depth++;
     if (isClosing(code)) depth--;

@@ -41,7 +41,10 @@ function fieldsOf(page: Page, mode: string): Child {
       return [
         numberField({ ...queue, value: queue.value ?? 0, required: true }),
         numberField({ ...bound("offset", names.offset), required: true }),
-        textField({ ...bound("brokerName", t.brokerName), attributes: { placeholder: t.anyBroker } }),
+        textField({
+          ...bound("brokerName", t.brokerName),
+          attributes: { placeholder: t.anyBroker },
+        }),
       ];
     case "key":
     case "id":
@@ -85,7 +88,13 @@ export function searchCard(page: Page): HTMLElement {
         "div",
         { class: "search-fields" },
         suggestField("topics", "topic", topic),
-        selectField({ name: "by", label: t.by, value: modeOf(page), choices, attributes: { onchange } }),
+        selectField({
+          name: "by",
+          label: t.by,
+          value: modeOf(page),
+          choices,
+          attributes: { onchange },
+        }),
         modeFields,
       ),
       filter("tags", t.tags, "paid || shipped"),

@@ -47,7 +47,11 @@ function createUser(refresh: () => void): void {
     submitLabel: t.createUser,
     async submit(values) {
       const username = values.text("username") ?? "";
-      const body = { username, password: values.text("password"), userType: values.text("userType") };
+      const body = {
+        username,
+        password: values.text("password"),
+        userType: values.text("userType"),
+      };
       toast(t.userCreated(printable(username)), await api.post("/users", { body }));
       refresh();
     },
@@ -107,7 +111,8 @@ export function accountsTab(page: Page): Child {
   }
   const name = ({ username }: User) =>
     row(excerpt(username), username === session.username && muted(t.you));
-  const type = ({ userType }: User) => badge(t[userType], userType === "Super" ? "info" : "neutral");
+  const type = ({ userType }: User) =>
+    badge(t[userType], userType === "Super" ? "info" : "neutral");
   const status = ({ userStatus }: User) =>
     userStatus === "disable" ? badge(t.disable, "warning") : badge(t.enable, "ok");
   const list = pagedTable<User>(page, {

@@ -39,7 +39,10 @@ const COLUMNS: Column<Decision>[] = [
     label: t.decision,
     cell: (row) => (row.allowed ? badge(t.allowed, "ok") : badge(t.denied, "error")),
   },
-  { label: t.entry, cell: (row) => verbatim(row.resource && `${row.resource} ${row.actions ?? ""}`) },
+  {
+    label: t.entry,
+    cell: (row) => verbatim(row.resource && `${row.resource} ${row.actions ?? ""}`),
+  },
   { label: t.reason, optional: true, cell: (row) => verbatim(row.reason) },
 ];
 

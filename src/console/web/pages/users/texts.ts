@@ -14,7 +14,8 @@ export const t = texts(
     password: "Password",
     passwordHint: "Clients use the name as their access key, and the password as their secret key.",
     newPassword: "New password",
-    newPasswordHint: "Leave it empty to keep the password. A change disconnects the user's clients.",
+    newPasswordHint:
+      "Leave it empty to keep the password. A change disconnects the user's clients.",
     type: "Type",
     typeHint: "A super user may do everything. A normal user needs permissions.",
     Super: "Super",
@@ -49,7 +50,8 @@ export const t = texts(
     sourcesHint: "Such as 10.0.0.7 or 10.1.0.0/16, separated by commas. Empty: any address.",
     anySource: "any",
     noPermissions: "No permissions",
-    noPermissionsHint: "A producer needs Pub on its topics; a consumer, Sub on its topics and group.",
+    noPermissionsHint:
+      "A producer needs Pub on its topics; a consumer, Sub on its topics and group.",
     addPermission: "Add permission",
     editPermission: (resource: string, name: string) => `Edit ${resource} of ${name}`,
     deletePermission: (resource: string, name: string) => `Delete ${resource} of ${name}`,
