@@ -228,6 +228,18 @@ static err_t start_ops(struct host *h, const struct config *any)
     return advise(ops_new(&o, &h->ops), "metricsPromExporterPort");
 }
 
+static err_t start_console(struct host *h)
+{
+    const struct config *c = h->console_config;
+    struct hosted_console_options o = {.config = c, .is_alone = !h->shard_count, .keep_generated = h->proxy_config};
+    err_t e = hosted_console_new(&o, &h->console);
+    if (h->needs_console_port || err_code(e) != ERR_NETWORK) return advise(e, "consoleListenPort");
+    log_warn("console.not_started why=\"%s\" text=\"running without the console; set consoleListenPort to a free port, "
+             "or consoleEnable=false\"", err_text(e));
+    err_free(e);
+    return NULL;
+}
+
 /* --- stopping: gRPC clients first, while what is behind them still answers; the broker while the name server still listens to its
  * farewell --- */
 
@@ -284,6 +296,7 @@ static void on_signal(void *ctx, int number)
     }
     h->stopping = true;
     log_info("process.stopping signal=%s", number == SIGTERM ? "TERM" : "INT");
+    hosted_console_stop(h->console);
     if (!h->ops) {
         stop_edge(h);
         return;
@@ -305,6 +318,7 @@ static void size_worker_pool(size_t shards)
 static err_t start(struct host *h)
 {
     const struct config *any = h->broker_config ? h->broker_config : h->namesrv_config ? h->namesrv_config : h->proxy_config;
+    if (!any) any = h->console_config;
     signal(SIGHUP, SIG_IGN);   /* until there is a log to open anew: a rotation of logs must not end a start */
     size_t shards = configured_shards(h);
     for (size_t i = 0; i < shards; i++) tell_changes(h->shard_configs[i], CONFIG_BROKER);
@@ -319,11 +333,13 @@ static err_t start(struct host *h)
     if (!e && h->namesrv_config) e = start_namesrv(h);
     if (!e && shards) e = open_shards(h);
     if (!e && h->proxy_config) e = start_edge(h);
-    if (!e) e = start_ops(h, any);
+    if (!e && (h->namesrv || shards || h->edge)) e = start_ops(h, any);
+    if (!e && h->console_config) e = start_console(h);
     if (e) return e;
     config_report_ignored(any);
     for (size_t i = 0; !e && i < h->shard_count; i++) e = shard_run(&h->shards[i]);
     if (!e && h->edge) e = edge_run(h->edge);
+    if (!e && h->console) e = hosted_console_run(h->console);
     if (!e && h->ops) e = ops_run(h->ops);
     return e;
 }
@@ -347,6 +363,7 @@ static err_t close_shards(struct host *h)
 static err_t stop(struct host *h)
 {
     h->stopping = true;   /* a signal that comes now, after a start that failed, changes nothing */
+    hosted_console_free(h->console);
     if (h->failed) join_shards(h);   /* gRPC clients may be at home on the loop of one */
     edge_free(h->edge);
     namesrv_stop_mirror(h->namesrv);
@@ -366,7 +383,8 @@ static err_t stop(struct host *h)
 int host_run(const char *name, const struct launch *l)
 {
     struct host h = {.broker_config = l->broker, .namesrv_config = l->namesrv, .proxy_config = l->proxy, .shard_configs = l->shards,
-                     .began_us = process_mono_us()};
+                     .console_config = l->console, .began_us = process_mono_us()};
+    h.needs_console_port = l->arguments->is_console || settings_find(&l->settings, "consoleListenPort");
     err_t e = start(&h);
     if (!e) {
         host_print_ready(&h);

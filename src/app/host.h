@@ -6,6 +6,7 @@
 #ifndef SKYLARK_APP_HOST_H
 #define SKYLARK_APP_HOST_H
 
+#include "app/hosted_console.h"
 #include "app/launch/launch.h"
 #include "app/shard.h"
 
@@ -24,6 +25,9 @@ struct host {
     size_t registered_count, stopped_count;
     struct edge *edge;
     struct ops *ops;
+    const struct config *console_config; /* NULL: no console is wanted. */
+    bool needs_console_port;             /* A port that is taken stops the start. */
+    struct hosted_console *console;      /* NULL: it does not run. */
     struct mail ops_drained, edge_stopped;
     bool stopping, hurried;
     bool failed; /* The start has failed; some threads may run. */

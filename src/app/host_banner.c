@@ -138,6 +138,8 @@ static void print_open_ports(const struct host *h)
         add_port(&open, h->proxy_config, edge_grpc_certificate(h->edge), edge_grpc_addr(h->edge));
     if (h->edge && edge_remoting_addr(h->edge, &at))
         add_port(&open, h->proxy_config, edge_remoting_certificate(h->edge), at);
+    if (h->console && !hosted_console_verifies_clients(h->console))
+        open_ports_add(&open, h->console_config, hosted_console_addr(h->console));
     banner_security(h->shard_count ? h->broker_config
                     : h->edge      ? h->proxy_config
                                    : h->namesrv_config);
@@ -159,7 +161,10 @@ void host_print_ready(const struct host *h)
     }
     if (h->edge && !one_port) print_edge(h);
     print_ops(h);
-    print_open_ports(h);
+    if (h->console) hosted_console_print(h->console);
+    else if (h->console_config)
+        printf("  console      not started: port %d is taken (set consoleListenPort)\n", h->console_config->skylark.console_port);
+    if (h->namesrv || h->shard_count || h->edge) print_open_ports(h);
     if (h->namesrv && h->shard_count)
         printf("\nTry it: point any RocketMQ client at the name server %s. Stop with ^C; "
                "'skylark server --help' shows more.\n",

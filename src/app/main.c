@@ -8,6 +8,7 @@ static const struct command commands[] = {
     {"namesrv", "Run a name server.", cmd_namesrv},
     {"broker", "Run a broker.", cmd_broker},
     {"proxy", "Run a proxy for gRPC clients.", cmd_proxy},
+    {"console", "Serve the browser console and the HTTP API for a cluster.", cmd_console},
     {"config", "List or explain configuration keys, or check a file.", cmd_config},
     {"store", "Inspect or repair a broker's store: check, dump, rebuild, stats.", cmd_store},
     {"admin", "Manage and diagnose a running cluster.", cmd_admin},

@@ -75,7 +75,8 @@ static err_t open_audit_log(const struct launch *l)
 static int start(const char *name, struct launch *l)
 {
     struct config *c = launch_main_config(l);
-    if (l->proxy && !l->namesrv && !l->proxy->edge.namesrv_addr && !c->broker.namesrv_addr)
+    bool lacks_namesrv = l->proxy && !l->namesrv && !l->proxy->edge.namesrv_addr && !c->broker.namesrv_addr;
+    if (lacks_namesrv || (l->arguments->is_console && !slice_text(c->edge.namesrv_addr).n))
         return command_failed(name, err_new(ERR_CONFIG, "name servers are needed: -n HOST:9876, "
                                             "the key namesrvAddr, or the variable NAMESRV_ADDR"));
     if (l->arguments->java_name) {
@@ -127,9 +128,9 @@ int cmd_server(int argc, char **argv)
 {
     return run(argc, argv, "server", CONFIG_SERVER,
                "Runs a name server, a broker and a proxy in one process. By default it\n"
-               "listens on ports 9876 (name server), 10911 (broker), 8081 (gRPC) and 8080\n"
-               "(remoting through the proxy), keeps its data below ./data, and flushes each\n"
-               "message to disk before acknowledging it.",
+               "listens on ports 9876 (name server), 10911 (broker), 8081 (gRPC), 8080\n"
+               "(remoting through the proxy) and 8082 (console), keeps its data below ./data,\n"
+               "and flushes each message to disk before acknowledging it.",
                "Examples:\n"
                "  skylark server\n"
                "  skylark server --data /var/lib/skylark --set brokerIP1=mq.example.org\n"
@@ -165,6 +166,38 @@ int cmd_proxy(int argc, char **argv)
                "  skylark proxy -n 10.0.0.1:9876\n"
                "  skylark proxy -pc rmq-proxy.json -n '10.0.0.1:9876;10.0.0.2:9876'\n"
                "  skylark proxy -n 10.0.0.1:9876 --set tlsCertPath=server.crt --set tlsKeyPath=server.key --set tls.server.mode=enforcing\n");
+}
+
+static int print_console_help(void)
+{
+    puts("usage: skylark console -n HOST:PORT [options]\n\n"
+         "Serves the browser console and the HTTP API for a cluster of Skylark or Apache\n"
+         "RocketMQ servers, by default at http://127.0.0.1:8082/. If the cluster has\n"
+         "authentication on, visitors log in as its users.\n\n"
+         "  -n, --namesrvAddr A   Name servers, HOST:PORT separated by ; (or NAMESRV_ADDR).\n"
+         "  -c, --config FILE     Read keys from a file.\n"
+         "      --set KEY=VALUE   Set one key; wins over files.\n"
+         "      --log FILE        Log to a file; SIGHUP reopens it.\n"
+         "      --log-level L     debug, info, warn or error.\n"
+         "  -h, --help            Print this help.\n\n"
+         "Examples:\n"
+         "  skylark console -n 10.0.0.1:9876\n"
+         "  skylark console -n 10.0.0.1:9876 --set consoleBindAddress=0.0.0.0 \\\n"
+         "      --set consoleAllowedHosts=mq.example.org --set tls.console.mode=enforcing\n\n"
+         "Its keys are consoleListenPort, consoleBindAddress, consoleAllowedHosts and\n"
+         "those of TLS. Run 'skylark config explain KEY' to describe one.");
+    return EXIT_FINE;
+}
+
+int cmd_console(int argc, char **argv)
+{
+    struct arguments a = {.command = CONFIG_PROXY, .is_console = true};
+    err_t e = arguments_parse(&a, argc, argv);
+    int status = e        ? command_failed("console", e)
+                 : a.help ? print_console_help()
+                          : prepare_and_start("console", &a);
+    arguments_done(&a);
+    return status;
 }
 
 #define JAVA_NAME_INTRO                                                                          \

@@ -53,7 +53,13 @@ void buf_done(struct buf *b)
     *b = BUF_EMPTY;
 }
 
-__attribute__((noinline)) void buf_reserve(struct buf *b, size_t more)
+__attribute__((noinline)) void buf_wipe(struct buf *b)
+{
+    if (b->n) explicit_bzero(b->p, b->n);
+    buf_done(b);
+}
+
+void buf_reserve(struct buf *b, size_t more)
 {
     if (b->cap - b->n >= more) return;
     size_t cap = b->cap ? b->cap * 2 : 256;

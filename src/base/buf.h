@@ -16,6 +16,7 @@ struct buf {
 #define BUF_EMPTY ((struct buf){NULL, 0, 0})
 
 void buf_done(struct buf *b);                         /* releases; the buffer is empty again */
+void buf_wipe(struct buf *b);                         /* Overwrites its bytes, then releases. */
 void buf_reserve(struct buf *b, size_t more);         /* room for `more` bytes after n */
 void buf_put_text(struct buf *b, const char *text);
 void buf_put_i64_text(struct buf *b, int64_t v);      /* decimal */

@@ -1,5 +1,5 @@
 room(http
-  SOURCES get.c head.c server.c
+  SOURCES chunked.c get.c head.c request_body.c server.c
   TESTS http_test.c
   USES os net
   TEST_LIBS sim)

@@ -3,12 +3,17 @@
 
 #include <strings.h>
 
+err_t http_head_size_within(const uint8_t *p, size_t n, size_t max_bytes, size_t *out)
+{
+    const uint8_t *end = !n ? NULL : memmem(p, n < max_bytes ? n : max_bytes, "\r\n\r\n", 4);
+    *out = end ? (size_t)(end - p) + 4 : 0;
+    return !end && n >= max_bytes
+        ? err_new(ERR_FRAME, "the HTTP request headers exceed %zu bytes", max_bytes) : NULL;
+}
+
 err_t http_head_size(const uint8_t *p, size_t n, size_t *out)
 {
-    const uint8_t *end = !n ? NULL : memmem(p, n < HTTP_HEAD_MAX ? n : HTTP_HEAD_MAX, "\r\n\r\n", 4);
-    *out = end ? (size_t)(end - p) + 4 : 0;
-    return !end && n >= HTTP_HEAD_MAX
-        ? err_new(ERR_FRAME, "the HTTP request headers exceed %d bytes", HTTP_HEAD_MAX) : NULL;
+    return http_head_size_within(p, n, HTTP_HEAD_MAX, out);
 }
 
 static bool same_word(struct slice a, const char *word) { return a.n == strlen(word) && !strncasecmp((const char *)a.p, word, a.n); }
@@ -22,14 +27,23 @@ static bool names(struct slice list, const char *word)
     return false;
 }
 
-static bool has_blank(struct slice s)
+/* RFC 9110, 5.6.2 */
+static bool is_token(struct slice s)
 {
     for (size_t i = 0; i < s.n; i++)
-        if (s.p[i] == ' ' || s.p[i] == '\t') return true;
+        if (s.p[i] <= ' ' || s.p[i] >= 0x7f || strchr("\"(),/:;<=>?@[\\]{}", s.p[i])) return false;
+    return s.n;
+}
+
+/* A proxy might take a lone CR or LF for the end of a line, and so see other fields than we do. */
+static bool has_control(struct slice s)
+{
+    for (size_t i = 0; i < s.n; i++)
+        if ((s.p[i] < ' ' && s.p[i] != '\t') || s.p[i] == 0x7f) return true;
     return false;
 }
 
-/* The next line of fields; false at the end. A line without a colon, or with blanks in its name, has no name. */
+/* The next line of fields; false at the end. A line without a colon, with a control character, or whose name is no token, has no name. */
 static bool next_field(struct slice *rest, struct slice *name, struct slice *value)
 {
     const uint8_t *end = rest->n ? memmem(rest->p, rest->n, "\r\n", 2) : NULL;
@@ -39,24 +53,56 @@ static bool next_field(struct slice *rest, struct slice *name, struct slice *val
     *rest = slice_skip(*rest, line.n + 2);
     *name = mark ? slice_of(line.p, (size_t)(mark - line.p)) : (struct slice){NULL, 0};
     *value = mark ? slice_trim(slice_skip(line, name->n + 1)) : (struct slice){NULL, 0};
-    if (has_blank(*name)) *name = (struct slice){NULL, 0};
+    if (!is_token(*name) || has_control(line)) *name = (struct slice){NULL, 0};
     return true;
 }
 
-/* What says how the request goes on behind its head. */
+struct slice http_field(const struct http_request *request, const char *name)
+{
+    struct slice rest = request->fields, found, value;
+    while (next_field(&rest, &found, &value))
+        if (same_word(found, name)) return value;
+    return (struct slice){NULL, 0};
+}
+
+/* Takes digits only. A number that is too large for any limit becomes UINT64_MAX. */
+static bool read_length(struct slice text, uint64_t *out)
+{
+    uint64_t length = 0;
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] < '0' || text.p[i] > '9') return false;
+        length = length > UINT32_MAX ? UINT64_MAX : length * 10 + (uint64_t)(text.p[i] - '0');
+    }
+    *out = length;
+    return text.n;
+}
+
+/* What says how the request goes on behind its head. A body whose end could be found in two ways
+ * is refused (RFC 9112, 6.1 and 6.3). */
 static int read_fields(struct slice rest, struct http_head *out)
 {
-    struct slice name, value;
-    int hosts = 0;
+    struct slice name, value, coding = {NULL, 0};
+    int hosts = 0, framings = 0;
+    bool closes = false;
     while (next_field(&rest, &name, &value)) {
         if (!name.n) return 400;
         if (same_word(name, "Host")) hosts++;
-        if (same_word(name, "Transfer-Encoding")) return 501;
-        if (same_word(name, "Content-Length") && !slice_eq(value, SLICE("0"))) return 413;
-        if (same_word(name, "Connection") && names(value, "close")) out->keep_alive = false;
+        if (same_word(name, "Transfer-Encoding")) {
+            framings++;
+            out->is_chunked = true;
+            coding = value;
+        }
+        if (same_word(name, "Content-Length")) {
+            framings++;
+            if (!read_length(value, &out->body_bytes)) return 400;
+        }
+        if (same_word(name, "Expect") && same_word(value, "100-continue")) out->expects_continue = out->chunks;
+        if (same_word(name, "Connection") && names(value, "close")) closes = true;
         if (same_word(name, "Connection") && names(value, "keep-alive")) out->keep_alive = true;
     }
-    return hosts > 1 ? 400 : 0;
+    if (closes) out->keep_alive = false;
+    if (hosts > 1 || framings > 1 || (out->is_chunked && !out->chunks)) return 400;
+    return out->is_chunked && !same_word(coding, "chunked") ? 501 : 0;
 }
 
 static bool is_target(struct slice s)
@@ -66,17 +112,26 @@ static bool is_target(struct slice s)
     return s.n && s.p[0] == '/';
 }
 
-int http_head_parse(struct slice head, struct http_head *out)
+int http_head_read(struct slice head, struct http_head *out)
 {
     const uint8_t *end = memmem(head.p, head.n, "\r\n", 2);
     struct slice line = slice_of(head.p, end ? (size_t)(end - head.p) : 0), target, version;
     *out = (struct http_head){.keep_alive = false};
     if (!end || !slice_split(&line, ' ', &out->method) || !slice_split(&line, ' ', &target) || !slice_split(&line, ' ', &version)) return 400;
-    if (line.n || !is_target(target)) return 400;
+    if (line.n || !is_token(out->method) || !is_target(target)) return 400;
     if (!slice_eq(version, SLICE("HTTP/1.1")) && !slice_eq(version, SLICE("HTTP/1.0"))) return slice_starts(version, SLICE("HTTP/")) ? 505 : 400;
     out->chunks = out->keep_alive = slice_eq(version, SLICE("HTTP/1.1"));
     slice_split(&target, '?', &out->path);
-    int status = read_fields(slice_of(end + 2, head.n - (size_t)(end + 2 - head.p)), out);
+    out->query = target;
+    out->fields = slice_of(end + 2, head.n - (size_t)(end + 2 - head.p));
+    return read_fields(out->fields, out);
+}
+
+int http_head_parse(struct slice head, struct http_head *out)
+{
+    int status = http_head_read(head, out);
     if (status) return status;
+    if (out->is_chunked) return 501;
+    if (out->body_bytes) return 413;
     return slice_eq(out->method, SLICE("GET")) || slice_eq(out->method, SLICE("HEAD")) ? 0 : 405;
 }

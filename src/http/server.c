@@ -1,49 +1,13 @@
-#include "http/http.h"
+#include "http/server_state.h"
 
 #include "base/log.h"
-#include "net/conn.h"
-#include "net/input_budget.h"
 #include "net/tls.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { SCAN_MS = 5000, UNSENT_MAX_BYTES = 64 << 20 };
-
-struct http_server {
-    struct loop *loop;
-    struct listener *listener;
-    struct http_service service;
-    const struct tls_endpoint *tls; /* NULL: plaintext */
-    struct conn_group group;
-    struct list conns;
-    size_t count;
-    struct timer scan;
-};
-
-struct http_conn {
-    struct list_node node;
-    struct http_server *server;
-    struct conn *conn;
-    struct buf in;              /* heads that have come, the first one perhaps not whole */
-    struct input_claim claim;   /* for `in` */
-    struct addr remote;
-    struct http_call *call;     /* the one that waits for its answer */
-    struct http_body body;      /* that is being sent; next NULL: none */
-    bool chunked;               /* … its pieces are */
-    bool then_ends;             /* … and the connection, behind it */
-    bool looking;               /* at `in` */
-    bool ends;                  /* when its output is sent */
-    struct timer next;          /* looks whether its output is sent: it goes on, or ends */
-};
-
-struct http_call {
-    struct http_conn *conn;     /* NULL: it has gone */
-    bool head_only;
-    bool keep_alive;
-    bool chunks;
-};
+enum { LINGER_MS = 2000, SCAN_MS = 5000, UNSENT_MAX_BYTES = 64 << 20 };
 
 /* --- connections --- */
 
@@ -57,6 +21,8 @@ static void end_body(struct http_conn *c)
 static void conn_end(struct http_conn *c)
 {
     if (c->call) c->call->conn = NULL;   /* its handler still has it */
+    if (c->request_body.done) request_body_end(c, 400, "the connection ended within the body");
+    timer_stop(&c->server->loop->tasks, &c->deadline);
     end_body(c);
     timer_stop(&c->server->loop->tasks, &c->next);
     input_claim_close(&c->claim);
@@ -71,26 +37,41 @@ static const char *reason(int status)
 {
     switch (status) {
     case 200: return "OK";
+    case 201: return "Created";
+    case 202: return "Accepted";
+    case 304: return "Not Modified";
     case 400: return "Bad Request";
+    case 401: return "Unauthorized";
+    case 403: return "Forbidden";
     case 404: return "Not Found";
     case 405: return "Method Not Allowed";
+    case 408: return "Request Timeout";
+    case 409: return "Conflict";
     case 413: return "Content Too Large";
+    case 415: return "Unsupported Media Type";
+    case 429: return "Too Many Requests";
     case 431: return "Request Header Fields Too Large";
     case 501: return "Not Implemented";
+    case 502: return "Bad Gateway";
     case 503: return "Service Unavailable";
+    case 504: return "Gateway Timeout";
     case 505: return "HTTP Version Not Supported";
     default: return "";
     }
 }
 
-enum body_size { BODY_IN_CHUNKS = -1, BODY_TO_THE_END = -2 };
+enum body_size { BODY_IN_CHUNKS = -1, BODY_TO_THE_END = -2, BODY_NONE = -3 };
 
-static void put_head(struct buf *out, int status, const char *type, int64_t body_bytes, bool keep_alive)
+/* `call` is NULL if there is none. */
+static void put_head(struct http_conn *c, const struct http_call *call, int status, const char *type, int64_t body_bytes, bool keep_alive)
 {
+    struct buf *out = conn_out(c->conn);
     buf_printf(out, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n", status, reason(status), type);
     if (body_bytes >= 0) buf_printf(out, "Content-Length: %lld\r\n", (long long)body_bytes);
     if (body_bytes == BODY_IN_CHUNKS) buf_put_text(out, "Transfer-Encoding: chunked\r\n");
-    if (status == 405) buf_put_text(out, "Allow: GET, HEAD\r\n");
+    if (status == 405 && !call) buf_put_text(out, "Allow: GET, HEAD\r\n");
+    if (call) buf_put_slice(out, buf_slice(&call->reply_fields));
+    if (call && keep_alive && !call->head.chunks) buf_put_text(out, "Connection: keep-alive\r\n");
     if (!keep_alive) buf_put_text(out, "Connection: close\r\n");
     buf_put_text(out, "\r\n");
 }
@@ -98,38 +79,80 @@ static void put_head(struct buf *out, int status, const char *type, int64_t body
 static void sent(struct http_conn *c, bool keep_alive)
 {
     conn_sent(c->conn);
-    if (keep_alive) return;
-    c->ends = true;
-    timer_start(&c->server->loop->tasks, &c->next, 0);   /* when this turn has sent it */
+    c->sending = c->server->service.serve;
+    if (!keep_alive) c->ends = true;
+    if (c->sending || c->ends) timer_start(&c->server->loop->tasks, &c->next, 0);   /* when this turn has sent it */
 }
 
-static void send_answer(struct http_conn *c, int status, const char *type, struct slice body, bool head_only, bool keep_alive)
+static bool keeps_alive(const struct http_call *call) { return call->head.keep_alive && !call->has_unread_body; }
+
+static struct http_call *call_new(struct http_conn *c)
 {
-    struct buf *out = conn_out(c->conn);
-    put_head(out, status, type, (int64_t)body.n, keep_alive);
-    if (!head_only) buf_put_slice(out, body);
-    sent(c, keep_alive);
+    struct http_call *call = must_zero(sizeof *call);
+    call->server = c->server;
+    call->conn = c;
+    list_add(&c->server->calls, &call->node);
+    timer_stop(&c->server->loop->tasks, &c->deadline);
+    return c->call = call;
 }
 
-static void refuse(struct http_conn *c, int status)
+/* A head may hold a password, and the fields of an answer a session's token. */
+static void free_calls(struct list *calls)
 {
+    LIST_EACH(calls, node) {
+        struct http_call *call = LIST_OWNER(node, struct http_call, node);
+        list_remove(node);
+        buf_wipe(&call->head_bytes);
+        buf_wipe(&call->reply_fields);
+        free(call);
+    }
+}
+
+static void sweep(void *ctx) { free_calls(&((struct http_server *)ctx)->answered); }
+
+static void retire(struct http_call *call)
+{
+    list_remove(&call->node);
+    list_add(&call->server->answered, &call->node);
+    timer_start(&call->server->loop->tasks, &call->server->sweep, 0);
+}
+
+static void refuse(struct http_conn *c, int status, const char *why)
+{
+    const struct http_service *service = &c->server->service;
+    if (service->serve) {
+        service->refuse(service->ctx, call_new(c), status, why);
+        return;
+    }
     char text[80];
     int n = snprintf(text, sizeof text, "%d %s\n", status, reason(status));
-    send_answer(c, status, "text/plain; charset=utf-8", slice_of(text, (size_t)n), false, false);
+    put_head(c, NULL, status, "text/plain; charset=utf-8", n, false);
+    buf_put_text(conn_out(c->conn), text);
+    sent(c, false);
 }
 
 static void take_head(struct http_conn *c, struct slice bytes)
 {
+    const struct http_service *service = &c->server->service;
+    struct buf copy = BUF_EMPTY;
     struct http_head head;
-    int status = http_head_parse(bytes, &head);
+    buf_put_slice(&copy, bytes);
+    int status = service->serve ? http_head_read(buf_slice(&copy), &head) : http_head_parse(buf_slice(&copy), &head);
     if (status) {
-        refuse(c, status);
+        buf_wipe(&copy);
+        refuse(c, status, status == 501   ? "the only transfer coding is chunked"
+                          : status == 505 ? "the HTTP version must be 1.0 or 1.1"
+                                          : "the request line or a header is malformed, or the length of the body is ambiguous");
         return;
     }
-    struct http_call *call = must_zero(sizeof *call);
-    *call = (struct http_call){.conn = c, .head_only = slice_eq(head.method, SLICE("HEAD")), .keep_alive = head.keep_alive, .chunks = head.chunks};
-    c->call = call;
-    c->server->service.get(c->server->service.ctx, call, head.path);
+    struct http_call *call = call_new(c);
+    call->head_bytes = copy;
+    call->head = head;
+    call->head_only = slice_eq(head.method, SLICE("HEAD"));
+    call->has_unread_body = head.body_bytes || head.is_chunked;
+    call->request = (struct http_request){head.method, head.path, head.query, head.fields, c->remote, conn_stream(c->conn)->is_tls};
+    if (service->serve) service->serve(service->ctx, call, &call->request);
+    else service->get(service->ctx, call, head.path);
 }
 
 static void log_refusal(const struct addr *remote, const char *why)
@@ -141,34 +164,66 @@ static void log_refusal(const struct addr *remote, const char *why)
 static bool is_answering(void *ctx)
 {
     const struct http_conn *c = ctx;
-    return c->call || c->body.next || c->ends;
+    return (c->call && !c->request_body.done) || c->body.next || c->sending || c->ends;
 }
 
-/* Answers that are given at once do not lead to look in look. */
-static void look(struct http_conn *c)
+/* Returns how many bytes were used; 0 if more are needed. */
+static size_t take_input(struct http_conn *c, struct slice input)
 {
-    size_t done = 0, size = 0;
-    c->looking = true;
-    while (c->in.n && !c->call && !c->body.next && !c->ends) {
-        err_t e = http_head_size(c->in.p + done, c->in.n - done, &size);
-        if (e) refuse(c, 431), err_free(e);
-        if (!size) break;
-        take_head(c, slice_of(c->in.p + done, size));
-        done += size;
-    }
-    c->looking = false;
-    if (done) input_claim_release(&c->claim);
-    if (done) memmove(c->in.p, c->in.p + done, c->in.n - done);
-    c->in.n -= done;
-    if (!c->in.n) buf_done(&c->in);
-    err_t exhausted = c->in.n ? input_claim_hold(&c->claim, c->in.n) : NULL;
+    size_t size = 0;
+    if (c->request_body.done) return request_body_take(c, input);
+    err_t e = http_head_size_within(input.p, input.n, c->server->service.serve ? HTTP_SERVE_HEAD_MAX : HTTP_HEAD_MAX, &size);
+    if (e) refuse(c, 431, err_text(e));
+    err_free(e);
+    if (!size) return 0;
+    input_claim_release(&c->claim);
+    take_head(c, slice_of(input.p, size));
+    return size;
+}
+
+static void await_head(struct http_conn *c)
+{
+    err_t exhausted = input_claim_hold(&c->claim, c->in.n);
     if (exhausted) {
         log_refusal(&c->remote, err_text(exhausted));
         err_free(exhausted);
         buf_done(&c->in);
         sent(c, false);
+    } else if (c->server->service.serve && !is_answering(c) && !c->deadline.armed) {
+        timer_start(&c->server->loop->tasks, &c->deadline, HTTP_SERVE_WAIT_MS);
     }
-    conn_hold(c->conn, is_answering(c));
+}
+
+/* Answers that are given at once do not lead to look in look. */
+static void look(struct http_conn *c)
+{
+    size_t done = 0;
+    c->looking = true;
+    for (size_t used = 1; used && done < c->in.n && !is_answering(c); done += used)
+        used = take_input(c, slice_of(c->in.p + done, c->in.n - done));
+    c->looking = false;
+    if (done) {
+        c->in.n -= done;
+        memmove(c->in.p, c->in.p + done, c->in.n);
+        explicit_bzero(c->in.p + c->in.n, done);
+    }
+    if (!c->in.n) buf_done(&c->in);
+    if (c->request_body.done) request_body_await_more(c);
+    else if (c->in.n) await_head(c);
+    conn_hold(c->conn, is_answering(c) || c->claim.paused);
+}
+
+static void on_deadline(void *ctx)
+{
+    struct http_conn *c = ctx;
+    const char *why = c->request_body.done ? "the request's body arrived too slowly" : "the request's headers arrived too slowly";
+    if (c->ends) {
+        conn_end(c);
+        return;
+    }
+    log_refusal(&c->remote, why);
+    if (c->request_body.done) request_body_end(c, 408, why);
+    else refuse(c, 408, why);
 }
 
 /* --- a body that is made while it is sent --- */
@@ -206,13 +261,23 @@ static void go_on(struct http_conn *c)
 static void look_at_output(void *ctx)
 {
     struct http_conn *c = ctx;
-    if (conn_unsent_bytes(c->conn)) return;
+    if (conn_unsent_bytes(c->conn)) {
+        /* `taken` follows only output that had to wait. */
+        if (!conn_is_behind(c->conn)) timer_start(&c->server->loop->tasks, &c->next, 1);
+        return;
+    }
+    if (c->ends && c->server->service.serve) {
+        /* A close with unread input would destroy the answer, so the client gets time to close first. */
+        timer_start(&c->server->loop->tasks, &c->deadline, LINGER_MS);
+        conn_finish(c->conn);
+        return;
+    }
     if (c->ends) {
         conn_end(c);
         return;
     }
-    if (!c->body.next) return;
-    go_on(c);
+    c->sending = false;
+    if (c->body.next) go_on(c);
     if (!c->body.next && !c->ends) look(c);
 }
 
@@ -243,17 +308,36 @@ static void on_revoked(void *ctx, err_t why)
 {
     struct http_conn *c = ctx;
     log_refusal(&c->remote, err_text(why));
-    on_end(c, why);
+    if (!c->request_body.done) {
+        on_end(c, why);
+        return;
+    }
+    request_body_end(c, 503, err_text(why));
+    err_free(why);
 }
 
-static const struct input_claim_events claim_events = {on_revoked, NULL, is_answering};
+static void on_granted(void *ctx) { look(ctx); }
+
+static const struct input_claim_events claim_events = {on_revoked, on_granted, is_answering};
 static const struct conn_events conn_events = {.size = all_of_it, .unit = on_unit, .end = on_end, .taken = look_at_output};
+
+/* Connections that say nothing must not keep other clients out. */
+static void end_oldest_idle(struct http_server *s)
+{
+    LIST_EACH(&s->conns, node) {
+        struct http_conn *c = LIST_OWNER(node, struct http_conn, node);
+        if (c->call || c->body.next || conn_unsent_bytes(c->conn)) continue;
+        conn_end(c);
+        return;
+    }
+}
 
 static void on_accepted(void *ctx, struct stream *stream, const struct addr *remote)
 {
     struct http_server *s = ctx;
-    if (s->count == HTTP_CONNS_MAX) {
-        log_refusal(remote, "too many connections to the metrics port");
+    if (s->count == HTTP_SERVE_CONNS_MAX) end_oldest_idle(s);
+    if (s->count == (s->service.serve ? HTTP_SERVE_CONNS_MAX : HTTP_CONNS_MAX)) {
+        log_refusal(remote, s->service.serve ? "too many requests at once" : "too many connections to the metrics port");
         stream_close(stream);
         return;
     }
@@ -263,6 +347,8 @@ static void on_accepted(void *ctx, struct stream *stream, const struct addr *rem
     c->remote = *remote;
     input_claim_init(&c->claim, stream->budget, &s->loop->tasks, &claim_events, c);
     timer_init(&c->next, look_at_output, c);
+    timer_init(&c->deadline, on_deadline, c);
+    if (!s->scan.armed) timer_start(&s->loop->tasks, &s->scan, SCAN_MS);
     list_add(&s->conns, &c->node);
     s->count++;
     c->conn = conn_new(&s->group, tls_endpoint_accept(s->tls, stream), &conn_events, &limits, c);
@@ -270,23 +356,34 @@ static void on_accepted(void *ctx, struct stream *stream, const struct addr *rem
 
 /* --- answers --- */
 
+void http_add_header(struct http_call *call, const char *name, struct slice value)
+{
+    buf_printf(&call->reply_fields, "%s: ", name);
+    for (size_t i = 0; i < value.n; i++) buf_put_u8(&call->reply_fields, value.p[i] < ' ' || value.p[i] == 0x7f ? ' ' : value.p[i]);
+    buf_put_text(&call->reply_fields, "\r\n");
+}
+
 void http_reply(struct http_call *call, int status, const char *type, struct slice body)
 {
     struct http_conn *c = call->conn;
     if (c) {
+        bool has_body = status != 204 && status != 304;
+        assert(!c->request_body.done);
         c->call = NULL;
-        send_answer(c, status, type, body, call->head_only, call->keep_alive);
+        put_head(c, call, status, type, has_body ? (int64_t)body.n : BODY_NONE, keeps_alive(call));
+        if (has_body && !call->head_only) buf_put_slice(conn_out(c->conn), body);
+        sent(c, keeps_alive(call));
         if (!c->looking) look(c);
     }
-    free(call);
+    retire(call);
 }
 
 static void begin_body(struct http_conn *c, const struct http_call *call, int status, const char *type, const struct http_body *body)
 {
-    put_head(conn_out(c->conn), status, type, call->chunks ? BODY_IN_CHUNKS : BODY_TO_THE_END, call->keep_alive && call->chunks);
     c->body = *body;
-    c->chunked = call->chunks;
-    c->then_ends = !call->keep_alive || !call->chunks;
+    c->chunked = call->head.chunks;
+    c->then_ends = !keeps_alive(call) || !c->chunked;
+    put_head(c, call, status, type, c->chunked ? BODY_IN_CHUNKS : BODY_TO_THE_END, !c->then_ends);
     if (!call->head_only) {
         go_on(c);
         return;
@@ -305,7 +402,7 @@ void http_reply_body(struct http_call *call, int status, const char *type, const
     } else {
         body->done(body->ctx);
     }
-    free(call);
+    retire(call);
 }
 
 void http_reply_text(struct http_call *call, int status, const char *text)
@@ -324,7 +421,7 @@ static void scan(void *ctx)
         struct http_conn *c = LIST_OWNER(node, struct http_conn, node);
         if (!c->call && now - conn_active_ms(c->conn) > HTTP_IDLE_MS) conn_end(c);
     }
-    timer_start(&s->loop->tasks, &s->scan, SCAN_MS);
+    if (s->count) timer_start(&s->loop->tasks, &s->scan, SCAN_MS);
 }
 
 err_t http_listen(struct loop *loop, const struct addr *at, const struct http_service *service, struct http_server **out)
@@ -342,7 +439,9 @@ err_t http_listen(struct loop *loop, const struct addr *at, const struct http_se
     list_init(&s->conns);
     conn_group_init(&s->group, loop);
     timer_init(&s->scan, scan, s);
-    timer_start(&loop->tasks, &s->scan, SCAN_MS);
+    list_init(&s->calls);
+    list_init(&s->answered);
+    timer_init(&s->sweep, sweep, s);
     *out = s;
     return NULL;
 }
@@ -357,6 +456,9 @@ void http_close(struct http_server *s)
     listener_close(s->listener);
     timer_stop(&s->loop->tasks, &s->scan);
     while (!list_empty(&s->conns)) conn_end(LIST_OWNER(list_first(&s->conns), struct http_conn, node));
+    timer_stop(&s->loop->tasks, &s->sweep);
+    free_calls(&s->calls);
+    free_calls(&s->answered);
     conn_group_done(&s->group);
     free(s);
 }

@@ -136,13 +136,13 @@ static SSL_CTX *context_new(void)
     SSL_CTX_set_mode(c, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_CTX_set_session_cache_mode(c, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(c, 1);
-    SSL_CTX_set_alpn_select_cb(c, choose_protocol, NULL);
     return c;
 }
 
 err_t tls_load(struct tls *t, struct slice certificates, struct slice key)
 {
     SSL_CTX *c = context_new();
+    if (!t->policy.without_h2) SSL_CTX_set_alpn_select_cb(c, choose_protocol, NULL);
     err_t e = tls_use_certificate(c, certificates, key, t->policy.key_password);
     if (!e) e = ask_clients_for_certificates(c, &t->policy);
     if (!e) e = tls_use_algorithms(c, &t->policy.algorithms);

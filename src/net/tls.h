@@ -35,6 +35,7 @@ struct tls_server_policy {
     bool verify_clients;  /* false: any client certificate is accepted */
     struct slice trusted; /* PEM, for verify_clients; p NULL: the system's authorities */
     struct tls_algorithms algorithms;
+    bool without_h2;      /* The port speaks HTTP/1.1, so ALPN chooses no protocol. */
 };
 /* Copies the policy. It applies from the next tls_load() or tls_prepare() on. */
 void tls_server_configure(struct tls *t, const struct tls_server_policy *policy);

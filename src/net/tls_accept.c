@@ -64,6 +64,7 @@ static void begin_tls(struct accept_stream *a, struct slice first)
 {
     static const struct stream_events events = {hand_over, end_before_data, pass_written};
     stream_pause(a->below, true);
+    a->stream.is_tls = true;
     a->below = tls_stream_new(a->tls, replay_stream_new(a->below, first));
     stream_start(a->below, &events, a);
 }

@@ -13,6 +13,8 @@ uint64_t random_seed(void)
     return (uint64_t)now.tv_sec * 1000000007u ^ (uint64_t)now.tv_nsec;
 }
 
+bool random_secret(uint8_t *out, size_t n) { return getrandom(out, n, 0) == (ssize_t)n; }
+
 void random_init(struct random *r, uint64_t seed) { r->state = seed; }
 
 /* splitmix64: short, and good enough for choosing queues and for simulations. */

@@ -2,6 +2,8 @@
 #ifndef SKYLARK_OS_RANDOM_H
 #define SKYLARK_OS_RANDOM_H
 
+#include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 struct random {
@@ -10,6 +12,8 @@ struct random {
 
 /* Unpredictable; for seeding. Thread: any. */
 uint64_t random_seed(void);
+/* Fills at most 256 bytes from the kernel, for a secret. False if the kernel refuses. Thread: any. */
+bool random_secret(uint8_t *out, size_t n);
 void random_init(struct random *r, uint64_t seed);
 uint64_t random_u64(struct random *r);
 /* 0 … limit-1; limit must be positive. */

@@ -209,6 +209,7 @@ static err_t build_first_server(struct certificate *c, const struct tls_server_s
         c->tls = c->paths[CERTIFICATE]
                      ? tls_new_later(buf_slice(&read[CERTIFICATE]), buf_slice(&read[KEY]))
                      : tls_new_self_signed(network_host_name(host));
+        tls_server_configure(c->tls, &(struct tls_server_policy){.without_h2 = c->policy.without_h2});
         return NULL;
     }
     err_t e = NULL;
@@ -225,6 +226,7 @@ static err_t load_server(struct certificate *c, const struct certificate_options
     keep_texts(c, s.key_password, &s.algorithms);
     c->policy.client_auth = choose_client_auth(o, s.client_auth);
     c->policy.verify_clients = s.verify_clients;
+    c->policy.without_h2 = o->without_h2;
     c->paths[TRUSTED] = copy_unless_null(s.trust_path);
     if (s.certificate_path) {
         c->paths[CERTIFICATE] = must_strdup(s.certificate_path);
@@ -392,7 +394,7 @@ static err_t check_server(const struct config *c, enum config_owner server,
         return err_new(ERR_CONFIG, "authenticationByCertificate needs TLS, but tls.server.mode is "
                                    "disabled");
     bool replicates = server == CONFIG_BROKER && modes->replication != TLS_DISABLED;
-    if (c->netty.tls == TLS_DISABLED && modes->metrics == TLS_DISABLED && !replicates) return NULL;
+    if (c->netty.tls == TLS_DISABLED && modes->metrics == TLS_DISABLED && modes->console == TLS_DISABLED && !replicates) return NULL;
     struct certificate *trial = must_zero(sizeof *trial);
     err_t e = load_server(trial, &(struct certificate_options){.config = c, .server = server});
     release(trial);

@@ -408,7 +408,7 @@ static err_t start_tls(struct ops *o, const struct ops_options *options)
 {
     struct certificate_options wanted = {.config = options->config, .server = options->server,
                                          .keep_generated = options->keep_generated,
-                                         .has_own_mode = true, .tasks = tasks_of(o)};
+                                         .has_own_mode = true, .without_h2 = true, .tasks = tasks_of(o)};
     struct tls_modes modes;
     err_t e = tls_settings_modes(options->config, &modes);
     if (!e && modes.metrics != TLS_DISABLED) e = certificate_new(&wanted, &o->certificate);

@@ -65,12 +65,14 @@ err_t tls_settings_modes(const struct config *c, struct tls_modes *out)
     struct tls_modes m = {
         .replication = (enum tls_mode)n->tls,
         .metrics = n->tls == TLS_DISABLED ? TLS_DISABLED : TLS_PERMISSIVE,
+        .console = (enum tls_mode)n->tls,
         .calls_use_tls = n->tls == TLS_ENFORCING,
     };
     err_t e = override_flag("tls.enable", n->tls_enable, &m.calls_use_tls);
     if (!e) e = override_flag("useTLS", n->use_tls, &m.calls_use_tls);
     if (!e) e = override_mode("tls.replication.mode", n->replication_tls, &m.replication);
     if (!e) e = override_mode("tls.metrics.mode", n->metrics_tls, &m.metrics);
+    if (!e) e = override_mode("tls.console.mode", n->console_tls, &m.console);
     if (e) return e;
     m.follower_uses_tls =
         m.replication == TLS_PERMISSIVE ? m.calls_use_tls : m.replication == TLS_ENFORCING;

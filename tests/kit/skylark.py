@@ -150,16 +150,19 @@ def broker_conf(folder, port, more=()):
     return path
 
 
-def server(binary, folder, more=()):
+def server(binary, folder, more=(), console=False):
     """`skylark server`: name server, broker and proxy in one process. Ports: broker, its -2 neighbour; name server, behind it gRPC and the
-    proxy's for remoting clients."""
+    proxy's for remoting clients; and then the console's, if `console` is true."""
     folder = pathlib.Path(folder)
     first, namesrv_port = free_ports(2, together=4)
     broker_port = first + 2
     conf = broker_conf(folder, broker_port, more)
     command = [binary, "server", "--data", folder / "data", "--config", conf, "--set", f"namesrv.listenPort={namesrv_port}",
                "--set", f"grpcServerPort={namesrv_port + 1}", "--set", f"remotingListenPort={namesrv_port + 2}"]
-    process = Process(command, [namesrv_port, broker_port], folder / "server.log")
+    console_port = namesrv_port + 3
+    command += ["--set", f"consoleListenPort={console_port}" if console else "consoleEnable=false"]
+    process = Process(command, [namesrv_port, broker_port, *([console_port] if console else [])], folder / "server.log")
+    process.console_port, process.console = console_port, f"http://{HOST}:{console_port}"
     process.grpc_port, process.remoting_port = namesrv_port + 1, namesrv_port + 2
     process.namesrv, process.broker = f"{HOST}:{namesrv_port}", f"{HOST}:{broker_port}"
     process.broker_port = broker_port

@@ -24,6 +24,7 @@ enum print_mode { PRINT_NOTHING, PRINT_ALL_KEYS, PRINT_IMPORTANT_KEYS };
 struct arguments {
     enum config_owner command; /* CONFIG_SERVER for `skylark server` */
     bool java_name;            /* called as mqbroker, mqnamesrv or mqproxy */
+    bool is_console;           /* `skylark console`, whose `command` is CONFIG_PROXY */
     bool enable_proxy;
     bool help;
     enum print_mode print;

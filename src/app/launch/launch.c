@@ -266,10 +266,28 @@ static void configure_shards(struct launch *l, const struct sources *s)
     free_config(&base);
 }
 
+/* The console alone reads the keys of a proxy, which is a client of the cluster too. */
+static void prepare_console(struct launch *l)
+{
+    struct sources sources = {0};
+    for (size_t i = 0; i < l->arguments->count; i++) {
+        read_argument(l, &l->arguments->items[i], &sources);
+    }
+    merge_sources(l, &sources);
+    l->console = apply_settings(l, CONFIG_PROXY);
+    launch_preflight_console(l);
+    settings_done(&sources.files);
+    settings_done(&sources.command_line);
+}
+
 void launch_prepare(const struct arguments *arguments, struct launch *out)
 {
     struct sources sources = {0};
     *out = (struct launch){.arguments = arguments, .roles = arguments->command};
+    if (arguments->is_console) {
+        prepare_console(out);
+        return;
+    }
     if (arguments->java_name) java_read_properties(&out->properties);
     out->home = java_user_home(&out->properties);
     read_sources(out, &sources);
@@ -279,6 +297,7 @@ void launch_prepare(const struct arguments *arguments, struct launch *out)
     out->namesrv = configure_role(out, &sources, CONFIG_NAMESRV);
     out->proxy = configure_role(out, &sources, CONFIG_PROXY);
     if (out->broker && out->proxy && !out->proxy->edge.enabled) free_config(&out->proxy);
+    if (out->roles == CONFIG_SERVER && out->broker->skylark.console_enabled) out->console = out->broker;
     launch_preflight(out);
     settings_done(&sources.files);
     settings_done(&sources.proxy_files);
@@ -287,7 +306,7 @@ void launch_prepare(const struct arguments *arguments, struct launch *out)
 
 struct config *launch_main_config(const struct launch *l)
 {
-    return l->broker ? l->broker : l->namesrv ? l->namesrv : l->proxy;
+    return l->broker ? l->broker : l->namesrv ? l->namesrv : l->proxy ? l->proxy : l->console;
 }
 
 void launch_done(struct launch *l)
@@ -295,6 +314,7 @@ void launch_done(struct launch *l)
     for (size_t i = 1; i < l->shard_count; i++) {
         free_config(&l->shards[i]);
     }
+    if (l->console != l->broker) free_config(&l->console);
     free_config(&l->broker);
     free_config(&l->namesrv);
     free_config(&l->proxy);

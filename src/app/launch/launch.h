@@ -16,6 +16,7 @@ struct launch {
     enum config_owner roles; /* the roles whose keys count */
     /* Each role changes its keys on its own thread, so each has a copy. NULL: it does not run. */
     struct config *broker, *namesrv, *proxy;
+    struct config *console;            /* `broker` in skylark server; NULL: no console */
     struct config *shards[SHARDS_MAX]; /* the first is `broker` */
     size_t shard_count;                /* 0 without a broker */
     struct settings properties;        /* Java system properties */
@@ -41,5 +42,7 @@ void launch_choose_paths(struct launch *l, struct config *c, enum config_owner r
 /* preflight.c: adds what the configurations and the store make impossible, and corrects the values
  * that Apache RocketMQ corrects. */
 void launch_preflight(struct launch *l);
+/* Does the same for `skylark console`. */
+void launch_preflight_console(struct launch *l);
 
 #endif

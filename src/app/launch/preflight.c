@@ -7,6 +7,7 @@
 #include "server/certificate.h"
 #include "base/config_rules.h"
 #include "base/utf8.h"
+#include "console/console.h"
 #include "net/client_limits.h"
 #include "os/network.h"
 #include "os/process.h"
@@ -76,7 +77,14 @@ static void check_process(struct launch *l, const struct config *c)
         findings_error(f, pusher_target_read(c->metrics.grpc_target, &target));
 }
 
-enum { PORTS_MAX = 3 * SHARDS_MAX + 5 };
+static void check_console(struct launch *l, const struct config *c)
+{
+    if (slice_text(c->skylark.console_address).n)
+        findings_error(&l->findings, check_listen_host("consoleBindAddress", c->skylark.console_address));
+    findings_error(&l->findings, err_in(console_check_hosts(c->skylark.console_hosts), "consoleAllowedHosts"));
+}
+
+enum { PORTS_MAX = 3 * SHARDS_MAX + 6 };
 
 struct ports {
     struct {
@@ -138,6 +146,8 @@ static void check_ports_differ(struct launch *l)
     }
     if (main->metrics.exporter == METRICS_PROM && !main->metrics.host)
         claim_port(l, &ports, "metricsPromExporterPort", "", main->metrics.port);
+    if (l->console && !main->skylark.console_address && settings_find(&l->settings, "consoleListenPort"))
+        claim_port(l, &ports, "consoleListenPort", "", main->skylark.console_port);
 }
 
 static err_t check_roles(const struct launch *l)
@@ -305,7 +315,14 @@ void launch_preflight(struct launch *l)
     security_preflight(l);
     check_ports_differ(l);
     check_process(l, launch_main_config(l));
+    if (l->console) check_console(l, l->console);
     for (size_t i = 0; i < l->shard_count; i++) {
         if (l->shards[i]->store.root) check_store(l, l->shards[i]);
     }
+}
+
+void launch_preflight_console(struct launch *l)
+{
+    check_values(l, l->console, CONFIG_PROXY);
+    check_console(l, l->console);
 }

@@ -1,0 +1,69 @@
+#include "console/assets.h"
+
+#include "console/api/api.h"
+
+#include <libdeflate.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+static const struct asset *find_asset(struct slice path)
+{
+    if (!slice_starts(path, SLICE("/assets/"))) return &embedded_assets[0];
+    for (const struct asset *asset = embedded_assets; asset->path; asset++) {
+        if (slice_eq(path, slice_text(asset->path))) return asset;
+    }
+    return NULL;
+}
+
+/* A coding with a weight of zero, as in "gzip;q=0.0", is not accepted (RFC 9110, 12.5.3). */
+static bool accepts_gzip(struct slice codings)
+{
+    for (struct slice item, name; slice_split(&codings, ',', &item);) {
+        slice_split(&item, ';', &name);
+        name = slice_trim(name);
+        if (name.n != 4 || strncasecmp((const char *)name.p, "gzip", 4) != 0) continue;
+        for (size_t i = 0; i < item.n; i++) {
+            if (item.p[i] >= '1' && item.p[i] <= '9') return true;
+        }
+        return !item.n;
+    }
+    return false;
+}
+
+static void reply_uncompressed(struct http_call *call, const struct asset *asset)
+{
+    struct libdeflate_decompressor *decompressor = libdeflate_alloc_decompressor();
+    uint8_t *bytes = must_alloc(asset->size_bytes + 1);
+    if (decompressor && !libdeflate_gzip_decompress(decompressor, asset->gzipped.p, asset->gzipped.n,
+                                                    bytes, asset->size_bytes, NULL))
+        http_reply(call, 200, asset->type, slice_of(bytes, asset->size_bytes));
+    else
+        api_reply_error(call, 503, "UNAVAILABLE", "the file cannot be decompressed; try again");
+    libdeflate_free_decompressor(decompressor);
+    free(bytes);
+}
+
+void assets_serve(struct http_call *call, const struct http_request *request)
+{
+    const struct asset *asset = find_asset(request->path);
+    if (!asset) {
+        api_reply_error(call, 404, "NOT_FOUND", "there is no such file");
+        return;
+    }
+    char tag[64];
+    bool is_gzipped = accepts_gzip(http_field(request, "Accept-Encoding"));
+    struct slice known_tags = http_field(request, "If-None-Match");
+    snprintf(tag, sizeof tag, "\"%s%s\"", asset->hash, is_gzipped ? "-gzip" : "");
+    http_add_header(call, "ETag", slice_text(tag));
+    http_add_header(call, "Cache-Control", SLICE("no-cache"));
+    http_add_header(call, "Vary", SLICE("Accept-Encoding"));
+    if (known_tags.n && memmem(known_tags.p, known_tags.n, tag, strlen(tag))) {
+        http_reply(call, 304, asset->type, SLICE(""));
+    } else if (is_gzipped) {
+        http_add_header(call, "Content-Encoding", SLICE("gzip"));
+        http_reply(call, 200, asset->type, asset->gzipped);
+    } else {
+        reply_uncompressed(call, asset);
+    }
+}

@@ -1,0 +1,133 @@
+#include "console/console.h"
+
+#include "base/log.h"
+#include "console/assets.h"
+#include "console/same_site.h"
+#include "console/visit.h"
+#include "os/network.h"
+
+#include <stdlib.h>
+
+struct console {
+    struct http_server *http;
+    struct visit_context visits;
+    struct console_cluster cluster;
+    char *hosts, *version, *namesrv, *own_broker;
+};
+
+static const struct {
+    const char *name, *value;
+} security_headers[] = {
+    {"Content-Security-Policy",
+     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
+     "connect-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'self'; "
+     "require-trusted-types-for 'script'"},
+    {"Cross-Origin-Opener-Policy", "same-origin"},
+    {"Cross-Origin-Resource-Policy", "same-origin"},
+    {"Referrer-Policy", "same-origin"},
+    {"X-Content-Type-Options", "nosniff"},
+    {"X-Frame-Options", "DENY"},
+};
+
+static void add_security_headers(struct http_call *call)
+{
+    for (size_t i = 0; i < sizeof security_headers / sizeof *security_headers; i++) {
+        http_add_header(call, security_headers[i].name, slice_text(security_headers[i].value));
+    }
+}
+
+static void refuse_input(void *ctx, struct http_call *call, int status, const char *why)
+{
+    (void)ctx;
+    add_security_headers(call);
+    visit_refuse_input(call, status, why);
+}
+
+static void forbid(struct http_call *call, const struct http_request *request, const char *why)
+{
+    char remote[ADDR_TEXT_MAX];
+    log_often("console.refused remote=%s why=\"%s\"", addr_format(&request->remote, remote), why);
+    api_reply_error(call, 403, "FORBIDDEN", why);
+}
+
+static void serve(void *ctx, struct http_call *call, const struct http_request *request)
+{
+    struct console *console = ctx;
+    bool is_api =
+        slice_eq(request->path, SLICE("/api")) || slice_starts(request->path, SLICE("/api/"));
+    add_security_headers(call);
+    if (is_api) http_add_header(call, "Cache-Control", SLICE("no-store"));
+    if (!http_field(request, "Host").n) {
+        visit_refuse_input(call, 400, "the request has no Host header");
+    } else if (!same_site_knows_host(request, console->hosts)) {
+        forbid(call, request,
+               "the Host header does not name this console: use its IP address, or add the name "
+               "to consoleAllowedHosts");
+    } else if (same_site_is_foreign(request, !is_api)) {
+        forbid(call, request,
+               "requests from other sites are refused; a proxy in front of the console must pass "
+               "the Host header on unchanged");
+    } else if (is_api) {
+        visit_start(&console->visits, call, request);
+    } else if (slice_eq(request->method, SLICE("GET")) || slice_eq(request->method, SLICE("HEAD"))) {
+        assets_serve(call, request);
+    } else {
+        http_add_header(call, "Allow", SLICE("GET, HEAD"));
+        api_reply_error(call, 405, "METHOD_NOT_ALLOWED", "the API is below " API_PREFIX);
+    }
+}
+
+static void keep_options(struct console *console, const struct console_options *options)
+{
+    console->hosts = must_dup(slice_text(options->hosts));
+    console->visits.version = console->version = must_strdup(options->version);
+    console->visits.namesrv = console->namesrv = must_strdup(options->cluster.namesrv);
+    if (options->cluster.own_broker) console->own_broker = must_strdup(options->cluster.own_broker);
+    console->cluster = options->cluster;
+    console->cluster.namesrv = console->namesrv;
+    console->cluster.own_broker = console->own_broker;
+}
+
+err_t console_new(const struct console_options *options, struct console **out)
+{
+    struct console *console = must_zero(sizeof *console);
+    struct http_service service = {.serve = serve, .refuse = refuse_input, .ctx = console};
+    err_t e = http_listen(options->loop, &options->at, &service, &console->http);
+    if (e) {
+        free(console);
+        return e;
+    }
+    http_use_tls(console->http, options->port_tls);
+    keep_options(console, options);
+    const struct console_cluster *cluster = &console->cluster;
+    struct api_options api = {.loop = options->loop,
+                              .namesrv = console->namesrv,
+                              .tls = cluster->tls,
+                              .version = console->version,
+                              .authentication = cluster->is_own_broker_locked};
+    console->visits.api = api_new(&api);
+    console->visits.gate = gate_new(options->loop, cluster, !network_is_loopback(&options->at));
+    sessions_init(&console->visits.sessions, &options->loop->tasks);
+    *out = console;
+    return NULL;
+}
+
+struct addr console_addr(const struct console *console)
+{
+    return http_addr(console->http);
+}
+
+void console_free(struct console *console)
+{
+    if (!console) return;
+    api_free(console->visits.api);
+    console->visits.api = NULL;
+    gate_free(console->visits.gate);
+    http_close(console->http);
+    sessions_done(&console->visits.sessions);
+    free(console->hosts);
+    free(console->version);
+    free(console->namesrv);
+    free(console->own_broker);
+    free(console);
+}
