@@ -1,5 +1,6 @@
 // A page of another origin cannot use the console, even in a browser that is logged in.
 import assert from "node:assert/strict";
+import { OTHER_NAME } from "./harness/browser.mjs";
 import { servePages } from "./harness/other_site.mjs";
 import { quickTest, test } from "./harness/suite.mjs";
 
@@ -61,3 +62,30 @@ async function isRefused(t, cluster) {
 quickTest("changes_nothing_without_authentication", async (t) => isRefused(t, await t.cluster()));
 
 test("changes_nothing_for_a_logged_in_user", async (t) => isRefused(t, await t.cluster("secure")));
+
+test("a_foreign_host_name_gets_neither_pages_nor_data", async (t) => {
+  const cluster = await t.cluster();
+  const page = await t.browser.newPage();
+  for (const path of ["/", "/assets/app.js", "/api/v1/session", "/api/v1/topics"]) {
+    const own = await page.goto(cluster.url + path);
+    const foreign = await page.goto(cluster.url.replace("127.0.0.1", OTHER_NAME) + path);
+    assert.deepEqual([own.status(), foreign.status()], [200, 403], path);
+    assert.match(await foreign.text(), /consoleAllowedHosts/);
+  }
+  await page.close();
+});
+
+// Under such a name a page is not a secure context: no clipboard API and no Sec-Fetch-Site.
+test("an_allowed_host_name_works", async (t) => {
+  const cluster = await t.emptyCluster("secure", [`consoleAllowedHosts=${OTHER_NAME}`]);
+  await cluster.createTopic("Named");
+  const tab = await t.tab({ url: cluster.url.replace("127.0.0.1", OTHER_NAME) });
+  await tab.goto("/topics");
+  await tab.field("User name").fill(cluster.superUser.name);
+  await tab.field("Password").fill(cluster.superUser.password);
+  await tab.page.keyboard.press("Enter");
+  await tab.row("Named").waitFor();
+  assert.equal(await tab.page.evaluate(() => isSecureContext), false);
+  await tab.button("Copy command").click();
+  await tab.sees("Copied");
+});

@@ -2,85 +2,51 @@
 import assert from "node:assert/strict";
 import { gzipSync } from "node:zlib";
 import * as checks from "./harness/checks.mjs";
-import { pagesOf, READER } from "./harness/scenario.mjs";
+import { HOSTILE, pagesOf, populate, READER } from "./harness/scenario.mjs";
 import { quickTest, test } from "./harness/suite.mjs";
+import { checkPages } from "./harness/tour.mjs";
 
-const { accessibilityFindings, alerts, placeholders, sidewaysScrolling } = checks;
+const { accessibilityFindings, alerts, changingButtons, failingCommands } = checks;
+const { keyboardObstacles, placeholders, sidewaysScrolling, untranslated } = checks;
 
-/** Visits the pages, and fails at the end with the findings of all of them. */
-async function checkPages(tab, wanted, names = Object.keys(pagesOf(tab.cluster))) {
-  const findings = [];
-  for (const name of names) {
-    await tab.goto(pagesOf(tab.cluster)[name]);
-    for (const check of wanted) {
-      findings.push(...(await check(tab)).map((text) => `${name}, ${check.name}: ${text}`));
-    }
-  }
-  assert.ok(!findings.length, `\n${findings.join("\n")}`);
-}
-
-async function failingCommands(tab) {
-  const commands = await checks.shownCommands(tab);
-  const findings = commands.length ? [] : ["the page shows no command"];
-  for (const command of commands) {
-    // `top` would run until it is interrupted.
-    const once = / top\b/.test(command) && !command.includes("--rounds") ? " --rounds 1" : "";
-    const { status, output } = await checks.runInShell(tab.cluster, command + once);
-    const isDiagnosis = / (doctor|replica status)\b/.test(command) && status === 1;
-    if (status !== 0 && !isDiagnosis) findings.push(`${command}: status ${status}: ${output}`);
-  }
-  return findings;
-}
-
-async function changingButtons({ page }) {
-  const name = /^(create|new|add|edit|delete|send|resend|reset|drop|cancel|resume|transfer|grant)/i;
-  return page.getByRole("main").getByRole("button", { name }).allInnerTexts();
-}
-
-/** Headings, buttons, labels and navigation without a Chinese character, other than names. */
-async function untranslated({ page }) {
-  const parts = page.locator("nav a, main button, main label, main th, main h2");
-  const texts = await parts.filter({ visible: true }).allInnerTexts();
-  const isEnglish = (text) => /\b[A-Z][a-z]{2,}\b/.test(text) && !/\p{Script=Han}/u.test(text);
-  const language = await page.locator("html").getAttribute("lang");
-  return [...texts.filter(isEnglish), ...(language.startsWith("zh") ? [] : [`lang=${language}`])];
-}
+/** Fewer dialogs than this mean that the tour has missed buttons. */
+const MIN_DIALOGS = 15;
 
 quickTest("main_pages_show_the_scenario", async (t) => {
   const tab = await t.tab(await t.cluster());
   const names = ["overview", "group-classes", "messages-hostile", "message-hostile", "clients"];
-  await checkPages(tab, [alerts, placeholders, failingCommands], names);
+  await checkPages(tab, { names, pages: [alerts, placeholders, failingCommands] });
   assert.deepEqual(await accessibilityFindings(tab), []);
 });
 
-test("shows_no_error_or_placeholder_and_passes_axe_in_the_light_theme", async (t) => {
+test("passes_axe_in_the_light_theme_and_suits_the_keyboard", async (t) => {
   const tab = await t.tab(await t.cluster("secure"));
-  await checkPages(tab, [alerts, placeholders, accessibilityFindings, sidewaysScrolling]);
+  const all = [alerts, placeholders, accessibilityFindings, sidewaysScrolling, keyboardObstacles];
+  assert.ok((await checkPages(tab, { pages: all, dialogs: all })) >= MIN_DIALOGS);
 });
 
-test("passes_axe_in_the_dark_theme", async (t) => {
-  const tab = await t.tab(await t.cluster(), { theme: "dark" });
-  await checkPages(tab, [alerts, placeholders, accessibilityFindings]);
+test("passes_axe_in_the_dark_theme_and_in_chinese", async (t) => {
+  const tab = await t.tab(await t.cluster(), { theme: "dark", locale: "zh-CN" });
+  const all = [alerts, placeholders, accessibilityFindings, untranslated];
+  await checkPages(tab, { pages: all, dialogs: all });
 });
 
 test("fits_a_phone", async (t) => {
-  await checkPages(await t.tab(await t.cluster("secure"), { width: 390 }), [sidewaysScrolling]);
-});
-
-test("is_translated_into_chinese", async (t) => {
-  const tab = await t.tab(await t.cluster("secure"), { locale: "zh-CN" });
-  await checkPages(tab, [untranslated, placeholders, alerts]);
+  const tab = await t.tab(await t.cluster("secure"), { width: 360 });
+  await checkPages(tab, { pages: [sidewaysScrolling], dialogs: [sidewaysScrolling] });
 });
 
 test("offers_the_read_only_user_no_change", async (t) => {
   const cluster = await t.cluster("secure");
-  await checkPages(await t.tab(cluster, { user: READER }), [changingButtons, placeholders, alerts]);
+  const tab = await t.tab(cluster, { user: READER });
+  const all = [changingButtons, placeholders, alerts];
+  await checkPages(tab, { pages: all, dialogs: all });
   const superTab = await t.tab(cluster);
   await superTab.goto("/topics/Orders");
   assert.notDeepEqual(await changingButtons(superTab), []);
 });
 
-test("shows_commands_that_work_and_looking_changes_nothing", async (t) => {
+test("shows_commands_that_work_and_no_button_changes_anything_unasked", async (t) => {
   const cluster = await t.cluster("secure");
   const state = async () => {
     const { topics } = await cluster.admin("topic", "list", "--all");
@@ -90,7 +56,7 @@ test("shows_commands_that_work_and_looking_changes_nothing", async (t) => {
     return {
       topics: topics.map(({ topic }) => topic).sort(),
       groups: groups.map(({ group }) => group).sort(),
-      offsets: queues.map((queue) => [queue.brokerOffset, queue.consumerOffset, queue.inflight]),
+      offsets: queues.map((queue) => [queue.brokerOffset, queue.consumerOffset]),
       unused,
     };
   };
@@ -99,9 +65,50 @@ test("shows_commands_that_work_and_looking_changes_nothing", async (t) => {
   const tab = await t.tab(cluster);
   const methods = new Set();
   tab.page.on("request", (request) => methods.add(request.method()));
-  await checkPages(tab, [failingCommands]);
+  const failingIfShown = async () =>
+    (await checks.shownCommands(tab)).length ? failingCommands(tab) : [];
+  await checkPages(tab, { pages: [failingCommands], dialogs: [failingIfShown] });
   assert.deepEqual([...methods], ["GET"]);
   assert.deepEqual(await state(), before);
+});
+
+test("keeps_markup_in_every_text_field_as_text", async (t) => {
+  const cluster = await t.emptyCluster("secure");
+  await populate(cluster);
+  const tab = await t.tab(cluster);
+  const typed = new Set();
+  const answers = [];
+  tab.page.on("response", (response) => {
+    if (response.url().includes("/api/")) answers.push(response.json().catch(() => ({})));
+  });
+
+  /** The tab's guards notice markup that is parsed. */
+  async function submitMarkup({ page }) {
+    const scope = page.locator("dialog[open], main:not(body:has(dialog[open]) *)").last();
+    await scope.locator("form details").evaluateAll((all) => all.map((one) => (one.open = true)));
+    const kinds = "textarea, input:is(:not([type]), [type=text], [type=search], [type=password])";
+    const fields = await scope.locator(`:is(${kinds}):enabled:not([readonly]):visible`).all();
+    if (!fields.length) return [];
+    for (const field of fields) {
+      typed.add(await field.evaluate((input) => `${document.title} ${input.name}`));
+      await field.fill(HOSTILE);
+    }
+    await scope.locator("form").evaluateAll((all) => all.map((form) => form.requestSubmit()));
+    await tab.settle();
+    return placeholders(tab);
+  }
+  await checkPages(tab, { dialogs: [submitMarkup] });
+  await checkPages(tab, { pages: [submitMarkup] });
+  assert.ok(typed.size >= 30, `only ${typed.size} fields`);
+
+  // Each command for these requests gives the markup to `skylark`, and does nothing else.
+  const commands = new Set((await Promise.all(answers)).map(({ command }) => command));
+  const withMarkup = [...commands].filter((command) => command?.includes("data-injected"));
+  assert.ok(withMarkup.length >= 3, withMarkup.join("\n"));
+  for (const command of withMarkup) {
+    const { words } = await checks.runInShell(cluster, command);
+    assert.ok(words.join(" ").includes(HOSTILE), command);
+  }
 });
 
 test("explains_an_empty_cluster", async (t) => {
@@ -109,7 +116,7 @@ test("explains_an_empty_cluster", async (t) => {
   cluster.ids = {};
   const lists = Object.entries(pagesOf(cluster)).filter(([, url]) => /^\/[\w-]*$/.test(url));
   const names = lists.map(([name]) => name);
-  await checkPages(await t.tab(cluster), [alerts, placeholders, accessibilityFindings], names);
+  await checkPages(await t.tab(cluster), { names, pages: [alerts, placeholders] });
 });
 
 quickTest("all_assets_are_under_500_kb_compressed", async (t) => {

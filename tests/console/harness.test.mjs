@@ -4,6 +4,7 @@ import * as checks from "./harness/checks.mjs";
 import { servePages } from "./harness/other_site.mjs";
 import { HOSTILE } from "./harness/scenario.mjs";
 import { quickTest, test } from "./harness/suite.mjs";
+import { checkPages } from "./harness/tour.mjs";
 import { waitFor } from "./harness/wait.mjs";
 
 quickTest("a_tab_records_each_kind_of_fault", async (t) => {
@@ -47,6 +48,41 @@ test("the_checks_find_what_is_wrong", async (t) => {
   assert.deepEqual(await checks.alerts(tab), ["No"]);
   assert.match((await checks.accessibilityFindings(tab)).join(), /button-name/);
   assert.match((await checks.sidewaysScrolling(tab)).join(), /^html is 508 px wide/);
+});
+
+test("the_checks_of_controls_find_what_is_wrong", async (t) => {
+  const html = `<meta charset="utf-8"><main><h1>Wrong</h1><button>Delete topic</button>
+    <button tabindex="-1">跳过</button><button style="outline:none">隐藏</button>
+    <span style="cursor:pointer">点击</span></main>`;
+  const tab = await t.tab(await servePages({ "/": html }));
+  await tab.goto("/");
+  assert.deepEqual(await checks.changingButtons(tab), ["Delete topic"]);
+  assert.deepEqual(await checks.untranslated(tab), ["Delete topic", "lang=null"]);
+  assert.deepEqual(await checks.failingCommands(tab), ["no command is shown"]);
+  assert.deepEqual(
+    (await checks.keyboardObstacles(tab)).map((text) => text.replace(/<.*?>/g, "")),
+    ["跳过 is skipped", "隐藏 hides its focus", "点击 is not a control"],
+  );
+});
+
+test("the_tour_finds_faults_planted_in_the_console", async (t) => {
+  const tab = await t.tab(await t.cluster(), { theme: "dark" });
+  const change = (url, edit) =>
+    tab.page.route(url, async (route) => {
+      const response = await route.fetch();
+      await route.fulfill({ response, body: edit(await response.text()) });
+    });
+  await change("**/assets/app.css", (css) => `${css} dialog h2 { color: #333 !important }`);
+  await change("**/api/v1/groups?*", (json) =>
+    json.replace("group list", "group lost").replace('"billing"', '"-1"'),
+  );
+  const pages = [checks.placeholders, checks.failingCommands];
+  const options = { names: ["groups"], pages, dialogs: [checks.accessibilityFindings] };
+  await assert.rejects(
+    checkPages(tab, options),
+    /placeholders: -1[^]*group lost.*status 2[^]*dialog of.*color-contrast/,
+  );
+  await tab.page.unrouteAll({ behavior: "ignoreErrors" });
 });
 
 test("the_shell_check_notices_other_effects", async (t) => {

@@ -2,6 +2,9 @@
 import { findChromium, requirePackage } from "./setup.mjs";
 import { PATIENCE_MS, waitFor } from "./wait.mjs";
 
+/** A name that the browser resolves to 127.0.0.1, and that the console does not know by default. */
+export const OTHER_NAME = "console.test";
+
 export function launchBrowser() {
   return requirePackage("playwright-core").chromium.launch({
     executablePath: findChromium(),
@@ -9,7 +12,8 @@ export function launchBrowser() {
       "--disable-gpu",
       "--no-proxy-server",
       // The rule also covers literal addresses, so the browser can reach only loopback.
-      "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost",
+      `--host-resolver-rules=MAP ${OTHER_NAME} 127.0.0.1, MAP * ~NOTFOUND, ` +
+        "EXCLUDE 127.0.0.1, EXCLUDE localhost",
     ],
   });
 }
@@ -108,6 +112,16 @@ export class Tab {
   /** Loads a URL of the console, and waits with settle(). */
   async goto(url) {
     await this.page.goto(url);
+    await this.settle();
+  }
+
+  /** Like goto(), but through the console's router if it is loaded, which is faster. */
+  async follow(url) {
+    if (!this.page.url().startsWith(this.cluster.url)) return this.goto(url);
+    await this.page.evaluate((target) => {
+      history.pushState(null, "", target);
+      dispatchEvent(new PopStateEvent("popstate"));
+    }, url);
     await this.settle();
   }
 

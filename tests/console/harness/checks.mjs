@@ -42,6 +42,58 @@ export function sidewaysScrolling({ page }) {
   );
 }
 
+/** Buttons that would change something. */
+export function changingButtons({ page }) {
+  const name =
+    /^(create|new|add|edit|change|delete|remove|send|resend|reset|drop|cancel|resume|transfer|make|grant|disable)\b/i;
+  return page.getByRole("main").getByRole("button", { name }).allInnerTexts();
+}
+
+/** Headings, buttons, labels and navigation without a Chinese character, other than names. */
+export async function untranslated({ page }) {
+  const parts = page.locator(
+    "nav:not(.breadcrumb) a, :is(main, dialog) :is(button, label, th, h2, .empty-title)",
+  );
+  const texts = await parts.filter({ visible: true }).allInnerTexts();
+  const isEnglish = (text) =>
+    /\b[A-Z][a-z]{2,}\b/.test(text.replace(/\b(Broker|Tag|Key)\b/g, "")) &&
+    !/\p{Script=Han}/u.test(text);
+  const language = await page.locator("html").getAttribute("lang");
+  return [...texts.filter(isEnglish), ...(language?.startsWith("zh") ? [] : [`lang=${language}`])];
+}
+
+/**
+ * Controls that the Tab key skips, or that do not show the focus, and clickable elements that are
+ * not controls. Arrow keys reach the other tabs of a tab list and the other radio buttons.
+ */
+export async function keyboardObstacles({ page }) {
+  // A key press puts the browser into the mode in which :focus-visible matches.
+  await page.keyboard.press("Shift");
+  return page.evaluate(() => {
+    const controls = "a[href], button, input, select, textarea, summary, [tabindex='0']";
+    const scope = document.querySelector("dialog[open]") ?? document.body;
+    const isMarked = (element) => {
+      const { outlineStyle, boxShadow } = getComputedStyle(element);
+      return outlineStyle !== "none" || boxShadow !== "none";
+    };
+    const obstacleOf = (element) => {
+      if (!element.matches(controls)) {
+        const looksClickable = getComputedStyle(element).cursor === "pointer";
+        return looksClickable && !element.closest(`${controls}, label`) && "is not a control";
+      }
+      if (element.matches(":disabled, [role=tab][aria-selected=false]")) return false;
+      if (element.tabIndex < 0) return "is skipped";
+      element.focus({ preventScroll: true });
+      return !isMarked(element) && "hides its focus";
+    };
+    return [...scope.querySelectorAll("*")]
+      .filter((element) => element.checkVisibility())
+      .map((element) => [obstacleOf(element), element.outerHTML.slice(0, 120)])
+      .filter(([obstacle]) => obstacle)
+      .map(([obstacle, html]) => `${html} ${obstacle}`);
+  });
+}
+
 /** Returns the `skylark admin` lines that the open dialog, or else the page, shows. */
 export async function shownCommands({ page }) {
   const hasDialog = await page.locator("dialog[open]").count();
@@ -70,4 +122,18 @@ export async function runInShell(cluster, command) {
   }
   const words = fs.readFileSync(path.join(calls, started[0]), "utf8").split("\0").slice(0, -1);
   return { status: code, output: stdout + stderr, words };
+}
+
+/** Shown commands that fail when they are run. A page without a command is also a finding. */
+export async function failingCommands(tab) {
+  const commands = await shownCommands(tab);
+  const findings = commands.length ? [] : ["no command is shown"];
+  for (const command of commands) {
+    // `top` would run until it is interrupted.
+    const once = / top\b/.test(command) && !command.includes("--rounds") ? " --rounds 1" : "";
+    const { status, output } = await runInShell(tab.cluster, command + once);
+    const isDiagnosis = / (doctor|replica status)\b/.test(command) && status === 1;
+    if (status !== 0 && !isDiagnosis) findings.push(`${command}: status ${status}: ${output}`);
+  }
+  return findings;
 }

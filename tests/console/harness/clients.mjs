@@ -75,6 +75,7 @@ export class RemotingClient extends Client {
   /**
    * Starts a push consumer whose client id ends with `instance`, which must be unique. It fails
    * each message whose body contains "poison": `retries` times, a second apart, then for good.
+   * It never finishes a message whose body contains "stall".
    */
   join(group, topic, instance, { tags = "*", retries = 0 } = {}) {
     return this.call("join", { group, topic, instance, tags, retries });

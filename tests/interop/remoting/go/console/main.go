@@ -68,6 +68,9 @@ func (r *request) send() (any, error) {
 
 func (m *member) consume(ctx context.Context,
 	batch ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
+	if bytes.Contains(batch[0].Body, []byte("stall")) {
+		select {}
+	}
 	if bytes.Contains(batch[0].Body, []byte("poison")) {
 		state, _ := primitive.GetConcurrentlyCtx(ctx)
 		state.DelayLevelWhenNextConsume = 1
