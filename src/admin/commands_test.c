@@ -57,7 +57,7 @@ static const struct row rows[] = {
     {"getLiteGroupInfo -p T -g G -l l1", BROKER, REQUEST_GET_LITE_GROUP_INFO, "liteTopic", "l1", "a           7             5               2         -\n"},
     {"triggerLiteDispatch -p T -g G -c c1 -b a", BROKER, REQUEST_TRIGGER_LITE_DISPATCH, "clientId", "c1", "dispatched"},
     /* groups */
-    {"group list", BROKER, REQUEST_GET_CONSUMER_CONNECTION_LIST, "consumerGroup", "G", "G      2      V5_3_3   PUSH  CLUSTERING  1.50  6"},
+    {"group list", BROKER, REQUEST_GET_CONSUMER_CONNECTION_LIST, NULL, NULL, "G      2      V5_3_3   PUSH  CLUSTERING  1.50  6          6    -"},
     {"group describe G", BROKER, REQUEST_GET_CONSUME_STATS, "consumerGroup", "G", "retryMaxTimes                   3"},
     {"group create G --retryMaxTimes 5", BROKER, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL, "consumer group saved"},
     {"group delete G --yes", BROKER, REQUEST_DELETE_SUBSCRIPTIONGROUP, "cleanOffset", "true", "consumer group deleted"},
@@ -469,11 +469,13 @@ TEST(commands, what_moves_a_group_or_sends_all_again_is_asked_for_first)
 /* The original knows no dry run, and would reset. */
 TEST(commands, a_dry_run_asks_no_broker_to_reset)
 {
-#define WOULD "dry run: these would be the new offsets; nothing was changed\n\nbrokerName  queueId  offset\na           0        "
+#define WOULD "dry run: these would be the new offsets; nothing was changed\n\nbrokerName  queueId  offset" \
+              "  currentOffset  minOffset  maxOffset  change\na           0        "
+#define KNOWN "4              8          10         "
     struct cluster *c = world_start();
-    line_expect(c, "group reset-offset G T --to end --dry-run", ADMIN_FINE, WOULD "10\n", "");
-    line_expect(c, "group reset-offset G T --to -2h --dry-run", ADMIN_FINE, WOULD "9\n", "");
-    line_expect(c, "group reset-offset G T --queue 0 --offset 8 --dry-run", ADMIN_FINE, WOULD "8\n", "");
+    line_expect(c, "group reset-offset G T --to end --dry-run", ADMIN_FINE, WOULD "10      " KNOWN "2\n", "");
+    line_expect(c, "group reset-offset G T --to -2h --dry-run", ADMIN_FINE, WOULD "9       " KNOWN "1\n", "");
+    line_expect(c, "group reset-offset G T --queue 0 --offset 8 --dry-run", ADMIN_FINE, WOULD "8       " KNOWN "0\n", "");
     expect_complaint(c, "group reset-offset G T --queue 0 --offset 11 --dry-run", ADMIN_FAILED, "has offsets 8 to 10");
     EXPECT(!cluster_asked(c, BROKER, REQUEST_INVOKE_BROKER_TO_RESET_OFFSET));
     cluster_stop(c);

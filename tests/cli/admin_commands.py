@@ -254,6 +254,7 @@ LINES = [
     ("replica remove 2 --broker {epochs}", "replica removed"),
     ("replica elect 1 --unclean --broker {epochs}", "elected by force"),
     ("why group billing", "queue 0 of Orders since the broker started"),
+    ("top --rounds 1 --history", "topicCount"),
     ("route diff", "no differences"), ("doctor", "healthy  true"), ("why queue billing Orders 0", "no consumer has pulled"),
     ("why message Orders KEY1", "the message is stored at"), ("why send Orders", "would be accepted"),
 ]

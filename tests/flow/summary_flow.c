@@ -187,7 +187,13 @@ TEST(summary, the_slowest_class_gives_the_lag_and_each_class_has_its_own_holders
     consumer_poll(&fast);
     EXPECT_EQ(expect_lag(flow, 2).consumers, 2);
     struct group_queues group = describe(flow);
-    EXPECT_TEXT(group.queues.items[0].holder, "slow");
+    int behind = 0;
+    for (size_t i = 0; i < group.queues.count; i++) {
+        if (!slice_eq(group.queues.items[i].topic, SLICE("A"))) continue;
+        EXPECT_TEXT(group.queues.items[i].holder, "slow");
+        behind++;
+    }
+    EXPECT_EQ(behind, 2);
     EXPECT_EQ(queues_of(&group, "fast"), 2);
     EXPECT_EQ(queues_of(&group, "slow"), 2);
     consumer_poll(&slow);

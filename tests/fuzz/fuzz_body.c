@@ -20,6 +20,7 @@
 #include "codec/body/body_running.h"
 #include "codec/body/body_stats.h"
 #include "codec/body/body_subscription.h"
+#include "codec/body/body_summary.h"
 #include "codec/body/body_topic_config.h"
 #include "codec/body/body_transaction.h"
 #include "codec/body/body_why.h"
@@ -36,6 +37,8 @@ static const struct bean *const beans[] = {
     &topic_table_bean, &consumer_status_bean, &time_spans_bean, &broker_progress_bean, &corrections_bean, &group_subscription_bean,
     &producer_table_bean, &open_transactions_bean, &why_bean, &batch_ack_bean, &assignment_list_bean,
     &audit_list_bean, &story_facts_bean, &waiting_list_bean,
+    &traffic_bean, &topic_summaries_bean, &group_summaries_bean, &group_queues_bean,
+    &consumer_summaries_bean,
     &class_list_bean, &sticky_file_bean, &sticky_table_bean, &replication_status_bean,
     &client_running_bean, &guest_list_bean, &running_info_bean, &consume_result_bean, &lite_subscriptions_bean, &lite_overview_bean, &lite_parent_bean, &lite_topic_info_bean, &lite_client_info_bean, &lite_group_info_bean,
 };

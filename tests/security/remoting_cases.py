@@ -267,6 +267,11 @@ def skylark_cases():
     yield Case(90041, [group("Get")], G)
     yield Case(90042, [group("Update")], G | {"classId": "absent"}, answers=(22,))
     yield Case(90043, [group("List", "*")])
+    yield Case(90044, READ_CLUSTER, {"history": "true"})
+    yield Case(90045, [topic("List", "*")], {"messages": "true"})
+    yield Case(90046, [group("List", "*")], {"ages": "true", "diff": "true"})
+    yield Case(90047, [group("Get")], G)
+    yield Case(90048, [group("List", "*")])
 
 
 def namesrv_cases(spare_address):
