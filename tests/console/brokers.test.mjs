@@ -17,7 +17,8 @@ test("finds_a_client_whose_id_is_markup", async (t) => {
 
 test("changes_the_configuration", async (t) => {
   const cluster = await t.emptyCluster();
-  const valueOf = async (key) => (await cluster.admin("broker", "config", "get", key)).config[0].value;
+  const valueOf = async (key) =>
+    (await cluster.admin("broker", "config", "get", key)).config[0].value;
   const tab = await t.tab(cluster);
   const edit = async (key) => {
     await tab.field("Search configuration").fill(key);

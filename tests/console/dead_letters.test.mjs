@@ -11,8 +11,12 @@ async function withDeadLetters(t, name, count) {
   await cluster.admin("group", "create", name);
   await cluster.remoting.join(name, name, name);
   const ids = [];
-  for (const number of range(count)) ids.push(await cluster.remoting.send(name, `poison ${number}`));
-  await waitForEqual(async () => (await cluster.admin("dlq", "show", name)).deadLetters.length, count);
+  for (const number of range(count))
+    ids.push(await cluster.remoting.send(name, `poison ${number}`));
+  await waitForEqual(
+    async () => (await cluster.admin("dlq", "show", name)).deadLetters.length,
+    count,
+  );
   await cluster.remoting.leave(name);
   async function resent() {
     const position = ["--queue", 0, "--offset", count, "--limit", 500];
@@ -34,7 +38,11 @@ test("lists_inspects_and_explains", async (t) => {
   await tab.row(HOSTILE).getByRole("button", { name: "Show body" }).click();
   await tab.sees(`poison ${HOSTILE}`);
   await tab.button(`Why? ${id}`).click();
-  await tab.page.getByRole("dialog").getByText(/dead.letter/).first().waitFor();
+  await tab.page
+    .getByRole("dialog")
+    .getByText(/dead.letter/)
+    .first()
+    .waitFor();
   await tab.page.keyboard.press("Escape");
   await tab.row(id).getByRole("link", { name: id }).click();
   await tab.sees("poison: no address");
@@ -96,5 +104,9 @@ test("resends_from_the_message_page_and_explains_a_refusal", async (t) => {
   await tab.button("Resend").click();
   await tab.sees("Failed");
   await tab.button("Why? refusing").click();
-  await tab.page.getByRole("dialog").getByText(/permission|read.only/i).first().waitFor();
+  await tab.page
+    .getByRole("dialog")
+    .getByText(/permission|read.only/i)
+    .first()
+    .waitFor();
 });

@@ -52,7 +52,10 @@ test("a_binary_body_opens_as_hex_and_downloads_unchanged", async (t) => {
   const tab = await t.tab(cluster);
   await tab.goto(`/messages/Uploads/${cluster.ids.binary}`);
   const rows = (await view(tab, "Hex").innerText()).split("\n");
-  assert.equal(rows.map((row) => row.slice(10, 57).replaceAll(" ", "")).join(""), BINARY_BODY.toString("hex"));
+  assert.equal(
+    rows.map((row) => row.slice(10, 57).replaceAll(" ", "")).join(""),
+    BINARY_BODY.toString("hex"),
+  );
   assert.deepEqual(await download(tab), BINARY_BODY);
   await choose(tab, "Text");
   await tab.sees("not plain UTF-8 text");
@@ -136,7 +139,11 @@ test("tells_each_kind_of_story", async (t) => {
   for (const [message, list, wanted] of stories) {
     await tab.goto(`/messages/${message}`);
     const told = await events(tab, list);
-    assert.deepEqual(told.filter((event) => wanted.includes(event)), wanted, `${message}: ${told}`);
+    assert.deepEqual(
+      told.filter((event) => wanted.includes(event)),
+      wanted,
+      `${message}: ${told}`,
+    );
   }
   await tab.goto(`/messages/Orders/${"0".repeat(34)}`);
   await tab.sees("Not found");

@@ -29,7 +29,10 @@ test("cancels_one_delayed_message_after_asking", async (t) => {
   await tab.button("Show").click();
   await tab.page.getByRole("alert").waitFor();
   await tab.goto(`/messages/Later/${doomed}`);
-  await tab.page.getByRole("list", { name: "Story" }).getByText("Cancelled", { exact: true }).waitFor();
+  await tab.page
+    .getByRole("list", { name: "Story" })
+    .getByText("Cancelled", { exact: true })
+    .waitFor();
 });
 
 test("says_why_a_delayed_message_cannot_be_cancelled", async (t) => {
@@ -44,7 +47,10 @@ test("says_why_a_delayed_message_cannot_be_cancelled", async (t) => {
 });
 
 test("resumes_open_and_exhausted_transactions", async (t) => {
-  const cluster = await t.emptyCluster("open", ["transactionTimeOut=100", "transactionCheckInterval=100"]);
+  const cluster = await t.emptyCluster("open", [
+    "transactionTimeOut=100",
+    "transactionCheckInterval=100",
+  ]);
   const configure = (key, value) => cluster.admin("broker", "config", "set", key, value);
   const open = async () => (await cluster.admin("transaction", "list")).transactions;
   await cluster.createTopic("Undecided", 1, "--type", "TRANSACTION");
@@ -54,7 +60,11 @@ test("resumes_open_and_exhausted_transactions", async (t) => {
   const tab = await t.tab(cluster);
   await tab.goto("/transactions");
   await tab.button(`Why? ${id}`).click();
-  await tab.page.getByRole("dialog").getByText(/half message|transaction/).first().waitFor();
+  await tab.page
+    .getByRole("dialog")
+    .getByText(/half message|transaction/)
+    .first()
+    .waitFor();
   await tab.page.keyboard.press("Escape");
   await tab.button(`Resume checks ${id}`).click();
   await tab.button("Resume checks").click();
@@ -66,7 +76,9 @@ test("resumes_open_and_exhausted_transactions", async (t) => {
   await configure("transactionCheckInterval", 100);
   await waitForEqual(state, []);
   await configure("transactionCheckInterval", HOUR_MS);
-  await waitFor("the route", () => cluster.tryAdmin("topic", "describe", "TRANS_CHECK_MAX_TIME_TOPIC"));
+  await waitFor("the route", () =>
+    cluster.tryAdmin("topic", "describe", "TRANS_CHECK_MAX_TIME_TOPIC"),
+  );
   await tab.page.getByRole("link", { name: "Out of checks" }).click();
   await tab.page.getByRole("link", { name: id }).click();
   await tab.button("Resume checks").click();

@@ -76,7 +76,11 @@ test("adds_changes_and_deletes_a_permission", async (t) => {
   await tab.field("Pub").check();
   await tab.field("Sub").check();
   await tab.button("Save").click();
-  await tab.page.getByRole("alert").getByText(/conflicts|not valid/).first().waitFor();
+  await tab.page
+    .getByRole("alert")
+    .getByText(/conflicts|not valid/)
+    .first()
+    .waitFor();
   await tab.field("Source addresses").fill("10.0.0.0/8");
   await tab.button("Save").click();
   await tab.row(HOSTILE).waitFor();

@@ -5,6 +5,12 @@ import { PATIENCE_MS, waitFor } from "./wait.mjs";
 /** A name that the browser resolves to 127.0.0.1, and that the console does not know by default. */
 export const OTHER_NAME = "console.test";
 
+/**
+ * Chromium logs each 4xx and 5xx answer, which a page may expect and explain, and that it applies
+ * the opener policy only to HTTPS and loopback.
+ */
+const HARMLESS_LOG = /^(Failed to load resource|The Cross-Origin-Opener-Policy header has been ig)/;
+
 export function launchBrowser() {
   return requirePackage("playwright-core").chromium.launch({
     executablePath: findChromium(),
@@ -73,8 +79,7 @@ export class Tab {
       return dialog.dismiss();
     });
     page.on("console", (message) => {
-      // Chromium logs each 4xx and 5xx answer, which a page may expect and explain.
-      if (message.type() === "error" && !message.text().startsWith("Failed to load resource")) {
+      if (message.type() === "error" && !HARMLESS_LOG.test(message.text())) {
         this.#record(`console error: ${message.text()}`);
       }
     });

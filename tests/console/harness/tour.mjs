@@ -38,7 +38,7 @@ class Tour {
   async #visitDialogs(place) {
     const { tab } = this;
     const url = tab.page.url();
-    for (let kind; (kind = await tab.page.evaluate(clickNextButton, this.#clicked)); ) {
+    for (let kind; (kind = await tab.page.evaluate(clickNextButton, this.#clicked));) {
       this.#clicked.push(kind);
       await tab.settle();
       if (await tab.page.locator("dialog[open]").count()) {
