@@ -24,7 +24,9 @@ export async function placeholders({ page }) {
   const text = await page.locator("body").innerText();
   const placeholder =
     /(?<![\w.-])-1(?![\w,-]|\.\d)|\b(NaN|undefined|null|Infinity|Invalid Date|1970-01)\b|\[object /;
-  return text.split("\n").filter((line) => placeholder.test(line));
+  // In a broker's configuration, -1 is a value that an operator may set.
+  const isSetting = (line) => page.url().includes("/brokers/") && line.trim() === "-1";
+  return text.split("\n").filter((line) => placeholder.test(line) && !isSetting(line));
 }
 
 /** The texts of visible error states. */

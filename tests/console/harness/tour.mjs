@@ -47,6 +47,7 @@ class Tour {
         await tab.page.keyboard.press("Escape");
         await tab.page.locator("dialog[open]").waitFor({ state: "detached" });
       }
+      await tab.page.locator(".toast").evaluateAll((all) => all.forEach((one) => one.remove()));
       if (tab.page.url() !== url) await tab.goto(url);
     }
   }

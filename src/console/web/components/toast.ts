@@ -34,7 +34,8 @@ export function toast(message: Child, answer: Answer = {}): void {
   if (!failures) setTimeout(expire, SHOWN_MS);
 }
 
-/** Reports a failure outside a form. It stays until closed. */
+/** Reports a failure outside a form. It stays until it is closed or the user leaves the page. */
 export function toastError(error: unknown): void {
-  addToast(errorNotice(error));
+  const element = addToast(errorNotice(error));
+  addEventListener("pagechange", () => element.remove(), { once: true });
 }
