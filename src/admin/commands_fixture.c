@@ -142,6 +142,10 @@ const struct line world_broker[] = {
     {REQUEST_SEARCH_OFFSET_BY_TIMESTAMP, 0, "", &offset_reply_kind, &begins},
     {REQUEST_SEND_MESSAGE_V2, 0, "", &send_reply_kind, &sent},
     {REQUEST_QUERY_CONSUME_QUEUE, 0, "{\"maxQueueIndex\":10,\"minQueueIndex\":8,\"queueData\":[{\"eval\":false,\"physicOffset\":255,\"physicSize\":120,\"tagsCode\":7}]}"},
+    {REQUEST_BROWSE_MESSAGES, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "unknown"},
+    {REQUEST_GET_MESSAGE_STORY, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "unknown"},
+    {REQUEST_GET_WAITING_MESSAGES, 0, "{'messages':[{'dueTimestamp':1,'topic':'T','uniqKey':'LATER'}]}"},
+    {REQUEST_GET_AUDIT_ENTRIES, 0, "{'enabled':true,'entries':[{'time':1,'user':'alice'}]}"},
     {REQUEST_RECALL_MESSAGE, 0, "", &recall_reply_kind, &recalled},
     {REQUEST_GET_BROKER_LITE_INFO, 0, "{\"cqTableSize\":5,\"currentLmqNum\":3,\"eventMapSize\":1,\"groupMeta\":{\"T\":[\"G\",\"H\"]},\"liteSubscriptionCount\":2,\"maxLmqNum\":90,"
                                       "\"offsetTableSize\":4,\"orderInfoCount\":0,\"storeType\":\"default\",\"topicMeta\":{\"T\":60}}"},

@@ -87,6 +87,11 @@ static const struct row rows[] = {
     {"message show T KEY1", BROKER, REQUEST_QUERY_MESSAGE, "_UNIQUE_KEY_QUERY", "true", "body             hello"},
     {"message find T --key k1", BROKER, REQUEST_QUERY_MESSAGE, "key", "k1", "KEY1   a           0        9            red   k1    2026-11-30T12:40:45.070Z  5"},
     {"message send T hello --tags red", BROKER, REQUEST_SEND_MESSAGE_V2, "b", "T", "a           2        SEND_OK"},
+    {"message browse T", BROKER, REQUEST_QUERY_CONSUME_QUEUE, "index", "8", "hello"},
+    {"message body T KEY1", BROKER, REQUEST_QUERY_MESSAGE, "key", "KEY1", "hello"},
+    {"message story T KEY1", BROKER, REQUEST_GET_CONSUME_STATS, "consumerGroup", "G", "messages before it: 5"},
+    {"timer show --topic T", BROKER, REQUEST_GET_WAITING_MESSAGES, "topic", "T", "T      LATER"},
+    {"audit list --limit 3", BROKER, REQUEST_GET_AUDIT_ENTRIES, "maxNum", "3", "alice"},
     {"message resend T KEY1", BROKER, REQUEST_SEND_MESSAGE_V2, "b", "T", "SEND_OK"},
     {"queryMsgById -t T -i 0A0000020000000100000000000000FF", BROKER, REQUEST_VIEW_MESSAGE_BY_ID, "offset", "255", "offsetId         0A0000020000000100000000000000FF"},
     {"queryMsgByKey -t T -k k1 -m 3", BROKER, REQUEST_QUERY_MESSAGE, "maxNum", "3", "KEY1"},
@@ -379,7 +384,7 @@ TEST(commands, dead_letters_are_shown_and_sent_again)
     size_t n = 0;
     do {
         lines[n] = world_broker[n];
-        if (lines[n].request == REQUEST_PULL_MESSAGE) lines[n].bytes = &world_letter;
+        if (lines[n].request == REQUEST_VIEW_MESSAGE_BY_ID) lines[n].bytes = &world_letter;
     } while (lines[n++].request);
     struct cluster *c = broker_of(lines);
     line_run(&s, c, "dlq show G");
@@ -513,7 +518,9 @@ TEST(commands, a_tail_says_that_it_has_lost_its_broker)
 TEST(commands, dead_letters_that_were_not_reached_are_told_with_where_to_go_on)
 {
     struct cluster *c = broker_of((struct line[]){{REQUEST_GET_TOPIC_STATS_INFO, 0, TWO_QUEUES(50)}, {REQUEST_SEND_MESSAGE_V2, SILENT},
-                                                  {REQUEST_PULL_MESSAGE, 0, "", &pull_reply_kind, &up_to_10, &world_letter}, {0}});
+                                                  {REQUEST_BROWSE_MESSAGES, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "unknown"},
+                                                  {REQUEST_QUERY_CONSUME_QUEUE, 0, "{'queueData':[{'physicOffset':255}]}"},
+                                                  {REQUEST_VIEW_MESSAGE_BY_ID, 0, "", NULL, NULL, &world_letter}, {0}});
     struct line_run s;
     line_run(&s, c, "dlq resend G --all --yes --offset 9 --timeout 1000");
     EXPECT_EQ(s.status, ADMIN_FAILED);

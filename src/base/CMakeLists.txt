@@ -27,6 +27,7 @@ room(base
     slice.c
     utf8.c
   TESTS
+    audit_ring_test.c
     audit_test.c
     base_test.c
     config_file_test.c

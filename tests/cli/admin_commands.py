@@ -81,6 +81,7 @@ def heartbeat(caller):
 class World:
     def __init__(self, folder):
         settings = ["brokerName=b-1", "enableLmq=true", "enableMultiDispatch=true", "recallMessageEnable=true",
+                    f"auditLogFile={folder}/audit.log",
                     "transactionCheckInterval=3600000", "channelExpiredTimeout=3600000"]   # however long a test takes, nothing goes by itself
         self.process = skylark.server(BINARY, folder, settings).start()
         self.broker, self.namesrv = self.process.broker, self.process.namesrv
@@ -222,6 +223,10 @@ LINES = [
     ("checkMsgSendRT -t Orders -a 3", "avgRT"), ("sendMsgStatus -b b-1 -c 2", "SEND_OK"), ("clusterRT -a 3", "b-1"), ("queryCq -t Orders -q 0 -i 0 -c 2", "physicOffset"),
     ("decodeMessageId -i {id}", "commitLogOffset"), ("timer list", "no timers"), ("timer cancel Orders {handle}", "message recalled; it will not be delivered"),
     ("dlq list", "billing"), ("dlq show billing", "DEAD1"), ("dlq resend billing DEAD1", "1 of 1 sent"), ("dlq resend billing --all --yes", "1 of 1 sent"),
+    ("message browse Orders --tags red --limit 2 --from beginning", "KEY1"),
+    ("message body Orders KEY1", "a message"), ("message story Orders KEY1", "dead-lettered"),
+    ("message send Orders later --delay-ms 600000", "SEND_OK"), ("timer show", "timer"),
+    ("audit list", "UPDATE_AND_CREATE_TOPIC"),
     ("printMsg -t %LMQ%$Chats$room-1 -l Chats", "LITE1"),
     ("transaction list", "HALF1"), ("transaction resume Orders HALF1", "transaction checks restart"), ("dumpCompactionLog -f {folder}/compacted", "KEY1"), ("cluster status", "b-1"), ("clusterList -m", "b-1"), ("brokerStatus -b {broker}", "putTps"),
     ("brokerConsumeStats -b {broker}", "diffTotal"), ("haStatus -b {broker}", "masterCommitLogMaxOffset"), ("broker config get fileReservedTime", "72"),
@@ -465,6 +470,7 @@ GOLDEN_LINES = [
 
 def without_digits_of_moments(text):
     moments = r"20\d\d-\d\d-\d\dT[0-9:.]+Z|127\.0\.0\.1:\d+"
+    text = re.sub(r"\b7F000001[0-9A-F]{24}\b", "0" * 32, text)   # an offset id contains the port
     return re.sub(moments, lambda m: re.sub(r"\d", "0", m.group()), text)
 
 

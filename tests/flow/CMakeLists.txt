@@ -94,6 +94,13 @@ room_test(group_flow_test
     sticky_flow.c
   USES grpc_world admin)
 
+# The admin commands that show messages, on several brokers.
+room_test(inspect_flow_test
+  SOURCES browse_flow.c group_kit.c inspect_kit.c story_flow.c waiting_flow.c
+  USES grpc_world admin)
+add_test(NAME inspect_flow_test_evicted COMMAND inspect_flow_test)
+set_tests_properties(inspect_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT FLOW_EVICTS=1)
+
 # A broker with authentication and authorization on.
 room_test(access_flow_test
   SOURCES access_flow.c access_indirect_flow.c access_record_flow.c failover_kit.c

@@ -272,6 +272,17 @@ def skylark_cases():
     yield Case(90046, [group("List", "*")], {"ages": "true", "diff": "true"})
     yield Case(90047, [group("Get")], G)
     yield Case(90048, [group("List", "*")])
+    browse, story = {"begin": 0, "end": 1, "maxNum": 1, "bodyBytes": 1}, T | {"uniqKey": "7F00"}
+    yield Case(90052, [topic("Sub|Get")], QUEUE | browse)
+    yield Case(90052, [topic("Sub|Get")], T | browse | {"key": "key"})
+    yield Case(90052, [group("Sub|Get")], browse | {"topic": "%RETRY%billing"})
+    delayed = "SCHEDULE_TOPIC_XXXX"
+    yield Case(90052, [topic("Sub|Get", delayed), *CHANGE_CLUSTER], browse | {"topic": delayed})
+    yield Case(90053, CONSUME_OR_READ, G | story)
+    yield Case(90053, [topic("Sub|Get")], story)
+    yield Case(90054, [topic("Get", "Reminders")], {"topic": "Reminders", "maxNum": 1})
+    yield Case(90054, READ_CLUSTER, {"maxNum": 1})
+    yield Case(90055, SUPER, {"maxNum": 1})
 
 
 def namesrv_cases(spare_address):

@@ -30,6 +30,7 @@ struct story_reader {
     int64_t popped_ms, visible_ms; /* 0 unless a pop has the copy in flight. */
     struct slice popped_by;
     int32_t redeliveries; /* Of an ordered pop. */
+    bool hides_pops;      /* Not on the wire: the broker does not say what is in flight. */
 };
 
 enum story_transaction { STORY_TRANSACTION_UNKNOWN = -1, STORY_OPEN, STORY_ENDED };

@@ -151,7 +151,8 @@ static void ask_group(struct job *j, const struct story *s, const struct admin_b
         job_text(j, "%%RETRY%%%.*s+%.*s", SLICE_ARG(group), SLICE_ARG(s->topic)),
         job_text(j, "%%DLQ%%%.*s", SLICE_ARG(group)),
     };
-    *reader = (struct story_reader){.group = group, .committed_offset = -1, .pulled_offset = -1};
+    *reader = (struct story_reader){
+        .group = group, .committed_offset = -1, .pulled_offset = -1, .hides_pops = true};
     for (size_t i = 0; i < sizeof topics / sizeof *topics; i++)
         message_ask_copies(j, broker, topics[i], s->key,
                            new_inquiry(j, (struct inquiry){ASKS_COPIES, reader}));

@@ -191,6 +191,16 @@ static struct event describe_pop(struct job *j, const struct story_reader *r)
     return (struct event){.name = "delivered", .time_ms = r->popped_ms, .detail = detail};
 }
 
+/* A Java broker moves the consumer offset at the pop, before any acknowledgement. */
+static struct event describe_passed(struct job *j, const struct story_reader *r)
+{
+    struct slice detail = job_text(
+        j, "the consumer offset, %lld, is past it; a later start or a reset has the same effect%s%s",
+        (long long)r->committed_offset, r->filter.p ? "" : ", and the group's filter is unknown",
+        r->hides_pops ? "; if it was popped, its acknowledgement is unknown" : "");
+    return (struct event){.name = r->hides_pops ? "delivered" : "consumed", .detail = detail};
+}
+
 static struct event describe_offsets(struct job *j, const struct story_reader *r)
 {
     struct event e = {.name = "waiting"};
@@ -198,11 +208,7 @@ static struct event describe_offsets(struct job *j, const struct story_reader *r
     if (r->is_acknowledged) {
         e = (struct event){.name = "consumed", .detail = SLICE("acknowledged")};
     } else if (!r->is_broadcasting && committed > r->queue_offset) {
-        e.name = "consumed";
-        e.detail = job_text(j,
-                            "the consumer offset, %lld, is past it; a later start or a reset has "
-                            "the same effect%s",
-                            committed, r->filter.p ? "" : ", and the group's filter is unknown");
+        e = describe_passed(j, r);
     } else if (r->pulled_offset > r->queue_offset) {
         e.name = "delivered";
         e.detail = r->is_broadcasting ? SLICE("pulled by a broadcasting consumer")
