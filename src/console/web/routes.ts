@@ -8,12 +8,22 @@ import { clientsPage } from "./pages/clients";
 import { groupDeadLettersPage } from "./pages/dead-letters/group";
 import { deadLettersPage } from "./pages/dead-letters/list";
 import { delayedPage } from "./pages/delayed";
+import { groupsPage } from "./pages/groups/list";
+import { groupPage } from "./pages/groups/page";
 import { messagePage } from "./pages/message/page";
 import { messagesPage } from "./pages/messages/page";
+import { overviewPage } from "./pages/overview/page";
+import { topicsPage } from "./pages/topics/list";
+import { topicPage } from "./pages/topics/page";
 import { transactionsPage } from "./pages/transactions";
 import { usersPage } from "./pages/users/page";
 
 export const routes: readonly Route[] = [
+  { path: "/", render: overviewPage },
+  { path: "/topics", render: topicsPage },
+  { path: "/topics/:topic", render: topicPage },
+  { path: "/groups", render: groupsPage },
+  { path: "/groups/:group", render: groupPage },
   { path: "/messages", render: messagesPage },
   { path: "/messages/:topic/:id", render: messagePage },
   { path: "/dead-letters", render: deadLettersPage },

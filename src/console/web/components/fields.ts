@@ -1,5 +1,6 @@
 // Labelled form controls.
 
+import { common } from "../lib/common.texts";
 import { type Attributes, type Child, h, uniqueId } from "../lib/dom";
 
 interface FieldOptions {
@@ -34,6 +35,12 @@ export function textField(options: FieldOptions): HTMLElement {
 export function numberField(options: FieldOptions & { min?: number; max?: number }): HTMLElement {
   const range = { type: "number", min: options.min ?? 0, max: options.max };
   return textField({ ...options, attributes: { ...range, ...options.attributes } });
+}
+
+/** The name of a new topic or group. */
+export function nameField(name: string, maxlength: number): HTMLElement {
+  const attributes = { pattern: "[%\\|a-zA-Z0-9_\\-]+", maxlength, title: common.nameHint };
+  return textField({ name, label: common.name, hint: common.nameHint, required: true, attributes });
 }
 
 export function textArea(options: FieldOptions): HTMLElement {

@@ -105,3 +105,9 @@ export function stats(entries: readonly Stat[]): HTMLElement {
 export function progressBar(label: string, value: number, max: number): HTMLElement {
   return h("progress", { "aria-label": label, value, max: Math.max(max, 1) });
 }
+
+/** A figure with a bar beside it, for a numeric column whose largest value is `max`. */
+export function share(figure: Child, value: Maybe<number>, max: number): HTMLElement {
+  const bar = h("progress", { "aria-hidden": true, value: value ?? 0, max: max || 1 });
+  return h("span", { class: "share" }, h("span", null, figure), bar);
+}

@@ -1,0 +1,109 @@
+// A group's subscription classes, with their differences marked.
+
+import { button } from "../../components/button";
+import { excerpt } from "../../components/excerpt";
+import { confirmDialog } from "../../components/form";
+import { card } from "../../components/layout";
+import { notice } from "../../components/notice";
+import { table } from "../../components/table";
+import { toast } from "../../components/toast";
+import { badge, mono, muted, topicLink } from "../../components/values";
+import { whyButton } from "../../components/why";
+import { api, ApiError } from "../../lib/api";
+import { common } from "../../lib/common.texts";
+import { type Child, h } from "../../lib/dom";
+import { formatDuration, formatNumber } from "../../lib/format";
+import { ifWritable } from "../../lib/session";
+import { path } from "../../lib/url";
+import { filterOf } from "./filter";
+import { isRetryTopic, type Subscription } from "./group";
+import { t } from "./texts";
+
+interface Class {
+  classId: string;
+  lag: number | null;
+  /** Null while the class has consumers. */
+  emptySeconds: number | null;
+  expiresInSeconds: number | null;
+}
+
+export interface Classes {
+  classes: Class[];
+  members: { classId: string; clientId: string }[];
+  subscriptions: (Subscription & { classId: string })[];
+  warnings: string[];
+}
+
+/** Returns null for Java brokers, which have no classes, and for a user who may not see them. */
+export async function fetchClasses(group: string, signal: AbortSignal): Promise<Classes | null> {
+  try {
+    return await api.get<Classes>(path`/groups/${group}/classes`, { signal });
+  } catch (error) {
+    if (error instanceof ApiError && [403, 501].includes(error.status)) return null;
+    throw error;
+  }
+}
+
+function subscriptionsOf({ classId }: Class, all: Classes): Child {
+  const find = (id: string, topic: string) =>
+    all.subscriptions.find((one) => one.classId === id && one.topic === topic);
+  const otherIds = all.classes.map((other) => other.classId).filter((id) => id !== classId);
+  const topics = [...new Set(all.subscriptions.map(({ topic }) => topic))].filter(
+    (topic) => !isRetryTopic(topic),
+  );
+  const lines = topics.sort().map((topic) => {
+    const own = find(classId, topic);
+    const others = otherIds.map((id) => find(id, topic));
+    const filter = own ? filterOf(own, others) : h("mark", null, t.notSubscribed);
+    return h("div", { class: "filter" }, topicLink(topic), filter);
+  });
+  return h("div", { class: "lines" }, lines);
+}
+
+function membersOf({ classId, emptySeconds, expiresInSeconds }: Class, all: Classes): Child {
+  if (emptySeconds !== null) {
+    const expiry =
+      expiresInSeconds !== null && t.expiresIn(formatDuration(expiresInSeconds * 1000));
+    return [badge(t.nobody, "warning"), " ", muted(expiry)];
+  }
+  const own = all.members.filter((member) => member.classId === classId);
+  return own.length > 0 ? own.map(({ clientId }) => excerpt(clientId, "code")) : muted(t.shared);
+}
+
+function openDrop(group: string, { classId, lag }: Class, onDropped: () => void): void {
+  confirmDialog({
+    title: t.dropOf(classId),
+    message: t.dropWarning(formatNumber(lag)),
+    confirmLabel: t.dropClass,
+    async action() {
+      toast(t.dropped, await api.delete(path`/groups/${group}/classes/${classId}`));
+      onDropped();
+    },
+  });
+}
+
+export function classesCard(group: string, all: Classes, refresh: () => void): HTMLElement {
+  function actions(one: Class): Child {
+    const look = { small: true, icon: "trash", name: t.dropOf(one.classId) } as const;
+    return [
+      one.lag ? whyButton({ about: "group", group }) : null,
+      one.emptySeconds !== null &&
+        ifWritable(button(t.drop, () => openDrop(group, one, refresh), look)),
+    ];
+  }
+  return card(
+    { title: t.classes, description: t.classesHint },
+    all.warnings.map((warning) => notice("warning", warning.replace(/^warning: /, ""))),
+    table({
+      label: t.classes,
+      rows: all.classes,
+      columns: [
+        { label: t.class, optional: true, cell: (one) => mono(one.classId) },
+        { label: t.subscriptions, cell: (one) => subscriptionsOf(one, all) },
+        { label: t.members, optional: true, cell: (one) => membersOf(one, all) },
+        { label: common.lag, numeric: true, cell: (one) => formatNumber(one.lag) },
+        { label: common.actions, actions: true, cell: actions },
+      ],
+    }),
+  );
+}

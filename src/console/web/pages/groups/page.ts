@@ -1,0 +1,120 @@
+// One consumer group: its lag, subscriptions, members, queues and settings.
+
+import { button, linkButton } from "../../components/button";
+import { verbatim } from "../../components/excerpt";
+import { lagAge, lagTone } from "../../components/lag";
+import { card, type Fact, facts, pageHeader, row, stats } from "../../components/layout";
+import { load } from "../../components/load";
+import { notice } from "../../components/notice";
+import { tableState } from "../../components/table";
+import { badge, flag, number, rate } from "../../components/values";
+import { whyButton } from "../../components/why";
+import { api } from "../../lib/api";
+import { common } from "../../lib/common.texts";
+import { type Child, h, replace } from "../../lib/dom";
+import type { Page } from "../../lib/router";
+import { ifWritable } from "../../lib/session";
+import { path } from "../../lib/url";
+import { classesCard, fetchClasses } from "./classes";
+import { openDelete, openEdit } from "./forms";
+import {
+  ALLOCATION_ATTRIBUTE,
+  attributesOf,
+  CONSISTENCIES,
+  CONSISTENCY_ATTRIBUTE,
+  type Group,
+  settingsOf,
+} from "./group";
+import { openReset } from "./reset";
+import { membersCard, queuesCard, subscriptionsCard } from "./tables";
+import { t } from "./texts";
+
+const REFRESH_MS = 5000;
+
+function headline(group: Group): HTMLElement {
+  const members = group.members ?? [];
+  const idle = members.filter((member) => member.idle).length;
+  const presence = members.length > 0 ? badge(t.online, "ok") : badge(t.offline);
+  const tone = lagTone(group);
+  return stats([
+    { label: common.lag, value: number(group.lag), note: t.messages, tone },
+    { label: common.lagAge, value: lagAge(group), note: t.oldest, tone },
+    { label: t.rate, value: rate(group.consumeTps), note: t.messages },
+    { label: t.inFlight, value: number(group.inflightTotal), note: t.inFlightNote },
+    {
+      label: t.members,
+      value: number(members.length),
+      note: row(presence, idle > 0 && badge(t.idleCount(idle), "warning")),
+    },
+  ]);
+}
+
+function settingsCard(group: Group): HTMLElement {
+  const settings = settingsOf(group);
+  const mode = CONSISTENCIES.find((one) => one === settings.consistency);
+  const attributes = Object.entries(attributesOf(group))
+    .filter(([name]) => name !== CONSISTENCY_ATTRIBUTE && name !== ALLOCATION_ATTRIBUTE)
+    .map(([name, value]): Fact => [name, verbatim(value, "code")]);
+  return card(
+    { title: common.settings },
+    facts([
+      [t.consumeEnable, flag(settings.consumeEnable)],
+      [t.orderly, flag(settings.consumeMessageOrderly)],
+      [t.broadcast, flag(settings.consumeBroadcastEnable)],
+      [t.retries, number(settings.retryMaxTimes)],
+      [t.retryQueues, number(settings.retryQueueNums)],
+      [t.retryPolicy, verbatim(group.groupRetryPolicy, "code")],
+      [t.consistency, mode ? t[mode] : settings.consistency],
+      [t.allocation, settings.allocation === "sticky" ? t.sticky : t.byClient],
+      ...attributes,
+    ]),
+  );
+}
+
+function actionsFor(current: () => Group, refresh: () => void): Child {
+  const group = current().groupName;
+  return [
+    whyButton({ about: "group", group }, false),
+    linkButton(t.deadLetters, path`/dead-letters/${group}`, { icon: "inbox" }),
+    ifWritable(
+      button(t.reset, () => openReset(current(), refresh), { icon: "rewind" }),
+      button(common.edit, () => openEdit(current(), refresh), { icon: "edit" }),
+      button(common.delete, () => openDelete(current()), { icon: "trash" }),
+    ),
+  ];
+}
+
+export function groupPage(page: Page): void {
+  const name = page.param("group");
+  const states = { topics: tableState(), members: tableState(), queues: tableState() };
+  const actions = row();
+  let latest: Group;
+  const view = load(page, {
+    everyMs: REFRESH_MS,
+    async fetch(signal) {
+      const group = await api.get<Group>(path`/groups/${name}`, { signal });
+      return { ...group, classes: await fetchClasses(name, signal) };
+    },
+    render(group): Child {
+      latest = group;
+      if (!actions.hasChildNodes())
+        replace(
+          actions,
+          actionsFor(() => latest, view.refresh),
+        );
+      return [
+        group.consumeEnable === "false" && notice("warning", t.paused, h("p", null, t.pausedHint)),
+        group.messageModel === "BROADCASTING" && notice("info", t.broadcastHint),
+        headline(group),
+        group.classes?.classes.length
+          ? classesCard(name, group.classes, view.refresh)
+          : subscriptionsCard(group, states.topics),
+        membersCard(group, states.members),
+        queuesCard(group, states.queues),
+        settingsCard(group),
+      ];
+    },
+  });
+  const parent = { label: t.title, href: "/groups" };
+  page.root.append(pageHeader(page, { title: name, parent, actions }), view.element);
+}

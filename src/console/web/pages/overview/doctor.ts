@@ -1,0 +1,99 @@
+// The findings of `skylark admin doctor`, and their summary for the page's header.
+
+import { button } from "../../components/button";
+import { commandLine } from "../../components/copy";
+import { printable } from "../../components/excerpt";
+import { card, row } from "../../components/layout";
+import { load } from "../../components/load";
+import { notice } from "../../components/notice";
+import { table, tableState } from "../../components/table";
+import { badge } from "../../components/values";
+import { whyButton } from "../../components/why";
+import { api } from "../../lib/api";
+import { common } from "../../lib/common.texts";
+import { type Child, h, replace } from "../../lib/dom";
+import type { Page } from "../../lib/router";
+import { t } from "./texts";
+
+const REFRESH_MS = 120_000;
+/** The checks whose subject is a consumer group. */
+const GROUP_CHECKS = ["group"];
+
+interface Check {
+  check: string;
+  of: string | null;
+  verdict: "fine" | "look" | "wrong";
+  finding: string | null;
+  help: string | null;
+}
+
+function findingNotice({ check, of, verdict, finding, help }: Check): Child {
+  const isWrong = verdict === "wrong";
+  const element = notice(
+    isWrong ? "error" : "warning",
+    printable(of ? `${check}: ${of}` : check),
+    h("p", null, printable(finding ?? "")),
+    help && h("p", null, h("strong", null, common.whyRemedy), help),
+    of && GROUP_CHECKS.includes(check) && row(whyButton({ about: "group", group: of })),
+  );
+  // A finding is content; the role is for requests that failed.
+  element.removeAttribute("role");
+  return element;
+}
+
+function verdictBadge(problems: number, warnings: number): HTMLElement {
+  if (problems > 0) return badge(t.problems(problems), "error");
+  return warnings > 0 ? badge(t.warnings(warnings), "warning") : badge(t.healthy, "ok");
+}
+
+export function doctorCard(page: Page): { element: HTMLElement; summary: HTMLElement } {
+  const summary = h("button", { type: "button", class: "health", hidden: true, onclick: reveal });
+  const passedList = h("details");
+  const state = tableState();
+
+  function reveal(): void {
+    element.scrollIntoView();
+    again.focus({ preventScroll: true });
+  }
+
+  function showPassed(rows: readonly Check[]): HTMLElement {
+    const columns = [
+      { label: t.check, key: "check" },
+      { label: t.subject, key: "of", cell: ({ of }: Check) => of },
+      { label: t.finding, key: "finding" },
+    ] as const;
+    replace(
+      passedList,
+      h("summary", null, t.passed(rows.length)),
+      table({ label: t.doctor, columns, rows, state }),
+    );
+    return passedList;
+  }
+
+  const view = load<{ checks: Check[] }>(page, {
+    secondary: true,
+    everyMs: REFRESH_MS,
+    fetch: (signal) =>
+      api.get<{ checks: Check[] }>("/doctor", { signal }).catch((error: unknown) => {
+        summary.hidden = true;
+        throw error;
+      }),
+    render({ checks, command }) {
+      const having = (verdict: Check["verdict"]) => checks.filter((one) => one.verdict === verdict);
+      const findings = [...having("wrong"), ...having("look")];
+      replace(summary, verdictBadge(having("wrong").length, having("look").length));
+      summary.hidden = false;
+      return [
+        findings.length > 0 ? findings.map(findingNotice) : notice("ok", t.noFindings),
+        showPassed(having("fine")),
+        command && commandLine(command),
+      ];
+    },
+  });
+  const again = button(t.checkAgain, view.refresh, { icon: "refresh", small: true });
+  const element = card(
+    { title: t.doctor, description: t.doctorHint, actions: again },
+    view.element,
+  );
+  return { element, summary };
+}

@@ -1,0 +1,125 @@
+// The overview: the cluster's figures now and over the last hour, and the doctor's findings.
+
+import { lagTone } from "../../components/lag";
+import { card, columns, pageHeader, stack, stats } from "../../components/layout";
+import { load } from "../../components/load";
+import { emptyState } from "../../components/notice";
+import { duration, link, number, percent, rate } from "../../components/values";
+import { common } from "../../lib/common.texts";
+import { type Child, h, rerender } from "../../lib/dom";
+import * as format from "../../lib/format";
+import type { Page } from "../../lib/router";
+import { createTopicButton } from "../topics/forms";
+import { type ChartOptions, timeChart } from "./chart";
+import { doctorCard } from "./doctor";
+import { type Overview, overviewFetcher, type Sample } from "./samples";
+import { overviewTables } from "./tables";
+import { t } from "./texts";
+
+const REFRESH_MS = 5000;
+const RANGES_MINUTES = [60, 15, 5];
+const FULL_DISK_RATIO = 0.85;
+
+const CHARTS: readonly ChartOptions[] = [
+  {
+    title: t.rates,
+    series: [
+      { key: "inTps", label: t.in, colour: "chart-1" },
+      { key: "outTps", label: t.out, colour: "chart-2", dashed: true },
+    ],
+    format: format.formatRate,
+    formatTick: format.formatCompact,
+    top: 1,
+  },
+  {
+    title: common.lag,
+    series: [{ key: "lag", label: t.unconsumed, colour: "chart-3" }],
+    format: format.formatNumber,
+    formatTick: format.formatCompact,
+    top: 4,
+    wholeTicks: true,
+  },
+  {
+    title: t.latency,
+    series: [{ key: "sendLatencyP99Ms", label: t.p99, colour: "chart-4" }],
+    format: format.formatDuration,
+    top: 0.1,
+    emptyText: t.noSends,
+  },
+  {
+    title: t.disk,
+    series: [{ key: "diskRatio", label: t.fullest, colour: "chart-2" }],
+    format: format.formatPercent,
+    top: 1,
+  },
+];
+
+function headline(now: Overview): HTMLElement {
+  const oldest = now.lag && now.lagMs ? t.oldest(format.formatDuration(now.lagMs)) : t.messages;
+  const diskTone = (now.diskRatio ?? 0) >= FULL_DISK_RATIO ? "warning" : undefined;
+  const latencyNote = now.inTps === 0 && now.sendLatencyP99Ms === null ? t.idle : t.p99;
+  return stats([
+    { label: t.in, value: rate(now.inTps), note: t.stored },
+    { label: t.out, value: rate(now.outTps), note: t.delivered },
+    { label: common.lag, value: number(now.lag), note: oldest, tone: lagTone(now) },
+    { label: t.latency, value: duration(now.sendLatencyP99Ms), note: latencyNote },
+    {
+      label: t.disk,
+      value: percent(now.diskRatio),
+      note: t.brokerCount(now.brokers.length),
+      tone: diskTone,
+    },
+    {
+      label: t.topics,
+      value: link("/topics", number(now.topicCount)),
+      note:
+        now.groupCount !== null &&
+        link("/groups", t.groupCount(format.formatNumber(now.groupCount))),
+    },
+  ]);
+}
+
+function welcome(): Child {
+  const action = createTopicButton();
+  return card({}, emptyState({ icon: "topics", title: t.welcome, hint: t.welcomeHint, action }));
+}
+
+export function overviewPage(page: Page): void {
+  const charts = CHARTS.map((options) => timeChart(page.signal, options));
+  const minutes = () => RANGES_MINUTES.find((one) => String(one) === page.query("minutes")) ?? 60;
+  let history: readonly Sample[] = [];
+
+  function draw(): void {
+    if (history.length === 0) return;
+    for (const chart of charts) chart.show(history, minutes() * 60_000);
+  }
+
+  const choices = RANGES_MINUTES.map((value) =>
+    h("option", { value, selected: value === minutes() }, t.last(value)),
+  );
+  const range = h("select", { "aria-label": t.range }, choices);
+  range.addEventListener("change", () => {
+    page.setQuery({ minutes: range.value });
+    draw();
+  });
+
+  // The charts stay outside the view, whose nodes each answer replaces.
+  const buildTables = overviewTables();
+  const tables = stack();
+  const details = stack(columns(charts.map((chart) => chart.element)), tables);
+  details.hidden = true;
+  const view = load(page, {
+    everyMs: REFRESH_MS,
+    fetch: overviewFetcher(),
+    render(answer) {
+      details.hidden = false;
+      history = answer.history;
+      draw();
+      rerender(tables, buildTables(answer));
+      return [answer.topicCount === 0 && welcome(), headline(answer)];
+    },
+  });
+  const doctor = doctorCard(page);
+  const header = pageHeader(page, { title: t.title, actions: [doctor.summary, range] });
+  page.root.append(header, view.element, details, doctor.element);
+}

@@ -1,0 +1,154 @@
+// One topic: its figures, consumers, queues and settings.
+
+import { button, linkButton } from "../../components/button";
+import { verbatim } from "../../components/excerpt";
+import {
+  card,
+  columns,
+  type Fact,
+  facts,
+  pageHeader,
+  row,
+  share,
+  stats,
+} from "../../components/layout";
+import { load } from "../../components/load";
+import { notice } from "../../components/notice";
+import { table, type TableState, tableState } from "../../components/table";
+import { age, flag, muted, number, rate } from "../../components/values";
+import { whyButton } from "../../components/why";
+import { api } from "../../lib/api";
+import { common } from "../../lib/common.texts";
+import { type Child, replace } from "../../lib/dom";
+import type { Page } from "../../lib/router";
+import { ifWritable } from "../../lib/session";
+import { path, withQuery } from "../../lib/url";
+import { consumersCard, fetchConsumers } from "./consumers";
+import { openDelete, openEdit } from "./forms";
+import { openSend } from "./send";
+import { t } from "./texts";
+import { accessLabel, countMessages, type Queue, type Topic, typeBadge } from "./topic";
+
+const REFRESH_MS = 5000;
+/** The answer's other text fields are the topic's attributes. */
+const NOT_ATTRIBUTES = ["topic", "type", "message.type", "perm", "command", "message"];
+
+function lastMessage(queues: readonly Queue[]): Child {
+  if (countMessages(queues) === 0) return muted(common.none);
+  return age(queues.reduce((last, queue) => Math.max(last, queue.lastUpdateTimestamp ?? 0), 0));
+}
+
+function headline(topic: Topic): HTMLElement {
+  return stats([
+    { label: t.inRate, value: rate(topic.topicPutTps) },
+    { label: t.messages, value: number(countMessages(topic.queues)) },
+    { label: t.lastMessage, value: lastMessage(topic.queues) },
+    { label: t.queues, value: number(topic.queues.length) },
+  ]);
+}
+
+function queuesCard({ topic, queues }: Topic, state: TableState): HTMLElement {
+  const rows = queues.map((queue) => ({ ...queue, messages: countMessages([queue]) }));
+  const fullest = rows.reduce((most, queue) => Math.max(most, queue.messages), 0);
+  const optional = { numeric: true, optional: true };
+  function browse({ brokerName, queueId: queue }: Queue): HTMLElement {
+    const name = t.browseOf(`${brokerName ?? ""} ${queue}`);
+    const href = withQuery("/messages", { topic, brokerName, queue });
+    return linkButton(t.browse, href, { small: true, kind: "quiet", icon: "message", name });
+  }
+  return card(
+    { title: t.queues },
+    table({
+      label: t.queues,
+      rows,
+      state,
+      columns: [
+        { label: common.broker, key: "brokerName" },
+        { label: common.queue, key: "queueId", numeric: true },
+        {
+          label: t.messages,
+          key: "messages",
+          numeric: true,
+          cell: ({ messages }) => share(number(messages), messages, fullest),
+        },
+        { label: t.firstOffset, key: "minOffset", ...optional },
+        { label: t.nextOffset, key: "maxOffset", ...optional },
+        {
+          label: t.lastMessage,
+          key: "lastUpdateTimestamp",
+          ...optional,
+          cell: (queue) => lastMessage([queue]),
+        },
+        { label: common.actions, actions: true, optional: true, cell: browse },
+      ],
+      empty: { title: t.noQueues, hint: t.noQueuesHint },
+    }),
+  );
+}
+
+function settingsCard(topic: Topic): HTMLElement {
+  const attributes = Object.entries(topic).flatMap(([name, value]): Fact[] =>
+    typeof value === "string" && !NOT_ATTRIBUTES.includes(name)
+      ? [[name, verbatim(value, "code")]]
+      : [],
+  );
+  const placements = (topic.route ?? []).map((place): Fact => [
+    place.brokerName ?? common.broker,
+    t.queueCounts(place.writeQueueNums, place.readQueueNums),
+  ]);
+  return card(
+    { title: common.settings },
+    facts([
+      [t.type, typeBadge(topic.type)],
+      [t.access, accessLabel(topic.perm)],
+      [t.ordered, flag(topic.order)],
+      ...placements,
+      ...attributes,
+    ]),
+  );
+}
+
+function actionsFor(current: () => Topic, refresh: () => void): Child {
+  const browse = withQuery("/messages", { topic: current().topic });
+  return [
+    ifWritable(
+      button(t.sendMessage, () => openSend(current(), refresh), { kind: "primary", icon: "send" }),
+    ),
+    linkButton(t.browseMessages, browse, { icon: "message" }),
+    ifWritable(
+      button(common.edit, () => openEdit(current(), refresh), { icon: "edit" }),
+      button(common.delete, () => openDelete(current()), { icon: "trash" }),
+    ),
+  ];
+}
+
+export function topicPage(page: Page): void {
+  const name = page.param("topic");
+  const states = { queues: tableState(), consumers: tableState("-lag") };
+  const actions = row();
+  let latest: Topic;
+  const view = load(page, {
+    everyMs: REFRESH_MS,
+    async fetch(signal) {
+      const topic = await api.get<Topic>(path`/topics/${name}`, { signal });
+      return { ...topic, consumers: await fetchConsumers(topic, signal) };
+    },
+    render(topic): Child {
+      latest = topic;
+      if (!actions.hasChildNodes())
+        replace(
+          actions,
+          actionsFor(() => latest, view.refresh),
+        );
+      return [
+        !topic.perm.includes("W") &&
+          notice("warning", t.refusesSends, row(whyButton({ about: "send", topic: name }))),
+        headline(topic),
+        columns(consumersCard(topic.consumers, states.consumers), settingsCard(topic)),
+        queuesCard(topic, states.queues),
+      ];
+    },
+  });
+  const parent = { label: t.title, href: "/topics" };
+  page.root.append(pageHeader(page, { title: name, parent, actions }), view.element);
+}
