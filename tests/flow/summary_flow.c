@@ -84,19 +84,20 @@ static void expect_between(double value, double low, double high)
     EXPECT(value >= low && value <= high);
 }
 
-static void commit(struct flow *flow, const char *group, const char *topic, int queue_id, int offset)
+static void commit(struct flow *flow, const char *group, const char *topic, int queue_id,
+                   int offset)
 {
-    const struct frame *reply = access_ask(
-        flow, NULL, REQUEST_UPDATE_CONSUMER_OFFSET, NULL,
-        "consumerGroup=%s&topic=%s&queueId=%d&commitOffset=%d", group, topic, queue_id, offset);
+    const struct frame *reply = access_ask(flow, NULL, REQUEST_UPDATE_CONSUMER_OFFSET, NULL,
+                                           "consumerGroup=%s&topic=%s&queueId=%d&commitOffset=%d",
+                                           group, topic, queue_id, offset);
     EXPECT_EQ(reply->code, RESPONSE_SUCCESS);
 }
 
 static void make_group(struct flow *flow, const char *user, const char *group)
 {
-    EXPECT_EQ(access_ask(flow, user, REQUEST_GET_SUBSCRIPTIONGROUP_CONFIG, NULL, "group=%s", group)
-                  ->code,
-              RESPONSE_SUCCESS);
+    EXPECT_EQ(
+        access_ask(flow, user, REQUEST_GET_SUBSCRIPTIONGROUP_CONFIG, NULL, "group=%s", group)->code,
+        RESPONSE_SUCCESS);
 }
 
 /* Topic T has one queue, and three messages that are 60, 40 and 20 s old. */
@@ -303,7 +304,8 @@ TEST(summary, a_large_broker_serves_other_requests_meanwhile)
     }
     EXPECT_EQ(find_group(flow, NULL, "G39").lag, 1);
     int32_t slow = access_begin(flow->caller, NULL, REQUEST_GET_GROUP_SUMMARIES, "", no_body);
-    int32_t quick = access_begin(flow->caller, NULL, REQUEST_DELETE_TOPIC_IN_BROKER, "topic=T", no_body);
+    int32_t quick =
+        access_begin(flow->caller, NULL, REQUEST_DELETE_TOPIC_IN_BROKER, "topic=T", no_body);
     struct group_summaries all;
     const struct frame *reply = access_reply(flow, slow, 1000);
     EXPECT(reply && access_reply(flow, quick, 1000));
@@ -325,7 +327,8 @@ TEST(summary, a_user_sees_the_statistics_only_of_what_it_may_get)
                             "'consumeType':'CONSUME_PASSIVELY','messageModel':'CLUSTERING'}]}";
     EXPECT_EQ(access_ask(flow, "root", REQUEST_HEART_BEAT, heartbeat, "%s", "")->code, 0);
     access_add_user(flow, "viewer");
-    EXPECT_EQ(access_ask(flow, "viewer", REQUEST_GET_GROUP_SUMMARIES, NULL, "%s", "")->code, REFUSED);
+    EXPECT_EQ(access_ask(flow, "viewer", REQUEST_GET_GROUP_SUMMARIES, NULL, "%s", "")->code,
+              REFUSED);
     access_add_entry(flow, "viewer", "Allow", "Topic:*", "List");
     access_add_entry(flow, "viewer", "Allow", "Group:*", "List");
     access_add_entry(flow, "viewer", "Allow", "Topic:mine", "Get");

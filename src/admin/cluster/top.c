@@ -294,7 +294,8 @@ static void start_top(struct job *job)
 static const struct param params[] = {
     PARAM_INTERVAL(NULL, "Seconds between two rounds (default 2)."),
     PARAM_ROUNDS,
-    {"limit", NULL, PARAM_VALUE, "N", "Show this many topics and groups (default 10, at most 1000)."},
+    {"limit", NULL, PARAM_VALUE, "N",
+     "Show this many topics and groups (default 10, at most 1000)."},
     {"history", NULL, PARAM_SWITCH, NULL, "Add the samples of the last hour, 10 seconds apart."},
     {"cluster", NULL, PARAM_VALUE, "CLUSTER", "Only this cluster."},
     {.name = NULL},

@@ -5,8 +5,12 @@
 enum { PERIOD_MS = 10000 };
 
 static const struct column columns[] = {
-    {"time", CELL_TIME},  {"inTps", CELL_RATE},           {"outTps", CELL_RATE},
-    {"lag", CELL_NUMBER}, {"sendLatencyP99Ms", CELL_RATE}, {"diskRatio", CELL_RATE},
+    {"time", CELL_TIME},
+    {"inTps", CELL_RATE},
+    {"outTps", CELL_RATE},
+    {"lag", CELL_NUMBER},
+    {"sendLatencyP99Ms", CELL_RATE},
+    {"diskRatio", CELL_RATE},
 };
 
 void traffic_sample_add(struct traffic_sample *total, const struct traffic_sample *part)

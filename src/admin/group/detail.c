@@ -106,7 +106,8 @@ void group_detail_read(struct job *job, const struct replies *replies, struct gr
         const struct reply *reply = replies->list.items[i];
         struct group_queues one;
         if (!reply_peek(job, reply, &group_queues_bean, &one)) {
-            out->is_incomplete |= reply->code != ERR_GROUP_NOT_FOUND && !reply_is_unsupported(reply);
+            out->is_incomplete |=
+                reply->code != ERR_GROUP_NOT_FOUND && !reply_is_unsupported(reply);
             continue;
         }
         out->broadcasts |= one.group.model == MODEL_BROADCASTING;

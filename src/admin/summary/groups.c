@@ -76,7 +76,8 @@ static bool take_progress(struct job *job, struct group_summary *group, const st
         group->diff = clamped_plus(group->diff, diff);
         if (diff > 0) lag = clamped_plus(lag, diff);
     }
-    if (group->model == MODEL_BROADCASTING || !(stats.queues.count || group->consumers)) return true;
+    if (group->model == MODEL_BROADCASTING || !(stats.queues.count || group->consumers))
+        return true;
     group->lag = lag;
     if (!lag) group->lag_ms = 0;
     return true;
@@ -158,8 +159,8 @@ static bool take_consumers(struct job *job, struct listing *listing, size_t row,
     if (reply->code == ERR_NOT_ONLINE) return true;
     if (!reply_peek(job, reply, &consumer_connections_bean, &members)) return false;
     for (size_t i = 0; i < members.connections.count; i++) {
-        struct consumer_summary *slot =
-            arena_list_add(job_arena(job), (void **)&all->rows.items, &all->rows.count, sizeof *slot);
+        struct consumer_summary *slot = arena_list_add(job_arena(job), (void **)&all->rows.items,
+                                                       &all->rows.count, sizeof *slot);
         if (!slot) return false;
         slot->group = listing->groups.rows.items[row].name;
         slot->connection = members.connections.items[i];

@@ -161,9 +161,9 @@ void listing_note_hidden(struct job *job, const struct listing *listing, int64_t
                          const char *what)
 {
     if (count <= 0) return;
-    job_note_failure(job, listing->reply,
-                     job_text(job, "this user lacks the right Get for %lld %s", (long long)count,
-                              what));
+    job_note_failure(
+        job, listing->reply,
+        job_text(job, "this user lacks the right Get for %lld %s", (long long)count, what));
 }
 
 void listings_end(struct job *job, const struct listings *all)

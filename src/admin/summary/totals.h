@@ -31,7 +31,8 @@ void lag_total_add(struct lag_total *total, int64_t lag, int64_t lag_ms);
 void group_summary_add(struct group_summary *total, const struct group_summary *part);
 
 /* Returns each group once, sorted by name, and notes failures for those that are hidden. */
-struct group_summaries total_groups(struct job *job, const struct listings *all, bool with_internal);
+struct group_summaries total_groups(struct job *job, const struct listings *all,
+                                    bool with_internal);
 
 struct topic_total {
     struct topic_summary summary; /* with the type and permission that the first broker has */

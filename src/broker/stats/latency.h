@@ -11,7 +11,7 @@
 
 enum {
     LATENCY_ALL_TIMED = 1024,
-    LATENCY_STRIDE = 31, /* a prime, so that it keeps step with no batch size */
+    LATENCY_STRIDE = 31,   /* a prime, so that it keeps step with no batch size */
     LATENCY_BUCKETS = 208, /* eight for each power of two, up to 268 s */
 };
 

@@ -53,9 +53,9 @@ struct census {
     struct arena arena;
 
     /* Private. */
-    struct buf tracks;        /* of struct census_track */
-    size_t subscribed_bytes;  /* of `tracks`, before those that only offsets show */
-    int32_t queue_id;         /* the next one of the current track */
+    struct buf tracks;       /* of struct census_track */
+    size_t subscribed_bytes; /* of `tracks`, before those that only offsets show */
+    int32_t queue_id;        /* the next one of the current track */
 };
 
 /* Returns a zeroed owner of `bytes` that begins with a census, for walk_start(). */

@@ -106,7 +106,8 @@ static void release_consumers(struct walk *walk)
 
 void handle_all_consumers(struct broker *broker, struct call *call)
 {
-    static walk_step *const steps[] = {open_list, write_remoting, write_grpc, reply_consumers, NULL};
+    static walk_step *const steps[] = {open_list, write_remoting, write_grpc, reply_consumers,
+                                       NULL};
     struct consumer_walk *consumers = must_zero(sizeof *consumers);
     consumers->walk =
         (struct walk){.broker = broker, .call = call, .steps = steps, .release = release_consumers};

@@ -26,7 +26,8 @@ double history_live_rate(const struct broker *broker, enum stats_kind kind, stru
 {
     const struct history *history = history_of(broker);
     int64_t since_ms = history->opened_ms;
-    if (history->taken > 1) since_ms = history->ring[(history->taken - 2) % HISTORY_SAMPLES].mono_ms;
+    if (history->taken > 1)
+        since_ms = history->ring[(history->taken - 2) % HISTORY_SAMPLES].mono_ms;
     int64_t window_ms = tasks_mono_ms(broker->tasks) - since_ms;
     if (window_ms < 1000) window_ms = 1000;
     return (double)stats_added_lately(&broker->stats, kind, key) * 1000 / (double)window_ms;

@@ -42,7 +42,8 @@ static bool write_topic(struct topic_walk *topics, const struct topic *topic)
 {
     struct walk *walk = &topics->walk;
     struct topic_summary row = topic_summary_of(&topic->config);
-    struct need need = {.type = RESOURCE_TOPIC, .name = row.name, .actions = ACTION_SUB | ACTION_GET};
+    struct need need = {
+        .type = RESOURCE_TOPIC, .name = row.name, .actions = ACTION_SUB | ACTION_GET};
     row.hidden = !access_allows(walk->broker, walk->call, &need);
     if (!row.hidden) {
         if (topics->with_messages && !count_messages(topics, &row)) return false;
