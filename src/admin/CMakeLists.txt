@@ -129,6 +129,7 @@ room(admin
     outcome_test.c
     params_test.c
     replica/replica_test.c
+    run_test.c
     security_test.c
     session_fixture.c
     watch_test.c

@@ -152,3 +152,21 @@ TEST(params, each_option_of_each_command_of_mqadmin_is_taken)
     fclose(f);
     EXPECT(rows > 300);
 }
+
+TEST(params, repeated_values_keep_their_order_up_to_the_limit)
+{
+    static const struct param options[] = {{"p", NULL, PARAM_VALUES, "P", ""}, {.name = NULL}};
+    static const struct param words[] = {
+        {"g", NULL, PARAM_WORD, "G", NULL}, {"id", NULL, PARAM_WORDS, "ID", NULL}, {.name = NULL}};
+    struct params own = {.table = options};
+    struct command_line line = {.command = "c", .own = &own};
+    EXPECT_OK(line_read(&line, 4, (char *[]){"c", "--p", "a=1", "--p=b"}));
+    EXPECT_EQ(own.repeated_count, 2);
+    EXPECT_TEXT(param_get(&own, "p"), "a=1");
+    EXPECT_TEXT(own.repeated[1], "b");
+    own = (struct params){.table = words};
+    EXPECT_OK(line_read(&line, 4, (char *[]){"c", "g", "x", "y"}));
+    EXPECT_TEXT(own.repeated[0], "x");
+    while (own.repeated_count < PARAM_REPEATS_MAX) EXPECT_OK(param_add(&own, &words[1], SLICE("z")));
+    EXPECT_ERR(param_add(&own, &words[1], SLICE("z")), ERR_USAGE);
+}

@@ -24,9 +24,18 @@ static bool contains(struct slice text, const char *part)
     return text.n && memmem(text.p, text.n, part, strlen(part));
 }
 
+/* A Java broker without a store for users or ACLs fails all requests about them, most with a
+ * sentence that only their handlers use. */
+static bool lacks_accounts(struct slice remark)
+{
+    return contains(remark, "MetadataProvider is not configured") ||
+           contains(remark, "An system error occurred");
+}
+
 /* Brokers answer requests about users and ACLs with general codes, so the words decide. */
 static enum admin_error_kind classify_remark(struct slice remark)
 {
+    if (lacks_accounts(remark)) return ADMIN_ERROR_NOT_SUPPORTED;
     if (contains(remark, "is existed")) return ADMIN_ERROR_EXISTS;
     if (contains(remark, "is not exist")) return ADMIN_ERROR_NOT_FOUND;
     return ADMIN_ERROR_REFUSED;
@@ -88,5 +97,8 @@ struct admin_error admin_classify_error(enum err_code code, struct slice text)
         error.hint = slice_skip(rest, 2);
     }
     error.kind = classify_response(response, error.message);
+    if (error.kind == ADMIN_ERROR_NOT_SUPPORTED)
+        error.hint = SLICE("a Java broker has users and permissions only if it is given "
+                           "authenticationMetadataProvider and authorizationMetadataProvider");
     return error;
 }

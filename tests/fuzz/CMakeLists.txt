@@ -10,6 +10,7 @@ function(fuzz name)
 endfunction()
 
 fuzz(acl_import USES admin)
+fuzz(api USES console)
 fuzz(auth USES auth sim_disk fake_tasks)
 fuzz(compaction USES store sim_disk fake_tasks)
 fuzz(controller USES failover)

@@ -105,18 +105,21 @@ static bool starts_formula(struct slice text)
         text = slice_skip(text, n);
     }
     if (c >= 0xff01 && c <= 0xff5e) c -= 0xff01 - '!';
-    return n && (c < ' ' || c == '=' || c == '+' || c == '-' || c == '@');
+    return n && (c == '=' || c == '+' || c == '-' || c == '@');
 }
 
+/* A spreadsheet whose locale separates by semicolons ignores the quotes of all columns but the
+ * first, so a cell can also begin after a semicolon, a tab or a line break. */
 static void put_text(struct buf *out, struct slice text)
 {
-    buf_put_text(out, starts_formula(text) ? "\"'" : "\"");
+    buf_put_text(out, starts_formula(text) || (text.n && text.p[0] < ' ') ? "\"'" : "\"");
     while (text.n) {
         uint32_t c;
         size_t n = utf8_decode(text, &c);
         if (n && c == '"') buf_put_u8(out, '"');
         buf_put_slice(out, n && c ? slice_of(text.p, n) : SLICE("\xef\xbf\xbd"));
         text = slice_skip(text, n ? n : 1);
+        if (n && (c == ';' || c < ' ') && starts_formula(text)) buf_put_u8(out, '\'');
     }
     buf_put_u8(out, '"');
 }

@@ -11,7 +11,7 @@ struct table *api_list_find(const struct outcome *outcome, const char *name);
 size_t api_list_select(struct table *table, const struct api_selection *selection);
 
 /* Appends the table as RFC 4180 in valid UTF-8, with a header row. Times are ISO 8601, and unknown
- * values are empty. A text that a spreadsheet would evaluate gets an apostrophe in front. */
+ * values are empty. An apostrophe precedes whatever a spreadsheet could take for a formula. */
 void api_list_write_csv(const struct table *table, struct buf *out);
 
 #endif

@@ -135,6 +135,14 @@ static struct admin_error find_error(const struct admin_result *result)
     return (struct admin_error){ADMIN_ERROR_REFUSED, SLICE("the command stopped before its end")};
 }
 
+/* A step that was refused counts as done, and has a failure. */
+static bool had_no_effect(const struct operation *op, const struct admin_result *result,
+                          enum admin_error_kind cause)
+{
+    if (result->error.kind) return !op->done;
+    return cause == ADMIN_ERROR_RIGHTS && (int64_t)result->failures.list.count >= op->done;
+}
+
 static void keep_result(struct operation *op)
 {
     struct json_out w;
@@ -164,7 +172,7 @@ static void on_done(void *ctx, struct admin_run *run)
         return;
     }
     struct api_error error = api_error_of(&cause);
-    if (op->call && !op->done && result->error.kind) {
+    if (op->call && had_no_effect(op, result, cause.kind)) {
         api_send_error(op->call, &error, slice_text(op->command));
         free_operation(op);
         return;
@@ -176,17 +184,18 @@ static void on_done(void *ctx, struct admin_run *run)
 }
 
 /* Returns false if too many operations are running. */
-static bool make_room(struct api_operations *operations)
+static bool make_room(struct api_operations *operations, const char *user)
 {
     struct operation *oldest_ended = NULL;
-    size_t count = 0, running = 0;
+    size_t count = 0, running = 0, own = 0;
     LIST_EACH(&operations->all, node) {
         struct operation *op = LIST_OWNER(node, struct operation, node);
         count++;
         running += op->state == RUNNING;
+        own += op->state == RUNNING && !strcmp(op->user, user);
         if (!oldest_ended && op->state != RUNNING) oldest_ended = op;
     }
-    if (running >= API_OPERATIONS_RUNNING_MAX) return false;
+    if (running >= API_OPERATIONS_RUNNING_MAX || own >= API_OPERATIONS_PER_USER_MAX) return false;
     if (count >= API_OPERATIONS_KEPT_MAX && oldest_ended) free_operation(oldest_ended);
     return true;
 }
@@ -195,7 +204,7 @@ void api_operations_start(struct api_operations *operations, struct http_call *c
                           const struct api_input *input, struct admin_run_request *run,
                           struct slice command)
 {
-    if (!make_room(operations)) {
+    if (!make_room(operations, run->options.credentials.access_key)) {
         struct api_error error = {429, "TOO_MANY_REQUESTS",
                                   SLICE("too many operations are running"),
                                   SLICE("wait until one has ended, or cancel one")};

@@ -46,18 +46,22 @@ struct api_error api_error_of(const struct admin_error *error)
         const char *hint; /* Replaces the command's. */
     } kinds[] = {
         [ADMIN_ERROR_VALUE] = {409, "INVALID_VALUE"},
-        [ADMIN_ERROR_LOGIN] = {401, "UNAUTHORIZED", "log in as a user of the cluster"},
+        [ADMIN_ERROR_LOGIN] = {401, "UNAUTHENTICATED", "log in as a user of the cluster"},
         [ADMIN_ERROR_RIGHTS] = {403, "FORBIDDEN", "a Super user can grant the permission"},
         [ADMIN_ERROR_NOT_FOUND] = {404, "NOT_FOUND"},
         [ADMIN_ERROR_EXISTS] = {409, "ALREADY_EXISTS"},
         [ADMIN_ERROR_REFUSED] = {409, "REFUSED"},
-        [ADMIN_ERROR_NOT_SUPPORTED] = {501, "NOT_SUPPORTED",
-                                       "some features need Skylark brokers"},
+        [ADMIN_ERROR_NOT_SUPPORTED] = {501, "NOT_SUPPORTED"},
         [ADMIN_ERROR_BAD_ANSWER] = {502, "BAD_ANSWER"},
         [ADMIN_ERROR_UNAVAILABLE] = {503, "UNAVAILABLE", check_cluster},
         [ADMIN_ERROR_TIMEOUT] = {504, "TIMEOUT", check_cluster},
     };
     const char *hint = kinds[error->kind].hint;
+    if (error->kind == ADMIN_ERROR_NOT_SUPPORTED && !error->hint.p)
+        hint = "some features need Skylark brokers";
+    if (error->kind == ADMIN_ERROR_RIGHTS &&
+        admin_classify_refusal(error->message) == ADMIN_REFUSAL_SUPER)
+        hint = "log in as a Super user; no permission can grant this";
     return (struct api_error){kinds[error->kind].status, kinds[error->kind].code, error->message,
                               hint ? slice_text(hint) : error->hint};
 }

@@ -32,6 +32,8 @@ const struct api_route api_cluster_routes[] = {
         "brokers:[brokerName brokerAddr " RATES "] topics:[topic! inTps:number outTps:number] "
         "groups:[group! consumers:int tps:number lag:int lagMs:int] "
         "history:[time:time! " RATES "]",
+        .fixed_option = "rounds",
+        .fixed_value = "1",
     },
     {
         "GET",

@@ -104,6 +104,7 @@ const struct api_route api_group_routes[] = {
         NEW_OFFSETS,
         .summary = "Show the offsets that a reset would set. Give to, or queue and offset.",
         .fixed_option = "dry-run",
+        .probe = {"group describe", .must_exist = true},
     },
     {
         "POST",

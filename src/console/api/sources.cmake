@@ -17,4 +17,8 @@ set(API_SOURCES
   api/schema.c
   api/shape.c
   api/value.c)
-set(API_TESTS)
+set(API_TESTS
+  api/invocation_test.c
+  api/list_test.c
+  api/request_test.c
+  api/route_test.c)
