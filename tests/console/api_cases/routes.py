@@ -1,0 +1,177 @@
+"""Every route answers, shows a command that does the same, and reads without changing."""
+
+import itertools
+import json
+import re
+
+from kit import replica_group, skylark, suite
+
+from api_cases import examples, site
+from api_cases.client import Client, quote
+
+# Members that differ between two runs of a command, or that only the API adds.
+VOLATILE = re.compile(
+    r"command|page|.*[cC]ursor|time|timestamp|.*T[Pp][Ss]|tps|lagMs|hours|history|.*[dD]iskRatio|"
+    r"sendLatencyP99Ms|finding|facts|sentence|timer(Read|Offset)Behind|pageCacheLockTimeMills"
+)
+MISSING = {"Orders": "NoTopic", "billing": "nogroup", "alice": "nouser", "broker-a": "nobroker"}
+
+
+def without_volatile(value):
+    if isinstance(value, list):
+        return [without_volatile(element) for element in value]
+    if isinstance(value, dict):
+        return {k: without_volatile(v) for k, v in value.items() if not VOLATILE.fullmatch(k)}
+    return value
+
+
+def change(cluster, method, target, body, status):
+    """Returns the answer after the change is complete and visible."""
+    answer = cluster.api.expect(status, method, target.format_map(cluster.names), body)
+    if status == 202:
+        operation = cluster.api.wait_for_operation(answer)
+        assert operation["state"] == "done", operation
+    if (method, target) == ("POST", "/topics"):
+        cluster.wait_for_topic(body["topic"])
+    return answer
+
+
+def with_missing_names(cluster, target):
+    """Yields the target with each combination of its names replaced by ones that do not exist."""
+    pairs = MISSING | {"{message}": site.unique_key()}
+    present = [name for name in pairs if name in target]
+    for count in range(len(present) + 1):
+        for chosen in itertools.combinations(present, count):
+            changed = target
+            for name in chosen:
+                changed = changed.replace(name, pairs[name])
+            yield changed.format_map(cluster.names)
+
+
+def expect_reads_to_change_nothing(cluster, api):
+    """Returns the status of each request that named something missing."""
+    before, statuses = cluster.state(), {}
+    for example in examples.READS:
+        for number, target in enumerate(with_missing_names(cluster, example)):
+            status = api.call("GET", target).status
+            cluster.expect_state(before, f"GET {target}")
+            if number:
+                statuses[target] = status
+    described = {o["operationId"] for method, _, o in cluster.api.operations() if method == "GET"}
+    tried = {cluster.api.find_operation("GET", t)["operationId"] for t in examples.READS}
+    assert described - tried == {"getOpenApi", "getOperation"}, described - tried
+    return statuses
+
+
+@suite.case
+def every_route_answers_as_documented(binary, directory):
+    cluster = site.start_server(binary, directory).fill().fill_skylark()
+    api = cluster.api
+    for target in examples.READS:
+        api.expect(200, "GET", target.format_map(cluster.names))
+    for example in examples.CHANGES:
+        change(cluster, *example)
+    (operation,) = api.get("/operations")["operations"]
+    assert (operation["done"], operation["total"], operation["group"]) == (3, 3, "billing")
+    api.expect(200, "DELETE", f"/operations/{operation['id']}")
+    api.expect(200, "POST", "/session", {"username": "anyone", "password": "anything"})
+    api.expect(200, "DELETE", "/session")
+    untried = {operation["operationId"] for *_, operation in api.operations()} - api.succeeded
+    assert untried == {"getOpenApi", "transferLeadership"}, untried
+    cluster.stop()
+
+
+@suite.case
+def transfers_the_leadership_of_a_failover_group(binary, directory):
+    group = replica_group.Group(binary, directory)
+    leader = group.start()
+    api = Client(site.start_console(binary, directory, group.namesrv).console_port)
+    replicas = api.get("/replicas")["replicas"]
+    chosen = next(row for row in replicas if row["brokerAddr"] != leader.address)
+    path = f"/replicas/{quote(chosen['brokerName'])}/transfer"
+    api.expect(404, "POST", "/replicas/nobroker/transfer", {})
+    api.expect(409, "POST", path, {"id": 99})
+    assert api.expect(200, "POST", path, {"id": chosen["id"]})["leaderId"] == chosen["id"]
+    assert group.wait_for_successor(leader).address == chosen["brokerAddr"]
+
+
+@suite.case
+def no_get_changes_anything(binary, directory):
+    cluster = site.start_server(binary, directory).fill().fill_skylark()
+    for target, status in expect_reads_to_change_nothing(cluster, cluster.api).items():
+        is_in_path = any(name in target.split("?")[0] for name in MISSING.values())
+        may_be_empty = not is_in_path or target.startswith("/dead-letters/")
+        assert status == 404 or (status == 200 and may_be_empty), (target, status)
+    cluster.stop()
+
+
+@suite.case
+def shown_commands_read_the_same(binary, directory):
+    cluster = site.start_server(binary, directory).fill().fill_skylark()
+    for example in examples.READS:
+        shown = cluster.api.expect(200, "GET", example.format_map(cluster.names))
+        if isinstance(shown, bytes) or "command" not in shown:
+            continue
+        printed = json.loads(cluster.run_shown(shown["command"]))
+        assert without_volatile(printed) == without_volatile(shown), (printed, shown)
+    cluster.stop()
+
+
+def summarize(cluster):
+    """The state of a site, without its addresses, ids and times."""
+    state = cluster.state()
+    topics = json.loads(state["topics"])["topicConfigTable"]
+    groups = json.loads(state["groups"])["subscriptionGroupTable"]
+    return {
+        "topic": topics.get("Fresh"),
+        "group": groups.get("fresh"),
+        "offsets": sorted(state["offsets"]),
+        "users": state["users"],
+        "permissions": state["permissions"],
+        "key": re.findall(rb"fileReservedTime=.*", state["config"]),
+        "classes": len(cluster.api.get("/groups/split/classes")["classes"]),
+        "messages": sorted(
+            (row["preview"], row["tags"] or "", row["keys"] or "")
+            for row in cluster.api.get("/topics/Orders/messages")["messages"]
+        ),
+    }
+
+
+@suite.case
+def shown_commands_change_the_same(binary, directory):
+    (directory / "second").mkdir()
+    first = site.start_server(binary, directory).fill().fill_skylark()
+    second = site.start_server(binary, directory / "second").fill().fill_skylark()
+    (second.directory / "FILE").write_text("bob-secret\n")
+    for example in examples.CHANGES:
+        command = change(first, *example)["command"].replace(first.namesrv, second.namesrv)
+        for name, value in first.names.items():
+            command = command.replace(value, second.names[name])
+        second.run_shown(command)
+        if example[:2] == ("POST", "/topics"):
+            second.wait_for_topic("Fresh")
+        assert summarize(first) == summarize(second), (command, summarize(first), summarize(second))
+
+
+def status_on_java(target, usual):
+    """The broker has its default of no store for users, and finds no waiting message by msgId."""
+    if "{delayed}" in target or "{half}" in target:
+        return 404
+    lacking = r"/(users|permissions|audit|why|timers/|transactions|groups/\w+/classes)"
+    return 501 if re.match(lacking, target) else usual
+
+
+@suite.case
+def serves_a_java_cluster(binary, directory):
+    cluster = site.start_java(binary, directory).fill()
+    cluster.names["class"] = "0" * 16
+    for target in examples.READS:
+        cluster.api.expect(status_on_java(target, 200), "GET", target.format_map(cluster.names))
+    overview = cluster.api.get("/overview", history="true")
+    assert (overview["lag"], overview["sendLatencyP99Ms"], overview["history"]) == (2, None, [])
+    config = cluster.api.get(f"/brokers/{cluster.broker}/config", q="fileReservedTime")["config"]
+    assert [(row["value"], row["live"]) for row in config] == [("72", None)], config
+    expect_reads_to_change_nothing(cluster, cluster.api)
+    for method, target, body, status in examples.CHANGES:
+        change(cluster, method, target, body, status_on_java(target, status))
+    cluster.stop()
