@@ -118,7 +118,7 @@ test("sends_a_copy_after_asking", async (t) => {
   await tab.cluster.admin("topic", "update", "Again", "--perm", "4");
   await tab.button("Send again").click();
   await tab.button("Send again").click();
-  await tab.button(/^Why\?/).click();
+  await tab.button("Why? Again").click();
   await tab.sees(/permission|read.only/i);
   assert.deepEqual(await stored(), [copy, copy]);
 });

@@ -9,7 +9,7 @@ const HOUR_MS = 3600_000;
 test("cancels_one_delayed_message_after_asking", async (t) => {
   const cluster = await t.cluster();
   await cluster.createTopic("Later", 1, "--type", "DELAY");
-  const send = (options) => cluster.grpc.send("Later", "x", { delayMs: HOUR_MS, ...options });
+  const send = (options) => cluster.grpc.send("Later", "Wake up", { delayMs: HOUR_MS, ...options });
   const [doomed, kept] = [await send({ tag: HOSTILE, keys: [HOSTILE] }), await send()];
   const waiting = async () =>
     (await cluster.admin("timer", "show", "--topic", "Later")).messages.map(({ msgId }) => msgId);
@@ -24,11 +24,15 @@ test("cancels_one_delayed_message_after_asking", async (t) => {
   await tab.sees("The delivery is cancelled.");
   await waitForEqual(() => tab.row("").count(), 1);
   assert.deepEqual(await waiting(), [kept]);
+  await tab.button(`Show body of ${kept}`).click();
+  await tab.sees("Wake up");
 
   await tab.field("Topic").fill(HOSTILE);
   await tab.button("Show").click();
   await tab.page.getByRole("alert").waitFor();
   await tab.goto(`/messages/Later/${doomed}`);
+  await tab.sees("This message is not in its topic");
+  assert.equal(await tab.button("Send again").count(), 0);
   await tab.page
     .getByRole("list", { name: "Story" })
     .getByText("Cancelled", { exact: true })
@@ -46,18 +50,35 @@ test("says_why_a_delayed_message_cannot_be_cancelled", async (t) => {
   assert.equal(await tab.button(/^Cancel delivery/).count(), 0);
 });
 
-test("resumes_open_and_exhausted_transactions", async (t) => {
-  const cluster = await t.emptyCluster("open", [
+test("resumes_exhausted_and_open_transactions", async (t) => {
+  const settings = [
     "transactionTimeOut=100",
     "transactionCheckInterval=100",
-  ]);
+    "transactionCheckMax=1",
+  ];
+  const cluster = await t.emptyCluster("open", settings);
   const configure = (key, value) => cluster.admin("broker", "config", "set", key, value);
   const open = async () => (await cluster.admin("transaction", "list")).transactions;
+  const tab = await t.tab(cluster);
+  await tab.goto("/transactions");
+  await tab.page.getByRole("link", { name: "Out of checks" }).click();
+  await tab.sees("No transaction has run out of checks");
+
   await cluster.createTopic("Undecided", 1, "--type", "TRANSACTION");
   const id = await cluster.grpc.send("Undecided", HOSTILE, { transaction: "open" });
-  await waitFor("two checks", async () => (await open())[0]?.checkTimes >= 2);
+  const exhausted = () => cluster.tryAdmin("message", "browse", "TRANS_CHECK_MAX_TIME_TOPIC");
+  await waitFor("the last check", async () => (await exhausted())?.messages.length);
   await configure("transactionCheckInterval", HOUR_MS);
-  const tab = await t.tab(cluster);
+  await configure("transactionCheckMax", 1000);
+  assert.deepEqual(await open(), []);
+  await tab.button("Search").click();
+  await tab.page.getByRole("link", { name: id }).click();
+  await tab.button("Resume checks").click();
+  await tab.button("Resume checks").click();
+  await tab.sees("The transaction checks start again.");
+  const before = await waitFor("the open transaction", async () => (await open())[0]);
+  assert.equal(before.uniqKey, id);
+
   await tab.goto("/transactions");
   await tab.button(`Why? ${id}`).click();
   await tab.page
@@ -69,19 +90,6 @@ test("resumes_open_and_exhausted_transactions", async (t) => {
   await tab.button(`Resume checks ${id}`).click();
   await tab.button("Resume checks").click();
   await tab.sees("The transaction checks start again.");
-  const state = async () => (await open()).map((row) => [row.uniqKey, row.checkTimes]);
-  assert.deepEqual(await state(), [[id, 0]]);
-
-  await configure("transactionCheckMax", 1);
-  await configure("transactionCheckInterval", 100);
-  await waitForEqual(state, []);
-  await configure("transactionCheckInterval", HOUR_MS);
-  await waitFor("the route", () =>
-    cluster.tryAdmin("topic", "describe", "TRANS_CHECK_MAX_TIME_TOPIC"),
-  );
-  await tab.page.getByRole("link", { name: "Out of checks" }).click();
-  await tab.page.getByRole("link", { name: id }).click();
-  await tab.button("Resume checks").click();
-  await tab.button("Resume checks").click();
-  await waitForEqual(state, [[id, 0]]);
+  const isRenewed = (row) => row.commitLogOffset > before.commitLogOffset;
+  await waitForEqual(async () => (await open()).map(isRenewed), [true]);
 });

@@ -8,6 +8,8 @@ import { text } from "./values";
 const INVISIBLE = /(?![\t\n\r])[\p{Cc}\p{Bidi_Control}]/gu;
 const CONTROL_PICTURES = 0x2400;
 const EXCERPT_LENGTH = 512;
+/** A longer text gives way when the table is short of room. */
+const RIGID_LENGTH = 14;
 
 /** Replaces each invisible character with a visible one, such as ␀ or ⟨U+202E⟩. */
 export function printable(value: string): string {
@@ -22,7 +24,8 @@ export function printable(value: string): string {
 export function excerpt(value: Maybe<string>, tag: "span" | "code" = "span"): Child {
   if (!value) return text("");
   const shown = printable(value.slice(0, EXCERPT_LENGTH));
-  return h(tag, { class: "excerpt", title: shown }, shown);
+  const classes = shown.length > RIGID_LENGTH ? "excerpt long" : "excerpt";
+  return h(tag, { class: classes, title: shown }, shown);
 }
 
 /** The whole text, broken into lines anywhere. Null means that there is none. */

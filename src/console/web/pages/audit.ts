@@ -44,7 +44,8 @@ function details(entry: Entry): HTMLElement {
 }
 
 function whyRefused(entry: Entry): HTMLElement {
-  const { user, target: resource, authenticated } = entry;
+  const { user, target, authenticated } = entry;
+  const resource = target?.split(" ")[0];
   const name = common.whyOf(entry.request);
   const remedy = authenticated ? t.rightsRemedy : t.loginRemedy;
   const explain = (): Child => [

@@ -3,9 +3,12 @@
 import { excerpt, verbatim } from "../components/excerpt";
 import { pageHeader } from "../components/layout";
 import { pagedTable } from "../components/paged-table";
-import { badge, groupLink, mono } from "../components/values";
+import { badge, link, mono } from "../components/values";
 import type { Page } from "../lib/router";
+import { path } from "../lib/url";
 import { t } from "./clients.texts";
+
+const REFRESH_MS = 10_000;
 
 interface Client {
   kind: "producer" | "consumer";
@@ -19,13 +22,16 @@ interface Client {
 export function clientsPage(page: Page): void {
   const kind = (row: Client) => badge(t[row.kind], row.kind === "consumer" ? "info" : "neutral");
   const group = (row: Client) =>
-    row.kind === "consumer" ? groupLink(row.group) : excerpt(row.group);
-  // Brokers write a producer's address as Java does, after a slash.
-  const address = (row: Client) => mono(row.clientAddr?.replace(/^\//, ""));
+    row.kind === "consumer"
+      ? link(path`/groups/${row.group}`, excerpt(row.group))
+      : excerpt(row.group);
+  // Brokers write a producer's address after a slash, as Java does, and an unknown port as 0.
+  const address = (row: Client) => mono(row.clientAddr?.replace(/^\/|:0$/g, ""));
   const list = pagedTable<Client>(page, {
     label: t.title,
     path: "/clients",
     field: "clients",
+    everyMs: REFRESH_MS,
     columns: [
       { label: t.id, key: "clientId", cell: (row) => verbatim(row.clientId, "code") },
       { label: t.kind, key: "kind", cell: kind },

@@ -19,7 +19,7 @@ import type { Page } from "../lib/router";
 import { ifWritable, session } from "../lib/session";
 import { path, withQuery } from "../lib/url";
 import { t } from "./delayed.texts";
-import { idLink, labelColumns, type Listed, messageUrl } from "./message/preview";
+import { expanderColumn, idLink, labelColumns, type Listed, messageUrl } from "./message/preview";
 import { t as names } from "./message/texts";
 
 const MAX_LISTED = 500;
@@ -58,12 +58,16 @@ function cancelButton({ topic, msgId, offsetId }: Delayed, refresh: () => void):
   return button(t.cancel, confirm, { small: true, name: `${t.cancel} ${msgId}` });
 }
 
-function delayedColumns(refresh: () => void): Column<Delayed>[] {
-  const due = ({ dueTimestamp: ms }: Delayed) => [time(ms), " ", muted(formatAge(ms))];
+function delayedColumns(page: Page, refresh: () => void): Column<Delayed>[] {
+  const due = ({ dueTimestamp: ms }: Delayed) => [
+    time(ms),
+    h("p", { class: "hint nowrap" }, formatAge(ms)),
+  ];
   const cancel = (row: Delayed) => row.cancellable && ifWritable(cancelButton(row, refresh));
   return [
+    expanderColumn<Delayed>(page, (row) => [row.topic, row.msgId]),
     { label: names.id, cell: (row) => idLink(messageUrl(row.topic, row.msgId), row.msgId) },
-    { label: common.topic, key: "topic", cell: (row) => topicLink(row.topic) },
+    { label: common.topic, key: "topic", optional: true, cell: (row) => topicLink(row.topic) },
     { label: t.due, key: "dueTimestamp", cell: due },
     ...labelColumns,
     { label: t.kind, optional: true, cell: (row) => t[row.kind] },
@@ -73,7 +77,7 @@ function delayedColumns(refresh: () => void): Column<Delayed>[] {
 
 function messagesTab(page: Page): Child {
   const state = tableState("dueTimestamp");
-  const columns = delayedColumns(() => view.refresh());
+  const columns = delayedColumns(page, () => view.refresh());
   const render = ({ messages: rows, more }: Listing) => [
     more && notice("info", t.more(formatNumber(rows.length))),
     !session.readOnly && rows.some((row) => !row.cancellable) && muted(t.cannotCancel),

@@ -5,6 +5,9 @@ export const t = texts(
     title: "Open transactions",
     description: "Half messages that their producers have neither committed nor rolled back.",
     exhausted: "Out of checks",
+    noneExhausted: "No transaction has run out of checks",
+    noneExhaustedHint:
+      "A half message moves here after transactionCheckMax checks without a decision.",
     producerGroup: "Producer group",
     begun: "Begun",
     checks: "Checks",
@@ -21,6 +24,8 @@ export const t = texts(
     title: "未决事务",
     description: "生产者尚未提交或回滚的半事务消息。",
     exhausted: "回查次数已用尽的消息",
+    noneExhausted: "没有回查次数已用尽的事务",
+    noneExhaustedHint: "半事务消息回查 transactionCheckMax 次仍无结果时，会移到这里。",
     producerGroup: "生产者组",
     begun: "开始时间",
     checks: "回查次数",

@@ -17,7 +17,7 @@ import { type Child, h } from "../../lib/dom";
 import { formatNumber } from "../../lib/format";
 import type { Page } from "../../lib/router";
 import { ifWritable, session } from "../../lib/session";
-import { path } from "../../lib/url";
+import { path, withQuery } from "../../lib/url";
 import * as preview from "../message/preview";
 import { t as names } from "../message/texts";
 import { DLQ_PREFIX, resendDialog, resendsView } from "./resend";
@@ -82,7 +82,7 @@ function letterColumns(page: Page, group: string, letters: Letter[]): Column<Let
     whyButton({ about: "message", topic: originTopic ?? topic, id: msgId, group });
   const reason = { label: t.reason, optional: true, cell: (row: Letter) => excerpt(row.reason) };
   return [
-    preview.expanderColumn(page, topic),
+    preview.expanderColumn<Letter>(page, (row) => [topic, row.offsetId]),
     { label: names.id, cell: id },
     { label: t.origin, optional: true, cell: origin },
     { label: t.died, optional: true, cell: (row) => time(row.storeTimestamp) },
@@ -102,7 +102,11 @@ function pagerOf(stepper: Stepper, { deadLetters, rest }: Letters): HTMLElement 
   const buttons = choices.map(({ label, position }) =>
     button(label, () => stepper.forward(position), { small: true }),
   );
-  const summary = t.listed(formatNumber(deadLetters.length));
+  const later = (rest ?? []).reduce((sum, { letters }) => sum + letters, 0);
+  const summary = [
+    t.listed(formatNumber(deadLetters.length)),
+    later > 0 && [" · ", t.later(formatNumber(later))],
+  ];
   return stepper.render(
     t.title,
     summary,
@@ -170,7 +174,12 @@ export function groupDeadLettersPage(page: Page): void {
     title: t.ofGroup(group),
     description: t.staysHint,
     parent: { label: t.title, href: "/dead-letters" },
-    actions: linkButton(t.openGroup, path`/groups/${group}`),
+    actions: [
+      linkButton(t.search, withQuery("/messages", { topic: DLQ_PREFIX + group }), {
+        icon: "search",
+      }),
+      linkButton(t.openGroup, path`/groups/${group}`),
+    ],
   });
   page.root.append(header, resends.element, view.element);
 }

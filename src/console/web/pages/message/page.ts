@@ -6,7 +6,7 @@ import { printable, verbatim } from "../../components/excerpt";
 import { confirmDialog } from "../../components/form";
 import { card, facts, pageHeader, row, stack } from "../../components/layout";
 import { load } from "../../components/load";
-import { emptyState } from "../../components/notice";
+import { emptyState, notice } from "../../components/notice";
 import { toast } from "../../components/toast";
 import * as show from "../../components/values";
 import { whyButton } from "../../components/why";
@@ -21,6 +21,7 @@ import { confirmResume, EXHAUSTED_TOPIC } from "../transactions";
 import { t as transactions } from "../transactions.texts";
 import { bodyView } from "./body";
 import type { Listed } from "./preview";
+import { propertiesCard, type Property } from "./properties";
 import { fetchStory, storyCard } from "./story";
 import { t } from "./texts";
 
@@ -36,10 +37,21 @@ interface Message extends Listed {
   bornHost: string;
   storeHost: string;
   bodySize: number;
-  properties: { name: string; value: string | null }[];
+  properties: Property[];
 }
 
-/** The message is null if the broker holds it outside its topic, as it does a delayed one. */
+/** Where brokers keep delayed and half messages, which consumers cannot see. */
+const HOLDING_TOPICS = ["rmq_sys_wheel_timer", "SCHEDULE_TOPIC_XXXX", "RMQ_SYS_TRANS_HALF_TOPIC"];
+
+function isHeld({ topic }: Message): boolean {
+  return HOLDING_TOPICS.includes(topic);
+}
+
+function realTopic({ topic, properties }: Message): string {
+  return properties.find(({ name }) => name === "REAL_TOPIC")?.value ?? topic;
+}
+
+/** The message is null if only its story can be found. */
 type Found = Answer & { message: Message | null };
 
 async function fetchMessage(page: Page, signal: AbortSignal): Promise<Found> {
@@ -69,10 +81,11 @@ function confirmSendAgain(topic: string, id: string): void {
   });
 }
 
-function actionFor({ topic, offsetId, properties }: Message): Child {
+function actionFor(message: Message): Child {
+  const { topic, offsetId } = message;
+  if (isHeld(message)) return null;
   if (topic === EXHAUSTED_TOPIC) {
-    const origin = properties.find(({ name }) => name === "REAL_TOPIC")?.value;
-    return button(transactions.resume, () => confirmResume(origin ?? topic, offsetId));
+    return button(transactions.resume, () => confirmResume(realTopic(message), offsetId));
   }
   const group = topic.startsWith(DLQ_PREFIX) && topic.slice(DLQ_PREFIX.length);
   const confirm = group
@@ -86,7 +99,8 @@ function detailsCard(message: Message): HTMLElement {
     { title: t.details },
     facts([
       [t.id, row(verbatim(message.msgId, "code"), copyButton(message.msgId, t.copyId))],
-      [common.topic, show.topicLink(message.topic)],
+      [common.topic, show.topicLink(isHeld(message) ? realTopic(message) : message.topic)],
+      isHeld(message) && [t.heldIn, show.mono(message.topic)],
       [t.tag, verbatim(message.tags)],
       [t.keys, verbatim(message.keys)],
       [t.size, show.bytes(message.bodySize)],
@@ -96,17 +110,12 @@ function detailsCard(message: Message): HTMLElement {
       [common.queue, show.number(message.queueId)],
       [t.offset, show.number(message.queueOffset)],
       [t.retries, show.number(message.reconsumeTimes)],
-      [t.bornHost, show.mono(message.bornHost)],
+      [t.bornHost, show.mono(message.bornHost.replace(/:0$/, ""))],
       [t.storeHost, show.mono(message.storeHost)],
       [t.logOffset, show.number(message.commitLogOffset)],
       [t.offsetId, show.mono(message.offsetId)],
     ]),
   );
-}
-
-function propertiesCard({ properties }: Message): HTMLElement {
-  const list = facts(properties.map(({ name, value }) => [printable(name), verbatim(value)]));
-  return card({ title: t.properties }, properties.length > 0 ? list : show.muted(t.noProperties));
 }
 
 export function messagePage(page: Page): void {
@@ -119,8 +128,11 @@ export function messagePage(page: Page): void {
     const main = message
       ? [card({ title: t.body }, bodyView(page, topic, id)), detailsCard(message)]
       : card({}, emptyState(hidden));
-    const side = [storyCard(page), message && propertiesCard(message)];
-    return h("div", { class: "message-columns" }, stack(main), stack(side));
+    const side = [storyCard(page), message && propertiesCard(message.properties)];
+    return [
+      message && isHeld(message) && notice("info", t.notInTopic, t.notInTopicHint),
+      h("div", { class: "message-columns" }, stack(main), stack(side)),
+    ];
   }
 
   const parent = { label: printable(topic), href: withQuery("/messages", { topic }) };

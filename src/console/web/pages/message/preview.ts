@@ -30,14 +30,20 @@ export function idLink(href: string, id: string): HTMLElement {
   return element;
 }
 
-export function expanderColumn(page: Page, topic: string, onOpen?: () => void): Column<Listed> {
-  function panel(owner: Page, { offsetId }: Listed): Child {
+/** `locate` gives the topic and the id by which a row's body is fetched. */
+export function expanderColumn<Row extends Listed>(
+  page: Page,
+  locate: (row: Row) => [topic: string, id: string],
+  onOpen?: () => void,
+): Column<Row> {
+  function panel(owner: Page, row: Row): Child {
     onOpen?.();
-    const open = linkButton(t.open, messageUrl(topic, offsetId), { small: true });
+    const [topic, id] = locate(row);
+    const open = linkButton(t.open, messageUrl(topic, id), { small: true });
     // Several panels can be open, so their views stay out of the URL.
-    return bodyView({ ...owner, setQuery: () => undefined }, topic, offsetId, open);
+    return bodyView({ ...owner, setQuery: () => undefined }, topic, id, open);
   }
-  const cell = (row: Listed) => expander(page, t.expand(row.msgId), (owner) => panel(owner, row));
+  const cell = (row: Row) => expander(page, t.expand(row.msgId), (owner) => panel(owner, row));
   return { label: t.details, actions: true, cell };
 }
 

@@ -54,8 +54,8 @@ function timeline(label: string, events: StoryEvent[]): HTMLElement {
       "li",
       { class: TONES[event] ?? "info" },
       h("strong", null, eventNames[event] ?? event),
-      muted(ms === null ? t.noTime : time(ms, true)),
-      detail && h("p", { class: "muted" }, verbatim(detail)),
+      muted(ms !== null ? time(ms, true) : event === "waiting" ? t.now : t.noTime),
+      detail && h("p", { class: "muted", lang: "en" }, verbatim(detail)),
     );
   return h("ol", { class: "timeline", "aria-label": label }, events.map(item));
 }

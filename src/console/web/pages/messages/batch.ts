@@ -46,7 +46,7 @@ export function messageColumns(page: Page, topic: string, onOpen?: () => void): 
     preview.filling(row.preview === null ? badge(t.binary) : excerpt(row.preview, "code"));
   const id = (row: Row) => preview.idLink(preview.messageUrl(topic, row.offsetId), row.msgId);
   return [
-    preview.expanderColumn(page, topic, onOpen),
+    preview.expanderColumn<Row>(page, (row) => [topic, row.offsetId], onOpen),
     { label: names.id, cell: id },
     { label: names.stored, optional: true, cell: (row) => time(row.storeTimestamp, true) },
     { label: t.position, optional: true, cell: position },

@@ -6,7 +6,8 @@ import { pagedTable } from "../../components/paged-table";
 import { link, rate } from "../../components/values";
 import { common } from "../../lib/common.texts";
 import type { Page } from "../../lib/router";
-import { withQuery } from "../../lib/url";
+import { path, withQuery } from "../../lib/url";
+import { typeBadge } from "../topics/topic";
 import { searchResults } from "./results";
 import { searchCard } from "./search";
 import { liveTail } from "./tail";
@@ -27,7 +28,7 @@ function topicChooser(page: Page): HTMLElement {
     field: "topics",
     columns: [
       { label: common.topic, key: "topic", cell: browse },
-      { label: t.type, key: "type", optional: true },
+      { label: t.type, key: "type", optional: true, cell: (row) => typeBadge(row.type) },
       { label: t.count, key: "messages", numeric: true },
       { label: t.rate, key: "inTps", numeric: true, cell: (row) => rate(row.inTps) },
     ],
@@ -42,8 +43,9 @@ export function messagesPage(page: Page): void {
     page.root.append(header, topicChooser(page));
     return;
   }
+  const actions = linkButton(t.openTopic, path`/topics/${topic}`);
   page.root.append(
-    pageHeader(page, { title: t.title, description: t.description }),
+    pageHeader(page, { title: t.title, description: t.description, actions }),
     searchCard(page),
     page.query("live") ? liveTail(page, topic) : searchResults(page, topic),
   );

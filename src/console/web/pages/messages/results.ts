@@ -1,20 +1,23 @@
 // The result of a search, a page at a time.
 
-import { button, linkButton } from "../../components/button";
+import { button } from "../../components/button";
 import { load } from "../../components/load";
 import { type EmptyOptions, emptyState } from "../../components/notice";
 import { Stepper } from "../../components/stepper";
 import { grid } from "../../components/table";
+import { ApiError } from "../../lib/api";
 import { type Child, h } from "../../lib/dom";
 import { formatNumber } from "../../lib/format";
 import type { Page } from "../../lib/router";
-import { path } from "../../lib/url";
+import { EXHAUSTED_TOPIC } from "../transactions";
+import { t as transactions } from "../transactions.texts";
 import { type Batch, fetchBatch, messageColumns, parameters } from "./batch";
 import { t } from "./texts";
 
 /** A cursor replaces the parameters that say where to start; the filters go with each request. */
 const START = ["from", "offset", "queue", "brokerName", "key", "id"];
 const FILTERS = ["to", "tags", "sql"];
+const NO_MESSAGES = { messages: [], cursor: null, more: false, olderCursor: null, scanned: 0 };
 
 export function searchResults(page: Page, topic: string): HTMLElement {
   const has = (...names: string[]) => names.some((name) => page.query(name) !== null);
@@ -30,8 +33,14 @@ export function searchResults(page: Page, topic: string): HTMLElement {
     if (has("cursor", ...START, ...FILTERS)) {
       return { icon: "search", title: t.noMatch, hint: t.noMatchHint };
     }
-    const action = linkButton(t.openTopic, path`/topics/${topic}`);
-    return { title: t.empty, hint: t.emptyHint, action };
+    if (topic === EXHAUSTED_TOPIC) {
+      return {
+        icon: "ok",
+        title: transactions.noneExhausted,
+        hint: transactions.noneExhaustedHint,
+      };
+    }
+    return { title: t.empty, hint: t.emptyHint };
   }
 
   function render(batch: Batch): Child {
@@ -51,9 +60,16 @@ export function searchResults(page: Page, topic: string): HTMLElement {
     return h("div", { class: "table" }, content, (rows.length > 0 || has("cursor")) && steps);
   }
 
-  function fetch(signal: AbortSignal): Promise<Batch> {
+  async function fetch(signal: AbortSignal): Promise<Batch> {
     const position = has("cursor") ? ["cursor"] : START;
-    return fetchBatch(topic, parameters(page, ...position, ...FILTERS), signal);
+    try {
+      return await fetchBatch(topic, parameters(page, ...position, ...FILTERS), signal);
+    } catch (error) {
+      // A broker creates this topic with its first message.
+      const isMissing = error instanceof ApiError && error.status === 404;
+      if (!isMissing || topic !== EXHAUSTED_TOPIC) throw error;
+      return { ...NO_MESSAGES, command: error.command };
+    }
   }
 
   const view = load(page, { fetch, render });
