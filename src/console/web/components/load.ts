@@ -26,7 +26,7 @@ export interface LoadOptions<T> {
 }
 
 /** Whether new nodes would take away a click, a selection or the opener of a dialog. */
-function isInUse(element: HTMLElement): boolean {
+export function isInUse(element: HTMLElement): boolean {
   const selection = getSelection();
   if (selection?.isCollapsed === false && element.contains(selection.anchorNode)) return true;
   if (element.matches(":active")) return true;

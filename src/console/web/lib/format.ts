@@ -15,6 +15,7 @@ function orUnknown(format: (value: number) => string): (value: Maybe<number>) =>
 
 const whole = new Intl.NumberFormat(language, { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat(language, { maximumSignificantDigits: 3 });
+const rough = new Intl.NumberFormat(language, { maximumSignificantDigits: 2 });
 const compact = new Intl.NumberFormat(language, { notation: "compact" });
 
 function rounded(value: number): string {
@@ -23,7 +24,9 @@ function rounded(value: number): string {
 
 export const formatNumber = orUnknown((value) => whole.format(value));
 export const formatCompact = orUnknown((value) => (value < 1e3 ? short : compact).format(value));
-export const formatRate = orUnknown((value) => rounded(value) + common.perSecond);
+export const formatRate = orUnknown(
+  (value) => (value < 1 ? rough.format(value) : rounded(value)) + common.perSecond,
+);
 export const formatPercent = orUnknown((ratio) => `${rounded(Math.round(ratio * 1000) / 10)}%`);
 
 export const formatBytes = orUnknown((bytes) => {

@@ -31,7 +31,8 @@ export interface GroupQueue extends Lag {
 /** The settings are texts, such as "true", "16" or a JSON object. */
 export interface Group extends Lag {
   groupName: string;
-  consumeEnable: string;
+  /** Missing, like all settings, if the user may not list the groups of a Java broker. */
+  consumeEnable?: string | null;
   consumeMessageOrderly: string;
   consumeBroadcastEnable: string;
   retryMaxTimes: string;

@@ -30,6 +30,7 @@ import { membersCard, queuesCard, subscriptionsCard } from "./tables";
 import { t } from "./texts";
 
 const REFRESH_MS = 5000;
+const DEFAULT_POLICY = '{"type":"CUSTOMIZED"}';
 
 function headline(group: Group): HTMLElement {
   const members = group.members ?? [];
@@ -39,7 +40,7 @@ function headline(group: Group): HTMLElement {
   return stats([
     { label: common.lag, value: number(group.lag), note: t.messages, tone },
     { label: common.lagAge, value: lagAge(group), note: t.oldest, tone },
-    { label: t.rate, value: rate(group.consumeTps), note: t.messages },
+    { label: t.rate, value: rate(group.consumeTps), note: common.lastMinute },
     { label: t.inFlight, value: number(group.inflightTotal), note: t.inFlightNote },
     {
       label: t.members,
@@ -51,6 +52,7 @@ function headline(group: Group): HTMLElement {
 
 function settingsCard(group: Group): HTMLElement {
   const settings = settingsOf(group);
+  const policy = group.groupRetryPolicy;
   const mode = CONSISTENCIES.find((one) => one === settings.consistency);
   const attributes = Object.entries(attributesOf(group))
     .filter(([name]) => name !== CONSISTENCY_ATTRIBUTE && name !== ALLOCATION_ATTRIBUTE)
@@ -63,7 +65,7 @@ function settingsCard(group: Group): HTMLElement {
       [t.broadcast, flag(settings.consumeBroadcastEnable)],
       [t.retries, number(settings.retryMaxTimes)],
       [t.retryQueues, number(settings.retryQueueNums)],
-      [t.retryPolicy, verbatim(group.groupRetryPolicy, "code")],
+      [t.retryPolicy, policy === DEFAULT_POLICY ? t.usualDelays : verbatim(policy, "code")],
       [t.consistency, mode ? t[mode] : settings.consistency],
       [t.allocation, settings.allocation === "sticky" ? t.sticky : t.byClient],
       ...attributes,
@@ -78,7 +80,8 @@ function actionsFor(current: () => Group, refresh: () => void): Child {
     linkButton(t.deadLetters, path`/dead-letters/${group}`, { icon: "inbox" }),
     ifWritable(
       button(t.reset, () => openReset(current(), refresh), { icon: "rewind" }),
-      button(common.edit, () => openEdit(current(), refresh), { icon: "edit" }),
+      current().consumeEnable &&
+        button(common.edit, () => openEdit(current(), refresh), { icon: "edit" }),
       button(common.delete, () => openDelete(current()), { icon: "trash" }),
     ),
   ];
@@ -93,7 +96,7 @@ export function groupPage(page: Page): void {
     everyMs: REFRESH_MS,
     async fetch(signal) {
       const group = await api.get<Group>(path`/groups/${name}`, { signal });
-      return { ...group, classes: await fetchClasses(name, signal) };
+      return { ...group, groupName: name, classes: await fetchClasses(name, signal) };
     },
     render(group): Child {
       latest = group;
@@ -110,8 +113,8 @@ export function groupPage(page: Page): void {
           ? classesCard(name, group.classes, view.refresh)
           : subscriptionsCard(group, states.topics),
         membersCard(group, states.members),
-        queuesCard(group, states.queues),
-        settingsCard(group),
+        queuesCard(group, group.classes?.classes.length ?? 0, states.queues),
+        group.consumeEnable && settingsCard(group),
       ];
     },
   });

@@ -8,7 +8,7 @@ import { badge, muted, text, topicLink, unknown } from "../../components/values"
 import { common } from "../../lib/common.texts";
 import { type Child, h } from "../../lib/dom";
 import { filterOf } from "./filter";
-import { type Group, type GroupQueue, type Member, topicsOf } from "./group";
+import { type Group, type GroupQueue, isRetryTopic, type Member, topicsOf } from "./group";
 import { t } from "./texts";
 
 const PROTOCOLS = { grpc: "gRPC", remoting: "Remoting" };
@@ -75,7 +75,7 @@ export function membersCard({ members = [] }: Group, state: TableState): HTMLEle
   );
 }
 
-export function queuesCard(group: Group, state: TableState): HTMLElement {
+export function queuesCard(group: Group, classCount: number, state: TableState): HTMLElement {
   const { groupName, members = [], queues = [] } = group;
   function holder({ holder, mode }: GroupQueue): Child {
     if (holder) return excerpt(holder, "code");
@@ -85,10 +85,12 @@ export function queuesCard(group: Group, state: TableState): HTMLElement {
   }
   const optional = { numeric: true, optional: true };
   return card(
-    { title: t.queues },
+    { title: t.queues, description: classCount > 1 && t.classQueues },
     table({
       label: t.queues,
-      rows: queues,
+      rows: queues.toSorted(
+        (a, b) => Number(isRetryTopic(a.topic)) - Number(isRetryTopic(b.topic)),
+      ),
       state,
       columns: [
         { label: common.topic, key: "topic", cell: (row) => topicLink(row.topic) },

@@ -33,6 +33,8 @@ const MINUTE_MS = 60_000;
 const SHORTEST_SPAN_MS = 2 * MINUTE_MS;
 const TICK_MINUTES = [1, 2, 5, 10, 15, 30];
 const TICK_WIDTH_PX = 70;
+const VALUE_AXIS_PX = 60;
+const DOT_ROOM_PX = 5;
 
 function themeColour(name: string): string {
   return getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
@@ -53,6 +55,7 @@ function datasetOf({ label, colour, dashed }: Series) {
   return {
     label,
     data: [],
+    clip: DOT_ROOM_PX,
     borderColor: line,
     pointBackgroundColor: line,
     backgroundColor: () => `${line()}1f`,
@@ -88,6 +91,10 @@ function createChart(canvas: HTMLCanvasElement, options: ChartOptions): LineChar
         },
         y: {
           min: 0,
+          // Equal widths put the same time at the same place in all charts.
+          afterFit(axis) {
+            axis.width = Math.max(axis.width, VALUE_AXIS_PX);
+          },
           suggestedMax: options.top,
           grid: { color: () => themeColour("border"), drawBorder: false, drawTicks: false },
           ticks: {

@@ -1,6 +1,6 @@
 // The findings of `skylark admin doctor`, and their summary for the page's header.
 
-import { button } from "../../components/button";
+import { button, linkButton } from "../../components/button";
 import { commandLine } from "../../components/copy";
 import { printable } from "../../components/excerpt";
 import { card, row } from "../../components/layout";
@@ -13,11 +13,11 @@ import { api } from "../../lib/api";
 import { common } from "../../lib/common.texts";
 import { type Child, h, replace } from "../../lib/dom";
 import type { Page } from "../../lib/router";
+import { path } from "../../lib/url";
 import { t } from "./texts";
 
 const REFRESH_MS = 120_000;
-/** The checks whose subject is a consumer group. */
-const GROUP_CHECKS = ["group"];
+const GROUP_CHECKS = ["consumer group", "offline", "broadcasting"];
 
 interface Check {
   check: string;
@@ -27,14 +27,31 @@ interface Check {
   help: string | null;
 }
 
-function findingNotice({ check, of, verdict, finding, help }: Check): Child {
-  const isWrong = verdict === "wrong";
+/** Causes from `why group` are named in snake case; of the other checks only no_master is. */
+function groupOf({ check, of }: Check): string | null {
+  if (check === "dead letters") return of === "all" ? null : of;
+  return GROUP_CHECKS.includes(check) || (check.includes("_") && check !== "no_master") ? of : null;
+}
+
+function nextSteps(check: string, group: string): HTMLElement {
+  const open =
+    check === "dead letters"
+      ? linkButton(t.openDeadLetters, path`/dead-letters/${group}`, { small: true })
+      : linkButton(t.openGroup, path`/groups/${group}`, { small: true });
+  return row(open, whyButton({ about: "group", group }));
+}
+
+function findingNotice(result: Check): Child {
+  const { check, of, verdict, finding } = result;
+  const group = groupOf(result);
+  const help = result.help?.replace(/\bGROUP\b/, (placeholder) => group ?? placeholder);
+  const title = check.charAt(0).toUpperCase() + check.slice(1).replaceAll("_", " ");
   const element = notice(
-    isWrong ? "error" : "warning",
-    printable(of ? `${check}: ${of}` : check),
+    verdict === "wrong" ? "error" : "warning",
+    printable(of ? `${title}: ${of}` : title),
     h("p", null, printable(finding ?? "")),
     help && h("p", null, h("strong", null, common.whyRemedy), help),
-    of && GROUP_CHECKS.includes(check) && row(whyButton({ about: "group", group: of })),
+    group && nextSteps(check, group),
   );
   // A finding is content; the role is for requests that failed.
   element.removeAttribute("role");

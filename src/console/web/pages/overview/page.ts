@@ -2,7 +2,7 @@
 
 import { lagTone } from "../../components/lag";
 import { card, columns, pageHeader, stack, stats } from "../../components/layout";
-import { load } from "../../components/load";
+import { isInUse, load } from "../../components/load";
 import { emptyState } from "../../components/notice";
 import { duration, link, number, percent, rate } from "../../components/values";
 import { common } from "../../lib/common.texts";
@@ -107,15 +107,14 @@ export function overviewPage(page: Page): void {
   const buildTables = overviewTables();
   const tables = stack();
   const details = stack(columns(charts.map((chart) => chart.element)), tables);
-  details.hidden = true;
+  details.classList.add("overview-details");
   const view = load(page, {
     everyMs: REFRESH_MS,
     fetch: overviewFetcher(),
     render(answer) {
-      details.hidden = false;
       history = answer.history;
       draw();
-      rerender(tables, buildTables(answer));
+      if (!tables.hasChildNodes() || !isInUse(tables)) rerender(tables, buildTables(answer));
       return [answer.topicCount === 0 && welcome(), headline(answer)];
     },
   });

@@ -40,7 +40,7 @@ function lastMessage(queues: readonly Queue[]): Child {
 
 function headline(topic: Topic): HTMLElement {
   return stats([
-    { label: t.inRate, value: rate(topic.topicPutTps) },
+    { label: t.inRate, value: rate(topic.topicPutTps), note: common.lastMinute },
     { label: t.messages, value: number(countMessages(topic.queues)) },
     { label: t.lastMessage, value: lastMessage(topic.queues) },
     { label: t.queues, value: number(topic.queues.length) },
