@@ -84,6 +84,7 @@ room(admin
     message/story/derive.c
     message/story/events.c
     message/timers.c
+    message/writable.c
     output.c
     params.c
     outcome.c

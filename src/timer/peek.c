@@ -33,7 +33,7 @@ static bool examine(struct peek_job *job, const struct timer_unit *u)
 {
     struct timers_peek *peek = job->peek;
     if (job->examined++ == TIMERS_PEEK_EXAMINED_MAX) return false;
-    if (peek->has_topic && u->topic_hash != peek->topic_hash) return true;
+    if (peek->has_topic != (u->topic_hash == peek->topic_hash)) return true;
     if (count_units(&peek->units) == TIMERS_PEEK_UNITS_MAX) return false;
     buf_put(&peek->units, u, sizeof *u);
     if (!(u->flags & TIMER_ROLLS)) job->due_in_slots += u->flags & TIMER_DELETES ? -1 : 1;

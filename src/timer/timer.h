@@ -89,7 +89,7 @@ enum { TIMERS_PEEK_EXAMINED_MAX = 20000, TIMERS_PEEK_UNITS_MAX = 2048 };
 struct timers_peek {
     void (*done)(struct timers_peek *peek); /* Runs later, also after timers_close(). */
     int64_t wanted;                         /* It ends with the slot that has so many messages. */
-    bool has_topic;                         /* Only units with `topic_hash` are wanted. */
+    bool has_topic; /* Only units with `topic_hash` are wanted; if false, only the others. */
     int32_t topic_hash;
     struct buf units; /* The result: struct timer_unit, slot by slot, in a slot the newest first. */
     bool is_partial;  /* The wheel has units that were not examined. */

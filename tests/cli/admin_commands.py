@@ -224,7 +224,7 @@ LINES = [
     ("decodeMessageId -i {id}", "commitLogOffset"), ("timer list", "no timers"), ("timer cancel Orders {handle}", "message recalled; it will not be delivered"),
     ("dlq list", "billing"), ("dlq show billing", "DEAD1"), ("dlq resend billing DEAD1", "1 of 1 sent"), ("dlq resend billing --all --yes", "1 of 1 sent"),
     ("message browse Orders --tags red --limit 2 --from beginning", "KEY1"),
-    ("message body Orders KEY1", "a message"), ("message story Orders KEY1", "dead-lettered"),
+    ("message body Orders KEY1", "a message"), ("message story Orders KEY1", "not reached yet"),
     ("message send Orders later --delay-ms 600000", "SEND_OK"), ("timer show", "timer"),
     ("audit list", "UPDATE_AND_CREATE_TOPIC"),
     ("printMsg -t %LMQ%$Chats$room-1 -l Chats", "LITE1"),

@@ -36,7 +36,8 @@ def admin_shows_a_reader_only_the_permitted_messages(folder):
         for group in "mine", "other":
             site.subscribe(group, "Open")
             site.send_back(group, "Open", sent, 2)
-            site.send_back(group, "Open", sent, -1)
+            for _ in range(2):
+                site.send_back(group, "Open", sent, -1)
         site.wait_for_route("%DLQ%other")
         skylark.wait_for("timers", lambda: len(site.json("timer", "show")["messages"]) == 4)
         rights = [(name, ["Get"]) for name in ("Topic:Open", "Group:mine", "Cluster:*")]
@@ -46,7 +47,7 @@ def admin_shows_a_reader_only_the_permitted_messages(folder):
         story = site.json("message", "story", "Open", "M")
         assert {event["group"] for event in story["events"]} == {None, "mine"}, story
         assert not story["complete"]
-        assert len(site.json("dlq", "show", "mine")["deadLetters"]) == 1
+        assert len(site.json("dlq", "show", "mine")["deadLetters"]) == 2
         topics = {row["topic"] for row in site.json("timer", "show")["messages"]}
         assert topics == {"Open", "%RETRY%mine"}, topics
         for line in (
@@ -61,9 +62,11 @@ def admin_shows_a_reader_only_the_permitted_messages(folder):
             "dlq resend mine M",
             "timer show --topic Secret",
             "timer cancel Open Open-later",
-            "audit list",
         ):
             site.refuses("reader", *line.split())
+        refused = site.run("dlq", "resend", "mine", "--all", "--yes")
+        assert refused.stderr.count(b"at offset") == 1 and b"continue" in refused.stdout, refused
+        site.refuses("reader", "audit", "list")
 
         site.user = security.ADMIN
         entries = site.json("audit", "list", "--limit", 1000)["entries"]

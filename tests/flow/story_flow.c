@@ -46,6 +46,8 @@ TEST(story, a_grpc_message_waits_is_delivered_retried_and_consumed)
     expect_story(t, "sent stored waiting", "messages before it: 0");
     receive(t, &q);
     expect_story(t, "sent stored delivered", "now connected: c), and not acknowledged");
+    inspect_run(t, "timer show");
+    team_expect(t, "\"messages\":[]"); /* The pop's checkpoint is not a delayed message. */
     sim_run_for(t->world->sim, INVISIBLE_MS + REVIVED_MS);
     expect_story(t, "sent stored delivered retried waiting", "retry 1 is stored");
     const struct v2_message *m = receive(t, &q);
@@ -111,6 +113,15 @@ TEST(story, each_subscription_class_has_its_own_line)
     team_stop(t);
 }
 
+TEST(story, the_progress_of_a_broadcasting_group_is_unknown)
+{
+    struct team *t = team_start(1, 1, NULL);
+    team_join(t, 0, (struct consumer){"", "T", "*", MODEL_BROADCASTING, "{}", {NULL}});
+    send_message(t, "TAGS=red");
+    expect_story(t, "sent stored unknown", "the group broadcasts");
+    team_stop(t);
+}
+
 TEST(story, a_delay_ends_once_however_often_the_timer_rolls)
 {
     static const char *const settings[] = {"timerRollWindowSlot=10", NULL};
@@ -138,6 +149,7 @@ TEST(story, a_transaction_without_an_outcome_is_discarded)
     m->system_properties->message_id = SLICE("M");
     EXPECT_EQ(world_send(t->world, m)->status->code, V2_CODE_OK);
     expect_story(t, "sent half waiting", "has not ended the transaction");
+    EXPECT(!strstr(t->output, ":0;"));
     sim_run_for(t->world->sim, 30000);
     expect_story(t, "sent half rolled-back", "discarded");
     team_stop(t);

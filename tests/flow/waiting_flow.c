@@ -55,6 +55,7 @@ TEST(waiting, a_cancelled_message_is_not_delivered_although_its_timer_rolls)
     expect_waiting(t, "timer show", "kept", "false");
     sim_run_for(t->world->sim, 60000);
     expect_waiting(t, "message browse T", "kept", "false");
+    team_admin(t, "message body T early", ADMIN_FINE, "x");
     inspect_run(t, "message story T late");
     EXPECT_TEXT(slice_text(inspect_values(t, "event")), "sent delayed cancelled");
     team_stop(t);

@@ -3,6 +3,7 @@
 Each check takes a Site and uses topics and groups of its own.
 """
 
+import gzip
 import json
 import os
 import socket
@@ -137,7 +138,7 @@ def browses_by_time_offset_key_and_id(site):
     assert site.ids("Pages", "--id", sent[4]["msgId"]) == ["P04"]
     assert site.ids("Pages", "--id", "absent") == site.ids("Pages", "--key", "absent") == []
     assert site.ids("Pages", "--tags", "b || c", "--sql", "n > 15") == ["P19", "P17"]
-    site.json("message", "story", "Pages", "P01", "--group", "absent")
+    site.expect_story("Pages", "P01", "stored unknown", "--group", "absent")
     site.json("message", "show", "Pages", "P01", "--no-body")
     assert site.json("dlq", "show", "absent")["deadLetters"] == []
     assert site.state() == before, "looking has changed something"
@@ -153,15 +154,16 @@ def shows_any_body(site):
     site.create("Bodies")
     text = "é".encode() * 200
     bodies = {"TEXT": b"x" + text, "BINARY": bytes(range(256)), "PACKED": text * 1000}
-    bodies["LARGE"] = bytes(range(256)) * (16 << 10)
+    bodies |= {"GZIP": b"of gRPC", "LARGE": bytes(range(256)) * (16 << 10)}
+    packed = {"PACKED": zlib.compress(bodies["PACKED"]), "GZIP": gzip.compress(bodies["GZIP"])}
     for key, body in bodies.items():
-        is_packed = key == "PACKED"
-        site.send("Bodies", key, zlib.compress(body) if is_packed else body, 0, is_packed * COMPRESSED)
+        site.send("Bodies", key, packed.get(key, body), flag=COMPRESSED if key in packed else 0)
     site.send("Bodies", "BROKEN", b"not zlib", flag=COMPRESSED)
     site.wait_for_message("Bodies", "BROKEN")
     rows = site.browse("Bodies", "--from", "beginning")["messages"]
     assert [row["bodySize"] for row in rows] == [*map(len, bodies.values()), None], rows
-    assert [row["preview"] for row in rows] == ["x" + "é" * 127, None, "é" * 128, None, None], rows
+    previews = ["x" + "é" * 127, None, "é" * 128, "of gRPC", None, None]
+    assert [row["preview"] for row in rows] == previews, rows
     for row, body in zip(rows, bodies.values(), strict=False):
         assert site.run("message", "body", "Bodies", row["offsetId"]).stdout == body, row
         copy = site.json("message", "resend", "Bodies", row["msgId"])["sent"][0]["msgId"]
@@ -256,10 +258,10 @@ def tells_of_transactions(site):
     site.create("Payments")
     for key, outcome, events in (
         ("T1", COMMIT, "half committed stored"),
-        ("T2", ROLLBACK, "half half" if site.is_java else "half rolled-back"),
+        ("T2", ROLLBACK, "half unknown" if site.is_java else "half rolled-back"),
     ):
         half = site.send("Payments", key, flag=PREPARED, TRAN_MSG="true", PGROUP="P")
-        site.expect_story("Payments", key, "half half" if site.is_java else "half waiting")
+        site.expect_story("Payments", key, "half unknown" if site.is_java else "half waiting")
         site.refuses("" if site.is_java else "not committed", "message", "resend", "Payments", key)
         fields = {"producerGroup": "P", "commitOrRollback": outcome, "msgId": key}
         fields |= {"commitLogOffset": log_offset(half), "tranStateTableOffset": half["queueOffset"]}
@@ -290,6 +292,8 @@ def tells_of_delays_and_cancels_one(site):
     site.json("timer", "cancel", "Later", timer)
     site.expect_story("Later", timer, "delayed cancelled")
     skylark.wait_for("the recall", lambda: waiting() == [level])
+    site.refuses("already recalled", "timer", "cancel", "Later", timer)
+    assert site.run("message", "body", "Later", timer).stdout == b"x"
 
 
 def pages_and_resends_dead_letters(site):
@@ -313,6 +317,10 @@ def pages_and_resends_dead_letters(site):
     skylark.wait_for("the copies", lambda: copies() == "1301234")
     site.refuses("no such dead letter", "dlq", "resend", "failing", "absent")
     site.refuses("--rate", "dlq", "resend", "failing", "D1", "--rate", 0)
+    site.create("Again", 1, "-p", 4)
+    skylark.wait_for("the route", lambda: b"R--" in site.run("topicRoute", "-t", "Again").stdout)
+    for line in "dlq resend failing --all --yes", "message resend Again D1", "message send Again x":
+        site.refuses("no writable queue", *line.split())
 
 
 CHECKS = [

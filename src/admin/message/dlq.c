@@ -40,9 +40,10 @@ const struct command dlq_commands[] = {
      .summary = "Resend dead letters to their original topics.",
      .help = "Resend a consumer group's dead letters to their original topics as new\n"
              "messages, which every group subscribed to the topic receives. They also stay\n"
-             "in the dead-letter queue. If a broker stops responding, or after 100 rejected\n"
-             "sends, the command stops and prints the offset to continue from. It takes up to\n"
-             "1,000 ids. With --rate, --timeout applies to each batch, not to the whole.\n\n"
+             "in the dead-letter queue. If a broker stops responding, a topic may not be\n"
+             "written, or after 100 rejected sends, the command stops and prints the offset\n"
+             "to continue from. It takes up to 1,000 ids. With --rate, --timeout applies to\n"
+             "each batch, not to the whole.\n\n"
              "Example:\n"
              "  skylark admin dlq resend billing --all\n"},
     {.name = NULL},

@@ -1,6 +1,8 @@
 /* letters_resend.c: sends dead letters to their original topics, in batches at the chosen rate. */
 #include "admin/message/letters.h"
 
+#include "admin/message/writable.h"
+
 enum { BATCH_MAX = 32, BATCHES_PER_SECOND = 10, CATCH_UP_US = 100000 };
 
 static const struct column resent_columns[] = {
@@ -49,20 +51,6 @@ static const struct topic_route *find_route(const struct letters *l, struct slic
     return NULL;
 }
 
-/* A letter stays on its broker, unless only others have its topic. */
-static struct admin_broker choose_broker(const struct letters *l, const struct found *f)
-{
-    const struct topic_route *route = find_route(l, message_origin_topic(&f->message));
-    struct admin_broker chosen = f->broker;
-    for (size_t i = 0; route && i < route->brokers.count; i++) {
-        struct slice name = route->brokers.items[i].name;
-        struct slice address = route_master_named(route->brokers.items, route->brokers.count, name);
-        if (slice_eq(name, f->broker.name)) return f->broker;
-        if (address.p) chosen = (struct admin_broker){.name = name, .address = address};
-    }
-    return chosen;
-}
-
 static void take_route(struct job *j)
 {
     struct letters *l = j->state;
@@ -86,7 +74,7 @@ static bool ask_route(struct job *j, const struct letters *l)
 
 /* --- sending --- */
 
-/* It is not known whether the letter was taken, so the rest of its queue begins with it. */
+/* Gives up the queue. Its rest begins with this letter, which may not have been taken. */
 static void stop_at(struct span *span, const struct found *f)
 {
     span->is_failed = true;
@@ -115,7 +103,9 @@ static void take_results(struct job *j)
     for (size_t i = 0; i < j->replies.list.count; i++) {
         const struct reply *r = j->replies.list.items[i];
         const struct found *f = r->tag;
-        if (r->silent) stop_at(l->span, f);
+        bool is_repeated = l->span->is_failed && reply_is_refusal(r);
+        if (r->silent || reply_is_refusal(r)) stop_at(l->span, f);
+        if (is_repeated) continue;
         if (r->code) {
             job_note_failure(j, r,
                              job_text(j, "the dead letter at offset %lld: %.*s",
@@ -132,19 +122,34 @@ static void take_results(struct job *j)
     pace_batch(j);
 }
 
+/* A letter stays on its broker, unless only others take messages for its topic. */
 static void send_letter(struct job *j, const struct letters *l, const struct found *f)
 {
     struct slice topic = message_origin_topic(&f->message);
-    struct admin_broker broker = choose_broker(l, f);
-    if (topic.n && !(f->message.sys_flag & SYS_FLAG_INNER_BATCH)) {
-        message_ask_resend(j, &broker, f, topic, f);
+    const struct topic_route *route = find_route(l, topic);
+    const struct reply from = {.broker = f->broker};
+    struct admin_broker broker = f->broker;
+    if (!topic.n || (f->message.sys_flag & SYS_FLAG_INNER_BATCH)) {
+        job_note_failure(j, &from,
+                         job_text(j,
+                                  "%.*s cannot be resent by this command: it is a batch, or its "
+                                  "original topic is unknown",
+                                  SLICE_ARG(message_key_of(j, &f->message))));
         return;
     }
-    job_note_failure(j, &(struct reply){.broker = f->broker},
-                     job_text(j,
-                              "%.*s cannot be resent by this command: it is a batch, or its "
-                              "original topic is unknown",
-                              SLICE_ARG(message_key_of(j, &f->message))));
+    err_t e = route ? writable_choose(route, topic, &broker) : NULL;
+    if (e) {
+        job_note_failure(j, &from, job_copy(j, slice_text(err_text(e))));
+        stop_at(l->span, f);
+        err_free(e);
+    } else {
+        message_ask_resend(j, &broker, f, topic, f);
+    }
+}
+
+static bool has_unsent(const struct letters *l)
+{
+    return l->next_letter < l->found.list.count && !l->span->is_failed;
 }
 
 static void send_batch(struct job *j)
@@ -152,7 +157,7 @@ static void send_batch(struct job *j)
     struct letters *l = j->state;
     int32_t count = 0;
     if (l->rate) admin_restart_deadline(j->admin);
-    for (; count < letters_batch_size(l) && l->next_letter < l->found.list.count; count++)
+    for (; count < letters_batch_size(l) && has_unsent(l); count++)
         send_letter(j, l, &l->found.list.items[l->next_letter++]);
     l->wanted += count;
     if (l->rate) l->next_send_us += (int64_t)count * 1000000 / l->rate;
@@ -175,7 +180,7 @@ static void pace_batch(struct job *j)
 {
     struct letters *l = j->state;
     int64_t now_us = job_mono_ms(j) * 1000;
-    if (l->next_letter == l->found.list.count || l->span->is_failed) {
+    if (!has_unsent(l)) {
         end_round(j, l);
     } else if (l->next_send_us > now_us) {
         job_pause(j, (l->next_send_us - now_us + 999) / 1000, send_batch);

@@ -25,6 +25,7 @@ struct locating {
     struct addr host;
     int64_t log_offset;
     enum step step;
+    int64_t held_end; /* A recall marker has its message's key; the message is before it. */
     const struct reply *failure;
     message_located *done;
 };
@@ -80,8 +81,10 @@ static void ask_newest_copy(struct job *j, const struct reply *r, struct locatin
     struct why why;
     int64_t newest = -1;
     if (!job_read(j, r, &why_bean, &why)) return;
-    for (size_t i = 0; i < why.copies.count; i++)
-        if (why.copies.items[i].log_offset > newest) newest = why.copies.items[i].log_offset;
+    for (size_t i = 0; i < why.copies.count; i++) {
+        int64_t at = why.copies.items[i].log_offset;
+        if (at > newest && at < l->held_end) newest = at;
+    }
     if (newest >= 0) message_ask_view(j, &r->broker, l->topic, newest, l);
 }
 
@@ -101,9 +104,9 @@ static bool is_wanted(const struct locating *l, const struct message *m)
 }
 
 /* Returns the oldest record in the first reply that has one, or NULL. */
-static const struct found *choose_record(struct job *j, struct locating *l)
+static struct found *choose_record(struct job *j, struct locating *l)
 {
-    const struct found *chosen = NULL;
+    struct found *chosen = NULL;
     for (size_t i = 0; i < j->replies.list.count; i++) {
         const struct reply *r = j->replies.list.items[i];
         struct founds all = {0};
@@ -114,7 +117,7 @@ static const struct found *choose_record(struct job *j, struct locating *l)
             continue;
         }
         messages_append(j, &r->broker, r->body, &all);
-        for (const struct found *f = all.list.items; all.list.count--; f++)
+        for (struct found *f = all.list.items; all.list.count--; f++)
             if (is_wanted(l, &f->message) &&
                 (!chosen || f->message.log_offset < chosen->message.log_offset))
                 chosen = f;
@@ -157,12 +160,20 @@ static void take_replies(struct job *j)
 {
     struct locating *l = (struct locating *)j->replies.list.items[0]->tag;
     job_keep(j); /* Records that fill the arena must leave room for the result. */
-    const struct found *f = choose_record(j, l);
+    struct found *f = choose_record(j, l);
     if (!f) {
         l->step++;
         ask_next(j, l);
         return;
     }
+    if (l->step == STEP_VIEW_COPY && copy_is_recall(&f->message) &&
+        f->message.log_offset < l->held_end) {
+        l->held_end = f->message.log_offset;
+        l->step = STEP_HELD_COPY;
+        ask_next(j, l);
+        return;
+    }
+    f->is_recalled = l->held_end < INT64_MAX;
     if (l->failure) job_good(j, l->failure);
     l->done(j, l->inner_number ? choose_inner(j, f, l->inner_number) : f);
 }
@@ -171,7 +182,7 @@ void message_locate(struct job *j, struct slice topic, struct slice id, message_
 {
     struct locating *l = job_take(j, sizeof *l);
     struct slice number = id;
-    *l = (struct locating){.topic = topic, .id = id, .record_id = id, .done = done};
+    *l = (struct locating){.topic = topic, .id = id, .record_id = id, .held_end = INT64_MAX, .done = done};
     slice_split(&number, '-', &l->record_id);
     err_t e = offset_id_parse(l->record_id, &l->host, &l->log_offset);
     bool is_inner = slice_to_i32(number, &l->inner_number) && l->inner_number > 0;

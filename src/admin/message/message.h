@@ -11,6 +11,7 @@ struct found {
     struct message message;         /* borrows from the answer's body */
     int64_t body_bytes;             /* of the whole body, of which `message` may have the beginning alone */
     int32_t inner_number;           /* In a batch that is one record, from 1; else 0. */
+    bool is_recalled;               /* message_locate() has met the marker that recalls it. */
     struct slice wrong;             /* why it could not be opened; p NULL: nothing is */
 };
 

@@ -181,6 +181,10 @@ static void take_located(struct job *j, const struct found *f)
             "HANDLE must be the id of a waiting message of the topic, or the recallHandle returned to its producer"));
         return;
     }
+    if (f->is_recalled) {
+        job_fail(j, err_new(ERR_REFUSED, "the message was already recalled"));
+        return;
+    }
     enum copy_place place = copy_place_of(f->message.topic, h->topic);
     struct slice key = message_property(&f->message, "UNIQ_KEY");
     if (place != COPY_WHEEL || !key.n || copy_is_recall(&f->message)) {

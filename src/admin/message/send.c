@@ -1,5 +1,6 @@
 /* Messages are sent: sendMessage, message send, message resend, dlq resend. */
 #include "admin/message/message.h"
+#include "admin/message/writable.h"
 #include "admin/topic/logical.h"
 
 #include "codec/bytes/compress.h"
@@ -142,11 +143,13 @@ static void ask_send(struct job *j)
             "brokers",
                     SLICE_ARG(s.topic),
                     SLICE_ARG(job_param(j, "broker")));
+    struct admin_broker chosen = b ? *b : (struct admin_broker){0};
+    if (!e && !param_has(j->params, "broker")) e = writable_choose(&j->route, s.topic, &chosen);
     if (e) {
         job_fail(j, e);
         return;
     }
-    *key = message_ask_send(j, b, &s, NULL);
+    *key = message_ask_send(j, &chosen, &s, NULL);
     j->state = key;
     job_wait(j, on_sent);
 }
@@ -241,7 +244,13 @@ static void on_found(struct job *j, const struct found *f)
             "name one of its messages"));
         return;
     }
-    *key = message_ask_resend(j, &f->broker, f, topic, NULL);
+    struct admin_broker chosen = f->broker;
+    err_t e = writable_choose(&j->route, topic, &chosen);
+    if (e) {
+        job_fail(j, e);
+        return;
+    }
+    *key = message_ask_resend(j, &chosen, f, topic, NULL);
     j->state = key;
     job_wait(j, on_sent);
 }

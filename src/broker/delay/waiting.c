@@ -273,6 +273,14 @@ static err_t check_request(const struct broker *b, const struct waiting_messages
     return err_new(ERR_BUSY, "too many listings of delayed messages are in progress; retry later");
 }
 
+/* The checkpoints of pops wait in the wheel too, and would crowd out the users' messages. */
+static int32_t revive_hash(struct broker *b)
+{
+    buf_clear(&b->scratch);
+    buf_printf(&b->scratch, "rmq_sys_REVIVE_LOG_%.*s", SLICE_ARG(b->cluster));
+    return java_hash(buf_slice(&b->scratch));
+}
+
 static struct listing *new_listing(struct broker *b, struct call *call,
                                    const struct waiting_messages_header *h)
 {
@@ -284,7 +292,7 @@ static struct listing *new_listing(struct broker *b, struct call *call,
     l->peek = (struct timers_peek){.done = take_peeked,
                                    .wanted = h->max_num,
                                    .has_topic = h->topic.n > 0,
-                                   .topic_hash = java_hash(h->topic)};
+                                   .topic_hash = h->topic.n ? java_hash(h->topic) : revive_hash(b)};
     l->disk.go_on = resume_after_disk;
     l->next_turn.deliver = resume_in_turn;
     l->arena = ARENA_EMPTY;

@@ -290,6 +290,9 @@ static void take_found(void *ctx, struct store_found *found)
             add_copy(s, s->searches.items[s->next_search].group, found->record[i].bytes);
         pin_release(&found->record[i]);
     }
+    /* The index may lack the committed copy, without which an ended transaction was rolled back. */
+    if (found->incomplete && s->facts.transaction == STORY_ENDED)
+        s->facts.transaction = STORY_TRANSACTION_UNKNOWN;
     s->facts.is_partial |= found->incomplete || found->count == FIND_MAX;
     s->next_search++;
     if (is_abandoned) {
@@ -338,10 +341,11 @@ void handle_message_story(struct broker *b, struct call *call)
     s->texts = ANSWER_EMPTY;
     s->facts.transaction = STORY_TRANSACTION_UNKNOWN;
     s->facts.is_partial = !b->cfg->store.index;
-    if (h.consumer_group.n) {
-        add_group(s, h.consumer_group);
-    } else {
+    if (!h.consumer_group.n) {
         add_groups_of_topic(s);
+    } else if (groups_find(b->groups, h.consumer_group) ||
+               members_consumers(&b->members, h.consumer_group)) {
+        add_group(s, h.consumer_group);
     }
     plan_searches(s);
     search_next(s);

@@ -78,20 +78,23 @@ static bool more_room(struct buf *out, size_t start, size_t limit, size_t *room)
     return true;
 }
 
+/* gRPC producers use gzip, which is stored under the flag of zlib. */
 static err_t read_zlib(struct slice body, size_t limit, struct buf *out)
 {
+    bool is_gzip = slice_starts(body, SLICE("\x1f\x8b"));
     struct libdeflate_decompressor *d = libdeflate_alloc_decompressor();
     if (!d) return err_new(ERR_OUT_OF_MEMORY, NULL);
     enum libdeflate_result result = LIBDEFLATE_INSUFFICIENT_SPACE;
     size_t room = FIRST_GUESS_BYTES < limit ? FIRST_GUESS_BYTES : limit, n = 0;
     for (;; room = room < limit / 2 ? room * 2 : limit) {
         buf_reserve(out, room);
-        result = libdeflate_zlib_decompress(d, body.p, body.n, out->p + out->n, room, &n);
+        result = is_gzip ? libdeflate_gzip_decompress(d, body.p, body.n, out->p + out->n, room, &n)
+                         : libdeflate_zlib_decompress(d, body.p, body.n, out->p + out->n, room, &n);
         if (result != LIBDEFLATE_INSUFFICIENT_SPACE || room == limit) break;
     }
     libdeflate_free_decompressor(d);
     if (result == LIBDEFLATE_INSUFFICIENT_SPACE) return too_long(limit);
-    if (result != LIBDEFLATE_SUCCESS) return broken("zlib");
+    if (result != LIBDEFLATE_SUCCESS) return broken(is_gzip ? "gzip" : "zlib");
     out->n += n;
     return NULL;
 }

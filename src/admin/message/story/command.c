@@ -149,8 +149,8 @@ const struct command message_story_commands[] = {
      .help = "Show what the brokers know about a message, oldest event first: its transaction,\n"
              "its delay, and for each consumer group the filter, the delivery, each retry and\n"
              "the dead letter. ID is a msgId or an offsetId. Brokers do not record when a\n"
-             "message was pulled or consumed, so these events have no time. \"complete\" is\n"
-             "false if groups or copies were left out.\n\n"
+             "message was pulled or consumed, so these events have no time. A filter is the\n"
+             "group's present one. \"complete\" is false if groups or copies were left out.\n\n"
              "Example:\n"
              "  skylark admin message story Orders 7F0000010A1B2C3D4E5F000000000001\n"},
     {.name = NULL},

@@ -73,6 +73,13 @@ static struct slice describe_position(struct job *j, const struct found *f)
                     SLICE_ARG(f->broker.name.p ? f->broker.name : f->broker.address));
 }
 
+/* A proxy passes on no port. */
+static struct slice describe_sender(struct job *j, const struct addr *host)
+{
+    char text[ADDR_TEXT_MAX];
+    return host->port ? addr_text_of(j, host) : job_text(j, "%s", addr_format_ip(host, text));
+}
+
 /* --- the way into the topic --- */
 
 static void tell_half(struct timeline *t, const struct copy *copy, enum copy_place place)
@@ -124,7 +131,7 @@ static void tell_pending(struct timeline *t)
     } else if (state == STORY_ENDED) {
         add_event(t, "rolled-back", 0, all, SLICE("the transaction ended without a commit"));
     } else {
-        add_event(t, "half", 0, all,
+        add_event(t, "unknown", 0, all,
                   SLICE("no commit was found: the transaction is open or was rolled back"));
     }
 }
@@ -213,7 +220,10 @@ static struct event describe_offsets(struct job *j, const struct story_reader *r
         e.name = "delivered";
         e.detail = r->is_broadcasting ? SLICE("pulled by a broadcasting consumer")
                                       : SLICE("pulled by a consumer, and not committed");
-    } else if (r->is_broadcasting || committed < 0 || r->queue_offset < 0) {
+    } else if (r->is_broadcasting) {
+        e.name = "unknown";
+        e.detail = SLICE("the group broadcasts, so its consumers keep their own offsets");
+    } else if (committed < 0 || r->queue_offset < 0) {
         e.detail = SLICE("the broker has no consumer offset of the group in this queue");
     } else {
         e.detail = job_text(j, "not reached yet; messages before it: %lld",
@@ -285,7 +295,7 @@ static void tell_copies(struct timeline *t)
         if (copy == s->copies.items && !copy->group.p && !copy_is_recall(m))
             add_event(t, "sent", m->born_ms, copy->group,
                       job_text(t->job, "from %.*s; the time is the sender's",
-                               SLICE_ARG(addr_text_of(t->job, &m->born_host))));
+                               SLICE_ARG(describe_sender(t->job, &m->born_host))));
         if (copy->group.p) {
             tell_group_copy(t, copy, place);
         } else if (place <= COPY_DISCARDED) {
@@ -328,6 +338,9 @@ void story_report(struct job *j)
     tell_pending(&t);
     for (size_t i = 0; i < s->readers.count; i++)
         tell_reader(&t, &s->readers.items[i]);
+    if (s->group.p && !s->readers.count && filtered_message(s))
+        add_event(&t, "unknown", 0, s->group,
+                  SLICE("the broker does not know the group as a consumer of this message"));
     if (t.events.count) qsort(t.events.items, t.events.count, sizeof *t.events.items, by_order);
     outcome_text(&j->outcome, SLICE("topic"), s->topic);
     outcome_text(&j->outcome, SLICE("msgId"), s->key);

@@ -133,6 +133,7 @@ export const eventNames: Partial<Record<string, string>> = texts(
     consumed: "Consumed",
     retried: "Retried",
     "dead-lettered": "Dead-lettered",
+    unknown: "Unknown",
   },
   {
     sent: "已发送",
@@ -149,5 +150,6 @@ export const eventNames: Partial<Record<string, string>> = texts(
     consumed: "已消费",
     retried: "消费重试",
     "dead-lettered": "进入死信队列",
+    unknown: "未知",
   },
 );
