@@ -133,8 +133,8 @@ test("tells_each_kind_of_story", async (t) => {
     [`Emails/${ids.deadLetter}`, "Story in mailer", ["Retried", "Dead-lettered"]],
     [`Reminders/${ids.due}`, "Story", ["Sent", "Delayed", "Due"]],
     [`Reminders/${ids.delayed}`, "Story", ["Sent", "Delayed"]],
-    [`Payments/${ids.committed}`, "Story", ["Half message stored", "Committed"]],
-    [`Payments/${ids.rolledBack}`, "Story", ["Half message stored", "Rolled back"]],
+    [`Payments/${ids.committed}`, "Story", ["Half message", "Committed"]],
+    [`Payments/${ids.rolledBack}`, "Story", ["Half message", "Rolled back"]],
   ];
   for (const [message, list, wanted] of stories) {
     await tab.goto(`/messages/${message}`);

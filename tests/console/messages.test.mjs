@@ -137,7 +137,7 @@ test("the_live_tail_filters_pauses_and_keeps_200_rows", async (t) => {
   await tab.button("Pause").click();
   await tab.sees("Paused");
   await send("three");
-  for (const _ of range(3)) {
+  for (let second = 0; second < 3; second++) {
     await tab.page.clock.runFor(1000);
     await tab.settle();
   }

@@ -10,7 +10,7 @@ import { suggestField } from "../components/suggest";
 import { type Column, table, tableState } from "../components/table";
 import { tabs } from "../components/tabs";
 import { toast } from "../components/toast";
-import { link, muted, time, topicLink } from "../components/values";
+import { link, muted, time } from "../components/values";
 import { api } from "../lib/api";
 import { common } from "../lib/common.texts";
 import { type Child, h } from "../lib/dom";
@@ -19,7 +19,7 @@ import type { Page } from "../lib/router";
 import { ifWritable, session } from "../lib/session";
 import { path, withQuery } from "../lib/url";
 import { t } from "./delayed.texts";
-import { expanderColumn, idLink, labelColumns, type Listed, messageUrl } from "./message/preview";
+import { expanderColumn, idLink, labelColumns, type Listed, messageUrl, topicCell } from "./message/preview";
 import { t as names } from "./message/texts";
 
 const MAX_LISTED = 500;
@@ -67,7 +67,7 @@ function delayedColumns(page: Page, refresh: () => void): Column<Delayed>[] {
   return [
     expanderColumn<Delayed>(page, (row) => [row.topic, row.msgId]),
     { label: names.id, cell: (row) => idLink(messageUrl(row.topic, row.msgId), row.msgId) },
-    { label: common.topic, key: "topic", optional: true, cell: (row) => topicLink(row.topic) },
+    { label: common.topic, key: "topic", optional: true, cell: (row) => topicCell(row.topic) },
     { label: t.due, key: "dueTimestamp", cell: due },
     ...labelColumns,
     { label: t.kind, optional: true, cell: (row) => t[row.kind] },

@@ -6,7 +6,7 @@ import { formDialog } from "../components/form";
 import { pageHeader, row } from "../components/layout";
 import { pagedTable } from "../components/paged-table";
 import { toast } from "../components/toast";
-import { age, topicLink } from "../components/values";
+import { age } from "../components/values";
 import { whyButton } from "../components/why";
 import { api } from "../lib/api";
 import { common } from "../lib/common.texts";
@@ -14,7 +14,7 @@ import { h } from "../lib/dom";
 import type { Page } from "../lib/router";
 import { ifWritable } from "../lib/session";
 import { path, withQuery } from "../lib/url";
-import { idLink, messageUrl } from "./message/preview";
+import { idLink, messageUrl, topicCell } from "./message/preview";
 import { t as names } from "./message/texts";
 import { t } from "./transactions.texts";
 
@@ -63,7 +63,7 @@ export function transactionsPage(page: Page): void {
     everyMs: REFRESH_MS,
     columns: [
       { label: names.id, cell: (open) => idLink(messageUrl(open.topic, idOf(open)), idOf(open)) },
-      { label: common.topic, key: "topic", cell: (open) => topicLink(open.topic) },
+      { label: common.topic, key: "topic", cell: (open) => topicCell(open.topic) },
       { label: t.producerGroup, key: "producerGroup", optional: true, cell: producer },
       { label: common.broker, key: "brokerName", optional: true },
       { label: t.begun, key: "bornTimestamp", cell: (open) => age(open.bornTimestamp) },

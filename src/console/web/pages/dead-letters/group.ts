@@ -9,7 +9,7 @@ import { emptyState } from "../../components/notice";
 import { Stepper } from "../../components/stepper";
 import { type Column, grid } from "../../components/table";
 import { toastError } from "../../components/toast";
-import { muted, number, time, topicLink, unknown } from "../../components/values";
+import { muted, number, time, unknown } from "../../components/values";
 import { whyButton } from "../../components/why";
 import { api } from "../../lib/api";
 import { common } from "../../lib/common.texts";
@@ -77,7 +77,7 @@ class Selection {
 function letterColumns(page: Page, group: string, letters: Letter[]): Column<Letter>[] {
   const topic = DLQ_PREFIX + group;
   const id = (row: Letter) => preview.idLink(preview.messageUrl(topic, row.offsetId), row.msgId);
-  const origin = ({ originTopic }: Letter) => (originTopic ? topicLink(originTopic) : unknown());
+  const origin = ({ originTopic }: Letter) => (originTopic ? preview.topicCell(originTopic) : unknown());
   const why = ({ originTopic, msgId }: Letter) =>
     whyButton({ about: "message", topic: originTopic ?? topic, id: msgId, group });
   const reason = { label: t.reason, optional: true, cell: (row: Letter) => excerpt(row.reason) };
@@ -87,7 +87,7 @@ function letterColumns(page: Page, group: string, letters: Letter[]): Column<Let
     { label: t.origin, optional: true, cell: origin },
     { label: t.died, optional: true, cell: (row) => time(row.storeTimestamp) },
     ...preview.labelColumns,
-    ...(letters.some((letter) => letter.reason) ? [reason] : []),
+    ...(new Set(letters.map((letter) => letter.reason)).size > 1 ? [reason] : []),
     { label: names.retries, numeric: true, optional: true, cell: (r) => number(r.reconsumeTimes) },
     { label: common.actions, actions: true, cell: why },
   ];

@@ -30,6 +30,10 @@ export function idLink(href: string, id: string): HTMLElement {
   return element;
 }
 
+export function topicCell(topic: string): HTMLElement {
+  return link(path`/topics/${topic}`, excerpt(topic));
+}
+
 /** `locate` gives the topic and the id by which a row's body is fetched. */
 export function expanderColumn<Row extends Listed>(
   page: Page,

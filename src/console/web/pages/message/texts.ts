@@ -124,7 +124,7 @@ export const eventNames: Partial<Record<string, string>> = texts(
     delayed: "Delayed",
     due: "Due",
     cancelled: "Cancelled",
-    half: "Half message stored",
+    half: "Half message",
     committed: "Committed",
     "rolled-back": "Rolled back",
     waiting: "Waiting",
