@@ -133,6 +133,7 @@ room(admin
     run_test.c
     security_test.c
     session_fixture.c
+    summary/summary_test.c
     watch_test.c
   USES os codec rpc filter auth
   LIBS compress

@@ -7,6 +7,7 @@ struct description {
     struct replies configs; /* for each of job->brokers, whether it has the group */
     struct replies connections;
     struct replies progress;
+    bool may_not_list; /* Some broker has not said whether it has the group. */
 };
 
 static const struct column member_columns[] = {
@@ -171,9 +172,14 @@ static void take_configs(struct job *job)
     const struct description *description = job->state;
     bool found = group_outcome_configs(job);
     if (!found && !job->replies.list.count) job->replies = description->configs;
-    if (!found) {
+    if (!found && !description->may_not_list) {
         group_fail_unknown(job);
         return;
+    }
+    if (!found) {
+        outcome_line(&job->outcome, "the settings are left out: on this kind of broker, reading "
+                                    "them needs the right List on all groups");
+        outcome_text(&job->outcome, SLICE("groupName"), group_name(job));
     }
     /* A broker that has failed is reported once, and is not asked again. */
     size_t kept = 0;
@@ -194,9 +200,8 @@ static void take_lists(struct job *job)
     for (size_t i = 0; i < job->replies.list.count; i++) {
         struct reply *reply = job->replies.list.items[i];
         *(struct reply **)reply->tag = reply;
-        if (reply_is_refusal(reply)) {
-            reply->code = ERR_NONE; /* A user without List has no other way to find out. */
-        } else if (!reply->code && !group_find_config(job, reply)) {
+        description->may_not_list |= reply_is_refusal(reply);
+        if (reply_is_refusal(reply) || (!reply->code && !group_find_config(job, reply))) {
             reply->code = ERR_GROUP_NOT_FOUND;
         }
     }
