@@ -18,11 +18,13 @@ static const struct {
     {"401", "Unauthorized", "The credentials are missing or wrong."},
     {"403", "Forbidden", "The user lacks a permission, or the request comes from another site."},
     {"404", "NotFound", "Something that the request names does not exist."},
+    {"408", "RequestTimeout", "The request arrived too slowly."},
     {"409", "Conflict", "The request is well-formed, but the command or a broker refuses it.",
      true},
     {"413", "TooLarge", "The request is too large."},
     {"415", "UnsupportedMediaType", "The body is not application/json."},
     {"429", "TooManyRequests", "Too many calls, operations or logins are under way."},
+    {"431", "HeadTooLarge", "The URL and the header fields together exceed 32 KiB."},
     {"501", "NotSupported", "The brokers lack this feature.", true},
     {"502", "BadAnswer", "A server's answer cannot be read."},
     {"503", "Unavailable", "The cluster cannot be reached, or is busy."},
@@ -133,6 +135,7 @@ static void put_response_shape(const struct api_route *route, struct buf *out)
     case API_BACKGROUND:
     case API_OPERATION_SHOW:
     case API_OPERATION_CANCEL:
+    case API_OPERATION_DELETE:
         buf_put_text(out, "operation:{");
         put_operation_shape(out);
         buf_put_text(out, "}! command!");

@@ -256,9 +256,10 @@ void api_operations_serve(struct api_operations *operations, struct http_call *c
         struct operation *op = LIST_OWNER(node, struct operation, node);
         if (strcmp(op->user, user) != 0) continue;
         if (!slice_eq(slice_text(op->id), api_input_value(input, "id"))) continue;
-        if (input->route->kind == API_OPERATION_CANCEL && op->state == RUNNING)
+        if (input->route->kind != API_OPERATION_SHOW && op->state == RUNNING)
             end_run(op, CANCELLED);
         send_operation(op, call, 200);
+        if (input->route->kind == API_OPERATION_DELETE) free_operation(op);
         return;
     }
     api_reply_error(call, 404, "NOT_FOUND", "you have no operation with this id");

@@ -29,7 +29,7 @@ void api_operations_done(struct api_operations *operations);
 void api_operations_start(struct api_operations *operations, struct http_call *call,
                           const struct api_input *input, struct admin_run_request *run,
                           struct slice command);
-/* Answers a request to list, show or cancel operations. */
+/* Answers a request to list, show, cancel or delete operations. */
 void api_operations_serve(struct api_operations *operations, struct http_call *call,
                           const struct api_input *input, const char *user);
 

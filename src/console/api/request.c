@@ -5,6 +5,8 @@
 #include "console/api/value.h"
 
 #include <ctype.h>
+#include <inttypes.h>
+#include <stdlib.h>
 #include <strings.h>
 
 enum { QUOTED_MAX_BYTES = 64 };
@@ -173,6 +175,20 @@ static err_t read_query(struct api_input *in, struct slice query)
 
 /* --- The body --- */
 
+/* JSON Schema counts 4.0 and 4e3 as integers. Returns other numbers as they are. */
+static struct slice as_integer(struct api_input *in, struct slice number)
+{
+    enum { DIGITS_MAX = 24 };
+    char *text = must_dup(number), *end;
+    double value = strtod(text, &end);
+    bool is_exact = !*end && value >= -0x1p53 && value <= 0x1p53 && value == (double)(int64_t)value;
+    free(text);
+    if (!is_exact) return number;
+    char *digits = arena_take(&in->arena, DIGITS_MAX);
+    snprintf(digits, DIGITS_MAX, "%" PRId64, (int64_t)value);
+    return slice_text(digits);
+}
+
 static err_t read_json_value(struct api_input *in, const struct api_param *param, struct json *json)
 {
     enum json_type type = JSON_TEXT;
@@ -186,7 +202,8 @@ static err_t read_json_value(struct api_input *in, const struct api_param *param
     }
     if (json_peek(json) != type) return err_new(ERR_USAGE, "%s must be %s", param->name, type_name);
     struct slice value = json_text(json);
-    return json_ok(json) ? add_value(in, param, value) : NULL;
+    if (!json_ok(json)) return NULL;
+    return add_value(in, param, type == JSON_NUMBER ? as_integer(in, value) : value);
 }
 
 static err_t read_json_array(struct api_input *in, const struct api_param *param, struct json *json)

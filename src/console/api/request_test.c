@@ -13,6 +13,16 @@ TEST(api_request, decodes_the_path_after_splitting_it_and_plus_only_in_the_query
     api_input_done(&in);
 }
 
+TEST(api_request, an_integer_may_be_written_with_a_fraction_or_an_exponent)
+{
+    const char *body = "{\"queues\":4.0,\"readQueueNums\":1.6e1}";
+    struct api_input in;
+    EXPECT_OK(read_request("PATCH", V1 "/topics/t", body, &in));
+    EXPECT_TEXT(api_input_value(&in, "queues"), "4");
+    EXPECT_TEXT(api_input_value(&in, "readQueueNums"), "16");
+    api_input_done(&in);
+}
+
 TEST(api_request, refuses_with_the_status_and_the_reason)
 {
     static const struct {
@@ -47,6 +57,7 @@ TEST(api_request, refuses_with_the_status_and_the_reason)
         {"POST", V1 "/topics", "{\"topic\":1}", 400, "a string"},
         {"POST", V1 "/topics", "{\"topic\":\"t\",\"queues\":\"1\"}", 400, "an integer"},
         {"POST", V1 "/topics", "{\"topic\":\"t\",\"queues\":1.5}", 400, "an integer"},
+        {"POST", V1 "/topics", "{\"topic\":\"t\",\"queues\":1e999}", 400, "an integer"},
         {"POST", V1 "/topics", "{\"topic\":\"t\",\"order\":null}", 400, "true or false"},
         {"POST", V1 "/users", "{\"username\":\"u\",\"passwordFile\":\"f\"}", 400, "unknown member"},
         {"PATCH", V1 "/topics/t", "{}", 400, "nothing to change"},

@@ -48,6 +48,7 @@ enum api_kind {
     API_OPERATION_LIST,
     API_OPERATION_SHOW,
     API_OPERATION_CANCEL,
+    API_OPERATION_DELETE,
     API_OPENAPI,
     API_SESSION, /* Answered before api_serve(); the row only documents it. */
 };

@@ -27,7 +27,7 @@ const struct api_route api_message_routes[] = {
                    {"queue", API_QUEUE_RULE}, {"brokerName", .max = 255},
                    {"offset", API_OFFSET_RULE}, {"key", API_TEXT}, {"id", .max = 255},
                    {"tags", API_TEXT}, {"sql", API_TEXT, .max = 4096}, {"limit", API_RANGE(1, 500)},
-                   {"cursor", .pattern = "^[A-Za-z0-9_-]+$", .max = 32768}),
+                   {"cursor", .pattern = "^[A-Za-z0-9_-]+$", .max = 24576}),
         "messages:[msgId offsetId brokerName queueId:int! queueOffset:int! storeTimestamp:time "
         "bornTimestamp:time tags keys bodySize:int preview]! cursor olderCursor scanned:int "
         "more:bool",

@@ -21,12 +21,20 @@ const struct api_route api_own_routes[] = {
         .kind = API_OPERATION_SHOW,
     },
     {
-        "DELETE",
-        "/operations/{id}",
+        "POST",
+        "/operations/{id}/cancel",
         "cancelOperation",
         .params = API_PARAMS(OPERATION_ID),
         .summary = "Cancel an operation. Work that it has done is not undone.",
         .kind = API_OPERATION_CANCEL,
+    },
+    {
+        "DELETE",
+        "/operations/{id}",
+        "deleteOperation",
+        .params = API_PARAMS(OPERATION_ID),
+        .summary = "Cancel an operation if it is running, and remove it from the list.",
+        .kind = API_OPERATION_DELETE,
     },
     {
         "GET",

@@ -47,6 +47,18 @@ static void put_sort_choices(const struct api_route *route, struct json_out *w)
     buf_done(&choices);
 }
 
+/* A pattern that is not anchored at its end leaves the rest to the rule of the type. */
+static void put_patterns(const struct api_param *param, struct json_out *w)
+{
+    api_put_text(w, "pattern", slice_text(param->pattern ?: api_value_pattern(param)));
+    if (!param->pattern || param->pattern[strlen(param->pattern) - 1] == '$') return;
+    put_array(w, "allOf");
+    json_put_object(w);
+    api_put_text(w, "pattern", slice_text(api_value_pattern(param)));
+    json_put_object_end(w);
+    json_put_array_end(w);
+}
+
 static void put_text_rules(const struct api_route *route, const struct api_param *param,
                            struct json_out *w)
 {
@@ -57,7 +69,7 @@ static void put_text_rules(const struct api_route *route, const struct api_param
     } else {
         api_put_number(w, "minLength", !param->may_be_empty);
         api_put_number(w, "maxLength", (int64_t)api_value_max_chars(param));
-        api_put_text(w, "pattern", slice_text(api_value_pattern(param)));
+        put_patterns(param, w);
     }
 }
 

@@ -14,7 +14,6 @@ size_t api_value_max_chars(const struct api_param *param)
 
 const char *api_value_pattern(const struct api_param *param)
 {
-    if (param->pattern) return param->pattern;
     return param->type == API_TEXT ? "^[^\\x00]*$" : "^[^\\x00-\\x1f\\x7f]*$";
 }
 

@@ -100,6 +100,7 @@ def operations_belong_to_their_user_and_can_be_cancelled(binary, directory):
     skylark.wait_for("progress", lambda: owner.get(path)["operation"]["done"])
     assert cluster.api.get("/operations")["operations"] == []
     cluster.api.expect(404, "GET", path)
+    cluster.api.expect(404, "POST", f"{path}/cancel")
     cluster.api.expect(404, "DELETE", path)
     cluster.api.expect(202, *resend, slowly)
     running = owner.get("/operations")["operations"]
@@ -107,7 +108,7 @@ def operations_belong_to_their_user_and_can_be_cancelled(binary, directory):
         (operation_id, "running", 203) for operation_id in started
     ], running
     for operation_id in started[:3]:
-        ended = owner.expect(200, "DELETE", f"/operations/{operation_id}")["operation"]
+        ended = owner.expect(200, "POST", f"/operations/{operation_id}/cancel")["operation"]
         assert ended["state"] == "cancelled" and ended["done"] < 203, ended
     chosen = owner.wait_for_operation(owner.expect(202, *resend, {"ids": [cluster.names["letter"]]}))
     assert (chosen["state"], chosen["done"], chosen["result"]["sent"]) == ("done", 1, 1), chosen

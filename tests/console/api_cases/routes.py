@@ -73,7 +73,10 @@ def every_route_answers_as_documented(binary, directory):
         change(cluster, *example)
     (operation,) = api.get("/operations")["operations"]
     assert (operation["done"], operation["total"], operation["group"]) == (3, 3, "billing")
-    api.expect(200, "DELETE", f"/operations/{operation['id']}")
+    path = f"/operations/{operation['id']}"
+    assert api.expect(200, "POST", f"{path}/cancel")["operation"]["state"] == "done"
+    api.expect(200, "DELETE", path)
+    api.expect(404, "GET", path)
     api.expect(200, "POST", "/session", {"username": "anyone", "password": "anything"})
     api.expect(200, "DELETE", "/session")
     untried = {operation["operationId"] for *_, operation in api.operations()} - api.succeeded
