@@ -23,6 +23,8 @@ nav:
       - Request-reply: how-to/request-reply.md
       - Go, Python and Node.js: how-to/other-languages.md
       - Spring Boot: how-to/spring-boot.md
+  - Console: console.md
+  - HTTP API: http-api.md
   - Deploying a cluster: deploying.md
   - Using more cores: shards.md
   - Sizing a large cluster: scale.md
