@@ -217,7 +217,7 @@ static void namesrv_is_well(void *ctx, struct health *out) { namesrv_health(ctx,
 /* A loop of their own, if somebody wants to hear: by HTTP, or the service manager. */
 static err_t start_ops(struct host *h, const struct config *any)
 {
-    struct ops_source sources[1 + SHARDS_MAX + EDGE_LOOPS_MAX];
+    struct ops_source sources[2 + SHARDS_MAX + EDGE_LOOPS_MAX];
     struct ops_options o = {.config = any, .serve = any->metrics.exporter == METRICS_PROM, .sources = sources};
     o.server = any == h->broker_config ? CONFIG_BROKER : any == h->namesrv_config ? CONFIG_NAMESRV : CONFIG_PROXY;
     o.keep_generated = h->proxy_config && (h->namesrv_config || !h->broker_config);
@@ -225,6 +225,7 @@ static err_t start_ops(struct host *h, const struct config *any)
     if (h->namesrv) sources[o.count++] = (struct ops_source){"name server", rpc_tasks(h->loop), scrape_namesrv, namesrv_is_well, h->namesrv};
     for (size_t i = 0; i < h->shard_count; i++) sources[o.count++] = shard_ops_source(&h->shards[i]);
     if (h->edge) o.count += edge_ops_sources(h->edge, sources + o.count);
+    if (h->console && !h->shard_count) sources[o.count++] = hosted_console_ops_source(h->console);
     return advise(ops_new(&o, &h->ops), "metricsPromExporterPort");
 }
 
@@ -333,8 +334,10 @@ static err_t start(struct host *h)
     if (!e && h->namesrv_config) e = start_namesrv(h);
     if (!e && shards) e = open_shards(h);
     if (!e && h->proxy_config) e = start_edge(h);
-    if (!e && (h->namesrv || shards || h->edge)) e = start_ops(h, any);
-    if (!e && h->console_config) e = start_console(h);
+    bool is_console_alone = h->console_config && !shards;
+    if (!e && is_console_alone) e = start_console(h);
+    if (!e) e = start_ops(h, any);
+    if (!e && h->console_config && !is_console_alone) e = start_console(h);   /* last: it yields its default port to any other */
     if (e) return e;
     config_report_ignored(any);
     for (size_t i = 0; !e && i < h->shard_count; i++) e = shard_run(&h->shards[i]);

@@ -84,6 +84,17 @@ static void print_ops(const struct host *h)
            addr_format(&at, text));
 }
 
+static void print_console(const struct host *h)
+{
+    const struct config *c = h->console_config;
+    if (h->console)
+        hosted_console_print(h->console);
+    else if (c)
+        printf("  console      not started: port %d is taken (set consoleListenPort)\n",
+               c->skylark.console_port);
+    if (c && !h->shard_count) printf("  name servers %s\n", c->edge.namesrv_addr);
+}
+
 /* --- ports without authentication --- */
 
 /* In permissive mode a client avoids the certificate check by using plaintext. */
@@ -161,9 +172,7 @@ void host_print_ready(const struct host *h)
     }
     if (h->edge && !one_port) print_edge(h);
     print_ops(h);
-    if (h->console) hosted_console_print(h->console);
-    else if (h->console_config)
-        printf("  console      not started: port %d is taken (set consoleListenPort)\n", h->console_config->skylark.console_port);
+    print_console(h);
     if (h->namesrv || h->shard_count || h->edge) print_open_ports(h);
     if (h->namesrv && h->shard_count)
         printf("\nTry it: point any RocketMQ client at the name server %s. Stop with ^C; "

@@ -176,6 +176,24 @@ struct addr hosted_console_addr(const struct hosted_console *h)
     return h->bound;
 }
 
+static void scrape_nothing(void *ctx, struct scrape *scrape)
+{
+    (void)ctx;
+    scrape_done(scrape);
+}
+
+/* The console is most useful while the cluster is in trouble, so it is ready without brokers. */
+static void report_health(void *ctx, struct health *out)
+{
+    (void)ctx;
+    out->ready = true;
+}
+
+struct ops_source hosted_console_ops_source(struct hosted_console *h)
+{
+    return (struct ops_source){"console", &h->loop->tasks, scrape_nothing, report_health, h};
+}
+
 bool hosted_console_verifies_clients(const struct hosted_console *h)
 {
     return h->verifies_clients;

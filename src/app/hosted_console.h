@@ -8,6 +8,7 @@
 
 #include "base/addr.h"
 #include "base/config.h"
+#include "server/ops.h"
 
 struct hosted_console;
 
@@ -28,6 +29,8 @@ void hosted_console_stop(struct hosted_console *h);
 void hosted_console_free(struct hosted_console *h);
 
 struct addr hosted_console_addr(const struct hosted_console *h);
+/* Lets health checks and the watchdog see the console's loop. It has no metrics. */
+struct ops_source hosted_console_ops_source(struct hosted_console *h);
 /* Returns whether every visitor must present a certificate from a trusted authority. */
 bool hosted_console_verifies_clients(const struct hosted_console *h);
 /* Prints the console's lines of the start banner. */

@@ -20,7 +20,12 @@ room(console
     ${CMAKE_CURRENT_BINARY_DIR}/embedded_assets.c
     ${API_SOURCES}
   TESTS
+    console_test.c
+    login_test.c
+    same_site_test.c
+    sessions_test.c
     ${API_TESTS}
   USES os codec net rpc http auth admin
   LIBS PkgConfig::DEFLATE OpenSSL::Crypto
+  TEST_KIT http_client.c
   TEST_LIBS sim)

@@ -132,6 +132,7 @@ static void decide(struct gate *gate, struct gate_attempt *attempt)
     if (gate->is_closing) {
         finish(attempt, USER_UNCHECKED, "the console is stopping");
     } else if (gate->state == LOCK_UNKNOWN) {
+        attempt->is_undecided = true;
         finish(attempt, USER_UNCHECKED, gate->failure);
     } else if (gate->state == LOCK_OPEN) {
         attempt->is_open = true;

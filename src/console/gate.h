@@ -32,8 +32,9 @@ struct gate_attempt {
 
     /* No login is needed. `credentials` are then those to use, and `result` means nothing. */
     bool is_open;
-    /* Without credentials the verdict is USER_WRONG, or USER_UNCHECKED if no broker has said yet
-     * whether it demands them. */
+    /* No broker has said yet whether a login is needed. The verdict is USER_UNCHECKED. */
+    bool is_undecided;
+    /* Without credentials the verdict is USER_WRONG. */
     struct user_check_result result;
 };
 

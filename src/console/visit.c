@@ -158,7 +158,10 @@ static void reply_session(struct visit *visit)
     json_out_init(&out, &body, JSON_STRICT);
     json_put_object(&out);
     json_put_key(&out, SLICE("authentication"));
-    json_put_bool(&out, !attempt->is_open);
+    if (attempt->is_undecided)
+        json_put_text(&out, slice_text(NULL));
+    else
+        json_put_bool(&out, !attempt->is_open);
     json_put_key(&out, SLICE("username"));
     json_put_text(&out, slice_text(has_user ? attempt->credentials.access_key : NULL));
     json_put_key(&out, SLICE("userType"));

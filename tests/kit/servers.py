@@ -41,7 +41,9 @@ def prepare(binary, directory, command, settings):
             *names,
             *store,
             *proxy,
+            "consoleListenPort=0",
         ],
+        "console": ["consoleListenPort=0"],
     }
     for setting in [*usual[command], *settings]:
         process.command += ["--set", setting]
@@ -53,7 +55,7 @@ def start(binary, directory, command, *settings):
     process = prepare(binary, directory, command, ["bindAddress=127.0.0.1", *settings])
     process.start_unwatched()
     last = "startup successfully" if command in ("proxy", "server") else "boot success"
-    wait_for_output(process, last)
+    wait_for_output(process, "process.ready" if command == "console" else last)
     return process
 
 

@@ -2,7 +2,7 @@
 #include "console/api/route.h"
 
 #define OPERATION_ID {"id", .max = 64, .help = "The operation's id."}
-#define SESSION "authentication:bool! username userType readOnly:bool! version! namesrv"
+#define SESSION "authentication:bool username userType readOnly:bool! version! namesrv"
 
 const struct api_route api_own_routes[] = {
     {

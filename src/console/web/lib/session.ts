@@ -4,7 +4,8 @@ import { api } from "./api";
 import type { Child } from "./dom";
 
 interface Session {
-  authentication: boolean;
+  /** Null while no broker has said whether it demands a login. */
+  authentication: boolean | null;
   username: string | null;
   userType: "Super" | "Normal" | null;
   readOnly: boolean;
@@ -20,7 +21,7 @@ export async function loadSession(): Promise<void> {
 }
 
 export function needsLogin(): boolean {
-  return session.authentication && session.username === null;
+  return session.authentication === true && session.username === null;
 }
 
 /** Returns the controls, or nothing for a read-only user. */

@@ -20,7 +20,7 @@ export function usersPage(page: Page): void {
   replace(
     page.root,
     pageHeader(page, { title: t.title, description: t.description }),
-    !session.authentication && notice("info", t.notEnforced, t.notEnforcedHint),
+    session.authentication === false && notice("info", t.notEnforced, t.notEnforcedHint),
     tabs(page, t.title, [
       { id: "users", label: t.users, render: accountsTab },
       { id: "permissions", label: t.permissions, render: permissionsTab },
