@@ -35,8 +35,9 @@ static void reply_uncompressed(struct http_call *call, const struct asset *asset
 {
     struct libdeflate_decompressor *decompressor = libdeflate_alloc_decompressor();
     uint8_t *bytes = must_alloc(asset->size_bytes + 1);
-    if (decompressor && !libdeflate_gzip_decompress(decompressor, asset->gzipped.p, asset->gzipped.n,
-                                                    bytes, asset->size_bytes, NULL))
+    if (decompressor &&
+        !libdeflate_gzip_decompress(decompressor, asset->gzipped.p, asset->gzipped.n, bytes,
+                                    asset->size_bytes, NULL))
         http_reply(call, 200, asset->type, slice_of(bytes, asset->size_bytes));
     else
         api_reply_error(call, 503, "UNAVAILABLE", "the file cannot be decompressed; try again");

@@ -69,7 +69,8 @@ static void serve(void *ctx, struct http_call *call, const struct http_request *
                "the Host header on unchanged");
     } else if (is_api) {
         visit_start(&console->visits, call, request);
-    } else if (slice_eq(request->method, SLICE("GET")) || slice_eq(request->method, SLICE("HEAD"))) {
+    } else if (slice_eq(request->method, SLICE("GET")) ||
+               slice_eq(request->method, SLICE("HEAD"))) {
         assets_serve(call, request);
     } else {
         http_add_header(call, "Allow", SLICE("GET, HEAD"));

@@ -267,7 +267,8 @@ TEST(console, stops_while_logins_are_waiting)
         connect_client(c, &waiting[i]);
     }
     for (size_t i = 0; i <= GATE_GUESSES_AT_ONCE; i++) {
-        http_client_send(&waiting[i], "GET /api/v1/topics HTTP/1.1\r\nHost: [::1]\r\n" BASIC "\r\n");
+        http_client_send(&waiting[i],
+                         "GET /api/v1/topics HTTP/1.1\r\nHost: [::1]\r\n" BASIC "\r\n");
     }
     EXPECT_EQ(c->brokers[0].check_count, 1 + GATE_GUESSES_AT_ONCE);
     sim_call(c->loop, stop_console, c);

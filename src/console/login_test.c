@@ -61,8 +61,10 @@ static struct slice token_in(const char *fields)
 
 TEST(login, finds_the_cookie_of_its_own_port)
 {
-    EXPECT_TEXT(token_in("Host: a:1\r\nCookie: skylark_session_12=x; skylark_session_1=y\r\n"), "y");
-    EXPECT_TEXT(token_in("Host: a\r\nCookie: skylark_session=x;__Secure-skylark_session=y\r\n"), "y");
+    EXPECT_TEXT(token_in("Host: a:1\r\nCookie: skylark_session_12=x; skylark_session_1=y\r\n"),
+                "y");
+    EXPECT_TEXT(token_in("Host: a\r\nCookie: skylark_session=x;__Secure-skylark_session=y\r\n"),
+                "y");
     EXPECT_TEXT(token_in("Host: a\r\nCookie: my_skylark_session=x; a=skylark_session=y\r\n"), "");
     EXPECT_TEXT(token_in("Host: a\r\n"), "");
 }

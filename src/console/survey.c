@@ -178,7 +178,7 @@ static void on_name_server_reply(void *ctx, err_t e, const struct rpc_reply *rep
 }
 
 void surveyor_start(struct surveyor *surveyor, const struct admin_credentials *credentials,
-                  const struct survey_request *request, survey_ended *ended, void *ctx)
+                    const struct survey_request *request, survey_ended *ended, void *ctx)
 {
     struct survey *survey = must_alloc(sizeof *survey);
     *survey = (struct survey){.surveyor = surveyor,

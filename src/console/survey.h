@@ -44,7 +44,7 @@ void surveyor_free(struct surveyor *surveyor);
 /* Sends the request to every broker. An empty access key leaves it unsigned. `ended` may run
  * before this returns. */
 void surveyor_start(struct surveyor *surveyor, const struct admin_credentials *credentials,
-                  const struct survey_request *request, survey_ended *ended, void *ctx);
+                    const struct survey_request *request, survey_ended *ended, void *ctx);
 /* Sends a further request, from within `answered`. */
 void survey_ask(const struct survey_broker *broker, const struct survey_request *request);
 

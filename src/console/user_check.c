@@ -71,7 +71,8 @@ static bool reason_ends_with(const struct frame *reply, const char *end)
            !memcmp(body.p + body.n - closing_bytes - text.n, text.p, text.n);
 }
 
-/* A Skylark broker would refuse and audit AUTH_GET_USER of a normal user, so TEST_ACL comes first. */
+/* A Skylark broker would refuse and audit AUTH_GET_USER of a normal user, so TEST_ACL comes first.
+ */
 static void on_trial(void *ctx, const struct survey_broker *broker, const struct frame *reply)
 {
     struct user_check *check = ctx;

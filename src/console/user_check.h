@@ -1,4 +1,5 @@
-/* user_check.h: asks the brokers whether a user name and password are valid, and what the user may do.
+/* user_check.h: asks the brokers whether a user name and password are valid, and what the user may
+ * do.
  *
  * The request is AUTH_GET_ACL for the user's own entries, signed with the password. Thread: loop.
  */
@@ -11,7 +12,8 @@
 /* The result of all brokers is the last of these that one of them gave. */
 enum user_verdict {
     USER_UNCHECKED, /* No broker that checks passwords has answered. */
-    USER_THROTTLED, /* A broker did not check, after too many failures from the console's address. */
+    USER_THROTTLED, /* A broker did not check, after too many failures from the console's address.
+                     */
     USER_WRONG,     /* The user is unknown or disabled, or the password is wrong. */
     USER_VALID,
     USER_ACL_HIDDEN,    /* The password is right, but the user may not read its own ACL. */

@@ -1,4 +1,5 @@
-/* request_body.c: reads the body of a request, within its size, its deadline and the input budget. */
+/* request_body.c: reads the body of a request, within its size, its deadline and the input budget.
+ */
 #include "http/server_state.h"
 
 #include <assert.h>

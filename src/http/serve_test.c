@@ -130,9 +130,8 @@ TEST(serve, passes_on_the_method_the_query_and_the_fields)
     site_free(site);
 }
 
-static const char three_requests[] =
-    POST("/small") "Content-Length: 3\r\n\r\none" POST("/small") CHUNKED
-    "1;a=b\r\nt\r\n00F\r\nwo-of-the-three\r\n0\r\nSum: 1\r\n\r\n" NEXT;
+static const char three_requests[] = POST("/small") "Content-Length: 3\r\n\r\none" POST("/small")
+    CHUNKED "1;a=b\r\nt\r\n00F\r\nwo-of-the-three\r\n0\r\nSum: 1\r\n\r\n" NEXT;
 
 TEST(serve, reads_pipelined_bodies_of_both_kinds)
 {

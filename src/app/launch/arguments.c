@@ -62,9 +62,11 @@ static err_t add_proxy_option(struct arguments *a, const char *option, const cha
 
 static err_t take_option(struct arguments *a, int option, const char *value)
 {
-    bool is_of_proxy = option == OPTION_PROXY_FILE || option == OPTION_BROKER_FILE || option == OPTION_PROXY_MODE;
+    bool is_of_proxy =
+        option == OPTION_PROXY_FILE || option == OPTION_BROKER_FILE || option == OPTION_PROXY_MODE;
     if (a->is_console && (is_of_proxy || option == 'p' || option == 'm'))
-        return err_new(ERR_USAGE, "-pc, -bc, -pm, -p and -m are not options of the console; see --help");
+        return err_new(ERR_USAGE,
+                       "-pc, -bc, -pm, -p and -m are not options of the console; see --help");
     switch (option) {
     case 'c': arguments_add(a, ARGUMENT_FILE, NULL, value); return NULL;
     case OPTION_PROXY_FILE: arguments_add(a, ARGUMENT_PROXY_FILE, NULL, value); return NULL;

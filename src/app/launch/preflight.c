@@ -80,8 +80,10 @@ static void check_process(struct launch *l, const struct config *c)
 static void check_console(struct launch *l, const struct config *c)
 {
     if (slice_text(c->skylark.console_address).n)
-        findings_error(&l->findings, check_listen_host("consoleBindAddress", c->skylark.console_address));
-    findings_error(&l->findings, err_in(console_check_hosts(c->skylark.console_hosts), "consoleAllowedHosts"));
+        findings_error(&l->findings,
+                       check_listen_host("consoleBindAddress", c->skylark.console_address));
+    findings_error(&l->findings,
+                   err_in(console_check_hosts(c->skylark.console_hosts), "consoleAllowedHosts"));
 }
 
 enum { PORTS_MAX = 3 * SHARDS_MAX + 6 };
@@ -146,7 +148,8 @@ static void check_ports_differ(struct launch *l)
     }
     if (main->metrics.exporter == METRICS_PROM && !main->metrics.host)
         claim_port(l, &ports, "metricsPromExporterPort", "", main->metrics.port);
-    if (l->console && !main->skylark.console_address && settings_find(&l->settings, "consoleListenPort"))
+    if (l->console && !main->skylark.console_address &&
+        settings_find(&l->settings, "consoleListenPort"))
         claim_port(l, &ports, "consoleListenPort", "", main->skylark.console_port);
 }
 
