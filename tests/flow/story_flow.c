@@ -46,14 +46,29 @@ TEST(story, a_grpc_message_waits_is_delivered_retried_and_consumed)
     expect_story(t, "sent stored waiting", "messages before it: 0");
     receive(t, &q);
     expect_story(t, "sent stored delivered", "now connected: c), and not acknowledged");
-    inspect_run(t, "timer show");
-    team_expect(t, "\"messages\":[]"); /* The pop's checkpoint is not a delayed message. */
     sim_run_for(t->world->sim, INVISIBLE_MS + REVIVED_MS);
     expect_story(t, "sent stored delivered retried waiting", "retry 1 is stored");
     const struct v2_message *m = receive(t, &q);
     expect_story(t, "sent stored delivered retried delivered", "not acknowledged");
     EXPECT_EQ(world_ack(t->world, "c", "g", m), V2_CODE_OK);
     expect_story(t, "sent stored delivered retried consumed", "\"complete\":true");
+    team_stop(t);
+}
+
+TEST(story, the_checkpoint_of_a_pop_is_no_delayed_message)
+{
+    const char *topic = "rmq_sys_REVIVE_LOG_DefaultCluster";
+    struct v2_receive_message_request q;
+    struct team *t = start_consumer("{\"groupName\":\"g\"}", NULL, &q);
+    send_message(t, "TAGS=red");
+    receive(t, &q);
+    sim_run_for(t->world->sim, INVISIBLE_MS / 2);
+    inspect_run(t, "timer show");
+    team_expect(t, "\"messages\":[]");
+    inspect_run(t, inspect_text(t, "timer show --topic %s", topic));
+    team_expect(t, "\"cancellable\":false");
+    team_admin(t, inspect_text(t, "timer cancel %s %s", topic, inspect_values(t, "offsetId")),
+               ADMIN_FAILED, "a redelivery would be lost");
     team_stop(t);
 }
 

@@ -181,6 +181,10 @@ static void take_located(struct job *j, const struct found *f)
             "HANDLE must be the id of a waiting message of the topic, or the recallHandle returned to its producer"));
         return;
     }
+    if (slice_starts(h->topic, SLICE(REVIVE_TOPIC_PREFIX))) {
+        job_fail(j, err_new(ERR_REFUSED, "a pop's checkpoint cannot be recalled: a redelivery would be lost"));
+        return;
+    }
     if (f->is_recalled) {
         job_fail(j, err_new(ERR_REFUSED, "the message was already recalled"));
         return;

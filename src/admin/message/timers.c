@@ -2,6 +2,7 @@
 #include "admin/message/message.h"
 
 #include "codec/body/body_waiting.h"
+#include "codec/stored/copy_place.h"
 
 enum { LIMIT_DEFAULT = 50 };
 
@@ -25,7 +26,8 @@ static void add_rows(struct table *t, const struct reply *r, const struct waitin
         row_text(t, m->tags);
         row_text(t, m->keys);
         row_text(t, m->is_on_level ? SLICE("level") : SLICE("timer"));
-        row_flag(t, list->allows_recall && !m->is_on_level && m->unique_key.n);
+        row_flag(t, list->allows_recall && !m->is_on_level && m->unique_key.n &&
+                        !slice_starts(m->topic, SLICE(REVIVE_TOPIC_PREFIX)));
     }
 }
 

@@ -277,7 +277,7 @@ static err_t check_request(const struct broker *b, const struct waiting_messages
 static int32_t revive_hash(struct broker *b)
 {
     buf_clear(&b->scratch);
-    buf_printf(&b->scratch, "rmq_sys_REVIVE_LOG_%.*s", SLICE_ARG(b->cluster));
+    buf_printf(&b->scratch, REVIVE_TOPIC_PREFIX "%.*s", SLICE_ARG(b->cluster));
     return java_hash(buf_slice(&b->scratch));
 }
 

@@ -8,6 +8,9 @@
 
 #include "codec/message.h"
 
+/* The cluster's name completes it. Pops keep their checkpoints in that topic, as timed messages. */
+#define REVIVE_TOPIC_PREFIX "rmq_sys_REVIVE_LOG_"
+
 /* The places before COPY_TOPIC are internal topics, in the order in which a message passes them. */
 enum copy_place {
     COPY_HALF,
