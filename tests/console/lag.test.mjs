@@ -16,7 +16,10 @@ test("is_the_same_for_remoting_and_grpc_consumers", async (t) => {
   const cluster = await t.cluster();
   const groups = ["twin-grpc", "twin-remoting"];
   await cluster.createTopic("Twins", 1, "--type", "NORMAL");
-  for (const group of groups) await createGroupAtStart(cluster, group, "Twins");
+  await createGroupAtStart(cluster, "twin-grpc", "Twins");
+  // After a reset, the Go remoting client would pause until its next rebalance, in 20 s.
+  await cluster.admin("group", "create", "twin-remoting");
+  await cluster.createTopic("%RETRY%twin-remoting");
   const send = (count, body) =>
     Promise.all(range(count).map(() => cluster.grpc.send("Twins", body)));
   await send(10, "consumed");

@@ -77,9 +77,9 @@ test("is_asked_for_again_when_the_user_is_disabled", async (t) => {
   const tab = await t.tab(cluster, { user });
   await tab.goto("/topics");
   await cluster.admin("user", "update", user.name, "--userStatus", "disable");
-  // The page's next poll gets a 401.
+  await tab.page.getByRole("link", { name: "Groups" }).click();
   await tab.field("Password").waitFor();
-  assert.equal(new URL(tab.page.url()).searchParams.get("next"), "/topics");
+  assert.equal(new URL(tab.page.url()).searchParams.get("next"), "/groups");
 });
 
 test("the_read_only_user_cannot_change_anything_past_the_pages", async (t) => {
@@ -110,5 +110,8 @@ test("a_refusal_names_the_missing_right", async (t) => {
   await tab.goto("/topics");
   assert.match((await alerts(tab)).join(), /Permission denied/);
   await tab.button("Why?").click();
-  assert.match(await tab.page.getByRole("dialog").innerText(), /List[^]*What to do/);
+  assert.match(
+    await tab.page.getByRole("dialog").innerText(),
+    /shop has no permission to access Topic:\*[^]*What to do/,
+  );
 });

@@ -3,7 +3,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { execute, requirePackage } from "./setup.mjs";
 
-/** Serious and critical findings of axe-core. */
+/** Serious and critical findings of axe-core, in the open dialog or else on the page. */
 export async function accessibilityFindings({ page }) {
   if (!(await page.evaluate(() => "axe" in window))) {
     await page.evaluate(fs.readFileSync(requirePackage.resolve("axe-core/axe.min.js"), "utf8"));
@@ -11,7 +11,8 @@ export async function accessibilityFindings({ page }) {
   // With preload, axe fetches the style sheets itself.
   const options = { resultTypes: ["violations"], preload: false };
   const violations = await page.evaluate(
-    async (all) => (await window.axe.run(all)).violations,
+    async (all) =>
+      (await window.axe.run(document.querySelector("dialog[open]") ?? document, all)).violations,
     options,
   );
   return violations

@@ -7,10 +7,11 @@ function clickNextButton(known) {
   const section = location.pathname.split("/")[1];
   const skipped = "[role=tab], th *, .copy *, .pager *, [type=submit], [aria-expanded], :disabled";
   for (const button of document.querySelectorAll("main button")) {
+    if (button.matches(skipped) || !button.checkVisibility()) continue;
     // The name of a row's button ends with the row's subject, so an icon's first word must do.
     const label = button.innerText.trim() || button.ariaLabel.split(" ")[0];
     const kind = `${section}: ${label} ${(button.ariaLabel ?? "").split(" ").length}`;
-    if (known.includes(kind) || button.matches(skipped) || !button.checkVisibility()) continue;
+    if (known.includes(kind)) continue;
     // The click is in the same task, so that no poll can replace the button in between.
     button.click();
     return kind;
