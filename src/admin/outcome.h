@@ -31,6 +31,7 @@ struct table {
     struct arena *arena;
     BEAN_LIST(struct cell) cells;       /* row by row */
     bool has_prose; /* its long texts are wrapped at spaces on a narrow terminal */
+    size_t spare_columns; /* The last so many are left out if only then it fits the terminal. */
 };
 
 enum item_type { ITEM_LINE, ITEM_FACT, ITEM_TABLE, ITEM_TEXTS };

@@ -32,11 +32,12 @@ static void grid_cell(struct grid *g, const struct cell *c)
 
 /* --- tables --- */
 
-static void fill_grid(const struct table *t, struct grid *g)
+static void fill_grid(const struct table *t, size_t columns, struct grid *g)
 {
-    grid_init(g, t->width);
-    for (size_t i = 0; i < t->width; i++) grid_text(g, slice_text(t->columns[i].name));
-    for (size_t i = 0; i < t->cells.count; i++) grid_cell(g, &t->cells.items[i]);
+    grid_init(g, columns);
+    for (size_t i = 0; i < columns; i++) grid_text(g, slice_text(t->columns[i].name));
+    for (size_t i = 0; i < t->cells.count; i++)
+        if (i % t->width < columns) grid_cell(g, &t->cells.items[i]);
 }
 
 /* Continues a text that is longer than `room` in further rows of a grid with two columns. */
@@ -93,7 +94,11 @@ static void put_table(const struct table *t, const struct outcome_style *style, 
         buf_printf(out, "no %s\n", t->name);
         return;
     }
-    fill_grid(t, &g);
+    fill_grid(t, t->width, &g);
+    if (t->spare_columns && style->width > 0 && grid_width(&g) > (size_t)style->width) {
+        grid_done(&g);
+        fill_grid(t, t->width - t->spare_columns, &g);
+    }
     if (style->width > 0 && grid_width(&g) > (size_t)style->width)
         put_rows(t, (size_t)style->width, out);
     else put_grid(&g, style, out);

@@ -469,7 +469,7 @@ GOLDEN_LINES = [
 
 
 def without_digits_of_moments(text):
-    moments = r"20\d\d-\d\d-\d\dT[0-9:.]+Z|127\.0\.0\.1:\d+"
+    moments = r"20\d\d-\d\d-\d\dT[0-9:.]+Z|127\.0\.0\.1:\d+|(?<=false  )\d\.\d\d"   # the last is the rate in topic list
     text = re.sub(r"\b7F000001[0-9A-F]{24}\b", "0" * 32, text)   # an offset id contains the port
     return re.sub(moments, lambda m: re.sub(r"\d", "0", m.group()), text)
 

@@ -88,6 +88,7 @@ static void on_groups(struct job *j)
 {
     const struct listings *all = j->state;
     struct table *t = OUTCOME_TABLE(&j->outcome, "groups", columns);
+    t->spare_columns = t->width - MQADMIN_COLUMNS;
     struct group_summaries groups = total_groups(j, all, param_has(j->params, "all"));
     listings_note_failures(j, all);
     for (size_t i = 0; i < groups.rows.count; i++) {

@@ -133,6 +133,7 @@ static void on_configs(struct job *j)
     const struct listings *all = j->state;
     struct topic_totals totals = total_topics(j, all, param_has(j->params, "all"));
     struct table *t = OUTCOME_TABLE(&j->outcome, "topics", row_columns);
+    t->spare_columns = 2;
     listings_note_failures(j, all);
     for (size_t i = 0; i < totals.rows.count; i++) {
         const struct topic_summary *topic = &totals.rows.items[i].summary;
