@@ -50,8 +50,8 @@ test("changes_the_configuration", async (t) => {
   assert.equal(await tab.button("Edit brokerClusterName").count(), 0);
 });
 
-test("transfers_the_leadership_after_asking", async (t) => {
-  const cluster = await t.cluster("failover");
+test("transfers_the_leadership_and_explains_a_lost_replica", async (t) => {
+  const cluster = await t.emptyCluster("failover");
   const status = () => cluster.tryAdmin("replica", "status");
   await waitFor("all replicas", async () => (await status())?.allInSync);
   const { brokerAddr } = (await status()).replicas.findLast(({ role }) => role === "follower");
@@ -65,4 +65,12 @@ test("transfers_the_leadership_after_asking", async (t) => {
   await tab.sees(`${brokerAddr} is the leader now.`);
   await waitForEqual(async () => (await status())?.groups[0].leaderAddr, brokerAddr);
   await tab.row(brokerAddr).getByText("Leader", { exact: true }).waitFor();
+
+  const lost = Object.keys(cluster.replicaPids).find((address) => address !== brokerAddr);
+  process.kill(cluster.replicaPids[lost], "SIGKILL");
+  await tab.button(`Why? ${lost}`).click();
+  await tab.page.getByRole("dialog").getByText(`(${lost}) is not connected`).waitFor();
+  await tab.page.keyboard.press("Escape");
+  assert.equal(await tab.button(`Transfer leadership to ${lost}`).count(), 0);
+  assert.deepEqual(await placeholders(tab), []);
 });

@@ -99,14 +99,10 @@ test("resends_from_the_message_page_and_explains_a_refusal", async (t) => {
   await tab.sees("Finished");
   assert.deepEqual(await resent(), ["poison 0"]);
 
-  await tab.cluster.admin("topic", "update", "refusing", "--perm", "4");
+  await tab.cluster.admin("topic", "update", "refusing", "--perm", "R");
   await tab.button("Resend all").click();
   await tab.button("Resend").click();
   await tab.sees("Failed");
   await tab.button("Why? refusing").click();
-  await tab.page
-    .getByRole("dialog")
-    .getByText(/permission|read.only/i)
-    .first()
-    .waitFor();
+  await tab.page.getByRole("dialog").getByText("is not writable").first().waitFor();
 });

@@ -115,11 +115,11 @@ test("sends_a_copy_after_asking", async (t) => {
   await tab.sees("Sent again as");
   assert.deepEqual(await stored(), [copy, copy]);
 
-  await tab.cluster.admin("topic", "update", "Again", "--perm", "4");
+  await tab.cluster.admin("topic", "update", "Again", "--perm", "R");
   await tab.button("Send again").click();
   await tab.button("Send again").click();
   await tab.button("Why? Again").click();
-  await tab.sees(/permission|read.only/i);
+  await tab.sees("is not writable");
   assert.deepEqual(await stored(), [copy, copy]);
 });
 

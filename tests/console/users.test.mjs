@@ -83,7 +83,7 @@ test("adds_changes_and_deletes_a_permission", async (t) => {
     .waitFor();
   await tab.field("Source addresses").fill("10.0.0.0/8");
   await tab.button("Save").click();
-  await tab.row(HOSTILE).waitFor();
+  await tab.row(HOSTILE).getByText("only from 10.0.0.0/8").waitFor();
   const group = `Group:${HOSTILE} Pub,Sub Allow 10.0.0.0/8`;
   assert.deepEqual(await stored(), [group, "Topic:Orders Pub,Sub Allow 10.0.0.0/8"]);
 

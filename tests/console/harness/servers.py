@@ -29,7 +29,8 @@ def start_failover_group(binary, directory, port, settings):
     leader = group.start()
     command = [binary, "console", "-n", group.namesrv, "--set", f"consoleListenPort={port}"]
     process = skylark.Process(command, [port], directory / "console.log").start()
-    return process, {"namesrv": group.namesrv, "broker": leader.address}
+    pids = {replica.address: replica.process.child.pid for replica in group.replicas}
+    return process, {"namesrv": group.namesrv, "broker": leader.address, "replicaPids": pids}
 
 
 def main(binary, directory, kind, *settings):

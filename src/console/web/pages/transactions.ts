@@ -63,7 +63,7 @@ export function transactionsPage(page: Page): void {
     everyMs: REFRESH_MS,
     columns: [
       { label: names.id, cell: (open) => idLink(messageUrl(open.topic, idOf(open)), idOf(open)) },
-      { label: common.topic, key: "topic", cell: (open) => topicCell(open.topic) },
+      { label: common.topic, key: "topic", optional: true, cell: (open) => topicCell(open.topic) },
       { label: t.producerGroup, key: "producerGroup", optional: true, cell: producer },
       { label: common.broker, key: "brokerName", optional: true },
       { label: t.begun, key: "bornTimestamp", cell: (open) => age(open.bornTimestamp) },

@@ -60,7 +60,12 @@ function findingNotices({ findings }: Status, replicas: Replica[]): HTMLElement[
     .filter(({ brokerAddr }) => replicas.some((replica) => replica.brokerAddr === brokerAddr))
     .map(({ brokerAddr, finding, remedy }) => {
       const advice = remedy && h("p", null, h("strong", null, common.whyRemedy), remedy);
-      return notice("warning", `${brokerAddr}: ${finding}`, advice);
+      return notice(
+        "warning",
+        finding,
+        advice,
+        h("p", { class: "hint" }, t.reportedBy(brokerAddr)),
+      );
     });
 }
 

@@ -75,7 +75,7 @@ function operationCard(operation: Operation, cancel: () => void, why: Child): HT
  */
 export function resendsView(page: Page, group: string | null, why?: () => Child): View {
   function cancel(id: string): void {
-    api.delete(path`/operations/${id}`).then(view.refresh, toastError);
+    api.post(path`/operations/${id}/cancel`).then(view.refresh, toastError);
   }
 
   function render({ operations }: { operations: Operation[] }): Child {

@@ -9,7 +9,7 @@ import { row } from "../../components/layout";
 import { pagedTable } from "../../components/paged-table";
 import { suggestField } from "../../components/suggest";
 import { toast } from "../../components/toast";
-import { badge, muted } from "../../components/values";
+import { badge } from "../../components/values";
 import { api } from "../../lib/api";
 import { common } from "../../lib/common.texts";
 import { type Child, h } from "../../lib/dom";
@@ -105,8 +105,10 @@ export function permissionsTab(page: Page): Child {
   const granted = (entry: Permission) => row(entry.actions.split(",").map((name) => badge(name)));
   const decision = (entry: Permission) =>
     badge(t[entry.decision], entry.decision === "Allow" ? "ok" : "error");
-  const sources = ({ sourceIps }: Permission) =>
-    sourceIps ? verbatim(sourceIps, "code") : muted(t.anySource);
+  const resource = (entry: Permission) => [
+    verbatim(entry.resource, "code"),
+    entry.sourceIps && h("p", { class: "hint" }, verbatim(t.onlyFrom(entry.sourceIps))),
+  ];
   const add = () => editPermission(null, refresh);
   const list = pagedTable<Permission>(page, {
     label: t.permissions,
@@ -117,10 +119,9 @@ export function permissionsTab(page: Page): Child {
     toolbar: button(t.addPermission, add, { kind: "primary", icon: "plus" }),
     columns: [
       { label: t.user, key: "subject", cell: (entry) => excerpt(usernameOf(entry)) },
-      { label: t.resource, key: "resource", cell: (entry) => verbatim(entry.resource, "code") },
+      { label: t.resource, key: "resource", cell: resource },
       { label: t.actions, cell: granted },
       { label: t.decision, key: "decision", cell: decision },
-      { label: t.sources, cell: sources },
       { label: common.broker, key: "brokerName", optional: true },
       { label: common.actions, actions: true, cell: actions },
     ],

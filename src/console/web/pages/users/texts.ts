@@ -48,7 +48,7 @@ export const t = texts(
     Deny: "Deny",
     sources: "Source addresses",
     sourcesHint: "Such as 10.0.0.7 or 10.1.0.0/16, separated by commas. Empty: any address.",
-    anySource: "any",
+    onlyFrom: (addresses: string) => `only from ${addresses}`,
     noPermissions: "No permissions",
     noPermissionsHint:
       "A producer needs Pub on its topics; a consumer, Sub on its topics and group.",
@@ -116,7 +116,7 @@ export const t = texts(
     Deny: "拒绝",
     sources: "来源地址",
     sourcesHint: "例如 10.0.0.7 或 10.1.0.0/16，以英文逗号分隔。留空表示不限。",
-    anySource: "不限",
+    onlyFrom: (addresses) => `仅限来自 ${addresses}`,
     noPermissions: "没有权限条目",
     noPermissionsHint: "生产者需要主题的 Pub 权限；消费者需要主题和消费组的 Sub 权限。",
     addPermission: "添加权限",
