@@ -3,7 +3,10 @@
 
 enum { NAMES, A, B, COLUMNS = 200 };
 
-#define NOT_SUPPORTED(request) {request, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "no"}
+#define NOT_SUPPORTED(request)                                                                     \
+    {                                                                                              \
+        request, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "no"                                         \
+    }
 
 static const char two_masters[] =
     "{'brokerAddrTable':{'a':{'brokerAddrs':{0:'10.0.0.2:1'},'brokerName':'a','cluster':'C'},"
