@@ -90,8 +90,8 @@ TEST(browse, a_live_tail_survives_a_stopped_broker_and_takes_in_new_queues)
 
 TEST(browse, expired_messages_are_passed_and_their_ids_are_not_found)
 {
-    static const char *const settings[] = {"mappedFileSizeCommitLog=65536", "deleteWhen=",
-                                           "fileReservedTime=0", NULL};
+    static const char *const settings[] = {"mappedFileSizeCommitLog=65536",
+                                           "deleteWhen=", "fileReservedTime=0", NULL};
     static const char body[30000];
     struct team *t = inspect_start(1, 1, settings);
     for (int n = 0; n < 6; n++)
@@ -182,8 +182,8 @@ TEST(dead_letters, are_resent_at_the_rate_and_to_a_broker_that_has_their_topic)
     world_topic_at(t->world, A, "%DLQ%G", 1, "");
     world_topic_at(t->world, B, "Moved", 1, "");
     for (int n = 0; n < LETTERS; n++)
-        inspect_send(t,
-                     (struct inspect_message){.topic = "%DLQ%G", .properties = "RETRY_TOPIC=Moved"});
+        inspect_send(
+            t, (struct inspect_message){.topic = "%DLQ%G", .properties = "RETRY_TOPIC=Moved"});
     int64_t begun_ms = sim_now_ms(t->world->sim);
     team_admin(t, "dlq resend G --all --yes --rate 20 --timeout 2000", ADMIN_FINE, "100 of 100");
     int64_t took_ms = sim_now_ms(t->world->sim) - begun_ms;

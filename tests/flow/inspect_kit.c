@@ -37,9 +37,10 @@ void inspect_send(struct team *t, struct inspect_message m)
                             .properties = slice_text(properties),
                             .batch = m.is_batch};
     header_set(&h, send, batch);
-    struct answer *a = caller_call(t->world->brokers[m.broker].caller,
-                                   m.is_batch ? REQUEST_SEND_BATCH_MESSAGE : REQUEST_SEND_MESSAGE_V2,
-                                   &send_v2_kind, &h, m.body.n ? m.body : SLICE("x"));
+    struct answer *a =
+        caller_call(t->world->brokers[m.broker].caller,
+                    m.is_batch ? REQUEST_SEND_BATCH_MESSAGE : REQUEST_SEND_MESSAGE_V2,
+                    &send_v2_kind, &h, m.body.n ? m.body : SLICE("x"));
     EXPECT_EQ(a->frame.code, RESPONSE_SUCCESS);
     answer_free(a);
 }

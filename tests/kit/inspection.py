@@ -183,7 +183,9 @@ def takes_a_batch_record_apart(site):
             entry += struct.pack(">h", len(properties)) + properties
             body += struct.pack(">i", 4 + len(entry)) + entry
         fields = {"a": "P", "b": "Batches", "c": "TBW102", "d": 4, "e": 0, "f": 0, "g": 1, "h": 0}
-        site.call(SEND_BATCH, fields | {"i": encode({"UNIQ_KEY": f"ALL{batch}"}), "m": "true"}, body)
+        site.call(
+            SEND_BATCH, fields | {"i": encode({"UNIQ_KEY": f"ALL{batch}"}), "m": "true"}, body
+        )
     keys = [f"B{n}" for n in range(6)]
     skylark.wait_for("both batches", lambda: site.ids("Batches") == keys[::-1])
     page = site.browse("Batches", "--offset", 1, "--limit", 3)
@@ -287,7 +289,9 @@ def tells_of_delays_and_cancels_one(site):
 
     level = ("level", "LEVEL", False)
     skylark.wait_for("both", lambda: waiting() == [level, ("timer", timer, True)])
-    assert {"name": "a", "value": "b=c"} in site.json("message", "show", "Later", timer)["properties"]
+    assert {"name": "a", "value": "b=c"} in site.json("message", "show", "Later", timer)[
+        "properties"
+    ]
     site.refuses("delay level", "timer", "cancel", "Later", "LEVEL")
     site.json("timer", "cancel", "Later", timer)
     site.expect_story("Later", timer, "delayed cancelled")

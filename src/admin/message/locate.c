@@ -182,7 +182,8 @@ void message_locate(struct job *j, struct slice topic, struct slice id, message_
 {
     struct locating *l = job_take(j, sizeof *l);
     struct slice number = id;
-    *l = (struct locating){.topic = topic, .id = id, .record_id = id, .held_end = INT64_MAX, .done = done};
+    *l = (struct locating){
+        .topic = topic, .id = id, .record_id = id, .held_end = INT64_MAX, .done = done};
     slice_split(&number, '-', &l->record_id);
     err_t e = offset_id_parse(l->record_id, &l->host, &l->log_offset);
     bool is_inner = slice_to_i32(number, &l->inner_number) && l->inner_number > 0;

@@ -202,7 +202,8 @@ static struct event describe_pop(struct job *j, const struct story_reader *r)
 static struct event describe_passed(struct job *j, const struct story_reader *r)
 {
     struct slice detail = job_text(
-        j, "the consumer offset, %lld, is past it; a later start or a reset has the same effect%s%s",
+        j,
+        "the consumer offset, %lld, is past it; a later start or a reset has the same effect%s%s",
         (long long)r->committed_offset, r->filter.p ? "" : ", and the group's filter is unknown",
         r->hides_pops ? "; if it was popped, its acknowledgement is unknown" : "");
     return (struct event){.name = r->hides_pops ? "delivered" : "consumed", .detail = detail};
