@@ -45,6 +45,7 @@ quickTest("creates_a_topic_and_sends_the_first_message", async (t) => {
   await tab.field("Message group").fill("parcel-9");
   const { body, properties } = await send(tab, "Parcels");
   assert.deepEqual([String(body), properties.__SHARDINGKEY], ["packed", "parcel-9"]);
+  await tab.page.getByRole("table", { name: "Newest messages" }).getByText("packed").waitFor();
   await tab.page.locator("dialog [role=status] a").click();
   await tab.sees("packed");
   assert.match(tab.page.url(), /\/messages\/Parcels\/\w+$/);

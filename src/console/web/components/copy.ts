@@ -6,6 +6,8 @@ import { button } from "./button";
 import { icon } from "./icon";
 
 const RESULT_SHOWN_MS = 2000;
+/** A line must not break after the dashes of an option. */
+const OPTION = /(?<= )(--?[a-z][\w-]{0,30})(?= |$)/;
 
 async function copyText(text: string): Promise<void> {
   if (isSecureContext) return navigator.clipboard.writeText(text);
@@ -47,7 +49,11 @@ export function commandLine(command: string): HTMLElement {
     "div",
     { class: "command", role: "group", "aria-label": common.command },
     icon("terminal"),
-    h("code", null, command),
+    h(
+      "code",
+      null,
+      command.split(OPTION).map((part, i) => (i % 2 ? h("span", { class: "nowrap" }, part) : part)),
+    ),
     copyButton(command, common.copyCommand),
   );
 }

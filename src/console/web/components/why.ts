@@ -11,6 +11,7 @@ import { disclosure } from "./fields";
 import { facts, stack } from "./layout";
 import { load } from "./load";
 import { notice } from "./notice";
+import { prose } from "./prose";
 import { text } from "./values";
 
 export type Question =
@@ -46,16 +47,20 @@ function subjectOf(question: Question): string {
 }
 
 function causeNotice({ finding, remedy, warning }: Cause): Child {
-  const advice = remedy && h("p", null, h("strong", null, common.whyRemedy), remedy);
-  return notice(warning ? "warning" : "info", finding, advice);
+  const advice = remedy && h("p", null, h("strong", null, common.whyRemedy), prose(remedy));
+  return notice(warning ? "warning" : "info", prose(finding), advice);
 }
 
 function explain(explanation: Explanation): Child {
   const known = Object.entries(explanation.facts ?? {});
+  const [answer = "", ...limits] = (explanation.sentence ?? common.unknown).split(
+    /(?=Not checked: )/,
+  );
   return stack(
     explanation.brokerName && h("h3", null, explanation.brokerName),
-    h("p", { class: "lead" }, text(explanation.sentence)),
+    h("p", { class: "lead" }, prose(answer.charAt(0).toUpperCase() + answer.slice(1))),
     explanation.causes?.map(causeNotice),
+    limits.map((limit) => h("p", { class: "muted" }, prose(limit))),
     known.length > 0 &&
       disclosure(common.whyFacts, facts(known.map(([name, value]) => [name, text(value)]))),
   );
@@ -77,5 +82,7 @@ function openWhy(question: Question, title: string): void {
 
 export function whyButton(question: Question, small = true): HTMLElement {
   const name = common.whyOf(subjectOf(question));
-  return button(common.why, () => openWhy(question, name), { icon: "help", small, name });
+  const control = button(common.why, () => openWhy(question, name), { icon: "help", small, name });
+  control.classList.add("why");
+  return control;
 }

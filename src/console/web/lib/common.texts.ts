@@ -21,7 +21,7 @@ export const common = texts(
     queue: "Queue",
     lag: "Lag",
     lagAge: "Lag age",
-    lastMinute: "average of the last minute",
+    lastMinute: "one-minute average",
     name: "Name",
     nameHint: "Letters, digits, _ and -.",
     settings: "Settings",

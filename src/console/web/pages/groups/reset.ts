@@ -19,6 +19,7 @@ import { type Group, topicsOf } from "./group";
 import { t } from "./texts";
 
 const POSITIONS = ["time", "beginning", "end", "offset"] as const;
+const TIME_RANGE = { min: "2000-01-02T00:00", max: "2999-01-01T00:00" };
 const USUAL_REWIND_MS = 3_600_000;
 
 interface Move {
@@ -35,7 +36,7 @@ type Preview = Answer & { queues: Move[] };
 function positionFields(position: string): Child {
   if (position === "time") {
     const value = formatTime(Date.now() - USUAL_REWIND_MS).replace(" ", "T");
-    const attributes = { type: "datetime-local", step: 1, min: "2000-01-01T00:00" };
+    const attributes = { type: "datetime-local", step: 1, ...TIME_RANGE };
     return textField({ name: "time", label: t.timeLabel, value, required: true, attributes });
   }
   const broker = {
@@ -54,7 +55,7 @@ function positionFields(position: string): Child {
 
 function targetOf(values: Values): Record<string, string | number | undefined> {
   const position = values.text("position");
-  if (position === "time") return { to: String(Date.parse(values.text("time") ?? "")) };
+  if (position === "time") return { to: new Date(values.text("time") ?? "").toISOString() };
   if (position !== "offset") return { to: position };
   return {
     queue: values.number("queue"),
@@ -84,7 +85,13 @@ function showPreview(preview: Preview): Child {
       columns: [
         { label: common.broker, key: "brokerName", optional: true },
         { label: common.queue, key: "queueId", numeric: true },
-        { label: t.currentOffset, key: "currentOffset", numeric: true, cell: current },
+        {
+          label: t.currentOffset,
+          key: "currentOffset",
+          numeric: true,
+          optional: true,
+          cell: current,
+        },
         { label: t.newOffset, key: "offset", numeric: true },
         { label: t.effect, key: "change", numeric: true, cell: effectOf },
       ],

@@ -6,6 +6,7 @@ import { printable } from "../../components/excerpt";
 import { card, row } from "../../components/layout";
 import { load } from "../../components/load";
 import { notice } from "../../components/notice";
+import { prose } from "../../components/prose";
 import { table, tableState } from "../../components/table";
 import { badge } from "../../components/values";
 import { whyButton } from "../../components/why";
@@ -49,8 +50,8 @@ function findingNotice(result: Check): Child {
   const element = notice(
     verdict === "wrong" ? "error" : "warning",
     printable(of ? `${title}: ${of}` : title),
-    h("p", null, printable(finding ?? "")),
-    help && h("p", null, h("strong", null, common.whyRemedy), help),
+    h("p", null, prose(finding ?? "")),
+    help && h("p", null, h("strong", null, common.whyRemedy), prose(help)),
     group && nextSteps(check, group),
   );
   // A finding is content; the role is for requests that failed.

@@ -25,6 +25,7 @@ import { ifWritable } from "../../lib/session";
 import { path, withQuery } from "../../lib/url";
 import { consumersCard, fetchConsumers } from "./consumers";
 import { openDelete, openEdit } from "./forms";
+import { newestCard, newestFetcher } from "./newest";
 import { openSend } from "./send";
 import { t } from "./texts";
 import { accessLabel, countMessages, type Queue, type Topic, typeBadge } from "./topic";
@@ -126,12 +127,17 @@ export function topicPage(page: Page): void {
   const name = page.param("topic");
   const states = { queues: tableState(), consumers: tableState("-lag") };
   const actions = row();
+  const fetchNewest = newestFetcher();
   let latest: Topic;
   const view = load(page, {
     everyMs: REFRESH_MS,
     async fetch(signal) {
       const topic = await api.get<Topic>(path`/topics/${name}`, { signal });
-      return { ...topic, consumers: await fetchConsumers(topic, signal) };
+      const [consumers, newest] = await Promise.all([
+        fetchConsumers(topic, signal),
+        fetchNewest(topic, signal),
+      ]);
+      return { ...topic, consumers, newest };
     },
     render(topic): Child {
       latest = topic;
@@ -145,6 +151,7 @@ export function topicPage(page: Page): void {
           notice("warning", t.refusesSends, row(whyButton({ about: "send", topic: name }))),
         headline(topic),
         columns(consumersCard(topic.consumers, states.consumers), settingsCard(topic)),
+        newestCard(page, name, topic.newest),
         queuesCard(topic, states.queues),
       ];
     },

@@ -1,0 +1,12 @@
+// Shows a broker's sentences, in which commands stand between single quotes.
+
+import { type Child, h } from "../lib/dom";
+import { printable } from "./excerpt";
+
+const QUOTED_COMMAND = /'(skylark [^']*)'/;
+
+export function prose(sentences: string): Child {
+  return printable(sentences)
+    .split(QUOTED_COMMAND)
+    .map((part, i) => (i % 2 ? h("kbd", { class: "quoted" }, part) : part));
+}
