@@ -34,12 +34,15 @@ export interface Classes {
   warnings: string[];
 }
 
-/** Returns null for Java brokers, which have no classes, and for a user who may not see them. */
+/**
+ * Returns null for a user who may not see classes, and for a group on Java brokers, which have
+ * none. In a mixed cluster that is a 404 from the Skylark brokers.
+ */
 export async function fetchClasses(group: string, signal: AbortSignal): Promise<Classes | null> {
   try {
     return await api.get<Classes>(path`/groups/${group}/classes`, { signal });
   } catch (error) {
-    if (error instanceof ApiError && [403, 501].includes(error.status)) return null;
+    if (error instanceof ApiError && [403, 404, 501].includes(error.status)) return null;
     throw error;
   }
 }
