@@ -13,17 +13,20 @@ const [binary, ...options] = process.argv.slice(2);
 const isQuick = options.includes("--quick");
 const wanted = options.filter((option) => option !== "--quick");
 
-const clusters = [];
+const sharedClusters = [];
 const shared = new Map();
 
-async function startCluster(kind, settings) {
-  const cluster = await Cluster.start(binary, kind, settings);
-  clusters.push(cluster);
-  return cluster;
+/** Returns a problem for each server that did not stop cleanly, as after a sanitizer's report. */
+async function stopClusters(clusters) {
+  const areClean = await Promise.all(clusters.map((cluster) => cluster.stop()));
+  return clusters
+    .filter((_, index) => !areClean[index])
+    .map(({ directory }) => `the server did not stop cleanly; its files are in ${directory}`);
 }
 
 async function startShared(kind) {
-  const cluster = await startCluster(kind);
+  const cluster = await Cluster.start(binary, kind);
+  sharedClusters.push(cluster);
   if (kind !== "failover") await populate(cluster);
   return cluster;
 }
@@ -31,6 +34,7 @@ async function startShared(kind) {
 /** The parameter of each test. */
 class Context {
   tabs = [];
+  clusters = [];
   isQuick = isQuick;
 
   constructor(browser) {
@@ -47,8 +51,10 @@ class Context {
   }
 
   /** Starts a cluster without the scenario for this test alone. */
-  emptyCluster(kind = "open", settings = []) {
-    return startCluster(kind, settings);
+  async emptyCluster(kind = "open", settings = []) {
+    const cluster = await Cluster.start(binary, kind, settings);
+    this.clusters.push(cluster);
+    return cluster;
   }
 
   /** Takes the options of Tab.open(). It logs in as the Super user, unless `user` is given. */
@@ -84,6 +90,7 @@ async function runTest(browser, { name, run }) {
     await tab.close();
     problems.push(...tab.faults);
   }
+  problems.push(...(await stopClusters(context.clusters)));
   const seconds = ((Date.now() - begun) / 1000).toFixed(1);
   console.log(`${problems.length ? "FAIL" : "ok  "} ${name} (${seconds} s)`);
   for (const problem of problems) console.log(problem.replace(/^/gm, "  "));
@@ -104,12 +111,9 @@ async function main() {
   let passed = true;
   for (const test of chosen) passed = (await runTest(browser, test)) && passed;
   await browser.close();
-  for (const cluster of clusters) {
-    if (await cluster.stop()) continue;
-    console.log(`FAIL console.server_stops_cleanly (files are in ${cluster.directory})`);
-    passed = false;
-  }
-  return passed;
+  const problems = await stopClusters(sharedClusters);
+  for (const problem of problems) console.log(`FAIL console.shared_servers: ${problem}`);
+  return passed && !problems.length;
 }
 
 process.exit((await main()) ? 0 : 1);

@@ -15,10 +15,13 @@ export const execute = promisify(execFile);
 /** Loads or resolves a package of package.json. Call prepare() first. */
 export const requirePackage = createRequire(path.join(WORK, "package.json"));
 
-/** Returns the path of a browser that starts, or undefined. Ubuntu's chromium-browser may not. */
+/**
+ * Returns the path of a browser that starts, or undefined. Ubuntu's chromium-browser may not. The
+ * headless shell comes first, because it builds no window for each tab.
+ */
 export function findChromium() {
   if (process.env.CHROMIUM) return process.env.CHROMIUM;
-  return ["chromium", "chromium-browser", "google-chrome"]
+  return ["chromium-headless-shell", "chromium", "chromium-browser", "google-chrome"]
     .flatMap((name) => process.env.PATH.split(":").map((directory) => path.join(directory, name)))
     .find((file) => fs.existsSync(file) && spawnSync(file, ["--version"]).status === 0);
 }
