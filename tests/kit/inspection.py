@@ -316,9 +316,10 @@ def pages_and_resends_dead_letters(site):
     assert site.json("dlq", "resend", "failing", "--all", "--yes", "--rate", 100)["sent"] == 5
 
     def copies():
-        return "".join(row["preview"] for row in site.browse("Again", "--offset", 5)["messages"])
+        """Sorted, because a Java broker stores concurrent sends in any order."""
+        return sorted(row["preview"] for row in site.browse("Again", "--offset", 5)["messages"])
 
-    skylark.wait_for("the copies", lambda: copies() == "1301234")
+    skylark.wait_for("the copies", lambda: copies() == list("0112334"))
     site.refuses("no such dead letter", "dlq", "resend", "failing", "absent")
     site.refuses("--rate", "dlq", "resend", "failing", "D1", "--rate", 0)
     site.create("Again", 1, "-p", 4)
