@@ -183,7 +183,8 @@ static err_t take_values(struct admin_run *run, const struct admin_run_request *
     }
     for (const struct param *p = c->params; p && p->name; p++) {
         struct slice value = run->in.params.given[p - c->params];
-        if ((p->kind == PARAM_WORD && !value.p) || (p->kind == PARAM_NEEDED && !slice_trim(value).n))
+        if ((p->kind == PARAM_WORD && !value.p) ||
+            (p->kind == PARAM_NEEDED && !slice_trim(value).n))
             return err_new(ERR_USAGE, "'%s' needs a value for %s", c->name, p->name);
     }
     return NULL;

@@ -40,9 +40,11 @@ static void begin(struct attempt *a, int32_t answer)
                   (struct line[]){{REQUEST_GET_BROKER_CLUSTER_INFO, 0, two_cluster}, {0}});
     for (int i = 1; i <= 3; i++) {
         cluster_serve(a->cluster, i,
-                      (struct line[]){{REQUEST_GET_BROKER_CONFIG, answer, "a=1\n"},
-                                      {REQUEST_AUTH_DELETE_USER, answer, ""},
-                                      {0}});
+                      (struct line[]){
+                          {REQUEST_GET_BROKER_CONFIG, answer, "a=1\n"},
+                          {REQUEST_AUTH_DELETE_USER, answer, ""},
+                          {REQUEST_GET_REPLICATION_STATUS, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, ""},
+                          {0}});
     }
     sim_call(a->cluster->loop, start_run, a);
     EXPECT_EQ(a->done, 0);
@@ -149,4 +151,7 @@ TEST(run, errors_are_classified_by_the_servers_answer_and_not_by_a_quoted_name)
     EXPECT_EQ(e.kind, ADMIN_ERROR_NOT_FOUND);
     e = admin_classify_error(ERR_REFUSED, SLICE("x (code 22) is busy (code 2)"));
     EXPECT_EQ(e.kind, ADMIN_ERROR_UNAVAILABLE);
+    e = admin_classify_error(ERR_REFUSED,
+                             SLICE("The xMetadataProvider is not configured. (code 1)"));
+    EXPECT_EQ(e.kind, ADMIN_ERROR_NOT_SUPPORTED);
 }

@@ -121,8 +121,8 @@ static void start_call(struct api *api, struct http_call *http, struct api_input
                        const struct admin_credentials *credentials)
 {
     struct api_call *call = must_zero(sizeof *call);
-    *call = (struct api_call){
-        .api = api, .http = http, .input = *input, .credentials = *credentials};
+    *call =
+        (struct api_call){.api = api, .http = http, .input = *input, .credentials = *credentials};
     list_add(&api->calls, &call->node);
     api->call_count++;
     api_invocation_print(&call->input, &api->options, &call->command);

@@ -144,8 +144,10 @@ void api_list_write_csv(const struct table *table, struct buf *out)
     for (size_t i = 0; i < table->width; i++) {
         buf_printf(out, "%s%s", table->columns[i].name, i + 1 < table->width ? "," : "\r\n");
     }
-    for (size_t i = 0; i < table->cells.count; i++) {
-        put_cell(out, &table->cells.items[i]);
-        buf_put_text(out, (i + 1) % table->width ? "," : "\r\n");
+    for (size_t row = 0; row < table_rows(table); row++) {
+        for (size_t i = 0; i < table->width; i++) {
+            put_cell(out, &table->cells.items[row * table->width + i]);
+            buf_put_text(out, i + 1 < table->width ? "," : "\r\n");
+        }
     }
 }

@@ -56,7 +56,10 @@ TEST(api_list, csv_keeps_text_as_text)
         {"-1", "\"'-1\",0\r\n"},
         {"\t+1", "\"'\t'+1\",0\r\n"},
         {"a;=1;b\n@c", "\"a;'=1;b\n'@c\",0\r\n"},
-        {"\xef\xbc\x9d" "1", "\"'\xef\xbc\x9d" "1\",0\r\n"},
+        {"\xef\xbc\x9d"
+         "1",
+         "\"'\xef\xbc\x9d"
+         "1\",0\r\n"},
         {"a\",\r\nb", "\"a\"\",\r\nb\",0\r\n"},
         {"a\xff", "\"a\xef\xbf\xbd\",0\r\n"},
     };

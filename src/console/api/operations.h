@@ -12,8 +12,8 @@
 enum {
     API_OPERATIONS_PER_USER_MAX = 4, /* Running. Nobody else can cancel them. */
     API_OPERATIONS_RUNNING_MAX = 16,
-    API_OPERATIONS_KEPT_MAX = 64,  /* The oldest one that has ended makes room. */
-    API_OPERATION_GRACE_MS = 250,  /* An error within this time is the answer to the request. */
+    API_OPERATIONS_KEPT_MAX = 64, /* The oldest one that has ended makes room. */
+    API_OPERATION_GRACE_MS = 250, /* An error within this time is the answer to the request. */
 };
 
 struct api_operations {

@@ -153,7 +153,7 @@ static err_t read_path(struct api_input *in, struct slice path)
 
 static err_t read_query_pair(struct api_input *in, struct slice pair)
 {
-    struct slice name, value;
+    struct slice name = {NULL, 0}, value = {NULL, 0};
     slice_split(&pair, '=', &name);
     err_t e = percent_decode(in, name, API_IN_QUERY, &name);
     if (!e) e = percent_decode(in, pair, API_IN_QUERY, &value);

@@ -36,7 +36,7 @@ struct api_param {
     const char *pattern; /* Valid both as a POSIX extended and as an ECMAScript expression. */
     const char *option;  /* The command's param, if `name` is not its name in camelCase. */
     const char *unless_given; /* A default that differs from the command's; may be NULL. */
-    const char *help;    /* NULL: the help of the command's param. */
+    const char *help;         /* NULL: the help of the command's param. */
     /* Returns what the shown command has instead of the value, or NULL to show it. May be NULL. */
     const char *(*conceal)(const struct admin_value *values, size_t count, struct slice value);
 };
@@ -106,12 +106,23 @@ extern const struct api_route api_topic_routes[], api_group_routes[], api_messag
 /* The largest integer that JavaScript represents exactly. */
 #define API_OFFSET_RULE API_RANGE(0, 9007199254740991)
 
-#define API_TOPIC {"topic", API_NAME_RULE, .is_required = true, .help = "Topic name."}
-#define API_GROUP {"group", API_NAME_RULE, .is_required = true, .help = "Consumer group name."}
-#define API_CLUSTER {"cluster", .max = 255}
+#define API_TOPIC                                                                                  \
+    {                                                                                              \
+        "topic", API_NAME_RULE, .is_required = true, .help = "Topic name."                         \
+    }
+#define API_GROUP                                                                                  \
+    {                                                                                              \
+        "group", API_NAME_RULE, .is_required = true, .help = "Consumer group name."                \
+    }
+#define API_CLUSTER                                                                                \
+    {                                                                                              \
+        "cluster", .max = 255                                                                      \
+    }
 #define API_BROKER                                                                                 \
-    {"brokerAddr", .is_broker = true, .max = 255,                                                  \
-     .help = "Address of one broker, as the name servers list it."}
+    {                                                                                              \
+        "brokerAddr", .is_broker = true, .max = 255,                                               \
+                      .help = "Address of one broker, as the name servers list it."                \
+    }
 #define API_CHANGED "message! brokers:[brokerName brokerAddr!]!"
 
 #endif

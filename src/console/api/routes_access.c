@@ -10,11 +10,20 @@ static const char *conceal_password(const struct admin_value *values, size_t cou
     return "--passwordFile FILE";
 }
 
-#define USERNAME {"username", .max = 255, .is_required = true, .help = "User name."}
+#define USERNAME                                                                                   \
+    {                                                                                              \
+        "username", .max = 255, .is_required = true, .help = "User name."                          \
+    }
 #define PASSWORD "password", .conceal = conceal_password, .help = "The user's secret key."
-#define USER_TYPE {"userType", .choices = "Super|Normal"}
+#define USER_TYPE                                                                                  \
+    {                                                                                              \
+        "userType", .choices = "Super|Normal"                                                      \
+    }
 #define USERS "users:[brokerName username! userType userStatus]!"
-#define SUBJECT {"subject", .max = 260, .is_required = true, .help = "NAME or User:NAME."}
+#define SUBJECT                                                                                    \
+    {                                                                                              \
+        "subject", .max = 260, .is_required = true, .help = "NAME or User:NAME."                   \
+    }
 #define ENTRY "policyType resource actions sourceIps decision"
 
 const struct api_route api_access_routes[] = {
@@ -81,12 +90,12 @@ const struct api_route api_access_routes[] = {
         "/permissions/test",
         "testPermission",
         "acl test",
-        API_PARAMS(SUBJECT,
-                   {"resource", .is_required = true,
-                    .help = "Topic:NAME, Group:NAME or Cluster:NAME."},
-                   {"action", .choices = "Pub|Sub|Create|Update|Delete|Get|List",
-                    .is_required = true, .help = "The action to test."},
-                   {"sourceIp", .max = 64}, API_CLUSTER),
+        API_PARAMS(
+            SUBJECT,
+            {"resource", .is_required = true, .help = "Topic:NAME, Group:NAME or Cluster:NAME."},
+            {"action", .choices = "Pub|Sub|Create|Update|Delete|Get|List", .is_required = true,
+             .help = "The action to test."},
+            {"sourceIp", .max = 64}, API_CLUSTER),
         "message allowed:bool brokersAgree:bool "
         "brokers:[brokerName brokerAddr allowed:bool reason " ENTRY "]",
     },

@@ -14,7 +14,11 @@ static const char *conceal_secret(const struct admin_value *values, size_t count
 }
 
 #define RATES "inTps:number outTps:number lag:int sendLatencyP99Ms:number diskRatio:number"
-#define WHY_USER {"user", .max = 255}, {"sourceIp", .max = 64}
+#define WHY_USER                                                                                   \
+    {"user", .max = 255},                                                                          \
+    {                                                                                              \
+        "sourceIp", .max = 64                                                                      \
+    }
 #define REASON                                                                                     \
     "sentence brokerName brokerAddr facts:map "                                                    \
     "causes:[cause topic count:int finding remedy warning:bool] "                                  \

@@ -8,7 +8,10 @@
         {"consumeMessageOrderly", API_BOOLEAN}, {"notifyConsumerIdsChanged", API_BOOLEAN},         \
         {"retryQueueNums", API_RANGE(0, 1024)}, {"retryMaxTimes", API_RANGE(0, INT32_MAX)},        \
         {"groupRetryPolicy", API_TEXT, .max = 4096}, {"brokerId", API_RANGE(0, INT32_MAX)},        \
-        {"whichBrokerWhenConsumeSlowly", API_RANGE(0, INT32_MAX)}, {"attributes", .max = 4096}
+        {"whichBrokerWhenConsumeSlowly", API_RANGE(0, INT32_MAX)},                                 \
+    {                                                                                              \
+        "attributes", .max = 4096                                                                  \
+    }
 
 #define POSITION                                                                                   \
     API_GROUP, API_TOPIC, {"to", API_TIME_RULE}, {"queue", API_QUEUE_RULE},                        \

@@ -13,7 +13,10 @@ static const char *conceal_body(const struct admin_value *values, size_t count, 
     return is_shown && utf8_is_valid(body) ? NULL : "--body-file FILE";
 }
 
-#define ID {"id", .max = 255, .help = "The message's msgId or offsetId."}
+#define ID                                                                                         \
+    {                                                                                              \
+        "id", .max = 255, .help = "The message's msgId or offsetId."                               \
+    }
 #define SENT "sent:[brokerName queueId:int queueOffset:int sendResult! msgId!]!"
 #define REST "rest:[brokerAddr! offset:int! letters:int!]"
 

@@ -9,7 +9,7 @@
 err_t api_value_check(const struct api_param *param, struct slice value) MUST_CHECK;
 
 size_t api_value_max_chars(const struct api_param *param);
-/* Returns the pattern of a text parameter for the OpenAPI document. */
+/* Returns the rule of a text parameter's type about control characters, as a pattern. */
 const char *api_value_pattern(const struct api_param *param);
 
 #endif

@@ -110,6 +110,8 @@ def operations_belong_to_their_user_and_can_be_cancelled(binary, directory):
     for operation_id in started[:3]:
         ended = owner.expect(200, "POST", f"/operations/{operation_id}/cancel")["operation"]
         assert ended["state"] == "cancelled" and ended["done"] < 203, ended
-    chosen = owner.wait_for_operation(owner.expect(202, *resend, {"ids": [cluster.names["letter"]]}))
+    chosen = owner.wait_for_operation(
+        owner.expect(202, *resend, {"ids": [cluster.names["letter"]]})
+    )
     assert (chosen["state"], chosen["done"], chosen["result"]["sent"]) == ("done", 1, 1), chosen
     cluster.stop()  # Two operations are still running.

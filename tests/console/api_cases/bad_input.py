@@ -49,13 +49,19 @@ REFUSALS = [
     (409, "ALREADY_EXISTS", "POST", "/groups", {"group": "billing"}),
     (409, "ALREADY_EXISTS", "POST", "/users", {"username": "alice", "password": "p"}),
     (409, "INVALID_VALUE", "GET", "/topics/Orders/messages?sql=a+%3D"),
-    (409, "REFUSED", "PATCH", "/brokers/{broker}/config", {"key": "fileReservedTime", "value": "x"}),
+    (
+        409,
+        "REFUSED",
+        "PATCH",
+        "/brokers/{broker}/config",
+        {"key": "fileReservedTime", "value": "x"},
+    ),
     (413, "TOO_LARGE", "POST", "/topics", b" " * 600_000, JSON),
     (415, "UNSUPPORTED_MEDIA_TYPE", "POST", "/topics", b"topic=T", {"Content-Type": "text/plain"}),
 ]
 TEXTS = [
     "$(touch ran) `touch ran`; touch ran",
-    "it's \"so\" \\ * ~ !! # & | > ran",
+    'it\'s "so" \\ * ~ !! # & | > ran',
     "--help",
     "-h",
     "help",

@@ -61,7 +61,9 @@ class Client:
             body = json.dumps(body).encode()
             fields.setdefault("Content-Type", "application/json")
         if self.user:
-            fields["Authorization"] = "Basic " + base64.b64encode(":".join(self.user).encode()).decode()
+            fields["Authorization"] = (
+                "Basic " + base64.b64encode(":".join(self.user).encode()).decode()
+            )
         connection = http.client.HTTPConnection(skylark.HOST, self.port, timeout=60)
         try:
             connection.request(method, PREFIX + target, body, fields)
@@ -70,7 +72,9 @@ class Client:
         finally:
             connection.close()
         is_json = content and response.headers.get_content_type() == "application/json"
-        return Answer(response.status, response.headers, json.loads(content) if is_json else content)
+        return Answer(
+            response.status, response.headers, json.loads(content) if is_json else content
+        )
 
     def operations(self):
         """Yields the method, the path and the description of each route."""

@@ -59,7 +59,12 @@ CHANGES = [
     ("DELETE", "/groups/fresh?keepOffset=true", None, 200),
     ("DELETE", "/groups/split/classes/{class}", None, 200),
     ("POST", "/groups/billing/offsets/Orders/reset", {"queue": 0, "offset": 2}, 200),
-    ("POST", "/topics/Orders/messages?tag=blue&keys=k&property=a%3Db&queue=1&brokerName=broker-a", b"hello", 200),
+    (
+        "POST",
+        "/topics/Orders/messages?tag=blue&keys=k&property=a%3Db&queue=1&brokerName=broker-a",
+        b"hello",
+        200,
+    ),
     ("POST", "/topics/Orders/messages/{message}/resend", None, 200),
     ("POST", "/dead-letters/billing/resend", {"all": True, "rate": 1000}, 202),
     ("DELETE", "/timers/Orders/{delayed}", None, 200),

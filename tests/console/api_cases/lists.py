@@ -9,7 +9,9 @@ from api_cases import site
 
 
 def read_csv(api, path, **query):
-    return list(csv.DictReader(io.StringIO(api.get(path, format="csv", **query).decode(), newline="")))
+    return list(
+        csv.DictReader(io.StringIO(api.get(path, format="csv", **query).decode(), newline=""))
+    )
 
 
 @suite.case
@@ -26,7 +28,9 @@ def lists_are_paged_sorted_and_searched(binary, directory):
     assert api.get("/topics", q="shop")["page"] == {"number": 1, "size": 50, "total": 60}
     assert names(sort="topic") == sorted(queues)[:50]
     assert names(sort="-topic", pageSize=3, page=2) == ["Shop56", "Shop55", "Shop54"]
-    paged = [n for page in range(1, 10) for n in names(sort="-readQueueNums", pageSize=7, page=page)]
+    paged = [
+        n for page in range(1, 10) for n in names(sort="-readQueueNums", pageSize=7, page=page)
+    ]
     assert paged == sorted(queues, key=lambda topic: -queues[topic])
     assert names(page=3) == names(page=2**31 - 1, pageSize=1000) == names(q="absent") == []
     assert names(q="p05") == ["Shop05"]

@@ -4,7 +4,7 @@ import itertools
 import json
 import re
 
-from kit import replica_group, skylark, suite
+from kit import replica_group, suite
 
 from api_cases import examples, site
 from api_cases.client import Client, quote

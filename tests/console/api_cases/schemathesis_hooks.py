@@ -1,10 +1,8 @@
-"""Keeps generated requests from spoiling the server under test. Schemathesis loads this file.
-
-It reuses names from responses, so it would otherwise set any real configuration key, such as the
-address of another host, and could lock its own user out.
-"""
+"""Adjusts generated requests before they are sent. Schemathesis loads this file."""
 
 import os
+import re
+import urllib.parse
 
 import schemathesis
 
@@ -12,10 +10,28 @@ CONFIG_KEYS = set(os.environ["API_CONFIG_KEYS"].split())
 OWN_USER = os.environ["API_USER"]
 
 
-@schemathesis.hook
-def before_call(context, case, kwargs):
+def protect_server(case):
+    """Schemathesis reuses names from responses. It would set any real configuration key, such as
+    the address of another host, and could lock its own user out."""
     body = case.body if isinstance(case.body, dict) else {}
     if isinstance(body.get("key"), str) and body["key"] in CONFIG_KEYS:
         body["key"] = "fileReservedTime"
     if case.method.upper() != "GET" and (case.path_parameters or {}).get("username") == OWN_USER:
         case.path_parameters["username"] = "alice"
+
+
+def repair_path(case):
+    """Schemathesis percent-decodes the path values that it generates. That turns a valid name
+    such as C%DFL into an invalid one, which it still expects to be accepted."""
+    if not case.meta or not case.meta.generation.mode.is_positive:
+        return
+    for name, value in (case.path_parameters or {}).items():
+        invalid = r"[^%|a-zA-Z0-9_-]" if name in ("topic", "group") else r"[\x00-\x1f\x7f]"
+        if re.search(invalid, urllib.parse.unquote(str(value))):
+            case.path_parameters[name] = "repaired"
+
+
+@schemathesis.hook
+def before_call(context, case, kwargs):
+    protect_server(case)
+    repair_path(case)

@@ -169,8 +169,12 @@ class Site:
         requests = STATE_REQUESTS | ACCOUNT_REQUESTS
         state = {n: self.connection.call(self.user, code).body for n, code in requests.items()}
         # Java brokers keep the positions of their own system groups among the offsets.
-        state["offsets"] = re.findall(rb'"([^"]+@(?!CID_RMQ_SYS)[^"]+)":\s*(\{.*?\})', state["offsets"], re.S)
-        state["log end"] = json.loads(self.request(RUNTIME_INFO).body)["table"]["commitLogMaxOffset"]
+        state["offsets"] = re.findall(
+            rb'"([^"]+@(?!CID_RMQ_SYS)[^"]+)":\s*(\{.*?\})', state["offsets"], re.S
+        )
+        state["log end"] = json.loads(self.request(RUNTIME_INFO).body)["table"][
+            "commitLogMaxOffset"
+        ]
         names = security.Connection(port_of(self.namesrv))
         state["routes"] = sorted(json.loads(names.call(self.user, TOPIC_LIST).body)["topicList"])
         names.close()
