@@ -1,7 +1,10 @@
 /* The routes that run no command. */
 #include "console/api/route.h"
 
-#define OPERATION_ID {"id", .max = 64, .help = "The operation's id."}
+#define OPERATION_ID                                                                               \
+    {                                                                                              \
+        "id", .max = 64, .help = "The operation's id."                                             \
+    }
 #define SESSION "authentication:bool username userType readOnly:bool! version! namesrv"
 
 const struct api_route api_own_routes[] = {

@@ -1,5 +1,6 @@
 """Refusals, strangers' text, and addresses that the name servers do not know."""
 
+import concurrent.futures
 import json
 import os
 import select
@@ -167,6 +168,8 @@ def reports_a_cluster_that_is_silent_or_gone(binary, directory):
     api = Client(site.start_console(binary, directory, cluster.namesrv).console_port)
     api.get("/topics")
     skylark.freeze(cluster.process.child)
-    assert api.expect(504, "GET", "/brokers")["error"]["hint"]
+    with concurrent.futures.ThreadPoolExecutor(64) as pool:
+        answers = list(pool.map(lambda _: api.call("GET", "/brokers"), range(64)))
+    assert {answer.status for answer in answers} == {429, 504}, answers
     cluster.process.kill()
     assert api.expect(503, "GET", "/brokers")["error"]["hint"]

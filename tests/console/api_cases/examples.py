@@ -68,11 +68,12 @@ CHANGES = [
     ("POST", "/topics/Orders/messages/{message}/resend", None, 200),
     ("POST", "/dead-letters/billing/resend", {"all": True, "rate": 1000}, 202),
     ("DELETE", "/timers/Orders/{delayed}", None, 200),
-    ("POST", "/transactions/Orders/{half}/resume", None, 200),
     ("PATCH", "/brokers/{broker}/config", {"key": "fileReservedTime", "value": "73"}, 200),
     ("POST", "/users", {"username": "bob", "password": "bob-secret"}, 201),
     ("PATCH", "/users/bob", {"userStatus": "disable"}, 200),
     ("POST", "/permissions", {"subject": "bob", **ENTRY}, 201),
     ("DELETE", "/permissions?subject=bob&resources=Topic:Fresh", None, 200),
     ("DELETE", "/users/bob", None, 200),
+    # It is the last, because the broker may write to its log some time after the answer.
+    ("POST", "/transactions/Orders/{half}/resume", None, 200),
 ]

@@ -14,6 +14,7 @@ VOLATILE = re.compile(
     r"command|page|.*[cC]ursor|time|timestamp|.*T[Pp][Ss]|tps|lagMs|hours|history|.*[dD]iskRatio|"
     r"sendLatencyP99Ms|finding|facts|sentence|timer(Read|Offset)Behind|pageCacheLockTimeMills"
 )
+GET_GROUP_CONFIG = 352
 MISSING = {"Orders": "NoTopic", "billing": "nogroup", "alice": "nouser", "broker-a": "nobroker"}
 
 
@@ -105,6 +106,9 @@ def no_get_changes_anything(binary, directory):
         is_in_path = any(name in target.split("?")[0] for name in MISSING.values())
         may_be_empty = not is_in_path or target.startswith("/dead-letters/")
         assert status == 404 or (status == 200 and may_be_empty), (target, status)
+    before = cluster.state()
+    cluster.request(GET_GROUP_CONFIG, {"group": "nogroup"})
+    assert cluster.state() != before, "the comparison misses a group that a read has created"
     cluster.stop()
 
 
