@@ -14,7 +14,7 @@ enum { COOKIE_NAME_TEXT = 48 };
 
 static bool fits(struct slice text, size_t size_bytes)
 {
-    return text.n && text.n < size_bytes && !memchr(text.p, 0, text.n);
+    return text.p && text.n && text.n < size_bytes && !memchr(text.p, 0, text.n);
 }
 
 static bool keep_credentials(struct slice name, struct slice password,
@@ -32,7 +32,7 @@ static bool keep_credentials(struct slice name, struct slice password,
 static void wipe_if_copied(struct slice text, struct slice body)
 {
     uintptr_t offset = (uintptr_t)text.p - (uintptr_t)body.p;
-    if (text.n && offset >= body.n) explicit_bzero((void *)text.p, text.n);
+    if (text.p && offset >= body.n) explicit_bzero((void *)text.p, text.n);
 }
 
 bool login_read_json(struct slice body, struct admin_credentials *out)

@@ -6,6 +6,7 @@
 #include "codec/remoting/requests.h"
 #include "rpc/rpc.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -86,10 +87,8 @@ static void send_question(struct question *question, struct slice address, rpc_d
                                   .done = done,
                                   .ctx = question};
     question->survey->references++;
-    if (s->is_closing)
-        done(question, err_new(ERR_CLOSED, "the console is stopping"), NULL);
-    else
-        rpc_peer_request(find_peer(s, address), &request);
+    assert(!s->is_closing);
+    rpc_peer_request(find_peer(s, address), &request);
 }
 
 static void release(struct survey *survey)
@@ -180,6 +179,10 @@ static void on_name_server_reply(void *ctx, err_t e, const struct rpc_reply *rep
 void surveyor_start(struct surveyor *surveyor, const struct admin_credentials *credentials,
                     const struct survey_request *request, survey_ended *ended, void *ctx)
 {
+    if (surveyor->is_closing) {
+        ended(ctx, "the console is stopping");
+        return;
+    }
     struct survey *survey = must_alloc(sizeof *survey);
     *survey = (struct survey){.surveyor = surveyor,
                               .first = *request,

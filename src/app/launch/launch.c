@@ -297,7 +297,7 @@ void launch_prepare(const struct arguments *arguments, struct launch *out)
     out->namesrv = configure_role(out, &sources, CONFIG_NAMESRV);
     out->proxy = configure_role(out, &sources, CONFIG_PROXY);
     if (out->broker && out->proxy && !out->proxy->edge.enabled) free_config(&out->proxy);
-    if (out->roles == CONFIG_SERVER && out->broker->skylark.console_enabled)
+    if (out->roles == CONFIG_SERVER && out->broker && out->broker->skylark.console_enabled)
         out->console = out->broker;
     launch_preflight(out);
     settings_done(&sources.files);
