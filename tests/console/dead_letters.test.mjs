@@ -33,6 +33,9 @@ test("lists_inspects_and_explains", async (t) => {
   const id = cluster.ids.deadLetter;
   const tab = await t.tab(cluster);
   await tab.goto("/dead-letters");
+  await tab.button("Why? mailer").click();
+  await tab.page.getByRole("dialog").getByText("skylark admin why group mailer").waitFor();
+  await tab.page.keyboard.press("Escape");
   await tab.row("mailer").getByRole("link").click();
   await waitForEqual(() => tab.row("Emails").count(), 3);
   await tab.row(HOSTILE).getByRole("button", { name: "Show body" }).click();
@@ -44,7 +47,8 @@ test("lists_inspects_and_explains", async (t) => {
     .first()
     .waitFor();
   await tab.page.keyboard.press("Escape");
-  await tab.row(id).getByRole("link", { name: id }).click();
+  await tab.page.getByRole("link", { name: "Search and filter" }).click();
+  await tab.row("poison: no address").getByRole("link", { name: id }).click();
   await tab.sees("poison: no address");
   await tab.sees("Dead-lettered");
 });

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { shownCommands, sidewaysScrolling } from "./harness/checks.mjs";
 import { HOSTILE, range } from "./harness/scenario.mjs";
+import { execute } from "./harness/setup.mjs";
 import { quickTest, test } from "./harness/suite.mjs";
 import { waitFor, waitForEqual } from "./harness/wait.mjs";
 
@@ -154,4 +155,24 @@ test("the_live_tail_filters_pauses_and_keeps_200_rows", async (t) => {
   assert.deepEqual(await bodies(tab), []);
   await tab.page.getByRole("link", { name: "Stop" }).click();
   await tab.sees("50 on this page");
+});
+
+test("skips_ahead_in_the_tail_and_searches_on_in_a_long_topic", async (t) => {
+  const cluster = await t.cluster();
+  await cluster.createTopic("Long");
+  await cluster.remoting.send("Long", "needle", { tag: "rare" });
+  const tab = await t.tab(cluster);
+  await tab.goto("/messages?topic=Long&live=true");
+  await tab.button("Pause").click();
+  // One request scans at most 20,000 messages.
+  const flood = ["bench", "produce", "--topic", "Long", "--count", "21000", "--size", "16"];
+  await execute(cluster.binary, [...flood, "-n", cluster.namesrv], { env: cluster.env });
+  await cluster.remoting.send("Long", "newest");
+  await tab.button("Continue").click();
+  await tab.button("Skip to newest").click();
+  await waitForEqual(async () => (await bodies(tab))[0], "newest");
+
+  await search(tab, "newest", { "Tag filter": "rare" });
+  await tab.button("Keep searching").click();
+  await waitForEqual(() => bodies(tab), ["needle"]);
 });

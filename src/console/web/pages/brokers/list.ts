@@ -2,8 +2,9 @@
 
 import { pageHeader } from "../../components/layout";
 import { pagedTable } from "../../components/paged-table";
-import { duration, percent, rate } from "../../components/values";
+import { badge, duration, percent, rate, text } from "../../components/values";
 import { common } from "../../lib/common.texts";
+import { h } from "../../lib/dom";
 import type { Page } from "../../lib/router";
 import { brokerLink, replicasView } from "./replicas";
 import { t } from "./texts";
@@ -14,6 +15,8 @@ const HOUR_MS = 3_600_000;
 interface Broker {
   clusterName: string | null;
   brokerName: string | null;
+  /** 0 for a master or leader. A follower of a failover group reports no figures. */
+  brokerId: number | null;
   brokerAddr: string;
   version: string | null;
   inTPS: number | null;
@@ -26,6 +29,8 @@ interface Broker {
 export function brokersPage(page: Page): void {
   const disk = (row: Broker) => percent(parseFloat(row.commitLogDiskRatio ?? ""));
   const oldest = ({ hours }: Broker) => duration(hours ? hours * HOUR_MS : null);
+  const name = ({ brokerName, brokerId }: Broker) =>
+    h("div", { class: "row" }, text(brokerName), Boolean(brokerId) && badge(t.replica));
   const figure = { numeric: true, optional: true };
   const list = pagedTable<Broker>(page, {
     label: t.title,
@@ -34,7 +39,7 @@ export function brokersPage(page: Page): void {
     everyMs: REFRESH_MS,
     columns: [
       { label: t.address, key: "brokerAddr", cell: (row) => brokerLink(row.brokerAddr) },
-      { label: common.broker, key: "brokerName" },
+      { label: common.broker, key: "brokerName", cell: name },
       { label: t.cluster, key: "clusterName", optional: true },
       { label: t.version, key: "version", optional: true },
       { label: t.inRate, key: "inTPS", ...figure, cell: (row) => rate(row.inTPS) },
