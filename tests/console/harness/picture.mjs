@@ -3,12 +3,13 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import os from "node:os";
+import path from "node:path";
 import { launchBrowser, Tab } from "./browser.mjs";
 import { Cluster } from "./cluster.mjs";
 import { createGroupAtStart } from "./scenario.mjs";
 import { execute, prepare } from "./setup.mjs";
 
-const MAX_BYTES = 150_000;
+const MAX_BYTES = 200_000;
 const STEP_S = 10;
 /** Topic, consumer group, and messages per second. */
 const STEADY_LOADS = [
@@ -36,10 +37,21 @@ async function sendClicks(cluster, step) {
   ]);
 }
 
+/** Makes Inter the system font, if it is installed (fonts-inter). Debian's default is very wide. */
+function preferInter(directory) {
+  const alias = (family) =>
+    `<alias binding="strong"><family>${family}</family><prefer><family>Inter</family></prefer></alias>`;
+  const rules = ["system-ui", "sans-serif", "sans"].map(alias).join("");
+  const system = "<include>/etc/fonts/fonts.conf</include>";
+  process.env.FONTCONFIG_FILE = path.join(directory, "fonts.conf");
+  fs.writeFileSync(process.env.FONTCONFIG_FILE, `<fontconfig>${rules}${system}</fontconfig>`);
+}
+
 async function photograph(cluster) {
+  preferInter(cluster.directory);
   const browser = await launchBrowser();
-  const tab = await Tab.open(browser, cluster, { width: 1360, height: 850 });
-  await tab.goto("/");
+  const tab = await Tab.open(browser, cluster, { width: 1360, height: 1090 });
+  await tab.goto("/?minutes=5");
   const picture = await tab.page.screenshot();
   const text = await tab.page.locator("body").innerText();
   await browser.close();
