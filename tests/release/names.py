@@ -45,7 +45,7 @@ def commands(binary, words=()):
         if short:
             yield f"option {command} {long} {short}"
     if " COMMAND" in text.split("usage: ")[-1].splitlines()[0]:
-        listed = r"^  (?!skylark )([a-z]\w*(?: [a-z][a-z-]*)*)(?: [A-Z\[\]]+)*  +\S"
+        listed = r"^  (?!skylark )([a-z]\w*(?: [a-z][a-z-]*)*)(?: [A-Z.\[\]]+)*  +\S"
         for name in dict.fromkeys(re.findall(listed, text, re.M)):
             if name == "version":
                 run(binary, name)
