@@ -19,7 +19,7 @@ def one_port(binary, folder):
     folder.mkdir()
     port, = skylark.free_ports(1)
     address = f"{skylark.HOST}:{port}"
-    (folder / "broker.conf").write_text(f"brokerIP1={skylark.HOST}\nonePort={port}\nflushDiskType=ASYNC_FLUSH\nmappedFileSizeCommitLog=16777216\n")
+    (folder / "broker.conf").write_text(f"brokerIP1={skylark.HOST}\nonePort={port}\nconsoleEnable=false\nflushDiskType=ASYNC_FLUSH\nmappedFileSizeCommitLog=16777216\n")
     server = skylark.Process([binary, "server", "--data", folder / "data", "--config", folder / "broker.conf"], [port], folder / "server.log").start()
     try:
         for topic in "Tls", "Grpc", "GrpcTls":
