@@ -75,7 +75,8 @@ test("is_asked_for_again_when_the_user_is_disabled", async (t) => {
   const user = { name: "temporary", password: "temporary-secret" };
   await cluster.admin("user", "create", user.name, "--password", user.password, "--userType=Super");
   const tab = await t.tab(cluster, { user });
-  await tab.goto("/topics");
+  // This page does not poll, so the click makes the first request that is refused.
+  await tab.goto("/no-such-page");
   await cluster.admin("user", "update", user.name, "--userStatus", "disable");
   await tab.page.getByRole("link", { name: "Groups" }).click();
   await tab.field("Password").waitFor();
