@@ -64,12 +64,19 @@ export function link(href: string, ...content: Child[]): HTMLElement {
   return h("a", { href }, content);
 }
 
+/** A longer name may break anywhere, so that it does not push other columns out of sight. */
+const UNBROKEN_NAME_LENGTH = 20;
+
+function nameLink(href: string, name: string): HTMLElement {
+  return h("a", { href, class: name.length > UNBROKEN_NAME_LENGTH ? "long-name" : null }, name);
+}
+
 export function topicLink(topic: string): HTMLElement {
-  return link(path`/topics/${topic}`, topic);
+  return nameLink(path`/topics/${topic}`, topic);
 }
 
 export function groupLink(group: string): HTMLElement {
-  return link(path`/groups/${group}`, group);
+  return nameLink(path`/groups/${group}`, group);
 }
 
 export function messageLink(topic: string, id: string): HTMLElement {

@@ -53,12 +53,17 @@ function causeNotice({ finding, remedy, warning }: Cause): Child {
 
 function explain(explanation: Explanation): Child {
   const known = Object.entries(explanation.facts ?? {});
-  const [answer = "", ...limits] = (explanation.sentence ?? common.unknown).split(
-    /(?=Not checked: )/,
-  );
+  const sentence = explanation.sentence ?? common.unknown;
+  // The sentence repeats the first cause's remedy, which is shown with that cause.
+  const remedy = explanation.causes?.[0]?.remedy ?? "";
+  const [answer = "", ...limits] = sentence.replace(remedy, "").split(/(?=Not checked: )/);
   return stack(
     explanation.brokerName && h("h3", null, explanation.brokerName),
-    h("p", { class: "lead" }, prose(answer.charAt(0).toUpperCase() + answer.slice(1))),
+    h(
+      "p",
+      { class: "lead" },
+      prose(answer.charAt(0).toUpperCase() + answer.slice(1).replace(/\. \. ?$/, ".")),
+    ),
     explanation.causes?.map(causeNotice),
     limits.map((limit) => h("p", { class: "muted" }, prose(limit))),
     known.length > 0 &&

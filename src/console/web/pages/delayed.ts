@@ -19,7 +19,14 @@ import type { Page } from "../lib/router";
 import { ifWritable, session } from "../lib/session";
 import { path, withQuery } from "../lib/url";
 import { t } from "./delayed.texts";
-import { expanderColumn, idLink, labelColumns, type Listed, messageUrl, topicCell } from "./message/preview";
+import {
+  expanderColumn,
+  idLink,
+  labelColumns,
+  type Listed,
+  messageUrl,
+  topicCell,
+} from "./message/preview";
 import { t as names } from "./message/texts";
 
 const MAX_LISTED = 500;

@@ -77,7 +77,8 @@ class Selection {
 function letterColumns(page: Page, group: string, letters: Letter[]): Column<Letter>[] {
   const topic = DLQ_PREFIX + group;
   const id = (row: Letter) => preview.idLink(preview.messageUrl(topic, row.offsetId), row.msgId);
-  const origin = ({ originTopic }: Letter) => (originTopic ? preview.topicCell(originTopic) : unknown());
+  const origin = ({ originTopic }: Letter) =>
+    originTopic ? preview.topicCell(originTopic) : unknown();
   const why = ({ originTopic, msgId }: Letter) =>
     whyButton({ about: "message", topic: originTopic ?? topic, id: msgId, group });
   const reason = { label: t.reason, optional: true, cell: (row: Letter) => excerpt(row.reason) };

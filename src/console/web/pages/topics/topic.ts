@@ -1,7 +1,7 @@
 // A topic as the API describes it, and the parts that its list and its page share.
 
 import { badge, type Tone, unknown } from "../../components/values";
-import type { Child } from "../../lib/dom";
+import { type Child, h } from "../../lib/dom";
 import { t } from "./texts";
 
 export interface Queue {
@@ -52,7 +52,7 @@ export function accessOf(perm: string): (typeof ACCESSES)[number] | undefined {
 export function accessLabel(perm: string | null): Child {
   if (perm === null) return unknown();
   const access = accessOf(perm) ?? "closed";
-  return access === "RW" ? t.RW : badge(t[access], "warning");
+  return access === "RW" ? h("span", { class: "nowrap" }, t.RW) : badge(t[access], "warning");
 }
 
 export function countMessages(queues: readonly Queue[]): number {
