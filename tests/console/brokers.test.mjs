@@ -71,6 +71,7 @@ test("transfers_the_leadership_and_explains_a_lost_replica", async (t) => {
   await tab.button(`Why? ${lost}`).click();
   await tab.page.getByRole("dialog").getByText(`(${lost}) is not connected`).waitFor();
   await tab.page.keyboard.press("Escape");
+  await tab.row(lost).getByText("Disconnected").waitFor();
   assert.equal(await tab.button(`Transfer leadership to ${lost}`).count(), 0);
   assert.deepEqual(await placeholders(tab), []);
 });

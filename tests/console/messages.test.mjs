@@ -165,7 +165,7 @@ test("skips_ahead_in_the_tail_and_searches_on_in_a_long_topic", async (t) => {
   await tab.goto("/messages?topic=Long&live=true");
   await tab.button("Pause").click();
   // One request scans at most 20,000 messages.
-  const flood = ["bench", "produce", "--topic", "Long", "--count", "21000", "--size", "16"];
+  const flood = ["bench", "produce", "--topic", "Long", "--count", "21000", "--size", "24"];
   await execute(cluster.binary, [...flood, "-n", cluster.namesrv], { env: cluster.env });
   await cluster.remoting.send("Long", "newest");
   await tab.button("Continue").click();

@@ -2,7 +2,7 @@
 
 import { button } from "../../components/button";
 import { commandLine } from "../../components/copy";
-import { openDialog } from "../../components/dialog";
+import { type Dialog, openDialog } from "../../components/dialog";
 import { confirmDialog } from "../../components/form";
 import { card, row } from "../../components/layout";
 import { load } from "../../components/load";
@@ -69,13 +69,16 @@ function findingNotices({ findings }: Status, replicas: Replica[]): HTMLElement[
     });
 }
 
-function whyBehind(status: Status, replicas: Replica[], address: string): HTMLElement {
-  const name = common.whyOf(address);
-  function explain(): Child {
-    const notices = findingNotices(status, replicas);
+function whyBehind({ brokerName, brokerAddr }: Replica): HTMLElement {
+  const name = common.whyOf(brokerAddr);
+  const fetch = (signal: AbortSignal) =>
+    api.get<Status>("/replicas", { query: { brokerName }, signal });
+  function render(status: Status): Child {
+    const notices = findingNotices(status, status.replicas);
     const command = status.command && commandLine(status.command);
     return [notices.length > 0 ? notices : h("p", null, t.noFinding), command];
   }
+  const explain = (dialog: Dialog) => load(dialog, { fetch, render, everyMs: REFRESH_MS }).element;
   const open = () => openDialog({ title: name, wide: true }, explain);
   return button(common.why, open, { icon: "help", small: true, name });
 }
@@ -125,11 +128,11 @@ function groupCard(status: Status, name: string, refresh: () => void): HTMLEleme
   const group = status.groups.find(({ brokerName }) => brokerName === name);
   const rows = status.replicas.filter(({ brokerName }) => brokerName === name);
   function actions(replica: Replica): Child {
-    const { role, inSync, lagBytes, brokerAddr } = replica;
+    const { role, inSync, lagBytes } = replica;
     const canLead = group?.mode === "failover" && role === "follower" && inSync;
     const isBehind = role !== "removed" && !(inSync ?? (role === "master" || lagBytes === 0));
     return row(
-      isBehind && whyBehind(status, rows, brokerAddr),
+      isBehind && whyBehind(replica),
       canLead && ifWritable(transferButton(replica, refresh)),
     );
   }
