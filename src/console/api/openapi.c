@@ -68,10 +68,13 @@ static void begin_media(const char *type, struct json_out *w)
     json_put_key(w, SLICE("schema"));
 }
 
-static void put_bytes_media(struct json_out *w)
+static void put_bytes_media(int min_bytes, struct json_out *w)
 {
     begin_media("application/octet-stream", w);
-    json_put_source(w, SLICE("{\"type\":\"string\",\"format\":\"binary\"}"));
+    json_put_object(w);
+    api_put_members(w, "\"type\":\"string\",\"format\":\"binary\"");
+    api_put_number(w, "minLength", min_bytes);
+    json_put_object_end(w);
     json_put_object_end(w);
 }
 
@@ -92,7 +95,7 @@ static void put_request_body(const struct api_route *route, struct json_out *w)
         api_schema_of_body(route, w);
         json_put_object_end(w);
     } else {
-        put_bytes_media(w);
+        put_bytes_media(1, w);
     }
     json_put_object_end(w);
     json_put_object_end(w);
@@ -169,7 +172,7 @@ static void put_success(const struct api_route *route, struct json_out *w)
                            "\"description\":\"With CSV: how many brokers did not answer.\"}}");
     api_put_object(w, "content");
     if (route->kind == API_DOWNLOAD) {
-        put_bytes_media(w);
+        put_bytes_media(0, w);
     } else {
         put_response_shape(route, &shape);
         put_json_media(buf_slice(&shape), w);
