@@ -185,3 +185,21 @@ test("list_is_sorted_by_lag_and_can_include_system_groups", async (t) => {
   await tab.field("Show system groups").check();
   await waitForEqual(names, ["TOOLS_CONSUMER"]);
 });
+
+test("marks_where_sql_filters_differ", async (t) => {
+  const tab = await t.tab(await t.cluster());
+  // The harness has only one SQL92 consumer for each group.
+  await tab.page.route("**/api/v1/groups/analytics/classes", async (route) => {
+    const answer = await (await route.fetch()).json();
+    const filters = ["amount > 100 AND region = 'eu'", "amount >= 250 AND region = 'eu'"];
+    const subscriptions = answer.classes.map(({ classId }, i) => ({
+      classId,
+      topic: "Events",
+      expressionType: "SQL92",
+      subExpression: filters[i],
+    }));
+    await route.fulfill({ json: { ...answer, subscriptions } });
+  });
+  await tab.goto("/groups/analytics");
+  assert.deepEqual(await marksIn(tableOf(tab, "Subscription classes")), [">", "100", ">=", "250"]);
+});
