@@ -68,10 +68,11 @@ test("transfers_the_leadership_and_explains_a_lost_replica", async (t) => {
 
   const lost = Object.keys(cluster.replicaPids).find((address) => address !== brokerAddr);
   process.kill(cluster.replicaPids[lost], "SIGKILL");
+  // Until then the row may still offer the reasons why it lagged after the transfer.
+  await tab.row(lost).getByText("Disconnected").waitFor();
   await tab.button(`Why? ${lost}`).click();
   await tab.page.getByRole("dialog").getByText(`(${lost}) is not connected`).waitFor();
   await tab.page.keyboard.press("Escape");
-  await tab.row(lost).getByText("Disconnected").waitFor();
   assert.equal(await tab.button(`Transfer leadership to ${lost}`).count(), 0);
   assert.deepEqual(await placeholders(tab), []);
 });

@@ -50,7 +50,7 @@ function preferInter(directory) {
 async function photograph(cluster) {
   preferInter(cluster.directory);
   const browser = await launchBrowser();
-  const tab = await Tab.open(browser, cluster, { width: 1360, height: 1090 });
+  const tab = await Tab.open(browser, cluster, { width: 1360, height: 1054 });
   await tab.goto("/?minutes=5");
   const picture = await tab.page.screenshot();
   const text = await tab.page.locator("body").innerText();
