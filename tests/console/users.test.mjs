@@ -28,7 +28,8 @@ test("creates_changes_and_deletes_a_user", async (t) => {
     const { users } = await cluster.admin("user", "list");
     return users.filter((user) => user.username === name).map((u) => [u.userType, u.userStatus]);
   };
-  const tab = await t.tab(cluster);
+  // In a lower window, each click would wait for the toasts that cover the last row.
+  const tab = await t.tab(cluster, { height: 1400 });
   await tab.goto("/users");
   await tab.button("Create user").click();
   await tab.field("User name").fill(name);

@@ -62,7 +62,10 @@ function cancelButton({ topic, msgId, offsetId }: Delayed, refresh: () => void):
         refresh();
       },
     });
-  return button(t.cancel, confirm, { small: true, name: `${t.cancel} ${msgId}` });
+  const look = { small: true, icon: "close", name: `${t.cancel} ${msgId}` } as const;
+  const control = button(t.cancel, confirm, look);
+  control.classList.add("shrinking");
+  return control;
 }
 
 function delayedColumns(page: Page, refresh: () => void): Column<Delayed>[] {
