@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 enum { DISK_WARNS_PERCENT = 75, DISK_WRONG_PERCENT = 90 };
-enum { GROUP_LIMIT_DEFAULT = 200, GROUP_LIMIT_MAX = 1000000 };
+enum { GROUP_LIMIT_MAX = 1000000 };
 
 static const struct column columns[] = {{"verdict", CELL_TEXT}, {"check", CELL_TEXT}, {"of", CELL_TEXT}, {"finding", CELL_TEXT},
                                         {"help", CELL_TEXT}};
@@ -144,7 +144,7 @@ static void examine(struct job *j)
 {
     struct request r = {.code = REQUEST_GET_BROKER_CLUSTER_INFO};
     struct examination *x = j->state = job_take(j, sizeof *x);
-    err_t e = param_i32(j->params, "limit", GROUP_LIMIT_DEFAULT, &x->group_limit);
+    err_t e = param_i32(j->params, "limit", GROUP_LIMIT_MAX, &x->group_limit);
     if (!e && (x->group_limit < 1 || x->group_limit > GROUP_LIMIT_MAX))
         e = err_new(ERR_USAGE, "--limit must be between 1 and %d", GROUP_LIMIT_MAX);
     if (e) {
@@ -158,7 +158,7 @@ static void examine(struct job *j)
 static const struct param params[] = {
     {"limit", NULL, PARAM_VALUE, "N",
      "Diagnose this many online groups, and list this many with unattended lag or with dead "
-     "letters, the largest first (default 200). A group counts once for each broker."},
+     "letters, the largest first (default: all). A group counts once for each broker."},
     {.name = NULL},
 };
 

@@ -44,7 +44,9 @@ const struct api_route api_cluster_routes[] = {
         "/doctor",
         "runDoctor",
         "doctor",
-        .response = "message healthy:bool! checks:[check! of verdict! finding help]!",
+        API_PARAMS({"limit", API_RANGE(1, 1000000), .unless_given = "200",
+                    .help = "How many groups each check covers, the largest first (default 200)."}),
+        "message healthy:bool! checks:[check! of verdict! finding help]!",
     },
     {
         "GET",
