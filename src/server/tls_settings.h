@@ -15,8 +15,8 @@ enum tls_file { TLS_FILE_CERTIFICATE, TLS_FILE_KEY, TLS_FILE_TRUSTED, TLS_FILES 
 /* Where TLS is used, apart from the ports that tls.server.mode governs. */
 struct tls_modes {
     enum tls_mode replication, metrics, console; /* Of these ports. */
-    bool calls_use_tls;                 /* Connections to name servers and brokers. */
-    bool follower_uses_tls;             /* Connections to a replication port. */
+    bool calls_use_tls;                          /* Connections to name servers and brokers. */
+    bool follower_uses_tls;                      /* Connections to a replication port. */
 };
 
 /* Reads the modes, and fills in their defaults. Errors: CONFIG. */
