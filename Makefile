@@ -9,6 +9,8 @@
 DATA ?= ./data
 PORT_SHIFT ?= 0
 PREFIX ?= /usr/local
+# tools/install puts a Go there if that of the system is too old for the tests.
+export PATH := $(CURDIR)/build/go/bin:$(PATH)
 
 run: configure-release
 	cmake --build build/release --target skylark
