@@ -24,6 +24,7 @@ struct resolved;
 struct scrape;
 struct tls;
 struct tls_endpoint;
+struct webhook_client;
 
 /* Finds the addresses of a host, as network_resolve_all() does. Thread: worker */
 typedef err_t broker_resolver(struct slice host, uint16_t port, struct resolved *out);
@@ -60,6 +61,7 @@ struct broker_options {
     const struct tls *server_tls;   /* for the ports, by tls.server.mode; NULL: plaintext only */
     const struct tls *client_tls;   /* for calls to other servers; NULL: plaintext */
     const struct tls_endpoint *replication_tls; /* NULL: plaintext */
+    struct webhook_client *webhooks; /* Borrowed; for the HTTP targets of rules. NULL: none. */
     struct local_port *local_namesrv; /* a name server in this process, or NULL */
     const char *local_namesrv_at;     /* its entry in namesrvAddr */
     /* Runs once, when every name server has answered the first registration or failed to; without
