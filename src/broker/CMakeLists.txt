@@ -19,6 +19,9 @@ room(broker
     assign/sharers.c
     assign/sticky.c
     assign/topic_queues.c
+    bridges/requests.c
+    bridges/rights.c
+    bridges/table.c
     classes/class_file.c
     classes/class_offsets.c
     classes/handover.c

@@ -11,6 +11,8 @@ room(codec
     body/bean.c
     body/body_accounts.c
     body/body_assignment.c
+    body/body_bridges.c
+    body/bridge_spec.c
     body/body_batch_ack.c
     body/body_check_client.c
     body/body_classes.c

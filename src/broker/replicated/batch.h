@@ -29,6 +29,7 @@ enum state_item {
     STATE_POLICIES,       /* topic_policies.h */
     STATE_LOCKS,          /* locks_encode() */
     STATE_QUEUE_ENDS,     /* queue_ends.h; only in full batches */
+    STATE_BRIDGES,
     STATE_ITEMS,
 };
 

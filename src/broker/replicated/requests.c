@@ -31,6 +31,8 @@ static bool changes_state(int32_t code)
     case REQUEST_AUTH_CREATE_ACL:
     case REQUEST_AUTH_UPDATE_ACL:
     case REQUEST_AUTH_DELETE_ACL:
+    case REQUEST_PUT_BRIDGE:
+    case REQUEST_DELETE_BRIDGE:
     case REQUEST_LOCK_BATCH_MQ: return true;
     default: return false;
     }

@@ -25,6 +25,7 @@ static const char *const file_names[STATE_ITEMS] = {
     [STATE_CLASSES] = "subscriptionClasses.json",
     [STATE_ORDER] = "consumerOrderInfo.json",
     [STATE_POP] = "popLeases",
+    [STATE_BRIDGES] = "bridges.json",
 };
 
 struct state_files {
@@ -144,7 +145,8 @@ struct state_files *state_files_new(const char *root, struct fs *fs, struct task
     for (enum state_item i = 0; i < STATE_ITEMS; i++) {
         if (!file_names[i]) continue;
         config_path(root, file_names[i], path);
-        init_saver(files, i, path, i == STATE_ACCOUNTS ? write_secret_file : write_file);
+        bool is_secret = i == STATE_ACCOUNTS || i == STATE_BRIDGES;
+        init_saver(files, i, path, is_secret ? write_secret_file : write_file);
     }
     init_saver(files, STATE_TIMER, root, write_timer_files);
     config_path(root, PREFERRED_MARK, path);
