@@ -7,6 +7,7 @@ room(codec
   SOURCES
     delay_levels.c
     logical_queue.c
+    logical_route.c
     subscription_set.c
     body/bean.c
     body/body_accounts.c
