@@ -7,6 +7,7 @@
 #include "os/network.h"
 #include "os/process.h"
 #include "os/random.h"
+#include "webhook/curl_client.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -151,6 +152,15 @@ static err_t open_tls(struct shard *shard)
     return server_tls_open(&shard->tls, &options);
 }
 
+static err_t open_webhooks(struct shard *shard)
+{
+    const struct config *c = shard->options.config;
+    struct curl_client_options options = {.tasks = &shard->loop->tasks,
+                                          .allowed_hosts = c->broker.rule_allowed_hosts,
+                                          .trust_path = c->broker.rule_trust_path};
+    return curl_client_new(&options, &shard->webhooks);
+}
+
 static void report_registered(struct mail *mail)
 {
     const struct shard *shard = LIST_OWNER(mail, struct shard, registered);
@@ -176,6 +186,7 @@ static err_t open_broker(struct shard *shard)
         .server_tls = certificate_tls(shard->tls.certificate),
         .client_tls = shard->tls.client,
         .replication_tls = &shard->tls.replication,
+        .webhooks = shard->webhooks,
         .local_namesrv = shard->options.local_namesrv,
         .local_namesrv_at = shard->options.local_namesrv_at,
         .first_registration_done = on_first_registration,
@@ -219,6 +230,7 @@ err_t shard_open(struct shard *shard, const struct shard_options *options)
     err_t e = real_loop_new(&shard->loop);
     if (!e) real_loop_spin(shard->loop, c->broker.spin_us);
     if (!e) e = open_tls(shard);
+    if (!e) e = open_webhooks(shard);
     if (!e) e = open_broker(shard);
     log_tag_thread(NULL);
     return is_alone(shard) ? e : err_in(e, "shard %zu", options->index);
@@ -329,6 +341,7 @@ err_t shard_close(struct shard *shard)
 {
     log_tag_thread(shard->log_tag);
     free_broker(shard);
+    curl_client_free(shard->webhooks);
     server_tls_close(&shard->tls);
     real_loop_free(shard->loop);
     log_tag_thread(NULL);

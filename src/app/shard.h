@@ -35,6 +35,7 @@ struct shard {
     struct loop *loop;
     struct local_port *local_port;
     struct server_tls tls;
+    struct webhook_client *webhooks;
     struct inspector inspector;
     struct addr bound;
     bool has_vip_port;

@@ -207,6 +207,6 @@ room(broker
     replicated/batch_test.c
     stats/stats_test.c
     transaction/halves_test.c
-  USES mirror os codec allocate rpc meta filter auth store timer replication
+  USES webhook mirror os codec allocate rpc meta filter auth store timer replication
   TEST_KIT fake_tasks.c
   TEST_LIBS call_kit sim_disk)

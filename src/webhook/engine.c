@@ -86,8 +86,7 @@ static int set_timer(CURLM *multi, long delay_ms, void *ctx)
 {
     (void)multi;
     struct engine *engine = ctx;
-    /* Rounded up: after a call that comes too early, libcurl does not set its timer again. */
-    engine->curl_due_ms = delay_ms < 0 ? INT64_MAX : now_ms() + delay_ms + (delay_ms ? 2 : 0);
+    engine->curl_due_ms = delay_ms < 0 ? INT64_MAX : now_ms() + delay_ms;
     return 0;
 }
 

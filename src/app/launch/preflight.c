@@ -13,6 +13,7 @@
 #include "os/process.h"
 #include "telemetry/pusher.h"
 #include "tools/tools.h"
+#include "webhook/curl_client.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -171,6 +172,9 @@ static void check_broker(struct launch *l, struct config *c)
     struct findings *f = &l->findings;
     findings_error(f, broker_check_config(c));
     findings_error(f, hosted_broker_check(c));
+    struct curl_client_options webhooks = {.allowed_hosts = c->broker.rule_allowed_hosts,
+                                           .trust_path = c->broker.rule_trust_path};
+    findings_error(f, curl_client_check(&webhooks));
     bool has_ha_port = c->store.ha_port && (settings_find(&l->settings, "haListenPort") ||
                                             map_get(&c->changed, SLICE("haListenPort")));
     if (!has_ha_port && c->broker.listen_port > 0 && c->broker.listen_port < UINT16_MAX)
