@@ -13,5 +13,10 @@
       <artifactId>rocketmq-broker</artifactId>
       <version>${rocketmq.version}</version>
     </dependency>
+    <dependency>
+      <groupId>org.apache.rocketmq</groupId>
+      <artifactId>rocketmq-namesrv</artifactId>
+      <version>${rocketmq.version}</version>
+    </dependency>
   </dependencies>
 </project>

@@ -1,0 +1,75 @@
+"""A cluster of Apache RocketMQ 4.9 or 5.5, name server included, as the source of a migration."""
+
+import os
+
+from kit import java_4, java_broker, servers, skylark
+from kit.cluster_client import ClusterClient
+
+OPENED_PACKAGES = "java.nio", "jdk.internal.ref", "sun.nio.ch", "java.lang"
+JVM = [f"--add-opens=java.base/{package}=ALL-UNNAMED" for package in OPENED_PACKAGES]
+JVM += ["-Xmx768m", "-XX:+UseSerialGC", "-XX:MaxDirectMemorySize=1g"]
+# Small files, and no refusals on a machine that is busy or whose disk is nearly full.
+JVM += ["-Drocketmq.broker.diskSpaceWarningLevelRatio=0.99"]
+BROKER_SETTINGS = [
+    "mappedFileSizeCommitLog=67108864",
+    "maxHashSlotNum=10000",
+    "maxIndexNum=100000",
+    "brokerFastFailureEnable=false",
+    "osPageCacheBusyTimeOutMills=60000",
+    "autoCreateTopicEnable=false",
+]
+
+
+class JavaSource(ClusterClient):
+    """Starts the servers. `brokers` has the settings of each; `files` go to their conf directory.
+
+    "{port}" in a setting stands for a free port.
+    """
+
+    def __init__(self, binary, directory, brokers, *, version=5, options=(), files=None, **access):
+        port = skylark.free_ports(1)[0]
+        super().__init__(binary, f"{skylark.HOST}:{port}", **access)
+        self.directory, self.version, self.options = directory, version, options
+        self.files, self.brokers = files or {}, sorted(brokers)
+        self.jars = java_4.JARS if version == 4 else f"{os.environ['REF_DIR']}/lib"
+        names = self.launch("namesrv", "namesrv.NamesrvStartup", [f"listenPort={port}"])
+        self.processes = [names, *(self.launch_broker(name, brokers[name]) for name in brokers)]
+        for process in self.processes:
+            servers.wait_for_output(process, "boot success", seconds=240)
+        skylark.wait_for("the brokers' registration", self.is_registered, 120, 0.2)
+
+    def is_registered(self):
+        """Each broker has a topic that is named after it."""
+        return all(self.route(name) for name in self.brokers)
+
+    def launch(self, name, main_class, settings):
+        home = self.directory / f"java-{name}"
+        (home / "conf").mkdir(parents=True)
+        for file, text in self.files.items():
+            (home / "conf" / file).write_text(text)
+        for role in "broker", "namesrv":
+            (home / f"conf/logback_{role}.xml").write_text("<configuration/>")
+        conf = home / "server.conf"
+        conf.write_text("\n".join([f"bindAddress={skylark.HOST}", *settings, ""]))
+        command = ["java", *JVM, *self.options, f"-Duser.home={home}", "-cp", f"{self.jars}/*"]
+        command += [f"org.apache.rocketmq.{main_class}", "-c", conf]
+        process = skylark.Process(command, [], home / "out", {"ROCKETMQ_HOME": str(home)})
+        process.start_unwatched()
+        return process
+
+    def launch_broker(self, name, settings):
+        first = skylark.free_ports(1, together=5)[0]
+        own = [f"brokerName={name}", f"namesrvAddr={self.namesrv}", f"listenPort={first + 2}"]
+        own += [f"brokerIP1={skylark.HOST}", f"brokerIP2={skylark.HOST}"]
+        own += [f"haListenPort={first + 3}", "registerNameServerPeriod=10000"]
+        given = [setting.replace("{port}", str(first + 4)) for setting in settings]
+        return self.launch(name, "broker.BrokerStartup", [*own, *BROKER_SETTINGS, *given])
+
+    def kill(self):
+        for process in self.processes:
+            process.kill()
+
+
+def fetch_jars():
+    java_broker.fetch_jars()
+    java_4.fetch_jars()
