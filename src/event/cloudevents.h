@@ -8,8 +8,8 @@
 
 enum {
     CLOUDEVENTS_BATCH_MAX = 1000,
-    CLOUDEVENTS_ATTRIBUTES_MAX = 64,              /* Of one event. */
-    CLOUDEVENTS_ATTRIBUTES_MAX_BYTES = 16 << 10,  /* Of one event, as properties. */
+    CLOUDEVENTS_ATTRIBUTES_MAX = 64,             /* Of one event. */
+    CLOUDEVENTS_ATTRIBUTES_MAX_BYTES = 16 << 10, /* Of one event, as properties. */
 };
 
 enum cloudevents_form {
@@ -57,7 +57,8 @@ struct cloudevents_data {
 
 /* Encodes an event in BINARY or STRUCTURED form. Appends Content-Type and the ce-* headers to
  * `out_headers` as "name: value\r\n" lines of printable ASCII, and the body to `out_body`; nothing
- * on failure. `data` may be NULL. Errors: those of event_body(). */
+ * on failure. `data` may be NULL. Errors: those of event_body(); INVALID for a content type that
+ * the form cannot carry. */
 err_t cloudevents_encode(struct event *event, enum cloudevents_form form,
                          const struct cloudevents_data *data, struct buf *out_headers,
                          struct buf *out_body) MUST_CHECK;

@@ -10,18 +10,19 @@
 #include "codec/message.h"
 #include "event/json_value.h"
 
-enum { EVENT_INFLATED_MAX_BYTES = 16 << 20 };
+enum {
+    EVENT_INFLATED_MAX_BYTES = 16 << 20,
+    EVENT_STEPS_MAX = 2000000, /* Comparisons and lookups of all patterns and paths, per event. */
+};
 
 struct event {
     const struct message *message;
     /* The rest is private to this module. */
     struct arena arena;
     struct buf inflated;
-    bool is_inflated, is_data_known;
-    struct json_value *data;      /* NULL if the body is empty, or not text. */
-    struct json_fault data_fault; /* Why the body is not JSON; its reason is NULL if it is. */
-    struct json_value *properties, *extensions;
-    int64_t steps; /* Spent on matching patterns and following paths. */
+    bool is_inflated;
+    struct event_members *members;
+    int64_t steps;
 };
 
 /* Reads topic, sys_flag, born_ms, body and properties of the message; also store_host and
@@ -40,8 +41,8 @@ err_t event_content_type(struct event *event, struct slice *out) MUST_CHECK;
 
 /* Sets a member of the object; NULL if it has none of that name. Errors: those of event_body();
  * INVALID if the body exceeds the limits of json_value.h. */
-err_t event_member(struct event *event, struct slice name, const struct json_value **out)
-    MUST_CHECK;
+err_t event_member(struct event *event, struct slice name,
+                   const struct json_value **out) MUST_CHECK;
 
 /* Sets the whole object. Errors: those of event_member(). */
 err_t event_object(struct event *event, const struct json_value **out) MUST_CHECK;

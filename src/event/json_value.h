@@ -20,9 +20,15 @@ struct json_value {
     struct json_value *next;
 };
 
+static inline bool json_is_container(const struct json_value *value)
+{
+    return value->type == JSON_OBJECT || value->type == JSON_ARRAY;
+}
+
 enum json_value_option {
     JSON_UNIQUE_NAMES = 1,      /* Refuses a repeated name; otherwise the last one counts. */
     JSON_PAIRED_SURROGATES = 2, /* Refuses half a surrogate pair; otherwise it becomes U+FFFD. */
+    JSON_SHALLOW = 4,           /* Nested objects and arrays are checked, but keep only `source`. */
 };
 
 struct json_fault {
@@ -35,10 +41,14 @@ struct json_fault {
 struct json_value *json_value_read(struct slice text, unsigned options, struct arena *arena,
                                    struct json_fault *out_fault);
 
-/* Returns the INVALID error "REASON at character N". N is `offset` as a count of the characters of
- * `text`, starting at 1. */
-err_t error_at(struct slice text, size_t offset, const char *format, ...) MUST_CHECK
-    PRINTF_LIKE(3, 4);
+/* Says whether a text is JSON. Allocates nothing, and accepts any number of values. */
+bool json_is_valid(struct slice text);
+
+/* Says whether a text is exactly one JSON number. */
+bool json_is_number(struct slice text);
+
+/* Returns where the JSON value at the start of a text ends; 0 if there is none. */
+size_t json_value_length(struct slice text);
 
 /* Returns the last member with this name; NULL if there is none, or `object` is not an object. */
 const struct json_value *json_value_member(const struct json_value *object, struct slice name);
@@ -51,5 +61,8 @@ void json_value_write_text(const struct json_value *value, struct buf *out);
 
 /* Appends the inside of a JSON string. Bytes that are not UTF-8 become U+FFFD. */
 void json_escape(struct slice text, struct buf *out);
+
+/* Appends a JSON string: the escaped text in double quotes. */
+void json_quote(struct slice text, struct buf *out);
 
 #endif
