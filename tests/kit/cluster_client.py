@@ -16,7 +16,7 @@ from crash import load
 from kit import security, servers, skylark
 from kit.node import run
 
-QUERY_OFFSET, UPDATE_OFFSET, MIN_OFFSET, CREATE_GROUP = 14, 15, 31, 200
+QUERY_OFFSET, UPDATE_OFFSET, MIN_OFFSET, SEND_BACK = 14, 15, 31, 36
 NO_NEW_MESSAGE, OFFSET_NOT_FOUND = 19, 22
 BORN_HOST_V6, STORE_HOST_V6, LONG_TOPIC_MAGIC = 0x10, 0x20, 0xDAA320AB
 READER = "readers"
@@ -25,6 +25,7 @@ READER = "readers"
 class Record(NamedTuple):
     queue_id: int
     queue_offset: int
+    log_offset: int
     flag: int
     sys_flag: int
     born_ms: int
@@ -37,7 +38,7 @@ class Record(NamedTuple):
 def parse_records(data):
     start = 0
     while start < len(data):
-        size, magic, _, queue_id, flag, offset, _, sys_flag, born_ms = struct.unpack_from(
+        size, magic, _, queue_id, flag, *offsets, sys_flag, born_ms = struct.unpack_from(
             ">iIiiiqqiq", data, start
         )
         host_end = start + 48 + (20 if sys_flag & BORN_HOST_V6 else 8)
@@ -50,7 +51,7 @@ def parse_records(data):
         pairs = data[at : start + size].decode().split("\x02")
         properties = dict(pair.split("\x01", 1) for pair in pairs if "\x01" in pair)
         born = born_ms, data[start + 48 : host_end]
-        yield Record(queue_id, offset, flag, sys_flag, *born, reconsume_times, body, properties)
+        yield Record(queue_id, *offsets, flag, sys_flag, *born, reconsume_times, body, properties)
         start += size
 
 
@@ -109,6 +110,16 @@ class ClusterClient:
         self.admin("topic", "create", topic, "--queues", queues, *options)
         skylark.wait_for(f"the route of {topic}", lambda: len(self.route(topic)) == brokers)
 
+    def add_user(self, user, rights):
+        """`rights` has pairs of a resource and a list of actions. The cluster has one broker."""
+        entries = [{"resource": r, "actions": a, "decision": "Allow"} for r, a in rights]
+        name, subject = {"username": user.name}, {"subject": f"User:{user.name}"}
+        account = name | {"password": user.password, "userType": "Normal"}
+        acl = subject | {"policies": [{"policyType": "Custom", "entries": entries}]}
+        with self.connect(self.master("DefaultCluster")) as call:
+            call(security.CREATE_USER, name, json.dumps(account).encode())
+            call(security.CREATE_ACL, subject, json.dumps(acl).encode())
+
     def master(self, topic, broker=None):
         route = self.route(topic)
         return route[broker or min(route)][0]
@@ -121,6 +132,13 @@ class ClusterClient:
                 fields = {"a": "P", "b": topic, "c": "TBW102", "d": 1, "e": queue_id, "f": 0}
                 fields |= {"g": 1700000000000 + len(body), "h": 7, "i": properties}
                 call(load.SEND_V2, fields, body.encode())
+
+    def send_to_dead_letters(self, group, topic):
+        """Gives up the first message of the topic, as a consumer of the group would."""
+        (broker, _), records = next(item for item in self.read(topic).items() if item[1])
+        fields = {"group": group, "offset": records[0].log_offset, "delayLevel": -1}
+        with self.connect(self.master(topic, broker)) as call:
+            call(SEND_BACK, fields | {"originTopic": topic, "unitMode": "false"})
 
     def commit(self, group, topic, offset, queue_id=0, broker=None):
         fields = {"consumerGroup": group, "topic": topic, "queueId": queue_id}
