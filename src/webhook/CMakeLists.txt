@@ -11,6 +11,7 @@ room(webhook
     signature.c
     transfer.c
     url.c
+  TESTS allow_list_test.c curl_client_test.c request_test.c
   USES os codec
   LIBS OpenSSL::Crypto ${CMAKE_DL_LIBS})
 
