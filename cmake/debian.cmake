@@ -15,7 +15,9 @@ set(CPACK_COMPONENTS_ALL server runtime development)
 
 set(CPACK_DEBIAN_SERVER_PACKAGE_NAME skylark)
 set(CPACK_DEBIAN_SERVER_PACKAGE_SECTION net)
-set(CPACK_DEBIAN_SERVER_PACKAGE_DEPENDS "adduser, procps") # the units reload with /bin/kill
+# The units reload with /bin/kill. libcurl is loaded at run time, so dpkg-shlibdeps does not see it.
+set(CPACK_DEBIAN_SERVER_PACKAGE_DEPENDS
+  "adduser, procps, ca-certificates, libcurl4 (>= 7.87) | libcurl4t64")
 set(CPACK_DEBIAN_SERVER_DESCRIPTION
   "Name server, broker and proxy in one small program. Official RocketMQ clients work
 with it as they are, and it opens the store of a Java broker.")
