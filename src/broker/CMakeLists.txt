@@ -125,6 +125,7 @@ room(broker
     pop/revive.c
     pop/revive_log.c
     pop/scan.c
+    pop/segment_gate.c
     pop/views.c
     pop/wait.c
     pull/pull.c
@@ -151,6 +152,7 @@ room(broker
     reply/reply.c
     retry/send_back.c
     send/send.c
+    static/progress.c
     static/siblings.c
     static/tidy.c
     static/translate.c

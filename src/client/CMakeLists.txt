@@ -16,6 +16,7 @@ room(client
     producer/errands.c
     producer/faults.c
     producer/hooks.c
+    producer/lanes.c
     producer/options.c
     producer/prepare.c
     producer/producer.c
@@ -39,6 +40,7 @@ room(client
     push/push.c
     push/rebalance.c
     push/report.c
+    queue_request.c
     route.c
     selection.c
     simple/receive.c

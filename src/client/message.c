@@ -242,7 +242,7 @@ struct sky_message *message_received(const struct message *m, const char *broker
     out->arrival = (struct arrival *)(out + 1);
     *out->arrival = (struct arrival){
         .queue_id = m->queue_id, .queue_offset = m->queue_offset, .log_offset = m->log_offset, .born_ms = m->born_ms,
-        .stored_ms = m->store_ms, .reconsume_times = m->reconsume_times, .sys_flag = m->sys_flag,
+        .stored_ms = m->store_ms, .reconsume_times = m->reconsume_times, .sys_flag = m->sys_flag, .store_host = m->store_host,
     };
     out->arrival->id = slice_place(&room, id);
     out->arrival->broker = slice_place(&room, name);

@@ -18,6 +18,7 @@ struct arrival {
     char *broker;
     char *born_host;
     char *handle, *pop_topic; /* of a popped message: its receipt handle, and the topic as servers name it; else NULL */
+    struct addr store_host;      /* the broker whose log log_offset is in */
     int32_t queue_id;
     int64_t queue_offset, log_offset;
     int64_t born_ms, stored_ms;

@@ -78,6 +78,26 @@ struct slice routes_any_address(struct sky_client *c, struct slice broker)
     return master.p || !b || !b->addresses.count ? master : b->addresses.items[0].text;
 }
 
+struct slice routes_broker_of(struct sky_client *c, const struct message_queue *queue)
+{
+    if (c->v2 || !logical_route_is_name(queue->broker)) return queue->broker;
+    struct topic_state *t = routes_topic(c, queue->topic);
+    const struct logical_brokers *brokers = logical_route_find(&t->logical, queue->broker, queue->queue_id);
+    if (brokers && brokers->leader.p) return brokers->leader;
+    routes_ask(t);
+    return queue->broker;
+}
+
+struct slice routes_broker_at(const struct topic_state *t, struct slice address)
+{
+    for (size_t i = 0; i < t->route.brokers.count; i++) {
+        const struct route_broker *b = &t->route.brokers.items[i];
+        for (size_t k = 0; k < b->addresses.count; k++)
+            if (slice_eq(b->addresses.items[k].text, address)) return b->name;
+    }
+    return (struct slice){NULL, 0};
+}
+
 void routes_each_address(struct sky_client *c, bool replicas, void (*f)(struct sky_client *, struct slice, struct slice), struct slice what)
 {
     struct map_entry *e;
@@ -211,6 +231,11 @@ static int by_queue_broker(const void *a, const void *b)
     return slice_compare(((const struct route_queues *)a)->broker, ((const struct route_queues *)b)->broker);
 }
 
+static int by_mapping_broker(const void *a, const void *b)
+{
+    return slice_compare(((const struct queue_mapping *)a)->broker, ((const struct queue_mapping *)b)->broker);
+}
+
 static void sort_items(void *items, size_t count, size_t size, int (*compare)(const void *, const void *))
 {
     if (count > 1) qsort(items, count, size, compare);
@@ -258,6 +283,16 @@ static err_t make_ordered_queues(struct topic_state *t)
     return NULL;
 }
 
+/* All of them, also while a broker is away, so that no key moves. */
+static err_t make_logical_queues(struct topic_state *t)
+{
+    t->queues = arena_take(&t->arena, t->logical.count * sizeof *t->queues);
+    if (!t->queues) return err_new(ERR_OUT_OF_MEMORY, NULL);
+    for (; t->count < t->logical.count; t->count++)
+        t->queues[t->count] = (struct sky_queue){(const char *)t->logical.name.p, (int32_t)t->count};
+    return NULL;
+}
+
 static err_t make_queues(struct topic_state *t)
 {
     size_t count = 0, to_read = 0;
@@ -268,6 +303,8 @@ static err_t make_queues(struct topic_state *t)
         if (count > QUEUES_MAX || to_read > QUEUES_MAX)
             return err_new(ERR_BODY, "the route has more than %d queues", QUEUES_MAX);
     }
+    err_t e = logical_route_build(&t->route, &t->arena, &t->logical);
+    if (e || t->logical.count) return e ? e : make_logical_queues(t);
     if (t->route.order.n) return make_ordered_queues(t);
     t->queues = arena_take(&t->arena, (count + 1) * sizeof *t->queues);
     if (!t->queues) return err_new(ERR_OUT_OF_MEMORY, NULL);
@@ -299,6 +336,7 @@ static void topic_swap(struct topic_state *t, struct topic_state *with)
     struct topic_state old = *t;
     t->arena = with->arena;
     t->route = with->route;
+    t->logical = with->logical;
     t->text = with->text;
     t->queues = with->queues;
     t->count = with->count;
@@ -316,6 +354,7 @@ static err_t apply(struct topic_state *t, struct slice body, bool borrowed)
     if (borrowed) limit_queues(&fresh);
     sort_items(fresh.route.brokers.items, fresh.route.brokers.count, sizeof *fresh.route.brokers.items, by_broker_name);
     sort_items(fresh.route.queues.items, fresh.route.queues.count, sizeof *fresh.route.queues.items, by_queue_broker);
+    sort_items(fresh.route.mappings.items, fresh.route.mappings.count, sizeof *fresh.route.mappings.items, by_mapping_broker);
     bean_encode(&topic_route_bean, &fresh.route, JSON_STRICT, &fresh.text);
     for (size_t i = 0; i < fresh.route.brokers.count; i++) take_broker(t->client, &fresh.route.brokers.items[i]);
     t->borrowed = borrowed;

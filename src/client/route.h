@@ -11,6 +11,8 @@
 #include "base/list.h"
 #include "base/map.h"
 #include "codec/body/body_route.h"
+#include "codec/body/body_queue.h"
+#include "codec/logical_route.h"
 #include "os/tasks.h"
 #include "rpc/rpc.h"
 
@@ -23,6 +25,7 @@ struct topic_state {
     char *name;
     struct arena arena;            /* of the route and the queues */
     struct topic_route route;
+    struct logical_route logical;  /* of a static topic */
     struct buf text;               /* of the route, sorted: equal for equal routes */
     struct sky_queue *queues;      /* to send to; brokers' names lie in the arena */
     size_t count;
@@ -84,6 +87,11 @@ void routes_answer(struct topic_state *t, struct sky_error *e, struct slice rout
 
 /* The address of a broker by id, 0 for its master; p NULL: it has none. Valid until the next change of routes. */
 struct slice routes_address(struct sky_client *c, struct slice broker, int64_t id);
+/* The broker that serves a queue: the one that it names, or the leader of a static topic's logical queue. If no leader is known, the
+ * route is asked for, and the queue's own name is returned, which has no address. Valid until the next change of routes. */
+struct slice routes_broker_of(struct sky_client *c, const struct message_queue *queue);
+/* The name of the topic's broker that has this address; p NULL: there is none. */
+struct slice routes_broker_at(const struct topic_state *t, struct slice address);
 /* Its master, or else a replica. */
 struct slice routes_any_address(struct sky_client *c, struct slice broker);
 /* Every broker's master, or all addresses there are. */

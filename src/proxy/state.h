@@ -83,6 +83,7 @@ struct request {
     struct client *client;         /* with that id; NULL: it has not told its settings. As of the beginning of the handler */
     struct wanted wanted;          /* what request_want() brought */
     void *state;                   /* the handler's */
+    bool is_rerouted;              /* it was repeated because a static topic's queue had moved */
     void (*gone)(struct request *r);   /* NULL, or: the client has gone; the request is still to be ended */
     void (*hurry)(struct request *r);  /* NULL, or: it must not wait for messages any more */
 };

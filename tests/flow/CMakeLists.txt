@@ -94,6 +94,11 @@ room_test(group_flow_test
     sticky_flow.c
   USES grpc_world admin)
 
+# Static topics with pops, gRPC and libskylark.
+room_test(static_flow_test
+  SOURCES group_kit.c static_client_flow.c static_kit.c static_pop_flow.c
+  USES grpc_world admin client)
+
 # The admin commands that show messages, on several brokers.
 room_test(inspect_flow_test
   SOURCES browse_flow.c group_kit.c inspect_kit.c story_flow.c waiting_flow.c

@@ -116,6 +116,7 @@ static bool divide(struct broker *b, const struct assignment_query *q, struct sh
 {
     struct request_mode mode = mode_of(b, q);
     s->mode = mode.mode;
+    if (s->mode == MODE_PULL) topic_queues_for_pulls(feature_topic_queues(b), q->topic, &s->queues, &s->count);
     if (q->model != MODEL_BROADCASTING && q->model != MODEL_CLUSTERING) return false;
     if (q->model == MODEL_BROADCASTING || !b->cfg->broker.server_balances) {
         give_all(s);

@@ -35,6 +35,7 @@ static void compute_table(struct broker *b, const struct assignment_query *q,
                           void *ctx)
 {
     struct arena arena = ARENA_EMPTY;
+    topic_queues_for_pulls(feature_topic_queues(b), q->topic, &queues, &count);
     struct sharer_list s = sharers_find(b, q, &arena);
     struct sticky_table t = {.group = q->group, .class_name = s.class_name, .topic = q->topic};
     if (!has_client(&s, q->client_id)) {

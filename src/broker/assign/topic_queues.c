@@ -4,6 +4,7 @@
 #include "broker/registration.h"
 #include "broker/state.h"
 #include "codec/body/body_route.h"
+#include "codec/logical_route.h"
 #include "codec/remoting/requests.h"
 
 #include <stdlib.h>
@@ -22,6 +23,8 @@ struct entry {
     struct arena arena;             /* of the queues */
     struct message_queue *queues;
     size_t count;
+    struct message_queue *logical;  /* of a static topic, else NULL */
+    size_t logical_count;
     bool known;
     bool asking;
     int64_t asked_ms;               /* mono_ms of the last answer */
@@ -41,6 +44,8 @@ static void forget(struct entry *e)
     e->arena = ARENA_EMPTY;
     e->queues = NULL;
     e->count = 0;
+    e->logical = NULL;
+    e->logical_count = 0;
     e->known = false;
 }
 
@@ -59,6 +64,20 @@ static int by_broker(const void *a, const void *b)
     size_t n = x->broker.n < y->broker.n ? x->broker.n : y->broker.n;
     int order = n ? memcmp(x->broker.p, y->broker.p, n) : 0;
     return order ? order : x->broker.n < y->broker.n ? -1 : x->broker.n > y->broker.n;
+}
+
+static err_t take_logical(struct entry *e, const struct topic_route *route, struct arena *arena)
+{
+    struct logical_route logical;
+    err_t failed = logical_route_build(route, arena, &logical);
+    if (failed || !logical.count) return failed;
+    struct slice name = arena_copy(&e->arena, logical.name);
+    e->logical = name.p ? arena_take(&e->arena, logical.count * sizeof *e->logical) : NULL;
+    if (!e->logical) return err_new(ERR_OUT_OF_MEMORY, NULL);
+    for (; e->logical_count < logical.count; e->logical_count++) {
+        e->logical[e->logical_count] = (struct message_queue){slice_text(e->topic), name, (int32_t)e->logical_count};
+    }
+    return NULL;
 }
 
 static void take_route(struct entry *e, struct topic_route *route)
@@ -105,6 +124,7 @@ static void on_route(void *ctx, err_t failed, const struct rpc_reply *reply)
     if (!failed && reply->frame->code == RESPONSE_SUCCESS) {
         failed = topic_route_decode(reply->frame->body, &arena, &route);
         if (!failed) take_route(e, &route);
+        if (!failed) failed = take_logical(e, &route, &arena);
     }
     err_drop(failed, "the cached topic route stays in use");
     arena_done(&arena);
@@ -175,6 +195,14 @@ void topic_queues_get(struct topic_queues *q, struct slice topic, topic_queues_d
     w->ctx = ctx;
     list_add(&e->waiting, &w->node);
     if (!e->asking) ask(e, names);
+}
+
+void topic_queues_for_pulls(const struct topic_queues *q, struct slice topic, const struct message_queue **queues, size_t *count)
+{
+    const struct entry *e = map_get(&q->topics, topic);
+    if (!e || !e->logical) return;
+    *queues = e->logical;
+    *count = e->logical_count;
 }
 
 struct topic_queues *topic_queues_new(struct broker *b)

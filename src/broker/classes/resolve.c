@@ -85,6 +85,12 @@ struct slice classes_resolve(struct broker *b, const struct class_request *reque
         err_drop(class_place_unsubscribed(feature_classes(b), member), "the refusal was logged");
     }
     struct subscription_class *class = member ? class_by_id(group, member->class_id) : NULL;
+    if (!member && request->client_id.n) {
+        /* Another broker asks for a gRPC consumer that pops a static topic. */
+        const struct map *subscribers = subscribers_of(feature_classes(b), request->group);
+        const struct subscriber *subscriber = subscribers ? map_get(subscribers, request->client_id) : NULL;
+        if (subscriber) class = class_by_id(group, subscriber->class_id);
+    }
     if (!class) class = class_group_only(group);
     if (class) return class_stored_as(class);
     size_t candidates = find_candidates(group, &request->filter, &class);

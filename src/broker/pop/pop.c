@@ -4,6 +4,7 @@
 #include "broker/classes/classes.h"
 #include "broker/handlers.h"
 #include "broker/intake/put.h"
+#include "broker/pop/segment_gate.h"
 
 #include "base/log.h"
 #include "codec/stored/properties.h"
@@ -360,6 +361,7 @@ static void pop_stop(struct broker *b)
         timer_stop(tasks, &poll->more);
         poll_run(poll, WAKE_DROPPED);
     }
+    segment_gates_done(p);
     revive_log_end(p);
     revive_end(p);
     rebuild_end(p);

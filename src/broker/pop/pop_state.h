@@ -101,6 +101,8 @@ struct pop {
 
     struct map views;                /* group, 0, topic -> what was asked for last (views.c) */
 
+    struct map segment_gates;        /* of static topics (segment_gate.c) */
+
     struct order order;
     struct timer unlock;
 };

@@ -3,7 +3,9 @@
 #include "broker/disk/catch_up.h"
 #include "broker/handlers.h"
 #include "broker/intake/traffic.h"
+#include "broker/pop/segment_gate.h"
 #include "broker/replicated/replicated.h"
+#include "broker/segments.h"
 
 #include "base/log.h"
 #include "codec/stored/properties.h"
@@ -204,14 +206,16 @@ static void take_reset(struct poll *poll, struct lease_queue *q)
     commit(p, q, offset);
 }
 
-/* False: not in memory. */
+/* False: not in memory (poll->cold), or the queue is a segment that is still closed to the group. */
 static bool find_begin(struct poll *poll, const struct scanned *t, struct lease_queue *q)
 {
     struct pop *p = poll->pop;
     take_reset(poll, q);
     if (q->next >= 0) return true;
     int64_t offset = init_offset(poll, t, q->queue_id);
-    if (store_is_cold(p->broker->store)) return false;
+    poll->cold = store_is_cold(p->broker->store);
+    if (poll->cold) return false;
+    if (t->kind == POP_NORMAL && segment_gate_holds_pop(poll, q->queue_id, &offset)) return false;
     q->next = offset;
     commit(p, q, offset);
     return true;
@@ -420,6 +424,14 @@ static void take_groups(struct group_scan *s, int64_t start_offset)
     count_taken(poll, s->t, s->count, s->records.n);
 }
 
+/* The next segment of a static topic opens when the group's offset is at the end of this one, so
+ * the offset must also pass messages that do not match. Only a pop can move it. */
+static bool must_reach_end(const struct poll *poll, const struct scanned *t, int32_t queue_id)
+{
+    const struct broker *b = poll->pop->broker;
+    return b->mappings.topics.count && segments_is_closed(b, t->topic->config.name, queue_id);
+}
+
 /* From the first message that is not acknowledged on, over those whose group is busy. */
 static void scan_groups(struct poll *poll, const struct scanned *t, struct lease_queue *q)
 {
@@ -447,6 +459,11 @@ static void scan_groups(struct poll *poll, const struct scanned *t, struct lease
     if (poll->cold && s.count) {
         store_forget_cold(poll->pop->broker->store);
         poll->cold = false;
+    }
+    bool none_matches = s.from == start_offset && at > start_offset && !(s.order && s.order->count);
+    if (none_matches && !poll->cold && must_reach_end(poll, t, q->queue_id)) {
+        if (poll->notification) poll->messages++;
+        else pass(poll->pop, q, at);
     }
     if (poll->notification) poll->messages += s.count;
     else if (s.count) take_groups(&s, start_offset);
@@ -484,10 +501,7 @@ static void scan_queue(struct poll *poll, const struct scanned *t, int32_t queue
     if (!q || must_stop(poll)) return;
     q->popped_ms = q->used_ms;
     q->popped_by = rpc_conn_id(poll->call->conn);
-    if (!find_begin(poll, t, q)) {
-        poll->cold = true;
-        return;
-    }
+    if (!find_begin(poll, t, q)) return;
     if (is_over_limit(poll, q) || is_full(poll)) {
         if (is_full(poll) && (!poll->header->order || may_take(poll, q))) poll->rest += left_in(poll, q);
         if (!is_full(poll) && left_in(poll, q)) poll->held_back = true;
@@ -537,6 +551,7 @@ static void ask_queue(struct poll *poll, const struct scanned *t, int32_t queue_
     struct slice topic = t->topic->config.name, group = poll->header->consumer_group;
     int64_t from = pop_next_offset(p, topic, group, queue_id), min;
     if (must_stop(poll)) return;
+    if (from < 0 && t->kind == POP_NORMAL && segment_gate_holds_notification(poll, queue_id)) return;
     struct lease_queue names = {.topic = topic, .group = group, .queue_id = queue_id, .next = from};
     if (!may_take(poll, &names)) return;
     int64_t max = store_max_offset(p->broker->store, topic, queue_id);
@@ -548,6 +563,7 @@ static void ask_queue(struct poll *poll, const struct scanned *t, int32_t queue_
     names.next = from;
     if (poll->header->order && poll->header->group_order) scan_groups(poll, t, &names);
     else if (!poll->filter.sql && poll->filter.all) poll->messages += from < max;
+    else if (must_reach_end(poll, t, queue_id)) poll->messages += from < max;
     else look_for_match(poll, t, queue_id, from);
 }
 

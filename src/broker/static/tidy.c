@@ -43,6 +43,33 @@ static bool has_moved_on(const struct queue_mapping *theirs, int64_t epoch, int3
     return !q || !mapping_leads(theirs, q);
 }
 
+/* Pops need the chain of a segment that still has messages: it says which ones come first. */
+static bool holds_messages(const struct broker *b, const struct queue_mapping *m, const struct logical_queue *q)
+{
+    for (size_t i = 0; i < q->segments.count; i++) {
+        const struct segment *s = &q->segments.items[i];
+        if (!slice_eq(s->broker, m->broker)) continue;
+        int64_t min = store_min_offset(b->store, m->topic, s->queue_id);
+        bool is_unknown = store_is_cold(b->store);
+        if (is_unknown) store_forget_cold(b->store);
+        if (is_unknown || min < store_max_offset(b->store, m->topic, s->queue_id)) return true;
+    }
+    return false;
+}
+
+/* A former leader drops the segments that the leader has dropped, whose brokers may be retired. */
+static bool follow_leader(struct logical_queue *q, const struct queue_mapping *theirs)
+{
+    const struct logical_queue *led = theirs ? mapping_find(theirs, q->id) : NULL;
+    size_t count = q->segments.count;
+    while (led && q->segments.count > 1 && q->segments.items[1].logical_offset >= 0 &&
+           q->segments.items->generation < led->segments.items->generation) {
+        q->segments.items++;
+        q->segments.count--;
+    }
+    return q->segments.count < count;
+}
+
 static void shrink(const struct inquiry *in, const struct queue_mapping *m, const struct topic_stats *stats,
                    const struct queue_mapping *theirs)
 {
@@ -55,6 +82,8 @@ static void shrink(const struct inquiry *in, const struct queue_mapping *m, cons
         const struct segment *s = witness(m, &q, in->of_led);
         bool goes = s && slice_eq(s->broker, slice_text(in->asked)) &&
                     (in->of_led ? is_empty(stats, s->queue_id) : has_moved_on(theirs, m->epoch, q.id));
+        if (goes && !in->of_led) goes = !holds_messages(in->broker, m, &q);
+        if (s && !in->of_led && slice_eq(s->broker, slice_text(in->asked))) changed |= follow_leader(&q, theirs);
         changed |= goes;
         if (goes && !in->of_led) continue;
         q.segments.items += goes;

@@ -3,7 +3,9 @@
 
 #include "base/clamped.h"
 #include "broker/classes/classes.h"
+#include "broker/segments.h"
 #include "broker/static/siblings.h"
+#include "codec/message.h"
 #include "codec/remoting/requests.h"
 
 #include <stdlib.h>
@@ -73,6 +75,23 @@ static void ask(struct translation *t, step *next)
     ask_with(t, (struct rpc_request){.code = t->call->code, .kind = t->kind, .header = t->header}, next);
 }
 
+/* A commit goes to one segment, and leaves the group's offsets in the earlier ones short of their
+ * ends. Pops would deliver the rest again if the group changed to them. Whether this is the first
+ * commit in a segment is known only of a local one. */
+static void finish_earlier_segments(const struct translation *t, struct slice topic, struct slice group)
+{
+    struct broker *b = t->broker;
+    if (is_oldest(t)) return;
+    struct class_request sender = {.conn = t->call->conn, .group = group, .filter.topic = topic};
+    struct slice stored_as = classes_resolve(b, &sender);
+    if (!stored_as.p || (is_here(t) && offsets_query(b->offsets, topic, stored_as, t->at->queue_id) >= 0)) return;
+    /* The commit of a member that has just changed its class is ignored (invariant C5). */
+    const struct member *member = classes_find_member(b, &sender);
+    if (member && member->offset_check != OFFSET_CHECK_NONE) return;
+    struct segment_reader reader = {topic, group, client_of_class(t, group)};
+    segments_skip_earlier(b, &reader, (struct segment_place){&t->queue, t->at});
+}
+
 /* --- replies --- */
 
 struct other_fields {
@@ -122,7 +141,9 @@ static void on_sent(struct translation *t, const struct frame *answer)
     struct send_reply_header h;
     if (!read_answer(t, answer, frame_get(answer, SLICE("msgId")).p, &send_reply_kind, &h)) return;
     h.queue_id = t->queue.id;
-    h.queue_offset = segment_to_logical(t->at, h.queue_offset);
+    /* A half message's offset is one of the half topic, and END_TRANSACTION must repeat it. */
+    bool is_half = ((const struct send_header *)t->header)->sys_flag & SYS_FLAG_TRANSACTION_PREPARED;
+    if (!is_half) h.queue_offset = segment_to_logical(t->at, h.queue_offset);
     reply(t, answer, answer->code, &send_reply_kind, &h);
 }
 
@@ -177,6 +198,7 @@ static void begin_pull(struct translation *t)
     h->client_id = client_of_class(t, h->consumer_group);
     if (t->at != logical_leader(&t->queue)) h->sys_flag &= ~MAY_WAIT;
     if (t->at != logical_segment_at(&t->queue, h->commit_offset)) h->sys_flag &= ~COMMITS;
+    if (h->sys_flag & COMMITS && is_here(t)) finish_earlier_segments(t, h->topic, h->consumer_group);
     h->commit_offset = segment_to_physical(t->at, h->commit_offset);
     h->queue_offset = segment_to_physical(t->at, h->queue_offset);
     if (t->at->end_offset > t->at->start_offset) {
@@ -224,6 +246,7 @@ static void begin_commit(struct translation *t)
 {
     struct update_offset_header *h = t->header;
     t->at = logical_segment_at(&t->queue, h->commit_offset);
+    finish_earlier_segments(t, h->topic, h->consumer_group);
     AIM(t, h, update_offset);
     h->client_id = client_of_class(t, h->consumer_group);
     h->commit_offset = segment_to_physical(t->at, h->commit_offset);

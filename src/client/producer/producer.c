@@ -48,6 +48,7 @@ static void producer_free(struct sky_producer *p)
     monitor_done(&p->pending);
     map_done(&p->batches);
     map_done(&p->greeted);
+    map_done(&p->lanes);
     faults_done(&p->faults);
     free(p->options.group);
     free(p);

@@ -55,6 +55,8 @@ struct sky_producer {
     struct faults faults;
     struct map batches; /* automatic ones that still take messages */
     struct map greeted; /* by broker: the id of the connection on which it has heard of this producer */
+    struct map lanes;   /* of static topics (lanes.h) */
+    uint64_t last_sequence;
     size_t under_way;   /* their callbacks have not ended */
 };
 
@@ -93,6 +95,10 @@ struct sending {
     const char *broker;          /* of this try, and the last one before it; NULL: none yet */
     struct buf broker_text;      /* what `broker` points to */
     int32_t queue_id;
+    bool is_logical;             /* queue_id is a static topic's, and `broker` is where it was at the last try */
+    struct lane *lane;           /* while it waits or is in flight there */
+    struct list_node in_lane;
+    uint64_t sequence;           /* its place among the producer's sends to static topics */
     bool keeps_queue;            /* further tries go to the same queue, at its new master */
 
     struct hooked *hooked; /* NULL: the producer has no hooks */
@@ -116,6 +122,8 @@ void sending_free(struct sending *s);
 struct sending *sending_alloc(struct sky_producer *p, const char *topic);
 /* At the end of the producer. */
 void sending_free_spares(struct sky_producer *p);
+/* Sends it to the master of this broker, which has one. For its lane. Thread: loop. */
+void sending_dispatch(struct sending *s, struct slice broker);
 /* A try over gRPC has ended with one of the two, which is taken. Thread: loop. */
 void sending_tried(struct sending *s, struct sky_error *e, struct sky_receipt *r);
 /* Ends it with s->error or s->receipt as the outcome. Thread: loop. */

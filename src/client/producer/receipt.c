@@ -75,6 +75,7 @@ struct sky_error *receipt_read(const struct sending *s, const struct frame *f, s
     if (e) return sky_error_from(err_in(e, "invalid send response"));
     struct send_result result = {stored,     slice_text(s->broker), h.msg_id, h.recall_handle, h.transaction_id,
                                  h.queue_id, h.queue_offset};
+    if (s->is_logical && s->topic->logical.count) result.broker = s->topic->logical.name;
     *out = receipt_new(s, &result);
     return NULL;
 }

@@ -133,7 +133,9 @@ static struct sky_error *reply_of(struct sky_producer *p, const struct sky_messa
     if (!sky_message_is_request(request))
         return error_new(SKY_INVALID, 0, "cannot reply: the message is not a received request");
     struct sky_message *m = addressed(reply, request);
-    e = sending_of(p, m, &(struct sky_send_options){.broker = request->arrival->broker}, out);
+    /* A logical queue names no broker. The requester is connected to the one that it sent to, and has the others in its route. */
+    bool is_logical = logical_route_is_name(slice_text(request->arrival->broker));
+    e = sending_of(p, m, &(struct sky_send_options){.broker = is_logical ? NULL : request->arrival->broker}, out);
     if (!e) (*out)->is_reply = true;
     sky_message_free(m);
     return e;

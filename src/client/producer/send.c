@@ -1,6 +1,7 @@
 #include "client/producer/producer.h"
 
 #include "base/prefetch.h"
+#include "client/producer/lanes.h"
 #include "client/producer/request.h"
 #include "client/trace.h"
 #include "client/v2/v2.h"
@@ -164,14 +165,17 @@ static void fail(struct sending *s, struct sky_error *e)
 
 /* --- choosing a queue --- */
 
-static bool is_other(const struct sending *s, const struct sky_queue *q) { return !s->broker || strcmp(s->broker, q->broker) != 0; }
-
-/* How much a queue's broker is wished for: 2 is not the last one and not to be avoided, 1 is not the last one and answers, 0 the rest. */
+/* How much a queue's broker is wished for: 2 is not the last one and not to be avoided, 1 is not the last one and answers, 0 the rest;
+ * -1: a logical queue without a master. */
 static int rank(const struct sending *s, const struct sky_queue *q, int64_t now)
 {
     const struct sky_producer *p = s->producer;
     struct slice broker = slice_text(q->broker);
-    if (!is_other(s, q)) return 0;
+    if (s->topic->logical.count) {
+        broker = s->topic->logical.queues[q->id].writer;
+        if (!broker.p || !routes_address(client_of(s), broker, 0).p) return -1;
+    }
+    if (s->broker && slice_eq(slice_text(s->broker), broker)) return 0;
     if (!p->options.avoid_slow || faults_is_available(&p->faults, broker, now)) return 2;
     return faults_is_reachable(&p->faults, broker) ? 1 : 0;
 }
@@ -181,7 +185,7 @@ static const struct sky_queue *next_in_turn(struct sending *s)
 {
     struct topic_state *t = s->topic;
     int64_t now = now_ms(s);
-    uint32_t best_at = 0;
+    uint32_t best_at = t->next;
     int best = -1;
     for (uint32_t i = 0; i < t->count && best < 2; i++) {
         int r = rank(s, &t->queues[(t->next + i) % t->count], now);
@@ -198,6 +202,14 @@ static const struct sky_queue *by_hash(struct sending *s)
     int64_t hash = java_hash(slice_text(s->how.order_key));
     int64_t at = hash % (int64_t)s->topic->count;
     return &s->topic->queues[at < 0 ? -at : at];
+}
+
+static void set_broker(struct sending *s, struct slice name)
+{
+    buf_clear(&s->broker_text);
+    buf_put_slice(&s->broker_text, name);
+    buf_put_u8(&s->broker_text, 0);
+    s->broker = (const char *)s->broker_text.p;
 }
 
 /* Sets broker and queue of this try. */
@@ -220,10 +232,9 @@ static struct sky_error *choose(struct sending *s)
                              at, t->count);
         q = &t->queues[at];
     } else q = s->how.order_key ? by_hash(s) : next_in_turn(s);
-    buf_clear(&s->broker_text);
-    buf_put(&s->broker_text, q->broker, strlen(q->broker) + 1);
-    s->broker = (const char *)s->broker_text.p;
+    set_broker(s, slice_text(q->broker));
     s->queue_id = q->id;
+    s->is_logical = t->logical.count && logical_route_find(&t->logical, slice_text(q->broker), q->id);
     return NULL;
 }
 
@@ -309,6 +320,10 @@ static void note_fault(struct sending *s, bool failed, bool refused)
 
 static void on_no_answer(struct sending *s, struct sky_error *e)
 {
+    if (s->lane) {
+        lanes_leave(s);
+        routes_ask(s->topic);   /* the queue may have moved before its broker was stopped */
+    }
     note_fault(s, true, false);
     log_info("send.failed topic=\"%s\" broker=\"%s\" try=%d error=%s", s->topic_name, s->broker, s->tries, sky_code_name(sky_error_code(e)));
     set_error(s, e);
@@ -319,6 +334,12 @@ static void on_no_answer(struct sending *s, struct sky_error *e)
 static void on_refused(struct sending *s, struct sky_error *e)
 {
     int32_t code = sky_error_response(e);
+    if (s->lane && code == RESPONSE_NOT_LEADER_FOR_QUEUE) {
+        set_error(s, e);
+        lanes_resubmit(s);
+        return;
+    }
+    if (s->lane) lanes_leave(s);
     note_fault(s, true, true);
     log_info("send.refused topic=\"%s\" broker=\"%s\" try=%d code=%d", s->topic_name, s->broker, s->tries, code);
     set_error(s, e);
@@ -332,6 +353,7 @@ static void on_refused(struct sending *s, struct sky_error *e)
 
 static void on_stored(struct sending *s, struct sky_receipt *r)
 {
+    if (s->lane) lanes_leave(s);
     note_fault(s, false, false);
     sky_receipt_free(s->receipt);
     s->receipt = r;
@@ -386,16 +408,18 @@ static void request(struct sending *s, struct link *l)
     header_set(&h, send, reconsume_times);
     header_set(&h, send, unit_mode);
     int32_t code = s->batch ? REQUEST_SEND_BATCH_MESSAGE : s->is_reply ? REQUEST_SEND_REPLY_MESSAGE_V2 : REQUEST_SEND_MESSAGE_V2;
+    /* The refusal of a queue that has moved must be heard, or messages are lost until the next route. */
+    bool unanswered = s->oneway && !s->lane;
     struct rpc_request r = {.code = code,
                             .kind = &send_v2_kind,
                             .header = &h,
                             .body = buf_slice(&s->body),
                             .timeout_ms = try_time_ms(s),
-                            .done = s->oneway ? on_handed_over : on_reply,
+                            .done = unanswered ? on_handed_over : on_reply,
                             .ctx = s,
                             .binary = true,
                             .prompt = true,
-                            .paced = s->oneway};
+                            .paced = unanswered};
     l->owed_goodbye |= s->oneway;
     rpc_peer_request(l->peer, &r); /* s may be gone now */
 }
@@ -427,6 +451,13 @@ static void try_at(struct sending *s, struct slice address)
     else request(s, l);
 }
 
+void sending_dispatch(struct sending *s, struct slice broker)
+{
+    set_broker(s, broker);
+    s->begun_ms = now_ms(s);
+    try_at(s, routes_address(client_of(s), broker, 0));
+}
+
 /* Tries until one is on its way or none is left. */
 static void try_next(struct sending *s)
 {
@@ -439,6 +470,10 @@ static void try_next(struct sending *s)
             bool has_no_queue = sky_error_code(e) == SKY_NO_ROUTE;
             set_error(s, e);
             if (!has_no_queue || !awaits_new_master(s)) sending_finish(s);
+            return;
+        }
+        if (s->is_logical) {
+            lanes_submit(s);
             return;
         }
         address = routes_address(client_of(s), slice_text(s->broker), 0);

@@ -113,11 +113,19 @@ static void on_back(void *ctx, err_t e, const struct rpc_reply *reply)
     else send_as_new(g);
 }
 
+/* The broker whose log has the message. Of a logical queue that may be a former leader; p NULL: it is not known. */
+static struct slice find_store(const struct work_queue *q, const struct arrival *a)
+{
+    char text[ADDR_TEXT_MAX];
+    if (!queue_is_logical(q)) return slice_text(q->broker);
+    return routes_broker_at(routes_topic(client_of(q->consumer), slice_text(q->topic)), slice_text(addr_format(&a->store_host, text)));
+}
+
 void send_back(struct work_queue *q, struct held *h, int32_t delay_level, void (*failed)(struct work_queue *, struct held *))
 {
     struct sky_push_consumer *p = q->consumer;
     const struct arrival *a = h->message->arrival;
-    struct slice address = routes_address(client_of(p), slice_text(q->broker), 0);
+    struct slice broker = find_store(q, a), address = broker.p ? routes_address(client_of(p), broker, 0) : broker;
     struct giving_back *g = must_zero(sizeof *g);
     *g = (struct giving_back){work_ref(q), held_ref(h), failed};
     h->going_back = true;
@@ -128,7 +136,7 @@ void send_back(struct work_queue *q, struct held *h, int32_t delay_level, void (
     }
     struct send_back_header b = {.offset = a->log_offset, .group = slice_text(p->options.group), .delay_level = delay_level,
                                  .origin_msg_id = slice_text(a->id), .origin_topic = slice_text(h->message->topic),
-                                 .max_reconsume_times = push_max_reconsume_times(p), .bname = slice_text(q->broker)};
+                                 .max_reconsume_times = push_max_reconsume_times(p), .bname = broker};
     header_set(&b, send_back, max_reconsume_times);
     header_set(&b, send_back, unit_mode);
     struct rpc_request r = {.code = REQUEST_CONSUMER_SEND_MSG_BACK, .kind = &send_back_kind, .header = &b, .timeout_ms = BACK_TIMEOUT_MS,

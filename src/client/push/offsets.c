@@ -1,5 +1,6 @@
 #include "client/push/push.h"
 
+#include "client/queue_request.h"
 #include "codec/remoting/requests.h"
 
 enum { OFFSET_TIMEOUT_MS = 5000, BEGIN_AGAIN_MS = 1000 };
@@ -16,7 +17,7 @@ static void request(struct member *m, const struct message_queue *q, struct rpc_
     r.timeout_ms = OFFSET_TIMEOUT_MS;
     r.done = done;
     r.ctx = ctx;
-    routes_request(m->client, q->broker, &r);
+    queue_request(m->client, q, &r);
 }
 
 void offset_store(struct member *m, const struct message_queue *q, int64_t offset, rpc_done *done, void *ctx)

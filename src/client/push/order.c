@@ -14,13 +14,14 @@ static bool holds_lock(const struct work_queue *q) { return q->locked && tasks_m
 static void request(struct sky_push_consumer *p, int32_t code, const struct message_queue *queues, size_t count, rpc_done *done,
                     void *ctx)
 {
+    struct slice broker = routes_broker_of(client_of(p), &queues[0]);
     struct lock_request l = {.client_id = slice_text(client_of(p)->id), .group = slice_text(p->options.group),
                              .queues = {(struct message_queue *)queues, count}};
     struct lock_header h = {.present = 0};
     struct buf body = BUF_EMPTY;
     bean_encode(&lock_request_bean, &l, JSON_STRICT, &body);
     struct rpc_request r = {.code = code, .kind = &lock_kind, .header = &h, .body = buf_slice(&body), .timeout_ms = LOCK_TIMEOUT_MS, .done = done, .ctx = ctx};
-    routes_request(client_of(p), queues[0].broker, &r);
+    routes_request(client_of(p), broker, &r);
     buf_done(&body);
 }
 
@@ -101,8 +102,9 @@ static void sort_by_broker(struct list *queues, struct map *brokers)
     LIST_EACH(queues, node) {
         struct work_queue *q = LIST_OWNER(node, struct work_queue, node);
         if (q->dropped && !q->running) continue;
-        if (!map_get(brokers, slice_text(q->broker))) map_put(brokers, slice_text(q->broker), must_zero(sizeof(struct buf)));
-        buf_put(map_get(brokers, slice_text(q->broker)), &q, sizeof(struct work_queue *));
+        struct slice broker = queue_server(q);
+        if (!map_get(brokers, broker)) map_put(brokers, broker, must_zero(sizeof(struct buf)));
+        buf_put(map_get(brokers, broker), &q, sizeof(struct work_queue *));
     }
 }
 

@@ -1,5 +1,6 @@
 #include "client/push/push.h"
 
+#include "base/clamped.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "codec/remoting/requests.h"
@@ -9,6 +10,7 @@
 enum {
     FULL_PAUSE_MS = 50,
     BUSY_PAUSE_MS = 20,
+    MOVING_PAUSE_MS = 100, /* while a static topic's queue moves */
     ERROR_PAUSE_MS = 1000,
     UNLOCKED_PAUSE_MS = 3000,
     SUSPENDED_PAUSE_MS = 1000,
@@ -90,7 +92,8 @@ static void take_batch(struct work_queue *q, const struct message *m)
                  q->topic, q->id, (long long)m->queue_offset);
 }
 
-static bool take_records(struct work_queue *q, struct slice body)
+/* offset_delta turns the offsets of a static topic's segment into those of its logical queue. */
+static bool take_records(struct work_queue *q, struct slice body, int64_t offset_delta)
 {
     while (body.n) {
         struct message m;
@@ -100,6 +103,8 @@ static bool take_records(struct work_queue *q, struct slice body)
                      q->topic, q->id, body.n);
             return false;
         }
+        m.queue_offset = clamped_plus(m.queue_offset, offset_delta);
+        if (queue_is_logical(q)) m.queue_id = q->id;
         if (m.sys_flag & SYS_FLAG_INNER_BATCH)
             take_batch(q, &m);
         else
@@ -110,10 +115,10 @@ static bool take_records(struct work_queue *q, struct slice body)
 }
 
 /* False: not all of it could be read, and the rest must not be passed over. */
-static bool on_found(struct work_queue *q, struct slice body)
+static bool on_found(struct work_queue *q, struct slice body, int64_t offset_delta)
 {
     int64_t messages = q->held.messages, bytes = q->held.bytes;
-    bool whole = take_records(q, body);
+    bool whole = take_records(q, body, offset_delta);
     push_count(q->consumer, q, messages, bytes);
     size_t count = (size_t)(q->held.messages - messages);
     if (count) consume_begin(q, held_newest(&q->held, count), count);
@@ -131,11 +136,14 @@ static void on_moved(struct work_queue *q, int64_t offset)
 
 static void go_on(struct work_queue *q, const struct pull_reply_header *h)
 {
+    /* In the middle of a move no broker holds the pull, and the next one would follow at once. */
+    bool may_spin = q->next_offset == h->next_begin_offset && queue_is_logical(q);
     q->next_offset = h->next_begin_offset;
     q->read_from = h->suggest_which_broker_id;
     if (q->held.next_offset < q->next_offset) q->held.next_offset = q->next_offset; /* what was passed over is done too */
     if (!q->held.count && !q->consumer->outlet) offset_note(q, q->next_offset, false);
-    pull_now(q);
+    if (may_spin) pull_later(q, MOVING_PAUSE_MS);
+    else pull_now(q);
 }
 
 /* A broker that restarted has forgotten the subscription. One heartbeat serves all queues that find it out. */
@@ -152,6 +160,12 @@ static void on_answer(struct work_queue *q, const struct frame *f)
     struct pull_reply_header h;
     int32_t code = f->code;
     bool moved = code == RESPONSE_PULL_OFFSET_MOVED, found = code == RESPONSE_SUCCESS;
+    if (code == RESPONSE_NOT_LEADER_FOR_QUEUE && queue_is_logical(q)) {
+        q->read_from = 0;
+        routes_ask(routes_topic(client_of(q->consumer), slice_text(q->topic)));
+        pull_later(q, MOVING_PAUSE_MS);
+        return;
+    }
     if (!found && !moved && code != RESPONSE_PULL_NOT_FOUND && code != RESPONSE_PULL_RETRY_IMMEDIATELY) {
         log_warn("pull.refused topic=\"%s\" broker=\"%s\" queue=%d code=%d why=\"%.*s\"", q->topic, q->broker, q->id, code, SLICE_ARG(f->remark));
         q->read_from = 0;
@@ -173,7 +187,7 @@ static void on_answer(struct work_queue *q, const struct frame *f)
         on_moved(q, h.next_begin_offset);
         return;
     }
-    if (!found || on_found(q, f->body)) go_on(q, &h);
+    if (!found || on_found(q, f->body, h.offset_delta)) go_on(q, &h);
     else pull_later(q, ERROR_PAUSE_MS);
 }
 
@@ -190,7 +204,8 @@ static void on_pulled(void *ctx, err_t e, const struct rpc_reply *reply)
     }
     log_info("pull.failed topic=\"%s\" broker=\"%s\" queue=%d why=\"%s\"", q->topic, q->broker, q->id, err_text(e));
     err_free(e);
-    if (routes_is_replicated(client_of(q->consumer), slice_text(q->broker)))
+    if (queue_is_logical(q)) routes_ask(routes_topic(client_of(q->consumer), slice_text(q->topic)));
+    else if (routes_is_replicated(client_of(q->consumer), slice_text(q->broker)))
         routes_locate(client_of(q->consumer), slice_text(q->broker));
     q->read_from = 0;
     pull_later(q, ERROR_PAUSE_MS);
@@ -198,12 +213,12 @@ static void on_pulled(void *ctx, err_t e, const struct rpc_reply *reply)
 
 /* --- asking --- */
 
-static void request(struct work_queue *q, struct slice address)
+static void request(struct work_queue *q, struct slice broker, struct slice address)
 {
     const struct sky_push_consumer_options *o = &q->consumer->options;
     struct pulling *x = pulling_begin(q);
     bool commits = !o->broadcast && !q->consumer->outlet && q->commit_offset > 0 &&
-                   slice_eq(address, routes_address(client_of(q->consumer), slice_text(q->broker), 0));
+                   slice_eq(address, routes_address(client_of(q->consumer), broker, 0));
     struct pull_header h = {
         .consumer_group = slice_text(o->group),
         .topic = slice_text(q->topic),
@@ -238,13 +253,13 @@ void pull_now(struct work_queue *q)
     if (q->dropped || q->pulling || atomic_load(&q->consumer->stopping)) return;
     q->pulled_ms = tasks_mono_ms(tasks_of(q->consumer));
     int64_t pause = q->next_offset < 0 ? 0 : pause_of(q);
-    struct slice broker = slice_text(q->broker), address = routes_address(client_of(q->consumer), broker, q->read_from);
+    struct slice broker = queue_server(q), address = routes_address(client_of(q->consumer), broker, q->read_from);
     if (!address.p) address = routes_any_address(client_of(q->consumer), broker);
     if (!pause && !address.p) pause = ERROR_PAUSE_MS;
     if (pause) pull_later(q, pause);
     else if (q->next_offset < 0) offset_begin(q);
     else if (q->pops) popping_request(q);
-    else request(q, address);
+    else request(q, broker, address);
 }
 
 void pull_later(struct work_queue *q, int64_t delay_ms)

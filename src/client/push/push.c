@@ -343,6 +343,8 @@ static void route_changed(struct member *m, struct slice topic)
     struct sky_push_consumer *p = consumer_of(m);
     struct topic_sub *s = push_sub(p, topic);
     if (s) rebalance_later(p, 0);
+    /* Locks do not move with a static topic's queues, so they are taken at the new brokers at once. */
+    if (s && p->relock.armed && routes_topic(m->client, topic)->logical.count) timer_start(tasks_of(p), &p->relock, 0);
 }
 
 static void members_changed(struct member *m) { rebalance_later(consumer_of(m), 0); }

@@ -139,6 +139,7 @@ static inline struct sky_push_consumer *consumer_of(const struct member *m)
 static inline struct sky_client *client_of(const struct sky_push_consumer *p) { return p->member.client; }
 static inline struct tasks *tasks_of(const struct sky_push_consumer *p) { return p->member.client->tasks; }
 
+static inline bool queue_is_logical(const struct work_queue *q) { return logical_route_is_name(slice_text(q->broker)); }
 static inline bool needs_locks(const struct sky_push_consumer *p) { return p->options.ordered && !p->options.broadcast; }
 static inline bool lacks_lock(const struct work_queue *q) { return needs_locks(q->consumer) && !q->locked; }
 
@@ -181,6 +182,8 @@ void queue_release(struct work_queue *q);
 /* These queues of the topic and no others, whatever the group does. */
 void rebalance_assign(struct topic_sub *s, struct message_queue *queues, size_t count);
 /* Sorted. The caller frees the list; its texts are the route's. */
+/* The broker that serves it now; see routes_broker_of(). */
+struct slice queue_server(const struct work_queue *q);
 struct message_queue *readable_queues(const struct topic_state *t, size_t *count);
 struct work_queue *queue_find(struct sky_push_consumer *p, struct slice topic, struct slice broker, int32_t id);
 

@@ -33,6 +33,12 @@ struct work_queue *queue_find(struct sky_push_consumer *p, struct slice topic, s
     return find_in(&p->queues, topic, broker, id);
 }
 
+struct slice queue_server(const struct work_queue *q)
+{
+    struct message_queue name = queue_name(q);
+    return routes_broker_of(client_of(q->consumer), &name);
+}
+
 static void pull_again(void *ctx) { pull_now(ctx); }
 static void kick(void *ctx) { order_kick(ctx); }
 
@@ -164,7 +170,9 @@ static void apply(const struct shares *x)
 struct message_queue *readable_queues(const struct topic_state *t, size_t *count)
 {
     struct buf list = BUF_EMPTY;
-    for (size_t i = 0; i < t->route.queues.count; i++) {
+    for (size_t id = 0; id < t->logical.count; id++)
+        buf_put(&list, &(struct message_queue){slice_text(t->name), t->logical.name, (int32_t)id}, sizeof(struct message_queue));
+    for (size_t i = 0; !t->logical.count && i < t->route.queues.count; i++) {
         const struct route_queues *r = &t->route.queues.items[i];
         struct message_queue q = {.topic = slice_text(t->name), .broker = r->broker};
         for (; r->perm & PERM_READ && q.queue_id < r->read_queues; q.queue_id++) buf_put(&list, &q, sizeof q);

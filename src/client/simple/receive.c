@@ -115,7 +115,8 @@ void sources_renew(struct simple_topic *t)
     sources_drop(t);
     for (size_t i = 0; i < state->route.queues.count; i++) {
         const struct route_queues *q = &state->route.queues.items[(i + state->next) % state->route.queues.count];
-        if (!(q->perm & PERM_READ) || q->read_queues <= 0) continue;
+        /* A static topic's queue may move to a broker that has none yet. */
+        if (!(q->perm & PERM_READ) || (q->read_queues <= 0 && !state->logical.count)) continue;
         struct source *x = must_alloc(sizeof *x);
         *x = (struct source){.topic = t, .broker = must_dup(q->broker), .refs = 1};
         timer_init(&x->watch, watch, x);

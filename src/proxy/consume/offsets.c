@@ -9,9 +9,27 @@ struct broker_peer *queue_broker(struct request *r, const struct v2_message_queu
 {
     struct slice name = queue->broker ? queue->broker->name : (struct slice){NULL, 0};
     if (!request_has_route(r)) return NULL;
-    struct broker_peer *b = request_broker(r, name);
+    const struct logical_brokers *logical = logical_route_find(&r->wanted.route->logical, name, queue->id);
+    if (logical && !logical->leader.p) {
+        facts_doubt(&r->proxy->facts, queue->topic->name);
+        request_refuse(r, V2_CODE_INTERNAL_SERVER_ERROR, "no registered broker leads logical queue %d; try again later", queue->id);
+        return NULL;
+    }
+    struct broker_peer *b = request_broker(r, logical ? logical->leader : name);
     if (!b) request_refuse(r, V2_CODE_BAD_REQUEST, "cannot find broker %.*s", SLICE_ARG(name));
     return b;
+}
+
+void queue_fail_reply(struct request *r, const struct v2_message_queue *queue, const struct frame *reply, void (*ask_again)(struct request *r))
+{
+    bool has_moved = reply->code == RESPONSE_NOT_LEADER_FOR_QUEUE;
+    if (has_moved) facts_doubt(&r->proxy->facts, queue->topic->name);
+    if (!has_moved || r->is_rerouted || r->proxy->ending) {
+        request_fail_reply(r, reply);
+        return;
+    }
+    r->is_rerouted = true;
+    request_want(r, WANT_ROUTE, queue->topic->name, (struct slice){NULL, 0}, ask_again);
 }
 
 bool check_queue(struct request *r, const struct v2_message_queue *queue)
@@ -33,12 +51,14 @@ static void ask(struct request *r, const struct v2_message_queue *queue, struct 
 
 /* --- places --- */
 
+static void ask_place(struct request *r);
+
 static void on_place(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct request *r = ctx;
     struct offset_reply_header h;
     if (!e && reply->frame->code != RESPONSE_SUCCESS) {
-        request_fail_reply(r, reply->frame);
+        queue_fail_reply(r, ((const struct v2_query_offset_request *)r->in)->message_queue, reply->frame, ask_place);
         return;
     }
     if (!e) e = header_decode(&offset_reply_kind, reply->frame, &h);
@@ -86,6 +106,8 @@ void serve_query_offset(struct request *r)
 
 /* --- how far a group is --- */
 
+static void ask_progress(struct request *r);
+
 static void on_progress(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct request *r = ctx;
@@ -96,7 +118,7 @@ static void on_progress(void *ctx, err_t e, const struct rpc_reply *reply)
         return;
     }
     if (!e && reply->frame->code != RESPONSE_SUCCESS) {
-        request_fail_reply(r, reply->frame);
+        queue_fail_reply(r, ((const struct v2_get_offset_request *)r->in)->message_queue, reply->frame, ask_progress);
         return;
     }
     if (!e) e = header_decode(&query_offset_reply_kind, reply->frame, &h);
@@ -123,12 +145,14 @@ void serve_get_offset(struct request *r)
     request_want(r, WANT_ROUTE, q->message_queue->topic->name, (struct slice){NULL, 0}, ask_progress);
 }
 
+static void keep_progress(struct request *r);
+
 static void on_kept(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct request *r = ctx;
     if (e) request_fail(r, e);
     else if (reply->frame->code == RESPONSE_SUCCESS) request_ok(r);
-    else request_fail_reply(r, reply->frame);
+    else queue_fail_reply(r, ((const struct v2_update_offset_request *)r->in)->message_queue, reply->frame, keep_progress);
 }
 
 static void keep_progress(struct request *r)

@@ -5,6 +5,7 @@
 #include "proxy/consume/offsets.h"
 #include "proxy/status.h"
 
+#include "base/clamped.h"
 #include "base/log.h"
 #include "codec/stored/record.h"
 #include "codec/remoting/requests.h"
@@ -39,7 +40,7 @@ static void end(struct request *r, int64_t next_offset)
     request_free(r);
 }
 
-static void send_messages(struct request *r, struct slice body)
+static void send_messages(struct request *r, struct slice body, int64_t offset_delta)
 {
     const struct v2_pull_message_request *q = r->in;
     struct pulling *p = r->state;
@@ -48,11 +49,15 @@ static void send_messages(struct request *r, struct slice body)
         struct popped place = {.topic = q->message_queue->topic->name, .reconsume_times = m.reconsume_times};
         struct v2_pull_message_response response = {.content_case = V2_PULL_MESSAGE_RESPONSE_MESSAGE};
         if (!expression_matches(&p->filter, &m)) continue;
+        m.queue_id = q->message_queue->id;   /* a static topic stores the id and offset of a segment */
+        m.queue_offset = clamped_plus(m.queue_offset, offset_delta);
         response.message = message_out(&r->arena, &m, &place, now_ms(r->proxy));
         if (response.message) send(r, &response);
     }
     if (body.n) log_warn("pull.broken topic=\"%.*s\" bytes=%zu", SLICE_ARG(q->message_queue->topic->name), body.n);
 }
+
+static void pull(struct request *r);
 
 static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
 {
@@ -60,7 +65,7 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     struct pull_reply_header h;
     if (!e && reply->frame->code != RESPONSE_SUCCESS && reply->frame->code != RESPONSE_PULL_NOT_FOUND &&
         reply->frame->code != RESPONSE_PULL_RETRY_IMMEDIATELY && reply->frame->code != RESPONSE_PULL_OFFSET_MOVED) {
-        request_fail_reply(r, reply->frame);
+        queue_fail_reply(r, ((const struct v2_pull_message_request *)r->in)->message_queue, reply->frame, pull);
         return;
     }
     if (!e) e = header_decode(&pull_reply_kind, reply->frame, &h);
@@ -70,7 +75,7 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     }
     if (reply->frame->code == RESPONSE_SUCCESS) {
         send_status(r, V2_CODE_OK, SLICE("OK"));
-        send_messages(r, reply->frame->body);
+        send_messages(r, reply->frame->body, h.offset_delta);
     } else if (reply->frame->code == RESPONSE_PULL_OFFSET_MOVED) {
         send_status(
             r, V2_CODE_ILLEGAL_OFFSET,

@@ -41,8 +41,12 @@ static const struct write_queue *choose_queue(struct sending *s)
     struct slice properties = s->properties[s->begin];
     struct slice name = properties_get(properties, PROPERTY_SHARDING);
     if (is_blank(name)) name = properties_get(properties, SLICE("__LITE_TOPIC"));
-    if (!name.n) return &route->writable[route->next_write++ % route->writable_count];
-    return &route->writable[jump_hash(java_hash(name), route->writable_count)];
+    if (name.n) return &route->writable[jump_hash(java_hash(name), route->writable_count)];
+    const struct write_queue *queue = &route->writable[route->next_write++ % route->writable_count];
+    for (size_t tried = 1; !queue->part && tried < route->writable_count; tried++) {
+        queue = &route->writable[route->next_write++ % route->writable_count];
+    }
+    return queue;
 }
 
 /* Brokers apply delays, transactions, priorities and lite topics to single messages only. */
@@ -181,6 +185,52 @@ static bool awaits_new_master(struct sending *s)
     return true;
 }
 
+/* --- a static topic's queue that has moved --- */
+
+static void with_new_route(struct request *r)
+{
+    struct sending *s = r->state;
+    if (!r->call) request_free(r);
+    else if (r->wanted.route && r->wanted.route->writable_count) send_run(s);
+    else fail_run(s, V2_CODE_TOPIC_NOT_FOUND, SLICE("the topic has lost its route"));
+}
+
+static void fetch_route(struct broker_retry *retry)
+{
+    struct sending *s = LIST_OWNER(retry, struct sending, retry);
+    facts_doubt(&s->request->proxy->facts, s->topic);
+    request_want(s->request, WANT_ROUTE, s->topic, (struct slice){NULL, 0}, with_new_route);
+}
+
+/* Returns whether the run will be sent again by a new route: at once, and after a pause if the name
+ * server is behind. The broker has stored nothing. */
+static bool follows_queue(struct sending *s, struct broker_peer *from)
+{
+    const struct proxy *p = s->request->proxy;
+    if (p->ending || tasks_mono_ms(p->tasks) >= s->retry_until_ms) return false;
+    bool is_first = !s->request->is_rerouted;
+    s->request->is_rerouted = true;
+    s->retry.run = fetch_route;
+    if (is_first) fetch_route(&s->retry);
+    else broker_retry_later(from, &s->retry);
+    return true;
+}
+
+/* The route shows no master that takes writes for the queue. */
+static void await_writer(struct sending *s, int32_t queue_id)
+{
+    const struct route *route = s->request->wanted.route;
+    const struct route_part *part = route_find_part(route, route->logical.queues[queue_id].writer);
+    if (part && part->has_master && !(part->queues->perm & PERM_WRITE)) {
+        fail_run(s, V2_CODE_FORBIDDEN, request_printf(s->request, "logical queue %d is not writable", queue_id));
+        return;
+    }
+    for (size_t i = 0; (!part || !part->broker) && i < route->part_count; i++) part = &route->parts[i];
+    if (part->broker && follows_queue(s, part->broker)) return;
+    fail_run(s, V2_CODE_INTERNAL_SERVER_ERROR,
+             request_printf(s->request, "no registered master leads logical queue %d; try again later", queue_id));
+}
+
 static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct sending *s = ctx;
@@ -189,6 +239,7 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
         err_drop(e, "the send is repeated");
         return;
     }
+    if (!e && reply->frame->code == RESPONSE_NOT_LEADER_FOR_QUEUE && follows_queue(s, s->part->broker)) return;
     if (e) {
         facts_doubt(&s->request->proxy->facts, s->topic);
         fail_run_with(s, e);
@@ -236,6 +287,10 @@ static void send_run(struct sending *s)
     const struct write_queue *queue = choose_queue(s);
     const struct v2_message *first = &s->asked->messages.items[s->begin];
     s->end = find_run_end(s, s->begin);
+    if (!queue->part) {
+        await_writer(s, queue->queue_id);
+        return;
+    }
     bool batch = s->end - s->begin > 1;
     struct send_header h = {
         .producer_group = s->topic, .topic = s->topic, .default_topic = SLICE("TBW102"), .default_topic_queue_nums = DEFAULT_QUEUES,

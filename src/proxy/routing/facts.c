@@ -196,21 +196,22 @@ static void ask_namesrv(struct fact *f)
 
 /* --- types and groups: any broker of the topic, or of the cluster, knows --- */
 
-static const enum topic_type *type_named(struct slice name)
+/* The commands that create a static topic cannot give it a type, so it takes all. */
+static const enum topic_type *type_named(struct slice name, bool is_static)
 {
-    if (!name.p) return &type_values[TOPIC_NORMAL];
+    if (!name.p) return &type_values[is_static ? TOPIC_MIXED : TOPIC_NORMAL];
     for (size_t i = 0; topic_type_names[i]; i++)
         if (slice_eq(name, slice_text(topic_type_names[i]))) return &type_values[i];
     return &type_values[TOPIC_UNSPECIFIED];
 }
 
-static void take_type(struct fact *f, struct slice body)
+static void take_type(struct fact *f, struct slice body, bool is_static)
 {
     struct arena arena = ARENA_EMPTY;
     struct topic_config c;
     err_t e = bean_decode(&topic_config_bean, body, &arena, "topic configuration", &c);
     if (e) not_loaded(f, e, false);
-    else loaded(f, (void *)(uintptr_t)type_named(topic_attribute(&c, SLICE("message.type"))));
+    else loaded(f, (void *)(uintptr_t)type_named(topic_attribute(&c, SLICE("message.type")), is_static));
     arena_done(&arena);
 }
 
@@ -244,10 +245,11 @@ static void on_broker_reply(void *ctx, err_t e, const struct rpc_reply *reply)
         ask_broker(f);
         return;
     }
+    bool is_static = f->route && f->route->logical.count;
     route_unref(f->route);
     f->route = NULL;
     if (!told) not_loaded(f, e ? e : err_new(ERR_NOT_FOUND, NULL), false);
-    else if (f->kind == TYPE) take_type(f, reply->frame->body);
+    else if (f->kind == TYPE) take_type(f, reply->frame->body, is_static);
     else take_group(f, reply->frame->body);
 }
 

@@ -9,6 +9,7 @@
 
 #include "codec/body/body_group_config.h"
 #include "codec/body/body_route.h"
+#include "codec/logical_route.h"
 
 #include "base/list.h"
 #include "base/map.h"
@@ -23,10 +24,11 @@ struct route_part {
     const struct route_queues *queues;
     const struct route_broker *addresses;
     bool has_master;
+    bool is_static;                 /* the topic is, so that a queue may move here at any time */
 };
 
 struct write_queue {
-    const struct route_part *part;
+    const struct route_part *part;  /* NULL: a logical queue that no master takes writes for */
     int32_t queue_id;
 };
 
@@ -36,7 +38,8 @@ struct route {
     struct topic_route data;
     struct route_part *parts;       /* in the order of the route's queues */
     size_t part_count;
-    struct write_queue *writable;   /* by broker name, then queue id */
+    struct logical_route logical;
+    struct write_queue *writable;   /* by broker name, then queue id; of a static topic all its logical queues */
     size_t writable_count;
     size_t next_write, next_read;   /* whose turn it is */
 };
@@ -45,6 +48,8 @@ struct route {
 err_t route_make(struct proxy *p, struct slice topic, struct slice body, struct route **out) MUST_CHECK;
 /* Whether consumers can read the topic at this broker. */
 bool route_part_is_readable(const struct route_part *part);
+/* The part of that broker; NULL: it has none. */
+const struct route_part *route_find_part(const struct route *r, struct slice broker);
 struct route *route_ref(struct route *r);
 void route_unref(struct route *r);                  /* NULL is fine */
 

@@ -28,6 +28,16 @@ static bool add_part(struct request *r, struct v2_query_assignment_response *out
     return true;
 }
 
+/* Each receive looks at all brokers, so a static topic is assigned as one broker that never changes. */
+static bool add_logical(struct request *r, struct v2_query_assignment_response *out, struct v2_endpoints *endpoints, bool fifo)
+{
+    const struct route *route = r->wanted.route;
+    struct route_queues all = {.read_queues = (int32_t)route->logical.count};
+    struct route_broker broker = {.name = route->logical.name};
+    for (size_t i = 0; i < route->part_count; i++) all.perm |= route->parts[i].queues->perm;
+    return !(all.perm & PERM_READ) || add_part(r, out, &(struct route_part){.queues = &all, .addresses = &broker}, endpoints, fifo);
+}
+
 static void answer(struct request *r)
 {
     const struct v2_query_assignment_request *q = r->in;
@@ -35,7 +45,9 @@ static void answer(struct request *r)
     struct v2_query_assignment_response *out = request_take(r, sizeof *out);
     struct v2_endpoints *endpoints = endpoints_told(r, q->endpoints);
     bool fine = true, fifo = r->wanted.group && r->wanted.group->config.consume_orderly && !group_attribute(r->wanted.group, SLICE("lite.bind.topic")).n;
-    for (size_t i = 0; fine && i < r->wanted.route->part_count; i++) {
+    bool is_static = r->wanted.route->logical.count;
+    if (is_static) fine = add_logical(r, out, endpoints, fifo);
+    for (size_t i = 0; fine && !is_static && i < r->wanted.route->part_count; i++) {
         const struct route_part *part = &r->wanted.route->parts[i];
         if (part->queues->perm & PERM_READ && part->queues->read_queues > 0 && has_master(part)) fine = add_part(r, out, part, endpoints, fifo);
     }

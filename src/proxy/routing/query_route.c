@@ -79,8 +79,18 @@ static bool add_part(struct listing *l, const struct route_queues *q)
            add_queues(l, &id, write ? q->write_queues - both : 0, V2_PERMISSION_WRITE) && add_queues(l, &id, both, V2_PERMISSION_READ_WRITE);
 }
 
+/* The list does not change when a queue moves; the proxy knows where each one is. */
+static bool add_logical(struct listing *l, const struct route *route, struct v2_endpoints *endpoints)
+{
+    struct route_queues all = {.read_queues = (int32_t)route->logical.count, .write_queues = (int32_t)route->logical.count};
+    for (size_t i = 0; i < route->part_count; i++) all.perm |= route->parts[i].queues->perm;
+    l->template.broker = broker_told(l->request, &(struct route_broker){.name = route->logical.name}, 0, endpoints);
+    return add_part(l, &all);
+}
+
 static bool add_all(struct listing *l, const struct route *route, struct v2_endpoints *endpoints)
 {
+    if (route->logical.count) return add_logical(l, route, endpoints);
     for (size_t i = 0; i < route->part_count; i++) {
         const struct route_part *part = &route->parts[i];
         for (size_t k = 0; part->addresses && k < part->addresses->addresses.count; k++) {

@@ -40,6 +40,7 @@ static bool add_parts(struct proxy *p, struct route *r)
     for (size_t i = 0; i < r->data.queues.count; i++) {
         struct route_part *part = &r->parts[r->part_count++];
         part->queues = &r->data.queues.items[i];
+        part->is_static = r->logical.count;
         part->addresses = find_addresses(&r->data, part->queues->broker);
         struct slice address = main_address(part->addresses, &part->has_master);
         if (address.n) part->broker = brokers_put(&p->brokers, part->queues->broker, address);
@@ -56,9 +57,29 @@ static int by_broker_and_id(const void *a, const void *b)
     return names ? names : (x->queue_id > y->queue_id) - (x->queue_id < y->queue_id);
 }
 
+const struct route_part *route_find_part(const struct route *r, struct slice broker)
+{
+    for (size_t i = 0; broker.p && i < r->part_count; i++)
+        if (slice_eq(r->parts[i].queues->broker, broker)) return &r->parts[i];
+    return NULL;
+}
+
+/* A queue without a broker stays in the list, so that no message group changes its queue. */
+static bool add_logical_writable(struct route *r)
+{
+    r->writable = arena_take(&r->arena, r->logical.count * sizeof *r->writable);
+    for (size_t id = 0; r->writable && id < r->logical.count; id++) {
+        const struct route_part *part = route_find_part(r, r->logical.queues[id].writer);
+        bool takes_writes = part && part->has_master && part->broker && part->queues->perm & PERM_WRITE;
+        r->writable[r->writable_count++] = (struct write_queue){takes_writes ? part : NULL, (int32_t)id};
+    }
+    return r->writable;
+}
+
 /* Every producer must come to the same queue for a message group: so they stand in one order. */
 static bool add_writable(struct route *r)
 {
+    if (r->logical.count) return add_logical_writable(r);
     size_t most = 0;
     for (size_t i = 0; i < r->part_count; i++) most += r->parts[i].queues->write_queues > 0 ? (size_t)r->parts[i].queues->write_queues : 0;
     r->writable = arena_take(&r->arena, (most + 1) * sizeof *r->writable);
@@ -80,6 +101,7 @@ err_t route_make(struct proxy *p, struct slice topic, struct slice body, struct 
     err_t e = topic_route_decode(arena_copy(&r->arena, body), &r->arena, &r->data);
     if (!e && (!r->data.queues.count || !r->data.brokers.count))
         e = err_new(ERR_TOPIC_NOT_FOUND, "No topic route info in name server for the topic: %.*s", SLICE_ARG(topic));
+    if (!e) e = logical_route_build(&r->data, &r->arena, &r->logical);
     if (!e && !(add_parts(p, r) && add_writable(r))) e = err_new(ERR_OUT_OF_MEMORY, NULL);
     if (e) {
         route_unref(r);
@@ -93,5 +115,5 @@ err_t route_make(struct proxy *p, struct slice topic, struct slice body, struct 
 
 bool route_part_is_readable(const struct route_part *part)
 {
-    return part->queues->perm & PERM_READ && part->queues->read_queues > 0 && part->broker;
+    return part->queues->perm & PERM_READ && (part->queues->read_queues > 0 || part->is_static) && part->broker;
 }
