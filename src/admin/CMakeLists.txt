@@ -7,6 +7,18 @@ room(admin
     account/decision.c
     account/user.c
     admin.c
+    bridge/change.c
+    bridge/fields.c
+    bridge/mirror_commands.c
+    bridge/options.c
+    bridge/rule_commands.c
+    bridge/sample.c
+    bridge/secrets.c
+    bridge/show.c
+    bridge/survey.c
+    bridge/switch.c
+    bridge/totals.c
+    bridge/webhook_commands.c
     broker/broker.c
     broker/care.c
     broker/config.c
@@ -19,6 +31,7 @@ room(admin
     cluster.c
     cluster/client.c
     cluster/doctor.c
+    cluster/doctor_bridges.c
     cluster/doctor_groups.c
     cluster/doctor_host.c
     cluster/doctor_lists.c
@@ -136,7 +149,7 @@ room(admin
     summary/summary_test.c
     watch_test.c
   USES os codec rpc filter auth
-  LIBS compress
+  LIBS compress OpenSSL::Crypto
   TEST_LIBS sim)
 
 # Only the program needs libyaml. A project that builds libskylark alone does without it.

@@ -166,6 +166,7 @@ struct admin_call {
     const char *profile;        /* without --profile; NULL: none */
     const char *profiles_path;  /* The file that `profiles` reads; NULL if there is none. */
     const char *access_key, *secret_key; /* From the environment; NULL if not set. */
+    const char *(*read_variable)(const char *name); /* Of the environment. May be NULL. */
     const char *tools_path;              /* mqadmin's conf/tools.yml; NULL if there is none. */
     struct admin_file_facts (*inspect_file)(const char *path); /* May be NULL. */
     struct fs *fs; /* For the directories of `acl import`; NULL if there are none. */

@@ -57,6 +57,11 @@ void outcome_flag(struct outcome *r, const char *name, bool value)
     add_item(r, ITEM_FACT, slice_text(name))->cell = (struct cell){.type = CELL_FLAG, .number = value};
 }
 
+void outcome_cell(struct outcome *r, const char *name, struct cell value)
+{
+    add_item(r, ITEM_FACT, slice_text(name))->cell = value;
+}
+
 static struct table *add_table(struct outcome *r, enum item_type type, const char *name, const struct column *columns, size_t width)
 {
     static struct table lost;
@@ -92,6 +97,7 @@ void row_time(struct table *t, int64_t ms) { add_cell(t, (struct cell){.type = C
 void row_rate(struct table *t, double rate) { add_cell(t, (struct cell){.type = CELL_RATE, .rate = rate}); }
 void row_flag(struct table *t, bool flag) { add_cell(t, (struct cell){.type = CELL_FLAG, .number = flag}); }
 void row_none(struct table *t) { add_cell(t, (struct cell){.type = CELL_NONE}); }
+void row_cell(struct table *t, struct cell cell) { add_cell(t, cell); }
 size_t table_rows(const struct table *t) { return t->cells.count / t->width; }
 
 int cell_compare(const struct cell *a, const struct cell *b)

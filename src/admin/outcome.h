@@ -63,6 +63,7 @@ void outcome_number(struct outcome *r, const char *name, int64_t value);
 void outcome_rate(struct outcome *r, const char *name, double value);
 void outcome_time(struct outcome *r, const char *name, int64_t ms);
 void outcome_flag(struct outcome *r, const char *name, bool value);
+void outcome_cell(struct outcome *r, const char *name, struct cell value);
 /* The name is an array of objects in JSON, also when it has no rows. */
 struct table *outcome_table(struct outcome *r, const char *name, const struct column *columns, size_t width);
 #define OUTCOME_TABLE(r, name, columns) outcome_table(r, name, columns, sizeof(columns) / sizeof(*(columns)))
@@ -76,6 +77,7 @@ void row_time(struct table *t, int64_t ms);
 void row_rate(struct table *t, double rate);
 void row_flag(struct table *t, bool flag);
 void row_none(struct table *t);
+void row_cell(struct table *t, struct cell cell);
 size_t table_rows(const struct table *t);
 /* Orders two cells of one column, as strcmp() does. */
 int cell_compare(const struct cell *a, const struct cell *b);

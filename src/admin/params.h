@@ -10,7 +10,7 @@
 
 #include <stdint.h>
 
-enum { PARAMS_MAX = 24, PARAM_REPEATS_MAX = 1000 };
+enum { PARAMS_MAX = 40, PARAM_REPEATS_MAX = 1000 };
 
 enum param_kind {
     PARAM_VALUE,        /* may be given */

@@ -150,12 +150,15 @@ static struct admin_file_facts inspect_file(const char *path)
         .is_owned_by_other = s.st_uid != geteuid()};
 }
 
+static const char *read_variable(const char *name) { return getenv(name); }
+
 void admin_use_environment(struct admin_call *call)
 {
     call->profiles = profiles;
     call->profiles_path = profiles_path();
     call->read_file = read_file;
     call->inspect_file = inspect_file;
+    call->read_variable = read_variable;
     call->access_key = getenv("SKYLARK_ACCESS_KEY");
     call->secret_key = getenv("SKYLARK_SECRET_KEY");
 }

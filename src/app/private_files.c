@@ -31,6 +31,9 @@ void private_files_protect(const struct config *c)
     protect(root, "/config/accounts.json");
     protect(root, "/config/accounts.json.bak");
     protect(root, "/config/accounts.json.tmp");
+    protect(root, "/config/bridges.json");
+    protect(root, "/config/bridges.json.bak");
+    protect(root, "/config/bridges.json.tmp");
     if (!c->store.etcd_endpoints) return;
     protect(root, "/commitlog");
     if (c->store.log_folder) protect_each(c->store.log_folder);

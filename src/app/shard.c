@@ -141,6 +141,24 @@ static err_t inherit_accounts(const struct shard *shard)
     return err_in(e, "copy the users of shard 0");
 }
 
+/* Without this copy, rules and webhooks would not serve the queues of a shard that is added. */
+static err_t inherit_bridges(const struct shard *shard)
+{
+    const char *root = shard->options.config->store.root;
+    char from[PATH_MAX], to[PATH_MAX];
+    struct buf text = BUF_EMPTY;
+    snprintf(from, sizeof from, "%s/config/bridges.json", shard->options.first_config->store.root);
+    snprintf(to, sizeof to, "%s/config", root);
+    if (!access(to, F_OK) || access(from, F_OK)) return NULL;
+    err_t e = fs_read_file(fs_real(), from, ACCOUNTS_FILE_MAX_BYTES, &text);
+    if (!e) e = fs_make_durable_folder(fs_real(), to);
+    snprintf(to, sizeof to, "%s/config/bridges.json", root);
+    if (!e) e = fs_replace_secret_file(fs_real(), to, buf_slice(&text));
+    if (!e) log_info("shard.bridges_copied from=%s", from);
+    buf_wipe(&text);
+    return err_in(e, "copy the mirrors, rules and webhooks of shard 0");
+}
+
 static err_t open_tls(struct shard *shard)
 {
     struct certificate_options options = {
@@ -198,6 +216,7 @@ static err_t open_broker(struct shard *shard)
         .inspect_ctx = &shard->inspector,
     };
     err_t e = choose_addresses(shard, &o);
+    if (!e && shard->options.index) e = inherit_bridges(shard); /* First: it looks for config/. */
     if (!e && shard->options.index) e = inherit_accounts(shard);
     if (!e) e = hosted_broker_new(&o, &shard->broker);
     if (e) return e;

@@ -96,6 +96,7 @@ room(broker
     metrics/connections.c
     metrics/lag.c
     metrics/wheel.c
+    master_slave/bridge_copy.c
     master_slave/master.c
     master_slave/master_client.c
     master_slave/master_slave.c

@@ -172,7 +172,9 @@ const struct command doctor_commands[] = {
              "and the certificate of the gRPC port in the same process, and each online\n"
              "group is diagnosed as by 'why group'. Replication is checked as by 'replica\n"
              "status'. Authentication that is off or only reports, TLS that is not enforced\n"
-             "and brokers with different users are warnings. The last column says what to do.\n\n"
+             "and brokers with different users are warnings. So are mirrors, rules and\n"
+             "webhooks that do not run or differ between brokers; a blocked one is an error.\n"
+             "The last column says what to do.\n\n"
              "Example:\n"
              "  skylark admin doctor\n"},
     {.name = NULL},

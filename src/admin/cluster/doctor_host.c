@@ -69,7 +69,7 @@ static void on_ports(struct job *j)
                    job_text(j, "%.*s %s", SLICE_ARG(r->broker.address), r->silent ? "cannot be reached" : "answers"),
                    "open the port for clients that use vipChannelEnabled");
     }
-    doctor_security(j);
+    doctor_bridges(j);
 }
 
 static void ask_port(struct job *j, struct admin_broker who, int64_t port)

@@ -170,10 +170,11 @@ static err_t check_unused_log(const struct config *c, size_t index, struct slice
     return e;
 }
 
-/* If the shard came back, it would accept users and passwords that were removed meanwhile. */
+/* If the shard came back, it would accept users, passwords and webhook tokens that were removed
+ * meanwhile. */
 static err_t check_unused_accounts(const struct config *c, size_t index)
 {
-    static const char *const names[] = {"accounts.json", "accounts.json.bak"};
+    static const char *const names[] = {"accounts.json", "accounts.json.bak", "bridges.json"};
     char *store = shard_path(c->store.root, slice_text(c->store.root), index);
     err_t e = NULL;
     for (size_t i = 0; !e && i < sizeof names / sizeof *names; i++) {
@@ -181,9 +182,10 @@ static err_t check_unused_accounts(const struct config *c, size_t index)
         snprintf(path, sizeof path, "%s/config/%s", store, names[i]);
         if (access(path, F_OK)) continue;
         e = err_new(ERR_CONFIG,
-                    "shards=%d leaves out shard %zu, whose users in %s would become outdated: set "
+                    "shards=%d leaves out shard %zu, whose %s in %s would become outdated: set "
                     "shards=%zu or more, or move that directory away",
-                    c->broker.shards, index, store, index + 1);
+                    c->broker.shards, index,
+                    *names[i] == 'a' ? "users" : "mirrors, rules and webhooks", store, index + 1);
     }
     free(store);
     return e;

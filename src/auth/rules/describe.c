@@ -4,6 +4,7 @@
 #include "base/config.h"
 #include "base/properties_file.h"
 #include "base/secret_keys.h"
+#include "codec/body/bridge_spec.h"
 #include "codec/remoting/header.h"
 #include "codec/remoting/requests.h"
 
@@ -125,6 +126,19 @@ static void put_acl(struct words *target, struct words *detail, const struct fra
     err_free(e);
 }
 
+static void put_bridge(struct words *target, struct words *detail, const struct frame *frame,
+                       struct slice body)
+{
+    struct buf shown = BUF_EMPTY;
+    struct json_out w;
+    put_pair(target, frame_get(frame, SLICE("kind")), SLICE(":"), frame_get(frame, SLICE("name")));
+    put_fields(detail, frame);
+    json_out_init(&w, &shown, JSON_RAW);
+    bridge_spec_put_audited(&w, body);
+    if (body.n) put_pair(detail, SLICE("spec"), SLICE("="), buf_slice(&shown));
+    buf_done(&shown);
+}
+
 static void put_settings(struct words *w, struct slice body, struct arena *arena)
 {
     struct properties file;
@@ -181,6 +195,8 @@ void rule_describe(const struct frame *frame, struct slice body, struct buf *out
         put_subject(&target.words, frame, &(struct acl_info){0});
         put_fields(&detail, frame);
         break;
+    case REQUEST_PUT_BRIDGE:
+    case REQUEST_DELETE_BRIDGE: put_bridge(&target.words, &detail, frame, body); break;
     default:
         err_drop(rule_visit_needs(frame, body, put_need, &target), "the target stays incomplete");
         if (rule->name && rule->is_change) put_change(&detail, frame, body, &arena);

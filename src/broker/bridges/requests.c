@@ -82,16 +82,20 @@ static err_t draft_change(struct broker *b, const struct call *call,
                            SLICE_ARG(h->name));
         d->name = h->name;
         d->paused = h->paused;
-        d->created_ms = d->updated_ms = now_ms;
+        d->created_ms = d->updated_ms = d->switched_ms = now_ms;
         return draft_spec(b, call, change_id, NULL, draft);
     }
     if (!old) return not_found(d->kind, h->name);
     *d = *old;
-    d->updated_ms = now_ms;
-    if (slice_eq(h->action, SLICE("update"))) return draft_spec(b, call, change_id, old, draft);
+    if (slice_eq(h->action, SLICE("update"))) {
+        d->updated_ms = now_ms;
+        if (header_has(h, put_bridge, paused)) d->paused = h->paused;
+        return draft_spec(b, call, change_id, old, draft);
+    }
     if (!pauses && !slice_eq(h->action, SLICE("resume")))
         return err_new(ERR_INVALID, "the action must be create, update, pause or resume");
     d->paused = pauses;
+    d->switched_ms = now_ms;
     return bridges_require_change(b, call, old, NULL);
 }
 
@@ -162,11 +166,22 @@ static void put_kind(struct broker *b, enum bridge_kind kind, const struct get_b
         if (!h->name.n || slice_eq(h->name, d->name)) put_entry(b, d, h->with_status, w);
 }
 
-static err_t write_list(struct broker *b, const struct get_bridges_header *h, struct buf *out)
+/* That a name is free is no secret: `create` would say so too. */
+static err_t require_read(struct broker *b, const struct call *call,
+                          const struct get_bridges_header *h, enum bridge_kind kind)
+{
+    if (!h->kind.n || !h->name.n) return bridges_require_read(b, call, NULL);
+    const struct bridge_definition *d = bridges_find(b, kind, h->name);
+    return d ? bridges_require_read(b, call, d) : NULL;
+}
+
+static err_t write_list(struct broker *b, const struct call *call,
+                        const struct get_bridges_header *h, struct buf *out)
 {
     enum bridge_kind only = BRIDGE_MIRROR;
     struct json_out w;
     err_t e = h->kind.n ? bridge_kind_parse(h->kind, &only) : NULL;
+    if (!e) e = require_read(b, call, h, only);
     if (e) return e;
     json_out_init(&w, out, JSON_RAW);
     json_put_object(&w);
@@ -202,6 +217,6 @@ void handle_get_bridges(struct broker *b, struct call *call)
     struct get_bridges_header h;
     struct buf text = BUF_EMPTY;
     err_t e = header_decode(&get_bridges_kind, call->frame, &h);
-    if (!e) e = h.as_file ? write_file(b, call, &text) : write_list(b, &h, &text);
+    if (!e) e = h.as_file ? write_file(b, call, &text) : write_list(b, call, &h, &text);
     reply_text(call, e, &text);
 }

@@ -16,13 +16,27 @@ static struct slice request_name(const struct call *call)
     return slice_text(rule_find(call->code)->name);
 }
 
+static bool is_owner(const struct broker *b, const struct call *call,
+                     const struct bridge_definition *d)
+{
+    struct slice user = guard_user_name(b->guard, &call->principal);
+    return user.n && slice_eq(user, d->owner);
+}
+
+err_t bridges_require_read(struct broker *b, const struct call *call,
+                           const struct bridge_definition *definition)
+{
+    struct need need = {.type = RESOURCE_CLUSTER, .actions = ACTION_GET};
+    if (!b->guard || (definition && is_owner(b, call, definition))) return NULL;
+    return guard_require(b->guard, &call->principal, request_name(call), &need);
+}
+
 err_t bridges_require_change(struct broker *b, const struct call *call,
                              const struct bridge_definition *old,
                              const struct bridge_definition *wanted)
 {
     if (!b->cfg->security.authentication) return NULL;
-    struct slice user = guard_user_name(b->guard, &call->principal);
-    bool is_foreign = old && (!user.n || !slice_eq(user, old->owner));
+    bool is_foreign = old && !is_owner(b, call, old);
     bool connects = needs_super_user(old) || needs_super_user(wanted);
     if (!is_foreign && !connects) return NULL;
     err_t e = guard_require_super(b->guard, &call->principal, request_name(call));

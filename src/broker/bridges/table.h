@@ -34,5 +34,9 @@ void bridges_encode(const struct bridges *table, struct buf *out);
 err_t bridges_require_change(struct broker *b, const struct call *call,
                              const struct bridge_definition *old,
                              const struct bridge_definition *wanted) MUST_CHECK;
+/* Requires that the caller may read `definition`, or with NULL all definitions.
+ * Errors: NO_PERMISSION. */
+err_t bridges_require_read(struct broker *b, const struct call *call,
+                           const struct bridge_definition *definition) MUST_CHECK;
 
 #endif

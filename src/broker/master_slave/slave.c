@@ -1,6 +1,7 @@
 #include "broker/master_slave/slave.h"
 
 #include "base/log.h"
+#include "broker/master_slave/bridge_copy.h"
 #include "broker/master_slave/progress_copy.h"
 #include "broker/master_slave/table_copy.h"
 #include "broker/master_slave/user_copy.h"
@@ -25,6 +26,7 @@ struct slave {
     struct broker *broker;
     struct replication_counters *counters;
     struct user_copy *users;
+    struct bridge_copy bridges;
     struct table_copy *tables;
     struct progress_copy *progress;
     struct timer connect;
@@ -78,12 +80,18 @@ static void on_tables_copied(void *ctx, err_t e)
     }
 }
 
-static void on_users_copied(void *ctx)
+static void on_bridges_copied(void *ctx)
 {
     struct slave *slave = ctx;
     int64_t master_end = progress_copy_master_log_end(slave->progress);
     bool has_caught_up = store_log_visible(slave->broker->store) >= master_end;
     table_copy_start(slave->tables, slave->master, has_caught_up);
+}
+
+static void on_users_copied(void *ctx)
+{
+    struct slave *slave = ctx;
+    bridge_copy_start(&slave->bridges, slave->master);
 }
 
 static void fail_session(struct slave *slave, err_t e);
@@ -324,6 +332,7 @@ err_t slave_new(struct broker *b, struct replication_counters *counters, struct 
     slave->broker = b;
     slave->counters = counters;
     slave->users = user_copy_new(b, on_users_copied, slave);
+    slave->bridges = (struct bridge_copy){.broker = b, .done = on_bridges_copied, .ctx = slave};
     slave->tables = table_copy_new(b, on_tables_copied, slave);
     slave->retry_ms = RETRY_MIN_MS;
     timer_init(&slave->connect, begin_session, slave);

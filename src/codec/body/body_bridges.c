@@ -60,6 +60,8 @@ void bridge_definition_put(struct json_out *w, const struct bridge_definition *d
     json_put_i64(w, definition->created_ms);
     json_put_key(w, SLICE("updatedMs"));
     json_put_i64(w, definition->updated_ms);
+    json_put_key(w, SLICE("switchedMs"));
+    json_put_i64(w, definition->switched_ms);
     json_put_key(w, SLICE("secretVersions"));
     json_put_source(w, definition->secret_versions);
     json_put_key(w, SLICE("spec"));
@@ -99,6 +101,8 @@ static bool read_member(struct json *j, struct bridge_entry *entry)
         d->created_ms = json_i64(j);
     else if (slice_eq(key, SLICE("updatedMs")))
         d->updated_ms = json_i64(j);
+    else if (slice_eq(key, SLICE("switchedMs")))
+        d->switched_ms = json_i64(j);
     else if (slice_eq(key, SLICE("secretVersions")))
         d->secret_versions = read_normalized(j);
     else if (slice_eq(key, SLICE("spec")))

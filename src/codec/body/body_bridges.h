@@ -22,7 +22,8 @@ struct bridge_definition {
      * different brokers are compared without showing a secret or a hash of it. */
     struct slice secret_versions;
     bool paused;
-    int64_t created_ms, updated_ms;
+    int64_t created_ms, updated_ms; /* An update is a write of the spec. */
+    int64_t switched_ms;            /* When `paused` was last set. */
 };
 
 /* Returns "mirror", "rule" or "webhook". */

@@ -32,6 +32,12 @@ static bool is_null(struct slice value)
     return slice_eq(value, SLICE("null"));
 }
 
+static bool is_hidden(struct slice value)
+{
+    struct slice mark = SLICE("\"" BRIDGE_HIDDEN "\"");
+    return value.n && memmem(value.p, value.n, mark.p, mark.n);
+}
+
 static struct member *find_member(struct members *members, struct slice name)
 {
     for (size_t i = 0; i < members->count; i++)
@@ -204,8 +210,10 @@ void bridge_spec_diff(struct slice from, struct slice to, struct buf *out)
     json_put_object(&w);
     for (const struct member *m = wanted.items; m < wanted.items + wanted.count; m++) {
         const struct member *before = find_member(&old, m->name);
-        if (bridge_spec_is_secret(m->name) || (before && slice_eq(before->value, m->value)))
-            continue;
+        bool is_known = bridge_spec_is_secret(m->name)
+                            ? is_hidden(m->value)
+                            : before && slice_eq(before->value, m->value);
+        if (is_known) continue;
         json_put_key(&w, m->name);
         json_put_source(&w, m->value);
     }
@@ -273,6 +281,15 @@ void bridge_spec_put_masked(struct json_out *w, struct slice spec)
     arena_done(&arena);
 }
 
+struct slice bridge_spec_first_hidden(struct slice spec)
+{
+    for (size_t i = 0; i < SECRET_MEMBERS; i++) {
+        struct slice name = slice_text(secret_members[i]);
+        if (is_hidden(bridge_spec_member(spec, name))) return name;
+    }
+    return (struct slice){0};
+}
+
 /* Returns the scheme, host and port. */
 static struct slice url_origin(struct slice url)
 {
@@ -281,6 +298,37 @@ static struct slice url_origin(struct slice url)
     while (n < url.n && url.p[n] != '/' && url.p[n] != '?' && url.p[n] != '#')
         n++;
     return slice_of(url.p, n);
+}
+
+/* The body has not been judged yet, so a secret may be in a mistyped member. */
+static struct slice audited_value(const struct member *m, struct slice patch, struct arena *arena)
+{
+    static const char *const shown[] = {"namesrv",       "topic",  "topics",     "excludeTopics",
+                                        "targetBrokers", "groups", "targetTopic"};
+    if (is_null(m->value)) return (struct slice){0};
+    for (size_t i = 0; i < sizeof shown / sizeof *shown; i++) {
+        if (!slice_eq(m->name, slice_text(shown[i]))) continue;
+        struct slice text = bridge_spec_text(patch, m->name, arena);
+        return text.p ? text : m->value;
+    }
+    if (!slice_eq(m->name, SLICE("url"))) return SLICE(BRIDGE_HIDDEN);
+    struct slice url = bridge_spec_text(patch, m->name, arena);
+    bool is_plain = url.n && memmem(url.p, url.n, "://", 3) && !memchr(url.p, '@', url.n);
+    return is_plain ? url_origin(url) : SLICE(BRIDGE_HIDDEN);
+}
+
+void bridge_spec_put_audited(struct json_out *w, struct slice patch)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct members members;
+    read_valid(patch.n <= BRIDGE_SPEC_MAX_BYTES ? patch : SLICE(""), &arena, &members);
+    json_put_object(w);
+    for (const struct member *m = members.items; m < members.items + members.count; m++) {
+        json_put_key(w, m->name);
+        json_put_text(w, audited_value(m, patch, &arena));
+    }
+    json_put_object_end(w);
+    arena_done(&arena);
 }
 
 /* Returns the member that names another server in `after`, or NULL. */
@@ -296,7 +344,6 @@ static const char *changed_server(struct slice before, struct slice after, struc
 
 err_t bridge_spec_check_secrets(struct slice base, struct slice patch, struct slice merged)
 {
-    static const char quoted[] = "\"" BRIDGE_HIDDEN "\"";
     struct arena arena = ARENA_EMPTY;
     const char *moved = changed_server(base, merged, &arena);
     arena_done(&arena);
@@ -304,7 +351,7 @@ err_t bridge_spec_check_secrets(struct slice base, struct slice patch, struct sl
         const char *name = secret_members[i];
         struct slice value = bridge_spec_member(merged, slice_text(name));
         if (!value.p) continue;
-        if (memmem(value.p, value.n, quoted, sizeof quoted - 1))
+        if (is_hidden(value))
             return err_new(ERR_INVALID,
                            "%s: " BRIDGE_HIDDEN " only stands for a secret; give the secret "
                            "itself, or leave the member out to keep it",

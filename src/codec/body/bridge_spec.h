@@ -21,8 +21,8 @@ bool bridge_spec_is_secret(struct slice member);
  * Either may be empty. Errors: INVALID, which never quotes a value. */
 err_t bridge_spec_merge(struct slice base, struct slice patch, struct buf *out) MUST_CHECK;
 
-/* Appends the patch that turns the normalized `from` into the normalized `to`, but for secrets,
- * which it leaves out. */
+/* Appends the patch that turns the normalized `from` into the normalized `to`. A secret of `to` is
+ * left out if it is hidden, and else always included. */
 void bridge_spec_diff(struct slice from, struct slice to, struct buf *out);
 
 /* Returns the JSON text of a top-level member, with p NULL if it is absent. It borrows from spec.
@@ -35,6 +35,13 @@ struct slice bridge_spec_text(struct slice spec, struct slice name, struct arena
 /* Writes a normalized spec with BRIDGE_HIDDEN for each secret. An object of secrets keeps its
  * names. */
 void bridge_spec_put_masked(struct json_out *w, struct slice spec);
+
+/* Writes any request body for the audit log. Only the members that say where messages come from
+ * and go to have their values, and of a URL only the scheme, host and port. */
+void bridge_spec_put_audited(struct json_out *w, struct slice patch);
+
+/* Returns the name of a secret that a masked spec hides, or p NULL if it hides none. */
+struct slice bridge_spec_first_hidden(struct slice spec);
 
 /* Refuses a patch that would send a secret of `base` to another server, or that sets a secret to
  * BRIDGE_HIDDEN. `merged` is the result of bridge_spec_merge(). Errors: INVALID. */

@@ -95,6 +95,7 @@ extern const struct api_param api_list_params[];
 
 extern const struct api_route api_topic_routes[], api_group_routes[], api_message_routes[],
     api_cluster_routes[], api_access_routes[], api_own_routes[];
+extern const struct api_route api_bridge_routes[];
 
 #define API_PARAMS(...) ((const struct api_param[]){__VA_ARGS__, {NULL}})
 #define API_NAME_RULE .pattern = "^[%|a-zA-Z0-9_-]+$", .max = 255

@@ -9,6 +9,7 @@ set(API_SOURCES
   api/request.c
   api/route.c
   api/routes_access.c
+  api/routes_bridges.c
   api/routes_cluster.c
   api/routes_groups.c
   api/routes_messages.c

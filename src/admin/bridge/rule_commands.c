@@ -1,0 +1,198 @@
+/* rule_commands.c: `rule` and `why rule`. */
+#include "admin/bridge/bridge.h"
+
+static void create_rule(struct job *j)
+{
+    bridge_create(j, BRIDGE_RULE);
+}
+
+static void update_rule(struct job *j)
+{
+    bridge_update(j, BRIDGE_RULE);
+}
+
+static void delete_rule(struct job *j)
+{
+    bridge_switch(j, BRIDGE_RULE, "delete");
+}
+
+static void pause_rule(struct job *j)
+{
+    bridge_switch(j, BRIDGE_RULE, "pause");
+}
+
+static void resume_rule(struct job *j)
+{
+    bridge_switch(j, BRIDGE_RULE, "resume");
+}
+
+static void list_rules(struct job *j)
+{
+    bridge_list(j, BRIDGE_RULE);
+}
+
+static void show_rule(struct job *j)
+{
+    bridge_status(j, BRIDGE_RULE);
+}
+
+static void explain_rule(struct job *j)
+{
+    bridge_why(j, BRIDGE_RULE);
+}
+
+#define RULE_OPTIONS                                                                               \
+    {"topic", NULL, PARAM_VALUE, "TOPIC", "Topic to read; cannot be changed later."},              \
+        {"tags", NULL, PARAM_VALUE, "EXPRESSION",                                                  \
+         "Only messages with these tags, as in \"paid || sent\"."},                                \
+        {"sql", NULL, PARAM_VALUE, "EXPRESSION",                                                   \
+         "Only messages whose properties match this SQL92 filter."},                               \
+        {"pattern", NULL, PARAM_VALUE, "JSON",                                                     \
+         "Only messages that match this EventBridge pattern."},                                    \
+        {"pattern-file", NULL, PARAM_VALUE, "FILE", "Read the pattern from a file."},              \
+        {"path", NULL, PARAM_VALUE, "PATH",                                                        \
+         "Deliver this part of the event, as in $.data.order."},                                   \
+        {"template", NULL, PARAM_VALUE, "TEXT",                                                    \
+         "Deliver this text, with each ${$.path} and ${name} filled in."},                         \
+        {"template-file", NULL, PARAM_VALUE, "FILE", "Read the template from a file."},            \
+        {"template-type", NULL, PARAM_VALUE, "json|text",                                          \
+         "What the template makes, which decides how values are escaped."},                        \
+        {"values", NULL, PARAM_VALUE, "JSON", "An object with the path of each ${name}."},         \
+        {"target-topic", NULL, PARAM_VALUE, "TOPIC", "Deliver to this topic."},                    \
+        {"url", NULL, PARAM_VALUE, "URL",                                                          \
+         "Deliver to this endpoint, whose host must be in ruleAllowedHosts."},                     \
+        {"method", NULL, PARAM_VALUE, "METHOD", "HTTP method (default POST)."},                    \
+        {"headers", NULL, PARAM_VALUE, "JSON", "An object of HTTP headers."},                      \
+        {"secret-headers", NULL, PARAM_VALUE, "JSON",                                              \
+         "An object of HTTP headers whose values are never shown; visible to other users of this " \
+         "machine."},                                                                              \
+        {"secret-headers-file", NULL, PARAM_VALUE, "FILE", "Read that object from a file."},       \
+        {"secret-headers-env", NULL, PARAM_VALUE, "VARIABLE",                                      \
+         "Read that object from an environment variable."},                                        \
+        {"format", NULL, PARAM_VALUE, "FORMAT",                                                    \
+         "Form of a call: raw (default), cloudevents or cloudevents-structured."},                 \
+        {"secret", NULL, PARAM_VALUE, "TEXT",                                                      \
+         "Signing secret, whsec_...; visible to other users of this machine (default: a new "      \
+         "one)."},                                                                                 \
+        {"secret-file", NULL, PARAM_VALUE, "FILE", "Read the signing secret from a file."},        \
+        {"secret-env", NULL, PARAM_VALUE, "VARIABLE",                                              \
+         "Read the signing secret from an environment variable."},                                 \
+        {"timeout-ms", NULL, PARAM_VALUE, "MS", "Timeout of one call (default 10000)."},           \
+        {"concurrency", NULL, PARAM_VALUE, "N", "Calls at once on each broker (default 8)."},      \
+        {"ordered", NULL, PARAM_VALUE, "true|false",                                               \
+         "Keep the order of each message group (default: true for a FIFO topic)."},                \
+        {"max-attempts", NULL, PARAM_VALUE, "N",                                                   \
+         "Attempts before a message becomes a dead letter (default 16)."},                         \
+    {                                                                                              \
+        "from", NULL, PARAM_VALUE, "latest|earliest", "Where a new rule starts (default latest)."  \
+    }
+
+static const struct param create_params[] = {
+    BRIDGE_NAME, RULE_OPTIONS, BRIDGE_PAUSED, BRIDGE_CLUSTER, {.name = NULL},
+};
+static const struct param update_params[] = {
+    BRIDGE_NAME,
+    RULE_OPTIONS,
+    {"new-secret", NULL, PARAM_SWITCH, NULL, "Replace the signing secret, and print the new one."},
+    BRIDGE_UNSET,
+    BRIDGE_CLUSTER,
+    {.name = NULL},
+};
+static const struct param test_params[] = {
+    {"name", NULL, PARAM_MORE, "NAME", NULL},
+    {"body", NULL, PARAM_VALUE, "TEXT", "Body of the sample message."},
+    {"body-file", NULL, PARAM_VALUE, "FILE", "Read the body from a file."},
+    {"tag", NULL, PARAM_VALUE, "TAG", "Tag of the sample."},
+    {"keys", NULL, PARAM_VALUE, "TEXT", "Keys of the sample, separated by spaces."},
+    {"message-group", NULL, PARAM_VALUE, "TEXT", "Message group of the sample."},
+    {"properties", NULL, PARAM_VALUE, "JSON", "An object with the sample's properties."},
+    RULE_OPTIONS,
+    BRIDGE_CLUSTER,
+    {.name = NULL},
+};
+
+const struct command rule_commands[] = {
+    {.name = "rule list",
+     .params = bridge_list_params,
+     .start = list_rules,
+     .hints = bridge_hints,
+     .summary = "List rules with their state and lag."},
+    {.name = "rule status",
+     .params = bridge_status_params,
+     .start = show_rule,
+     .hints = bridge_hints,
+     .redraws = true,
+     .summary = "Show a rule's definition, lag and last error.",
+     .help = "Show a rule's definition, lag and last error. Numbers are totals of all brokers;\n"
+             "they are unknown while one of them does not report. Counts of messages begin at\n"
+             "each broker's start.\n"
+             "\n"
+             "Example:\n"
+             "  skylark admin rule status paid\n"},
+    {.name = "rule create",
+     .params = create_params,
+     .start = create_rule,
+     .hints = bridge_hints,
+     .timeout_ms = BRIDGE_CHANGE_TIMEOUT_MS,
+     .summary = "Route a topic's messages to a topic or an HTTP endpoint.",
+     .help = "Route the messages of --topic to --target-topic or --url. At most one of --tags,\n"
+             "--sql and --pattern filters them, and one of --path and --template transforms them.\n"
+             "A URL needs a Super user. Calls are signed; without --secret, a secret is generated\n"
+             "and printed once.\n"
+             "\n"
+             "Examples:\n"
+             "  skylark admin rule create paid --topic Orders --tags paid --target-topic Invoices\n"
+             "  skylark admin rule create notify --topic Orders --url https://example.com/hook\n"},
+    {.name = "rule update",
+     .params = update_params,
+     .start = update_rule,
+     .hints = bridge_hints,
+     .timeout_ms = BRIDGE_CHANGE_TIMEOUT_MS,
+     .summary = "Change a rule, or repair its copies on the brokers.",
+     .help = "Change a rule.\n"
+             "Options that are not given stay. Without options, it copies the newest definition\n"
+             "to the masters on which it is missing or differs. The caller becomes the owner.\n"
+             "A new filter, transform or target replaces the old one. Stored secrets are not kept\n"
+             "for another host: give them again, or add --new-secret.\n"
+             "\n"
+             "Example:\n"
+             "  skylark admin rule update paid --sql 'amount > 100' --unset max-attempts\n"},
+    {.name = "rule test",
+     .params = test_params,
+     .start = bridge_try_rule,
+     .hints = bridge_hints,
+     .summary = "Show what a rule makes of a sample message.",
+     .help = "Show whether a sample message passes a rule's filter, and what would be delivered.\n"
+             "Give the name of a rule, or the options of 'rule create'. Nothing is stored, and no\n"
+             "endpoint is called.\n"
+             "\n"
+             "Examples:\n"
+             "  skylark admin rule test paid --body '{\"amount\":120}' --tag paid\n"
+             "  skylark admin rule test --topic A --target-topic B --path '$.data.id' --body "
+             "'{\"id\":7}'\n"},
+    {.name = "rule pause",
+     .params = bridge_name_params,
+     .start = pause_rule,
+     .hints = bridge_hints,
+     .timeout_ms = BRIDGE_CHANGE_TIMEOUT_MS,
+     .summary = "Stop delivering; messages wait in the topic."},
+    {.name = "rule resume",
+     .params = bridge_name_params,
+     .start = resume_rule,
+     .hints = bridge_hints,
+     .timeout_ms = BRIDGE_CHANGE_TIMEOUT_MS,
+     .summary = "Continue a paused rule."},
+    {.name = "rule delete",
+     .params = bridge_name_params,
+     .start = delete_rule,
+     .hints = bridge_hints,
+     .timeout_ms = BRIDGE_CHANGE_TIMEOUT_MS,
+     .asks = "deletes the rule, with its position and pending retries:",
+     .summary = "Delete a rule and its group. Its dead letters stay."},
+    {.name = "why rule",
+     .params = bridge_name_params,
+     .start = explain_rule,
+     .hints = bridge_hints,
+     .summary = "Explain why a rule lags or does not deliver."},
+    {.name = NULL},
+};

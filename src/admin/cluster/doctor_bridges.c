@@ -1,0 +1,66 @@
+/* The checks of `doctor` that concern mirrors, rules and webhooks. */
+#include "admin/bridge/bridge.h"
+#include "admin/cluster/doctor.h"
+
+/* Returns whether the definition is on all masters, and runs. */
+static bool check_bridge(struct job *j, const struct bridge *bridge)
+{
+    const char *noun = bridge_kind_name(bridge->newest->kind);
+    struct slice name = bridge->newest->name, drift = bridge_out_of_sync(j, bridge);
+    struct bridge_state state = bridge_total_state(j, bridge);
+    if (drift.p)
+        doctor_put(j, VERDICT_LOOK, noun, name, job_text(j, "out of sync: %.*s", SLICE_ARG(drift)),
+                   (const char *)job_text(
+                       j, "skylark admin %s update %.*s; if it was deleted, delete it again", noun,
+                       SLICE_ARG(name))
+                       .p);
+    if (slice_eq(state.state, SLICE("running"))) return !drift.p;
+    struct slice finding =
+        state.reason.p ? job_text(j, "%.*s: %.*s", SLICE_ARG(state.state), SLICE_ARG(state.reason))
+                       : state.state;
+    doctor_put(j, slice_eq(state.state, SLICE("blocked")) ? VERDICT_WRONG : VERDICT_LOOK, noun,
+               name, finding,
+               (const char *)job_text(j, "skylark admin %s status %.*s", noun, SLICE_ARG(name)).p);
+    return false;
+}
+
+static void check_gaps(struct job *j, const struct bridge *bridge)
+{
+    struct bridge_field lost = {{"lost", CELL_NUMBER}, FOLD_MAX};
+    if (bridge->newest->kind == BRIDGE_MIRROR && bridge_total(j, bridge, &lost).number)
+        doctor_put(
+            j, VERDICT_LOOK, "mirror", bridge->newest->name,
+            SLICE("the source has deleted messages before they were copied"),
+            "'skylark admin mirror status' names the topics; keep messages longer at the source");
+}
+
+static void check_bridges(struct job *j)
+{
+    size_t healthy = 0;
+    for (size_t i = 0; i < j->replies.list.count; i++)
+        doctor_is_refused(j, j->replies.list.items[i]);
+    struct bridge_survey survey = bridge_survey_read(j, false);
+    for (size_t i = 0; i < survey.bridges.count; i++) {
+        healthy += check_bridge(j, &survey.bridges.items[i]);
+        check_gaps(j, &survey.bridges.items[i]);
+    }
+    if (healthy)
+        doctor_put(j, VERDICT_FINE, "bridges", SLICE("all masters"),
+                   job_text(j, "running mirrors, rules and webhooks: %zu", healthy), NULL);
+    doctor_security(j);
+}
+
+void doctor_bridges(struct job *j)
+{
+    struct get_bridges_header *h = job_take(j, sizeof *h);
+    h->with_status = true;
+    header_set(h, get_bridges, with_status);
+    struct request r = {.code = REQUEST_GET_BRIDGES,
+                        .kind = &get_bridges_kind,
+                        .header = h,
+                        .timeout_ms = job_probe_timeout_ms(j)};
+    for (size_t i = 0; i < j->brokers.list.count; i++)
+        if (j->brokers.list.items[i].id == 0)
+            job_ask(j, &j->brokers.list.items[i].broker, &r, NULL);
+    job_wait(j, check_bridges);
+}
