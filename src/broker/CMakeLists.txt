@@ -152,6 +152,20 @@ room(broker
     replicated/topic_policies.c
     reply/reply.c
     retry/send_back.c
+    rules/backoff.c
+    rules/check.c
+    rules/feature.c
+    rules/group.c
+    rules/http_target.c
+    rules/outcome.c
+    rules/output.c
+    rules/route.c
+    rules/runner.c
+    rules/source.c
+    rules/spec.c
+    rules/status.c
+    rules/topic_target.c
+    rules/trial.c
     send/send.c
     static/progress.c
     static/siblings.c
@@ -210,6 +224,6 @@ room(broker
     replicated/batch_test.c
     stats/stats_test.c
     transaction/halves_test.c
-  USES webhook mirror os codec allocate rpc meta filter auth store timer replication
+  USES event webhook mirror os codec allocate rpc meta filter auth store timer replication
   TEST_KIT fake_tasks.c
   TEST_LIBS call_kit sim_disk)

@@ -34,12 +34,12 @@ struct event_members {
     const char *data_fault;
 };
 
-void event_init(struct event *event, const struct message *message)
+void event_open(struct event *event, const struct message *message)
 {
     *event = (struct event){.message = message, .arena = ARENA_UNLIMITED};
 }
 
-void event_done(struct event *event)
+void event_close(struct event *event)
 {
     arena_done(&event->arena);
     buf_done(&event->inflated);

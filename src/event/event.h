@@ -2,7 +2,7 @@
  * docs/rule-patterns.md lists its members. A member is computed when it is asked for, so a body is
  * inflated and parsed only if it is needed, and only once.
  *
- * An event borrows its message. All that it returns is valid until event_done().
+ * An event borrows its message. All that it returns is valid until event_close().
  * Threads: its owner. */
 #ifndef SKYLARK_EVENT_EVENT_H
 #define SKYLARK_EVENT_EVENT_H
@@ -28,8 +28,8 @@ struct event {
 /* Reads topic, sys_flag, born_ms, body and properties of the message; also store_host and
  * log_offset if it has no UNIQ_KEY. For a message from a retry topic, set `topic` to the original
  * topic first. Allocates nothing. */
-void event_init(struct event *event, const struct message *message);
-void event_done(struct event *event);
+void event_open(struct event *event, const struct message *message);
+void event_close(struct event *event);
 
 /* Sets the body, inflated if it is compressed. Errors: it cannot be inflated, or is too large. */
 err_t event_body(struct event *event, struct slice *out) MUST_CHECK;

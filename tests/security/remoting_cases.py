@@ -283,6 +283,8 @@ def skylark_cases():
     yield Case(90054, [topic("Get", "Reminders")], {"topic": "Reminders", "maxNum": 1})
     yield Case(90054, READ_CLUSTER, {"maxNum": 1})
     yield Case(90055, SUPER, {"maxNum": 1})
+    trial = {"spec": {"topic": "Orders", "targetTopic": "Payments"}, "message": {"body": "x"}}
+    yield Case(90084, READ_CLUSTER, {}, trial)
 
 
 def namesrv_cases(spare_address):

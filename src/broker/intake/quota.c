@@ -94,3 +94,15 @@ err_t quota_take(struct broker *b, const struct call *call, struct slice topic, 
     pay(&c->bytes_us, client_bytes, bytes, now_us);
     return NULL;
 }
+
+bool quota_take_of_topic(struct broker *b, struct slice topic, size_t bytes)
+{
+    const struct config_broker *cfg = &b->cfg->broker;
+    if (!(cfg->topic_messages_quota | cfg->topic_bytes_quota)) return true;
+    if (quota_topic_is_over(b, topic)) return false;
+    int64_t now_us = tasks_mono_ms(b->tasks) * 1000;
+    struct quota_use *t = use_of(&feature_intake(b)->quotas.topics, topic);
+    pay(&t->messages_us, cfg->topic_messages_quota, 1, now_us);
+    pay(&t->bytes_us, cfg->topic_bytes_quota, bytes, now_us);
+    return true;
+}

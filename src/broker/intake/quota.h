@@ -28,4 +28,8 @@ bool quota_topic_is_over(const struct broker *b, struct slice topic);
 /* Takes what a request of so many messages and bytes uses. BUSY: the text says which limit, and of whom. */
 err_t quota_take(struct broker *b, const struct call *call, struct slice topic, size_t messages, size_t bytes) MUST_CHECK;
 
+/* Takes one message from the topic's quota alone, for a sender that is no client. Returns false, and
+ * takes nothing, if the topic is over it. */
+bool quota_take_of_topic(struct broker *b, struct slice topic, size_t bytes);
+
 #endif

@@ -1,0 +1,91 @@
+/* check.c: whether a definition may be stored, beyond its syntax. */
+#include "broker/rules/engine.h"
+
+#include "auth/auth.h"
+#include "meta/names.h"
+
+err_t rule_check_target(const struct broker *b, const struct rule_spec *spec)
+{
+    if (!b->cfg->store.timer_wheel)
+        return err_new(ERR_REFUSED, "rules consume by pop, which needs timerWheelEnable=true");
+    if (!rule_spec_is_http(spec)) return NULL;
+    if (!spec->secret.n) return err_new(ERR_INVALID, "a rule with a url needs a secret, to sign its calls");
+    if (!b->options.webhooks) return err_new(ERR_REFUSED, "this broker makes no HTTP calls");
+    err_t e = webhook_check_target(b->options.webhooks, spec->url);
+    return e ? err_in(e, "url") : NULL;
+}
+
+err_t rule_check_source(const struct broker *b, const struct rule_spec *spec)
+{
+    const struct topic *topic = topics_find(b->topics, spec->topic);
+    if (!topic || !topic->batches) return NULL;
+    return err_new(ERR_INVALID, "topic %.*s stores whole batches (queue.type=BatchCQ), which a rule cannot split; use another source",
+                   SLICE_ARG(spec->topic));
+}
+
+/* Retries and offsets belong to the source topic, and the start is chosen only once. */
+static err_t check_change(const struct rule_runner *runner, const struct rule_spec *spec)
+{
+    if (!runner || !runner->spec) return NULL;
+    if (!slice_eq(runner->spec->topic, spec->topic))
+        return err_new(ERR_INVALID, "the source topic of a rule cannot be changed; create another rule, and delete this one when its lag is 0");
+    if (runner->spec->starts_at_earliest != spec->starts_at_earliest)
+        return err_new(ERR_INVALID, "from applies only when a rule is created; reset the offsets of the group %.*s instead", SLICE_ARG(runner->group));
+    return NULL;
+}
+
+/* %RETRY%GROUP_TOPIC is the same for the rule a on the topic b_c, and the rule a_b on c. */
+static err_t check_retry_topic(const struct rule_engine *engine, struct slice group, struct slice topic)
+{
+    struct buf name = BUF_EMPTY;
+    const struct map_entry *entry;
+    err_t e = NULL;
+    pop_topic_name(POP_RETRY_V1, group, topic, &name);
+    for (size_t at = 0; !e && (entry = map_next(&engine->runners, &at));) {
+        const struct rule_runner *other = entry->value;
+        if (slice_eq(other->group, group) || !slice_eq(other->topics[POP_RETRY_V1], buf_slice(&name))) continue;
+        e = err_new(ERR_INVALID, "this rule would share its retry topic with the rule %.*s; choose another name", SLICE_ARG(other->name));
+    }
+    buf_done(&name);
+    return e;
+}
+
+static err_t check_rights(struct broker *b, const struct call *call, struct slice group,
+                          const struct rule_spec *spec)
+{
+    const struct slice none = {0};
+    err_t e = bridges_require(b, call, none, spec->topic, ACTION_SUB);
+    if (!e) e = bridges_require(b, call, group, none, ACTION_CREATE);
+    if (!e && spec->target_topic.n) e = bridges_require(b, call, none, spec->target_topic, ACTION_PUB);
+    return e;
+}
+
+static err_t check_spec(struct broker *b, const struct call *call, struct slice name,
+                        struct slice group, const struct rule_spec *spec)
+{
+    const struct rule_engine *engine = feature_rules(b);
+    if (topic_name_is_dead_letter(spec->topic) && slice_eq(topic_name_group(spec->topic), group))
+        return err_new(ERR_INVALID, "topic: a rule cannot read its own dead letters");
+    err_t e = check_rights(b, call, group, spec);
+    if (!e) e = rule_check_target(b, spec);
+    if (!e) e = rule_check_source(b, spec);
+    if (!e) e = check_change(map_get(&engine->runners, name), spec);
+    if (!e && (topics_is_system(b->topics, spec->topic) || (spec->target_topic.n && topics_is_system(b->topics, spec->target_topic))))
+        e = err_new(ERR_INVALID, "a rule cannot use a system topic");
+    return e ? e : check_retry_topic(engine, group, spec->topic);
+}
+
+err_t rule_check_definition(struct broker *b, const struct call *call, struct slice name,
+                            struct slice spec, const struct bridge_definition *old)
+{
+    struct rule_spec *compiled;
+    struct buf group = BUF_EMPTY;
+    (void)old;
+    err_t e = rule_spec_compile(spec, &compiled);
+    if (e) return e;
+    buf_printf(&group, BRIDGE_RULE_GROUP_PREFIX "%.*s", SLICE_ARG(name));
+    e = check_spec(b, call, name, buf_slice(&group), compiled);
+    buf_done(&group);
+    rule_spec_free(compiled);
+    return e;
+}

@@ -1,0 +1,145 @@
+/* group.c: the consumer group of a rule: its settings, start offsets, lag and deletion. */
+#include "broker/rules/engine.h"
+
+#include "broker/classes/classes.h"
+#include "broker/pop_progress.h"
+#include "broker/replicated/replicated.h"
+#include "codec/body/body_classes.h"
+
+bool rule_is_ordered(const struct rule_runner *runner)
+{
+    if (runner->spec->order != RULE_ORDER_BY_TOPIC_TYPE) return runner->spec->order == RULE_ORDER_ON;
+    const struct topic *topic = topics_find(runner->broker->topics, runner->spec->topic);
+    return topic && slice_eq(topic_attribute(&topic->config, SLICE("message.type")), SLICE("FIFO"));
+}
+
+/* --- setting up --- */
+
+/* The group has one consumer, whose filter may change. Subscription classes would refuse the new
+ * filter, or give it offsets of its own. */
+static err_t ensure_group(const struct rule_runner *runner)
+{
+    struct broker *b = runner->broker;
+    if (groups_find(b->groups, runner->group)) return NULL;
+    struct pair mode = {SLICE("+" CONSISTENCY_ATTRIBUTE), SLICE("warn")};
+    struct group_config config = group_config_default;
+    config.name = runner->group;
+    config.attributes.items = &mode;
+    config.attributes.count = 1;
+    return groups_set(b->groups, &config);
+}
+
+static void resume_after_disk(struct disk_wait *wait, bool stopping)
+{
+    struct rule_runner *runner = LIST_OWNER(wait, struct rule_runner, disk);
+    runner->awaits_disk = false;
+    if (!stopping && topics_find(runner->broker->topics, runner->spec->topic)) rule_group_prepare(runner);
+    rule_runner_wake(runner);
+}
+
+/* The start is found by the time of the rule's creation, so it is the same after a crash that loses
+ * the offsets, and in queues that are added later (U7). Returns false if it needs the disk. */
+static bool ensure_offset(struct rule_runner *runner, int32_t queue_id, int64_t created_ms)
+{
+    struct broker *b = runner->broker;
+    struct slice topic = runner->spec->topic;
+    if (offsets_query(b->offsets, topic, runner->group, queue_id) >= 0) return true;
+    int64_t offset = runner->spec->starts_at_earliest
+                         ? store_min_offset(b->store, topic, queue_id)
+                         : store_offset_by_time(b->store, topic, queue_id, created_ms, BOUNDARY_LOWER);
+    if (store_is_cold(b->store)) {
+        runner->awaits_disk = true;
+        runner->disk.go_on = resume_after_disk;
+        disk_wait(b, &runner->disk);
+        return false;
+    }
+    offsets_commit(b->offsets, SLICE("broker"), topic, runner->group, queue_id, offset);
+    return true;
+}
+
+bool rule_group_prepare(struct rule_runner *runner)
+{
+    struct broker *b = runner->broker;
+    int32_t queues = topics_find(b->topics, runner->spec->topic)->config.read_queues;
+    if (runner->prepared_queues == queues) return true;
+    if (runner->awaits_disk || b->stopping) return false;
+    err_t e = ensure_group(runner);
+    if (e) {
+        err_free(runner->pop_error);
+        runner->pop_error = err_in(e, "its group cannot be created");
+        return false;
+    }
+    /* In a static topic only pop knows where a group starts. */
+    bool is_static = mappings_find(&b->mappings, runner->spec->topic);
+    int64_t created_ms = bridges_find(b, BRIDGE_RULE, runner->name)->created_ms;
+    for (int32_t id = 0; !is_static && id < queues; id++) {
+        if (!ensure_offset(runner, id, created_ms)) return false;
+    }
+    runner->must_register = is_static && !runner->spec->starts_at_earliest;
+    runner->prepared_queues = queues;
+    runner->may_have_messages = true;
+    return true;
+}
+
+/* --- deleting --- */
+
+static void delete_retry_topic(struct broker *b, struct slice name)
+{
+    if (!topics_find(b->topics, name)) return;
+    topics_remove(b->topics, name);
+    replicated_delete_queues(b, name);
+    offsets_remove_topic(b->offsets, name);
+    stats_forget_topic(&b->stats, name);
+    broker_topic_deleted(b, name);
+    hold_drop_topic(&b->hold, name);
+}
+
+void rule_group_delete(struct rule_runner *runner)
+{
+    struct broker *b = runner->broker;
+    classes_group_deleted(b, runner->group);
+    broker_group_deleted(b, runner->group);
+    groups_delete(b->groups, runner->group);
+    stats_forget_group(&b->stats, runner->group);
+    for (enum pop_kind kind = POP_RETRY_V1; runner->spec && kind < POP_KINDS; kind++)
+        delete_retry_topic(b, runner->topics[kind]);
+    offsets_remove_group(b->offsets, runner->group);
+    offsets_flush(b->offsets);
+}
+
+/* --- lag --- */
+
+int64_t rule_group_unread(const struct rule_runner *runner, enum pop_kind kind)
+{
+    struct broker *b = runner->broker;
+    struct slice name = runner->topics[kind];
+    const struct topic *topic = topics_find(b->topics, name);
+    int64_t unread = 0;
+    for (int32_t id = 0; topic && id < topic->config.read_queues; id++) {
+        int64_t offset = offsets_query(b->offsets, name, runner->group, id);
+        int64_t end = store_max_offset(b->store, name, id);
+        if (offset < 0 && kind != POP_NORMAL) offset = 0;
+        if (offset >= 0 && end > offset) unread += end - offset;
+    }
+    return unread;
+}
+
+static int64_t count_in_flight(const struct rule_runner *runner, enum pop_kind kind)
+{
+    const struct topic *topic = topics_find(runner->broker->topics, runner->topics[kind]);
+    struct group_queue queue = {.group = runner->group, .topic = runner->topics[kind]};
+    int64_t count = 0;
+    for (; topic && queue.queue_id < topic->config.read_queues; queue.queue_id++)
+        count += pop_progress_of(runner->broker, &queue).concurrent;
+    return count;
+}
+
+struct rule_lag rule_group_lag(const struct rule_runner *runner)
+{
+    struct rule_lag lag = {0};
+    for (enum pop_kind kind = POP_NORMAL; runner->spec && kind < POP_KINDS; kind++) {
+        *(kind == POP_NORMAL ? &lag.unread : &lag.retries) += rule_group_unread(runner, kind);
+        lag.in_flight += count_in_flight(runner, kind);
+    }
+    return lag;
+}

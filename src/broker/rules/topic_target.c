@@ -1,0 +1,151 @@
+/* topic_target.c: stores a rule's copies, in this broker's log or on another broker. */
+#include "broker/rules/engine.h"
+
+#include "broker/intake/intake.h"
+#include "broker/intake/quota.h"
+#include "broker/intake/traffic.h"
+#include "broker/write_gate.h"
+#include "codec/bytes/java_hash.h"
+#include "codec/bytes/jump_hash.h"
+#include "codec/remoting/requests.h"
+
+enum { ROUTE_FRESH_MS = 30000, ROUTE_SUSPECT_MS = 500 };
+
+/* Most queues that a static topic has on this broker may be closed, so it is reached by its route. */
+const struct topic *rule_local_target(const struct rule_runner *runner)
+{
+    const struct broker *b = runner->broker;
+    struct slice name = runner->spec->target_topic;
+    const struct topic *topic = name.n ? topics_find(b->topics, name) : NULL;
+    if (!topic || topic->closed || topic->config.write_queues <= 0) return NULL;
+    bool is_writable = topic->config.perm & b->cfg->broker.permission & PERM_WRITE;
+    return is_writable && !mappings_find(&b->mappings, name) ? topic : NULL;
+}
+
+/* A message group always gets the same queue, and so do the messages of one source queue if the
+ * rule is ordered (U4). Others go to the queues in turn, in runs that are cheap to write and read. */
+static size_t choose_queue(struct rule_delivery *delivery, const struct known_properties *known,
+                           size_t count, uint32_t run_length)
+{
+    if (known->sharding_key.n) return jump_hash(java_hash(known->sharding_key), count);
+    if (delivery->is_ordered) return (size_t)delivery->receipt.queue_id % count;
+    return delivery->runner->next_queue++ / run_length % count;
+}
+
+/* Takes e. */
+static void fail_copy(struct rule_delivery *delivery, err_t e)
+{
+    bool is_final = err_code(e) == ERR_MESSAGE_ILLEGAL;
+    e = err_in(e, "the copy was not stored");
+    if (is_final) {
+        rule_delivery_reject(delivery, e);
+    } else {
+        rule_delivery_fail(delivery, e, -1);
+    }
+}
+
+/* --- on this broker --- */
+
+/* A timeout is a failure too: the copy may not last, and the original is then still needed (U1). */
+static void finish_append(void *ctx, err_t e)
+{
+    if (e) {
+        fail_copy(ctx, e);
+    } else {
+        rule_delivery_succeed(ctx);
+    }
+}
+
+static void count_copy(struct broker *b, struct slice topic, const struct known_properties *known,
+                       int64_t bytes)
+{
+    traffic_in(b, topic, traffic_type(known), 1, bytes);
+    stats_add(&b->stats, TOPIC_PUT_NUMS, topic, 1);
+    stats_add(&b->stats, TOPIC_PUT_SIZE, topic, bytes);
+    stats_add(&b->stats, BROKER_PUT_NUMS, b->cluster, 1);
+}
+
+static void append_copy(struct rule_delivery *delivery, const struct topic *topic,
+                        const struct message *copy, const struct known_properties *known)
+{
+    enum { RUN_LENGTH = 8 };
+    struct broker *b = delivery->runner->broker;
+    if (!topics_is_saved(b->topics, topic) || !quota_take_of_topic(b, topic->config.name, copy->body.n)) {
+        rule_delivery_defer(delivery);
+        return;
+    }
+    struct message message = *copy;
+    size_t queue = choose_queue(delivery, known, (size_t)topic->config.write_queues, RUN_LENGTH);
+    message.topic = topic->config.name;
+    message.queue_id = intake_priority_queue(known, topic, (int32_t)queue);
+    message.batch_topic = topic->batches;
+    if (topic->config.filter == TOPIC_FILTER_MULTI_TAG) message.sys_flag |= SYS_FLAG_MULTI_TAGS;
+    intake_keys(known, &message);
+    err_t e = intake_check_key(topic, known);
+    if (!e) e = write_gate_append(b, &message, 1, intake_wait(b, known), finish_append, delivery, &delivery->appended);
+    if (e) {
+        fail_copy(delivery, e);
+    } else {
+        count_copy(b, message.topic, known, delivery->appended.size);
+    }
+}
+
+/* --- on another broker --- */
+
+static void finish_send(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct rule_delivery *delivery = ctx;
+    int32_t code = e ? RESPONSE_SYSTEM_ERROR : reply->frame->code;
+    if (code == RESPONSE_SUCCESS) {
+        rule_delivery_succeed(delivery);
+        return;
+    }
+    if (!e) {
+        e = err_new(code == RESPONSE_MESSAGE_ILLEGAL ? ERR_MESSAGE_ILLEGAL : ERR_REFUSED,
+                    "the target's broker answered code %d: %.*s", code, SLICE_ARG(reply->frame->remark));
+    }
+    rule_route_refresh(delivery->runner, ROUTE_SUSPECT_MS);
+    fail_copy(delivery, e);
+}
+
+static void send_copy(struct rule_delivery *delivery, const struct message *copy,
+                      const struct known_properties *known)
+{
+    struct rule_runner *runner = delivery->runner;
+    size_t count;
+    const struct rule_route_queue *queues = rule_route_queues(runner, &count);
+    struct rule_route_queue queue = queues ? queues[choose_queue(delivery, known, count, 1)] : (struct rule_route_queue){0};
+    rule_route_refresh(runner, queue.peer ? ROUTE_FRESH_MS : ROUTE_SUSPECT_MS);
+    if (!queue.peer) {
+        fail_copy(delivery, err_new(ERR_NOT_AVAILABLE, "its queue has no master"));
+        return;
+    }
+    struct send_header header = {
+        .producer_group = runner->group,
+        .topic = runner->spec->target_topic,
+        /* With itself as the template, a topic that is gone is not created again. */
+        .default_topic = runner->spec->target_topic,
+        .queue_id = queue.queue_id,
+        .sys_flag = copy->sys_flag,
+        .born_timestamp = copy->born_ms,
+        .flag = copy->flag,
+        .properties = copy->properties,
+    };
+    struct rpc_request request = {
+        .code = REQUEST_SEND_MESSAGE, .kind = &send_kind, .header = &header, .body = copy->body,
+        .timeout_ms = runner->spec->timeout_ms, .binary = true, .done = finish_send, .ctx = delivery,
+    };
+    rpc_peer_request(queue.peer, &request);
+}
+
+void rule_topic_deliver(struct rule_delivery *delivery, const struct message *copy)
+{
+    const struct topic *topic = rule_local_target(delivery->runner);
+    struct known_properties known;
+    known_properties_read(copy->properties, &known);
+    if (topic) {
+        append_copy(delivery, topic, copy, &known);
+    } else {
+        send_copy(delivery, copy, &known);
+    }
+}
