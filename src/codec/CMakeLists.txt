@@ -71,6 +71,7 @@ room(codec
     subscription_set_test.c
     body/body_batch_ack_test.c
     body/body_test.c
+    body/bridge_spec_test.c
     body/register_test.c
     bytes/base64_test.c
     bytes/compress_test.c

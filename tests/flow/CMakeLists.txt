@@ -108,7 +108,7 @@ set_tests_properties(inspect_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMEN
 
 # A broker with authentication and authorization on.
 room_test(access_flow_test
-  SOURCES access_flow.c access_indirect_flow.c access_record_flow.c failover_kit.c
+  SOURCES access_flow.c access_indirect_flow.c access_record_flow.c bridges_flow.c failover_kit.c
   USES flow_kit)
 
 # A master and its slaves. A process that loses its power leaks what its workers were busy with.
