@@ -64,11 +64,24 @@ TEST(allow_list, admits_a_literal_address_only_by_an_address_entry)
 
 TEST(allow_list, admits_a_reserved_address_only_by_an_entry_inside_its_range)
 {
-    const char *reserved[] = {"0.0.0.0",        "10.0.0.1",        "100.127.0.1", "127.9.9.9",
-                              "169.254.1.1",    "172.31.0.1",      "192.168.0.1", "224.0.0.1",
-                              "255.255.255.255", "::",             "::1",         "fd00::1",
-                              "fe80::1",        "ff02::1",         "::ffff:10.0.0.1",
-                              "64:ff9b::a00:1", "2002:a00:1::1",   "::10.0.0.1"};
+    const char *reserved[] = {"0.0.0.0",
+                              "10.0.0.1",
+                              "100.127.0.1",
+                              "127.9.9.9",
+                              "169.254.1.1",
+                              "172.31.0.1",
+                              "192.168.0.1",
+                              "224.0.0.1",
+                              "255.255.255.255",
+                              "::",
+                              "::1",
+                              "fd00::1",
+                              "fe80::1",
+                              "ff02::1",
+                              "::ffff:10.0.0.1",
+                              "64:ff9b::a00:1",
+                              "2002:a00:1::1",
+                              "::10.0.0.1"};
     for (size_t i = 0; i < sizeof reserved / sizeof *reserved; i++) {
         EXPECT(!admits_address("a.example, 0.0.0.0/0, ::/0", reserved[i]));
         EXPECT(admits_address(reserved[i], reserved[i]));
@@ -83,15 +96,16 @@ TEST(allow_list, admits_a_reserved_address_only_by_an_entry_inside_its_range)
 
 TEST(allow_list, refuses_malformed_entries_and_too_many)
 {
-    const char *wrong[] = {"*",         "*.",       "a.*.b",       "a b",          "http://a",
-                           "a:0",       "a:65536",  "a:",          "10.0.0.0/33",  "10.0.0.0/",
-                           "10.0.0",    "::/129",   "[a.b]",       "[::1",         "a;b",
-                           "10.0.0.0/-1", "a..b",   "fe80::1%eth0"};
+    const char *wrong[] = {"*",           "*.",      "a.*.b",       "a b",         "http://a",
+                           "a:0",         "a:65536", "a:",          "10.0.0.0/33", "10.0.0.0/",
+                           "10.0.0",      "::/129",  "[a.b]",       "[::1",        "a;b",
+                           "10.0.0.0/-1", "a..b",    "fe80::1%eth0"};
     struct allow_list *list = NULL;
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
         EXPECT_ERR(allow_list_parse(slice_text(wrong[i]), &list), ERR_CONFIG);
     struct buf many = BUF_EMPTY;
-    for (int i = 0; i <= ALLOW_LIST_ENTRIES_MAX; i++) buf_put_text(&many, "a,");
+    for (int i = 0; i <= ALLOW_LIST_ENTRIES_MAX; i++)
+        buf_put_text(&many, "a,");
     EXPECT_ERR(allow_list_parse(buf_slice(&many), &list), ERR_CONFIG);
     buf_done(&many);
 }

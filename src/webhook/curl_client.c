@@ -80,8 +80,8 @@ static err_t start_call(struct webhook_client *base, const struct webhook_reques
         return err_new(ERR_BUSY, "%d HTTP calls are in flight, which is a broker's limit",
                        WEBHOOK_CALLS_MAX);
     struct webhook_call *call = must_alloc(sizeof *call);
-    *call = (struct webhook_call){
-        .tasks = client->tasks, .client = client, .done = done, .ctx = ctx};
+    *call =
+        (struct webhook_call){.tasks = client->tasks, .client = client, .done = done, .ctx = ctx};
     err_t e = request_copy_init(&call->job.request, request);
     if (!e) e = allow_list_check_target(client->allowed, &call->job.request.target);
     if (!e && !client->engine) e = engine_new(&client->engine_options, &client->engine);
@@ -151,7 +151,8 @@ void curl_client_free(struct webhook_client *base)
 {
     if (!base) return;
     struct curl_client *client = client_of(base);
-    LIST_EACH(&client->calls, node) detach(LIST_OWNER(node, struct webhook_call, node));
+    LIST_EACH(&client->calls, node)
+        detach(LIST_OWNER(node, struct webhook_call, node));
     engine_free(client->engine);
     allow_list_free(client->allowed);
     free(client->trust_path);

@@ -120,7 +120,8 @@ static struct webhook_call *call(const char *host, int64_t timeout_ms, struct ou
 
 static void await(const struct outcome *outcome)
 {
-    while (!outcome->count) deliver_mail(true);
+    while (!outcome->count)
+        deliver_mail(true);
 }
 
 static bool is_readable(int fd, int timeout_ms)
@@ -217,7 +218,8 @@ TEST(curl_client, a_cancelled_call_is_closed_and_never_reported)
     webhook_cancel(site.client, started);
     EXPECT(is_readable(fd, PATIENCE_MS) && read(fd, site.request, 1) <= 0);
     close(fd);
-    for (int i = 0; i < 200; i++) webhook_cancel(site.client, call("127.0.0.1", 1, &outcome));
+    for (int i = 0; i < 200; i++)
+        webhook_cancel(site.client, call("127.0.0.1", 1, &outcome));
     call("127.0.0.1", PATIENCE_MS, &outcome);
     close_site();
     EXPECT_EQ(outcome.count, 0);
@@ -231,7 +233,8 @@ TEST(curl_client, a_slow_name_delays_neither_other_calls_nor_the_stop)
     call("slow.test", 20, &late);
     await(&late);
     EXPECT_EQ(late.code, ERR_TIMEOUT);
-    for (int i = 1; i < WEBHOOK_CALLS_MAX; i++) call("slow.test", WEBHOOK_TIMEOUT_MAX_MS, &waiting);
+    for (int i = 1; i < WEBHOOK_CALLS_MAX; i++)
+        call("slow.test", WEBHOOK_TIMEOUT_MAX_MS, &waiting);
     struct webhook_call *started = call("fast.test", PATIENCE_MS, &fast);
     EXPECT_ERR(try_call("fast.test", PATIENCE_MS, &fast, &started), ERR_BUSY);
     int fd = accept_request();

@@ -188,8 +188,9 @@ static void expire_resolving(struct engine *engine)
     LIST_EACH(&engine->resolving, node) {
         struct engine_job *job = job_of(node);
         if (job->deadline_ms > now) continue;
-        fail(engine, job,
-             err_new(ERR_TIMEOUT, "the name %s was not resolved in time", job->request.target.host));
+        fail(
+            engine, job,
+            err_new(ERR_TIMEOUT, "the name %s was not resolved in time", job->request.target.host));
     }
 }
 
@@ -217,7 +218,8 @@ static bool take_orders(struct engine *engine)
     if (!is_stopping) list_move(&engine->submitted, &batch);
     lock_give(&engine->lock);
     if (is_stopping) return false;
-    LIST_EACH(&batch, node) advance(engine, job_of(node));
+    LIST_EACH(&batch, node)
+        advance(engine, job_of(node));
     resolver_collect(engine->resolver, now_ms(), on_lookup_ended, engine);
     return true;
 }
@@ -258,7 +260,8 @@ static void run(void *ctx)
     }
     struct list *stages[] = {&engine->submitted, &engine->resolving, &engine->transferring};
     for (size_t i = 0; i < sizeof stages / sizeof stages[0]; i++)
-        LIST_EACH(stages[i], node) fail(engine, job_of(node), err_new(ERR_CLOSED, NULL));
+        LIST_EACH(stages[i], node)
+            fail(engine, job_of(node), err_new(ERR_CLOSED, NULL));
     close_multi(engine);
 }
 

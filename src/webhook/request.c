@@ -10,8 +10,9 @@ enum { NAME_MAX_BYTES = 128 };
 
 static const char *const methods[] = {"POST", "PUT", "PATCH", "DELETE", "GET"};
 static const char *const reserved_headers[] = {
-    "connection", "content-length", "expect", "host", "keep-alive", "proxy-connection", "te",
-    "trailer", "transfer-encoding", "upgrade", "webhook-id", "webhook-signature",
+    "connection",        "content-length",   "expect",     "host",
+    "keep-alive",        "proxy-connection", "te",         "trailer",
+    "transfer-encoding", "upgrade",          "webhook-id", "webhook-signature",
     "webhook-timestamp"};
 
 static bool is_named(struct slice name, const char *other)

@@ -52,7 +52,8 @@ static void unlock_and_unref(struct resolver *resolver)
     bool is_last = --resolver->references == 0;
     lock_give(&resolver->lock);
     if (!is_last) return;
-    LIST_EACH(&resolver->lookups, node) free_lookup(LIST_OWNER(node, struct lookup, node));
+    LIST_EACH(&resolver->lookups, node)
+        free_lookup(LIST_OWNER(node, struct lookup, node));
     lock_done(&resolver->lock);
     free(resolver);
 }

@@ -107,7 +107,7 @@ static err_t list_headers(struct transfer *transfer)
     return e;
 }
 
-#define SET(option, value) \
+#define SET(option, value)                                                                         \
     (transfer->settings->curl->easy_setopt(transfer->easy, CURLOPT_##option, value) == CURLE_OK)
 
 static bool set_restrictions(struct transfer *transfer, int64_t timeout_ms)

@@ -76,7 +76,8 @@ static err_t take_target(struct slice *url, struct url_target *out)
         return err_new(ERR_INVALID, "the URL's host must be an ASCII name, an IPv4 address with "
                                     "four decimal parts, or an IPv6 address in brackets");
     target.address.port = target.port;
-    for (size_t i = 0; i < host.n; i++) target.host[i] = (char)tolower(host.p[i]);
+    for (size_t i = 0; i < host.n; i++)
+        target.host[i] = (char)tolower(host.p[i]);
     *out = target;
     return NULL;
 }
@@ -89,7 +90,8 @@ err_t url_parse_target(struct slice url, struct url_target *out)
 static bool is_dot_segment(struct slice segment)
 {
     int dots = 0;
-    while (skip_prefix(&segment, ".") || skip_prefix(&segment, "%2e")) dots++;
+    while (skip_prefix(&segment, ".") || skip_prefix(&segment, "%2e"))
+        dots++;
     return !segment.n && (dots == 1 || dots == 2);
 }
 

@@ -2,6 +2,9 @@
 
 import type { Route } from "./lib/router";
 import { auditPage } from "./pages/audit";
+import { mirrorPage, mirrorsPage } from "./pages/bridges/mirrors";
+import { rulePage, rulesPage } from "./pages/bridges/rules";
+import { webhookPage, webhooksPage } from "./pages/bridges/webhooks";
 import { brokerPage } from "./pages/brokers/configuration";
 import { brokersPage } from "./pages/brokers/list";
 import { clientsPage } from "./pages/clients";
@@ -30,6 +33,12 @@ export const routes: readonly Route[] = [
   { path: "/dead-letters/:group", render: groupDeadLettersPage },
   { path: "/delayed", render: delayedPage },
   { path: "/transactions", render: transactionsPage },
+  { path: "/mirrors", render: mirrorsPage },
+  { path: "/mirrors/:name", render: mirrorPage },
+  { path: "/rules", render: rulesPage },
+  { path: "/rules/:name", render: rulePage },
+  { path: "/webhooks", render: webhooksPage },
+  { path: "/webhooks/:name", render: webhookPage },
   { path: "/clients", render: clientsPage },
   { path: "/brokers", render: brokersPage },
   { path: "/brokers/:address", render: brokerPage },

@@ -164,7 +164,7 @@ export async function populate(cluster) {
 }
 
 /** Returns the URL of every kind of page in a populated cluster, by a name that suits a file. */
-export function pagesOf({ ids, broker }) {
+export function pagesOf({ ids, broker, morePages }) {
   return {
     overview: "/",
     topics: "/topics",
@@ -187,10 +187,14 @@ export function pagesOf({ ids, broker }) {
     "dead-letters-of-group": "/dead-letters/mailer",
     delayed: "/delayed",
     transactions: "/transactions",
+    mirrors: "/mirrors",
+    rules: "/rules",
+    webhooks: "/webhooks",
     clients: "/clients",
     brokers: "/brokers",
     broker: `/brokers/${encodeURIComponent(broker)}`,
     users: "/users",
     audit: "/audit",
+    ...morePages,
   };
 }
