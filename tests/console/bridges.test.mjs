@@ -32,16 +32,27 @@ async function startSource(t, kind) {
   const source = await startCluster(t, kind, "Legacy");
   await source.admin("group", "create", "old-billing");
   await source.admin("message", "send", "Legacy", "first");
-  await source.admin("group", "reset-offset", "old-billing", "Legacy", "--to", "beginning", "--yes");
+  await source.admin(
+    "group",
+    "reset-offset",
+    "old-billing",
+    "Legacy",
+    "--to",
+    "beginning",
+    "--yes",
+  );
   return source;
 }
 
 function statusWhen(cluster, kind, name, condition) {
-  return waitFor(`a status of ${name}`, async () => condition(await cluster.admin(kind, "status", name)));
+  return waitFor(`a status of ${name}`, async () =>
+    condition(await cluster.admin(kind, "status", name)),
+  );
 }
 
 const open = (tab, summary) => tab.page.locator("dialog summary", { hasText: summary }).click();
-const fact = (tab, label) => tab.page.locator("main dl > div").filter({ has: tab.page.locator(`dt:text-is("${label}")`) });
+const fact = (tab, label) =>
+  tab.page.locator("main dl > div").filter({ has: tab.page.locator(`dt:text-is("${label}")`) });
 
 async function confirm(tab, label, name) {
   await tab.button(label).click();
@@ -112,7 +123,10 @@ test("creates_tests_changes_pauses_and_deletes_a_rule", async (t) => {
   await tab.button("Save").click();
   await tab.sees("Saved paid");
   const { tags, pattern, template, targetTopic } = await stored();
-  assert.deepEqual([tags, pattern, template, targetTopic], ["paid", undefined, undefined, "Invoices"]);
+  assert.deepEqual(
+    [tags, pattern, template, targetTopic],
+    ["paid", undefined, undefined, "Invoices"],
+  );
 
   await confirm(tab, "Delete", "paid");
   await tab.sees("No rules");
@@ -218,10 +232,27 @@ async function startScenario(t) {
   const source = await startSource(t, "open");
   const cluster = await startCluster(t, "secure", "Orders", "Invoices");
   const broken = await startEndpoint(503);
-  const rule = (name, ...options) => cluster.admin("rule", "create", name, "--topic", "Orders", ...options);
+  const rule = (name, ...options) =>
+    cluster.admin("rule", "create", name, "--topic", "Orders", ...options);
   await addUsers(cluster);
-  await cluster.admin("mirror", "create", "old", "--source-namesrv", source.namesrv, "--topics", "Leg*");
-  await rule("paid", "--target-topic", "Invoices", "--template", HOSTILE, "--template-type", "text");
+  await cluster.admin(
+    "mirror",
+    "create",
+    "old",
+    "--source-namesrv",
+    source.namesrv,
+    "--topics",
+    "Leg*",
+  );
+  await rule(
+    "paid",
+    "--target-topic",
+    "Invoices",
+    "--template",
+    HOSTILE,
+    "--template-type",
+    "text",
+  );
   await rule("notify", "--url", broken.url, "--secret-headers", '{"Authorization":"x"}');
   await rule("big", "--target-topic", "Invoices", "--sql", "amount > 100", "--paused");
   await cluster.admin("webhook", "create", "git", "--topic", "Orders", "--tag", HOSTILE);

@@ -66,7 +66,8 @@ export function lastTime(ms: number | null): Child {
 
 /** The columns of a list, with those of the kind after name and state. */
 export function listColumns<Row extends Listed>(kind: Kind, own: Column<Row>[]): Column<Row>[] {
-  const state = (item: Row) => row(stateBadge(item), item.outOfSync && badge(t.outOfSync, "warning"));
+  const state = (item: Row) =>
+    row(stateBadge(item), item.outOfSync && badge(t.outOfSync, "warning"));
   return [
     { label: common.name, key: "name", cell: ({ name }) => link(pathOf(kind, name), name) },
     { label: t.state, key: "state", cell: state },

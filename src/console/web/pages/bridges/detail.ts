@@ -33,7 +33,11 @@ function settingsCard({ settings }: Definition, status: Status): HTMLElement {
   );
 }
 
-export function detailPage<S extends Status>(page: Page, definition: Definition, options: DetailOptions<S>): void {
+export function detailPage<S extends Status>(
+  page: Page,
+  definition: Definition,
+  options: DetailOptions<S>,
+): void {
   const { kind, texts } = definition;
   const name = page.param("name");
   const actions = row();
@@ -41,17 +45,26 @@ export function detailPage<S extends Status>(page: Page, definition: Definition,
   let shownPaused: boolean | null = null;
 
   function ownActions(): Child {
-    const [label, icon] = latest.paused ? [t.resume, "play"] as const : [t.pause, "pause"] as const;
+    const [label, icon] = latest.paused
+      ? ([t.resume, "play"] as const)
+      : ([t.pause, "pause"] as const);
     return ifWritable(
-      texts.pauseEffect && button(label, () => openPause(definition, latest, view.refresh), { icon }),
+      texts.pauseEffect &&
+        button(label, () => openPause(definition, latest, view.refresh), { icon }),
       button(common.edit, () => openEdit(definition, latest, view.refresh), { icon: "edit" }),
-      button(texts.remove ?? common.delete, () => openDelete(definition, latest), { icon: "trash" }),
+      button(texts.remove ?? common.delete, () => openDelete(definition, latest), {
+        icon: "trash",
+      }),
     );
   }
 
   function syncNotice({ outOfSync }: S): Child {
-    const repair = button(t.repair, () => openRepair(definition, latest, view.refresh), { small: true });
-    return outOfSync && notice("warning", t.outOfSync, h("p", null, outOfSync), row(ifWritable(repair)));
+    const repair = button(t.repair, () => openRepair(definition, latest, view.refresh), {
+      small: true,
+    });
+    return (
+      outOfSync && notice("warning", t.outOfSync, h("p", null, outOfSync), row(ifWritable(repair)))
+    );
   }
 
   const view = load<S>(page, {

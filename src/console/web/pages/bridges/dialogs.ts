@@ -64,7 +64,11 @@ function showIssued({ secret, path }: Issued): void {
 }
 
 function openCreate({ kind, settings, fields, texts }: Definition): void {
-  const attributes = { pattern: "[a-zA-Z0-9_\\-]+", maxlength: MAX_NAME_LENGTH, title: common.nameHint };
+  const attributes = {
+    pattern: "[a-zA-Z0-9_\\-]+",
+    maxlength: MAX_NAME_LENGTH,
+    title: common.nameHint,
+  };
   const nameOptions = { name: "name", label: common.name, hint: common.nameHint, attributes };
   formDialog({
     title: texts.create,
@@ -125,7 +129,7 @@ export function openRepair({ kind }: Definition, { name }: Status, onChanged: ()
     submitLabel: t.repair,
     fields: h("p", null, t.repairEffect),
     async submit() {
-      toast(t.saved(name), await api.patch(pathOf(kind, name), { body: {} }));
+      toast(t.saved(name), await api.post(`${pathOf(kind, name)}/repair`, { body: {} }));
       onChanged();
     },
   });

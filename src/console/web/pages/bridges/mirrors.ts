@@ -57,7 +57,11 @@ const settings = {
   groups: { label: t.groups, placeholder: t.all },
   from: {
     label: shared.from,
-    choices: [["", shared.byDefault], ["earliest", shared.earliest], ["latest", shared.latest]],
+    choices: [
+      ["", shared.byDefault],
+      ["earliest", shared.earliest],
+      ["latest", shared.latest],
+    ],
   },
   accessKey: { label: t.accessKey },
   secretKey: { label: t.secretKey, type: "secret" },
@@ -77,7 +81,13 @@ const definition: Definition = {
       fields("namesrv"),
       fields("topics"),
       fields("excludeTopics", "groups", "from"),
-      disclosure(t.access, fields("accessKey"), fields("secretKey"), fields("tls"), fields("tlsCa")),
+      disclosure(
+        t.access,
+        fields("accessKey"),
+        fields("secretKey"),
+        fields("tls"),
+        fields("tlsCa"),
+      ),
       disclosure(
         common.advanced,
         fields("maxRate", "targetBrokers"),
@@ -107,7 +117,11 @@ export function mirrorsPage(page: Page): void {
 
 function cutOverNotice({ safeToCutOver, cutOverBlockers }: Mirror): Child {
   if (safeToCutOver) return notice("ok", t.safe, h("p", null, t.safeHint));
-  return notice("info", t.notSafe, cutOverBlockers.map((text) => h("p", null, prose(text))));
+  return notice(
+    "info",
+    t.notSafe,
+    cutOverBlockers.map((text) => h("p", null, prose(text))),
+  );
 }
 
 function moveBadge({ moved, mayMove }: GroupRow): Child {
@@ -139,9 +153,18 @@ export function mirrorPage(page: Page): void {
     content: (mirror) => [
       stats([
         { label: shared.state, value: stateBadge(mirror) },
-        { label: common.lag, value: number(mirror.lag), note: [t.measured, lastTime(mirror.measuredMs)] },
+        {
+          label: common.lag,
+          value: number(mirror.lag),
+          note: [t.measured, lastTime(mirror.measuredMs)],
+        },
         { label: t.copied, value: number(mirror.copied) },
-        { label: t.lost, value: number(mirror.lost), note: t.lostNote, tone: mirror.lost ? "error" : "neutral" },
+        {
+          label: t.lost,
+          value: number(mirror.lost),
+          note: t.lostNote,
+          tone: mirror.lost ? "error" : "neutral",
+        },
       ]),
       cutOverNotice(mirror),
       card({ title: t.topics }, table({ ...topics, rows: mirror.topicStatus, empty: noTopics })),

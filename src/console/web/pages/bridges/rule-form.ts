@@ -13,26 +13,57 @@ const settings = {
   topic: { label: t.topic, type: "topic", required: true, fixed: true },
   tags: { label: t.tags, placeholder: "paid || sent", required: true },
   sql: { label: t.sql, placeholder: "amount > 100", required: true },
-  pattern: { label: t.pattern, type: "lines", placeholder: '{"data":{"region":["eu"]}}', required: true },
+  pattern: {
+    label: t.pattern,
+    type: "lines",
+    placeholder: '{"data":{"region":["eu"]}}',
+    required: true,
+  },
   path: { label: t.path, placeholder: "$.data.order", required: true },
-  template: { label: t.template, type: "lines", placeholder: '{"id":${$.data.id}}', required: true },
-  templateType: { label: t.templateType, choices: [["", "JSON"], ["text", t.text]] },
+  template: {
+    label: t.template,
+    type: "lines",
+    placeholder: '{"id":${$.data.id}}',
+    required: true,
+  },
+  templateType: {
+    label: t.templateType,
+    choices: [
+      ["", "JSON"],
+      ["text", t.text],
+    ],
+  },
   targetTopic: { label: t.targetTopic, type: "topic", required: true },
   url: { label: "URL", hint: t.urlHint, placeholder: "https://", required: true },
   method: { label: t.method, choices: [["", "POST"], "PUT", "PATCH", "DELETE", "GET"] },
   format: {
     label: shared.format,
-    choices: [["", t.raw], ["cloudevents", t.binaryEvent], ["cloudevents-structured", t.structuredEvent]],
+    choices: [
+      ["", t.raw],
+      ["cloudevents", t.binaryEvent],
+      ["cloudevents-structured", t.structuredEvent],
+    ],
   },
   timeoutMs: { label: t.timeout, type: "number", placeholder: shared.byDefault },
   headers: { label: t.headers, type: "lines", placeholder: '{"X-Tag":"${$.tag}"}' },
-  secretHeaders: { label: t.secretHeaders, type: "secret", placeholder: '{"Authorization":"Bearer …"}' },
+  secretHeaders: {
+    label: t.secretHeaders,
+    type: "secret",
+    placeholder: '{"Authorization":"Bearer …"}',
+  },
   secret: { label: t.secret, type: "secret", placeholder: t.generated, fixed: true },
   values: { label: t.values, type: "lines", hint: t.valuesHint },
   concurrency: { label: t.concurrency, type: "number", placeholder: shared.byDefault },
   maxAttempts: { label: t.maxAttempts, type: "number", placeholder: shared.byDefault },
   ordered: { label: t.ordered, type: "flag", choices: [["", t.ifFifo], ...YES_AND_NO] },
-  from: { label: shared.from, choices: [["", shared.latest], ["earliest", shared.earliest]], fixed: true },
+  from: {
+    label: shared.from,
+    choices: [
+      ["", shared.latest],
+      ["earliest", shared.earliest],
+    ],
+    fixed: true,
+  },
 } satisfies Settings;
 
 function ruleFields(stored: Spec | null): Child {
@@ -61,7 +92,10 @@ function ruleFields(stored: Spec | null): Child {
       option("path", t.byPath),
       option("template", t.byTemplate, fields("templateType")),
     ]),
-    alternatives("target", t.target, [option("targetTopic", t.toTopic), option("url", t.toEndpoint, http)]),
+    alternatives("target", t.target, [
+      option("targetTopic", t.toTopic),
+      option("url", t.toEndpoint, http),
+    ]),
     disclosure(
       common.advanced,
       fields("timeoutMs", "concurrency", "maxAttempts"),

@@ -22,7 +22,10 @@ const VERDICTS = {
 } as const;
 
 type Outcome = { outcome: keyof typeof VERDICTS } & Partial<
-  Record<"reason" | "targetTopic" | "method" | "url" | "headers" | "properties" | "body" | "bodyBase64", string | null>
+  Record<
+    "reason" | "targetTopic" | "method" | "url" | "headers" | "properties" | "body" | "bodyBase64",
+    string | null
+  >
 >;
 
 const sample = {
@@ -35,13 +38,19 @@ const sample = {
 
 function sampleFields(): Child {
   const field = (name: keyof typeof sample) => settingField(name, sample[name], null);
-  return [field("body"), fieldRow(field("tag"), field("keys"), field("messageGroup")), field("properties")];
+  return [
+    field("body"),
+    fieldRow(field("tag"), field("keys"), field("messageGroup")),
+    field("properties"),
+  ];
 }
 
 async function runTest(path: string, rule: Spec, values: Values, into: HTMLElement): Promise<void> {
   replace(into);
   if (!values.text("body")) throw new InputError(t.needsBody);
-  const answer = await api.post<Outcome>(path, { body: { ...rule, ...readSettings(sample, values) } });
+  const answer = await api.post<Outcome>(path, {
+    body: { ...rule, ...readSettings(sample, values) },
+  });
   const parts = [
     [t.targetTopic, answer.targetTopic],
     [t.request, answer.url && `${answer.method ?? ""} ${answer.url}`],
@@ -50,7 +59,9 @@ async function runTest(path: string, rule: Spec, values: Values, into: HTMLEleme
     [t.resultBody, answer.body],
     [t.resultBase64, answer.bodyBase64],
   ] as const;
-  const shown = parts.filter(([, value]) => value).map(([label, value]) => [label, verbatim(value, "code")] as const);
+  const shown = parts
+    .filter(([, value]) => value)
+    .map(([label, value]) => [label, verbatim(value, "code")] as const);
   const { reason, command } = answer;
   const [tone, verdict] = VERDICTS[answer.outcome];
   replace(
@@ -66,7 +77,9 @@ export function openTest(name: string): void {
   const result = h("div", { class: "stack form-problem", role: "status" });
   const submit = (values: Values) => runTest(`${pathOf("rule", name)}/test`, {}, values, result);
   const fields = [h("p", { class: "muted" }, t.testHint), sampleFields(), result];
-  openDialog({ title: t.testOf(name), wide: true }, () => form({ fields, submitLabel: t.runTest, submit }));
+  openDialog({ title: t.testOf(name), wide: true }, () =>
+    form({ fields, submitLabel: t.runTest, submit }),
+  );
 }
 
 /** A part of a rule's form that tests the settings before they are saved. */
@@ -76,7 +89,15 @@ export function draftTest(settings: Settings, stored: Spec | null): Child {
     if (!control.form) return;
     const values = new Values(control.form);
     const rule = { topic: stored?.topic, ...readSettings(settings, values) };
-    runTest("/rules/test", rule, values, result).catch((error: unknown) => replace(result, errorNotice(error)));
+    runTest("/rule-tests", rule, values, result).catch((error: unknown) =>
+      replace(result, errorNotice(error)),
+    );
   });
-  return disclosure(t.testDraft, h("p", { class: "muted" }, t.testHint), sampleFields(), row(control), result);
+  return disclosure(
+    t.testDraft,
+    h("p", { class: "muted" }, t.testHint),
+    sampleFields(),
+    row(control),
+    result,
+  );
 }

@@ -24,7 +24,8 @@ interface Row extends Listed {
   lag: number | null;
 }
 
-type Count = "lag" | "retrying" | "inFlight" | "delivered" | "filtered" | "failedAttempts" | "deadLetters";
+type Count =
+  "lag" | "retrying" | "inFlight" | "delivered" | "filtered" | "failedAttempts" | "deadLetters";
 type Moment = "lastDeliveredMs" | "lastErrorMs" | "nextAttemptMs";
 
 interface Rule extends Status, Record<Count | Moment, number | null> {
@@ -58,14 +59,21 @@ export function rulesPage(page: Page): void {
 }
 
 function progress(rule: Rule): Child {
-  const counted = (label: string, value: number | null) => ({ label, value: number(value), note: shared.sinceStart });
+  const counted = (label: string, value: number | null) => ({
+    label,
+    value: number(value),
+    note: shared.sinceStart,
+  });
   return [
     stats([
       { label: shared.state, value: stateBadge(rule) },
       { label: common.lag, value: number(rule.lag) },
       counted(t.delivered, rule.delivered),
       counted(t.filtered, rule.filtered),
-      { ...counted(t.deadLetters, rule.deadLetters), tone: rule.deadLetters ? "warning" : "neutral" },
+      {
+        ...counted(t.deadLetters, rule.deadLetters),
+        tone: rule.deadLetters ? "warning" : "neutral",
+      },
     ]),
     card(
       { title: t.delivery },

@@ -94,7 +94,10 @@ export function alternatives(name: string, label: string, items: readonly Altern
       group.disabled = i !== chosen;
       group.hidden = i !== chosen || !group.hasChildNodes();
     });
-  const value = Math.max(0, items.findIndex((item) => item.isChosen));
+  const value = Math.max(
+    0,
+    items.findIndex((item) => item.isChosen),
+  );
   const choices = items.map((item, i): Choice => [String(i), item.label]);
   const onchange = (event: Event) => show((event.target as HTMLSelectElement).selectedIndex);
   show(value);
@@ -117,8 +120,12 @@ export function readChanges(settings: Settings, values: Values, stored: Spec): S
   const isRemoved = ([name, { type, fixed }]: [string, Setting]) =>
     !fixed &&
     !(name in given) &&
-    (type === "secret" ? values.all(REMOVE).includes(name) : Boolean(valueOf(stored, name)?.toString()));
-  const unset = Object.entries(settings).filter(isRemoved).map(([name]) => name);
+    (type === "secret"
+      ? values.all(REMOVE).includes(name)
+      : Boolean(valueOf(stored, name)?.toString()));
+  const unset = Object.entries(settings)
+    .filter(isRemoved)
+    .map(([name]) => name);
   const changed = Object.entries(given).filter(([name, value]) => value !== stored[name]);
   return { ...Object.fromEntries(changed), ...(unset.length > 0 && { unset: unset.join(",") }) };
 }

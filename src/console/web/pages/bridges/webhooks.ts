@@ -26,7 +26,13 @@ interface Webhook extends Status {
 const settings = {
   topic: { label: common.topic, type: "topic", required: true, fixed: true },
   tag: { label: t.tag },
-  format: { label: shared.format, choices: [["", t.raw], ["envelope", t.envelope]] },
+  format: {
+    label: shared.format,
+    choices: [
+      ["", t.raw],
+      ["envelope", t.envelope],
+    ],
+  },
 } satisfies Settings;
 
 const definition: Definition = {
