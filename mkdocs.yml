@@ -23,6 +23,8 @@ nav:
       - Request-reply: how-to/request-reply.md
       - Go, Python and Node.js: how-to/other-languages.md
       - Spring Boot: how-to/spring-boot.md
+      - RocketMQ Streams: how-to/streams.md
+      - Apache Camel: how-to/camel.md
   - Console: console.md
   - HTTP API: http-api.md
   - Deploying a cluster: deploying.md

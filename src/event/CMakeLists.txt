@@ -13,5 +13,13 @@ room(event
     template_compile.c
     template_place.c
     template_render.c
+  TESTS
+    cloudevents_test.c
+    event_test.c
+    jansson_kit.c
+    json_value_test.c
+    pattern_test.c
+    template_test.c
   USES codec
-  LIBS m)
+  LIBS m
+  TEST_LIBS PkgConfig::JANSSON)
