@@ -32,7 +32,7 @@ static void report_sample(struct job *j)
 
 static void ask_sample(struct job *j)
 {
-    struct request r = {.code = 90084, .body = *(struct slice *)j->state};
+    struct request r = {.code = REQUEST_TEST_RULE, .body = *(struct slice *)j->state};
     job_ask_all(j, &r, report_sample);
 }
 

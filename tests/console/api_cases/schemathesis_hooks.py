@@ -8,6 +8,7 @@ import schemathesis
 
 CONFIG_KEYS = set(os.environ["API_CONFIG_KEYS"].split())
 OWN_USER = os.environ["API_USER"]
+OWN_NAMESRV = os.environ["API_NAMESRV"]
 
 
 def protect_server(case):
@@ -16,6 +17,10 @@ def protect_server(case):
     body = case.body if isinstance(case.body, dict) else {}
     if isinstance(body.get("key"), str) and body["key"] in CONFIG_KEYS:
         body["key"] = "fileReservedTime"
+    # The broker would connect to a mirror's source. The API refuses the texts that are left.
+    source = body.get("namesrv")
+    if isinstance(source, str) and re.fullmatch(r"[^\x00-\x1f\x7f]{1,1024}", source):
+        body["namesrv"] = OWN_NAMESRV
     if case.method.upper() != "GET" and (case.path_parameters or {}).get("username") == OWN_USER:
         case.path_parameters["username"] = "alice"
 
