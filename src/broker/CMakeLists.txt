@@ -222,6 +222,9 @@ room(broker
     metrics/collect_test.c
     pop/leases_test.c
     replicated/batch_test.c
+    rules/backoff_test.c
+    rules/output_test.c
+    rules/spec_test.c
     stats/stats_test.c
     transaction/halves_test.c
   USES event webhook mirror os codec allocate rpc meta filter auth store timer replication

@@ -20,6 +20,6 @@ room(event
     json_value_test.c
     pattern_test.c
     template_test.c
-  USES codec
+  USES codec compress
   LIBS m
   TEST_LIBS PkgConfig::JANSSON)

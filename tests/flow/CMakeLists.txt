@@ -167,6 +167,18 @@ room_test(class_model
   USES flow_kit)
 set_tests_properties(class_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
 
+# Rules, with a simulated HTTP target.
+room_test(rule_flow_test
+  SOURCES rule_flow.c rule_http_flow.c rule_kit.c
+  USES flow_kit)
+add_test(NAME rule_flow_test_evicted COMMAND rule_flow_test)
+set_tests_properties(rule_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT FLOW_EVICTS=1)
+
+room_test(rule_model
+  SOURCES failover_kit.c rule_kit.c rule_model.c
+  USES flow_kit)
+set_tests_properties(rule_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
+
 # The state of a failover group, without elections.
 room_test(failover_state_test
   SOURCES classes_kit.c failover_delivery_flow.c failover_features_flow.c failover_kit.c

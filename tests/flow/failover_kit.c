@@ -15,6 +15,7 @@ static struct broker_options options_for(struct replicas *replicas, struct sim_f
         addr_parse(replicas->role.epoch % 2 ? SLICE("127.0.0.2:10911") : SLICE("127.0.0.3:10911"),
                    &o.advertised));
     o.default_advertised = o.advertised;
+    o.webhooks = flow_webhooks;
     o.role = &replicas->role;
     return o;
 }

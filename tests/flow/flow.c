@@ -38,6 +38,7 @@ static int64_t ticking_us(void)
 }
 
 broker_resolver *flow_resolver;
+struct webhook_client *flow_webhooks;
 
 static void start_broker(void *ctx)
 {
@@ -48,6 +49,7 @@ static void start_broker(void *ctx)
     EXPECT_OK(addr_parse(slice_text(s->flow->advertised), &o.advertised));
     o.default_advertised = o.advertised;
     o.resolve = flow_resolver;
+    o.webhooks = flow_webhooks;
     s->e = broker_new(&o, &s->flow->broker);
 }
 

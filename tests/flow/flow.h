@@ -49,6 +49,8 @@ struct caller *flow_caller(struct flow *f);
 extern const char *const flow_host;
 /* The resolver of brokers that start from now on; NULL: none. */
 extern broker_resolver *flow_resolver;
+/* The HTTP caller of brokers that start from now on; NULL: none. */
+extern struct webhook_client *flow_webhooks;
 enum { FLOW_PORT = 10911, FLOW_SYNC_US = 300 };
 
 /* Whether the disk has a file or folder of that name. */

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "broker/classes/classes.h"
+#include "codec/body/body_bridges.h"
 
 #include <stdlib.h>
 
@@ -38,6 +39,8 @@ static void tell(struct pop *p, const struct pop_header *h, const struct view *v
     struct slice group = classes_group_name(p->broker, h->consumer_group);
     /* In the other cases classes/subscribers.c compares whole subscriptions. */
     if (h->client_id.n || classes_mode(p->broker, group) != CONSISTENCY_WARN) return;
+    /* A rule is the one consumer of its group: another expression is an update of the rule. */
+    if (slice_starts(group, SLICE(BRIDGE_RULE_GROUP_PREFIX))) return;
     p->broker->members.disagreements++;
     log_warn("pop.disagreement group=\"%.*s\" topic=\"%.*s\" one=%s asks=\"%s\" other=%s "
              "asks=\"%.*s\" text=\"%s\"", SLICE_ARG(group), SLICE_ARG(h->topic), v->from,
