@@ -57,6 +57,7 @@ room(broker
     intake/half.c
     intake/intake.c
     intake/known_properties.c
+    intake/late.c
     intake/put.c
     intake/quota.c
     intake/refusals.c
@@ -167,6 +168,7 @@ room(broker
     rules/topic_target.c
     rules/trial.c
     send/send.c
+    static/forwarder.c
     static/progress.c
     static/siblings.c
     static/tidy.c

@@ -17,6 +17,7 @@ const char *const system_topic_names[] = {
 };
 
 static const char *const closed_topics[] = {
+    LATE_TOPIC,
     "SCHEDULE_TOPIC_XXXX",
     "RMQ_SYS_TRANS_HALF_TOPIC",
     "RMQ_SYS_ROCKSDB_TRANS_HALF_TOPIC",

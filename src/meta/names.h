@@ -21,6 +21,8 @@ bool topic_name_is_closed(struct slice topic);
 /* Holds the replicated state of a failover group, users' secrets included. It is never in the
  * table of topics, and no request may read, write or delete it. */
 #define STATE_TOPIC "rmq_sys_skylark_state"
+/* Delayed and transactional messages on their way to a static topic's queue that has moved. */
+#define LATE_TOPIC "rmq_sys_skylark_late"
 static inline bool topic_name_is_state(struct slice topic)
 {
     return slice_eq(topic, SLICE(STATE_TOPIC));

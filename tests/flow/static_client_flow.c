@@ -180,10 +180,12 @@ static bool note(const struct sky_message *message)
     }
     run.distinct++;
     if (run.checks_order) EXPECT_EQ(number / KEYS, run.next_of_key[key]++);
-    if (run.checks_offsets && run.offsets[number] > 0) {
+    if (run.checks_offsets) {
         EXPECT_TEXT(slice_text(sky_message_broker(message)), LOGICAL_NAME);
         EXPECT_EQ(sky_message_queue_id(message) + 1, run.queue_of_key[key]);
-        EXPECT_EQ(sky_message_queue_offset(message), run.offsets[number]);
+        /* A receipt has no offset in the middle of a move. */
+        int64_t offset = run.offsets[number];
+        if (offset > 0) EXPECT_EQ(sky_message_queue_offset(message), offset);
     }
     return true;
 }
@@ -358,6 +360,49 @@ TEST(static_client, an_assigned_group_changes_between_pull_and_pop_while_queues_
         send_through_moves(send_pipelined);
         expect_each_once();
     }
+    stop();
+}
+
+/* Each of these stays at broker-a, in a delay level or in the timer wheel. */
+static struct sky_message *make_late_message(int number)
+{
+    char body[16];
+    snprintf(body, sizeof body, "%d", number);
+    struct sky_message *message = sky_message_new("S", body, strlen(body));
+    EXPECT_SKY(number % 2 ? sky_message_set_delay_level(message, 14) /* 10 min */
+                          : sky_message_set_delay_ms(message, number % 4 ? 60000 : 700000));
+    return message;
+}
+
+TEST(static_client, delayed_messages_follow_their_queue_to_pull_consumers)
+{
+    start(false, false);
+    start_push("G", false, false);
+    for (; run.begun < 2 * KEYS; run.begun++) {
+        struct sky_message *message = make_late_message(run.begun);
+        struct sky_send_options *options = sky_send_options_new();
+        EXPECT_SKY(sky_send_options_set_queue(options, LOGICAL_NAME, run.begun % KEYS / 2));
+        EXPECT_SKY(sky_producer_send_async(run.producer, message, options, on_sent,
+                                           &run.offsets[run.begun]));
+        sky_send_options_free(options);
+        sky_message_free(message);
+    }
+    EXPECT(sim_run_until(run.team->world->sim, is_stored, NULL, LIMIT_MS));
+    memset(run.offsets, 0, sizeof run.offsets);
+    run.checks_offsets = true;
+    static_move(run.team, "broker-b");
+    sim_run_for(run.team->world->sim, 100000);
+    EXPECT_EQ(run.distinct, 4);
+
+    /* The rest comes due after the empty segments were dropped, and while their leader is down. */
+    static_move(run.team, "broker-c");
+    sim_run_for(run.team->world->sim, 450000);
+    world_stop_broker(run.team->world, BROKER_C);
+    sim_run_for(run.team->world->sim, 100000);
+    world_stop_broker(run.team->world, BROKER_A);
+    world_start_broker(run.team->world, BROKER_A);
+    world_start_broker(run.team->world, BROKER_C);
+    expect_each_once();
     stop();
 }
 

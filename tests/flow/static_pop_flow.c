@@ -335,5 +335,6 @@ TEST(static_pop, a_transaction_is_committed_in_a_later_segment_and_across_a_move
     EXPECT_EQ(WORLD_CALL(world, "p", "EndTransaction", end_transaction, &end)->status->code,
               V2_CODE_OK);
     expect_drained("G", "*", "t");
+    team_admin(team, "topicStatus -t S", ADMIN_FINE, LOGICAL_NAME " 0 0 20001 ");
     team_stop(team);
 }

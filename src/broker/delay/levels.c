@@ -8,6 +8,7 @@
 #include "broker/disk/disk.h"
 #include "broker/feature.h"
 #include "broker/intake/due.h"
+#include "broker/intake/late.h"
 #include "broker/write_gate.h"
 
 #include "base/clamped.h"
@@ -244,7 +245,7 @@ static err_t append(struct level *v, const struct store_entry *entry, const stru
     struct appended appended;
     struct delivery *d = must_alloc(sizeof *d);
     *d = (struct delivery){.level = v, .queue_offset = entry->queue_offset};
-    err_t e = write_gate_append(v->levels->broker, m, 1, true, delivered, d, &appended);
+    err_t e = intake_append_late(v->levels->broker, m, delivered, d, &appended);
     if (e) {
         free(d);   /* refused: delivered() will not run */
         return e;

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "broker/intake/due.h"
+#include "broker/intake/late.h"
 #include "broker/replicated/replicated.h"
 #include "broker/wheel.h"
 #include "broker/write_gate.h"
@@ -183,7 +184,7 @@ static void send(struct timed *t, struct timed_delivery *d, struct slice record)
         delivery_end(d);
         return;
     }
-    err_t e = why ? NULL : write_gate_append(b, &m, 1, true, delivered, d, &appended);
+    err_t e = why ? NULL : intake_append_late(b, &m, delivered, d, &appended);
     if (why || err_code(e) == ERR_MESSAGE_ILLEGAL) {
         tell_lost(&d->unit, why ? why : err_text(e));
         err_free(e);

@@ -2,7 +2,7 @@
 
 #include "broker/intake/delay.h"
 #include "broker/intake/intake.h"
-#include "broker/write_gate.h"
+#include "broker/intake/late.h"
 
 err_t intake_put(struct broker *b, const struct message *m, append_done *done, void *ctx, struct appended *out)
 {
@@ -12,7 +12,7 @@ err_t intake_put(struct broker *b, const struct message *m, append_done *done, v
     known_properties_read(m->properties, &known);
     intake_keys(&known, &stored);
     err_t e = intake_delay(b, &stored, &known, &text);
-    if (!e) e = write_gate_append(b, &stored, 1, true, done, ctx, out);
+    if (!e) e = intake_append_late(b, &stored, done, ctx, out);
     buf_done(&text);
     return e;
 }

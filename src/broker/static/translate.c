@@ -3,10 +3,13 @@
 
 #include "base/clamped.h"
 #include "broker/classes/classes.h"
+#include "broker/intake/known_properties.h"
+#include "broker/intake/late.h"
 #include "broker/segments.h"
 #include "broker/static/siblings.h"
 #include "codec/message.h"
 #include "codec/remoting/requests.h"
+#include "codec/stored/properties.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -147,8 +150,28 @@ static void on_sent(struct translation *t, const struct frame *answer)
     reply(t, answer, answer->code, &send_reply_kind, &h);
 }
 
+/* A message that is delivered later may have to follow its queue then (intake/late.h). */
+static void note_logical_queue(struct translation *t)
+{
+    struct send_header h = *(struct send_header *)t->header;
+    struct known_properties known;
+    known_properties_read(h.properties, &known);
+    if (!known.delay_level.n && !known_has_timer(&known) && !known.transaction.n) return;
+    struct buf properties = BUF_EMPTY, id = BUF_EMPTY;
+    buf_put_i64_text(&id, t->queue.id);
+    properties_put_without(&properties, h.properties, LOGICAL_QUEUE_PROPERTY);
+    properties_put(&properties, LOGICAL_QUEUE_PROPERTY, buf_slice(&id));
+    h.properties = buf_slice(&properties);
+    void *rewritten = header_copy(t->kind, &h);
+    free(t->header);
+    t->header = rewritten;
+    buf_done(&properties);
+    buf_done(&id);
+}
+
 static void begin_send(struct translation *t)
 {
+    note_logical_queue(t);
     struct send_header *h = t->header;
     t->at = logical_leader(&t->queue);
     AIM(t, h, send);
