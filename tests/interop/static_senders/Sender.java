@@ -1,0 +1,28 @@
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import org.apache.rocketmq.client.apis.ClientConfiguration;
+import org.apache.rocketmq.client.apis.ClientServiceProvider;
+
+/**
+ * Sends FIFO messages to topic S with the Java gRPC SDK: Sender ENDPOINT NAME. It prints each body
+ * once the message is stored, and goes on until it is killed or a send fails.
+ */
+public final class Sender {
+    private static final int KEYS = 16;
+
+    public static void main(String[] args) throws Exception {
+        var provider = ClientServiceProvider.loadService();
+        var configuration = ClientConfiguration.newBuilder().setEndpoints(args[0]).enableSsl(false)
+            .setRequestTimeout(Duration.ofSeconds(30)).build();
+        var producer = provider.newProducerBuilder().setClientConfiguration(configuration)
+            .setTopics("S").setMaxAttempts(1).build();
+        for (int number = 0; ; number++) {
+            String key = args[1] + number % KEYS;
+            String body = key + ":" + number;
+            producer.send(provider.newMessageBuilder().setTopic("S").setMessageGroup(key)
+                .setBody(body.getBytes(StandardCharsets.UTF_8)).build());
+            System.out.println("sent " + body);
+            Thread.sleep(40);
+        }
+    }
+}
