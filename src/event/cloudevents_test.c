@@ -154,10 +154,10 @@ static void encode(const struct message *m, enum cloudevents_form form,
                    const struct cloudevents_data *data, struct buf *headers, struct buf *body)
 {
     struct event event;
-    event_init(&event, m);
+    event_open(&event, m);
     headers->n = body->n = 0;
     EXPECT_OK(cloudevents_encode(&event, form, data, headers, body));
-    event_done(&event);
+    event_close(&event);
 }
 
 TEST(cloudevents, encodes_a_plain_message_in_both_forms)

@@ -220,6 +220,10 @@ err_t event_body(struct event *event, struct slice *out)
         event->is_inflated = true;
     }
     *out = event->is_inflated ? buf_slice(&event->inflated) : m->body;
+    /* Brokers refuse an empty body, so HTTP publishing stores a marked blank in its place. */
+    if (slice_eq(*out, SLICE(" ")) &&
+        slice_eq(properties_get(m->properties, SLICE("EMPTY_BODY")), SLICE("true")))
+        out->n = 0;
     return NULL;
 }
 
@@ -265,6 +269,10 @@ static void set_data_fault(struct event *event, err_t e)
 static err_t make_data(struct event *event, struct slice body, const struct json_value **out)
 {
     struct slice type = event_declared_type(event);
+    if (!body.n) {
+        event->members->data_fault = "the body is empty";
+        return NULL;
+    }
     if (may_be_json(type)) {
         struct json_fault fault;
         *out = json_value_read(body, 0, &event->arena, &fault);
@@ -276,7 +284,7 @@ static err_t make_data(struct event *event, struct slice body, const struct json
         set_data_fault(event,
                        err_new(ERR_INVALID, "the body's type is %s, not JSON", QUOTED(type)));
     }
-    *out = body.n && utf8_is_valid(body) ? new_value(event, JSON_TEXT, body) : NULL;
+    *out = utf8_is_valid(body) ? new_value(event, JSON_TEXT, body) : NULL;
     return NULL;
 }
 

@@ -10,7 +10,7 @@ static void expect_selected(const struct message *m, const char *text, const cha
     struct json_path *path;
     const struct json_value *value;
     struct buf out = BUF_EMPTY;
-    event_init(&event, m);
+    event_open(&event, m);
     EXPECT_OK(json_path_compile(slice_text(text), &path));
     err_t e = json_path_evaluate(path, &event, &value);
     if (e)
@@ -21,7 +21,7 @@ static void expect_selected(const struct message *m, const char *text, const cha
     err_free(e);
     buf_done(&out);
     json_path_free(path);
-    event_done(&event);
+    event_close(&event);
 }
 
 TEST(event, shows_a_plain_message_as_a_cloudevent)
@@ -77,6 +77,14 @@ TEST(event, data_is_json_or_text_or_base64)
     expect_selected(&m, "$.data", "42");
 }
 
+TEST(event, a_blank_that_stands_for_an_empty_body_is_no_data)
+{
+    struct message m = sample_message(SLICE(" "));
+    expect_selected(&m, "$.data", "' '");
+    m.properties = SLICE("EMPTY_BODY\1true\2datacontenttype\1a/b");
+    expect_selected(&m, "$.data", "the message has no $.data (the body is empty)");
+}
+
 TEST(event, inflates_the_body_only_when_it_is_read)
 {
     struct buf packed = BUF_EMPTY;
@@ -88,9 +96,9 @@ TEST(event, inflates_the_body_only_when_it_is_read)
     expect_selected(&m, "$.tag", "'paid'");
     struct event event;
     struct slice body;
-    event_init(&event, &m);
+    event_open(&event, &m);
     EXPECT_ERR(event_body(&event, &body), ERR_BODY);
-    event_done(&event);
+    event_close(&event);
     buf_done(&packed);
 }
 
@@ -142,7 +150,7 @@ TEST(json_path, renders_a_string_without_quotes_and_within_the_limit)
     struct json_path *path;
     struct buf out = BUF_EMPTY;
     bool is_json = true;
-    event_init(&event, &m);
+    event_open(&event, &m);
     EXPECT_OK(json_path_compile(SLICE("$.data"), &path));
     EXPECT_ERR(json_path_render(path, &event, 2, &out, &is_json), ERR_INVALID);
     EXPECT_OK(json_path_render(path, &event, 3, &out, &is_json));
@@ -150,5 +158,5 @@ TEST(json_path, renders_a_string_without_quotes_and_within_the_limit)
     EXPECT(!is_json);
     buf_done(&out);
     json_path_free(path);
-    event_done(&event);
+    event_close(&event);
 }

@@ -7,11 +7,11 @@ static err_t match(struct slice text, struct slice body, struct buf *why, bool *
     struct message m = sample_message(body);
     struct event event;
     struct pattern *pattern;
-    event_init(&event, &m);
+    event_open(&event, &m);
     EXPECT_OK(pattern_compile(text, &pattern));
     err_t e = pattern_match(pattern, &event, why, out);
     pattern_free(pattern);
-    event_done(&event);
+    event_close(&event);
     return e;
 }
 

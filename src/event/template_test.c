@@ -15,9 +15,9 @@ static err_t render(enum template_place place, struct slice text, struct slice b
     if (e) return e;
     struct message m = sample_message(body);
     struct event event;
-    event_init(&event, &m);
+    event_open(&event, &m);
     e = template_render(template, &event, 1000, out);
-    event_done(&event);
+    event_close(&event);
     template_free(template);
     return e;
 }

@@ -36,7 +36,7 @@ static void send_on(const struct cloudevents_message *decoded, enum cloudevents_
     struct event event;
     struct buf headers = BUF_EMPTY, body = BUF_EMPTY;
     struct cloudevents_messages again = {0};
-    event_init(&event, &message);
+    event_open(&event, &message);
     err_t e = cloudevents_encode(&event, form, NULL, &headers, &body);
     FUZZ_EXPECT(!e || form == CLOUDEVENTS_BINARY);
     if (!e) {
@@ -49,7 +49,7 @@ static void send_on(const struct cloudevents_message *decoded, enum cloudevents_
     err_free(e);
     buf_done(&headers);
     buf_done(&body);
-    event_done(&event);
+    event_close(&event);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)

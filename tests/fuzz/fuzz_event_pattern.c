@@ -10,12 +10,12 @@ static void match(const struct pattern *pattern, struct slice rest)
     struct event event;
     struct buf why = BUF_EMPTY;
     bool matches = false;
-    event_init(&event, &message);
+    event_open(&event, &message);
     err_t e = pattern_match(pattern, &event, &why, &matches);
     FUZZ_EXPECT(e || matches == !why.n);
     err_free(e);
     buf_done(&why);
-    event_done(&event);
+    event_close(&event);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)

@@ -77,10 +77,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     struct message message = {.topic = SLICE("T"), .properties = fuzz_take(&rest)};
     message.body = rest;
     struct event event;
-    event_init(&event, &message);
+    event_open(&event, &message);
     try_path(text, &event);
     for (enum template_place place = TEMPLATE_JSON; place <= TEMPLATE_HEADER; place++)
         try_template(text, values, place, &event);
-    event_done(&event);
+    event_close(&event);
     return 0;
 }
