@@ -287,7 +287,7 @@ SKY_API struct sky_error *sky_producer_shutdown_async(struct sky_producer *p, sk
 /* Shuts down first, if that was not done. Not in a callback. Thread: one. */
 SKY_API void sky_producer_free(struct sky_producer *p);
 
-/* One queue of a topic. */
+/* One queue of a topic. All queues of a static topic have the broker name "__syslo__global__", wherever they are. */
 struct sky_queue {
     const char *broker;      /* its name */
     int32_t id;

@@ -68,6 +68,7 @@ room(codec
     stored/timer.c
   TESTS
     delay_levels_test.c
+    logical_route_test.c
     subscription_set_test.c
     body/body_batch_ack_test.c
     body/body_test.c
