@@ -146,6 +146,11 @@ const struct line world_broker[] = {
     {REQUEST_GET_MESSAGE_STORY, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "unknown"},
     {REQUEST_GET_WAITING_MESSAGES, 0, "{'messages':[{'dueTimestamp':1,'topic':'T','uniqKey':'LATER'}]}"},
     {REQUEST_GET_AUDIT_ENTRIES, 0, "{'enabled':true,'entries':[{'time':1,'user':'alice'}]}"},
+    {REQUEST_GET_BRIDGES, 0, "{'bridges':[{'kind':'rule','name':'r','spec':{'topic':'T'},'status':{'state':'running','lag':77}},"
+                             "{'kind':'mirror','name':'r','spec':{},'status':{'state':'running'}},{'kind':'webhook','name':'r','spec':{},'status':{'state':'running'}}]}"},
+    {REQUEST_PUT_BRIDGE, 0, ""},
+    {REQUEST_DELETE_BRIDGE, 0, ""},
+    {REQUEST_TEST_RULE, 0, "{'outcome':'filtered','reason':'no tag'}"},
     {REQUEST_RECALL_MESSAGE, 0, "", &recall_reply_kind, &recalled},
     {REQUEST_GET_BROKER_LITE_INFO, 0, "{\"cqTableSize\":5,\"currentLmqNum\":3,\"eventMapSize\":1,\"groupMeta\":{\"T\":[\"G\",\"H\"]},\"liteSubscriptionCount\":2,\"maxLmqNum\":90,"
                                       "\"offsetTableSize\":4,\"orderInfoCount\":0,\"storeType\":\"default\",\"topicMeta\":{\"T\":60}}"},

@@ -49,6 +49,7 @@ PULL = {"queueOffset": 0, "maxMsgNums": 1, "sysFlag": 4, "commitOffset": 0, "sub
 PULL |= G | QUEUE | {"suspendTimeoutMillis": 0, "subscription": "*", "expressionType": "TAG"}
 REPLY_TOPIC = f"{CLUSTER}_REPLY_TOPIC"
 PREPARED, COMMIT = 4, 8
+NOT_FOUND, INVALID = 22, 29
 
 
 def now_ms():
@@ -287,6 +288,20 @@ def skylark_cases():
     yield Case(90084, READ_CLUSTER, {}, trial)
 
 
+def bridge_cases():
+    """Dry runs can be repeated by each user. Owners and refusals are in tests/flow/bridges_flow.c."""
+    dry_run = {"action": "create", "name": "tried", "dryRun": "true"}
+    webhook, rule = dry_run | {"kind": "webhook"}, dry_run | {"kind": "rule"}
+    routing = [topic("Sub"), topic("Pub", "Copies"), group("Create", "skylark-rule-tried")]
+    yield Case(90081, [topic("Pub")], webhook, T | {"tokenHash": "0" * 64})
+    yield Case(90081, routing, rule, T | {"targetTopic": "Copies"})
+    yield Case(90081, SUPER, rule, T | {"url": "http://127.0.0.1/"}, (INVALID,))
+    yield Case(90081, SUPER, dry_run | {"kind": "mirror"}, {}, (INVALID,))
+    yield Case(90082, SUPER, {"kind": "mirror", "name": "absent"}, answers=(NOT_FOUND,))
+    yield Case(90083, READ_CLUSTER)
+    yield Case(90083, SUPER, {"asFile": "true"})
+
+
 def namesrv_cases(spare_address):
     """The registered broker is a slave of another cluster, so that nobody connects to it."""
     spare = {"clusterName": "Spare", "brokerName": "spare", "brokerId": 1}
@@ -328,6 +343,7 @@ def build(deployment, spare_address):
         *change_cases(),
         *replication_cases(),
         *account_cases(deployment),
+        *bridge_cases(),
         *namesrv_cases(spare_address),
         Case(90071, SUPER, {"source": "127.0.0.1:1"}),
     ]

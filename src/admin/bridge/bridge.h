@@ -54,8 +54,9 @@ struct bridge_survey {
     const struct reply *worst;        /* Why a broker sent none; NULL if all did. */
 };
 
-/* Sends GET_BRIDGES to j->brokers. A `kind` or `name` with p NULL selects all. */
-void bridge_survey_ask(struct job *j, struct slice kind, struct slice name, bool with_status,
+/* Sends GET_BRIDGES to the masters among j->brokers. A `kind` or `name` with p NULL selects all. A
+ * timeout of 0 is the command's. */
+void bridge_survey_ask(struct job *j, struct slice kind, struct slice name, int64_t timeout_ms,
                        job_phase *next);
 /* Reads the replies. With `notes_failures`, each failed broker joins j->failures. */
 struct bridge_survey bridge_survey_read(struct job *j, bool notes_failures);

@@ -261,7 +261,8 @@ static void read_copies(struct job *j)
 static void ask_copies(struct job *j)
 {
     const struct change *c = j->state;
-    bridge_survey_ask(j, slice_text(bridge_kind_name(c->kind)), c->name, false, read_copies);
+    bridge_survey_ask(j, slice_text(bridge_kind_name(c->kind)), c->name, job_probe_timeout_ms(j),
+                      read_copies);
 }
 
 void bridge_update(struct job *j, enum bridge_kind kind)

@@ -204,7 +204,7 @@ static void report_why(struct job *j)
 static void ask_statuses(struct job *j)
 {
     const struct showing *s = j->state;
-    bridge_survey_ask(j, slice_text(bridge_kind_name(s->kind)), s->name, true, s->report);
+    bridge_survey_ask(j, slice_text(bridge_kind_name(s->kind)), s->name, 0, s->report);
 }
 
 static void show(struct job *j, enum bridge_kind kind, job_phase *report)

@@ -52,18 +52,19 @@ err_t bridge_not_found(enum bridge_kind kind, struct slice name)
                    noun, SLICE_ARG(name), noun);
 }
 
-void bridge_survey_ask(struct job *j, struct slice kind, struct slice name, bool with_status,
+void bridge_survey_ask(struct job *j, struct slice kind, struct slice name, int64_t timeout_ms,
                        job_phase *next)
 {
     struct get_bridges_header *h = job_take(j, sizeof *h);
-    *h = (struct get_bridges_header){.kind = kind, .name = name, .with_status = with_status};
+    *h = (struct get_bridges_header){.kind = kind, .name = name, .with_status = true};
     header_set(h, get_bridges, with_status);
-    /* A silent broker must leave time for the requests that follow. */
     struct request r = {.code = REQUEST_GET_BRIDGES,
                         .kind = &get_bridges_kind,
                         .header = h,
-                        .timeout_ms = with_status ? 0 : job_probe_timeout_ms(j)};
-    job_ask_all(j, &r, next);
+                        .timeout_ms = timeout_ms};
+    for (size_t i = 0; i < j->brokers.list.count; i++)
+        if (j->brokers.list.items[i].id == 0) job_ask(j, &j->brokers.list.items[i].broker, &r, h);
+    job_wait(j, next);
 }
 
 /* --- reading --- */
@@ -132,6 +133,16 @@ static bool take_bridge(struct job *j, struct answer *answers, size_t count, str
     return true;
 }
 
+/* The columns of a table fit only the kind that was asked for. */
+static void drop_other_kinds(struct bridge_list *list, struct slice kind)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < list->count; i++)
+        if (!kind.n || slice_eq(kind, slice_text(bridge_kind_name(list->items[i].definition.kind))))
+            list->items[kept++] = list->items[i];
+    list->count = kept;
+}
+
 static bool read_answer(struct job *j, struct reply *r, struct answer *out)
 {
     if (r->code) return false;
@@ -143,6 +154,7 @@ static bool read_answer(struct job *j, struct reply *r, struct answer *out)
         err_free(e);
         return false;
     }
+    drop_other_kinds(&out->list, ((const struct get_bridges_header *)r->tag)->kind);
     if (out->list.count)
         qsort(out->list.items, out->list.count, sizeof *out->list.items, compare_entries);
     return true;

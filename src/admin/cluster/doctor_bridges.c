@@ -52,15 +52,6 @@ static void check_bridges(struct job *j)
 
 void doctor_bridges(struct job *j)
 {
-    struct get_bridges_header *h = job_take(j, sizeof *h);
-    h->with_status = true;
-    header_set(h, get_bridges, with_status);
-    struct request r = {.code = REQUEST_GET_BRIDGES,
-                        .kind = &get_bridges_kind,
-                        .header = h,
-                        .timeout_ms = job_probe_timeout_ms(j)};
-    for (size_t i = 0; i < j->brokers.list.count; i++)
-        if (j->brokers.list.items[i].id == 0)
-            job_ask(j, &j->brokers.list.items[i].broker, &r, NULL);
-    job_wait(j, check_bridges);
+    struct slice all = {0};
+    bridge_survey_ask(j, all, all, job_probe_timeout_ms(j), check_bridges);
 }

@@ -15,8 +15,12 @@ struct draft {
     char address[ADDR_TEXT_MAX];
 };
 
-static err_t not_found(enum bridge_kind kind, struct slice name)
+/* A caller who could not change any definition of the kind is refused instead. */
+static err_t not_found(struct broker *b, const struct call *call, enum bridge_kind kind,
+                       struct slice name)
 {
+    err_t e = bridges_require_change(b, call, NULL, &(struct bridge_definition){.kind = kind});
+    if (e) return e;
     return err_new(ERR_NOT_FOUND, "there is no %s %.*s", bridge_kind_name(kind), SLICE_ARG(name));
 }
 
@@ -85,7 +89,7 @@ static err_t draft_change(struct broker *b, const struct call *call,
         d->created_ms = d->updated_ms = d->switched_ms = now_ms;
         return draft_spec(b, call, change_id, NULL, draft);
     }
-    if (!old) return not_found(d->kind, h->name);
+    if (!old) return not_found(b, call, d->kind, h->name);
     *d = *old;
     if (slice_eq(h->action, SLICE("update"))) {
         d->updated_ms = now_ms;
@@ -128,7 +132,7 @@ static err_t delete_definition(struct broker *b, const struct call *call, enum b
                                struct slice name)
 {
     const struct bridge_definition *old = bridges_find(b, kind, name);
-    err_t e = old ? bridges_require_change(b, call, old, NULL) : not_found(kind, name);
+    err_t e = old ? bridges_require_change(b, call, old, NULL) : not_found(b, call, kind, name);
     if (e) return e;
     log_info("bridge.deleted kind=%s name=%.*s", bridge_kind_name(kind), SLICE_ARG(name));
     bridges_remove(b, kind, name);
