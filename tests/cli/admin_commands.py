@@ -166,6 +166,12 @@ class World:
         if "{user}" in line:
             assert call("user", "create", user, "--password", "x", "-n", self.namesrv)[0] == 0
             assert call("acl", "create", user, "--resources", "Topic:T", "--actions", "Pub", "--decision", "Allow", "-n", self.namesrv)[0] == 0
+        specs = {"mirror": f"--source-namesrv {self.namesrv} --topics Absent --paused",
+                 "rule": "--topic Traces --target-topic Orders --paused", "webhook": "--topic Orders"}
+        for kind in (kind for kind in specs if f"{{{kind}}}" in line):
+            assert call(kind, "create", f"bridge{self.count}", *specs[kind].split(), "-n", self.namesrv)[0] == 0
+            line = line.replace(f"{{{kind}}}", f"bridge{self.count}")
+        line = line.replace("{namesrv}", self.namesrv)
         perm = 4 if self.count % 2 else 2
         return [w.format(count=self.count, fresh=f"Fresh{self.count}", topic=topic, group=group, user=user, perm=perm, broker=self.broker, id=self.ids[0], handle=handle, epochs=epochs, file=self.folder / "topics.json", groups=self.folder / "groups.json", secret=self.folder / "secret.txt",
                          folder=self.folder, plain_acl=HERE.parent / "fixtures/acl/plain_acl.yml") for w in line.split()]
@@ -262,6 +268,17 @@ LINES = [
     ("top --rounds 1 --history", "topicCount"),
     ("route diff", "no differences"), ("doctor", "healthy  true"), ("why queue billing Orders 0", "no consumer has pulled"),
     ("why message Orders KEY1", "the message is stored at"), ("why send Orders", "would be accepted"),
+    ("mirror create {fresh} --source-namesrv {namesrv} --topics Absent --paused", "mirror created"),
+    ("mirror update {mirror} --max-rate 5", "mirror updated"), ("mirror pause {mirror}", "mirror paused"),
+    ("mirror list", "paused"), ("mirror status {mirror}", "safeToCutOver"), ("why mirror {mirror}", "is paused"),
+    ("mirror resume {mirror}", "mirror resumed"), ("mirror delete {mirror} --yes", "mirror deleted"),
+    ("rule create {fresh} --topic Traces --target-topic Orders --paused", "rule created"),
+    ("rule update {rule} --tags red", "rule updated"), ("rule pause {rule}", "rule paused"), ("rule list", "paused"),
+    ("rule status {rule}", "skylark-rule-"), ("why rule {rule}", "is paused"), ("rule test {rule} --body hello", "delivered"),
+    ("rule resume {rule}", "rule resumed"), ("rule delete {rule} --yes", "rule deleted"),
+    ("webhook create {fresh} --topic Orders", "/api/v1/topics/Orders/webhook?token=skw_"),
+    ("webhook update {webhook} --new-token", "token=skw_"), ("webhook list", "running"),
+    ("webhook status {webhook}", "Orders"), ("webhook revoke {webhook} --yes", "webhook revoked"),
 ]
 # Those that fail here: what they say.
 REFUSED = [

@@ -116,11 +116,13 @@ static void begin_change(struct job *j, enum bridge_kind kind, job_phase *next)
 /* --- create --- */
 
 /* The list decides which broker copies which source broker, so all copies must have the same. */
-static void add_target_brokers(struct job *j, struct change *c)
+static err_t add_target_brokers(struct job *j, struct change *c)
 {
     struct buf names = BUF_EMPTY;
     struct slice member = SLICE("targetBrokers");
-    if (bridge_spec_member(c->patch, member).p || !j->brokers.list.items[0].broker.name.n) return;
+    if (bridge_spec_member(c->patch, member).p) return NULL;
+    if (!j->brokers.list.items[0].broker.name.n)
+        return err_new(ERR_USAGE, "with --broker, give that broker's name with --target-brokers");
     for (size_t i = 0; i < j->brokers.list.count; i++) {
         buf_put_u8(&names, i ? ',' : '[');
         buf_put_slice(&names, bridge_quote(j, j->brokers.list.items[i].broker.name));
@@ -128,6 +130,7 @@ static void add_target_brokers(struct job *j, struct change *c)
     buf_put_u8(&names, ']');
     c->patch = bridge_patch_add(j, c->patch, member, buf_slice(&names));
     buf_done(&names);
+    return NULL;
 }
 
 /* Each cluster would get a part of the source's messages. */
@@ -148,7 +151,7 @@ static void plan_creation(struct job *j)
 {
     struct change *c = j->state;
     err_t e = c->kind == BRIDGE_MIRROR ? check_one_cluster(j) : NULL;
-    if (c->kind == BRIDGE_MIRROR) add_target_brokers(j, c);
+    if (!e && c->kind == BRIDGE_MIRROR) e = add_target_brokers(j, c);
     if (!e) e = bridge_issue_secrets(j, c->kind, SLICE(""), &c->patch, &c->issued);
     if (!e) e = merge(j, SLICE(""), c->patch, &c->wanted);
     if (e) {

@@ -121,10 +121,9 @@ static void put_blockers(struct job *j, const struct bridge *bridge)
         const struct bridge_entry *entry = bridge->copies.items[i].entry;
         struct json reader;
         if (!entry) continue;
-        json_begin(&reader, bridge_spec_member(entry->status, SLICE("cutOverBlockers")),
-                   job_arena(j));
+        json_begin(&reader, bridge_spec_member(entry->status, SLICE("blockers")), job_arena(j));
         for (json_array(&reader); json_next(&reader);)
-            add_blocker(t, json_text(&reader));
+            add_blocker(t, bridge_spec_text(json_skip(&reader), SLICE("text"), job_arena(j)));
     }
 }
 

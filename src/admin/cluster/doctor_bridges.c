@@ -26,8 +26,8 @@ static bool check_bridge(struct job *j, const struct bridge *bridge)
 
 static void check_gaps(struct job *j, const struct bridge *bridge)
 {
-    struct bridge_field lost = {{"lost", CELL_NUMBER}, FOLD_MAX};
-    if (bridge->newest->kind == BRIDGE_MIRROR && bridge_total(j, bridge, &lost).number)
+    struct bridge_field gaps = {{"gaps", CELL_NUMBER}, FOLD_MAX};
+    if (bridge->newest->kind == BRIDGE_MIRROR && bridge_total(j, bridge, &gaps).number)
         doctor_put(
             j, VERDICT_LOOK, "mirror", bridge->newest->name,
             SLICE("the source has deleted messages before they were copied"),

@@ -25,6 +25,9 @@ static void check_param(const struct api_route *route, const struct api_param *p
     EXPECT_OF(route, repeats == (param->max_items > 0));
     EXPECT_OF(route, option->kind != PARAM_SWITCH || param->type == API_BOOLEAN);
     const char *argument = option->argument ? option->argument : "";
+    /* The source of a mirror is stored by the brokers, for a super user. The console never calls
+     * it. */
+    if (!strcmp(option->name, "source-namesrv")) return;
     EXPECT_OF(route, !strstr(argument, "FILE") && !strstr(argument, "ADDR"));
 }
 

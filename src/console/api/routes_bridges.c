@@ -52,12 +52,14 @@ enum { LONG_CHARS = 65536 };
     "namesrv topics excludeTopics groups from tls:bool tlsCa accessKey secretKey targetBrokers "   \
     "maxRate:int "
 #define MIRROR_TOTALS                                                                              \
-    "lag:int copied:int lost:int measuredMs:time lastCopiedMs:time safeToCutOver:bool! "           \
-    "cutOverBlockers:texts!"
+    "lag:int copied:int skippedLoops:int gaps:int rewinds:int measuredMs:time "                    \
+    "safeToCutOver:bool! cutOverBlockers:texts!"
 #define MIRROR_STATUS                                                                              \
     DEFINITION MIRROR_SPEC MIRROR_TOTALS                                                           \
-        " topicStatus:[topic! lag:int copied:int lost:int]!"                                       \
-        " groupStatus:[group! moved:bool mayMove:bool! replay:int reason]!" BROKERS
+        " sources:[broker! address delayed:int half:int popInFlight:int reason]!"                  \
+        " topicStatus:[topic! queues:int lag:int copied:int gaps:int reason]!"                     \
+        " groupStatus:[group! mayMove:bool! replay:int consumersHere:bool consumersAtSource:bool " \
+        "reason]!" BROKERS
 
 #define RULE_OPTIONS                                                                               \
     {"tags"}, {"sql", LONG_TEXT}, {"pattern", LONG_TEXT}, {"path"}, {"template", LONG_TEXT},       \
@@ -96,7 +98,7 @@ enum { LONG_CHARS = 65536 };
 
 const struct api_route api_bridge_routes[] = {
     {"GET", "/mirrors", "listMirrors", "mirror list", API_PARAMS(API_CLUSTER),
-     "mirrors:[name! state! namesrv topics lag:int lost:int safeToCutOver:bool! " LISTED "]!",
+     "mirrors:[name! state! namesrv topics lag:int gaps:int safeToCutOver:bool! " LISTED "]!",
      .list = "mirrors"},
     {"POST", "/mirrors", "createMirror", "mirror create",
      API_PARAMS(NAME, {SOURCE, .is_required = true}, {TOPICS, .is_required = true},

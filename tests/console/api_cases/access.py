@@ -47,6 +47,24 @@ def every_route_needs_a_login(binary, directory):
 
 
 @suite.case
+def secrets_of_bridges_are_in_no_answer_or_shown_command(binary, directory):
+    cluster = start_secure(binary, directory)
+    login = {"accessKey": "reader", "secretKey": "planted"}
+    draft = {"topic": "Orders", "url": f"http://{cluster.namesrv}/", "body": "{}"}
+    draft |= {"secret": "whsec_" + "planted0" * 4, "secretHeaders": '{"A": "planted"}'}
+    answers = [
+        cluster.api.expect(200, "PATCH", "/mirrors/old-site", login),
+        cluster.api.expect(409, "PATCH", "/mirrors/old-site", {"namesrv": cluster.broker}),
+        cluster.api.call("POST", "/rule-tests", draft).body,
+        cluster.api.get("/mirrors/old-site"),
+        cluster.api.get("/audit"),
+    ]
+    assert answers[3]["secretKey"] == "***" and "planted" not in json.dumps(answers), answers
+    assert "--source-secret-key-file FILE" in answers[0]["command"]
+    cluster.stop()
+
+
+@suite.case
 def get_and_list_read_everything_and_change_nothing(binary, directory):
     cluster = start_secure(binary, directory)
     reader = add_user(cluster, "reader", "Get", "List")
@@ -58,7 +76,7 @@ def get_and_list_read_everything_and_change_nothing(binary, directory):
     assert "log in as a Super user" in reader.expect(403, "GET", "/users")["error"]["hint"]
     for method, target, body, status in changes_without_consumers():
         before = cluster.state()
-        answer = reader.call(method, target.format_map(cluster.names), body)
+        answer = reader.call(method, target.format_map(cluster.names), cluster.filled(body))
         if answer.status == 202:  # The refusal came later than the answer.
             assert reader.wait_for_operation(answer.body)["error"]["code"] == "FORBIDDEN"
         else:

@@ -43,11 +43,32 @@ READS = [
     "/why/queue?group=billing&topic=Orders&queue=0",
     "/why/message?topic=Orders&id={message}&group=billing",
     "/why/send?topic=Orders",
+    "/mirrors",
+    "/mirrors/old-site",
+    "/mirrors/old-site/status",
+    "/mirrors/old-site/why",
+    "/rules",
+    "/rules/red-orders",
+    "/rules/red-orders/status",
+    "/rules/red-orders/why",
+    "/webhooks",
+    "/webhooks/pushes",
     "/operations",
     "/session",
 ]
 
 ENTRY = {"resources": "Topic:Fresh,Group:fresh", "actions": "Pub,Sub", "decision": "Deny"}
+
+# Site.fill_skylark() stores these. A mirror's source is the site itself, and has no such topic.
+MIRROR = {"namesrv": "{namesrv}", "topics": "Absent", "paused": True}
+RULE = {"topic": "Orders", "tags": "none", "targetTopic": "Copies", "paused": True}
+WEBHOOK = {"topic": "Orders"}
+
+# These use POST for their size, and change nothing.
+TRIALS = [
+    ("POST", "/rules/red-orders/test", {"body": "{}", "tag": "none"}, 200),
+    ("POST", "/rule-tests", {"topic": "Orders", "targetTopic": "B", "body": "", "tag": "red"}, 200),
+]
 
 # The method, the target, the body, and the status of success. They are meant to run in this order.
 CHANGES = [
@@ -74,6 +95,22 @@ CHANGES = [
     ("POST", "/permissions", {"subject": "bob", **ENTRY}, 201),
     ("DELETE", "/permissions?subject=bob&resources=Topic:Fresh", None, 200),
     ("DELETE", "/users/bob", None, 200),
+    ("POST", "/mirrors", {"name": "new", **MIRROR}, 201),
+    ("PATCH", "/mirrors/new", {"maxRate": 5, "tls": False}, 200),
+    ("POST", "/mirrors/new/resume", None, 200),
+    ("POST", "/mirrors/new/pause", None, 200),
+    ("POST", "/mirrors/new/repair", None, 200),
+    ("DELETE", "/mirrors/new", None, 200),
+    ("POST", "/webhooks", {"name": "new", **WEBHOOK}, 201),
+    ("PATCH", "/webhooks/new", {"tag": "pushed", "newToken": True}, 200),
+    ("POST", "/webhooks/new/repair", None, 200),
+    ("DELETE", "/webhooks/new", None, 200),
+    ("POST", "/rules", {"name": "new", **RULE, "topic": "Absent"}, 201),
+    ("PATCH", "/rules/new", {"pattern": '{"tag": ["it\'s"]}', "unset": "maxAttempts"}, 200),
+    ("POST", "/rules/new/resume", None, 200),
+    ("POST", "/rules/new/pause", None, 200),
+    ("POST", "/rules/new/repair", None, 200),
+    ("DELETE", "/rules/new", None, 200),
     # It is the last, because the broker may write to its log some time after the answer.
     ("POST", "/transactions/Orders/{half}/resume", None, 200),
 ]

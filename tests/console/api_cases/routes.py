@@ -16,6 +16,7 @@ VOLATILE = re.compile(
 )
 GET_GROUP_CONFIG = 352
 MISSING = {"Orders": "NoTopic", "billing": "nogroup", "alice": "nouser", "broker-a": "nobroker"}
+MISSING |= {"old-site": "nomirror", "red-orders": "norule", "pushes": "nowebhook"}
 
 
 def without_volatile(value):
@@ -28,7 +29,7 @@ def without_volatile(value):
 
 def change(cluster, method, target, body, status):
     """Returns the answer after the change is complete and visible."""
-    answer = cluster.api.expect(status, method, target.format_map(cluster.names), body)
+    answer = cluster.api.expect(status, method, target.format_map(cluster.names), cluster.filled(body))
     if status == 202:
         operation = cluster.api.wait_for_operation(answer)
         assert operation["state"] == "done", operation
@@ -70,7 +71,7 @@ def every_route_answers_as_documented(binary, directory):
     api = cluster.api
     for target in examples.READS:
         api.expect(200, "GET", target.format_map(cluster.names))
-    for example in examples.CHANGES:
+    for example in [*examples.TRIALS, *examples.CHANGES]:
         change(cluster, *example)
     (operation,) = api.get("/operations")["operations"]
     assert (operation["done"], operation["total"], operation["group"]) == (3, 3, "billing")
@@ -135,6 +136,10 @@ def summarize(cluster):
         "offsets": sorted(state["offsets"]),
         "users": state["users"],
         "permissions": state["permissions"],
+        "bridges": [
+            (d["kind"], d["name"], d["paused"], d["spec"] | {"namesrv": None})
+            for d in json.loads(state["bridges"])["bridges"]
+        ],
         "key": re.findall(rb"fileReservedTime=.*", state["config"]),
         "classes": len(cluster.api.get("/groups/split/classes")["classes"]),
         "messages": sorted(
@@ -165,7 +170,8 @@ def status_on_java(target, usual):
     if "{delayed}" in target or "{half}" in target:
         return 404
     lacking = r"/(users|permissions|audit|why|timers/|transactions|groups/\w+/classes)"
-    return 501 if re.match(lacking, target) else usual
+    is_lacking = re.match(lacking, target) or re.match(r"/(mirrors|rules|webhooks)", target)
+    return 501 if is_lacking else usual
 
 
 @suite.case

@@ -10,10 +10,12 @@ import time
 
 from kit import java_broker, peers, security, servers, skylark
 
+from api_cases import examples
 from api_cases.client import Client
 
 SEND, UPDATE_OFFSET, RUNTIME_INFO, TOPIC_LIST = 310, 15, 28, 206
 STATE_REQUESTS = {"topics": 21, "config": 26, "offsets": 43, "groups": 201, "modes": 402}
+STATE_REQUESTS |= {"bridges": 90083}
 ACCOUNT_REQUESTS = {"users": 3005, "permissions": 3010}
 SETTINGS = [
     "brokerName=broker-a",
@@ -147,9 +149,16 @@ class Site:
         self.api.expect(201, "POST", "/users", {"username": "alice", "password": "alice-secret"})
         entry = {"resources": "Topic:Orders", "actions": "Pub", "decision": "Allow"}
         self.api.expect(201, "POST", "/permissions", {"subject": "alice", **entry})
+        self.api.expect(201, "POST", "/mirrors", self.filled({"name": "old-site", **examples.MIRROR}))
+        self.api.expect(201, "POST", "/rules", {"name": "red-orders", **examples.RULE})
+        self.api.expect(201, "POST", "/webhooks", {"name": "pushes", **examples.WEBHOOK})
         skylark.wait_for("the timer", lambda: self.api.get("/timers/messages")["messages"])
         self.names["class"] = "0" * 16 if self.user else self.leave_empty_class()
         return self
+
+    def filled(self, body):
+        """Returns the body of an example, with this site's name server as a mirror's source."""
+        return body | {"namesrv": self.namesrv} if isinstance(body, dict) and "namesrv" in body else body
 
     def leave_empty_class(self):
         self.api.expect(201, "POST", "/groups", {"group": "split", "consistency": "isolate"})
