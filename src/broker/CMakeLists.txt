@@ -113,6 +113,26 @@ room(broker
     members/members.c
     members/tally.c
     members/view.c
+    mirrors/append.c
+    mirrors/checkpoint.c
+    mirrors/discovery.c
+    mirrors/feature.c
+    mirrors/home.c
+    mirrors/local_tables.c
+    mirrors/mark.c
+    mirrors/mirror.c
+    mirrors/progress.c
+    mirrors/progress_json.c
+    mirrors/recovery.c
+    mirrors/replies.c
+    mirrors/requests.c
+    mirrors/runs.c
+    mirrors/source.c
+    mirrors/spec.c
+    mirrors/status.c
+    mirrors/stream.c
+    mirrors/survey.c
+    mirrors/translate.c
     order/order.c
     order/order_file.c
     pop/ack.c

@@ -183,9 +183,9 @@ def query_cases(record):
     yield Case(321, READ_BOTH, G | QUEUE | {"index": 0, "count": 1})
     for code in 21, 305:
         yield Case(code, [topic("List", "*")])
-    for code in 43, 201, 402:
+    for code in 43, 201, 402, 90087:
         yield Case(code, [group("List", "*")])
-    for code in 26, 28, 45, 60, 61, 328, 907, 2003:
+    for code in 26, 28, 45, 60, 61, 328, 907, 2003, 90086:
         yield Case(code, READ_CLUSTER)
     yield Case(204, READ_CLUSTER, {"producerGroup": "absent"}, answers=(1,))
     yield Case(315, READ_CLUSTER, {"statsName": "TOPIC_PUT_NUMS", "statsKey": "Orders"})

@@ -30,6 +30,7 @@ enum state_item {
     STATE_LOCKS,          /* locks_encode() */
     STATE_QUEUE_ENDS,     /* queue_ends.h; only in full batches */
     STATE_BRIDGES,
+    STATE_MIRRORS,
     STATE_ITEMS,
 };
 

@@ -26,6 +26,7 @@ static const char *const file_names[STATE_ITEMS] = {
     [STATE_ORDER] = "consumerOrderInfo.json",
     [STATE_POP] = "popLeases",
     [STATE_BRIDGES] = "bridges.json",
+    [STATE_MIRRORS] = "mirrorProgress.json",
 };
 
 struct state_files {

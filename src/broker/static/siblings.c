@@ -114,7 +114,7 @@ void siblings_ask(struct broker *b, struct slice name, const struct rpc_request 
     struct sibling *s = find_or_make(b, name);
     struct waiting *w = must_zero(sizeof *w);
     w->request = *r;
-    w->request.header = header_copy(r->kind, r->header);
+    w->request.header = r->kind ? header_copy(r->kind, r->header) : NULL;
     w->request.timeout_ms = b->cfg->broker.forward_timeout_ms;
     list_add(&s->waiting, &w->node);
     if (s->peer) send_waiting(s);

@@ -1,0 +1,119 @@
+/* Finds the source's brokers at its name servers, and follows their masters. */
+#include "broker/mirrors/mirrors.h"
+
+#include "base/log.h"
+
+enum { LISTING_PERIOD_MS = 1000, LISTING_TIMEOUT_MS = 3000, NAME_BYTES_MAX = 255 };
+
+/* The name goes into marks, and the address into logs. */
+static bool is_plain(struct slice text)
+{
+    for (size_t i = 0; i < text.n; i++) {
+        if (text.p[i] < ' ') return false;
+    }
+    return text.n && text.n <= NAME_BYTES_MAX;
+}
+
+static bool is_assigned(const struct mirror *mirror, struct slice name)
+{
+    return slice_eq(mirror_spec_target_of(&mirror->spec, name),
+                    slice_text(mirror->broker->cfg->broker.name));
+}
+
+static void take_broker(struct mirror *mirror, const struct route_broker *broker)
+{
+    struct slice address = route_master_named(broker, 1, broker->name);
+    struct source *source = map_get(&mirror->sources, broker->name);
+    bool has_master = is_plain(address);
+    if (!source || (has_master && !slice_eq(address, slice_text(source->address)))) {
+        if (source) source_free(map_remove(&mirror->sources, broker->name));
+        source = source_new(mirror, broker->name, broker->cluster, has_master ? address : SLICE(""));
+        map_put(&mirror->sources, broker->name, source);
+        log_info("mirror.source mirror=%s broker=\"%s\" address=\"%s\"", mirror->name, source->name,
+                 has_master ? source->address : "");
+    }
+    source->is_listed = has_master;
+}
+
+/* A broker from which something was copied may hold more, so its absence must show. */
+static void add_missing_sources(struct mirror *mirror)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&mirror->progress.queues, &at));) {
+        const struct target_queue *queue = entry->value;
+        for (const struct position *p = queue->positions; p; p = p->sibling) {
+            struct slice name = slice_text(p->broker);
+            if (map_get(&mirror->sources, name)) continue;
+            map_put(&mirror->sources, name, source_new(mirror, name, SLICE(""), SLICE("")));
+        }
+    }
+}
+
+static err_t take_cluster(struct mirror *mirror, const struct cluster_info *cluster)
+{
+    const struct map_entry *entry;
+    if (cluster->brokers.count > MIRROR_SOURCES_MAX) {
+        return err_new(ERR_INVALID, "it lists more than %d brokers", MIRROR_SOURCES_MAX);
+    }
+    for (size_t at = 0; (entry = map_next(&mirror->sources, &at));) {
+        ((struct source *)entry->value)->is_listed = false;
+    }
+    for (size_t i = 0; i < cluster->brokers.count; i++) {
+        const struct route_broker *broker = &cluster->brokers.items[i];
+        if (!is_plain(broker->name)) return err_new(ERR_BODY, "a broker's name is malformed");
+        if (!is_assigned(mirror, broker->name)) continue;
+        if (mirror->sources.count >= MIRROR_SOURCES_MAX &&
+            !map_get(&mirror->sources, broker->name)) {
+            return err_new(ERR_INVALID, "it has listed more than %d brokers", MIRROR_SOURCES_MAX);
+        }
+        take_broker(mirror, broker);
+    }
+    if (mirror->listed_ms < 0) add_missing_sources(mirror);
+    mirror->listed_ms = mirror_now_ms(mirror);
+    mirror->listed_brokers = cluster->brokers.count;
+    return cluster->brokers.count ? NULL : err_new(ERR_NOT_AVAILABLE, "it lists no broker");
+}
+
+static struct slice namesrv_address(const struct mirror *mirror)
+{
+    return mirror->spec.namesrvs.items[mirror->namesrv_index % mirror->spec.namesrvs.count];
+}
+
+static void on_cluster(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct mirror *mirror = ctx;
+    if (!mirror->namesrv) {
+        err_drop(e, "the mirror is disconnecting");
+        return;
+    }
+    struct arena arena = ARENA_EMPTY;
+    struct cluster_info cluster;
+    mirror->is_listing = false;
+    mirror->listing_due_ms = mirror_now_ms(mirror) + LISTING_PERIOD_MS;
+    bool is_unreachable = e != NULL;
+    e = source_reply_error(e, reply);
+    if (!e) e = bean_decode(&cluster_info_bean, reply->frame->body, &arena, "brokers", &cluster);
+    if (!e) e = take_cluster(mirror, &cluster);
+    if (is_unreachable) e = err_in(e, "no answer; check the address, and whether it needs TLS");
+    e = err_in(e, "the source's name server %.*s", SLICE_ARG(namesrv_address(mirror)));
+    mirror_report(mirror, &mirror->trouble, e);
+    arena_done(&arena);
+}
+
+void discovery_refresh(struct mirror *mirror)
+{
+    if (mirror->is_listing || mirror_now_ms(mirror) < mirror->listing_due_ms) return;
+    if (mirror->namesrv && mirror->trouble.text) {
+        rpc_peer_free(mirror->namesrv);
+        mirror->namesrv = NULL;
+        mirror->namesrv_index++;
+    }
+    if (!mirror->namesrv) mirror->namesrv = mirror_peer_new(mirror, namesrv_address(mirror));
+    mirror->is_listing = true;
+    rpc_peer_request(mirror->namesrv, &(struct rpc_request){
+                                          .code = REQUEST_GET_BROKER_CLUSTER_INFO,
+                                          .timeout_ms = LISTING_TIMEOUT_MS,
+                                          .done = on_cluster,
+                                          .ctx = mirror,
+                                      });
+}

@@ -1,0 +1,393 @@
+/* Pulls one queue of a source broker.
+ *
+ * An offset means the same message only while the source keeps its log. After any interruption a
+ * stream therefore checks that the last message it dealt with is still in its place. If not, it
+ * steps back to a message that is no newer than that one, and copies the newer ones (invariant M4).
+ */
+#include "broker/mirrors/mirrors.h"
+
+#include <stdlib.h>
+
+/* The bits of a pull's sysFlag. */
+enum { PULL_COMMITS = 1, PULL_MAY_WAIT = 2, PULL_HAS_SUBSCRIPTION = 4 };
+
+enum {
+    PULL_MESSAGES = 1024,
+    PULL_BYTES = 1 << 20,
+    BULK_PULLS_MAX = 32,
+    /* Beyond this many streams, a long poll asks for one message, as all may be answered at once.
+     */
+    WIDE_POLLS_MAX = 64,
+    LONG_POLL_MS = 15000,
+    RECHECK_MS = 1000,
+    PULLS_PER_TURN = 256,
+    RATE_PAUSE_MS = 20,
+    REST_MS = 50,
+    REST_MAX_MS = 3000,
+    FIRST_STEP_BACK = 16,
+};
+
+static struct source *source_of(const struct stream *stream)
+{
+    return stream->topic->source;
+}
+
+static struct mirror *mirror_of(const struct stream *stream)
+{
+    return source_of(stream)->mirror;
+}
+
+static int64_t lower(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static void pump_soon(struct source *source)
+{
+    if (!source->pump.armed) timer_start(source->mirror->broker->tasks, &source->pump, 0);
+}
+
+static void make_ready(void *ctx)
+{
+    struct stream *stream = ctx;
+    list_add(&source_of(stream)->ready, &stream->in_ready);
+    pump_soon(source_of(stream));
+}
+
+static void rest(struct stream *stream)
+{
+    if (stream->failures < 16) stream->failures++;
+    timer_start(mirror_of(stream)->broker->tasks, &stream->rest,
+                lower((int64_t)REST_MS << (stream->failures - 1), REST_MAX_MS));
+}
+
+static void follow(struct stream *stream, int64_t cursor)
+{
+    stream->mode = STREAM_FOLLOWING;
+    stream->cursor = lower(cursor, stream->position->next);
+    stream->is_just_checked = true;
+}
+
+static void begin_check(struct stream *stream)
+{
+    const struct position *position = stream->position;
+    stream->mode = position->next < 0 ? STREAM_NEW : STREAM_CHECKING;
+    stream->cursor = position->last_offset >= 0 ? position->last_offset : position->next - 1;
+    stream->step_back = FIRST_STEP_BACK;
+    stream->copies_all = false;
+    if (position->next == 0) follow(stream, 0);
+    if (position->next < 0) stream->cursor = 0;
+}
+
+/* The next pull may meet another log. */
+static void lose_track(struct stream *stream)
+{
+    stream->position->trusted_ms = INT64_MAX;
+    stream->max = UNKNOWN;
+    begin_check(stream);
+}
+
+static void report(struct stream *stream, err_t e)
+{
+    e = err_in(e, "topic %s, queue %d of source broker %s", stream->topic->name,
+               stream->position->queue->id, source_of(stream)->name);
+    if (e || stream->trouble.text) mirror_report(mirror_of(stream), &stream->trouble, e);
+}
+
+void stream_continue(struct stream *stream, int64_t cursor, err_t e)
+{
+    struct position *position = stream->position;
+    int64_t now_ms = mirror_now_ms(mirror_of(stream));
+    bool has_moved = cursor > stream->cursor;
+    stream->cursor = cursor;
+    stream->checked_ms = now_ms;
+    if (position->trusted_ms == INT64_MAX && cursor >= lower(position->next, stream->max)) {
+        position->trusted_ms = now_ms;
+    }
+    if (has_moved) stream->failures = 0;
+    bool rests = e || (!has_moved && cursor < stream->max);
+    report(stream, e);
+    if (rests) {
+        rest(stream);
+    } else {
+        make_ready(stream);
+    }
+}
+
+int64_t stream_lag(const struct stream *stream)
+{
+    if (stream->max == UNKNOWN || stream->position->next < 0) return UNKNOWN;
+    bool is_trusted = stream->position->trusted_ms != INT64_MAX;
+    if (stream->mode != STREAM_FOLLOWING && !is_trusted) return UNKNOWN;
+    int64_t done = stream->mode == STREAM_FOLLOWING ? stream->cursor : stream->position->next;
+    return stream->max > done ? stream->max - done : 0;
+}
+
+/* --- replies --- */
+
+static void take_extent(struct stream *stream)
+{
+    struct mirror *mirror = mirror_of(stream);
+    struct position *position = stream->position;
+    bool is_latest = mirror->spec.from_latest;
+    position->first = position->next = is_latest ? stream->max : stream->min;
+    /* The check then finds what the source has stored since the mirror was created. */
+    if (is_latest) position->last_store_ms = mirror->created_ms - 1;
+    mirror->has_changed = true;
+    if (is_latest) {
+        begin_check(stream);
+    } else {
+        follow(stream, position->next);
+    }
+}
+
+static void check_record(struct stream *stream, const struct message *record)
+{
+    struct position *position = stream->position;
+    bool is_older = record->store_ms <= position->last_store_ms;
+    if (record->queue_offset == position->last_offset) {
+        if (record->store_ms == position->last_store_ms && record->body_crc == position->last_crc) {
+            follow(stream, position->next);
+            return;
+        }
+        position->trusted_ms = INT64_MAX;
+        /* Another message that is not newer: the clocks differ, and nothing can be assumed. */
+        stream->copies_all = is_older;
+        if (is_older) {
+            follow(stream, stream->min);
+            return;
+        }
+    }
+    if (is_older) {
+        follow(stream, record->queue_offset + record_offset_count(record));
+    } else if (stream->cursor <= stream->min) {
+        follow(stream, stream->min);
+    } else {
+        stream->cursor -= lower(stream->step_back, stream->cursor - stream->min);
+        stream->step_back = lower(stream->step_back * 2, stream->max);
+    }
+}
+
+static err_t take_check(struct stream *stream, const struct frame *reply)
+{
+    struct slice records = reply->body;
+    struct message record;
+    if (stream->cursor < stream->min || stream->max <= stream->min) {
+        follow(stream, stream->min);
+    } else if (stream->cursor >= stream->max) {
+        stream->cursor = stream->max - 1;
+    } else if (reply->code != RESPONSE_SUCCESS) {
+        follow(stream, stream->cursor);
+    } else {
+        err_t e = pulled_record_next(&records, &record);
+        if (e) return e;
+        check_record(stream, &record);
+    }
+    return NULL;
+}
+
+/* The source has nothing before `offset`. */
+static void skip_to(struct stream *stream, int64_t offset)
+{
+    struct position *position = stream->position;
+    if (offset > position->next) {
+        if (!stream->topic->is_compacted) {
+            position->gaps += offset - position->next;
+            stream_report_gap(stream, position->next, offset - position->next,
+                              "the source deleted them before they were copied");
+        }
+        position->next = offset;
+        mirror_of(stream)->has_changed = true;
+    }
+    stream_continue(stream, offset, NULL);
+}
+
+static void take_messages(struct stream *stream, const struct frame *reply, int64_t next_offset)
+{
+    struct mirror *mirror = mirror_of(stream);
+    bool is_checked =
+        stream->is_just_checked || mirror_now_ms(mirror) - stream->checked_ms <= RECHECK_MS;
+    bool is_idle = reply->code == RESPONSE_PULL_NOT_FOUND && stream->cursor == stream->max;
+    stream->is_just_checked = false;
+    if (stream->cursor > stream->max) {
+        lose_track(stream);
+        rest(stream);
+    } else if (!is_checked && is_idle) {
+        make_ready(stream);
+    } else if (!is_checked) {
+        begin_check(stream);
+        make_ready(stream);
+    } else if (reply->code == RESPONSE_SUCCESS) {
+        append_records(stream, reply->body);
+    } else if (stream->cursor < stream->min) {
+        skip_to(stream, stream->min);
+    } else if (reply->code == RESPONSE_PULL_RETRY_IMMEDIATELY && next_offset > stream->cursor) {
+        skip_to(stream, lower(next_offset, stream->max));
+    } else {
+        stream_continue(stream, stream->cursor, NULL);
+    }
+}
+
+static err_t read_header(struct stream *stream, const struct rpc_reply *reply,
+                         struct pull_reply_header *out)
+{
+    int32_t code = reply->frame->code;
+    if (code == RESPONSE_SUCCESS || code == RESPONSE_PULL_NOT_FOUND ||
+        code == RESPONSE_PULL_RETRY_IMMEDIATELY || code == RESPONSE_PULL_OFFSET_MOVED) {
+        return header_decode(&pull_reply_kind, reply->frame, out);
+    }
+    err_t e = source_reply_error(NULL, reply);
+    if (err_code(e) != ERR_GROUP_NOT_FOUND) return e;
+    err_free(e);
+    source_create_group(source_of(stream));
+    return err_new(ERR_GROUP_NOT_FOUND, "create the group %s there", mirror_of(stream)->group);
+}
+
+static void on_pulled(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct stream *stream = ctx;
+    struct source *source = source_of(stream);
+    struct pull_reply_header header = {0};
+    if (!source->peer) {
+        err_drop(e, "the source is being freed");
+        return;
+    }
+    if (stream->is_bulk) source->bulk_pulls--;
+    if (!list_empty(&source->ready)) pump_soon(source);
+    if (e) {
+        source_lose(source, e);
+        lose_track(stream);
+        make_ready(stream);
+        return;
+    }
+    e = read_header(stream, reply, &header);
+    if (!e) {
+        stream->max = source_number(header.max_offset);
+        stream->min = lower(source_number(header.min_offset), stream->max);
+        if (stream->mode == STREAM_FOLLOWING) {
+            take_messages(stream, reply->frame, header.next_begin_offset);
+            return;
+        }
+        if (stream->mode == STREAM_CHECKING) {
+            e = take_check(stream, reply->frame);
+        } else {
+            take_extent(stream);
+        }
+    }
+    if (!e) {
+        make_ready(stream);
+        return;
+    }
+    report(stream, e);
+    lose_track(stream);
+    rest(stream);
+}
+
+/* --- requests --- */
+
+static bool is_caught_up(const struct stream *stream)
+{
+    return stream->mode == STREAM_FOLLOWING && !stream->is_just_checked &&
+           stream->cursor >= stream->max;
+}
+
+static void pull(struct stream *stream, int64_t allowance)
+{
+    struct source *source = source_of(stream);
+    bool waits = is_caught_up(stream);
+    bool takes_many =
+        stream->mode == STREAM_FOLLOWING && (!waits || source->streams <= WIDE_POLLS_MAX);
+    /* The commit only shows the mirror's lag to the source's tools. */
+    bool commits = stream->mode == STREAM_FOLLOWING && stream->cursor <= stream->max;
+    struct pull_header header = {
+        .consumer_group = slice_text(source->mirror->group),
+        .topic = slice_text(stream->topic->name),
+        .queue_id = stream->position->queue->id,
+        .queue_offset = stream->cursor,
+        .commit_offset = commits ? stream->cursor : 0,
+        .max_msg_nums = takes_many ? (int32_t)lower(PULL_MESSAGES, allowance) : 1,
+        .max_msg_bytes = PULL_BYTES,
+        .sys_flag =
+            PULL_HAS_SUBSCRIPTION | (waits ? PULL_MAY_WAIT : 0) | (commits ? PULL_COMMITS : 0),
+        .suspend_timeout_millis = waits ? LONG_POLL_MS : 0,
+        .subscription = SLICE("*"),
+        .expression_type = SLICE("TAG"),
+    };
+    header_set(&header, pull, max_msg_bytes);
+    stream->is_bulk = !waits;
+    source->bulk_pulls += stream->is_bulk;
+    rpc_peer_request(source->peer, &(struct rpc_request){
+                                       .code = REQUEST_PULL_MESSAGE,
+                                       .kind = &pull_kind,
+                                       .header = &header,
+                                       .timeout_ms = LONG_POLL_MS + 2 * SOURCE_TIMEOUT_MS,
+                                       .done = on_pulled,
+                                       .ctx = stream,
+                                       .binary = true,
+                                   });
+}
+
+static void take_turn(struct stream *stream, int64_t allowance)
+{
+    struct position *position = stream->position;
+    if (position->queue->id >= stream->topic->queues) {
+        stream->is_parked = true;
+        trouble_clear(&stream->trouble);
+        lose_track(stream);
+    } else if (position->is_appending) {
+        /* The stream of an earlier connection has left an append behind. */
+        rest(stream);
+    } else {
+        if (stream->max == UNKNOWN) begin_check(stream);
+        pull(stream, allowance);
+    }
+}
+
+void streams_pump(void *ctx)
+{
+    struct source *source = ctx;
+    struct mirror *mirror = source->mirror;
+    for (int turns = 0; source->store_id[0] && !list_empty(&source->ready); turns++) {
+        if (mirror->scan_from >= 0 || mirror->broker->stopping) return;
+        if (source->bulk_pulls >= BULK_PULLS_MAX) return;
+        int64_t allowance = mirror_allowance(mirror);
+        if (allowance <= 0 || turns == PULLS_PER_TURN) {
+            timer_start(mirror->broker->tasks, &source->pump, allowance <= 0 ? RATE_PAUSE_MS : 0);
+            return;
+        }
+        struct stream *stream = LIST_OWNER(list_first(&source->ready), struct stream, in_ready);
+        list_remove(&stream->in_ready);
+        take_turn(stream, allowance);
+    }
+}
+
+/* --- life --- */
+
+struct stream *stream_new(struct source_topic *topic, struct position *position)
+{
+    struct stream *stream = must_zero(sizeof *stream);
+    stream->topic = topic;
+    stream->position = position;
+    stream->is_parked = true;
+    list_node_init(&stream->in_ready);
+    timer_init(&stream->rest, make_ready, stream);
+    lose_track(stream);
+    return stream;
+}
+
+void stream_unpark(struct stream *stream)
+{
+    if (!stream->is_parked) return;
+    stream->is_parked = false;
+    make_ready(stream);
+}
+
+void stream_free(struct stream *stream)
+{
+    stream->position->trusted_ms = INT64_MAX;
+    append_forget_stream(stream->append);
+    timer_stop(mirror_of(stream)->broker->tasks, &stream->rest);
+    list_remove(&stream->in_ready);
+    trouble_clear(&stream->trouble);
+    free(stream);
+}

@@ -1,0 +1,524 @@
+/* Reads a source broker's tables in rounds, one request at a time.
+ *
+ * The order of the steps matters. A group's consumers are asked for before its offsets, so that the
+ * offsets of a group without consumers are final. Pending messages are counted before the topics
+ * are listed, so that a retry topic which one of them creates is not missed.
+ */
+#include "broker/mirrors/mirrors.h"
+
+#include "codec/body/body_stats.h"
+#include "codec/stored/copy_place.h"
+#include "meta/request_modes.h"
+
+#include <stdlib.h>
+
+enum {
+    ROUND_PAUSE_MS = 1000,
+    RETRY_MS = 300,
+    BYTES_PER_PAUSE_MS = 200, /* Large tables are read less often. */
+    FRESH_MS = 10000,
+    PAGE_ENTRIES = 2000,
+    PAGES_MAX = 500,
+    GROUPS_PER_ROUND = 64,
+};
+
+#define HALF_TOPIC SLICE("RMQ_SYS_TRANS_HALF_TOPIC")
+
+struct survey {
+    struct source *source;
+    struct timer timer;
+    bool is_pausing;
+    size_t step;
+    uint64_t round;
+    int64_t began_ms, began_wall_ms, asked_ms;
+    size_t bytes;
+    err_t error; /* The round's first. */
+    struct source_pending pending;
+    int64_t delivered; /* From the delay levels. */
+    struct buf revive_topic;
+
+    size_t group_at; /* Goes on from round to round. */
+    struct source_group *asked_group;
+
+    /* These start anew with each step. */
+    size_t requests, entries;
+    struct data_version version;
+    bool has_changed; /* The table changed between two pages. */
+    bool repeats;
+};
+
+struct step {
+    const char *what;
+    /* Sends a request, or returns false if the step has nothing to ask. */
+    bool (*ask)(struct survey *survey);
+    /* Takes e, which is set for any reply but SUCCESS. */
+    err_t (*take)(struct survey *survey, err_t e, const struct frame *reply, struct arena *arena);
+};
+
+static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply);
+
+static bool ask(struct survey *survey, int32_t code, const struct header_kind *kind,
+                const void *header)
+{
+    survey->asked_ms = mirror_now_ms(survey->source->mirror);
+    survey->requests++;
+    rpc_peer_request(survey->source->peer, &(struct rpc_request){.code = code,
+                                                                 .kind = kind,
+                                                                 .header = header,
+                                                                 .timeout_ms = SOURCE_TIMEOUT_MS,
+                                                                 .done = on_reply,
+                                                                 .ctx = survey});
+    return true;
+}
+
+/* Drops an error of the given kind, which stands for an empty answer. */
+static err_t unless(enum err_code expected, err_t e)
+{
+    if (err_code(e) != expected) return e;
+    err_free(e);
+    return NULL;
+}
+
+/* --- who the source is --- */
+
+static bool ask_id(struct survey *survey)
+{
+    return !survey->source->store_id[0] && ask(survey, REQUEST_GET_STORE_ID, NULL, NULL);
+}
+
+static err_t take_id(struct survey *survey, err_t e, const struct frame *reply, struct arena *arena)
+{
+    (void)arena;
+    struct source *source = survey->source;
+    const struct mirrors *mirrors = source->mirror->owner;
+    if (e && err_code(e) != ERR_NOT_SUPPORTED) return e;
+    bool has_id = !e;
+    err_free(e);
+    struct slice id = has_id ? reply->body : SLICE(STORE_ID_NONE);
+    if (has_id && !store_id_is_valid(id)) return err_new(ERR_BODY, "the store id is malformed");
+    source->is_ours = home_has_id(mirrors, id);
+    if (has_id && !source->is_ours && home_lacks_id(mirrors, slice_text(source->name))) {
+        return err_new(ERR_NOT_AVAILABLE, "it may belong to this cluster, whose name server or "
+                                          "brokers have not answered yet");
+    }
+    if (source->is_ours) return NULL;
+    *slice_move((uint8_t *)source->store_id, id) = 0;
+    trouble_clear(&source->trouble);
+    timer_start(source->mirror->broker->tasks, &source->pump, 0);
+    return NULL;
+}
+
+/* --- groups --- */
+
+static bool ask_consumers(struct survey *survey)
+{
+    const struct map *groups = &survey->source->groups;
+    if (survey->requests >= groups->count) return false;
+    const struct map_entry *entry = map_next(groups, &survey->group_at);
+    if (!entry) {
+        survey->group_at = 0;
+        entry = map_next(groups, &survey->group_at);
+    }
+    survey->asked_group = entry->value;
+    survey->repeats = survey->requests + 1 < GROUPS_PER_ROUND;
+    return ask(survey, REQUEST_GET_CONSUMER_CONNECTION_LIST, &consumer_connections_kind,
+               &(struct consumer_connections_header){.consumer_group = entry->key});
+}
+
+static err_t take_consumers(struct survey *survey, err_t e, const struct frame *reply,
+                            struct arena *arena)
+{
+    (void)arena;
+    if (reply->code == RESPONSE_CONSUMER_NOT_ONLINE) {
+        survey->asked_group->consumers = 0;
+        err_free(e);
+        return NULL;
+    }
+    survey->asked_group->consumers = e ? UNKNOWN : 1;
+    return e;
+}
+
+static bool ask_offsets(struct survey *survey)
+{
+    bool is_skylark = store_id_is_valid(slice_text(survey->source->store_id));
+    return ask(survey, is_skylark ? REQUEST_GET_CONSUMED_OFFSETS : REQUEST_GET_ALL_CONSUMER_OFFSET,
+               NULL, NULL);
+}
+
+static err_t take_offsets(struct survey *survey, err_t e, const struct frame *reply,
+                          struct arena *arena)
+{
+    (void)arena;
+    struct source *source = survey->source;
+    struct consumed_table table;
+    const struct map_entry *entry;
+    if (!e) e = consumed_table_decode(reply->body, &table);
+    if (e) return e;
+    consumed_table_done(&source->consumed);
+    source->consumed = table;
+    source->consumed_ms = survey->asked_ms;
+    for (size_t at = 0; (entry = map_next(&table.rows, &at));) {
+        const struct consumed_topic *row = entry->value;
+        if (source_has_topic(source, row->topic)) source_add_group(source, row->group);
+    }
+    if (source->mirror->groups.count <= MIRROR_GROUPS_MAX) return NULL;
+    return err_new(ERR_INVALID, "a mirror has at most %d groups; choose fewer with `groups`",
+                   MIRROR_GROUPS_MAX);
+}
+
+/* Newer brokers send a table in pages, and say how many entries it has. */
+static void take_page(struct survey *survey, const struct frame *reply, struct slice total_field,
+                      size_t entries, const struct data_version *version)
+{
+    int64_t total = 0;
+    struct data_version seen = version ? *version : (struct data_version){0};
+    if (survey->entries && !data_version_eq(&survey->version, &seen)) survey->has_changed = true;
+    survey->version = seen;
+    survey->entries += entries;
+    bool has_more =
+        slice_to_i64(frame_get(reply, total_field), &total) && (int64_t)survey->entries < total;
+    survey->repeats = has_more && entries && survey->requests < PAGES_MAX;
+    if (has_more && !survey->repeats) survey->has_changed = true;
+}
+
+static struct slice version_text(const struct survey *survey, struct buf *text)
+{
+    if (survey->entries) data_version_encode(&survey->version, text);
+    return buf_slice(text);
+}
+
+static bool ask_groups(struct survey *survey)
+{
+    struct buf text = BUF_EMPTY;
+    struct all_groups_header header = {.data_version = version_text(survey, &text),
+                                       .group_seq = (int32_t)survey->entries,
+                                       .max_group_num = PAGE_ENTRIES};
+    header_set(&header, all_groups, max_group_num);
+    ask(survey, REQUEST_GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &all_groups_kind, &header);
+    buf_done(&text);
+    return true;
+}
+
+static err_t take_groups(struct survey *survey, err_t e, const struct frame *reply,
+                         struct arena *arena)
+{
+    struct source *source = survey->source;
+    struct mirror *mirror = source->mirror;
+    struct group_table page;
+    if (!e) e = bean_decode(&group_table_bean, reply->body, arena, "the groups", &page);
+    if (e) return e;
+    take_page(survey, reply, SLICE("totalGroupNum"), page.groups.count, page.version);
+    for (size_t i = 0; i < page.groups.count; i++) {
+        const struct group_config *config = &page.groups.items[i];
+        if (!config->name.n) continue;
+        bool is_wanted = mirror->spec.has_groups || map_get(&mirror->groups, config->name);
+        if (!is_wanted || !source_add_group(source, config->name)) continue;
+        err_t refusal = local_group_ensure(mirror->broker, config);
+        if (e) {
+            err_free(refusal);
+        } else {
+            e = refusal;
+        }
+    }
+    return e;
+}
+
+static bool ask_modes(struct survey *survey)
+{
+    return survey->source->groups.count &&
+           ask(survey, REQUEST_GET_ALL_MESSAGE_REQUEST_MODE, NULL, NULL);
+}
+
+/* A group that pops at the source must pop here too, or it would never read its retries. */
+static err_t take_modes(struct survey *survey, err_t e, const struct frame *reply,
+                        struct arena *arena)
+{
+    const struct source *source = survey->source;
+    struct request_modes *modes = feature_request_modes(source->mirror->broker);
+    struct request_mode_table table;
+    if (!e) e = bean_decode(&request_mode_table_bean, reply->body, arena, "the modes", &table);
+    if (e) return unless(ERR_NOT_SUPPORTED, e);
+    for (size_t i = 0; i < table.topics.count; i++) {
+        const struct topic_modes *topic = &table.topics.items[i];
+        if (!source_has_topic(source, topic->topic)) continue;
+        for (size_t k = 0; k < topic->groups.count; k++) {
+            struct request_mode mode = topic->groups.items[k];
+            mode.topic = topic->topic;
+            if (!mode.group.n || mode.mode < 0 || !map_get(&source->groups, mode.group)) continue;
+            if (!request_modes_find(modes, mode.topic, mode.group)) request_modes_set(modes, &mode);
+        }
+    }
+    return NULL;
+}
+
+/* --- pending messages --- */
+
+static bool ask_half(struct survey *survey)
+{
+    return ask(survey, REQUEST_GET_MAX_OFFSET, &max_offset_kind,
+               &(struct max_offset_header){.topic = HALF_TOPIC});
+}
+
+static err_t take_half(struct survey *survey, err_t e, const struct frame *reply,
+                       struct arena *arena)
+{
+    (void)arena;
+    struct offset_reply_header header;
+    if (!e) e = header_decode(&offset_reply_kind, reply, &header);
+    if (e) return e;
+    const struct consumed_topic *checked =
+        consumed_table_find(&survey->source->consumed, HALF_TOPIC, SLICE("CID_RMQ_SYS_TRANS"));
+    survey->pending.half =
+        source_number(source_number(header.offset) - consumed_offset(checked, 0));
+    return NULL;
+}
+
+static bool ask_timers(struct survey *survey)
+{
+    return ask(survey, REQUEST_GET_TIMER_METRICS, NULL, NULL);
+}
+
+static void count_timers(void *ctx, struct slice topic, int64_t count)
+{
+    struct survey *survey = ctx;
+    int64_t *sum = slice_starts(topic, SLICE(REVIVE_TOPIC_PREFIX)) ? &survey->pending.popped
+                   : source_has_topic(survey->source, topic)       ? &survey->pending.delayed
+                                                                   : NULL;
+    if (sum) *sum = source_number(*sum + count);
+}
+
+static err_t take_timers(struct survey *survey, err_t e, const struct frame *reply,
+                         struct arena *arena)
+{
+    (void)arena;
+    /* A broker whose timer wheel is off answers with a system error. */
+    bool has_no_timers = err_code(e) == ERR_NOT_SUPPORTED ||
+                         (err_code(e) == ERR_NOT_AVAILABLE && reply->code == RESPONSE_SYSTEM_ERROR);
+    if (e && !has_no_timers) return e;
+    err_free(e);
+    survey->pending.delayed = survey->pending.popped = 0;
+    return has_no_timers ? NULL : timer_counts_decode(reply->body, count_timers, survey);
+}
+
+static bool ask_stats(struct survey *survey, struct slice topic)
+{
+    return ask(survey, REQUEST_GET_TOPIC_STATS_INFO, &topic_stats_kind,
+               &(struct topic_stats_header){.topic = topic});
+}
+
+/* Adds what a topic has after a group's offsets, or with no group in all, to *sum. */
+static err_t add_unread(err_t e, const struct frame *reply, struct arena *arena,
+                        const struct consumed_topic *group, int64_t *sum)
+{
+    struct topic_stats stats = {.queues = {NULL, 0}};
+    if (!e) e = bean_decode(&topic_stats_bean, reply->body, arena, "the queues", &stats);
+    e = unless(ERR_TOPIC_NOT_FOUND, e);
+    if (e) *sum = UNKNOWN;
+    for (size_t i = 0; *sum != UNKNOWN && i < stats.queues.count; i++) {
+        const struct topic_offsets *queue = &stats.queues.items[i];
+        int64_t read = consumed_offset(group, queue->queue.queue_id);
+        *sum = source_number(*sum + source_number(source_number(queue->max_offset) - read));
+    }
+    return e;
+}
+
+static bool ask_revive(struct survey *survey)
+{
+    return ask_stats(survey, buf_slice(&survey->revive_topic));
+}
+
+static err_t take_revive(struct survey *survey, err_t e, const struct frame *reply,
+                         struct arena *arena)
+{
+    const struct consumed_topic *revived =
+        consumed_table_find(&survey->source->consumed, buf_slice(&survey->revive_topic),
+                            SLICE("CID_RMQ_SYS_REVIVE_GROUP"));
+    return add_unread(e, reply, arena, revived, &survey->pending.popped);
+}
+
+static bool ask_delivered(struct survey *survey)
+{
+    return ask(survey, REQUEST_GET_ALL_DELAY_OFFSET, NULL, NULL);
+}
+
+static err_t take_delivered(struct survey *survey, err_t e, const struct frame *reply,
+                            struct arena *arena)
+{
+    (void)arena;
+    if (!e) e = delivered_delays_decode(reply->body, &survey->delivered);
+    if (e) survey->pending.delayed = UNKNOWN;
+    return e;
+}
+
+static bool ask_levels(struct survey *survey)
+{
+    return ask_stats(survey, SLICE(DELAY_LEVELS_TOPIC));
+}
+
+static err_t take_levels(struct survey *survey, err_t e, const struct frame *reply,
+                         struct arena *arena)
+{
+    int64_t stored = 0, *delayed = &survey->pending.delayed;
+    e = add_unread(e, reply, arena, NULL, &stored);
+    if (e) *delayed = UNKNOWN;
+    if (*delayed != UNKNOWN) *delayed += source_number(stored - survey->delivered);
+    return e;
+}
+
+/* --- topics --- */
+
+static bool ask_topics(struct survey *survey)
+{
+    struct buf text = BUF_EMPTY;
+    struct all_topics_header header = {.data_version = version_text(survey, &text),
+                                       .topic_seq = (int32_t)survey->entries,
+                                       .max_topic_num = PAGE_ENTRIES};
+    header_set(&header, all_topics, max_topic_num);
+    ask(survey, REQUEST_GET_ALL_TOPIC_CONFIG, &all_topics_kind, &header);
+    buf_done(&text);
+    return true;
+}
+
+static err_t take_topics(struct survey *survey, err_t e, const struct frame *reply,
+                         struct arena *arena)
+{
+    struct topic_table page;
+    if (!e) e = bean_decode(&topic_table_bean, reply->body, arena, "the topics", &page);
+    if (e) return e;
+    take_page(survey, reply, SLICE("totalTopicNum"), page.topics.count, page.version);
+    source_take_topics(survey->source, &page, survey->round);
+    if (survey->repeats) return NULL;
+    if (survey->has_changed) return err_new(ERR_NOT_AVAILABLE, "they changed while being read");
+    source_unlist_topics(survey->source, survey->round);
+    return NULL;
+}
+
+/* --- rounds --- */
+
+static const struct step steps[] = {
+    {"identify it", ask_id, take_id},
+    {"list a group's consumers", ask_consumers, take_consumers},
+    {"read the consumer offsets", ask_offsets, take_offsets},
+    {"read the groups", ask_groups, take_groups},
+    {"read the request modes", ask_modes, take_modes},
+    {"count the half messages", ask_half, take_half},
+    {"count the timer messages", ask_timers, take_timers},
+    {"count the popped messages", ask_revive, take_revive},
+    {"read the delay offsets", ask_delivered, take_delivered},
+    {"count the delayed messages", ask_levels, take_levels},
+    {"read the topics", ask_topics, take_topics},
+};
+enum { STEPS = sizeof steps / sizeof *steps };
+
+static void schedule(struct survey *survey, int64_t delay_ms)
+{
+    timer_start(survey->source->mirror->broker->tasks, &survey->timer, delay_ms);
+}
+
+static void enter_step(struct survey *survey, size_t step)
+{
+    survey->step = step;
+    survey->requests = survey->entries = 0;
+    survey->has_changed = false;
+}
+
+static void begin_round(struct survey *survey)
+{
+    struct tasks *tasks = survey->source->mirror->broker->tasks;
+    survey->is_pausing = false;
+    survey->round++;
+    survey->began_ms = tasks_mono_ms(tasks);
+    survey->began_wall_ms = tasks_wall_ms(tasks);
+    survey->bytes = 0;
+    survey->pending = (struct source_pending){UNKNOWN, UNKNOWN, UNKNOWN};
+    enter_step(survey, 0);
+}
+
+static void end_round(struct survey *survey)
+{
+    struct source *source = survey->source;
+    int64_t pause_ms = ROUND_PAUSE_MS + (int64_t)survey->bytes / BYTES_PER_PAUSE_MS;
+    bool is_connected = source->store_id[0];
+    if (is_connected) {
+        source->pending = survey->pending;
+        source->measured_wall_ms = survey->began_wall_ms;
+    }
+    source->fresh_until_ms =
+        is_connected && !survey->error ? mirror_now_ms(source->mirror) + pause_ms + FRESH_MS : 0;
+    if (is_connected || source->is_ours || survey->error) {
+        mirror_report(source->mirror, &source->trouble, survey->error);
+    }
+    survey->error = NULL;
+    survey->is_pausing = true;
+    schedule(survey, is_connected || source->is_ours ? pause_ms : RETRY_MS);
+}
+
+static void proceed(void *ctx)
+{
+    struct survey *survey = ctx;
+    struct source *source = survey->source;
+    if (survey->is_pausing) begin_round(survey);
+    for (; survey->step < STEPS; enter_step(survey, survey->step + 1)) {
+        if (survey->step && !source->store_id[0]) break;
+        survey->repeats = false;
+        if (steps[survey->step].ask(survey)) return;
+    }
+    bool has_offsets = survey->step == STEPS && source->consumed_ms >= survey->began_ms;
+    if (has_offsets && !translate_some(source, &survey->entries)) {
+        schedule(survey, 0);
+        return;
+    }
+    end_round(survey);
+}
+
+static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct survey *survey = ctx;
+    struct source *source = survey->source;
+    const struct step *step = &steps[survey->step];
+    if (!source->peer) {
+        err_drop(e, "the source is being freed");
+        return;
+    }
+    if (e) {
+        source_lose(source, e);
+        end_round(survey);
+        return;
+    }
+    struct arena arena = ARENA_EMPTY;
+    survey->bytes += reply->frame->body.n;
+    e = step->take(survey, source_reply_error(NULL, reply), reply->frame, &arena);
+    arena_done(&arena);
+    if (e && !survey->error) {
+        survey->error = err_in(e, "source broker %s: cannot %s", source->name, step->what);
+    } else {
+        err_drop(e, "the round reports its first error");
+    }
+    if (!survey->repeats) enter_step(survey, survey->step + 1);
+    proceed(survey);
+}
+
+struct survey *survey_new(struct source *source)
+{
+    struct survey *survey = must_zero(sizeof *survey);
+    survey->source = source;
+    survey->is_pausing = true;
+    buf_printf(&survey->revive_topic, REVIVE_TOPIC_PREFIX "%s", source->cluster);
+    timer_init(&survey->timer, proceed, survey);
+    schedule(survey, 0);
+    return survey;
+}
+
+void survey_free(struct survey *survey)
+{
+    if (!survey) return;
+    timer_stop(survey->source->mirror->broker->tasks, &survey->timer);
+    err_free(survey->error);
+    buf_done(&survey->revive_topic);
+    free(survey);
+}
+
+void survey_hurry(struct survey *survey)
+{
+    if (survey->is_pausing) schedule(survey, RETRY_MS);
+}

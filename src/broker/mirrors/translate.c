@@ -1,0 +1,143 @@
+/* Moves the offsets of the mirrored groups on this broker (invariant M6). */
+#include "broker/mirrors/mirrors.h"
+
+#include "broker/pop_progress.h"
+
+enum {
+    QUEUES_PER_TURN = 1024,
+    /* A consumer without heartbeats counts as present for this long after its last request. */
+    CONSUMER_SILENCE_MS = 60000,
+    SLOWEST_WINDOW_MS = 60000,
+};
+
+/* One group in one topic. */
+struct translation {
+    struct source *source;
+    const struct consumed_topic *row;
+    struct group_facts *facts;
+    bool is_online;
+};
+
+/* The map need not be exact where all groups have been. */
+static void note_slowest(struct position *position, int64_t offset, int64_t now_ms)
+{
+    if (now_ms - position->slowest_since_ms > SLOWEST_WINDOW_MS) {
+        runs_merge_below(&position->copies, position->slowest);
+        runs_merge_below(&position->echoes, position->slowest);
+        position->slowest_since_ms = now_ms;
+        position->slowest = offset;
+    }
+    if (offset < position->slowest) position->slowest = offset;
+}
+
+static int64_t consumed_at(void *ctx, struct position *position)
+{
+    const struct translation *t = ctx;
+    const struct mirror *mirror = t->source->mirror;
+    const struct source *source = map_get(&mirror->sources, slice_text(position->broker));
+    int64_t offset = 0;
+    if (source && position->trusted_ms <= source->consumed_ms) {
+        offset = consumed_offset(
+            consumed_table_find(&source->consumed, t->row->topic, t->row->group),
+            position->queue->id);
+    }
+    note_slowest(position, offset, mirror_now_ms(mirror));
+    return offset;
+}
+
+static bool is_read_here(struct broker *b, const struct consumed_topic *row, int32_t queue_id)
+{
+    int64_t since_ms = tasks_mono_ms(b->tasks) - CONSUMER_SILENCE_MS;
+    const struct queue_offsets *pulls =
+        offsets_of_queue(b->offsets, row->topic, row->group, queue_id);
+    struct pop_progress pops =
+        pop_progress_of(b, &(struct group_queue){row->group, row->topic, queue_id});
+    return (pulls && (pulls->reset >= 0 || (pulls->last.at_ms && pulls->last.at_ms > since_ms))) ||
+           pops.concurrent || pops.ordered || (pops.popped_ms && pops.popped_ms > since_ms);
+}
+
+/* Returns the group's offset in the queue afterwards. */
+static int64_t advance_offset(struct translation *t, struct target_queue *queue)
+{
+    const struct mirror *mirror = t->source->mirror;
+    struct broker *b = mirror->broker;
+    const struct consumed_topic *row = t->row;
+    int64_t committed = offsets_query(b->offsets, row->topic, row->group, queue->id);
+    int64_t min = store_min_offset(b->store, row->topic, queue->id);
+    int64_t max = store_max_offset(b->store, row->topic, queue->id);
+    if (store_is_cold(b->store)) {
+        store_forget_cold(b->store);
+        min = 0;
+    }
+    int64_t current = committed > min ? committed : min;
+    /* Another mirror's copies are not always taken to the source, so they leave no echo. */
+    bool trusts_echoes = mirror->owner->all.count == 1;
+    int64_t offset = target_queue_translate(queue, current, trusts_echoes, consumed_at, t);
+    if (offset > max) offset = max;
+    if (is_read_here(b, row, queue->id)) t->facts->is_read_here = true;
+    if (t->is_online || is_read_here(b, row, queue->id) || offset <= committed) return current;
+    offsets_commit(b->offsets, SLICE("mirror"), row->topic, row->group, queue->id, offset);
+    return offset;
+}
+
+static void translate_queue(struct translation *t, const struct stream *stream)
+{
+    const struct position *position = stream->position;
+    struct group_facts *facts = t->facts;
+    int64_t offset = advance_offset(t, position->queue);
+    int64_t consumed = consumed_offset(t->row, position->queue->id);
+    facts->digest = facts->digest * 31 + (uint64_t)consumed;
+    if (position->trusted_ms > t->source->consumed_ms || stream->max == UNKNOWN) {
+        facts->is_unsure = true;
+        return;
+    }
+    if (consumed > stream->max) consumed = stream->max;
+    int64_t uncopied = source_number(consumed - position->next);
+    facts->uncopied += uncopied;
+    facts->replay += uncopied + runs_count_between(&position->copies, consumed, offset) +
+                     runs_count_between(&position->echoes, consumed, offset);
+    facts->unmirrored +=
+        source_number(position->first - (consumed > stream->min ? consumed : stream->min));
+}
+
+/* Returns the number of queues that it looked at. */
+static int32_t translate_row(struct source *source, const struct consumed_topic *row)
+{
+    struct broker *b = source->mirror->broker;
+    struct source_group *group = map_get(&source->groups, row->group);
+    const struct source_topic *topic = map_get(&source->topics, row->topic);
+    if (!group || !topic || !topic->is_listed) return 0;
+    if (topic->trouble.text || !topics_find(b->topics, row->topic)) {
+        group->gathered.is_unsure = true;
+        return 0;
+    }
+    struct translation t = {source, row, &group->gathered, local_group_is_online(b, row->group)};
+    for (int32_t i = 0; i < topic->queues; i++) translate_queue(&t, topic->streams[i]);
+    return topic->queues;
+}
+
+static void publish_facts(struct source *source)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&source->groups, &at));) {
+        struct source_group *group = entry->value;
+        group->is_idle = group->has_facts && group->consumers == 0 &&
+                         group->facts.digest == group->gathered.digest;
+        group->facts = group->gathered;
+        group->gathered = (struct group_facts){0};
+        group->has_facts = true;
+    }
+}
+
+bool translate_some(struct source *source, size_t *at)
+{
+    const struct map_entry *entry;
+    for (int32_t budget = QUEUES_PER_TURN; budget > 0;) {
+        if (!(entry = map_next(&source->consumed.rows, at))) {
+            publish_facts(source);
+            return true;
+        }
+        budget -= 1 + translate_row(source, entry->value);
+    }
+    return false;
+}
