@@ -41,6 +41,7 @@ nav:
   - Limits: limits.md
   - Metrics and health: metrics.md
   - Different subscriptions in one group: subscriptions.md
+  - Managing mirrors, rules and webhooks: bridges.md
   - Patterns and templates: rule-patterns.md
   - HTTP targets of rules: rule-http-targets.md
   - Static topics: static-topics.md
