@@ -65,6 +65,7 @@ room(codec
     stored/properties.c
     stored/queue_entry.c
     stored/record.c
+    stored/reserved_properties.c
     stored/timer.c
   TESTS
     delay_levels_test.c

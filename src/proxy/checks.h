@@ -5,6 +5,7 @@
 #ifndef SKYLARK_PROXY_CHECKS_H
 #define SKYLARK_PROXY_CHECKS_H
 
+#include "codec/stored/reserved_properties.h"
 #include "proxy/state.h"
 
 /* A part that is not there counts as one that is empty. */
@@ -32,8 +33,6 @@ err_t group_check(struct slice group) MUST_CHECK;
 /* White space alone, or nothing, as Java counts it. */
 bool is_blank(struct slice s);
 bool has_control_character(struct slice s);
-/* Of a property that belongs to the system. Facts: docs/protocol/grpc.md 10.3 */
-bool property_is_reserved(struct slice name);
 
 /* False: not a time, or not one that fits. ms of nothing is 0. */
 bool timestamp_ms(const struct v2_timestamp *t, int64_t *ms) MUST_CHECK;

@@ -292,3 +292,14 @@ bool batch_next(struct slice *rest, struct message *out, bool *broken)
     *broken = false;
     return true;
 }
+
+void batch_put(struct buf *out, int32_t flag, struct slice body, struct slice properties)
+{
+    enum { FIXED_BYTES = 22 };
+    buf_put_be32(out, (uint32_t)(FIXED_BYTES + body.n + properties.n));
+    buf_put_be64(out, 0);
+    buf_put_be32(out, (uint32_t)flag);
+    buf_put_counted(out, body);
+    buf_put_be16(out, (uint16_t)properties.n);
+    buf_put_slice(out, properties);
+}

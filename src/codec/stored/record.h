@@ -8,6 +8,7 @@
 #ifndef SKYLARK_CODEC_RECORD_H
 #define SKYLARK_CODEC_RECORD_H
 
+#include "base/buf.h"
 #include "codec/message.h"
 
 #define RECORD_MAGIC_V1    0xDAA320A7u
@@ -83,5 +84,7 @@ static inline int64_t record_store_ms(const uint8_t *p)
  * Takes the first message off *rest: its flag, body and properties; the other fields of *out stay as they are.
  * False when *rest is empty or broken; broken tells which. */
 bool batch_next(struct slice *rest, struct message *out, bool *broken);
+/* Appends one message to the body of a batch. The properties have at most 65,535 bytes. */
+void batch_put(struct buf *out, int32_t flag, struct slice body, struct slice properties);
 
 #endif

@@ -11,10 +11,11 @@
 #include "codec/message.h"
 #include "codec/handle/message_id.h"
 #include "codec/stored/properties.h"
+#include "codec/stored/record.h"
 #include "codec/remoting/requests.h"
 #include "meta/names.h"
 
-enum { SEND_MS = 2000, BATCH_HEAD_BYTES = 20, DEFAULT_QUEUES = 4, RUNS_MAX = 1024 };
+enum { SEND_MS = 2000, DEFAULT_QUEUES = 4, RUNS_MAX = 1024 };
 /* A send to a replicated group is repeated this long, within the SDKs' default timeout of 3 s. */
 enum { FAILOVER_WAIT_MS = 2700 };
 
@@ -263,15 +264,7 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
 static void write_batch(const struct sending *s, struct buf *out)
 {
     for (size_t i = s->begin; i < s->end; i++) {
-        struct slice body = s->asked->messages.items[i].body, properties = s->properties[i];
-        buf_put_be32(out, (uint32_t)(BATCH_HEAD_BYTES + body.n + 2 + properties.n));
-        buf_put_be32(out, 0);
-        buf_put_be32(out, 0);
-        buf_put_be32(out, 0);
-        buf_put_be32(out, (uint32_t)body.n);
-        buf_put_slice(out, body);
-        buf_put_be16(out, (uint16_t)properties.n);
-        buf_put_slice(out, properties);
+        batch_put(out, 0, s->asked->messages.items[i].body, s->properties[i]);
     }
 }
 
