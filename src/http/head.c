@@ -57,10 +57,22 @@ static bool next_field(struct slice *rest, struct slice *name, struct slice *val
     return true;
 }
 
+/* The server has checked each line of a request's fields. */
+bool http_next_field(struct slice *rest, struct slice *out_name, struct slice *out_value)
+{
+    const uint8_t *end = rest->n ? memchr(rest->p, '\r', rest->n) : NULL;
+    const uint8_t *mark = end ? memchr(rest->p, ':', (size_t)(end - rest->p)) : NULL;
+    if (!mark) return false;
+    *out_name = slice_of(rest->p, (size_t)(mark - rest->p));
+    *out_value = slice_trim(slice_of(mark + 1, (size_t)(end - mark - 1)));
+    *rest = slice_skip(*rest, (size_t)(end - rest->p) + 2);
+    return true;
+}
+
 struct slice http_field(const struct http_request *request, const char *name)
 {
     struct slice rest = request->fields, found, value;
-    while (next_field(&rest, &found, &value))
+    while (http_next_field(&rest, &found, &value))
         if (same_word(found, name)) return value;
     return (struct slice){NULL, 0};
 }

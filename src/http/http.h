@@ -52,6 +52,12 @@ void http_close(struct http_server *s);
 
 /* Returns the value of the first field with this name, in any case; p is NULL if there is none. */
 struct slice http_field(const struct http_request *request, const char *name);
+/* Takes the next field off the front of a copy of a request's `fields`; false at the end. */
+bool http_next_field(struct slice *rest, struct slice *out_name, struct slice *out_value);
+
+/* Has `gone` run if the client closes the connection, or its own half of it, before the call is
+ * answered. The call must still be answered, but not from within `gone`. Its body has been read. */
+void http_watch_client(struct http_call *call, void (*gone)(void *ctx), void *ctx);
 
 /* `status` is 0 if the body is whole; it is then valid during the call. Otherwise the call must be
  * answered with that status (400, 408, 413 or 503), and `why` is the reason. */

@@ -21,6 +21,7 @@ static void end_body(struct http_conn *c)
 static void conn_end(struct http_conn *c)
 {
     if (c->call) c->call->conn = NULL;   /* its handler still has it */
+    if (c->call && c->call->gone) c->call->gone(c->call->gone_ctx);
     if (c->request_body.done) request_body_end(c, 400, "the connection ended within the body");
     timer_stop(&c->server->loop->tasks, &c->deadline);
     end_body(c);
@@ -194,6 +195,13 @@ static void await_head(struct http_conn *c)
     }
 }
 
+/* Only a connection that is being read shows that its client has gone. */
+static void hold_input(struct http_conn *c)
+{
+    bool is_watched = c->call && c->call->gone && !c->in.n;
+    conn_hold(c->conn, (is_answering(c) && !is_watched) || c->claim.paused);
+}
+
 /* Answers that are given at once do not lead to look in look. */
 static void look(struct http_conn *c)
 {
@@ -210,7 +218,7 @@ static void look(struct http_conn *c)
     if (!c->in.n) buf_done(&c->in);
     if (c->request_body.done) request_body_await_more(c);
     else if (c->in.n) await_head(c);
-    conn_hold(c->conn, is_answering(c) || c->claim.paused);
+    hold_input(c);
 }
 
 static void on_deadline(void *ctx)
@@ -355,6 +363,14 @@ static void on_accepted(void *ctx, struct stream *stream, const struct addr *rem
 }
 
 /* --- answers --- */
+
+void http_watch_client(struct http_call *call, void (*gone)(void *ctx), void *ctx)
+{
+    call->gone = gone;
+    call->gone_ctx = ctx;
+    if (!call->conn) gone(ctx);
+    else if (!call->conn->looking) hold_input(call->conn);
+}
 
 void http_add_header(struct http_call *call, const char *name, struct slice value)
 {

@@ -60,6 +60,8 @@ struct http_call {
     struct http_head head;
     struct http_request request;
     struct buf reply_fields;
+    void (*gone)(void *ctx); /* See http_watch_client(); may be NULL. */
+    void *gone_ctx;
 };
 
 /* request_body.c: takes the body's bytes from the start of `input`, and returns their number. It
