@@ -213,6 +213,7 @@ static err_t admit_client(struct guard *guard, const struct rule *rule, const st
 {
     const struct frame *frame = request->frame;
     if (rule->access == ACCESS_OPEN_AT_NAMESRV && guard->server == CONFIG_NAMESRV) return NULL;
+    if (rule->access == ACCESS_TOKEN && guard->server == CONFIG_BROKER) return NULL;
     if (!guard->accounts) return lack_accounts(guard);
     struct login login = {.origin = origin,
                           .name = request->claimed_user,

@@ -22,6 +22,8 @@ room(broker
     bridges/requests.c
     bridges/rights.c
     bridges/table.c
+    inbound/hook.c
+    inbound/inbound.c
     classes/class_file.c
     classes/class_offsets.c
     classes/handover.c

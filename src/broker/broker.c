@@ -76,6 +76,8 @@ static void on_admitted(void *ctx, struct call *call)
     else if (!b->mappings.topics.count || !static_take(b, call)) broker_dispatch(b, call);
 }
 
+void broker_serve_admitted(void *broker, struct call *call) { on_admitted(broker, call); }
+
 static void on_call(void *ctx, struct call *call)
 {
     struct broker *b = ctx;

@@ -68,6 +68,8 @@ struct broker {
 /* --- broker.c --- */
 /* A request, as if it had just come in. */
 void broker_dispatch(void *broker, struct call *call);
+/* The same after all that follows the guard: a slave's refusals and static topics. */
+void broker_serve_admitted(void *broker, struct call *call);
 /* Whether the half message, or the one that this is a copy of, is neither committed nor rolled back. */
 bool broker_has_open_half(const struct broker *b, const struct message *half);
 /* Returns whether the half queue has been read, so that broker_has_open_half() can be trusted. */

@@ -45,6 +45,7 @@ enum row_id {
 #define ALL_TOPICS(want) NEEDS(want), .whole = RESOURCE_TOPIC
 #define ALL_GROUPS(want) NEEDS(want), .whole = RESOURCE_GROUP
 #define READER(name) .rule.access = ACCESS_NEEDS, .reader = needs_of_##name
+#define TOKEN .rule.access = ACCESS_TOKEN, .reader = needs_of_nothing
 #define OPEN_AT_NAMESRV(name) .rule.access = ACCESS_OPEN_AT_NAMESRV, .reader = needs_of_##name
 #define SUPER .rule.access = ACCESS_SUPER, .reader = needs_of_nothing
 #define SUPER_OR_SELF .rule.access = ACCESS_SUPER_OR_SELF, .reader = needs_of_nothing

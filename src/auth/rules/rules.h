@@ -15,6 +15,7 @@ enum rule_access {
     ACCESS_NEEDS,           /* A known user who has all that rule_visit_needs() reports. */
     ACCESS_USER,            /* Any known user. */
     ACCESS_OPEN_AT_NAMESRV, /* A name server asks for no signature; elsewhere as ACCESS_NEEDS. */
+    ACCESS_TOKEN,           /* A broker asks for no signature: the handler checks a token. */
 };
 
 struct rule {
