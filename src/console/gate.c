@@ -3,6 +3,7 @@
 #include "auth/login_limit.h"
 #include "base/log.h"
 #include "codec/remoting/requests.h"
+#include "console/recent_logins.h"
 #include "net/loop.h"
 #include "os/random.h"
 
@@ -32,6 +33,7 @@ struct gate {
     struct list awaiting_probe;
 
     struct login_limit *per_address, *in_all;
+    struct recent_logins recent;
     struct list awaiting_check;
     size_t guess_count; /* Being checked. */
     size_t waiting_count;
@@ -96,6 +98,8 @@ static void on_checked(void *ctx, const struct user_check_result *result)
     bool has_failed = result->verdict == USER_WRONG;
     if (!attempt->is_proven) gate->guess_count--;
     if (!attempt->is_proven && has_failed) count_failure(gate, attempt);
+    if (attempt->is_frequent && !attempt->is_proven && result->verdict == USER_VALID)
+        recent_logins_add(&gate->recent, &attempt->credentials);
     attempt->result = *result;
     attempt->done(attempt);
     start_guess_checks(gate);
@@ -112,17 +116,20 @@ static void check_user(struct gate *gate, struct gate_attempt *attempt)
     user_check_start(gate->surveyor, &options);
 }
 
-/* The limit is applied when a check starts, so parallel guesses pass it only by a few. */
+/* The limit is applied when a check starts, so parallel guesses pass it only by a few. Recent
+ * logins are looked at only then, so they allow no further guess. */
 static void start_guess_checks(struct gate *gate)
 {
     if (gate->is_starting_checks) return;
     gate->is_starting_checks = true;
     while (!list_empty(&gate->awaiting_check) && gate->guess_count < GATE_GUESSES_AT_ONCE) {
         struct gate_attempt *attempt = dequeue(gate, &gate->awaiting_check);
-        if (may_guess(gate, attempt))
-            check_user(gate, attempt);
-        else
+        if (!may_guess(gate, attempt))
             finish(attempt, USER_THROTTLED, "");
+        else if (attempt->is_frequent && recent_logins_use(&gate->recent, &attempt->credentials))
+            finish(attempt, USER_VALID, "");
+        else
+            check_user(gate, attempt);
     }
     gate->is_starting_checks = false;
 }
@@ -216,6 +223,13 @@ static bool needs_probe(const struct gate *gate, const struct gate_attempt *atte
     return gate->state == LOCK_UNKNOWN || tasks_mono_ms(gate->tasks) >= gate->fresh_until_ms;
 }
 
+/* Frequent visitors would all wait for each probe, so theirs ends before it is needed. */
+static void probe_ahead(struct gate *gate)
+{
+    if (gate->cluster->is_own_broker_locked || gate->is_probing) return;
+    if (tasks_mono_ms(gate->tasks) >= gate->fresh_until_ms - OPEN_FRESH_MS / 2) start_probe(gate);
+}
+
 void gate_admit(struct gate *gate, struct gate_attempt *attempt)
 {
     attempt->gate = gate;
@@ -225,6 +239,7 @@ void gate_admit(struct gate *gate, struct gate_attempt *attempt)
         enqueue(gate, &gate->awaiting_probe, attempt);
         if (!gate->is_probing) start_probe(gate);
     } else {
+        if (attempt->is_frequent && !attempt->is_proven) probe_ahead(gate);
         decide(gate, attempt);
     }
 }
@@ -251,6 +266,7 @@ struct gate *gate_new(struct loop *loop, const struct console_cluster *cluster, 
                           .probed_locked = MAP_EMPTY,
                           .per_address = login_limit_new(GATE_FAILURES_PER_ADDRESS),
                           .in_all = login_limit_new(GATE_FAILURES_IN_ALL)};
+    recent_logins_init(&gate->recent, gate->tasks, gate->surveyor, &gate->locked_brokers);
     list_init(&gate->awaiting_probe);
     list_init(&gate->awaiting_check);
     if (cluster->has_client_certificate) invent_user(&gate->nobody);
@@ -265,6 +281,7 @@ void gate_free(struct gate *gate)
 {
     gate->is_closing = true;
     surveyor_free(gate->surveyor);
+    recent_logins_done(&gate->recent);
     map_done(&gate->locked_brokers);
     login_limit_free(gate->per_address);
     login_limit_free(gate->in_all);

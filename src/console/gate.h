@@ -25,6 +25,9 @@ struct gate_attempt {
     struct addr source;
     bool is_proven; /* The credentials are those of a session, so this is no guess. */
     bool wants_facts;
+    /* The visitor publishes or consumes. Outside of a session, a check of the same credentials
+     * that is still recent then counts (recent_logins.h). */
+    bool is_frequent;
     void (*done)(struct gate_attempt *attempt);
 
     struct gate *gate;

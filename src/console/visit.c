@@ -248,6 +248,7 @@ static void call_api(void *ctx, int status, const char *why, struct slice body)
     struct api_request request = {.method = visit->request->method,
                                   .path = visit->request->path,
                                   .query = visit->request->query,
+                                  .fields = visit->request->fields,
                                   .content_type = http_field(visit->request, "Content-Type"),
                                   .body = body,
                                   .credentials = &visit->attempt.credentials};
@@ -286,11 +287,15 @@ void visit_start(struct visit_context *context, struct http_call *call,
 {
     struct visit *visit = must_alloc(sizeof *visit);
     *visit = (struct visit){.context = context, .call = call, .request = request};
+    enum api_access access = api_access_of(request->method, request->path);
     if (slice_eq(request->path, SLICE(API_PREFIX "/session"))) {
         serve_session(visit);
     } else if (slice_eq(request->path, SLICE(API_PREFIX "/openapi.json"))) {
         call_api(visit, 0, NULL, SLICE(""));
+    } else if (access == API_ACCESS_TOKEN) {
+        http_read_body(call, VISIT_WEBHOOK_MAX_BYTES, call_api, visit);
     } else {
+        visit->attempt.is_frequent = access == API_ACCESS_MESSAGING;
         find_credentials(visit);
         ask_gate(visit, read_body_if_admitted);
     }

@@ -10,6 +10,7 @@
 enum {
     VISIT_MESSAGE_MAX_BYTES = 16 << 20, /* The highest maxMessageSize. */
     VISIT_JSON_MAX_BYTES = 1 << 20,
+    VISIT_WEBHOOK_MAX_BYTES = 1 << 20, /* It is read before its token is checked. */
     VISIT_LOGIN_MAX_BYTES = 16 << 10,
     /* While no broker can check a session's password, the session works for this long. */
     VISIT_UNCHECKED_GRACE_MS = 5 * 60 * 1000,

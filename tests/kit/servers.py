@@ -88,7 +88,7 @@ def send(caller, topic, body, broker="b"):
     return header["extFields"]["msgId"]
 
 
-def grpc_send(url, topic, body, *curl_options):
+def grpc_send(url, topic, body, *curl_options, message_group=None):
     """Calls SendMessage with curl. Returns whether the status is OK."""
 
     def field(number, value):
@@ -96,6 +96,9 @@ def grpc_send(url, topic, body, *curl_options):
         return bytes([number << 3 | 2, len(value)]) + value
 
     properties = field(3, b"0123456789") + b"\x30\x01"  # message_id, message_type NORMAL
+    if message_group:
+        properties += b"\x30\x02"  # message_type FIFO
+        properties += b"\x8a\x01" + bytes([len(message_group)]) + message_group.encode()
     message = field(1, field(2, topic.encode())) + field(3, properties) + field(4, body)
     request = field(1, message)
     command = ["curl", "-sk", "--noproxy", "*", "--http2-prior-knowledge", *curl_options]

@@ -4,6 +4,7 @@
 #include "console/api/openapi.h"
 #include "console/api/operations.h"
 #include "console/api/reply.h"
+#include "console/messaging/messaging.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -13,6 +14,7 @@ struct api {
     struct list calls;
     size_t call_count;
     struct api_operations operations;
+    struct messaging *messaging;
 };
 
 /* A request whose command is running. */
@@ -43,6 +45,7 @@ struct api *api_new(const struct api_options *o)
     api->options = *o;
     list_init(&api->calls);
     api_operations_init(&api->operations, o->loop);
+    api->messaging = messaging_new(&api->options);
     return api;
 }
 
@@ -53,6 +56,7 @@ void api_free(struct api *api)
         free_call(LIST_OWNER(node, struct api_call, node));
     }
     api_operations_done(&api->operations);
+    messaging_free(api->messaging);
     free(api);
 }
 
@@ -154,6 +158,13 @@ static void send_openapi(const struct api *api, struct http_call *call)
     api_document_send(&document, call, 200);
 }
 
+enum api_access api_access_of(struct slice method, struct slice path)
+{
+    const struct api_route *route = api_find_messaging_route(method, path);
+    if (!route) return API_ACCESS_USER;
+    return route->kind == API_WEBHOOK ? API_ACCESS_TOKEN : API_ACCESS_MESSAGING;
+}
+
 void api_serve(struct api *api, struct http_call *call, const struct api_request *request)
 {
     struct api_input input;
@@ -162,6 +173,9 @@ void api_serve(struct api *api, struct http_call *call, const struct api_request
         refuse(call, &input, e);
     } else if (input.route->kind == API_OPENAPI) {
         send_openapi(api, call);
+    } else if (api_route_is_messaging(input.route)) {
+        messaging_serve(api->messaging, call, &input, request);
+        return;
     } else if (!input.route->command) {
         api_operations_serve(&api->operations, call, &input, request->credentials->access_key);
     } else if (api->call_count >= API_CALLS_MAX) {

@@ -1,4 +1,5 @@
-/* api.h: the HTTP API below /api/v1. Each call runs one `skylark admin` command.
+/* api.h: the HTTP API below /api/v1. Each call runs one `skylark admin` command, but for those that
+ * publish and consume (console/messaging).
  *
  * The caller has checked Host and Origin, and knows the visitor's credentials. Commands are signed
  * with them, so the brokers decide on rights. Thread: loop.
@@ -28,8 +29,9 @@ struct api_options {
 /* Borrowed during api_serve() only. */
 struct api_request {
     struct slice method;
-    struct slice path;  /* As sent, with API_PREFIX. */
-    struct slice query; /* As sent, without the question mark. */
+    struct slice path;   /* As sent, with API_PREFIX. */
+    struct slice query;  /* As sent, without the question mark. */
+    struct slice fields; /* All headers, for http_next_field(). */
     struct slice content_type;
     struct slice body;
     const struct admin_credentials *credentials; /* An empty access key: requests are unsigned. */
@@ -38,6 +40,15 @@ struct api_request {
 struct api *api_new(const struct api_options *o);
 /* Stops all commands without answering their calls; http_close() follows. NULL is fine. */
 void api_free(struct api *api);
+
+/* Who may call a route, which its method and path tell before the body is read. */
+enum api_access {
+    API_ACCESS_USER,
+    API_ACCESS_MESSAGING, /* A user, whose every request the broker checks; calls are frequent. */
+    API_ACCESS_TOKEN,     /* Anybody: the broker checks a webhook's token. */
+};
+
+enum api_access api_access_of(struct slice method, struct slice path);
 
 /* Answers the call, now or later. */
 void api_serve(struct api *api, struct http_call *call, const struct api_request *request);

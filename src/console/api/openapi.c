@@ -6,7 +6,7 @@
 #define ERROR_SHAPE "code! message! hint"
 
 static const char description[] =
-    "Each call runs the `skylark admin` command that its response shows in `command`, signed as "
+    "A call does what the `skylark admin` command in its response's `command` does, signed as "
     "the calling user. Unknown values are null. Brokers that failed while others answered are "
     "listed in `failures`. Later versions add members, so ignore those that you do not know.";
 
@@ -95,7 +95,7 @@ static void put_request_body(const struct api_route *route, struct json_out *w)
         api_schema_of_body(route, w);
         json_put_object_end(w);
     } else {
-        put_bytes_media(1, w);
+        put_bytes_media(is_required, w);
     }
     json_put_object_end(w);
     json_put_object_end(w);
@@ -189,7 +189,7 @@ static void put_responses(const struct api_route *route, struct json_out *w)
     put_success(route, w);
     for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
         char reference[64];
-        if (errors[i].needs_command && !route->command) continue;
+        if (errors[i].needs_command && !route->command && !api_route_is_messaging(route)) continue;
         snprintf(reference, sizeof reference, "#/components/responses/%s", errors[i].name);
         api_put_object(w, errors[i].status);
         api_put_text(w, "$ref", slice_text(reference));
@@ -215,7 +215,7 @@ static void put_operation(const struct api_route *route, struct json_out *w)
     json_put_text(w, slice_of(route->path + 1, strcspn(route->path + 1, "/.")));
     json_put_array_end(w);
     if (route->command) api_put_text(w, "x-skylark-command", slice_text(route->command));
-    if (route->kind == API_SESSION || route->kind == API_OPENAPI)
+    if (route->kind == API_SESSION || route->kind == API_OPENAPI || route->kind == API_WEBHOOK)
         api_put_members(w, "\"security\":[]");
     put_parameters(route, w);
     put_request_body(route, w);

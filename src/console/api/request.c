@@ -43,6 +43,22 @@ static void allow_method(struct api_input *in, const char *method)
              strcmp(method, "GET") == 0 ? ", HEAD" : "");
 }
 
+static struct slice skip_prefix(struct slice path)
+{
+    bool is_below = slice_starts(path, SLICE(API_PREFIX "/"));
+    return is_below ? slice_skip(path, strlen(API_PREFIX)) : SLICE("");
+}
+
+const struct api_route *api_find_messaging_route(struct slice method, struct slice path)
+{
+    for (const struct api_route *route = api_messaging_routes; route->path; route++) {
+        if (slice_eq(method, slice_text(route->method)) &&
+            matches_path(route->path, skip_prefix(path)))
+            return route;
+    }
+    return NULL;
+}
+
 static err_t find_route(struct api_input *in, struct slice method, struct slice path)
 {
     const struct api_route *route;
@@ -163,13 +179,21 @@ static err_t read_query_pair(struct api_input *in, struct slice pair)
     return err_new(ERR_USAGE, "unknown query parameter \"%.*s\"", SLICE_ARG(clipped(name)));
 }
 
+/* The sender of a webhook may add parameters of its own. */
 static err_t read_query(struct api_input *in, struct slice query)
 {
+    struct buf others = BUF_EMPTY;
     struct slice pair;
     err_t e = NULL;
     while (!e && slice_split(&query, '&', &pair)) {
-        if (pair.n) e = read_query_pair(in, pair);
+        if (!pair.n) continue;
+        if (in->route->kind == API_WEBHOOK && !slice_starts(pair, SLICE("token=")))
+            buf_printf(&others, "%s%.*s", others.n ? "&" : "", SLICE_ARG(pair));
+        else
+            e = read_query_pair(in, pair);
     }
+    in->other_query = arena_copy(&in->arena, buf_slice(&others));
+    buf_done(&others);
     return e;
 }
 
@@ -260,11 +284,9 @@ static err_t read_body(struct api_input *in, const struct api_request *request)
     size_t limit = bytes ? API_BODY_MAX_BYTES : API_JSON_MAX_BYTES;
     if (request->body.n > limit)
         return refuse(in, 413, err_new(ERR_USAGE, "the body has more than %zu bytes", limit));
-    if (!request->body.n) return NULL;
-    if (bytes) {
-        append(in, bytes, request->body);
-        return NULL;
-    }
+    if (bytes && (request->body.n || bytes->may_be_empty))
+        append(in, bytes, request->body.n ? request->body : SLICE(""));
+    if (bytes || !request->body.n) return NULL;
     if (!is_json_type(request->content_type))
         return refuse(in, 415, err_new(ERR_USAGE, "Content-Type must be application/json"));
     return read_json(in, request->body);
@@ -336,9 +358,9 @@ err_t api_input_read(const struct api_request *request, struct api_input *out)
 {
     /* The limits of the head and the body bound the arena. */
     *out = (struct api_input){.arena = {.limit = SIZE_MAX}, .status = 400};
-    bool is_below = slice_starts(request->path, SLICE(API_PREFIX "/"));
-    struct slice path = is_below ? slice_skip(request->path, strlen(API_PREFIX)) : SLICE("");
-    err_t e = find_route(out, request->method, path);
+    struct slice path = skip_prefix(request->path);
+    out->route = api_find_messaging_route(request->method, request->path);
+    err_t e = out->route ? NULL : find_route(out, request->method, path);
     if (!e) e = read_path(out, path);
     if (!e) e = read_query(out, request->query);
     if (!e) e = read_body(out, request);

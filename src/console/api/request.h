@@ -27,9 +27,13 @@ struct api_input {
     const struct api_route *route;
     BEAN_LIST(struct api_argument) arguments;
     struct api_selection selection;
-    int status;     /* Of the refusal, after an error. */
-    char allow[48]; /* With status 405: the methods of the path. */
+    struct slice other_query; /* Of a webhook: the pairs that are no parameter, as sent. */
+    int status;               /* Of the refusal, after an error. */
+    char allow[48];           /* With status 405: the methods of the path. */
 };
+
+/* Returns the row of api_messaging_routes for this request, or NULL. */
+const struct api_route *api_find_messaging_route(struct slice method, struct slice path);
 
 /* Fills `out` also on failure; api_input_done() follows in both cases. Errors: USAGE. */
 err_t api_input_read(const struct api_request *request, struct api_input *out) MUST_CHECK;

@@ -19,7 +19,7 @@ const struct api_route *api_route_at(size_t i)
 {
     static const struct api_route *const tables[] = {
         api_topic_routes,  api_group_routes,  api_message_routes, api_cluster_routes,
-        api_access_routes, api_bridge_routes, api_own_routes,
+        api_access_routes, api_bridge_routes, api_own_routes,     api_messaging_routes,
     };
     for (size_t t = 0; t < sizeof tables / sizeof *tables; t++) {
         for (const struct api_route *route = tables[t]; route->path; route++) {
@@ -82,6 +82,11 @@ const struct param *api_param_option(const struct api_route *route, const struct
             return p;
     }
     return NULL;
+}
+
+bool api_route_is_messaging(const struct api_route *route)
+{
+    return route->kind >= API_PUBLISH && route->kind <= API_CHANGE_INVISIBLE;
 }
 
 int api_route_status(const struct api_route *route)

@@ -51,6 +51,12 @@ enum api_kind {
     API_OPERATION_DELETE,
     API_OPENAPI,
     API_SESSION, /* Answered before api_serve(); the row only documents it. */
+    /* console/messaging serves these. The `command` of API_PUBLISH is shown, but not run. */
+    API_PUBLISH,
+    API_WEBHOOK,
+    API_RECEIVE,
+    API_ACKNOWLEDGE,
+    API_CHANGE_INVISIBLE,
 };
 
 /* A command that reads, and runs first with the values that it has params for. It supplies the 404
@@ -85,6 +91,7 @@ enum api_place api_param_place(const struct api_route *route, const struct api_p
 bool api_route_has(const struct api_route *route, enum api_place place);
 /* Returns the command's param that receives the value; NULL if there is none. */
 const struct param *api_param_option(const struct api_route *route, const struct api_param *param);
+bool api_route_is_messaging(const struct api_route *route);
 int api_route_status(const struct api_route *route);
 
 /* The parameters of every route with a `list`, in this order. */
@@ -97,8 +104,13 @@ extern const struct api_route api_topic_routes[], api_group_routes[], api_messag
     api_cluster_routes[], api_access_routes[], api_own_routes[];
 extern const struct api_route api_bridge_routes[];
 
+extern const struct api_route api_messaging_routes[];
+
 #define API_PARAMS(...) ((const struct api_param[]){__VA_ARGS__, {NULL}})
-#define API_NAME_RULE .pattern = "^[%|a-zA-Z0-9_-]+$", .max = 255
+#define API_NAME_PATTERN "^[%|a-zA-Z0-9_-]+$"
+#define API_PROPERTY_PATTERN "^[^=]+="
+#define API_TOKEN_PATTERN "^[A-Za-z0-9_-]+$"
+#define API_NAME_RULE .pattern = API_NAME_PATTERN, .max = 255
 #define API_TIME_RULE                                                                              \
     .pattern = "^(now|beginning|end|[0-9]{1,15}|-[0-9]{1,6}[smhd]|"                                \
                "2[0-9]{3}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]{3})?Z?)$"

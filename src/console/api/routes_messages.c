@@ -1,18 +1,6 @@
 /* The routes of messages: stored, dead-lettered, delayed and half. */
 #include "console/api/route.h"
 
-#include "base/utf8.h"
-
-enum { SHOWN_BODY_MAX_BYTES = 1024 };
-
-static const char *conceal_body(const struct admin_value *values, size_t count, struct slice body)
-{
-    (void)values;
-    (void)count;
-    bool is_shown = body.n <= SHOWN_BODY_MAX_BYTES && !memchr(body.p, 0, body.n);
-    return is_shown && utf8_is_valid(body) ? NULL : "--body-file FILE";
-}
-
 #define ID                                                                                         \
     {                                                                                              \
         "id", .max = 255, .help = "The message's msgId or offsetId."                               \
@@ -34,21 +22,6 @@ const struct api_route api_message_routes[] = {
         "messages:[msgId offsetId brokerName queueId:int! queueOffset:int! storeTimestamp:time "
         "bornTimestamp:time tags keys bodySize:int preview]! cursor olderCursor scanned:int "
         "more:bool",
-    },
-    {
-        "POST",
-        "/topics/{topic}/messages",
-        "sendMessage",
-        "message send",
-        API_PARAMS(API_TOPIC,
-                   {"body", API_BYTES, .is_required = true, .conceal = conceal_body,
-                    .help = "The message's body: any bytes, with any Content-Type."},
-                   {"tag", .option = "tags"}, {"keys", .option = "key"}, {"messageGroup"},
-                   {"delayMs", API_RANGE(1, 31622400000)},
-                   {"property", API_TEXT, .pattern = "^[^=]+=", .max = 8192, .max_items = 128},
-                   {"brokerName", .option = "broker", .max = 255},
-                   {"queue", API_QUEUE_RULE, .option = "qid"}),
-        SENT,
     },
     {
         "GET",

@@ -3,6 +3,7 @@
 #include "base/utf8.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <inttypes.h>
 #include <regex.h>
 #include <stdlib.h>
@@ -34,9 +35,28 @@ static err_t check_choice(const struct api_param *param, const char *choices, st
     return err_new(ERR_USAGE, "%s must be one of %s", param->name, choices);
 }
 
+static bool has_only(struct slice value, const char *signs)
+{
+    for (size_t i = 0; i < value.n; i++) {
+        uint8_t c = value.p[i];
+        if (c >= 0x80 || !(isalnum(c) || strchr(signs, c))) return false;
+    }
+    return value.n;
+}
+
+/* Compiling a pattern costs more than publishing a message, so those of that route have code. */
+static bool is_known_match(const char *pattern, struct slice value)
+{
+    if (!strcmp(pattern, API_NAME_PATTERN)) return has_only(value, "%|_-");
+    if (!strcmp(pattern, API_TOKEN_PATTERN)) return has_only(value, "_-");
+    return !strcmp(pattern, API_PROPERTY_PATTERN) && value.n && value.p[0] != '=' &&
+           memchr(value.p, '=', value.n);
+}
+
 static err_t check_pattern(const struct api_param *param, struct slice value)
 {
     regex_t regex;
+    if (is_known_match(param->pattern, value)) return NULL;
     int status = regcomp(&regex, param->pattern, REG_EXTENDED | REG_NOSUB);
     if (status) return err_new(ERR_OUT_OF_MEMORY, NULL);
     char *text = must_dup(value);

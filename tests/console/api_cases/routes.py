@@ -6,7 +6,7 @@ import re
 
 from kit import replica_group, suite
 
-from api_cases import examples, site
+from api_cases import examples, messaging, site
 from api_cases.client import Client, quote
 
 # Members that differ between two runs of a command, or that only the API adds.
@@ -81,6 +81,7 @@ def every_route_answers_as_documented(binary, directory):
     api.expect(404, "GET", path)
     api.expect(200, "POST", "/session", {"username": "anyone", "password": "anything"})
     api.expect(200, "DELETE", "/session")
+    messaging.call_each_route(cluster)
     untried = {operation["operationId"] for *_, operation in api.operations()} - api.succeeded
     assert untried == {"getOpenApi", "transferLeadership"}, untried
     cluster.stop()

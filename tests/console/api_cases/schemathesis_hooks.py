@@ -21,6 +21,8 @@ def protect_server(case):
     source = body.get("namesrv")
     if isinstance(source, str) and re.fullmatch(r"[^\x00-\x1f\x7f]{1,1024}", source):
         body["namesrv"] = OWN_NAMESRV
+    if type(body.get("waitMs")) is int and 0 < body["waitMs"] <= 30000:
+        body["waitMs"] = 1  # A valid wait would only cost time.
     if case.method.upper() != "GET" and (case.path_parameters or {}).get("username") == OWN_USER:
         case.path_parameters["username"] = "alice"
 

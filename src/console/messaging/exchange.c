@@ -1,0 +1,102 @@
+#include "console/messaging/exchange.h"
+
+#include "auth/signer.h"
+#include "console/api/reply.h"
+
+#include <assert.h>
+
+struct signer *exchange_signer_of(const struct admin_credentials *credentials)
+{
+    if (!credentials->access_key[0]) return NULL;
+    return signer_new_with_keys(slice_text(credentials->access_key),
+                                slice_text(credentials->secret_key));
+}
+
+static void count(struct exchange *exchange, int step)
+{
+    struct messaging *messaging = exchange->messaging;
+    enum api_kind kind = exchange->input.route->kind;
+    messaging->exchange_count += (size_t)step;
+    messaging->body_bytes += (size_t)step * exchange->body_bytes;
+    if (kind == API_RECEIVE) messaging->receive_count += (size_t)step;
+    if (kind == API_WEBHOOK) messaging->webhook_count += (size_t)step;
+}
+
+void exchange_init(struct exchange *exchange, const struct exchange_start *start,
+                   void (*stop)(struct exchange *exchange))
+{
+    *exchange = (struct exchange){.messaging = start->messaging,
+                                  .http = start->http,
+                                  .input = *start->input,
+                                  .signer = exchange_signer_of(start->request->credentials),
+                                  .body_bytes = start->request->body.n,
+                                  .stop = stop};
+    list_add(&start->messaging->exchanges, &exchange->node);
+    count(exchange, 1);
+}
+
+void exchange_done(struct exchange *exchange)
+{
+    assert(!exchange->http);
+    count(exchange, -1);
+    list_remove(&exchange->node);
+    signer_free(exchange->signer);
+    buf_done(&exchange->command);
+    api_input_done(&exchange->input);
+}
+
+int64_t exchange_number(const struct exchange *exchange, const char *name, int64_t unless)
+{
+    int64_t number;
+    return slice_to_i64(api_input_value(&exchange->input, name), &number) ? number : unless;
+}
+
+/* Brokers find a message by the time in its id. The counter's overflow goes into `loader`. */
+struct slice exchange_new_message_id(struct exchange *exchange)
+{
+    char text[MESSAGE_ID_TEXT];
+    struct unique_id *id = &exchange->messaging->next_id;
+    int64_t now_ms = tasks_wall_ms(exchange->messaging->tasks);
+    id->month_ms = (uint32_t)(now_ms - month_start_ms(now_ms));
+    if (!++id->counter) id->loader++;
+    return arena_copy(&exchange->input.arena, slice_of(text, unique_id_format(id, text)));
+}
+
+static void send_error(struct exchange *exchange, const struct api_error *error)
+{
+    api_send_error(exchange->http, error, buf_slice(&exchange->command));
+    exchange->http = NULL;
+}
+
+void exchange_fail(struct exchange *exchange, err_t e)
+{
+    struct admin_error classified = admin_classify_error(err_code(e), slice_text(err_text(e)));
+    struct api_error error = api_error_of(&classified);
+    send_error(exchange, &error);
+    err_free(e);
+}
+
+void exchange_refuse(struct exchange *exchange, int status, const char *code, err_t e)
+{
+    send_error(exchange, &(struct api_error){status, code, slice_text(err_text(e))});
+    err_free(e);
+}
+
+err_t exchange_error_of(const struct frame *reply)
+{
+    const char *shortfall = NULL;
+    if (reply->code == RESPONSE_NO_PERMISSION && slice_starts(reply->remark, SLICE("webhook: ")))
+        return err_new(ERR_NO_PERMISSION, "%.*s", SLICE_ARG(reply->remark));
+    switch (reply->code) {
+    case RESPONSE_SUCCESS: return NULL;
+    case RESPONSE_REQUEST_CODE_NOT_SUPPORTED:
+        return err_new(ERR_NOT_SUPPORTED, "%.*s", SLICE_ARG(reply->remark));
+    case RESPONSE_FLUSH_DISK_TIMEOUT: shortfall = "its disk did not confirm in time"; break;
+    case RESPONSE_FLUSH_SLAVE_TIMEOUT: shortfall = "its replicas did not confirm in time"; break;
+    case RESPONSE_SLAVE_NOT_AVAILABLE: shortfall = "too few replicas are in sync"; break;
+    default: return err_new(ERR_REFUSED, "%.*s (code %d)", SLICE_ARG(reply->remark), reply->code);
+    }
+    return err_new(reply->code == RESPONSE_SLAVE_NOT_AVAILABLE ? ERR_NOT_AVAILABLE : ERR_TIMEOUT,
+                   "the broker may have written it, but %s (response code %d)", shortfall,
+                   reply->code);
+}

@@ -1,0 +1,70 @@
+/* exchange.h: what all messaging calls share: the module's state, the limits, and error replies.
+ * Thread: loop. */
+#ifndef SKYLARK_CONSOLE_MESSAGING_EXCHANGE_H
+#define SKYLARK_CONSOLE_MESSAGING_EXCHANGE_H
+
+#include "codec/handle/message_id.h"
+#include "console/messaging/messaging.h"
+#include "console/messaging/route_cache.h"
+
+struct messaging {
+    const struct api_options *options;
+    struct tasks *tasks;
+    struct links links;
+    struct route_cache routes;
+    struct map watches; /* See watch.h. */
+    struct list exchanges;
+    size_t exchange_count, receive_count, webhook_count, body_bytes;
+    struct unique_id next_id;
+};
+
+/* One call, from its checked input until its state is freed. It is embedded in that state. */
+struct exchange {
+    struct list_node node;
+    struct messaging *messaging;
+    struct http_call *http; /* NULL: it has been answered. */
+    struct api_input input;
+    struct signer *signer; /* NULL: requests are unsigned. */
+    size_t body_bytes;
+    struct buf command; /* The shown line; empty if no command does the same. */
+    /* Ends a call that still waits, for a timer, after all connections have closed. NULL if it
+     * only ever waits for replies. */
+    void (*stop)(struct exchange *exchange);
+};
+
+/* What messaging_serve() was given. */
+struct exchange_start {
+    struct messaging *messaging;
+    struct http_call *http;
+    struct api_input *input;
+    const struct api_request *request;
+};
+
+/* Takes the input. */
+void exchange_init(struct exchange *exchange, const struct exchange_start *start,
+                   void (*stop)(struct exchange *exchange));
+/* The call has been answered. */
+void exchange_done(struct exchange *exchange);
+
+/* Returns a parameter that is an integer, or `unless` if it was not given. */
+int64_t exchange_number(const struct exchange *exchange, const char *name, int64_t unless);
+/* Returns a new message id, in the input's arena. */
+struct slice exchange_new_message_id(struct exchange *exchange);
+
+/* Answers with the status that the API gives to this error of a command. Takes `e`. */
+void exchange_fail(struct exchange *exchange, err_t e);
+/* Answers with this status and code. Takes `e`. */
+void exchange_refuse(struct exchange *exchange, int status, const char *code, err_t e);
+
+/* Returns NULL for SUCCESS, and else the refusal in the form that exchange_fail() classifies. */
+err_t exchange_error_of(const struct frame *reply) MUST_CHECK;
+/* Returns NULL for no credentials. */
+struct signer *exchange_signer_of(const struct admin_credentials *credentials);
+
+/* Each serves one route. */
+void publish_start(const struct exchange_start *start);
+void webhook_send_start(const struct exchange_start *start);
+void receive_start(const struct exchange_start *start);
+void settle_start(const struct exchange_start *start);
+
+#endif

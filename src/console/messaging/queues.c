@@ -1,0 +1,104 @@
+#include "console/messaging/queues.h"
+
+#include "codec/logical_route.h"
+
+#include <stdlib.h>
+
+struct topic_queues *topic_queues_ref(struct topic_queues *queues)
+{
+    queues->references++;
+    return queues;
+}
+
+void topic_queues_unref(struct topic_queues *queues)
+{
+    if (!queues || --queues->references) return;
+    arena_done(&queues->arena);
+    free(queues);
+}
+
+const struct topic_broker *topic_queues_find_broker(const struct topic_queues *queues,
+                                                    struct slice name)
+{
+    for (size_t i = 0; i < queues->brokers.count; i++) {
+        if (slice_eq(queues->brokers.items[i].name, name)) return &queues->brokers.items[i];
+    }
+    return NULL;
+}
+
+static bool add_queue(struct topic_queues *queues, struct write_queue queue)
+{
+    struct write_queue *place = arena_list_add(&queues->arena, (void **)&queues->writable.items,
+                                               &queues->writable.count, sizeof *place);
+    if (place) *place = queue;
+    return place;
+}
+
+static bool add_brokers(struct topic_queues *queues, const struct topic_route *route,
+                        bool is_static)
+{
+    struct topic_broker *brokers =
+        arena_take(&queues->arena, (route->queues.count + 1) * sizeof *brokers);
+    if (!brokers) return false;
+    queues->brokers.items = brokers;
+    queues->brokers.count = route->queues.count;
+    for (size_t i = 0; i < route->queues.count; i++) {
+        const struct route_queues *part = &route->queues.items[i];
+        brokers[i] = (struct topic_broker){
+            part->broker,
+            route_master_named(route->brokers.items, route->brokers.count, part->broker),
+            part->perm & PERM_READ && (part->read_queues > 0 || is_static)};
+        if (is_static || !(part->perm & PERM_WRITE) || !brokers[i].address.p) continue;
+        for (int32_t id = 0; id < part->write_queues; id++) {
+            if (!add_queue(queues, (struct write_queue){&brokers[i], part->broker, id}))
+                return false;
+        }
+    }
+    return true;
+}
+
+/* A logical queue keeps its place while its broker is away, so that no message group moves. */
+static bool add_logical_queues(struct topic_queues *queues, const struct topic_route *route,
+                               const struct logical_route *logical)
+{
+    static const struct topic_broker absent;
+    bool is_writable = false;
+    for (size_t i = 0; i < route->queues.count; i++) {
+        is_writable |= route->queues.items[i].perm & PERM_WRITE;
+    }
+    for (size_t id = 0; is_writable && id < logical->count; id++) {
+        const struct topic_broker *writer =
+            topic_queues_find_broker(queues, logical->queues[id].writer);
+        if (!add_queue(queues, (struct write_queue){writer ?: &absent, logical->name, (int32_t)id}))
+            return false;
+    }
+    return true;
+}
+
+static int compare_queues(const void *left, const void *right)
+{
+    const struct write_queue *a = left, *b = right;
+    return slice_compare(a->owner, b->owner) ?: (a->id > b->id) - (a->id < b->id);
+}
+
+err_t topic_queues_decode(struct slice body, struct topic_queues **out)
+{
+    struct topic_queues *queues = must_alloc(sizeof *queues);
+    struct topic_route route;
+    struct logical_route logical;
+    *queues = (struct topic_queues){.references = 1, .arena = ARENA_EMPTY};
+    err_t e = topic_route_decode(arena_copy(&queues->arena, body), &queues->arena, &route);
+    if (!e) e = logical_route_build(&route, &queues->arena, &logical);
+    if (!e && !(add_brokers(queues, &route, logical.count) &&
+                add_logical_queues(queues, &route, &logical)))
+        e = err_new(ERR_BODY, "the topic's route has too many queues");
+    if (e) {
+        topic_queues_unref(queues);
+        return e;
+    }
+    if (queues->writable.count)
+        qsort(queues->writable.items, queues->writable.count, sizeof(struct write_queue),
+              compare_queues);
+    *out = queues;
+    return NULL;
+}

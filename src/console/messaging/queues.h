@@ -1,0 +1,40 @@
+/* queues.h: a topic's route as publishers and consumers use it. No I/O. Thread: loop. */
+#ifndef SKYLARK_CONSOLE_MESSAGING_QUEUES_H
+#define SKYLARK_CONSOLE_MESSAGING_QUEUES_H
+
+#include "codec/body/body_route.h"
+
+/* A broker that has queues of the topic. */
+struct topic_broker {
+    struct slice name;
+    struct slice address; /* Of the master; p is NULL while there is none. */
+    bool is_readable;
+};
+
+struct write_queue {
+    const struct topic_broker *broker;
+    struct slice owner; /* The broker's name; for a static topic, that of its logical queues. */
+    int32_t id;
+};
+
+/* Shared by references. Only the turns ever change. */
+struct topic_queues {
+    size_t references;
+    struct arena arena;
+    BEAN_LIST(struct topic_broker) brokers;
+    /* By owner and id, as at the gRPC proxy, so both put a message group into the same queue. */
+    BEAN_LIST(struct write_queue) writable;
+    size_t send_turn, receive_turn; /* They count up, to spread calls over queues and brokers. */
+};
+
+/* Reads a name server's answer. Errors: BODY. */
+err_t topic_queues_decode(struct slice body, struct topic_queues **out) MUST_CHECK;
+struct topic_queues *topic_queues_ref(struct topic_queues *queues);
+/* NULL is fine. */
+void topic_queues_unref(struct topic_queues *queues);
+
+/* Returns NULL if the topic has no broker of this name. */
+const struct topic_broker *topic_queues_find_broker(const struct topic_queues *queues,
+                                                    struct slice name);
+
+#endif

@@ -1,0 +1,45 @@
+/* sender.h: takes one send to a queue of its topic, with further tries where they can help.
+ *
+ * A send that a broker did not take, or did not answer, goes to another broker if it may, and else
+ * waits a few seconds for a new master. Thread: loop.
+ */
+#ifndef SKYLARK_CONSOLE_MESSAGING_SENDER_H
+#define SKYLARK_CONSOLE_MESSAGING_SENDER_H
+
+#include "console/messaging/exchange.h"
+
+enum {
+    SEND_TIMEOUT_MS = 6000, /* Of one try. Brokers give up on their disk or replicas after 5 s. */
+    SEND_RETRY_MS = 3000,   /* After this time, only a second try still begins. */
+};
+
+/* Its owner embeds it, and sets the fields before `waiter` for each send. */
+struct sender {
+    struct exchange *exchange;
+    struct slice topic;
+    struct slice broker_name;   /* Empty: any broker. */
+    int32_t queue_id;           /* -1: any queue. */
+    struct slice message_group; /* Empty: none. */
+    /* Makes the request for a queue, and passes it to sender_transmit(). */
+    void (*transmit)(struct sender *sender, const struct write_queue *queue);
+    /* Runs once, and takes `e`. `stored` is NULL with an error. */
+    void (*done)(struct sender *sender, err_t e, const struct send_reply_header *stored);
+
+    struct route_waiter waiter;
+    struct link_request request;
+    struct timer pause;
+    struct topic_queues *queues;
+    struct write_queue queue; /* Of the last try. It is valid until `done` returns. */
+    struct slice failed_at;   /* The address of the last try that failed. */
+    err_t failure;
+    int64_t begun_ms;
+    int try_count;
+};
+
+/* `done` may run before this returns. */
+void sender_start(struct sender *sender);
+void sender_transmit(struct sender *sender, struct rpc_request message);
+/* Ends a send that is pausing between two tries. */
+void sender_stop(struct sender *sender);
+
+#endif
