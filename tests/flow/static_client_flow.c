@@ -222,15 +222,15 @@ static void on_polled(void *user, const struct sky_error *error, struct sky_mess
     for (size_t i = 0; !error && i < sky_messages_count(messages); i++) {
         note(sky_messages_at(messages, i));
         if (run.simple) {
-            EXPECT_SKY(
-                sky_simple_consumer_ack_async(run.simple, sky_messages_at(messages, i), NULL, NULL));
+            EXPECT_SKY(sky_simple_consumer_ack_async(run.simple, sky_messages_at(messages, i), NULL,
+                                                     NULL));
         }
     }
     sky_messages_free(messages);
     /* This fails once the consumer is shut down. */
-    sky_error_free(run.simple ? sky_simple_consumer_receive_async(run.simple, 16, 60000, 5000,
-                                                                  on_polled, NULL)
-                              : sky_pull_consumer_poll_async(run.pull, 16, 5000, on_polled, NULL));
+    sky_error_free(
+        run.simple ? sky_simple_consumer_receive_async(run.simple, 16, 60000, 5000, on_polled, NULL)
+                   : sky_pull_consumer_poll_async(run.pull, 16, 5000, on_polled, NULL));
 }
 
 static bool is_consumed(void *unused)

@@ -311,7 +311,8 @@ TEST(static_pop, grpc_names_logical_queues_and_follows_them)
     struct slice bytes;
     EXPECT(grpc_client_message(call, WORLD_WAIT_MS, &bytes)); /* the status */
     EXPECT(grpc_client_message(call, WORLD_WAIT_MS, &bytes));
-    struct v2_pull_message_response *part = world_decode(world, &v2_pull_message_response_pb, bytes);
+    struct v2_pull_message_response *part =
+        world_decode(world, &v2_pull_message_response_pb, bytes);
     EXPECT(part->message);
     EXPECT_EQ(part->message->system_properties->queue_id, 1);
     EXPECT_EQ(part->message->system_properties->queue_offset, 10000);

@@ -71,7 +71,8 @@ static void conclude(void *ctx, err_t e)
     }
     err_free(e);
     forget_route(f);
-    if (f->pause_ms < LONGEST_PAUSE_MS) f->pause_ms = f->pause_ms ? 2 * f->pause_ms : FIRST_PAUSE_MS;
+    if (f->pause_ms < LONGEST_PAUSE_MS)
+        f->pause_ms = f->pause_ms ? 2 * f->pause_ms : FIRST_PAUSE_MS;
     continue_after(f, f->pause_ms);
 }
 
@@ -129,7 +130,8 @@ static void on_sent(void *ctx, err_t e, const struct rpc_reply *reply)
         store_in_old_segment(f, reply->frame->remark);
         return;
     }
-    /* As for any producer, a reply with an id means stored, also if a flush or a replica is late. */
+    /* As for any producer, a reply with an id means stored, also if a flush or a replica is late.
+     */
     if (!e && !frame_get(reply->frame, SLICE("msgId")).n) {
         e = err_new(ERR_REFUSED, "code %d: %.*s", reply->frame->code,
                     SLICE_ARG(reply->frame->remark));
