@@ -49,7 +49,8 @@ static bool has_shape(struct slice text, const char *shape)
 {
     for (size_t i = 0; shape[i]; i++) {
         if (i == text.n) return false;
-        if (shape[i] == '9' ? !is_digit(text.p[i]) : to_lower(text.p[i]) != shape[i]) return false;
+        uint8_t wanted = (uint8_t)shape[i], c = to_lower(text.p[i]);
+        if (wanted == '9' ? !is_digit(c) : c != wanted) return false;
     }
     return true;
 }

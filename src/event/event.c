@@ -241,7 +241,7 @@ static struct slice guess_type(struct slice body)
 
 err_t event_content_type(struct event *event, struct slice *out)
 {
-    struct slice type = event_declared_type(event), body;
+    struct slice type = event_declared_type(event), body = {0};
     if (!type.n) {
         err_t e = event_body(event, &body);
         if (e) return e;
@@ -337,7 +337,7 @@ static const struct json_value *make_from_properties(struct event *event, int me
 
 static err_t make_member(struct event *event, int member, const struct json_value **out)
 {
-    struct slice text;
+    struct slice text = {0};
     if (member == ATTRIBUTE_DATACONTENTTYPE) {
         err_t e = event_content_type(event, &text);
         if (!e) *out = new_string(event, text);
@@ -406,7 +406,7 @@ err_t event_object(struct event *event, const struct json_value **out)
     if (!m->object) {
         struct container object = new_container(event, JSON_OBJECT);
         for (int member = 0; member < MEMBER_COUNT; member++) {
-            const struct json_value *value;
+            const struct json_value *value = NULL;
             err_t e = get_member(event, member, &value);
             if (e) return e;
             if (member == MEMBER_TOPIC) add_extensions(event, &object);

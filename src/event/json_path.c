@@ -4,6 +4,7 @@
 #include "event/event_internal.h"
 #include "event/syntax.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum {
@@ -266,6 +267,7 @@ err_t json_path_render(const struct json_path *path, struct event *event, size_t
     const struct json_value *value = NULL;
     err_t e = json_path_evaluate(path, event, &value);
     if (e) return e;
+    assert(value);
     size_t start = out->n;
     json_value_write_text(value, out);
     if (out->n - start > max_bytes) {

@@ -27,9 +27,18 @@ static bool is_named(const struct json_value *member, const char *name)
 static struct condition *add_condition(struct pattern *p, struct condition **list)
 {
     struct condition *c = arena_take(&p->arena, sizeof *c);
+    c->steps = 1;
     c->next = *list;
     *list = c;
     return c;
+}
+
+static void set_operand(struct condition *c, enum condition_kind kind,
+                        const struct json_value *operand)
+{
+    c->kind = kind;
+    c->operand = operand;
+    c->steps = comparison_steps(1, operand->text);
 }
 
 static bool is_affix(const struct json_value *member)
@@ -41,8 +50,7 @@ static err_t compile_affix(struct pattern *p, const struct json_value *operand, 
 {
     if (operand->type != JSON_TEXT || !operand->text.n)
         return refuse(p, operand, "a prefix or suffix must be a string that is not empty");
-    c->kind = is_named(operand, "prefix") ? CONDITION_PREFIX : CONDITION_SUFFIX;
-    c->operand = operand;
+    set_operand(c, is_named(operand, "prefix") ? CONDITION_PREFIX : CONDITION_SUFFIX, operand);
     return NULL;
 }
 
@@ -51,9 +59,7 @@ static err_t exclude_value(struct pattern *p, const struct json_value *value, st
     if (json_is_container(value))
         return refuse(p, value,
                       "anything-but takes a value, a list of values, a prefix or a suffix");
-    struct condition *excluded = add_condition(p, &c->excluded);
-    excluded->kind = CONDITION_EQUAL;
-    excluded->operand = value;
+    set_operand(add_condition(p, &c->excluded), CONDITION_EQUAL, value);
     return NULL;
 }
 
@@ -130,8 +136,7 @@ static err_t compile_condition(struct pattern *p, const struct json_value *item,
                                struct condition *c)
 {
     if (!json_is_container(item)) {
-        c->kind = CONDITION_EQUAL;
-        c->operand = item;
+        set_operand(c, CONDITION_EQUAL, item);
         return NULL;
     }
     if (item->type == JSON_ARRAY || item->count != 1)

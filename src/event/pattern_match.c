@@ -5,6 +5,7 @@
 #include "event/event_internal.h"
 #include "event/syntax.h"
 
+#include <assert.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -122,8 +123,7 @@ static bool scalar_meets_any(struct match *m, const struct condition *list,
                              const struct json_value *value)
 {
     for (const struct condition *c = list; c; c = c->next) {
-        size_t steps = c->operand ? comparison_steps(1, c->operand->text) : 1;
-        if (!event_spend(m->event, steps)) return false;
+        if (!event_spend(m->event, c->steps)) return false;
         if (scalar_meets(m, c, value)) return true;
     }
     return false;
@@ -191,6 +191,7 @@ static void put_start_of(const struct json_value *value, struct buf *out)
 
 static void explain_miss(const struct match *m, struct buf *out)
 {
+    assert(m->missed);
     put_field_name(m->missed, out);
     buf_put_text(out, " is ");
     if (m->missed_value)

@@ -25,6 +25,7 @@ struct comparison {
 /* One item of a field's list. */
 struct condition {
     enum condition_kind kind;
+    size_t steps;                     /* What one test of a value costs. */
     const struct json_value *operand; /* EQUAL, PREFIX, SUFFIX */
     struct condition *excluded;       /* ANYTHING_BUT: a list. */
     struct comparison comparisons[2]; /* NUMERIC */

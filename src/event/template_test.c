@@ -183,14 +183,14 @@ static void expect_encoded(struct slice *rest, struct slice value, const char *a
         snprintf(escape, sizeof escape, "%%%02X", value.p[i]);
         struct slice expected =
             strchr(allowed, value.p[i]) ? slice_of(value.p + i, 1) : slice_text(escape);
-        EXPECT(slice_starts(*rest, expected));
+        EXPECT(rest->p && slice_starts(*rest, expected));
         *rest = slice_skip(*rest, expected.n);
     }
 }
 
 static void expect_literal(struct slice *rest, const char *text)
 {
-    EXPECT(slice_starts(*rest, slice_text(text)));
+    EXPECT(rest->p && slice_starts(*rest, slice_text(text)));
     *rest = slice_skip(*rest, strlen(text));
 }
 
