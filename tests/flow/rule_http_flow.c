@@ -109,7 +109,10 @@ TEST(rule_http, a_target_that_is_down_leaves_the_backlog_alone_and_delays_no_oth
         rule_create(f, "r", "{" FROM_S ",'from':'earliest'}");
         rule_create(f, "other", "{'topic':'S','targetTopic':'T','from':'earliest'}");
         rule_drain(f, "other", 500);
-        sim_run_for(f->sim, 600000);
+        for (int minute = 0; minute < 10; minute++) {
+            sim_run_for(f->sim, 60000);
+            EXPECT(rule_number(f, "r", "inFlight") <= 1);
+        }
         EXPECT(target.count >= 20 && target.count <= 40);
         EXPECT(flow_offset(f, "skylark-rule-r", "S", 0) <= 45);
         EXPECT_EQ(rule_number(f, "r", "lag"), 300);

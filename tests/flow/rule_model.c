@@ -147,8 +147,10 @@ static void run(uint64_t seed, bool is_replicated)
 {
     memset(&world, 0, sizeof world);
     random_init(&world.random, seed);
-    struct flow *f = world.flow = rule_flow_start(&world.target, (const char *[]){"flushDiskType=SYNC_FLUSH", NULL});
+    struct flow *f = world.flow = rule_flow_start(&world.target, (const char *[]){"flushDiskType=SYNC_FLUSH", "cleanFileForciblyEnable=false", NULL});
     world.target.answer = answer_at_random;
+    /* A full disk must find no expired file, because the check reads all queues from their start. */
+    sim_fs_set_time(f->disk, tasks_wall_ms(rpc_tasks(f->loop)));
     flow_make_topic(f, "U", 1);
     if (is_replicated) world.replicas = replicas_found(f);
     for (int i = 0; i < RULES; i++) rule_create(f, rules[i].name, rules[i].spec);
