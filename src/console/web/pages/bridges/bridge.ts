@@ -64,6 +64,12 @@ export function lastTime(ms: number | null): Child {
   return ms === null ? muted(common.none) : age(ms);
 }
 
+export const reasonColumn = {
+  label: t.reason,
+  optional: true,
+  cell: ({ reason }: { reason: string | null }) => excerpt(reason),
+};
+
 /** The columns of a list, with those of the kind after name and state. */
 export function listColumns<Row extends Listed>(kind: Kind, own: Column<Row>[]): Column<Row>[] {
   const state = (item: Row) =>
@@ -72,7 +78,7 @@ export function listColumns<Row extends Listed>(kind: Kind, own: Column<Row>[]):
     { label: common.name, key: "name", cell: ({ name }) => link(pathOf(kind, name), name) },
     { label: t.state, key: "state", cell: state },
     ...own,
-    { label: t.reason, optional: true, cell: ({ reason }) => excerpt(reason) },
+    reasonColumn,
   ];
 }
 
@@ -93,7 +99,7 @@ export function brokersCard(kind: Kind, { brokers }: Status): Child {
     { label: t.address, optional: true, cell: ({ brokerAddr }) => mono(brokerAddr) },
     { label: t.state, cell: stateBadge },
     ...(kind === "webhook" ? [] : [lag]),
-    { label: t.reason, optional: true, cell: ({ reason }) => excerpt(reason) },
+    reasonColumn,
   ];
   return card({ title: t.brokers }, table({ label: t.brokers, columns, rows: brokers }));
 }

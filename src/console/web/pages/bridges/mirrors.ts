@@ -11,7 +11,15 @@ import { badge, groupLink, number, topicLink, unknown } from "../../components/v
 import { common } from "../../lib/common.texts";
 import { type Child, h } from "../../lib/dom";
 import type { Page } from "../../lib/router";
-import { lastTime, listColumns, type Listed, REFRESH_MS, stateBadge, type Status } from "./bridge";
+import {
+  lastTime,
+  listColumns,
+  type Listed,
+  reasonColumn,
+  REFRESH_MS,
+  stateBadge,
+  type Status,
+} from "./bridge";
 import { detailPage } from "./detail";
 import { createButton, type Definition } from "./dialogs";
 import { t } from "./mirrors.texts";
@@ -28,12 +36,21 @@ interface TopicRow {
   topic: string;
   lag: number | null;
   copied: number | null;
-  lost: number | null;
+  gaps: number | null;
+  reason: string | null;
+}
+
+interface SourceRow {
+  broker: string;
+  delayed: number | null;
+  half: number | null;
+  popInFlight: number | null;
+  reason: string | null;
 }
 
 interface GroupRow {
   group: string;
-  moved: boolean | null;
+  consumersHere: boolean | null;
   mayMove: boolean | null;
   replay: number | null;
   reason: string | null;
@@ -42,10 +59,11 @@ interface GroupRow {
 interface Mirror extends Status {
   lag: number | null;
   copied: number | null;
-  lost: number | null;
+  gaps: number | null;
   measuredMs: number | null;
   safeToCutOver: boolean | null;
   cutOverBlockers: string[];
+  sources: SourceRow[];
   topicStatus: TopicRow[];
   groupStatus: GroupRow[];
 }
@@ -57,6 +75,7 @@ const settings = {
   groups: { label: t.groups, placeholder: t.all },
   from: {
     label: shared.from,
+    fixed: true,
     choices: [
       ["", shared.byDefault],
       ["earliest", shared.earliest],
@@ -124,8 +143,8 @@ function cutOverNotice({ safeToCutOver, cutOverBlockers }: Mirror): Child {
   );
 }
 
-function moveBadge({ moved, mayMove }: GroupRow): Child {
-  if (moved) return badge(t.moved, "info");
+function moveBadge({ consumersHere, mayMove }: GroupRow): Child {
+  if (consumersHere) return badge(t.moved, "info");
   if (mayMove === null) return unknown();
   return mayMove ? badge(t.mayMove, "ok") : badge(t.mayNotMove, "warning");
 }
@@ -134,19 +153,29 @@ const topicColumns: Column<TopicRow>[] = [
   { label: common.topic, key: "topic", cell: ({ topic }) => topicLink(topic) },
   { label: common.lag, key: "lag", numeric: true },
   { label: t.copied, key: "copied", numeric: true, optional: true },
-  { label: t.lost, key: "lost", numeric: true },
+  { label: t.lost, key: "gaps", numeric: true },
+  reasonColumn,
+];
+
+const sourceColumns: Column<SourceRow>[] = [
+  { label: common.broker, key: "broker", cell: ({ broker }) => excerpt(broker) },
+  { label: t.delayed, key: "delayed", numeric: true },
+  { label: t.half, key: "half", numeric: true },
+  { label: t.popInFlight, key: "popInFlight", numeric: true, optional: true },
+  reasonColumn,
 ];
 
 const groupColumns: Column<GroupRow>[] = [
   { label: common.group, key: "group", cell: ({ group }) => groupLink(group) },
   { label: shared.state, cell: moveBadge },
   { label: t.replay, key: "replay", numeric: true },
-  { label: shared.reason, optional: true, cell: ({ reason }) => excerpt(reason) },
+  reasonColumn,
 ];
 
 export function mirrorPage(page: Page): void {
   const topics = { label: t.topics, columns: topicColumns, state: tableState() };
   const groups = { label: t.groups, columns: groupColumns, state: tableState() };
+  const sources = { label: t.sources, columns: sourceColumns, state: tableState() };
   const noTopics = { title: t.noTopics, hint: t.noTopicsHint };
   const noGroups = { title: t.noGroups, hint: t.noGroupsHint };
   detailPage<Mirror>(page, definition, {
@@ -161,14 +190,19 @@ export function mirrorPage(page: Page): void {
         { label: t.copied, value: number(mirror.copied) },
         {
           label: t.lost,
-          value: number(mirror.lost),
+          value: number(mirror.gaps),
           note: t.lostNote,
-          tone: mirror.lost ? "error" : "neutral",
+          tone: mirror.gaps ? "error" : "neutral",
         },
       ]),
       cutOverNotice(mirror),
       card({ title: t.topics }, table({ ...topics, rows: mirror.topicStatus, empty: noTopics })),
       card({ title: t.groups }, table({ ...groups, rows: mirror.groupStatus, empty: noGroups })),
+      mirror.sources.length > 0 &&
+        card(
+          { title: t.sources, description: t.sourcesHint },
+          table({ ...sources, rows: mirror.sources }),
+        ),
     ],
   });
 }
