@@ -59,9 +59,10 @@ static err_t draft_spec(struct broker *b, const struct call *call, struct slice 
     d->spec = buf_slice(&draft->spec);
     e = bridges_require_change(b, call, old, d);
     if (!e) e = bridge_spec_check_secrets(base, call->body, d->spec);
-    if (!e && !engine)
-        e = err_new(ERR_NOT_AVAILABLE, "this broker runs no %ss now", bridge_kind_name(d->kind));
-    if (!e) e = engine->check(b, call, d->name, d->spec, old);
+    if (e) return e;
+    if (!engine)
+        return err_new(ERR_NOT_AVAILABLE, "this broker runs no %ss now", bridge_kind_name(d->kind));
+    e = engine->check(b, call, d->name, d->spec, old);
     if (!e) e = bridges_check_room(b, d);
     if (e) return e;
     bridge_spec_stamp_secrets(d->secret_versions, call->body, change_id, &draft->secret_versions);
