@@ -1,5 +1,6 @@
 #include "base/json.h"
 
+#include "base/byte_scan.h"
 #include "base/utf8.h"
 
 #include <stdio.h>
@@ -88,23 +89,16 @@ static void put_ascii(struct json_out *w, uint32_t c)
 static void put_quoted(struct json_out *w, struct slice s)
 {
     buf_put_u8(w->out, '"');
-    size_t plain = 0;   /* bytes in front of s.p that are copied as they are */
     while (s.n) {
         uint8_t c = s.p[0];
-        size_t used = 1;
-        bool special = c < 0x20 || c == '"' || c == '\\';
-        bool foreign = c >= 0x80 && w->style == JSON_STRICT;
-        if (special || foreign) {
-            buf_put(w->out, s.p - plain, plain);
-            if (special) put_escape(w, c);
-            else put_ascii(w, code_point(s, &used));
-            plain = 0;
-        } else {
-            plain++;
-        }
-        s = slice_of(s.p + used, s.n - used);
+        size_t used = scan_ascii(s, ' ', '"', '\\');
+        if (used) buf_put(w->out, s.p, used);
+        else if (c >= 0x80 && w->style == JSON_STRICT) put_ascii(w, code_point(s, &used));
+        else if (c >= 0x80) buf_put_u8(w->out, c);
+        else if (c >= ' ') buf_put(w->out, (uint8_t[]){'\\', c}, 2);
+        else put_escape(w, c);
+        s = slice_skip(s, used ? used : 1);
     }
-    if (plain) buf_put(w->out, s.p - plain, plain);   /* an empty text may have no bytes to point at */
     buf_put_u8(w->out, '"');
 }
 

@@ -1,5 +1,7 @@
 #include "base/utf8.h"
 
+#include "base/byte_scan.h"
+
 static size_t encoded_length(uint32_t code_point)
 {
     return code_point < 0x80 ? 1 : code_point < 0x800 ? 2 : code_point < 0x10000 ? 3 : 4;
@@ -37,6 +39,7 @@ size_t utf8_encode(uint32_t code_point, uint8_t *out)
 bool utf8_is_valid(struct slice text)
 {
     uint32_t code_point;
+    text = slice_skip(text, scan_ascii(text, 0, -1, -1));
     for (size_t length; (length = utf8_decode(text, &code_point));) {
         text = slice_skip(text, length);
     }
