@@ -15,31 +15,20 @@ struct console {
     char *hosts, *version, *namesrv, *own_broker;
 };
 
-static const struct {
-    const char *name, *value;
-} security_headers[] = {
-    {"Content-Security-Policy",
-     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
-     "connect-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'self'; "
-     "require-trusted-types-for 'script'"},
-    {"Cross-Origin-Opener-Policy", "same-origin"},
-    {"Cross-Origin-Resource-Policy", "same-origin"},
-    {"Referrer-Policy", "same-origin"},
-    {"X-Content-Type-Options", "nosniff"},
-    {"X-Frame-Options", "DENY"},
-};
-
-static void add_security_headers(struct http_call *call)
-{
-    for (size_t i = 0; i < sizeof security_headers / sizeof *security_headers; i++) {
-        http_add_header(call, security_headers[i].name, slice_text(security_headers[i].value));
-    }
-}
+#define SECURITY_HEADERS \
+    "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; " \
+    "img-src 'self' data:; connect-src 'self'; frame-ancestors 'none'; base-uri 'none'; " \
+    "form-action 'self'; require-trusted-types-for 'script'\r\n" \
+    "Cross-Origin-Opener-Policy: same-origin\r\n" \
+    "Cross-Origin-Resource-Policy: same-origin\r\n" \
+    "Referrer-Policy: same-origin\r\n" \
+    "X-Content-Type-Options: nosniff\r\n" \
+    "X-Frame-Options: DENY\r\n"
 
 static void refuse_input(void *ctx, struct http_call *call, int status, const char *why)
 {
     (void)ctx;
-    add_security_headers(call);
+    http_set_fixed_headers(call, SLICE(SECURITY_HEADERS));
     visit_refuse_input(call, status, why);
 }
 
@@ -55,8 +44,7 @@ static void serve(void *ctx, struct http_call *call, const struct http_request *
     struct console *console = ctx;
     bool is_api =
         slice_eq(request->path, SLICE("/api")) || slice_starts(request->path, SLICE("/api/"));
-    add_security_headers(call);
-    if (is_api) http_add_header(call, "Cache-Control", SLICE("no-store"));
+    http_set_fixed_headers(call, is_api ? SLICE(SECURITY_HEADERS "Cache-Control: no-store\r\n") : SLICE(SECURITY_HEADERS));
     if (!http_field(request, "Host").n) {
         visit_refuse_input(call, 400, "the request has no Host header");
     } else if (!same_site_knows_host(request, console->hosts)) {

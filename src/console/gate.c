@@ -45,7 +45,7 @@ static const struct addr all_addresses = {.port = 0};
 static void finish(struct gate_attempt *attempt, enum user_verdict verdict, const char *failure)
 {
     attempt->result.verdict = verdict;
-    snprintf(attempt->result.failure, sizeof attempt->result.failure, "%s", failure);
+    if (*failure) snprintf(attempt->result.failure, sizeof attempt->result.failure, "%s", failure);
     attempt->done(attempt);
 }
 

@@ -96,6 +96,7 @@ static struct slice find_cookie(const struct http_request *request, bool is_secu
 
 struct slice login_find_token(const struct http_request *request)
 {
+    if (!http_field(request, "Cookie").n) return SLICE("");
     struct slice token = find_cookie(request, true);
     return token.n ? token : find_cookie(request, false);
 }

@@ -3,7 +3,6 @@
 #include "console/console.h"
 
 #include <ctype.h>
-#include <stdio.h>
 #include <strings.h>
 
 enum { HOST_NAME_MAX_BYTES = 253, PORT_MAX_DIGITS = 5 };
@@ -28,7 +27,7 @@ static bool is_ip_address(struct slice name)
     char text[ADDR_TEXT_MAX];
     struct addr address;
     if (!name.n || name.n + sizeof ":1" > sizeof text) return false;
-    snprintf(text, sizeof text, "%.*s:1", SLICE_ARG(name));
+    memcpy(slice_move((uint8_t *)text, name), ":1", sizeof ":1");
     err_t e = addr_parse(slice_text(text), &address);
     bool is_address = !e && address.v6 == (name.p[0] == '[');
     err_free(e);

@@ -27,11 +27,19 @@ static bool names(struct slice list, const char *word)
     return false;
 }
 
+static bool is_delimiter(uint8_t c)
+{
+    switch (c) {
+    case '"': case '(': case ')': case ',': case '/': case ':' ... '@': case '[' ... ']': case '{': case '}': return true;
+    default: return false;
+    }
+}
+
 /* RFC 9110, 5.6.2 */
 static bool is_token(struct slice s)
 {
     for (size_t i = 0; i < s.n; i++)
-        if (s.p[i] <= ' ' || s.p[i] >= 0x7f || strchr("\"(),/:;<=>?@[\\]{}", s.p[i])) return false;
+        if (s.p[i] <= ' ' || s.p[i] >= 0x7f || is_delimiter(s.p[i])) return false;
     return s.n;
 }
 

@@ -67,6 +67,8 @@ typedef void http_body_read(void *ctx, int status, const char *why, struct slice
  * answered without its body having been read ends its connection. */
 void http_read_body(struct http_call *call, size_t max_bytes, http_body_read *done, void *ctx);
 
+/* Sets fields of the answer that are a constant: whole lines, each with its CRLF. They are not copied. */
+void http_set_fixed_headers(struct http_call *call, struct slice lines);
 /* Adds a field to the answer that follows. Control characters in the value become blanks. */
 void http_add_header(struct http_call *call, const char *name, struct slice value);
 /* The body is copied. A client that has gone hears nothing. */

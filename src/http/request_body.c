@@ -90,6 +90,6 @@ void http_read_body(struct http_call *call, size_t max_bytes, http_body_read *do
             buf_put_text(conn_out(c->conn), "HTTP/1.1 100 Continue\r\n\r\n");
             conn_sent(c->conn);
         }
-        timer_start(&c->server->loop->tasks, &c->next, 0);
+        if (!c->looking) timer_start(&c->server->loop->tasks, &c->next, 0);
     }
 }

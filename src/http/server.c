@@ -67,10 +67,20 @@ enum body_size { BODY_IN_CHUNKS = -1, BODY_TO_THE_END = -2, BODY_NONE = -3 };
 static void put_head(struct http_conn *c, const struct http_call *call, int status, const char *type, int64_t body_bytes, bool keep_alive)
 {
     struct buf *out = conn_out(c->conn);
-    buf_printf(out, "HTTP/1.1 %d %s\r\nContent-Type: %s\r\n", status, reason(status), type);
-    if (body_bytes >= 0) buf_printf(out, "Content-Length: %lld\r\n", (long long)body_bytes);
+    buf_put_text(out, "HTTP/1.1 ");
+    buf_put_i64_text(out, status);
+    buf_put_u8(out, ' ');
+    buf_put_text(out, reason(status));
+    buf_put_text(out, "\r\nContent-Type: ");
+    buf_put_text(out, type);
+    if (body_bytes >= 0) {
+        buf_put_text(out, "\r\nContent-Length: ");
+        buf_put_i64_text(out, body_bytes);
+    }
+    buf_put_text(out, "\r\n");
     if (body_bytes == BODY_IN_CHUNKS) buf_put_text(out, "Transfer-Encoding: chunked\r\n");
     if (status == 405 && !call) buf_put_text(out, "Allow: GET, HEAD\r\n");
+    if (call) buf_put_slice(out, call->fixed_fields);
     if (call) buf_put_slice(out, buf_slice(&call->reply_fields));
     if (call && keep_alive && !call->head.chunks) buf_put_text(out, "Connection: keep-alive\r\n");
     if (!keep_alive) buf_put_text(out, "Connection: close\r\n");
@@ -195,11 +205,11 @@ static void await_head(struct http_conn *c)
     }
 }
 
-/* Only a connection that is being read shows that its client has gone. */
+/* Stopping and starting to read costs two system calls, so `serve` stops only when input has come behind a request. */
 static void hold_input(struct http_conn *c)
 {
-    bool is_watched = c->call && c->call->gone && !c->in.n;
-    conn_hold(c->conn, (is_answering(c) && !is_watched) || c->claim.paused);
+    bool reads_on = c->server->service.serve && !c->in.n && !c->ends && !(c->call && c->call->has_unread_body);
+    conn_hold(c->conn, (is_answering(c) && !reads_on) || c->claim.paused || c->has_eof);
 }
 
 /* Answers that are given at once do not lead to look in look. */
@@ -274,6 +284,10 @@ static void look_at_output(void *ctx)
         if (!conn_is_behind(c->conn)) timer_start(&c->server->loop->tasks, &c->next, 1);
         return;
     }
+    if (c->has_eof && !c->call && !c->body.next) {
+        conn_end(c);
+        return;
+    }
     if (c->ends && c->server->service.serve) {
         /* A close with unread input would destroy the answer, so the client gets time to close first. */
         timer_start(&c->server->loop->tasks, &c->deadline, LINGER_MS);
@@ -307,6 +321,11 @@ static void on_unit(void *ctx, uint8_t *p, size_t n)
 static void on_end(void *ctx, err_t e)
 {
     struct http_conn *c = ctx;
+    if (!e && is_answering(c) && !c->ends && !c->has_eof && !(c->call && c->call->gone)) {
+        c->has_eof = true;
+        hold_input(c);
+        return;
+    }
     if (err_code(e) == ERR_FRAME) log_refusal(&c->remote, err_text(e));
     err_free(e);
     conn_end(c);
@@ -368,9 +387,10 @@ void http_watch_client(struct http_call *call, void (*gone)(void *ctx), void *ct
 {
     call->gone = gone;
     call->gone_ctx = ctx;
-    if (!call->conn) gone(ctx);
-    else if (!call->conn->looking) hold_input(call->conn);
+    if (!call->conn || call->conn->has_eof) gone(ctx);
 }
+
+void http_set_fixed_headers(struct http_call *call, struct slice lines) { call->fixed_fields = lines; }
 
 void http_add_header(struct http_call *call, const char *name, struct slice value)
 {

@@ -45,6 +45,7 @@ struct http_conn {
     bool then_ends;        /* The connection ends after it. */
     bool looking;          /* `in` is being parsed. */
     bool sending;          /* The next request waits until an answer of `serve` has been taken. */
+    bool has_eof;          /* The client has closed its half; it still gets the answer under way. */
     bool ends;             /* The connection ends when its output is sent. */
     struct timer next;     /* Continues, or ends the connection, once the output is sent. */
     struct timer deadline; /* Of a head, a body, or the wait for the client's close. */
@@ -59,6 +60,7 @@ struct http_call {
     struct buf head_bytes; /* `head` and `request` point into it. */
     struct http_head head;
     struct http_request request;
+    struct slice fixed_fields;
     struct buf reply_fields;
     void (*gone)(void *ctx); /* See http_watch_client(); may be NULL. */
     void *gone_ctx;

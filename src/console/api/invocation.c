@@ -1,5 +1,6 @@
 #include "console/api/invocation.h"
 
+#include "base/byte_scan.h"
 #include "base/utf8.h"
 
 #include <ctype.h>
@@ -30,7 +31,7 @@ void api_invocation_fill(struct api_input *input, const char *command,
                          struct admin_run_request *out)
 {
     const struct api_route *route = input->route;
-    const struct param *table = admin_describe_command(command).params;
+    const struct param *table = api_command_params(command);
     struct admin_value *values =
         arena_take(&input->arena, (input->arguments.count + 1) * sizeof *values);
     size_t count = 0;
@@ -60,7 +61,7 @@ static bool is_unsafe(uint32_t c)
 /* Returns the length of the start of `text` that can stand between single quotes. */
 static size_t quotable_length(struct slice text)
 {
-    size_t length = 0, n;
+    size_t length = scan_ascii(text, ' ', '\'', 0x7f), n;
     uint32_t c;
     while ((n = utf8_decode(slice_skip(text, length), &c)) && c != '\'' && !is_unsafe(c)) {
         length += n;
@@ -97,10 +98,13 @@ void api_shell_quote(struct buf *out, struct slice word)
     }
     while (word.n) {
         size_t n = quotable_length(word);
-        if (n)
-            buf_printf(out, "'%.*s'", SLICE_ARG(slice_of(word.p, n)));
-        else
+        if (n) {
+            buf_put_u8(out, '\'');
+            buf_put(out, word.p, n);
+            buf_put_u8(out, '\'');
+        } else {
             put_special_byte(out, word.p[0]);
+        }
         word = slice_skip(word, n ? n : 1);
     }
 }
@@ -139,7 +143,8 @@ static void add_to_line(struct line *line, const struct param *option, struct sl
         line->has_dashed_word |= slice_starts(value, SLICE("-"));
         put_word(&line->words, value);
     } else {
-        buf_printf(&line->options, " --%s", option->name);
+        buf_put_text(&line->options, " --");
+        buf_put_text(&line->options, option->name);
         if (option->kind != PARAM_SWITCH) put_word(&line->options, value);
     }
 }
@@ -171,14 +176,15 @@ void api_invocation_print(struct api_input *input, const struct api_options *opt
     struct admin_run_request run = {NULL};
     struct line line = {BUF_EMPTY, BUF_EMPTY, false};
     api_invocation_fill(input, route->command, &run);
-    for (const struct param *p = admin_describe_command(run.command).params; p && p->name; p++) {
+    for (const struct param *p = api_command_params(run.command); p && p->name; p++) {
         for (const struct admin_value *v = run.values; v < run.values + run.value_count; v++) {
             if (!strcmp(v->name, p->name))
                 add_to_line(&line, p, v->value, concealment(route, &run, v));
         }
     }
     add_servers(&line.options, options, run.options.broker);
-    buf_printf(out, "skylark admin %s", run.command);
+    buf_put_text(out, "skylark admin ");
+    buf_put_text(out, run.command);
     if (line.options.n + line.words.n > LINE_MAX_BYTES)
         buf_put_text(out, " --help");
     else

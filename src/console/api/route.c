@@ -72,10 +72,21 @@ static bool is_camel_case_of(const char *name, const char *option)
     return !*name;
 }
 
+/* The search of all commands costs more than a publish, and one call asks for the same many times.
+ */
+const struct param *api_command_params(const char *command)
+{
+    static _Thread_local const char *last_command;
+    static _Thread_local const struct param *last_params;
+    if (command != last_command) last_params = admin_describe_command(command).params;
+    last_command = command;
+    return last_params;
+}
+
 const struct param *api_param_option(const struct api_route *route, const struct api_param *param)
 {
     if (!route->command || param->is_broker) return NULL;
-    const struct param *p = admin_describe_command(route->command).params;
+    const struct param *p = api_command_params(route->command);
     for (; p && p->name; p++) {
         if (param->option ? !strcmp(param->option, p->name)
                           : is_camel_case_of(param->name, p->name))

@@ -89,6 +89,8 @@ enum api_place { API_IN_PATH, API_IN_QUERY, API_IN_JSON, API_IN_BODY };
 const struct api_route *api_route_at(size_t i);
 enum api_place api_param_place(const struct api_route *route, const struct api_param *param);
 bool api_route_has(const struct api_route *route, enum api_place place);
+/* Returns the params of a command, whose name is a literal; NULL if it has none. */
+const struct param *api_command_params(const char *command);
 /* Returns the command's param that receives the value; NULL if there is none. */
 const struct param *api_param_option(const struct api_route *route, const struct api_param *param);
 bool api_route_is_messaging(const struct api_route *route);
