@@ -293,7 +293,10 @@ test("pass_the_checks_of_every_page", async (t) => {
 test("repairs_a_definition_that_one_broker_lacks", async (t) => {
   const cluster = await t.emptyCluster("open", ["shards=2"]);
   const queues = async () => (await cluster.admin("topic", "describe", "TBW102")).queues;
-  await waitFor("both shards", async () => new Set((await queues()).map((queue) => queue.brokerName)).size === 2);
+  await waitFor(
+    "both shards",
+    async () => new Set((await queues()).map((queue) => queue.brokerName)).size === 2,
+  );
   await cluster.createTopic("Pushes");
   await cluster.admin("webhook", "create", "git", "--topic", "Pushes", "-b", cluster.broker);
   const tab = await t.tab(cluster);

@@ -15,10 +15,13 @@ from kit import replica_group, security, servers, skylark
 
 
 def start_server(binary, directory, port, settings):
+    shard_port = skylark.free_ports(1, together=8)[0] + 2 if "shards=2" in settings else None
+    if shard_port:  # The usual block of ports has no room for a second broker.
+        settings = [*settings, f"broker.listenPort={shard_port}", "shardPortStep=4"]
     process = servers.start(binary, directory, "server", f"consoleListenPort={port}", *settings)
     ports = {
         "namesrv": process.namesrv_port,
-        "broker": process.broker_port,
+        "broker": shard_port or process.broker_port,
         "grpc": process.grpc_port,
     }
     return process, {name: f"{skylark.HOST}:{number}" for name, number in ports.items()}

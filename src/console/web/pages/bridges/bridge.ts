@@ -1,6 +1,6 @@
 // What the pages of mirrors, rules and webhooks share: a definition's state and its brokers.
 
-import { excerpt } from "../../components/excerpt";
+import { excerpt, verbatim } from "../../components/excerpt";
 import { card, row } from "../../components/layout";
 import { notice } from "../../components/notice";
 import { prose } from "../../components/prose";
@@ -67,7 +67,7 @@ export function lastTime(ms: number | null): Child {
 export const reasonColumn = {
   label: t.reason,
   optional: true,
-  cell: ({ reason }: { reason: string | null }) => excerpt(reason),
+  cell: ({ reason }: { reason: string | null }) => verbatim(reason),
 };
 
 /** The columns of a list, with those of the kind after name and state. */
@@ -78,7 +78,7 @@ export function listColumns<Row extends Listed>(kind: Kind, own: Column<Row>[]):
     { label: common.name, key: "name", cell: ({ name }) => link(pathOf(kind, name), name) },
     { label: t.state, key: "state", cell: state },
     ...own,
-    reasonColumn,
+    { ...reasonColumn, cell: ({ reason }) => excerpt(reason) },
   ];
 }
 
