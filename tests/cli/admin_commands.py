@@ -92,7 +92,7 @@ class World:
         heartbeat(self.caller)
         self.member = peers.Member(self.process.broker_port, "shipping")
         self.folder, self.count = folder, 0
-        self.split_member = None
+        self.split_member = self.bridge = None
 
     def extend(self):
         """What commands look at that few tests need: lite topics, a dead letter, a half message, a file of a compacted topic, a broker with epochs."""
@@ -166,11 +166,15 @@ class World:
         if "{user}" in line:
             assert call("user", "create", user, "--password", "x", "-n", self.namesrv)[0] == 0
             assert call("acl", "create", user, "--resources", "Topic:T", "--actions", "Pub", "--decision", "Allow", "-n", self.namesrv)[0] == 0
+        if self.bridge:   # The doctor would report a mirror of the cluster itself that was resumed.
+            call(*self.bridge, "--yes", "-n", self.namesrv)
+            self.bridge = None
         specs = {"mirror": f"--source-namesrv {self.namesrv} --topics Absent --paused",
                  "rule": "--topic Traces --target-topic Orders --paused", "webhook": "--topic Orders"}
         for kind in (kind for kind in specs if f"{{{kind}}}" in line):
             assert call(kind, "create", f"bridge{self.count}", *specs[kind].split(), "-n", self.namesrv)[0] == 0
             line = line.replace(f"{{{kind}}}", f"bridge{self.count}")
+            self.bridge = kind, "revoke" if kind == "webhook" else "delete", f"bridge{self.count}"
         line = line.replace("{namesrv}", self.namesrv)
         perm = 4 if self.count % 2 else 2
         return [w.format(count=self.count, fresh=f"Fresh{self.count}", topic=topic, group=group, user=user, perm=perm, broker=self.broker, id=self.ids[0], handle=handle, epochs=epochs, file=self.folder / "topics.json", groups=self.folder / "groups.json", secret=self.folder / "secret.txt",
