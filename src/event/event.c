@@ -6,6 +6,7 @@
 #include "codec/bytes/compress.h"
 #include "codec/handle/message_id.h"
 #include "codec/stored/properties.h"
+#include "codec/stored/reserved_properties.h"
 #include "event/cloudevents.h"
 #include "event/syntax.h"
 
@@ -219,11 +220,8 @@ err_t event_body(struct event *event, struct slice *out)
         if (e) return err_in(e, "cannot inflate the body");
         event->is_inflated = true;
     }
-    *out = event->is_inflated ? buf_slice(&event->inflated) : m->body;
-    /* Brokers refuse an empty body, so HTTP publishing stores a marked blank in its place. */
-    if (slice_eq(*out, SLICE(" ")) &&
-        slice_eq(properties_get(m->properties, SLICE("EMPTY_BODY")), SLICE("true")))
-        out->n = 0;
+    struct slice stored = event->is_inflated ? buf_slice(&event->inflated) : m->body;
+    *out = body_without_stand_in(stored, m->properties);
     return NULL;
 }
 

@@ -21,9 +21,9 @@ class Node:
     A follower registers no topics, so it is started with `waits=False`.
     """
 
-    def __init__(self, binary, directory, settings=(), *, waits=True):
+    def __init__(self, binary, directory, settings=(), *, waits=True, console=False):
         self.binary = binary
-        self.process = skylark.server(binary, directory, settings).start()
+        self.process = skylark.server(binary, directory, settings, console).start()
         self.namesrv, self.broker = self.process.namesrv, self.process.broker
         self.caller = load.Caller(self.process.broker_port)
         if waits:
