@@ -42,6 +42,7 @@ nav:
   - Metrics and health: metrics.md
   - Different subscriptions in one group: subscriptions.md
   - Managing mirrors, rules and webhooks: bridges.md
+  - Mirroring a cluster: mirror.md
   - Patterns and templates: rule-patterns.md
   - HTTP targets of rules: rule-http-targets.md
   - Static topics: static-topics.md
