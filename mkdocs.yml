@@ -43,6 +43,7 @@ nav:
   - Different subscriptions in one group: subscriptions.md
   - Managing mirrors, rules and webhooks: bridges.md
   - Mirroring a cluster: mirror.md
+  - Rules: rules.md
   - Patterns and templates: rule-patterns.md
   - HTTP targets of rules: rule-http-targets.md
   - Static topics: static-topics.md

@@ -185,7 +185,21 @@ TEST(rule, a_cycle_ends_in_dead_letters)
     EXPECT_TEXT(rule_bodies(f, "T", 0), "m m m m");
     EXPECT_TEXT(rule_bodies(f, DEAD, 0), "m");
     EXPECT(access_contains(rule_property(f, DEAD, 0, "DLQ_REASON"), "cycle"));
-    EXPECT_TEXT(rule_property(f, DEAD, 0, "SKYLARK_RULE_HOPS"), "");
+    rule_flow_stop(f, &target);
+}
+
+TEST(rule, a_cycle_through_dead_letters_ends_too)
+{
+    struct flow *f = rule_flow_start(&target, NULL);
+    rule_create(f, "r", "{" S_TO_T ",'path':'$.data.absent'}");
+    rule_create(f, "back", "{'topic':'" DEAD "','targetTopic':'S'}");
+    rule_send(f, "S", 0, "", "m");
+    sim_run_for(f->sim, 5000);
+    EXPECT_EQ(rule_number(f, "r", "deadLetters"), 9);
+    EXPECT_TEXT(rule_bodies(f, "%DLQ%skylark-rule-back", 0), "m");
+    EXPECT(has(rule_put(f, "create", "x", "{'topic':'%DLQ%skylark-rule-back','targetTopic':'S'}"), "chain"));
+    rule_create(f, "y", "{'topic':'%DLQ%skylark-rule-z','targetTopic':'S'}");
+    EXPECT(has(rule_put(f, "create", "z", "{'topic':'%DLQ%skylark-rule-y','targetTopic':'S'}"), "chain"));
     rule_flow_stop(f, &target);
 }
 

@@ -201,7 +201,8 @@ static bool is_of_delivery(struct slice name)
                                         "MAX_RECONSUME_TIMES",
         "CONSUME_START_TIME", "POP_CK", "1ST_POP_TIME", "TRAN_MSG", "PGROUP", "DLQ_ORIGIN_TOPIC", "DLQ_ORIGIN_MESSAGE_ID", "RETRY_TOPIC",
         "ORIGIN_MESSAGE_ID", "TIMER_DELAY_MS", "TIMER_DELAY_SEC", "TIMER_DELIVER_MS", "TIMER_OUT_MS", "INNER_NUM", "INNER_BASE", "__CRC32#",
-        "ORIGIN_GROUP", "DLQ_REASON", "TIMER_ENQUEUE_MS", "TIMER_DEQUEUE_MS", "TIMER_ROLL_TIMES"};
+        "ORIGIN_GROUP", "DLQ_REASON", "TIMER_ENQUEUE_MS", "TIMER_DEQUEUE_MS", "TIMER_ROLL_TIMES",
+        "SKYLARK_RULE_HOPS"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (slice_eq(name, slice_text(names[i]))) return true;
     return false;

@@ -8,6 +8,7 @@
 #include "broker/segments.h"
 
 #include "base/log.h"
+#include "codec/body/body_bridges.h"
 #include "codec/stored/properties.h"
 #include "codec/handle/receipt_handle.h"
 #include "codec/stored/record.h"
@@ -183,7 +184,9 @@ static int64_t newest_offset(const struct poll *poll, struct slice topic, int32_
 {
     struct broker *b = poll->pop->broker;
     int64_t min = store_min_offset(b->store, topic, queue_id), max = store_max_offset(b->store, topic, queue_id);
-    if (b->cfg->broker.pop_init_in_memory && min <= 0 && store_is_recent(b->store, topic, queue_id, 0)) return 0;
+    /* A rule that starts at the latest message must not get older ones. */
+    bool is_rule = slice_starts(poll->group, SLICE(BRIDGE_RULE_GROUP_PREFIX));
+    if (b->cfg->broker.pop_init_in_memory && !is_rule && min <= 0 && store_is_recent(b->store, topic, queue_id, 0)) return 0;
     return max > 0 && poll->header->max_msg_nums ? max - 1 : max;
 }
 

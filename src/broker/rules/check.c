@@ -34,8 +34,20 @@ static err_t check_change(const struct rule_runner *runner, const struct rule_sp
     return NULL;
 }
 
-/* %RETRY%GROUP_TOPIC is the same for the rule a on the topic b_c, and the rule a_b on c. */
-static err_t check_retry_topic(const struct rule_engine *engine, struct slice group, struct slice topic)
+static bool is_dead_letters_of(struct slice topic, struct slice group)
+{
+    return topic_name_is_dead_letter(topic) && slice_eq(topic_name_group(topic), group);
+}
+
+/* A dead letter is never dropped, so rules that read each other's would pass it around forever. */
+static bool chains_dead_letters(struct slice group, struct slice topic, const struct rule_runner *other)
+{
+    struct slice of_a_rule = SLICE("%DLQ%" BRIDGE_RULE_GROUP_PREFIX), other_topic = other->topics[POP_NORMAL];
+    return slice_starts(topic, of_a_rule) && slice_starts(other_topic, of_a_rule) &&
+           (is_dead_letters_of(topic, other->group) || is_dead_letters_of(other_topic, group));
+}
+
+static err_t check_other_rules(const struct rule_engine *engine, struct slice group, struct slice topic)
 {
     struct buf name = BUF_EMPTY;
     const struct map_entry *entry;
@@ -43,8 +55,13 @@ static err_t check_retry_topic(const struct rule_engine *engine, struct slice gr
     pop_topic_name(POP_RETRY_V1, group, topic, &name);
     for (size_t at = 0; !e && (entry = map_next(&engine->runners, &at));) {
         const struct rule_runner *other = entry->value;
-        if (slice_eq(other->group, group) || !slice_eq(other->topics[POP_RETRY_V1], buf_slice(&name))) continue;
-        e = err_new(ERR_INVALID, "this rule would share its retry topic with the rule %.*s; choose another name", SLICE_ARG(other->name));
+        if (slice_eq(other->group, group)) continue;
+        /* %RETRY%GROUP_TOPIC is the same for the rule a on the topic b_c, and the rule a_b on c. */
+        if (slice_eq(other->topics[POP_RETRY_V1], buf_slice(&name))) {
+            e = err_new(ERR_INVALID, "this rule would share its retry topic with the rule %.*s; choose another name", SLICE_ARG(other->name));
+        } else if (chains_dead_letters(group, topic, other)) {
+            e = err_new(ERR_INVALID, "with the rule %.*s, this rule would form a chain of two rules that read dead letters of rules; only one may", SLICE_ARG(other->name));
+        }
     }
     buf_done(&name);
     return e;
@@ -64,7 +81,7 @@ static err_t check_spec(struct broker *b, const struct call *call, struct slice 
                         struct slice group, const struct rule_spec *spec)
 {
     const struct rule_engine *engine = feature_rules(b);
-    if (topic_name_is_dead_letter(spec->topic) && slice_eq(topic_name_group(spec->topic), group))
+    if (is_dead_letters_of(spec->topic, group))
         return err_new(ERR_INVALID, "topic: a rule cannot read its own dead letters");
     err_t e = check_rights(b, call, group, spec);
     if (!e) e = rule_check_target(b, spec);
@@ -72,7 +89,7 @@ static err_t check_spec(struct broker *b, const struct call *call, struct slice 
     if (!e) e = check_change(map_get(&engine->runners, name), spec);
     if (!e && (topics_is_system(b->topics, spec->topic) || (spec->target_topic.n && topics_is_system(b->topics, spec->target_topic))))
         e = err_new(ERR_INVALID, "a rule cannot use a system topic");
-    return e ? e : check_retry_topic(engine, group, spec->topic);
+    return e ? e : check_other_rules(engine, group, spec->topic);
 }
 
 err_t rule_check_definition(struct broker *b, const struct call *call, struct slice name,

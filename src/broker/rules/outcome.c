@@ -153,11 +153,12 @@ static void finish_dead_letter(void *ctx, err_t e)
     finish(delivery);
 }
 
-/* The count of hops is left out, so that a dead letter that is sent again starts afresh. If the
- * message's own properties leave no room, the additions are cut, and not the message. */
+/* The count of hops stays, because another rule may read the letter. If the message's own properties
+ * leave no room, the additions are cut, and not the message. */
 static void put_dead_properties(const struct rule_delivery *delivery, struct buf *out)
 {
     rule_put_lasting_properties(&delivery->message, out);
+    properties_put(out, RULE_HOPS_PROPERTY, properties_get(delivery->message.properties, RULE_HOPS_PROPERTY));
     size_t own_bytes = out->n;
     properties_put(out, SLICE("RETRY_TOPIC"), delivery->message.topic);
     size_t with_topic_bytes = out->n;
