@@ -45,8 +45,13 @@ TEST(rule, a_copy_keeps_what_belongs_to_the_message)
     EXPECT_TEXT(copy.messages[0].body, "body");
     EXPECT_EQ(copy.messages[0].flag, 7);
     EXPECT_EQ(copy.messages[0].born_ms, 12345);
-    static const char *const kept[][2] = {{"UNIQ_KEY", "ID1"}, {"KEYS", "k1 k2"}, {"__SHARDINGKEY", "g"}, {"color", "red"}, {"SKYLARK_RULE_HOPS", "1"}};
-    for (size_t i = 0; i < sizeof kept / sizeof *kept; i++) EXPECT_TEXT(rule_property(f, "T", 0, kept[i][0]), kept[i][1]);
+    static const char *const kept[][2] = {{"UNIQ_KEY", "ID1"},
+                                          {"KEYS", "k1 k2"},
+                                          {"__SHARDINGKEY", "g"},
+                                          {"color", "red"},
+                                          {"SKYLARK_RULE_HOPS", "1"}};
+    for (size_t i = 0; i < sizeof kept / sizeof *kept; i++)
+        EXPECT_TEXT(rule_property(f, "T", 0, kept[i][0]), kept[i][1]);
     EXPECT_TEXT(rule_status(f, "r", "state"), "running");
     EXPECT_TEXT(rule_status(f, "r", "reason"), "null");
     EXPECT_EQ(rule_number(f, "r", "delivered"), 1);
@@ -75,11 +80,13 @@ TEST(rule, a_delayed_message_is_not_delayed_again)
 TEST(rule, each_kind_of_filter_selects_with_and_without_order)
 {
     /* Aa and BB have the same hash. */
-    static const char *const filters[] = {"'tags':'Aa || x'", "'sql':'n > 1'", "'pattern':{'data':{'n':[2]}}"};
+    static const char *const filters[] = {"'tags':'Aa || x'", "'sql':'n > 1'",
+                                          "'pattern':{'data':{'n':[2]}}"};
     for (int i = 0; i < 6; i++) {
         char spec[256];
         struct flow *f = rule_flow_start(&target, NULL);
-        snprintf(spec, sizeof spec, "{" S_TO_T ",%s,'ordered':%s}", filters[i / 2], i % 2 ? "true" : "false");
+        snprintf(spec, sizeof spec, "{" S_TO_T ",%s,'ordered':%s}", filters[i / 2],
+                 i % 2 ? "true" : "false");
         rule_create(f, "r", spec);
         rule_send(f, "S", 0, "TAGS=BB;n=1", "{\"n\":1}");
         rule_send(f, "S", 0, "TAGS=Aa;n=2", "{\"n\":2}");
@@ -97,7 +104,8 @@ TEST(rule, an_ordered_rule_passes_a_long_run_of_other_tags)
     rule_create(f, "r", "{" S_TO_T ",'tags':'rare','ordered':true}");
     EXPECT(!*rule_put(f, "pause", "r", ""));
     struct buf batch = BUF_EMPTY;
-    for (int i = 0; i < 4200; i++) flow_batch_add(&batch, flow_properties("TAGS=common"), "x");
+    for (int i = 0; i < 4200; i++)
+        flow_batch_add(&batch, flow_properties("TAGS=common"), "x");
     struct send_header h = flow_send_fields("S", 0);
     h.batch = true;
     header_set(&h, send, batch);
@@ -164,7 +172,8 @@ TEST(rule, a_message_with_no_room_for_more_properties_is_kept_as_a_dead_letter)
     size_t usual_bytes = flow_pull(f, "S", 1, 0, "*").messages[0].properties.n;
     struct buf properties = BUF_EMPTY;
     buf_put_text(&properties, "UNIQ_KEY\001ID\002p\001x");
-    memset(buf_take(&properties, RECORD_PROPERTIES_MAX - usual_bytes), 'x', RECORD_PROPERTIES_MAX - usual_bytes);
+    memset(buf_take(&properties, RECORD_PROPERTIES_MAX - usual_bytes), 'x',
+           RECORD_PROPERTIES_MAX - usual_bytes);
     buf_put_u8(&properties, PROPERTY_END);
     struct send_header h = flow_send_fields("S", 0);
     h.properties = buf_slice(&properties);
@@ -197,9 +206,11 @@ TEST(rule, a_cycle_through_dead_letters_ends_too)
     sim_run_for(f->sim, 5000);
     EXPECT_EQ(rule_number(f, "r", "deadLetters"), 9);
     EXPECT_TEXT(rule_bodies(f, "%DLQ%skylark-rule-back", 0), "m");
-    EXPECT(has(rule_put(f, "create", "x", "{'topic':'%DLQ%skylark-rule-back','targetTopic':'S'}"), "chain"));
+    EXPECT(has(rule_put(f, "create", "x", "{'topic':'%DLQ%skylark-rule-back','targetTopic':'S'}"),
+               "chain"));
     rule_create(f, "y", "{'topic':'%DLQ%skylark-rule-z','targetTopic':'S'}");
-    EXPECT(has(rule_put(f, "create", "z", "{'topic':'%DLQ%skylark-rule-y','targetTopic':'S'}"), "chain"));
+    EXPECT(has(rule_put(f, "create", "z", "{'topic':'%DLQ%skylark-rule-y','targetTopic':'S'}"),
+               "chain"));
     rule_flow_stop(f, &target);
 }
 
@@ -226,7 +237,10 @@ TEST(rule, its_start_survives_a_kill_before_the_offsets_are_saved)
     struct flow *f = rule_flow_start(&target, NULL);
     rule_send(f, "S", 0, "", "old");
     sim_run_for(f->sim, 10);
-    EXPECT_EQ(access_ask(f, NULL, REQUEST_PUT_BRIDGE, rule_json(f, "{" S_TO_T "}"), "kind=rule&action=create&name=r&paused=true")->code, 0);
+    EXPECT_EQ(access_ask(f, NULL, REQUEST_PUT_BRIDGE, rule_json(f, "{" S_TO_T "}"),
+                         "kind=rule&action=create&name=r&paused=true")
+                  ->code,
+              0);
     rule_send(f, "S", 0, "", "new");
     flow_crash(f);
     EXPECT(!*rule_put(f, "resume", "r", ""));
@@ -237,7 +251,8 @@ TEST(rule, its_start_survives_a_kill_before_the_offsets_are_saved)
 
 TEST(rule, a_pause_and_a_change_take_effect_at_once)
 {
-    struct flow *f = rule_flow_start(&target, (const char *[]){"subscriptionConsistency=reject", NULL});
+    struct flow *f =
+        rule_flow_start(&target, (const char *[]){"subscriptionConsistency=reject", NULL});
     rule_create(f, "r", "{" S_TO_T ",'tags':'a'}");
     sim_run_for(f->sim, 100);
     EXPECT(!*rule_put(f, "pause", "r", ""));
@@ -281,14 +296,20 @@ TEST(rule, waits_for_its_topics_and_loses_nothing_meanwhile)
 
 TEST(rule, follows_a_reset_of_its_group_and_restores_a_deleted_one)
 {
-    struct flow *f = rule_flow_start(&target, (const char *[]){"autoCreateSubscriptionGroup=false", NULL});
+    struct flow *f =
+        rule_flow_start(&target, (const char *[]){"autoCreateSubscriptionGroup=false", NULL});
     rule_create(f, "r", "{" S_TO_T "}");
     send_numbers(f, "S", "", 2);
     rule_drain(f, "r", 1000);
-    EXPECT_EQ(access_ask(f, NULL, REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, "", "topic=S&group=skylark-rule-r&timestamp=0&isForce=true")->code, 0);
+    EXPECT_EQ(access_ask(f, NULL, REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, "",
+                         "topic=S&group=skylark-rule-r&timestamp=0&isForce=true")
+                  ->code,
+              0);
     sim_run_for(f->sim, 200);
     EXPECT_EQ(rule_number(f, "r", "delivered"), 4);
-    EXPECT_EQ(access_ask(f, NULL, REQUEST_DELETE_SUBSCRIPTIONGROUP, "", "groupName=skylark-rule-r")->code, 0);
+    EXPECT_EQ(
+        access_ask(f, NULL, REQUEST_DELETE_SUBSCRIPTIONGROUP, "", "groupName=skylark-rule-r")->code,
+        0);
     rule_send(f, "S", 0, "", "next");
     rule_drain(f, "r", 1000);
     EXPECT_EQ(rule_number(f, "r", "delivered"), 5);
@@ -297,7 +318,8 @@ TEST(rule, follows_a_reset_of_its_group_and_restores_a_deleted_one)
 
 TEST(rule, keeps_to_the_quota_of_its_target)
 {
-    struct flow *f = rule_flow_start(&target, (const char *[]){"sendQuotaMessagesPerTopic=10", NULL});
+    struct flow *f =
+        rule_flow_start(&target, (const char *[]){"sendQuotaMessagesPerTopic=10", NULL});
     for (int i = 0; i < 50; i++) {
         rule_send(f, "S", 0, "", "m");
         sim_run_for(f->sim, 100);
@@ -321,7 +343,8 @@ TEST(rule, is_ordered_on_a_fifo_topic_and_keeps_a_message_group_in_one_queue)
     rule_drain(f, "r", 1000);
     EXPECT_TEXT(rule_status(f, "r", "ordered"), "true");
     int equal = 0;
-    for (int32_t queue = 0; queue < 4; queue++) equal += slice_eq(rule_bodies(f, "U", queue), rule_bodies(f, "F", 0));
+    for (int32_t queue = 0; queue < 4; queue++)
+        equal += slice_eq(rule_bodies(f, "U", queue), rule_bodies(f, "F", 0));
     EXPECT_EQ(equal, 1);
     rule_flow_stop(f, &target);
 }
@@ -336,10 +359,15 @@ TEST(rule, a_definition_that_cannot_be_honoured_is_refused)
     EXPECT(has(rule_put(f, "update", "r", "{'topic':'Other'}"), "cannot be changed"));
     EXPECT(has(rule_put(f, "update", "r", "{'from':'earliest'}"), "only when a rule is created"));
     EXPECT(has(rule_put(f, "create", "x", "{'topic':'Batches','targetTopic':'T'}"), "BatchCQ"));
-    EXPECT(has(rule_put(f, "create", "x", "{'topic':'%DLQ%skylark-rule-x','targetTopic':'T'}"), "own dead letters"));
-    EXPECT(has(rule_put(f, "create", "x", "{'topic':'S','targetTopic':'broker-a'}"), "system topic"));
-    EXPECT(has(rule_put(f, "create", "x", "{'topic':'S','url':'http://other.test/'," RULE_SECRET "}"), "ruleAllowedHosts"));
-    EXPECT(has(rule_put(f, "create", "x", "{'topic':'S','url':'http://target.test/'}"), "needs a secret"));
+    EXPECT(has(rule_put(f, "create", "x", "{'topic':'%DLQ%skylark-rule-x','targetTopic':'T'}"),
+               "own dead letters"));
+    EXPECT(
+        has(rule_put(f, "create", "x", "{'topic':'S','targetTopic':'broker-a'}"), "system topic"));
+    EXPECT(
+        has(rule_put(f, "create", "x", "{'topic':'S','url':'http://other.test/'," RULE_SECRET "}"),
+            "ruleAllowedHosts"));
+    EXPECT(has(rule_put(f, "create", "x", "{'topic':'S','url':'http://target.test/'}"),
+               "needs a secret"));
     rule_flow_stop(f, &target);
 }
 
@@ -351,10 +379,12 @@ static int32_t create_as_ann(struct flow *f)
 
 TEST(rule, acts_with_the_present_rights_of_its_owner)
 {
-    static const char *const needs[][2] = {{"Topic:theirs", "Sub"}, {"Topic:mine", "Pub"}, {"Group:skylark-rule-r", "Create"}};
+    static const char *const needs[][2] = {
+        {"Topic:theirs", "Sub"}, {"Topic:mine", "Pub"}, {"Group:skylark-rule-r", "Create"}};
     struct flow *f = access_start(NULL);
     access_add_user(f, "ann");
-    for (int i = 0; i < 3; i++) access_add_entry(f, "ann", "Allow", needs[i][0], needs[i][1]);
+    for (int i = 0; i < 3; i++)
+        access_add_entry(f, "ann", "Allow", needs[i][0], needs[i][1]);
     for (int i = 0; i < 3; i++) {
         access_add_entry(f, "ann", "Deny", needs[i][0], needs[i][1]);
         EXPECT_EQ(create_as_ann(f), REFUSED);
@@ -377,26 +407,39 @@ TEST(rule, acts_with_the_present_rights_of_its_owner)
 
 static struct slice try_rule(struct flow *f, const char *request)
 {
-    const struct frame *reply = access_ask(f, NULL, REQUEST_TEST_RULE, rule_json(f, request), "%s", "");
+    const struct frame *reply =
+        access_ask(f, NULL, REQUEST_TEST_RULE, rule_json(f, request), "%s", "");
     return reply->code == RESPONSE_SUCCESS ? reply->body : reply->remark;
 }
 
 TEST(rule, a_test_shows_the_result_and_has_no_effect)
 {
     struct flow *f = rule_flow_start(&target, NULL);
-    rule_create(f, "r", "{'topic':'S','tags':'a','path':'$.data.x'," RULE_HOOK ",'headers':{'X-Key':'${$.properties.p}'},'secretHeaders':{'Authorization':'hush'}}");
-    struct slice reply = try_rule(f, "{'name':'r','message':{'tag':'a','properties':{'p':'v'},'body':'{\\'x\\':[1]}'}}");
+    rule_create(
+        f, "r",
+        "{'topic':'S','tags':'a','path':'$.data.x'," RULE_HOOK
+        ",'headers':{'X-Key':'${$.properties.p}'},'secretHeaders':{'Authorization':'hush'}}");
+    struct slice reply = try_rule(
+        f, "{'name':'r','message':{'tag':'a','properties':{'p':'v'},'body':'{\\'x\\':[1]}'}}");
     EXPECT_TEXT(rule_member(f, reply, "outcome"), "delivered");
     EXPECT_TEXT(rule_member(f, reply, "body"), "[1]");
-    EXPECT_TEXT(rule_member(f, reply, "headers"), rule_json(f, "{'Content-Type':'application/json','X-Key':'v','Authorization':'***'}"));
+    EXPECT_TEXT(
+        rule_member(f, reply, "headers"),
+        rule_json(f, "{'Content-Type':'application/json','X-Key':'v','Authorization':'***'}"));
     EXPECT(!access_contains(reply, "hush") && !access_contains(reply, "whsec"));
-    EXPECT_TEXT(rule_member(f, try_rule(f, "{'name':'r','message':{'tag':'b','body':'x'}}"), "outcome"), "filtered");
-    EXPECT_TEXT(rule_member(f, try_rule(f, "{'name':'r','message':{'tag':'a','body':'x'}}"), "outcome"), "deadLetter");
+    EXPECT_TEXT(
+        rule_member(f, try_rule(f, "{'name':'r','message':{'tag':'b','body':'x'}}"), "outcome"),
+        "filtered");
+    EXPECT_TEXT(
+        rule_member(f, try_rule(f, "{'name':'r','message':{'tag':'a','body':'x'}}"), "outcome"),
+        "deadLetter");
     reply = try_rule(f, "{'spec':{" S_TO_T "},'message':{'bodyBase64':'/w=='}}");
     EXPECT_TEXT(rule_member(f, reply, "bodyBase64"), "/w==");
     EXPECT_TEXT(rule_member(f, reply, "targetTopic"), "T");
-    EXPECT(access_contains(try_rule(f, "{'name':'absent','message':{'body':'x'}}"), "no rule absent"));
-    EXPECT(access_contains(try_rule(f, "{'name':'r','message':{'body':'x','tag':1}}"), "must be strings"));
+    EXPECT(
+        access_contains(try_rule(f, "{'name':'absent','message':{'body':'x'}}"), "no rule absent"));
+    EXPECT(access_contains(try_rule(f, "{'name':'r','message':{'body':'x','tag':1}}"),
+                           "must be strings"));
     EXPECT(access_contains(try_rule(f, "{'name':'r','message':7}"), "needs either body"));
     EXPECT(access_contains(try_rule(f, "[]"), "either the name"));
     EXPECT(access_contains(try_rule(f, "{"), "not valid JSON"));

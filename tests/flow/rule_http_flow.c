@@ -29,14 +29,16 @@ static void send_many(struct flow *f, const char *properties, int count)
 TEST(rule_http, a_call_carries_the_message_its_id_and_escaped_values)
 {
     struct flow *f = rule_flow_start(&target, NULL);
-    rule_create(f, "r", "{'topic':'S','url':'http://target.test/o/${$.data.id}'," RULE_SECRET
+    rule_create(f, "r",
+                "{'topic':'S','url':'http://target.test/o/${$.data.id}'," RULE_SECRET
                 ",'headers':{'X-Tag':'${$.tag}'},'secretHeaders':{'Authorization':'Bearer t'}}");
     rule_send(f, "S", 0, "UNIQ_KEY=ID1;TAGS=paid", "{\"id\":\"a/b\"}");
     rule_drain(f, "r", 1000);
     EXPECT_EQ(target.count, 1);
     EXPECT_TEXT(slice_text(target.calls[0].url), "http://target.test/o/a%2Fb");
     EXPECT_TEXT(slice_text(target.calls[0].id), "ID1");
-    EXPECT_TEXT(slice_text(target.calls[0].headers), "Content-Type: application/json\nX-Tag: paid\nAuthorization: Bearer t\n");
+    EXPECT_TEXT(slice_text(target.calls[0].headers),
+                "Content-Type: application/json\nX-Tag: paid\nAuthorization: Bearer t\n");
     EXPECT_TEXT(slice_text(target.calls[0].body), "{\"id\":\"a/b\"}");
     rule_flow_stop(f, &target);
 }
@@ -46,7 +48,9 @@ TEST(rule_http, retries_with_backoff_and_then_stores_a_dead_letter)
     for (int is_ordered = 0; is_ordered < 2; is_ordered++) {
         struct flow *f = rule_flow_start(&target, NULL);
         target.status = 500;
-        rule_create(f, "r", is_ordered ? "{" FROM_S ",'maxAttempts':4,'ordered':true}" : "{" FROM_S ",'maxAttempts':4}");
+        rule_create(f, "r",
+                    is_ordered ? "{" FROM_S ",'maxAttempts':4,'ordered':true}"
+                               : "{" FROM_S ",'maxAttempts':4}");
         rule_send(f, "S", 0, "UNIQ_KEY=ID1", "m");
         sim_run_for(f->sim, 500);
         EXPECT_EQ(rule_number(f, "r", "retrying"), 1);
@@ -58,7 +62,8 @@ TEST(rule_http, retries_with_backoff_and_then_stores_a_dead_letter)
             EXPECT(gap_ms(i) >= delay_ms && gap_ms(i) < delay_ms * 12 / 10 + 1100);
             EXPECT_TEXT(slice_text(target.calls[i].id), "ID1");
         }
-        EXPECT_TEXT(rule_property(f, DEAD, 0, "DLQ_REASON"), "failed 4 times; last error: the target answered with HTTP status 500");
+        EXPECT_TEXT(rule_property(f, DEAD, 0, "DLQ_REASON"),
+                    "failed 4 times; last error: the target answered with HTTP status 500");
         EXPECT_TEXT(rule_property(f, DEAD, 0, "POP_CK"), "");
         EXPECT_EQ(rule_number(f, "r", "retrying"), 0);
         EXPECT_EQ(flow_metric(f, "skylark_rule_failed_attempts_total"), 4);
@@ -68,7 +73,8 @@ TEST(rule_http, retries_with_backoff_and_then_stores_a_dead_letter)
 
 TEST(rule_http, only_a_status_that_blames_the_message_ends_it_at_once)
 {
-    static const int statuses[][2] = {{204, 0}, {302, 0}, {400, 1}, {401, 0}, {404, 0}, {413, 1}, {422, 1}, {429, 0}};
+    static const int statuses[][2] = {{204, 0}, {302, 0}, {400, 1}, {401, 0},
+                                      {404, 0}, {413, 1}, {422, 1}, {429, 0}};
     for (size_t i = 0; i < sizeof statuses / sizeof *statuses; i++) {
         struct flow *f = rule_flow_start(&target, NULL);
         target.status = statuses[i][0];
@@ -118,7 +124,8 @@ TEST(rule_http, a_target_that_is_down_leaves_the_backlog_alone_and_delays_no_oth
         EXPECT_EQ(rule_number(f, "r", "lag"), 300);
         EXPECT_EQ(rule_number(f, "r", "deadLetters"), 0);
         EXPECT_TEXT(rule_status(f, "r", "state"), "waiting");
-        EXPECT(access_contains(rule_status(f, "r", "reason"), status == TARGET_HANGS ? "no answer" : "refused"));
+        EXPECT(access_contains(rule_status(f, "r", "reason"),
+                               status == TARGET_HANGS ? "no answer" : "refused"));
         target.status = 200;
         rule_drain(f, "r", 120000);
         EXPECT_EQ(rule_number(f, "r", "delivered"), 300);
@@ -132,8 +139,11 @@ TEST(rule_http, a_slow_target_gets_each_message_once_and_no_more_calls_than_allo
     for (int is_ordered = 0; is_ordered < 2; is_ordered++) {
         struct flow *f = rule_flow_start(&target, NULL);
         send_many(f, "", 80);
-        rule_create(f, "r", is_ordered ? "{" FROM_S ",'from':'earliest','concurrency':3,'maxAttempts':1,'ordered':true}"
-                                       : "{" FROM_S ",'from':'earliest','concurrency':3,'maxAttempts':1}");
+        rule_create(f, "r",
+                    is_ordered
+                        ? "{" FROM_S
+                          ",'from':'earliest','concurrency':3,'maxAttempts':1,'ordered':true}"
+                        : "{" FROM_S ",'from':'earliest','concurrency':3,'maxAttempts':1}");
         /* The rule pops ahead while the target is fast, and must give those messages back. */
         sim_run_for(f->sim, 40);
         target.latency_ms = 9000;
@@ -159,7 +169,8 @@ TEST(rule_http, a_full_caller_costs_no_attempt)
 static int count_calls(const char *body)
 {
     int count = 0;
-    for (size_t i = 0; i < target.count; i++) count += !strcmp(target.calls[i].body, body);
+    for (size_t i = 0; i < target.count; i++)
+        count += !strcmp(target.calls[i].body, body);
     return count;
 }
 
@@ -167,7 +178,8 @@ static int count_calls(const char *body)
 static int fail_group_a(struct target *t, const struct target_call *call)
 {
     (void)t;
-    return !strcmp(call->body, "a1") || (!strcmp(call->body, "a2") && count_calls("a2") == 1) ? 500 : 200;
+    return !strcmp(call->body, "a1") || (!strcmp(call->body, "a2") && count_calls("a2") == 1) ? 500
+                                                                                              : 200;
 }
 
 TEST(rule_http, a_failing_message_holds_back_only_its_message_group)
@@ -175,7 +187,8 @@ TEST(rule_http, a_failing_message_holds_back_only_its_message_group)
     struct flow *f = rule_flow_start(&target, NULL);
     target.answer = fail_group_a;
     static const char *const bodies[] = {"a1", "b1", "a2", "b2", "a3"};
-    for (size_t i = 0; i < 5; i++) rule_send(f, "S", 0, *bodies[i] == 'a' ? "__SHARDINGKEY=a" : "__SHARDINGKEY=b", bodies[i]);
+    for (size_t i = 0; i < 5; i++)
+        rule_send(f, "S", 0, *bodies[i] == 'a' ? "__SHARDINGKEY=a" : "__SHARDINGKEY=b", bodies[i]);
     rule_create(f, "r", "{" FROM_S ",'from':'earliest','ordered':true,'maxAttempts':3}");
     sim_run_for(f->sim, 300);
     rule_send(f, "S", 0, "__SHARDINGKEY=b", "b3");

@@ -17,7 +17,8 @@ static struct slice keep(struct flow *f, struct buf *text)
 const char *rule_json(struct flow *f, const char *text)
 {
     struct buf json = BUF_EMPTY;
-    for (; *text; text++) buf_put_u8(&json, *text == '\'' ? '"' : *text == '`' ? '\'' : (uint8_t)*text);
+    for (; *text; text++)
+        buf_put_u8(&json, *text == '\'' ? '"' : *text == '`' ? '\'' : (uint8_t)*text);
     return (const char *)keep(f, &json).p;
 }
 
@@ -26,7 +27,8 @@ const char *rule_put(struct flow *f, const char *action, const char *name, const
     const struct frame *reply = access_ask(f, NULL, REQUEST_PUT_BRIDGE, rule_json(f, spec),
                                            "kind=rule&action=%s&name=%s", action, name);
     struct buf remark = BUF_EMPTY;
-    if (reply->code != RESPONSE_SUCCESS) buf_printf(&remark, "%d: %.*s", reply->code, SLICE_ARG(reply->remark));
+    if (reply->code != RESPONSE_SUCCESS)
+        buf_printf(&remark, "%d: %.*s", reply->code, SLICE_ARG(reply->remark));
     return (const char *)keep(f, &remark).p;
 }
 
@@ -37,7 +39,8 @@ void rule_create(struct flow *f, const char *name, const char *spec)
 
 void rule_delete(struct flow *f, const char *name)
 {
-    EXPECT_EQ(access_ask(f, NULL, REQUEST_DELETE_BRIDGE, "", "kind=rule&name=%s", name)->code, RESPONSE_SUCCESS);
+    EXPECT_EQ(access_ask(f, NULL, REQUEST_DELETE_BRIDGE, "", "kind=rule&name=%s", name)->code,
+              RESPONSE_SUCCESS);
 }
 
 static const struct json_value *read_json(struct flow *f, struct slice text)
@@ -57,7 +60,8 @@ struct slice rule_member(struct flow *f, struct slice text, const char *name)
 
 struct slice rule_status_as(struct flow *f, const char *user, const char *name, const char *member)
 {
-    const struct frame *reply = access_ask(f, user, REQUEST_GET_BRIDGES, "", "kind=rule&withStatus=true&name=%s", name);
+    const struct frame *reply =
+        access_ask(f, user, REQUEST_GET_BRIDGES, "", "kind=rule&withStatus=true&name=%s", name);
     EXPECT_EQ(reply->code, RESPONSE_SUCCESS);
     const struct json_value *entry = read_json(f, rule_member(f, reply->body, "bridges"))->first;
     EXPECT(entry);
@@ -87,7 +91,8 @@ void rule_drain(struct flow *f, const char *name, int64_t limit_ms)
     EXPECT_EQ(rule_number(f, name, "lag"), 0);
 }
 
-void rule_send(struct flow *f, const char *topic, int32_t queue_id, const char *properties, const char *body)
+void rule_send(struct flow *f, const char *topic, int32_t queue_id, const char *properties,
+               const char *body)
 {
     EXPECT_EQ(flow_send(f, topic, queue_id, properties, body).code, RESPONSE_SUCCESS);
 }
@@ -140,9 +145,12 @@ static void cancel_call(struct webhook_client *client, struct webhook_call *call
 static void end_call(void *ctx)
 {
     struct webhook_call call = *(struct webhook_call *)ctx;
-    struct webhook_result result = {.status = call.status, .retry_after_ms = call.target->retry_after_ms};
-    if (call.status == TARGET_HANGS) result = (struct webhook_result){0, -1, err_new(ERR_TIMEOUT, "no answer in time")};
-    if (call.status == TARGET_REFUSES) result = (struct webhook_result){0, -1, err_new(ERR_NETWORK, "connection refused")};
+    struct webhook_result result = {.status = call.status,
+                                    .retry_after_ms = call.target->retry_after_ms};
+    if (call.status == TARGET_HANGS)
+        result = (struct webhook_result){0, -1, err_new(ERR_TIMEOUT, "no answer in time")};
+    if (call.status == TARGET_REFUSES)
+        result = (struct webhook_result){0, -1, err_new(ERR_NETWORK, "connection refused")};
     cancel_call(NULL, ctx);
     call.done(call.ctx, &result);
     err_free(result.error);
@@ -152,7 +160,8 @@ static struct target_call *record_call(struct target *target, const struct webho
 {
     struct buf headers = BUF_EMPTY;
     for (size_t i = 0; i < request->header_count; i++)
-        buf_printf(&headers, "%.*s: %.*s\n", SLICE_ARG(request->headers[i].name), SLICE_ARG(request->headers[i].value));
+        buf_printf(&headers, "%.*s: %.*s\n", SLICE_ARG(request->headers[i].name),
+                   SLICE_ARG(request->headers[i].value));
     target->calls = must_realloc(target->calls, (target->count + 1) * sizeof *target->calls);
     struct target_call *call = &target->calls[target->count++];
     *call = (struct target_call){
@@ -175,12 +184,16 @@ static err_t start_call(struct webhook_client *client, const struct webhook_requ
     EXPECT(request->secret.n);
     struct webhook_call *call = must_alloc(sizeof *call);
     *call = (struct webhook_call){
-        .target = target, .tasks = rpc_tasks(target->flow->loop),
-        .status = record_call(target, request)->status, .done = done, .ctx = ctx,
+        .target = target,
+        .tasks = rpc_tasks(target->flow->loop),
+        .status = record_call(target, request)->status,
+        .done = done,
+        .ctx = ctx,
     };
     if (++target->in_flight > target->most_in_flight) target->most_in_flight = target->in_flight;
     timer_init(&call->end, end_call, call);
-    timer_start(call->tasks, &call->end, call->status == TARGET_HANGS ? request->timeout_ms : target->latency_ms);
+    timer_start(call->tasks, &call->end,
+                call->status == TARGET_HANGS ? request->timeout_ms : target->latency_ms);
     *out = call;
     return NULL;
 }
@@ -188,7 +201,8 @@ static err_t start_call(struct webhook_client *client, const struct webhook_requ
 struct flow *rule_flow_start(struct target *target, const char *const *settings)
 {
     static const struct webhook_ops ops = {check_target, start_call, cancel_call};
-    *target = (struct target){.client = {&ops}, .status = 200, .latency_ms = 5, .retry_after_ms = -1};
+    *target =
+        (struct target){.client = {&ops}, .status = 200, .latency_ms = 5, .retry_after_ms = -1};
     flow_webhooks = &target->client;
     target->flow = flow_start(settings);
     flow_make_topic(target->flow, "S", 2);
@@ -214,7 +228,8 @@ struct slice target_bodies(const struct target *target, int status)
 {
     struct buf text = BUF_EMPTY;
     for (size_t i = 0; i < target->count; i++) {
-        if (target->calls[i].status == status) buf_printf(&text, "%s%s", text.n ? " " : "", target->calls[i].body);
+        if (target->calls[i].status == status)
+            buf_printf(&text, "%s%s", text.n ? " " : "", target->calls[i].body);
     }
     return keep(target->flow, &text);
 }

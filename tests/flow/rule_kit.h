@@ -30,7 +30,8 @@ int64_t rule_number(struct flow *f, const char *name, const char *member);
 void rule_drain(struct flow *f, const char *name, int64_t limit_ms);
 
 /* Sends a message that must be stored. `properties` is as for flow_send(). */
-void rule_send(struct flow *f, const char *topic, int32_t queue_id, const char *properties, const char *body);
+void rule_send(struct flow *f, const char *topic, int32_t queue_id, const char *properties,
+               const char *body);
 /* Returns the bodies in a queue, separated by blanks; "" if there is no such topic. */
 struct slice rule_bodies(struct flow *f, const char *topic, int32_t queue_id);
 /* Returns a property of the message at this offset of queue 0. */

@@ -1,6 +1,7 @@
-/* Four rules under random sends, failing calls, pauses, restarts, kills, power cuts, a full disk and
- * failovers. Each acknowledged message must reach the target or the dead letters (invariant U1), and
- * in an ordered rule only after all earlier ones of its message group (U4). SEED repeats a run. */
+/* Four rules under random sends, failing calls, pauses, restarts, kills, power cuts, a full disk
+ * and failovers. Each acknowledged message must reach the target or the dead letters (invariant
+ * U1), and in an ordered rule only after all earlier ones of its message group (U4). SEED repeats a
+ * run. */
 #include "flow/rule_kit.h"
 
 #include "flow/failover_kit.h"
@@ -17,8 +18,14 @@ static const struct {
 } rules[RULES] = {
     {"copy", "{'topic':'S','targetTopic':'T','path':'$.data.n'}", "T", false},
     {"fifo", "{'topic':'S','targetTopic':'U','path':'$.data.n','ordered':true}", "U", true},
-    {"hook", "{'topic':'S','url':'http://target.test/hook','path':'$.data.n','maxAttempts':3,'timeoutMs':500," RULE_SECRET "}", NULL, false},
-    {"line", "{'topic':'S','url':'http://target.test/line','path':'$.data.n','maxAttempts':3,'timeoutMs':500,'ordered':true," RULE_SECRET "}", NULL, true},
+    {"hook",
+     "{'topic':'S','url':'http://target.test/"
+     "hook','path':'$.data.n','maxAttempts':3,'timeoutMs':500," RULE_SECRET "}",
+     NULL, false},
+    {"line",
+     "{'topic':'S','url':'http://target.test/"
+     "line','path':'$.data.n','maxAttempts':3,'timeoutMs':500,'ordered':true," RULE_SECRET "}",
+     NULL, true},
 };
 
 static struct {
@@ -37,7 +44,9 @@ static int answer_at_random(struct target *target, const struct target_call *cal
     static const int failures[] = {500, 503, 400, TARGET_REFUSES, TARGET_HANGS};
     (void)call;
     target->latency_ms = random_below(&world.random, 30);
-    return random_below(&world.random, 100) < world.fail_percent ? failures[random_below(&world.random, 5)] : 200;
+    return random_below(&world.random, 100) < world.fail_percent
+               ? failures[random_below(&world.random, 5)]
+               : 200;
 }
 
 /* One message in ten lacks the member that the rules select. */
@@ -49,7 +58,8 @@ static void send_burst(void)
         snprintf(properties, sizeof properties, "__SHARDINGKEY=g%d", group);
         snprintf(body, sizeof body, "{\"%c\":%d}", n % 10 == 9 ? 'x' : 'n', n);
         world.group_of[n] = group;
-        world.is_stored[n] = flow_send(world.flow, "S", group % 2, properties, body).code == RESPONSE_SUCCESS;
+        world.is_stored[n] =
+            flow_send(world.flow, "S", group % 2, properties, body).code == RESPONSE_SUCCESS;
     }
 }
 
@@ -113,7 +123,8 @@ static const char *list_deliveries(int rule, struct buf *out)
     if (rules[rule].topic) return (const char *)rule_bodies(world.flow, rules[rule].topic, 0).p;
     for (size_t i = 0; i < world.target.count; i++) {
         const struct target_call *call = &world.target.calls[i];
-        if (call->status == 200 && strstr(call->url, rules[rule].name)) buf_printf(out, "%s ", call->body);
+        if (call->status == 200 && strstr(call->url, rules[rule].name))
+            buf_printf(out, "%s ", call->body);
     }
     buf_put_u8(out, 0);
     return (const char *)out->p;
@@ -126,18 +137,23 @@ static void check_rule(int rule, uint64_t seed)
     struct buf calls = BUF_EMPTY;
     snprintf(dead_topic, sizeof dead_topic, "%%DLQ%%skylark-rule-%s", rules[rule].name);
     const char *text = (const char *)rule_bodies(world.flow, dead_topic, 0).p;
-    for (int n; (n = take_number(&text)) >= 0;) is_done[n] = true;
+    for (int n; (n = take_number(&text)) >= 0;)
+        is_done[n] = true;
     text = list_deliveries(rule, &calls);
     int delivered = 0;
     for (int n; (n = take_number(&text)) >= 0; delivered++) {
         for (int before = 0; rules[rule].is_ordered && before < n; before++) {
-            if (!world.is_stored[before] || world.group_of[before] != world.group_of[n] || is_done[before]) continue;
-            fail_msg("seed %llu: rule %s delivered %d before %d", (unsigned long long)seed, rules[rule].name, n, before);
+            if (!world.is_stored[before] || world.group_of[before] != world.group_of[n] ||
+                is_done[before])
+                continue;
+            fail_msg("seed %llu: rule %s delivered %d before %d", (unsigned long long)seed,
+                     rules[rule].name, n, before);
         }
         is_done[n] = true;
     }
     for (int n = 0; n < world.count; n++) {
-        if (world.is_stored[n] && !is_done[n]) fail_msg("seed %llu: rule %s lost %d", (unsigned long long)seed, rules[rule].name, n);
+        if (world.is_stored[n] && !is_done[n])
+            fail_msg("seed %llu: rule %s lost %d", (unsigned long long)seed, rules[rule].name, n);
     }
     EXPECT(delivered > world.count / 3);
     buf_done(&calls);
@@ -147,19 +163,27 @@ static void run(uint64_t seed, bool is_replicated)
 {
     memset(&world, 0, sizeof world);
     random_init(&world.random, seed);
-    struct flow *f = world.flow = rule_flow_start(&world.target, (const char *[]){"flushDiskType=SYNC_FLUSH", "cleanFileForciblyEnable=false", NULL});
+    struct flow *f = world.flow =
+        rule_flow_start(&world.target, (const char *[]){"flushDiskType=SYNC_FLUSH",
+                                                        "cleanFileForciblyEnable=false", NULL});
     world.target.answer = answer_at_random;
-    /* A full disk must find no expired file, because the check reads all queues from their start. */
+    /* A full disk must find no expired file, because the check reads all queues from their start.
+     */
     sim_fs_set_time(f->disk, tasks_wall_ms(rpc_tasks(f->loop)));
     flow_make_topic(f, "U", 1);
     if (is_replicated) world.replicas = replicas_found(f);
-    for (int i = 0; i < RULES; i++) rule_create(f, rules[i].name, rules[i].spec);
-    for (int i = 0; i < STEPS; i++) take_step();
+    for (int i = 0; i < RULES; i++)
+        rule_create(f, rules[i].name, rules[i].spec);
+    for (int i = 0; i < STEPS; i++)
+        take_step();
     world.fail_percent = 0;
     sim_run_for(f->sim, 20000);
-    for (int i = 0; i < RULES; i++) EXPECT_TEXT(slice_text(rule_put(f, "resume", rules[i].name, "")), "");
-    for (int i = 0; i < RULES; i++) rule_drain(f, rules[i].name, 120000);
-    for (int i = 0; i < RULES; i++) check_rule(i, seed);
+    for (int i = 0; i < RULES; i++)
+        EXPECT_TEXT(slice_text(rule_put(f, "resume", rules[i].name, "")), "");
+    for (int i = 0; i < RULES; i++)
+        rule_drain(f, rules[i].name, 120000);
+    for (int i = 0; i < RULES; i++)
+        check_rule(i, seed);
     if (world.replicas) replicas_stop(world.replicas);
     rule_flow_stop(world.replicas ? NULL : f, &world.target);
 }
@@ -167,11 +191,13 @@ static void run(uint64_t seed, bool is_replicated)
 TEST(rule_model, nothing_is_dropped_or_reordered_by_kills_and_power_cuts)
 {
     struct seeds seeds = flow_seeds(3);
-    for (uint64_t seed = seeds.first; seed < seeds.end; seed++) run(seed, false);
+    for (uint64_t seed = seeds.first; seed < seeds.end; seed++)
+        run(seed, false);
 }
 
 TEST(rule_model, nothing_is_dropped_or_reordered_by_failovers)
 {
     struct seeds seeds = flow_seeds(2);
-    for (uint64_t seed = seeds.first; seed < seeds.end; seed++) run(seed, true);
+    for (uint64_t seed = seeds.first; seed < seeds.end; seed++)
+        run(seed, true);
 }

@@ -29,7 +29,8 @@ TEST(rule_backoff, failures_at_one_time_open_the_breaker_once_and_probes_lengthe
 TEST(rule_backoff, a_success_closes_the_breaker_and_keeps_the_pause_that_was_asked_for)
 {
     struct rule_breaker breaker = {0};
-    for (int i = 0; i < RULE_BREAKER_FAILURES; i++) rule_breaker_note_failure(&breaker, 0);
+    for (int i = 0; i < RULE_BREAKER_FAILURES; i++)
+        rule_breaker_note_failure(&breaker, 0);
     rule_breaker_pause_until(&breaker, 700);
     rule_breaker_pause_until(&breaker, 300);
     rule_breaker_note_success(&breaker);

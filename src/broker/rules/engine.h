@@ -11,8 +11,8 @@
 #include "codec/handle/pop_info.h"
 
 enum {
-    RULE_POP_MAX = 32,            /* Messages in one pop. */
-    RULE_REASON_MAX_BYTES = 512,  /* Of a dead letter's reason, and of the last error. */
+    RULE_POP_MAX = 32,           /* Messages in one pop. */
+    RULE_REASON_MAX_BYTES = 512, /* Of a dead letter's reason, and of the last error. */
     /* A popped message is invisible for timeoutMs plus RULE_LEASE_EXTRA_MS. Its attempt starts
      * within RULE_START_WITHIN_MS or not at all, so it ends before the lease does (U3). */
     RULE_LEASE_EXTRA_MS = 10000,
@@ -22,10 +22,10 @@ enum {
 /* The state that feature_rules() returns. */
 struct rule_engine {
     struct broker *broker;
-    struct map runners;     /* name -> struct rule_runner */
-    struct rpc_peer *self;  /* For pops and acknowledgements; NULL until the first one. */
-    struct map peers;       /* address -> struct rpc_peer, for copies to other brokers */
-    struct signer *signer;  /* Of those peers; NULL without credentials. */
+    struct map runners;        /* name -> struct rule_runner */
+    struct rpc_peer *self;     /* For pops and acknowledgements; NULL until the first one. */
+    struct map peers;          /* address -> struct rpc_peer, for copies to other brokers */
+    struct signer *signer;     /* Of those peers; NULL without credentials. */
     struct rule_output output; /* Of the message in hand. */
 };
 
@@ -63,12 +63,12 @@ struct rule_runner {
     struct disk_wait disk;
     bool awaits_disk;
     bool may_have_messages;
-    int64_t next_poll_ms; /* It pops then, even if it knows of no message. */
+    int64_t next_poll_ms;   /* It pops then, even if it knows of no message. */
     int64_t quiet_until_ms; /* It does not pop before then, unless a message group is finished. */
-    int64_t backlog;      /* Messages that the last pop left, less those asked for since. */
-    int32_t pops, asked;  /* Pops under way, and the messages that they ask for. */
-    err_t pop_error;      /* Of the last pop. */
-    struct buf acks;      /* struct rule_receipt, to be sent in the next step */
+    int64_t backlog;        /* Messages that the last pop left, less those asked for since. */
+    int32_t pops, asked;    /* Pops under way, and the messages that they ask for. */
+    err_t pop_error;        /* Of the last pop. */
+    struct buf acks;        /* struct rule_receipt, to be sent in the next step */
 
     /* The messages in memory (runner.c). */
     struct list waiting, running; /* struct rule_delivery, in the order of their pops */
@@ -76,16 +76,16 @@ struct rule_runner {
     size_t held_bytes;
     int32_t finished_lately; /* In the second that began at finished_since_ms. */
     int64_t finished_since_ms;
-    struct map attempts; /* In order: queue id and offset -> int32_t, the failed attempts */
+    struct map attempts;      /* In order: queue id and offset -> int32_t, the failed attempts */
     bool has_unsaved_letters; /* A running delivery awaits its topic. */
 
     /* The target. */
     struct rule_breaker breaker;
     int64_t deferred_until_ms; /* This broker is at a limit, and starts no attempt before then. */
-    struct rule_route *route; /* NULL while the target topic is on this broker. */
+    struct rule_route *route;  /* NULL while the target topic is on this broker. */
     uint32_t next_queue;
 
-    struct rule_counts counts, reported; /* `reported` is in the broker's metrics. */
+    struct rule_counts counts, reported;      /* `reported` is in the broker's metrics. */
     int64_t last_delivered_ms, last_error_ms; /* Wall clock; 0: never. */
     char *last_error;
 };
@@ -150,7 +150,8 @@ void rule_resume_dead_letters(struct rule_runner *runner);
 /* Forgets the attempts that ordered messages have had. */
 void rule_forget_attempts(struct rule_runner *runner);
 /* Returns the number of the next attempt of an ordered message. */
-int32_t rule_next_ordered_attempt(const struct rule_runner *runner, const struct rule_receipt *receipt);
+int32_t rule_next_ordered_attempt(const struct rule_runner *runner,
+                                  const struct rule_receipt *receipt);
 
 /* --- source.c: pops and acknowledgements --- */
 
@@ -159,7 +160,8 @@ void rule_source_pop(struct rule_runner *runner, int32_t count);
 /* Frees a delivery, which is acknowledged in the next step. */
 void rule_source_acknowledge(struct rule_delivery *delivery);
 /* Frees a delivery, whose message comes again after the delay. */
-void rule_source_give_back(struct rule_delivery *delivery, int64_t delay_ms, bool counts_as_attempt);
+void rule_source_give_back(struct rule_delivery *delivery, int64_t delay_ms,
+                           bool counts_as_attempt);
 /* Frees a delivery, whose message comes again when its lease ends. */
 void rule_source_drop(struct rule_delivery *delivery);
 void rule_source_send_acks(struct rule_runner *runner);
@@ -198,8 +200,10 @@ struct rule_route_queue {
 
 /* Asks a name server for the target's route, unless it has done so in the last `max_age_ms`. */
 void rule_route_refresh(struct rule_runner *runner, int64_t max_age_ms);
-/* Returns the writable queues, in the order in which the gRPC proxy counts them; NULL if none is known. */
-const struct rule_route_queue *rule_route_queues(const struct rule_runner *runner, size_t *out_count);
+/* Returns the writable queues, in the order in which the gRPC proxy counts them; NULL if none is
+ * known. */
+const struct rule_route_queue *rule_route_queues(const struct rule_runner *runner,
+                                                 size_t *out_count);
 /* Returns whether a name server has answered or failed since the route was first needed. */
 bool rule_route_has_answer(const struct rule_runner *runner);
 void rule_route_forget(struct rule_runner *runner);

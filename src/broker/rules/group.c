@@ -8,7 +8,8 @@
 
 bool rule_is_ordered(const struct rule_runner *runner)
 {
-    if (runner->spec->order != RULE_ORDER_BY_TOPIC_TYPE) return runner->spec->order == RULE_ORDER_ON;
+    if (runner->spec->order != RULE_ORDER_BY_TOPIC_TYPE)
+        return runner->spec->order == RULE_ORDER_ON;
     const struct topic *topic = topics_find(runner->broker->topics, runner->spec->topic);
     return topic && slice_eq(topic_attribute(&topic->config, SLICE("message.type")), SLICE("FIFO"));
 }
@@ -33,7 +34,8 @@ static void resume_after_disk(struct disk_wait *wait, bool stopping)
 {
     struct rule_runner *runner = LIST_OWNER(wait, struct rule_runner, disk);
     runner->awaits_disk = false;
-    if (!stopping && topics_find(runner->broker->topics, runner->spec->topic)) rule_group_prepare(runner);
+    if (!stopping && topics_find(runner->broker->topics, runner->spec->topic))
+        rule_group_prepare(runner);
     rule_runner_wake(runner);
 }
 
@@ -44,9 +46,10 @@ static bool ensure_offset(struct rule_runner *runner, int32_t queue_id, int64_t 
     struct broker *b = runner->broker;
     struct slice topic = runner->spec->topic;
     if (offsets_query(b->offsets, topic, runner->group, queue_id) >= 0) return true;
-    int64_t offset = runner->spec->starts_at_earliest
-                         ? store_min_offset(b->store, topic, queue_id)
-                         : store_offset_by_time(b->store, topic, queue_id, created_ms, BOUNDARY_LOWER);
+    int64_t offset =
+        runner->spec->starts_at_earliest
+            ? store_min_offset(b->store, topic, queue_id)
+            : store_offset_by_time(b->store, topic, queue_id, created_ms, BOUNDARY_LOWER);
     if (store_is_cold(b->store)) {
         runner->awaits_disk = true;
         runner->disk.go_on = resume_after_disk;

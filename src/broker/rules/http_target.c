@@ -17,11 +17,15 @@ static void finish_call(void *ctx, const struct webhook_result *result)
     } else if (result->status / 100 == 2) {
         rule_delivery_succeed(delivery);
     } else if (rejects_message(result->status)) {
-        rule_delivery_reject(delivery, err_new(ERR_REFUSED, "the target rejected the message with HTTP status %d", result->status));
+        rule_delivery_reject(
+            delivery, err_new(ERR_REFUSED, "the target rejected the message with HTTP status %d",
+                              result->status));
     } else {
         const char *hint = result->status / 100 == 3 ? ", and redirects are not followed" : "";
-        rule_delivery_fail(delivery, err_new(ERR_REFUSED, "the target answered with HTTP status %d%s", result->status, hint),
-                           result->retry_after_ms);
+        rule_delivery_fail(
+            delivery,
+            err_new(ERR_REFUSED, "the target answered with HTTP status %d%s", result->status, hint),
+            result->retry_after_ms);
     }
 }
 

@@ -23,12 +23,15 @@ struct attempt_key {
     int64_t queue_id, queue_offset;
 };
 
-#define ATTEMPT_KEY(receipt) \
-    slice_of(&(struct attempt_key){(receipt)->queue_id, (receipt)->queue_offset}, sizeof(struct attempt_key))
+#define ATTEMPT_KEY(receipt)                                                                       \
+    slice_of(&(struct attempt_key){(receipt)->queue_id, (receipt)->queue_offset},                  \
+             sizeof(struct attempt_key))
 
-int32_t rule_next_ordered_attempt(const struct rule_runner *runner, const struct rule_receipt *receipt)
+int32_t rule_next_ordered_attempt(const struct rule_runner *runner,
+                                  const struct rule_receipt *receipt)
 {
-    const int32_t *failed = runner->attempts.count ? map_get(&runner->attempts, ATTEMPT_KEY(receipt)) : NULL;
+    const int32_t *failed =
+        runner->attempts.count ? map_get(&runner->attempts, ATTEMPT_KEY(receipt)) : NULL;
     return failed ? *failed + 1 : 1;
 }
 
@@ -58,7 +61,8 @@ static bool drop_if_ended(struct rule_delivery *delivery)
 static bool has_waiting_follower(const struct rule_delivery *delivery)
 {
     LIST_EACH(&delivery->runner->waiting, node) {
-        if (LIST_OWNER(node, struct rule_delivery, node)->order_key == delivery->order_key) return true;
+        if (LIST_OWNER(node, struct rule_delivery, node)->order_key == delivery->order_key)
+            return true;
     }
     return false;
 }
@@ -66,7 +70,8 @@ static bool has_waiting_follower(const struct rule_delivery *delivery)
 static void finish(struct rule_delivery *delivery)
 {
     struct rule_runner *runner = delivery->runner;
-    if (delivery->is_ordered && delivery->attempt > 1) free(map_remove(&runner->attempts, ATTEMPT_KEY(&delivery->receipt)));
+    if (delivery->is_ordered && delivery->attempt > 1)
+        free(map_remove(&runner->attempts, ATTEMPT_KEY(&delivery->receipt)));
     if (delivery->is_ordered && !has_waiting_follower(delivery)) {
         runner->may_have_messages = true;
         runner->quiet_until_ms = 0;
@@ -82,7 +87,8 @@ static void give_back_followers(struct rule_runner *runner, uint64_t order_key)
 {
     LIST_EACH(&runner->waiting, node) {
         struct rule_delivery *other = LIST_OWNER(node, struct rule_delivery, node);
-        if (other->is_ordered && other->order_key == order_key) rule_source_give_back(other, 0, false);
+        if (other->is_ordered && other->order_key == order_key)
+            rule_source_give_back(other, 0, false);
     }
 }
 
@@ -125,8 +131,9 @@ static void note_error(struct rule_runner *runner, err_t e)
 static void retry_dead_letter(struct rule_delivery *delivery, err_t e)
 {
     struct rule_runner *runner = delivery->runner;
-    log_warn("rule.dead_letter_failed rule=\"%.*s\" error=\"%s\" text=\"the message is tried again\"",
-             SLICE_ARG(runner->name), err_text(e));
+    log_warn(
+        "rule.dead_letter_failed rule=\"%.*s\" error=\"%s\" text=\"the message is tried again\"",
+        SLICE_ARG(runner->name), err_text(e));
     note_error(runner, err_in(e, "a dead letter could not be stored"));
     retry(delivery, 0);
 }
@@ -146,19 +153,21 @@ static void finish_dead_letter(void *ctx, err_t e)
     struct slice topic = delivery->message.topic;
     struct slice id = properties_get(delivery->message.properties, SLICE("UNIQ_KEY"));
     runner->counts.dead_letters++;
-    metric_count(&runner->broker->metrics, METRIC_DEAD_LETTERS, 1,
-                 LABELS(topic, runner->group, metric_bool(traffic_is_system(topic, runner->group))));
+    metric_count(
+        &runner->broker->metrics, METRIC_DEAD_LETTERS, 1,
+        LABELS(topic, runner->group, metric_bool(traffic_is_system(topic, runner->group))));
     log_often("rule.dead_letter rule=\"%.*s\" unique_key=\"%.*s\" reason=\"%s\"",
               SLICE_ARG(runner->name), SLICE_ARG(id), delivery->dead_reason);
     finish(delivery);
 }
 
-/* The count of hops stays, because another rule may read the letter. If the message's own properties
- * leave no room, the additions are cut, and not the message. */
+/* The count of hops stays, because another rule may read the letter. If the message's own
+ * properties leave no room, the additions are cut, and not the message. */
 static void put_dead_properties(const struct rule_delivery *delivery, struct buf *out)
 {
     rule_put_lasting_properties(&delivery->message, out);
-    properties_put(out, RULE_HOPS_PROPERTY, properties_get(delivery->message.properties, RULE_HOPS_PROPERTY));
+    properties_put(out, RULE_HOPS_PROPERTY,
+                   properties_get(delivery->message.properties, RULE_HOPS_PROPERTY));
     size_t own_bytes = out->n;
     properties_put(out, SLICE("RETRY_TOPIC"), delivery->message.topic);
     size_t with_topic_bytes = out->n;
@@ -190,7 +199,8 @@ static err_t append_dead_letter(struct rule_delivery *delivery, const struct top
     known_properties_read(letter.properties, &known);
     intake_keys(&known, &letter);
     letter.further_queues = (struct slice){0};
-    err_t e = write_gate_append(b, &letter, 1, STORE_WAIT_DISK, finish_dead_letter, delivery, &delivery->appended);
+    err_t e = write_gate_append(b, &letter, 1, STORE_WAIT_DISK, finish_dead_letter, delivery,
+                                &delivery->appended);
     buf_done(&properties);
     return e;
 }
@@ -228,7 +238,8 @@ void rule_resume_dead_letters(struct rule_runner *runner)
     runner->has_unsaved_letters = false;
     LIST_EACH(&runner->running, node) {
         struct rule_delivery *delivery = LIST_OWNER(node, struct rule_delivery, node);
-        if (delivery->awaits_topic && !store_dead_letter(delivery)) runner->has_unsaved_letters = true;
+        if (delivery->awaits_topic && !store_dead_letter(delivery))
+            runner->has_unsaved_letters = true;
     }
 }
 
@@ -262,13 +273,15 @@ void rule_delivery_fail(struct rule_delivery *delivery, err_t e, int64_t retry_a
     runner->counts.failures++;
     note_error(runner, e);
     rule_breaker_note_failure(&runner->breaker, rule_now_ms(runner));
-    if (retry_after_ms > 0) rule_breaker_pause_until(&runner->breaker, rule_now_ms(runner) + retry_after_ms);
+    if (retry_after_ms > 0)
+        rule_breaker_pause_until(&runner->breaker, rule_now_ms(runner) + retry_after_ms);
     if (delivery->attempt < runner->spec->max_attempts) {
         retry(delivery, retry_after_ms);
         return;
     }
-    begin_dead_letter(delivery, err_new(ERR_REFUSED, "failed %d time%s; last error: %s", delivery->attempt,
-                                        delivery->attempt == 1 ? "" : "s", runner->last_error));
+    begin_dead_letter(delivery,
+                      err_new(ERR_REFUSED, "failed %d time%s; last error: %s", delivery->attempt,
+                              delivery->attempt == 1 ? "" : "s", runner->last_error));
 }
 
 void rule_delivery_reject(struct rule_delivery *delivery, err_t e)

@@ -14,20 +14,50 @@ enum { HEADER_VALUE_MAX_BYTES = 8192 };
 
 /* --- properties --- */
 
-/* These would delay the copy again, put it into further queues, or describe a delivery that is over. */
+/* These would delay the copy again, put it into further queues, or describe a delivery that is
+ * over. */
 static bool is_transient(struct slice name)
 {
-#define NAME(text) {(const uint8_t *)(text), sizeof(text) - 1}
+#define NAME(text)                                                                                 \
+    {                                                                                              \
+        (const uint8_t *)(text), sizeof(text) - 1                                                  \
+    }
     static const struct slice names[] = {
-        NAME("DELAY"), NAME("REAL_TOPIC"), NAME("REAL_QID"), NAME("TRAN_MSG"), NAME("PGROUP"),
-        NAME("__transactionId__"), NAME("TRANSACTION_CHECK_TIMES"), NAME("TRAN_PREPARED_QUEUE_OFFSET"),
-        NAME("POP_CK"), NAME("1ST_POP_TIME"), NAME("ORIGIN_GROUP"), NAME("RETRY_TOPIC"),
-        NAME("ORIGIN_MESSAGE_ID"), NAME("RECONSUME_TIME"), NAME("MAX_RECONSUME_TIMES"),
-        NAME("DLQ_REASON"), NAME("DLQ_ORIGIN_TOPIC"), NAME("DLQ_ORIGIN_MESSAGE_ID"),
-        NAME("INNER_NUM"), NAME("INNER_BASE"), NAME("INNER_MULTI_DISPATCH"), NAME("INNER_MULTI_QUEUE_OFFSET"),
-        NAME("__LITE_TOPIC"), NAME("__SUBSCRIPTION_CLASS"), NAME("__CRC32#"), NAME("WAIT"), NAME("SKYLARK_MIRROR"),
-        NAME("TIMER_DELAY_MS"), NAME("TIMER_DELAY_SEC"), NAME("TIMER_DELIVER_MS"), NAME("TIMER_OUT_MS"),
-        NAME("TIMER_ENQUEUE_MS"), NAME("TIMER_DEQUEUE_MS"), NAME("TIMER_ROLL_TIMES"), NAME("TIMER_DEL_UNIQKEY"),
+        NAME("DELAY"),
+        NAME("REAL_TOPIC"),
+        NAME("REAL_QID"),
+        NAME("TRAN_MSG"),
+        NAME("PGROUP"),
+        NAME("__transactionId__"),
+        NAME("TRANSACTION_CHECK_TIMES"),
+        NAME("TRAN_PREPARED_QUEUE_OFFSET"),
+        NAME("POP_CK"),
+        NAME("1ST_POP_TIME"),
+        NAME("ORIGIN_GROUP"),
+        NAME("RETRY_TOPIC"),
+        NAME("ORIGIN_MESSAGE_ID"),
+        NAME("RECONSUME_TIME"),
+        NAME("MAX_RECONSUME_TIMES"),
+        NAME("DLQ_REASON"),
+        NAME("DLQ_ORIGIN_TOPIC"),
+        NAME("DLQ_ORIGIN_MESSAGE_ID"),
+        NAME("INNER_NUM"),
+        NAME("INNER_BASE"),
+        NAME("INNER_MULTI_DISPATCH"),
+        NAME("INNER_MULTI_QUEUE_OFFSET"),
+        NAME("__LITE_TOPIC"),
+        NAME("__SUBSCRIPTION_CLASS"),
+        NAME("__CRC32#"),
+        NAME("WAIT"),
+        NAME("SKYLARK_MIRROR"),
+        NAME("TIMER_DELAY_MS"),
+        NAME("TIMER_DELAY_SEC"),
+        NAME("TIMER_DELIVER_MS"),
+        NAME("TIMER_OUT_MS"),
+        NAME("TIMER_ENQUEUE_MS"),
+        NAME("TIMER_DEQUEUE_MS"),
+        NAME("TIMER_ROLL_TIMES"),
+        NAME("TIMER_DEL_UNIQKEY"),
     };
 #undef NAME
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
@@ -78,11 +108,13 @@ static err_t apply_filter(struct rule_output *output, const struct rule_spec *sp
     output->matches = true;
     if (spec->tags.n) {
         output->matches = has_tag(&spec->tag_list, properties_get(properties, SLICE("TAGS")));
-        if (why && !output->matches) buf_printf(why, "The message's tag is not one of %.*s.", SLICE_ARG(spec->tags));
+        if (why && !output->matches)
+            buf_printf(why, "The message's tag is not one of %.*s.", SLICE_ARG(spec->tags));
     } else if (spec->sql_filter) {
         output->work_bytes += properties.n * filter_parts(spec->sql_filter);
         output->matches = filter_evaluate(spec->sql_filter, properties) == FILTER_TRUE;
-        if (why && !output->matches) buf_put_text(why, "The SQL92 expression is not true for the message's properties.");
+        if (why && !output->matches)
+            buf_put_text(why, "The SQL92 expression is not true for the message's properties.");
     }
     return NULL;
 }
@@ -96,8 +128,9 @@ static err_t apply_transform(struct rule_output *output, const struct rule_spec 
                              size_t max_bytes, struct cloudevents_data *out)
 {
     bool is_json = spec->is_template_json;
-    err_t e = spec->path ? json_path_render(spec->path, &output->event, max_bytes, &output->data, &is_json)
-                         : template_render(spec->template, &output->event, max_bytes, &output->data);
+    err_t e = spec->path
+                  ? json_path_render(spec->path, &output->event, max_bytes, &output->data, &is_json)
+                  : template_render(spec->template, &output->event, max_bytes, &output->data);
     if (e) return err_in(e, "%s", spec->path ? "path" : "template");
     out->bytes = buf_slice(&output->data);
     out->content_type = is_json ? SLICE("application/json") : SLICE("text/plain; charset=utf-8");
@@ -122,7 +155,9 @@ static err_t make_copy(struct rule_output *output, const struct message *message
     uint8_t digits[24];
     int32_t hops = rule_put_lasting_properties(message, &output->properties);
     if (hops >= RULE_HOPS_MAX)
-        return err_new(ERR_INVALID, "the message has passed %d rules already; the rules probably form a cycle", hops);
+        return err_new(ERR_INVALID,
+                       "the message has passed %d rules already; the rules probably form a cycle",
+                       hops);
     struct slice body = data ? data->bytes : message->body;
     if (!body.n) return err_new(ERR_INVALID, "the result is empty, and a message needs a body");
     if (data) replace_content_type(output, data->content_type);
@@ -130,7 +165,8 @@ static err_t make_copy(struct rule_output *output, const struct message *message
     properties_put(&output->properties, RULE_HOPS_PROPERTY, slice_of(digits, digit_count));
     output->copy = (struct message){
         .flag = message->flag,
-        .sys_flag = data ? 0 : message->sys_flag & (SYS_FLAG_COMPRESSED | SYS_FLAG_COMPRESSION_MASK),
+        .sys_flag =
+            data ? 0 : message->sys_flag & (SYS_FLAG_COMPRESSED | SYS_FLAG_COMPRESSION_MASK),
         .born_ms = message->born_ms,
         .born_host = message->born_host,
         .body = body,
@@ -152,16 +188,19 @@ static err_t encode_body(struct rule_output *output, const struct rule_spec *spe
                          const struct cloudevents_data *data, struct slice *out)
 {
     if (spec->form != CLOUDEVENTS_NONE) {
-        err_t e = cloudevents_encode(&output->event, spec->form, data, &output->header_text, &output->body);
+        err_t e = cloudevents_encode(&output->event, spec->form, data, &output->header_text,
+                                     &output->body);
         *out = buf_slice(&output->body);
         return e;
     }
     if (slice_eq(spec->method, SLICE("GET"))) return NULL;
     struct cloudevents_data raw = data ? *data : (struct cloudevents_data){0};
     err_t e = data ? NULL : event_body(&output->event, &raw.bytes);
-    if (!e && !data && !spec->has_content_type) e = event_content_type(&output->event, &raw.content_type);
+    if (!e && !data && !spec->has_content_type)
+        e = event_content_type(&output->event, &raw.content_type);
     if (e) return e;
-    if (!spec->has_content_type) buf_printf(&output->header_text, "Content-Type: %.*s\r\n", SLICE_ARG(raw.content_type));
+    if (!spec->has_content_type)
+        buf_printf(&output->header_text, "Content-Type: %.*s\r\n", SLICE_ARG(raw.content_type));
     *out = raw.bytes;
     return NULL;
 }
@@ -171,7 +210,8 @@ static err_t render_headers(struct rule_output *output, const struct rule_spec *
     for (size_t i = 0; i < spec->header_count && spec->headers[i].template; i++) {
         const struct rule_header *header = &spec->headers[i];
         buf_printf(&output->header_text, "%.*s: ", SLICE_ARG(header->name));
-        err_t e = template_render(header->template, &output->event, HEADER_VALUE_MAX_BYTES, &output->header_text);
+        err_t e = template_render(header->template, &output->event, HEADER_VALUE_MAX_BYTES,
+                                  &output->header_text);
         if (e) return err_in(e, "header %.*s", SLICE_ARG(header->name));
         buf_put_text(&output->header_text, "\r\n");
     }
@@ -187,7 +227,8 @@ static void list_headers(struct rule_output *output, const struct rule_spec *spe
         add_header(output, name, slice_trim(line));
     }
     for (size_t i = 0; i < spec->header_count; i++) {
-        if (!spec->headers[i].template) add_header(output, spec->headers[i].name, spec->headers[i].secret_value);
+        if (!spec->headers[i].template)
+            add_header(output, spec->headers[i].name, spec->headers[i].secret_value);
     }
 }
 
@@ -195,7 +236,8 @@ static err_t make_request(struct rule_output *output, const struct rule_spec *sp
                           const struct message *message, const struct cloudevents_data *data)
 {
     struct slice body = {0}, id = properties_get(message->properties, ID_PROPERTY);
-    err_t e = template_render(spec->url_template, &output->event, WEBHOOK_URL_MAX_BYTES, &output->url);
+    err_t e =
+        template_render(spec->url_template, &output->event, WEBHOOK_URL_MAX_BYTES, &output->url);
     if (e) return err_in(e, "url");
     e = encode_body(output, spec, data, &body);
     if (!e) e = render_headers(output, spec);

@@ -28,7 +28,7 @@ struct rule_output {
 struct rule_input {
     const struct message *message; /* With the source topic, also if it is a retry. */
     size_t max_body_bytes;         /* Of a transform's result. */
-    struct buf *why_filtered;      /* If not NULL, gets a sentence when the filter does not match. */
+    struct buf *why_filtered; /* If not NULL, gets a sentence when the filter does not match. */
 };
 
 /* Filters and transforms. The output borrows from the spec and the message, until it is filled

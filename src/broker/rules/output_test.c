@@ -15,14 +15,17 @@ static err_t fill(const char *spec_text, const char *properties, const char *bod
     rule_output_done(&output);
     rule_spec_free(spec);
     EXPECT_OK(rule_spec_compile(slice_text(spec_text), &spec));
-    message = (struct message){.topic = SLICE("S"), .properties = slice_text(properties), .body = slice_text(body)};
-    return rule_output_fill(&output, spec, &(struct rule_input){.message = &message, .max_body_bytes = 16});
+    message = (struct message){
+        .topic = SLICE("S"), .properties = slice_text(properties), .body = slice_text(body)};
+    return rule_output_fill(&output, spec,
+                            &(struct rule_input){.message = &message, .max_body_bytes = 16});
 }
 
 static struct slice header(const char *name)
 {
     for (size_t i = 0; i < output.request.header_count; i++) {
-        if (slice_eq(output.request.headers[i].name, slice_text(name))) return output.request.headers[i].value;
+        if (slice_eq(output.request.headers[i].name, slice_text(name)))
+            return output.request.headers[i].value;
     }
     return SLICE("absent");
 }
@@ -44,14 +47,16 @@ TEST(rule_output, a_transform_corrects_the_content_type_and_must_give_a_body_tha
 {
     const char *spec_text = "{" COPY ",\"path\":\"$.data.a\"}";
     EXPECT_OK(fill(spec_text, "datacontenttype\1application/json\2", "{\"a\":\"x\"}"));
-    EXPECT_TEXT(properties_get(output.copy.properties, SLICE("datacontenttype")), "text/plain; charset=utf-8");
+    EXPECT_TEXT(properties_get(output.copy.properties, SLICE("datacontenttype")),
+                "text/plain; charset=utf-8");
     EXPECT_ERR(fill(spec_text, "", "{\"a\":\"\"}"), ERR_INVALID);
     EXPECT_ERR(fill(spec_text, "", "{\"a\":\"seventeen letters\"}"), ERR_INVALID);
 }
 
 TEST(rule_output, a_request_has_the_form_that_the_rule_names)
 {
-    EXPECT_OK(fill("{" CALL ",\"format\":\"cloudevents\",\"path\":\"$.data.a\"}", "UNIQ_KEY\1ID\2", "{\"a\":[1]}"));
+    EXPECT_OK(fill("{" CALL ",\"format\":\"cloudevents\",\"path\":\"$.data.a\"}", "UNIQ_KEY\1ID\2",
+                   "{\"a\":[1]}"));
     EXPECT_TEXT(header("ce-id"), "ID");
     EXPECT_TEXT(header("Content-Type"), "application/json");
     EXPECT_TEXT(output.request.body, "[1]");
@@ -65,6 +70,7 @@ TEST(rule_output, a_request_has_the_form_that_the_rule_names)
 
 TEST(rule_output, a_value_cannot_add_a_header)
 {
-    EXPECT_OK(fill("{" CALL ",\"headers\":{\"A\":\"${$.data}\"}}", "datacontenttype\1a/b\r\nC: d\2", "x\r\nB: y"));
+    EXPECT_OK(fill("{" CALL ",\"headers\":{\"A\":\"${$.data}\"}}", "datacontenttype\1a/b\r\nC: d\2",
+                   "x\r\nB: y"));
     EXPECT_EQ(output.request.header_count, 2);
 }

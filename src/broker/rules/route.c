@@ -37,7 +37,8 @@ static struct rpc_peer *find_master(const struct rule_route *route, const struct
                                     struct slice broker)
 {
     if (!broker.n) return NULL;
-    return find_peer(route->runner->engine, route_master_named(data->brokers.items, data->brokers.count, broker));
+    return find_peer(route->runner->engine,
+                     route_master_named(data->brokers.items, data->brokers.count, broker));
 }
 
 static void add_queue(struct rule_route *route, struct rpc_peer *peer, int32_t queue_id)
@@ -48,19 +49,24 @@ static void add_queue(struct rule_route *route, struct rpc_peer *peer, int32_t q
 
 static int compare_brokers(const void *a, const void *b)
 {
-    return slice_compare(((const struct route_queues *)a)->broker, ((const struct route_queues *)b)->broker);
+    return slice_compare(((const struct route_queues *)a)->broker,
+                         ((const struct route_queues *)b)->broker);
 }
 
 /* This broker knows better than the name server that it does not take the topic's messages. */
 static void add_physical_queues(struct rule_route *route, struct topic_route *data)
 {
     struct slice own_name = slice_text(route->runner->broker->cfg->broker.name);
-    if (data->queues.count) qsort(data->queues.items, data->queues.count, sizeof *data->queues.items, compare_brokers);
+    if (data->queues.count)
+        qsort(data->queues.items, data->queues.count, sizeof *data->queues.items, compare_brokers);
     for (size_t i = 0; i < data->queues.count; i++) {
         const struct route_queues *part = &data->queues.items[i];
-        if (!(part->perm & PERM_WRITE) || part->write_queues > TOPIC_QUEUES_MAX || slice_eq(part->broker, own_name)) continue;
+        if (!(part->perm & PERM_WRITE) || part->write_queues > TOPIC_QUEUES_MAX ||
+            slice_eq(part->broker, own_name))
+            continue;
         struct rpc_peer *peer = find_master(route, data, part->broker);
-        for (int32_t id = 0; peer && id < part->write_queues; id++) add_queue(route, peer, id);
+        for (int32_t id = 0; peer && id < part->write_queues; id++)
+            add_queue(route, peer, id);
     }
 }
 
@@ -112,7 +118,9 @@ void rule_route_refresh(struct rule_runner *runner, int64_t max_age_ms)
         runner->route->runner = runner;
     }
     struct rule_route *route = runner->route;
-    if (route->is_asking || (route->has_answer && rule_now_ms(runner) - route->answered_ms < max_age_ms)) return;
+    if (route->is_asking ||
+        (route->has_answer && rule_now_ms(runner) - route->answered_ms < max_age_ms))
+        return;
     struct rpc_peer *names = registration_names(feature_registration(runner->broker));
     if (!names) {
         route->has_answer = true;
@@ -120,14 +128,19 @@ void rule_route_refresh(struct rule_runner *runner, int64_t max_age_ms)
     }
     struct route_header header = {.topic = runner->spec->target_topic};
     struct rpc_request request = {
-        .code = REQUEST_GET_ROUTEINFO_BY_TOPIC, .kind = &route_kind, .header = &header,
-        .timeout_ms = ASK_TIMEOUT_MS, .done = finish_asking, .ctx = route,
+        .code = REQUEST_GET_ROUTEINFO_BY_TOPIC,
+        .kind = &route_kind,
+        .header = &header,
+        .timeout_ms = ASK_TIMEOUT_MS,
+        .done = finish_asking,
+        .ctx = route,
     };
     route->is_asking = true;
     rpc_peer_request(names, &request);
 }
 
-const struct rule_route_queue *rule_route_queues(const struct rule_runner *runner, size_t *out_count)
+const struct rule_route_queue *rule_route_queues(const struct rule_runner *runner,
+                                                 size_t *out_count)
 {
     *out_count = runner->route ? runner->route->queues.n / sizeof(struct rule_route_queue) : 0;
     return *out_count ? (const void *)runner->route->queues.p : NULL;

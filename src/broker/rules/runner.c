@@ -67,7 +67,8 @@ static size_t start_attempt(struct rule_delivery *delivery)
 static int32_t count_slots(const struct rule_runner *runner)
 {
     int64_t now_ms = rule_now_ms(runner);
-    if (now_ms < rule_breaker_next_ms(&runner->breaker) || now_ms < runner->deferred_until_ms) return 0;
+    if (now_ms < rule_breaker_next_ms(&runner->breaker) || now_ms < runner->deferred_until_ms)
+        return 0;
     return rule_breaker_is_open(&runner->breaker) ? 1 : runner->spec->concurrency;
 }
 
@@ -76,7 +77,8 @@ static void start_attempts(struct rule_runner *runner)
     bool is_local = rule_local_target(runner);
     size_t work_bytes = 0;
     struct rule_delivery *delivery;
-    while (runner->running_count < count_slots(runner) && (delivery = find_startable(runner, is_local))) {
+    while (runner->running_count < count_slots(runner) &&
+           (delivery = find_startable(runner, is_local))) {
         if (work_bytes > STEP_MAX_BYTES) {
             rule_runner_wake(runner);
             return;
@@ -189,7 +191,8 @@ static void step(void *ctx)
     rule_note_state(runner, obstacle);
 
     int64_t now_ms = rule_now_ms(runner), due_ms = INT64_MAX;
-    if (!(may_work && is_prepared) && obstacle.state != RULE_PAUSED) due_ms = (now_ms / RECHECK_MS + 1) * RECHECK_MS;
+    if (!(may_work && is_prepared) && obstacle.state != RULE_PAUSED)
+        due_ms = (now_ms / RECHECK_MS + 1) * RECHECK_MS;
     sleep_until_needed(runner, runner->has_unsaved_letters ? now_ms + TOPIC_SAVE_CHECK_MS : due_ms);
 }
 
@@ -261,7 +264,8 @@ void rule_runner_define(struct rule_runner *runner, const struct bridge_definiti
     if (spec) {
         /* rule_check_definition() keeps the source topic, to which receipts refer. */
         assert(!runner->spec || slice_eq(spec->topic, runner->spec->topic));
-        if (runner->spec && !slice_eq(spec->target_topic, runner->spec->target_topic)) rule_route_forget(runner);
+        if (runner->spec && !slice_eq(spec->target_topic, runner->spec->target_topic))
+            rule_route_forget(runner);
         rule_spec_free(runner->spec);
         runner->spec = spec;
         runner->fault = rule_check_target(runner->broker, spec);
@@ -283,13 +287,15 @@ void rule_runner_end(struct rule_runner *runner)
         store_fetch_cancel(&runner->disk.fetch);
         list_remove(&runner->disk.node);
     }
-    LIST_EACH(&runner->waiting, node) rule_source_drop(LIST_OWNER(node, struct rule_delivery, node));
+    LIST_EACH(&runner->waiting, node)
+        rule_source_drop(LIST_OWNER(node, struct rule_delivery, node));
     LIST_EACH(&runner->running, node) {
         struct rule_delivery *delivery = LIST_OWNER(node, struct rule_delivery, node);
         if (delivery->call) webhook_cancel(b->options.webhooks, delivery->call);
         if (delivery->call || delivery->awaits_topic) rule_source_drop(delivery);
     }
-    for (enum pop_kind kind = POP_NORMAL; kind < POP_KINDS; kind++) hold_unwatch(&b->hold, &runner->watches[kind].watch);
+    for (enum pop_kind kind = POP_NORMAL; kind < POP_KINDS; kind++)
+        hold_unwatch(&b->hold, &runner->watches[kind].watch);
     rule_route_forget(runner);
     rule_report_counts(runner);
     rule_count_state(runner, -1);
@@ -311,7 +317,8 @@ void rule_runner_unref(struct rule_runner *runner)
     err_free(runner->pop_error);
     buf_done(&runner->acks);
     free(runner->last_error);
-    for (enum pop_kind kind = POP_NORMAL; kind < POP_KINDS; kind++) free((void *)runner->topics[kind].p);
+    for (enum pop_kind kind = POP_NORMAL; kind < POP_KINDS; kind++)
+        free((void *)runner->topics[kind].p);
     free((void *)runner->group.p);
     free(runner);
 }

@@ -79,7 +79,9 @@ static void add_delivery(const struct pending_pop *pop, struct rule_batch *batch
         delivery->order_key = find_order_key(message);
         delivery->attempt = rule_next_ordered_attempt(runner, receipt);
     } else if (receipt->kind != POP_NORMAL && message->reconsume_times > 0) {
-        delivery->attempt = message->reconsume_times < RULE_ATTEMPTS_MAX ? message->reconsume_times + 1 : RULE_ATTEMPTS_MAX;
+        delivery->attempt = message->reconsume_times < RULE_ATTEMPTS_MAX
+                                ? message->reconsume_times + 1
+                                : RULE_ATTEMPTS_MAX;
     }
     list_add(&runner->waiting, &delivery->node);
     runner->held++;
@@ -89,17 +91,19 @@ static void add_delivery(const struct pending_pop *pop, struct rule_batch *batch
 static size_t count_records(struct slice records)
 {
     size_t count = 0;
-    for (; records.n >= RECORD_SMALLEST; count++) records = slice_skip(records, record_total_size(records.p));
+    for (; records.n >= RECORD_SMALLEST; count++)
+        records = slice_skip(records, record_total_size(records.p));
     return count;
 }
 
-/* The header lists the records in their order. Their property POP_CK is not used, because a producer
- * can set it. */
+/* The header lists the records in their order. Their property POP_CK is not used, because a
+ * producer can set it. */
 static void take_messages(const struct pending_pop *pop, const struct pop_reply_header *header,
                           struct slice body)
 {
     size_t count = count_records(body);
-    struct rule_batch *batch = must_alloc(sizeof *batch + count * sizeof *batch->deliveries + body.n);
+    struct rule_batch *batch =
+        must_alloc(sizeof *batch + count * sizeof *batch->deliveries + body.n);
     struct slice records = slice_of(memcpy(batch->deliveries + count, body.p, body.n), body.n);
     *batch = (struct rule_batch){.record_bytes = body.n};
     struct slice starts = header->start_offset_info, lists = header->msg_offset_info;
@@ -114,9 +118,11 @@ static void take_messages(const struct pending_pop *pop, const struct pop_reply_
             .kind = pop->kind == POP_NORMAL ? list.kind : pop->kind,
         };
         if (!slice_to_i64(start.value, &receipt.start_offset)) break;
-        while (records.n && batch->unfinished < count && pop_info_next_offset(&list.value, &receipt.queue_offset, &is_broken)) {
+        while (records.n && batch->unfinished < count &&
+               pop_info_next_offset(&list.value, &receipt.queue_offset, &is_broken)) {
             struct message message;
-            if (record_read(records, &message) == RECORD_WHOLE) add_delivery(pop, batch, &message, &receipt);
+            if (record_read(records, &message) == RECORD_WHOLE)
+                add_delivery(pop, batch, &message, &receipt);
             records = slice_skip(records, record_total_size(records.p));
         }
     }
@@ -131,12 +137,16 @@ static void note_empty_pop(const struct pending_pop *pop)
 {
     struct rule_runner *runner = pop->runner;
     int64_t now_ms = rule_now_ms(runner), unread = 0;
-    for (enum pop_kind kind = POP_NORMAL; kind < POP_KINDS; kind++) unread += rule_group_unread(runner, kind);
+    for (enum pop_kind kind = POP_NORMAL; kind < POP_KINDS; kind++)
+        unread += rule_group_unread(runner, kind);
     /* A static topic opens a segment when another broker has finished the one before. */
-    bool is_blocked = unread || mappings_find(&runner->broker->mappings, runner->topics[POP_NORMAL]);
+    bool is_blocked =
+        unread || mappings_find(&runner->broker->mappings, runner->topics[POP_NORMAL]);
     /* Idle rules pop at the same time, so that the loop wakes once for all of them. */
-    runner->next_poll_ms = is_blocked ? now_ms + BLOCKED_POLL_MS : (now_ms / IDLE_POLL_MS + 1) * IDLE_POLL_MS;
-    if (pop->is_ordered && unread > LONG_SEARCH_MESSAGES) runner->quiet_until_ms = now_ms + SEARCH_PAUSE_MS;
+    runner->next_poll_ms =
+        is_blocked ? now_ms + BLOCKED_POLL_MS : (now_ms / IDLE_POLL_MS + 1) * IDLE_POLL_MS;
+    if (pop->is_ordered && unread > LONG_SEARCH_MESSAGES)
+        runner->quiet_until_ms = now_ms + SEARCH_PAUSE_MS;
     if (!pop->count || pop->kind != POP_NORMAL) runner->may_have_messages = true;
 }
 
@@ -144,18 +154,21 @@ static err_t take_reply(const struct pending_pop *pop, const struct frame *frame
 {
     struct rule_runner *runner = pop->runner;
     struct pop_reply_header header;
-    bool is_empty = frame->code == RESPONSE_POLLING_TIMEOUT || (frame->code == RESPONSE_SUCCESS && !frame->body.n);
+    bool is_empty = frame->code == RESPONSE_POLLING_TIMEOUT ||
+                    (frame->code == RESPONSE_SUCCESS && !frame->body.n);
     if (is_empty) {
         if (!pop->count) runner->must_register = false;
         note_empty_pop(pop);
         return NULL;
     }
-    if (frame->code != RESPONSE_SUCCESS) return err_new(ERR_REFUSED, "%.*s", SLICE_ARG(frame->remark));
+    if (frame->code != RESPONSE_SUCCESS)
+        return err_new(ERR_REFUSED, "%.*s", SLICE_ARG(frame->remark));
     err_t e = header_decode(&pop_reply_kind, frame, &header);
     if (e) return e;
     take_messages(pop, &header, frame->body);
     runner->may_have_messages = true;
-    if (!pop->is_ordered && frame->body.n < LARGE_BATCH_BYTES) runner->backlog = header.rest_num - runner->asked;
+    if (!pop->is_ordered && frame->body.n < LARGE_BATCH_BYTES)
+        runner->backlog = header.rest_num - runner->asked;
     return NULL;
 }
 
@@ -168,7 +181,8 @@ static void finish_pop(void *ctx, err_t e, const struct rpc_reply *reply)
     runner->backlog = 0;
     if (!e && !runner->has_ended) e = take_reply(pop, reply->frame);
     bool may_have_revived_group = runner->is_deleted && !runner->broker->stopping && !runner->pops;
-    if (may_have_revived_group && !bridges_find(runner->broker, BRIDGE_RULE, runner->name)) rule_group_delete(runner);
+    if (may_have_revived_group && !bridges_find(runner->broker, BRIDGE_RULE, runner->name))
+        rule_group_delete(runner);
     err_free(runner->pop_error);
     runner->pop_error = e;
     if (e) runner->quiet_until_ms = runner->next_poll_ms = rule_now_ms(runner) + BLOCKED_POLL_MS;
@@ -229,8 +243,12 @@ void rule_source_pop(struct rule_runner *runner, int32_t count)
     runner->next_poll_ms = INT64_MAX;
     rule_runner_ref(runner);
     struct rpc_request request = {
-        .code = REQUEST_POP_MESSAGE, .kind = &pop_kind, .header = &header,
-        .timeout_ms = REQUEST_TIMEOUT_MS, .done = finish_pop, .ctx = pop,
+        .code = REQUEST_POP_MESSAGE,
+        .kind = &pop_kind,
+        .header = &header,
+        .timeout_ms = REQUEST_TIMEOUT_MS,
+        .done = finish_pop,
+        .ctx = pop,
     };
     ask_self(runner->engine, &request);
 }
@@ -263,7 +281,8 @@ static void note_receipt_reply(void *ctx, err_t e, const struct rpc_reply *reply
     (void)ctx;
     err_drop(e, "the message is delivered again");
     if (reply && reply->frame->code != RESPONSE_SUCCESS)
-        log_often("rule.ack_failed error=\"%.*s\" text=\"a message may be delivered again\"", SLICE_ARG(reply->frame->remark));
+        log_often("rule.ack_failed error=\"%.*s\" text=\"a message may be delivered again\"",
+                  SLICE_ARG(reply->frame->remark));
 }
 
 void rule_source_give_back(struct rule_delivery *delivery, int64_t delay_ms, bool counts_as_attempt)
@@ -293,14 +312,18 @@ void rule_source_give_back(struct rule_delivery *delivery, int64_t delay_ms, boo
     };
     header_set(&header, change_invisible, suspend);
     struct rpc_request request = {
-        .code = REQUEST_CHANGE_MESSAGE_INVISIBLETIME, .kind = &change_invisible_kind, .header = &header,
-        .timeout_ms = REQUEST_TIMEOUT_MS, .done = note_receipt_reply,
+        .code = REQUEST_CHANGE_MESSAGE_INVISIBLETIME,
+        .kind = &change_invisible_kind,
+        .header = &header,
+        .timeout_ms = REQUEST_TIMEOUT_MS,
+        .done = note_receipt_reply,
     };
     ask_self(runner->engine, &request);
     buf_done(&text);
     /* No arrival announces an ordered message that is visible again. */
     int64_t visible_ms = rule_now_ms(runner) + delay_ms;
-    if (delivery->is_ordered && visible_ms < runner->next_poll_ms) runner->next_poll_ms = visible_ms;
+    if (delivery->is_ordered && visible_ms < runner->next_poll_ms)
+        runner->next_poll_ms = visible_ms;
     rule_source_drop(delivery);
 }
 
@@ -309,7 +332,8 @@ void rule_source_give_back(struct rule_delivery *delivery, int64_t delay_ms, boo
 /* An ordered pop has no check point, so its bits may count from any offset. */
 static int64_t find_first_bit(const struct rule_receipt *receipt)
 {
-    return receipt->revive_queue == ORDERED_REVIVE_QUEUE ? receipt->queue_offset : receipt->start_offset;
+    return receipt->revive_queue == ORDERED_REVIVE_QUEUE ? receipt->queue_offset
+                                                         : receipt->start_offset;
 }
 
 static bool shares_entry(const struct rule_receipt *first, const struct rule_receipt *next)
@@ -358,11 +382,14 @@ void rule_source_send_acks(struct rule_runner *runner)
         .broker = slice_text(runner->broker->cfg->broker.name),
     };
     for (size_t at = 0; at < count;)
-        at += add_entry(runner, receipts + at, count - at, &arena, &body.acks.items[body.acks.count++]);
+        at += add_entry(runner, receipts + at, count - at, &arena,
+                        &body.acks.items[body.acks.count++]);
     bean_encode(&batch_ack_bean, &body, JSON_RAW, &text);
     struct rpc_request request = {
-        .code = REQUEST_BATCH_ACK_MESSAGE, .body = buf_slice(&text),
-        .timeout_ms = REQUEST_TIMEOUT_MS, .done = note_receipt_reply,
+        .code = REQUEST_BATCH_ACK_MESSAGE,
+        .body = buf_slice(&text),
+        .timeout_ms = REQUEST_TIMEOUT_MS,
+        .done = note_receipt_reply,
     };
     ask_self(runner->engine, &request);
     free(body.acks.items);

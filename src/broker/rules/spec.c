@@ -24,9 +24,11 @@ enum {
 };
 
 static const char *const common_members[] = {
-    "topic",       "from", "tags",      "sql",         "pattern", "path",        "template", "values",
-    "templateType", "targetTopic", "url", "timeoutMs", "concurrency", "ordered", "maxAttempts", NULL};
-static const char *const http_members[] = {"method", "headers", "secretHeaders", "format", "secret", NULL};
+    "topic",       "from",    "tags",         "sql",         "pattern", "path",
+    "template",    "values",  "templateType", "targetTopic", "url",     "timeoutMs",
+    "concurrency", "ordered", "maxAttempts",  NULL};
+static const char *const http_members[] = {"method", "headers", "secretHeaders",
+                                           "format", "secret",  NULL};
 
 /* --- members --- */
 
@@ -77,7 +79,8 @@ static err_t read_number(const struct json_value *object, const char *name, int3
     const struct json_value *value = find(object, name);
     int32_t number;
     if (!value) return NULL;
-    if (value->type != JSON_NUMBER || !slice_to_i32(value->text, &number) || number < min || number > max)
+    if (value->type != JSON_NUMBER || !slice_to_i32(value->text, &number) || number < min ||
+        number > max)
         return err_new(ERR_INVALID, "%s must be a whole number from %d to %d", name, min, max);
     *out = number;
     return NULL;
@@ -91,7 +94,8 @@ static err_t read_choice(const struct json_value *object, const char *name,
     *out = !value ? 0 : value->type == JSON_TEXT ? find_word(value->text, words) : -1;
     if (*out >= 0) return NULL;
     struct buf list = BUF_EMPTY;
-    for (size_t i = 0; words[i]; i++) buf_printf(&list, "%s%s", i ? ", " : "", words[i]);
+    for (size_t i = 0; words[i]; i++)
+        buf_printf(&list, "%s%s", i ? ", " : "", words[i]);
     err_t e = err_new(ERR_INVALID, "%s must be one of: %.*s", name, SLICE_ARG(buf_slice(&list)));
     buf_done(&list);
     return e;
@@ -131,7 +135,9 @@ static err_t read_topic(const struct json_value *object, const char *name, struc
     if (e) return e;
     if (topic_name_is_system(*out) || rule_topic_is_internal(*out) || topic_name_is_closed(*out) ||
         topic_name_is_retry(*out) || name_is_lmq(*out))
-        return err_new(ERR_INVALID, "%s: a rule cannot use a system topic, a retry topic or a light queue", name);
+        return err_new(ERR_INVALID,
+                       "%s: a rule cannot use a system topic, a retry topic or a light queue",
+                       name);
     return NULL;
 }
 
@@ -139,7 +145,8 @@ static err_t read_source(struct rule_spec *spec, const struct json_value *object
 {
     int from = 0;
     err_t e = read_topic(object, "topic", &spec->topic);
-    if (!e) e = read_choice(object, "from", (const char *const[]){"latest", "earliest", NULL}, &from);
+    if (!e)
+        e = read_choice(object, "from", (const char *const[]){"latest", "earliest", NULL}, &from);
     spec->starts_at_earliest = from == 1;
     return e;
 }
@@ -150,7 +157,8 @@ static err_t read_filter(struct rule_spec *spec, const struct json_value *object
     if (!e) e = read_text(object, "sql", &spec->sql);
     if (e) return e;
     if (spec->tags.n)
-        return blame("tags", subscription_parse(spec->topic, spec->tags, &spec->memory, &spec->tag_list));
+        return blame("tags",
+                     subscription_parse(spec->topic, spec->tags, &spec->memory, &spec->tag_list));
     if (spec->sql.n) return blame("sql", filter_compile(spec->sql, &spec->sql_filter));
     const struct json_value *pattern = find(object, "pattern");
     return pattern ? blame("pattern", pattern_compile(read_json(pattern), &spec->pattern)) : NULL;
@@ -167,7 +175,8 @@ static err_t read_transform(struct rule_spec *spec, const struct json_value *obj
     struct slice path = {0}, text = read_json(find(object, "template"));
     int type = 0;
     err_t e = read_text(object, "path", &path);
-    if (!e) e = read_choice(object, "templateType", (const char *const[]){"json", "text", NULL}, &type);
+    if (!e)
+        e = read_choice(object, "templateType", (const char *const[]){"json", "text", NULL}, &type);
     if (e) return e;
     if (path.n) return blame("path", json_path_compile(path, &spec->path));
     if (!find(object, "template")) return NULL;
@@ -194,9 +203,11 @@ static err_t check_header_name(const struct rule_spec *spec, struct slice name)
         if (is_same_header(name, spec->headers[i].name))
             return err_new(ERR_INVALID, "the header %.*s is given twice", SLICE_ARG(name));
     }
-    bool is_of_event = is_same_header(name, SLICE("Content-Type")) || starts_in_any_case(name, "ce-");
+    bool is_of_event =
+        is_same_header(name, SLICE("Content-Type")) || starts_in_any_case(name, "ce-");
     if (is_of_event && spec->form != CLOUDEVENTS_NONE)
-        return err_new(ERR_INVALID, "the CloudEvents format sets the header %.*s itself", SLICE_ARG(name));
+        return err_new(ERR_INVALID, "the CloudEvents format sets the header %.*s itself",
+                       SLICE_ARG(name));
     return NULL;
 }
 
@@ -239,20 +250,23 @@ static err_t read_method(struct rule_spec *spec, const struct json_value *object
     if (!e) e = blame("method", webhook_check_method(spec->method));
     bool needs_body = spec->path || spec->template || spec->form == CLOUDEVENTS_STRUCTURED;
     if (!e && needs_body && slice_eq(spec->method, SLICE("GET")))
-        return err_new(ERR_INVALID, "method: GET sends no body, so it cannot carry a path, a template or a structured CloudEvent");
+        return err_new(ERR_INVALID, "method: GET sends no body, so it cannot carry a path, a "
+                                    "template or a structured CloudEvent");
     return e;
 }
 
 static err_t read_http_target(struct rule_spec *spec, const struct json_value *object)
 {
     static const char *const formats[] = {"raw", "cloudevents", "cloudevents-structured", NULL};
-    static const enum cloudevents_form forms[] = {CLOUDEVENTS_NONE, CLOUDEVENTS_BINARY, CLOUDEVENTS_STRUCTURED};
+    static const enum cloudevents_form forms[] = {CLOUDEVENTS_NONE, CLOUDEVENTS_BINARY,
+                                                  CLOUDEVENTS_STRUCTURED};
     int format;
     err_t e = read_choice(object, "format", formats, &format);
     if (e) return e;
     spec->form = forms[format];
     e = read_text(object, "url", &spec->url);
-    if (!e) e = blame("url", compile_template(object, spec->url, TEMPLATE_URL, &spec->url_template));
+    if (!e)
+        e = blame("url", compile_template(object, spec->url, TEMPLATE_URL, &spec->url_template));
     if (!e) e = read_method(spec, object);
     if (!e) e = read_text(object, "secret", &spec->secret);
     if (!e && spec->secret.n) e = blame("secret", webhook_check_secret(spec->secret));
@@ -277,12 +291,16 @@ static err_t read_delivery(struct rule_spec *spec, const struct json_value *obje
     const struct json_value *ordered = find(object, "ordered");
     if (ordered && ordered->type != JSON_BOOL)
         return err_new(ERR_INVALID, "ordered must be true or false");
-    if (ordered) spec->order = slice_eq(ordered->text, SLICE("true")) ? RULE_ORDER_ON : RULE_ORDER_OFF;
+    if (ordered)
+        spec->order = slice_eq(ordered->text, SLICE("true")) ? RULE_ORDER_ON : RULE_ORDER_OFF;
     spec->timeout_ms = is_http ? DEFAULT_CALL_TIMEOUT_MS : DEFAULT_COPY_TIMEOUT_MS;
     spec->concurrency = is_http ? DEFAULT_CALLS : DEFAULT_COPIES;
     spec->max_attempts = DEFAULT_ATTEMPTS;
-    err_t e = read_number(object, "timeoutMs", RULE_TIMEOUT_MIN_MS, WEBHOOK_TIMEOUT_MAX_MS, &spec->timeout_ms);
-    if (!e) e = read_number(object, "concurrency", 1, is_http ? RULE_CALLS_MAX : RULE_COPIES_MAX, &spec->concurrency);
+    err_t e = read_number(object, "timeoutMs", RULE_TIMEOUT_MIN_MS, WEBHOOK_TIMEOUT_MAX_MS,
+                          &spec->timeout_ms);
+    if (!e)
+        e = read_number(object, "concurrency", 1, is_http ? RULE_CALLS_MAX : RULE_COPIES_MAX,
+                        &spec->concurrency);
     return e ? e : read_number(object, "maxAttempts", 1, RULE_ATTEMPTS_MAX, &spec->max_attempts);
 }
 
@@ -293,14 +311,17 @@ static err_t read_spec(struct rule_spec *spec, struct slice text)
     struct json_fault fault;
     struct slice copy = arena_copy(&spec->memory, text);
     if (!copy.p) return err_new(ERR_INVALID, "a rule must be a JSON object");
-    const struct json_value *object = json_value_read(copy, JSON_UNIQUE_NAMES, &spec->memory, &fault);
-    if (!object) return error_at(text, fault.offset, "the rule is not valid JSON: %s", fault.reason);
+    const struct json_value *object =
+        json_value_read(copy, JSON_UNIQUE_NAMES, &spec->memory, &fault);
+    if (!object)
+        return error_at(text, fault.offset, "the rule is not valid JSON: %s", fault.reason);
     if (object->type != JSON_OBJECT) return err_new(ERR_INVALID, "a rule must be a JSON object");
     err_t e = check_members(object);
     if (!e) e = read_source(spec, object);
     if (!e) e = read_filter(spec, object);
     if (!e) e = read_transform(spec, object);
-    if (!e) e = find(object, "url") ? read_http_target(spec, object) : read_topic_target(spec, object);
+    if (!e)
+        e = find(object, "url") ? read_http_target(spec, object) : read_topic_target(spec, object);
     return e ? e : read_delivery(spec, object);
 }
 
@@ -325,7 +346,8 @@ void rule_spec_free(struct rule_spec *spec)
     json_path_free(spec->path);
     template_free(spec->template);
     template_free(spec->url_template);
-    for (size_t i = 0; i < spec->header_count; i++) template_free(spec->headers[i].template);
+    for (size_t i = 0; i < spec->header_count; i++)
+        template_free(spec->headers[i].template);
     arena_done(&spec->memory);
     free(spec);
 }

@@ -73,7 +73,8 @@ TEST(rule_spec, the_number_of_headers_is_limited)
         struct buf text = BUF_EMPTY;
         struct rule_spec *spec = NULL;
         buf_put_text(&text, "{" CALL ",\"headers\":{");
-        for (int i = 0; i < count; i++) buf_printf(&text, "%s\"h%d\":\"v\"", i ? "," : "", i);
+        for (int i = 0; i < count; i++)
+            buf_printf(&text, "%s\"h%d\":\"v\"", i ? "," : "", i);
         buf_put_text(&text, "}}");
         err_t e = rule_spec_compile(buf_slice(&text), &spec);
         EXPECT_EQ(!e, count == RULE_HEADERS_MAX);

@@ -14,12 +14,15 @@ static const char *const state_names[] = {"running", "paused", "waiting", "block
 
 /* --- obstacles --- */
 
-static err_t check_owner(const struct rule_runner *runner, const struct bridge_definition *definition)
+static err_t check_owner(const struct rule_runner *runner,
+                         const struct bridge_definition *definition)
 {
     const struct rule_spec *spec = runner->spec;
-    err_t e = bridges_check_owner(runner->broker, definition, (struct slice){0}, spec->topic, ACTION_SUB);
+    err_t e =
+        bridges_check_owner(runner->broker, definition, (struct slice){0}, spec->topic, ACTION_SUB);
     if (e || rule_spec_is_http(spec)) return e;
-    return bridges_check_owner(runner->broker, definition, (struct slice){0}, spec->target_topic, ACTION_PUB);
+    return bridges_check_owner(runner->broker, definition, (struct slice){0}, spec->target_topic,
+                               ACTION_PUB);
 }
 
 /* Pops, copies and dead letters all write to this broker's log. */
@@ -37,9 +40,11 @@ static struct rule_condition find_target_obstacle(const struct rule_runner *runn
     if (!target.n || rule_local_target(runner) || rule_route_queues(runner, &count))
         return (struct rule_condition){RULE_RUNNING, NULL};
     if (!rule_route_has_answer(runner))
-        return CONDITION(RULE_WAITING, "the rule is looking up the route of topic %.*s", SLICE_ARG(target));
+        return CONDITION(RULE_WAITING, "the rule is looking up the route of topic %.*s",
+                         SLICE_ARG(target));
     return CONDITION(RULE_BLOCKED,
-                     "no broker takes messages for the target topic %.*s; create it with `skylark admin topic create`, or make it writable",
+                     "no broker takes messages for the target topic %.*s; create it with 'skylark "
+                     "admin topic create', or make it writable",
                      SLICE_ARG(target));
 }
 
@@ -48,12 +53,17 @@ struct rule_condition rule_find_obstacle(const struct rule_runner *runner)
     const struct broker *b = runner->broker;
     const struct bridge_definition *definition = bridges_find(b, BRIDGE_RULE, runner->name);
     if (definition->paused)
-        return CONDITION(RULE_PAUSED, "the rule is paused; `skylark admin rule resume %.*s` resumes it", SLICE_ARG(runner->name));
+        return CONDITION(RULE_PAUSED,
+                         "the rule is paused; 'skylark admin rule resume %.*s' resumes it",
+                         SLICE_ARG(runner->name));
     if (runner->fault)
-        return CONDITION(RULE_BLOCKED, "this broker cannot run the rule: %s", err_text(runner->fault));
+        return CONDITION(RULE_BLOCKED, "this broker cannot run the rule: %s",
+                         err_text(runner->fault));
     if (!topics_find(b->topics, runner->spec->topic))
-        return CONDITION(RULE_WAITING, "the source topic %.*s does not exist here; the rule starts when it is created",
-                         SLICE_ARG(runner->spec->topic));
+        return CONDITION(
+            RULE_WAITING,
+            "the source topic %.*s does not exist here; the rule starts when it is created",
+            SLICE_ARG(runner->spec->topic));
     err_t e = check_owner(runner, definition);
     if (!e) e = rule_check_source(b, runner->spec);
     if (e) return (struct rule_condition){RULE_BLOCKED, err_in(e, "the rule has stopped")};
@@ -63,16 +73,21 @@ struct rule_condition rule_find_obstacle(const struct rule_runner *runner)
 }
 
 /* Adds the troubles in which a rule keeps trying. Takes the obstacle's reason. */
-static struct rule_condition add_troubles(const struct rule_runner *runner, struct rule_condition obstacle)
+static struct rule_condition add_troubles(const struct rule_runner *runner,
+                                          struct rule_condition obstacle)
 {
     if (obstacle.reason) return obstacle;
     if (runner->pop_error)
-        return CONDITION(RULE_BLOCKED, "the rule cannot read its source: %s; see `skylark admin why group %.*s`",
+        return CONDITION(RULE_BLOCKED,
+                         "the rule cannot read its source: %s; see 'skylark admin why group %.*s'",
                          err_text(runner->pop_error), SLICE_ARG(runner->group));
     if (rule_now_ms(runner) < runner->breaker.asked_until_ms)
-        return CONDITION(RULE_WAITING, "the target has asked for a pause with Retry-After (%s)", runner->last_error);
+        return CONDITION(RULE_WAITING, "the target has asked for a pause with Retry-After (%s)",
+                         runner->last_error);
     if (rule_breaker_is_open(&runner->breaker))
-        return CONDITION(RULE_WAITING, "the target keeps failing (%s), so it gets one message at a time until one succeeds; check the target",
+        return CONDITION(RULE_WAITING,
+                         "the target keeps failing (%s), so it gets one message at a time until "
+                         "one succeeds; check the target",
                          runner->last_error);
     return obstacle;
 }
@@ -81,7 +96,8 @@ static struct rule_condition add_troubles(const struct rule_runner *runner, stru
 
 void rule_count_state(struct rule_runner *runner, int64_t change)
 {
-    metric_count(&runner->broker->metrics, METRIC_RULES, change, LABELS(slice_text(state_names[runner->state])));
+    metric_count(&runner->broker->metrics, METRIC_RULES, change,
+                 LABELS(slice_text(state_names[runner->state])));
 }
 
 void rule_note_state(struct rule_runner *runner, struct rule_condition obstacle)
@@ -95,7 +111,8 @@ void rule_note_state(struct rule_runner *runner, struct rule_condition obstacle)
         if (condition.state == RULE_BLOCKED) {
             log_warn("rule.blocked rule=\"%.*s\" reason=\"%s\"", SLICE_ARG(runner->name), reason);
         } else {
-            log_often("rule.state rule=\"%.*s\" state=%s reason=\"%s\"", SLICE_ARG(runner->name), state_names[condition.state], reason);
+            log_often("rule.state rule=\"%.*s\" state=%s reason=\"%s\"", SLICE_ARG(runner->name),
+                      state_names[condition.state], reason);
         }
     }
     err_free(condition.reason);
@@ -103,7 +120,9 @@ void rule_note_state(struct rule_runner *runner, struct rule_condition obstacle)
 
 static void report_outcome(struct rule_runner *runner, struct slice outcome, int64_t count)
 {
-    if (count) metric_count(&runner->broker->metrics, METRIC_RULE_MESSAGES, count, LABELS(runner->name, outcome));
+    if (count)
+        metric_count(&runner->broker->metrics, METRIC_RULE_MESSAGES, count,
+                     LABELS(runner->name, outcome));
 }
 
 void rule_report_counts(struct rule_runner *runner)
@@ -113,7 +132,8 @@ void rule_report_counts(struct rule_runner *runner)
     report_outcome(runner, SLICE("filtered"), now->filtered - before->filtered);
     report_outcome(runner, SLICE("dead_letter"), now->dead_letters - before->dead_letters);
     if (now->failures != before->failures)
-        metric_count(&runner->broker->metrics, METRIC_RULE_FAILURES, now->failures - before->failures, LABELS(runner->name));
+        metric_count(&runner->broker->metrics, METRIC_RULE_FAILURES,
+                     now->failures - before->failures, LABELS(runner->name));
     runner->reported = *now;
 }
 
@@ -165,7 +185,9 @@ void rule_write_status(const struct rule_runner *runner, struct json_out *w)
     const struct broker *b = runner->broker;
     struct rule_lag lag = rule_group_lag(runner);
     /* Leased messages that the rule does not hold wait for their next attempt. */
-    int64_t backing_off = lag.in_flight > runner->held + runner->asked ? lag.in_flight - runner->held - runner->asked : 0;
+    int64_t backing_off = lag.in_flight > runner->held + runner->asked
+                              ? lag.in_flight - runner->held - runner->asked
+                              : 0;
     int64_t pause_ms = rule_breaker_next_ms(&runner->breaker) - rule_now_ms(runner);
     json_put_object(w);
     put_condition(runner, w);

@@ -11,7 +11,8 @@
 
 enum { ROUTE_FRESH_MS = 30000, ROUTE_SUSPECT_MS = 500 };
 
-/* Most queues that a static topic has on this broker may be closed, so it is reached by its route. */
+/* Most queues that a static topic has on this broker may be closed, so it is reached by its route.
+ */
 const struct topic *rule_local_target(const struct rule_runner *runner)
 {
     const struct broker *b = runner->broker;
@@ -23,7 +24,8 @@ const struct topic *rule_local_target(const struct rule_runner *runner)
 }
 
 /* A message group always gets the same queue, and so do the messages of one source queue if the
- * rule is ordered (U4). Others go to the queues in turn, in runs that are cheap to write and read. */
+ * rule is ordered (U4). Others go to the queues in turn, in runs that are cheap to write and read.
+ */
 static size_t choose_queue(struct rule_delivery *delivery, const struct known_properties *known,
                            size_t count, uint32_t run_length)
 {
@@ -70,7 +72,8 @@ static void append_copy(struct rule_delivery *delivery, const struct topic *topi
 {
     enum { RUN_LENGTH = 8 };
     struct broker *b = delivery->runner->broker;
-    if (!topics_is_saved(b->topics, topic) || !quota_take_of_topic(b, topic->config.name, copy->body.n)) {
+    if (!topics_is_saved(b->topics, topic) ||
+        !quota_take_of_topic(b, topic->config.name, copy->body.n)) {
         rule_delivery_defer(delivery);
         return;
     }
@@ -82,7 +85,9 @@ static void append_copy(struct rule_delivery *delivery, const struct topic *topi
     if (topic->config.filter == TOPIC_FILTER_MULTI_TAG) message.sys_flag |= SYS_FLAG_MULTI_TAGS;
     intake_keys(known, &message);
     err_t e = intake_check_key(topic, known);
-    if (!e) e = write_gate_append(b, &message, 1, intake_wait(b, known), finish_append, delivery, &delivery->appended);
+    if (!e)
+        e = write_gate_append(b, &message, 1, intake_wait(b, known), finish_append, delivery,
+                              &delivery->appended);
     if (e) {
         fail_copy(delivery, e);
     } else {
@@ -102,7 +107,8 @@ static void finish_send(void *ctx, err_t e, const struct rpc_reply *reply)
     }
     if (!e) {
         e = err_new(code == RESPONSE_MESSAGE_ILLEGAL ? ERR_MESSAGE_ILLEGAL : ERR_REFUSED,
-                    "the target's broker answered code %d: %.*s", code, SLICE_ARG(reply->frame->remark));
+                    "the target's broker answered code %d: %.*s", code,
+                    SLICE_ARG(reply->frame->remark));
     }
     rule_route_refresh(delivery->runner, ROUTE_SUSPECT_MS);
     fail_copy(delivery, e);
@@ -114,7 +120,8 @@ static void send_copy(struct rule_delivery *delivery, const struct message *copy
     struct rule_runner *runner = delivery->runner;
     size_t count;
     const struct rule_route_queue *queues = rule_route_queues(runner, &count);
-    struct rule_route_queue queue = queues ? queues[choose_queue(delivery, known, count, 1)] : (struct rule_route_queue){0};
+    struct rule_route_queue queue =
+        queues ? queues[choose_queue(delivery, known, count, 1)] : (struct rule_route_queue){0};
     rule_route_refresh(runner, queue.peer ? ROUTE_FRESH_MS : ROUTE_SUSPECT_MS);
     if (!queue.peer) {
         fail_copy(delivery, err_new(ERR_NOT_AVAILABLE, "its queue has no master"));
@@ -132,8 +139,14 @@ static void send_copy(struct rule_delivery *delivery, const struct message *copy
         .properties = copy->properties,
     };
     struct rpc_request request = {
-        .code = REQUEST_SEND_MESSAGE, .kind = &send_kind, .header = &header, .body = copy->body,
-        .timeout_ms = runner->spec->timeout_ms, .binary = true, .done = finish_send, .ctx = delivery,
+        .code = REQUEST_SEND_MESSAGE,
+        .kind = &send_kind,
+        .header = &header,
+        .body = copy->body,
+        .timeout_ms = runner->spec->timeout_ms,
+        .binary = true,
+        .done = finish_send,
+        .ctx = delivery,
     };
     rpc_peer_request(queue.peer, &request);
 }

@@ -27,7 +27,8 @@ static const struct json_value *find(const struct json_value *object, const char
 
 static bool has_separator(struct slice text)
 {
-    return text.n && (memchr(text.p, PROPERTY_NAME_END, text.n) || memchr(text.p, PROPERTY_END, text.n));
+    return text.n &&
+           (memchr(text.p, PROPERTY_NAME_END, text.n) || memchr(text.p, PROPERTY_END, text.n));
 }
 
 /* Accepts NULL. */
@@ -35,7 +36,8 @@ static err_t add_property(struct sample *sample, struct slice name, const struct
 {
     if (!value) return NULL;
     if (value->type != JSON_TEXT || !name.n || has_separator(name) || has_separator(value->text))
-        return err_new(ERR_INVALID, "the sample's tag, keys, message group and properties must be strings without the characters U+0001 and U+0002");
+        return err_new(ERR_INVALID, "the sample's tag, keys, message group and properties must be "
+                                    "strings without the characters U+0001 and U+0002");
     properties_put(&sample->properties, name, value->text);
     if (sample->properties.n <= RECORD_PROPERTIES_MAX) return NULL;
     return err_new(ERR_INVALID, "the sample's properties exceed %d bytes", RECORD_PROPERTIES_MAX);
@@ -47,7 +49,8 @@ static err_t read_properties(const struct json_value *message, struct sample *sa
     if (properties && properties->type != JSON_OBJECT)
         return err_new(ERR_INVALID, "the sample's properties must be an object");
     err_t e = NULL;
-    for (const struct json_value *member = properties ? properties->first : NULL; member && !e; member = member->next)
+    for (const struct json_value *member = properties ? properties->first : NULL; member && !e;
+         member = member->next)
         e = add_property(sample, member->name, member);
     if (!e) e = add_property(sample, SLICE("TAGS"), find(message, "tag"));
     if (!e) e = add_property(sample, SLICE("KEYS"), find(message, "keys"));
@@ -61,14 +64,16 @@ static err_t read_sample(const struct json_value *message, struct sample *sample
 {
     const struct json_value *text = find(message, "body"), *encoded = find(message, "bodyBase64");
     if (!text == !encoded || (text ? text : encoded)->type != JSON_TEXT)
-        return err_new(ERR_INVALID, "the sample message needs either body or bodyBase64, as a string");
+        return err_new(ERR_INVALID,
+                       "the sample message needs either body or bodyBase64, as a string");
     if (text) buf_put_slice(&sample->body, text->text);
     if (encoded && !base64_decode(BASE64_STANDARD, encoded->text, &sample->body))
         return err_new(ERR_INVALID, "the sample's bodyBase64 is not base64");
     return read_properties(message, sample);
 }
 
-static err_t compile_rule(const struct broker *b, const struct json_value *request, struct rule_spec **out)
+static err_t compile_rule(const struct broker *b, const struct json_value *request,
+                          struct rule_spec **out)
 {
     const struct json_value *name = find(request, "name"), *spec = find(request, "spec");
     if (!name == !spec || (name && name->type != JSON_TEXT))
@@ -101,10 +106,12 @@ static void put_body(struct json_out *w, const struct slice *body)
     buf_done(&encoded);
 }
 
-static void put_headers(struct json_out *w, const struct rule_spec *spec, const struct webhook_request *request)
+static void put_headers(struct json_out *w, const struct rule_spec *spec,
+                        const struct webhook_request *request)
 {
     size_t shown = request->header_count;
-    for (size_t i = 0; i < spec->header_count; i++) shown -= !spec->headers[i].template;
+    for (size_t i = 0; i < spec->header_count; i++)
+        shown -= !spec->headers[i].template;
     json_put_object(w);
     for (size_t i = 0; i < request->header_count; i++) {
         json_put_key(w, request->headers[i].name);
@@ -141,7 +148,8 @@ static void put_target(struct json_out *w, const struct rule_spec *spec, const s
     put_body(w, copy ? &copy->body : request ? &request->body : NULL);
 }
 
-static void put_result(struct broker *b, const struct rule_spec *spec, const struct sample *sample, struct buf *out)
+static void put_result(struct broker *b, const struct rule_spec *spec, const struct sample *sample,
+                       struct buf *out)
 {
     struct message message = {
         .topic = spec->topic,
@@ -159,7 +167,8 @@ static void put_result(struct broker *b, const struct rule_spec *spec, const str
     json_put_object(&w);
     put_text(&w, "outcome", slice_text(e ? "deadLetter" : is_delivered ? "delivered" : "filtered"));
     put_text(&w, "reason", e ? slice_text(err_text(e)) : buf_slice(&why));
-    put_target(&w, spec, is_delivered && !is_http ? &output.copy : NULL, is_delivered && is_http ? &output.request : NULL);
+    put_target(&w, spec, is_delivered && !is_http ? &output.copy : NULL,
+               is_delivered && is_http ? &output.request : NULL);
     json_put_object_end(&w);
     err_free(e);
     buf_done(&why);
@@ -188,9 +197,11 @@ void handle_test_rule(struct broker *b, struct call *call)
     struct arena arena = ARENA_EMPTY;
     struct buf reply = BUF_EMPTY;
     struct json_fault fault;
-    const struct json_value *request = json_value_read(call->body, JSON_UNIQUE_NAMES, &arena, &fault);
+    const struct json_value *request =
+        json_value_read(call->body, JSON_UNIQUE_NAMES, &arena, &fault);
     err_t e = request ? try_rule(b, request, &reply)
-                      : error_at(call->body, fault.offset, "the request is not valid JSON: %s", fault.reason);
+                      : error_at(call->body, fault.offset, "the request is not valid JSON: %s",
+                                 fault.reason);
     if (e) {
         call_fail(call, e);
     } else {
