@@ -9,6 +9,7 @@
 #include "codec/stored/record.h"
 #include "event/syntax.h"
 
+#include <assert.h>
 #include <string.h>
 
 #define SAMPLE_ID "00000000000000000000000000000000"
@@ -181,8 +182,9 @@ static err_t try_rule(struct broker *b, const struct json_value *request, struct
     struct sample sample = {0};
     const struct json_value *message = find(request, "message");
     err_t e = compile_rule(b, request, &spec);
-    if (!e && !message) e = err_new(ERR_INVALID, "a test needs a sample message");
-    if (!e) e = read_sample(message, &sample);
+    assert(e || spec);
+    if (e) return e;
+    e = read_sample(message, &sample);
     if (!e && sample.body.n > (size_t)b->cfg->store.max_message_bytes)
         e = err_new(ERR_INVALID, "the sample's body exceeds maxMessageSize");
     if (!e) put_result(b, spec, &sample, out);
