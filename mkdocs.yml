@@ -25,6 +25,7 @@ nav:
       - Spring Boot: how-to/spring-boot.md
       - RocketMQ Streams: how-to/streams.md
       - Apache Camel: how-to/camel.md
+      - Migrate with a mirror: how-to/migrate-with-a-mirror.md
   - Console: console.md
   - HTTP API: http-api.md
   - Deploying a cluster: deploying.md

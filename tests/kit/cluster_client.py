@@ -124,14 +124,18 @@ class ClusterClient:
         route = self.route(topic)
         return route[broker or min(route)][0]
 
-    def send(self, topic, bodies, queue_id=0, broker=None):
+    def send(self, topic, bodies, queue_id=0, broker=None, *, properties=None, sys_flag=0):
         """Each body is also the message's key, and is part of its id."""
+        fields = {"a": "P", "b": topic, "c": "TBW102", "d": 1, "e": queue_id, "f": sys_flag, "h": 7}
         with self.connect(self.master(topic, broker)) as call:
-            for body in bodies:
-                properties = f"UNIQ_KEY\x01id-{body}\x02KEYS\x01{body}\x02TAGS\x01t\x02color\x01红\x02"
-                fields = {"a": "P", "b": topic, "c": "TBW102", "d": 1, "e": queue_id, "f": 0}
-                fields |= {"g": 1700000000000 + len(body), "h": 7, "i": properties}
-                call(load.SEND_V2, fields, body.encode())
+            for index, body in enumerate(bodies):
+                own = {"UNIQ_KEY": f"id-{body}", "KEYS": body, "TAGS": "t", "city": "杭州"}
+                text = "".join(f"{k}\x01{v}\x02" for k, v in (own | (properties or {})).items())
+                call(load.SEND_V2, fields | {"g": 1700000000000 + index, "i": text}, body.encode())
+
+    def min_offset(self, topic):
+        with self.connect(self.master(topic)) as call:
+            return int(call(MIN_OFFSET, {"topic": topic, "queueId": 0})[0]["extFields"]["offset"])
 
     def send_to_dead_letters(self, group, topic):
         """Gives up the first message of the topic, as a consumer of the group would."""

@@ -1,6 +1,5 @@
 """Controls Applications.java, and judges what its producers sent and its consumers received."""
 
-import collections
 import json
 import pathlib
 import subprocess
@@ -101,6 +100,7 @@ class Applications:
         before = set(self.numbers("consumed", group=group, cluster="source"))
         return len(before & set(self.numbers("consumed", group=group, cluster="target")))
 
-    def repeats_at_target(self, group):
-        counts = collections.Counter(self.numbers("consumed", group=group, cluster="target"))
-        return counts.total() - len(counts)
+    def retried_after_the_move(self, group):
+        """Returns the messages that failed at the source, and were not consumed there."""
+        failed = set(self.numbers("failed", group=group))
+        return failed - set(self.numbers("consumed", group=group, cluster="source"))
