@@ -20,9 +20,17 @@ enum {
     PAGE_ENTRIES = 2000,
     PAGES_MAX = 500,
     GROUPS_PER_ROUND = 64,
+    REVIVE_QUEUES_MAX = 64,
+    PULL_HAS_SUBSCRIPTION = 4,
 };
 
 #define HALF_TOPIC SLICE("RMQ_SYS_TRANS_HALF_TOPIC")
+
+/* The entries of a revive queue that the source has not committed. */
+struct revive_tail {
+    int32_t queue_id;
+    int64_t offset, end;
+};
 
 struct survey {
     struct source *source;
@@ -36,6 +44,8 @@ struct survey {
     struct source_pending pending;
     int64_t delivered; /* From the delay levels. */
     struct buf revive_topic;
+    struct revive_tail revive_tails[REVIVE_QUEUES_MAX];
+    size_t revive_tail_count;
 
     size_t group_at; /* Goes on from round to round. */
     struct source_group *asked_group;
@@ -306,18 +316,15 @@ static bool ask_stats(struct survey *survey, struct slice topic)
                &(struct topic_stats_header){.topic = topic});
 }
 
-/* Adds what a topic has after a group's offsets, or with no group in all, to *sum. */
-static err_t add_unread(err_t e, const struct frame *reply, struct arena *arena,
-                        const struct consumed_topic *group, int64_t *sum)
+/* Adds the end offsets of a topic's queues to *sum. */
+static err_t add_stored(err_t e, const struct frame *reply, struct arena *arena, int64_t *sum)
 {
     struct topic_stats stats = {.queues = {NULL, 0}};
     if (!e) e = bean_decode(&topic_stats_bean, reply->body, arena, "the queues", &stats);
     e = unless(ERR_TOPIC_NOT_FOUND, e);
     if (e) *sum = UNKNOWN;
     for (size_t i = 0; *sum != UNKNOWN && i < stats.queues.count; i++) {
-        const struct topic_offsets *queue = &stats.queues.items[i];
-        int64_t read = consumed_offset(group, queue->queue.queue_id);
-        *sum = source_number(*sum + source_number(source_number(queue->max_offset) - read));
+        *sum = source_number(*sum + source_number(stats.queues.items[i].max_offset));
     }
     return e;
 }
@@ -327,13 +334,75 @@ static bool ask_revive(struct survey *survey)
     return ask_stats(survey, buf_slice(&survey->revive_topic));
 }
 
+/* The Java broker commits the offset of the last checkpoint that it has handled, and never that of
+ * the acknowledgements after it. So the rest of each revive queue is searched for checkpoints. */
 static err_t take_revive(struct survey *survey, err_t e, const struct frame *reply,
                          struct arena *arena)
 {
     const struct consumed_topic *revived =
         consumed_table_find(&survey->source->consumed, buf_slice(&survey->revive_topic),
                             SLICE("CID_RMQ_SYS_REVIVE_GROUP"));
-    return add_unread(e, reply, arena, revived, &survey->pending.popped);
+    struct topic_stats stats = {.queues = {NULL, 0}};
+    if (!e) e = bean_decode(&topic_stats_bean, reply->body, arena, "the queues", &stats);
+    e = unless(ERR_TOPIC_NOT_FOUND, e);
+    if (e) survey->pending.popped = UNKNOWN;
+    survey->revive_tail_count = 0;
+    for (size_t i = 0; survey->pending.popped == 0 && i < stats.queues.count; i++) {
+        const struct topic_offsets *queue = &stats.queues.items[i];
+        int32_t id = queue->queue.queue_id;
+        bool has_offset =
+            revived && id >= 0 && (size_t)id < revived->count && revived->offsets[id] >= 0;
+        struct revive_tail tail = {id, has_offset ? consumed_offset(revived, id) + 1 : 0,
+                                   source_number(queue->max_offset)};
+        if (tail.offset >= tail.end) continue;
+        if (survey->revive_tail_count == REVIVE_QUEUES_MAX) {
+            survey->pending.popped = 1;
+        } else {
+            survey->revive_tails[survey->revive_tail_count++] = tail;
+        }
+    }
+    return e;
+}
+
+static bool ask_checkpoint(struct survey *survey)
+{
+    if (survey->pending.popped != 0 || !survey->revive_tail_count) return false;
+    const struct revive_tail *tail = &survey->revive_tails[survey->revive_tail_count - 1];
+    return ask(survey, REQUEST_PULL_MESSAGE, &pull_kind,
+               &(struct pull_header){.consumer_group = slice_text(survey->source->mirror->group),
+                                     .topic = buf_slice(&survey->revive_topic),
+                                     .queue_id = tail->queue_id,
+                                     .queue_offset = tail->offset,
+                                     .max_msg_nums = 1,
+                                     .sys_flag = PULL_HAS_SUBSCRIPTION,
+                                     .subscription = SLICE("ck"),
+                                     .expression_type = SLICE("TAG")});
+}
+
+static err_t take_checkpoint(struct survey *survey, err_t e, const struct frame *reply,
+                             struct arena *arena)
+{
+    (void)arena;
+    struct revive_tail *tail = &survey->revive_tails[survey->revive_tail_count - 1];
+    struct pull_reply_header header = {0};
+    if (!e || survey->requests >= PAGES_MAX) {
+        survey->pending.popped = 1;
+        err_drop(e, "a search that is cut short counts as a checkpoint");
+        return NULL;
+    }
+    if (reply->code == RESPONSE_PULL_NOT_FOUND || reply->code == RESPONSE_PULL_RETRY_IMMEDIATELY ||
+        reply->code == RESPONSE_PULL_OFFSET_MOVED) {
+        err_free(e);
+        e = header_decode(&pull_reply_kind, reply, &header);
+    }
+    if (e) {
+        survey->pending.popped = UNKNOWN;
+        return e;
+    }
+    tail->offset = header.next_begin_offset;
+    if (tail->offset >= tail->end) survey->revive_tail_count--;
+    survey->repeats = true;
+    return NULL;
 }
 
 static bool ask_delivered(struct survey *survey)
@@ -359,7 +428,7 @@ static err_t take_levels(struct survey *survey, err_t e, const struct frame *rep
                          struct arena *arena)
 {
     int64_t stored = 0, *delayed = &survey->pending.delayed;
-    e = add_unread(e, reply, arena, NULL, &stored);
+    e = add_stored(e, reply, arena, &stored);
     if (e) *delayed = UNKNOWN;
     if (*delayed != UNKNOWN) *delayed += source_number(stored - survey->delivered);
     return e;
@@ -404,6 +473,7 @@ static const struct step steps[] = {
     {"count the half messages", ask_half, take_half},
     {"count the timer messages", ask_timers, take_timers},
     {"count the popped messages", ask_revive, take_revive},
+    {"search for pop checkpoints", ask_checkpoint, take_checkpoint},
     {"read the delay offsets", ask_delivered, take_delivered},
     {"count the delayed messages", ask_levels, take_levels},
     {"read the topics", ask_topics, take_topics},
