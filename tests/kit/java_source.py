@@ -8,8 +8,8 @@ from kit.cluster_client import ClusterClient
 OPENED_PACKAGES = "java.nio", "jdk.internal.ref", "sun.nio.ch", "java.lang"
 JVM = [f"--add-opens=java.base/{package}=ALL-UNNAMED" for package in OPENED_PACKAGES]
 JVM += ["-Xmx768m", "-XX:+UseSerialGC", "-XX:MaxDirectMemorySize=1g"]
-# Small files, and no refusals on a machine that is busy or whose disk is nearly full.
 JVM += ["-Drocketmq.broker.diskSpaceWarningLevelRatio=0.99"]
+# Small files, and no refusals on a busy machine.
 BROKER_SETTINGS = [
     "mappedFileSizeCommitLog=67108864",
     "maxHashSlotNum=10000",
@@ -51,7 +51,16 @@ class JavaSource(ClusterClient):
             (home / f"conf/logback_{role}.xml").write_text("<configuration/>")
         conf = home / "server.conf"
         conf.write_text("\n".join([f"bindAddress={skylark.HOST}", *settings, ""]))
-        command = ["java", *JVM, *self.options, f"-Duser.home={home}", "-cp", f"{self.jars}/*"]
+        quick = ["-XX:TieredStopAtLevel=1"] if name == "namesrv" else []
+        command = [
+            "java",
+            *JVM,
+            *quick,
+            *self.options,
+            f"-Duser.home={home}",
+            "-cp",
+            f"{self.jars}/*",
+        ]
         command += [f"org.apache.rocketmq.{main_class}", "-c", conf]
         process = skylark.Process(command, [], home / "out", {"ROCKETMQ_HOME": str(home)})
         process.start_unwatched()

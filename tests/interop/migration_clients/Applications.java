@@ -7,6 +7,8 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.zip.CRC32;
 import org.apache.rocketmq.acl.common.AclClientRPCHook;
@@ -38,10 +40,12 @@ import org.apache.rocketmq.remoting.RPCHook;
  *   produce CLUSTER TIMERS      starts a sender for each topic; TIMERS: the broker has timers
  *   pause                       ends the senders; the producer still answers transaction checks
  *   consume CLUSTER GROUP TOPIC...
+ *   hang                        the group "push" never finishes its next message of Events
  *   stop GROUP
  *
- * Events are lines of JSON: "sent", "rolledBack", "consumed", "failed" (on purpose), and "error".
- * A message's key is its number. The group "orderly" consumes in order, and "pop" by pop.
+ * Events are lines of JSON: "sent", "rolledBack", "consumed", "failed" (on purpose), "hung"
+ * and "error". A message's key is its number. The group "orderly" consumes in order, and "pop"
+ * by pop.
  */
 public class Applications implements TransactionListener {
     record Cluster(String name, String namesrv, boolean tls, RPCHook signer) {}
@@ -57,6 +61,7 @@ public class Applications implements TransactionListener {
     final List<Thread> senders = new ArrayList<>();
     final AtomicLong numbers = new AtomicLong();
     final Map<String, LocalTransactionState> decisions = new ConcurrentHashMap<>();
+    final AtomicBoolean hangs = new AtomicBoolean();
     TransactionMQProducer producer;
     Cluster producing;
     volatile boolean sending;
@@ -199,7 +204,12 @@ public class Applications implements TransactionListener {
     }
 
     /** Every tenth message fails once at the source, so that retries are pending at the move. */
-    static ConsumeConcurrentlyStatus receive(Cluster cluster, String group, MessageExt message) {
+    ConsumeConcurrentlyStatus receive(Cluster cluster, String group, MessageExt message) {
+        if (group.equals("push") && message.getTopic().equals("Events")
+                && message.getReconsumeTimes() == 0 && hangs.getAndSet(false)) {
+            report("hung", cluster, group, message);
+            new Semaphore(0).acquireUninterruptibly();
+        }
         boolean fails = cluster.name.equals("source") && message.getReconsumeTimes() == 0
                 && Long.parseLong(message.getKeys()) % 10 == 0;
         report(fails ? "failed" : "consumed", cluster, group, message);
@@ -217,7 +227,7 @@ public class Applications implements TransactionListener {
         consumer.setClientRebalance(!group.equals("pop"));
         consumer.setPopInvisibleTime(10000);
         consumer.setPullTimeDelayMillsWhenException(200);
-        consumer.setAwaitTerminationMillisWhenShutdown(10000);
+        consumer.setAwaitTerminationMillisWhenShutdown(1000);
         for (String topic : topics) {
             consumer.subscribe(topic, "*");
         }
@@ -243,6 +253,7 @@ public class Applications implements TransactionListener {
                 clusters.put(words.get(1), new Cluster(words.get(1), words.get(2), tls, signer));
             }
             case "produce" -> produce(clusters.get(words.get(1)), Boolean.valueOf(words.get(2)));
+            case "hang" -> hangs.set(true);
             case "pause" -> pause();
             case "consume" ->
                 consume(clusters.get(words.get(1)), words.get(2), words.subList(3, words.size()));

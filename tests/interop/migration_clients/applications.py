@@ -1,5 +1,6 @@
 """Controls Applications.java, and judges what its producers sent and its consumers received."""
 
+import itertools
 import json
 import pathlib
 import subprocess
@@ -99,6 +100,11 @@ class Applications:
         """Returns the number of messages that the group consumed on both clusters."""
         before = set(self.numbers("consumed", group=group, cluster="source"))
         return len(before & set(self.numbers("consumed", group=group, cluster="target")))
+
+    def consumed_since_the_hang(self, group):
+        events = (e for e in self.events if e.get("group") == group and e["cluster"] == "source")
+        later = itertools.dropwhile(lambda event: event["event"] != "hung", events)
+        return sum(event["event"] == "consumed" for event in later)
 
     def retried_after_the_move(self, group):
         """Returns the messages that failed at the source, and were not consumed there."""
