@@ -19,6 +19,7 @@ room(admin
     bridge/switch.c
     bridge/totals.c
     bridge/webhook_commands.c
+    bridge/why_commands.c
     broker/broker.c
     broker/care.c
     broker/config.c

@@ -160,6 +160,7 @@ extern const struct command client_commands[], route_commands[], doctor_commands
 extern const struct command group_list_commands[], group_view_commands[], group_change_commands[], group_reset_commands[], group_status_commands[], monitor_commands[];
 extern const struct command replica_status_commands[], replica_change_commands[];
 extern const struct command group_class_commands[], scale_commands[], top_commands[];
-extern const struct command mirror_commands[], rule_commands[], webhook_commands[];
+extern const struct command mirror_commands[], rule_commands[], webhook_commands[],
+    why_bridge_commands[];
 
 #endif

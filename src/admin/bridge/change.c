@@ -65,9 +65,10 @@ static void report_change(struct job *j)
     const char *note = "";
     if (c->issued.secret.p) note = "; keep the signing secret, which is not shown again";
     if (c->issued.token.p) note = "; keep the token, which is not shown again";
+    outcome_line(&j->outcome, "%s %s%s", noun, verb, note);
     outcome_text(&j->outcome, SLICE("name"), c->name);
     bridge_put_issued(j, &c->issued, c->wanted);
-    broker_end_changes(j, (const char *)job_text(j, "%s %s%s", noun, verb, note).p);
+    broker_end_changes(j, NULL);
 }
 
 static err_t refusal_of(const struct change *c, const struct reply *r)
@@ -165,7 +166,12 @@ static void plan_creation(struct job *j)
 
 void bridge_create(struct job *j, enum bridge_kind kind)
 {
-    begin_change(j, kind, plan_creation);
+    const char *needed = kind == BRIDGE_MIRROR ? "source-namesrv" : "topic";
+    if (param_has(j->params, needed))
+        begin_change(j, kind, plan_creation);
+    else
+        job_fail(j, err_new(ERR_USAGE, "--%s is required; see 'skylark admin %s create --help'",
+                            needed, bridge_kind_name(kind)));
 }
 
 /* --- update --- */

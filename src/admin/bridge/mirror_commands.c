@@ -1,4 +1,4 @@
-/* mirror_commands.c: `mirror` and `why mirror`. */
+/* mirror_commands.c: the options and the help of `mirror`. */
 #include "admin/bridge/bridge.h"
 
 static void create_mirror(struct job *j)
@@ -34,11 +34,6 @@ static void list_mirrors(struct job *j)
 static void show_mirror(struct job *j)
 {
     bridge_status(j, BRIDGE_MIRROR);
-}
-
-static void explain_mirror(struct job *j)
-{
-    bridge_why(j, BRIDGE_MIRROR);
 }
 
 #define MIRROR_OPTIONS                                                                             \
@@ -143,10 +138,5 @@ const struct command mirror_commands[] = {
      .timeout_ms = BRIDGE_CHANGE_TIMEOUT_MS,
      .asks = "deletes the mirror:",
      .summary = "Delete a mirror. What it has copied stays."},
-    {.name = "why mirror",
-     .params = bridge_name_params,
-     .start = explain_mirror,
-     .hints = bridge_hints,
-     .summary = "Explain why a mirror lags, or is not safe to cut over."},
     {.name = NULL},
 };

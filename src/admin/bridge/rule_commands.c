@@ -1,4 +1,4 @@
-/* rule_commands.c: `rule` and `why rule`. */
+/* rule_commands.c: the options and the help of `rule`. */
 #include "admin/bridge/bridge.h"
 
 static void create_rule(struct job *j)
@@ -34,11 +34,6 @@ static void list_rules(struct job *j)
 static void show_rule(struct job *j)
 {
     bridge_status(j, BRIDGE_RULE);
-}
-
-static void explain_rule(struct job *j)
-{
-    bridge_why(j, BRIDGE_RULE);
 }
 
 #define RULE_OPTIONS                                                                               \
@@ -189,10 +184,5 @@ const struct command rule_commands[] = {
      .timeout_ms = BRIDGE_CHANGE_TIMEOUT_MS,
      .asks = "deletes the rule, with its position and pending retries:",
      .summary = "Delete a rule and its group. Its dead letters stay."},
-    {.name = "why rule",
-     .params = bridge_name_params,
-     .start = explain_rule,
-     .hints = bridge_hints,
-     .summary = "Explain why a rule lags or does not deliver."},
     {.name = NULL},
 };

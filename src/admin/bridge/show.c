@@ -1,6 +1,8 @@
 /* show.c: `list`, `status` and `why`. */
 #include "admin/bridge/bridge.h"
 
+#include <ctype.h>
+
 enum { LIST_COLUMNS_MAX = 16 };
 
 /* The two members of the spec that a list shows. */
@@ -169,8 +171,16 @@ static void put_sentence(struct job *j, const struct bridge *bridge, struct brid
     struct slice name = bridge->newest->name, drift = bridge_out_of_sync(j, bridge);
     struct buf text = BUF_EMPTY;
     buf_printf(&text, "%s %.*s is %.*s", noun, SLICE_ARG(name), SLICE_ARG(state.state));
-    if (state.reason.p) buf_printf(&text, ": %.*s", SLICE_ARG(state.reason));
+    if (state.reason.n)
+        buf_printf(&text, "%c %.*s", isupper(state.reason.p[0]) ? '.' : ':',
+                   SLICE_ARG(state.reason));
     if (text.p[text.n - 1] != '.') buf_put_u8(&text, '.');
+    if (bridge->newest->kind == BRIDGE_MIRROR) {
+        struct bridge_field safe = {{"safeToCutOver", CELL_FLAG}, FOLD_ALL};
+        bool is_safe = bridge_total(j, bridge, &safe).number;
+        buf_put_text(&text,
+                     is_safe ? " It is safe to cut over." : " It is not safe to cut over yet.");
+    }
     if (drift.p)
         buf_printf(
             &text,

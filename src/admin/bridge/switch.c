@@ -40,9 +40,9 @@ static void report_switch(struct job *j)
         return;
     }
     bridge_note_absent_masters(j);
+    outcome_line(&j->outcome, "%s %s", bridge_kind_name(s->kind), past_tense(s));
     outcome_text(&j->outcome, SLICE("name"), s->name);
-    struct slice done = job_text(j, "%s %s", bridge_kind_name(s->kind), past_tense(s));
-    broker_end_changes(j, (const char *)done.p);
+    broker_end_changes(j, NULL);
 }
 
 static void ask_switch(struct job *j)

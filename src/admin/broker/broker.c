@@ -12,7 +12,7 @@ void broker_end_changes(struct job *j, const char *done)
     for (size_t i = 0; i < all.list.count; i++) {
         if (!job_good(j, all.list.items[i])) continue;
         if (!t) {
-            outcome_line(&j->outcome, "%s", done);
+            if (done) outcome_line(&j->outcome, "%s", done);
             t = OUTCOME_TABLE(&j->outcome, "brokers", changed_columns);
         }
         row_text(t, all.list.items[i]->broker.name);

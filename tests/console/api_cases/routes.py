@@ -29,7 +29,9 @@ def without_volatile(value):
 
 def change(cluster, method, target, body, status):
     """Returns the answer after the change is complete and visible."""
-    answer = cluster.api.expect(status, method, target.format_map(cluster.names), cluster.filled(body))
+    answer = cluster.api.expect(
+        status, method, target.format_map(cluster.names), cluster.filled(body)
+    )
     if status == 202:
         operation = cluster.api.wait_for_operation(answer)
         assert operation["state"] == "done", operation

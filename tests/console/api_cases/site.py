@@ -149,7 +149,9 @@ class Site:
         self.api.expect(201, "POST", "/users", {"username": "alice", "password": "alice-secret"})
         entry = {"resources": "Topic:Orders", "actions": "Pub", "decision": "Allow"}
         self.api.expect(201, "POST", "/permissions", {"subject": "alice", **entry})
-        self.api.expect(201, "POST", "/mirrors", self.filled({"name": "old-site", **examples.MIRROR}))
+        self.api.expect(
+            201, "POST", "/mirrors", self.filled({"name": "old-site", **examples.MIRROR})
+        )
         self.api.expect(201, "POST", "/rules", {"name": "red-orders", **examples.RULE})
         self.api.expect(201, "POST", "/webhooks", {"name": "pushes", **examples.WEBHOOK})
         skylark.wait_for("the timer", lambda: self.api.get("/timers/messages")["messages"])
@@ -158,7 +160,11 @@ class Site:
 
     def filled(self, body):
         """Returns the body of an example, with this site's name server as a mirror's source."""
-        return body | {"namesrv": self.namesrv} if isinstance(body, dict) and "namesrv" in body else body
+        return (
+            body | {"namesrv": self.namesrv}
+            if isinstance(body, dict) and "namesrv" in body
+            else body
+        )
 
     def leave_empty_class(self):
         self.api.expect(201, "POST", "/groups", {"group": "split", "consistency": "isolate"})
