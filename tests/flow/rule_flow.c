@@ -253,6 +253,9 @@ TEST(rule, a_pause_and_a_change_take_effect_at_once)
 {
     struct flow *f =
         rule_flow_start(&target, (const char *[]){"subscriptionConsistency=reject", NULL});
+    const char *group = rule_json(f, "{'groupName':'skylark-rule-r'}");
+    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL, group, NULL),
+              0);
     rule_create(f, "r", "{" S_TO_T ",'tags':'a'}");
     sim_run_for(f->sim, 100);
     EXPECT(!*rule_put(f, "pause", "r", ""));

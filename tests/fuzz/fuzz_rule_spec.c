@@ -1,5 +1,5 @@
-/* A rule's spec, the properties of a message, and its body. A refusal must be INVALID, and a request
- * must have only headers that can be sent. */
+/* A rule's spec, the properties of a message, and its body. A refusal must be INVALID, and a
+ * request must have only headers that can be sent. */
 #include "fuzz/fuzz.h"
 
 #include "broker/rules/output.h"

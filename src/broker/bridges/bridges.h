@@ -32,6 +32,8 @@ void bridges_set_engine(struct broker *b, enum bridge_kind kind,
 /* Returns the definition, or NULL. */
 const struct bridge_definition *bridges_find(const struct broker *b, enum bridge_kind kind,
                                              struct slice name);
+/* Returns the rule that consumes as this group, or NULL. It counts as the group's consumer. */
+const struct bridge_definition *bridges_find_rule_of(const struct broker *b, struct slice group);
 /* Walks a kind: `for (size_t at = 0; (d = bridges_next(b, kind, &at));)`. */
 const struct bridge_definition *bridges_next(const struct broker *b, enum bridge_kind kind,
                                              size_t *at);

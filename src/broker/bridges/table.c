@@ -14,6 +14,13 @@ const struct bridge_definition *bridges_find(const struct broker *b, enum bridge
     return map_get(&feature_bridges(b)->definitions[kind], name);
 }
 
+const struct bridge_definition *bridges_find_rule_of(const struct broker *b, struct slice group)
+{
+    struct slice prefix = SLICE(BRIDGE_RULE_GROUP_PREFIX);
+    if (!slice_starts(group, prefix)) return NULL;
+    return bridges_find(b, BRIDGE_RULE, slice_skip(group, prefix.n));
+}
+
 const struct bridge_definition *bridges_next(const struct broker *b, enum bridge_kind kind,
                                              size_t *at)
 {

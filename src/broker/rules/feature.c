@@ -62,9 +62,8 @@ static void stop_rules(struct broker *b)
 
 static struct rule_runner *find_by_group(const struct broker *b, struct slice group)
 {
-    struct slice prefix = SLICE(BRIDGE_RULE_GROUP_PREFIX);
-    if (!slice_starts(group, prefix)) return NULL;
-    return map_get(&feature_rules(b)->runners, slice_skip(group, prefix.n));
+    const struct bridge_definition *rule = bridges_find_rule_of(b, group);
+    return rule ? map_get(&feature_rules(b)->runners, rule->name) : NULL;
 }
 
 static void restore_group(struct broker *b, struct slice group)

@@ -21,13 +21,16 @@ bool rule_is_ordered(const struct rule_runner *runner)
 static err_t ensure_group(const struct rule_runner *runner)
 {
     struct broker *b = runner->broker;
-    if (groups_find(b->groups, runner->group)) return NULL;
+    const struct group *group = groups_find(b->groups, runner->group);
+    if (group && classes_mode(b, runner->group) == CONSISTENCY_WARN) return NULL;
     struct pair mode = {SLICE("+" CONSISTENCY_ATTRIBUTE), SLICE("warn")};
-    struct group_config config = group_config_default;
+    struct group_config config = group ? group->config : group_config_default;
     config.name = runner->group;
     config.attributes.items = &mode;
     config.attributes.count = 1;
-    return groups_set(b->groups, &config);
+    err_t e = groups_set(b->groups, &config);
+    if (!e) classes_apply_mode(b, runner->group);
+    return e;
 }
 
 static void resume_after_disk(struct disk_wait *wait, bool stopping)

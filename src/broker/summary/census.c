@@ -3,6 +3,7 @@
 
 #include "base/clamped.h"
 #include "broker/access.h"
+#include "broker/bridges/bridges.h"
 #include "broker/classes/classes.h"
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
@@ -159,6 +160,7 @@ static void read_group(struct census *census, struct census_group *group)
     struct member_group *members = members_consumers(&broker->members, row->name);
     struct subscriber subscriber = {census, group};
     describe_consumers(group, members);
+    if (bridges_find_rule_of(broker, row->name)) row->consumers++;
     census->walk.budget -= row->consumers;
     row->tps = history_live_rate(broker, STATS_GROUP_OUT, row->name);
     if (census->with_diff) row->minute_tps = 0;

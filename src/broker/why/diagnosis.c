@@ -1,5 +1,6 @@
 #include "broker/why/diagnosis.h"
 
+#include "broker/bridges/bridges.h"
 #include "broker/classes/classes.h"
 #include "broker/group_causes.h"
 #include "codec/handle/pop_info.h"
@@ -266,6 +267,7 @@ static void find_consumers(struct diagnosis *diagnosis)
     diagnosis->members = members;
     diagnosis->proxied = progress_count_proxied(broker, diagnosis->group);
     diagnosis->online = (members ? members->count : 0) + diagnosis->proxied;
+    if (bridges_find_rule_of(broker, diagnosis->group)) diagnosis->online++;
     diagnosis->survey = members ? survey_find(broker, diagnosis->group) : NULL;
     diagnosis->survey_is_current =
         diagnosis->survey && survey_is_current(diagnosis->survey, members);

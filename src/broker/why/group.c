@@ -1,4 +1,5 @@
 /* Why does a group not consume as expected? (90014; docs/protocol/why.md) */
+#include "broker/bridges/bridges.h"
 #include "broker/handlers.h"
 #include "broker/why/inquiry.h"
 #include "rpc/reply.h"
@@ -18,8 +19,13 @@ static void add_facts(const struct diagnosis *d)
 /* Old dead letters say nothing about a present lag, so they are only listed among the causes. */
 static void explain(const struct diagnosis *d)
 {
+    const struct bridge_definition *rule = bridges_find_rule_of(d->broker, d->group);
     add_facts(d);
-    if (!d->topics && !d->online && d->findings.count &&
+    if (rule && d->lag)
+        answer_say(d->answer, "group %.*s belongs to a rule, and has a lag of %lld. Run 'skylark "
+                   "admin why rule %.*s'", SLICE_ARG(d->group), (long long)d->lag,
+                   SLICE_ARG(rule->name));
+    else if (!d->topics && !d->online && d->findings.count &&
         d->findings.items[0].cause == CAUSE_OFFLINE)
         answer_say(d->answer, "no consumer of group %.*s is connected to this broker, and the "
                    "group has no offsets here, so its topics and its lag are unknown. Start a "
