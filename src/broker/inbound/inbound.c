@@ -163,9 +163,8 @@ static err_t store(struct broker *b, struct call *call, struct hook *hook,
     return NULL;
 }
 
-/* The caller has no login, so all refusals have one text. `webhook status` gives the reason. */
-static err_t find_hook(struct broker *b, const struct send_by_token_header *asked,
-                       struct hook **out)
+/* Returns NULL unless the token opens a webhook of this topic. */
+static struct hook *find_hook(struct broker *b, const struct send_by_token_header *asked)
 {
     uint8_t hash[HOOK_HASH_CHARS];
     hook_hash_token(asked->token, hash);
@@ -173,20 +172,20 @@ static err_t find_hook(struct broker *b, const struct send_by_token_header *aske
     err_t obstacle = hook ? find_obstacle(b, hook) : NULL;
     bool is_open = hook && !obstacle && slice_eq(hook->spec.topic, asked->topic);
     err_free(obstacle);
-    if (!is_open)
-        return err_new(ERR_NO_PERMISSION, "webhook: the token is wrong, revoked or suspended");
-    *out = hook;
-    return NULL;
+    return is_open ? hook : NULL;
 }
 
+/* The caller has no login, so all refusals have one text. `webhook status` gives the reason. */
 void handle_send_by_token(struct broker *b, struct call *call)
 {
     struct send_by_token_header asked;
-    struct hook *hook = NULL;
     err_t e = header_decode(&send_by_token_kind, call->frame, &asked);
     if (!e && (!feature_inbound(b) || b->stopping))
         e = err_new(ERR_NOT_AVAILABLE, "the broker is stopping, or is not the master");
-    if (!e) e = find_hook(b, &asked, &hook);
-    if (!e) e = store(b, call, hook, &asked);
+    struct hook *hook = e ? NULL : find_hook(b, &asked);
+    if (hook)
+        e = store(b, call, hook, &asked);
+    else if (!e)
+        e = err_new(ERR_NO_PERMISSION, "webhook: the token is wrong, revoked or suspended");
     if (e) call_fail(call, e);
 }

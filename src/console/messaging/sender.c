@@ -127,32 +127,50 @@ static err_t choose_queue(struct sender *sender)
     return NULL;
 }
 
-static void on_route(struct route_waiter *waiter, err_t e, struct topic_queues *queues)
+/* Takes `e`. After a broker's silence, the topic may only seem to be gone because that broker is.
+ */
+static void miss_route(struct sender *sender, err_t e)
 {
-    struct sender *sender = LIST_OWNER(waiter, struct sender, waiter);
-    if (e && sender->failure) {
-        /* The topic may only seem to be gone, because its broker is. */
-        err_free(e);
-        e = sender->failure;
-        sender->failure = NULL;
-        try_again(sender, e);
+    if (!admin_is_silence(sender->failure) && err_code(sender->failure) != ERR_NOT_AVAILABLE) {
+        finish(sender, e, NULL);
         return;
     }
-    topic_queues_unref(sender->queues);
-    sender->queues = e ? NULL : topic_queues_ref(queues);
-    if (!e) e = choose_queue(sender);
-    if (!e && !sender->queue.broker->address.p)
-        e = err_new(ERR_NOT_AVAILABLE, "the queue of %.*s has no master",
-                    SLICE_ARG(sender->queue.owner));
-    bool has_timed_out = err_code(sender->failure) == ERR_TIMEOUT;
-    if (e && queues && (!sender->try_count || err_code(e) == ERR_NOT_AVAILABLE))
-        try_again(sender, e);
-    else if (e)
-        finish(sender, e, NULL);
-    else if (has_timed_out && slice_eq(sender->queue.broker->address, sender->failed_at))
+    err_free(e);
+    e = sender->failure;
+    sender->failure = NULL;
+    try_again(sender, e);
+}
+
+/* A broker that has let a send time out does not get it again. */
+static void send_to_queue(struct sender *sender)
+{
+    struct slice address = sender->queue.broker->address;
+    if (!address.p)
+        try_again(sender, err_new(ERR_NOT_AVAILABLE, "the queue of %.*s has no master",
+                                  SLICE_ARG(sender->queue.owner)));
+    else if (err_code(sender->failure) == ERR_TIMEOUT && slice_eq(address, sender->failed_at))
         give_up(sender);
     else
         sender->transmit(sender, &sender->queue);
+}
+
+/* The first refusal may rest on a route that is out of date. */
+static void on_route(struct route_waiter *waiter, err_t e, struct topic_queues *queues)
+{
+    struct sender *sender = LIST_OWNER(waiter, struct sender, waiter);
+    if (e) {
+        miss_route(sender, e);
+        return;
+    }
+    topic_queues_unref(sender->queues);
+    sender->queues = topic_queues_ref(queues);
+    e = choose_queue(sender);
+    if (!e)
+        send_to_queue(sender);
+    else if (!sender->try_count || err_code(e) == ERR_NOT_AVAILABLE)
+        try_again(sender, e);
+    else
+        finish(sender, e, NULL);
 }
 
 /* --- the reply --- */
