@@ -28,6 +28,7 @@ nav:
       - Migrate with a mirror: how-to/migrate-with-a-mirror.md
   - Console: console.md
   - HTTP API: http-api.md
+  - Publishing and receiving over HTTP: http-messaging.md
   - Deploying a cluster: deploying.md
   - Using more cores: shards.md
   - Sizing a large cluster: scale.md
