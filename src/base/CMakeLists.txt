@@ -30,6 +30,7 @@ room(base
     audit_ring_test.c
     audit_test.c
     base_test.c
+    byte_scan_test.c
     config_file_test.c
     config_rules_test.c
     config_test.c

@@ -15,14 +15,14 @@ struct console {
     char *hosts, *version, *namesrv, *own_broker;
 };
 
-#define SECURITY_HEADERS \
-    "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; " \
-    "img-src 'self' data:; connect-src 'self'; frame-ancestors 'none'; base-uri 'none'; " \
-    "form-action 'self'; require-trusted-types-for 'script'\r\n" \
-    "Cross-Origin-Opener-Policy: same-origin\r\n" \
-    "Cross-Origin-Resource-Policy: same-origin\r\n" \
-    "Referrer-Policy: same-origin\r\n" \
-    "X-Content-Type-Options: nosniff\r\n" \
+#define SECURITY_HEADERS                                                                           \
+    "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; "           \
+    "img-src 'self' data:; connect-src 'self'; frame-ancestors 'none'; base-uri 'none'; "          \
+    "form-action 'self'; require-trusted-types-for 'script'\r\n"                                   \
+    "Cross-Origin-Opener-Policy: same-origin\r\n"                                                  \
+    "Cross-Origin-Resource-Policy: same-origin\r\n"                                                \
+    "Referrer-Policy: same-origin\r\n"                                                             \
+    "X-Content-Type-Options: nosniff\r\n"                                                          \
     "X-Frame-Options: DENY\r\n"
 
 static void refuse_input(void *ctx, struct http_call *call, int status, const char *why)
@@ -44,7 +44,8 @@ static void serve(void *ctx, struct http_call *call, const struct http_request *
     struct console *console = ctx;
     bool is_api =
         slice_eq(request->path, SLICE("/api")) || slice_starts(request->path, SLICE("/api/"));
-    http_set_fixed_headers(call, is_api ? SLICE(SECURITY_HEADERS "Cache-Control: no-store\r\n") : SLICE(SECURITY_HEADERS));
+    http_set_fixed_headers(call, is_api ? SLICE(SECURITY_HEADERS "Cache-Control: no-store\r\n")
+                                        : SLICE(SECURITY_HEADERS));
     if (!http_field(request, "Host").n) {
         visit_refuse_input(call, 400, "the request has no Host header");
     } else if (!same_site_knows_host(request, console->hosts)) {

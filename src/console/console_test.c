@@ -4,6 +4,7 @@
 #include "kit/test.h"
 
 #include "codec/remoting/requests.h"
+#include "console/recent_logins.h"
 #include "console/visit.h"
 #include "rpc/rpc.h"
 
@@ -13,6 +14,7 @@
 enum { CONSOLE_PORT = 8082, NAMESRV_PORT = 9876, BROKER_COUNT = 2, WAIT_MS = 10000 };
 
 #define BASIC "Authorization: Basic YTpi\r\n"
+#define OTHER_PASSWORD "Authorization: Basic YTpj\r\n"
 #define WRONG_PASSWORD "check signature failed."
 #define ACL(entry) "{\"policies\":[{\"entries\":[{\"resource\":\"Topic:T\"," entry "}]}]}"
 
@@ -245,6 +247,57 @@ TEST(console, failed_logins_stop_only_their_own_address)
     c->brokers[0].refusal = c->brokers[1].refusal = NULL;
     c->visitors = c->servers;
     EXPECT_EQ(visit(c, BASIC), 200);
+    cluster_free(c);
+}
+
+/* The handle is none, so a visitor who is admitted gets 409, and no broker is asked about it. */
+static int acknowledge(struct cluster *c, const char *fields)
+{
+    char text[512];
+    snprintf(
+        text, sizeof text,
+        "POST /api/v1/groups/g/acknowledge HTTP/1.1\r\nHost: 10.0.0.1\r\nContent-Length: 17\r\n"
+        "Content-Type: application/json\r\n%s\r\n{\"handles\":[\"x\"]}",
+        fields);
+    if (c->client.has_ended) {
+        http_client_close(&c->client);
+        connect_client(c, &c->client);
+    }
+    http_client_send(&c->client, text);
+    return http_client_status(&c->client);
+}
+
+TEST(console, publishers_share_a_check_that_is_repeated_every_second)
+{
+    struct cluster *c = cluster_new();
+    c->brokers[0].acl = ACL("\"actions\":[\"Sub\"],\"decision\":\"Allow\"");
+    EXPECT(acknowledge(c, BASIC) == 409 && acknowledge(c, BASIC) == 409);
+    EXPECT_EQ(c->brokers[0].check_count, 1);
+    EXPECT(visit(c, BASIC) == 200 && log_in(c) == 200 && acknowledge(c, c->cookie) == 409);
+    EXPECT_EQ(c->brokers[0].check_count, 4);
+    EXPECT_EQ(acknowledge(c, BASIC), 409);
+    c->brokers[1].acl = ACL("\"sourceIps\":[\"10.0.0.3\"],\"decision\":\"Deny\"");
+    int admitted_count = 0;
+    while (admitted_count < 10 && acknowledge(c, BASIC) == 409)
+        admitted_count++;
+    assert_in_range(admitted_count, 1, RECENT_LOGIN_MS / HTTP_CLIENT_STEP_MS);
+    EXPECT_EQ(http_client_status(&c->client), 403);
+    cluster_free(c);
+}
+
+TEST(console, a_recent_login_allows_no_further_guess)
+{
+    struct cluster *c = cluster_new();
+    int status = 0;
+    for (int i = 0; i < GATE_FAILURES_IN_ALL && status != 429; i++) {
+        sim_run_for(c->sim, RECENT_LOGIN_MS);
+        EXPECT_EQ(acknowledge(c, BASIC), 409);
+        c->brokers[0].refusal = c->brokers[1].refusal = WRONG_PASSWORD;
+        EXPECT_EQ(acknowledge(c, OTHER_PASSWORD), 401);
+        c->brokers[0].refusal = c->brokers[1].refusal = NULL;
+        status = acknowledge(c, BASIC);
+    }
+    EXPECT_EQ(status, 429);
     cluster_free(c);
 }
 

@@ -70,7 +70,8 @@ static bool has_password(const struct recent_login *login, const struct admin_cr
 
 bool recent_logins_use(struct recent_logins *logins, const struct admin_credentials *credentials)
 {
-    struct recent_login *login = map_get(&logins->by_name, slice_of(credentials->access_key, strlen(credentials->access_key)));
+    struct recent_login *login = map_get(
+        &logins->by_name, slice_of(credentials->access_key, strlen(credentials->access_key)));
     if (!login || !has_password(login, credentials)) return false;
     if (login->is_being_checked) return true;
     int64_t left_ms = login->valid_until_ms - tasks_mono_ms(logins->tasks);

@@ -298,6 +298,7 @@ def bridge_cases():
     yield Case(90081, SUPER, rule, T | {"url": "http://127.0.0.1/"}, (INVALID,))
     yield Case(90081, SUPER, dry_run | {"kind": "mirror"}, {}, (INVALID,))
     yield Case(90082, SUPER, {"kind": "mirror", "name": "absent"}, answers=(NOT_FOUND,))
+    yield Case(90085, OPEN, T, answers=(1,))  # The handler misses the token.
     yield Case(90083, READ_CLUSTER)
     yield Case(90083, SUPER, {"asFile": "true"})
 

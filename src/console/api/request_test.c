@@ -65,7 +65,7 @@ TEST(api_request, refuses_with_the_status_and_the_reason)
         {"POST", V1 "/dead-letters/g/resend", "{\"all\":false}", 400, "exactly one"},
         {"POST", V1 "/dead-letters/g/resend", "{\"all\":true,\"ids\":[\"a\"]}", 400, "exactly one"},
         {"POST", V1 "/dead-letters/g/resend", "{\"ids\":[]}", 400, "empty"},
-        {"POST", V1 "/topics/t/messages", NULL, 400, "body is required"},
+        {"POST", V1 "/topics/t/webhook?a=1", NULL, 400, "token is required"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct api_input in;

@@ -1,4 +1,4 @@
-"""The commands of docs/http-api.md and docs/console.md, as they stand there."""
+"""The commands of docs/http-api.md, http-messaging.md and console.md, as they stand there."""
 
 import os
 import pathlib
@@ -7,7 +7,7 @@ import subprocess
 
 from kit import security, suite
 
-from api_cases import site
+from api_cases import messaging_kit, site
 
 DOCS = pathlib.Path(__file__).resolve().parents[3] / "docs"
 
@@ -32,6 +32,18 @@ def run_page(cluster, page, **variables):
 def the_example_of_the_manual_runs(binary, directory):
     output = run_page(site.start_server(binary, directory), "http-api.md")
     assert r'"preview":"{\"total\": 42}"' in output and '\n"Invoices",' in output, output
+
+
+@suite.case
+def curl_is_a_complete_client(binary, directory):
+    cluster = site.start_server(binary, directory)
+    output = run_page(cluster, "http-messaging.md")
+    assert r'"body":"{\"total\": 42}"' in output and '{"acknowledged":1}' in output, output
+    keys = sorted(
+        str(message["keys"]) for message in messaging_kit.drain(cluster.api, "all", "Invoices")
+    )
+    assert keys == ["None", "inv-17", "inv-18", "inv-19", "inv-20"], keys
+    cluster.stop()
 
 
 @suite.case

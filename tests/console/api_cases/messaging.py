@@ -1,17 +1,19 @@
 """Publishing, receiving and acknowledging over HTTP."""
 
 import base64
+import concurrent.futures
 import json
 import os
 import select
 import socket
+import subprocess
 import time
 import zlib
 
 from kit import replica_group, security, servers, skylark, suite
 
 from api_cases import site
-from api_cases.client import Client
+from api_cases.client import PREFIX, Client
 from api_cases.messaging_kit import (
     acknowledge,
     add_broker,
@@ -46,7 +48,7 @@ def call_each_route(cluster):
 
 
 def check_round_trip(cluster):
-    api, text = cluster.api, "gr\u00fc\u00df \U0001f600 \"quoted\"\n".encode()
+    api, text = cluster.api, 'gr\u00fc\u00df \U0001f600 "quoted"\n'.encode()
     headers = {"Content-Type": "text/plain"}
     (sent,) = publish(api, text, headers=headers, tag="red", keys="a b", property="note=x=y")
     (message,) = receive(api)
@@ -56,7 +58,11 @@ def check_round_trip(cluster):
     assert receive(api) == []
     change(api, message, 0)
     (again,) = receive(api, waitMs=30000)
-    assert (again["msgId"], again["topic"], again["deliveryAttempt"]) == (sent["msgId"], "Orders", 2)
+    assert (again["msgId"], again["topic"], again["deliveryAttempt"]) == (
+        sent["msgId"],
+        "Orders",
+        2,
+    )
     acknowledge(api, [change(api, again, 60000)])
     binary = bytes(range(256))
     publish(api, binary)
@@ -204,7 +210,9 @@ def handles_are_checked_and_name_no_address(binary, directory):
         api.expect(503, "POST", ACKNOWLEDGE, {"handles": [forged]})
         assert not select.select([stranger], [], [], 0)[0]
     late = change(api, second, 0)
-    error = api.expect(409, "POST", ACKNOWLEDGE, {"handles": [first["handle"], late["handle"], "x"]})
+    error = api.expect(
+        409, "POST", ACKNOWLEDGE, {"handles": [first["handle"], late["handle"], "x"]}
+    )
     assert error["error"]["code"] == "HANDLE_EXPIRED", error
     assert "number 2, 3 of 3" in error["error"]["message"], error
     api.expect(409, "POST", CHANGE, {"handle": first["handle"], "invisibleMs": 0})
@@ -259,11 +267,41 @@ def goes_on_while_one_of_two_brokers_is_down(binary, directory):
 
 
 @suite.case
+def a_static_topic_keeps_a_message_group_in_order_across_a_move(binary, directory):
+    cluster = site.start_server(binary, directory)
+    api = cluster.api
+    add_broker(cluster, "broker-b")
+
+    def place_on(command, broker, *more):
+        words = binary, "admin", command, "-t", "Moving", "-b", broker, "-n", cluster.namesrv
+        done = subprocess.run([*words, *more], capture_output=True, text=True, check=True)
+        skylark.remove_plans(done.stdout + done.stderr)
+
+    place_on("updateStaticTopic", "broker-a", "-qn", "4")
+    wait_for_brokers(cluster, "Moving", 2)
+    target = add_webhook(cluster, "moving", topic="Moving")
+    rows = publish(api, b"before", "Moving", messageGroup="g")
+    place_on("remappingStaticTopic", "broker-b")
+    rows += publish(api, b"after", "Moving", messageGroup="g")
+    assert [row["brokerName"] for row in rows] == ["broker-a", "broker-b"], rows
+    assert rows[0]["queueId"] == rows[1]["queueId"], rows
+    set_group(cluster, "billing", consumeMessageOrderly=True)
+    for body in "before", "after":
+        messages = receive(api, topic="Moving", waitMs=30000)
+        assert [message["body"] for message in messages] == [body], messages
+        acknowledge(api, messages)
+    api.expect(403, "POST", target, b"broker-b lacks the definition")
+    created = api.expect(201, "POST", "/webhooks", {"name": "all", "topic": "Moving"})
+    api.expect(200, "POST", created["path"].removeprefix(PREFIX), b"hooked")
+    assert [m["body"] for m in receive(api, topic="Moving", waitMs=30000)] == ["hooked"]
+    cluster.stop()
+
+
+@suite.case
 def follows_a_failover(binary, directory):
     group = replica_group.Group(binary, directory)
     leader = group.start()
     api = Client(site.start_console(binary, directory, group.namesrv).console_port)
-    api.expect(201, "POST", "/topics", {"topic": "Orders", "queues": 2})
     skylark.wait_for("the route", lambda: api.send("POST", PUBLISH, b"0").status == 200)
     held = receive(api, invisibleMs=120000)
     leader.kill()
@@ -295,10 +333,10 @@ def what_was_answered_survives_a_kill(binary, directory):
 @suite.case
 def a_send_that_no_replica_confirms_is_an_error(binary, directory):
     cluster = site.start_server(binary, directory)
-    add_broker(cluster, "lonely", "brokerRole=SYNC_MASTER")
+    add_broker(cluster, "lonely", "brokerRole=SYNC_MASTER", "totalReplicas=2", "inSyncReplicas=2")
     cluster.api.expect(201, "POST", "/topics", {"topic": "Orders", "queues": 1})
     wait_for_brokers(cluster, "Orders", 2)
-    cluster.api.expect(503, "POST", f"{PUBLISH}?brokerName=lonely", b"x")
+    cluster.api.expect(504, "POST", f"{PUBLISH}?brokerName=lonely", b"x")
     cluster.stop()
 
 
@@ -346,13 +384,61 @@ def waiting_receives_leave_room_for_pages_and_end_with_their_client(binary, dire
     assert api.get("/topics")["topics"]
     for connection in waiting:
         connection.close()
-    skylark.wait_for("a place", lambda: api.call("POST", RECEIVE, {"topic": "Orders"}).status == 200)
+    skylark.wait_for(
+        "a place", lambda: api.call("POST", RECEIVE, {"topic": "Orders"}).status == 200
+    )
     publish(api, b"for a client that is there")
     assert [message["deliveryAttempt"] for message in receive(api, waitMs=30000)] == [1]
     last = begin(api, RECEIVE, poll)
     assert receive(api, waitMs=100) == []
     cluster.stop()
     last.close()
+
+
+@suite.case
+def competing_consumers_get_each_message_once_while_others_hang_up(binary, directory):
+    cluster = site.start_server(binary, directory)
+    api, other = cluster.api, add_broker(cluster, "broker-b")
+    api.expect(201, "POST", "/topics", {"topic": "Orders", "queues": 4})
+    wait_for_brokers(cluster, "Orders", 2)
+    count, found, end = 400, [], time.monotonic() + 90
+    poll = {"topic": "Orders", "waitMs": 500, "maxMessages": 3}
+
+    def consume():
+        while len(found) < count and time.monotonic() < end:
+            if messages := receive(api, **poll):
+                acknowledge(api, messages)
+                found.extend(message["msgId"] for message in messages)
+
+    def produce(number):
+        begin(api, RECEIVE, poll | {"invisibleMs": 3000}).close()
+        return publish(api, b"%d" % number)[0]["msgId"]
+
+    with concurrent.futures.ThreadPoolExecutor(12) as pool:
+        consumers = [pool.submit(consume) for _ in range(8)]
+        sent = list(pool.map(produce, range(count)))
+        for consumer in consumers:
+            consumer.result()
+    assert sorted(found) == sorted(sent)
+    skylark.freeze(other.child)
+    unanswered = [begin(api, f"{PUBLISH}?brokerName=broker-b", "x"), begin(api, RECEIVE, poll)]
+    publish(api, b"the calls before this one are under way", brokerName="broker-a")
+    cluster.stop()
+    for connection in unanswered:
+        connection.close()
+
+
+@suite.case
+def a_half_close_ends_only_a_waiting_receive(binary, directory):
+    cluster = start(binary, directory)
+    for target, body, answer in [
+        (RECEIVE, {"topic": "Orders", "waitMs": 30000}, b""),
+        (PUBLISH, "text", b"HTTP/1.1 200"),
+    ]:
+        connection = begin(cluster.api, target, body)
+        connection.sock.shutdown(socket.SHUT_WR)
+        assert connection.sock.makefile("rb").read()[:12] == answer
+    cluster.stop()
 
 
 @suite.case
