@@ -289,7 +289,7 @@ def skylark_cases():
 
 
 def bridge_cases():
-    """Dry runs can be repeated by each user. Owners and refusals are in tests/flow/bridges_flow.c."""
+    """Each user can repeat a dry run. The rights of owners are in tests/flow/bridges_flow.c."""
     dry_run = {"action": "create", "name": "tried", "dryRun": "true"}
     webhook, rule = dry_run | {"kind": "webhook"}, dry_run | {"kind": "rule"}
     routing = [topic("Sub"), topic("Pub", "Copies"), group("Create", "skylark-rule-tried")]

@@ -202,7 +202,7 @@ static struct slice lacking_secret(const struct change *c)
 static err_t take_stored_secrets(struct job *j, const struct reply *r)
 {
     struct change *c = j->state;
-    struct bridge_list file;
+    struct bridge_list file = {0};
     if (reply_is_refusal(r))
         return err_new(
             ERR_NO_PERMISSION,

@@ -170,9 +170,9 @@ err_t bridge_read_object(struct job *j, const char *option, struct slice text, s
 /* Sets *out to the member's JSON, or leaves it if the option is not given. */
 static err_t read_member(struct job *j, const struct spec_member *m, struct slice *out)
 {
-    struct slice text;
-    int64_t number;
-    bool flag;
+    struct slice text = {0};
+    int64_t number = 0;
+    bool flag = false;
     err_t e = bridge_read_value(j, m->option, m->type == MEMBER_SECRET, &text);
     if (e || !text.p) return e;
     if (!utf8_is_valid(text) || memchr(text.p, 0, text.n))

@@ -44,7 +44,7 @@ static struct slice add_text(struct job *j, struct slice object, const char *mem
 
 static struct slice add_body(struct job *j, struct slice message, struct slice body)
 {
-    if (utf8_is_valid(body) && !memchr(body.p, 0, body.n))
+    if (!body.n || (utf8_is_valid(body) && !memchr(body.p, 0, body.n)))
         return add_text(j, message, "body", body);
     struct buf text = BUF_EMPTY;
     base64_encode(BASE64_STANDARD, body, &text);
@@ -55,7 +55,7 @@ static struct slice add_body(struct job *j, struct slice message, struct slice b
 
 static err_t read_message(struct job *j, struct slice *out)
 {
-    struct slice body, properties = job_param(j, "properties"), message = SLICE("{}");
+    struct slice body = {0}, properties = job_param(j, "properties"), message = SLICE("{}");
     err_t e = bridge_read_value(j, "body", false, &body);
     if (!e && !body.p) e = err_new(ERR_USAGE, "give the sample with --body or --body-file");
     if (!e && properties.p) e = bridge_read_object(j, "properties", properties, &properties);

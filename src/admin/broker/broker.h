@@ -9,8 +9,7 @@
     {"brokerAddr", "b", PARAM_VALUE, "ADDR", "Only this broker."}, \
     {"clusterName", "c", PARAM_VALUE, "CLUSTER", "All masters of this cluster."}
 
-/* Table "brokers" of those that did it; ends the job. */
-/* With `done` NULL, the caller has added that sentence itself. */
+/* The line `done`, unless it is NULL, and table "brokers" of those that did it; ends the job. */
 void broker_end_changes(struct job *j, const char *done);
 /* "key=value" lines into rows (name, key, value). */
 void broker_put_properties(struct job *j, struct table *t, struct slice name, struct slice text);
