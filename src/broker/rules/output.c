@@ -281,7 +281,7 @@ static err_t fill(struct rule_output *output, const struct rule_spec *spec,
     err_t e = apply_filter(output, spec, input);
     if (e) return err_in(e, "pattern");
     if (!output->matches) return NULL;
-    struct cloudevents_data transformed;
+    struct cloudevents_data transformed = {0};
     const struct cloudevents_data *data = has_transform(spec) ? &transformed : NULL;
     if (data) e = apply_transform(output, spec, input->max_body_bytes, &transformed);
     if (e) return e;

@@ -182,7 +182,7 @@ static void step(void *ctx)
         rule_route_refresh(runner, ROUTE_RETRY_MS);
 
     struct rule_condition obstacle = rule_find_obstacle(runner);
-    bool may_work = obstacle.state == RULE_RUNNING;
+    bool may_work = has_source && obstacle.state == RULE_RUNNING;
     give_back_waiting(runner, may_work ? rule_now_ms(runner) : INT64_MAX);
     if (may_work) start_attempts(runner);
     rule_source_send_acks(runner);

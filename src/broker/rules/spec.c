@@ -11,6 +11,7 @@
 #include "meta/names.h"
 #include "webhook/webhook.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -91,8 +92,11 @@ static err_t read_choice(const struct json_value *object, const char *name,
                          const char *const *words, int *out)
 {
     const struct json_value *value = find(object, name);
-    *out = !value ? 0 : value->type == JSON_TEXT ? find_word(value->text, words) : -1;
-    if (*out >= 0) return NULL;
+    int index = !value ? 0 : value->type == JSON_TEXT ? find_word(value->text, words) : -1;
+    if (index >= 0) {
+        *out = index;
+        return NULL;
+    }
     struct buf list = BUF_EMPTY;
     for (size_t i = 0; words[i]; i++)
         buf_printf(&list, "%s%s", i ? ", " : "", words[i]);
@@ -260,9 +264,10 @@ static err_t read_http_target(struct rule_spec *spec, const struct json_value *o
     static const char *const formats[] = {"raw", "cloudevents", "cloudevents-structured", NULL};
     static const enum cloudevents_form forms[] = {CLOUDEVENTS_NONE, CLOUDEVENTS_BINARY,
                                                   CLOUDEVENTS_STRUCTURED};
-    int format;
+    int format = 0;
     err_t e = read_choice(object, "format", formats, &format);
     if (e) return e;
+    assert(format < (int)(sizeof forms / sizeof *forms));
     spec->form = forms[format];
     e = read_text(object, "url", &spec->url);
     if (!e)
