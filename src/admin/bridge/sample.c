@@ -57,8 +57,9 @@ static err_t read_message(struct job *j, struct slice *out)
 {
     struct slice body = {0}, properties = job_param(j, "properties"), message = SLICE("{}");
     err_t e = bridge_read_value(j, "body", false, &body);
-    if (!e && !body.p) e = err_new(ERR_USAGE, "give the sample with --body or --body-file");
-    if (!e && properties.p) e = bridge_read_object(j, "properties", properties, &properties);
+    if (e) return e;
+    if (!body.p) return err_new(ERR_USAGE, "give the sample with --body or --body-file");
+    if (properties.p) e = bridge_read_object(j, "properties", properties, &properties);
     if (e) return e;
     message = add_body(j, message, body);
     message = add_text(j, message, "tag", job_param(j, "tag"));
