@@ -71,7 +71,7 @@ static err_t read_message(struct job *j, struct slice *out)
 
 static err_t read_rule(struct job *j, struct slice *request)
 {
-    struct slice patch, name;
+    struct slice patch = {0}, name = {0};
     struct bridge_issued unused = {0};
     struct buf spec = BUF_EMPTY;
     err_t e = bridge_read_options(j, BRIDGE_RULE, &patch);
@@ -93,7 +93,7 @@ static err_t read_rule(struct job *j, struct slice *request)
 
 void bridge_try_rule(struct job *j)
 {
-    struct slice *request = j->state = job_take(j, sizeof *request), message;
+    struct slice *request = j->state = job_take(j, sizeof *request), message = {0};
     *request = SLICE("{}");
     err_t e = read_rule(j, request);
     if (!e) e = read_message(j, &message);
