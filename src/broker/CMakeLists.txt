@@ -244,6 +244,8 @@ room(broker
     members/tally_test.c
     members/view_test.c
     metrics/collect_test.c
+    mirrors/progress_test.c
+    mirrors/spec_test.c
     pop/leases_test.c
     replicated/batch_test.c
     rules/backoff_test.c

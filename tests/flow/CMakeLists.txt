@@ -184,3 +184,9 @@ room_test(failover_state_test
   SOURCES classes_kit.c failover_delivery_flow.c failover_features_flow.c failover_kit.c
     failover_state_flow.c
   USES flow_kit)
+
+# Mirrors between clusters. A killed process leaks what its workers were busy with.
+room_test(mirror_flow_test
+  SOURCES failover_kit.c mirror_flow.c mirror_kit.c mirror_model.c
+  USES flow_kit namesrv)
+set_tests_properties(mirror_flow_test PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")

@@ -57,17 +57,6 @@ static struct passage *passages_of(const struct append *append, size_t *out_coun
     return (struct passage *)(void *)append->passages.p;
 }
 
-err_t pulled_record_next(struct slice *rest, struct message *out)
-{
-    if (!rest->n || record_read(*rest, out) != RECORD_WHOLE || !record_offset_count(out) ||
-        out->queue_offset != source_number(out->queue_offset) ||
-        out->store_ms != source_number(out->store_ms)) {
-        return err_new(ERR_BODY, "the source sent a malformed record");
-    }
-    *rest = slice_skip(*rest, record_read_size(out));
-    return NULL;
-}
-
 void stream_report_gap(const struct stream *stream, int64_t offset, int64_t count, const char *why)
 {
     const struct source *source = stream->topic->source;
@@ -368,8 +357,8 @@ static void place_copies(struct append *append, const struct appended *places, s
     for (size_t i = 0; i < count; i++) {
         if (passages[i].kind != PASSAGE_COPY) continue;
         if (copies == stored) {
-            append->cursor = i ? passages[i - 1].source + passages[i - 1].count
-                               : append->stream->cursor;
+            append->cursor =
+                i ? passages[i - 1].source + passages[i - 1].count : append->stream->cursor;
             append->passages.n = i * sizeof *passages;
             return;
         }

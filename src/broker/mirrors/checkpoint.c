@@ -123,7 +123,8 @@ static err_t decode_file(void *ctx, struct slice text)
     struct json j;
     json_begin(&j, text, &arena);
     bool is_object = json_object(&j);
-    while (is_object && json_next(&j)) read_member(&j, json_key(&j), ctx);
+    while (is_object && json_next(&j))
+        read_member(&j, json_key(&j), ctx);
     err_t e = json_end(&j, "the mirrors' progress");
     if (e) forget_checkpoints(ctx);
     arena_done(&arena);

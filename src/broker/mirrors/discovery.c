@@ -27,7 +27,8 @@ static void take_broker(struct mirror *mirror, const struct route_broker *broker
     bool has_master = is_plain(address);
     if (!source || (has_master && !slice_eq(address, slice_text(source->address)))) {
         if (source) source_free(map_remove(&mirror->sources, broker->name));
-        source = source_new(mirror, broker->name, broker->cluster, has_master ? address : SLICE(""));
+        source =
+            source_new(mirror, broker->name, broker->cluster, has_master ? address : SLICE(""));
         map_put(&mirror->sources, broker->name, source);
         log_info("mirror.source mirror=%s broker=\"%s\" address=\"%s\"", mirror->name, source->name,
                  has_master ? source->address : "");

@@ -31,8 +31,9 @@ static void add_queues(struct broker *b, const struct topic *topic, int32_t queu
     struct topic_config config;
     if (topic->config.read_queues >= queues) return;
     bean_copy(&topic_config_bean, &topic->config, &arena, &config);
+    /* Counts that differ are an operator's choice. */
+    if (config.write_queues == config.read_queues) config.write_queues = queues;
     config.read_queues = queues;
-    /* Producers here keep their queues, so that their messages keep their order. */
     topics_put(b->topics, &config);
     arena_done(&arena);
 }

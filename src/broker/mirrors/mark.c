@@ -21,8 +21,8 @@ int64_t mark_seal(struct slice topic, int32_t queue_id)
 
 void mark_put(const struct mark *mark, struct slice store_id, struct buf *properties)
 {
-    const int64_t numbers[] = {mark->created_ms, mark->offset, mark->store_ms, mark->crc,
-                               mark->first, mark->gaps};
+    const int64_t numbers[] = {mark->created_ms, mark->offset, mark->store_ms,
+                               mark->crc,        mark->first,  mark->gaps};
     if (properties->n && properties->p[properties->n - 1] != PROPERTY_END) {
         buf_put_u8(properties, PROPERTY_END);
     }
@@ -52,7 +52,8 @@ bool mark_read(const struct message *record, struct mark *out)
     if (record->prepared_offset != mark_seal(record->topic, record->queue_id)) return false;
     struct slice rest = properties_get(record->properties, SLICE(MARK_PROPERTY)), word;
     struct mark mark;
-    int64_t *numbers[] = {&mark.created_ms, &mark.offset, &mark.store_ms, &mark.crc, &mark.first, &mark.gaps};
+    int64_t *numbers[] = {&mark.created_ms, &mark.offset, &mark.store_ms,
+                          &mark.crc,        &mark.first,  &mark.gaps};
     if (!take_word(&rest, &mark.mirror)) return false;
     for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++) {
         if (!take_word(&rest, &word) || !slice_to_i64(word, numbers[i])) return false;

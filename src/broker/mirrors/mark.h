@@ -23,7 +23,7 @@ struct mark {
     /* The original's queue offset, store time and body checksum. */
     int64_t offset, store_ms, crc;
     int64_t first; /* The offset at which the mirror began in the source queue. */
-    int64_t gaps; /* The messages of the source queue that were lost before this one. */
+    int64_t gaps;  /* The messages of the source queue that were lost before this one. */
     /* The ids of the stores that the message has passed, oldest first, joined by dots. */
     struct slice path;
 };

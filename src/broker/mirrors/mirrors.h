@@ -307,8 +307,6 @@ void appends_abandon(struct mirror *mirror);
 void appends_forget_topic(struct mirror *mirror, struct slice topic);
 /* Returns the log offset of the oldest append that has not ended, or else the end of the log. */
 int64_t appends_log_start(const struct mirror *mirror);
-/* Reads the next record of a pull. Errors: BODY. */
-err_t pulled_record_next(struct slice *rest, struct message *out) MUST_CHECK;
 /* Logs and counts messages of a source queue that will never be copied. */
 void stream_report_gap(const struct stream *stream, int64_t offset, int64_t count, const char *why);
 

@@ -11,7 +11,7 @@ static const size_t position_numbers[] = {
     offsetof(struct position, last_crc),    offsetof(struct position, last_log_offset),
     offsetof(struct position, copied),      offsetof(struct position, skipped),
     offsetof(struct position, gaps),        offsetof(struct position, rewinds),
-    offsetof(struct position, echo_key), offsetof(struct position, echo_from),
+    offsetof(struct position, echo_key),    offsetof(struct position, echo_from),
 };
 enum { POSITION_NUMBERS = sizeof position_numbers / sizeof *position_numbers };
 
@@ -38,7 +38,8 @@ static void write_position(struct position *position, struct json_out *w)
 {
     json_put_array(w);
     json_put_text(w, slice_text(position->broker));
-    for (size_t i = 0; i < POSITION_NUMBERS; i++) json_put_i64(w, *number_of(position, i));
+    for (size_t i = 0; i < POSITION_NUMBERS; i++)
+        json_put_i64(w, *number_of(position, i));
     write_runs(&position->copies, w);
     write_runs(&position->echoes, w);
     json_put_array_end(w);
@@ -55,7 +56,8 @@ void progress_write(const struct progress *progress, struct json_out *w)
         json_put_i64(w, queue->id);
         json_put_i64(w, queue->end);
         write_runs(&queue->foreign, w);
-        for (struct position *p = queue->positions; p; p = p->sibling) write_position(p, w);
+        for (struct position *p = queue->positions; p; p = p->sibling)
+            write_position(p, w);
         json_put_array_end(w);
     }
     json_put_array_end(w);
@@ -113,7 +115,8 @@ static struct target_queue *read_position(struct json *j, struct slice topic, in
     struct position *position = json_ok(j) ? progress_get(progress, topic, id, broker) : NULL;
     expect(j, progress->positions > before);
     if (!position || !json_ok(j)) return NULL;
-    for (size_t i = 0; i < POSITION_NUMBERS; i++) *number_of(position, i) = next_number(j);
+    for (size_t i = 0; i < POSITION_NUMBERS; i++)
+        *number_of(position, i) = next_number(j);
     next_runs(j, position->next, end, &position->copies);
     next_runs(j, position->next, INT64_MAX, &position->echoes);
     expect(j, !json_next(j));
@@ -134,7 +137,8 @@ static void read_queue(struct json *j, struct progress *progress)
         const struct run *range = &foreign.items[i];
         expect(j, range->source == range->target && range->source_end == range->target_end);
     }
-    while (json_next(j)) queue = read_position(j, topic, (int32_t)id, end, progress);
+    while (json_next(j))
+        queue = read_position(j, topic, (int32_t)id, end, progress);
     if (!queue) {
         runs_done(&foreign);
         return;
@@ -146,5 +150,6 @@ static void read_queue(struct json *j, struct progress *progress)
 void progress_read(struct json *j, struct progress *out)
 {
     expect(j, json_array(j));
-    while (json_next(j)) read_queue(j, out);
+    while (json_next(j))
+        read_queue(j, out);
 }

@@ -1,5 +1,7 @@
 #include "broker/mirrors/replies.h"
 
+#include "broker/mirrors/mark.h"
+#include "codec/stored/record.h"
 #include "meta/topics.h"
 
 int64_t source_number(int64_t number)
@@ -61,7 +63,8 @@ err_t consumed_table_decode(struct slice body, struct consumed_table *out)
     bool is_object = json_object(&j);
     while (is_object && find_member(&j, SLICE("offsetTable"))) {
         if (!json_object(&j)) continue;
-        while (json_next(&j)) read_row(&j, &table);
+        while (json_next(&j))
+            read_row(&j, &table);
     }
     err_t e = json_end(&j, "the consumer offsets");
     if (e) {
@@ -136,4 +139,15 @@ err_t timer_counts_decode(struct slice body,
     err_t e = json_end(&j, "the timer metrics");
     arena_done(&arena);
     return e;
+}
+
+err_t pulled_record_next(struct slice *rest, struct message *out)
+{
+    if (!rest->n || record_read(*rest, out) != RECORD_WHOLE || !record_offset_count(out) ||
+        out->queue_offset != source_number(out->queue_offset) ||
+        out->store_ms != source_number(out->store_ms)) {
+        return err_new(ERR_BODY, "the source sent a malformed record");
+    }
+    *rest = slice_skip(*rest, record_read_size(out));
+    return NULL;
 }

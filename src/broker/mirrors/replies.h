@@ -7,6 +7,7 @@
 
 #include "base/json.h"
 #include "base/map.h"
+#include "codec/message.h"
 
 /* One group's offsets in one topic, indexed by queue id; -1 where it has none. */
 struct consumed_topic {
@@ -38,6 +39,9 @@ err_t delivered_delays_decode(struct slice body, int64_t *out) MUST_CHECK;
 err_t timer_counts_decode(struct slice body,
                           void (*each)(void *ctx, struct slice topic, int64_t count),
                           void *ctx) MUST_CHECK;
+
+/* Takes the next record off the body of a pull. */
+err_t pulled_record_next(struct slice *rest, struct message *out) MUST_CHECK;
 
 /* Returns a number from a source, limited to 0 and to what can be added up safely. */
 int64_t source_number(int64_t number);

@@ -21,7 +21,8 @@ static void create_store_id(struct mirrors *mirrors)
     /* Brokers with the same seed still get different ids. */
     char address[ADDR_TEXT_MAX];
     uint64_t id = random_u64(&b->random) ^ (uint64_t)tasks_wall_ms(b->tasks);
-    for (const char *c = addr_format(&b->advertised, address); *c; c++) id = id * 131 + (uint8_t)*c;
+    for (const char *c = addr_format(&b->advertised, address); *c; c++)
+        id = id * 131 + (uint8_t)*c;
     snprintf(mirrors->store_id, sizeof mirrors->store_id, "%016" PRIx64, id);
     saver_mark(&mirrors->saver);
 }

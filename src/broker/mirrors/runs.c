@@ -66,12 +66,14 @@ void runs_add(struct runs *runs, const struct run *run)
 
 void runs_merge_below(struct runs *runs, int64_t source)
 {
-    while (runs->count > 1 && runs->items[1].source_end <= source) merge_with_next(runs, 0);
+    while (runs->count > 1 && runs->items[1].source_end <= source)
+        merge_with_next(runs, 0);
 }
 
 void runs_cut(struct runs *runs, int64_t source)
 {
-    while (runs->count && runs->items[runs->count - 1].source >= source) runs->count--;
+    while (runs->count && runs->items[runs->count - 1].source >= source)
+        runs->count--;
     struct run *last = runs->count ? &runs->items[runs->count - 1] : NULL;
     if (!last || last->source_end <= source) return;
     if (last->is_exact) last->target_end -= last->source_end - source;

@@ -29,7 +29,8 @@ struct source *source_new(struct mirror *mirror, struct slice name, struct slice
 static void free_topic(void *value)
 {
     struct source_topic *topic = value;
-    for (size_t i = 0; i < topic->stream_count; i++) stream_free(topic->streams[i]);
+    for (size_t i = 0; i < topic->stream_count; i++)
+        stream_free(topic->streams[i]);
     trouble_clear(&topic->trouble);
     free(topic->streams);
     free(topic->name);
@@ -113,7 +114,7 @@ static bool is_named_after_broker(const struct source *source, struct slice topi
 {
     struct slice cluster = slice_text(source->cluster);
     if (slice_eq(topic, slice_text(source->name)) || slice_eq(topic, cluster)) return true;
-    return slice_starts(topic, cluster) &&
+    return cluster.n && slice_starts(topic, cluster) &&
            slice_eq(slice_skip(topic, cluster.n), SLICE("_REPLY_TOPIC"));
 }
 
@@ -205,7 +206,8 @@ static void take_topic(struct source *source, const struct topic_table *page,
     topic->is_compacted = slice_eq(policy, SLICE("COMPACTION"));
     topic->queues = e ? 0 : queues;
     mirror_report(source->mirror, &topic->trouble, err_in(e, "topic %s", topic->name));
-    for (int32_t i = 0; i < topic->queues; i++) stream_unpark(topic->streams[i]);
+    for (int32_t i = 0; i < topic->queues; i++)
+        stream_unpark(topic->streams[i]);
 }
 
 void source_take_topics(struct source *source, const struct topic_table *page, uint64_t round)

@@ -6,6 +6,7 @@
 #include "codec/lmq.h"
 #include "meta/names.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum { NAME_BYTES_MAX = 255, QUOTED_BYTES_MAX = 64 };
@@ -27,7 +28,8 @@ static bool matches(struct slice pattern, struct slice name)
             return false;
         }
     }
-    while (p < pattern.n && pattern.p[p] == '*') p++;
+    while (p < pattern.n && pattern.p[p] == '*')
+        p++;
     return p == pattern.n;
 }
 
@@ -62,7 +64,7 @@ bool mirror_spec_has_topic(const struct mirror_spec *spec, struct slice topic)
 bool mirror_spec_has_group(const struct mirror_spec *spec, struct slice group)
 {
     static const char *const internal[] = {
-        MIRROR_GROUP_PREFIX, BRIDGE_RULE_GROUP_PREFIX, "CID_ONSAPI_",    "CID_ONS-HTTP-PROXY",
+        MIRROR_GROUP_PREFIX, BRIDGE_RULE_GROUP_PREFIX, "CID_ONSAPI_",       "CID_ONS-HTTP-PROXY",
         "TOOLS_CONSUMER",    "FILTERSRV_CONSUMER",     "SELF_TEST_C_GROUP",
     };
     if (!group.n || group_name_is_system(group) || name_is_lmq(group)) return false;
@@ -75,6 +77,7 @@ bool mirror_spec_has_group(const struct mirror_spec *spec, struct slice group)
 
 struct slice mirror_spec_target_of(const struct mirror_spec *spec, struct slice source_broker)
 {
+    assert(spec->targets.count);
     for (size_t i = 0; i < spec->targets.count; i++) {
         if (slice_eq(spec->targets.items[i], source_broker)) return source_broker;
     }
@@ -242,7 +245,8 @@ err_t mirror_spec_parse(struct slice text, struct mirror_spec *out)
     err_t e = NULL;
     json_begin(&j, arena_copy(&spec.memory, text), &spec.memory);
     if (json_object(&j)) {
-        while (!e && json_next(&j)) e = read_member(&j, json_key(&j), &spec);
+        while (!e && json_next(&j))
+            e = read_member(&j, json_key(&j), &spec);
     }
     if (!e && !passes(json_end(&j, "the definition"))) {
         e = err_new(ERR_INVALID, "a mirror's definition must be a JSON object");

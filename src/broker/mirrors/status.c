@@ -100,7 +100,8 @@ static void add_source(struct summary *summary, const struct source *source)
     if (source->measured_wall_ms < summary->measured_wall_ms) {
         summary->measured_wall_ms = source->measured_wall_ms;
     }
-    for (size_t at = 0; (entry = map_next(&source->topics, &at));) add_topic(summary, entry->value);
+    for (size_t at = 0; (entry = map_next(&source->topics, &at));)
+        add_topic(summary, entry->value);
 }
 
 static void set_state(struct summary *summary, const char *state, const char *reason)
@@ -137,7 +138,8 @@ static void judge_state(struct summary *summary)
     const struct mirror *mirror = summary->mirror;
     const struct trouble *trouble = summary->all.trouble;
     summary->state = "running";
-    if (mirror->is_paused) set_state(summary, "paused", "the mirror is paused; resume it");
+    if (mirror->is_paused)
+        set_state(summary, "paused", "the mirror is paused; run 'skylark admin mirror resume'");
     if (trouble) set_state(summary, trouble->blocks ? "blocked" : "waiting", trouble->text);
     if (mirror->scan_from >= 0) {
         set_state(summary, "waiting", "the mirror is reading its position from the commit log");

@@ -20,6 +20,7 @@ enum {
     WIDE_POLLS_MAX = 64,
     LONG_POLL_MS = 15000,
     RECHECK_MS = 1000,
+    IDLE_RECHECK_MS = 60000,
     PULLS_PER_TURN = 256,
     RATE_PAUSE_MS = 20,
     REST_MS = 50,
@@ -205,14 +206,14 @@ static void skip_to(struct stream *stream, int64_t offset)
 static void take_messages(struct stream *stream, const struct frame *reply, int64_t next_offset)
 {
     struct mirror *mirror = mirror_of(stream);
-    bool is_checked =
-        stream->is_just_checked || mirror_now_ms(mirror) - stream->checked_ms <= RECHECK_MS;
+    int64_t unchecked_ms = mirror_now_ms(mirror) - stream->checked_ms;
+    bool is_checked = stream->is_just_checked || unchecked_ms <= RECHECK_MS;
     bool is_idle = reply->code == RESPONSE_PULL_NOT_FOUND && stream->cursor == stream->max;
     stream->is_just_checked = false;
     if (stream->cursor > stream->max) {
         lose_track(stream);
         rest(stream);
-    } else if (!is_checked && is_idle) {
+    } else if (!is_checked && is_idle && unchecked_ms < IDLE_RECHECK_MS) {
         make_ready(stream);
     } else if (!is_checked) {
         begin_check(stream);

@@ -36,6 +36,8 @@ struct survey {
     struct source *source;
     struct timer timer;
     bool is_pausing;
+    bool is_reached;   /* The source has answered in this round. */
+    bool is_release_4; /* Before 4.9.3, a broker leaves an unknown request unanswered. */
     size_t step;
     uint64_t round;
     int64_t began_ms, began_wall_ms, asked_ms;
@@ -91,9 +93,34 @@ static err_t unless(enum err_code expected, err_t e)
 
 /* --- who the source is --- */
 
+static void identify(struct source *source, struct slice store_id)
+{
+    *slice_move((uint8_t *)source->store_id, store_id) = 0;
+    trouble_clear(&source->trouble);
+    timer_start(source->mirror->broker->tasks, &source->pump, 0);
+}
+
+/* Every reply names the broker's release, and every release knows this request. */
+static bool ask_release(struct survey *survey)
+{
+    return !survey->source->store_id[0] && ask(survey, REQUEST_GET_ALL_DELAY_OFFSET, NULL, NULL);
+}
+
+static err_t take_release(struct survey *survey, err_t e, const struct frame *reply,
+                          struct arena *arena)
+{
+    (void)arena;
+    err_drop(e, "a refusal names the release too");
+    survey->is_reached = true;
+    survey->is_release_4 = reply->version > 0 && reply->version < VERSION_5_0_0;
+    if (survey->is_release_4) identify(survey->source, SLICE(STORE_ID_NONE));
+    return NULL;
+}
+
 static bool ask_id(struct survey *survey)
 {
-    return !survey->source->store_id[0] && ask(survey, REQUEST_GET_STORE_ID, NULL, NULL);
+    return survey->is_reached && !survey->source->store_id[0] &&
+           ask(survey, REQUEST_GET_STORE_ID, NULL, NULL);
 }
 
 static err_t take_id(struct survey *survey, err_t e, const struct frame *reply, struct arena *arena)
@@ -111,10 +138,7 @@ static err_t take_id(struct survey *survey, err_t e, const struct frame *reply, 
         return err_new(ERR_NOT_AVAILABLE, "it may belong to this cluster, whose name server or "
                                           "brokers have not answered yet");
     }
-    if (source->is_ours) return NULL;
-    *slice_move((uint8_t *)source->store_id, id) = 0;
-    trouble_clear(&source->trouble);
-    timer_start(source->mirror->broker->tasks, &source->pump, 0);
+    if (!source->is_ours) identify(source, id);
     return NULL;
 }
 
@@ -235,7 +259,7 @@ static err_t take_groups(struct survey *survey, err_t e, const struct frame *rep
 
 static bool ask_modes(struct survey *survey)
 {
-    return survey->source->groups.count &&
+    return survey->source->groups.count && !survey->is_release_4 &&
            ask(survey, REQUEST_GET_ALL_MESSAGE_REQUEST_MODE, NULL, NULL);
 }
 
@@ -285,7 +309,9 @@ static err_t take_half(struct survey *survey, err_t e, const struct frame *reply
 
 static bool ask_timers(struct survey *survey)
 {
-    return ask(survey, REQUEST_GET_TIMER_METRICS, NULL, NULL);
+    if (!survey->is_release_4) return ask(survey, REQUEST_GET_TIMER_METRICS, NULL, NULL);
+    survey->pending.delayed = survey->pending.popped = 0;
+    return false;
 }
 
 static void count_timers(void *ctx, struct slice topic, int64_t count)
@@ -465,6 +491,7 @@ static err_t take_topics(struct survey *survey, err_t e, const struct frame *rep
 /* --- rounds --- */
 
 static const struct step steps[] = {
+    {"reach it", ask_release, take_release},
     {"identify it", ask_id, take_id},
     {"list a group's consumers", ask_consumers, take_consumers},
     {"read the consumer offsets", ask_offsets, take_offsets},
@@ -478,7 +505,7 @@ static const struct step steps[] = {
     {"count the delayed messages", ask_levels, take_levels},
     {"read the topics", ask_topics, take_topics},
 };
-enum { STEPS = sizeof steps / sizeof *steps };
+enum { IDENTIFYING_STEPS = 2, STEPS = sizeof steps / sizeof *steps };
 
 static void schedule(struct survey *survey, int64_t delay_ms)
 {
@@ -495,7 +522,7 @@ static void enter_step(struct survey *survey, size_t step)
 static void begin_round(struct survey *survey)
 {
     struct tasks *tasks = survey->source->mirror->broker->tasks;
-    survey->is_pausing = false;
+    survey->is_pausing = survey->is_reached = false;
     survey->round++;
     survey->began_ms = tasks_mono_ms(tasks);
     survey->began_wall_ms = tasks_wall_ms(tasks);
@@ -529,7 +556,7 @@ static void proceed(void *ctx)
     struct source *source = survey->source;
     if (survey->is_pausing) begin_round(survey);
     for (; survey->step < STEPS; enter_step(survey, survey->step + 1)) {
-        if (survey->step && !source->store_id[0]) break;
+        if (survey->step >= IDENTIFYING_STEPS && !source->store_id[0]) break;
         survey->repeats = false;
         if (steps[survey->step].ask(survey)) return;
     }

@@ -37,9 +37,9 @@ static int64_t consumed_at(void *ctx, struct position *position)
     const struct source *source = map_get(&mirror->sources, slice_text(position->broker));
     int64_t offset = 0;
     if (source && position->trusted_ms <= source->consumed_ms) {
-        offset = consumed_offset(
-            consumed_table_find(&source->consumed, t->row->topic, t->row->group),
-            position->queue->id);
+        offset =
+            consumed_offset(consumed_table_find(&source->consumed, t->row->topic, t->row->group),
+                            position->queue->id);
     }
     note_slowest(position, offset, mirror_now_ms(mirror));
     return offset;
@@ -112,7 +112,8 @@ static int32_t translate_row(struct source *source, const struct consumed_topic 
         return 0;
     }
     struct translation t = {source, row, &group->gathered, local_group_is_online(b, row->group)};
-    for (int32_t i = 0; i < topic->queues; i++) translate_queue(&t, topic->streams[i]);
+    for (int32_t i = 0; i < topic->queues; i++)
+        translate_queue(&t, topic->streams[i]);
     return topic->queues;
 }
 
