@@ -134,6 +134,7 @@ room(broker
     mirrors/status.c
     mirrors/stream.c
     mirrors/survey.c
+    mirrors/survey_pending.c
     mirrors/translate.c
     order/order.c
     order/order_file.c

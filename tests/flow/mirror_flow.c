@@ -151,6 +151,10 @@ TEST(mirror, from_latest_copies_what_was_stored_since_its_creation_and_names_wha
     EXPECT_TEXT(queue_bodies(two.west, "T", 0), "new0 new1");
     EXPECT_STATUS(two.west, "rewinds", "0");
     mirror_await(two.west, "groups.0.reason", "before the mirror's start");
+    struct caller *consumer = connect_to(two.west);
+    flow_subscribe(two.west, consumer, "c", "G", "T", "*", 1);
+    EXPECT_STATUS(two.west, "groups.0.mayMove", "false");
+    caller_close(consumer);
     commit_offset(two.east, "G", "T", 0, 41);
     mirror_await(two.west, "groups.0.mayMove", "true");
     EXPECT_EQ(flow_offset(two.west, "G", "T", 0), 1);
@@ -272,6 +276,50 @@ TEST(mirror, reports_what_the_source_deleted_first_and_remembers_it_after_a_kill
     EXPECT_STATUS(two.west, "gaps", "8");
     EXPECT_EQ(flow_pull(two.west, "T", 0, 0, "*").max, 2);
     EXPECT(strstr(mirror_status(two.west, "blockers"), "\"gaps\""));
+    world_free(two.world);
+}
+
+TEST(mirror, the_lag_of_a_source_topic_that_is_deleted_is_a_gap)
+{
+    enum { STAYS_DELETED, EMPTY_AGAIN, FILLED_AGAIN, CASES };
+    for (int kind = 0; kind < CASES; kind++) {
+        struct two two = two_with("", "");
+        send_numbered(two.east, "T", 0, "a", 0, 50);
+        mirror_create(two.west, EAST_NAMESRV, ",\"maxRate\":5");
+        sim_run_for(two.world->sim, 2000);
+        switch_mirror(two.west, "pause");
+        long copied = strtol(mirror_status(two.west, "copied"), NULL, 10);
+        EXPECT(copied > 0 && copied < 50);
+        delete_topic(two.east, "T");
+        if (kind != STAYS_DELETED) flow_make_topic(two.east, "T", 2);
+        if (kind == FILLED_AGAIN) send_numbered(two.east, "T", 0, "b", 0, 60);
+        switch_mirror(two.west, "resume");
+        mirror_await_caught_up(two.west);
+        EXPECT_EQ(strtol(mirror_status(two.west, "gaps"), NULL, 10), 50 - copied);
+        world_free(two.world);
+    }
+}
+
+TEST(mirror, a_misspelt_topic_or_an_unreadable_queue_is_not_safe_to_cut_over)
+{
+    struct two two = two_with("", "");
+    start_mirror(&two, "");
+    EXPECT_EQ(mirror_put(two.west, "update", "{\"topics\":[\"T\",\"Typo\"]}", NULL), RESPONSE_SUCCESS);
+    mirror_await(two.west, "blockers", "no topic Typo");
+    flow_make_topic(two.east, "Typo", 1);
+    mirror_await(two.west, "safeToCutOver", "true");
+    struct create_topic_header header = {
+        .topic = SLICE("T"),
+        .default_topic = SLICE("TBW102"),
+        .read_queue_nums = 2,
+        .write_queue_nums = 3,
+        .perm = 6,
+        .topic_filter_type = SLICE("SINGLE_TAG"),
+    };
+    flow_code(two.east, REQUEST_UPDATE_AND_CREATE_TOPIC, &create_topic_kind, &header, NULL, NULL);
+    mirror_await(two.west, "reason", "only 2 of its 3 write queues");
+    send_numbered(two.east, "T", 1, "a", 0, 1);
+    mirror_await(two.west, "copied", "1");
     world_free(two.world);
 }
 

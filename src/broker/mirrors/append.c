@@ -57,16 +57,24 @@ static struct passage *passages_of(const struct append *append, size_t *out_coun
     return (struct passage *)(void *)append->passages.p;
 }
 
-void stream_report_gap(const struct stream *stream, int64_t offset, int64_t count, const char *why)
+void mirror_report_gap(struct mirror *mirror, const struct position *position, int64_t offset, int64_t count, const char *why)
 {
-    const struct source *source = stream->topic->source;
-    struct mirror *mirror = source->mirror;
     log_error("mirror.gap mirror=%s broker=\"%s\" topic=\"%s\" queue=%d offset=%lld messages=%lld "
               "text=\"these messages are missing here: %s\"",
-              mirror->name, source->name, stream->topic->name, stream->position->queue->id,
+              mirror->name, position->broker, position->queue->topic, position->queue->id,
               (long long)offset, (long long)count, why);
     metric_count(&mirror->broker->metrics, METRIC_MIRROR_GAPS, count,
                  LABELS(slice_text(mirror->name)));
+}
+
+void mirror_lose_end(struct mirror *mirror, struct position *position, int64_t end)
+{
+    int64_t from = end > position->next ? end : position->next;
+    if (position->seen_end <= from || position->is_appending) return;
+    mirror_report_gap(mirror, position, from, position->seen_end - from, "the source removed the queue or its end before they were copied");
+    position->gaps += position->seen_end - from;
+    position->seen_end = from;
+    mirror->has_changed = true;
 }
 
 /* --- one record --- */
@@ -191,6 +199,9 @@ static err_t add_record(struct draft *draft, struct append *append, const struct
     if (passage.source > draft->next && !stream->topic->is_compacted) {
         draft->mark.gaps += passage.source - draft->next;
     }
+    if (passage.source < draft->next) {
+        draft->mark.gaps += source_number(stream->position->seen_end - draft->next);
+    }
     if (passage.kind == PASSAGE_COPY && !add_copy(draft, record, &passage, earlier.path)) {
         passage.kind = PASSAGE_LOST;
     }
@@ -238,9 +249,9 @@ static void log_passage(const struct append *append, const struct passage *passa
                  append->mirror->name, position->broker, position->queue->topic,
                  position->queue->id, (long long)position->next, (long long)passage->source);
     }
-    if (!append->stream || passage->gaps <= position->gaps) return;
+    if (passage->gaps <= position->gaps) return;
     bool is_lost = passage->kind == PASSAGE_LOST;
-    stream_report_gap(append->stream, is_lost ? passage->source : position->next,
+    mirror_report_gap(append->mirror, position, is_lost ? passage->source : position->next,
                       passage->gaps - position->gaps,
                       is_lost ? "a message has passed too many mirrors, or its properties leave no "
                                 "room for the mirror's mark"

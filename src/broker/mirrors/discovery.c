@@ -3,7 +3,9 @@
 
 #include "base/log.h"
 
-enum { LISTING_PERIOD_MS = 1000, LISTING_TIMEOUT_MS = 3000, NAME_BYTES_MAX = 255 };
+#include <stdlib.h>
+
+enum { LISTING_PERIOD_MS = 1000, LISTING_TIMEOUT_MS = 3000, ROUTES_PERIOD_MS = 5000, NAME_BYTES_MAX = 255 };
 
 /* The name goes into marks, and the address into logs. */
 static bool is_plain(struct slice text)
@@ -75,6 +77,49 @@ static err_t take_cluster(struct mirror *mirror, const struct cluster_info *clus
     return cluster->brokers.count ? NULL : err_new(ERR_NOT_AVAILABLE, "it lists no broker");
 }
 
+struct route_request {
+    struct mirror *mirror;
+    struct slice topic; /* Lies in the spec, which outlives the connection. */
+};
+
+static void on_route(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct route_request *request = ctx;
+    struct map *absent = &request->mirror->absent_topics;
+    e = source_reply_error(e, reply);
+    if (!e) map_remove(absent, request->topic);
+    if (err_code(e) == ERR_TOPIC_NOT_FOUND) map_put(absent, request->topic, request->mirror);
+    err_drop(e, "the route is asked for again");
+    free(request);
+}
+
+/* A misspelt topic would look like one without lag. Only the name server knows whether a source
+ * broker that belongs to another broker of this cluster has it. */
+static void look_for_named_topics(struct mirror *mirror)
+{
+    if (mirror_now_ms(mirror) < mirror->routes_due_ms) return;
+    mirror->routes_due_ms = mirror_now_ms(mirror) + ROUTES_PERIOD_MS;
+    for (size_t i = 0; i < mirror->spec.topics.count; i++) {
+        struct slice topic = mirror->spec.topics.items[i];
+        /* A pattern is no valid name, and so is not chosen. */
+        if (!mirror_spec_has_topic(&mirror->spec, topic)) continue;
+        if (progress_find(&mirror->progress, topic, 0)) {
+            map_remove(&mirror->absent_topics, topic);
+            continue;
+        }
+        struct route_request *request = must_alloc(sizeof *request);
+        *request = (struct route_request){mirror, topic};
+        rpc_peer_request(mirror->namesrv, &(struct rpc_request){
+            .code = REQUEST_GET_ROUTEINFO_BY_TOPIC,
+            .kind = &route_kind,
+            .header = &(struct route_header){.topic = topic},
+            .timeout_ms = LISTING_TIMEOUT_MS,
+            .done = on_route,
+            .ctx = request,
+        });
+    }
+}
+
 static struct slice namesrv_address(const struct mirror *mirror)
 {
     return mirror->spec.namesrvs.items[mirror->namesrv_index % mirror->spec.namesrvs.count];
@@ -95,6 +140,7 @@ static void on_cluster(void *ctx, err_t e, const struct rpc_reply *reply)
     e = source_reply_error(e, reply);
     if (!e) e = bean_decode(&cluster_info_bean, reply->frame->body, &arena, "brokers", &cluster);
     if (!e) e = take_cluster(mirror, &cluster);
+    if (!e) look_for_named_topics(mirror);
     if (is_unreachable) e = err_in(e, "no answer; check the address, and whether it needs TLS");
     e = err_in(e, "the source's name server %.*s", SLICE_ARG(namesrv_address(mirror)));
     mirror_report(mirror, &mirror->trouble, e);

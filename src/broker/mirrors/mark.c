@@ -59,7 +59,7 @@ bool mark_read(const struct message *record, struct mark *out)
         if (!take_word(&rest, &word) || !slice_to_i64(word, numbers[i])) return false;
         if (*numbers[i] < 0 || *numbers[i] > number_max) return false;
     }
-    if (!take_word(&rest, &mark.path) || !rest.n) return false;
+    if (!take_word(&rest, &mark.path) || !rest.n || memchr(rest.p, 0, rest.n)) return false;
     mark.broker = rest;
     *out = mark;
     return true;

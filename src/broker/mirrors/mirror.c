@@ -84,10 +84,11 @@ void mirror_disconnect(struct mirror *mirror)
     rpc_peer_free(namesrv);
     map_done_with(&mirror->sources, source_free);
     map_done(&mirror->groups);
-    mirror->sources = mirror->groups = MAP_EMPTY;
+    map_done(&mirror->absent_topics);
+    mirror->sources = mirror->groups = mirror->absent_topics = MAP_EMPTY;
     mirror->is_listing = false;
     mirror->listed_ms = -1;
-    mirror->listing_due_ms = 0;
+    mirror->listing_due_ms = mirror->routes_due_ms = 0;
 }
 
 static void check_owner(struct mirror *mirror)

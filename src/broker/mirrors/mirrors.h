@@ -21,6 +21,9 @@ enum {
     UNKNOWN = -1, /* A count that the source has not told. */
 };
 
+/* The bits of a pull's sysFlag. */
+enum { PULL_COMMITS = 1, PULL_MAY_WAIT = 2, PULL_HAS_SUBSCRIPTION = 4 };
+
 /* Why something does not proceed. */
 struct trouble {
     char *text;  /* NULL: there is none. */
@@ -82,6 +85,8 @@ struct mirror {
     size_t listed_brokers; /* Also those that belong to other brokers of this cluster. */
     bool is_listing;
     int64_t listed_ms, listing_due_ms; /* listed_ms is -1 before the first list. */
+    struct map absent_topics; /* Named in the spec, and unknown to the name server. */
+    int64_t routes_due_ms;
     struct map sources;                /* name -> struct source */
     struct map groups;                 /* The names of the groups that are mirrored. */
     double tokens;                     /* The messages that maxRate allows now. */
@@ -308,7 +313,9 @@ void appends_forget_topic(struct mirror *mirror, struct slice topic);
 /* Returns the log offset of the oldest append that has not ended, or else the end of the log. */
 int64_t appends_log_start(const struct mirror *mirror);
 /* Logs and counts messages of a source queue that will never be copied. */
-void stream_report_gap(const struct stream *stream, int64_t offset, int64_t count, const char *why);
+void mirror_report_gap(struct mirror *mirror, const struct position *position, int64_t offset, int64_t count, const char *why);
+/* Counts as a gap what was seen in a source queue, is not copied, and lies past its new `end`. */
+void mirror_lose_end(struct mirror *mirror, struct position *position, int64_t end);
 
 /* --- translate.c --- */
 

@@ -102,7 +102,7 @@ static void rewind_to(struct position *position, int64_t source)
     add_foreign(queue, runs_first_from(&position->copies, source), queue->end);
     runs_cut(&position->copies, source);
     runs_done(&position->echoes);
-    position->echo_key = 0;
+    position->echo_key = position->seen_end = 0;
     position->trusted_ms = INT64_MAX;
     if (position->last_offset >= 0) position->rewinds++;
 }

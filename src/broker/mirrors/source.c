@@ -205,6 +205,9 @@ static void take_topic(struct source *source, const struct topic_table *page,
     topic->is_listed = true;
     topic->is_compacted = slice_eq(policy, SLICE("COMPACTION"));
     topic->queues = e ? 0 : queues;
+    if (!e && config->write_queues > queues) {
+        e = err_new(ERR_INVALID, "only %d of its %d write queues can be read at the source; raise its readQueueNums there", queues, config->write_queues);
+    }
     mirror_report(source->mirror, &topic->trouble, err_in(e, "topic %s", topic->name));
     for (int32_t i = 0; i < topic->queues; i++)
         stream_unpark(topic->streams[i]);
@@ -215,6 +218,22 @@ void source_take_topics(struct source *source, const struct topic_table *page, u
     for (size_t i = 0; i < page->topics.count; i++) {
         const struct topic_config *config = &page->topics.items[i];
         if (source_has_topic(source, config->name)) take_topic(source, page, config, round);
+    }
+}
+
+/* It looks at the progress, because a queue may have gone while the mirror was not running. */
+static void count_removed_queues(struct source *source)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&source->mirror->progress.queues, &at));) {
+        const struct target_queue *queue = entry->value;
+        struct slice name = slice_text(queue->topic);
+        const struct source_topic *topic = map_get(&source->topics, name);
+        if (topic && (queue->id < topic->queues || topic->trouble.text)) continue;
+        if (!source_has_topic(source, name)) continue;
+        for (struct position *p = queue->positions; p; p = p->sibling) {
+            if (strcmp(p->broker, source->name) == 0) mirror_lose_end(source->mirror, p, 0);
+        }
     }
 }
 
@@ -230,4 +249,5 @@ void source_unlist_topics(struct source *source, uint64_t round)
         trouble_clear(&topic->trouble);
         if (!topic->stream_count) free_topic(map_remove(&source->topics, entry->key));
     }
+    count_removed_queues(source);
 }

@@ -8,9 +8,6 @@
 
 #include <stdlib.h>
 
-/* The bits of a pull's sysFlag. */
-enum { PULL_COMMITS = 1, PULL_MAY_WAIT = 2, PULL_HAS_SUBSCRIPTION = 4 };
-
 enum {
     PULL_MESSAGES = 1024,
     PULL_BYTES = 1 << 20,
@@ -105,6 +102,10 @@ void stream_continue(struct stream *stream, int64_t cursor, err_t e)
     if (position->trusted_ms == INT64_MAX && cursor >= lower(position->next, stream->max)) {
         position->trusted_ms = now_ms;
     }
+    if (!stream->topic->is_compacted && position->trusted_ms != INT64_MAX) {
+        mirror_lose_end(mirror_of(stream), position, stream->max);
+        position->seen_end = stream->max;
+    }
     if (has_moved) stream->failures = 0;
     bool rests = e || (!has_moved && cursor < stream->max);
     report(stream, e);
@@ -194,7 +195,7 @@ static void skip_to(struct stream *stream, int64_t offset)
     if (offset > position->next) {
         if (!stream->topic->is_compacted) {
             position->gaps += offset - position->next;
-            stream_report_gap(stream, position->next, offset - position->next,
+            mirror_report_gap(mirror_of(stream), position, position->next, offset - position->next,
                               "the source deleted them before they were copied");
         }
         position->next = offset;

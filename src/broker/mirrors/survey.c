@@ -4,9 +4,8 @@
  * offsets of a group without consumers are final. Pending messages are counted before the topics
  * are listed, so that a retry topic which one of them creates is not missed.
  */
-#include "broker/mirrors/mirrors.h"
+#include "broker/mirrors/survey.h"
 
-#include "codec/body/body_stats.h"
 #include "codec/stored/copy_place.h"
 #include "meta/request_modes.h"
 
@@ -18,58 +17,12 @@ enum {
     BYTES_PER_PAUSE_MS = 200, /* Large tables are read less often. */
     FRESH_MS = 10000,
     PAGE_ENTRIES = 2000,
-    PAGES_MAX = 500,
     GROUPS_PER_ROUND = 64,
-    REVIVE_QUEUES_MAX = 64,
-    PULL_HAS_SUBSCRIPTION = 4,
-};
-
-#define HALF_TOPIC SLICE("RMQ_SYS_TRANS_HALF_TOPIC")
-
-/* The entries of a revive queue that the source has not committed. */
-struct revive_tail {
-    int32_t queue_id;
-    int64_t offset, end;
-};
-
-struct survey {
-    struct source *source;
-    struct timer timer;
-    bool is_pausing;
-    bool is_reached;   /* The source has answered in this round. */
-    bool is_release_4; /* Before 4.9.3, a broker leaves an unknown request unanswered. */
-    size_t step;
-    uint64_t round;
-    int64_t began_ms, began_wall_ms, asked_ms;
-    size_t bytes;
-    err_t error; /* The round's first. */
-    struct source_pending pending;
-    int64_t delivered; /* From the delay levels. */
-    struct buf revive_topic;
-    struct revive_tail revive_tails[REVIVE_QUEUES_MAX];
-    size_t revive_tail_count;
-
-    size_t group_at; /* Goes on from round to round. */
-    struct source_group *asked_group;
-
-    /* These start anew with each step. */
-    size_t requests, entries;
-    struct data_version version;
-    bool has_changed; /* The table changed between two pages. */
-    bool repeats;
-};
-
-struct step {
-    const char *what;
-    /* Sends a request, or returns false if the step has nothing to ask. */
-    bool (*ask)(struct survey *survey);
-    /* Takes e, which is set for any reply but SUCCESS. */
-    err_t (*take)(struct survey *survey, err_t e, const struct frame *reply, struct arena *arena);
 };
 
 static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply);
 
-static bool ask(struct survey *survey, int32_t code, const struct header_kind *kind,
+bool survey_request(struct survey *survey, int32_t code, const struct header_kind *kind,
                 const void *header)
 {
     survey->asked_ms = mirror_now_ms(survey->source->mirror);
@@ -81,14 +34,6 @@ static bool ask(struct survey *survey, int32_t code, const struct header_kind *k
                                                                  .done = on_reply,
                                                                  .ctx = survey});
     return true;
-}
-
-/* Drops an error of the given kind, which stands for an empty answer. */
-static err_t unless(enum err_code expected, err_t e)
-{
-    if (err_code(e) != expected) return e;
-    err_free(e);
-    return NULL;
 }
 
 /* --- who the source is --- */
@@ -103,7 +48,8 @@ static void identify(struct source *source, struct slice store_id)
 /* Every reply names the broker's release, and every release knows this request. */
 static bool ask_release(struct survey *survey)
 {
-    return !survey->source->store_id[0] && ask(survey, REQUEST_GET_ALL_DELAY_OFFSET, NULL, NULL);
+    return !survey->source->store_id[0] &&
+           survey_request(survey, REQUEST_GET_ALL_DELAY_OFFSET, NULL, NULL);
 }
 
 static err_t take_release(struct survey *survey, err_t e, const struct frame *reply,
@@ -120,7 +66,7 @@ static err_t take_release(struct survey *survey, err_t e, const struct frame *re
 static bool ask_id(struct survey *survey)
 {
     return survey->is_reached && !survey->source->store_id[0] &&
-           ask(survey, REQUEST_GET_STORE_ID, NULL, NULL);
+           survey_request(survey, REQUEST_GET_STORE_ID, NULL, NULL);
 }
 
 static err_t take_id(struct survey *survey, err_t e, const struct frame *reply, struct arena *arena)
@@ -155,8 +101,8 @@ static bool ask_consumers(struct survey *survey)
     }
     survey->asked_group = entry->value;
     survey->repeats = survey->requests + 1 < GROUPS_PER_ROUND;
-    return ask(survey, REQUEST_GET_CONSUMER_CONNECTION_LIST, &consumer_connections_kind,
-               &(struct consumer_connections_header){.consumer_group = entry->key});
+    return survey_request(survey, REQUEST_GET_CONSUMER_CONNECTION_LIST, &consumer_connections_kind,
+                      &(struct consumer_connections_header){.consumer_group = entry->key});
 }
 
 static err_t take_consumers(struct survey *survey, err_t e, const struct frame *reply,
@@ -175,8 +121,9 @@ static err_t take_consumers(struct survey *survey, err_t e, const struct frame *
 static bool ask_offsets(struct survey *survey)
 {
     bool is_skylark = store_id_is_valid(slice_text(survey->source->store_id));
-    return ask(survey, is_skylark ? REQUEST_GET_CONSUMED_OFFSETS : REQUEST_GET_ALL_CONSUMER_OFFSET,
-               NULL, NULL);
+    return survey_request(survey,
+                      is_skylark ? REQUEST_GET_CONSUMED_OFFSETS : REQUEST_GET_ALL_CONSUMER_OFFSET,
+                      NULL, NULL);
 }
 
 static err_t take_offsets(struct survey *survey, err_t e, const struct frame *reply,
@@ -211,7 +158,7 @@ static void take_page(struct survey *survey, const struct frame *reply, struct s
     survey->entries += entries;
     bool has_more =
         slice_to_i64(frame_get(reply, total_field), &total) && (int64_t)survey->entries < total;
-    survey->repeats = has_more && entries && survey->requests < PAGES_MAX;
+    survey->repeats = has_more && entries && survey->requests < STEP_REQUESTS_MAX;
     if (has_more && !survey->repeats) survey->has_changed = true;
 }
 
@@ -228,7 +175,7 @@ static bool ask_groups(struct survey *survey)
                                        .group_seq = (int32_t)survey->entries,
                                        .max_group_num = PAGE_ENTRIES};
     header_set(&header, all_groups, max_group_num);
-    ask(survey, REQUEST_GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &all_groups_kind, &header);
+    survey_request(survey, REQUEST_GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &all_groups_kind, &header);
     buf_done(&text);
     return true;
 }
@@ -260,7 +207,7 @@ static err_t take_groups(struct survey *survey, err_t e, const struct frame *rep
 static bool ask_modes(struct survey *survey)
 {
     return survey->source->groups.count && !survey->is_release_4 &&
-           ask(survey, REQUEST_GET_ALL_MESSAGE_REQUEST_MODE, NULL, NULL);
+           survey_request(survey, REQUEST_GET_ALL_MESSAGE_REQUEST_MODE, NULL, NULL);
 }
 
 /* A group that pops at the source must pop here too, or it would never read its retries. */
@@ -271,7 +218,7 @@ static err_t take_modes(struct survey *survey, err_t e, const struct frame *repl
     struct request_modes *modes = feature_request_modes(source->mirror->broker);
     struct request_mode_table table;
     if (!e) e = bean_decode(&request_mode_table_bean, reply->body, arena, "the modes", &table);
-    if (e) return unless(ERR_NOT_SUPPORTED, e);
+    if (e) return drop_if(ERR_NOT_SUPPORTED, e);
     for (size_t i = 0; i < table.topics.count; i++) {
         const struct topic_modes *topic = &table.topics.items[i];
         if (!source_has_topic(source, topic->topic)) continue;
@@ -285,181 +232,6 @@ static err_t take_modes(struct survey *survey, err_t e, const struct frame *repl
     return NULL;
 }
 
-/* --- pending messages --- */
-
-static bool ask_half(struct survey *survey)
-{
-    return ask(survey, REQUEST_GET_MAX_OFFSET, &max_offset_kind,
-               &(struct max_offset_header){.topic = HALF_TOPIC});
-}
-
-static err_t take_half(struct survey *survey, err_t e, const struct frame *reply,
-                       struct arena *arena)
-{
-    (void)arena;
-    struct offset_reply_header header;
-    if (!e) e = header_decode(&offset_reply_kind, reply, &header);
-    if (e) return e;
-    const struct consumed_topic *checked =
-        consumed_table_find(&survey->source->consumed, HALF_TOPIC, SLICE("CID_RMQ_SYS_TRANS"));
-    survey->pending.half =
-        source_number(source_number(header.offset) - consumed_offset(checked, 0));
-    return NULL;
-}
-
-static bool ask_timers(struct survey *survey)
-{
-    if (!survey->is_release_4) return ask(survey, REQUEST_GET_TIMER_METRICS, NULL, NULL);
-    survey->pending.delayed = survey->pending.popped = 0;
-    return false;
-}
-
-static void count_timers(void *ctx, struct slice topic, int64_t count)
-{
-    struct survey *survey = ctx;
-    int64_t *sum = slice_starts(topic, SLICE(REVIVE_TOPIC_PREFIX)) ? &survey->pending.popped
-                   : source_has_topic(survey->source, topic)       ? &survey->pending.delayed
-                                                                   : NULL;
-    if (sum) *sum = source_number(*sum + count);
-}
-
-static err_t take_timers(struct survey *survey, err_t e, const struct frame *reply,
-                         struct arena *arena)
-{
-    (void)arena;
-    /* A broker whose timer wheel is off answers with a system error. */
-    bool has_no_timers = err_code(e) == ERR_NOT_SUPPORTED ||
-                         (err_code(e) == ERR_NOT_AVAILABLE && reply->code == RESPONSE_SYSTEM_ERROR);
-    if (e && !has_no_timers) return e;
-    err_free(e);
-    survey->pending.delayed = survey->pending.popped = 0;
-    return has_no_timers ? NULL : timer_counts_decode(reply->body, count_timers, survey);
-}
-
-static bool ask_stats(struct survey *survey, struct slice topic)
-{
-    return ask(survey, REQUEST_GET_TOPIC_STATS_INFO, &topic_stats_kind,
-               &(struct topic_stats_header){.topic = topic});
-}
-
-/* Adds the end offsets of a topic's queues to *sum. */
-static err_t add_stored(err_t e, const struct frame *reply, struct arena *arena, int64_t *sum)
-{
-    struct topic_stats stats = {.queues = {NULL, 0}};
-    if (!e) e = bean_decode(&topic_stats_bean, reply->body, arena, "the queues", &stats);
-    e = unless(ERR_TOPIC_NOT_FOUND, e);
-    if (e) *sum = UNKNOWN;
-    for (size_t i = 0; *sum != UNKNOWN && i < stats.queues.count; i++) {
-        *sum = source_number(*sum + source_number(stats.queues.items[i].max_offset));
-    }
-    return e;
-}
-
-static bool ask_revive(struct survey *survey)
-{
-    return ask_stats(survey, buf_slice(&survey->revive_topic));
-}
-
-/* The Java broker commits the offset of the last checkpoint that it has handled, and never that of
- * the acknowledgements after it. So the rest of each revive queue is searched for checkpoints. */
-static err_t take_revive(struct survey *survey, err_t e, const struct frame *reply,
-                         struct arena *arena)
-{
-    const struct consumed_topic *revived =
-        consumed_table_find(&survey->source->consumed, buf_slice(&survey->revive_topic),
-                            SLICE("CID_RMQ_SYS_REVIVE_GROUP"));
-    struct topic_stats stats = {.queues = {NULL, 0}};
-    if (!e) e = bean_decode(&topic_stats_bean, reply->body, arena, "the queues", &stats);
-    e = unless(ERR_TOPIC_NOT_FOUND, e);
-    if (e) survey->pending.popped = UNKNOWN;
-    survey->revive_tail_count = 0;
-    for (size_t i = 0; survey->pending.popped == 0 && i < stats.queues.count; i++) {
-        const struct topic_offsets *queue = &stats.queues.items[i];
-        int32_t id = queue->queue.queue_id;
-        bool has_offset =
-            revived && id >= 0 && (size_t)id < revived->count && revived->offsets[id] >= 0;
-        struct revive_tail tail = {id, has_offset ? consumed_offset(revived, id) + 1 : 0,
-                                   source_number(queue->max_offset)};
-        if (tail.offset >= tail.end) continue;
-        if (survey->revive_tail_count == REVIVE_QUEUES_MAX) {
-            survey->pending.popped = 1;
-        } else {
-            survey->revive_tails[survey->revive_tail_count++] = tail;
-        }
-    }
-    return e;
-}
-
-static bool ask_checkpoint(struct survey *survey)
-{
-    if (survey->pending.popped != 0 || !survey->revive_tail_count) return false;
-    const struct revive_tail *tail = &survey->revive_tails[survey->revive_tail_count - 1];
-    return ask(survey, REQUEST_PULL_MESSAGE, &pull_kind,
-               &(struct pull_header){.consumer_group = slice_text(survey->source->mirror->group),
-                                     .topic = buf_slice(&survey->revive_topic),
-                                     .queue_id = tail->queue_id,
-                                     .queue_offset = tail->offset,
-                                     .max_msg_nums = 1,
-                                     .sys_flag = PULL_HAS_SUBSCRIPTION,
-                                     .subscription = SLICE("ck"),
-                                     .expression_type = SLICE("TAG")});
-}
-
-static err_t take_checkpoint(struct survey *survey, err_t e, const struct frame *reply,
-                             struct arena *arena)
-{
-    (void)arena;
-    struct revive_tail *tail = &survey->revive_tails[survey->revive_tail_count - 1];
-    struct pull_reply_header header = {0};
-    if (!e || survey->requests >= PAGES_MAX) {
-        survey->pending.popped = 1;
-        err_drop(e, "a search that is cut short counts as a checkpoint");
-        return NULL;
-    }
-    if (reply->code == RESPONSE_PULL_NOT_FOUND || reply->code == RESPONSE_PULL_RETRY_IMMEDIATELY ||
-        reply->code == RESPONSE_PULL_OFFSET_MOVED) {
-        err_free(e);
-        e = header_decode(&pull_reply_kind, reply, &header);
-    }
-    if (e) {
-        survey->pending.popped = UNKNOWN;
-        return e;
-    }
-    tail->offset = header.next_begin_offset;
-    if (tail->offset >= tail->end) survey->revive_tail_count--;
-    survey->repeats = true;
-    return NULL;
-}
-
-static bool ask_delivered(struct survey *survey)
-{
-    return ask(survey, REQUEST_GET_ALL_DELAY_OFFSET, NULL, NULL);
-}
-
-static err_t take_delivered(struct survey *survey, err_t e, const struct frame *reply,
-                            struct arena *arena)
-{
-    (void)arena;
-    if (!e) e = delivered_delays_decode(reply->body, &survey->delivered);
-    if (e) survey->pending.delayed = UNKNOWN;
-    return e;
-}
-
-static bool ask_levels(struct survey *survey)
-{
-    return ask_stats(survey, SLICE(DELAY_LEVELS_TOPIC));
-}
-
-static err_t take_levels(struct survey *survey, err_t e, const struct frame *reply,
-                         struct arena *arena)
-{
-    int64_t stored = 0, *delayed = &survey->pending.delayed;
-    e = add_stored(e, reply, arena, &stored);
-    if (e) *delayed = UNKNOWN;
-    if (*delayed != UNKNOWN) *delayed += source_number(stored - survey->delivered);
-    return e;
-}
-
 /* --- topics --- */
 
 static bool ask_topics(struct survey *survey)
@@ -469,7 +241,7 @@ static bool ask_topics(struct survey *survey)
                                        .topic_seq = (int32_t)survey->entries,
                                        .max_topic_num = PAGE_ENTRIES};
     header_set(&header, all_topics, max_topic_num);
-    ask(survey, REQUEST_GET_ALL_TOPIC_CONFIG, &all_topics_kind, &header);
+    survey_request(survey, REQUEST_GET_ALL_TOPIC_CONFIG, &all_topics_kind, &header);
     buf_done(&text);
     return true;
 }
@@ -490,22 +262,26 @@ static err_t take_topics(struct survey *survey, err_t e, const struct frame *rep
 
 /* --- rounds --- */
 
-static const struct step steps[] = {
+static const struct survey_step first_steps[] = {
     {"reach it", ask_release, take_release},
     {"identify it", ask_id, take_id},
     {"list a group's consumers", ask_consumers, take_consumers},
     {"read the consumer offsets", ask_offsets, take_offsets},
     {"read the groups", ask_groups, take_groups},
     {"read the request modes", ask_modes, take_modes},
-    {"count the half messages", ask_half, take_half},
-    {"count the timer messages", ask_timers, take_timers},
-    {"count the popped messages", ask_revive, take_revive},
-    {"search for pop checkpoints", ask_checkpoint, take_checkpoint},
-    {"read the delay offsets", ask_delivered, take_delivered},
-    {"count the delayed messages", ask_levels, take_levels},
-    {"read the topics", ask_topics, take_topics},
 };
-enum { IDENTIFYING_STEPS = 2, STEPS = sizeof steps / sizeof *steps };
+static const struct survey_step last_step = {"read the topics", ask_topics, take_topics};
+enum {
+    IDENTIFYING_STEPS = 2,
+    FIRST_STEPS = sizeof first_steps / sizeof *first_steps,
+    STEPS = FIRST_STEPS + PENDING_STEPS + 1,
+};
+
+static const struct survey_step *step_of(const struct survey *survey)
+{
+    if (survey->step < FIRST_STEPS) return &first_steps[survey->step];
+    return survey->step + 1 < STEPS ? &pending_steps[survey->step - FIRST_STEPS] : &last_step;
+}
 
 static void schedule(struct survey *survey, int64_t delay_ms)
 {
@@ -558,7 +334,7 @@ static void proceed(void *ctx)
     for (; survey->step < STEPS; enter_step(survey, survey->step + 1)) {
         if (survey->step >= IDENTIFYING_STEPS && !source->store_id[0]) break;
         survey->repeats = false;
-        if (steps[survey->step].ask(survey)) return;
+        if (step_of(survey)->ask(survey)) return;
     }
     bool has_offsets = survey->step == STEPS && source->consumed_ms >= survey->began_ms;
     if (has_offsets && !translate_some(source, &survey->entries)) {
@@ -572,7 +348,7 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct survey *survey = ctx;
     struct source *source = survey->source;
-    const struct step *step = &steps[survey->step];
+    const struct survey_step *step = step_of(survey);
     if (!source->peer) {
         err_drop(e, "the source is being freed");
         return;

@@ -1,0 +1,193 @@
+/* Counts the messages that a source has accepted but that are not in their queues yet. */
+#include "broker/mirrors/survey.h"
+
+#include "codec/body/body_stats.h"
+#include "codec/stored/copy_place.h"
+
+#define HALF_TOPIC SLICE("RMQ_SYS_TRANS_HALF_TOPIC")
+
+static bool ask_half(struct survey *survey)
+{
+    return survey_request(survey, REQUEST_GET_MAX_OFFSET, &max_offset_kind,
+                      &(struct max_offset_header){.topic = HALF_TOPIC});
+}
+
+static err_t take_half(struct survey *survey, err_t e, const struct frame *reply,
+                       struct arena *arena)
+{
+    (void)arena;
+    struct offset_reply_header header;
+    if (!e) e = header_decode(&offset_reply_kind, reply, &header);
+    if (e) return e;
+    const struct consumed_topic *checked =
+        consumed_table_find(&survey->source->consumed, HALF_TOPIC, SLICE("CID_RMQ_SYS_TRANS"));
+    survey->pending.half =
+        source_number(source_number(header.offset) - consumed_offset(checked, 0));
+    return NULL;
+}
+
+static bool ask_timers(struct survey *survey)
+{
+    if (!survey->is_release_4) return survey_request(survey, REQUEST_GET_TIMER_METRICS, NULL, NULL);
+    survey->pending.delayed = survey->pending.popped = 0;
+    return false;
+}
+
+static void count_timers(void *ctx, struct slice topic, int64_t count)
+{
+    struct survey *survey = ctx;
+    int64_t *sum = slice_starts(topic, SLICE(REVIVE_TOPIC_PREFIX)) ? &survey->pending.popped
+                   : source_has_topic(survey->source, topic)       ? &survey->pending.delayed
+                                                                   : NULL;
+    if (sum) *sum = source_number(*sum + count);
+}
+
+static err_t take_timers(struct survey *survey, err_t e, const struct frame *reply,
+                         struct arena *arena)
+{
+    (void)arena;
+    /* A broker whose timer wheel is off answers with a system error. */
+    bool has_no_timers = err_code(e) == ERR_NOT_SUPPORTED ||
+                         (err_code(e) == ERR_NOT_AVAILABLE && reply->code == RESPONSE_SYSTEM_ERROR);
+    if (e && !has_no_timers) return e;
+    err_free(e);
+    survey->pending.delayed = survey->pending.popped = 0;
+    return has_no_timers ? NULL : timer_counts_decode(reply->body, count_timers, survey);
+}
+
+static bool ask_stats(struct survey *survey, struct slice topic)
+{
+    return survey_request(survey, REQUEST_GET_TOPIC_STATS_INFO, &topic_stats_kind,
+                      &(struct topic_stats_header){.topic = topic});
+}
+
+/* Adds the end offsets of a topic's queues to *sum. */
+static err_t add_stored(err_t e, const struct frame *reply, struct arena *arena, int64_t *sum)
+{
+    struct topic_stats stats = {.queues = {NULL, 0}};
+    if (!e) e = bean_decode(&topic_stats_bean, reply->body, arena, "the queues", &stats);
+    e = drop_if(ERR_TOPIC_NOT_FOUND, e);
+    if (e) *sum = UNKNOWN;
+    for (size_t i = 0; *sum != UNKNOWN && i < stats.queues.count; i++) {
+        *sum = source_number(*sum + source_number(stats.queues.items[i].max_offset));
+    }
+    return e;
+}
+
+/* The offsets of a Skylark source stop before a popped message, so it needs no search. */
+static bool ask_revive(struct survey *survey)
+{
+    survey->revive_tail_count = 0;
+    if (survey->is_release_4 || store_id_is_valid(slice_text(survey->source->store_id)))
+        return false;
+    return ask_stats(survey, buf_slice(&survey->revive_topic));
+}
+
+/* The Java broker commits the offset of the last checkpoint that it has handled, and never that of
+ * the acknowledgements after it. So the rest of each revive queue is searched for checkpoints. */
+static err_t take_revive(struct survey *survey, err_t e, const struct frame *reply,
+                         struct arena *arena)
+{
+    const struct consumed_topic *revived =
+        consumed_table_find(&survey->source->consumed, buf_slice(&survey->revive_topic),
+                            SLICE("CID_RMQ_SYS_REVIVE_GROUP"));
+    struct topic_stats stats = {.queues = {NULL, 0}};
+    if (!e) e = bean_decode(&topic_stats_bean, reply->body, arena, "the queues", &stats);
+    e = drop_if(ERR_TOPIC_NOT_FOUND, e);
+    if (e) survey->pending.popped = UNKNOWN;
+    for (size_t i = 0; survey->pending.popped == 0 && i < stats.queues.count; i++) {
+        const struct topic_offsets *queue = &stats.queues.items[i];
+        int32_t id = queue->queue.queue_id;
+        bool has_offset =
+            revived && id >= 0 && (size_t)id < revived->count && revived->offsets[id] >= 0;
+        struct revive_tail tail = {id, has_offset ? consumed_offset(revived, id) + 1 : 0,
+                                   source_number(queue->max_offset)};
+        if (tail.offset >= tail.end) continue;
+        if (survey->revive_tail_count == REVIVE_QUEUES_MAX) {
+            survey->pending.popped = 1;
+        } else {
+            survey->revive_tails[survey->revive_tail_count++] = tail;
+        }
+    }
+    return e;
+}
+
+static bool ask_checkpoint(struct survey *survey)
+{
+    if (survey->pending.popped != 0 || !survey->revive_tail_count) return false;
+    const struct revive_tail *tail = &survey->revive_tails[survey->revive_tail_count - 1];
+    return survey_request(
+        survey, REQUEST_PULL_MESSAGE, &pull_kind,
+        &(struct pull_header){.consumer_group = slice_text(survey->source->mirror->group),
+                              .topic = buf_slice(&survey->revive_topic),
+                              .queue_id = tail->queue_id,
+                              .queue_offset = tail->offset,
+                              .max_msg_nums = 1,
+                              .sys_flag = PULL_HAS_SUBSCRIPTION,
+                              .subscription = SLICE("ck"),
+                              .expression_type = SLICE("TAG")});
+}
+
+static err_t take_checkpoint(struct survey *survey, err_t e, const struct frame *reply,
+                             struct arena *arena)
+{
+    (void)arena;
+    struct revive_tail *tail = &survey->revive_tails[survey->revive_tail_count - 1];
+    struct pull_reply_header header = {0};
+    if (!e || survey->requests >= STEP_REQUESTS_MAX) {
+        survey->pending.popped = 1;
+        err_drop(e, "a search that is cut short counts as a checkpoint");
+        return NULL;
+    }
+    if (reply->code == RESPONSE_PULL_NOT_FOUND || reply->code == RESPONSE_PULL_RETRY_IMMEDIATELY ||
+        reply->code == RESPONSE_PULL_OFFSET_MOVED) {
+        err_free(e);
+        e = header_decode(&pull_reply_kind, reply, &header);
+    }
+    if (e) {
+        survey->pending.popped = UNKNOWN;
+        return e;
+    }
+    tail->offset = header.next_begin_offset;
+    if (tail->offset >= tail->end) survey->revive_tail_count--;
+    survey->repeats = true;
+    return NULL;
+}
+
+static bool ask_delivered(struct survey *survey)
+{
+    return survey_request(survey, REQUEST_GET_ALL_DELAY_OFFSET, NULL, NULL);
+}
+
+static err_t take_delivered(struct survey *survey, err_t e, const struct frame *reply,
+                            struct arena *arena)
+{
+    (void)arena;
+    if (!e) e = delivered_delays_decode(reply->body, &survey->delivered);
+    if (e) survey->pending.delayed = UNKNOWN;
+    return e;
+}
+
+static bool ask_levels(struct survey *survey)
+{
+    return ask_stats(survey, SLICE(DELAY_LEVELS_TOPIC));
+}
+
+static err_t take_levels(struct survey *survey, err_t e, const struct frame *reply,
+                         struct arena *arena)
+{
+    int64_t stored = 0, *delayed = &survey->pending.delayed;
+    e = add_stored(e, reply, arena, &stored);
+    if (e) *delayed = UNKNOWN;
+    if (*delayed != UNKNOWN) *delayed += source_number(stored - survey->delivered);
+    return e;
+}
+
+const struct survey_step pending_steps[PENDING_STEPS] = {
+    {"count the half messages", ask_half, take_half},
+    {"count the timer messages", ask_timers, take_timers},
+    {"count the popped messages", ask_revive, take_revive},
+    {"search for pop checkpoints", ask_checkpoint, take_checkpoint},
+    {"read the delay offsets", ask_delivered, take_delivered},
+    {"count the delayed messages", ask_levels, take_levels},
+};
