@@ -304,7 +304,8 @@ TEST(mirror, a_misspelt_topic_or_an_unreadable_queue_is_not_safe_to_cut_over)
 {
     struct two two = two_with("", "");
     start_mirror(&two, "");
-    EXPECT_EQ(mirror_put(two.west, "update", "{\"topics\":[\"T\",\"Typo\"]}", NULL), RESPONSE_SUCCESS);
+    EXPECT_EQ(mirror_put(two.west, "update", "{\"topics\":[\"T\",\"Typo\"]}", NULL),
+              RESPONSE_SUCCESS);
     mirror_await(two.west, "blockers", "no topic Typo");
     flow_make_topic(two.east, "Typo", 1);
     mirror_await(two.west, "safeToCutOver", "true");

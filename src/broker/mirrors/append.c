@@ -57,7 +57,8 @@ static struct passage *passages_of(const struct append *append, size_t *out_coun
     return (struct passage *)(void *)append->passages.p;
 }
 
-void mirror_report_gap(struct mirror *mirror, const struct position *position, int64_t offset, int64_t count, const char *why)
+void mirror_report_gap(struct mirror *mirror, const struct position *position, int64_t offset,
+                       int64_t count, const char *why)
 {
     log_error("mirror.gap mirror=%s broker=\"%s\" topic=\"%s\" queue=%d offset=%lld messages=%lld "
               "text=\"these messages are missing here: %s\"",
@@ -71,7 +72,8 @@ void mirror_lose_end(struct mirror *mirror, struct position *position, int64_t e
 {
     int64_t from = end > position->next ? end : position->next;
     if (position->seen_end <= from || position->is_appending) return;
-    mirror_report_gap(mirror, position, from, position->seen_end - from, "the source removed the queue or its end before they were copied");
+    mirror_report_gap(mirror, position, from, position->seen_end - from,
+                      "the source removed the queue or its end before they were copied");
     position->gaps += position->seen_end - from;
     position->seen_end = from;
     mirror->has_changed = true;

@@ -5,7 +5,12 @@
 
 #include <stdlib.h>
 
-enum { LISTING_PERIOD_MS = 1000, LISTING_TIMEOUT_MS = 3000, ROUTES_PERIOD_MS = 5000, NAME_BYTES_MAX = 255 };
+enum {
+    LISTING_PERIOD_MS = 1000,
+    LISTING_TIMEOUT_MS = 3000,
+    ROUTES_PERIOD_MS = 5000,
+    NAME_BYTES_MAX = 255
+};
 
 /* The name goes into marks, and the address into logs. */
 static bool is_plain(struct slice text)
@@ -110,13 +115,13 @@ static void look_for_named_topics(struct mirror *mirror)
         struct route_request *request = must_alloc(sizeof *request);
         *request = (struct route_request){mirror, topic};
         rpc_peer_request(mirror->namesrv, &(struct rpc_request){
-            .code = REQUEST_GET_ROUTEINFO_BY_TOPIC,
-            .kind = &route_kind,
-            .header = &(struct route_header){.topic = topic},
-            .timeout_ms = LISTING_TIMEOUT_MS,
-            .done = on_route,
-            .ctx = request,
-        });
+                                              .code = REQUEST_GET_ROUTEINFO_BY_TOPIC,
+                                              .kind = &route_kind,
+                                              .header = &(struct route_header){.topic = topic},
+                                              .timeout_ms = LISTING_TIMEOUT_MS,
+                                              .done = on_route,
+                                              .ctx = request,
+                                          });
     }
 }
 

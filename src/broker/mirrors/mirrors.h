@@ -85,11 +85,11 @@ struct mirror {
     size_t listed_brokers; /* Also those that belong to other brokers of this cluster. */
     bool is_listing;
     int64_t listed_ms, listing_due_ms; /* listed_ms is -1 before the first list. */
-    struct map absent_topics; /* Named in the spec, and unknown to the name server. */
+    struct map absent_topics;          /* Named in the spec, and unknown to the name server. */
     int64_t routes_due_ms;
-    struct map sources;                /* name -> struct source */
-    struct map groups;                 /* The names of the groups that are mirrored. */
-    double tokens;                     /* The messages that maxRate allows now. */
+    struct map sources; /* name -> struct source */
+    struct map groups;  /* The names of the groups that are mirrored. */
+    double tokens;      /* The messages that maxRate allows now. */
     int64_t tokens_ms;
     int64_t gauged_lag, gauge_due_ms;
     bool is_gauged_stalled;
@@ -313,7 +313,8 @@ void appends_forget_topic(struct mirror *mirror, struct slice topic);
 /* Returns the log offset of the oldest append that has not ended, or else the end of the log. */
 int64_t appends_log_start(const struct mirror *mirror);
 /* Logs and counts messages of a source queue that will never be copied. */
-void mirror_report_gap(struct mirror *mirror, const struct position *position, int64_t offset, int64_t count, const char *why);
+void mirror_report_gap(struct mirror *mirror, const struct position *position, int64_t offset,
+                       int64_t count, const char *why);
 /* Counts as a gap what was seen in a source queue, is not copied, and lies past its new `end`. */
 void mirror_lose_end(struct mirror *mirror, struct position *position, int64_t end);
 

@@ -30,7 +30,7 @@ struct position {
     struct target_queue *queue;
     char *broker;
     int64_t first, next; /* The range that is dealt with; -1 before the first contact. */
-    int64_t seen_end; /* How far the source queue was seen to reach. */
+    int64_t seen_end;    /* How far the source queue was seen to reach. */
     /* The last message that was dealt with; its offset is -1 if there is none. */
     int64_t last_offset, last_store_ms, last_crc;
     int64_t last_log_offset; /* Of the last copy, in this broker's log; -1: none. */

@@ -11,7 +11,8 @@ static const size_t position_numbers[] = {
     offsetof(struct position, last_crc),    offsetof(struct position, last_log_offset),
     offsetof(struct position, copied),      offsetof(struct position, skipped),
     offsetof(struct position, gaps),        offsetof(struct position, rewinds),
-    offsetof(struct position, echo_key),    offsetof(struct position, echo_from), offsetof(struct position, seen_end),
+    offsetof(struct position, echo_key),    offsetof(struct position, echo_from),
+    offsetof(struct position, seen_end),
 };
 enum { POSITION_NUMBERS = sizeof position_numbers / sizeof *position_numbers };
 

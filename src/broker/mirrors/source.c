@@ -206,7 +206,10 @@ static void take_topic(struct source *source, const struct topic_table *page,
     topic->is_compacted = slice_eq(policy, SLICE("COMPACTION"));
     topic->queues = e ? 0 : queues;
     if (!e && config->write_queues > queues) {
-        e = err_new(ERR_INVALID, "only %d of its %d write queues can be read at the source; raise its readQueueNums there", queues, config->write_queues);
+        e = err_new(ERR_INVALID,
+                    "only %d of its %d write queues can be read at the source; raise its "
+                    "readQueueNums there",
+                    queues, config->write_queues);
     }
     mirror_report(source->mirror, &topic->trouble, err_in(e, "topic %s", topic->name));
     for (int32_t i = 0; i < topic->queues; i++)

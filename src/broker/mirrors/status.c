@@ -209,7 +209,8 @@ static struct group_verdict judge_group(const struct summary *summary, struct sl
     if (verdict.at_source == 1) {
         verdict.reason = "the group has consumers at the source; stop them";
     } else if (all.unmirrored) {
-        verdict.reason = "the group has not consumed messages from before the mirror's start; let it consume them at the source";
+        verdict.reason = "the group has not consumed messages from before the mirror's start; let "
+                         "it consume them at the source";
     } else if (verdict.is_here && verdict.at_source == 0) {
         verdict.reason = NULL;
     } else if (all.is_unsure) {
@@ -381,7 +382,8 @@ static void put_blockers(const struct summary *s, int64_t held_groups, struct js
     size_t at = 0;
     const struct map_entry *absent = map_next(&s->mirror->absent_topics, &at);
     struct slice topic = absent ? absent->key : SLICE("");
-    block_if(&list, absent != NULL, "topics", "the source has no topic %.*s; correct the mirror's topics", SLICE_ARG(topic));
+    block_if(&list, absent != NULL, "topics",
+             "the source has no topic %.*s; correct the mirror's topics", SLICE_ARG(topic));
     block_if(&list, held_groups > 0, "groups", "%lld groups should not move yet",
              (long long)held_groups);
     block_if(&list, s->all.gaps > 0, "gaps",

@@ -23,7 +23,7 @@ enum {
 static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply);
 
 bool survey_request(struct survey *survey, int32_t code, const struct header_kind *kind,
-                const void *header)
+                    const void *header)
 {
     survey->asked_ms = mirror_now_ms(survey->source->mirror);
     survey->requests++;
@@ -102,7 +102,7 @@ static bool ask_consumers(struct survey *survey)
     survey->asked_group = entry->value;
     survey->repeats = survey->requests + 1 < GROUPS_PER_ROUND;
     return survey_request(survey, REQUEST_GET_CONSUMER_CONNECTION_LIST, &consumer_connections_kind,
-                      &(struct consumer_connections_header){.consumer_group = entry->key});
+                          &(struct consumer_connections_header){.consumer_group = entry->key});
 }
 
 static err_t take_consumers(struct survey *survey, err_t e, const struct frame *reply,
@@ -121,9 +121,9 @@ static err_t take_consumers(struct survey *survey, err_t e, const struct frame *
 static bool ask_offsets(struct survey *survey)
 {
     bool is_skylark = store_id_is_valid(slice_text(survey->source->store_id));
-    return survey_request(survey,
-                      is_skylark ? REQUEST_GET_CONSUMED_OFFSETS : REQUEST_GET_ALL_CONSUMER_OFFSET,
-                      NULL, NULL);
+    return survey_request(
+        survey, is_skylark ? REQUEST_GET_CONSUMED_OFFSETS : REQUEST_GET_ALL_CONSUMER_OFFSET, NULL,
+        NULL);
 }
 
 static err_t take_offsets(struct survey *survey, err_t e, const struct frame *reply,

@@ -52,7 +52,7 @@ extern const struct survey_step pending_steps[PENDING_STEPS];
 
 /* Sends the current step's request, and returns true. `kind` is NULL if it has no fields. */
 bool survey_request(struct survey *survey, int32_t code, const struct header_kind *kind,
-                const void *header);
+                    const void *header);
 
 /* Drops an error of the given kind, which stands for an empty answer. */
 static inline err_t drop_if(enum err_code expected, err_t e)

@@ -9,7 +9,7 @@
 static bool ask_half(struct survey *survey)
 {
     return survey_request(survey, REQUEST_GET_MAX_OFFSET, &max_offset_kind,
-                      &(struct max_offset_header){.topic = HALF_TOPIC});
+                          &(struct max_offset_header){.topic = HALF_TOPIC});
 }
 
 static err_t take_half(struct survey *survey, err_t e, const struct frame *reply,
@@ -58,7 +58,7 @@ static err_t take_timers(struct survey *survey, err_t e, const struct frame *rep
 static bool ask_stats(struct survey *survey, struct slice topic)
 {
     return survey_request(survey, REQUEST_GET_TOPIC_STATS_INFO, &topic_stats_kind,
-                      &(struct topic_stats_header){.topic = topic});
+                          &(struct topic_stats_header){.topic = topic});
 }
 
 /* Adds the end offsets of a topic's queues to *sum. */
