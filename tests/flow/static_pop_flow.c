@@ -1,6 +1,8 @@
 /* Static topics with gRPC clients and pops, while and after their queues move. */
 #include "flow/static_kit.h"
 
+#include "codec/stored/properties.h"
+
 enum { TIDIED_MS = 320000 };
 
 static struct team *team;
@@ -337,5 +339,113 @@ TEST(static_pop, a_transaction_is_committed_in_a_later_segment_and_across_a_move
               V2_CODE_OK);
     expect_drained("G", "*", "t");
     team_admin(team, "topicStatus -t S", ADMIN_FINE, LOGICAL_NAME " 0 0 20001 ");
+    team_stop(team);
+}
+
+/* Sends to broker-a with a delay of 10 s. `more` are further properties. */
+static int64_t send_delayed(const char *topic, const char *more)
+{
+    struct buf properties = BUF_EMPTY;
+    buf_printf(&properties, "DELAY\0013\002%s", more);
+    struct send_header header = {.producer_group = SLICE("P"),
+                                 .topic = slice_text(topic),
+                                 .default_topic = SLICE("TBW102"),
+                                 .properties = buf_slice(&properties)};
+    struct rpc_request request = {.code = REQUEST_SEND_MESSAGE_V2,
+                                  .kind = &send_v2_kind,
+                                  .header = &header,
+                                  .body = SLICE("d")};
+    int64_t result = static_ask(team, BROKER_A, &request, NULL);
+    buf_done(&properties);
+    return result;
+}
+
+TEST(static_pop, a_sender_cannot_choose_where_a_late_message_goes)
+{
+    start(1);
+    EXPECT_EQ(send_delayed("rmq_sys_skylark_late", ""), -RESPONSE_NO_PERMISSION);
+    EXPECT_EQ(send_delayed("S", "REAL_TOPIC\001T\002__LOGICAL_QUEUE\0017\002v\001\377\\\"\002"), 0);
+    static_move(team, "broker-b");
+    sim_run_for(world->sim, 15000);
+    struct message stored;
+    EXPECT(!world_pull(world, BROKER_B, "T", 0, 0, &stored));
+    EXPECT(world_pull(world, BROKER_B, "S", 0, 10000, &stored));
+    EXPECT_TEXT(properties_get(stored.properties, SLICE("v")), "\377\\\"");
+    team_stop(team);
+}
+
+TEST(static_pop, a_broker_stops_while_it_forwards_to_a_silent_one)
+{
+    start(1);
+    join("G", "*");
+    EXPECT_EQ(send_delayed("S", ""), 0);
+    static_move(team, "broker-b");
+    sim_process_freeze(world->brokers[BROKER_B].process, true);
+    sim_run_for(world->sim, 11000);
+    world_stop_broker(world, BROKER_A);
+    sim_process_freeze(world->brokers[BROKER_B].process, false);
+    world_start_broker(world, BROKER_A);
+    sim_run_for(world->sim, 30000);
+    struct world_received got = receive("G", "*");
+    EXPECT(got.count);
+    EXPECT_TEXT(got.messages[0]->body, "d");
+    team_stop(team);
+}
+
+TEST(static_pop, a_broker_stops_while_it_asks_a_silent_one_about_a_group)
+{
+    start(1);
+    join("F", "*");
+    send_each(NULL, "1");
+    static_move(team, "broker-b");
+    send_each(NULL, "2");
+    sim_process_freeze(world->brokers[BROKER_A].process, true);
+    struct pop_header header = {.consumer_group = SLICE("F"),
+                                .topic = SLICE("S"),
+                                .queue_id = -1,
+                                .max_msg_nums = 1,
+                                .invisible_time = 60000};
+    struct rpc_request pop = {REQUEST_POP_MESSAGE, &pop_kind, &header};
+    EXPECT(static_ask(team, BROKER_B, &pop, NULL) < 0);
+    sim_run_for(world->sim, 100);
+    world_stop_broker(world, BROKER_B);
+    sim_process_freeze(world->brokers[BROKER_A].process, false);
+    world_start_broker(world, BROKER_B);
+    sim_run_for(world->sim, 30000);
+    world_restart_proxy(world);
+    join("F", "*");
+    expect_drained("F", "*", "12");
+    team_stop(team);
+}
+
+TEST(static_pop, the_proxy_stops_while_a_send_waits_for_a_leader)
+{
+    start(1);
+    static_move(team, "broker-b");
+    world_stop_broker(world, BROKER_B);
+    struct v2_send_message_request request = {.messages = {world_message(world, "S", "x"), 1}};
+    world_begin(world, "p", "SendMessage", "30S", &v2_send_message_request_pb, &request);
+    sim_run_for(world->sim, 500);
+    world_restart_proxy(world);
+    world_start_broker(world, BROKER_B);
+    sim_run_for(world->sim, 1000);
+    EXPECT_EQ(send_each(NULL, "1"), 10000);
+    team_stop(team);
+}
+
+TEST(static_pop, a_new_group_keeps_its_start_while_a_former_broker_is_down)
+{
+    start(1);
+    send_each(NULL, "0");
+    static_move(team, "broker-b");
+    world_stop_broker(world, BROKER_A);
+    join("F", "*");
+    expect_drained("F", "*", "");
+    send_each(NULL, "123");
+    sim_run_for(world->sim, 200000);
+    world_start_broker(world, BROKER_A);
+    sim_run_for(world->sim, 30000);
+    join("F", "*");
+    expect_drained("F", "*", "123");
     team_stop(team);
 }

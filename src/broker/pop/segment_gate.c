@@ -183,11 +183,20 @@ static void survey_if_due(struct segment_gate *gate)
     segments_survey(b, &reader, place, on_surveyed, gate);
 }
 
+/* Returns whether the gate holds a new group's start, which a later gate would take too late. */
+static bool keeps_start(const struct segment_gate *gate)
+{
+    return gate->has_failed && !gate->from_first && !has_offset(gate) && is_in_place(gate) &&
+           groups_find(gate->pop->broker->groups, reader_of(gate).group);
+}
+
 static void on_timer(void *ctx)
 {
     struct segment_gate *gate = ctx;
     struct broker *b = gate->pop->broker;
-    if (gate->state == GATE_DUE) {
+    if (gate->state == GATE_DUE && keeps_start(gate)) {
+        survey_if_due(gate);
+    } else if (gate->state == GATE_DUE) {
         remove_gate(gate);
     } else if (!has_offset(gate) && is_in_place(gate)) {
         gate->state = GATE_DUE;
