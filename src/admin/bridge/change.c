@@ -47,6 +47,13 @@ static void ask_step(struct job *j, const struct step *step, bool is_dry_run)
     if (c->bridge.newest || c->paused) header_set(h, put_bridge, paused);
     struct request r = {
         .code = REQUEST_PUT_BRIDGE, .kind = &put_bridge_kind, .header = h, .body = step->body};
+    if (c->bridge.newest) {
+        struct frame_field *created = job_take(j, sizeof *created);
+        *created = (struct frame_field){
+            SLICE("createdMs"), job_text(j, "%lld", (long long)c->bridge.newest->created_ms)};
+        r.extra = created;
+        r.extra_count = 1;
+    }
     job_ask(j, step->broker, &r, step);
 }
 

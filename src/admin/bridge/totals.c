@@ -102,6 +102,40 @@ static void join_row(struct job *j, struct map *rows, const struct bridge_field 
     }
 }
 
+static bool is_stale(struct job *j, const struct bridge_entry *entry)
+{
+    struct json reader;
+    json_begin(&reader, bridge_spec_member(entry->status, SLICE("blockers")), job_arena(j));
+    for (json_array(&reader); json_next(&reader);) {
+        struct slice code = bridge_spec_text(json_skip(&reader), SLICE("code"), job_arena(j));
+        if (slice_eq(code, SLICE("stale"))) return true;
+    }
+    return false;
+}
+
+/* A broker that has not read its source lacks rows, in which it may still have a part. Their totals
+ * are unknown: `known` has the rows that it does list. */
+static void doubt_other_rows(struct map *rows, const struct bridge_field *fields,
+                             const struct map *known)
+{
+    const struct map_entry *row;
+    for (size_t at = 0; (row = map_next(rows, &at));) {
+        struct cell *cells = row->value;
+        if (map_get(known, row->key)) continue;
+        for (size_t i = 0; fields[i].column.name; i++)
+            cells[i] = fold(fields[i].fold, cells[i], (struct cell){.type = CELL_NONE});
+    }
+}
+
+static void join_rows(struct job *j, struct map *rows, const struct bridge_array *array,
+                      const struct bridge_entry *entry)
+{
+    struct json reader;
+    json_begin(&reader, bridge_spec_member(entry->status, slice_text(array->member)), job_arena(j));
+    for (json_array(&reader); json_next(&reader);)
+        join_row(j, rows, array->fields, json_skip(&reader));
+}
+
 void bridge_total_table(struct job *j, const struct bridge *bridge,
                         const struct bridge_array *array)
 {
@@ -113,12 +147,15 @@ void bridge_total_table(struct job *j, const struct bridge *bridge,
         columns[i] = array->fields[i].column;
     for (size_t i = 0; i < bridge->copies.count; i++) {
         const struct bridge_entry *entry = bridge->copies.items[i].entry;
-        struct json reader;
-        if (!entry) continue;
-        json_begin(&reader, bridge_spec_member(entry->status, slice_text(array->member)),
-                   job_arena(j));
-        for (json_array(&reader); json_next(&reader);)
-            join_row(j, &rows, array->fields, json_skip(&reader));
+        if (entry) join_rows(j, &rows, array, entry);
+    }
+    for (size_t i = 0; i < bridge->copies.count; i++) {
+        const struct bridge_entry *entry = bridge->copies.items[i].entry;
+        struct map known = MAP_EMPTY;
+        if (!entry || !is_stale(j, entry)) continue;
+        join_rows(j, &known, array, entry);
+        doubt_other_rows(&rows, array->fields, &known);
+        map_done(&known);
     }
     struct table *t = outcome_table(&j->outcome, array->shown_as, columns, width);
     t->has_prose = true;

@@ -71,6 +71,18 @@ static err_t draft_spec(struct broker *b, const struct call *call, struct slice 
     return NULL;
 }
 
+/* Rules and mirrors start at the time of their creation, so a repaired copy must keep that time. */
+static err_t read_creation_time(const struct call *call, struct bridge_definition *d)
+{
+    struct slice text = frame_get(call->frame, SLICE("createdMs"));
+    int64_t created_ms;
+    if (!text.p) return NULL;
+    if (!slice_to_i64(text, &created_ms) || created_ms < 0)
+        return err_new(ERR_INVALID, "createdMs must be a time in milliseconds since 1970");
+    if (created_ms < d->created_ms) d->created_ms = created_ms;
+    return NULL;
+}
+
 static err_t draft_change(struct broker *b, const struct call *call,
                           const struct put_bridge_header *h, struct draft *draft)
 {
@@ -88,7 +100,8 @@ static err_t draft_change(struct broker *b, const struct call *call,
         d->name = h->name;
         d->paused = h->paused;
         d->created_ms = d->updated_ms = d->switched_ms = now_ms;
-        return draft_spec(b, call, change_id, NULL, draft);
+        err_t e = read_creation_time(call, d);
+        return e ? e : draft_spec(b, call, change_id, NULL, draft);
     }
     if (!old) return not_found(b, call, d->kind, h->name);
     *d = *old;
