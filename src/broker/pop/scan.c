@@ -464,9 +464,12 @@ static void scan_groups(struct poll *poll, const struct scanned *t, struct lease
         poll->cold = false;
     }
     bool none_matches = s.from == start_offset && at > start_offset && !(s.order && s.order->count);
-    if (none_matches && !poll->cold && must_reach_end(poll, t, q->queue_id)) {
+    /* A window without a match would hide all later messages from the group. */
+    bool is_window_full = at - start_offset >= GROUP_WINDOW;
+    if (none_matches && !poll->cold && (is_window_full || must_reach_end(poll, t, q->queue_id))) {
         if (poll->notification) poll->messages++;
         else pass(poll->pop, q, at);
+        poll->unfinished |= is_window_full && !poll->notification;
     }
     if (poll->notification) poll->messages += s.count;
     else if (s.count) take_groups(&s, start_offset);

@@ -467,3 +467,17 @@ def publishers_and_consumers_have_the_rights_of_their_users(binary, directory):
     publish(cluster.api, b"not for a disabled user")
     assert finish(waiting)[0] == 401
     cluster.stop()
+
+
+@suite.case
+def a_fifo_group_finds_its_tag_behind_many_other_messages(binary, directory):
+    cluster = start(binary, directory, queues=1)
+    set_group(cluster, "billing", consumeMessageOrderly=True)
+    event = {"specversion": "1.0", "id": "1", "source": "test", "type": "other", "data": "x"}
+    batch = json.dumps([event] * 100).encode()
+    headers = {"Content-Type": "application/cloudevents-batch+json"}
+    for body in "first", "second":
+        for _ in range(90):
+            publish(cluster.api, batch, headers=headers, tag="other", messageGroup="a")
+        publish(cluster.api, body.encode(), tag="paid", messageGroup="b")
+        assert [message["body"] for message in drain(cluster.api, tags="paid")] == [body]
