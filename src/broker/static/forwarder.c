@@ -222,8 +222,12 @@ static bool find_destination(struct forwarder *f)
 {
     struct slice properties = f->message.properties;
     f->topic = properties_get(properties, SLICE("REAL_TOPIC"));
-    return mappings_find(&f->broker->mappings, f->topic) &&
-           slice_to_i32(properties_get(properties, LOGICAL_QUEUE_PROPERTY), &f->queue_id);
+    if (!mappings_find(&f->broker->mappings, f->topic)) {
+        log_warn("static.topic_gone topic=\"%.*s\" id=\"%.*s\"", SLICE_ARG(f->topic),
+                 SLICE_ARG(properties_get(properties, SLICE("UNIQ_KEY"))));
+        return false;
+    }
+    return slice_to_i32(properties_get(properties, LOGICAL_QUEUE_PROPERTY), &f->queue_id);
 }
 
 static void read_next(void *ctx)
