@@ -18,6 +18,7 @@ BROKER_SETTINGS = [
     "osPageCacheBusyTimeOutMills=60000",
     "autoCreateTopicEnable=false",
 ]
+TIMERS = "timerWheelEnable=true"  # Off unless a broker has this setting; pop needs it too.
 
 
 class JavaSource(ClusterClient):
@@ -29,12 +30,13 @@ class JavaSource(ClusterClient):
     def __init__(self, binary, directory, brokers, *, version=5, options=(), files=None, **access):
         port = skylark.free_ports(1)[0]
         super().__init__(binary, f"{skylark.HOST}:{port}", **access)
-        self.directory, self.version, self.options = directory, version, options
+        self.directory, self.options = directory, options
         self.files, self.brokers = files or {}, sorted(brokers)
+        self.has_timers = all(TIMERS in settings for settings in brokers.values())
         self.jars = java_4.JARS if version == 4 else f"{os.environ['REF_DIR']}/lib"
         names = self.launch("namesrv", "namesrv.NamesrvStartup", [f"listenPort={port}"])
-        self.processes = [names, *(self.launch_broker(name, brokers[name]) for name in brokers)]
-        for process in self.processes:
+        processes = [names, *(self.launch_broker(name, brokers[name]) for name in brokers)]
+        for process in processes:
             servers.wait_for_output(process, "boot success", seconds=240)
         skylark.wait_for("the brokers' registration", self.is_registered, 120, 0.2)
 
@@ -51,7 +53,8 @@ class JavaSource(ClusterClient):
             (home / f"conf/logback_{role}.xml").write_text("<configuration/>")
         conf = home / "server.conf"
         conf.write_text("\n".join([f"bindAddress={skylark.HOST}", *settings, ""]))
-        quick = ["-XX:TieredStopAtLevel=1"] if name == "namesrv" else []
+        # Only the scan of the timer wheel, each second, repays the optimizing compiler.
+        quick = [] if TIMERS in settings else ["-XX:TieredStopAtLevel=1"]
         command = [
             "java",
             *JVM,
@@ -72,11 +75,9 @@ class JavaSource(ClusterClient):
         own += [f"brokerIP1={skylark.HOST}", f"brokerIP2={skylark.HOST}"]
         own += [f"haListenPort={first + 3}", "registerNameServerPeriod=10000"]
         given = [setting.replace("{port}", str(first + 4)) for setting in settings]
+        if TIMERS not in given:
+            given.append("timerWheelEnable=false")
         return self.launch(name, "broker.BrokerStartup", [*own, *BROKER_SETTINGS, *given])
-
-    def kill(self):
-        for process in self.processes:
-            process.kill()
 
 
 def fetch_jars():
