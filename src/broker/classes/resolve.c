@@ -88,7 +88,8 @@ struct slice classes_resolve(struct broker *b, const struct class_request *reque
     if (!member && request->client_id.n) {
         /* Another broker asks for a gRPC consumer that pops a static topic. */
         const struct map *subscribers = subscribers_of(feature_classes(b), request->group);
-        const struct subscriber *subscriber = subscribers ? map_get(subscribers, request->client_id) : NULL;
+        const struct subscriber *subscriber =
+            subscribers ? map_get(subscribers, request->client_id) : NULL;
         if (subscriber) class = class_by_id(group, subscriber->class_id);
     }
     if (!class) class = class_group_only(group);
