@@ -41,7 +41,8 @@ err_t libcurl_load(const struct libcurl **out)
     pthread_once(&once, load);
     if (*failure)
         return err_new(ERR_CONFIG,
-                       "ruleAllowedHosts needs libcurl 7.87 or later (Debian: libcurl4): %s",
+                       "ruleAllowedHosts needs libcurl 7.87 or later (Debian: libcurl4; container "
+                       "image: --build-arg WITH_LIBCURL=true): %s",
                        failure);
     *out = &functions;
     return NULL;

@@ -20,12 +20,13 @@ DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 class Image:
     """A target of the Containerfile. `binary` replaces its first stage, which needs a registry."""
 
-    def __init__(self, binary, directory, target=None):
+    def __init__(self, binary, directory, target=None, with_libcurl=False):
         buildah = (
             f"buildah --root {directory}/images --runroot {directory}/run --storage-driver vfs"
         )
         output = isolation.shell(
-            f"""deploy/container/image-root {binary} {directory}/build/image
+            f"""export WITH_LIBCURL={str(with_libcurl).lower()}
+            deploy/container/image-root {binary} {directory}/build/image
             {buildah} bud --isolation chroot --build-context build={directory}/build \
                 {f"--target {target}" if target else ""} -t skylark deploy/container >&2
             {buildah} mount $({buildah} from localhost/skylark)
