@@ -3,6 +3,7 @@
 
 #include "admin/account/account.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 enum { NAMES_SHOWN = 5 };
@@ -130,6 +131,7 @@ static bool take_bridge(struct job *j, struct answer *answers, size_t count, str
         if (is_in_cluster(all, count, all[i].broker->cluster))
             out->copies.items[out->copies.count++] = all[i];
     choose_newest(out);
+    assert(out->newest); /* The broker that gave `least` is among the copies. */
     return true;
 }
 
