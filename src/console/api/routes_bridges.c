@@ -82,8 +82,8 @@ enum { LONG_CHARS = 65536 };
     "deadLetters:int lastDeliveredMs:time lastError lastErrorMs:time nextAttemptMs:time"
 #define RULE_STATUS DEFINITION RULE_SPEC RULE_TOTALS BROKERS
 #define SAMPLE                                                                                     \
-    {"body", API_TEXT, .max = 262144, .is_required = true, .may_be_empty = true}, {"tag"},         \
-        {"keys"}, {"messageGroup"},                                                                \
+    {"body", LONG_TEXT, .is_required = true, .may_be_empty = true}, {"tag"}, {"keys"},             \
+        {"messageGroup"},                                                                          \
     {                                                                                              \
         "properties", LONG_TEXT                                                                    \
     }

@@ -38,7 +38,20 @@ def repair_path(case):
             case.path_parameters[name] = "repaired"
 
 
+def stay_in_cluster(case):
+    """`cluster` selects where a definition is looked for. A scenario that names a random one after
+    a creation gets 404, which Schemathesis takes for a lost resource."""
+    if not case.meta or not case.meta.generation.mode.is_positive:
+        return
+    if case.meta.phase.name != "stateful":
+        return
+    for values in case.query, case.body:
+        if isinstance(values, dict) and "cluster" in values:
+            values["cluster"] = "DefaultCluster"
+
+
 @schemathesis.hook
 def before_call(context, case, kwargs):
     protect_server(case)
     repair_path(case)
+    stay_in_cluster(case)
