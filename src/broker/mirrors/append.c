@@ -246,7 +246,7 @@ static void log_passage(const struct append *append, const struct passage *passa
     const struct position *position = append->position;
     if (passage->source < position->next && position->last_offset >= 0) {
         log_warn("mirror.rewound mirror=%s broker=\"%s\" topic=\"%s\" queue=%d from=%lld to=%lld "
-                 "text=\"the source queue was truncated or created anew; its new messages are "
+                 "text=\"the source queue was truncated or recreated; its new messages are "
                  "copied after the earlier copies\"",
                  append->mirror->name, position->broker, position->queue->topic,
                  position->queue->id, (long long)position->next, (long long)passage->source);
