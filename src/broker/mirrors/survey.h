@@ -32,7 +32,7 @@ struct survey {
     size_t group_at; /* Goes on from round to round. */
     struct source_group *asked_group;
 
-    /* These start anew with each step. */
+    /* These start again with each step. */
     size_t requests, entries;
     struct data_version version;
     bool has_changed; /* The table changed between two pages. */

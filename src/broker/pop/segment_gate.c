@@ -93,7 +93,7 @@ static bool is_oldest(struct segment_place place)
 }
 
 /* Returns false once the queue is no segment, or the earlier segments have been dropped. The next
- * pop then decides anew whether it needs a gate. */
+ * pop then decides again whether it needs a gate. */
 static bool is_in_place(const struct segment_gate *gate)
 {
     struct segment_place place =
