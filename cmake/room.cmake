@@ -12,6 +12,15 @@ function(room name)
   endif()
 endfunction()
 
+# room_part(NAME [SOURCES x.c …] [TESTS x_test.c …]): adds the files of a subdirectory to a room.
+function(room_part name)
+  cmake_parse_arguments(R "" "" "SOURCES;TESTS" ${ARGN})
+  target_sources(${name} PRIVATE ${R_SOURCES})
+  if(SKYLARK_TESTS AND R_TESTS)
+    target_sources(${name}_test PRIVATE ${R_TESTS})
+  endif()
+endfunction()
+
 # room_test(NAME SOURCES x_test.c … USES room … [LIBS target …]): one test program, run by ctest.
 function(room_test name)
   cmake_parse_arguments(T "" "" "SOURCES;USES;LIBS" ${ARGN})

@@ -31,6 +31,7 @@ enum {
     OWNER_store = CONFIG_BROKER,
     OWNER_netty = CONFIG_SERVER,
     OWNER_security = CONFIG_SERVER,
+    OWNER_mqtt = CONFIG_BROKER,
     OWNER_edge = CONFIG_PROXY,
     OWNER_metrics = CONFIG_SERVER,
     OWNER_namesrv = CONFIG_NAMESRV,

@@ -46,6 +46,7 @@ struct config {
     struct config_netty netty;
     struct config_security security;
     struct config_edge edge;
+    struct config_mqtt mqtt;
     struct config_metrics metrics;
     struct config_namesrv namesrv;
     struct config_proxy proxy;

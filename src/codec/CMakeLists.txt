@@ -92,6 +92,7 @@ room(codec
   USES base
   LIBS PkgConfig::DEFLATE PkgConfig::ISAL OpenSSL::Crypto
   TEST_LIBS PkgConfig::JANSSON compress)
+add_subdirectory(mqtt)
 
 # What is committed is what the generator makes, wherever protoc is.
 find_program(PROTOC protoc)

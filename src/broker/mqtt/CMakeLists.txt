@@ -1,0 +1,5 @@
+room_part(broker)
+add_subdirectory(access)
+add_subdirectory(cluster)
+add_subdirectory(inspect)
+add_subdirectory(link)

@@ -1,0 +1,3 @@
+room_part(broker
+  SOURCES
+    requests.c)

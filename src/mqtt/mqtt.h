@@ -1,0 +1,160 @@
+/* mqtt.h: the MQTT 3.1.1 and 5.0 engine: sessions, subscriptions, delivery, retained messages and
+ * wills. It does no I/O: a host gives it bytes, and stores and sends for it (README.md).
+ *
+ * The commit log is its only storage. A message is routed when it is appended, so that memory
+ * changes in the order of the log, and it is sent or acknowledged when the host confirms it.
+ * Session queues hold references to records. Other changes go into journal records. Replaying the
+ * messages and the journal from the start of a complete checkpoint restores the state.
+ *
+ * The host calls no engine function from inside an operation. Thread: the loop of `tasks`.
+ */
+#ifndef SKYLARK_MQTT_MQTT_H
+#define SKYLARK_MQTT_MQTT_H
+
+#include "base/addr.h"
+#include "base/arena.h"
+#include "base/config.h"
+#include "codec/mqtt/message.h"
+#include "codec/mqtt/status.h"
+#include "os/tasks.h"
+
+struct mqtt_client;
+struct mqtt_engine;
+
+/* A record of the commit log. Its offset identifies the message. */
+struct mqtt_ref {
+    int64_t log_offset;
+    int32_t size;
+};
+
+/* What the host stores inside a message's record, where no client can set or copy it. */
+struct mqtt_seal {
+    bool is_will;       /* The message is the will of the publisher's session. */
+    uint16_t packet_id; /* Of a QoS 2 publish in a stored session; else 0. */
+};
+
+/* A client's login. The engine copies it, and stores the user's name and the source with a session
+ * and its will. Only that user can resume or take over the session. */
+struct mqtt_identity {
+    struct slice user; /* Empty: no user. */
+    uint64_t user_id;  /* The host's, valid in this process only. It is 0 after a replay. */
+    struct addr source;
+};
+
+struct mqtt_login {
+    struct slice client_id, user_name, password; /* p is NULL if CONNECT has none. */
+};
+
+enum mqtt_read {
+    MQTT_READ_READY,
+    MQTT_READ_LATER, /* The host calls mqtt_engine_resume() when it is worth another try. */
+    MQTT_READ_GONE,  /* Retention has deleted the record, or it is corrupt. */
+};
+
+/* A result of `publish` beside the reason codes: nothing was done, and the host calls
+ * mqtt_engine_resume() when it is worth another try. */
+enum { MQTT_PUBLISH_LATER = -1 };
+
+/* `ctx` is the engine's, and `conn` the host's handle of a client. Results of type int are MQTT 5
+ * reason codes, where 0 is success. Slices that an operation returns last until the next one. */
+struct mqtt_host {
+    /* Sends one packet, in two parts. */
+    void (*write)(void *conn, struct slice head, struct slice payload);
+    /* Returns whether another PUBLISH may be sent. After false, mqtt_client_writable() follows. */
+    bool (*can_write)(void *conn);
+    /* The engine has finished with so many input bytes. The host bounds the rest. */
+    void (*consumed)(void *conn, size_t bytes);
+    /* Closes the connection after what was written. The mqtt_client is gone. */
+    void (*close)(void *conn);
+
+    /* Authenticates a CONNECT. `identity` comes with its source set. */
+    int (*login)(void *ctx, void *conn, const struct mqtt_login *login,
+                 struct mqtt_identity *identity);
+    /* Judge a will's topic at CONNECT, a filter (without "$share/NAME/") at SUBSCRIBE, and each
+     * message before it is sent. */
+    int (*check_will)(void *ctx, const struct mqtt_identity *who, struct slice topic);
+    int (*check_subscribe)(void *ctx, const struct mqtt_identity *who, struct slice filter);
+    bool (*may_receive)(void *ctx, const struct mqtt_identity *who, struct slice store_topic);
+
+    /* Judges and appends a message, and sets its store_topic. The engine routes it. */
+    int (*publish)(void *ctx, const struct mqtt_identity *who, struct mqtt_message *message,
+                   struct mqtt_seal seal, struct mqtt_ref *out);
+    /* Appends a journal record, and returns its log offset. -1: refused; the engine then confirms
+     * nothing more, and the host frees it from a timer and recovers. */
+    int64_t (*append_journal)(void *ctx, struct slice record);
+    enum mqtt_read (*read)(void *ctx, struct mqtt_ref ref, struct mqtt_message *out);
+    /* The last journal record of a checkpoint has been appended. */
+    void (*checkpoint_written)(void *ctx);
+};
+
+struct mqtt_engine_options {
+    const struct mqtt_host *host;
+    void *ctx;
+    struct tasks *tasks;
+    const struct config_mqtt *config; /* Outlives the engine. */
+    size_t journal_record_max_bytes;  /* At least 4096. Longer entries span records. */
+    uint64_t seed;
+};
+
+/* A new engine is empty, and is replaying until mqtt_engine_start(). */
+struct mqtt_engine *mqtt_engine_new(const struct mqtt_engine_options *options);
+/* Calls no operation, like a kill: the host closes the connections itself. NULL is fine. */
+void mqtt_engine_free(struct mqtt_engine *engine);
+
+/* --- recovery: the records from the start of the newest complete checkpoint, in log order --- */
+
+/* Both may run on a worker that has the engine to itself. They use neither `tasks` nor the host.
+ * The records of later, incomplete checkpoints are harmless. Errors: CORRUPT. */
+err_t mqtt_engine_replay_journal(struct mqtt_engine *engine, struct slice record) MUST_CHECK;
+void mqtt_engine_replay_message(struct mqtt_engine *engine, const struct mqtt_message *message,
+                                struct mqtt_seal seal, struct mqtt_ref ref);
+/* Ends the replay, and takes all that was replayed as confirmed. Connections that were open count
+ * as lost after mqttRecoveryGraceMillis, or when their client id connects again. */
+void mqtt_engine_start(struct mqtt_engine *engine);
+
+/* --- the log --- */
+
+/* Appends the journal entries that must precede the next message. The host calls it before it lets
+ * a RocketMQ producer's message into the log, and mqtt_engine_route() right afterwards. */
+void mqtt_engine_order_journal(struct mqtt_engine *engine);
+void mqtt_engine_route(struct mqtt_engine *engine, const struct mqtt_message *message,
+                       struct mqtt_ref ref);
+/* All records that begin below the offset are durable and readable. The offset never decreases. */
+void mqtt_engine_confirm(struct mqtt_engine *engine, int64_t log_offset);
+/* Tries the publishes and reads again that were put off. */
+void mqtt_engine_resume(struct mqtt_engine *engine);
+/* Appends all pending journal entries, and then begins a checkpoint: the whole state, as journal
+ * records, a bounded part in each turn. Returns the log offset from which a replay must begin. */
+int64_t mqtt_engine_begin_checkpoint(struct mqtt_engine *engine);
+/* Appends all pending journal entries. For a clean stop. */
+void mqtt_engine_flush_journal(struct mqtt_engine *engine);
+
+/* --- clients --- */
+
+struct mqtt_client *mqtt_client_open(struct mqtt_engine *engine, void *conn,
+                                     const struct addr *remote);
+/* Takes one or more whole packets. `close` may run inside. */
+void mqtt_client_input(struct mqtt_client *client, struct slice packets);
+void mqtt_client_writable(struct mqtt_client *client);
+/* The connection has ended. Input that was given before still counts, but no operation gets its
+ * `conn` again. */
+void mqtt_client_lost(struct mqtt_client *client);
+/* Disconnects the client with a reason code. `close` runs inside. */
+void mqtt_client_disconnect(struct mqtt_client *client, int reason);
+
+/* --- for operators; the types are those of codec/mqtt/status.h --- */
+
+void mqtt_engine_totals(const struct mqtt_engine *engine, struct mqtt_totals *out);
+/* Each fills one page, with bounded work. */
+void mqtt_engine_list_sessions(struct mqtt_engine *engine, const struct mqtt_query *query,
+                               struct arena *arena, struct mqtt_session_page *out);
+void mqtt_engine_list_retained(struct mqtt_engine *engine, const struct mqtt_query *query,
+                               struct arena *arena, struct mqtt_retained_page *out);
+/* Returns false if there is no such session. */
+bool mqtt_engine_describe_session(struct mqtt_engine *engine, struct slice client_id,
+                                  struct arena *arena, struct mqtt_session_detail *out);
+/* Disconnects the client, and with `discard` also deletes its session. Returns false if there is
+ * no such session. */
+bool mqtt_engine_kick(struct mqtt_engine *engine, struct slice client_id, bool discard);
+
+#endif
