@@ -19,11 +19,14 @@ const struct metric_row metric_rows[METRICS_COUNT] = {
     {wire, METRIC_##kind, labels, help_##name, "", NULL, true},
 #define LOOKED_AT(name, wire, unit, labels) \
     {wire, METRIC_GAUGE, labels, help_##name, unit, NULL, false},
+#define ON_USE(name, wire, kind, labels) \
+    {wire, METRIC_##kind, labels, help_##name, "", NULL, false},
 #define HISTOGRAM(name, wire, unit, bounds, labels) \
     {wire, METRIC_HISTOGRAM, labels, help_##name, unit, bounds, false},
 #include "catalog/metrics.def"
 #undef METRIC
 #undef LOOKED_AT
+#undef ON_USE
 #undef HISTOGRAM
 };
 

@@ -15,10 +15,12 @@
 enum metric {
 #define METRIC(name, wire, kind, labels) METRIC_##name,
 #define LOOKED_AT(name, wire, unit, labels) METRIC_##name,
+#define ON_USE(name, wire, kind, labels) METRIC_##name,
 #define HISTOGRAM(name, wire, unit, bounds, labels) METRIC_##name,
 #include "catalog/metrics.def"
 #undef METRIC
 #undef LOOKED_AT
+#undef ON_USE
 #undef HISTOGRAM
     METRICS_COUNT,
 };

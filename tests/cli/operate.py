@@ -34,7 +34,7 @@ def page(port, path):
 
 def known_names():
     """What catalog/metrics.def says, with units."""
-    rows = re.findall(r'^(METRIC|LOOKED_AT|HISTOGRAM)\(\w+,\s*"(\w+)",\s*(?:"(\w*)")?', (ROOT / "src/catalog/metrics.def").read_text(), re.M)
+    rows = re.findall(r'^(METRIC|LOOKED_AT|ON_USE|HISTOGRAM)\(\w+,\s*"(\w+)",\s*(?:"(\w*)")?', (ROOT / "src/catalog/metrics.def").read_text(), re.M)
     return {name + unit for _, name, unit in rows}
 
 
