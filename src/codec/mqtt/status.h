@@ -61,6 +61,7 @@ struct mqtt_session_page {
 
 struct mqtt_retained_info {
     struct slice topic, client_id;
+    struct slice store_topic;   /* The RocketMQ topic, by which rights are judged. */
     struct slice payload_start; /* At most 256 bytes. */
     int64_t payload_bytes, expires_ms;
     int32_t qos;
@@ -93,6 +94,7 @@ struct mqtt_session_detail {
     struct mqtt_session_info info;
     struct mqtt_subscription_info *subscriptions;
     size_t subscription_count;
+    uint64_t identity_user_id; /* As in the session's mqtt_identity. */
     enum mqtt_wait wait;
     int32_t in_flight_max;
     int64_t dropped[MQTT_DROP_COUNT];
