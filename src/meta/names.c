@@ -26,7 +26,6 @@ static const char *const closed_topics[] = {
     "TRANS_CHECK_MAX_TIME_TOPIC",
     "SELF_TEST_TOPIC",
     "OFFSET_MOVED_EVENT",
-    STATE_TOPIC,
     NULL,
 };
 
@@ -44,7 +43,7 @@ bool topic_name_is_system(struct slice topic)
 
 bool topic_name_is_closed(struct slice topic)
 {
-    return among(topic, closed_topics);
+    return topic_name_is_private(topic) || among(topic, closed_topics);
 }
 
 bool group_name_is_system(struct slice group) { return slice_starts(group, SLICE("CID_RMQ_SYS_")); }

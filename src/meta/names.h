@@ -27,6 +27,16 @@ static inline bool topic_name_is_state(struct slice topic)
 {
     return slice_eq(topic, SLICE(STATE_TOPIC));
 }
+/* MQTT: the journal of the sessions, publishes on their way to other brokers, and copies of other
+ * brokers' messages. They are protected like STATE_TOPIC. */
+#define MQTT_JOURNAL_TOPIC "rmq_sys_skylark_mqtt"
+#define MQTT_OUTBOX_TOPIC MQTT_JOURNAL_TOPIC "_outbox"
+#define MQTT_FEED_TOPIC MQTT_JOURNAL_TOPIC "_feed"
+/* Returns whether the topic is one that no request may read, write, create or delete. */
+static inline bool topic_name_is_private(struct slice topic)
+{
+    return topic_name_is_state(topic) || slice_starts(topic, SLICE(MQTT_JOURNAL_TOPIC));
+}
 bool group_name_is_system(struct slice group);
 
 static inline bool topic_name_is_retry(struct slice topic) { return slice_starts(topic, SLICE("%RETRY%")); }

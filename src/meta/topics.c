@@ -126,7 +126,7 @@ static int32_t within(int32_t queues) { return queues < 0 ? 0 : queues > TOPIC_Q
 static void put_from_file(struct topics *t, const struct topic_config *config)
 {
     struct topic_config c = *config;
-    if (topic_name_is_state(c.name)) return;   /* an entry would make it readable */
+    if (topic_name_is_private(c.name)) return;   /* an entry would make it readable */
     c.read_queues = within(c.read_queues);
     c.write_queues = within(c.write_queues);
     if (!c.name.n || c.name.n > RETRY_TOPIC_NAME_MAX) {
@@ -319,7 +319,7 @@ bool topics_is_system(const struct topics *t, struct slice name)
 err_t topics_check_name(const struct topics *t, struct slice name)
 {
     err_t e = topic_name_check(name);
-    bool checked = t->options.check_system_names || topic_name_is_state(name);
+    bool checked = t->options.check_system_names || topic_name_is_private(name);
     if (!e && checked && topics_is_system(t, name))
         e = err_new(ERR_INVALID, "The topic[%.*s] is conflict with system topic.", SLICE_ARG(name));
     return e;

@@ -92,7 +92,7 @@ static void report_deletions(const struct batch_reader *r)
     for (struct cursor c = {buf_slice(&r->batch)}; c.rest.n;) {
         uint8_t kind = cursor_u8(&c);
         struct slice topic = cursor_counted(&c);
-        bool is_valid = topic.n && topic.n <= RETRY_TOPIC_NAME_MAX && !topic_name_is_state(topic);
+        bool is_valid = topic.n && topic.n <= RETRY_TOPIC_NAME_MAX && !topic_name_is_private(topic);
         if (kind == ENTRY_DELETION && is_valid) r->deleted(r->ctx, topic, r->batch_log_offset);
     }
 }

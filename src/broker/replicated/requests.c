@@ -77,7 +77,7 @@ err_t replicated_client_record_at(const struct broker *b, int64_t log_offset, st
     struct message m;
     err_t e = store_record_at(b->store, log_offset, &record);
     if (e) return e;
-    if (record_read(record.bytes, &m) == RECORD_WHOLE && !topic_name_is_state(m.topic) &&
+    if (record_read(record.bytes, &m) == RECORD_WHOLE && !topic_name_is_private(m.topic) &&
         !covers_other_record(record.bytes, log_offset)) {
         *out = record;
         return NULL;
