@@ -20,20 +20,22 @@ struct filter_entry {
 };
 
 struct filter_tree *filter_tree_new(void);
-/* Does not touch the entries that are still in the tree, so they may be freed first. NULL is fine.
- */
+/* Does not touch the remaining entries, so they may be freed first. NULL is fine. */
 void filter_tree_free(struct filter_tree *tree);
 
 /* Adds an entry that is in no tree. The filter is copied. */
 void filter_tree_add(struct filter_tree *tree, struct slice filter, struct filter_entry *entry);
-/* Removes an entry, and the nodes that only it needed. The time does not depend on other entries. */
+/* Removes an entry, and the nodes that only it needed. Its time depends on no other entry. */
 void filter_tree_remove(struct filter_tree *tree, struct filter_entry *entry);
 
 /* Calls `visit` once for each entry whose filter matches. A filter that begins with a wildcard does
- * not match a topic that begins with '$'. `visit` must not change the tree. The order depends only
- * on the filters, and among equal filters it is the order in which they were added. */
+ * not match a topic that begins with '$'. `visit` must not use the tree. The order depends only on
+ * the filters, and among equal filters it is the order in which they were added. */
 void filter_tree_match(const struct filter_tree *tree, struct slice topic,
                        void (*visit)(void *ctx, struct filter_entry *entry), void *ctx);
+
+/* Returns how many nodes a match of the topic visits and compares. For tests of its cost. */
+size_t filter_tree_count_steps(const struct filter_tree *tree, struct slice topic);
 
 /* Returns the bytes that the tree has allocated, which exclude the entries. */
 size_t filter_tree_bytes(const struct filter_tree *tree);
