@@ -48,6 +48,12 @@ struct mqtt_properties {
     uint64_t present; /* Bit `id` is set for each property in the block. Encoders ignore it. */
 };
 
+/* The bits of `present` for the properties that a server passes on unchanged. */
+#define MQTT_FORWARDED_PROPERTIES                                                                  \
+    (1ULL << MQTT_PROP_PAYLOAD_FORMAT | 1ULL << MQTT_PROP_CONTENT_TYPE |                           \
+     1ULL << MQTT_PROP_RESPONSE_TOPIC | 1ULL << MQTT_PROP_CORRELATION_DATA |                       \
+     1ULL << MQTT_PROP_USER)
+
 struct mqtt_property {
     enum mqtt_property_id id;
     uint32_t number;      /* Of an integer. */

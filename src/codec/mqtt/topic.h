@@ -9,6 +9,8 @@
 /* Skylark's limits for names and filters. A filter's "$share/NAME/" counts as bytes, not levels. */
 enum { MQTT_TOPIC_MAX_BYTES = 4096, MQTT_TOPIC_MAX_LEVELS = 128 };
 
+#define MQTT_SHARE_PREFIX SLICE("$share/")
+
 /* Returns whether the text is well-formed UTF-8 without U+0000. Control characters and
  * noncharacters are allowed, so the text needs escaping in logs. */
 bool mqtt_string_is_valid(struct slice text);
