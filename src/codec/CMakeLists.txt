@@ -93,6 +93,7 @@ room(codec
   LIBS PkgConfig::DEFLATE PkgConfig::ISAL OpenSSL::Crypto
   TEST_LIBS PkgConfig::JANSSON compress)
 add_subdirectory(mqtt)
+add_subdirectory(mqtt_cluster)
 add_subdirectory(mqtt_link)
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/mqtt_status/CMakeLists.txt)
   add_subdirectory(mqtt_status)

@@ -1,0 +1,5 @@
+room_part(gateway
+  SOURCES
+    choice.c
+    locator.c
+    round.c)
