@@ -18,6 +18,10 @@
 #define MQTT_MAPPED_RETAIN    SLICE("mqttRetain")
 #define MQTT_MAPPED_CLIENT_ID SLICE("clientId")
 
+/* Marks a device's publish that the session broker has routed and then forwarded to the broker of
+ * its topic. While the value equals UNIQ_KEY, the record is not a producer's message to devices. */
+#define MQTT_MAPPED_FORWARDED SLICE("SKYLARK_MQTT_FORWARDED")
+
 /* The longest property text of a mapped message. The rest of a record's 32,767 bytes is left for
  * what retries, dead letters and forwarding add. */
 enum { MQTT_MAPPED_PROPERTIES_MAX_BYTES = 30720 };

@@ -257,10 +257,22 @@ static struct slice payload_of(const struct message *record, const struct fields
     return body_without_stand_in(record->body, record->properties);
 }
 
+static bool is_forwarded(struct slice properties)
+{
+    struct slice mark;
+    return properties_find(properties, MQTT_MAPPED_FORWARDED, &mark) &&
+           slice_eq(mark, properties_get(properties, SLICE("UNIQ_KEY")));
+}
+
+static struct mqtt_verdict not_addressed(void)
+{
+    return mqtt_refuse(MQTT_NOT_ADDRESSED, "the message is not addressed to MQTT subscribers");
+}
+
 static struct mqtt_verdict read_device_message(const struct fields *fields, struct buf *scratch,
                                                struct mqtt_message *message)
 {
-    if (!fields->topic.n) return mqtt_refuse(MQTT_NOT_ADDRESSED, NULL);
+    if (!fields->topic.n) return not_addressed();
     message->topic = unescape(fields->topic, scratch);
     message->client_id = unescape(fields->client_id, scratch);
     if (!fields->block.n) return MQTT_ACCEPTED;
@@ -271,9 +283,10 @@ static struct mqtt_verdict read_producer_message(const struct message *record,
                                                  struct fields *fields, struct buf *scratch,
                                                  struct mqtt_message *message)
 {
+    if (is_forwarded(record->properties)) return not_addressed();
     message->topic = fields->topic.n ? unescape(fields->topic, scratch)
                                      : topic_of_queues(fields->queues, record->topic, scratch);
-    if (!fields->topic.n && !message->topic.n) return mqtt_refuse(MQTT_NOT_ADDRESSED, NULL);
+    if (!fields->topic.n && !message->topic.n) return not_addressed();
     struct slice real_topic = {0};
     if (fields->ext_data.n) read_ext_data(fields, scratch, &real_topic);
     if (fields->topic.n ? real_topic.n > 0 : is_topic_below(real_topic, record->topic)) {
@@ -300,10 +313,7 @@ struct mqtt_verdict mqtt_message_from_record(const struct message *record, enum 
     assert(scratch->cap == capacity);
     if (!verdict.reason) verdict = mqtt_topic_check(message.topic);
     if (!verdict.reason) verdict = read_delivery_options(&fields, &message);
-    if (verdict.reason && !fields.topic.n) {
-        return mqtt_refuse(MQTT_NOT_ADDRESSED, "the message names no MQTT topic");
-    }
-    if (verdict.reason) return verdict;
+    if (verdict.reason) return fields.topic.n ? verdict : not_addressed();
     message.payload = payload_of(record, &fields);
     *out = message;
     return MQTT_ACCEPTED;
