@@ -6,6 +6,7 @@ room(auth
     guard_audit.c
     guard_config.c
     guard_login.c
+    password.c
     login_limit.c
     permissions.c
     rules/describe.c

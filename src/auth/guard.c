@@ -296,3 +296,37 @@ err_t guard_authenticate_grpc(struct guard *guard, const struct grpc_credentials
     if (!e) *out = principal;
     return e;
 }
+
+/* --- MQTT --- */
+
+static err_t admit_password(struct guard *guard, const struct password_credentials *credentials,
+                            struct origin origin, struct principal *principal)
+{
+    if (!guard->accounts) return lack_accounts(guard);
+    /* Many clients share a gateway's connection, so one login is no proof for the next. */
+    origin.connection_id = 0;
+    struct login login = {.origin = &origin,
+                          .name = credentials->name,
+                          .signature = credentials->password,
+                          .signed_text = credentials->client_id,
+                          .is_password = true};
+    err_t e = guard_log_in(guard, &login, principal);
+    if (usually(!e)) return NULL;
+    struct audited_request refused = {.principal = principal,
+                                      .claimed_user = login.name,
+                                      .request = credentials->request,
+                                      .target = credentials->client_id};
+    return guard_refuse(guard, &refused, login.reason, e);
+}
+
+err_t guard_authenticate_password(struct guard *guard,
+                                  const struct password_credentials *credentials,
+                                  const struct origin *origin, struct principal *out)
+{
+    struct principal principal = {.source = origin->source};
+    err_t e = guard->config->authentication
+                  ? admit_password(guard, credentials, *origin, &principal)
+                  : NULL;
+    if (!e) *out = principal;
+    return e;
+}

@@ -61,6 +61,17 @@ err_t guard_authenticate_grpc(struct guard *guard, const struct grpc_credentials
 /* Returns whether authorizationWhitelist names this gRPC request. */
 bool guard_exempts_grpc(const struct guard *guard, const char *request);
 
+struct password_credentials {
+    struct slice request; /* Names the login in the audit log. */
+    struct slice name, password, client_id;
+};
+
+/* Authenticates an MQTT client: by its password, or without one by its certificate. No whitelist
+ * applies, and is_own_process grants nothing. */
+err_t guard_authenticate_password(struct guard *guard,
+                                  const struct password_credentials *credentials,
+                                  const struct origin *origin, struct principal *out) MUST_CHECK;
+
 /* Authorizes one need. `request` names the request in the audit log. A retry topic is judged as its
  * group, and what every known user may do needs no entry. */
 err_t guard_require(struct guard *guard, const struct principal *principal, struct slice request,

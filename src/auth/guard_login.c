@@ -7,6 +7,7 @@ static err_t check_proof(const struct login *login, const struct account *accoun
 {
     err_t e = signature_check_account(login->name, account);
     if (e) return e;
+    if (login->is_password) return password_check(account, login->signed_text, login->signature);
     if (login->frame)
         return signature_check_frame(account, login->frame, login->signed_text, login->signature);
     return signature_check_date(account, login->signed_text, login->signature);

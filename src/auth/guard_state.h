@@ -42,6 +42,7 @@ struct login {
     struct slice name, signature;
     const struct frame *frame; /* NULL for gRPC. */
     struct slice signed_text;  /* The frame's body, or the date of a gRPC call. */
+    bool is_password;          /* `signature` is a password, and `signed_text` the client id. */
 
     const struct account *account; /* Set on success. */
     enum refusal_reason reason;    /* Set on failure. */

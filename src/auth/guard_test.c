@@ -447,3 +447,39 @@ TEST(guard, an_invalid_configuration_is_refused_without_showing_a_secret)
         err_free(e);
     }
 }
+
+static err_t log_in(struct fixture *f, const char *user, const char *password, const char *client)
+{
+    struct password_credentials credentials = {SLICE("MQTT_CONNECT"), slice_text(user),
+                                               slice_text(password), slice_text(client)};
+    return guard_authenticate_password(f->guard, &credentials, &f->origin, &f->principal);
+}
+
+TEST(guard, takes_a_password_or_the_one_derived_for_the_client_id)
+{
+    const char *derived = "dsCaFsHpMm4G5upKl9DrUlmQ+JU="; /* For meter-7, by Python's hmac. */
+    struct fixture *f = START(LOCKED);
+    f->origin.is_own_process = true;
+    EXPECT_OK(log_in(f, "alice", "alice-secret", "meter-7"));
+    EXPECT_OK(require_mine(f));
+    EXPECT_OK(log_in(f, "alice", derived, "meter-7"));
+    REFUSED(log_in(f, "alice", derived, "meter-8"));
+    REFUSED(log_in(f, "bob", derived, "meter-7"));
+    REFUSED(log_in(f, "alice", "alice-secre", "meter-7"));
+    REFUSED(log_in(f, "alice", NULL, "meter-7"));
+    REFUSED(log_in(f, NULL, NULL, "meter-7"));
+    EXPECT_EQ(audited(f, "MQTT_CONNECT"), 5);
+    EXPECT_EQ(audited(f, "alice-secre"), 0);
+    stop(f);
+}
+
+TEST(guard, limits_password_guesses_after_a_login_on_the_same_connection)
+{
+    struct fixture *f = START(LOCKED, .failures_per_minute = 2);
+    EXPECT_OK(log_in(f, "alice", "alice-secret", "a"));
+    REFUSED(log_in(f, "alice", "one", "a"));
+    EXPECT_OK(log_in(f, "alice", "alice-secret", "a"));
+    REFUSED(log_in(f, "alice", "two", "a"));
+    REFUSED(log_in(f, "alice", "alice-secret", "a"));
+    stop(f);
+}

@@ -122,4 +122,10 @@ err_t signature_check_frame(const struct account *account, const struct frame *f
 err_t signature_check_date(const struct account *account, struct slice date_time,
                            struct slice signature) MUST_CHECK;
 
+/* --- password.c --- */
+/* Accepts the account's password, or Base64(HMAC-SHA1(password, client id)) as RocketMQ MQTT does.
+ * Errors: NO_PERMISSION. */
+err_t password_check(const struct account *account, struct slice client_id,
+                     struct slice given) MUST_CHECK;
+
 #endif

@@ -1,1 +1,3 @@
-room_part(broker)
+room_part(broker
+  SOURCES
+    access.c)
