@@ -18,7 +18,7 @@ int mqtt_access_login(struct broker *b, const struct mqtt_login *login, const st
         bool is_temporary = err_code(e) == ERR_NOT_AVAILABLE;
         err_free(e);
         if (is_temporary) return MQTT_SERVER_UNAVAILABLE;
-        return login->user_name.p ? MQTT_BAD_USER_NAME_OR_PASSWORD : MQTT_NOT_AUTHORIZED;
+        return login->user_name.p ? MQTT_BAD_USER_OR_PASSWORD : MQTT_NOT_AUTHORIZED;
     }
     *out_principal = principal;
     *out_identity = (struct mqtt_identity){
