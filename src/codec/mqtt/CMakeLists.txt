@@ -1,2 +1,3 @@
 room_part(codec
-  SOURCES mapping_read.c mapping_write.c packet_decode.c packet_encode.c property.c reason.c topic.c)
+  SOURCES mapping_read.c mapping_write.c packet_decode.c packet_encode.c property.c reason.c topic.c
+  TESTS mapping_test.c packet_test.c topic_test.c)
