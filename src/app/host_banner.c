@@ -75,6 +75,15 @@ static void print_edge(const struct host *h)
                addr_format(&at, text));
 }
 
+static void print_mqtt(const struct host *h)
+{
+    char text[ADDR_TEXT_MAX];
+    struct addr at;
+    if (!h->edge || !edge_mqtt_addr(h->edge, &at)) return;
+    printf("  MQTT         %s, 3.1.1 and 5.0 over TCP and WebSocket\n", addr_format(&at, text));
+    print_tls(h->proxy_config, edge_mqtt_certificate(h->edge));
+}
+
 static void print_ops(const struct host *h)
 {
     char text[ADDR_TEXT_MAX];
@@ -149,6 +158,8 @@ static void print_open_ports(const struct host *h)
         add_port(&open, h->proxy_config, edge_grpc_certificate(h->edge), edge_grpc_addr(h->edge));
     if (h->edge && edge_remoting_addr(h->edge, &at))
         add_port(&open, h->proxy_config, edge_remoting_certificate(h->edge), at);
+    if (h->edge && edge_mqtt_addr(h->edge, &at))
+        add_port(&open, h->proxy_config, edge_mqtt_certificate(h->edge), at);
     if (h->console && !hosted_console_verifies_clients(h->console))
         open_ports_add(&open, h->console_config, hosted_console_addr(h->console));
     banner_security(h->shard_count ? h->broker_config
@@ -171,6 +182,7 @@ void host_print_ready(const struct host *h)
         print_shard(&h->shards[i]);
     }
     if (h->edge && !one_port) print_edge(h);
+    print_mqtt(h);
     print_ops(h);
     print_console(h);
     if (h->namesrv || h->shard_count || h->edge) print_open_ports(h);

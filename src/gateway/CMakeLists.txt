@@ -1,10 +1,22 @@
+# Debian's wslay has no pkg-config file. A project that builds only libskylark does not need it.
+if(NOT PROJECT_IS_TOP_LEVEL)
+  set(WSLAY_LIBRARY wslay)
+endif()
+find_library(WSLAY_LIBRARY wslay REQUIRED)
+
 room(gateway
   SOURCES
+    client.c
     gateway.c
+    input.c
+    output.c
+    uplink.c
+    websocket/frames.c
+    websocket/handshake.c
+    websocket/stream.c
   TESTS
     gateway_test.c
   USES os codec net rpc http auth mirror
+  LIBS ${WSLAY_LIBRARY}
   TEST_LIBS call_kit)
-if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/locator/CMakeLists.txt)
-  add_subdirectory(locator)
-endif()
+add_subdirectory(locator)

@@ -7,6 +7,7 @@
 #define SKYLARK_GATEWAY_GATEWAY_H
 
 #include "base/config.h"
+#include "base/metric_page.h"
 #include "rpc/rpc.h"
 
 struct gateway;
@@ -18,7 +19,6 @@ struct gateway_options {
     struct addr at;              /* Port 0 takes a free one. */
     const char *namesrv_addr;    /* HOST:PORT, separated by semicolons. */
     const struct tls *tls;       /* NULL: plaintext only. */
-    struct metrics *metrics;     /* Of the loop; NULL: nothing is counted. */
     /* Creates a peer for a broker or a name server. NULL: a plaintext socket. */
     struct rpc_peer *(*connect)(void *ctx, struct slice address, const struct rpc_service *service,
                                 const struct rpc_options *options);
@@ -27,13 +27,18 @@ struct gateway_options {
     void *ctx;
 };
 
-/* Listens, and begins to look for the session broker. Errors: ADDRESS, NETWORK, CONFIG. */
+/* Listens, and begins to look for the session broker. Errors: ADDRESS, NETWORK. */
 err_t gateway_new(const struct gateway_options *options, struct gateway **out) MUST_CHECK;
 /* Returns the address of the port. Thread: any. */
 struct addr gateway_addr(const struct gateway *gateway);
 /* Returns whether the link is up. If not, *out_why has the reason, and is valid within the turn. */
 bool gateway_is_ready(const struct gateway *gateway, const char **out_why);
-/* Closes the port and disconnects all clients, after the replies that they are owed. `stopped`
+/* Returns whether the link has ever been up. */
+bool gateway_has_been_ready(const struct gateway *gateway);
+/* Puts the gateway's samples on a page, with the labels that all of `metrics` have. */
+void gateway_put_metrics(const struct gateway *gateway, const struct metrics *metrics,
+                         struct metric_page *page);
+/* Closes the port and disconnects all clients, after a moment for their last replies. `stopped`
  * runs once, from a timer, within about two seconds. Call it at most once. */
 void gateway_stop(struct gateway *gateway, void (*stopped)(void *ctx), void *ctx);
 /* Closes whatever is still open. NULL is fine. */

@@ -18,6 +18,7 @@ static struct client_limits limits; /* Zero until they are applied. */
 static int64_t open_files_limit;
 static struct input_budget budget;
 static atomic_llong connections;
+static atomic_llong other_sockets; /* See client_limits_take_socket(). */
 
 static int64_t smaller(int64_t a, int64_t b)
 {
@@ -51,6 +52,7 @@ err_t client_limits_choose(const struct config *config, int64_t memory_bytes, in
         chosen.connections = smaller(smaller(CONNECTIONS_DEFAULT, sockets),
                                      memory_bytes / MEMORY_PER_CONNECTION_BYTES);
     }
+    chosen.sockets = sockets;
     *out = chosen;
     return NULL;
 }
@@ -91,16 +93,37 @@ static void warn_of_few_descriptors(int descriptor)
 bool client_limits_admit(const struct addr *remote, int descriptor)
 {
     warn_of_few_descriptors(descriptor);
-    if (atomic_fetch_add(&connections, 1) < limits.connections || !limits.connections) return true;
+    int64_t allowed = smaller(limits.connections, limits.sockets - atomic_load(&other_sockets));
+    if (atomic_fetch_add(&connections, 1) < allowed || !limits.connections) return true;
     client_limits_leave();
     char text[ADDR_TEXT_MAX];
     log_warn("conn.too_many remote=%s limit=%lld open_files=%lld text=\"connection closed; raise "
              "maxConnections, and the limit of open files (ulimit -n) if it is near\"",
-             addr_format(remote, text), (long long)limits.connections, (long long)open_files_limit);
+             addr_format(remote, text), (long long)allowed, (long long)open_files_limit);
     return false;
 }
 
 void client_limits_leave(void)
 {
     atomic_fetch_sub(&connections, 1);
+}
+
+int64_t client_limits_sockets_max(void)
+{
+    if (!limits.sockets) return INT64_MAX;
+    return limits.sockets - smaller(SPARE_FILES_MAX, limits.sockets / SPARE_FILES_PARTS);
+}
+
+bool client_limits_take_socket(void)
+{
+    int64_t taken = atomic_fetch_add(&other_sockets, 1);
+    bool fits = !limits.sockets || taken + atomic_load(&connections) < limits.sockets;
+    if (fits && taken < client_limits_sockets_max()) return true;
+    client_limits_return_socket();
+    return false;
+}
+
+void client_limits_return_socket(void)
+{
+    atomic_fetch_sub(&other_sockets, 1);
 }

@@ -12,6 +12,7 @@
 struct client_limits {
     int64_t connections;
     int64_t input_bytes;
+    int64_t sockets; /* The open files that are left for accepted connections of all kinds. */
 };
 
 /* Computes the limits from the keys and from what the process may use. Pure. Errors: CONFIG. */
@@ -29,5 +30,14 @@ struct input_budget *client_limits_input_budget(void);
 bool client_limits_admit(const struct addr *remote, int descriptor);
 /* Counts the end of a connection that was admitted. */
 void client_limits_leave(void);
+
+/* Counts a connection of a listener that has its own limit instead of maxConnections. Such
+ * connections share the open files with the others, and leave them a quarter, up to 1,024.
+ * False: no file is left for it, and the caller closes it. */
+bool client_limits_take_socket(void);
+/* Counts the end of such a connection. */
+void client_limits_return_socket(void);
+/* Returns how many such connections the open files allow; INT64_MAX if nothing is limited. */
+int64_t client_limits_sockets_max(void);
 
 #endif

@@ -228,13 +228,19 @@ static void on_written(void *ctx)
 
 /* --- input --- */
 
+static err_t unit_size(const struct conn *c, const uint8_t *p, size_t n, size_t *out)
+{
+    const struct conn_events *events = c->events;
+    return events->size ? events->size(p, n, out) : events->size_for(c->ctx, p, n, out);
+}
+
 /* Hands over the whole units at the front of p; returns how many bytes they took. */
 static size_t take_units(struct conn *c, uint8_t *p, size_t n)
 {
     size_t done = 0;
     while (done < n && !c->closed && !c->paused && !c->held) {
         size_t size;
-        err_t e = c->events->size(p + done, n - done, &size);
+        err_t e = unit_size(c, p + done, n - done, &size);
         if (e) {
             c->events->end(c->ctx, e);
             break;
@@ -252,7 +258,7 @@ static size_t take_units(struct conn *c, uint8_t *p, size_t n)
 static size_t complete_unit(struct conn *c, const uint8_t *p, size_t n)
 {
     size_t size;
-    err_t e = c->events->size(c->in.p, c->in.n, &size);
+    err_t e = unit_size(c, c->in.p, c->in.n, &size);
     if (e) {
         c->events->end(c->ctx, e);
         return n;
@@ -294,7 +300,7 @@ static void on_end(void *ctx, err_t e);
 static err_t reserve_unit(struct conn *c)
 {
     size_t size = 0;
-    err_t e = c->events->size(c->in.p, c->in.n, &size);
+    err_t e = unit_size(c, c->in.p, c->in.n, &size);
     if (e || size <= c->in.n) return e;
     if (input_claim_reserve(&c->claim, size)) buf_reserve(&c->in, size - c->in.n);
     else stream_pause(c->stream, true);

@@ -36,6 +36,8 @@ struct conn_events {
     void (*end)(void *ctx, err_t e);
     /* Output that had not been taken at once has been. NULL: nobody cares. */
     void (*taken)(void *ctx);
+    /* Used instead of a NULL `size`, by owners whose units depend on the connection's state. */
+    err_t (*size_for)(void *ctx, const uint8_t *p, size_t n, size_t *out);
 };
 
 /* A `size` for owners that cut the bytes themselves: whatever has arrived is a unit. */

@@ -19,6 +19,7 @@ struct newcomer {
     struct buf in;
     struct buf attributes;
     struct timer timer;
+    int64_t deadline_ms;
     bool past_proxy, encrypted;
 };
 
@@ -77,6 +78,7 @@ static void hand_over(struct newcomer *n, enum protocol protocol)
     n->attributes = BUF_EMPTY;
     struct sniffed what = {
         .protocol = protocol, .remote = n->remote, .local = n->local, .encrypted = n->encrypted, .attributes = buf_slice(&attributes),
+        .left_ms = n->deadline_ms - tasks_mono_ms(&s->loop->tasks),
     };
     stream_pause(n->stream, true);
     what.stream = replay_stream_new(n->stream, buf_slice(&n->in));
@@ -222,7 +224,8 @@ void sniffer_take(struct sniffer *s, struct stream *stream, const struct addr *r
     n->local = stream_local(stream);
     list_add(&s->pending, &n->node);
     timer_init(&n->timer, on_timer, n);
-    timer_start(&s->loop->tasks, &n->timer, SNIFF_WAIT_MS);
+    timer_start(&s->loop->tasks, &n->timer, s->wait_ms);
+    n->deadline_ms = tasks_mono_ms(&s->loop->tasks) + s->wait_ms;
     listen_to(n);
 }
 
@@ -230,6 +233,7 @@ void sniffer_init(struct sniffer *s, struct loop *loop, const struct tls *tls, e
                   void (*found)(void *ctx, const struct sniffed *what), void (*refused)(void *ctx, const struct addr *remote, err_t e), void *ctx)
 {
     *s = (struct sniffer){.loop = loop, .tls = tls, .mode = mode, .found = found, .refused = refused, .ctx = ctx};
+    s->wait_ms = SNIFF_WAIT_MS;
     list_init(&s->pending);
 }
 

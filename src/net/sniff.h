@@ -34,6 +34,7 @@ struct sniffed {
     struct addr local;
     struct slice attributes;     /* what a proxy told, as "name\0value\0" each (docs/protocol/grpc.md 1); valid during the call */
     bool encrypted;
+    int64_t left_ms;             /* What remains of the sniffer's wait_ms. */
 };
 
 struct sniffer {
@@ -42,6 +43,7 @@ struct sniffer {
     const struct tls *tls;       /* NULL: no TLS; may be changed any time */
     enum tls_mode mode;
     const struct config_security *security; /* For net/proxy_trust; NULL after sniffer_init(). */
+    int64_t wait_ms;             /* SNIFF_WAIT_MS after sniffer_init(). */
     void (*found)(void *ctx, const struct sniffed *what);
     /* A connection was given up. Takes e. */
     void (*refused)(void *ctx, const struct addr *remote, err_t e);

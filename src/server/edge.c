@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/metrics.h"
 #include "codec/proto/descriptors.h"
+#include "gateway/gateway.h"
 #include "grpc/grpc.h"
 #include "grpc/health.h"
 #include "grpc/reflection.h"
@@ -48,6 +49,9 @@ struct edge {
     struct both_servers both;
     struct rpc_relay *relay;          /* behind the one port */
     struct proxy_remoting *remoting;  /* behind the port of remoting clients */
+    struct gateway *gateway;          /* NULL without mqttEnable. */
+    struct certificate *mqtt_certificate;
+    bool gateway_stopped;
     struct mail stop, hurry;
     struct timer grace;
     struct timer settle;              /* while remoting clients are let go */
@@ -73,6 +77,15 @@ bool edge_remoting_addr(const struct edge *e, struct addr *out)
     return true;
 }
 
+bool edge_mqtt_addr(const struct edge *e, struct addr *out)
+{
+    if (!e->gateway) return false;
+    *out = gateway_addr(e->gateway);
+    return true;
+}
+
+const struct certificate *edge_mqtt_certificate(const struct edge *e) { return e->mqtt_certificate; }
+
 const struct certificate *edge_remoting_certificate(const struct edge *e) { return e->tls.certificate; }
 
 const struct certificate *edge_grpc_certificate(const struct edge *e)
@@ -82,12 +95,17 @@ const struct certificate *edge_grpc_certificate(const struct edge *e)
 
 /* --- start --- */
 
-static err_t start_tls(struct edge *e)
+static struct certificate_options certificate_options_of(const struct edge *e)
 {
-    struct certificate_options o = {
+    return (struct certificate_options){
         .config = e->config, .server = CONFIG_PROXY, .tasks = &e->loop->tasks,
         .keep_generated = e->options.namesrv || !e->options.broker,
     };
+}
+
+static err_t start_tls(struct edge *e)
+{
+    struct certificate_options o = certificate_options_of(e);
     err_t error = server_tls_open(&e->tls, &o);
     /* The gRPC port of the Java proxy never asks for a client certificate, and its SDKs have none.
      * `skylark server` replaces no Java program, and protects all of its ports alike. */
@@ -247,6 +265,22 @@ static err_t start_proxy(struct edge *e)
     return error;
 }
 
+/* The port has a TLS context of its own: a browser that is offered h2 would not upgrade to WebSocket. */
+static err_t start_gateway(struct edge *e)
+{
+    struct certificate_options tls = certificate_options_of(e);
+    struct gateway_options o = {
+        .loop = e->loop, .config = e->config, .namesrv_addr = e->namesrv_addr,
+        .connect = connect_to, .is_in_process = is_in_process, .ctx = e,
+    };
+    tls.without_h2 = true;
+    err_t error = certificate_new(&tls, &e->mqtt_certificate);
+    if (error) return error;
+    o.tls = certificate_tls(e->mqtt_certificate);
+    error = network_resolve(slice_text(e->config->netty.bind_address), (uint16_t)e->config->edge.mqtt_port, &o.at);
+    return error ? err_in(error, "bindAddress") : gateway_new(&o, &e->gateway);
+}
+
 static void *run(void *arg)
 {
     struct edge *e = arg;
@@ -316,6 +350,7 @@ static void scrape_proxy(void *ctx, struct scrape *s)
     metric_page_put_totals(&s->page, &e->metrics, true);
     metric_page_put_for(&s->page, &e->metrics, METRIC_PROXY_UP, NULL, 1);
     put_connections(e, s);
+    if (e->gateway) gateway_put_metrics(e->gateway, &e->metrics, &s->page);
     for (size_t at = 0; metric_page_put_series(&s->page, &e->metrics, METRIC_GRPC_LATENCY, &at, SERIES_MAX);) {}
     scrape_done(s);
 }
@@ -326,9 +361,15 @@ static void report_health(void *ctx, struct health *out)
     out->ready = !e->closed && !grpc_server_is_draining(e->grpc);
     if (!out->ready) snprintf(out->why, sizeof out->why, "the proxy is stopping");
     const char *why;
-    if (!out->ready || proxy_is_ready(e->proxy, &why)) return;
-    out->ready = false;
-    snprintf(out->why, sizeof out->why, "the proxy has no users and ACLs yet: %s", why);
+    if (out->ready && !proxy_is_ready(e->proxy, &why)) {
+        out->ready = false;
+        snprintf(out->why, sizeof out->why, "the proxy has no users and ACLs yet: %s", why);
+    }
+    /* Only the first link counts: a session broker that is down must not take all proxies out of service. */
+    if (out->ready && e->gateway && !gateway_has_been_ready(e->gateway) && !gateway_is_ready(e->gateway, &why)) {
+        out->ready = false;
+        snprintf(out->why, sizeof out->why, "MQTT has no session broker yet: %s", why);
+    }
 }
 
 size_t edge_ops_sources(struct edge *e, struct ops_source *out)
@@ -357,6 +398,8 @@ static void close_all(void *ctx)
     timer_stop(&e->loop->tasks, &e->grace);
     timer_stop(&e->loop->tasks, &e->settle);
     close_front(e);
+    gateway_free(e->gateway);
+    e->gateway = NULL;
     connection_loops_disconnect(e->connection_loops);
     grpc_server_close(e->grpc);
     e->grpc = NULL;
@@ -368,6 +411,7 @@ static void close_all(void *ctx)
 /* Not inside of a call that ends. */
 static void close_if_all_have_gone(struct edge *e)
 {
+    if (e->gateway && !e->gateway_stopped) return;
     if (e->drained && e->settled && (e->loops_drained || !e->connection_loops)) timer_start(&e->loop->tasks, &e->grace, 0);
 }
 
@@ -375,6 +419,13 @@ static void on_loops_drained(void *ctx)
 {
     struct edge *e = ctx;
     e->loops_drained = true;
+    close_if_all_have_gone(e);
+}
+
+static void on_gateway_stopped(void *ctx)
+{
+    struct edge *e = ctx;
+    e->gateway_stopped = true;
     close_if_all_have_gone(e);
 }
 
@@ -405,6 +456,7 @@ static void begin_stop(struct mail *m)
     timer_start(&e->loop->tasks, &e->grace, e->config->edge.shutdown_s * MS_OF_S);
     health_leave(e->health);
     proxy_leave(e->proxy);
+    if (e->gateway) gateway_stop(e->gateway, on_gateway_stopped, e);
     front_free(e->front);
     e->front = NULL;
     if (e->relay) rpc_relay_quiesce(e->relay);
@@ -453,6 +505,10 @@ err_t edge_new(const struct edge_options *options, const char **out_key, struct 
     e->config = options->config;
     err_t error = start(e);
     *out_key = options->config->edge.one_port ? "onePort" : e->remoting ? "remotingListenPort" : "grpcServerPort";
+    if (!error && e->config->edge.mqtt_enabled) {
+        *out_key = "mqttListenPort";
+        error = start_gateway(e);
+    }
     if (error) edge_free(e);
     else *out = e;
     return error;
@@ -462,6 +518,8 @@ err_t edge_new(const struct edge_options *options, const char **out_key, struct 
 static void free_all(struct edge *e)
 {
     close_front(e);
+    gateway_free(e->gateway);
+    certificate_free(e->mqtt_certificate);
     connection_loops_free(e->connection_loops);
     grpc_server_close(e->grpc);
     proxy_free(e->proxy);

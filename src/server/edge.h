@@ -39,6 +39,10 @@ bool edge_remoting_addr(const struct edge *e, struct addr *out);
 /* The certificate of the gRPC port, and of the port for remoting clients; NULL without TLS. */
 const struct certificate *edge_grpc_certificate(const struct edge *e);
 const struct certificate *edge_remoting_certificate(const struct edge *e);
+/* Returns false if MQTT is off. Thread: as edge_new */
+bool edge_mqtt_addr(const struct edge *e, struct addr *out);
+/* Returns the certificate of the MQTT port; NULL without TLS. */
+const struct certificate *edge_mqtt_certificate(const struct edge *e);
 /* Writes one source of metrics and health for each of its loops, at most EDGE_LOOPS_MAX, and returns their number. Thread: as edge_new */
 size_t edge_ops_sources(struct edge *e, struct ops_source *out);
 /* Takes no new calls, gives those under way grpcShutdownTimeSeconds, ends; then `stopped` is posted to `tasks`. */

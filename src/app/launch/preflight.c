@@ -87,7 +87,7 @@ static void check_console(struct launch *l, const struct config *c)
                    err_in(console_check_hosts(c->skylark.console_hosts), "consoleAllowedHosts"));
 }
 
-enum { PORTS_MAX = 3 * SHARDS_MAX + 6 };
+enum { PORTS_MAX = 3 * SHARDS_MAX + 7 };
 
 struct ports {
     struct {
@@ -147,6 +147,8 @@ static void check_ports_differ(struct launch *l)
         claim_port(l, &ports, "grpcServerPort", "", l->proxy->edge.grpc_port);
         claim_port(l, &ports, "remotingListenPort", "", l->proxy->edge.remoting_port);
     }
+    if (l->proxy && l->proxy->edge.mqtt_enabled)
+        claim_port(l, &ports, "mqttListenPort", "", l->proxy->edge.mqtt_port);
     if (main->metrics.exporter == METRICS_PROM && !main->metrics.host)
         claim_port(l, &ports, "metricsPromExporterPort", "", main->metrics.port);
     if (l->console && !main->skylark.console_address &&
@@ -164,6 +166,10 @@ static err_t check_roles(const struct launch *l)
     if (c->edge.one_port && !l->proxy)
         return err_new(ERR_CONFIG, "onePort and proxyEnable=false contradict each other: the proxy "
                                    "has that port");
+    if (c->edge.mqtt_enabled && l->broker && !l->proxy)
+        return err_new(ERR_CONFIG,
+                       "mqttEnable needs the proxy, which has the MQTT port: use skylark server "
+                       "without proxyEnable=false, or skylark proxy");
     return NULL;
 }
 

@@ -1,1 +1,3 @@
-room_part(codec)
+room_part(codec
+  SOURCES
+    link.c)
