@@ -117,6 +117,11 @@ class Connection:
         """Closes the socket without DISCONNECT, so that the server publishes the will."""
         self.stream.close()
 
+    def drop(self):
+        """Like close(), but waits until the server has noticed. Plain TCP only."""
+        self.socket.shutdown(socket.SHUT_WR)
+        return self.until_closed()
+
     def send(self, *encoded):
         self.stream.sendall(b"".join(encoded))
 

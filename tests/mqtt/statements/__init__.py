@@ -1,0 +1,1 @@
+"""The cases of tests/mqtt/conformance, by the chapters of the standards."""
