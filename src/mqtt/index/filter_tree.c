@@ -9,16 +9,16 @@
 
 enum { BUCKETS_MIN = 16 };
 
-/* Wildcard nodes hang on their parent. All other nodes are in one hash table, by parent and level,
- * so a node needs no table of its own. */
+/* A node points to its wildcard children and to one other child, which spares a cache miss where a
+ * filter does not branch. All other nodes are in one hash table, by parent and level. */
 struct filter_node {
     struct filter_node *next_in_bucket;
-    struct filter_node *next_matching; /* Only meaningful during a match. */
+    struct filter_node *next_in_walk; /* Links the nodes that a match has yet to visit. */
     struct filter_node *parent;
-    struct filter_node *plus, *number_sign;
+    struct filter_node *plus, *number_sign, *literal;
     struct list entries;
     uint64_t hash;
-    uint32_t literal_children;
+    uint32_t hashed_children;
     uint32_t level_size;
     uint8_t level[];
 };
@@ -27,7 +27,7 @@ struct filter_tree {
     struct filter_node *root;
     struct filter_node **buckets;
     size_t bucket_count; /* A power of two. */
-    size_t literal_count;
+    size_t hashed_count;
     size_t node_bytes;
 };
 
@@ -76,8 +76,10 @@ static struct filter_node *find_literal(const struct filter_tree *tree,
                                         const struct filter_node *parent, struct slice level,
                                         uint64_t level_hash, size_t *steps)
 {
-    if (!parent->literal_children) return NULL;
     uint64_t hash = hash_child(parent, level_hash);
+    struct filter_node *near = parent->literal;
+    if (near && near->hash == hash && slice_eq(level_of(near), level)) return near;
+    if (!parent->hashed_children) return NULL;
     for (struct filter_node *node = *bucket_of(tree, hash); node; node = node->next_in_bucket) {
         ++*steps;
         if (node->hash == hash && node->parent == parent && slice_eq(level_of(node), level))
@@ -107,14 +109,24 @@ struct filter_tree *filter_tree_new(void)
     return tree;
 }
 
-/* Frees a node and the chains of wildcard nodes below it. A "#" node has no children. */
-static void free_with_wildcards(struct filter_node *node)
+static void push_node(struct filter_node **first, struct filter_node *node)
 {
+    if (!node) return;
+    node->next_in_walk = *first;
+    *first = node;
+}
+
+/* Frees a node, and those below it that can be reached without the table. */
+static void free_branch(struct filter_node *node)
+{
+    node->next_in_walk = NULL;
     while (node) {
-        struct filter_node *plus = node->plus;
-        free(node->number_sign);
+        struct filter_node *rest = node->next_in_walk;
+        push_node(&rest, node->plus);
+        push_node(&rest, node->number_sign);
+        push_node(&rest, node->literal);
         free(node);
-        node = plus;
+        node = rest;
     }
 }
 
@@ -125,10 +137,10 @@ void filter_tree_free(struct filter_tree *tree)
         while (tree->buckets[i]) {
             struct filter_node *node = tree->buckets[i];
             tree->buckets[i] = node->next_in_bucket;
-            free_with_wildcards(node);
+            free_branch(node);
         }
     }
-    free_with_wildcards(tree->root);
+    free_branch(tree->root);
     free(tree->buckets);
     free(tree);
 }
@@ -152,10 +164,11 @@ static struct filter_node *find_or_add_child(struct filter_tree *tree, struct fi
     size_t steps = 0;
     struct filter_node *node = find_literal(tree, parent, level, keyed_hash(level), &steps);
     if (node) return node;
-    if (++tree->literal_count > tree->bucket_count / 2) resize_table(tree, tree->bucket_count * 2);
     node = new_node(tree, parent, level);
+    if (!parent->literal) return parent->literal = node;
+    if (++tree->hashed_count > tree->bucket_count / 2) resize_table(tree, tree->bucket_count * 2);
     add_to_bucket(tree, node);
-    parent->literal_children++;
+    parent->hashed_children++;
     return node;
 }
 
@@ -172,17 +185,18 @@ void filter_tree_add(struct filter_tree *tree, struct slice filter, struct filte
 static void remove_from_table(struct filter_tree *tree, struct filter_node *node)
 {
     struct filter_node **link = bucket_of(tree, node->hash);
-    while (*link != node) link = &(*link)->next_in_bucket;
+    while (*link != node)
+        link = &(*link)->next_in_bucket;
     *link = node->next_in_bucket;
-    node->parent->literal_children--;
-    if (--tree->literal_count < tree->bucket_count / 8 && tree->bucket_count > BUCKETS_MIN)
+    node->parent->hashed_children--;
+    if (--tree->hashed_count < tree->bucket_count / 8 && tree->bucket_count > BUCKETS_MIN)
         resize_table(tree, tree->bucket_count / 2);
 }
 
 static bool is_unused(const struct filter_node *node)
 {
-    return list_empty(&node->entries) && !node->literal_children && !node->plus &&
-           !node->number_sign;
+    return list_empty(&node->entries) && !node->hashed_children && !node->plus &&
+           !node->number_sign && !node->literal;
 }
 
 void filter_tree_remove(struct filter_tree *tree, struct filter_entry *entry)
@@ -194,8 +208,11 @@ void filter_tree_remove(struct filter_tree *tree, struct filter_entry *entry)
     while (node != tree->root && is_unused(node)) {
         struct filter_node *parent = node->parent;
         struct filter_node **slot = wildcard_slot(parent, level_of(node));
-        if (slot) *slot = NULL;
-        else remove_from_table(tree, node);
+        if (parent->literal == node) slot = &parent->literal;
+        if (slot)
+            *slot = NULL;
+        else
+            remove_from_table(tree, node);
         tree->node_bytes -= sizeof *node + node->level_size;
         free(node);
         node = parent;
@@ -216,25 +233,18 @@ static void visit_entries(const struct match *match, struct filter_node *node)
         match->visit(match->ctx, LIST_OWNER(link, struct filter_entry, link));
 }
 
-static void push_matching(struct filter_node **first, struct filter_node *node)
-{
-    if (!node) return;
-    node->next_matching = *first;
-    *first = node;
-}
-
 /* Takes the nodes that match the topic up to a level, and returns those that match that one too. */
 static struct filter_node *match_level(struct match *match, struct filter_node *matching,
                                        struct slice level, bool allow_wildcards)
 {
     uint64_t hash = keyed_hash(level);
     struct filter_node *children = NULL;
-    for (struct filter_node *node = matching; node; node = node->next_matching) {
+    for (struct filter_node *node = matching; node; node = node->next_in_walk) {
         match->steps++;
-        push_matching(&children, find_literal(match->tree, node, level, hash, &match->steps));
+        push_node(&children, find_literal(match->tree, node, level, hash, &match->steps));
         if (!allow_wildcards) continue;
         visit_entries(match, node->number_sign);
-        push_matching(&children, node->plus);
+        push_node(&children, node->plus);
     }
     return children;
 }
@@ -246,7 +256,7 @@ static void match_topic(struct match *match, struct slice topic)
     bool allow_wildcards = !is_dollar_topic(topic);
     for (struct slice level; matching && levels_next(&levels, &level); allow_wildcards = true)
         matching = match_level(match, matching, level, allow_wildcards);
-    for (struct filter_node *node = matching; node; node = node->next_matching) {
+    for (struct filter_node *node = matching; node; node = node->next_in_walk) {
         visit_entries(match, node);
         visit_entries(match, node->number_sign); /* "a/#" also matches "a". */
     }
@@ -283,6 +293,7 @@ size_t filter_tree_cost(struct slice filter)
     size_t per_level = sizeof(struct filter_node) + 4 * sizeof(struct filter_node *);
     size_t cost = 0;
     struct levels levels = {filter, 0};
-    for (struct slice level; levels_next(&levels, &level);) cost += per_level + level.n;
+    for (struct slice level; levels_next(&levels, &level);)
+        cost += per_level + level.n;
     return cost;
 }

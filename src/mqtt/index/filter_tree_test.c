@@ -31,11 +31,11 @@ TEST(filter_tree, follows_the_rules_of_the_standard)
         const char *filter, *topic;
         bool matches;
     } cases[] = {
-        {"a/b/#", "a/b", true}, {"a/b/#", "a/b/c/d", true}, {"a/b/#", "a/bc", false},
-        {"a/+", "a", false},    {"a/+", "a/", true},        {"a/+", "a/b/c", false},
-        {"+/+", "/a", true},    {"/+", "/a", true},         {"+", "/a", false},
-        {"+/#", "a", true},     {"#", "/", true},           {"a", "a/", false},
-        {"a", "A", false},      {"#", "$SYS/a", false},     {"+/a", "$SYS/a", false},
+        {"a/b/#", "a/b", true},   {"a/b/#", "a/b/c/d", true}, {"a/b/#", "a/bc", false},
+        {"a/+", "a", false},      {"a/+", "a/", true},        {"a/+", "a/b/c", false},
+        {"+/+", "/a", true},      {"/+", "/a", true},         {"+", "/a", false},
+        {"+/#", "a", true},       {"#", "/", true},           {"a", "a/", false},
+        {"a", "A", false},        {"#", "$SYS/a", false},     {"+/a", "$SYS/a", false},
         {"$SYS/#", "$SYS", true}, {"$SYS/+", "$SYS/a", true}, {"a/+", "a/$b", true},
     };
     struct filter_tree *tree = filter_tree_new();
@@ -91,7 +91,8 @@ static void run_against_naive_matcher(uint64_t seed)
 
 TEST(filter_tree, agrees_with_a_naive_matcher_while_entries_come_and_go)
 {
-    for (uint64_t seed = 1; seed <= 40; seed++) run_against_naive_matcher(seed);
+    for (uint64_t seed = 1; seed <= 40; seed++)
+        run_against_naive_matcher(seed);
 }
 
 static void expect_next_entry(void *expected, struct filter_entry *entry)
@@ -104,7 +105,8 @@ TEST(filter_tree, visits_equal_filters_in_the_order_of_their_addition)
 {
     struct filter_tree *tree = filter_tree_new();
     struct filter_entry entries[3], *next = entries;
-    for (int i = 0; i < 3; i++) filter_tree_add(tree, SLICE("a/+"), &entries[i]);
+    for (int i = 0; i < 3; i++)
+        filter_tree_add(tree, SLICE("a/+"), &entries[i]);
     filter_tree_match(tree, SLICE("a/b"), expect_next_entry, &next);
     EXPECT(next == entries + 3);
     filter_tree_free(tree);
@@ -114,7 +116,8 @@ TEST(filter_tree, handles_filters_of_the_greatest_depth_within_their_stated_cost
 {
     struct buf slashes = BUF_EMPTY, pluses = BUF_EMPTY;
     memset(buf_take(&slashes, 65535), '/', 65535);
-    for (int i = 0; i < 32767; i++) buf_put_text(&pluses, "+/");
+    for (int i = 0; i < 32767; i++)
+        buf_put_text(&pluses, "+/");
     buf_put_u8(&pluses, '#');
     struct filter_tree *tree = filter_tree_new();
     size_t empty_bytes = filter_tree_bytes(tree);

@@ -12,8 +12,8 @@ unsigned kit_draw(uint64_t *state, unsigned limit)
 static struct kit_name draw_name(uint64_t *state, bool with_wildcards)
 {
     /* '!' and '\1' sort before '/' as bytes, and '%' right after '$'. */
-    static const char *const words[] = {"a",  "a", "b", "", "a!", "a\1", "ab",
-                                        "$s", "$", "%", "longer than eight"};
+    static const char *const words[] = {
+        "a", "a", "b", "", "a!", "a\1", "ab", "$s", "$", "%", "longer than eight"};
     struct kit_name name = {""};
     unsigned levels = 1 + kit_draw(state, 3);
     for (unsigned i = 0; i < levels; i++) {
@@ -42,9 +42,12 @@ bool kit_matches(const char *filter, const char *topic)
     if (*topic == '$' && (*filter == '+' || *filter == '#')) return false;
     for (; *filter; filter++) {
         if (*filter == '#' || (!*topic && strcmp(filter, "/#") == 0)) return true;
-        if (*filter == '+') topic += strcspn(topic, "/");
-        else if (*filter == *topic) topic++;
-        else return false;
+        if (*filter == '+')
+            topic += strcspn(topic, "/");
+        else if (*filter == *topic)
+            topic++;
+        else
+            return false;
     }
     return !*topic;
 }

@@ -15,7 +15,8 @@ static inline bool levels_next(struct levels *levels, struct slice *out)
     struct slice text = levels->text;
     if (levels->at > text.n) return false;
     size_t end = levels->at;
-    while (end < text.n && text.p[end] != '/') end++;
+    while (end < text.n && text.p[end] != '/')
+        end++;
     *out = slice_skip(slice_of(text.p, end), levels->at);
     levels->at = end + 1;
     return true;

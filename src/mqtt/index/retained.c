@@ -1,5 +1,5 @@
-/* The set is a treap: a search tree by topic, and a heap by the keyed hash of the topic, which keeps
- * it balanced whatever names clients choose. A binary heap holds the messages that expire. */
+/* The set is a treap: a search tree by topic, and a heap by the keyed hash of the topic, which
+ * keeps it balanced whatever names clients choose. A binary heap holds the messages that expire. */
 #include "mqtt/index/retained.h"
 
 #include "base/keyed_hash.h"
@@ -66,7 +66,7 @@ static struct item *new_item(const struct mqtt_message *message, int64_t log_off
 {
     struct item *item = must_alloc(sizeof *item + retained_size(message));
     *item = (struct item){
-        .retained = {*message, log_offset},
+        .retained = {.message = *message, .log_offset = log_offset},
         .priority = keyed_hash(message->topic),
         .refs = 1,
     };
@@ -137,8 +137,10 @@ int retained_compare_topics(struct slice a, struct slice b)
 {
     size_t common = a.n < b.n ? a.n : b.n;
     size_t i = 0;
-    while (i + 8 <= common && get_be64(a.p + i) == get_be64(b.p + i)) i += 8;
-    while (i < common && a.p[i] == b.p[i]) i++;
+    while (i + 8 <= common && get_be64(a.p + i) == get_be64(b.p + i))
+        i += 8;
+    while (i < common && a.p[i] == b.p[i])
+        i++;
     if (i == common) return (a.n > b.n) - (a.n < b.n);
     if (a.p[i] == '/') return -1;
     return b.p[i] == '/' ? 1 : a.p[i] - b.p[i];
@@ -217,7 +219,8 @@ static struct item **link_toward(struct item *parent, const struct item *item)
 static void insert_item(struct retained_set *set, struct item *item, struct neighbors place)
 {
     struct item **link = &set->root;
-    while (*link && (*link)->priority > item->priority) link = link_toward(*link, item);
+    while (*link && (*link)->priority > item->priority)
+        link = link_toward(*link, item);
     split_below(item, *link);
     *link = item;
     item->next = place.from;

@@ -156,7 +156,8 @@ TEST(retained, agrees_with_a_naive_matcher_while_the_set_changes_under_a_scan)
             if (!find_topic(&model, slice_text(name.text))) model.topics[i++].name = name;
         }
         for (int round = 0; round < 100; round++) {
-            for (int i = 0; i < 5; i++) change_a_topic(&model);
+            for (int i = 0; i < 5; i++)
+                change_a_topic(&model);
             struct kit_name filter = kit_draw_filter(&model.random);
             check_scan(&model, round % 20 ? filter.text : "");
             check_contents(&model);
@@ -172,7 +173,8 @@ static int count_within(const struct retained_set *set, const char *filter, size
     retained_scan_init(&scan, slice_text(filter), SLICE(""));
     int count = 0;
     struct retained *found;
-    while (retained_scan_next(&scan, set, &budget, &found) == RETAINED_FOUND) count++;
+    while (retained_scan_next(&scan, set, &budget, &found) == RETAINED_FOUND)
+        count++;
     EXPECT(scan.ended);
     retained_scan_done(&scan);
     return count;
