@@ -1,6 +1,31 @@
 room(mqtt
   SOURCES
+    delivery/cache.c
+    delivery/deliver.c
+    delivery/route.c
+    delivery/send.c
+    delivery/shared.c
     engine.c
+    journal/checkpoint.c
+    journal/entries.c
+    journal/journal.c
+    journal/replay.c
+    operator.c
+    protocol/client.c
+    protocol/connect.c
+    protocol/lifetime.c
+    protocol/publish.c
+    protocol/replies.c
+    protocol/subscribe.c
+    run.c
+    state/deadlines.c
+    state/flights.c
+    state/limits.c
+    state/queue.c
+    state/retain.c
+    state/session.c
+    state/subscription.c
+    sweep.c
   TESTS
     engine_test.c
   USES os codec

@@ -1,0 +1,208 @@
+#include "mqtt/journal/entries.h"
+
+#include "mqtt/journal/journal.h"
+#include "mqtt/state/flights.h"
+#include "mqtt/state/queue.h"
+
+static void put_number(struct buf *out, uint64_t number)
+{
+    if (number > JOURNAL_NUMBER_MAX) number = JOURNAL_NUMBER_MAX;
+    for (; number >= 0x80; number >>= 7)
+        buf_put_u8(out, (uint8_t)(number | 0x80));
+    buf_put_u8(out, (uint8_t)number);
+}
+
+static void put_bytes(struct buf *out, struct slice bytes)
+{
+    put_number(out, bytes.n);
+    buf_put_slice(out, bytes);
+}
+
+static void put_delivery(struct buf *out, const struct delivery *delivery)
+{
+    put_number(out, (uint64_t)delivery->log_offset);
+    put_number(out, (uint64_t)delivery->size);
+    put_number(out, delivery->qos | (delivery->retain ? FLAG_RETAIN : 0));
+    put_number(out, delivery->id_count);
+    for (uint32_t i = 0; i < delivery->id_count; i++)
+        put_number(out, delivery_ids(delivery)[i]);
+}
+
+static void put_content(struct buf *out, const struct mqtt_message *message)
+{
+    put_number(out, message->qos | (message->retain ? FLAG_RETAIN : 0));
+    put_bytes(out, message->topic);
+    put_bytes(out, message->properties);
+    put_bytes(out, message->payload);
+}
+
+/* Returns the buffer for the entry's fields. */
+static struct buf *begin_lazy(struct mqtt_engine *engine, enum entry_type type, uint64_t id)
+{
+    struct buf *out = &engine->journal.pending;
+    put_number(out, type);
+    put_number(out, id);
+    mqtt_journal_schedule(engine);
+    return out;
+}
+
+static struct buf *begin_urgent(struct mqtt_engine *engine, enum entry_type type, uint64_t id)
+{
+    struct buf *out = begin_lazy(engine, type, id);
+    mqtt_journal_hurry(engine);
+    return out;
+}
+
+void mqtt_note(struct mqtt_engine *engine, enum entry_type type, uint64_t id)
+{
+    begin_urgent(engine, type, id);
+}
+
+void mqtt_note_connected(struct mqtt_engine *engine, const struct session *session)
+{
+    const struct addr *source = &session->identity.source;
+    struct buf *out = begin_urgent(engine, ENTRY_CONNECTED, session->id);
+    put_number(out, session->expiry_s);
+    put_number(out, (uint64_t)session->since_ms);
+    put_number(out, session->version);
+    put_number(out, session->keep_alive_s);
+    put_bytes(out, session->identity.user);
+    put_bytes(out, slice_of(source->ip, source->v6 ? 16 : 4));
+    put_number(out, source->port);
+    if (!session->will) return;
+    out = begin_urgent(engine, ENTRY_WILL, session->id);
+    put_number(out, session->will->delay_s);
+    put_number(out, session->will->message_expiry_s);
+    put_content(out, &session->will->message);
+}
+
+void mqtt_note_disconnected(struct mqtt_engine *engine, const struct session *session)
+{
+    struct buf *out = begin_urgent(engine, ENTRY_DISCONNECTED, session->id);
+    put_number(out, session->expiry_s);
+    put_number(out, (uint64_t)session->since_ms);
+}
+
+void mqtt_note_subscribe(struct mqtt_engine *engine, const struct subscription *subscription)
+{
+    const struct subscription_options *options = &subscription->options;
+    struct buf *out = begin_urgent(engine, ENTRY_SUBSCRIBE, subscription->session->id);
+    put_bytes(out, subscription->filter);
+    put_number(out, options->qos | (options->retain_as_published ? FLAG_RETAIN : 0) |
+                        (options->no_local ? FLAG_NO_LOCAL : 0));
+    put_number(out, options->identifier);
+    put_number(out, subscription->group ? subscription->group->id : 0);
+}
+
+void mqtt_note_unsubscribe(struct mqtt_engine *engine, const struct subscription *subscription)
+{
+    struct buf *out = begin_urgent(engine, ENTRY_UNSUBSCRIBE, subscription->session->id);
+    put_bytes(out, subscription->filter);
+}
+
+void mqtt_note_scan(struct mqtt_engine *engine, const struct pending_retained *pending)
+{
+    struct buf *out = begin_urgent(engine, ENTRY_SCAN, pending->subscription->session->id);
+    put_bytes(out, pending->subscription->filter);
+    put_number(out, (uint64_t)pending->end_offset);
+    put_bytes(out, buf_slice(&pending->scan.position));
+}
+
+void mqtt_note_scan_progress(struct mqtt_engine *engine, const struct pending_retained *pending)
+{
+    uint64_t id = pending->subscription->session->id;
+    if (pending->scan.ended) {
+        begin_lazy(engine, ENTRY_SCAN_END, id);
+    } else {
+        put_bytes(begin_lazy(engine, ENTRY_SCAN_POSITION, id), buf_slice(&pending->scan.position));
+    }
+}
+
+void mqtt_note_full(struct mqtt_engine *engine, uint64_t owner_id, bool full)
+{
+    put_number(begin_urgent(engine, ENTRY_FULL, owner_id), full);
+}
+
+void mqtt_note_enqueue(struct mqtt_engine *engine, uint64_t owner_id,
+                       const struct delivery *delivery)
+{
+    put_delivery(begin_lazy(engine, ENTRY_ENQUEUE, owner_id), delivery);
+}
+
+void mqtt_note_dequeue(struct mqtt_engine *engine, uint64_t owner_id, int64_t log_offset)
+{
+    put_number(begin_lazy(engine, ENTRY_DEQUEUE, owner_id), (uint64_t)log_offset);
+}
+
+void mqtt_note_flight(struct mqtt_engine *engine, const struct session *session,
+                      const struct flight *flight)
+{
+    struct buf *out = begin_lazy(engine, ENTRY_FLIGHT, session->id);
+    put_number(out, flight->packet_id);
+    put_number(out, flight->group_id);
+    put_number(out, flight->released);
+    put_delivery(out, &flight->delivery);
+}
+
+void mqtt_note_packet_id(struct mqtt_engine *engine, enum entry_type type,
+                         const struct session *session, uint16_t packet_id)
+{
+    put_number(begin_lazy(engine, type, session->id), packet_id);
+}
+
+void mqtt_note_retained(struct mqtt_engine *engine, const struct retained *retained)
+{
+    const struct mqtt_message *message = &retained->message;
+    struct buf *out = begin_urgent(engine, ENTRY_RETAINED, 0);
+    put_number(out, (uint64_t)retained->log_offset);
+    put_number(out, (uint64_t)retained->record_size);
+    put_number(out, (uint64_t)message->expires_ms);
+    put_bytes(out, message->client_id);
+    put_bytes(out, message->store_topic);
+    put_content(out, message);
+}
+
+void mqtt_note_retained_end(struct mqtt_engine *engine, struct slice topic)
+{
+    put_bytes(begin_urgent(engine, ENTRY_RETAINED_END, 0), topic);
+}
+
+static void note_queue(struct mqtt_engine *engine, uint64_t owner_id, const struct queue *queue)
+{
+    for (uint32_t i = 0; i < queue->deliveries.count; i++)
+        if (queue_at(queue, i)->qos) mqtt_note_enqueue(engine, owner_id, queue_at(queue, i));
+    if (queue->full) mqtt_note_full(engine, owner_id, true);
+}
+
+void mqtt_note_group(struct mqtt_engine *engine, const struct group *group)
+{
+    put_bytes(begin_urgent(engine, ENTRY_GROUP, group->id), group->filter);
+    note_queue(engine, group->id, &group->queue);
+}
+
+static void note_durable_state(struct mqtt_engine *engine, struct session *session)
+{
+    note_queue(engine, session->id, &session->queue);
+    LIST_EACH(&session->retaining, node)
+        mqtt_note_scan(engine, LIST_OWNER(node, struct pending_retained, node));
+    for (size_t i = 0; i < received_count(session); i++)
+        mqtt_note_packet_id(engine, ENTRY_RECEIVED, session, received_ids(session)[i]);
+}
+
+void mqtt_note_session(struct mqtt_engine *engine, struct session *session)
+{
+    session->journaled = true;
+    put_bytes(begin_urgent(engine, ENTRY_SESSION, session->id), session->client_id);
+    mqtt_note_connected(engine, session);
+    if (!session->connected) mqtt_note_disconnected(engine, session);
+    LIST_EACH(&session->subscriptions, node) {
+        const struct subscription *subscription = LIST_OWNER(node, struct subscription, node);
+        if (session_is_durable(session) || subscription->group)
+            mqtt_note_subscribe(engine, subscription);
+    }
+    for (uint32_t i = 0; i < session->flights.count; i++) {
+        const struct flight *flight = flight_at(session, i);
+        if (flight_is_journaled(session, flight)) mqtt_note_flight(engine, session, flight);
+    }
+    if (session_is_durable(session)) note_durable_state(engine, session);
+}

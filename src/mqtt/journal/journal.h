@@ -1,0 +1,44 @@
+/* journal.h: appends batches of journal entries, and tracks what the host has confirmed.
+ *
+ * A ticket numbers a message or batch in the order of the log. It lets a packet wait for entries
+ * whose log offset is not known yet. Ticket 0 is always confirmed. */
+#ifndef SKYLARK_MQTT_JOURNAL_JOURNAL_H
+#define SKYLARK_MQTT_JOURNAL_JOURNAL_H
+
+#include "mqtt/state/state.h"
+
+void mqtt_journal_init(struct mqtt_engine *engine);
+void mqtt_journal_done(struct mqtt_engine *engine);
+
+/* Makes sure that the pending entries are appended in time. It appends nothing itself (M6). */
+void mqtt_journal_schedule(struct mqtt_engine *engine);
+/* Makes the pending entries urgent: they are appended in the next turn, and before the next
+ * message. Returns their ticket. */
+uint64_t mqtt_journal_hurry(struct mqtt_engine *engine);
+/* Appends the pending entries. Returns the first record's log offset, or -1 if there is none. */
+int64_t mqtt_journal_flush(struct mqtt_engine *engine);
+
+/* Gives the next ticket to a message that has been appended and put into so many queues. */
+void mqtt_journal_track(struct mqtt_engine *engine, struct mqtt_ref ref, uint32_t copies);
+/* Returns whether a ticket was confirmed by it. */
+bool mqtt_journal_confirm(struct mqtt_engine *engine, int64_t log_offset);
+/* Returns whether little enough is unconfirmed for another publish (M9). */
+bool mqtt_journal_has_room(const struct mqtt_engine *engine);
+
+/* Returns the ticket that covers all messages and urgent entries so far. */
+static inline uint64_t latest_ticket(const struct mqtt_engine *engine)
+{
+    return engine->journal.issued + engine->journal.urgent;
+}
+
+/* Returns the ticket for a reply that reports the state of a session. */
+static inline uint64_t session_ticket(const struct mqtt_engine *engine,
+                                      const struct session *session)
+{
+    return session->journaled ? engine->journal.barrier : 0;
+}
+
+void mqtt_checkpoint_init(struct mqtt_engine *engine);
+void mqtt_checkpoint_done(struct mqtt_engine *engine);
+
+#endif

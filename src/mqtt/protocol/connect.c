@@ -1,0 +1,247 @@
+/* connect.c: CONNECT and DISCONNECT. */
+#include "mqtt/journal/entries.h"
+#include "mqtt/protocol/client.h"
+#include "mqtt/protocol/handlers.h"
+#include "mqtt/protocol/lifetime.h"
+#include "mqtt/protocol/replies.h"
+#include "mqtt/run.h"
+#include "mqtt/state/limits.h"
+#include "mqtt/state/session.h"
+
+#include <stdio.h>
+
+enum { ASSIGNED_ID_BYTES = 23, USER_MAX_BYTES = 1024 };
+
+/* A CONNECT that is being judged. */
+struct attempt {
+    struct mqtt_engine *engine;
+    struct mqtt_client *client;
+    const struct mqtt_packet *packet;
+    struct slice client_id;
+    char assigned_id[ASSIGNED_ID_BYTES + 1];
+    uint32_t wanted_expiry_s, expiry_s;
+    struct mqtt_identity identity;
+    uint8_t user[USER_MAX_BYTES]; /* The host's copy lasts only until its next operation. */
+    struct will will;
+};
+
+static void assign_client_id(struct attempt *attempt)
+{
+    struct mqtt_engine *engine = attempt->engine;
+    do {
+        snprintf(attempt->assigned_id, sizeof attempt->assigned_id, "skylark%016llx",
+                 (unsigned long long)random_u64(&engine->random));
+        attempt->client_id = slice_text(attempt->assigned_id);
+    } while (map_get(&engine->sessions, attempt->client_id));
+}
+
+static struct mqtt_verdict read_request(struct attempt *attempt)
+{
+    struct mqtt_client *client = attempt->client;
+    const struct mqtt_connect *connect = &attempt->packet->connect;
+    const struct mqtt_properties *properties = &attempt->packet->properties;
+    uint32_t max_bytes = mqtt_property_number(properties, MQTT_PROP_MAXIMUM_PACKET_SIZE, UINT32_MAX);
+    if (max_bytes < client->max_packet_bytes) client->max_packet_bytes = max_bytes;
+    client->window = (uint32_t)attempt->engine->config->max_in_flight;
+    uint32_t window = mqtt_property_number(properties, MQTT_PROP_RECEIVE_MAXIMUM, UINT16_MAX);
+    if (window < client->window) client->window = window;
+
+    bool is_lasting_v311 = client->version != MQTT_V5 && !connect->clean_start;
+    attempt->wanted_expiry_s = mqtt_property_number(properties, MQTT_PROP_SESSION_EXPIRY,
+                                                    is_lasting_v311 ? EXPIRY_NEVER : 0);
+    attempt->expiry_s = allowed_expiry_s(attempt->engine, attempt->wanted_expiry_s);
+    client->may_set_expiry = attempt->wanted_expiry_s > 0;
+
+    if (mqtt_has_property(properties, MQTT_PROP_AUTHENTICATION_METHOD))
+        return mqtt_refuse(MQTT_BAD_AUTHENTICATION_METHOD,
+                           "enhanced authentication is not supported");
+    if (connect->client_id.n > CLIENT_ID_MAX_BYTES)
+        return mqtt_refuse(MQTT_CLIENT_ID_INVALID, "the client id is longer than 1024 bytes");
+    if (!connect->client_id.n && is_lasting_v311) /* 3.1.1 [MQTT-3.1.3-8] */
+        return mqtt_refuse(MQTT_CLIENT_ID_INVALID, "a persistent session needs a client id");
+    attempt->client_id = connect->client_id;
+    if (!connect->client_id.n) assign_client_id(attempt);
+    return MQTT_ACCEPTED;
+}
+
+static struct mqtt_verdict log_in(struct attempt *attempt)
+{
+    struct mqtt_engine *engine = attempt->engine;
+    const struct mqtt_connect *connect = &attempt->packet->connect;
+    struct mqtt_login login = {connect->client_id, connect->user_name, connect->password};
+    struct mqtt_identity *identity = &attempt->identity;
+    identity->source = attempt->client->remote;
+    int reason = engine->host->login(engine->ctx, attempt->client->conn, &login, identity);
+    if (reason) return mqtt_refuse(reason, mqtt_reason_name(reason));
+    if (identity->user.n > USER_MAX_BYTES)
+        return mqtt_refuse(MQTT_BAD_USER_OR_PASSWORD, "the user name is longer than 1024 bytes");
+    uint8_t *room = attempt->user;
+    identity->user = place_bytes(&room, identity->user);
+    return MQTT_ACCEPTED;
+}
+
+static struct mqtt_verdict read_will(struct attempt *attempt)
+{
+    struct mqtt_engine *engine = attempt->engine;
+    if (!attempt->packet->connect.has_will) return MQTT_ACCEPTED;
+    const struct mqtt_will *will = &attempt->packet->connect.will;
+    int reason = mqtt_topic_is_reserved(will->topic)
+                     ? MQTT_NOT_AUTHORIZED
+                     : engine->host->check_will(engine->ctx, &attempt->identity, will->topic);
+    if (reason) return mqtt_refuse(reason, "the client may not publish to the will's topic");
+    attempt->will = (struct will){
+        .message = {.topic = will->topic,
+                    .payload = will->payload,
+                    .properties = mqtt_properties_to_forward(&will->properties, &engine->forwarded),
+                    .qos = will->qos,
+                    .retain = will->retain},
+        .delay_s = mqtt_property_number(&will->properties, MQTT_PROP_WILL_DELAY, 0),
+        .message_expiry_s = mqtt_property_number(&will->properties, MQTT_PROP_MESSAGE_EXPIRY, 0),
+    };
+    return MQTT_ACCEPTED;
+}
+
+static const struct will *will_of(const struct attempt *attempt)
+{
+    return attempt->packet->connect.has_will ? &attempt->will : NULL;
+}
+
+static struct session *find_session(const struct attempt *attempt)
+{
+    return map_get(&attempt->engine->sessions, attempt->client_id);
+}
+
+/* A user may adopt an idle session that has none, so that devices keep their sessions when
+ * authentication is turned on. */
+static bool may_use(const struct attempt *attempt, const struct session *session)
+{
+    if (!session->identity.user.n && !session->client) return true;
+    return slice_eq(session->identity.user, attempt->identity.user);
+}
+
+static struct mqtt_verdict check_session(struct attempt *attempt)
+{
+    struct mqtt_engine *engine = attempt->engine;
+    const struct session *old = find_session(attempt);
+    if (old && !may_use(attempt, old))
+        return mqtt_refuse(MQTT_NOT_AUTHORIZED, "the client id has a session of another user");
+    /* 3.1.1 has no return code for a quota, and its clients retry after "server unavailable". */
+    int quota = attempt->client->version == MQTT_V5 ? MQTT_QUOTA_EXCEEDED : MQTT_SERVER_UNAVAILABLE;
+    if (!old && (int64_t)engine->sessions.count >= engine->config->max_sessions) {
+        mqtt_limit_reached(engine, MQTT_LIMIT_SESSIONS, attempt->client_id);
+        return mqtt_refuse(quota, "the broker has reached mqttMaxSessions");
+    }
+    int64_t bytes = mqtt_will_cost(will_of(attempt));
+    bytes += old ? -mqtt_will_cost(old->will) : mqtt_session_cost(attempt->client_id);
+    if (!mqtt_limit_admits_bytes(engine, bytes, attempt->client_id))
+        return mqtt_refuse(quota, "the broker has reached mqttMaxSessionStateBytes");
+    return MQTT_ACCEPTED;
+}
+
+/* The result's properties are in engine->properties. */
+static struct mqtt_packet make_connack(const struct attempt *attempt)
+{
+    const struct config_mqtt *config = attempt->engine->config;
+    struct buf *block = &attempt->engine->properties;
+    buf_clear(block);
+    if (attempt->expiry_s != attempt->wanted_expiry_s)
+        mqtt_property_put_number(block, MQTT_PROP_SESSION_EXPIRY, attempt->expiry_s);
+    if (attempt->assigned_id[0])
+        mqtt_property_put_bytes(block, MQTT_PROP_ASSIGNED_CLIENT_ID, attempt->client_id);
+    mqtt_property_put_number(block, MQTT_PROP_RECEIVE_MAXIMUM, (uint32_t)config->max_in_flight);
+    mqtt_property_put_number(block, MQTT_PROP_MAXIMUM_PACKET_SIZE,
+                             (uint32_t)config->max_packet_bytes);
+    mqtt_property_put_number(block, MQTT_PROP_TOPIC_ALIAS_MAXIMUM, TOPIC_ALIAS_MAX);
+    return (struct mqtt_packet){.type = MQTT_CONNACK,
+                                .version = attempt->client->version,
+                                .properties.block = buf_slice(block)};
+}
+
+static struct mqtt_verdict check_connack_size(struct attempt *attempt)
+{
+    struct mqtt_packet connack = make_connack(attempt);
+    if (mqtt_packet_size(&connack) <= attempt->client->max_packet_bytes) return MQTT_ACCEPTED;
+    return mqtt_refuse(MQTT_PACKET_TOO_LARGE, "CONNACK exceeds the client's Maximum Packet Size");
+}
+
+/* Ends the client id's earlier connection, and its session unless that is resumed. Returns false if
+ * the CONNECT has to wait: for a will, or for the last packets of a lost connection. */
+static bool make_way(struct attempt *attempt)
+{
+    struct session *old = find_session(attempt);
+    if (old && old->client && !old->client->conn) {
+        old->client->has_successor = true;
+        return false;
+    }
+    if (old && old->client) {
+        mqtt_client_abort(old->client, mqtt_refuse(MQTT_SESSION_TAKEN_OVER,
+                                                   "another connection took over the session"));
+        old = find_session(attempt);
+    }
+    if (!old) return true;
+    return attempt->packet->connect.clean_start ? mqtt_lifetime_discard(attempt->engine, old)
+                                                : mqtt_lifetime_settle(attempt->engine, old);
+}
+
+static void accept_client(struct attempt *attempt)
+{
+    struct mqtt_engine *engine = attempt->engine;
+    struct mqtt_client *client = attempt->client;
+    struct mqtt_packet connack = make_connack(attempt);
+    struct session *session = find_session(attempt);
+    connack.session_present = session != NULL;
+    if (!session) session = mqtt_session_new(engine, ++engine->last_id, attempt->client_id);
+    session->expiry_s = attempt->expiry_s;
+    session->version = (uint8_t)client->version;
+    session->keep_alive_s = attempt->packet->connect.keep_alive_s;
+    mqtt_session_set_identity(session, &attempt->identity);
+    mqtt_session_set_will(engine, session, will_of(attempt)); /* [MQTT-3.1.3-9] */
+    mqtt_lifetime_attach(client, session);
+    if (session->journaled) {
+        mqtt_note_connected(engine, session);
+    } else if (session_is_durable(session) || session->will) {
+        mqtt_note_session(engine, session);
+    }
+    engine->totals.connects++;
+    /* Even "no session present" may rest on an entry: the end of an earlier session. */
+    client->connack_ticket = engine->journal.barrier;
+    mqtt_reply(client, &connack, client->connack_ticket);
+}
+
+struct mqtt_verdict mqtt_handle_connect(struct mqtt_client *client,
+                                        const struct mqtt_packet *packet)
+{
+    static struct mqtt_verdict (*const checks[])(struct attempt *) = {
+        read_request, log_in, read_will, check_session, check_connack_size};
+    struct attempt attempt = {.engine = client->engine, .client = client, .packet = packet};
+    for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
+        struct mqtt_verdict verdict = checks[i](&attempt);
+        if (verdict.reason) return verdict;
+    }
+    if (!make_way(&attempt)) {
+        client_defer_input(client);
+        return HANDLE_LATER;
+    }
+    accept_client(&attempt);
+    return MQTT_ACCEPTED;
+}
+
+struct mqtt_verdict mqtt_handle_disconnect(struct mqtt_client *client,
+                                           const struct mqtt_packet *packet)
+{
+    struct mqtt_engine *engine = client->engine;
+    struct session *session = client->session;
+    if (mqtt_has_property(&packet->properties, MQTT_PROP_SESSION_EXPIRY)) {
+        uint32_t wanted_s = mqtt_property_number(&packet->properties, MQTT_PROP_SESSION_EXPIRY, 0);
+        if (wanted_s && !client->may_set_expiry)
+            return mqtt_refuse(MQTT_PROTOCOL_ERROR,
+                               "DISCONNECT sets a session expiry, but CONNECT had none");
+        session->expiry_s = allowed_expiry_s(engine, wanted_s);
+    }
+    if (session->will && packet->reason == MQTT_SUCCESS) { /* [MQTT-3.14.4-3] */
+        mqtt_session_set_will(engine, session, NULL);
+        mqtt_note(engine, ENTRY_WILL_END, session->id);
+    }
+    mqtt_client_end(client, "the client sent DISCONNECT");
+    return MQTT_ACCEPTED;
+}

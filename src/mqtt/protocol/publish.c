@@ -1,0 +1,179 @@
+/* publish.c: a client's PUBLISH and PUBREL. */
+#include "base/log.h"
+#include "codec/mqtt/topic.h"
+#include "mqtt/delivery/route.h"
+#include "mqtt/journal/entries.h"
+#include "mqtt/journal/journal.h"
+#include "mqtt/protocol/handlers.h"
+#include "mqtt/protocol/replies.h"
+#include "mqtt/run.h"
+#include "mqtt/state/flights.h"
+#include "mqtt/state/limits.h"
+#include "mqtt/state/retain.h"
+
+enum { ALIAS_TABLE_BYTES = TOPIC_ALIAS_MAX * sizeof(struct slice) };
+
+bool mqtt_topic_is_reserved(struct slice topic)
+{
+    struct slice level;
+    if (usually(topic.p[0] != '$') || !mqtt_level_next(&topic, &level)) return false;
+    return slice_eq(level, SLICE("$SYS")) || slice_eq(level, SLICE("$share"));
+}
+
+void mqtt_aliases_free(struct mqtt_client *client)
+{
+    if (!client->aliases) return;
+    for (size_t i = 0; i < TOPIC_ALIAS_MAX; i++) {
+        client->engine->session_bytes -= (int64_t)client->aliases[i].n;
+        free((void *)client->aliases[i].p);
+    }
+    client->engine->session_bytes -= ALIAS_TABLE_BYTES;
+    free(client->aliases);
+    client->aliases = NULL;
+}
+
+static struct mqtt_verdict set_alias(struct mqtt_client *client, size_t index, struct slice topic)
+{
+    struct slice old = client->aliases ? client->aliases[index] : (struct slice){NULL, 0};
+    if (slice_eq(old, topic)) return MQTT_ACCEPTED;
+    int64_t bytes = (int64_t)topic.n - (int64_t)old.n + (client->aliases ? 0 : ALIAS_TABLE_BYTES);
+    if (!mqtt_limit_admits_bytes(client->engine, bytes, client->session->client_id))
+        return mqtt_refuse(MQTT_QUOTA_EXCEEDED, "the broker has reached mqttMaxSessionStateBytes");
+    if (!client->aliases) client->aliases = must_zero(ALIAS_TABLE_BYTES);
+    free((void *)old.p);
+    client->aliases[index] = slice_of(must_dup(topic), topic.n);
+    client->engine->session_bytes += bytes;
+    return MQTT_ACCEPTED;
+}
+
+/* Stores the alias for a topic, or sets an empty topic from the alias. */
+static struct mqtt_verdict apply_alias(struct mqtt_client *client, uint32_t alias,
+                                       struct slice *topic)
+{
+    if (!alias || alias > TOPIC_ALIAS_MAX)
+        return mqtt_refuse(MQTT_TOPIC_ALIAS_INVALID, "the topic alias is not between 1 and 64");
+    if (topic->n) return set_alias(client, alias - 1, *topic);
+    if (!client->aliases || !client->aliases[alias - 1].n)
+        return mqtt_refuse(MQTT_PROTOCOL_ERROR, "the topic alias has not been set");
+    *topic = client->aliases[alias - 1];
+    return MQTT_ACCEPTED;
+}
+
+static struct mqtt_verdict read_properties(struct mqtt_client *client,
+                                           const struct mqtt_properties *properties,
+                                           struct mqtt_message *message)
+{
+    struct mqtt_engine *engine = client->engine;
+    message->properties = mqtt_properties_to_forward(properties, &engine->forwarded);
+    uint32_t expiry_s = mqtt_property_number(properties, MQTT_PROP_MESSAGE_EXPIRY, 0);
+    if (expiry_s) message->expires_ms = tasks_wall_ms(engine->tasks) + expiry_s * INT64_C(1000);
+    if (!mqtt_has_property(properties, MQTT_PROP_TOPIC_ALIAS)) return MQTT_ACCEPTED;
+    uint32_t alias = mqtt_property_number(properties, MQTT_PROP_TOPIC_ALIAS, 0);
+    return apply_alias(client, alias, &message->topic);
+}
+
+/* Returns a reason code. A 3.1.1 client has no Receive Maximum, so only memory limits its ids. */
+static int check_message(struct mqtt_client *client, const struct mqtt_message *message)
+{
+    struct mqtt_engine *engine = client->engine;
+    const struct session *session = client->session;
+    if (mqtt_topic_is_reserved(message->topic)) return MQTT_NOT_AUTHORIZED;
+    if (message->retain && message->qos && !mqtt_retain_admits(engine, message))
+        return MQTT_QUOTA_EXCEEDED;
+    if (message->qos == 2 && received_count(session) >= (size_t)engine->config->max_in_flight &&
+        !mqtt_limit_admits_bytes(engine, sizeof(uint16_t), session->client_id))
+        return MQTT_QUOTA_EXCEEDED;
+    return MQTT_SUCCESS;
+}
+
+static enum mqtt_type ack_type(const struct mqtt_message *message)
+{
+    return message->qos == 1 ? MQTT_PUBACK : MQTT_PUBREC;
+}
+
+/* 3.1.1 has no negative acknowledgement, so only closing the connection tells the client. */
+RARE_PATH static struct mqtt_verdict refuse_message(struct mqtt_client *client,
+                                                    const struct mqtt_message *message,
+                                                    uint16_t packet_id, int reason)
+{
+    struct logged_text id = mqtt_logged_text(message->client_id);
+    struct logged_text topic = mqtt_logged_text(message->topic);
+    log_often("mqtt.publish_refused client=\"%s\" topic=\"%s\" reason=0x%02X text=\"%s\"", id.text,
+              topic.text, (unsigned)reason, mqtt_reason_name(reason));
+    client->engine->totals.refused_publishes++;
+    if (!message->qos) return MQTT_ACCEPTED;
+    if (client->version != MQTT_V5 || !mqtt_reason_is_allowed(reason, ack_type(message)))
+        return mqtt_refuse(reason, "a publish of QoS 1 or 2 was refused");
+    client->unanswered++;
+    mqtt_reply_ack(client, ack_type(message), packet_id, reason, 0);
+    return MQTT_ACCEPTED;
+}
+
+static struct mqtt_verdict store_message(struct mqtt_client *client, struct mqtt_message *message,
+                                         uint16_t packet_id)
+{
+    struct mqtt_engine *engine = client->engine;
+    struct session *session = client->session;
+    if (rarely(!mqtt_journal_has_room(engine))) {
+        list_add_once(&engine->throttled, &client->throttled_node);
+        return HANDLE_LATER;
+    }
+    struct mqtt_seal seal = {0};
+    if (message->qos == 2 && session_is_durable(session)) seal.packet_id = packet_id;
+    int result = check_message(client, message);
+    if (usually(!result)) result = mqtt_route_append(engine, session, message, seal);
+    if (rarely(result == MQTT_PUBLISH_LATER)) {
+        client_defer_input(client);
+        return HANDLE_LATER;
+    }
+    if (rarely(result)) return refuse_message(client, message, packet_id, result);
+    engine->totals.received[message->qos]++;
+    if (!message->qos) return MQTT_ACCEPTED;
+    if (message->qos == 2) mqtt_received_add(engine, session, packet_id);
+    client->unanswered++;
+    mqtt_reply_ack(client, ack_type(message), packet_id, MQTT_SUCCESS, engine->journal.issued);
+    return MQTT_ACCEPTED;
+}
+
+struct mqtt_verdict mqtt_handle_publish(struct mqtt_client *client,
+                                        const struct mqtt_packet *packet)
+{
+    struct mqtt_engine *engine = client->engine;
+    struct mqtt_message message = {
+        .topic = packet->publish.topic,
+        .payload = packet->publish.payload,
+        .client_id = client->session->client_id,
+        .qos = packet->publish.qos,
+        .retain = packet->publish.retain,
+    };
+    if (packet->properties.present) {
+        struct mqtt_verdict verdict = read_properties(client, &packet->properties, &message);
+        if (verdict.reason) return verdict;
+    }
+    if (message.qos == 2 && mqtt_received_has(client->session, packet->packet_id)) {
+        /* The first copy may not be confirmed yet [MQTT-4.3.3-10]. */
+        mqtt_reply_ack(client, MQTT_PUBREC, packet->packet_id, MQTT_SUCCESS, latest_ticket(engine));
+        return MQTT_ACCEPTED;
+    }
+    if (message.qos && client->version == MQTT_V5 && client->conn &&
+        client->unanswered >= (uint32_t)engine->config->max_in_flight)
+        return mqtt_refuse(MQTT_RECEIVE_MAXIMUM_EXCEEDED,
+                           "the client has more publishes in flight than the Receive Maximum");
+    return store_message(client, &message, packet->packet_id);
+}
+
+/* After PUBCOMP the client may reuse the id, so a replay must have forgotten it (M1). */
+struct mqtt_verdict mqtt_handle_pubrel(struct mqtt_client *client, const struct mqtt_packet *packet)
+{
+    struct mqtt_engine *engine = client->engine;
+    struct session *session = client->session;
+    bool was_known = mqtt_received_remove(engine, session, packet->packet_id);
+    if (was_known && session_is_durable(session)) {
+        mqtt_note_packet_id(engine, ENTRY_RECEIVED_END, session, packet->packet_id);
+        mqtt_journal_hurry(engine);
+    }
+    mqtt_reply_ack(client, MQTT_PUBCOMP, packet->packet_id,
+                   was_known ? MQTT_SUCCESS : MQTT_PACKET_ID_NOT_FOUND,
+                   session_ticket(engine, session));
+    return MQTT_ACCEPTED;
+}

@@ -1,0 +1,89 @@
+#include "mqtt/run.h"
+
+#include "mqtt/delivery/shared.h"
+#include "mqtt/journal/journal.h"
+#include "mqtt/protocol/client.h"
+
+/* A step is about one small delivery. It is twice what may be unconfirmed, so that one turn can
+ * deliver all that the turn before has accepted. */
+enum { STEPS_PER_TURN = 131072 };
+
+static void on_next_turn(void *ctx)
+{
+    struct mqtt_engine *engine = ctx;
+    engine->budget = STEPS_PER_TURN;
+    mqtt_run(engine);
+}
+
+void mqtt_run_init(struct mqtt_engine *engine)
+{
+    struct list *lists[] = {&engine->ready,    &engine->ready_groups,
+                            &engine->waiting,  &engine->waiting_groups,
+                            &engine->deferred, &engine->deferred_groups,
+                            &engine->throttled};
+    for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
+        list_init(lists[i]);
+    engine->budget = STEPS_PER_TURN;
+    timer_init(&engine->run_timer, on_next_turn, engine);
+}
+
+static struct list_node *take_first(struct list *list)
+{
+    struct list_node *node = list_first(list);
+    if (node) list_remove(node);
+    return node;
+}
+
+/* Serves one client, one group and one throttled publisher. Returns false if none had work. */
+static bool run_round(struct mqtt_engine *engine)
+{
+    struct list_node *client = take_first(&engine->ready);
+    if (client) mqtt_client_serve(LIST_OWNER(client, struct mqtt_client, run_node));
+    struct list_node *group = take_first(&engine->ready_groups);
+    if (group) mqtt_shared_dispatch(engine, LIST_OWNER(group, struct group, run_node));
+    if (list_empty(&engine->throttled) || !mqtt_journal_has_room(engine)) return client || group;
+    struct list_node *publisher = take_first(&engine->throttled);
+    mqtt_client_serve(LIST_OWNER(publisher, struct mqtt_client, throttled_node));
+    return true;
+}
+
+void mqtt_run(struct mqtt_engine *engine)
+{
+    while (engine->budget > 0 && run_round(engine))
+        engine->budget--;
+    if (engine->budget <= 0 && !engine->run_timer.armed)
+        timer_start(engine->tasks, &engine->run_timer, 0);
+}
+
+static void move_all(struct list *from, struct list *to)
+{
+    for (struct list_node *node; (node = take_first(from));)
+        list_add(to, node);
+}
+
+void mqtt_engine_confirm(struct mqtt_engine *engine, int64_t log_offset)
+{
+    if (engine->failed || !mqtt_journal_confirm(engine, log_offset)) return;
+    move_all(&engine->waiting, &engine->ready);
+    move_all(&engine->waiting_groups, &engine->ready_groups);
+    mqtt_run(engine);
+}
+
+void mqtt_wake_deferred(struct mqtt_engine *engine)
+{
+    for (struct list_node *node; (node = take_first(&engine->deferred));) {
+        struct mqtt_client *client = LIST_OWNER(node, struct mqtt_client, deferred_node);
+        client->input_deferred = false;
+        client_wake(client);
+    }
+    for (struct list_node *node; (node = take_first(&engine->deferred_groups));) {
+        struct group *group = LIST_OWNER(node, struct group, deferred_node);
+        list_move_to_end(&engine->ready_groups, &group->run_node);
+    }
+}
+
+void mqtt_engine_resume(struct mqtt_engine *engine)
+{
+    mqtt_wake_deferred(engine);
+    mqtt_run(engine);
+}

@@ -1,0 +1,65 @@
+#include "mqtt/state/limits.h"
+
+#include "base/log.h"
+#include "base/printable.h"
+#include "base/utf8.h"
+
+enum { LIMIT_LOG_INTERVAL_MS = 10000 };
+
+static const struct {
+    const char *keys, *effect;
+} limits[MQTT_LIMIT_COUNT] = {
+    [MQTT_LIMIT_SESSIONS] = {"mqttMaxSessions", "a connection was refused"},
+    [MQTT_LIMIT_SUBSCRIPTIONS] = {"mqttMaxSubscriptionsPerSession", "a subscription was refused"},
+    [MQTT_LIMIT_QUEUED] = {"mqttMaxQueuedMessages,mqttMaxQueuedMessagesTotal",
+                           "a subscriber's queue is full, and a message was dropped"},
+    [MQTT_LIMIT_RETAINED] = {"mqttMaxRetainedMessages,mqttMaxRetainedBytes",
+                             "a message could not be retained"},
+    [MQTT_LIMIT_STATE_BYTES] = {"mqttMaxSessionStateBytes",
+                                "a connection, subscription, topic alias or publish was refused"},
+};
+
+struct logged_text mqtt_logged_text(struct slice text)
+{
+    struct buf printable = BUF_EMPTY;
+    put_printable(&printable, utf8_cut(text, LOGGED_TEXT_MAX_BYTES));
+    struct logged_text logged;
+    char *end = logged.text;
+    for (size_t i = 0; i < printable.n; i++) {
+        if (printable.p[i] == '"') {
+            end = stpcpy(end, "\\x22");
+        } else {
+            *end++ = (char)printable.p[i];
+        }
+    }
+    *end = 0;
+    buf_done(&printable);
+    return logged;
+}
+
+void mqtt_limit_reached(struct mqtt_engine *engine, enum mqtt_limit limit, struct slice subject)
+{
+    if (engine->replaying) return;
+    int64_t total = ++engine->totals.limited[limit];
+    int64_t now_ms = tasks_mono_ms(engine->tasks);
+    if (total > 1 && now_ms - engine->limit_logged_ms[limit] < LIMIT_LOG_INTERVAL_MS) return;
+    engine->limit_logged_ms[limit] = now_ms;
+    struct logged_text logged = mqtt_logged_text(subject);
+    log_warn("mqtt.limit_reached key=%s subject=\"%s\" total=%lld text=\"%s\"", limits[limit].keys,
+             logged.text, (long long)total, limits[limit].effect);
+}
+
+bool mqtt_limit_admits_bytes(struct mqtt_engine *engine, int64_t bytes, struct slice client_id)
+{
+    if (bytes <= 0 || engine->session_bytes + bytes <= engine->config->max_session_bytes)
+        return true;
+    mqtt_limit_reached(engine, MQTT_LIMIT_STATE_BYTES, client_id);
+    return false;
+}
+
+void mqtt_count_drop(struct mqtt_engine *engine, struct session *session, enum mqtt_drop why)
+{
+    if (engine->replaying) return;
+    engine->totals.dropped[why]++;
+    if (session) session->dropped[why]++;
+}

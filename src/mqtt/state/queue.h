@@ -1,0 +1,53 @@
+/* queue.h: the deliveries that wait for a session or a group. */
+#ifndef SKYLARK_MQTT_STATE_QUEUE_H
+#define SKYLARK_MQTT_STATE_QUEUE_H
+
+#include "mqtt/state/state.h"
+
+static inline const uint32_t *delivery_ids(const struct delivery *delivery)
+{
+    return delivery->id_count > 1 ? delivery->ids : &delivery->id;
+}
+
+/* Makes room for the subscription identifiers, and returns it. */
+static inline uint32_t *delivery_reserve_ids(struct delivery *delivery, uint32_t count)
+{
+    delivery->id_count = count;
+    if (count <= 1) return &delivery->id;
+    delivery->ids = must_alloc(count * sizeof *delivery->ids);
+    return delivery->ids;
+}
+
+static inline void delivery_done(struct delivery *delivery)
+{
+    if (rarely(delivery->id_count > 1)) free(delivery->ids);
+}
+
+static inline struct delivery *queue_at(const struct queue *queue, uint32_t index)
+{
+    return ring_at(&queue->deliveries, index, sizeof(struct delivery));
+}
+
+/* Returns NULL if the queue is empty. */
+static inline struct delivery *queue_first(const struct queue *queue)
+{
+    return queue->deliveries.count ? queue_at(queue, 0) : NULL;
+}
+
+/* Takes a delivery, and puts it in its place by log offset, unless that message is queued. */
+void mqtt_queue_add(struct mqtt_engine *engine, struct queue *queue, struct delivery delivery);
+/* Removes the first delivery, which the caller then owns. */
+struct delivery mqtt_queue_pop(struct mqtt_engine *engine, struct queue *queue);
+/* Discards the deliveries up to and including that offset. */
+void mqtt_queue_discard(struct mqtt_engine *engine, struct queue *queue, int64_t log_offset);
+void mqtt_queue_clear(struct mqtt_engine *engine, struct queue *queue);
+/* Sets `full` from the limits, and journals a change under `owner_id`, unless that is 0. */
+void mqtt_queue_update_full(struct mqtt_engine *engine, struct queue *queue, uint64_t owner_id);
+
+/* Returns the id under which the session's queue is journaled, or 0. */
+static inline uint64_t session_queue_id(const struct session *session)
+{
+    return session_is_durable(session) ? session->id : 0;
+}
+
+#endif
