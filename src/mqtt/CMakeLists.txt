@@ -31,4 +31,3 @@ room(mqtt
   USES os codec
   TEST_KIT fake_tasks.c)
 add_subdirectory(index)
-add_subdirectory(model)

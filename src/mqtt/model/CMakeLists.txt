@@ -1,1 +1,0 @@
-room_part(mqtt)
