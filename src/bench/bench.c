@@ -1,5 +1,6 @@
 #include "bench/run.h"
 
+#include "bench/mqtt/command.h"
 #include "os/random.h"
 
 #include <stdlib.h>
@@ -167,6 +168,7 @@ static err_t run_and_report(struct run *r)
 
 err_t bench_command(const struct bench_call *call, int argc, char **argv)
 {
+    if (argc > 1 && !strcmp(argv[1], "mqtt")) return mqtt_bench_command(call, argc - 2, argv + 2);
     struct run *r = must_zero(sizeof *r);
     r->call = *call;
     r->id = random_seed();

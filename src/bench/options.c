@@ -1,18 +1,14 @@
 #include "bench/run.h"
 
+#include "bench/option_table.h"
+
 enum { DEFAULT_SECONDS = 10, DEFAULT_E2E_RATE = 1000 };
 
 const char *const bench_modes[BENCH_MODES] = {"produce", "consume", "e2e", "mixed"};
 
 #define AT(member) offsetof(struct bench_options, member)
 
-static const struct option_row {
-    const char *name, *letter;
-    const char *argument; /* NULL: a switch */
-    size_t at;
-    int64_t min, max; /* max 0: a text */
-    const char *help;
-} rows[] = {
+static const struct option_row rows[] = {
     {"--namesrv", "-n", "ADDR", AT(namesrv), 0, 0,
      "Name servers (default: NAMESRV_ADDR, else 127.0.0.1:9876)."},
     {"--profile", NULL, "NAME", AT(profile), 0, 0,
@@ -51,39 +47,13 @@ void bench_help(FILE *to)
           "  produce  Send messages; measure latency until the acknowledgement.\n"
           "  consume  Consume the topic from its beginning.\n"
           "  e2e      Send at a fixed rate and consume; measure latency until delivery.\n"
-          "  mixed    Run e2e at full speed while a second group consumes the backlog.\n\n",
+          "  mixed    Run e2e at full speed while a second group consumes the backlog.\n"
+          "  mqtt     Load an MQTT broker; see 'skylark bench mqtt --help'.\n\n",
           to);
-    for (const struct option_row *o = rows; o->name; o++)
-        fprintf(to, "  %2s %-13s %-6s %s\n", o->letter ? o->letter : "", o->name, o->argument ? o->argument : "", o->help);
+    option_table_print(rows, to);
     fputs("\nThe exit status is 1 when a send failed or a message is missing.\n\n"
           "Example:\n  skylark bench e2e --rate 5000 --seconds 30\n",
           to);
-}
-
-static err_t set(const struct option_row *o, const char *value, struct bench_options *out)
-{
-    void *member = (char *)out + o->at;
-    int64_t *number = member;
-    if (!o->argument != !value) return err_new(ERR_USAGE, "%s takes %s value", o->name, value ? "no" : "a");
-    if (!o->argument) *(bool *)member = true;
-    else if (!o->max) *(const char **)member = value;
-    else if (!slice_to_i64(slice_text(value), number) || *number < o->min || *number > o->max)
-        return err_new(ERR_USAGE,
-            "%s must be between %lld and %lld, not \"%s\"",
-            o->name, (long long)o->min, (long long)o->max, value);
-    return NULL;
-}
-
-static err_t read_option(int argc, char **argv, int *at, struct bench_options *out)
-{
-    const char *word = argv[*at], *equals = strchr(word, '=');
-    struct slice name = slice_of(word, strcspn(word, "="));
-    for (const struct option_row *o = rows; o->name; o++) {
-        if (!slice_eq(name, slice_text(o->name)) && !(o->letter && slice_eq(name, slice_text(o->letter)))) continue;
-        if (equals) return set(o, equals + 1, out);
-        return set(o, o->argument && *at + 1 < argc ? argv[++*at] : NULL, out);
-    }
-    return err_new(ERR_USAGE, "\"%s\" is not expected; see 'skylark bench --help'", word);
 }
 
 err_t bench_options_read(int argc, char **argv, struct bench_options *out)
@@ -92,10 +62,10 @@ err_t bench_options_read(int argc, char **argv, struct bench_options *out)
         .topic = "SkylarkBench", .size = 1024, .batch = 1, .window = 512, .threads = 20, .queues = 8, .patience_s = 30};
     while (o.mode < BENCH_MODES && (argc < 2 || strcmp(argv[1], bench_modes[o.mode]))) o.mode++;
     if (o.mode == BENCH_E2E) o.rate = DEFAULT_E2E_RATE;
-    err_t e = NULL;
-    for (int at = o.mode < BENCH_MODES ? 2 : 1; !e && at < argc; at++) e = read_option(argc, argv, &at, &o);
+    int first = o.mode < BENCH_MODES ? 2 : 1;
+    err_t e = option_table_read(rows, "skylark bench", argc - first, argv + first, &o);
     if (!e && !o.help && o.mode == BENCH_MODES) e = err_new(ERR_USAGE,
-        "a mode is required: produce, consume, e2e or mixed");
+        "a mode is required: produce, consume, e2e, mixed or mqtt");
     if (!o.count && !o.seconds) o.seconds = DEFAULT_SECONDS;
     if (!e) *out = o;
     return e;

@@ -1,12 +1,8 @@
 #include "bench/run.h"
 
-static const char *const stream_names[STREAMS] = {"sent", "delivered", "consumed"};
+#include "bench/result_row.h"
 
-static const struct {
-    const char *name;
-    int per_mille;
-} percentiles[] = {{"p50", 500}, {"p90", 900}, {"p99", 990}, {"p999", 999}, {"max", 1000}};
-enum { PERCENTILES = sizeof percentiles / sizeof *percentiles };
+static const char *const stream_names[STREAMS] = {"sent", "delivered", "consumed"};
 
 static double seconds(int64_t us) { return (double)us / 1e6; }
 static double per_second(int64_t n, int64_t us) { return us > 0 ? (double)n / seconds(us) : 0; }
@@ -14,8 +10,15 @@ static double latency_ms(const struct stream_count *s, int per_mille)
 {
     return (double)histogram_at(&s->latency, per_mille) / 1000;
 }
-/* Up to its last message: waiting for more is not slowness. */
-static double rate(const struct stream_count *s, int64_t n) { return per_second(n, s->last_us - s->run->begun_us); }
+
+static void print_streams(const struct run *r, void (*print)(const struct result_row *, FILE *), FILE *to)
+{
+    for (int i = 0; i < STREAMS; i++) {
+        const struct stream_count *s = &r->streams[i];
+        struct result_row row = {stream_names[i], s->messages, s->bytes, s->last_us - r->begun_us, &s->latency};
+        if (s->run) print(&row, to);
+    }
+}
 
 void report_progress(struct run *r)
 {
@@ -48,15 +51,8 @@ static double per_cpu_second(const struct run *r)
 
 static void print_text(const struct run *r, FILE *to)
 {
-    fprintf(to, "%-9s %11s %9s %7s", "", "messages", "msg/s", "MB/s");
-    for (int p = 0; r->options.mode != BENCH_CONSUME && p < PERCENTILES; p++) fprintf(to, " %4s ms", percentiles[p].name);
-    for (int i = 0; i < STREAMS; i++) {
-        const struct stream_count *s = &r->streams[i];
-        if (!s->run) continue;
-        fprintf(to, "\n%-9s %11lld %9.0f %7.1f", stream_names[i], (long long)s->messages, rate(s, s->messages),
-                rate(s, s->bytes) / 1e6);
-        for (int p = 0; s->latency.count && p < PERCENTILES; p++) fprintf(to, " %7.2f", latency_ms(s, percentiles[p].per_mille));
-    }
+    result_print_heading(r->options.mode != BENCH_CONSUME, to);
+    print_streams(r, result_print_text, to);
     fprintf(to, "\n\n%lld failed, %lld missing, %lld duplicates\n", (long long)r->streams[STREAM_SENT].failed,
             (long long)r->missing, (long long)r->streams[STREAM_DELIVERED].duplicates);
     fprintf(to, "%.2f s; this client used %.2f CPU seconds, %.0f messages per CPU second\n", seconds(r->took_us), seconds(r->cpu_us),
@@ -67,15 +63,7 @@ static void print_json(const struct run *r, FILE *to)
 {
     fprintf(to, "{\"mode\":\"%s\",\"seconds\":%.3f,\"cpuSeconds\":%.4f,\"messagesPerCpuSecond\":%.0f",
             bench_modes[r->options.mode], seconds(r->took_us), seconds(r->cpu_us), per_cpu_second(r));
-    for (int i = 0; i < STREAMS; i++) {
-        const struct stream_count *s = &r->streams[i];
-        if (!s->run) continue;
-        fprintf(to, ",\"%s\":{\"messages\":%lld,\"bytes\":%lld,\"messagesPerSecond\":%.1f", stream_names[i],
-                (long long)s->messages, (long long)s->bytes, rate(s, s->messages));
-        for (int p = 0; s->latency.count && p < PERCENTILES; p++)
-            fprintf(to, ",\"%sMs\":%.3f", percentiles[p].name, latency_ms(s, percentiles[p].per_mille));
-        fputc('}', to);
-    }
+    print_streams(r, result_print_json, to);
     fprintf(to, ",\"failed\":%lld,\"missing\":%lld,\"duplicates\":%lld}\n", (long long)r->streams[STREAM_SENT].failed,
             (long long)r->missing, (long long)r->streams[STREAM_DELIVERED].duplicates);
 }
