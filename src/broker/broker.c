@@ -9,6 +9,7 @@
 #include "broker/handlers.h"
 #include "broker/lite/lite.h"
 #include "broker/metrics/collect.h"
+#include "broker/mqtt/host.h"
 #include "broker/pair.h"
 #include "broker/pop/pop.h"
 #include "broker/registration.h"
@@ -22,6 +23,7 @@
 #include "auth/guard.h"
 #include "base/config_rules.h"
 #include "base/log.h"
+#include "meta/names.h"
 #include "rpc/watch.h"
 #include "store/replica.h"
 
@@ -317,6 +319,7 @@ struct store_options broker_store_options(const struct broker_options *options)
         .replica_timeout_ms = cfg->store.slave_timeout_ms,
         .replication = cfg->store.role == ASYNC_MASTER ? STORE_ALONE : STORE_CLASSIC,
         .is_replica = cfg->store.role == SLAVE,
+        .anchor_topic = MQTT_JOURNAL_TOPIC,
     };
     if (!o.store_host.port) o.store_host.port = options->listen.port;
     err_drop(delay_levels_parse(slice_text(cfg->store.delay_levels), &o.delay_levels),
@@ -454,6 +457,7 @@ err_t broker_check_config(const struct config *cfg)
     err_t e = guard_check_config(&cfg->security);
     if (!e) e = config_check_replication(cfg);
     if (!e) e = pair_check_config(cfg);
+    if (!e) e = mqtt_host_check_config(cfg);
     if (!e) e = advertiser_check_value(SLICE("brokerIP1"), slice_text(cfg->broker.ip1));
     if (!e) e = advertiser_check_value(SLICE("brokerIP2"), slice_text(cfg->broker.ip2));
     return e ? e : delay_levels_parse(slice_text(cfg->store.delay_levels), &levels);

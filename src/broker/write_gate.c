@@ -1,6 +1,8 @@
 #include "broker/write_gate.h"
 #include "broker/replicated/replicated.h"
 
+#include "broker/mqtt/host.h"
+#include "broker/mqtt/producers.h"
 #include "broker/state.h"
 #include "meta/names.h"
 
@@ -20,10 +22,23 @@ err_t write_gate_append(struct broker *b, const struct message *m, size_t count,
     const char *refusal = write_gate_refusal(b);
     if (refusal) return err_new(ERR_NOT_AVAILABLE, "%s", refusal);
     /* A delayed message names its own destination, which could be this topic. */
-    if (rarely(topic_name_is_state(m->topic)))
-        return err_new(ERR_MESSAGE_ILLEGAL, "only the broker may write to %s", STATE_TOPIC);
+    if (rarely(topic_name_is_private(m->topic)))
+        return err_new(ERR_MESSAGE_ILLEGAL, "only the broker may write to %.*s",
+                       SLICE_ARG(m->topic));
     err_t e = replicated_is_on(b) ? replicated_check_append(b, m) : NULL;
-    return e ? e : store_append(b->store, m, count, wait, done, ctx, out);
+    if (e) return e;
+    if (rarely(mqtt_host_is_active(b)))
+        return mqtt_producers_append(b, m, count, wait, done, ctx, out);
+    return store_append(b->store, m, count, wait, done, ctx, out);
+}
+
+err_t write_gate_append_mqtt(struct broker *b, const struct message *m, enum store_wait wait,
+                             append_done *done, void *ctx, struct appended *out)
+{
+    const char *refusal = write_gate_refusal(b);
+    if (refusal) return err_new(ERR_NOT_AVAILABLE, "%s", refusal);
+    err_t e = replicated_is_on(b) ? replicated_check_append(b, m) : NULL;
+    return e ? e : store_append(b->store, m, 1, wait, done, ctx, out);
 }
 
 err_t write_gate_append_state(struct broker *b, const struct message *m, append_done *done,

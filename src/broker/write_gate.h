@@ -19,6 +19,10 @@ err_t write_gate_append(struct broker *b, const struct message *m, size_t count,
                         enum store_wait wait, append_done *done, void *ctx,
                         struct appended *out) MUST_CHECK;
 
+/* As write_gate_append(), for the MQTT host, whose topics and seals that function bars. */
+err_t write_gate_append_mqtt(struct broker *b, const struct message *m, enum store_wait wait,
+                             append_done *done, void *ctx, struct appended *out) MUST_CHECK;
+
 /* Appends a record of the state topic, which write_gate_append() refuses. The caller asks
  * write_gate_refusal() once for each batch, except for the batch that founds a group. */
 err_t write_gate_append_state(struct broker *b, const struct message *m, append_done *done,

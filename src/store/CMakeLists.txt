@@ -2,6 +2,7 @@ room(store
   SOURCES
     dispatch.c
     store.c
+    cleaning/anchor.c
     cleaning/clean.c
     cleaning/retention.c
     compaction/compaction.c

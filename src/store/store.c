@@ -528,6 +528,7 @@ err_t store_append(struct store *s, const struct message *m, size_t count, enum 
     err_t e = count > 1 ? append_several(s, m, count, out) : rarely(s->options.lmq) ? append_light(s, m, out) : append_one(s, m, out);
     if (rarely(e)) return e;
     if (s->index) index_note(s->index, m, out, count);
+    if (!done) return NULL;
     if (rarely(replicated) && confirm_hold_answer(s, wait, done, ctx)) return NULL;
     remember_append(s, wait != STORE_WAIT_WRITE, done, ctx);
     return NULL;
@@ -671,6 +672,11 @@ void store_delete_topic(struct store *s, struct slice topic)
                        s->checkpoint.resume_offset, end);
     if (journal_is_on(&s->journal)) journal_add_deletion(&s->journal, topic, end);
     remove_queues(s, topic);
+}
+
+bool store_was_deleted(const struct store *s, struct slice topic, int64_t log_offset)
+{
+    return log_offset < deleted_topics_end(&s->deleted_topics, topic);
 }
 
 err_t store_set_compacted(struct store *s, struct slice topic, bool compacted, bool made)

@@ -52,6 +52,8 @@ enum store_replication {
     STORE_FAILOVER, /* Readers see a message only after store_confirm() has passed it. */
 };
 
+enum { STORE_ANCHOR_QUEUE = 1 };
+
 struct store_options {
     const char *root;               /* storePathRootDir */
     const char *log_folder;         /* storePathCommitLog: one, or several with commas; NULL: root/commitlog */
@@ -81,6 +83,10 @@ struct store_options {
     struct delay_levels delay_levels; /* messageDelayLevel; without any, the default ones */
     struct clean_options clean;
     struct compaction_options compaction;
+    /* The body of the newest record in queue STORE_ANCHOR_QUEUE of this topic begins with a log
+     * offset (8 bytes, big-endian), from which the log is kept as by store_keep_from(). A replica
+     * thus keeps what its leader does. A static text; NULL: none. */
+    const char *anchor_topic;
     /* Called on the loop, in order, whenever messages became visible: [first, end) of one queue. */
     void (*arrived)(void *ctx, struct slice topic, int32_t queue_id, int64_t first, int64_t end);
     void *arrived_ctx;
@@ -109,6 +115,9 @@ void store_reserve(struct store *s, struct slice topic, int64_t reserved_ms);
 /* From the next cleaning round on, no log file that ends after this offset is deleted, even when
  * the disk is full. INT64_MAX, the default, sets no limit. */
 void store_keep_from(struct store *s, int64_t log_offset);
+enum store_keeper { STORE_KEEPER_STATE, STORE_KEEPER_MQTT_CLUSTER, STORE_KEEPERS };
+/* As store_keep_from(), which is for STORE_KEEPER_STATE. The lowest offset of all keepers counts. */
+void store_keep_for(struct store *s, enum store_keeper keeper, int64_t log_offset);
 /* Old files go now, whatever the hour. */
 void store_clean_now(struct store *s);
 /* Answers what is pending, flushes everything, writes the checkpoint, removes `abort`. Frees s in any case. */
@@ -139,7 +148,7 @@ typedef void append_done(void *ctx, err_t e);
  * them may be a batch that stays one record (SYS_FLAG_INNER_BATCH, inner_count): it takes as many offsets as it has messages, and gets
  * the property INNER_BASE. With options.lmq a single message that names light queues (further_queues) is found there, too; it gets the
  * property INNER_MULTI_QUEUE_OFFSET. In a call with several of them they may name none.
- * Has copied what m points to when it returns.
+ * Has copied what m points to when it returns. With `done` NULL there is no answer.
  * Refused (done will not run): MESSAGE_ILLEGAL (too long), NOT_AVAILABLE / DISK_FULL (writing is off; the text says why), LMQ_QUOTA (too many
  * light queues). */
 err_t store_append(struct store *s, const struct message *m, size_t count, enum store_wait wait,
@@ -294,6 +303,8 @@ int64_t store_topic_end(struct store *s, struct slice topic);
 
 /* Removes all queues of a topic and their files. Records stay in the log. */
 void store_delete_topic(struct store *s, struct slice topic);
+/* Returns whether the topic was deleted after its record at that offset was appended. */
+bool store_was_deleted(const struct store *s, struct slice topic, int64_t log_offset);
 /* Of this topic's messages the newest one of each key is kept, however old it is, in a compaction log of its own: what has left the
  * commit log, or has been there for a moment, is read from it; offsets stay, with gaps. Messages without KEYS are not kept.
  * `made`: the topic was made just now; what files of its name there are go. Otherwise they are opened, which blocks: at the start only.

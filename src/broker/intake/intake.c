@@ -161,20 +161,24 @@ void intake_keys(const struct known_properties *p, struct message *out)
     out->further_queues = p->further_queues;
 }
 
-/* For clients that send no unique key of their own. */
-static void put_unique_key(struct broker *b, struct buf *properties)
+struct slice intake_unique_key(struct broker *b, char text[static MESSAGE_ID_TEXT])
 {
     int64_t now = tasks_wall_ms(b->tasks);
     struct unique_id id = {
         .client = b->advertised,
-        .process = (uint16_t)process_id(),
+        .process = feature_intake(b)->process,
         .loader = (uint32_t)(b->options.seed),
         .month_ms = (uint32_t)(now - month_start_ms(now)),
         .counter = feature_intake(b)->unique_counter++,
     };
+    return slice_of(text, unique_id_format(&id, text));
+}
+
+/* For clients that send no unique key of their own. */
+static void put_unique_key(struct broker *b, struct buf *properties)
+{
     char text[MESSAGE_ID_TEXT];
-    size_t n = unique_id_format(&id, text);
-    properties_put(properties, SLICE("UNIQ_KEY"), slice_of(text, n));
+    properties_put(properties, SLICE("UNIQ_KEY"), intake_unique_key(b, text));
 }
 
 static void put_own_properties(struct broker *b, struct buf *text)
@@ -280,6 +284,7 @@ HOT_PATH void intake_message(struct broker *b, const struct call *call, const st
 static err_t open_intake(struct broker *b)
 {
     feature_intake(b)->region = slice_text(b->cfg->broker.region_id);
+    feature_intake(b)->process = (uint16_t)process_id();
     feature_intake(b)->quotas = QUOTAS_EMPTY;
     return NULL;
 }

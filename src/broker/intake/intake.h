@@ -6,6 +6,7 @@
 
 #include "broker/intake/known_properties.h"
 #include "broker/state.h"
+#include "codec/handle/message_id.h"
 
 /* Finds the topic that h names, making it where that is allowed, and settles h->queue_id. *out is valid within the turn.
  * Errors: INVALID, NO_PERMISSION, TOPIC_NOT_FOUND, GROUP_NOT_FOUND, with the wording clients know. */
@@ -38,6 +39,9 @@ void intake_common(const struct call *call, const struct send_header *h, const s
 
 /* What is known of its properties, told to the store. */
 void intake_keys(const struct known_properties *p, struct message *out);
+
+/* Returns a new UNIQ_KEY, which lies in `text`. */
+struct slice intake_unique_key(struct broker *b, char text[static MESSAGE_ID_TEXT]);
 
 /* For call_reply_more(), ctx is the broker: what every answer to a send tells. */
 void intake_trace_fields(void *ctx, struct frame_writer *w);

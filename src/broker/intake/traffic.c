@@ -25,6 +25,15 @@ void traffic_in(struct broker *b, struct slice topic, struct slice type, int64_t
     metric_observe(m, METRIC_MESSAGE_SIZE, bytes / messages, labels);
 }
 
+HOT_PATH void traffic_put(struct broker *b, struct slice topic, struct slice type, int64_t messages,
+                          int64_t bytes)
+{
+    traffic_in(b, topic, type, messages, bytes);
+    stats_add(&b->stats, TOPIC_PUT_NUMS, topic, messages);
+    stats_add(&b->stats, TOPIC_PUT_SIZE, topic, bytes);
+    stats_add(&b->stats, BROKER_PUT_NUMS, b->cluster, messages);
+}
+
 void traffic_out(struct broker *b, struct slice topic, struct slice group, int64_t messages, int64_t bytes, enum traffic_way way)
 {
     struct metrics *m = &b->metrics;

@@ -10,6 +10,9 @@
 struct slice traffic_type(const struct known_properties *known);
 /* Messages of one send were stored, `bytes` in all. */
 void traffic_in(struct broker *b, struct slice topic, struct slice type, int64_t messages, int64_t bytes);
+/* The same, and the statistics that tools read. */
+void traffic_put(struct broker *b, struct slice topic, struct slice type, int64_t messages,
+                 int64_t bytes);
 
 enum traffic_way { TRAFFIC_PULLED, TRAFFIC_POPPED, TRAFFIC_POPPED_RETRY };
 /* A group got messages of a topic. */

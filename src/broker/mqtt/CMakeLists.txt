@@ -1,4 +1,15 @@
-room_part(broker)
+room_part(broker
+  SOURCES
+    append.c
+    checkpoint.c
+    feature.c
+    operations.c
+    producers.c
+    publish.c
+    read.c
+    record.c
+    recovery.c
+    store_topic.c)
 add_subdirectory(access)
 add_subdirectory(cluster)
 add_subdirectory(inspect)

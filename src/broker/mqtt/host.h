@@ -12,6 +12,9 @@
 #include "broker/state.h"
 #include "mqtt/mqtt.h"
 
+/* Errors: CONFIG. */
+err_t mqtt_host_check_config(const struct config *cfg) MUST_CHECK;
+
 /* Makes this broker hold MQTT sessions. The engine may be ready when this returns; otherwise
  * `engine_started` follows. Harmless if the host is active. Errors: NOT_AVAILABLE (not a leader, or
  * stopping), CONFIG (the store's limits are too small). */

@@ -7,6 +7,8 @@
 #include "broker/intake/intake.h"
 #include "broker/intake/intake_state.h"
 #include "broker/intake/traffic.h"
+#include "broker/mqtt/host.h"
+#include "broker/mqtt/producers.h"
 #include "broker/pair.h"
 #include "broker/write_gate.h"
 
@@ -127,10 +129,7 @@ static void put_recall_handle(struct broker *b, const struct message *m, struct 
 /* What the topic took, for tools. */
 HOT_PATH static void count_put(struct broker *b, struct slice topic, const struct known_properties *known, int64_t messages, int64_t bytes)
 {
-    traffic_in(b, topic, traffic_type(known), messages, bytes);
-    stats_add(&b->stats, TOPIC_PUT_NUMS, topic, messages);
-    stats_add(&b->stats, TOPIC_PUT_SIZE, topic, bytes);
-    stats_add(&b->stats, BROKER_PUT_NUMS, b->cluster, messages);
+    traffic_put(b, topic, traffic_type(known), messages, bytes);
 }
 
 static err_t send_one(struct broker *b, struct call *call, const struct send_header *h, const struct topic *topic)
@@ -267,7 +266,8 @@ static err_t send_batch(struct broker *b, struct call *call, const struct send_h
                   "transactional messages cannot be sent in a batch; send them one at a time")
         : read_batch(call, h, topic, &messages);
     if (!e) e = quota_take(b, call, h->topic, messages.n / sizeof(struct message), call->body.n);
-    if (!e && topic->batches && known.unique_key.n) e = append_as_one(b, call, h, topic, &known, messages.n / sizeof(struct message));
+    bool is_one_record = topic->batches && known.unique_key.n && !mqtt_producers_split(b, call->body);
+    if (!e && is_one_record) e = append_as_one(b, call, h, topic, &known, messages.n / sizeof(struct message));
     else if (!e) e = append_batch(b, call, h, &known, &messages);
     buf_done(&messages);
     return e;
@@ -288,6 +288,8 @@ static void send(struct broker *b, struct call *call, const struct header_kind *
     bool is_batch = !e && (h.batch || call->code == REQUEST_SEND_BATCH_MESSAGE);
     if (!e && !is_batch && topic_name_is_retry(h.topic)) e = intake_retried(b, call, &h, &topic, &retried);
     if (!e && disk_unsaved(b, call, topic)) goto done;
+    if (!e && rarely(mqtt_host_is_active(b)) && mqtt_producers_check(b, call, &h, is_batch, &e))
+        goto done;
     if (!e) e = is_batch ? send_batch(b, call, &h, topic) : send_one(b, call, &h, topic);
     if (err_code(e) == ERR_FIELD || err_code(e) == ERR_BODY) call_fail(call, e);   /* not looked at as a message: no trace fields */
     else if (e) note_refused(b, call, h.topic, e), send_failed(b, call, e);

@@ -1,6 +1,7 @@
 #include "store/state.h"
 
 #include "base/log.h"
+#include "store/cleaning/anchor.h"
 #include "store/compaction/compaction.h"
 #include "store/queue/queue_tail.h"
 
@@ -108,7 +109,11 @@ static void choose_log_files(struct store *s)
     int64_t limit = s->checkpoint.resume_offset < s->synced ? s->checkpoint.resume_offset : s->synced;
     int64_t needed = s->compaction ? compaction_log_limit(s->compaction) : INT64_MAX;
     if (needed < limit) limit = needed;
-    if (c->keep_from < limit) limit = c->keep_from;
+    for (size_t i = 0; i < STORE_KEEPERS; i++)
+        if (c->keep_from[i] < limit) limit = c->keep_from[i];
+    int64_t anchor = s->log.files.count > 1 ? anchor_find(s) : INT64_MAX;
+    if (anchor < limit) limit = anchor;
+    if (store_is_cold(s) && !c->fetch.job) store_fetch(s, &c->fetch);
     size_t most = (size_t)s->options.clean.batch < CLEAN_BATCH_MAX ? (size_t)s->options.clean.batch : CLEAN_BATCH_MAX;
     for (c->count = 0; c->count < most && c->count + 1 < s->log.files.count; c->count++) {
         const struct mapped_file *f = s->log.files.all[c->count];
@@ -229,8 +234,9 @@ void clean_init(struct store *s)
 {
     s->cleaning = (struct cleaning){
         .work = {.run = run_round, .done = round_done}, .fs = s->fs, .root = s->options.root,
-        .log_folders = &s->log_folders, .fetch = {.done = on_fetched}, .keep_from = INT64_MAX,
+        .log_folders = &s->log_folders, .fetch = {.done = on_fetched},
     };
+    for (size_t i = 0; i < STORE_KEEPERS; i++) s->cleaning.keep_from[i] = INT64_MAX;
     retention_init(&s->cleaning.retention, &s->queues);
     timer_init(&s->cleaning.timer, begin_round, s);
 }
@@ -254,7 +260,15 @@ void store_reserve(struct store *s, struct slice topic, int64_t reserved_ms)
     else if (s->options.clean.interval_ms > 0) timer_start(s->tasks, &s->cleaning.timer, SOON_MS);   /* more may follow in this turn */
 }
 
-void store_keep_from(struct store *s, int64_t log_offset) { s->cleaning.keep_from = log_offset; }
+void store_keep_for(struct store *s, enum store_keeper keeper, int64_t log_offset)
+{
+    s->cleaning.keep_from[keeper] = log_offset;
+}
+
+void store_keep_from(struct store *s, int64_t log_offset)
+{
+    store_keep_for(s, STORE_KEEPER_STATE, log_offset);
+}
 
 void store_clean_now(struct store *s)
 {

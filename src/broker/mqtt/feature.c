@@ -1,0 +1,265 @@
+/* feature.c: the host's life: dormant, recovering, running, failed, and the broker's hooks. */
+#include "broker/mqtt/state.h"
+
+#include "base/log.h"
+#include "broker/write_gate.h"
+#include "store/replica.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define ACCEPT_LOSS_FILE "acceptMqttLoss"
+
+enum { RETRY_MS = 200, CORRUPT_RETRY_MS = 60000 };
+
+err_t mqtt_host_check_config(const struct config *cfg)
+{
+    struct slice name = slice_text(cfg->mqtt.default_topic);
+    bool is_brokers = slice_eq(name, slice_text(cfg->broker.cluster)) ||
+                      slice_eq(name, slice_text(cfg->broker.name));
+    if (mqtt_is_ordinary_name(name) && !is_brokers) return NULL;
+    return err_new(ERR_CONFIG,
+                   "mqttDefaultTopic=%.*s is not the name of an ordinary topic: use 1 to %d "
+                   "letters, digits, '_' and '-', and no name of a system topic, broker or cluster",
+                   SLICE_ARG(name), TOPIC_NAME_MAX);
+}
+
+/* --- states --- */
+
+static void end_recovery(struct mqtt_state *host)
+{
+    mqtt_recovery_free(host->recovery);
+    host->recovery = NULL;
+}
+
+void mqtt_fail(struct mqtt_state *host, err_t e)
+{
+    if (host->status.state == MQTT_HOST_FAILED || host->has_stopped) {
+        err_drop(e, "the engine is already out of service");
+        return;
+    }
+    bool is_corrupt = err_code(e) == ERR_CORRUPT;
+    snprintf(host->reason, sizeof host->reason, "%s", err_text(e));
+    log_error("mqtt.failed error=\"%s\" text=\"%s\"", err_text(e),
+              is_corrupt ? "MQTT is unavailable; to go on with the sessions that can be read, "
+                           "create the file config/" ACCEPT_LOSS_FILE " and restart the broker"
+                         : "MQTT clients are disconnected until the commit log is usable again");
+    err_free(e);
+    host->status.state = MQTT_HOST_FAILED;
+    host->status.failures++;
+    end_recovery(host);
+    /* A replica or a repair may mend a corrupt record, so that is tried again too. */
+    int64_t delay_ms = host->engine ? 0 : is_corrupt ? CORRUPT_RETRY_MS : RETRY_MS;
+    timer_start(host->broker->tasks, &host->step, delay_ms);
+}
+
+static void free_engine(struct mqtt_state *host)
+{
+    if (!host->engine) return;
+    if (host->link) host->link->engine_stopping(host->broker);
+    mqtt_engine_free(host->engine);
+    host->engine = NULL;
+    free(host->config);
+    host->config = NULL;
+    mqtt_reads_end(host);
+    mqtt_appends_end(host);
+}
+
+void mqtt_run(struct mqtt_state *host, struct mqtt_engine *engine, int64_t confirmed)
+{
+    host->engine = engine;
+    host->unconfirmed.confirmed = host->unconfirmed.end = confirmed;
+    host->unconfirmed.turn_count = 0;
+    host->status.state = MQTT_HOST_RUNNING;
+    host->recovery = NULL;
+}
+
+static void begin_recovery(struct mqtt_state *host)
+{
+    host->status.state = MQTT_HOST_RECOVERING;
+    host->unconfirmed.end = 0;
+    host->recovery = mqtt_recovery_new(host);
+}
+
+static void take_step(void *ctx)
+{
+    struct mqtt_state *host = ctx;
+    free_engine(host);
+    if (host->status.state == MQTT_HOST_FAILED && !mqtt_log_refusal(host)) begin_recovery(host);
+    /* A recovery goes on at the end of each turn, and may wait for something that causes none. */
+    if (!mqtt_is_running(host)) timer_start(host->broker->tasks, &host->step, RETRY_MS);
+}
+
+static void end_turn(void *ctx)
+{
+    struct mqtt_state *host = ctx;
+    mqtt_check_written(host);
+    if (host->recovery) mqtt_recovery_step(host->recovery);
+    if (mqtt_is_running(host)) mqtt_confirm(host);
+    if (mqtt_is_running(host)) mqtt_checkpoint_if_due(host);
+    mqtt_release_last_read(host);
+}
+
+static void activate(struct mqtt_state *host)
+{
+    tasks_on_turn_end(host->broker->tasks, &host->turn_end);
+    begin_recovery(host);
+    timer_start(host->broker->tasks, &host->step, 0);
+}
+
+err_t mqtt_host_activate(struct broker *b)
+{
+    struct mqtt_state *host = feature_mqtt(b);
+    if (b->first_role.kind != BROKER_LEADER || b->stopping) {
+        return err_new(ERR_NOT_AVAILABLE, "%s", mqtt_host_unready_reason(b));
+    }
+    if (mqtt_host_is_active(b)) return NULL;
+    err_t e = mqtt_check_record_limit(b);
+    if (!e) activate(host);
+    return e;
+}
+
+/* --- what others ask --- */
+
+bool mqtt_host_is_active(const struct broker *b)
+{
+    const struct mqtt_state *host = feature_mqtt(b);
+    return host && host->status.state != MQTT_HOST_DORMANT;
+}
+
+struct mqtt_engine *mqtt_host_engine(const struct broker *b)
+{
+    const struct mqtt_state *host = feature_mqtt(b);
+    return host && mqtt_is_running(host) ? host->engine : NULL;
+}
+
+const char *mqtt_host_unready_reason(const struct broker *b)
+{
+    const struct mqtt_state *host = feature_mqtt(b);
+    if (b->stopping || !host) return "the broker is stopping";
+    if (b->first_role.kind != BROKER_LEADER) return write_gate_refusal(b);
+    if (host->status.state == MQTT_HOST_DORMANT) return "this broker holds no MQTT sessions";
+    if (host->status.state == MQTT_HOST_FAILED) return host->reason;
+    const char *refusal = mqtt_log_refusal(host);
+    if (refusal) return refusal;
+    return mqtt_log_confirmed(host) < store_log_max(b->store)
+               ? "the broker is restoring the MQTT sessions, and waits for its disk or replicas"
+               : "the broker is restoring the MQTT sessions from its commit log";
+}
+
+struct mqtt_host_status mqtt_host_status(const struct broker *b)
+{
+    const struct mqtt_state *host = feature_mqtt(b);
+    struct mqtt_host_status status = host->status;
+    if (!mqtt_is_running(host)) return status;
+    status.replay_bytes = store_replicate_position(b->store) - host->checkpoints.replay_from;
+    status.unconfirmed_bytes = host->unconfirmed.end - host->unconfirmed.confirmed;
+    return status;
+}
+
+void mqtt_host_set_link(struct broker *b, const struct mqtt_link_ops *ops)
+{
+    struct mqtt_state *host = feature_mqtt(b);
+    host->link = ops;
+    host->operations.write = ops->write;
+    host->operations.can_write = ops->can_write;
+    host->operations.consumed = ops->consumed;
+    host->operations.close = ops->close;
+}
+
+void mqtt_host_set_cluster(struct broker *b, const struct mqtt_cluster_ops *ops)
+{
+    feature_mqtt(b)->cluster = ops;
+}
+
+static void resume(void *ctx)
+{
+    struct mqtt_state *host = ctx;
+    if (mqtt_is_running(host)) mqtt_engine_resume(host->engine);
+    mqtt_release_sends(host);
+}
+
+void mqtt_resume_after(struct mqtt_state *host, int64_t delay_ms)
+{
+    if (host->has_stopped || (delay_ms && host->resume.armed)) return;
+    timer_start(host->broker->tasks, &host->resume, delay_ms);
+}
+
+void mqtt_host_resume(struct broker *b)
+{
+    if (mqtt_host_is_active(b)) mqtt_resume_after(feature_mqtt(b), 0);
+}
+
+/* --- the broker's hooks --- */
+
+/* The file counts for one start, so that it cannot hide a later loss. */
+static err_t take_loss_file(struct mqtt_state *host)
+{
+    struct buf path = BUF_EMPTY;
+    buf_printf(&path, "%s/" ACCEPT_LOSS_FILE "%c", host->broker->config_directory, 0);
+    err_t e = fs_remove(host->broker->options.fs, (const char *)path.p);
+    buf_done(&path);
+    host->accepts_loss = !e;
+    if (err_code(e) != ERR_NOT_FOUND) return e;
+    err_free(e);
+    return NULL;
+}
+
+static err_t open_host(struct broker *b)
+{
+    struct mqtt_state *host = feature_mqtt(b);
+    host->broker = b;
+    host->default_topic = slice_text(b->cfg->mqtt.default_topic);
+    host->producers = host->reads = (struct mqtt_decoder){
+        .default_topic = host->default_topic,
+        .payload_max_bytes = (size_t)b->cfg->store.max_message_bytes,
+    };
+    host->turn_end = (struct turn_hook){.run = end_turn, .ctx = host};
+    timer_init(&host->step, take_step, host);
+    timer_init(&host->resume, resume, host);
+    list_init(&host->held_sends);
+    mqtt_appends_init(host);
+    bool has_journal = store_max_offset(b->store, SLICE(MQTT_JOURNAL_TOPIC), STORE_ANCHOR_QUEUE);
+    if (!has_journal || b->first_role.kind != BROKER_LEADER) return NULL;
+    err_t e = mqtt_check_record_limit(b);
+    if (!e) e = take_loss_file(host);
+    if (!e) activate(host);
+    return e;
+}
+
+/* Open connections stay in the journal as open, so their wills are published only if the clients
+ * do not return after the next start. */
+static void stop_host(struct broker *b)
+{
+    struct mqtt_state *host = feature_mqtt(b);
+    host->has_stopped = true;
+    if (!mqtt_host_is_active(b)) return;
+    if (mqtt_is_running(host)) mqtt_engine_flush_journal(host->engine);
+    host->status.state = MQTT_HOST_FAILED;
+    end_recovery(host);
+    free_engine(host);
+    mqtt_appends_end(host);
+    mqtt_release_sends(host);
+    if (host->waits_for_topics) list_remove(&host->topics_saved.node);
+    tasks_off_turn_end(b->tasks, &host->turn_end);
+    timer_stop(b->tasks, &host->step);
+    timer_stop(b->tasks, &host->resume);
+}
+
+static err_t close_host(struct broker *b, bool offsets_saved)
+{
+    (void)offsets_saved;
+    struct mqtt_state *host = feature_mqtt(b);
+    mqtt_decoder_done(&host->producers);
+    mqtt_decoder_done(&host->reads);
+    buf_done(&host->properties);
+    buf_done(&host->more_properties);
+    return NULL;
+}
+
+const struct feature mqtt_feature = {
+    .state_bytes = sizeof(struct mqtt_state),
+    .open = open_host,
+    .stop = stop_host,
+    .close = close_host,
+};

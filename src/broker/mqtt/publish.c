@@ -1,0 +1,176 @@
+/* publish.c: turns a client's PUBLISH or will into a sealed record. This is a hot path. */
+#include "broker/mqtt/state.h"
+
+#include "base/log.h"
+#include "broker/intake/intake.h"
+#include "broker/intake/quota.h"
+#include "broker/intake/traffic.h"
+#include "broker/mqtt/access/access.h"
+#include "broker/pair.h"
+#include "codec/mqtt/mapping.h"
+#include "codec/mqtt/topic.h"
+#include "codec/stored/properties.h"
+
+enum { QUOTA_RETRY_MS = 10, TOPIC_RETRY_MS = 1000 };
+
+/* Takes e. The topic is a valid RocketMQ name, and e holds no text of the client. */
+RARE_PATH static int refuse(struct mqtt_state *host, struct slice topic, int reason, err_t e)
+{
+    metric_add(&host->broker->metrics, METRIC_SENDS_REFUSED, 1);
+    log_warn("mqtt.publish_refused topic=\"%.*s\" reason=\"%s\" text=\"%s\"", SLICE_ARG(topic),
+             mqtt_reason_name(reason), err_text(e));
+    err_free(e);
+    return reason;
+}
+
+RARE_PATH static int refuse_append(struct mqtt_state *host, struct slice topic, err_t e)
+{
+    int reason = err_code(e) == ERR_MESSAGE_ILLEGAL ? MQTT_PACKET_TOO_LARGE
+                 : err_code(e) == ERR_DISK_FULL     ? MQTT_QUOTA_EXCEEDED
+                                                    : MQTT_SERVER_UNAVAILABLE;
+    return refuse(host, topic, reason, e);
+}
+
+static void resume_when_saved(struct saver_waiter *waiter, err_t e)
+{
+    struct mqtt_state *host = LIST_OWNER(waiter, struct mqtt_state, topics_saved);
+    host->waits_for_topics = false;
+    mqtt_resume_after(host, e ? TOPIC_RETRY_MS : 0);
+    err_drop(e, "the saver has logged it, and tries again");
+}
+
+/* A message in a topic that a crash would undo could not be found (invariant B11). */
+RARE_PATH static int wait_for_topics(struct mqtt_state *host)
+{
+    if (host->waits_for_topics) return MQTT_PUBLISH_LATER;
+    host->waits_for_topics = true;
+    host->topics_saved.done = resume_when_saved;
+    topics_when_saved(host->broker->topics, &host->topics_saved);
+    return MQTT_PUBLISH_LATER;
+}
+
+/* --- the record --- */
+
+/* Puts a property in front of the record's. */
+static void prepend_property(struct mqtt_state *host, struct message *record, struct slice name,
+                             struct slice value)
+{
+    struct buf *text = &host->more_properties;
+    struct known_properties known;
+    buf_clear(text);
+    properties_put(text, name, value);
+    buf_put_slice(text, record->properties);
+    record->properties = buf_slice(text);
+    known_properties_read(record->properties, &known);
+    intake_keys(&known, record);
+    record->further_queues = (struct slice){NULL, 0};
+}
+
+/* The MQTT topic is the key in a compacted topic, and the message group in a FIFO topic. */
+static err_t fit_to_topic(struct mqtt_state *host, const struct topic *topic, struct slice name,
+                          struct message *record)
+{
+    bool needs_key = topic->compacted && !slice_trim(record->key_words).n;
+    bool is_fifo = slice_eq(topic_attribute(&topic->config, SLICE("message.type")), SLICE("FIFO"));
+    if (!needs_key && !is_fifo) return NULL;
+    if (memchr(name.p, PROPERTY_NAME_END, name.n) || memchr(name.p, PROPERTY_END, name.n)) {
+        return err_new(ERR_INVALID, "in a compacted or FIFO topic, the MQTT topic must not "
+                                    "contain U+0001 or U+0002");
+    }
+    if (needs_key) prepend_property(host, record, SLICE("KEYS"), name);
+    if (needs_key && is_fifo) {
+        struct buf with_key = host->more_properties;
+        host->more_properties = host->properties;
+        host->properties = with_key;
+    }
+    if (is_fifo) prepend_property(host, record, SLICE("__SHARDINGKEY"), name);
+    return NULL;
+}
+
+static int address_locally(struct mqtt_state *host, const struct topic *topic, struct slice name,
+                           struct message *record)
+{
+    record->topic = topic->config.name;
+    record->queue_id = mqtt_choose_queue(host->broker, topic, name);
+    record->batch_topic = topic->batches;
+    if (topic->config.filter == TOPIC_FILTER_MULTI_TAG) record->sys_flag |= SYS_FLAG_MULTI_TAGS;
+    if (rarely(record->queue_id < 0)) {
+        return refuse(host, record->topic, MQTT_NOT_AUTHORIZED,
+                      err_new(ERR_NO_PERMISSION,
+                              "the topic has no writable queue on this broker; check its perm and "
+                              "writeQueueNums, and brokerPermission"));
+    }
+    err_t e = topic->config.attributes.count ? fit_to_topic(host, topic, name, record) : NULL;
+    return e ? refuse(host, record->topic, MQTT_TOPIC_NAME_INVALID, e) : MQTT_SUCCESS;
+}
+
+static int address_outbox(struct mqtt_state *host, struct slice topic, struct message *record)
+{
+    if (host->cluster->outbox_has_room && !host->cluster->outbox_has_room(host->broker)) {
+        return refuse(host, topic, MQTT_QUOTA_EXCEEDED,
+                      err_new(ERR_BUSY, "too many messages wait to be forwarded to other brokers"));
+    }
+    record->topic = SLICE(MQTT_OUTBOX_TOPIC);
+    prepend_property(host, record, SLICE(MQTT_REAL_TOPIC), topic);
+    return MQTT_SUCCESS;
+}
+
+static err_t check_broker(struct broker *b, int64_t now_ms)
+{
+    if (rarely(b->cfg->broker.start_accept_send_ms > now_ms)) {
+        return err_new(ERR_REFUSED, "startAcceptSendRequestTimeStamp is in the future");
+    }
+    return rarely(b->cfg->store.min_in_sync_replicas > 1) ? pair_check_send(b) : NULL;
+}
+
+/* `topic` is NULL for a topic of other brokers. */
+static int append_message(struct mqtt_state *host, const struct topic *topic,
+                          const struct mqtt_message *message, struct message *record,
+                          struct mqtt_ref *out)
+{
+    struct broker *b = host->broker;
+    struct slice name = message->store_topic;
+    char key[MESSAGE_ID_TEXT];
+    struct mqtt_verdict verdict =
+        mqtt_message_to_record(message, intake_unique_key(b, key), &host->properties, record);
+    if (rarely(verdict.reason)) {
+        return refuse(host, name, verdict.reason, err_new(ERR_INVALID, "%s", verdict.text));
+    }
+    int reason = topic ? address_locally(host, topic, message->topic, record)
+                       : address_outbox(host, name, record);
+    if (rarely(reason)) return reason;
+    struct appended appended;
+    err_t e = check_broker(b, record->born_ms);
+    if (!e) e = mqtt_append(host, record, &appended);
+    if (rarely(e)) return refuse_append(host, name, e);
+    if (topic) traffic_put(b, name, SLICE("normal"), 1, appended.size);
+    *out = (struct mqtt_ref){appended.log_offset, appended.size};
+    return MQTT_SUCCESS;
+}
+
+HOT_PATH int mqtt_publish(void *ctx, const struct mqtt_identity *who, struct mqtt_message *message,
+                          struct mqtt_seal seal, struct mqtt_ref *out)
+{
+    struct mqtt_state *host = ctx;
+    struct broker *b = host->broker;
+    const struct topic *topic = NULL;
+    struct slice level = mqtt_first_level(message->topic);
+    enum mqtt_place place = mqtt_find_place(host, level, &topic);
+    if (rarely(place == MQTT_PLACE_PENDING)) return MQTT_PUBLISH_LATER;
+    message->store_topic = place == MQTT_PLACE_DEFAULT ? host->default_topic : level;
+    int reason = b->guard ? mqtt_access_check_publish(b, who, message->store_topic) : MQTT_SUCCESS;
+    if (rarely(reason)) return reason;
+    if (place == MQTT_PLACE_DEFAULT) topic = mqtt_default_topic(host);
+    if (topic && rarely(!topics_is_saved(b->topics, topic))) return wait_for_topics(host);
+    /* MQTT 3.1.1 has no "busy", so a topic's quota slows its publishers down. */
+    if (rarely(!quota_take_of_topic(b, message->store_topic, message->payload.n))) {
+        mqtt_resume_after(host, QUOTA_RETRY_MS);
+        return MQTT_PUBLISH_LATER;
+    }
+    struct message record = {
+        .born_ms = tasks_wall_ms(b->tasks),
+        .born_host = who->source,
+        .prepared_offset = mqtt_record_seal(seal),
+    };
+    return append_message(host, topic, message, &record, out);
+}

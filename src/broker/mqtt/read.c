@@ -1,0 +1,64 @@
+/* read.c: reads the message of a reference, without waiting for the disk. */
+#include "broker/mqtt/state.h"
+
+#include "codec/stored/record.h"
+
+void mqtt_release_last_read(struct mqtt_state *host)
+{
+    if (host->last_read.bytes.p) pin_release(&host->last_read);
+    host->last_read = (struct pinned){0};
+}
+
+static void resume_reads(struct store_fetch *fetch)
+{
+    mqtt_resume_after(LIST_OWNER(fetch, struct mqtt_fetch, fetch)->host, 0);
+}
+
+/* Without a free slot, the end of another fetch brings the next try. */
+static void fetch_record(struct mqtt_state *host, int64_t log_offset)
+{
+    struct store *store = host->broker->store;
+    struct mqtt_fetch *unused = NULL;
+    for (size_t i = 0; i < MQTT_FETCHES_MAX; i++) {
+        struct mqtt_fetch *slot = &host->fetches[i];
+        if (!slot->fetch.job) {
+            unused = slot;
+        } else if (slot->log_offset == log_offset) {
+            unused = NULL;
+            break;
+        }
+    }
+    if (!unused) {
+        store_forget_cold(store);
+        return;
+    }
+    *unused = (struct mqtt_fetch){{.done = resume_reads}, host, log_offset};
+    store_fetch(store, &unused->fetch);
+}
+
+enum mqtt_read mqtt_read_message(void *ctx, struct mqtt_ref ref, struct mqtt_message *out)
+{
+    struct mqtt_state *host = ctx;
+    struct store *store = host->broker->store;
+    mqtt_release_last_read(host);
+    err_t e = store_record_at(store, ref.log_offset, &host->last_read);
+    if (e) {
+        bool is_cold = err_code(e) == ERR_NOT_IN_MEMORY;
+        err_free(e);
+        if (is_cold) fetch_record(host, ref.log_offset);
+        return is_cold ? MQTT_READ_LATER : MQTT_READ_GONE;
+    }
+    struct message record;
+    struct mqtt_seal seal;
+    record_read(host->last_read.bytes, &record);
+    if (store_was_deleted(store, record.topic, ref.log_offset)) return MQTT_READ_GONE;
+    /* The record was routed, perhaps while the default topic was another one. */
+    host->reads.default_topic = record.topic;
+    return mqtt_record_decode(&host->reads, &record, out, &seal) ? MQTT_READ_READY : MQTT_READ_GONE;
+}
+
+void mqtt_reads_end(struct mqtt_state *host)
+{
+    for (size_t i = 0; i < MQTT_FETCHES_MAX; i++) store_fetch_cancel(&host->fetches[i].fetch);
+    mqtt_release_last_read(host);
+}
