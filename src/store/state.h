@@ -130,7 +130,7 @@ struct cleaning {
     struct buf paths;            /* queue and index files to remove, each with a zero byte */
     struct retention retention;  /* topics with a time of their own */
     int64_t log_first, log_end;
-    int64_t keep_from[STORE_KEEPERS]; /* See store_keep_for(). */
+    int64_t keep_from;           /* See store_keep_from(). */
     int64_t log_file_bytes;
     struct store_fetch fetch;    /* of entries that tell which files of a queue are old */
     struct unused_maps unused;   /* the loop's */

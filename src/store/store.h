@@ -115,9 +115,6 @@ void store_reserve(struct store *s, struct slice topic, int64_t reserved_ms);
 /* From the next cleaning round on, no log file that ends after this offset is deleted, even when
  * the disk is full. INT64_MAX, the default, sets no limit. */
 void store_keep_from(struct store *s, int64_t log_offset);
-enum store_keeper { STORE_KEEPER_STATE, STORE_KEEPER_MQTT_CLUSTER, STORE_KEEPERS };
-/* As store_keep_from(), which is for STORE_KEEPER_STATE. The lowest offset of all keepers counts. */
-void store_keep_for(struct store *s, enum store_keeper keeper, int64_t log_offset);
 /* Old files go now, whatever the hour. */
 void store_clean_now(struct store *s);
 /* Answers what is pending, flushes everything, writes the checkpoint, removes `abort`. Frees s in any case. */

@@ -1,4 +1,5 @@
 #include "broker/handlers.h"
+#include "meta/names.h"
 
 enum { UNIQUE_KEY_MAX = 32 };   /* defaultQueryMaxNum: of a query by unique key, whatever is asked for */
 
@@ -21,6 +22,8 @@ void handle_query_message(struct broker *b, struct call *call)
 {
     struct query_message_header h;
     err_t e = header_decode(&query_message_kind, call->frame, &h);
+    if (!e && topic_name_is_private(h.topic))
+        e = err_new(ERR_NO_PERMISSION, "only the broker may read %.*s", SLICE_ARG(h.topic));
     if (e) {
         call_fail(call, e);
         return;

@@ -63,10 +63,10 @@ err_t mqtt_append(struct mqtt_state *host, const struct message *record, struct 
     return e;
 }
 
-bool mqtt_append_journal(struct mqtt_state *host, int32_t queue_id, struct slice body,
-                         struct appended *out)
+struct message mqtt_journal_record(const struct mqtt_state *host, int32_t queue_id,
+                                   struct slice body)
 {
-    struct message record = {
+    return (struct message){
         .topic = SLICE(MQTT_JOURNAL_TOPIC),
         .queue_id = queue_id,
         .born_ms = tasks_wall_ms(host->broker->tasks),
@@ -74,6 +74,12 @@ bool mqtt_append_journal(struct mqtt_state *host, int32_t queue_id, struct slice
         .body = body,
         .keys_known = true,
     };
+}
+
+bool mqtt_append_journal(struct mqtt_state *host, int32_t queue_id, struct slice body,
+                         struct appended *out)
+{
+    struct message record = mqtt_journal_record(host, queue_id, body);
     err_t e = mqtt_append(host, &record, out);
     if (e) mqtt_fail(host, err_in(e, "append to the MQTT journal"));
     return !e;

@@ -3,6 +3,8 @@
 #include "broker/mqtt/state.h"
 
 #include "base/log.h"
+#include "broker/write_gate.h"
+#include "codec/stored/record.h"
 #include "store/replica.h"
 
 #include <inttypes.h>
@@ -15,7 +17,19 @@ enum {
     GROWTH_PER_STATE_BYTE = 8,
 };
 
-err_t mqtt_marker_decode(struct slice body, struct mqtt_marker *out)
+/* --- markers --- */
+
+static void encode_marker(const struct mqtt_marker *marker, struct slice default_topic,
+                          struct buf *out)
+{
+    buf_put_be64(out, (uint64_t)marker->log_offset);
+    buf_put_u8(out, MARKER_VERSION);
+    buf_put_be64(out, (uint64_t)marker->journal_offset);
+    buf_put_be64(out, (uint64_t)marker->state_bytes);
+    buf_put_slice(out, default_topic);
+}
+
+static err_t decode_marker(struct slice body, struct mqtt_marker *out)
 {
     struct slice topic = slice_skip(body, MARKER_HEAD_BYTES);
     if (!topic.n || topic.n > TOPIC_NAME_MAX || body.p[8] != MARKER_VERSION) {
@@ -31,6 +45,51 @@ err_t mqtt_marker_decode(struct slice body, struct mqtt_marker *out)
                     out->state_bytes < INT64_C(1) << 48;
     return is_valid ? NULL : err_new(ERR_CORRUPT, "the checkpoint marker is corrupt");
 }
+
+static err_t read_marker(struct store *store, int64_t queue_offset, struct mqtt_marker *out)
+{
+    struct store_entry entry;
+    struct pinned bytes;
+    struct message record;
+    struct slice topic = SLICE(MQTT_JOURNAL_TOPIC);
+    bool is_expired = store_min_offset(store, topic, STORE_ANCHOR_QUEUE) > queue_offset;
+    size_t count = store_entries(store, topic, STORE_ANCHOR_QUEUE, queue_offset, 1, &entry);
+    if (store_is_cold(store)) return err_new(ERR_NOT_IN_MEMORY, "the marker is not in memory");
+    if (is_expired) return err_new(ERR_NOT_FOUND, "the last MQTT checkpoint has expired");
+    err_t e = count ? store_record_at(store, entry.log_offset, &bytes) : NULL;
+    if (!count || err_code(e) == ERR_NOT_FOUND) {
+        err_free(e);
+        return err_new(ERR_CORRUPT, "the marker of the last MQTT checkpoint is corrupt");
+    }
+    if (e) return e;
+    record_read(bytes.bytes, &record);
+    e = decode_marker(record.body, out);
+    pin_release(&bytes);
+    out->end = entry.log_offset + entry.size;
+    if (e || out->log_offset >= store_log_min(store)) return e;
+    return err_new(ERR_NOT_FOUND, "the start of the last MQTT checkpoint has expired");
+}
+
+err_t mqtt_marker_find(struct store *store, struct mqtt_marker *out)
+{
+    int64_t end = store_max_offset(store, SLICE(MQTT_JOURNAL_TOPIC), STORE_ANCHOR_QUEUE);
+    *out = (struct mqtt_marker){.log_offset = MQTT_RETIRED};
+    return end ? read_marker(store, end - 1, out) : NULL;
+}
+
+err_t mqtt_marker_retire(struct mqtt_state *host)
+{
+    struct appended appended;
+    struct buf body = BUF_EMPTY;
+    encode_marker(&(struct mqtt_marker){.log_offset = MQTT_RETIRED}, host->default_topic, &body);
+    struct message record = mqtt_journal_record(host, STORE_ANCHOR_QUEUE, buf_slice(&body));
+    err_t e = write_gate_append_mqtt(host->broker, &record, STORE_WAIT_WRITE, NULL, NULL,
+                                     &appended);
+    buf_done(&body);
+    return e;
+}
+
+/* --- checkpoints --- */
 
 static int64_t larger(int64_t a, int64_t b) { return a > b ? a : b; }
 
@@ -49,29 +108,26 @@ static void append_marker(struct mqtt_state *host, const struct mqtt_marker *mar
 {
     struct appended appended;
     struct buf body = BUF_EMPTY;
-    buf_put_be64(&body, (uint64_t)marker->log_offset);
-    buf_put_u8(&body, MARKER_VERSION);
-    buf_put_be64(&body, (uint64_t)marker->journal_offset);
-    buf_put_be64(&body, (uint64_t)marker->state_bytes);
-    buf_put_slice(&body, host->default_topic);
+    encode_marker(marker, host->default_topic, &body);
     if (mqtt_append_journal(host, STORE_ANCHOR_QUEUE, buf_slice(&body), &appended)) {
         schedule_next(host, marker, appended.log_offset + appended.size);
     }
     buf_done(&body);
 }
 
-void mqtt_checkpoints_start(struct mqtt_state *host, const struct mqtt_marker *marker,
-                            int64_t marker_end)
+void mqtt_checkpoints_start(struct mqtt_state *host, const struct mqtt_marker *marker)
 {
     struct store *store = host->broker->store;
     int64_t next = store_max_offset(store, SLICE(MQTT_JOURNAL_TOPIC), MQTT_JOURNAL_QUEUE);
     host->checkpoints = (struct mqtt_checkpoints){.next_journal_offset = next};
-    if (!marker) {
-        struct mqtt_marker empty = {store_replicate_position(store), next, 0, ""};
+    if (marker->log_offset == MQTT_RETIRED) {
+        struct mqtt_marker empty = {.log_offset = store_replicate_position(store),
+                                    .journal_offset = next};
+        host->is_retired = false;
         append_marker(host, &empty);
         return;
     }
-    schedule_next(host, marker, marker_end);
+    schedule_next(host, marker, marker->end);
     /* A replay judges producers' messages by the marker's default topic. */
     if (!slice_eq(slice_text(marker->default_topic), host->default_topic)) {
         host->checkpoints.due_offset = 0;

@@ -81,9 +81,20 @@ static void begin_recovery(struct mqtt_state *host)
     host->recovery = mqtt_recovery_new(host);
 }
 
+static void record_retirement(struct mqtt_state *host)
+{
+    err_t e = mqtt_marker_retire(host);
+    if (e) timer_start(host->broker->tasks, &host->step, RETRY_MS);
+    err_drop(e, "the marker is appended when the log is writable");
+}
+
 static void take_step(void *ctx)
 {
     struct mqtt_state *host = ctx;
+    if (host->status.state == MQTT_HOST_DORMANT) {
+        record_retirement(host);
+        return;
+    }
     free_engine(host);
     if (host->status.state == MQTT_HOST_FAILED && !mqtt_log_refusal(host)) begin_recovery(host);
     /* A recovery goes on at the end of each turn, and may wait for something that causes none. */
@@ -97,7 +108,7 @@ static void end_turn(void *ctx)
     if (host->recovery) mqtt_recovery_step(host->recovery);
     if (mqtt_is_running(host)) mqtt_confirm(host);
     if (mqtt_is_running(host)) mqtt_checkpoint_if_due(host);
-    mqtt_release_last_read(host);
+    pin_release(&host->last_read);
 }
 
 static void activate(struct mqtt_state *host)
@@ -117,6 +128,30 @@ err_t mqtt_host_activate(struct broker *b)
     err_t e = mqtt_check_record_limit(b);
     if (!e) activate(host);
     return e;
+}
+
+static void deactivate(struct mqtt_state *host)
+{
+    host->status.state = MQTT_HOST_DORMANT;
+    end_recovery(host);
+    free_engine(host);
+    mqtt_appends_end(host);
+    mqtt_release_sends(host);
+    if (host->waits_for_topics) list_remove(&host->topics_saved.node);
+    host->waits_for_topics = false;
+    tasks_off_turn_end(host->broker->tasks, &host->turn_end);
+    timer_stop(host->broker->tasks, &host->resume);
+}
+
+void mqtt_host_retire(struct broker *b)
+{
+    struct mqtt_state *host = feature_mqtt(b);
+    if (!mqtt_host_is_active(b) || host->has_stopped) return;
+    log_info("mqtt.retired text=\"another broker holds the MQTT sessions now; this broker's "
+             "sessions and retained messages are deleted\"");
+    host->is_retired = true;
+    deactivate(host);
+    timer_start(b->tasks, &host->step, 0);
 }
 
 /* --- what others ask --- */
@@ -205,6 +240,17 @@ static err_t take_loss_file(struct mqtt_state *host)
     return NULL;
 }
 
+static bool has_state(struct store *store)
+{
+    struct mqtt_marker marker;
+    store_wait_for_disk(store, true);
+    err_t e = mqtt_marker_find(store, &marker);
+    store_wait_for_disk(store, false);
+    bool has_checkpoint = e ? err_code(e) != ERR_NOT_FOUND : marker.log_offset != MQTT_RETIRED;
+    err_drop(e, "a recovery reports it");
+    return has_checkpoint;
+}
+
 static err_t open_host(struct broker *b)
 {
     struct mqtt_state *host = feature_mqtt(b);
@@ -219,8 +265,7 @@ static err_t open_host(struct broker *b)
     timer_init(&host->resume, resume, host);
     list_init(&host->held_sends);
     mqtt_appends_init(host);
-    bool has_journal = store_max_offset(b->store, SLICE(MQTT_JOURNAL_TOPIC), STORE_ANCHOR_QUEUE);
-    if (!has_journal || b->first_role.kind != BROKER_LEADER) return NULL;
+    if (b->first_role.kind != BROKER_LEADER || !has_state(b->store)) return NULL;
     err_t e = mqtt_check_record_limit(b);
     if (!e) e = take_loss_file(host);
     if (!e) activate(host);
@@ -233,17 +278,13 @@ static void stop_host(struct broker *b)
 {
     struct mqtt_state *host = feature_mqtt(b);
     host->has_stopped = true;
-    if (!mqtt_host_is_active(b)) return;
     if (mqtt_is_running(host)) mqtt_engine_flush_journal(host->engine);
-    host->status.state = MQTT_HOST_FAILED;
-    end_recovery(host);
-    free_engine(host);
-    mqtt_appends_end(host);
-    mqtt_release_sends(host);
-    if (host->waits_for_topics) list_remove(&host->topics_saved.node);
-    tasks_off_turn_end(b->tasks, &host->turn_end);
+    if (mqtt_host_is_active(b)) {
+        deactivate(host);
+        /* The features that stop later may still append, and the write gate must judge that. */
+        host->status.state = MQTT_HOST_FAILED;
+    }
     timer_stop(b->tasks, &host->step);
-    timer_stop(b->tasks, &host->resume);
 }
 
 static err_t close_host(struct broker *b, bool offsets_saved)

@@ -67,6 +67,9 @@ struct mqtt_cluster_ops {
 
 /* Without it, no topic is remote. `ops` outlives the broker. */
 void mqtt_host_set_cluster(struct broker *b, const struct mqtt_cluster_ops *ops);
+/* Gives up all MQTT state, because another broker holds the sessions now. The host is dormant, also
+ * after a restart, and mqtt_host_activate() starts it empty. Harmless if it is dormant. */
+void mqtt_host_retire(struct broker *b);
 /* Lets the publishes that were put off try again, in a later turn. */
 void mqtt_host_resume(struct broker *b);
 

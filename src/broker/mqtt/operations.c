@@ -85,6 +85,6 @@ struct mqtt_engine *mqtt_create_engine(struct mqtt_state *host, const struct con
         .tasks = b->tasks,
         .config = config,
         .journal_record_max_bytes = (size_t)journal_record_limit(b),
-        .seed = random_next(&b->random),
+        .seed = random_u64(&b->random),
     });
 }

@@ -154,7 +154,7 @@ static bool is_misplaced(struct mqtt_state *host, const struct message *record)
 static int64_t settle_seal(struct mqtt_state *host, const struct message *record)
 {
     int64_t value = record->prepared_offset < MQTT_SEAL_LIMIT ? 0 : record->prepared_offset;
-    return value >= 0 && is_misplaced(host, record) ? MQTT_FORWARDED : value;
+    return value >= 0 && is_misplaced(host, record) ? MQTT_UNROUTED : value;
 }
 
 static bool concerns_mqtt(const struct message *messages, size_t count)
@@ -204,7 +204,7 @@ err_t mqtt_host_append_fed(struct broker *b, const struct message *record, appen
         .born_ms = record->born_ms,
         .born_host = record->born_host,
         .prepared_offset =
-            is_misplaced(host, record) ? MQTT_FORWARDED : mqtt_record_seal((struct mqtt_seal){0}),
+            is_misplaced(host, record) ? MQTT_UNROUTED : mqtt_record_seal((struct mqtt_seal){0}),
         .body = record->body,
         .properties = buf_slice(&properties),
         .keys_known = true,

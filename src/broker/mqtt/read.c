@@ -3,12 +3,6 @@
 
 #include "codec/stored/record.h"
 
-void mqtt_release_last_read(struct mqtt_state *host)
-{
-    if (host->last_read.bytes.p) pin_release(&host->last_read);
-    host->last_read = (struct pinned){0};
-}
-
 static void resume_reads(struct store_fetch *fetch)
 {
     mqtt_resume_after(LIST_OWNER(fetch, struct mqtt_fetch, fetch)->host, 0);
@@ -40,7 +34,7 @@ enum mqtt_read mqtt_read_message(void *ctx, struct mqtt_ref ref, struct mqtt_mes
 {
     struct mqtt_state *host = ctx;
     struct store *store = host->broker->store;
-    mqtt_release_last_read(host);
+    pin_release(&host->last_read);
     err_t e = store_record_at(store, ref.log_offset, &host->last_read);
     if (e) {
         bool is_cold = err_code(e) == ERR_NOT_IN_MEMORY;
@@ -60,5 +54,5 @@ enum mqtt_read mqtt_read_message(void *ctx, struct mqtt_ref ref, struct mqtt_mes
 void mqtt_reads_end(struct mqtt_state *host)
 {
     for (size_t i = 0; i < MQTT_FETCHES_MAX; i++) store_fetch_cancel(&host->fetches[i].fetch);
-    mqtt_release_last_read(host);
+    pin_release(&host->last_read);
 }

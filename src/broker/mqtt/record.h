@@ -15,9 +15,8 @@
 
 /* Seals lie below this number, and those of mirrors above it. */
 #define MQTT_SEAL_LIMIT (-(INT64_C(1) << 49))
-/* The prepared offset of a message that is neither routed nor fed, such as one that was forwarded
- * from an outbox. The write gate lets this value pass. */
-#define MQTT_FORWARDED (MQTT_SEAL_LIMIT)
+/* The prepared offset of a producer's message that must not be routed (invariant H3). */
+#define MQTT_UNROUTED MQTT_SEAL_LIMIT
 
 /* Returns the prepared offset of a publish, or of a fed copy. */
 int64_t mqtt_record_seal(struct mqtt_seal seal);

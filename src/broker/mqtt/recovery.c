@@ -24,9 +24,7 @@ struct mqtt_recovery {
     struct mqtt_state *host;
     int64_t begun_ms;
     struct store_fetch fetch;
-    bool has_marker;
     struct mqtt_marker marker;
-    int64_t marker_end;
     /* The next step waits until the log is confirmed up to here. A pass has read as far. */
     int64_t end;
 
@@ -145,7 +143,7 @@ static void start_engine(struct mqtt_recovery *r)
 {
     struct mqtt_state *host = r->host;
     const struct copy *copies = (const struct copy *)(const void *)r->copies.p;
-    size_t count = r->has_marker ? r->copies.n / sizeof *copies : 0, i = 0;
+    size_t count = r->marker.log_offset == MQTT_RETIRED ? 0 : r->copies.n / sizeof *copies, i = 0;
     int64_t confirmed = r->end, durable = mqtt_log_confirmed(host);
     for (; i < count && end_of(&copies[i]) <= durable; i++) {
         if (copies[i].ref.log_offset < r->end) continue;
@@ -158,7 +156,7 @@ static void start_engine(struct mqtt_recovery *r)
     r->engine = NULL;
     r->config = NULL;
     if (i < count) host->unconfirmed.end = end_of(&copies[count - 1]);
-    mqtt_checkpoints_start(host, r->has_marker ? &r->marker : NULL, r->marker_end);
+    mqtt_checkpoints_start(host, &r->marker);
     mqtt_engine_start(host->engine);
     mqtt_engine_confirm(host->engine, confirmed);
     for (; i < count; i++) mqtt_engine_route(host->engine, &copies[i].message, copies[i].ref);
@@ -187,48 +185,11 @@ static void finish(struct mqtt_recovery *r)
 
 /* --- the checkpoint --- */
 
-/* Errors: NOT_IN_MEMORY, CORRUPT, and NOT_FOUND if retention has deleted it. */
-static err_t read_marker(struct mqtt_recovery *r, int64_t queue_offset)
-{
-    struct store *store = r->host->broker->store;
-    struct store_entry entry;
-    struct pinned bytes;
-    struct message record;
-    struct slice topic = SLICE(MQTT_JOURNAL_TOPIC);
-    bool is_expired = store_min_offset(store, topic, STORE_ANCHOR_QUEUE) > queue_offset;
-    size_t count = store_entries(store, topic, STORE_ANCHOR_QUEUE, queue_offset, 1, &entry);
-    if (store_is_cold(store)) return err_new(ERR_NOT_IN_MEMORY, "the marker is not in memory");
-    if (is_expired) return err_new(ERR_NOT_FOUND, "the last checkpoint has expired");
-    err_t e = count ? store_record_at(store, entry.log_offset, &bytes)
-                    : err_new(ERR_NOT_FOUND, "no queue entry");
-    if (err_code(e) == ERR_NOT_FOUND) {
-        err_free(e);
-        return err_new(ERR_CORRUPT, "the marker of the last MQTT checkpoint is corrupt");
-    }
-    if (e) return e;
-    record_read(bytes.bytes, &record);
-    e = mqtt_marker_decode(record.body, &r->marker);
-    pin_release(&bytes);
-    r->marker_end = entry.log_offset + entry.size;
-    if (e || r->marker.log_offset >= store_log_min(store)) return e;
-    return err_new(ERR_NOT_FOUND, "the start of the last checkpoint has expired");
-}
-
 /* Errors: NOT_IN_MEMORY, CORRUPT. */
 static err_t find_marker(struct mqtt_recovery *r)
 {
-    struct store *store = r->host->broker->store;
-    int64_t end = store_max_offset(store, SLICE(MQTT_JOURNAL_TOPIC), STORE_ANCHOR_QUEUE);
-    if (!end) return NULL;
-    err_t e = read_marker(r, end - 1);
-    /* The checkpoint before a corrupt marker is as good, if the log still has it. */
-    if (err_code(e) == ERR_CORRUPT && end > 1) {
-        err_t older = read_marker(r, end - 2);
-        bool counts = !older || err_code(older) == ERR_NOT_IN_MEMORY;
-        err_free(counts ? e : older);
-        if (counts) e = older;
-    }
-    r->has_marker = !e;
+    err_t e = r->host->is_retired ? NULL : mqtt_marker_find(r->host->broker->store, &r->marker);
+    if (e || r->host->is_retired) r->marker.log_offset = MQTT_RETIRED;
     bool is_lost = err_code(e) == ERR_NOT_FOUND || (err_code(e) == ERR_CORRUPT && r->accepts_loss);
     if (!is_lost) return e;
     /* Only a broker without MQTT, such as Apache RocketMQ, lets a checkpoint expire. */
@@ -257,7 +218,7 @@ static void begin_replay(struct mqtt_recovery *r)
     r->config = must_alloc(sizeof *r->config);
     *r->config = host->broker->cfg->mqtt;
     r->engine = mqtt_create_engine(host, r->config);
-    if (!r->has_marker) {
+    if (r->marker.log_offset == MQTT_RETIRED) {
         finish(r);
         return;
     }

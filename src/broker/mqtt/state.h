@@ -11,6 +11,8 @@
 
 enum { MQTT_JOURNAL_QUEUE = 0, MQTT_FETCHES_MAX = 8, MQTT_TURN_ENDS_MAX = 256 };
 
+#define MQTT_RETIRED INT64_MAX
+
 /* The host's records that are not confirmed yet. */
 struct mqtt_unconfirmed {
     int64_t end;       /* Of the last record. */
@@ -24,10 +26,11 @@ struct mqtt_unconfirmed {
 
 /* The body of a record in the journal topic's anchor queue: a checkpoint is complete. */
 struct mqtt_marker {
-    int64_t log_offset;     /* Where the replay begins. */
+    int64_t log_offset;     /* Where the replay begins; MQTT_RETIRED: there is no state. */
     int64_t journal_offset; /* The queue offset of its first journal record. */
     int64_t state_bytes;
     char default_topic[TOPIC_NAME_MAX + 1];
+    int64_t end; /* Of the marker's own record; not stored. */
 };
 
 struct mqtt_checkpoints {
@@ -57,6 +60,7 @@ struct mqtt_state {
     const struct mqtt_cluster_ops *cluster;
     struct slice default_topic;
     bool has_stopped;
+    bool is_retired;   /* The checkpoints in the log no longer count. */
     bool accepts_loss; /* The operator allows a recovery from a corrupt journal. */
     struct mqtt_host_status status;
     char reason[256]; /* Why the state is MQTT_HOST_FAILED. */
@@ -75,7 +79,7 @@ struct mqtt_state {
     struct mqtt_unconfirmed unconfirmed;
     struct mqtt_checkpoints checkpoints;
     struct mqtt_decoder producers, reads;
-    struct pinned last_read;
+    struct pinned last_read; /* Until the next read, or the end of the turn. */
     struct mqtt_fetch fetches[MQTT_FETCHES_MAX];
     struct mqtt_last_level last_level;
     struct saver_waiter topics_saved;
@@ -112,6 +116,9 @@ err_t mqtt_append(struct mqtt_state *host, const struct message *record,
                   struct appended *out) MUST_CHECK;
 /* Notes such a record that somebody else has appended. */
 void mqtt_note_append(struct mqtt_state *host, const struct appended *appended);
+/* Returns a record of the journal topic. */
+struct message mqtt_journal_record(const struct mqtt_state *host, int32_t queue_id,
+                                   struct slice body);
 /* Appends to the journal topic. Returns false, after mqtt_fail(), if the log refuses. */
 bool mqtt_append_journal(struct mqtt_state *host, int32_t queue_id, struct slice body,
                          struct appended *out);
@@ -122,12 +129,14 @@ void mqtt_confirm(struct mqtt_state *host);
 
 /* --- checkpoint.c --- */
 
-/* Errors: CORRUPT. */
-err_t mqtt_marker_decode(struct slice body, struct mqtt_marker *out) MUST_CHECK;
-/* Continues after the checkpoint whose marker ends at the offset. NULL: the state is empty, and
- * the log has no checkpoint. Call it before the engine appends anything. */
-void mqtt_checkpoints_start(struct mqtt_state *host, const struct mqtt_marker *marker,
-                            int64_t marker_end);
+/* Reads the marker of the newest complete checkpoint. Without one, out->log_offset is MQTT_RETIRED.
+ * Errors: NOT_IN_MEMORY, CORRUPT, and NOT_FOUND if retention has deleted the checkpoint. */
+err_t mqtt_marker_find(struct store *store, struct mqtt_marker *out) MUST_CHECK;
+/* Appends the marker that ends all earlier state. Errors: as write_gate_append(). */
+err_t mqtt_marker_retire(struct mqtt_state *host) MUST_CHECK;
+/* Continues after a checkpoint, or after MQTT_RETIRED with an empty state. Call it before the
+ * engine appends anything. */
+void mqtt_checkpoints_start(struct mqtt_state *host, const struct mqtt_marker *marker);
 void mqtt_checkpoint_if_due(struct mqtt_state *host);
 /* These two are the engine's operations. */
 int64_t mqtt_journal_append(void *ctx, struct slice record);
@@ -166,8 +175,6 @@ int32_t mqtt_choose_queue(const struct broker *b, const struct topic *topic, str
 int mqtt_publish(void *ctx, const struct mqtt_identity *who, struct mqtt_message *message,
                  struct mqtt_seal seal, struct mqtt_ref *out);
 enum mqtt_read mqtt_read_message(void *ctx, struct mqtt_ref ref, struct mqtt_message *out);
-/* Lets retention unmap the file of the message that was read last. */
-void mqtt_release_last_read(struct mqtt_state *host);
 /* Cancels the fetches, and releases the last record. */
 void mqtt_reads_end(struct mqtt_state *host);
 /* Returns an empty engine that uses `config`. */

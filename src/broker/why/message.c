@@ -351,6 +351,8 @@ void handle_why_message(struct broker *b, struct call *call)
 {
     struct why_message_header h;
     err_t e = header_decode(&why_message_kind, call->frame, &h);
+    if (!e && topic_name_is_private(h.topic))
+        e = err_new(ERR_NO_PERMISSION, "only the broker may read %.*s", SLICE_ARG(h.topic));
     if (e) {
         call_fail(call, e);
         return;

@@ -109,8 +109,7 @@ static void choose_log_files(struct store *s)
     int64_t limit = s->checkpoint.resume_offset < s->synced ? s->checkpoint.resume_offset : s->synced;
     int64_t needed = s->compaction ? compaction_log_limit(s->compaction) : INT64_MAX;
     if (needed < limit) limit = needed;
-    for (size_t i = 0; i < STORE_KEEPERS; i++)
-        if (c->keep_from[i] < limit) limit = c->keep_from[i];
+    if (c->keep_from < limit) limit = c->keep_from;
     int64_t anchor = s->log.files.count > 1 ? anchor_find(s) : INT64_MAX;
     if (anchor < limit) limit = anchor;
     if (store_is_cold(s) && !c->fetch.job) store_fetch(s, &c->fetch);
@@ -234,9 +233,8 @@ void clean_init(struct store *s)
 {
     s->cleaning = (struct cleaning){
         .work = {.run = run_round, .done = round_done}, .fs = s->fs, .root = s->options.root,
-        .log_folders = &s->log_folders, .fetch = {.done = on_fetched},
+        .log_folders = &s->log_folders, .fetch = {.done = on_fetched}, .keep_from = INT64_MAX,
     };
-    for (size_t i = 0; i < STORE_KEEPERS; i++) s->cleaning.keep_from[i] = INT64_MAX;
     retention_init(&s->cleaning.retention, &s->queues);
     timer_init(&s->cleaning.timer, begin_round, s);
 }
@@ -260,15 +258,7 @@ void store_reserve(struct store *s, struct slice topic, int64_t reserved_ms)
     else if (s->options.clean.interval_ms > 0) timer_start(s->tasks, &s->cleaning.timer, SOON_MS);   /* more may follow in this turn */
 }
 
-void store_keep_for(struct store *s, enum store_keeper keeper, int64_t log_offset)
-{
-    s->cleaning.keep_from[keeper] = log_offset;
-}
-
-void store_keep_from(struct store *s, int64_t log_offset)
-{
-    store_keep_for(s, STORE_KEEPER_STATE, log_offset);
-}
+void store_keep_from(struct store *s, int64_t log_offset) { s->cleaning.keep_from = log_offset; }
 
 void store_clean_now(struct store *s)
 {
