@@ -65,7 +65,7 @@ static void free_engine(struct mqtt_state *host)
     mqtt_appends_end(host);
 }
 
-void mqtt_run(struct mqtt_state *host, struct mqtt_engine *engine, int64_t confirmed)
+void mqtt_adopt_engine(struct mqtt_state *host, struct mqtt_engine *engine, int64_t confirmed)
 {
     host->engine = engine;
     host->unconfirmed.confirmed = host->unconfirmed.end = confirmed;

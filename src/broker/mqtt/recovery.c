@@ -152,7 +152,7 @@ static void start_engine(struct mqtt_recovery *r)
         confirmed = end_of(&copies[i]);
     }
     host->config = r->config;
-    mqtt_run(host, r->engine, confirmed);
+    mqtt_adopt_engine(host, r->engine, confirmed);
     r->engine = NULL;
     r->config = NULL;
     if (i < count) host->unconfirmed.end = end_of(&copies[count - 1]);

@@ -94,7 +94,7 @@ struct mqtt_state {
 /* Takes e, which is the reason. A timer frees the engine, and a recovery follows. */
 void mqtt_fail(struct mqtt_state *host, err_t e);
 /* Takes an engine that has replayed the log up to the offset, and detaches the recovery. */
-void mqtt_run(struct mqtt_state *host, struct mqtt_engine *engine, int64_t confirmed);
+void mqtt_adopt_engine(struct mqtt_state *host, struct mqtt_engine *engine, int64_t confirmed);
 void mqtt_resume_after(struct mqtt_state *host, int64_t delay_ms);
 
 static inline bool mqtt_is_running(const struct mqtt_state *host)
@@ -147,7 +147,7 @@ void mqtt_checkpoint_written(void *ctx);
 struct mqtt_recovery *mqtt_recovery_new(struct mqtt_state *host);
 /* Also while its worker runs. NULL is fine. */
 void mqtt_recovery_free(struct mqtt_recovery *recovery);
-/* Goes on if it can. It may call mqtt_run() or mqtt_fail(), which free the recovery. */
+/* Goes on if it can. It may call mqtt_adopt_engine() or mqtt_fail(), which free the recovery. */
 void mqtt_recovery_step(struct mqtt_recovery *recovery);
 /* Keeps a copy of a producer's message, which the worker may not see. */
 void mqtt_recovery_note(struct mqtt_recovery *recovery, const struct mqtt_message *message,
