@@ -1,3 +1,6 @@
 room_part(codec
   SOURCES
-    locate.c)
+    feed.c
+    locate.c
+  TESTS
+    feed_test.c)

@@ -2,4 +2,6 @@ room_part(gateway
   SOURCES
     choice.c
     locator.c
-    round.c)
+    round.c
+  TESTS
+    choice_test.c)

@@ -1,3 +1,11 @@
 room_part(broker
   SOURCES
-    requests.c)
+    designation.c
+    directory.c
+    feature.c
+    feed.c
+    forward.c
+    inbox.c
+    outbox.c
+    saved.c
+    task.c)

@@ -11,6 +11,9 @@
  * the session broker. */
 err_t mqtt_cluster_check_attach(const struct broker *b) MUST_CHECK;
 
+/* Returns whether this broker sends its producers' MQTT messages to another broker. */
+bool mqtt_cluster_is_feeding(const struct broker *b);
+
 /* Messages on their way to another broker. */
 struct mqtt_transfer_status {
     /* Of the feed: bytes of the commit log that it has not passed. Of the outbox: messages, as an

@@ -1,0 +1,150 @@
+/* designation.c: MQTT_LOCATE. The broker keeps the session broker's name as a register with
+ * compare-and-set; gateways decide what it holds (gateway/locator). */
+#include "base/log.h"
+#include "broker/handlers.h"
+#include "broker/mqtt/cluster/state.h"
+#include "broker/registration.h"
+#include "broker/write_gate.h"
+#include "rpc/reply.h"
+#include "store/replica.h"
+
+#include <stdlib.h>
+
+enum { CONFLICT_SHOWN_MS = 10000, CONFLICT_MAX_BYTES = 1024, REQUEST_MAX_BYTES = 16384 };
+
+struct pending_locate {
+    struct mqtt_cluster *cluster;
+    struct call *call;
+};
+
+bool designation_names_self(const struct mqtt_cluster *cluster)
+{
+    struct slice name = cluster->designation.broker;
+    return name.n && slice_eq(name, slice_text(cluster->broker->cfg->broker.name));
+}
+
+bool designation_names_other(const struct mqtt_cluster *cluster)
+{
+    return cluster->designation.broker.n && !designation_names_self(cluster);
+}
+
+void designation_set(struct mqtt_cluster *cluster, const struct mqtt_designation *designation)
+{
+    char *name = must_dup(designation->broker);
+    free((void *)cluster->designation.broker.p);
+    cluster->designation = *designation;
+    cluster->designation.broker = slice_text(name);
+}
+
+bool mqtt_cluster_is_feeding(const struct broker *b)
+{
+    const struct mqtt_cluster *cluster = feature_mqtt_cluster(b);
+    return cluster && designation_names_other(cluster);
+}
+
+err_t mqtt_cluster_check_attach(const struct broker *b)
+{
+    const struct mqtt_cluster *cluster = feature_mqtt_cluster(b);
+    if (!mqtt_cluster_is_feeding(b)) return NULL;
+    return err_new(ERR_NOT_AVAILABLE, "the session broker is %.*s, not %s",
+                   SLICE_ARG(cluster->designation.broker), b->cfg->broker.name);
+}
+
+/* Producers can reach a broker that joins before a gateway does. */
+static int64_t choose_feed_start(const struct broker *b, const struct mqtt_designation *designation)
+{
+    return designation->since_ms <= b->start_ms ? b->log_max_at_start : store_log_visible(b->store);
+}
+
+static void change(struct mqtt_cluster *cluster, const struct mqtt_designation *wanted)
+{
+    struct broker *b = cluster->broker;
+    bool was_feeding = designation_names_other(cluster);
+    designation_set(cluster, wanted);
+    cluster->changes++;
+    log_info("mqtt.session_broker_recorded broker=\"%.*s\" generation=%lld",
+             SLICE_ARG(wanted->broker), (long long)wanted->generation);
+    if (was_feeding || designation_names_self(cluster)) return;
+    mqtt_host_retire(b);
+    feed_start_at(cluster, choose_feed_start(b, wanted));
+}
+
+static void answer(const struct mqtt_cluster *cluster, struct call *call)
+{
+    char address[REGISTRATION_ADDRESS_MAX], ha_address[REGISTRATION_ADDRESS_MAX];
+    registration_addresses(cluster->broker, address, ha_address);
+    struct mqtt_locate_reply reply = {
+        .broker = slice_text(cluster->broker->cfg->broker.name),
+        .address = slice_text(address),
+        .recorded = cluster->designation,
+    };
+    reply_bean(call, NULL, NULL, &mqtt_locate_reply_bean, &reply);
+}
+
+static void on_saved(void *ctx, err_t e)
+{
+    struct pending_locate *pending = ctx;
+    if (!e && pending->cluster->is_stopped) e = err_new(ERR_NOT_AVAILABLE, "the broker is stopping");
+    if (e)
+        call_fail(pending->call, e);
+    else
+        answer(pending->cluster, pending->call);
+    free(pending);
+}
+
+static void note_conflict(struct mqtt_cluster *cluster, struct slice text)
+{
+    if (!text.n || text.n > CONFLICT_MAX_BYTES) return;
+    free(cluster->conflict);
+    cluster->conflict = must_dup(text);
+    cluster->conflict_until_ms = tasks_mono_ms(cluster->broker->tasks) + CONFLICT_SHOWN_MS;
+}
+
+static void serve(struct mqtt_cluster *cluster, struct call *call,
+                  const struct mqtt_locate_request *request)
+{
+    const struct mqtt_designation *recorded = &cluster->designation;
+    note_conflict(cluster, request->conflict);
+    if (!request->wanted.generation || !mqtt_designation_equals(recorded, &request->expected) ||
+        mqtt_designation_equals(recorded, &request->wanted)) {
+        answer(cluster, call);
+        return;
+    }
+    struct pending_locate *pending = must_alloc(sizeof *pending);
+    *pending = (struct pending_locate){cluster, call};
+    change(cluster, &request->wanted);
+    saved_append(cluster, on_saved, pending);
+}
+
+/* An answer shows only what is durable (C1). */
+static err_t check_ready(const struct broker *b, const struct mqtt_cluster *cluster)
+{
+    const char *refusal = write_gate_refusal(b);
+    if (refusal) return err_new(ERR_NOT_AVAILABLE, "%s", refusal);
+    if (strlen(b->cfg->broker.name) > MQTT_BROKER_NAME_MAX)
+        return err_new(ERR_CONFIG, "MQTT needs a brokerName of at most %d bytes",
+                       MQTT_BROKER_NAME_MAX);
+    if (cluster->saved_changes == cluster->changes) return NULL;
+    return err_new(ERR_NOT_AVAILABLE, "the session broker's name is not stored yet");
+}
+
+static err_t decode_request(struct slice body, struct arena *arena, struct mqtt_locate_request *out)
+{
+    if (body.n > REQUEST_MAX_BYTES)
+        return err_new(ERR_BODY, "MQTT_LOCATE has more than %d bytes", REQUEST_MAX_BYTES);
+    err_t e = bean_decode(&mqtt_locate_request_bean, body, arena, "MQTT_LOCATE", out);
+    return e ? e : mqtt_designation_check(&out->wanted);
+}
+
+void handle_mqtt_locate(struct broker *b, struct call *call)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct mqtt_locate_request request;
+    err_t e = check_ready(b, feature_mqtt_cluster(b));
+    if (!e) e = decode_request(call->body, &arena, &request);
+    if (e)
+        call_fail(call, e);
+    else
+        serve(feature_mqtt_cluster(b), call, &request);
+    arena_done(&arena);
+}

@@ -1,0 +1,103 @@
+/* feature.c: the descriptor, and what operators see. */
+#include "broker/mqtt/cluster/state.h"
+
+#include <stdlib.h>
+
+/* Lets the feed scan the appends of many turns at once. */
+enum { FEED_DELAY_MS = 1 };
+
+static const struct mqtt_cluster_ops host_ops = {.find_topic = directory_find_topic};
+
+static err_t open_cluster(struct broker *b)
+{
+    struct mqtt_cluster *cluster = feature_mqtt_cluster(b);
+    cluster->broker = b;
+    feed_init(cluster);
+    outbox_init(cluster);
+    directory_init(cluster);
+    mqtt_host_set_cluster(b, &host_ops);
+    return saved_load(cluster);
+}
+
+static err_t start(struct broker *b)
+{
+    struct mqtt_cluster *cluster = feature_mqtt_cluster(b);
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&cluster->outbox.destinations, &at));) {
+        cluster_task_wake(&((struct destination *)entry->value)->task, 0);
+    }
+    if (store_max_offset(b->store, SLICE(MQTT_OUTBOX_TOPIC), 0) > cluster->outbox.position)
+        cluster_task_wake(&cluster->outbox.task, 0);
+    if (store_log_max(b->store) > cluster->renew_at) saved_mark(cluster);
+    if (!designation_names_other(cluster)) return NULL;
+    mqtt_host_retire(b);
+    cluster_task_wake(&cluster->feed.task, 0);
+    return NULL;
+}
+
+static void stop(struct broker *b)
+{
+    struct mqtt_cluster *cluster = feature_mqtt_cluster(b);
+    const struct map_entry *entry;
+    cluster->is_stopped = true;
+    if (cluster->save.armed) saved_append(cluster, NULL, NULL);
+    timer_stop(b->tasks, &cluster->directory.retry);
+    cluster_task_stop(&cluster->feed.task);
+    cluster_task_stop(&cluster->outbox.task);
+    for (size_t at = 0; (entry = map_next(&cluster->outbox.destinations, &at));) {
+        cluster_task_stop(&((struct destination *)entry->value)->task);
+    }
+}
+
+static err_t close_cluster(struct broker *b, bool offsets_saved)
+{
+    struct mqtt_cluster *cluster = feature_mqtt_cluster(b);
+    (void)offsets_saved;
+    cluster_task_done(&cluster->feed.task);
+    buf_done(&cluster->feed.batch);
+    inbox_done(&cluster->inbox);
+    cluster_task_done(&cluster->outbox.task);
+    map_done_with(&cluster->outbox.destinations, outbox_free_destination);
+    map_done(&cluster->directory.topics);
+    free(cluster->directory.error);
+    free(cluster->conflict);
+    free((void *)cluster->designation.broker.p);
+    return NULL;
+}
+
+static void on_arrived(struct broker *b, struct slice topic, int32_t queue_id, int64_t end)
+{
+    struct mqtt_cluster *cluster = feature_mqtt_cluster(b);
+    (void)queue_id;
+    (void)end;
+    if (slice_eq(topic, SLICE(MQTT_OUTBOX_TOPIC))) cluster_task_wake(&cluster->outbox.task, 0);
+    if (!cluster->designation.generation) return;
+    if (store_log_max(b->store) > cluster->renew_at) saved_mark(cluster);
+    if (!cluster->feed.task.is_busy && designation_names_other(cluster))
+        cluster_task_wake(&cluster->feed.task, FEED_DELAY_MS);
+}
+
+const struct feature mqtt_cluster_feature = {
+    .leader_only = true,
+    .state_bytes = sizeof(struct mqtt_cluster),
+    .open = open_cluster,
+    .start = start,
+    .stop = stop,
+    .close = close_cluster,
+    .arrived = on_arrived,
+};
+
+struct mqtt_cluster_status mqtt_cluster_status(const struct broker *b)
+{
+    const struct mqtt_cluster *cluster = feature_mqtt_cluster(b);
+    if (!cluster) return (struct mqtt_cluster_status){.generation = 0};
+    struct mqtt_cluster_status status = {
+        .session_broker = cluster->designation.broker,
+        .generation = cluster->designation.generation,
+        .conflict = tasks_mono_ms(b->tasks) < cluster->conflict_until_ms ? cluster->conflict : NULL,
+        .lookup_error = cluster->directory.error,
+        .feed = feed_status(cluster),
+    };
+    status.outbox = outbox_status(cluster, &status.held_topics);
+    return status;
+}

@@ -1,0 +1,292 @@
+/* forward.c: sends the outbox's messages of one topic to a broker that has it, as a producer's
+ * batches. One batch is in flight, and it is for one queue. */
+#include "base/log.h"
+#include "broker/mqtt/cluster/state.h"
+#include "broker/mqtt/record.h"
+#include "codec/body/body_route.h"
+#include "codec/mqtt/mapping.h"
+#include "codec/remoting/requests.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
+
+#include <stdlib.h>
+
+enum { ROUTE_FRESH_MS = 30000 };
+
+static void settle_doubt(struct destination *destination)
+{
+    if (destination->is_doubted) mqtt_host_resume(destination->task.broker);
+    destination->is_doubted = false;
+}
+
+static void fail(struct destination *destination, err_t e)
+{
+    destination->route_until_ms = 0;
+    settle_doubt(destination);
+    if (cluster_task_fail(&destination->task, err_in(e, "topic %s", destination->topic)))
+        log_warn("mqtt.outbox_waiting error=\"%s\"", destination->task.error);
+}
+
+/* --- finding a broker --- */
+
+static bool can_take(const struct broker *b, const struct topic_route *route,
+                     const struct route_queues *queues)
+{
+    if (!(queues->perm & PERM_WRITE) || queues->write_queues <= 0) return false;
+    for (size_t i = 0; i < route->brokers.count; i++) {
+        const struct route_broker *broker = &route->brokers.items[i];
+        if (slice_eq(broker->cluster, b->cluster) && route_master_named(broker, 1, queues->broker).n)
+            return true;
+    }
+    return false;
+}
+
+/* The broker stays the same for as long as it can, which keeps the order. */
+static const struct route_queues *choose_queues(const struct destination *destination,
+                                                const struct topic_route *route)
+{
+    const struct route_queues *best = NULL;
+    for (size_t i = 0; i < route->queues.count; i++) {
+        const struct route_queues *queues = &route->queues.items[i];
+        if (!can_take(destination->task.broker, route, queues)) continue;
+        if (slice_eq(queues->broker, slice_text(destination->broker))) return queues;
+        if (!best || slice_compare(queues->broker, best->broker) < 0) best = queues;
+    }
+    return best;
+}
+
+static err_t take_route(struct destination *destination, const struct topic_route *route)
+{
+    const struct route_queues *queues = choose_queues(destination, route);
+    if (!queues) return err_new(ERR_TOPIC_NOT_FOUND, "no master of the cluster can write to it");
+    if (!slice_eq(queues->broker, slice_text(destination->broker))) {
+        free(destination->broker);
+        destination->broker = must_dup(queues->broker);
+        saved_mark(destination->cluster);
+    }
+    destination->queues = route->mappings.count ? -1 : queues->write_queues;
+    destination->route_until_ms = tasks_mono_ms(destination->task.broker->tasks) + ROUTE_FRESH_MS;
+    return NULL;
+}
+
+static void on_topic_config(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct destination *destination = ctx;
+    e = cluster_reply_error(e, reply);
+    if (err_code(e) == ERR_TOPIC_NOT_FOUND) {
+        err_free(e);
+        destination->is_deleted = true;
+        cluster_task_succeed(&destination->task);
+        return;
+    }
+    if (!e) e = err_new(ERR_NOT_AVAILABLE, "the name server has no route for it");
+    fail(destination, err_in(e, "broker %s", destination->broker));
+}
+
+/* A name server cannot tell a deleted topic from one whose broker is down (C8). */
+static void ask_last_broker(struct destination *destination)
+{
+    struct get_topic_config_header header = {.topic = slice_text(destination->topic)};
+    struct rpc_request request = {.code = REQUEST_GET_TOPIC_CONFIG,
+                                  .kind = &get_topic_config_kind,
+                                  .header = &header,
+                                  .done = on_topic_config,
+                                  .ctx = destination};
+    broker_ask_sibling(destination->task.broker, slice_text(destination->broker), &request);
+}
+
+static void on_route(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct destination *destination = ctx;
+    struct arena arena = ARENA_EMPTY;
+    struct topic_route route;
+    e = cluster_reply_error(e, reply);
+    if (err_code(e) == ERR_TOPIC_NOT_FOUND && destination->broker) {
+        err_free(e);
+        ask_last_broker(destination);
+        return;
+    }
+    if (!e) e = topic_route_decode(reply->frame->body, &arena, &route);
+    if (!e) e = take_route(destination, &route);
+    arena_done(&arena);
+    if (e) {
+        fail(destination, e);
+        return;
+    }
+    settle_doubt(destination);
+    destination->task.is_busy = false;
+    cluster_task_wake(&destination->task, 0);
+}
+
+static void ask_route(struct destination *destination)
+{
+    struct route_header header = {.topic = slice_text(destination->topic)};
+    struct rpc_request request = {.code = REQUEST_GET_ROUTEINFO_BY_TOPIC,
+                                  .kind = &route_kind,
+                                  .header = &header,
+                                  .done = on_route,
+                                  .ctx = destination};
+    destination->task.is_busy = true;
+    cluster_ask_name_server(destination->task.broker, &request);
+}
+
+/* --- sending --- */
+
+static int32_t queue_of(const struct destination *destination, const struct outbox_entry *entry)
+{
+    if (destination->queues < 0) return -1;
+    return (int32_t)(entry->topic_hash % (uint32_t)destination->queues);
+}
+
+/* Removes the entries of the batch, or keeps them for another try. Returns their number. */
+static int64_t end_batch(struct destination *destination, bool removes)
+{
+    size_t kept = 0;
+    int64_t count = 0;
+    for (size_t i = 0; i < destination_count(destination); i++) {
+        struct outbox_entry entry = *destination_entry(destination, i);
+        count += entry.is_sent;
+        if (entry.is_sent && removes) continue;
+        entry.is_sent = false;
+        *destination_entry(destination, kept++) = entry;
+    }
+    destination->entries.n = kept * sizeof(struct outbox_entry);
+    buf_done(&destination->batch);
+    if (removes) saved_mark(destination->cluster);
+    return count;
+}
+
+static void drop_batch(struct destination *destination, const char *reason)
+{
+    int64_t count = end_batch(destination, true);
+    destination->cluster->outbox.dropped += count;
+    log_error("mqtt.outbox_dropped topic=\"%s\" messages=%lld error=\"%s\"", destination->topic,
+              (long long)count, reason);
+    cluster_task_succeed(&destination->task);
+}
+
+static void on_sent(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct destination *destination = ctx;
+    /* A failover can take back a message whose flush or replica was late, so that is a failure. */
+    e = err_in(cluster_reply_error(e, reply), "broker %s", destination->broker);
+    bool is_single = destination_entry(destination, 0)->queue_offset < destination->singly_until;
+    if (!e) {
+        destination->cluster->outbox.sent += end_batch(destination, true);
+        cluster_task_succeed(&destination->task);
+    } else if (err_code(e) == ERR_MESSAGE_ILLEGAL && is_single) {
+        drop_batch(destination, err_text(e));
+        err_free(e);
+    } else {
+        size_t last = destination_count(destination) - 1;
+        if (err_code(e) == ERR_MESSAGE_ILLEGAL)
+            destination->singly_until = destination_entry(destination, last)->queue_offset + 1;
+        end_batch(destination, false);
+        fail(destination, e);
+    }
+}
+
+static err_t put_message(struct destination *destination, struct outbox_entry *entry,
+                         struct buf *properties)
+{
+    struct pinned bytes;
+    struct message record;
+    err_t e = store_record_at(destination->task.broker->store, entry->log_offset, &bytes);
+    if (e) return e;
+    if (record_read(bytes.bytes, &record) == RECORD_WHOLE) {
+        buf_clear(properties);
+        properties_put_without(properties, record.properties, SLICE(MQTT_REAL_TOPIC));
+        properties_put(properties, MQTT_MAPPED_FORWARDED,
+                       properties_get(record.properties, SLICE("UNIQ_KEY")));
+        batch_put(&destination->batch, record.flag, record.body, buf_slice(properties));
+    }
+    entry->is_sent = true;
+    pin_release(&bytes);
+    return NULL;
+}
+
+/* Takes the first message, and those after it that go to the same queue. It stops at a message that
+ * cannot be read, and returns that error. */
+static err_t fill_batch(struct destination *destination, int32_t queue_id)
+{
+    bool is_single = destination_entry(destination, 0)->queue_offset < destination->singly_until;
+    size_t count = is_single ? 1 : destination_count(destination);
+    struct buf properties = BUF_EMPTY;
+    err_t e = NULL;
+    for (size_t i = 0; !e && i < count && destination->batch.n < TRANSFER_BATCH_BYTES; i++) {
+        struct outbox_entry *entry = destination_entry(destination, i);
+        if (queue_of(destination, entry) == queue_id)
+            e = put_message(destination, entry, &properties);
+    }
+    buf_done(&properties);
+    return e;
+}
+
+static void send_batch(struct destination *destination, int32_t queue_id)
+{
+    struct send_header header = {
+        .producer_group = SLICE("CLIENT_INNER_PRODUCER"),
+        .topic = slice_text(destination->topic),
+        .default_topic = slice_text(destination->topic), /* So a deleted topic stays deleted. */
+        .queue_id = queue_id,
+        .born_timestamp = destination_entry(destination, 0)->store_ms,
+        .properties = SLICE("WAIT\001true\002"),
+        .batch = true,
+    };
+    header_set(&header, send, batch);
+    header_set(&header, send, reconsume_times);
+    struct rpc_request request = {.code = REQUEST_SEND_BATCH_MESSAGE,
+                                  .kind = &send_v2_kind,
+                                  .header = &header,
+                                  .body = buf_slice(&destination->batch),
+                                  .done = on_sent,
+                                  .ctx = destination};
+    destination->task.is_busy = true;
+    broker_ask_sibling(destination->task.broker, slice_text(destination->broker), &request);
+}
+
+static void send_next(struct destination *destination)
+{
+    int32_t queue_id = queue_of(destination, destination_entry(destination, 0));
+    err_t e = fill_batch(destination, queue_id);
+    if (destination->batch.n) {
+        store_forget_cold(destination->task.broker->store);
+        send_batch(destination, queue_id);
+    } else if (!cluster_task_waits_for_disk(&destination->task)) {
+        destination_entry(destination, 0)->is_sent = true;
+        drop_batch(destination, "the record is corrupt, or retention has deleted it");
+    }
+    err_drop(e, "that message is handled when it is the first");
+}
+
+static void forget(struct destination *destination)
+{
+    struct mqtt_cluster *cluster = destination->cluster;
+    struct slice topic = slice_text(destination->topic);
+    if (outbox_first_waiting(destination) >= 0) {
+        log_warn("mqtt.outbox_topic_deleted topic=\"%s\" text=\"its waiting messages are dropped\"",
+                 destination->topic);
+    }
+    cluster->outbox.dropped += (int64_t)destination_count(destination);
+    settle_doubt(destination);
+    map_remove(&cluster->directory.topics, topic);
+    outbox_free_destination(map_remove(&cluster->outbox.destinations, topic));
+    saved_mark(cluster);
+}
+
+void forward_step(struct cluster_task *task)
+{
+    struct destination *destination = LIST_OWNER(task, struct destination, task);
+    bool has_route = tasks_mono_ms(task->broker->tasks) < destination->route_until_ms;
+    bool has_entries = destination_count(destination) > 0;
+    if (destination->is_deleted)
+        forget(destination);
+    else if (destination->is_doubted || (has_entries && !has_route))
+        ask_route(destination);
+    else if (has_entries)
+        send_next(destination);
+    else if (destination->scan_from >= 0)
+        outbox_refill(destination);
+    else
+        buf_done(&destination->entries);
+}
