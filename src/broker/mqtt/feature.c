@@ -136,11 +136,9 @@ static void deactivate(struct mqtt_state *host)
     end_recovery(host);
     free_engine(host);
     mqtt_appends_end(host);
-    mqtt_release_sends(host);
     if (host->waits_for_topics) list_remove(&host->topics_saved.node);
     host->waits_for_topics = false;
     tasks_off_turn_end(host->broker->tasks, &host->turn_end);
-    timer_stop(host->broker->tasks, &host->resume);
 }
 
 void mqtt_host_retire(struct broker *b)
@@ -222,7 +220,8 @@ void mqtt_resume_after(struct mqtt_state *host, int64_t delay_ms)
 
 void mqtt_host_resume(struct broker *b)
 {
-    if (mqtt_host_is_active(b)) mqtt_resume_after(feature_mqtt(b), 0);
+    struct mqtt_state *host = feature_mqtt(b);
+    if (host && (mqtt_is_running(host) || host->held_count)) mqtt_resume_after(host, 0);
 }
 
 /* --- the broker's hooks --- */
@@ -284,6 +283,8 @@ static void stop_host(struct broker *b)
         /* The features that stop later may still append, and the write gate must judge that. */
         host->status.state = MQTT_HOST_FAILED;
     }
+    mqtt_release_sends(host);
+    timer_stop(b->tasks, &host->resume);
     timer_stop(b->tasks, &host->step);
 }
 

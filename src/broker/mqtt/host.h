@@ -60,9 +60,8 @@ struct mqtt_cluster_ops {
     /* Returns whether another broker has a topic. The host asks only about valid names of ordinary
      * topics that this broker lacks, but for each such publish, so the answer must be cached. */
     enum mqtt_remote (*find_topic)(struct broker *b, struct slice topic);
-    /* Returns whether the outbox may take another message. If not, the publish is refused with
-     * "quota exceeded". May be NULL. */
-    bool (*outbox_has_room)(struct broker *b);
+    /* Returns whether this broker passes its producers' messages on to the session broker. */
+    bool (*is_feeding)(const struct broker *b);
 };
 
 /* Without it, no topic is remote. `ops` outlives the broker. */

@@ -33,6 +33,12 @@ static enum mqtt_place find_owner(struct mqtt_state *host, struct slice topic, s
 
 /* --- sends --- */
 
+bool mqtt_producers_are_served(const struct broker *b)
+{
+    const struct mqtt_state *host = feature_mqtt(b);
+    return host->status.state != MQTT_HOST_DORMANT || (host->cluster && host->cluster->is_feeding(b));
+}
+
 static err_t check_message(struct mqtt_state *host, const struct message *record, bool *is_pending)
 {
     struct mqtt_message message;
@@ -111,7 +117,8 @@ bool mqtt_producers_split(const struct broker *b, struct slice batch)
 {
     struct message record;
     bool is_broken;
-    while (mqtt_host_is_active(b) && batch_next(&batch, &record, &is_broken)) {
+    if (!mqtt_producers_are_served(b)) return false;
+    while (batch_next(&batch, &record, &is_broken)) {
         if (mqtt_record_may_be_addressed(record.properties)) return true;
     }
     return false;

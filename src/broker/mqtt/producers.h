@@ -5,7 +5,10 @@
 
 #include "broker/state.h"
 
-/* Judges the MQTT addresses in a send to an active host, and sets *out_error to MESSAGE_ILLEGAL,
+/* Returns whether this broker's messages can reach MQTT clients, directly or by the feed. */
+bool mqtt_producers_are_served(const struct broker *b);
+
+/* If they can: judges the MQTT addresses in a send, and sets *out_error to MESSAGE_ILLEGAL,
  * BUSY or NULL. Returns true if it has taken the call, which it dispatches again later. */
 bool mqtt_producers_check(struct broker *b, struct call *call, const struct send_header *header,
                           bool is_batch, err_t *out_error);

@@ -104,17 +104,6 @@ static int address_locally(struct mqtt_state *host, const struct topic *topic, s
     return e ? refuse(host, record->topic, MQTT_TOPIC_NAME_INVALID, e) : MQTT_SUCCESS;
 }
 
-static int address_outbox(struct mqtt_state *host, struct slice topic, struct message *record)
-{
-    if (host->cluster->outbox_has_room && !host->cluster->outbox_has_room(host->broker)) {
-        return refuse(host, topic, MQTT_QUOTA_EXCEEDED,
-                      err_new(ERR_BUSY, "too many messages wait to be forwarded to other brokers"));
-    }
-    record->topic = SLICE(MQTT_OUTBOX_TOPIC);
-    prepend_property(host, record, SLICE(MQTT_REAL_TOPIC), topic);
-    return MQTT_SUCCESS;
-}
-
 static err_t check_broker(struct broker *b, int64_t now_ms)
 {
     if (rarely(b->cfg->broker.start_accept_send_ms > now_ms)) {
@@ -136,9 +125,13 @@ static int append_message(struct mqtt_state *host, const struct topic *topic,
     if (rarely(verdict.reason)) {
         return refuse(host, name, verdict.reason, err_new(ERR_INVALID, "%s", verdict.text));
     }
-    int reason = topic ? address_locally(host, topic, message->topic, record)
-                       : address_outbox(host, name, record);
-    if (rarely(reason)) return reason;
+    if (usually(topic)) {
+        int reason = address_locally(host, topic, message->topic, record);
+        if (rarely(reason)) return reason;
+    } else {
+        record->topic = SLICE(MQTT_OUTBOX_TOPIC);
+        prepend_property(host, record, SLICE(MQTT_REAL_TOPIC), name);
+    }
     struct appended appended;
     err_t e = check_broker(b, record->born_ms);
     if (!e) e = mqtt_append(host, record, &appended);

@@ -7,7 +7,6 @@
 #include "broker/intake/intake.h"
 #include "broker/intake/intake_state.h"
 #include "broker/intake/traffic.h"
-#include "broker/mqtt/host.h"
 #include "broker/mqtt/producers.h"
 #include "broker/pair.h"
 #include "broker/write_gate.h"
@@ -288,7 +287,7 @@ static void send(struct broker *b, struct call *call, const struct header_kind *
     bool is_batch = !e && (h.batch || call->code == REQUEST_SEND_BATCH_MESSAGE);
     if (!e && !is_batch && topic_name_is_retry(h.topic)) e = intake_retried(b, call, &h, &topic, &retried);
     if (!e && disk_unsaved(b, call, topic)) goto done;
-    if (!e && rarely(mqtt_host_is_active(b)) && mqtt_producers_check(b, call, &h, is_batch, &e))
+    if (!e && rarely(mqtt_producers_are_served(b)) && mqtt_producers_check(b, call, &h, is_batch, &e))
         goto done;
     if (!e) e = is_batch ? send_batch(b, call, &h, topic) : send_one(b, call, &h, topic);
     if (err_code(e) == ERR_FIELD || err_code(e) == ERR_BODY) call_fail(call, e);   /* not looked at as a message: no trace fields */

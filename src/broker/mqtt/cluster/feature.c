@@ -6,7 +6,10 @@
 /* Lets the feed scan the appends of many turns at once. */
 enum { FEED_DELAY_MS = 1 };
 
-static const struct mqtt_cluster_ops host_ops = {.find_topic = directory_find_topic};
+static const struct mqtt_cluster_ops host_ops = {
+    .find_topic = directory_find_topic,
+    .is_feeding = mqtt_cluster_is_feeding,
+};
 
 static err_t open_cluster(struct broker *b)
 {
