@@ -15,7 +15,10 @@ room(gateway
     websocket/handshake.c
     websocket/stream.c
   TESTS
+    flow_test.c
+    gateway_fixture.c
     gateway_test.c
+    websocket/websocket_test.c
   USES os codec net rpc http auth mirror
   LIBS ${WSLAY_LIBRARY}
   TEST_LIBS call_kit)

@@ -25,6 +25,8 @@ namesrv:
 
 proxy:
   replicas: 2
+  # Serves MQTT at port 1883 of the proxy's Service. Its limits are keys of broker.settings.
+  mqtt: false
   resources: {}
 
 etcd:

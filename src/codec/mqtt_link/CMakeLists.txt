@@ -1,3 +1,5 @@
 room_part(codec
   SOURCES
-    link.c)
+    link.c
+  TESTS
+    link_test.c)

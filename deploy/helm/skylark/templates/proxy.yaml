@@ -7,6 +7,9 @@ spec:
   ports:
     - {name: grpc, port: 8081}
     - {name: remoting, port: 8080}
+    {{- if .Values.proxy.mqtt }}
+    - {name: mqtt, port: 1883}
+    {{- end }}
 ---
 apiVersion: apps/v1
 kind: Deployment
@@ -30,7 +33,13 @@ spec:
             - --data=/var/lib/skylark
             - --set=metricsExporterType=PROM
             - --set=remotingAccessAddr={{ include "skylark.domain" $proxy }}
+            {{- if .Values.proxy.mqtt }}
+            - --set=mqttEnable=true
+            {{- end }}
           ports:
+            {{- if .Values.proxy.mqtt }}
+            - {name: mqtt, containerPort: 1883}
+            {{- end }}
             - {name: grpc, containerPort: 8081}
             - {name: remoting, containerPort: 8080}
             - {name: metrics, containerPort: 5557}

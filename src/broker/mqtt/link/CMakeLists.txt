@@ -1,3 +1,4 @@
 room_part(broker
   SOURCES
-    requests.c)
+    connections.c
+    link.c)
