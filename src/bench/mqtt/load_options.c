@@ -31,10 +31,12 @@ static const struct option_row rows[] = {
     {"--persistent", NULL, NULL, AT(persistent), 0, 0,
      "Use persistent sessions, and delete them at the end."},
     {"--qos", NULL, "N", AT(qos), 0, 2, "QoS of messages and subscriptions (default 1)."},
-    {"--size", NULL, "BYTES", AT(size), PAYLOAD_MIN_BYTES, PAYLOAD_MAX_BYTES, "Payload size (default 64)."},
+    {"--size", NULL, "BYTES", AT(size), PAYLOAD_MIN_BYTES, PAYLOAD_MAX_BYTES,
+     "Payload size (default 64)."},
     {"--window", NULL, "N", AT(window), 1, 60000,
      "Messages of one publisher that are not yet acknowledged and delivered (default 16)."},
-    {"--count", NULL, "N", AT(count), 1, 1000000000000, "Stop after publishing this many messages."},
+    {"--count", NULL, "N", AT(count), 1, 1000000000000,
+     "Stop after publishing this many messages."},
     {"--seconds", NULL, "N", AT(seconds), 1, 31536000,
      "Stop after this many seconds (default 10 without --count)."},
     {"--rate", NULL, "N", AT(rate), 0, 100000000,
@@ -94,7 +96,8 @@ static err_t check_amounts(const struct load_options *options)
 {
     int64_t in_flight = options->publishers * options->window;
     if (in_flight > WINDOWS_MAX_MESSAGES || in_flight * options->size > WINDOWS_MAX_BYTES) {
-        return err_new(ERR_USAGE, "--publishers times --window must not exceed %d messages or 1 GiB",
+        return err_new(ERR_USAGE,
+                       "--publishers times --window must not exceed %d messages or 1 GiB",
                        WINDOWS_MAX_MESSAGES);
     }
     if (options->publishers * options->fan_out > PAIRS_MAX) {

@@ -147,7 +147,8 @@ static bool on_pingresp(struct load_client *client)
 {
     if (!client->is_pinging) return false;
     client->is_pinging = false;
-    if (!is_confirmed_by_ping(&client->load->options) || client->oldest == client->next) return true;
+    if (!is_confirmed_by_ping(&client->load->options) || client->oldest == client->next)
+        return true;
     int64_t now_us = process_mono_us();
     for (int64_t sequence = client->oldest; sequence < client->pinged; sequence++) {
         acknowledge_slot(client->load, slot_of(client, sequence), now_us);
@@ -224,8 +225,9 @@ void traffic_receive(struct load_client *client, const struct mqtt_packet *packe
 {
     if (client->load->phase != PHASE_DISCARD && take_packet(client, packet)) return;
     if (client->load->phase == PHASE_DISCARD && packet->type == MQTT_PINGRESP) return;
-    load_fail(client->load, err_new(ERR_REFUSED, "the broker sent an unexpected or altered %s packet",
-                                    mqtt_type_name(packet->type)));
+    load_fail(client->load,
+              err_new(ERR_REFUSED, "the broker sent an unexpected or altered %s packet",
+                      mqtt_type_name(packet->type)));
 }
 
 int64_t traffic_missing(const struct load *load)

@@ -12,10 +12,10 @@
 #include "codec/mqtt/message.h"
 #include "codec/mqtt/reason.h"
 
-#define MQTT_MAPPED_TAG       SLICE("MQTT_COMMON")
-#define MQTT_MAPPED_TOPIC     SLICE("originMqttTopic")
-#define MQTT_MAPPED_QOS       SLICE("qosLevel")
-#define MQTT_MAPPED_RETAIN    SLICE("mqttRetain")
+#define MQTT_MAPPED_TAG SLICE("MQTT_COMMON")
+#define MQTT_MAPPED_TOPIC SLICE("originMqttTopic")
+#define MQTT_MAPPED_QOS SLICE("qosLevel")
+#define MQTT_MAPPED_RETAIN SLICE("mqttRetain")
 #define MQTT_MAPPED_CLIENT_ID SLICE("clientId")
 
 /* Marks a device's publish that the session broker has routed and then forwarded to the broker of
@@ -60,7 +60,8 @@ enum { MQTT_NOT_ADDRESSED = -2 };
  *
  * Failures: MQTT_NOT_ADDRESSED; MQTT_TOPIC_NAME_INVALID and MQTT_MALFORMED_PACKET, with a text for
  * the producer. A message that names only light queues is never refused, because those have other
- * uses: it is addressed if one of them reads as an MQTT topic whose first level is record->topic. */
+ * uses: it is addressed if one of them reads as an MQTT topic whose first level is record->topic.
+ */
 struct mqtt_verdict mqtt_message_from_record(const struct message *record, enum mqtt_origin origin,
                                              struct buf *scratch, struct mqtt_message *out);
 

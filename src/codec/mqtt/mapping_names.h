@@ -6,19 +6,19 @@
 #include "codec/mqtt/mapping.h"
 
 /* RocketMQ MQTT's. */
-#define MAPPED_EXT_DATA    SLICE("extData")
+#define MAPPED_EXT_DATA SLICE("extData")
 #define MAPPED_RETRY_TIMES SLICE("retryTimes")
-#define MAPPED_IS_EMPTY    SLICE("IS_EMPTY_MSG")
+#define MAPPED_IS_EMPTY SLICE("IS_EMPTY_MSG")
 #define EMPTY_PAYLOAD_BODY SLICE("\xE2\x98\x85\r\n\t\xE2\x98\x80")
 
 /* Skylark's. */
-#define MAPPED_EXPIRES_MS       SLICE("mqttExpiresAt")
-#define MAPPED_PAYLOAD_FORMAT   SLICE("mqttPayloadFormat")
-#define MAPPED_CONTENT_TYPE     SLICE("mqttContentType")
-#define MAPPED_RESPONSE_TOPIC   SLICE("mqttResponseTopic")
+#define MAPPED_EXPIRES_MS SLICE("mqttExpiresAt")
+#define MAPPED_PAYLOAD_FORMAT SLICE("mqttPayloadFormat")
+#define MAPPED_CONTENT_TYPE SLICE("mqttContentType")
+#define MAPPED_RESPONSE_TOPIC SLICE("mqttResponseTopic")
 #define MAPPED_CORRELATION_DATA SLICE("mqttCorrelationData")
-#define MAPPED_BLOCK            SLICE("mqttProperties")
-#define MAPPED_USER_PREFIX      SLICE("mqttUser_")
+#define MAPPED_BLOCK SLICE("mqttProperties")
+#define MAPPED_USER_PREFIX SLICE("mqttUser_")
 
 /* A text is stored as this marker and its Base64 if it contains a separator of the property text,
  * or starts with the marker. No topic name starts with '#'. */

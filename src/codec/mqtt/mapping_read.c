@@ -156,8 +156,8 @@ static struct mqtt_verdict read_device_block(struct slice text, struct buf *scra
 static bool is_system_name(struct slice name)
 {
     static const char *const prefixes[] = {
-        "__",     "_SYS_", "INNER_",       "SKYLARK_",      "TIMER_",
-        "DLQ_",   "TRAN_", "TRANSACTION_", "TRACE_CONTEXT", "CHECK_IMMUNITY_TIME_",
+        "__",   "_SYS_", "INNER_",       "SKYLARK_",      "TIMER_",
+        "DLQ_", "TRAN_", "TRANSACTION_", "TRACE_CONTEXT", "CHECK_IMMUNITY_TIME_",
     };
     for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
         if (slice_starts(name, slice_text(prefixes[i]))) return true;

@@ -87,7 +87,7 @@ TEST(mqtt_mapping, gives_different_topics_different_names_of_bounded_length)
     static char long_a[MQTT_TOPIC_MAX_BYTES + 1], long_b[MQTT_TOPIC_MAX_BYTES + 1];
     memset(long_a, 'a', MQTT_TOPIC_MAX_BYTES);
     memset(long_b, 'a', MQTT_TOPIC_MAX_BYTES - 1);
-    const char *const topics[] = {"a",   "a/",   "a%",   "a/b", "a/b/", "a%b%", "/a/b", "/",
+    const char *const topics[] = {"a",   "a/",   "a%",   "a/b",  "a/b/", "a%b%", "/a/b", "/",
                                   "a,b", "$a$b", "a\1b", "a\2b", "YQFi", long_a, long_b};
     struct mapping all[COUNT(topics)] = {0};
     for (size_t i = 0; i < COUNT(topics); i++) {
@@ -97,7 +97,8 @@ TEST(mqtt_mapping, gives_different_topics_different_names_of_bounded_length)
         EXPECT(!memchr(queue.p, ',', queue.n));
         for (size_t j = 0; j < i; j++) {
             EXPECT(!slice_eq(queue, stored(&all[j], "INNER_MULTI_DISPATCH")));
-            EXPECT(!slice_eq(stored(&all[i], "originMqttTopic"), stored(&all[j], "originMqttTopic")));
+            EXPECT(
+                !slice_eq(stored(&all[i], "originMqttTopic"), stored(&all[j], "originMqttTopic")));
         }
     }
     EXPECT_TEXT(stored(&all[0], "INNER_MULTI_DISPATCH"), "%LMQ%a");
@@ -108,10 +109,10 @@ TEST(mqtt_mapping, gives_different_topics_different_names_of_bounded_length)
 
 TEST(mqtt_mapping, lets_no_text_of_a_device_set_a_system_property)
 {
-    static const char *const names[] = {"DELAY",    "TIMER_DELAY_MS",   "__SHARDINGKEY",
-                                        "__CRC32#", "SKYLARK_MIRROR",   "__transactionId__",
-                                        "KEYS",     "mqttRetain",       "IS_EMPTY_MSG",
-                                        "INNER_MULTI_QUEUE_OFFSET",     "mqttExpiresAt"};
+    static const char *const names[] = {
+        "DELAY",          "TIMER_DELAY_MS",           "__SHARDINGKEY", "__CRC32#",
+        "SKYLARK_MIRROR", "__transactionId__",        "KEYS",          "mqttRetain",
+        "IS_EMPTY_MSG",   "INNER_MULTI_QUEUE_OFFSET", "mqttExpiresAt"};
     const struct slice injection = SLICE("x\2DELAY\0013\2");
     struct mapping m = {0};
     for (size_t i = 0; i < COUNT(names); i++) {

@@ -77,7 +77,10 @@ static inline bool mqtt_frame_next(struct slice *rest, struct slice *packet)
 }
 
 /* Returns the enum mqtt_type, or 0, of a packet that has at least one byte. */
-static inline int mqtt_frame_type(struct slice packet) { return packet.p[0] >> 4; }
+static inline int mqtt_frame_type(struct slice packet)
+{
+    return packet.p[0] >> 4;
+}
 
 /* Returns the protocol level that a CONNECT states, whatever follows it; 0 if the bytes do not
  * start like a CONNECT. Level 3 is MQTT 3.1, which the decoder refuses. */

@@ -279,8 +279,8 @@ TEST(mqtt_packet, writes_short_acknowledgements)
 
 TEST(mqtt_frame, agrees_with_the_publish_head_at_each_length_boundary)
 {
-    static const size_t lengths[] = {127,     128,     16383,
-                                     16384,   2097151, 2097152, MQTT_REMAINING_MAX_BYTES};
+    static const size_t lengths[] = {
+        127, 128, 16383, 16384, 2097151, 2097152, MQTT_REMAINING_MAX_BYTES};
     struct buf head = BUF_EMPTY;
     for (size_t i = 0; i < COUNT(lengths); i++) {
         struct mqtt_packet packet = {.type = MQTT_PUBLISH, .version = MQTT_V5};

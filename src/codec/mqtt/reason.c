@@ -66,8 +66,12 @@ static const struct reason_row {
 
 /* By 3.1.1 return code. */
 static const uint8_t connack_reasons[] = {
-    MQTT_SUCCESS,            MQTT_UNSUPPORTED_VERSION,  MQTT_CLIENT_ID_INVALID,
-    MQTT_SERVER_UNAVAILABLE, MQTT_BAD_USER_OR_PASSWORD, MQTT_NOT_AUTHORIZED,
+    MQTT_SUCCESS,
+    MQTT_UNSUPPORTED_VERSION,
+    MQTT_CLIENT_ID_INVALID,
+    MQTT_SERVER_UNAVAILABLE,
+    MQTT_BAD_USER_OR_PASSWORD,
+    MQTT_NOT_AUTHORIZED,
 };
 
 static bool is_known(int reason)

@@ -65,7 +65,10 @@ static inline struct mqtt_verdict mqtt_refuse(int reason, const char *text)
     return (struct mqtt_verdict){reason, text};
 }
 
-static inline bool mqtt_reason_is_failure(int reason) { return reason >= MQTT_UNSPECIFIED_ERROR; }
+static inline bool mqtt_reason_is_failure(int reason)
+{
+    return reason >= MQTT_UNSPECIFIED_ERROR;
+}
 
 /* Returns the standard's name in lower case, such as "not authorized"; or "unknown reason". */
 const char *mqtt_reason_name(int reason);

@@ -38,7 +38,8 @@ static inline bool mqtt_level_next(struct slice *rest, struct slice *level)
 {
     if (!rest->p) return false;
     size_t length = 0;
-    while (length < rest->n && rest->p[length] != '/') length++;
+    while (length < rest->n && rest->p[length] != '/')
+        length++;
     *level = slice_of(rest->p, length);
     *rest = slice_skip(*rest, length + 1);
     return true;

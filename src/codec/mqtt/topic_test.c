@@ -56,9 +56,9 @@ TEST(mqtt_topic, names_the_limit_that_is_exceeded)
 TEST(mqtt_filter, refuses_misplaced_wildcards_and_bad_share_names)
 {
     static const char *const bad[] = {
-        "",        "a#",        "#/",        "a/#/b",      "a+",          "+a/b",        "++",
-        "$share/", "$share/g", "$share/g/", "$share//a", "$share/+/a", "$share/g#/a", "$share/g/a#",
-        "\xFF"};
+        "",          "a#",         "#/",          "a/#/b",       "a+",
+        "+a/b",      "++",         "$share/",     "$share/g",    "$share/g/",
+        "$share//a", "$share/+/a", "$share/g#/a", "$share/g/a#", "\xFF"};
     for (size_t i = 0; i < COUNT(bad); i++) {
         struct mqtt_filter filter;
         EXPECT_EQ(mqtt_filter_parse(slice_text(bad[i]), &filter).reason, MQTT_TOPIC_FILTER_INVALID);
@@ -86,13 +86,13 @@ TEST(mqtt_filter, splits_off_the_share_name)
 
 TEST(mqtt_filter, matches_by_levels)
 {
-    static const char *const hits[][2] = {
-        {"a/#", "a"},   {"a/#", "a/"}, {"a/#", "a/b/c"},     {"#", "/"},     {"a/+", "a/"},
-        {"+/+", "/a"},  {"/+", "/a"},  {"$SYS/#", "$SYS/x"}, {"a/+", "a/$"}, {"+/#", "a"},
-        {"a//b", "a//b"}};
-    static const char *const misses[][2] = {
-        {"a/+", "a"}, {"a/+", "a/b/c"}, {"+", "/a"},     {"a", "a/"},       {"a/", "a"},
-        {"a", "A"},   {"a/#", "ab"},    {"#", "$SYS/x"}, {"+/x", "$SYS/x"}};
+    static const char *const hits[][2] = {{"a/#", "a"}, {"a/#", "a/"},        {"a/#", "a/b/c"},
+                                          {"#", "/"},   {"a/+", "a/"},        {"+/+", "/a"},
+                                          {"/+", "/a"}, {"$SYS/#", "$SYS/x"}, {"a/+", "a/$"},
+                                          {"+/#", "a"}, {"a//b", "a//b"}};
+    static const char *const misses[][2] = {{"a/+", "a"},  {"a/+", "a/b/c"}, {"+", "/a"},
+                                            {"a", "a/"},   {"a/", "a"},      {"a", "A"},
+                                            {"a/#", "ab"}, {"#", "$SYS/x"},  {"+/x", "$SYS/x"}};
     for (size_t i = 0; i < COUNT(hits); i++) {
         EXPECT(mqtt_filter_matches(slice_text(hits[i][0]), slice_text(hits[i][1])));
     }
