@@ -231,7 +231,7 @@ TEST(mqtt_packet, lists_subscriptions_with_their_options)
     struct buf bytes = BUF_EMPTY, again = BUF_EMPTY;
     struct mqtt_packet packet = decode("c5 82 0001 00 'a' 25 'bad#' 0A", &bytes);
     struct slice rest = packet.filters;
-    struct mqtt_subscribe_entry first, second, none;
+    struct mqtt_subscribe_entry first = {0}, second = {0}, none;
     EXPECT(mqtt_subscription_next(&rest, &first) && mqtt_subscription_next(&rest, &second));
     EXPECT(!mqtt_subscription_next(&rest, &none));
     EXPECT(first.qos == 1 && first.no_local && first.retain_handling == MQTT_RETAINED_NEVER);
@@ -299,7 +299,7 @@ TEST(mqtt_frame, agrees_with_the_publish_head_at_each_length_boundary)
 
 TEST(mqtt_frame, takes_only_whole_packets)
 {
-    struct slice rest = SLICE("\xC0\x80\x00\x40\x02\x00"), bytes;
+    struct slice rest = SLICE("\xC0\x80\x00\x40\x02\x00"), bytes = {0};
     struct mqtt_packet packet;
     size_t size;
     EXPECT(mqtt_frame_next(&rest, &bytes) && !mqtt_frame_next(&rest, &bytes));
