@@ -58,11 +58,17 @@ void gateway_put_metrics(const struct gateway *g, const struct metrics *metrics,
     }
 }
 
-bool gateway_has_been_ready(const struct gateway *g) { return g->uplink.was_up; }
+bool gateway_has_been_ready(const struct gateway *g)
+{
+    return g->uplink.was_up;
+}
 
 /* --- the port --- */
 
-struct addr gateway_addr(const struct gateway *g) { return g->at; }
+struct addr gateway_addr(const struct gateway *g)
+{
+    return g->at;
+}
 
 void gateway_release_socket(struct gateway *g)
 {
@@ -87,7 +93,10 @@ static void on_accepted(void *ctx, struct stream *stream, const struct addr *rem
     }
 }
 
-static void on_sniffed(void *ctx, const struct sniffed *what) { client_new(ctx, what); }
+static void on_sniffed(void *ctx, const struct sniffed *what)
+{
+    client_new(ctx, what);
+}
 
 static void on_refused(void *ctx, const struct addr *remote, err_t e)
 {

@@ -84,7 +84,8 @@ static void on_call(void *ctx, struct call *call)
     else if (call->code == REQUEST_MQTT_ATTACH)
         take_attach(ctx, call);
     else
-        call_reply(call, 0, NULL, NULL, NULL, call->code == REQUEST_MQTT_LOCATE ? located : brokers);
+        call_reply(call, 0, NULL, NULL, NULL,
+                   call->code == REQUEST_MQTT_LOCATE ? located : brokers);
 }
 
 static void on_closed(void *ctx, struct rpc_conn *conn)
@@ -124,7 +125,10 @@ static void start_gateway(void *ctx)
     EXPECT_OK(gateway_new(&options, &site->gateway));
 }
 
-static void free_gateway(void *ctx) { gateway_free(((struct site *)ctx)->gateway); }
+static void free_gateway(void *ctx)
+{
+    gateway_free(((struct site *)ctx)->gateway);
+}
 
 struct site *site_new(void)
 {

@@ -219,7 +219,10 @@ TEST(gateway, an_invalid_batch_ends_the_link_and_a_new_one_follows)
     }
 }
 
-static void note_stopped(void *ctx) { ((struct site *)ctx)->has_stopped = true; }
+static void note_stopped(void *ctx)
+{
+    ((struct site *)ctx)->has_stopped = true;
+}
 
 static void stop_gateway(void *ctx)
 {

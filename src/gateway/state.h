@@ -101,7 +101,7 @@ struct gateway {
     struct list clients;
     struct list parked, throttled;
     size_t parked_bytes;
-    bool is_saturated; /* All clients are throttled. */
+    bool is_saturated;  /* All clients are throttled. */
     struct list owed;   /* Clients whose output is accounted when the turn ends. */
     struct list behind; /* Clients with a write in progress, the longest stalled first. */
     size_t unsent_bytes;

@@ -100,7 +100,8 @@ static bool keep_problem(struct gateway *g, struct slice why)
 {
     struct uplink *link = &g->uplink;
     buf_clear(&g->scratch);
-    put_printable(&g->scratch, why.n > PROBLEM_MAX_BYTES ? slice_of(why.p, PROBLEM_MAX_BYTES) : why);
+    put_printable(&g->scratch,
+                  why.n > PROBLEM_MAX_BYTES ? slice_of(why.p, PROBLEM_MAX_BYTES) : why);
     if (link->problem && slice_eq(slice_text(link->problem), buf_slice(&g->scratch))) return false;
     free(link->problem);
     link->problem = must_dup(buf_slice(&g->scratch));

@@ -34,7 +34,10 @@ static enum write_result write_below(struct stream *stream, const struct iovec *
     return run->is_slow ? WRITE_LATER : WRITE_DONE;
 }
 
-static void close_below(struct stream *stream) { ((struct run *)stream)->has_ended = true; }
+static void close_below(struct stream *stream)
+{
+    ((struct run *)stream)->has_ended = true;
+}
 
 /* A stream that is never paused starts no timer. */
 static void stop_timer(struct tasks *tasks, struct timer *timer)

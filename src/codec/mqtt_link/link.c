@@ -61,7 +61,10 @@ err_t mqtt_link_reply_decode(struct slice body, struct mqtt_link_reply *out)
 
 /* --- reading batches --- */
 
-static bool has_bytes(enum mqtt_link_kind kind) { return kind < MQTT_LINK_CREDIT; }
+static bool has_bytes(enum mqtt_link_kind kind)
+{
+    return kind < MQTT_LINK_CREDIT;
+}
 
 bool mqtt_link_next_frame(struct slice *rest, struct mqtt_link_frame *out)
 {
@@ -124,7 +127,10 @@ err_t mqtt_link_origin_decode(struct slice bytes, struct mqtt_link_origin *out)
 
 /* --- writing batches --- */
 
-void mqtt_link_writer_done(struct mqtt_link_writer *w) { buf_done(&w->batch); }
+void mqtt_link_writer_done(struct mqtt_link_writer *w)
+{
+    buf_done(&w->batch);
+}
 
 bool mqtt_link_is_due(const struct mqtt_link_writer *w)
 {

@@ -30,7 +30,10 @@ struct websocket {
     unsigned busy; /* Callbacks of this stream that are on the stack. */
 };
 
-static struct websocket *of(struct stream *s) { return (struct websocket *)s; }
+static struct websocket *of(struct stream *s)
+{
+    return (struct websocket *)s;
+}
 
 static void free_if_closed(struct websocket *ws)
 {
@@ -220,7 +223,10 @@ static void op_pause(struct stream *stream, bool paused)
     if (!paused && ws->reader.status) timer_start(&stream->loop->tasks, &ws->resume, 0);
 }
 
-static struct addr op_local(struct stream *stream) { return stream_local(of(stream)->below); }
+static struct addr op_local(struct stream *stream)
+{
+    return stream_local(of(stream)->below);
+}
 
 static bool op_half_close(struct stream *stream)
 {

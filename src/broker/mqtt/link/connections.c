@@ -154,9 +154,15 @@ static err_t take_packets(struct gateway_link *link, struct link_conn *conn, str
 
 /* --- opening and closing --- */
 
-const struct origin *link_conn_origin(void *ctx) { return &((struct link_conn *)ctx)->origin; }
+const struct origin *link_conn_origin(void *ctx)
+{
+    return &((struct link_conn *)ctx)->origin;
+}
 
-struct principal *link_conn_principal(void *ctx) { return &((struct link_conn *)ctx)->principal; }
+struct principal *link_conn_principal(void *ctx)
+{
+    return &((struct link_conn *)ctx)->principal;
+}
 
 static void add_id(struct gateway_link *link)
 {

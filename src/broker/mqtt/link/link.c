@@ -219,7 +219,10 @@ void handle_mqtt_data(struct broker *b, struct call *call)
 /* --- the feature --- */
 
 /* A gateway that was refused during the recovery asks again by itself. */
-static void on_engine_started(struct broker *b) { (void)b; }
+static void on_engine_started(struct broker *b)
+{
+    (void)b;
+}
 
 static err_t open_links(struct broker *b)
 {
