@@ -9,7 +9,9 @@ room_part(broker
     read.c
     record.c
     recovery.c
-    store_topic.c)
+    store_topic.c
+  TESTS
+    record_test.c)
 add_subdirectory(access)
 add_subdirectory(cluster)
 add_subdirectory(inspect)

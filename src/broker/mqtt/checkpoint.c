@@ -100,6 +100,9 @@ static void schedule_next(struct mqtt_state *host, const struct mqtt_marker *mar
     int64_t file_bytes = store_log_file_bytes(host->broker->store);
     int64_t next_file = larger((end / file_bytes + 1) * file_bytes + 1, end + marker->state_bytes);
     int64_t grown = end + larger(GROWTH_MIN_BYTES, GROWTH_PER_STATE_BYTE * marker->state_bytes);
+    /* A new slave copies only the last file, so a small checkpoint should lie within that. */
+    bool spans_files = marker->log_offset / file_bytes < end / file_bytes;
+    if (spans_files && marker->state_bytes < file_bytes / 4) next_file = 0;
     host->checkpoints.replay_from = marker->log_offset;
     host->checkpoints.due_offset = next_file < grown ? next_file : grown;
 }

@@ -272,3 +272,59 @@ TEST(clean, old_files_go_when_somebody_asks_at_another_hour_and_young_ones_do_no
     expect_whole(f, 120);
     store_fixture_free(f);
 }
+
+static void append_anchor(struct store_fixture *f, int64_t log_offset)
+{
+    uint8_t body[8];
+    put_be64(body, (uint64_t)log_offset);
+    struct message m = store_fixture_message("A", STORE_ANCHOR_QUEUE, "");
+    struct appended out;
+    m.body = slice_of(body, sizeof body);
+    EXPECT_OK(store_append(f->store, &m, 1, STORE_WAIT_WRITE, NULL, NULL, &out));
+    fake_tasks_settle(&f->tasks);
+}
+
+static struct store_fixture *begin_with_anchor(int64_t log_offset)
+{
+    struct store_fixture *f = begin(1);
+    store_fixture_close(f);
+    f->options.anchor_topic = "A";
+    f->options.flush_interval_ms = 1000;
+    store_fixture_open(f);
+    fill(f, 70);
+    append_anchor(f, log_offset);
+    fill(f, 1);
+    return f;
+}
+
+TEST(clean, the_newest_anchor_keeps_files_on_a_full_disk_also_when_it_is_cold)
+{
+    struct store_fixture *f = begin_with_anchor(0);
+    int64_t file_bytes = f->options.log_file_bytes;
+    append_anchor(f, file_bytes + 1);
+    store_fixture_close(f);
+    sim_fs_set_used(f->disk, 88);
+    store_fixture_open(f);
+    store_fixture_evict(f);
+    pass(f, 30000);
+    EXPECT_EQ(store_log_min(f->store), file_bytes);
+
+    append_anchor(f, INT64_MAX);
+    pass(f, 30000);
+    EXPECT_EQ(store_log_min(f->store), 4 * file_bytes);
+    store_fixture_free(f);
+}
+
+TEST(clean, an_anchor_counts_only_when_it_is_synced)
+{
+    struct store_fixture *f = begin_with_anchor(0);
+    int64_t file_bytes = f->options.log_file_bytes;
+    sim_fs_set_used(f->disk, 88);
+    append_anchor(f, 2 * file_bytes);
+    store_clean_now(f->store);
+    fake_tasks_settle(&f->tasks);
+    EXPECT_EQ(store_log_min(f->store), 0);
+    pass(f, 30000);
+    EXPECT_EQ(store_log_min(f->store), 2 * file_bytes);
+    store_fixture_free(f);
+}
