@@ -95,10 +95,11 @@ static void take_step(void *ctx)
         record_retirement(host);
         return;
     }
+    if (mqtt_is_running(host)) return;
     free_engine(host);
     if (host->status.state == MQTT_HOST_FAILED && !mqtt_log_refusal(host)) begin_recovery(host);
     /* A recovery goes on at the end of each turn, and may wait for something that causes none. */
-    if (!mqtt_is_running(host)) timer_start(host->broker->tasks, &host->step, RETRY_MS);
+    timer_start(host->broker->tasks, &host->step, RETRY_MS);
 }
 
 static void end_turn(void *ctx)
@@ -126,8 +127,10 @@ err_t mqtt_host_activate(struct broker *b)
     }
     if (mqtt_host_is_active(b)) return NULL;
     err_t e = mqtt_check_record_limit(b);
-    if (!e) activate(host);
-    return e;
+    if (e) return e;
+    activate(host);
+    mqtt_recovery_step(host->recovery);
+    return NULL;
 }
 
 static void deactivate(struct mqtt_state *host)
