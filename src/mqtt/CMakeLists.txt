@@ -27,7 +27,15 @@ room(mqtt
     state/subscription.c
     sweep.c
   TESTS
-    engine_test.c
+    test/delivery_test.c
+    test/journal_test.c
+    test/session_test.c
   USES os codec
-  TEST_KIT fake_tasks.c)
+  TEST_LIBS mqtt_rig)
 add_subdirectory(index)
+
+# A host in memory, for the tests here and the fuzz targets.
+if(SKYLARK_TESTS)
+  add_library(mqtt_rig STATIC test/peer_kit.c test/rig_kit.c test/script_kit.c)
+  target_link_libraries(mqtt_rig PUBLIC mqtt fake_tasks)
+endif()

@@ -8,10 +8,48 @@
  * deliver all that the turn before has accepted. */
 enum { STEPS_PER_TURN = 131072 };
 
+static struct list_node *take_first(struct list *list)
+{
+    struct list_node *node = list_first(list);
+    if (node) list_remove(node);
+    return node;
+}
+
+/* Serves one client and one group. Returns false if none had work. */
+static bool serve_ready(struct mqtt_engine *engine)
+{
+    struct list_node *client = take_first(&engine->ready);
+    if (client) mqtt_client_serve(LIST_OWNER(client, struct mqtt_client, run_node));
+    struct list_node *group = take_first(&engine->ready_groups);
+    if (group) mqtt_shared_dispatch(engine, LIST_OWNER(group, struct group, run_node));
+    return client || group;
+}
+
+/* Returns false if no throttled publisher can go on. */
+static bool serve_throttled(struct mqtt_engine *engine)
+{
+    if (list_empty(&engine->throttled) || !mqtt_journal_has_room(engine)) return false;
+    struct list_node *publisher = take_first(&engine->throttled);
+    mqtt_client_serve(LIST_OWNER(publisher, struct mqtt_client, throttled_node));
+    return true;
+}
+
+/* Deliveries come first, so that queues drain before publishers fill them again (M9). */
+void mqtt_run(struct mqtt_engine *engine)
+{
+    while (engine->budget > 0 && (serve_ready(engine) || serve_throttled(engine)))
+        engine->budget--;
+    if (engine->budget <= 0 && !engine->run_timer.armed)
+        timer_start(engine->tasks, &engine->run_timer, 0);
+}
+
+/* Throttled publishers get their turn here even if deliveries never end. */
 static void on_next_turn(void *ctx)
 {
     struct mqtt_engine *engine = ctx;
     engine->budget = STEPS_PER_TURN;
+    while (serve_throttled(engine)) {
+    }
     mqtt_run(engine);
 }
 
@@ -25,34 +63,6 @@ void mqtt_run_init(struct mqtt_engine *engine)
         list_init(lists[i]);
     engine->budget = STEPS_PER_TURN;
     timer_init(&engine->run_timer, on_next_turn, engine);
-}
-
-static struct list_node *take_first(struct list *list)
-{
-    struct list_node *node = list_first(list);
-    if (node) list_remove(node);
-    return node;
-}
-
-/* Serves one client, one group and one throttled publisher. Returns false if none had work. */
-static bool run_round(struct mqtt_engine *engine)
-{
-    struct list_node *client = take_first(&engine->ready);
-    if (client) mqtt_client_serve(LIST_OWNER(client, struct mqtt_client, run_node));
-    struct list_node *group = take_first(&engine->ready_groups);
-    if (group) mqtt_shared_dispatch(engine, LIST_OWNER(group, struct group, run_node));
-    if (list_empty(&engine->throttled) || !mqtt_journal_has_room(engine)) return client || group;
-    struct list_node *publisher = take_first(&engine->throttled);
-    mqtt_client_serve(LIST_OWNER(publisher, struct mqtt_client, throttled_node));
-    return true;
-}
-
-void mqtt_run(struct mqtt_engine *engine)
-{
-    while (engine->budget > 0 && run_round(engine))
-        engine->budget--;
-    if (engine->budget <= 0 && !engine->run_timer.armed)
-        timer_start(engine->tasks, &engine->run_timer, 0);
 }
 
 static void move_all(struct list *from, struct list *to)

@@ -9,6 +9,7 @@ enum {
     LAZY_MAX_BYTES = 64 << 10,
     KEPT_BUFFER_MAX_BYTES = 1 << 20,
     UNCONFIRMED_MAX_RECORDS = 8192,
+    UNCONFIRMED_MIN_RECORDS = 256,
     UNCONFIRMED_MAX_BYTES = 32 << 20,
     UNCONFIRMED_MAX_COPIES = 65536,
 };
@@ -143,10 +144,18 @@ bool mqtt_journal_confirm(struct mqtt_engine *engine, int64_t log_offset)
     return journal->confirmed != before;
 }
 
+/* Unconfirmed messages take room in queues, so they may fill only half of one. */
+static uint32_t max_unconfirmed_records(const struct mqtt_engine *engine)
+{
+    int32_t half = engine->config->max_queued / 2;
+    if (half < UNCONFIRMED_MIN_RECORDS) return UNCONFIRMED_MIN_RECORDS;
+    return half < UNCONFIRMED_MAX_RECORDS ? (uint32_t)half : UNCONFIRMED_MAX_RECORDS;
+}
+
 bool mqtt_journal_has_room(const struct mqtt_engine *engine)
 {
     const struct journal *journal = &engine->journal;
-    return !engine->failed && journal->unconfirmed.count < UNCONFIRMED_MAX_RECORDS &&
+    return !engine->failed && journal->unconfirmed.count < max_unconfirmed_records(engine) &&
            journal->unconfirmed_bytes < UNCONFIRMED_MAX_BYTES &&
            journal->unconfirmed_copies < UNCONFIRMED_MAX_COPIES;
 }

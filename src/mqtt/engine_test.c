@@ -1,1 +1,0 @@
-#include "mqtt/mqtt.h"
