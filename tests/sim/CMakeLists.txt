@@ -32,3 +32,5 @@ add_test(NAME failover_sim COMMAND failover_sim 1 4)
 
 room_test(failover_applications_test SOURCES applications.c applications_flow.c compaction_flow.c
   USES failover_world client proxy grpc)
+
+add_subdirectory(mqtt)

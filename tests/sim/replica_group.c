@@ -108,15 +108,17 @@ static void begin_process(struct host *h)
     h->starts++;
     sim_process_set_clock(h->process, h->clock_ms);
     sim_fs_restart(h->disk);
+    sim_fs_warm(h->disk); /* A start may wait for the disk. */
     sim_fs_set_time(h->disk, tasks_wall_ms(&h->loop->tasks));
     configure(h);
 }
 
-static void start_failover(void *ctx)
+static void start_server(void *ctx)
 {
     struct host *h = ctx;
     struct broker_options o = broker_options_of(h);
-    err_t e = failover_new(&o, NULL, &h->failover);
+    err_t e =
+        h->group->options.single ? broker_new(&o, &h->single) : failover_new(&o, NULL, &h->failover);
     if (h->disk_failing)
         err_free(e);
     else
@@ -127,14 +129,16 @@ void host_start(struct host *h)
 {
     if (h->process) return;
     begin_process(h);
-    set(h, "etcdEndpoints", fake_etcd_endpoints(h->group->etcd));
-    set_number(h, "replicaHandoverMillis", GROUP_HANDOVER_MS);
+    if (!h->group->options.single) {
+        set(h, "etcdEndpoints", fake_etcd_endpoints(h->group->etcd));
+        set_number(h, "replicaHandoverMillis", GROUP_HANDOVER_MS);
+    }
     const char *const *settings = h->group->options.settings;
     for (size_t i = 0; i < GROUP_SETTINGS_MAX && settings[i]; i++)
         set_pair(h, settings[i]);
     host_crash_at(h, h->crash_in_start);
     h->crash_in_start = 0;
-    sim_call(h->loop, start_failover, h);
+    sim_call(h->loop, start_server, h);
 }
 
 void host_start_single(struct host *h)
@@ -195,7 +199,7 @@ void host_cut_power(struct host *h, int64_t down_ms)
 static void exit_process(void *ctx)
 {
     struct host *h = ctx;
-    if (h->stopping && !h->failover) end_process(h, false);
+    if (h->stopping && !h->failover && !h->single) end_process(h, false);
 }
 
 /* Jobs that are under way get time to end, as they do when a real loop is freed. */

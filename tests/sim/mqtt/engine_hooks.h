@@ -1,0 +1,27 @@
+/* engine_hooks.h: the model's view between the broker and the MQTT engine, by the linker's --wrap.
+ * It aims faults at recoveries and checkpoints, and plants bugs that the oracle must catch. */
+#ifndef SKYLARK_TESTS_SIM_MQTT_ENGINE_HOOKS_H
+#define SKYLARK_TESTS_SIM_MQTT_ENGINE_HOOKS_H
+
+#include "sim/replica_group.h"
+
+enum mqtt_bug {
+    MQTT_BUG_NONE,
+    MQTT_BUG_CONFIRMS_EARLY,
+    MQTT_BUG_FORGETS_MESSAGES,
+    MQTT_BUG_FORGETS_PACKET_IDS,
+    MQTT_BUG_FORGETS_WILLS,
+    MQTT_BUG_FORGETS_RETAINED,
+    MQTT_BUG_COUNT,
+};
+
+struct engine_hooks {
+    enum mqtt_bug bug;
+    /* Runs inside a turn of the host, when a recovery or a checkpoint begins. May be NULL. */
+    void (*on_delicate_moment)(void *ctx, struct host *host);
+    void *ctx;
+};
+
+extern struct engine_hooks engine_hooks;
+
+#endif
