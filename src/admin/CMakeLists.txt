@@ -36,6 +36,7 @@ room(admin
     cluster/doctor_groups.c
     cluster/doctor_host.c
     cluster/doctor_lists.c
+    cluster/doctor_mqtt.c
     cluster/doctor_replicas.c
     cluster/doctor_security.c
     cluster/export.c
@@ -99,6 +100,12 @@ room(admin
     message/story/events.c
     message/timers.c
     message/writable.c
+    mqtt/beans.c
+    mqtt/commands.c
+    mqtt/lists.c
+    mqtt/session.c
+    mqtt/status.c
+    mqtt/survey.c
     output.c
     params.c
     outcome.c
@@ -140,6 +147,7 @@ room(admin
     commands_test.c
     credentials_test.c
     import/import_test.c
+    mqtt/mqtt_test.c
     open_test.c
     outcome_test.c
     params_test.c
@@ -148,6 +156,7 @@ room(admin
     security_test.c
     session_fixture.c
     summary/summary_test.c
+    two_masters_fixture.c
     watch_test.c
   USES os codec rpc filter auth
   LIBS compress OpenSSL::Crypto

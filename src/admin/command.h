@@ -162,5 +162,6 @@ extern const struct command replica_status_commands[], replica_change_commands[]
 extern const struct command group_class_commands[], scale_commands[], top_commands[];
 extern const struct command mirror_commands[], rule_commands[], webhook_commands[],
     why_bridge_commands[];
+extern const struct command mqtt_commands[], why_mqtt_commands[];
 
 #endif

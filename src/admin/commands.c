@@ -17,8 +17,9 @@ static const struct command *const lists[] = {
     user_commands, acl_commands, acl_test_commands, acl_import_commands, account_copy_commands,
     audit_commands,
     client_commands, route_commands, group_status_commands, monitor_commands, why_commands,
-    why_bridge_commands, doctor_commands, top_commands, export_commands, export_metrics_commands,
-    mirror_commands, rule_commands, webhook_commands,
+    why_bridge_commands, why_mqtt_commands,
+    doctor_commands, top_commands, export_commands, export_metrics_commands,
+    mirror_commands, rule_commands, webhook_commands, mqtt_commands,
 };
 
 const struct command *command_at(size_t i)

@@ -148,6 +148,9 @@ const struct line world_broker[] = {
     {REQUEST_GET_AUDIT_ENTRIES, 0, "{'enabled':true,'entries':[{'time':1,'user':'alice'}]}"},
     {REQUEST_GET_BRIDGES, 0, "{'bridges':[{'kind':'rule','name':'r','spec':{'topic':'T'},'status':{'state':'running','lag':77}},"
                              "{'kind':'mirror','name':'r','spec':{},'status':{'state':'running'}},{'kind':'webhook','name':'r','spec':{},'status':{'state':'running'}}]}"},
+    {REQUEST_GET_MQTT_STATE, 0, "{'state':'running','sessionBroker':'a','service':{'gateways':1,'clients':77}," /* All views in one. */
+                                "'rows':[{'clientId':'c','topic':'t/1'}],'message':'Client c sleeps.','session':{'queued':88}}"},
+    {REQUEST_MQTT_KICK, 0, "{'wasConnected':true}"},
     {REQUEST_PUT_BRIDGE, 0, ""},
     {REQUEST_DELETE_BRIDGE, 0, ""},
     {REQUEST_TEST_RULE, 0, "{'outcome':'filtered','reason':'no tag'}"},

@@ -121,6 +121,14 @@ static const struct row rows[] = {
     {"timer cancel T djEgVCBhIDE3OTYwNDI0NDUwNzAgS0VZMQ==", BROKER, REQUEST_RECALL_MESSAGE, "topic", "T", "message recalled; it will not be delivered"},
     {"dumpCompactionLog -f compacted", -1, 0, NULL, NULL, "messageCount  2\n"},
     {"dlq list", BROKER, REQUEST_GET_TOPIC_STATS_INFO, "topic", "%DLQ%G", "G      a           2"},
+    /* MQTT */
+    {"mqtt status", BROKER, REQUEST_GET_MQTT_STATE, NULL, NULL, "running on broker a"},
+    {"mqtt clients", BROKER, REQUEST_GET_MQTT_STATE, "connectedOnly", "true", "\nc "},
+    {"mqtt sessions --prefix c", BROKER, REQUEST_GET_MQTT_STATE, "match", "c", "\nc "},
+    {"mqtt session c", BROKER, REQUEST_GET_MQTT_STATE, "clientId", "c", " 88\n"},
+    {"mqtt retained t/+ --limit 7", BROKER, REQUEST_GET_MQTT_STATE, "limit", "7", "t/1"},
+    {"mqtt kick c --discard --yes", BROKER, REQUEST_MQTT_KICK, "discard", "true", "session discarded"},
+    {"why mqtt c t/1", BROKER, REQUEST_GET_MQTT_STATE, "mqttTopic", "t/1", "Client c sleeps."},
     /* mirrors, rules and webhooks */
     {"mirror list", BROKER, REQUEST_GET_BRIDGES, "kind", "mirror", "running"},
     {"mirror status r", BROKER, REQUEST_GET_BRIDGES, "name", "r", "running"},

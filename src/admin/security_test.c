@@ -1,7 +1,7 @@
 /* `acl test`, `acl import`, `why --user` and the security checks of `doctor`, against two brokers
  * that answer by a script. */
 #include "admin/commands_fixture.h"
-#include "admin/session_fixture.h"
+#include "admin/two_masters_fixture.h"
 
 #define USER(password, status)                                                                     \
     "[{'password':'" password "','userStatus':'" status "','userType':'Normal','username':'al'}]"
@@ -10,71 +10,6 @@
     "'],'decision':'Allow','resource':'Topic:T'}]"                                                 \
     ",'policyType':'Custom'}],'subject':'User:al'}]"
 #define IMPORT "acl import --fromBroker 10.0.0.2:1 -b 10.0.0.3:1"
-
-enum { NAMES, A, B };
-
-static const char two_masters[] =
-    "{'brokerAddrTable':{'a':{'brokerAddrs':{0:'10.0.0.2:1'},'brokerName':'a','cluster':'C'},"
-    "'b':{'brokerAddrs':{0:'10.0.0.3:1'},'brokerName':'b','cluster':'C'}},"
-    "'clusterAddrTable':{'C':['a','b']}}";
-
-/* Each broker answers as the fixture's does, except for the requests that its lines name. */
-static void serve(struct cluster *c, int server, const struct line *own)
-{
-    struct line lines[LINES_MAX] = {{0}};
-    size_t count = 0;
-    while (own[count].request) {
-        lines[count] = own[count];
-        count++;
-    }
-    for (const struct line *usual = world_broker; usual->request; usual++) {
-        const struct line *same = own;
-        while (same->request && same->request != usual->request) {
-            same++;
-        }
-        EXPECT(count + 1 < LINES_MAX);
-        if (!same->request) lines[count++] = *usual;
-    }
-    cluster_serve(c, server, lines);
-}
-
-static struct cluster *start(const struct line *a, const struct line *b)
-{
-    struct cluster *c = cluster_start();
-    cluster_serve(c, NAMES,
-                  (struct line[]){{REQUEST_GET_BROKER_CLUSTER_INFO, 0, two_masters},
-                                  {REQUEST_GET_ALL_TOPIC_LIST_FROM_NAMESERVER, 0, "{}"},
-                                  {REQUEST_GET_NAMESRV_CONFIG, 0, "authenticationEnabled=false\n"},
-                                  {0}});
-    serve(c, A, a);
-    serve(c, B, b);
-    return c;
-}
-
-/* Runs a command, and looks for each part in its output, with runs of spaces made one. */
-static void expect_parts(struct cluster *c, const char *line, enum admin_status status,
-                         const char *const *parts)
-{
-    struct line_run run;
-    struct buf text = BUF_EMPTY;
-    cluster_forget(c);
-    line_run(&run, c, line);
-    for (const char *p = run.out_text; *p; p++) {
-        if (*p != ' ' || p[1] != ' ') buf_put_u8(&text, *p);
-    }
-    buf_printf(&text, "%s%c", run.err_text, 0);
-    for (; *parts; parts++) {
-        if (!strstr((char *)text.p, *parts)) print_error("no \"%s\" in:\n%s", *parts, text.p);
-        EXPECT(strstr((char *)text.p, *parts));
-    }
-    EXPECT(!strstr((char *)text.p, "hunter2"));
-    EXPECT_EQ(run.status, status);
-    buf_done(&text);
-    line_done(&run);
-}
-
-#define EXPECT_PARTS(c, line, status, ...)                                                         \
-    expect_parts(c, line, status, (const char *const[]){__VA_ARGS__, NULL})
 
 static bool body_has(const struct cluster *c, int32_t code, const char *part)
 {
@@ -86,7 +21,7 @@ TEST(acl_test, names_the_entry_and_shows_brokers_that_disagree)
 {
     const char *allowed = "{'allowed':true,'reason':'yes','policyType':'Custom','entry':"
                           "{'actions':['Pub'],'decision':'Allow','resource':'Topic:o*'}}";
-    struct cluster *c = start((struct line[]){{REQUEST_TEST_ACL, 0, allowed}, {0}},
+    struct cluster *c = two_masters_start((struct line[]){{REQUEST_TEST_ACL, 0, allowed}, {0}},
                               (struct line[]){{REQUEST_TEST_ACL, 0, allowed},
                                               {REQUEST_TEST_ACL, 0, "{'reason':'no entry'}"},
                                               {0}});
@@ -114,7 +49,7 @@ static const struct line source[] = {{REQUEST_AUTH_LIST_USER, 0, USER("hunter2",
 
 TEST(acl_import, a_new_user_gets_its_password_last_and_an_interrupted_import_is_completed)
 {
-    struct cluster *c = start(
+    struct cluster *c = two_masters_start(
         source,
         (struct line[]){{REQUEST_AUTH_LIST_USER, 0, ""},
                         {REQUEST_AUTH_LIST_USER, 0, USER("skylark-import-incomplete-1", "disable")},
@@ -136,7 +71,7 @@ TEST(acl_import, a_new_user_gets_its_password_last_and_an_interrupted_import_is_
 TEST(acl_import, replaces_a_user_only_when_told_and_a_dry_run_only_reads)
 {
     struct cluster *c =
-        start(source, (struct line[]){{REQUEST_AUTH_LIST_USER, 0, USER("hunter2", "enable")},
+        two_masters_start(source, (struct line[]){{REQUEST_AUTH_LIST_USER, 0, USER("hunter2", "enable")},
                                       {REQUEST_AUTH_LIST_ACL, 0, ACL("Sub")},
                                       {0}});
     EXPECT_PARTS(c, IMPORT, ADMIN_FINE, "kept 1", "--overwrite replaces them");
@@ -154,7 +89,7 @@ TEST(acl_import, replaces_a_user_only_when_told_and_a_dry_run_only_reads)
 TEST(acl_import, changes_no_broker_if_one_cannot_be_read_or_a_password_is_withheld)
 {
     struct cluster *c =
-        start((struct line[]){{REQUEST_AUTH_LIST_USER, 0, "[{'username':'al'}]"},
+        two_masters_start((struct line[]){{REQUEST_AUTH_LIST_USER, 0, "[{'username':'al'}]"},
                               {REQUEST_AUTH_LIST_USER, 0, USER("p", "enable")},
                               {0}},
               (struct line[]){{REQUEST_AUTH_LIST_ACL, RESPONSE_SYSTEM_ERROR, "no"}, {0}});
@@ -172,7 +107,7 @@ TEST(doctor, reports_open_servers_report_only_plaintext_and_different_users)
     const char *reporting = "authenticationEnabled=true\nsecurityReportOnly=true\n"
                             "tls.server.mode=permissive\n";
     struct cluster *c =
-        start((struct line[]){{REQUEST_GET_BROKER_CONFIG, 0, locked}, source[0], source[1], {0}},
+        two_masters_start((struct line[]){{REQUEST_GET_BROKER_CONFIG, 0, locked}, source[0], source[1], {0}},
               (struct line[]){{REQUEST_GET_BROKER_CONFIG, 0, reporting},
                               {REQUEST_GET_BROKER_CONFIG, 0,
                                "authenticationEnabled=false\nbindAddress=127.0.0.1\n"},

@@ -15,6 +15,7 @@ import time
 
 from crash import load
 from kit import peers, skylark
+from mqtt import brokers, wire
 
 HERE = pathlib.Path(__file__).resolve().parent
 BINARY = sys.argv[1]
@@ -79,8 +80,9 @@ def heartbeat(caller):
 
 
 class World:
-    def __init__(self, folder):
-        settings = ["brokerName=b-1", "enableLmq=true", "enableMultiDispatch=true", "recallMessageEnable=true",
+    def __init__(self, folder, mqtt=False):
+        self.mqtt_port, mqtt_settings = brokers.mqtt_settings()
+        settings = [*(mqtt_settings if mqtt else []), "brokerName=b-1", "enableLmq=true", "enableMultiDispatch=true", "recallMessageEnable=true",
                     f"auditLogFile={folder}/audit.log",
                     "transactionCheckInterval=3600000", "channelExpiredTimeout=3600000"]   # however long a test takes, nothing goes by itself
         self.process = skylark.server(BINARY, folder, settings).start()
@@ -122,6 +124,12 @@ class World:
                   "replicas": [{"id": 1, "address": "mq1:10911", "inSync": True}],
                   "findings": [{"name": "single_copy", "finding": "one copy", "remedy": "add"}]}
         self.epochs.bodies.update(dict.fromkeys((90061, 90062), json.dumps(status).encode()))
+
+    def connect_device(self):
+        wire.Client(self.mqtt_port, "asleep", persistent=True).disconnect()
+        self.device = wire.Client(self.mqtt_port, "meter")
+        self.device.publish("rooms/1", "warm", 1, retain=True, properties={"message_expiry": 3600})
+        self.device.subscribe("$share/g/rooms/+/set", 1)
 
     def split_group(self):
         """Gives group "split" two classes, one of them without members. Returns that one's id."""
@@ -283,6 +291,9 @@ LINES = [
     ("webhook create {fresh} --topic Orders", "/api/v1/topics/Orders/webhook?token=skw_"),
     ("webhook update {webhook} --new-token", "token=skw_"), ("webhook list", "running"),
     ("webhook status {webhook}", "Orders"), ("webhook revoke {webhook} --yes", "webhook revoked"),
+    ("mqtt status", "running on broker b-1"), ("mqtt clients", "meter"), ("mqtt sessions --prefix a", "asleep"),
+    ("mqtt session meter", "rooms/+/set"), ("mqtt retained rooms/#", "warm"),
+    ("why mqtt meter rooms/1", "has more levels"), ("mqtt kick asleep", "was not connected"),
 ]
 # Those that fail here: what they say.
 REFUSED = [
@@ -317,8 +328,9 @@ def name_of(line):
 
 
 def admin_runs_each_command(folder):
-    world = World(folder)
+    world = World(folder, mqtt=True)
     world.extend()
+    world.connect_device()
     (folder / "topics.json").write_text('[{"topicName": "L1", "readQueueNums": 2, "writeQueueNums": 2, "perm": 6}]')
     (folder / "groups.json").write_text('[{"groupName": "LG"}]')
     seen, learned = set(), {}

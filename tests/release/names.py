@@ -125,7 +125,7 @@ def http_routes(source, port):
 def metrics(source):
     for row in re.findall(r"^[A-Z_]+\(.*", (source / "src/catalog/metrics.def").read_text(), re.M):
         texts = re.findall(r'"([^"]*)"', row)
-        has_unit = not row.startswith("METRIC(")
+        has_unit = not row.startswith(("METRIC(", "ON_USE("))
         name = texts[0] + (texts[1] if has_unit else "")
         kind = "counter" if "COUNTER," in row else "histogram" if "BOUNDS(" in row else "gauge"
         yield f"metric {name} is a {kind}"

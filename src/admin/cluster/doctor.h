@@ -31,8 +31,10 @@ void doctor_ask_causes(struct job *j, const struct admin_broker *broker, struct 
 void doctor_causes(struct job *j);
 /* Limits, kernel, disk, clock, certificate and ports of j->brokers; then doctor_bridges(). */
 void doctor_hosts(struct job *j);
-/* Checks the mirrors, rules and webhooks of the masters; then doctor_security(). */
+/* Checks the mirrors, rules and webhooks of the masters; then doctor_mqtt(). */
 void doctor_bridges(struct job *j);
+/* Checks the session broker, its limits and the masters' backlogs; then doctor_security(). */
+void doctor_mqtt(struct job *j);
 /* Checks authentication and TLS of all servers, and compares the brokers' users. Ends the job. */
 void doctor_security(struct job *j);
 /* Returns whether the caller has no right to this request, and counts it for the report. */

@@ -47,7 +47,7 @@ static void check_bridges(struct job *j)
     if (healthy)
         doctor_put(j, VERDICT_FINE, "bridges", SLICE("all masters"),
                    job_text(j, "running mirrors, rules and webhooks: %zu", healthy), NULL);
-    doctor_security(j);
+    doctor_mqtt(j);
 }
 
 void doctor_bridges(struct job *j)

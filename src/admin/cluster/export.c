@@ -292,6 +292,7 @@ static void ask_all_of(struct job *j)
         {REQUEST_GET_BROKER_HA_STATUS, "replicas"}, {REQUEST_GET_COLD_DATA_FLOW_CTR_INFO, "cold reads"},
         {REQUEST_GET_OPEN_TRANSACTIONS, "transactions"},
         {REQUEST_GET_REPLICATION_STATUS, "replication"},
+        {REQUEST_GET_MQTT_STATE, "mqtt"},
     };
     struct all_topics_header *t = job_take(j, sizeof *t);
     struct all_groups_header *g = job_take(j, sizeof *g);

@@ -1,6 +1,7 @@
 #include "broker/metrics/collect.h"
 
 #include "base/clamped.h"
+#include "broker/mqtt_metrics.h"
 #include "broker/replication_status.h"
 #include "broker/wheel.h"
 #include "codec/stored/record.h"
@@ -96,6 +97,7 @@ static enum step_result put_gauges(struct collector *c)
     put_store(c);
     put_syncs(c);
     put_replication(c);
+    mqtt_put_metrics(b, &c->scrape->page);
     return STEP_OVER;
 }
 

@@ -18,8 +18,9 @@ const struct api_param api_list_params[] = {
 const struct api_route *api_route_at(size_t i)
 {
     static const struct api_route *const tables[] = {
-        api_topic_routes,  api_group_routes,  api_message_routes, api_cluster_routes,
-        api_access_routes, api_bridge_routes, api_own_routes,     api_messaging_routes,
+        api_topic_routes,   api_group_routes,  api_message_routes,
+        api_cluster_routes, api_access_routes, api_bridge_routes,
+        api_mqtt_routes,    api_own_routes,    api_messaging_routes,
     };
     for (size_t t = 0; t < sizeof tables / sizeof *tables; t++) {
         for (const struct api_route *route = tables[t]; route->path; route++) {

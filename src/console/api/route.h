@@ -104,7 +104,7 @@ extern const struct api_param api_list_params[];
 
 extern const struct api_route api_topic_routes[], api_group_routes[], api_message_routes[],
     api_cluster_routes[], api_access_routes[], api_own_routes[];
-extern const struct api_route api_bridge_routes[];
+extern const struct api_route api_bridge_routes[], api_mqtt_routes[];
 
 extern const struct api_route api_messaging_routes[];
 

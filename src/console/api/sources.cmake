@@ -14,6 +14,7 @@ set(API_SOURCES
   api/routes_groups.c
   api/routes_messages.c
   api/routes_messaging.c
+  api/routes_mqtt.c
   api/routes_own.c
   api/routes_topics.c
   api/schema.c

@@ -15,6 +15,8 @@ import { groupsPage } from "./pages/groups/list";
 import { groupPage } from "./pages/groups/page";
 import { messagePage } from "./pages/message/page";
 import { messagesPage } from "./pages/messages/page";
+import { mqttPage } from "./pages/mqtt/page";
+import { mqttSessionPage } from "./pages/mqtt/session";
 import { overviewPage } from "./pages/overview/page";
 import { topicsPage } from "./pages/topics/list";
 import { topicPage } from "./pages/topics/page";
@@ -33,6 +35,8 @@ export const routes: readonly Route[] = [
   { path: "/dead-letters/:group", render: groupDeadLettersPage },
   { path: "/delayed", render: delayedPage },
   { path: "/transactions", render: transactionsPage },
+  { path: "/mqtt", render: mqttPage },
+  { path: "/mqtt/session", render: mqttSessionPage },
   { path: "/mirrors", render: mirrorsPage },
   { path: "/mirrors/:name", render: mirrorPage },
   { path: "/rules", render: rulesPage },

@@ -39,6 +39,7 @@ function navigation(): HTMLElement {
     navigationLink("/dead-letters", t.deadLetters, "inbox"),
     navigationLink("/delayed", t.delayed, "clock"),
     navigationLink("/transactions", t.transactions, "transaction"),
+    navigationLink("/mqtt", "MQTT", "signal"),
     h("p", null, t.bridges),
     navigationLink("/mirrors", t.mirrors, "copy"),
     navigationLink("/rules", t.rules, "rule"),

@@ -13,7 +13,7 @@ FOR_ALL_USERS = "/doctor", "/replicas", "/operations", "/session"  # Two report 
 
 
 def start_secure(binary, directory):
-    return site.start_server(binary, directory, secure=True).fill().fill_skylark()
+    return site.start_filled(binary, directory, secure=True)
 
 
 def add_user(cluster, name, *actions):

@@ -74,7 +74,7 @@ TEXTS = [
 
 @suite.case
 def refusals_have_one_shape_and_change_nothing(binary, directory):
-    cluster = site.start_server(binary, directory).fill().fill_skylark()
+    cluster = site.start_filled(binary, directory)
     before, wrong = cluster.state(), []
     for status, code, method, target, *rest in REFUSALS:
         answer = cluster.api.call(method, target.format_map(cluster.names), *rest)

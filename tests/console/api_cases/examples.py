@@ -53,6 +53,12 @@ READS = [
     "/rules/red-orders/why",
     "/webhooks",
     "/webhooks/pushes",
+    "/mqtt",
+    "/mqtt/clients",
+    "/mqtt/sessions?prefix=me&limit=1",
+    "/mqtt/session?clientId=meter",
+    "/mqtt/retained?filter=rooms/%2B",
+    "/why/mqtt?clientId=meter&topic=rooms/1",
     "/operations",
     "/session",
 ]
@@ -111,6 +117,7 @@ CHANGES = [
     ("POST", "/rules/new/pause", None, 200),
     ("POST", "/rules/new/repair", None, 200),
     ("DELETE", "/rules/new", None, 200),
+    ("POST", "/mqtt/kick", {"clientId": "../a b", "discard": True}, 200),
     # It is the last, because the broker may write to its log some time after the answer.
     ("POST", "/transactions/Orders/{half}/resume", None, 200),
 ]

@@ -69,7 +69,7 @@ def expect_reads_to_change_nothing(cluster, api):
 
 @suite.case
 def every_route_answers_as_documented(binary, directory):
-    cluster = site.start_server(binary, directory).fill().fill_skylark()
+    cluster = site.start_filled(binary, directory)
     api = cluster.api
     for target in examples.READS:
         api.expect(200, "GET", target.format_map(cluster.names))
@@ -105,7 +105,7 @@ def transfers_the_leadership_of_a_failover_group(binary, directory):
 
 @suite.case
 def no_get_changes_anything(binary, directory):
-    cluster = site.start_server(binary, directory).fill().fill_skylark()
+    cluster = site.start_filled(binary, directory)
     for target, status in expect_reads_to_change_nothing(cluster, cluster.api).items():
         is_in_path = any(name in target.split("?")[0] for name in MISSING.values())
         may_be_empty = not is_in_path or target.startswith("/dead-letters/")
@@ -118,7 +118,7 @@ def no_get_changes_anything(binary, directory):
 
 @suite.case
 def shown_commands_read_the_same(binary, directory):
-    cluster = site.start_server(binary, directory).fill().fill_skylark()
+    cluster = site.start_filled(binary, directory)
     for example in examples.READS:
         shown = cluster.api.expect(200, "GET", example.format_map(cluster.names))
         if isinstance(shown, bytes) or "command" not in shown:
@@ -143,6 +143,7 @@ def summarize(cluster):
             (d["kind"], d["name"], d["paused"], d["spec"] | {"namesrv": None})
             for d in json.loads(state["bridges"])["bridges"]
         ],
+        "sessions": [row["clientId"] for row in cluster.api.get("/mqtt/sessions")["sessions"]],
         "key": re.findall(rb"fileReservedTime=.*", state["config"]),
         "classes": len(cluster.api.get("/groups/split/classes")["classes"]),
         "messages": sorted(
@@ -155,8 +156,8 @@ def summarize(cluster):
 @suite.case
 def shown_commands_change_the_same(binary, directory):
     (directory / "second").mkdir()
-    first = site.start_server(binary, directory).fill().fill_skylark()
-    second = site.start_server(binary, directory / "second").fill().fill_skylark()
+    first = site.start_filled(binary, directory)
+    second = site.start_filled(binary, directory / "second")
     (second.directory / "FILE").write_text("bob-secret\n")
     for example in examples.CHANGES:
         command = change(first, *example)["command"].replace(first.namesrv, second.namesrv)
@@ -173,7 +174,7 @@ def status_on_java(target, usual):
     if "{delayed}" in target or "{half}" in target:
         return 404
     lacking = r"/(users|permissions|audit|why|timers/|transactions|groups/\w+/classes)"
-    is_lacking = re.match(lacking, target) or re.match(r"/(mirrors|rules|webhooks)", target)
+    is_lacking = re.match(lacking, target) or re.match(r"/(mirrors|rules|webhooks|mqtt)", target)
     return 501 if is_lacking else usual
 
 

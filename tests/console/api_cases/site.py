@@ -9,6 +9,7 @@ import subprocess
 import time
 
 from kit import java_broker, peers, security, servers, skylark
+from mqtt import brokers, wire
 
 from api_cases import examples
 from api_cases.client import Client
@@ -31,13 +32,21 @@ JAVA_SETTINGS = [
 JAVA_OPTIONS = "-Xmx512m", "-XX:TieredStopAtLevel=1"
 
 
-def start_server(binary, directory, secure=False):
+def start_server(binary, directory, secure=False, mqtt=False):
     """`skylark server`. With `secure`, the site's requests are those of its Super user."""
     settings = [*SETTINGS, f"auditLogFile={directory}/audit.log", "bindAddress=127.0.0.1"]
     settings += security.SETTINGS if secure else []
+    mqtt_port, mqtt_settings = brokers.mqtt_settings()
+    settings += mqtt_settings if mqtt else []
     process = skylark.server(binary, directory, settings, console=True).start()
+    process.mqtt_port = mqtt_port if mqtt else None
     user = security.ADMIN if secure else None
     return Site(binary, directory, process, process.namesrv, process.broker, user)
+
+
+def start_filled(binary, directory, secure=False):
+    """A server on which each route has something to show."""
+    return start_server(binary, directory, secure, mqtt=True).fill().fill_skylark().fill_mqtt()
 
 
 def start_console(binary, directory, namesrv):
@@ -156,6 +165,19 @@ class Site:
         self.api.expect(201, "POST", "/webhooks", {"name": "pushes", **examples.WEBHOOK})
         skylark.wait_for("the timer", lambda: self.api.get("/timers/messages")["messages"])
         self.names["class"] = "0" * 16 if self.user else self.leave_empty_class()
+        return self
+
+    def fill_mqtt(self):
+        """Leaves two sessions without a connection, and a retained message."""
+        login = {"user": self.user.name, "password": self.user.password} if self.user else {}
+        for client_id in "../a b", "meter":
+            client = wire.Client(self.process.mqtt_port, client_id, persistent=True, **login)
+            client.publish("rooms/1", "warm", 1, retain=True)
+            client.subscribe("rooms/+/set", 1)
+            client.disconnect()
+        # The answer to a kick comes when all earlier changes are in the log.
+        self.api.expect(200, "POST", "/mqtt/kick", {"clientId": "meter"})
+        self.wait_for_topic("MQTT_DEFAULT")
         return self
 
     def filled(self, body):

@@ -187,6 +187,7 @@ export function pagesOf({ ids, broker, morePages }) {
     "dead-letters-of-group": "/dead-letters/mailer",
     delayed: "/delayed",
     transactions: "/transactions",
+    mqtt: "/mqtt",
     mirrors: "/mirrors",
     rules: "/rules",
     webhooks: "/webhooks",

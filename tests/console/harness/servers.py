@@ -18,13 +18,16 @@ def start_server(binary, directory, port, settings):
     shard_port = skylark.free_ports(1, together=8)[0] + 2 if "shards=2" in settings else None
     if shard_port:  # The usual block of ports has no room for a second broker.
         settings = [*settings, f"broker.listenPort={shard_port}", "shardPortStep=4"]
+    mqtt_port = skylark.free_ports(1)[0]
+    settings = [*settings, f"mqttListenPort={mqtt_port}"]
     process = servers.start(binary, directory, "server", f"consoleListenPort={port}", *settings)
     ports = {
         "namesrv": process.namesrv_port,
         "broker": shard_port or process.broker_port,
         "grpc": process.grpc_port,
     }
-    return process, {name: f"{skylark.HOST}:{number}" for name, number in ports.items()}
+    addresses = {name: f"{skylark.HOST}:{number}" for name, number in ports.items()}
+    return process, addresses | {"mqttPort": mqtt_port}
 
 
 def start_failover_group(binary, directory, port, settings):

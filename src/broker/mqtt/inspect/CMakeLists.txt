@@ -1,3 +1,10 @@
 room_part(broker
   SOURCES
-    requests.c)
+    cursors.c
+    explain.c
+    lists.c
+    requests.c
+    session.c
+    status.c
+  TESTS
+    explain_test.c)

@@ -1,0 +1,3 @@
+room_part(codec
+  SOURCES
+    body.c)

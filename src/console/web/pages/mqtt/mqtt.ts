@@ -1,0 +1,86 @@
+// What the MQTT pages share.
+
+import { button } from "../../components/button";
+import { printable } from "../../components/excerpt";
+import { checkField } from "../../components/fields";
+import { confirmDialog } from "../../components/form";
+import { type Column, table } from "../../components/table";
+import { toast } from "../../components/toast";
+import { badge } from "../../components/values";
+import { api } from "../../lib/api";
+import type { Child } from "../../lib/dom";
+import type { Page } from "../../lib/router";
+import { ifWritable } from "../../lib/session";
+import { withQuery } from "../../lib/url";
+import { t } from "./texts";
+
+export const REFRESH_MS = 5_000;
+const QUOTED_ID_LENGTH = 64;
+
+export interface Session {
+  clientId: string;
+  connected: boolean;
+  address: string | null;
+  user: string | null;
+  protocol: string | null;
+  subscriptions: number;
+  queued: number;
+  inFlight: number;
+  dropped: number;
+  sinceMs: number | null;
+  keepAliveSeconds: number | null;
+  expirySeconds: number | null;
+  expiresMs: number | null;
+}
+
+export interface Drop {
+  reason: string;
+  count: number;
+}
+
+/** The session broker that the URL selects, which matters only if there are several. */
+export function whereOf(page: Page): { brokerAddr?: string } {
+  const brokerAddr = page.query("brokerAddr");
+  return brokerAddr ? { brokerAddr } : {};
+}
+
+export function sessionUrl(page: Page, clientId: string, topic?: string): string {
+  return withQuery("/mqtt/session", { clientId, topic, ...whereOf(page) });
+}
+
+/** Translates a name from the API. One that a later version adds is shown as it is. */
+export function named(prefix: "drop" | "limit" | "wait" | "state", name: string): string {
+  const found: unknown = Object.entries(t).find(([key]) => key === `${prefix}_${name}`)?.[1];
+  return typeof found === "string" ? found : name;
+}
+
+export function connectionBadge({ connected }: Session): HTMLElement {
+  return connected ? badge(t.connected, "ok") : badge(t.offline);
+}
+
+export function dropsTable(rows: readonly Drop[]): HTMLElement {
+  const columns: Column<Drop>[] = [
+    { label: t.reason, cell: ({ reason }) => named("drop", reason) },
+    { label: t.messages, key: "count", numeric: true },
+  ];
+  return table({ label: t.drops, columns, rows });
+}
+
+export function kickButton(page: Page, clientId: string, done: () => void, small = false): Child {
+  const shown = printable(clientId.slice(0, QUOTED_ID_LENGTH));
+  const open = () =>
+    confirmDialog({
+      title: t.kickTitle,
+      message: t.kickEffect(shown),
+      confirmLabel: t.kick,
+      fields: checkField({ name: "discard", label: t.discard, hint: t.discardHint }),
+      async action(values) {
+        const body = { clientId, discard: values.checked("discard"), ...whereOf(page) };
+        const answer = await api.post<{ wasConnected: boolean }>("/mqtt/kick", { body });
+        const kicked = answer.wasConnected ? t.kicked : t.wasOffline;
+        toast((body.discard ? t.discarded : kicked)(shown), answer);
+        done();
+      },
+    });
+  return ifWritable(button(t.kick, open, { icon: "logout", small, name: `${t.kick} ${shown}` }));
+}
