@@ -115,7 +115,8 @@ void mqtt_engine_start(struct mqtt_engine *engine);
 /* --- the log --- */
 
 /* Appends the journal entries that must precede the next message. The host calls it before it lets
- * a RocketMQ producer's message into the log, and mqtt_engine_route() right afterwards. */
+ * a RocketMQ producer's message or batch into the log, and mqtt_engine_route() for each message
+ * right afterwards. */
 void mqtt_engine_order_journal(struct mqtt_engine *engine);
 void mqtt_engine_route(struct mqtt_engine *engine, const struct mqtt_message *message,
                        struct mqtt_ref ref);

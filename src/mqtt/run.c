@@ -55,10 +55,9 @@ static void on_next_turn(void *ctx)
 
 void mqtt_run_init(struct mqtt_engine *engine)
 {
-    struct list *lists[] = {&engine->ready,    &engine->ready_groups,
-                            &engine->waiting,  &engine->waiting_groups,
-                            &engine->deferred, &engine->deferred_groups,
-                            &engine->throttled};
+    struct list *lists[] = {
+        &engine->ready,    &engine->ready_groups,    &engine->waiting,  &engine->waiting_groups,
+        &engine->deferred, &engine->deferred_groups, &engine->throttled};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         list_init(lists[i]);
     engine->budget = STEPS_PER_TURN;

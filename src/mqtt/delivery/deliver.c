@@ -94,7 +94,8 @@ static bool take_retained(struct mqtt_client *client, struct pending_retained *p
     if (!client_has_window(client) || !mqtt_send_is_possible(client)) return false;
     size_t steps = SCAN_STEPS;
     struct retained *retained = NULL;
-    enum retained_step step = retained_scan_next(&pending->scan, engine->retained, &steps, &retained);
+    enum retained_step step =
+        retained_scan_next(&pending->scan, engine->retained, &steps, &retained);
     engine->budget -= 1 + SCAN_STEPS - (int64_t)steps;
     bool found = step == RETAINED_FOUND && is_owed(engine, pending, retained);
     if (session_is_durable(client->session) && (found || pending->scan.ended))

@@ -147,7 +147,7 @@ static void retain(struct mqtt_engine *engine, const struct mqtt_message *messag
         mqtt_retain_apply(engine, message, ref);
     } else {
         mqtt_retain_remove(engine, message->topic);
-        mqtt_note_retained_end(engine, message->topic);
+        mqtt_note_retained_end(engine, message->topic, ref.log_offset);
     }
 }
 

@@ -23,6 +23,8 @@ bool mqtt_send_is_possible(struct mqtt_client *client)
         client_await_confirmation(client);
         return false;
     }
+    /* A group can get here before the client is served, with CONNACK or SUBACK still queued. */
+    if (client->replies.n) mqtt_replies_flush(client);
     client->blocked = !engine->host->can_write(client->conn);
     return !client->blocked;
 }

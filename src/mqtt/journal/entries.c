@@ -162,9 +162,11 @@ void mqtt_note_retained(struct mqtt_engine *engine, const struct retained *retai
     put_content(out, message);
 }
 
-void mqtt_note_retained_end(struct mqtt_engine *engine, struct slice topic)
+void mqtt_note_retained_end(struct mqtt_engine *engine, struct slice topic, int64_t log_offset)
 {
-    put_bytes(begin_urgent(engine, ENTRY_RETAINED_END, 0), topic);
+    struct buf *out = begin_urgent(engine, ENTRY_RETAINED_END, 0);
+    put_bytes(out, topic);
+    put_number(out, (uint64_t)log_offset);
 }
 
 static void note_queue(struct mqtt_engine *engine, uint64_t owner_id, const struct queue *queue)

@@ -22,7 +22,7 @@ void mqtt_note_unsubscribe(struct mqtt_engine *engine, const struct subscription
 void mqtt_note_scan(struct mqtt_engine *engine, const struct pending_retained *pending);
 void mqtt_note_full(struct mqtt_engine *engine, uint64_t owner_id, bool full);
 void mqtt_note_retained(struct mqtt_engine *engine, const struct retained *retained);
-void mqtt_note_retained_end(struct mqtt_engine *engine, struct slice topic);
+void mqtt_note_retained_end(struct mqtt_engine *engine, struct slice topic, int64_t log_offset);
 
 /* --- lazy, unless the caller calls mqtt_journal_hurry() --- */
 

@@ -304,10 +304,14 @@ static void replay_retained(struct entry *entry)
     mqtt_retain_apply(entry->engine, &message, ref);
 }
 
+/* The entry follows all messages of a producer's batch, of which a later one may be retained. */
 static void replay_retained_end(struct entry *entry)
 {
     struct slice topic = read_bytes(entry->in);
-    if (require(entry->in, topic.n > 0)) mqtt_retain_remove(entry->engine, topic);
+    int64_t log_offset = read_i64(entry->in);
+    if (entry->in->failed) return;
+    const struct retained *retained = retained_set_find(entry->engine->retained, topic);
+    if (retained && retained->log_offset == log_offset) mqtt_retain_remove(entry->engine, topic);
 }
 
 static void (*const replayers[ENTRY_TYPE_END])(struct entry *entry) = {

@@ -61,7 +61,8 @@ void mqtt_client_end(struct mqtt_client *client, const char *text)
 static void log_refusal(const struct mqtt_client *client, struct mqtt_verdict verdict)
 {
     char remote[ADDR_TEXT_MAX];
-    struct logged_text id = mqtt_logged_text(client->session ? client->session->client_id : SLICE(""));
+    struct logged_text id =
+        mqtt_logged_text(client->session ? client->session->client_id : SLICE(""));
     log_often("mqtt.client_closed client=\"%s\" remote=%s reason=0x%02X text=\"%s\"", id.text,
               addr_format(&client->remote, remote), (unsigned)verdict.reason, verdict.text);
 }

@@ -1,4 +1,5 @@
 /* connect.c: CONNECT and DISCONNECT. */
+#include "codec/mqtt/mapping.h"
 #include "mqtt/journal/entries.h"
 #include "mqtt/protocol/client.h"
 #include "mqtt/protocol/handlers.h"
@@ -40,7 +41,8 @@ static struct mqtt_verdict read_request(struct attempt *attempt)
     struct mqtt_client *client = attempt->client;
     const struct mqtt_connect *connect = &attempt->packet->connect;
     const struct mqtt_properties *properties = &attempt->packet->properties;
-    uint32_t max_bytes = mqtt_property_number(properties, MQTT_PROP_MAXIMUM_PACKET_SIZE, UINT32_MAX);
+    uint32_t max_bytes =
+        mqtt_property_number(properties, MQTT_PROP_MAXIMUM_PACKET_SIZE, UINT32_MAX);
     if (max_bytes < client->max_packet_bytes) client->max_packet_bytes = max_bytes;
     client->window = (uint32_t)attempt->engine->config->max_in_flight;
     uint32_t window = mqtt_property_number(properties, MQTT_PROP_RECEIVE_MAXIMUM, UINT16_MAX);
@@ -98,7 +100,9 @@ static struct mqtt_verdict read_will(struct attempt *attempt)
         .delay_s = mqtt_property_number(&will->properties, MQTT_PROP_WILL_DELAY, 0),
         .message_expiry_s = mqtt_property_number(&will->properties, MQTT_PROP_MESSAGE_EXPIRY, 0),
     };
-    return MQTT_ACCEPTED;
+    attempt->will.message.client_id = attempt->client_id;
+    if (mqtt_message_fits_record(&attempt->will.message, &engine->packet)) return MQTT_ACCEPTED;
+    return mqtt_refuse(MQTT_PACKET_TOO_LARGE, "the will's properties are too large to be stored");
 }
 
 static const struct will *will_of(const struct attempt *attempt)

@@ -71,7 +71,8 @@ static int subscribe(struct mqtt_engine *engine, struct session *session,
     int reason = mqtt_filter_parse(entry->filter, &parsed).reason;
     if (reason) return reason;
     reason = engine->host->check_subscribe(engine->ctx, &session->identity, parsed.pattern);
-    if (reason) return mqtt_reason_is_allowed(reason, MQTT_SUBACK) ? reason : MQTT_UNSPECIFIED_ERROR;
+    if (reason)
+        return mqtt_reason_is_allowed(reason, MQTT_SUBACK) ? reason : MQTT_UNSPECIFIED_ERROR;
     struct subscription *subscription = mqtt_subscription_find(session, entry->filter);
     bool is_new = !subscription;
     if (is_new && !admits_subscription(engine, session, entry->filter)) return MQTT_QUOTA_EXCEEDED;
@@ -110,7 +111,8 @@ struct mqtt_verdict mqtt_handle_subscribe(struct mqtt_client *client,
     uint32_t identifier = mqtt_property_number(&packet->properties, MQTT_PROP_SUBSCRIPTION_ID, 0);
     struct buf reasons = BUF_EMPTY;
     for (struct slice rest = packet->filters; mqtt_subscription_next(&rest, &entry);)
-        buf_put_u8(&reasons, (uint8_t)subscribe(client->engine, client->session, &entry, identifier));
+        buf_put_u8(&reasons,
+                   (uint8_t)subscribe(client->engine, client->session, &entry, identifier));
     return acknowledge(client, MQTT_SUBACK, packet->packet_id, &reasons);
 }
 

@@ -70,7 +70,8 @@ void mqtt_queue_update_full(struct mqtt_engine *engine, struct queue *queue, uin
 {
     const struct config_mqtt *config = engine->config;
     bool is_scarce = engine->queued_weight >= config->max_queued_total;
-    bool full = queue->weight >= config->max_queued || (is_scarce && queue->weight >= QUEUE_RESERVE);
+    bool full =
+        queue->weight >= config->max_queued || (is_scarce && queue->weight >= QUEUE_RESERVE);
     if (usually(full == queue->full) || engine->replaying) return;
     queue->full = full;
     if (owner_id) mqtt_note_full(engine, owner_id, full);

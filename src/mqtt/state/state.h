@@ -152,10 +152,10 @@ struct mqtt_client {
     uint32_t sent_count; /* So many of the oldest flights have been sent on this connection. */
     uint32_t unanswered; /* QoS 1 and 2 publishes that count against our Receive Maximum. */
     uint64_t connack_ticket;
-    bool blocked;      /* can_write has returned false. */
-    bool groups_first; /* Alternates, so that neither groups nor the own queue starve. */
-    bool releases_due; /* Flights of an earlier connection may still need their PUBREL. */
-    bool reading;      /* A read has been put off. */
+    bool blocked;        /* can_write has returned false. */
+    bool groups_first;   /* Alternates, so that neither groups nor the own queue starve. */
+    bool releases_due;   /* Flights of an earlier connection may still need their PUBREL. */
+    bool reading;        /* A read has been put off. */
     bool input_deferred; /* Its next packet waits for mqtt_engine_resume(). */
     bool may_set_expiry; /* CONNECT has asked for a session expiry. */
     bool has_successor;  /* A CONNECT with its client id waits for its end. */

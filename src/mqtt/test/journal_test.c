@@ -101,6 +101,26 @@ TEST(mqtt_journal, after_a_refused_record_nothing_is_acknowledged_or_appended)
     rig_free(rig);
 }
 
+TEST(mqtt_journal, a_refusal_to_retain_spares_a_later_message_of_the_same_batch)
+{
+    struct rig *rig = rig_new();
+    rig->config.mqtt.max_retained_bytes = 10;
+    produce_retained(rig, "t", "more than the limit", 1);
+    produce_retained(rig, "t", "x", 1);
+    /* In a batch both messages precede the entry, which is the log's second record here. */
+    struct mqtt_engine *engine = rig_new_engine(rig);
+    for (size_t i = 0; i <= 2; i += 2) {
+        const struct rig_record *record = rig_log_at(rig, i);
+        mqtt_engine_replay_message(engine, &record->message, record->seal, record->ref);
+    }
+    EXPECT_OK(mqtt_engine_replay_journal(engine, buf_slice(&rig_log_at(rig, 1)->bytes)));
+    struct mqtt_totals totals;
+    mqtt_engine_totals(engine, &totals);
+    EXPECT_EQ(totals.retained, 1);
+    mqtt_engine_free(engine);
+    rig_free(rig);
+}
+
 /* The example of docs/protocol/mqtt-journal.md. Stored bytes must stay readable. */
 TEST(mqtt_journal, version_1_is_written_and_read_as_documented)
 {
@@ -127,12 +147,12 @@ TEST(mqtt_journal, corrupt_records_are_errors)
 {
     const struct slice records[] = {
         SLICE(""),
-        SLICE("\x02\x03"),                  /* A later version. */
-        SLICE("\x01\x07"),                  /* Unknown flags. */
-        SLICE("\x01\x02\x01\x00"),          /* The end of a batch without its start. */
-        SLICE("\x01\x03\x63\x01"),          /* An unknown type. */
-        SLICE("\x01\x03\x03\x01\x05\x61"),  /* A client id that is cut off. */
-        SLICE("\x01\x03\x0e\x01\x01\x74"),  /* A group whose filter is not shared. */
+        SLICE("\x02\x03"),                 /* A later version. */
+        SLICE("\x01\x07"),                 /* Unknown flags. */
+        SLICE("\x01\x02\x01\x00"),         /* The end of a batch without its start. */
+        SLICE("\x01\x03\x63\x01"),         /* An unknown type. */
+        SLICE("\x01\x03\x03\x01\x05\x61"), /* A client id that is cut off. */
+        SLICE("\x01\x03\x0e\x01\x01\x74"), /* A group whose filter is not shared. */
         SLICE("\x01\x03\x10\x01\1\1\3\0"), /* QoS 3. */
     };
     struct rig *rig = rig_new();

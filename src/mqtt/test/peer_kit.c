@@ -51,7 +51,8 @@ void peer_on_write(void *conn, struct slice head, struct slice payload)
     struct mqtt_packet packet;
     struct mqtt_verdict verdict =
         mqtt_packet_decode(buf_slice(&bytes), peer->version, MQTT_FROM_SERVER, &packet);
-    assert(!verdict.reason);
+    assert(!verdict.reason && peer->has_connack == (packet.type != MQTT_CONNACK));
+    peer->has_connack = true;
     separate(peer);
     if (packet.type == MQTT_PUBLISH) {
         show_publish(peer, &packet);
@@ -95,7 +96,7 @@ void peer_lose(struct peer *peer)
 void peer_open(struct peer *peer)
 {
     peer_lose(peer);
-    peer->is_blocked = false;
+    peer->is_blocked = peer->has_connack = false;
     peer->unconsumed = 0;
     peer->client = mqtt_client_open(peer->rig->engine, peer, &(struct addr){.ip = {10, 0, 0, 1}});
 }
@@ -179,8 +180,9 @@ void peer_publish(struct peer *peer, const char *topic, const char *payload, int
                   uint16_t packet_id, bool retain)
 {
     struct mqtt_publish publish = {slice_text(topic), slice_text(payload), (uint8_t)qos, retain};
-    peer_send(peer, (struct mqtt_packet){
-                        .type = MQTT_PUBLISH, .packet_id = qos ? packet_id : 0, .publish = publish});
+    peer_send(peer, (struct mqtt_packet){.type = MQTT_PUBLISH,
+                                         .packet_id = qos ? packet_id : 0,
+                                         .publish = publish});
 }
 
 void peer_ack(struct peer *peer, enum mqtt_type type, uint16_t packet_id)

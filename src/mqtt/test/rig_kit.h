@@ -21,7 +21,7 @@ struct peer {
     struct rig *rig;
     struct mqtt_client *client; /* NULL without a connection. */
     enum mqtt_version version;
-    bool is_blocked;
+    bool is_blocked, has_connack;
     int64_t unconsumed;
     uint16_t last_id;    /* Of the last PUBLISH of QoS 1 or 2 that it got. */
     uint16_t release_id; /* Of the last PUBREL. */
@@ -95,7 +95,8 @@ void peer_unblock(struct peer *peer);
 
 /* Settles the rig, and returns and forgets what the peer has got. A PUBLISH is shown as
  * "TOPIC=PAYLOAD qN", then "dup", "retain", "id=N" and "expiry=N". Other packets are shown by name,
- * then their reason codes in hex, unless that is a single 0. The end of a connection is "closed". */
+ * then their reason codes in hex, unless that is a single 0. The end of a connection is "closed".
+ */
 struct slice peer_got(struct peer *peer);
 
 #endif

@@ -35,7 +35,8 @@ static void show_session(struct buf *out, struct session *session)
         if (!is_durable && !each->group) continue;
         buf_printf(out, " (%.*s q%d %d%d id=%u owed=%lld)", SLICE_ARG(each->filter),
                    each->options.qos, each->options.no_local, each->options.retain_as_published,
-                   each->options.identifier, each->pending ? (long long)each->pending->end_offset : 0);
+                   each->options.identifier,
+                   each->pending ? (long long)each->pending->end_offset : 0);
     }
     for (uint32_t i = 0; i < session->flights.count; i++) {
         const struct flight *flight = flight_at(session, i);
@@ -57,7 +58,8 @@ static void show_retained(struct buf *out, const struct mqtt_engine *engine)
     struct retained *each = NULL;
     for (size_t steps = SIZE_MAX;
          retained_scan_next(&scan, engine->retained, &steps, &each) == RETAINED_FOUND;)
-        if (!each->message.expires_ms) buf_printf(out, " retained %lld", (long long)each->log_offset);
+        if (!each->message.expires_ms)
+            buf_printf(out, " retained %lld", (long long)each->log_offset);
     retained_scan_done(&scan);
 }
 
@@ -104,8 +106,8 @@ static void check_replay(struct rig *rig)
 
 static const char *const client_ids[] = {"a", "b", "c", "d"};
 static const char *const topics[] = {"t", "t/1", "t/2", "secret/1", "closed", "t/p2p/a", "$x"};
-static const char *const filters[] = {
-    "#", "t/+", "t/#", "t/1", "+/1", "$share/g/#", "$share/g/t/+", "$share/h/t/#"};
+static const char *const filters[] = {"#",   "t/+",        "t/#",          "t/1",
+                                      "+/1", "$share/g/#", "$share/g/t/+", "$share/h/t/#"};
 
 /* Returns a number below `limit`; 0 after the end of the script. */
 static unsigned draw(struct slice *script, unsigned limit)
