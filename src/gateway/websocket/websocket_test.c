@@ -85,6 +85,7 @@ TEST(websocket, reads_the_same_data_at_every_split_and_keeps_no_context_between_
     for (size_t step = 1; step < 200000; step = step * 3 + 1) {
         struct websocket_reader reader = {0};
         struct buf frames = BUF_EMPTY, data = BUF_EMPTY;
+        buf_reserve(&data, 1);
         put_frame(&frames, FIRST, SLICE("ab"));
         put_frame(&frames, PING, SLICE("ping"));
         put_frame(&frames, MIDDLE, SLICE(""));
