@@ -142,6 +142,7 @@ void mqtt_link_flush(struct mqtt_link_writer *w)
     uint32_t credit = w->credit_bytes < UINT32_MAX ? (uint32_t)w->credit_bytes : UINT32_MAX;
     bool is_heartbeat = !w->batch.n;
     if (is_heartbeat) buf_take(&w->batch, BATCH_HEADER_BYTES);
+    assert(w->batch.p);
     put_be32(w->batch.p, w->sequence++);
     put_be32(w->batch.p + 4, credit);
     w->credit_bytes -= credit;
