@@ -191,7 +191,7 @@ static err_t open_conn(struct gateway_link *link, const struct mqtt_link_frame *
     list_node_init(&conn->blocked_node);
     link->conns[conn->id] = conn;
     link->conn_count++;
-    conn->client = mqtt_client_open(mqtt_host_engine(link->broker), conn, &origin.source);
+    conn->client = mqtt_client_open(link->engine, conn, &origin.source);
     return NULL;
 }
 
@@ -211,7 +211,7 @@ void link_conn_close(void *ctx)
 
 static void lose_conn(struct link_conn *conn)
 {
-    if (mqtt_host_engine(conn->link->broker)) mqtt_client_lost(conn->client);
+    if (conn->link->engine) mqtt_client_lost(conn->client);
     link_conn_close(conn);
 }
 
@@ -273,6 +273,7 @@ err_t link_take_batch(struct gateway_link *link, const struct mqtt_link_batch *b
     err_t e = NULL;
     struct mqtt_link_frame frame;
     for (struct slice rest = batch->frames; !e && mqtt_link_next_frame(&rest, &frame);) {
+        if (!mqtt_host_engine(link->broker)) break; /* It has failed, so the link ends soon. */
         e = take_frame(link, &frame);
     }
     return e;

@@ -109,9 +109,12 @@ static void on_conn_closed(struct broker *b, struct rpc_conn *rpc)
 static void on_engine_stopping(struct broker *b)
 {
     const char *why = b->stopping ? "the broker is stopping, or no longer leads"
-                                  : "the broker cannot store MQTT messages";
+                                  : "the broker cannot store MQTT messages, or no longer holds "
+                                    "the sessions";
     LIST_EACH(&feature_mqtt_links(b)->links, node) {
-        end_link(LIST_OWNER(node, struct gateway_link, node), why);
+        struct gateway_link *link = LIST_OWNER(node, struct gateway_link, node);
+        link->engine = NULL;
+        end_link(link, why);
     }
 }
 
@@ -162,6 +165,7 @@ static void open_link(struct broker *b, struct rpc_conn *rpc)
     struct gateway_link *link = must_zero(sizeof *link);
     char remote[ADDR_TEXT_MAX];
     link->broker = b;
+    link->engine = mqtt_host_engine(b);
     link->rpc = rpc_conn_ref(rpc);
     link->writer = (struct mqtt_link_writer){.send = send_batch, .ctx = rpc};
     link->flush = (struct turn_hook){.run = flush_link, .ctx = link};

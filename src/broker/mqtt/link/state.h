@@ -10,6 +10,9 @@ struct link_conn;
 struct gateway_link {
     struct list_node node;
     struct broker *broker;
+    /* NULL once the host is freeing it. After a failed append it lives for a moment longer than
+     * mqtt_host_engine() returns it, and must still hear of connections that are freed. */
+    struct mqtt_engine *engine;
     struct rpc_conn *rpc;
     struct mqtt_link_writer writer;
     struct turn_hook flush; /* Registered while the writer has something to send. */
@@ -48,7 +51,7 @@ struct principal *link_conn_principal(void *ctx);
 err_t link_take_batch(struct gateway_link *link, const struct mqtt_link_batch *batch) MUST_CHECK;
 /* Disconnects clients whose user is revoked. One call checks a bounded number of them. */
 void link_review_users(struct gateway_link *link);
-/* Frees all connections, and reports them as lost if there is an engine. */
+/* Frees all connections, and reports them as lost if the link has an engine. */
 void link_drop_conns(struct gateway_link *link);
 
 #endif
