@@ -25,10 +25,13 @@ nav:
       - Spring Boot: how-to/spring-boot.md
       - RocketMQ Streams: how-to/streams.md
       - Apache Camel: how-to/camel.md
+      - MQTT devices: how-to/mqtt.md
       - Migrate with a mirror: how-to/migrate-with-a-mirror.md
   - Console: console.md
   - HTTP API: http-api.md
   - Publishing and receiving over HTTP: http-messaging.md
+  - MQTT: mqtt.md
+  - MQTT conformance: mqtt-conformance.md
   - Deploying a cluster: deploying.md
   - Using more cores: shards.md
   - Sizing a large cluster: scale.md
