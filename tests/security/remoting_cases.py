@@ -303,6 +303,17 @@ def bridge_cases():
     yield Case(90083, SUPER, {"asFile": "true"})
 
 
+def mqtt_cases():
+    """This broker serves no MQTT, and none of these requests changes that."""
+    unavailable = 14
+    yield Case(90091, SUPER, answers=(1, INVALID))
+    yield Case(90092, SUPER, answers=(1, unavailable, INVALID))
+    yield Case(90093, SUPER, {}, {})
+    yield Case(90094, SUPER, answers=(1, unavailable, INVALID))
+    yield Case(90095, READ_CLUSTER)
+    yield Case(90096, CHANGE_CLUSTER, {"clientId": "absent"}, answers=(unavailable,))
+
+
 def namesrv_cases(spare_address):
     """The registered broker is a slave of another cluster, so that nobody connects to it."""
     spare = {"clusterName": "Spare", "brokerName": "spare", "brokerId": 1}
@@ -345,6 +356,7 @@ def build(deployment, spare_address):
         *replication_cases(),
         *account_cases(deployment),
         *bridge_cases(),
+        *mqtt_cases(),
         *namesrv_cases(spare_address),
         Case(90071, SUPER, {"source": "127.0.0.1:1"}),
     ]

@@ -21,10 +21,10 @@ int mqtt_access_login(struct broker *b, const struct mqtt_login *login, const st
         return login->user_name.p ? MQTT_BAD_USER_OR_PASSWORD : MQTT_NOT_AUTHORIZED;
     }
     *out_principal = principal;
-    *out_identity = (struct mqtt_identity){
-        .user = b->guard ? guard_user_name(b->guard, &principal) : SLICE(""),
-        .user_id = principal.user_id,
-        .source = origin->source};
+    *out_identity =
+        (struct mqtt_identity){.user = b->guard ? guard_user_name(b->guard, &principal) : SLICE(""),
+                               .user_id = principal.user_id,
+                               .source = origin->source};
     return 0;
 }
 
