@@ -25,6 +25,7 @@ static void fail_with_reason(struct load *load, const char *event, const struct 
                              int reason)
 {
     struct slice detail = mqtt_property_bytes(&packet->properties, MQTT_PROP_REASON_STRING);
+    if (slice_eq(detail, slice_text(mqtt_reason_name(reason)))) detail.n = 0;
     buf_clear(&load->scratch);
     if (detail.n) buf_put_text(&load->scratch, ": ");
     put_printable(&load->scratch, detail);
