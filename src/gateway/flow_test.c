@@ -53,27 +53,31 @@ TEST(flow, a_client_is_read_only_as_far_as_its_credit_reaches)
     site_free(site);
 }
 
-TEST(flow, the_link_bounds_the_input_of_all_clients_and_lets_pings_pass_at_first)
+TEST(flow, waiting_input_is_bounded_and_stops_other_clients_only_at_the_last_limit)
 {
-    enum { DEVICES = 130, SIZE = 290000 };
+    enum { DEVICES = 180, SIZE = 290000 };
     struct site *site = site_new();
-    struct device *pinger = device_connect(site, 5);
+    struct device *healthy = device_connect(site, 5);
+    size_t connect_bytes = connect_packet(5).n;
     for (int i = 0; i < DEVICES; i++) {
         device_connect(site, 5);
     }
     for (int i = 1; i <= DEVICES; i++) {
         send_publishes(&site->devices[i], 1, SIZE);
-        if (i == 80 || i == 81) device_send(pinger, SLICE("\xc0\0"));
+        if (i != 100 && i != 101) continue;
+        send_publishes(healthy, 1, 20000);
+        mqtt_link_put_value(&site->writer, MQTT_LINK_CREDIT, 0, 20000);
+        site_flush(site);
     }
-    device_send(pinger, SLICE("\xc0\0"));
-    EXPECT_EQ(site->seen[0].packets.n, connect_packet(5).n + 4);
-    EXPECT(site->input_bytes >= 32 * MIB && site->input_bytes < 32 * MIB + SIZE);
+    device_send(healthy, SLICE("\xc0\0"));
+    EXPECT_EQ(site->seen[0].packets.n, connect_bytes + 40000);
+    EXPECT(site->input_bytes >= 48 * MIB && site->input_bytes < 48 * MIB + SIZE);
     EXPECT_BYTES(device_connect(site, 5)->received, "\x20\3\0\x88\0");
 
     site->writer.credit_bytes = site->input_bytes;
     site_flush(site);
     sim_run_for(site->sim, 1000);
-    EXPECT_EQ(site->input_bytes, (DEVICES + 1) * connect_packet(5).n + 6 + (size_t)DEVICES * SIZE);
+    EXPECT_EQ(site->input_bytes, (DEVICES + 1) * connect_bytes + 40002 + (size_t)DEVICES * SIZE);
     site_free(site);
 }
 

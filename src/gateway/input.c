@@ -5,11 +5,12 @@
 
 enum {
     CLIENT_WINDOW_BYTES = 256 << 10,
-    /* Above this, a client is throttled when it sends more than pings and acknowledgements. */
-    LINK_WINDOW_BYTES = 16 << 20,
-    SMALL_INPUT_BYTES = 64,
-    /* Each client can pass the window by one read, so above this all of them are throttled. */
-    LINK_SATURATED_BYTES = 32 << 20,
+    /* Above this, each client has the smallest window that still brings credit. Clients whose
+     * input waits in the broker, as for a topic's quota, then do not stop the others. */
+    LINK_CROWDED_BYTES = 8 << 20,
+    /* Each client can pass its window by one read, so above this all of them are throttled. */
+    LINK_SATURATED_BYTES = 48 << 20,
+    LINK_RELIEVED_BYTES = 40 << 20,
     /* A fixed header, the protocol name and the level. */
     CONNECT_LEVEL_BYTES = MQTT_FIXED_HEADER_MAX_BYTES + 7,
 };
@@ -61,18 +62,20 @@ err_t input_measure(void *ctx, const uint8_t *p, size_t n, size_t *out)
 
 /* --- flow control --- */
 
-static void throttle(struct client *client)
+static bool has_window(const struct client *client)
 {
-    if (client->state != CLIENT_LINKED || list_linked(&client->wait_node)) return;
-    list_add(&client->gateway->throttled, &client->wait_node);
-    conn_hold(client->conn, true);
+    bool is_crowded = client->gateway->uplink.input_bytes >= LINK_CROWDED_BYTES;
+    return client->input_bytes < (is_crowded ? MQTT_LINK_CREDIT_STEP_BYTES : CLIENT_WINDOW_BYTES);
 }
 
 RARE_PATH static void throttle_all(struct gateway *g)
 {
     g->is_saturated = true;
     LIST_EACH(&g->clients, node) {
-        throttle(LIST_OWNER(node, struct client, node));
+        struct client *client = LIST_OWNER(node, struct client, node);
+        if (client->state != CLIENT_LINKED) continue;
+        list_add(&g->throttled, &client->wait_node);
+        conn_hold(client->conn, true);
     }
 }
 
@@ -84,22 +87,19 @@ void input_forward(struct client *client, struct slice packets)
     uplink_schedule(g);
     client->input_bytes += packets.n;
     link->input_bytes += packets.n;
-    if (client->input_bytes >= CLIENT_WINDOW_BYTES) conn_hold(client->conn, true);
-    if (usually(link->input_bytes < LINK_WINDOW_BYTES)) return;
-    if (packets.n > SMALL_INPUT_BYTES) throttle(client);
+    if (!has_window(client)) conn_hold(client->conn, true);
     if (link->input_bytes >= LINK_SATURATED_BYTES && !g->is_saturated) throttle_all(g);
 }
 
 void input_resume(struct client *client)
 {
     if (client->state != CLIENT_LINKED || client->gateway->stop.done) return;
-    if (client->input_bytes < CLIENT_WINDOW_BYTES && !list_linked(&client->wait_node))
-        conn_hold(client->conn, false);
+    if (has_window(client) && !list_linked(&client->wait_node)) conn_hold(client->conn, false);
 }
 
 void input_resume_throttled(struct gateway *g)
 {
-    if (g->uplink.input_bytes >= LINK_WINDOW_BYTES) return;
+    if (g->uplink.input_bytes >= LINK_RELIEVED_BYTES) return;
     g->is_saturated = false;
     LIST_EACH(&g->throttled, node) {
         list_remove(node);
