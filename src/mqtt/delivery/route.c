@@ -27,8 +27,9 @@ struct routing {
     struct mqtt_engine *engine;
     const struct mqtt_message *message;
     struct mqtt_ref ref;
-    uint32_t match_count, copies;
-    bool matched;
+    uint32_t match_count;
+    uint32_t fan_out; /* Matching subscriptions and groups. */
+    bool is_awaited;  /* A connected client gets the message. */
 };
 
 static struct match *match_of(struct routing *routing, struct session *session)
@@ -72,14 +73,14 @@ static void route_to_group(struct routing *routing, struct group *group)
     mqtt_queue_update_full(engine, &group->queue, group->id);
     if (!group->online_count) return;
     list_add_once(&engine->waiting_groups, &group->run_node);
-    routing->copies++;
+    routing->is_awaited = true;
 }
 
 static void visit(void *ctx, struct filter_entry *entry)
 {
     struct routing *routing = ctx;
     struct route_target *target = LIST_OWNER(entry, struct route_target, entry);
-    routing->matched = true;
+    routing->fan_out++;
     if (target->is_group) {
         route_to_group(routing, LIST_OWNER(target, struct group, target));
         return;
@@ -103,7 +104,7 @@ static void match_p2p(struct routing *routing)
     if (rest.p[rest.n - 1] == '/') rest.n--;
     struct session *session = map_get(sessions, rest);
     if (!session) return;
-    routing->matched = true;
+    routing->fan_out++;
     add_match(routing, session, &(struct subscription_options){.qos = 2});
 }
 
@@ -135,7 +136,7 @@ static void route_to_session(struct routing *routing, const struct match *match)
     mqtt_queue_update_full(engine, &session->queue, session_queue_id(session));
     if (!session->client) return;
     client_await_confirmation(session->client);
-    routing->copies++;
+    routing->is_awaited = true;
 }
 
 /* Beyond the limits the topic's older message goes, because it is out of date. A replay knows no
@@ -163,9 +164,9 @@ void mqtt_route(struct mqtt_engine *engine, const struct mqtt_message *message, 
     if (message->retain) retain(engine, message, ref);
     if (ref.log_offset >= engine->routed_end) engine->routed_end = ref.log_offset + 1;
     if (engine->replaying) return;
-    mqtt_journal_track(engine, ref, routing.copies);
-    if (routing.copies) mqtt_cache_put(engine, message, ref.log_offset);
-    if (!routing.matched) engine->totals.unmatched++;
+    mqtt_journal_track(engine, ref, routing.fan_out);
+    if (routing.is_awaited) mqtt_cache_put(engine, message, ref.log_offset);
+    if (!routing.fan_out) engine->totals.unmatched++;
     if (message->retain) mqtt_sweep_arm(engine);
 }
 

@@ -11,13 +11,13 @@ enum {
     UNCONFIRMED_MAX_RECORDS = 8192,
     UNCONFIRMED_MIN_RECORDS = 256,
     UNCONFIRMED_MAX_BYTES = 32 << 20,
-    UNCONFIRMED_MAX_COPIES = 65536,
+    UNCONFIRMED_MAX_FAN_OUT = 65536,
 };
 
 struct unconfirmed {
     int64_t log_offset;
     int32_t size;
-    uint32_t copies;
+    uint32_t fan_out;
 };
 
 static void on_timer(void *engine)
@@ -116,13 +116,13 @@ void mqtt_engine_order_journal(struct mqtt_engine *engine)
     if (engine->journal.urgent) mqtt_journal_flush(engine);
 }
 
-void mqtt_journal_track(struct mqtt_engine *engine, struct mqtt_ref ref, uint32_t copies)
+void mqtt_journal_track(struct mqtt_engine *engine, struct mqtt_ref ref, uint32_t fan_out)
 {
     struct journal *journal = &engine->journal;
     struct unconfirmed *item = ring_push(&journal->unconfirmed, sizeof *item);
-    *item = (struct unconfirmed){ref.log_offset, ref.size, copies};
+    *item = (struct unconfirmed){ref.log_offset, ref.size, fan_out};
     journal->unconfirmed_bytes += ref.size;
-    journal->unconfirmed_copies += copies;
+    journal->unconfirmed_fan_out += fan_out;
     journal->issued++;
     /* Entries that became urgent after the append get the next ticket. */
     if (journal->urgent) journal->barrier = journal->issued + 1;
@@ -137,7 +137,7 @@ bool mqtt_journal_confirm(struct mqtt_engine *engine, int64_t log_offset)
         if (item->log_offset >= log_offset) break;
         journal->confirmed_offset = item->log_offset + 1;
         journal->unconfirmed_bytes -= item->size;
-        journal->unconfirmed_copies -= item->copies;
+        journal->unconfirmed_fan_out -= item->fan_out;
         journal->confirmed++;
         ring_remove(&journal->unconfirmed, 0, sizeof *item);
     }
@@ -157,5 +157,5 @@ bool mqtt_journal_has_room(const struct mqtt_engine *engine)
     const struct journal *journal = &engine->journal;
     return !engine->failed && journal->unconfirmed.count < max_unconfirmed_records(engine) &&
            journal->unconfirmed_bytes < UNCONFIRMED_MAX_BYTES &&
-           journal->unconfirmed_copies < UNCONFIRMED_MAX_COPIES;
+           journal->unconfirmed_fan_out < UNCONFIRMED_MAX_FAN_OUT;
 }

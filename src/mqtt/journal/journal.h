@@ -18,8 +18,9 @@ uint64_t mqtt_journal_hurry(struct mqtt_engine *engine);
 /* Appends the pending entries. Returns the first record's log offset, or -1 if there is none. */
 int64_t mqtt_journal_flush(struct mqtt_engine *engine);
 
-/* Gives the next ticket to a message that has been appended and put into so many queues. */
-void mqtt_journal_track(struct mqtt_engine *engine, struct mqtt_ref ref, uint32_t copies);
+/* Gives the next ticket to a message that has been appended and has matched so many subscriptions.
+ */
+void mqtt_journal_track(struct mqtt_engine *engine, struct mqtt_ref ref, uint32_t fan_out);
 /* Returns whether a ticket was confirmed by it. */
 bool mqtt_journal_confirm(struct mqtt_engine *engine, int64_t log_offset);
 /* Returns whether little enough is unconfirmed for another publish (M9). */

@@ -178,7 +178,7 @@ struct journal {
     uint64_t issued, confirmed;
     uint64_t barrier;        /* The ticket of the latest urgent entry. */
     struct ring unconfirmed; /* One item per ticket. */
-    int64_t unconfirmed_bytes, unconfirmed_copies;
+    int64_t unconfirmed_bytes, unconfirmed_fan_out;
     int64_t confirmed_offset;
 
     struct buf batch;          /* In a replay: the records of a batch so far. */

@@ -124,6 +124,24 @@ TEST(mqtt_delivery, a_flood_is_not_consumed_while_much_is_unconfirmed)
     rig_free(rig);
 }
 
+TEST(mqtt_delivery, offline_subscribers_also_bound_the_work_of_a_turn)
+{
+    struct rig *rig = rig_new();
+    for (int i = 0; i < 64; i++) {
+        char client_id[16];
+        snprintf(client_id, sizeof client_id, "device%d", i);
+        listen_to(join(rig, 0, client_id, DURABLE), "t", 0);
+    }
+    peer_lose(&rig->peers[0]);
+    struct peer *b = join(rig, 1, "b", TRANSIENT);
+    for (int i = 0; i < 2000; i++)
+        peer_publish(b, "t", "", 0, 0, false);
+    EXPECT_EQ(rig_totals(rig).received[0], 65536 / 64);
+    rig_settle(rig);
+    EXPECT_EQ(rig_totals(rig).received[0], 2000);
+    rig_free(rig);
+}
+
 TEST(mqtt_delivery, p2p_reaches_the_named_client_once_and_only_if_enabled)
 {
     struct rig *rig = rig_new();

@@ -21,7 +21,8 @@ static inline struct peer *join(struct rig *rig, size_t index, const char *clien
 
 static inline void subscribe(struct peer *peer, const char *filter, uint8_t qos)
 {
-    peer_subscribe(peer, (struct mqtt_subscribe_entry){slice_text(filter), qos}, 0);
+    peer_subscribe(peer, (struct mqtt_subscribe_entry){.filter = slice_text(filter), .qos = qos},
+                   0);
 }
 
 /* Subscribes to a filter that has no retained messages. */
@@ -35,13 +36,16 @@ static inline struct peer *listen_to(struct peer *peer, const char *filter, uint
 
 static inline void produce(struct rig *rig, const char *topic, const char *payload, uint8_t qos)
 {
-    rig_produce(rig, &(struct mqtt_message){slice_text(topic), slice_text(payload), .qos = qos});
+    rig_produce(rig, &(struct mqtt_message){
+                         .topic = slice_text(topic), .payload = slice_text(payload), .qos = qos});
 }
 
 static inline void produce_retained(struct rig *rig, const char *topic, const char *payload,
                                     uint8_t qos)
 {
-    rig_produce(rig, &(struct mqtt_message){slice_text(topic), slice_text(payload), .qos = qos,
+    rig_produce(rig, &(struct mqtt_message){.topic = slice_text(topic),
+                                            .payload = slice_text(payload),
+                                            .qos = qos,
                                             .retain = true});
 }
 
