@@ -10,7 +10,7 @@
 struct intake {
     struct slice region;     /* regionId, which goes into every message */
     uint16_t unique_counter; /* of the unique keys made for clients that sent none */
-    uint16_t process; /* The low bits of the process id, for those keys. */
+    uint16_t process;        /* The low bits of the process id, for those keys. */
     struct quotas quotas;
     struct refusals refusals;
 };

@@ -147,7 +147,8 @@ static int64_t take_boundary(struct mqtt_unconfirmed *u, int64_t durable)
         return u->end;
     }
     size_t passed = 0;
-    while (passed < u->turn_count && u->turn_ends[passed] <= durable) passed++;
+    while (passed < u->turn_count && u->turn_ends[passed] <= durable)
+        passed++;
     int64_t boundary = passed ? u->turn_ends[passed - 1] : u->confirmed;
     u->turn_count -= passed;
     memmove(u->turn_ends, u->turn_ends + passed, u->turn_count * sizeof *u->turn_ends);
@@ -173,7 +174,10 @@ void mqtt_confirm(struct mqtt_state *host)
 
 /* --- life --- */
 
-static void do_nothing(void *ctx) { (void)ctx; }
+static void do_nothing(void *ctx)
+{
+    (void)ctx;
+}
 
 void mqtt_appends_init(struct mqtt_state *host)
 {

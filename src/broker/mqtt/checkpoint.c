@@ -83,15 +83,18 @@ err_t mqtt_marker_retire(struct mqtt_state *host)
     struct buf body = BUF_EMPTY;
     encode_marker(&(struct mqtt_marker){.log_offset = MQTT_RETIRED}, host->default_topic, &body);
     struct message record = mqtt_journal_record(host, STORE_ANCHOR_QUEUE, buf_slice(&body));
-    err_t e = write_gate_append_mqtt(host->broker, &record, STORE_WAIT_WRITE, NULL, NULL,
-                                     &appended);
+    err_t e =
+        write_gate_append_mqtt(host->broker, &record, STORE_WAIT_WRITE, NULL, NULL, &appended);
     buf_done(&body);
     return e;
 }
 
 /* --- checkpoints --- */
 
-static int64_t larger(int64_t a, int64_t b) { return a > b ? a : b; }
+static int64_t larger(int64_t a, int64_t b)
+{
+    return a > b ? a : b;
+}
 
 /* A checkpoint in the next file lets retention delete this one. It waits until the log has grown by
  * the size of the state, so that checkpoints never fill more than half of it. */

@@ -36,7 +36,8 @@ static enum mqtt_place find_owner(struct mqtt_state *host, struct slice topic, s
 bool mqtt_producers_are_served(const struct broker *b)
 {
     const struct mqtt_state *host = feature_mqtt(b);
-    return host->status.state != MQTT_HOST_DORMANT || (host->cluster && host->cluster->is_feeding(b));
+    return host->status.state != MQTT_HOST_DORMANT ||
+           (host->cluster && host->cluster->is_feeding(b));
 }
 
 static err_t check_message(struct mqtt_state *host, const struct message *record, bool *is_pending)
@@ -47,8 +48,10 @@ static err_t check_message(struct mqtt_state *host, const struct message *record
         mqtt_message_from_record(record, MQTT_ORIGIN_PRODUCER, &host->producers.scratch, &message);
     if (verdict.reason == MQTT_NOT_ADDRESSED) return NULL;
     if (verdict.reason) {
-        struct slice level = mqtt_first_level(properties_get(record->properties, MQTT_MAPPED_TOPIC));
-        bool is_meant = slice_eq(record->topic, level) || slice_eq(record->topic, host->default_topic);
+        struct slice level =
+            mqtt_first_level(properties_get(record->properties, MQTT_MAPPED_TOPIC));
+        bool is_meant =
+            slice_eq(record->topic, level) || slice_eq(record->topic, host->default_topic);
         if (!is_meant) return NULL;
         return err_new(ERR_MESSAGE_ILLEGAL, "the message cannot reach MQTT clients: %s",
                        verdict.text);
@@ -75,10 +78,12 @@ static void hold_send(struct mqtt_state *host, struct call *call)
 
 void mqtt_release_sends(struct mqtt_state *host)
 {
-    for (size_t left = host->held_count; left > 0; left--) {
-        struct held_send *held = LIST_OWNER(list_first(&host->held_sends), struct held_send, node);
-        list_remove(&held->node);
-        host->held_count--;
+    struct list sends;
+    list_init(&sends);
+    list_move(&host->held_sends, &sends);
+    host->held_count = 0;
+    LIST_EACH(&sends, node) {
+        struct held_send *held = LIST_OWNER(node, struct held_send, node);
         if (host->has_stopped || call_is_abandoned(held->call)) {
             call_drop(held->call);
         } else {
@@ -100,7 +105,8 @@ bool mqtt_producers_check(struct broker *b, struct call *call, const struct send
     };
     bool is_pending = false, is_broken;
     err_t e = is_batch ? NULL : check_message(host, &record, &is_pending);
-    for (struct slice rest = call->body; is_batch && !e && batch_next(&rest, &record, &is_broken);) {
+    for (struct slice rest = call->body;
+         is_batch && !e && batch_next(&rest, &record, &is_broken);) {
         e = check_message(host, &record, &is_pending);
     }
     if (!e && is_pending && host->held_count == HELD_SENDS_MAX) {
@@ -188,7 +194,8 @@ err_t mqtt_producers_append(struct broker *b, const struct message *messages, si
     }
     if (mqtt_is_running(host)) mqtt_engine_order_journal(host->engine);
     err_t e = store_append(b->store, records, count, wait, done, ctx, out);
-    for (size_t i = 0; !e && i < count; i++) route(host, &records[i], &out[i]);
+    for (size_t i = 0; !e && i < count; i++)
+        route(host, &records[i], &out[i]);
     free(records);
     return e;
 }

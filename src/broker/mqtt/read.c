@@ -53,6 +53,7 @@ enum mqtt_read mqtt_read_message(void *ctx, struct mqtt_ref ref, struct mqtt_mes
 
 void mqtt_reads_end(struct mqtt_state *host)
 {
-    for (size_t i = 0; i < MQTT_FETCHES_MAX; i++) store_fetch_cancel(&host->fetches[i].fetch);
+    for (size_t i = 0; i < MQTT_FETCHES_MAX; i++)
+        store_fetch_cancel(&host->fetches[i].fetch);
     pin_release(&host->last_read);
 }

@@ -28,7 +28,8 @@ TEST(mqtt_record, seals_round_trip_and_differ_from_other_prepared_offsets)
         EXPECT_EQ(read.packet_id, seals[i].packet_id);
     }
     /* The Java hash of this topic is -1, which gives the lowest seal of a mirror. */
-    const int64_t others[] = {0, 4711, MQTT_UNROUTED, INT64_MIN, mark_seal(SLICE("ARbyguu"), 65535)};
+    const int64_t others[] = {0, 4711, MQTT_UNROUTED, INT64_MIN,
+                              mark_seal(SLICE("ARbyguu"), 65535)};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
         EXPECT(!mqtt_record_read_seal(&(struct message){.prepared_offset = others[i]}, &read));
     }

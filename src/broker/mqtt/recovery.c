@@ -136,30 +136,26 @@ void mqtt_recovery_note(struct mqtt_recovery *r, const struct mqtt_message *mess
     r->copied_from = ref.log_offset + ref.size;
 }
 
-static int64_t end_of(const struct copy *copy) { return copy->ref.log_offset + copy->ref.size; }
-
-/* Replays the confirmed copies, and starts the engine. The others are routed as live messages. */
+/* The copies that the worker has not seen are routed as live messages, so that the limits of the
+ * queues apply to them. */
 static void start_engine(struct mqtt_recovery *r)
 {
     struct mqtt_state *host = r->host;
-    const struct copy *copies = (const struct copy *)(const void *)r->copies.p;
-    size_t count = r->marker.log_offset == MQTT_RETIRED ? 0 : r->copies.n / sizeof *copies, i = 0;
-    int64_t confirmed = r->end, durable = mqtt_log_confirmed(host);
-    for (; i < count && end_of(&copies[i]) <= durable; i++) {
-        if (copies[i].ref.log_offset < r->end) continue;
-        mqtt_engine_replay_message(r->engine, &copies[i].message, (struct mqtt_seal){0},
-                                   copies[i].ref);
-        confirmed = end_of(&copies[i]);
-    }
     host->config = r->config;
-    mqtt_adopt_engine(host, r->engine, confirmed);
+    mqtt_adopt_engine(host, r->engine, r->end);
     r->engine = NULL;
     r->config = NULL;
-    if (i < count) host->unconfirmed.end = end_of(&copies[count - 1]);
     mqtt_checkpoints_start(host, &r->marker);
     mqtt_engine_start(host->engine);
-    mqtt_engine_confirm(host->engine, confirmed);
-    for (; i < count; i++) mqtt_engine_route(host->engine, &copies[i].message, copies[i].ref);
+    if (r->marker.log_offset == MQTT_RETIRED) return;
+    const struct copy *copies = (const struct copy *)(const void *)r->copies.p;
+    for (size_t i = 0; i < r->copies.n / sizeof *copies; i++) {
+        struct mqtt_ref ref = copies[i].ref;
+        if (ref.log_offset < r->end) continue;
+        mqtt_engine_route(host->engine, &copies[i].message, ref);
+        int64_t end = ref.log_offset + ref.size;
+        if (end > host->unconfirmed.end) host->unconfirmed.end = end;
+    }
 }
 
 static void finish(struct mqtt_recovery *r)
@@ -200,7 +196,10 @@ static err_t find_marker(struct mqtt_recovery *r)
     return NULL;
 }
 
-static void ignore_fetched(struct store_fetch *fetch) { (void)fetch; }
+static void ignore_fetched(struct store_fetch *fetch)
+{
+    (void)fetch;
+}
 
 static void begin_replay(struct mqtt_recovery *r)
 {

@@ -66,14 +66,14 @@ struct mqtt_state {
     char reason[256]; /* Why the state is MQTT_HOST_FAILED. */
 
     struct mqtt_host operations;
-    struct mqtt_engine *engine;      /* After a failure, it stays until `step` frees it. */
-    struct config_mqtt *config;      /* The engine's copy, which a worker may outlive the broker with. */
-    struct mqtt_recovery *recovery;  /* NULL unless the state is MQTT_HOST_RECOVERING. */
-    struct timer step;               /* Frees a failed engine, and begins the next recovery. */
-    struct timer resume;             /* Calls mqtt_engine_resume(). */
-    struct timer wake;               /* Only causes a turn. */
-    struct turn_hook turn_end;       /* Registered while the host is active. */
-    struct turn_hook appended;       /* Registered from an append to the end of its turn. */
+    struct mqtt_engine *engine; /* After a failure, it stays until `step` frees it. */
+    struct config_mqtt *config; /* The engine's copy, which a worker may outlive the broker with. */
+    struct mqtt_recovery *recovery; /* NULL unless the state is MQTT_HOST_RECOVERING. */
+    struct timer step;              /* Frees a failed engine, and begins the next recovery. */
+    struct timer resume;            /* Calls mqtt_engine_resume(). */
+    struct timer wake;              /* Only causes a turn. */
+    struct turn_hook turn_end;      /* Registered while the host is active. */
+    struct turn_hook appended;      /* Registered from an append to the end of its turn. */
     bool is_appended_registered;
 
     struct mqtt_unconfirmed unconfirmed;
