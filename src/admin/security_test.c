@@ -21,10 +21,10 @@ TEST(acl_test, names_the_entry_and_shows_brokers_that_disagree)
 {
     const char *allowed = "{'allowed':true,'reason':'yes','policyType':'Custom','entry':"
                           "{'actions':['Pub'],'decision':'Allow','resource':'Topic:o*'}}";
-    struct cluster *c = two_masters_start((struct line[]){{REQUEST_TEST_ACL, 0, allowed}, {0}},
-                              (struct line[]){{REQUEST_TEST_ACL, 0, allowed},
-                                              {REQUEST_TEST_ACL, 0, "{'reason':'no entry'}"},
-                                              {0}});
+    struct cluster *c = two_masters_start(
+        (struct line[]){{REQUEST_TEST_ACL, 0, allowed}, {0}},
+        (struct line[]){
+            {REQUEST_TEST_ACL, 0, allowed}, {REQUEST_TEST_ACL, 0, "{'reason':'no entry'}"}, {0}});
     EXPECT_PARTS(c, "acl test al Topic:orders Pub --sourceIp 10.1.1.1", ADMIN_FINE, "allowed: yes",
                  "true Custom Topic:o* Pub - Allow");
     EXPECT_TEXT(cluster_field(c, B, "subject"), "User:al");
@@ -70,10 +70,10 @@ TEST(acl_import, a_new_user_gets_its_password_last_and_an_interrupted_import_is_
 
 TEST(acl_import, replaces_a_user_only_when_told_and_a_dry_run_only_reads)
 {
-    struct cluster *c =
-        two_masters_start(source, (struct line[]){{REQUEST_AUTH_LIST_USER, 0, USER("hunter2", "enable")},
-                                      {REQUEST_AUTH_LIST_ACL, 0, ACL("Sub")},
-                                      {0}});
+    struct cluster *c = two_masters_start(
+        source, (struct line[]){{REQUEST_AUTH_LIST_USER, 0, USER("hunter2", "enable")},
+                                {REQUEST_AUTH_LIST_ACL, 0, ACL("Sub")},
+                                {0}});
     EXPECT_PARTS(c, IMPORT, ADMIN_FINE, "kept 1", "--overwrite replaces them");
     EXPECT_EQ(c->servers[B].seen_count, 2);
     EXPECT_PARTS(c, IMPORT " --overwrite --dry-run", ADMIN_FINE, "nothing was changed",
@@ -88,11 +88,11 @@ TEST(acl_import, replaces_a_user_only_when_told_and_a_dry_run_only_reads)
 
 TEST(acl_import, changes_no_broker_if_one_cannot_be_read_or_a_password_is_withheld)
 {
-    struct cluster *c =
-        two_masters_start((struct line[]){{REQUEST_AUTH_LIST_USER, 0, "[{'username':'al'}]"},
-                              {REQUEST_AUTH_LIST_USER, 0, USER("p", "enable")},
-                              {0}},
-              (struct line[]){{REQUEST_AUTH_LIST_ACL, RESPONSE_SYSTEM_ERROR, "no"}, {0}});
+    struct cluster *c = two_masters_start(
+        (struct line[]){{REQUEST_AUTH_LIST_USER, 0, "[{'username':'al'}]"},
+                        {REQUEST_AUTH_LIST_USER, 0, USER("p", "enable")},
+                        {0}},
+        (struct line[]){{REQUEST_AUTH_LIST_ACL, RESPONSE_SYSTEM_ERROR, "no"}, {0}});
     EXPECT_PARTS(c, IMPORT, ADMIN_FAILED, "nothing was imported", "\"al\" has no password");
     EXPECT_PARTS(c, "acl import --fromBroker 10.0.0.2:1 --overwrite --yes", ADMIN_FAILED,
                  "nothing was imported: cannot list the accounts of 10.0.0.3:1");
@@ -106,17 +106,17 @@ TEST(doctor, reports_open_servers_report_only_plaintext_and_different_users)
                          "tls.server.mode=enforcing\n";
     const char *reporting = "authenticationEnabled=true\nsecurityReportOnly=true\n"
                             "tls.server.mode=permissive\n";
-    struct cluster *c =
-        two_masters_start((struct line[]){{REQUEST_GET_BROKER_CONFIG, 0, locked}, source[0], source[1], {0}},
-              (struct line[]){{REQUEST_GET_BROKER_CONFIG, 0, reporting},
-                              {REQUEST_GET_BROKER_CONFIG, 0,
-                               "authenticationEnabled=false\nbindAddress=127.0.0.1\n"},
-                              {REQUEST_GET_BROKER_CONFIG, RESPONSE_NO_PERMISSION,
-                               "User:al has no permission to access"},
-                              {REQUEST_AUTH_LIST_USER, 0, USER("other", "enable")},
-                              source[0],
-                              source[1],
-                              {0}});
+    struct cluster *c = two_masters_start(
+        (struct line[]){{REQUEST_GET_BROKER_CONFIG, 0, locked}, source[0], source[1], {0}},
+        (struct line[]){
+            {REQUEST_GET_BROKER_CONFIG, 0, reporting},
+            {REQUEST_GET_BROKER_CONFIG, 0, "authenticationEnabled=false\nbindAddress=127.0.0.1\n"},
+            {REQUEST_GET_BROKER_CONFIG, RESPONSE_NO_PERMISSION,
+             "User:al has no permission to access"},
+            {REQUEST_AUTH_LIST_USER, 0, USER("other", "enable")},
+            source[0],
+            source[1],
+            {0}});
     EXPECT_PARTS(c, "doctor", ADMIN_FINE, "look authentication 10.0.0.1:1 off: anyone",
                  "fine authentication a on, with ACLs", "look authentication b report-only",
                  "look TLS b not enforced",

@@ -40,7 +40,7 @@ struct cluster *two_masters_start(const struct line *a, const struct line *b)
 }
 
 void expect_parts(struct cluster *c, const char *line, enum admin_status status,
-                         const char *const *parts)
+                  const char *const *parts)
 {
     struct line_run run;
     struct buf text = BUF_EMPTY;

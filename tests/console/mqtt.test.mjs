@@ -72,6 +72,13 @@ test("lists_explains_and_disconnects_clients", async (t) => {
   await meter.closed;
   assert.ok((await sessionIds(cluster)).includes("meter-7"));
 
+  await search.fill("=1");
+  await tab.row(HOSTILE).getByRole("button").click();
+  await tab.field("Also discard its session").check();
+  await tab.page.locator("dialog").getByRole("button", { name: "Disconnect" }).click();
+  await tab.sees("Discarded the session of");
+  assert.deepEqual(await sessionIds(cluster), ["display-3", "meter-7"]);
+
   await chooseTab("Retained");
   await tab.row("firmware").getByText("/wAB").waitFor();
   await tab.row(HOSTILE_TOPIC).waitFor();
@@ -91,9 +98,8 @@ test("lists_explains_and_disconnects_clients", async (t) => {
   await tab.button("Explain").click();
   await tab.sees("is not connected; its session has 2 queued messages");
   await tab.row("The queue was full").waitFor();
-  await tab.button("Disconnect display-3").click();
-  await tab.field("Also discard its session").check();
-  await tab.page.locator("dialog").getByRole("button", { name: "Disconnect" }).click();
+  await tab.button("Discard display-3").click();
+  await tab.page.locator("dialog").getByRole("button", { name: "Discard" }).click();
   await tab.sees("has no session");
   await waitFor(
     "the session's end",

@@ -27,6 +27,7 @@
 #include "codec/body/body_audit.h"
 #include "codec/body/body_story.h"
 #include "codec/body/body_waiting.h"
+#include "codec/mqtt_status/body.h"
 
 static const struct bean *const beans[] = {
     &cluster_info_bean, &consume_stats_bean, &consumer_connections_bean, &consumer_list_bean, &data_version_bean,
@@ -41,6 +42,8 @@ static const struct bean *const beans[] = {
     &consumer_summaries_bean,
     &class_list_bean, &sticky_file_bean, &sticky_table_bean, &replication_status_bean,
     &client_running_bean, &guest_list_bean, &running_info_bean, &consume_result_bean, &lite_subscriptions_bean, &lite_overview_bean, &lite_parent_bean, &lite_topic_info_bean, &lite_client_info_bean, &lite_group_info_bean,
+    &mqtt_broker_report_bean, &mqtt_session_rows_bean, &mqtt_retained_rows_bean,
+    &mqtt_session_report_bean, &mqtt_kick_report_bean,
 };
 
 static void try_bean(const struct bean *b, struct slice text)

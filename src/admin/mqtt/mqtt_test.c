@@ -11,7 +11,8 @@
 TEST(mqtt_admin, two_session_brokers_are_a_finding_and_neither_is_guessed)
 {
     struct cluster *c = two_masters_start(ANSWERS(RUNNING), ANSWERS(RUNNING));
-    EXPECT_PARTS(c, "doctor", ADMIN_FAILED, "wrong MQTT session broker a b holds MQTT sessions too");
+    EXPECT_PARTS(c, "doctor", ADMIN_FAILED,
+                 "wrong MQTT session broker a b holds MQTT sessions too");
     EXPECT_PARTS(c, "mqtt status", ADMIN_FINE, "state several");
     EXPECT_PARTS(c, "mqtt kick c", ADMIN_USAGE, "choose one with --cluster or --broker");
     EXPECT(!cluster_asked(c, A, REQUEST_MQTT_KICK) && !cluster_asked(c, B, REQUEST_MQTT_KICK));

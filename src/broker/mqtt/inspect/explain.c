@@ -97,7 +97,8 @@ static bool is_p2p_topic(const struct explain_facts *f)
     if (!f->has_p2p || !rest.n) return false;
     if (rest.p[0] == '/') rest = slice_skip(rest, 1);
     mqtt_level_next(&rest, &level);
-    return mqtt_level_next(&rest, &level) && slice_eq(level, SLICE("p2p")) && slice_eq(rest, f->client_id);
+    return mqtt_level_next(&rest, &level) && slice_eq(level, SLICE("p2p")) &&
+           slice_eq(rest, f->client_id);
 }
 
 static struct reach find_reach(const struct explain_facts *f)
@@ -136,7 +137,7 @@ static const char *say_offline(const struct mqtt_session_info *info, struct buf 
     buf_printf(out, "is not connected; its session has %" PRId64 " queued message%s", info->queued,
                info->queued == 1 ? "" : "s");
     if (info->expires_ms) buf_printf(out, ", and expires at %s", time_text(info->expires_ms, time));
-    buf_put_u8(out, '.');
+    buf_put_text(out, ". QoS 0 is not queued for it.");
     return "offline";
 }
 

@@ -141,7 +141,7 @@ function sessionColumns(
     {
       label: common.actions,
       actions: true,
-      cell: ({ clientId }) => kickButton(page, clientId, refresh, true),
+      cell: (row) => kickButton(page, row, refresh, true),
     },
   ];
 }

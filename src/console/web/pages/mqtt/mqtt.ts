@@ -66,21 +66,27 @@ export function dropsTable(rows: readonly Drop[]): HTMLElement {
   return table({ label: t.drops, columns, rows });
 }
 
-export function kickButton(page: Page, clientId: string, done: () => void, small = false): Child {
+/** Disconnects a client. Of a session without a connection, it only offers to discard it. */
+export function kickButton(page: Page, session: Session, done: () => void, small = false): Child {
+  const { clientId, connected } = session;
   const shown = printable(clientId.slice(0, QUOTED_ID_LENGTH));
+  const label = connected ? t.kick : t.discard;
   const open = () =>
     confirmDialog({
-      title: t.kickTitle,
-      message: t.kickEffect(shown),
-      confirmLabel: t.kick,
-      fields: checkField({ name: "discard", label: t.discard, hint: t.discardHint }),
+      title: connected ? t.kickTitle : t.discardTitle,
+      message: (connected ? t.kickEffect : t.discardEffect)(shown),
+      confirmLabel: label,
+      fields:
+        connected && checkField({ name: "discard", label: t.alsoDiscard, hint: t.discardHint }),
       async action(values) {
-        const body = { clientId, discard: values.checked("discard"), ...whereOf(page) };
+        const discard = !connected || values.checked("discard");
+        const body = { clientId, discard, ...whereOf(page) };
         const answer = await api.post<{ wasConnected: boolean }>("/mqtt/kick", { body });
         const kicked = answer.wasConnected ? t.kicked : t.wasOffline;
-        toast((body.discard ? t.discarded : kicked)(shown), answer);
+        toast((discard ? t.discarded : kicked)(shown), answer);
         done();
       },
     });
-  return ifWritable(button(t.kick, open, { icon: "logout", small, name: `${t.kick} ${shown}` }));
+  const icon = connected ? "logout" : "trash";
+  return ifWritable(button(label, open, { icon, small, name: `${label} ${shown}` }));
 }

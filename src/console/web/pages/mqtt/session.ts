@@ -11,7 +11,7 @@ import { type Column, table, tableState } from "../../components/table";
 import { duration, mono, number, text, time, topicLink } from "../../components/values";
 import { api } from "../../lib/api";
 import { common } from "../../lib/common.texts";
-import { type Child, replace } from "../../lib/dom";
+import { type Child, replace, rerender } from "../../lib/dom";
 import { formatNumber } from "../../lib/format";
 import type { Page } from "../../lib/router";
 import { withQuery } from "../../lib/url";
@@ -148,7 +148,7 @@ export function mqttSessionPage(page: Page): void {
         replace(actions);
         return verdict;
       }
-      if (!actions.hasChildNodes()) replace(actions, kickButton(page, clientId, view.refresh));
+      rerender(actions, kickButton(page, answer, view.refresh));
       const drops = answer.drops.filter(({ count }) => count > 0);
       return [
         verdict,
