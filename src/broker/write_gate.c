@@ -2,7 +2,7 @@
 #include "broker/replicated/replicated.h"
 
 #include "broker/mqtt/host.h"
-#include "broker/mqtt/producers.h"
+#include "broker/mqtt_producers.h"
 #include "broker/state.h"
 #include "meta/names.h"
 

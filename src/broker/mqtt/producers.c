@@ -1,4 +1,4 @@
-#include "broker/mqtt/producers.h"
+#include "broker/mqtt_producers.h"
 
 #include "broker/intake/intake.h"
 #include "broker/mqtt/state.h"
@@ -79,7 +79,6 @@ static void hold_send(struct mqtt_state *host, struct call *call)
 void mqtt_release_sends(struct mqtt_state *host)
 {
     struct list sends;
-    list_init(&sends);
     list_move(&host->held_sends, &sends);
     host->held_count = 0;
     LIST_EACH(&sends, node) {

@@ -1,6 +1,5 @@
 #include "broker/mqtt/record.h"
 
-#include "broker/mirrors/mark.h"
 #include "kit/test.h"
 
 static struct message record_to(const char *topic)
@@ -27,9 +26,8 @@ TEST(mqtt_record, seals_round_trip_and_differ_from_other_prepared_offsets)
         EXPECT_EQ(read.is_will, seals[i].is_will);
         EXPECT_EQ(read.packet_id, seals[i].packet_id);
     }
-    /* The Java hash of this topic is -1, which gives the lowest seal of a mirror. */
-    const int64_t others[] = {0, 4711, MQTT_UNROUTED, INT64_MIN,
-                              mark_seal(SLICE("ARbyguu"), 65535)};
+    const int64_t lowest_of_a_mirror = -(INT64_C(1) << 48);
+    const int64_t others[] = {0, 4711, MQTT_UNROUTED, INT64_MIN, lowest_of_a_mirror};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
         EXPECT(!mqtt_record_read_seal(&(struct message){.prepared_offset = others[i]}, &read));
     }

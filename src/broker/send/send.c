@@ -7,7 +7,7 @@
 #include "broker/intake/intake.h"
 #include "broker/intake/intake_state.h"
 #include "broker/intake/traffic.h"
-#include "broker/mqtt/producers.h"
+#include "broker/mqtt_producers.h"
 #include "broker/pair.h"
 #include "broker/write_gate.h"
 
