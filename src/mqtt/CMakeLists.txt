@@ -28,6 +28,7 @@ room(mqtt
     sweep.c
   TESTS
     test/delivery_test.c
+    test/fairness_test.c
     test/journal_test.c
     test/session_test.c
   USES os codec

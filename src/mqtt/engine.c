@@ -67,6 +67,7 @@ static void free_entities(struct mqtt_engine *engine)
         if (group) mqtt_group_free(engine, group);
     }
     assert(!engine->session_bytes && !engine->queued_weight && !engine->totals.in_flight);
+    assert(!engine->excess_weight && !engine->flight_weight && !engine->held_bytes);
 }
 
 void mqtt_engine_free(struct mqtt_engine *engine)

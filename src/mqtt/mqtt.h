@@ -54,6 +54,8 @@ enum mqtt_read {
 /* A result of `publish` beside the reason codes: nothing was done, and the host calls
  * mqtt_engine_resume() when it is worth another try. */
 enum { MQTT_PUBLISH_LATER = -1 };
+/* The same, but the wait may be long, so the engine may refuse the publish instead. */
+enum { MQTT_PUBLISH_OVER_QUOTA = -2 };
 
 /* `ctx` is the engine's, and `conn` the host's handle of a client. Results of type int are MQTT 5
  * reason codes, where 0 is success. Slices that an operation returns last until the next one. */

@@ -4,10 +4,6 @@
 #include "mqtt/journal/journal.h"
 #include "mqtt/protocol/client.h"
 
-/* A step is about one small delivery. It is twice what may be unconfirmed, so that one turn can
- * deliver all that the turn before has accepted. */
-enum { STEPS_PER_TURN = 131072 };
-
 static struct list_node *take_first(struct list *list)
 {
     struct list_node *node = list_first(list);
@@ -39,7 +35,7 @@ void mqtt_run(struct mqtt_engine *engine)
 {
     while (engine->budget > 0 && (serve_ready(engine) || serve_throttled(engine)))
         engine->budget--;
-    if (engine->budget <= 0 && !engine->run_timer.armed)
+    if ((engine->budget <= 0 || engine->input_budget <= 0) && !engine->run_timer.armed)
         timer_start(engine->tasks, &engine->run_timer, 0);
 }
 
@@ -47,7 +43,9 @@ void mqtt_run(struct mqtt_engine *engine)
 static void on_next_turn(void *ctx)
 {
     struct mqtt_engine *engine = ctx;
-    engine->budget = STEPS_PER_TURN;
+    engine->budget = engine->input_budget = STEPS_PER_TURN;
+    for (struct list_node *node; engine->input_budget > 0 && (node = take_first(&engine->paused));)
+        mqtt_client_serve(LIST_OWNER(node, struct mqtt_client, throttled_node));
     while (serve_throttled(engine)) {
     }
     mqtt_run(engine);
@@ -57,10 +55,10 @@ void mqtt_run_init(struct mqtt_engine *engine)
 {
     struct list *lists[] = {
         &engine->ready,    &engine->ready_groups,    &engine->waiting,  &engine->waiting_groups,
-        &engine->deferred, &engine->deferred_groups, &engine->throttled};
+        &engine->deferred, &engine->deferred_groups, &engine->throttled, &engine->paused};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         list_init(lists[i]);
-    engine->budget = STEPS_PER_TURN;
+    engine->budget = engine->input_budget = STEPS_PER_TURN;
     timer_init(&engine->run_timer, on_next_turn, engine);
 }
 

@@ -4,6 +4,12 @@
 
 #include "mqtt/state/state.h"
 
+/* A step is about one small delivery. It is twice what may be unconfirmed, so that one turn can
+ * deliver all that the turn before has accepted. */
+enum { STEPS_PER_TURN = 131072 };
+/* Copying so many bytes costs about as much as the rest of a delivery. */
+enum { BYTES_PER_STEP = 512 };
+
 void mqtt_run_init(struct mqtt_engine *engine);
 /* Serves the clients and groups that have work. Each entry into the engine ends with it, because
  * it may free any client. */

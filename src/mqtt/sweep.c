@@ -12,16 +12,11 @@ static void trim_buffer(struct buf *buffer)
     if (!buffer->n && buffer->cap > IDLE_BUFFER_MAX_BYTES) buf_done(buffer);
 }
 
-static void sweep_queue(struct mqtt_engine *engine, struct queue *queue, uint64_t owner_id)
-{
-    ring_trim(&queue->deliveries, sizeof(struct delivery));
-    if (queue->full) mqtt_queue_update_full(engine, queue, owner_id);
-}
-
 static void sweep_session(struct mqtt_engine *engine, void *item)
 {
     struct session *session = item;
-    sweep_queue(engine, &session->queue, session_queue_id(session));
+    ring_trim(&session->queue.deliveries, sizeof(struct delivery));
+    if (session->queue.full) mqtt_queue_review_session(engine, session);
     ring_trim(&session->flights, sizeof(struct flight));
     trim_buffer(&session->received);
     if (session->client) trim_buffer(&session->client->replies);
@@ -30,7 +25,8 @@ static void sweep_session(struct mqtt_engine *engine, void *item)
 static void sweep_group(struct mqtt_engine *engine, void *item)
 {
     struct group *group = item;
-    sweep_queue(engine, &group->queue, group->id);
+    ring_trim(&group->queue.deliveries, sizeof(struct delivery));
+    if (group->queue.full) mqtt_queue_review_group(engine, group);
     /* A change of rights may have unblocked its first message. */
     if (queue_first(&group->queue)) list_add_once(&engine->ready_groups, &group->run_node);
 }

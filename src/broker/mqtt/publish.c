@@ -158,7 +158,7 @@ HOT_PATH int mqtt_publish(void *ctx, const struct mqtt_identity *who, struct mqt
     /* MQTT 3.1.1 has no "busy", so a topic's quota slows its publishers down. */
     if (rarely(!quota_take_of_topic(b, message->store_topic, message->payload.n))) {
         mqtt_resume_after(host, QUOTA_RETRY_MS);
-        return MQTT_PUBLISH_LATER;
+        return MQTT_PUBLISH_OVER_QUOTA;
     }
     struct message record = {
         .born_ms = tasks_wall_ms(b->tasks),

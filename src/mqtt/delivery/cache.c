@@ -1,5 +1,6 @@
 #include "mqtt/delivery/cache.h"
 
+#include "mqtt/run.h"
 #include "mqtt/state/retain.h"
 
 enum {
@@ -106,7 +107,9 @@ enum mqtt_read mqtt_cache_load(struct mqtt_engine *engine, const struct delivery
     struct mqtt_message message;
     struct mqtt_ref ref = {delivery->log_offset, delivery->size};
     enum mqtt_read result = engine->host->read(engine->ctx, ref, &message);
-    if (result == MQTT_READ_READY) *out = store(engine, &message, ref.log_offset);
+    if (result != MQTT_READ_READY) return result;
+    engine->budget -= (int64_t)(message.payload.n / BYTES_PER_STEP);
+    *out = store(engine, &message, ref.log_offset);
     return result;
 }
 

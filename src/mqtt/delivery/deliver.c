@@ -130,8 +130,7 @@ static void deliver_own(struct mqtt_client *client)
     if (engine->budget <= budget_end) client_wake(client);
     if (stored_offset >= 0 && session_is_durable(session))
         mqtt_note_dequeue(engine, session->id, stored_offset);
-    if (rarely(session->queue.full))
-        mqtt_queue_update_full(engine, &session->queue, session_queue_id(session));
+    if (rarely(session->queue.full)) mqtt_queue_review_session(engine, session);
 }
 
 void mqtt_deliver(struct mqtt_client *client)

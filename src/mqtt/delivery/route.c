@@ -70,7 +70,7 @@ static void route_to_group(struct routing *routing, struct group *group)
     }
     struct delivery delivery = {routing->ref.log_offset, routing->ref.size, routing->message->qos};
     mqtt_queue_add(engine, &group->queue, delivery);
-    mqtt_queue_update_full(engine, &group->queue, group->id);
+    mqtt_queue_review_group(engine, group);
     if (!group->online_count) return;
     list_add_once(&engine->waiting_groups, &group->run_node);
     routing->is_awaited = true;
@@ -133,7 +133,7 @@ static void route_to_session(struct routing *routing, const struct match *match)
                                 message->retain && match->retain};
     if (match->id_count) copy_ids(engine, match, &delivery);
     mqtt_queue_add(engine, &session->queue, delivery);
-    mqtt_queue_update_full(engine, &session->queue, session_queue_id(session));
+    mqtt_queue_review_session(engine, session);
     if (!session->client) return;
     client_await_confirmation(session->client);
     routing->is_awaited = true;
@@ -157,7 +157,8 @@ void mqtt_route(struct mqtt_engine *engine, const struct mqtt_message *message, 
     struct routing routing = {.engine = engine, .message = message, .ref = ref};
     buf_clear(&engine->matches);
     buf_clear(&engine->match_ids);
-    filter_tree_match(engine->filters, message->topic, visit, &routing);
+    size_t steps = filter_tree_match(engine->filters, message->topic, visit, &routing);
+    engine->input_budget -= (int64_t)steps + routing.fan_out;
     if (engine->config->p2p) match_p2p(&routing);
     for (uint32_t i = 0; i < routing.match_count; i++)
         route_to_session(&routing, (const struct match *)engine->matches.p + i);

@@ -9,11 +9,7 @@
 #include "mqtt/state/limits.h"
 #include "mqtt/state/queue.h"
 
-enum {
-    DUP_FLAG = 0x08,
-    /* Copying so many bytes costs about as much as the rest of a delivery. */
-    BYTES_PER_STEP = 512,
-};
+enum { DUP_FLAG = 0x08, FLIGHTS_PER_STEP = 16 };
 
 bool mqtt_send_is_possible(struct mqtt_client *client)
 {
@@ -233,9 +229,10 @@ struct mqtt_verdict mqtt_send_acknowledged(struct mqtt_client *client,
 {
     struct session *session = client->session;
     bool asks_release = packet->type == MQTT_PUBREC && !mqtt_reason_is_failure(packet->reason);
-    uint32_t index;
-    if (!mqtt_flight_find(session, packet->packet_id, &index) ||
-        !flight_at(session, index)->maybe_sent) {
+    uint32_t index = session->flights.count;
+    bool is_known = mqtt_flight_find(session, packet->packet_id, &index);
+    client->engine->input_budget -= index / FLIGHTS_PER_STEP;
+    if (!is_known || !flight_at(session, index)->maybe_sent) {
         if (asks_release)
             mqtt_reply_ack(client, MQTT_PUBREL, packet->packet_id, MQTT_PACKET_ID_NOT_FOUND, 0);
         return MQTT_ACCEPTED;

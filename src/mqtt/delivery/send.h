@@ -7,9 +7,14 @@
 /* Returns whether a PUBLISH may be written now. If not, the client is woken when that changes. */
 bool mqtt_send_is_possible(struct mqtt_client *client);
 
+/* Flights outlive their connection, so their total needs a limit too. */
 static inline bool client_has_window(const struct mqtt_client *client)
 {
-    return client->session->flights.count < client->window;
+    enum { FLIGHTS_RESERVE = 16 };
+    const struct mqtt_engine *engine = client->engine;
+    if (client->session->flights.count >= client->window) return false;
+    return usually(engine->flight_weight < engine->config->max_queued_total) ||
+           client->session->flight_weight < FLIGHTS_RESERVE;
 }
 
 /* Checks the session's rights and its client's Maximum Packet Size. If the session may have the

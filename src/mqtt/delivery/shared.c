@@ -12,6 +12,7 @@
 
 /* After so many steps other groups and clients are served. */
 enum { GROUP_STEPS = 1024 };
+enum { OFFERS_PER_STEP = 16 };
 
 static void wake_group(struct mqtt_engine *engine, struct group *group)
 {
@@ -22,6 +23,7 @@ void mqtt_shared_offer(struct mqtt_client *client, bool at_once)
 {
     struct mqtt_engine *engine = client->engine;
     if (!client_has_window(client) || client->blocked) return;
+    engine->budget -= client->session->subscription_count / OFFERS_PER_STEP;
     struct list *shared = &client->session->shared;
     LIST_EACH(shared, node) {
         struct subscription *member = LIST_OWNER(node, struct subscription, shared_node);
@@ -148,7 +150,7 @@ void mqtt_shared_dispatch(struct mqtt_engine *engine, struct group *group)
     while (may_go_on && engine->budget > budget_end)
         may_go_on = dispatch_first(engine, group);
     if (may_go_on) wake_group(engine, group);
-    if (group->queue.full) mqtt_queue_update_full(engine, &group->queue, group->id);
+    if (group->queue.full) mqtt_queue_review_group(engine, group);
 }
 
 void mqtt_shared_set_online(struct mqtt_engine *engine, struct session *session, bool online)

@@ -262,11 +262,12 @@ static void match_topic(struct match *match, struct slice topic)
     }
 }
 
-void filter_tree_match(const struct filter_tree *tree, struct slice topic,
-                       void (*visit)(void *ctx, struct filter_entry *entry), void *ctx)
+size_t filter_tree_match(const struct filter_tree *tree, struct slice topic,
+                         void (*visit)(void *ctx, struct filter_entry *entry), void *ctx)
 {
     struct match match = {.tree = tree, .visit = visit, .ctx = ctx};
     match_topic(&match, topic);
+    return match.steps;
 }
 
 static void ignore_entry(void *ctx, struct filter_entry *entry)
@@ -277,9 +278,7 @@ static void ignore_entry(void *ctx, struct filter_entry *entry)
 
 size_t filter_tree_count_steps(const struct filter_tree *tree, struct slice topic)
 {
-    struct match match = {.tree = tree, .visit = ignore_entry};
-    match_topic(&match, topic);
-    return match.steps;
+    return filter_tree_match(tree, topic, ignore_entry, NULL);
 }
 
 size_t filter_tree_bytes(const struct filter_tree *tree)

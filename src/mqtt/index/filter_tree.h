@@ -30,9 +30,10 @@ void filter_tree_remove(struct filter_tree *tree, struct filter_entry *entry);
 
 /* Calls `visit` once for each entry whose filter matches. A filter that begins with a wildcard does
  * not match a topic that begins with '$'. `visit` must not use the tree. The order depends only on
- * the filters, and among equal filters it is the order in which they were added. */
-void filter_tree_match(const struct filter_tree *tree, struct slice topic,
-                       void (*visit)(void *ctx, struct filter_entry *entry), void *ctx);
+ * the filters, and among equal filters it is the order in which they were added. Returns the same
+ * as filter_tree_count_steps(). */
+size_t filter_tree_match(const struct filter_tree *tree, struct slice topic,
+                         void (*visit)(void *ctx, struct filter_entry *entry), void *ctx);
 
 /* Returns how many nodes a match of the topic visits and compares. For tests of its cost. */
 size_t filter_tree_count_steps(const struct filter_tree *tree, struct slice topic);

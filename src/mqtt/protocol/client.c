@@ -13,6 +13,8 @@
 
 /* A client's input waits while so many bytes of its replies do. */
 enum { REPLIES_MAX_BYTES = 64 << 10 };
+/* The host bounds only the input of open connections. */
+enum { LOST_INPUT_MAX_BYTES = 64 << 20 };
 
 struct mqtt_client *mqtt_client_open(struct mqtt_engine *engine, void *conn,
                                      const struct addr *remote)
@@ -39,6 +41,8 @@ void mqtt_client_free(struct mqtt_client *client)
     list_remove(&client->throttled_node);
     list_remove(&client->deferred_node);
     mqtt_aliases_free(client);
+    client->engine->held_bytes -= client->input.n;
+    client->engine->lost_bytes -= client->lost_bytes;
     buf_done(&client->replies);
     buf_done(&client->input);
     free(client);
@@ -138,6 +142,16 @@ static bool handle_packet(struct mqtt_client *client, struct slice bytes)
     return verdict.reason != MQTT_PUBLISH_LATER;
 }
 
+/* Returns false if the packet has to wait for the next turn (M10). A CONNECT never does, because it
+ * cannot be handled once its connection is lost. */
+static bool take_step(struct mqtt_client *client)
+{
+    struct mqtt_engine *engine = client->engine;
+    if (usually(engine->input_budget-- > 0) || client->state == CLIENT_NEW) return true;
+    list_add_once(&engine->paused, &client->throttled_node);
+    return false;
+}
+
 /* Returns the packets that have to wait. */
 static struct slice handle_packets(struct mqtt_client *client, struct slice input)
 {
@@ -146,7 +160,7 @@ static struct slice handle_packets(struct mqtt_client *client, struct slice inpu
         struct slice after = rest, packet;
         if (rarely(!mqtt_frame_next(&after, &packet))) {
             refuse(client, 0, mqtt_refuse(MQTT_MALFORMED_PACKET, "a packet's length is invalid"));
-        } else if (handle_packet(client, packet)) {
+        } else if (take_step(client) && handle_packet(client, packet)) {
             rest = after;
         } else {
             break;
@@ -163,6 +177,7 @@ static void handle_waiting_input(struct mqtt_client *client)
 {
     if (list_linked(&client->throttled_node) || client->input_deferred) return;
     struct slice rest = handle_packets(client, buf_slice(&client->input));
+    client->engine->held_bytes -= client->input.n - rest.n;
     if (rest.n) {
         memmove(client->input.p, rest.p, rest.n);
         client->input.n = rest.n;
@@ -195,6 +210,7 @@ void mqtt_client_input(struct mqtt_client *client, struct slice packets)
 {
     if (!client->input.n) packets = handle_packets(client, packets);
     buf_put_slice(&client->input, packets);
+    client->engine->held_bytes += packets.n;
     serve_all(client);
 }
 
@@ -204,11 +220,29 @@ void mqtt_client_writable(struct mqtt_client *client)
     serve_all(client);
 }
 
+/* Keeps the waiting input of a lost connection if there is room. None of it is acknowledged. */
+static void limit_lost_input(struct mqtt_client *client)
+{
+    struct mqtt_engine *engine = client->engine;
+    if (client->state == CLIENT_CONNECTED) {
+        if (engine->lost_bytes + client->input.n <= LOST_INPUT_MAX_BYTES) {
+            client->lost_bytes = client->input.n;
+            engine->lost_bytes += client->lost_bytes;
+            return;
+        }
+        log_refusal(client, mqtt_refuse(MQTT_QUOTA_EXCEEDED,
+                                        "its last packets were dropped, because 64 MiB from "
+                                        "closed connections already wait"));
+    }
+    engine->held_bytes -= client->input.n;
+    buf_done(&client->input);
+}
+
 void mqtt_client_lost(struct mqtt_client *client)
 {
     client->conn = NULL;
     buf_clear(&client->replies);
-    if (client->state != CLIENT_CONNECTED) buf_clear(&client->input);
+    limit_lost_input(client);
     serve_all(client);
 }
 

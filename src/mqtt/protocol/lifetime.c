@@ -45,6 +45,18 @@ void mqtt_lifetime_attach(struct mqtt_client *client, struct session *session)
     mqtt_sweep_arm(engine);
 }
 
+static void schedule(struct mqtt_engine *engine, struct session *session, int64_t delay_ms)
+{
+    mqtt_deadline_set(engine, session, tasks_mono_ms(engine->tasks) + delay_ms);
+}
+
+static void mark_disconnected(struct mqtt_engine *engine, struct session *session)
+{
+    session->connected = false;
+    session->since_ms = tasks_wall_ms(engine->tasks);
+    if (session->journaled) mqtt_note_disconnected(engine, session);
+}
+
 void mqtt_lifetime_detach(struct mqtt_client *client, const char *text)
 {
     struct mqtt_engine *engine = client->engine;
@@ -56,7 +68,13 @@ void mqtt_lifetime_detach(struct mqtt_client *client, const char *text)
     mqtt_shared_set_online(engine, session, false);
     /* A CONNECT with this client id may be waiting for the input of the lost connection. */
     if (client->has_successor) mqtt_wake_deferred(engine);
-    mqtt_lifetime_settle(engine, session);
+    if (session->will && engine->input_budget <= 0) {
+        /* The wills of a lost gateway's clients must not all be routed in one turn (M10). */
+        mark_disconnected(engine, session);
+        schedule(engine, session, 0);
+    } else {
+        mqtt_lifetime_settle(engine, session);
+    }
 }
 
 /* Returns false if the host has put the will off. The seal records that it is published (M1). */
@@ -66,7 +84,7 @@ static bool publish_will(struct mqtt_engine *engine, struct session *session)
     uint32_t expiry_s = session->will->message_expiry_s;
     if (expiry_s) message.expires_ms = tasks_wall_ms(engine->tasks) + expiry_s * INT64_C(1000);
     int result = mqtt_route_append(engine, session, &message, (struct mqtt_seal){.is_will = true});
-    if (result == MQTT_PUBLISH_LATER) return false;
+    if (result < 0) return false;
     if (result == MQTT_SUCCESS) {
         engine->totals.wills++;
     } else {
@@ -108,18 +126,6 @@ static uint32_t next_delay_s(const struct session *session)
 {
     const struct will *will = session->will;
     return will && will->delay_s < session->expiry_s ? will->delay_s : session->expiry_s;
-}
-
-static void schedule(struct mqtt_engine *engine, struct session *session, int64_t delay_ms)
-{
-    mqtt_deadline_set(engine, session, tasks_mono_ms(engine->tasks) + delay_ms);
-}
-
-static void mark_disconnected(struct mqtt_engine *engine, struct session *session)
-{
-    session->connected = false;
-    session->since_ms = tasks_wall_ms(engine->tasks);
-    if (session->journaled) mqtt_note_disconnected(engine, session);
 }
 
 bool mqtt_lifetime_settle(struct mqtt_engine *engine, struct session *session)
@@ -191,8 +197,10 @@ static void check_keep_alive(struct mqtt_engine *engine, struct session *session
 void mqtt_lifetime_on_timer(void *ctx)
 {
     struct mqtt_engine *engine = ctx;
-    struct session *session = NULL;
-    for (int i = 0; i < DEADLINES_PER_TURN && (session = mqtt_deadline_take_due(engine)); i++) {
+    int64_t budget_end = engine->input_budget - STEPS_PER_TURN;
+    for (int i = 0; i < DEADLINES_PER_TURN && engine->input_budget > budget_end; i++) {
+        struct session *session = mqtt_deadline_take_due(engine);
+        if (!session) break;
         if (session->client) {
             check_keep_alive(engine, session);
         } else {

@@ -12,6 +12,8 @@
 #include "mqtt/state/retain.h"
 
 enum { ALIAS_TABLE_BYTES = TOPIC_ALIAS_MAX * sizeof(struct slice) };
+/* Waiting input takes from a window that all clients of a gateway share, and must not fill it. */
+enum { QUOTA_HELD_MAX_BYTES = 32 << 20 };
 
 bool mqtt_topic_is_reserved(struct slice topic)
 {
@@ -122,7 +124,9 @@ static struct mqtt_verdict store_message(struct mqtt_client *client, struct mqtt
     if (message->qos == 2 && session_is_durable(session)) seal.packet_id = packet_id;
     int result = check_message(client, message);
     if (usually(!result)) result = mqtt_route_append(engine, session, message, seal);
-    if (rarely(result == MQTT_PUBLISH_LATER)) {
+    if (rarely(result == MQTT_PUBLISH_OVER_QUOTA) && engine->held_bytes > QUOTA_HELD_MAX_BYTES)
+        result = MQTT_QUOTA_EXCEEDED;
+    if (rarely(result < 0)) {
         client_defer_input(client);
         return HANDLE_LATER;
     }

@@ -8,6 +8,9 @@
 #include "mqtt/state/limits.h"
 #include "mqtt/state/subscription.h"
 
+/* So few bytes can make a level of a filter, and so a node of the tree. */
+enum { FILTER_BYTES_PER_STEP = 2 };
+
 static bool exceeds_limits(struct slice filter)
 {
     size_t levels = 1;
@@ -103,6 +106,7 @@ static struct mqtt_verdict acknowledge(struct mqtt_client *client, enum mqtt_typ
 struct mqtt_verdict mqtt_handle_subscribe(struct mqtt_client *client,
                                           const struct mqtt_packet *packet)
 {
+    client->engine->input_budget -= (int64_t)(packet->filters.n / FILTER_BYTES_PER_STEP);
     struct mqtt_subscribe_entry entry;
     for (struct slice rest = packet->filters; mqtt_subscription_next(&rest, &entry);) {
         struct mqtt_verdict verdict = check_syntax(client, entry.filter, entry.no_local);
@@ -133,6 +137,7 @@ static int unsubscribe(struct mqtt_engine *engine, struct session *session, stru
 struct mqtt_verdict mqtt_handle_unsubscribe(struct mqtt_client *client,
                                             const struct mqtt_packet *packet)
 {
+    client->engine->input_budget -= (int64_t)(packet->filters.n / FILTER_BYTES_PER_STEP);
     struct slice filter;
     for (struct slice rest = packet->filters; mqtt_unsubscription_next(&rest, &filter);) {
         struct mqtt_verdict verdict = check_syntax(client, filter, false);

@@ -35,12 +35,21 @@ uint16_t mqtt_flight_next_id(struct session *session)
     return session->packet_id;
 }
 
+static void account(struct mqtt_engine *engine, struct session *session,
+                    const struct flight *flight, int sign)
+{
+    int64_t weight = sign * delivery_weight(&flight->delivery);
+    session->flight_weight += weight;
+    engine->flight_weight += weight;
+    engine->totals.in_flight += sign;
+}
+
 struct flight *mqtt_flight_add(struct mqtt_engine *engine, struct session *session,
                                const struct flight *flight)
 {
     struct flight *added = ring_push(&session->flights, sizeof *added);
     *added = *flight;
-    engine->totals.in_flight++;
+    account(engine, session, added, 1);
     return added;
 }
 
@@ -57,9 +66,9 @@ bool mqtt_flight_find(const struct session *session, uint16_t packet_id, uint32_
 
 void mqtt_flight_remove(struct mqtt_engine *engine, struct session *session, uint32_t index)
 {
+    account(engine, session, flight_at(session, index), -1);
     delivery_done(&flight_at(session, index)->delivery);
     ring_remove(&session->flights, index, sizeof(struct flight));
-    engine->totals.in_flight--;
     if (session->client && index < session->client->sent_count) session->client->sent_count--;
 }
 

@@ -5,15 +5,22 @@
 enum {
     /* A queue may hold so many deliveries even above mqttMaxQueuedMessagesTotal. */
     QUEUE_RESERVE = 100,
-    /* So many subscription identifiers take about the memory of one delivery. */
-    IDS_PER_DELIVERY = 8,
+    /* Queues with a connected client may exceed that total by this fraction of it. */
+    HEADROOM_DIVISOR = 4,
 };
+
+static int64_t excess_of(const struct queue *queue)
+{
+    return queue->weight > QUEUE_RESERVE ? queue->weight - QUEUE_RESERVE : 0;
+}
 
 static void account(struct mqtt_engine *engine, struct queue *queue,
                     const struct delivery *delivery, int sign)
 {
-    int64_t weight = sign * (int64_t)(1 + delivery->id_count / IDS_PER_DELIVERY);
+    int64_t weight = sign * delivery_weight(delivery);
+    engine->excess_weight -= excess_of(queue);
     queue->weight += weight;
+    engine->excess_weight += excess_of(queue);
     engine->queued_weight += weight;
     engine->totals.queued += sign;
 }
@@ -66,13 +73,33 @@ void mqtt_queue_clear(struct mqtt_engine *engine, struct queue *queue)
     queue->full = false;
 }
 
-void mqtt_queue_update_full(struct mqtt_engine *engine, struct queue *queue, uint64_t owner_id)
+/* A burst fills even the queue of a client that keeps up, so absent clients must not be able to take
+ * all the room. A queue takes no more of the headroom than it leaves for the others. */
+static bool is_full(const struct mqtt_engine *engine, const struct queue *queue, bool is_online)
 {
-    const struct config_mqtt *config = engine->config;
-    bool is_scarce = engine->queued_weight >= config->max_queued_total;
-    bool full =
-        queue->weight >= config->max_queued || (is_scarce && queue->weight >= QUEUE_RESERVE);
+    int64_t total = engine->config->max_queued_total;
+    if (queue->weight >= engine->config->max_queued) return true;
+    if (usually(engine->queued_weight < total) || queue->weight < QUEUE_RESERVE) return false;
+    return !is_online || queue->weight >= total + total / HEADROOM_DIVISOR - engine->excess_weight;
+}
+
+/* `owner_id` is 0 if the queue is not journaled. */
+static void review(struct mqtt_engine *engine, struct queue *queue, uint64_t owner_id,
+                   bool is_online)
+{
+    bool full = is_full(engine, queue, is_online);
     if (usually(full == queue->full) || engine->replaying) return;
     queue->full = full;
     if (owner_id) mqtt_note_full(engine, owner_id, full);
+}
+
+void mqtt_queue_review_session(struct mqtt_engine *engine, struct session *session)
+{
+    review(engine, &session->queue, session_is_durable(session) ? session->id : 0,
+           session->client != NULL);
+}
+
+void mqtt_queue_review_group(struct mqtt_engine *engine, struct group *group)
+{
+    review(engine, &group->queue, group->id, group->online_count > 0);
 }

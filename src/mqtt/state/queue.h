@@ -18,6 +18,14 @@ static inline uint32_t *delivery_reserve_ids(struct delivery *delivery, uint32_t
     return delivery->ids;
 }
 
+/* Returns what a delivery counts against the limits. */
+static inline int64_t delivery_weight(const struct delivery *delivery)
+{
+    /* So many subscription identifiers take about the memory of one delivery. */
+    enum { IDS_PER_DELIVERY = 8 };
+    return 1 + delivery->id_count / IDS_PER_DELIVERY;
+}
+
 static inline void delivery_done(struct delivery *delivery)
 {
     if (rarely(delivery->id_count > 1)) free(delivery->ids);
@@ -41,13 +49,8 @@ struct delivery mqtt_queue_pop(struct mqtt_engine *engine, struct queue *queue);
 /* Discards the deliveries up to and including that offset. */
 void mqtt_queue_discard(struct mqtt_engine *engine, struct queue *queue, int64_t log_offset);
 void mqtt_queue_clear(struct mqtt_engine *engine, struct queue *queue);
-/* Sets `full` from the limits, and journals a change under `owner_id`, unless that is 0. */
-void mqtt_queue_update_full(struct mqtt_engine *engine, struct queue *queue, uint64_t owner_id);
-
-/* Returns the id under which the session's queue is journaled, or 0. */
-static inline uint64_t session_queue_id(const struct session *session)
-{
-    return session_is_durable(session) ? session->id : 0;
-}
+/* Both set the queue's `full` from the limits, and journal a change. */
+void mqtt_queue_review_session(struct mqtt_engine *engine, struct session *session);
+void mqtt_queue_review_group(struct mqtt_engine *engine, struct group *group);
 
 #endif

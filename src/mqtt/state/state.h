@@ -108,6 +108,7 @@ struct session {
     struct slice client_id;
 
     struct ring flights;   /* struct flight, in the order in which they were started. */
+    int64_t flight_weight;
     uint16_t packet_id;    /* The last one given out. */
     uint16_t free_ids;     /* So many after it are known to be unused. */
     struct buf received;   /* uint16_t, sorted: the client's QoS 2 ids that await PUBREL. */
@@ -161,6 +162,7 @@ struct mqtt_client {
     bool has_successor;  /* A CONNECT with its client id waits for its end. */
     struct buf replies;
     struct buf input; /* Packets that had to wait. */
+    size_t lost_bytes; /* The size of `input` when the connection was lost. */
     int64_t last_input_ms;
     struct slice *aliases; /* NULL, or TOPIC_ALIAS_MAX topics. */
     struct list_node throttled_node, deferred_node, node;
@@ -219,6 +221,8 @@ struct mqtt_engine {
     struct list deferred, deferred_groups; /* For mqtt_engine_resume(). */
     struct list throttled;                 /* Until less of the log is unconfirmed. */
     int64_t budget;                        /* Steps until the loop gets a turn. */
+    struct list paused;   /* By throttled_node; until `input_budget` is renewed. */
+    int64_t input_budget; /* The same for input and routing, so that neither starves deliveries. */
     struct timer run_timer;
 
     struct ring deadlines; /* struct session *: a binary heap by due_ms. */
@@ -231,7 +235,10 @@ struct mqtt_engine {
     struct checkpoint checkpoint;
 
     struct mqtt_totals totals;
-    int64_t queued_weight, session_bytes;
+    int64_t queued_weight, flight_weight, session_bytes;
+    int64_t excess_weight; /* The part of queued_weight above the queues' reserves. */
+    size_t held_bytes;     /* The input that waits in all clients. */
+    size_t lost_bytes;     /* The sum of the clients' lost_bytes. */
     int64_t limit_logged_ms[MQTT_LIMIT_COUNT];
 
     /* Scratch space, so that the hot path allocates nothing. */

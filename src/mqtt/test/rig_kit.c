@@ -68,6 +68,7 @@ static int publish(void *ctx, const struct mqtt_identity *who, struct mqtt_messa
 {
     struct rig *rig = ctx;
     if (rig->defers_publishes) return MQTT_PUBLISH_LATER;
+    if (rig->is_over_quota) return MQTT_PUBLISH_OVER_QUOTA;
     int reason = check_topic(ctx, who, message->topic);
     if (reason) return reason;
     struct rig_record *record = add_message(rig, message);

@@ -48,6 +48,7 @@ struct rig {
     size_t reads;
 
     bool holds_confirmations; /* Only rig_confirm() confirms. */
+    bool is_over_quota;
     bool defers_publishes, defers_reads, refuses_journal;
 };
 
