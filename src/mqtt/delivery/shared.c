@@ -106,15 +106,42 @@ static bool give_to_member(struct mqtt_engine *engine, struct group *group,
     return false;
 }
 
-/* A member that may not have a message cannot take it from one that is only busy or offline. */
-static bool is_wanted(struct mqtt_engine *engine, struct group *group,
-                      const struct mqtt_message *message, enum mqtt_drop *out_why)
+/* What the members make of a message that no available one has taken. */
+struct demand {
+    bool is_wanted_online, is_too_large;
+    struct subscription *absent; /* A member without a connection that may have it. */
+};
+
+static struct demand find_demand(struct mqtt_engine *engine, struct group *group,
+                                 const struct mqtt_message *message)
 {
+    struct demand demand = {0};
     LIST_EACH(&group->members, node) {
         struct subscription *member = LIST_OWNER(node, struct subscription, member_node);
-        if (accepts(engine, member, message, out_why)) return true;
+        enum mqtt_drop why;
+        if (!accepts(engine, member, message, &why)) {
+            demand.is_too_large |= why == MQTT_DROP_TOO_LARGE;
+        } else if (member->session->client) {
+            return (struct demand){.is_wanted_online = true};
+        } else if (!demand.absent && session_is_durable(member->session)) {
+            demand.absent = member;
+        }
     }
-    return false;
+    return demand;
+}
+
+/* Moves the first delivery to an absent member's own queue. Returns false if that cannot take it. */
+static bool set_aside(struct mqtt_engine *engine, struct subscription *member,
+                      const struct mqtt_message *message)
+{
+    struct session *session = member->session;
+    struct delivery delivery = delivery_for(member, message);
+    if (!delivery.qos || session->queue.full) return false;
+    dequeue(engine, member->group);
+    mqtt_note_enqueue(engine, session->id, &delivery);
+    mqtt_queue_add(engine, &session->queue, delivery);
+    mqtt_queue_review_session(engine, session);
+    return true;
 }
 
 /* Returns false if the group has to wait. */
@@ -135,7 +162,12 @@ static bool dispatch_first(struct mqtt_engine *engine, struct group *group)
     enum mqtt_drop why = message ? MQTT_DROP_EXPIRED : MQTT_DROP_DELETED;
     if (message && !message_is_expired(engine, message)) {
         if (give_to_member(engine, group, message)) return true;
-        if (is_wanted(engine, group, message, &why)) return false;
+        /* A member without the right to a message cannot take it from one that is only busy or
+         * absent. One that is too large for all connected members must not hold up the rest. */
+        struct demand demand = find_demand(engine, group, message);
+        if (demand.is_wanted_online || (demand.absent && !demand.is_too_large)) return false;
+        if (demand.absent && set_aside(engine, demand.absent, message)) return true;
+        why = demand.is_too_large ? MQTT_DROP_TOO_LARGE : MQTT_DROP_NOT_AUTHORIZED;
     }
     engine->budget--;
     mqtt_count_drop(engine, NULL, why);

@@ -150,3 +150,24 @@ TEST(mqtt_fairness, lost_connections_keep_only_so_much_input)
     buf_done(&text);
     rig_free(rig);
 }
+
+TEST(mqtt_fairness, a_group_does_not_wait_for_the_only_member_that_takes_a_large_message)
+{
+    struct rig *rig = rig_new();
+    struct buf text = BUF_EMPTY;
+    struct peer *a = listen_to(join(rig, 0, "a", DURABLE), "$share/g/t", 1);
+    struct peer *b = join(rig, 1, "b", (struct hello){.max_packet_bytes = 100});
+    listen_to(b, "$share/g/t", 1);
+    peer_lose(a);
+    produce(rig, "t", filler(&text, 200), 1);
+    produce(rig, "t", "small", 1);
+    EXPECT_GOT(b, "t=small q1");
+    peer_ack(b, MQTT_PUBACK, b->last_id);
+    rig_advance(rig, 100);
+    restart(rig);
+    peer_connect(a, "a", DURABLE);
+    EXPECT(slice_starts(peer_got(a), SLICE("CONNACK present; t=  ")));
+    EXPECT_EQ(a->publishes, 1);
+    buf_done(&text);
+    rig_free(rig);
+}
