@@ -54,7 +54,7 @@ static void on_next_turn(void *ctx)
 void mqtt_run_init(struct mqtt_engine *engine)
 {
     struct list *lists[] = {
-        &engine->ready,    &engine->ready_groups,    &engine->waiting,  &engine->waiting_groups,
+        &engine->ready,    &engine->ready_groups,    &engine->waiting,   &engine->waiting_groups,
         &engine->deferred, &engine->deferred_groups, &engine->throttled, &engine->paused};
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++)
         list_init(lists[i]);

@@ -130,7 +130,8 @@ static struct demand find_demand(struct mqtt_engine *engine, struct group *group
     return demand;
 }
 
-/* Moves the first delivery to an absent member's own queue. Returns false if that cannot take it. */
+/* Moves the first delivery to an absent member's own queue. Returns false if that cannot take it.
+ */
 static bool set_aside(struct mqtt_engine *engine, struct subscription *member,
                       const struct mqtt_message *message)
 {

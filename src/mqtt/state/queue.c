@@ -73,8 +73,8 @@ void mqtt_queue_clear(struct mqtt_engine *engine, struct queue *queue)
     queue->full = false;
 }
 
-/* A burst fills even the queue of a client that keeps up, so absent clients must not be able to take
- * all the room. A queue takes no more of the headroom than it leaves for the others. */
+/* A burst fills even the queue of a client that keeps up, so absent clients must not be able to
+ * take all the room. A queue takes no more of the headroom than it leaves for the others. */
 static bool is_full(const struct mqtt_engine *engine, const struct queue *queue, bool is_online)
 {
     int64_t total = engine->config->max_queued_total;

@@ -107,7 +107,7 @@ struct session {
     uint32_t expiry_s;
     struct slice client_id;
 
-    struct ring flights;   /* struct flight, in the order in which they were started. */
+    struct ring flights; /* struct flight, in the order in which they were started. */
     int64_t flight_weight;
     uint16_t packet_id;    /* The last one given out. */
     uint16_t free_ids;     /* So many after it are known to be unused. */
@@ -161,7 +161,7 @@ struct mqtt_client {
     bool may_set_expiry; /* CONNECT has asked for a session expiry. */
     bool has_successor;  /* A CONNECT with its client id waits for its end. */
     struct buf replies;
-    struct buf input; /* Packets that had to wait. */
+    struct buf input;  /* Packets that had to wait. */
     size_t lost_bytes; /* The size of `input` when the connection was lost. */
     int64_t last_input_ms;
     struct slice *aliases; /* NULL, or TOPIC_ALIAS_MAX topics. */
@@ -221,7 +221,7 @@ struct mqtt_engine {
     struct list deferred, deferred_groups; /* For mqtt_engine_resume(). */
     struct list throttled;                 /* Until less of the log is unconfirmed. */
     int64_t budget;                        /* Steps until the loop gets a turn. */
-    struct list paused;   /* By throttled_node; until `input_budget` is renewed. */
+    struct list paused;                    /* By throttled_node; until `input_budget` is renewed. */
     int64_t input_budget; /* The same for input and routing, so that neither starves deliveries. */
     struct timer run_timer;
 
