@@ -17,6 +17,79 @@ __typeof__(mqtt_engine_confirm) __real_mqtt_engine_confirm, __wrap_mqtt_engine_c
 __typeof__(mqtt_engine_replay_message) __real_mqtt_engine_replay_message,
     __wrap_mqtt_engine_replay_message;
 
+__typeof__(mqtt_engine_route) __real_mqtt_engine_route, __wrap_mqtt_engine_route;
+__typeof__(mqtt_engine_free) __real_mqtt_engine_free, __wrap_mqtt_engine_free;
+
+/* --- full queues --- */
+
+/* A host's running engine routes a publish after the hook has returned, so the drops that it counts
+ * until the next hook belong to that message. */
+static struct watch {
+    struct mqtt_engine *engine;
+    int64_t drops;
+    struct note *last_routed;
+} watches[GROUP_HOSTS_MAX];
+
+static int64_t count_drops(const struct mqtt_engine *engine)
+{
+    struct mqtt_totals totals;
+    mqtt_engine_totals(engine, &totals);
+    return totals.dropped[MQTT_DROP_QUEUE_FULL];
+}
+
+static void report_drops(struct watch *watch)
+{
+    int64_t drops = count_drops(watch->engine);
+    if (drops > watch->drops && watch->last_routed) oracle_dropped(watch->last_routed);
+    watch->drops = drops;
+}
+
+static void watch_routing(const struct mqtt_message *message)
+{
+    struct watch *watch = &watches[host_running()->index];
+    report_drops(watch);
+    watch->last_routed = oracle_identify(engine_hooks.oracle, message->topic, message->payload);
+    if (watch->last_routed) watch->last_routed->was_routed = true;
+}
+
+static int publish(void *ctx, const struct mqtt_identity *who, struct mqtt_message *message,
+                   struct mqtt_seal seal, struct mqtt_ref *out)
+{
+    int result = broker_host.publish(ctx, who, message, seal, out);
+    if (result == 0) watch_routing(message);
+    return result;
+}
+
+void __wrap_mqtt_engine_route(struct mqtt_engine *engine, const struct mqtt_message *message,
+                              struct mqtt_ref ref)
+{
+    watch_routing(message);
+    __real_mqtt_engine_route(engine, message, ref);
+}
+
+void __wrap_mqtt_engine_free(struct mqtt_engine *engine)
+{
+    for (struct watch *watch = watches; engine && watch < watches + GROUP_HOSTS_MAX; watch++) {
+        if (watch->engine != engine) continue;
+        report_drops(watch);
+        *watch = (struct watch){.engine = NULL};
+    }
+    __real_mqtt_engine_free(engine);
+}
+
+/* A replay has no excuse for dropping what a running engine had queued. */
+static void replay_watched(struct mqtt_engine *engine, const struct mqtt_message *message,
+                           struct mqtt_seal seal, struct mqtt_ref ref)
+{
+    int64_t drops = count_drops(engine);
+    __real_mqtt_engine_replay_message(engine, message, seal, ref);
+    if (count_drops(engine) == drops) return;
+    struct note *note = oracle_identify(engine_hooks.oracle, message->topic, message->payload);
+    if (note && !note->was_routed) oracle_dropped(note);
+}
+
+/* --- recoveries and checkpoints --- */
+
 /* An operation counts as interrupted until it ends. */
 static void begin_operation(enum model_count interrupted)
 {
@@ -38,6 +111,7 @@ struct mqtt_engine *__wrap_mqtt_engine_new(const struct mqtt_engine_options *opt
 {
     struct mqtt_engine_options changed = *options;
     watched_host = broker_host = *options->host;
+    watched_host.publish = publish;
     watched_host.checkpoint_written = checkpoint_written;
     changed.host = &watched_host;
     changed.journal_record_max_bytes = LEAST_JOURNAL_RECORD_BYTES;
@@ -49,6 +123,7 @@ void __wrap_mqtt_engine_start(struct mqtt_engine *engine)
 {
     model_counts[COUNT_BROKEN_RECOVERIES]--;
     model_counts[COUNT_RECOVERIES]++;
+    watches[host_running()->index] = (struct watch){engine, count_drops(engine), NULL};
     __real_mqtt_engine_start(engine);
 }
 
@@ -59,8 +134,11 @@ int64_t __wrap_mqtt_engine_begin_checkpoint(struct mqtt_engine *engine)
     return __real_mqtt_engine_begin_checkpoint(engine);
 }
 
+/* --- planted bugs --- */
+
 void __wrap_mqtt_engine_confirm(struct mqtt_engine *engine, int64_t log_offset)
 {
+    report_drops(&watches[host_running()->index]);
     if (engine_hooks.bug == MQTT_BUG_CONFIRMS_EARLY) log_offset += GROUP_LOG_FILE_BYTES;
     __real_mqtt_engine_confirm(engine, log_offset);
 }
@@ -76,5 +154,5 @@ void __wrap_mqtt_engine_replay_message(struct mqtt_engine *engine,
     if (engine_hooks.bug == MQTT_BUG_FORGETS_PACKET_IDS) seal.packet_id = 0;
     if (engine_hooks.bug == MQTT_BUG_FORGETS_WILLS) seal.is_will = false;
     if (engine_hooks.bug == MQTT_BUG_FORGETS_RETAINED) changed.retain = false;
-    __real_mqtt_engine_replay_message(engine, &changed, seal, ref);
+    replay_watched(engine, &changed, seal, ref);
 }

@@ -1,8 +1,10 @@
 /* engine_hooks.h: the model's view between the broker and the MQTT engine, by the linker's --wrap.
- * It aims faults at recoveries and checkpoints, and plants bugs that the oracle must catch. */
+ * It aims faults at recoveries and checkpoints, tells the oracle which messages met a full queue,
+ * and plants bugs that the oracle must catch. */
 #ifndef SKYLARK_TESTS_SIM_MQTT_ENGINE_HOOKS_H
 #define SKYLARK_TESTS_SIM_MQTT_ENGINE_HOOKS_H
 
+#include "sim/mqtt/oracle.h"
 #include "sim/replica_group.h"
 
 enum mqtt_bug {
@@ -17,6 +19,7 @@ enum mqtt_bug {
 
 struct engine_hooks {
     enum mqtt_bug bug;
+    struct oracle *oracle;
     /* Runs inside a turn of the host, when a recovery or a checkpoint begins. May be NULL. */
     void (*on_delicate_moment)(void *ctx, struct host *host);
     void *ctx;

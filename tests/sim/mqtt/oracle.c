@@ -108,6 +108,13 @@ void oracle_acknowledged(struct oracle *oracle, struct note *note)
     if (!note->settled) note->settled = ++oracle->tick;
 }
 
+void oracle_dropped(struct note *note)
+{
+    for (int reader = 0; reader < READERS; reader++)
+        note->receipts[reader].owed_qos = 0;
+    model_counts[COUNT_DROPPED]++;
+}
+
 bool oracle_is_replaced(const struct oracle *oracle, const struct note *note, int tick)
 {
     EACH_NOTE(oracle, other)
@@ -314,5 +321,7 @@ void oracle_session_ended(struct oracle *oracle, int device)
     assert(session->group == NO_GROUP || session->is_visitor);
     *session = (struct oracle_session){.group = session->group, .is_visitor = session->is_visitor};
     EACH_NOTE(oracle, note)
-    note->receipts[device].owed_qos = 0;
+    {
+        note->receipts[device].owed_qos = 0;
+    }
 }

@@ -19,7 +19,9 @@ static bool has_failed(const struct site *site)
 static void set_moods(struct site *site, enum device_mood mood)
 {
     EACH_DEVICE(site, device)
-    device_set_mood(device, mood);
+    {
+        device_set_mood(device, mood);
+    }
 }
 
 static struct device *find_unfinished(struct site *site)
@@ -144,18 +146,21 @@ static void check_retention(struct site *site)
     log_info("sim.retention");
     EACH_HOST(site->world.group, host)
     {
-        err_free(config_set(&host->config, SLICE("fileReservedTime"), SLICE("0")));
         sim_fs_set_used(host->disk, FULL_ENOUGH_PERCENT);
     }
     sim_run_for(site->world.sim, 3 * SITE_CLEAN_INTERVAL_MS);
     EACH_HOST(site->world.group, host)
-    sim_fs_set_used(host->disk, 0);
+    {
+        sim_fs_set_used(host->disk, 0);
+    }
     restart_leader(site);
     settle_fully(site);
     if (has_failed(site)) return;
     model_counts[COUNT_TRIMMED_LOGS] += !host_log_bytes(site_leader(site), 0).n;
     EACH_DEVICE(site, device)
-    device_publish(device, (struct note){.topic = device->index % TOPICS, .qos = 2});
+    {
+        device_publish(device, (struct note){.topic = device->index % TOPICS, .qos = 2});
+    }
     check_retained(site);
 }
 

@@ -77,7 +77,7 @@ static void subscribe(struct site *site)
 static void unsubscribe(struct site *site)
 {
     struct device *device = any_device(site);
-    for (int i = 0; i < 2; i++)
+    for (int i = 0; i < 3; i++)
         device_unsubscribe(device, (int)site_draw(site, 0, FILTERS - 1));
 }
 
@@ -216,7 +216,7 @@ static void crash_if_aimed(void *ctx)
 static void aim_crash(void *ctx, struct host *host)
 {
     struct site *site = ctx;
-    if (!site_one_in(site, 8)) return;
+    if (!site_one_in(site, 6)) return;
     if (site_one_in(site, 2)) {
         sim_after(site->world.sim, site_draw(site, 0, 3), crash_if_aimed, site);
     } else {
@@ -258,7 +258,9 @@ static bool are_half_connected(void *ctx)
     struct site *site = ctx;
     int connected = 0;
     EACH_DEVICE(site, device)
-    connected += device->connection.is_accepted;
+    {
+        connected += device->connection.is_accepted;
+    }
     return connected >= AUDITOR / 2;
 }
 

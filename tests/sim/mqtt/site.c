@@ -3,6 +3,7 @@
 #include "codec/stored/properties.h"
 #include "gateway/gateway.h"
 #include "sim/mqtt/counts.h"
+#include "sim/mqtt/engine_hooks.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -223,7 +224,10 @@ static struct replica_group_options choose_servers(struct site *site, bool with_
     const char **setting = options.settings;
     *setting++ = "mqttRecoveryGraceMillis=300";
     *setting++ = "cleanResourceInterval=1000";
+    *setting++ = "fileReservedTime=0";
+    *setting++ = "deleteWhen="; /* So files are deleted only while the disk is nearly full. */
     if (site_one_in(site, 2)) *setting++ = "mqttMaxInFlightMessages=4";
+    if (site_one_in(site, 5)) *setting++ = "mqttMaxQueuedMessages=12";
     if (with_failover) {
         options.hosts = (int)site_draw(site, 2, 3);
         *setting = options.hosts == 3 ? "minInSyncReplicas=2" : "minInSyncReplicas=1";
@@ -254,6 +258,7 @@ static void add_devices(struct site *site)
 {
     static const int groups[DEVICES] = {0, 0, 1, 1, NO_GROUP, NO_GROUP, NO_GROUP};
     struct loop *loop = sim_loop_new(sim_process_new(site->world.sim, "10.0.3.1"));
+    engine_hooks.oracle = &site->oracle;
     site->oracle.ledger = site->world.ledger;
     for (int i = 0; i < DEVICES; i++) {
         site->oracle.sessions[i].group = site_one_in(site, 3) ? NO_GROUP : groups[i];
@@ -277,7 +282,9 @@ struct site *site_new(uint64_t seed, bool with_failover)
     group_client_init(&site->producer, world->group, 2, NULL);
     add_devices(site);
     EACH_HOST(world->group, host)
-    host_start(host);
+    {
+        host_start(host);
+    }
     struct host *leader = site_wait_for_servers(site);
     if (leader) create_topic(site, leader);
     config_init(&site->gateway_config, CONFIG_PROXY);
@@ -296,7 +303,9 @@ void site_free(struct site *site)
     for (int i = 0; i < GATEWAYS; i++)
         end_gateway(&site->gateways[i]);
     EACH_HOST(world->group, host)
-    model_counts[COUNT_BROKER_STARTS] += host->starts;
+    {
+        model_counts[COUNT_BROKER_STARTS] += host->starts;
+    }
     group_client_done(&site->producer);
     group_client_done(&world->admin);
     replica_group_free(world->group);
