@@ -117,8 +117,8 @@ static void start_server(void *ctx)
 {
     struct host *h = ctx;
     struct broker_options o = broker_options_of(h);
-    err_t e =
-        h->group->options.single ? broker_new(&o, &h->single) : failover_new(&o, NULL, &h->failover);
+    err_t e = h->group->options.single ? broker_new(&o, &h->single)
+                                       : failover_new(&o, NULL, &h->failover);
     if (h->disk_failing)
         err_free(e);
     else

@@ -58,7 +58,7 @@ struct replica_group_options {
     int hosts;
     bool async_flush;
     bool single; /* host_start() starts a broker without etcd. */
-    bool quiet; /* Nothing is logged unless TEST_LOG is set, so host_has_logged() finds nothing. */
+    bool quiet;  /* Nothing is logged unless TEST_LOG is set, so host_has_logged() finds nothing. */
     const char *settings[GROUP_SETTINGS_MAX]; /* "key=value", for every replica */
 };
 

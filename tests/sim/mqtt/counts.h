@@ -20,7 +20,7 @@
     X(RESUMED, "sessions resumed")                                                                 \
     X(TAKEOVERS, "takeovers")                                                                      \
     X(UNSUBSCRIBED, "subscriptions removed")                                                       \
-    X(DROPPED, "messages that met a full queue") \
+    X(DROPPED, "messages that met a full queue")                                                   \
     X(BROKER_STARTS, "broker starts")                                                              \
     X(GATEWAY_KILLS, "gateway kills")                                                              \
     X(RECOVERIES, "recoveries completed")                                                          \

@@ -40,7 +40,10 @@ static int64_t count_drops(const struct mqtt_engine *engine)
 static void report_drops(struct watch *watch)
 {
     int64_t drops = count_drops(watch->engine);
-    if (drops > watch->drops && watch->last_routed) oracle_dropped(watch->last_routed);
+    if (drops > watch->drops && watch->last_routed && engine_hooks.has_small_queues) {
+        oracle_dropped(watch->last_routed);
+        model_counts[COUNT_DROPPED]++;
+    }
     watch->drops = drops;
 }
 
@@ -77,13 +80,11 @@ void __wrap_mqtt_engine_free(struct mqtt_engine *engine)
     __real_mqtt_engine_free(engine);
 }
 
-/* A replay has no excuse for dropping what a running engine had queued. */
-static void replay_watched(struct mqtt_engine *engine, const struct mqtt_message *message,
-                           struct mqtt_seal seal, struct mqtt_ref ref)
+/* A replay counts no drops. It has no excuse for dropping what a running engine had queued, but a
+ * producer's message from the time of a recovery may meet a full queue there first. */
+static void watch_replay(const struct mqtt_message *message)
 {
-    int64_t drops = count_drops(engine);
-    __real_mqtt_engine_replay_message(engine, message, seal, ref);
-    if (count_drops(engine) == drops) return;
+    if (!engine_hooks.has_small_queues) return;
     struct note *note = oracle_identify(engine_hooks.oracle, message->topic, message->payload);
     if (note && !note->was_routed) oracle_dropped(note);
 }
@@ -154,5 +155,6 @@ void __wrap_mqtt_engine_replay_message(struct mqtt_engine *engine,
     if (engine_hooks.bug == MQTT_BUG_FORGETS_PACKET_IDS) seal.packet_id = 0;
     if (engine_hooks.bug == MQTT_BUG_FORGETS_WILLS) seal.is_will = false;
     if (engine_hooks.bug == MQTT_BUG_FORGETS_RETAINED) changed.retain = false;
-    replay_watched(engine, &changed, seal, ref);
+    watch_replay(message);
+    __real_mqtt_engine_replay_message(engine, &changed, seal, ref);
 }

@@ -20,6 +20,7 @@ enum mqtt_bug {
 struct engine_hooks {
     enum mqtt_bug bug;
     struct oracle *oracle;
+    bool has_small_queues; /* Otherwise no drop is excused. */
     /* Runs inside a turn of the host, when a recovery or a checkpoint begins. May be NULL. */
     void (*on_delicate_moment)(void *ctx, struct host *host);
     void *ctx;

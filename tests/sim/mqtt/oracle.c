@@ -112,7 +112,6 @@ void oracle_dropped(struct note *note)
 {
     for (int reader = 0; reader < READERS; reader++)
         note->receipts[reader].owed_qos = 0;
-    model_counts[COUNT_DROPPED]++;
 }
 
 bool oracle_is_replaced(const struct oracle *oracle, const struct note *note, int tick)

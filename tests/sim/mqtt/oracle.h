@@ -1,8 +1,8 @@
 /* oracle.h: what the clients of the MQTT model have sent and received, and the rules for it.
  *
- * It knows only what clients can know, and which messages met a full queue. It shares no logic with the broker. A violation goes to
- * ledger_fail(), and begins with the name of its rule (README.md). Times are ticks, which count the
- * oracle's events from 1; 0 means "not yet".
+ * It knows only what clients can know, and which messages met a full queue. It shares no logic with
+ * the broker. A violation goes to ledger_fail(), and begins with the name of its rule (README.md).
+ * Times are ticks, which count the oracle's events from 1; 0 means "not yet".
  */
 #ifndef SKYLARK_TESTS_SIM_MQTT_ORACLE_H
 #define SKYLARK_TESTS_SIM_MQTT_ORACLE_H
@@ -106,7 +106,7 @@ struct slice oracle_payload(struct oracle *oracle, const struct note *note);
 /* Returns the message with that topic and payload. NULL: the payload is empty, or a violation. */
 struct note *oracle_identify(struct oracle *oracle, struct slice topic, struct slice payload);
 void oracle_acknowledged(struct oracle *oracle, struct note *note);
-/* Frees all readers' claims to a message, because the broker has counted a drop for it. */
+/* Frees all readers' claims to a message, because it has met a full queue. */
 void oracle_dropped(struct note *note);
 /* Records a message that a device hands to its application. */
 void oracle_delivered(struct oracle *oracle, int device, struct note *note, int qos, bool retain);

@@ -227,7 +227,8 @@ static struct replica_group_options choose_servers(struct site *site, bool with_
     *setting++ = "fileReservedTime=0";
     *setting++ = "deleteWhen="; /* So files are deleted only while the disk is nearly full. */
     if (site_one_in(site, 2)) *setting++ = "mqttMaxInFlightMessages=4";
-    if (site_one_in(site, 5)) *setting++ = "mqttMaxQueuedMessages=12";
+    engine_hooks.has_small_queues = site_one_in(site, 5);
+    if (engine_hooks.has_small_queues) *setting++ = "mqttMaxQueuedMessages=12";
     if (with_failover) {
         options.hosts = (int)site_draw(site, 2, 3);
         *setting = options.hosts == 3 ? "minInSyncReplicas=2" : "minInSyncReplicas=1";
