@@ -26,6 +26,7 @@ struct tls_stream {
     bool ready;                  /* the handshake is over */
     bool asks;                   /* it is the client's side, which begins it */
     bool paused;
+    bool resumes_below;          /* once the records that have come are read */
     bool ended;                  /* told, or nobody is to be told */
     bool closed;
     struct input_claim claim;    /* for the handshake, then for records that are not read yet */
@@ -181,6 +182,8 @@ static void read_on(struct tls_stream *t)
         end_by(t, result);
         break;
     }
+    if (t->resumes_below && !t->closed) stream_pause(t->below, false);
+    t->resumes_below = false;
     send_out(t);
     claim_input(t);
     t->busy--;
@@ -236,7 +239,9 @@ static void op_pause(struct stream *stream, bool paused)
 {
     struct tls_stream *t = of(stream);
     t->paused = paused;
-    stream_pause(t->below, paused);
+    /* Otherwise the end of the stream below could overtake the records that are not read yet. */
+    t->resumes_below = !paused && t->ssl && (BIO_ctrl_pending(t->in) || SSL_has_pending(t->ssl));
+    if (!t->resumes_below) stream_pause(t->below, paused);
     if (!paused) timer_start(tasks_of(t), &t->again, 0);
 }
 
