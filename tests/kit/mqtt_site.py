@@ -70,8 +70,8 @@ class Broker(pair.Broker):
         recorded = json.loads(body)["recorded"]
         return recorded.get("broker", ""), recorded["generation"]
 
-    def wait_until_told(self, name, generation=1):
-        skylark.wait_for(f"{self.name} to know {name}", lambda: self.recorded() == (name, generation))
+    def status(self):
+        return json.loads(self.call(GET_MQTT_STATE)[1])
 
     def create_topic(self, topic, queues=1):
         fields = {"topic": topic, "defaultTopic": "TBW102", "perm": 6, "order": "false"}

@@ -33,7 +33,9 @@ class Device(threading.Thread):
 
     def serve_once(self):
         with wire.Connection(next(self.ports)) as client:
-            connack = client.connect(self.client_id, clean=False, properties={"session_expiry": 600})
+            connack = client.connect(
+                self.client_id, clean=False, properties={"session_expiry": 600}
+            )
             if connack.reason:
                 return
             assert connack.session_present or not self.connections, "the session is lost"

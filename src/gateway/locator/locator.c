@@ -11,7 +11,7 @@ enum {
     FIRST_PAUSE_MS = 4, /* It doubles with each failure. */
     LONGEST_PAUSE_MS = 512,
     CALM_PAUSE_MS = 3000,
-    QUIET_MS = 2000,        /* A start or a failover may take this long without a warning. */
+    QUIET_MS = 2000, /* A start or a failover may take this long without a warning. */
     REPEAT_LOG_MS = 60000,
 };
 
@@ -48,7 +48,8 @@ static void note_problem(struct locator *locator, const struct choice *choice)
     const char *conflict = choice->is_conflict ? choice->problem : "";
     if (!locator->next_log_ms) locator->next_log_ms = now_ms + QUIET_MS;
     if (*conflict && !*locator->conflict) locator->next_log_ms = now_ms;
-    snprintf(locator->problem, sizeof locator->problem, "%s", choice->master ? "" : choice->problem);
+    snprintf(locator->problem, sizeof locator->problem, "%s",
+             choice->master ? "" : choice->problem);
     snprintf(locator->conflict, sizeof locator->conflict, "%s", conflict);
     if (!*choice->problem) {
         locator->next_log_ms = 0;

@@ -116,7 +116,7 @@ static err_t decode_reply(struct round *round, const struct frame *reply, const 
 
 static err_t decode_answer(struct round *round, const struct frame *frame, struct member *member)
 {
-    struct mqtt_locate_reply reply;
+    struct mqtt_locate_reply reply = {0};
     err_t e = decode_reply(round, frame, &mqtt_locate_reply_bean, &reply);
     if (!e) e = mqtt_designation_check(&reply.recorded);
     if (e) return e;
@@ -303,11 +303,12 @@ static void on_listed(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct query *query = ctx;
     struct round *round = query->round;
-    struct cluster_info info;
+    struct cluster_info info = {0};
     if (!e) e = decode_reply(round, reply->frame, &cluster_info_bean, &info);
     if (!e) e = add_members(round, &info);
     if (e)
-        round->failure = keep_error(round, err_in(e, "name server %.*s", SLICE_ARG(query->address)));
+        round->failure =
+            keep_error(round, err_in(e, "name server %.*s", SLICE_ARG(query->address)));
     end_query(query);
 }
 

@@ -84,7 +84,8 @@ static void answer(const struct mqtt_cluster *cluster, struct call *call)
 static void on_saved(void *ctx, err_t e)
 {
     struct pending_locate *pending = ctx;
-    if (!e && pending->cluster->is_stopped) e = err_new(ERR_NOT_AVAILABLE, "the broker is stopping");
+    if (!e && pending->cluster->is_stopped)
+        e = err_new(ERR_NOT_AVAILABLE, "the broker is stopping");
     if (e)
         call_fail(pending->call, e);
     else
@@ -139,7 +140,7 @@ static err_t decode_request(struct slice body, struct arena *arena, struct mqtt_
 void handle_mqtt_locate(struct broker *b, struct call *call)
 {
     struct arena arena = ARENA_EMPTY;
-    struct mqtt_locate_request request;
+    struct mqtt_locate_request request = {0};
     err_t e = check_ready(b, feature_mqtt_cluster(b));
     if (!e) e = decode_request(call->body, &arena, &request);
     if (e)

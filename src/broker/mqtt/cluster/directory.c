@@ -62,7 +62,7 @@ static void on_listed(void *ctx, err_t e, const struct rpc_reply *reply)
     struct mqtt_cluster *cluster = ctx;
     struct directory *directory = &cluster->directory;
     struct arena arena = ARENA_EMPTY;
-    struct topic_list list;
+    struct topic_list list = {0};
     directory->is_asking = false;
     directory->listed_ms = tasks_mono_ms(cluster->broker->tasks);
     e = cluster_reply_error(e, reply);

@@ -8,7 +8,7 @@
 #include "store/replica.h"
 
 enum {
-    SCAN_BYTES = 512 << 10,                 /* Of the log, in one turn. */
+    SCAN_BYTES = 512 << 10,                          /* Of the log, in one turn. */
     FED_RECORD_MAX_BYTES = (15 << 20) + (512 << 10), /* With a batch, it still fits in a frame. */
 };
 

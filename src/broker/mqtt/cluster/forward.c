@@ -35,7 +35,8 @@ static bool can_take(const struct broker *b, const struct topic_route *route,
     if (!(queues->perm & PERM_WRITE) || queues->write_queues <= 0) return false;
     for (size_t i = 0; i < route->brokers.count; i++) {
         const struct route_broker *broker = &route->brokers.items[i];
-        if (slice_eq(broker->cluster, b->cluster) && route_master_named(broker, 1, queues->broker).n)
+        if (slice_eq(broker->cluster, b->cluster) &&
+            route_master_named(broker, 1, queues->broker).n)
             return true;
     }
     return false;
@@ -99,7 +100,7 @@ static void on_route(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct destination *destination = ctx;
     struct arena arena = ARENA_EMPTY;
-    struct topic_route route;
+    struct topic_route route = {0};
     e = cluster_reply_error(e, reply);
     if (err_code(e) == ERR_TOPIC_NOT_FOUND && destination->broker) {
         err_free(e);

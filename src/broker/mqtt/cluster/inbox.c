@@ -104,7 +104,8 @@ static err_t check_first_level(struct broker *b, const struct message *record, s
 {
     struct mqtt_message message;
     struct slice topic;
-    if (mqtt_message_from_record(record, MQTT_ORIGIN_PRODUCER, scratch, &message).reason) return NULL;
+    if (mqtt_message_from_record(record, MQTT_ORIGIN_PRODUCER, scratch, &message).reason)
+        return NULL;
     if (!mqtt_host_store_topic(b, message.topic, &topic))
         return err_new(ERR_NOT_AVAILABLE, "the cluster's topics are being listed");
     if (slice_eq(topic, record->topic)) return NULL;

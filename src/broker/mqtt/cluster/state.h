@@ -54,8 +54,8 @@ struct destination {
     struct cluster_task task;
     struct mqtt_cluster *cluster;
     char *topic;
-    char *broker;       /* The last one that was known to have the topic; may be NULL. */
-    int32_t queues;     /* Writable there; -1: the broker chooses. */
+    char *broker;   /* The last one that was known to have the topic; may be NULL. */
+    int32_t queues; /* Writable there; -1: the broker chooses. */
     int64_t route_until_ms;
     struct buf entries; /* Of struct outbox_entry, oldest first. */
     /* Further messages lie between this queue offset and the outbox's position; -1: none do. */
