@@ -133,7 +133,7 @@ void saved_append(struct mqtt_cluster *cluster, append_done *done, void *ctx)
         .born_host = b->advertised,
         .body = buf_slice(&body),
     };
-    struct appended appended;
+    struct appended appended = {0};
     const char *refusal = write_gate_refusal(b);
     err_t e = refusal ? err_new(ERR_NOT_AVAILABLE, "%s", refusal)
                       : write_gate_append_state(b, &record, on_appended, pending, &appended);
