@@ -73,9 +73,9 @@ class Broker(pair.Broker):
     def status(self):
         return json.loads(self.call(GET_MQTT_STATE)[1])
 
-    def create_topic(self, topic, queues=1):
+    def create_topic(self, topic, queues=1, **more):
         fields = {"topic": topic, "defaultTopic": "TBW102", "perm": 6, "order": "false"}
-        fields |= {"readQueueNums": queues, "writeQueueNums": queues}
+        fields |= {"readQueueNums": queues, "writeQueueNums": queues, **more}
         self.call(CREATE_TOPIC, fields | {"topicFilterType": "SINGLE_TAG"})
         skylark.wait_for("the route", lambda: self.name in self.site.client.route(topic))
 

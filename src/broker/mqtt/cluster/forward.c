@@ -4,6 +4,7 @@
 #include "broker/mqtt/cluster/state.h"
 #include "broker/mqtt/record.h"
 #include "codec/body/body_route.h"
+#include "codec/body/body_topic_config.h"
 #include "codec/mqtt/mapping.h"
 #include "codec/remoting/requests.h"
 #include "codec/stored/properties.h"
@@ -84,14 +85,34 @@ static void on_topic_config(void *ctx, err_t e, const struct rpc_reply *reply)
     fail(destination, err_in(e, "broker %s", destination->broker));
 }
 
-/* A name server cannot tell a deleted topic from one whose broker is down (C8). */
-static void ask_last_broker(struct destination *destination)
+static void on_topic_kind(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct destination *destination = ctx;
+    struct arena arena = ARENA_EMPTY;
+    struct topic_config config = {0};
+    e = cluster_reply_error(e, reply);
+    if (!e) e = bean_decode(&topic_config_bean, reply->frame->body, &arena, "topic", &config);
+    if (e) {
+        fail(destination, err_in(e, "broker %s", destination->broker));
+    } else {
+        destination->is_compacted =
+            slice_eq(topic_attribute(&config, SLICE("cleanup.policy")), SLICE("COMPACTION"));
+        destination->is_fifo =
+            slice_eq(topic_attribute(&config, SLICE("message.type")), SLICE("FIFO"));
+        destination->task.is_busy = false;
+        cluster_task_wake(&destination->task, 0);
+    }
+    arena_done(&arena);
+}
+
+static void ask_topic_config(struct destination *destination,
+                             void (*done)(void *ctx, err_t e, const struct rpc_reply *reply))
 {
     struct get_topic_config_header header = {.topic = slice_text(destination->topic)};
     struct rpc_request request = {.code = REQUEST_GET_TOPIC_CONFIG,
                                   .kind = &get_topic_config_kind,
                                   .header = &header,
-                                  .done = on_topic_config,
+                                  .done = done,
                                   .ctx = destination};
     broker_ask_sibling(destination->task.broker, slice_text(destination->broker), &request);
 }
@@ -104,7 +125,8 @@ static void on_route(void *ctx, err_t e, const struct rpc_reply *reply)
     e = cluster_reply_error(e, reply);
     if (err_code(e) == ERR_TOPIC_NOT_FOUND && destination->broker) {
         err_free(e);
-        ask_last_broker(destination);
+        /* A name server cannot tell a deleted topic from one whose broker is down (C8). */
+        ask_topic_config(destination, on_topic_config);
         return;
     }
     if (!e) e = topic_route_decode(reply->frame->body, &arena, &route);
@@ -115,8 +137,7 @@ static void on_route(void *ctx, err_t e, const struct rpc_reply *reply)
         return;
     }
     settle_doubt(destination);
-    destination->task.is_busy = false;
-    cluster_task_wake(&destination->task, 0);
+    ask_topic_config(destination, on_topic_kind);
 }
 
 static void ask_route(struct destination *destination)
@@ -187,6 +208,15 @@ static void on_sent(void *ctx, err_t e, const struct rpc_reply *reply)
     }
 }
 
+/* As in a local topic, the MQTT topic is the key or the message group. */
+static void fit_to_topic(const struct destination *destination, struct slice original,
+                         struct buf *properties)
+{
+    struct slice name = properties_get(original, MQTT_MAPPED_TOPIC);
+    if (destination->is_compacted) properties_put(properties, SLICE("KEYS"), name);
+    if (destination->is_fifo) properties_put(properties, SLICE("__SHARDINGKEY"), name);
+}
+
 static err_t put_message(struct destination *destination, struct outbox_entry *entry,
                          struct buf *properties)
 {
@@ -199,6 +229,7 @@ static err_t put_message(struct destination *destination, struct outbox_entry *e
         properties_put_without(properties, record.properties, SLICE(MQTT_REAL_TOPIC));
         properties_put(properties, MQTT_MAPPED_FORWARDED,
                        properties_get(record.properties, SLICE("UNIQ_KEY")));
+        fit_to_topic(destination, record.properties, properties);
         batch_put(&destination->batch, record.flag, record.body, buf_slice(properties));
     }
     entry->is_sent = true;

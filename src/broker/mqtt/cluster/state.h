@@ -65,6 +65,7 @@ struct destination {
     bool is_listed;  /* In the directory, as of its last refresh. */
     bool is_doubted; /* It has left the directory, and its broker has not been asked yet. */
     bool is_deleted;
+    bool is_compacted, is_fifo; /* As of the last route. */
 };
 
 struct outbox {
