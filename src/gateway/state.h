@@ -77,7 +77,7 @@ struct uplink {
     size_t max_packet_bytes;
     bool was_up;
 
-    /* The rest begins anew with each link. */
+    /* The remaining fields are reset for each link. */
     struct mqtt_link_writer writer;
     uint32_t next_sequence;
     int silent_periods;

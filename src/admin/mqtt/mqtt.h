@@ -37,7 +37,7 @@ const struct mqtt_master *mqtt_survey_rival(const struct mqtt_survey *survey,
  * NOT_AVAILABLE, USAGE (several), NOT_SUPPORTED, and those of a failed master. */
 err_t mqtt_survey_check(const struct mqtt_survey *survey) MUST_CHECK;
 
-/* Finds the session broker, leaves only it in j->brokers, and goes on with `next`; or fails the
+/* Finds the session broker, leaves only it in j->brokers, and then calls `next`; or fails the
  * job. It uses j->surveyed. */
 void mqtt_find_broker(struct job *j, job_phase *next);
 /* Sends GET_MQTT_STATE to that broker. The header lies in the arena. */

@@ -48,7 +48,7 @@ void mqtt_fail(struct mqtt_state *host, err_t e)
     host->status.state = MQTT_HOST_FAILED;
     host->status.failures++;
     end_recovery(host);
-    /* A replica or a repair may mend a corrupt record, so that is tried again too. */
+    /* A corrupt record may be repaired, so that failure is retried too. */
     int64_t delay_ms = host->engine ? 0 : is_corrupt ? CORRUPT_RETRY_MS : RETRY_MS;
     timer_start(host->broker->tasks, &host->step, delay_ms);
 }
@@ -98,7 +98,7 @@ static void take_step(void *ctx)
     if (mqtt_is_running(host)) return;
     free_engine(host);
     if (host->status.state == MQTT_HOST_FAILED && !mqtt_log_refusal(host)) begin_recovery(host);
-    /* A recovery goes on at the end of each turn, and may wait for something that causes none. */
+    /* A recovery advances after each loop iteration, and this timer ensures that there is one. */
     timer_start(host->broker->tasks, &host->step, RETRY_MS);
 }
 

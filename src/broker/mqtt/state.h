@@ -114,7 +114,7 @@ int64_t mqtt_log_confirmed(const struct mqtt_state *host);
 /* Appends a record whose confirmation the engine waits for. Errors: as write_gate_append(). */
 err_t mqtt_append(struct mqtt_state *host, const struct message *record,
                   struct appended *out) MUST_CHECK;
-/* Notes such a record that somebody else has appended. */
+/* Notes such a record that was appended outside the host. */
 void mqtt_note_append(struct mqtt_state *host, const struct appended *appended);
 /* Returns a record of the journal topic. */
 struct message mqtt_journal_record(const struct mqtt_state *host, int32_t queue_id,
@@ -147,7 +147,7 @@ void mqtt_checkpoint_written(void *ctx);
 struct mqtt_recovery *mqtt_recovery_new(struct mqtt_state *host);
 /* Also while its worker runs. NULL is fine. */
 void mqtt_recovery_free(struct mqtt_recovery *recovery);
-/* Goes on if it can. It may call mqtt_adopt_engine() or mqtt_fail(), which free the recovery. */
+/* Advances the recovery. It may call mqtt_adopt_engine() or mqtt_fail(), which free it. */
 void mqtt_recovery_step(struct mqtt_recovery *recovery);
 /* Keeps a copy of a producer's message, which the worker may not see. */
 void mqtt_recovery_note(struct mqtt_recovery *recovery, const struct mqtt_message *message,

@@ -123,7 +123,7 @@ static bool tell(struct member *broker, const struct member *seen, const struct 
     return mqtt_designation_equals(&broker->recorded, &choice->wanted);
 }
 
-/* Returns whether the round goes on. */
+/* Returns whether the round continues. */
 static bool step(struct racer *racer, struct member *brokers)
 {
     if (racer->asked < racer->count) {

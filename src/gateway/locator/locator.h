@@ -1,7 +1,7 @@
 /* locator.h: finds the session broker, and has all masters record its name.
  *
  * The locator works in rounds: it lists the brokers at all name servers, asks each master with
- * MQTT_LOCATE, and tells those that do not know. It goes on with a round every few seconds, for
+ * MQTT_LOCATE, and tells those that do not know. It repeats the round every few seconds, for
  * brokers that join, failovers and moves. Facts: docs/protocol/mqtt-cluster.md. Thread: one loop.
  */
 #ifndef SKYLARK_GATEWAY_LOCATOR_LOCATOR_H

@@ -1,6 +1,6 @@
 /* checkpoint.c: writes the whole state to the journal, a part in each turn.
  *
- * The engine goes on meanwhile. An entity that is created after the start has its own entries, and
+ * The engine keeps running. An entity that is created after the start has its own entries, and
  * one that changes after it was written has entries for the changes (M7). */
 #include "mqtt/journal/entries.h"
 #include "mqtt/journal/journal.h"

@@ -169,7 +169,7 @@ void mqtt_lifetime_restore(struct mqtt_engine *engine, struct session *session)
         }
     }
     /* The journal may lack the latest QoS 1 flights. A late PUBACK for one of them must not match
-     * the next flight, so their packet ids are passed over. */
+     * the next flight, so their packet ids are skipped. */
     session->packet_id = (uint16_t)(session->packet_id + UINT16_MAX / 2);
     session->free_ids = 0;
     if (session->connected) {
