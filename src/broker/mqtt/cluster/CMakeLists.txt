@@ -6,6 +6,9 @@ room_part(broker
     feed.c
     forward.c
     inbox.c
+    log_samples.c
     outbox.c
     saved.c
-    task.c)
+    task.c
+  TESTS
+    log_samples_test.c)

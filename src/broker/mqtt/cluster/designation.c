@@ -6,7 +6,6 @@
 #include "broker/registration.h"
 #include "broker/write_gate.h"
 #include "rpc/reply.h"
-#include "store/replica.h"
 
 #include <stdlib.h>
 
@@ -50,12 +49,6 @@ err_t mqtt_cluster_check_attach(const struct broker *b)
                    SLICE_ARG(cluster->designation.broker), b->cfg->broker.name);
 }
 
-/* Producers can reach a broker that joins before a gateway does. */
-static int64_t choose_feed_start(const struct broker *b, const struct mqtt_designation *designation)
-{
-    return designation->since_ms <= b->start_ms ? b->log_max_at_start : store_log_visible(b->store);
-}
-
 static void change(struct mqtt_cluster *cluster, const struct mqtt_designation *wanted)
 {
     struct broker *b = cluster->broker;
@@ -66,7 +59,8 @@ static void change(struct mqtt_cluster *cluster, const struct mqtt_designation *
              SLICE_ARG(wanted->broker), (long long)wanted->generation);
     if (was_feeding || designation_names_self(cluster)) return;
     mqtt_host_retire(b);
-    feed_start_at(cluster, choose_feed_start(b, wanted));
+    /* Clients and producers need not have waited until this broker is told (C10). */
+    feed_start(cluster, wanted->since_ms);
 }
 
 static void answer(const struct mqtt_cluster *cluster, struct call *call)

@@ -68,6 +68,11 @@ static err_t close_cluster(struct broker *b, bool offsets_saved)
     return NULL;
 }
 
+static void tick(struct broker *b)
+{
+    feed_sample_log(feature_mqtt_cluster(b));
+}
+
 static void on_arrived(struct broker *b, struct slice topic, int32_t queue_id, int64_t end)
 {
     struct mqtt_cluster *cluster = feature_mqtt_cluster(b);
@@ -87,6 +92,7 @@ const struct feature mqtt_cluster_feature = {
     .start = start,
     .stop = stop,
     .close = close_cluster,
+    .tick = tick,
     .arrived = on_arrived,
 };
 

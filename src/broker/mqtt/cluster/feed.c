@@ -51,13 +51,21 @@ static void add_to_batch(struct feed *feed, const struct message *record, const 
     buf_put(&feed->batch, bytes, record_read_size(record));
 }
 
+/* The position moves too, so that no saved state leads to the skipped records. */
+static void stop_skipping(struct feed *feed)
+{
+    feed->since_ms = 0;
+    feed->position = feed->scanned;
+}
+
 /* Stops at the first record that is cut off or corrupt. */
 static void scan_whole_records(struct feed *feed, struct slice rest)
 {
     struct message record;
     while (rest.n && !is_full(feed) && record_read(rest, &record) == RECORD_WHOLE &&
            record.log_offset == feed->scanned) {
-        if (is_addressed(feed->task.broker, &record)) {
+        if (feed->since_ms && record.store_ms >= feed->since_ms) stop_skipping(feed);
+        if (!feed->since_ms && is_addressed(feed->task.broker, &record)) {
             if (!record_body_intact(&record)) return;
             add_to_batch(feed, &record, rest.p);
         }
@@ -179,10 +187,21 @@ void feed_init(struct mqtt_cluster *cluster)
     cluster_task_init(&cluster->feed.task, cluster->broker, step);
 }
 
-void feed_start_at(struct mqtt_cluster *cluster, int64_t log_offset)
+void feed_sample_log(struct mqtt_cluster *cluster)
 {
+    const struct broker *b = cluster->broker;
+    struct log_sample sample = {tasks_wall_ms(b->tasks), store_log_visible(b->store)};
+    log_samples_add(&cluster->feed.samples, sample);
+}
+
+void feed_start(struct mqtt_cluster *cluster, int64_t since_ms)
+{
+    const struct broker *b = cluster->broker;
     struct feed *feed = &cluster->feed;
-    int64_t first = store_log_min(cluster->broker->store);
+    int64_t now_ms = tasks_wall_ms(b->tasks), first = store_log_min(b->store);
+    /* The time is a gateway's, whose clock may be ahead. */
+    feed->since_ms = since_ms < now_ms ? since_ms : now_ms;
+    int64_t log_offset = log_samples_before(&feed->samples, feed->since_ms, b->log_max_at_start);
     feed->position = feed->scanned = log_offset > first ? log_offset : first;
     cluster_task_wake(&feed->task, 0);
 }

@@ -23,7 +23,7 @@ struct saved_destination {
 struct saved_state {
     int32_t version;
     struct mqtt_designation designation;
-    int64_t feed_position, inbox_position, outbox_position;
+    int64_t feed_position, feed_since_ms, inbox_position, outbox_position;
     BEAN_LIST(struct mqtt_feed_position) sources;
     BEAN_LIST(struct saved_destination) destinations;
 };
@@ -46,6 +46,7 @@ static const struct bean destination_bean =
 static const struct bean_field state_fields[] = {
     {"destinations", offsetof(struct saved_state, destinations), &bean_list, &destination_bean},
     {"feedLogOffset", offsetof(struct saved_state, feed_position), &bean_i64},
+    {"feedSince", offsetof(struct saved_state, feed_since_ms), &bean_i64},
     {"inboxOffset", offsetof(struct saved_state, inbox_position), &bean_i64},
     {"outboxOffset", offsetof(struct saved_state, outbox_position), &bean_i64},
     {"sessionBroker", offsetof(struct saved_state, designation), &bean_part,
@@ -80,6 +81,7 @@ static void encode_state(const struct mqtt_cluster *cluster, struct buf *out)
         .version = SAVED_VERSION,
         .designation = cluster->designation,
         .feed_position = cluster->feed.position,
+        .feed_since_ms = cluster->feed.since_ms,
         .inbox_position = cluster->inbox.position,
         .outbox_position = cluster->outbox.position,
         .sources = {must_alloc((sources->count + 1) * sizeof *state.sources.items), 0},
@@ -161,6 +163,7 @@ static void restore(struct mqtt_cluster *cluster, const struct saved_state *stat
 {
     designation_set(cluster, &state->designation);
     cluster->feed.position = cluster->feed.scanned = state->feed_position;
+    cluster->feed.since_ms = state->feed_since_ms;
     cluster->inbox.position = state->inbox_position;
     cluster->outbox.position = state->outbox_position;
     for (size_t i = 0; i < state->sources.count; i++) {

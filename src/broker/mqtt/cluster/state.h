@@ -4,6 +4,7 @@
 
 #include "broker/feature.h"
 #include "broker/mqtt/cluster/cluster.h"
+#include "broker/mqtt/cluster/log_samples.h"
 #include "broker/mqtt/cluster/task.h"
 #include "broker/mqtt/host.h"
 #include "codec/mqtt_cluster/feed.h"
@@ -24,9 +25,11 @@ struct feed {
     struct cluster_task task;
     int64_t position; /* The session broker has all addressed records below this log offset. */
     int64_t scanned;  /* `batch` has those from there to here. */
+    int64_t since_ms; /* The scan skips records until one is this new; 0 once it has found one. */
     struct buf batch; /* The body of MQTT_FEED. */
     int64_t count, oldest_ms;
     int64_t sent, dropped;
+    struct log_samples samples;
 };
 
 /* A broker that feeds this one. */
@@ -119,8 +122,10 @@ void saved_append(struct mqtt_cluster *cluster, append_done *done, void *ctx);
 /* --- feed.c --- */
 
 void feed_init(struct mqtt_cluster *cluster);
-/* Sets where the scan begins, when this broker starts to feed another. */
-void feed_start_at(struct mqtt_cluster *cluster, int64_t log_offset);
+/* Notes where the log ends now, for feed_start(). */
+void feed_sample_log(struct mqtt_cluster *cluster);
+/* Feeds what this broker has stored since that time, or since its start if that is later. */
+void feed_start(struct mqtt_cluster *cluster, int64_t since_ms);
 struct mqtt_transfer_status feed_status(const struct mqtt_cluster *cluster);
 
 /* --- inbox.c --- */
