@@ -63,11 +63,16 @@ class Broker(pair.Broker):
         return self.process.log.read_text(errors="replace")
 
     def recorded(self):
-        """Returns the name and generation of the session broker, or None while it cannot say."""
-        header, body = self.call(MQTT_LOCATE, body=b"{}", expect=None)
-        if header["code"]:
-            return None
-        recorded = json.loads(body)["recorded"]
+        """Returns the name and generation of the session broker, as soon as they are durable."""
+        bodies = []
+
+        def is_answered():
+            header, body = self.call(MQTT_LOCATE, body=b"{}", expect=None)
+            bodies.append(body)
+            return header["code"] == 0
+
+        skylark.wait_for("an answer to MQTT_LOCATE", is_answered)
+        recorded = json.loads(bodies[-1])["recorded"]
         return recorded.get("broker", ""), recorded["generation"]
 
     def status(self):
