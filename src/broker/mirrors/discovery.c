@@ -57,15 +57,51 @@ static void add_missing_sources(struct mirror *mirror)
     }
 }
 
-static err_t take_cluster(struct mirror *mirror, const struct cluster_info *cluster)
+static void take_other_broker(struct mirror *mirror, const struct route_broker *broker)
+{
+    struct slice address = route_master_named(broker, 1, broker->name);
+    struct source *source = map_get(&mirror->other_sources, broker->name);
+    if (!is_plain(address)) return;
+    if (!source || !slice_eq(address, slice_text(source->address))) {
+        if (source) source_free(map_remove(&mirror->other_sources, broker->name));
+        source = source_new(mirror, broker->name, broker->cluster, address);
+        source->is_other = true;
+        map_put(&mirror->other_sources, broker->name, source);
+    }
+    source->is_listed = true;
+}
+
+/* A group's retries and dead letters can be on a broker that has none of its topics. A source
+ * without a master is left out, because the broker that copies it reports that. */
+static void take_other_brokers(struct mirror *mirror, const struct cluster_info *cluster)
 {
     const struct map_entry *entry;
+    if (mirror->spec.has_groups || !mirror->sources.count) return;
+    for (size_t i = 0; i < cluster->brokers.count; i++) {
+        const struct route_broker *broker = &cluster->brokers.items[i];
+        if (!is_assigned(mirror, broker->name)) take_other_broker(mirror, broker);
+    }
+    for (size_t at = 0; (entry = map_next(&mirror->other_sources, &at));) {
+        if (((struct source *)entry->value)->is_listed) continue;
+        source_free(map_remove(&mirror->other_sources, entry->key));
+    }
+}
+
+static void unlist(const struct map *sources)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(sources, &at));) {
+        ((struct source *)entry->value)->is_listed = false;
+    }
+}
+
+static err_t take_cluster(struct mirror *mirror, const struct cluster_info *cluster)
+{
     if (cluster->brokers.count > MIRROR_SOURCES_MAX) {
         return err_new(ERR_INVALID, "it lists more than %d brokers", MIRROR_SOURCES_MAX);
     }
-    for (size_t at = 0; (entry = map_next(&mirror->sources, &at));) {
-        ((struct source *)entry->value)->is_listed = false;
-    }
+    unlist(&mirror->sources);
+    unlist(&mirror->other_sources);
     for (size_t i = 0; i < cluster->brokers.count; i++) {
         const struct route_broker *broker = &cluster->brokers.items[i];
         if (!is_plain(broker->name)) return err_new(ERR_BODY, "a broker's name is malformed");
@@ -77,6 +113,7 @@ static err_t take_cluster(struct mirror *mirror, const struct cluster_info *clus
         take_broker(mirror, broker);
     }
     if (mirror->listed_ms < 0) add_missing_sources(mirror);
+    take_other_brokers(mirror, cluster);
     mirror->listed_ms = mirror_now_ms(mirror);
     mirror->listed_brokers = cluster->brokers.count;
     return cluster->brokers.count ? NULL : err_new(ERR_NOT_AVAILABLE, "it lists no broker");

@@ -83,9 +83,10 @@ void mirror_disconnect(struct mirror *mirror)
     mirror->namesrv = NULL;
     rpc_peer_free(namesrv);
     map_done_with(&mirror->sources, source_free);
+    map_done_with(&mirror->other_sources, source_free);
     map_done(&mirror->groups);
     map_done(&mirror->absent_topics);
-    mirror->sources = mirror->groups = mirror->absent_topics = MAP_EMPTY;
+    mirror->sources = mirror->other_sources = mirror->groups = mirror->absent_topics = MAP_EMPTY;
     mirror->is_listing = false;
     mirror->listed_ms = -1;
     mirror->listing_due_ms = mirror->routes_due_ms = 0;

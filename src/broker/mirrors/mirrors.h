@@ -88,8 +88,10 @@ struct mirror {
     struct map absent_topics;          /* Named in the spec, and unknown to the name server. */
     int64_t routes_due_ms;
     struct map sources; /* name -> struct source */
-    struct map groups;  /* The names of the groups that are mirrored. */
-    double tokens;      /* The messages that maxRate allows now. */
+    /* name -> struct source: those that other brokers copy. Only their groups are read (M9). */
+    struct map other_sources;
+    struct map groups; /* The names of the groups that are mirrored. */
+    double tokens;     /* The messages that maxRate allows now. */
     int64_t tokens_ms;
     int64_t gauged_lag, gauge_due_ms;
     bool is_gauged_stalled;
@@ -123,7 +125,8 @@ struct source {
     char *address;         /* NULL: the name servers have not named a master in this run. */
     struct rpc_peer *peer; /* NULL without an address, and while it is being freed. */
     bool is_listed;
-    bool is_ours; /* It belongs to this cluster, and is ignored. */
+    bool is_ours;  /* It belongs to this cluster, and is ignored. */
+    bool is_other; /* It is in other_sources. */
     /* Empty while the source is not known to answer; the streams then wait. */
     char store_id[STORE_ID_BYTES + 1];
     bool has_asked_for_group;

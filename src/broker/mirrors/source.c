@@ -70,6 +70,15 @@ void source_lose(struct source *source, err_t e)
 
 /* --- groups --- */
 
+/* They may have topics of a new group, which only their next survey finds. */
+static void expire_sources(const struct mirror *mirror)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&mirror->sources, &at));) {
+        ((struct source *)entry->value)->fresh_until_ms = 0;
+    }
+}
+
 bool source_add_group(struct source *source, struct slice name)
 {
     struct mirror *mirror = source->mirror;
@@ -78,7 +87,9 @@ bool source_add_group(struct source *source, struct slice name)
     if (!map_get(&mirror->groups, name)) {
         if (mirror->groups.count > MIRROR_GROUPS_MAX) return false;
         map_put(&mirror->groups, name, mirror);
+        if (source->is_other) expire_sources(mirror);
     }
+    if (source->is_other) return true;
     struct source_group *group = must_zero(sizeof *group);
     group->consumers = UNKNOWN;
     map_put(&source->groups, name, group);

@@ -104,6 +104,17 @@ static void add_source(struct summary *summary, const struct source *source)
         add_topic(summary, entry->value);
 }
 
+static void add_other_sources(struct summary *summary)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&summary->mirror->other_sources, &at));) {
+        const struct source *source = entry->value;
+        if (source->is_ours) continue;
+        add_trouble(&summary->all, &source->trouble);
+        summary->is_stale |= !is_fresh(source);
+    }
+}
+
 static void set_state(struct summary *summary, const char *state, const char *reason)
 {
     if (summary->reason) return;
@@ -177,6 +188,7 @@ static void summarize(struct mirror *mirror, struct summary *summary)
         const struct source *source = entry->value;
         if (!source->is_ours) add_source(summary, source);
     }
+    add_other_sources(summary);
     if (!knows_lag) summary->all.lag = UNKNOWN;
     for (size_t at = 0; (entry = map_next(&summary->topics, &at));) {
         struct totals *totals = entry->value;

@@ -142,6 +142,7 @@ static err_t take_offsets(struct survey *survey, err_t e, const struct frame *re
         const struct consumed_topic *row = entry->value;
         if (source_has_topic(source, row->topic)) source_add_group(source, row->group);
     }
+    if (source->is_other) consumed_table_done(&source->consumed);
     if (source->mirror->groups.count <= MIRROR_GROUPS_MAX) return NULL;
     return err_new(ERR_INVALID, "a mirror has at most %d groups; choose fewer with `groups`",
                    MIRROR_GROUPS_MAX);
@@ -333,6 +334,9 @@ static void proceed(void *ctx)
     if (survey->is_pausing) begin_round(survey);
     for (; survey->step < STEPS; enter_step(survey, survey->step + 1)) {
         if (survey->step >= IDENTIFYING_STEPS && !source->store_id[0]) break;
+        bool is_for_copying =
+            survey->step >= IDENTIFYING_STEPS && step_of(survey)->ask != ask_offsets;
+        if (source->is_other && is_for_copying) continue;
         survey->repeats = false;
         if (step_of(survey)->ask(survey)) return;
     }
