@@ -29,6 +29,7 @@ struct mqtt_totals {
     int64_t state_bytes; /* About the size of a checkpoint. */
     /* Counters since the engine's start; the arrays of three are by QoS. */
     int64_t connects, refused_connects, protocol_errors, wills, refused_publishes, unmatched;
+    int64_t dropped_inputs; /* Closed connections whose waiting packets found no room. */
     int64_t received[3], sent[3];
     int64_t dropped[MQTT_DROP_COUNT], limited[MQTT_LIMIT_COUNT];
 };

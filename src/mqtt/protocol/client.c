@@ -230,6 +230,7 @@ static void limit_lost_input(struct mqtt_client *client)
             engine->lost_bytes += client->lost_bytes;
             return;
         }
+        engine->totals.dropped_inputs++;
         log_refusal(client, mqtt_refuse(MQTT_QUOTA_EXCEEDED,
                                         "its last packets were dropped, because 64 MiB from "
                                         "closed connections already wait"));

@@ -146,6 +146,7 @@ TEST(mqtt_fairness, lost_connections_keep_only_so_much_input)
     mqtt_engine_resume(rig->engine);
     rig_settle(rig);
     EXPECT_EQ(rig_totals(rig).received[0], 67);
+    EXPECT_EQ(rig_totals(rig).dropped_inputs, 3);
     EXPECT_EQ(rig_totals(rig).clients, 0);
     buf_done(&text);
     rig_free(rig);

@@ -155,6 +155,7 @@ static void put_engine(const struct sink *sink, const struct mqtt_engine *engine
     put(sink, METRIC_MQTT_CONNECTS, "accepted", t.connects);
     put(sink, METRIC_MQTT_CONNECTS, "refused", t.refused_connects);
     put(sink, METRIC_MQTT_PROTOCOL_ERRORS, NULL, t.protocol_errors);
+    put(sink, METRIC_MQTT_DROPPED_INPUTS, NULL, t.dropped_inputs);
     put(sink, METRIC_MQTT_WILLS, NULL, t.wills);
     put(sink, METRIC_MQTT_REFUSED_PUBLISHES, NULL, t.refused_publishes);
     put(sink, METRIC_MQTT_UNMATCHED, NULL, t.unmatched);
