@@ -11,6 +11,9 @@
 #include "base/pin.h"
 #include "net/loop.h"
 
+/* A scan for idle connections continues in the next turn after it has ended this many. */
+enum { CONN_CLOSES_PER_TURN = 64 };
+
 struct conn;
 
 /* The connections that are flushed together at the end of a turn. Embedded; outlives its connections. */

@@ -14,6 +14,7 @@ struct guest {
     struct rpc_conn *conn;          /* of its proxy; not referenced */
     struct arena arena;
     struct guest_row row;
+    bool is_listed;                 /* Set only within guests_told(). */
 };
 
 struct guests {

@@ -106,7 +106,15 @@ struct members {
     int64_t disagreements;         /* found so far */
     void (*view_changed)(void *ctx, struct member_group *g);   /* at once; a group that is gone has an empty view */
     void *ctx;
+    struct {
+        struct timer next_turn;
+        int64_t oldest_ms;
+        size_t at;                 /* in `clients`; if they move, the next scan finds those that were skipped */
+    } expiry;
 };
+
+/* One turn of members_expire() removes about this many members and connections. */
+enum { MEMBERS_EXPIRED_PER_TURN = 128 };
 
 /* A change of a group concerns all of its members, so that n who come one after the other are n * n notices. A group of n members
  * is told within n / 10 ms, once for all changes until then; a small one at once. */
@@ -140,7 +148,7 @@ void members_outdated(struct members *m, struct rpc_conn *conn, struct slice gro
 /* Leaves one group; p NULL names are skipped. */
 void members_leave(struct members *m, struct rpc_conn *conn, struct slice producer_group, struct slice consumer_group);
 void members_closed(struct members *m, struct rpc_conn *conn);
-/* Drops who has not sent a heartbeat for so long, and closes its connection. */
+/* Drops who has not sent a heartbeat for so long, and closes its connection. Many take several turns. */
 void members_expire(struct members *m, int64_t after_ms);
 
 struct member_group *members_consumers(struct members *m, struct slice group);   /* NULL: nobody is online */
