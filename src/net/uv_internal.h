@@ -31,6 +31,9 @@ struct uv_loop {
     uint64_t timer_sequence;
     bool arm_later;               /* timers have fired: the next one is armed before the loop polls */
     int64_t wall_ms;              /* 0: not asked yet in this turn */
+    struct list ended;            /* Streams whose owners have yet to hear of their end. */
+    int ends_left;                /* Until `next_ends` fires. */
+    struct timer next_ends;
     struct spin spin;
     struct loop_meter *meter;     /* NULL: the loop is not measured. */
     struct map names;             /* Host name -> struct known_name (uv_names.c). */
@@ -44,6 +47,9 @@ static inline struct uv_loop *uv_of(struct loop *l) { return (struct uv_loop *)l
 
 /* libuv has no hook for the end of its sleep, so each callback of the poll phase calls this first. */
 static inline void uv_note_awake(uv_loop_t *uv) { loop_meter_begin(LIST_OWNER(uv, struct uv_loop, uv)->meter); }
+
+/* The `fire` of `next_ends`. */
+void uv_report_ends(void *loop);
 
 /* An error from a libuv number, with what was being done. */
 err_t uv_error(int number, const char *what);

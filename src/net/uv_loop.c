@@ -290,6 +290,8 @@ err_t real_loop_new_quiet(struct loop **out)
     l->thread = pthread_self();
     l->read_buffer = must_alloc(READ_BUFFER_BYTES);
     list_init(&l->hooks);
+    list_init(&l->ended);
+    timer_init(&l->next_ends, uv_report_ends, l);
     uv_async_init(&l->uv, &l->wake, deliver_mail);
     uv_idle_init(&l->uv, &l->own_mail);
     uv_prepare_init(&l->uv, &l->before_poll);

@@ -17,6 +17,7 @@
 
 enum {
     BACKLOG = 1024,
+    ENDS_PER_TURN = 64,
     GATHER_BYTES = 512 << 10,
     GATHER_MIN_PARTS = 8,
     GATHER_MAX_MEAN_BYTES = 2048,
@@ -30,6 +31,8 @@ struct uv_stream_one {
     uv_shutdown_t shutdown;
     const struct stream_events *events;
     void *ctx;
+    struct list_node ended_node;
+    int end_status;
     uint64_t offered_bytes; /* Given to the kernel or to libuv so far. */
     bool writing;
     bool was_full;   /* The socket did not take all of the last write at once. */
@@ -112,6 +115,7 @@ static struct uv_stream_one *stream_new(struct loop *l)
     s->stream = (struct stream){l, &uv_stream_ops};
     uv_tcp_init(&uv_of(l)->uv, &s->tcp);
     s->tcp.data = s;
+    list_node_init(&s->ended_node);
     return s;
 }
 
@@ -122,6 +126,7 @@ static void close_stream(struct stream *stream)
     struct uv_stream_one *s = one(stream);
     if (s->closed) return;
     s->closed = true;
+    list_remove(&s->ended_node);
     if (s->admitted) client_limits_leave();
     uv_close((uv_handle_t *)&s->tcp, free_stream);
 }
@@ -137,12 +142,42 @@ static void give_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
     *out = uv_buf_init(uv_of(s->stream.loop)->read_buffer, size);
 }
 
+static void report_end(struct uv_stream_one *s)
+{
+    uv_of(s->stream.loop)->ends_left--;
+    list_remove(&s->ended_node);
+    s->events->end(s->ctx, s->end_status == UV_EOF ? NULL : uv_error(s->end_status, "read"));
+}
+
+void uv_report_ends(void *loop)
+{
+    struct uv_loop *l = loop;
+    l->ends_left += ENDS_PER_TURN;
+    for (struct list_node *node; l->ends_left > 0 && (node = list_first(&l->ended));)
+        report_end(LIST_OWNER(node, struct uv_stream_one, ended_node));
+    if (!list_empty(&l->ended)) timer_start(&l->loop.tasks, &l->next_ends, 0);
+}
+
+/* A close costs ten times the read that finds the end, and libuv reads all ready sockets at once. */
+static void note_end(struct uv_stream_one *s, int status)
+{
+    struct uv_loop *l = uv_of(s->stream.loop);
+    if (list_linked(&s->ended_node)) return;
+    s->end_status = status;
+    if (l->ends_left > 0 && !l->next_ends.armed) {
+        report_end(s);
+        return;
+    }
+    list_add(&l->ended, &s->ended_node);
+    if (!l->next_ends.armed) timer_start(&l->loop.tasks, &l->next_ends, 0);
+}
+
 static void on_read(uv_stream_t *handle, ssize_t n, const uv_buf_t *buf)
 {
     struct uv_stream_one *s = handle->data;
     if (s->closed || n == 0) return;
     if (n > 0) s->events->data(s->ctx, (uint8_t *)buf->base, (size_t)n);
-    else s->events->end(s->ctx, n == UV_EOF ? NULL : uv_error((int)n, "read"));
+    else note_end(s, (int)n);
 }
 
 static void start_stream(struct stream *stream, const struct stream_events *events, void *ctx)
@@ -296,6 +331,8 @@ static void on_connection(uv_stream_t *server, int status)
         log_warn("conn.accept_failed why=\"%s\"", uv_strerror(status));
         return;
     }
+    struct uv_loop *loop = uv_of(listener->listener.loop);
+    if (loop->next_ends.armed) loop->ends_left++; /* Closing keeps up with accepting. */
     struct uv_stream_one *s = stream_new(listener->listener.loop);
     struct sockaddr_storage remote;
     int length = sizeof remote;
