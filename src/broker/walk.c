@@ -1,10 +1,11 @@
 #include "broker/walk.h"
 
+#include "base/memory_budget.h"
 #include "broker/feature.h"
 #include "rpc/large_reply.h"
 #include "rpc/reply_parts.h"
 
-enum { RESTARTS_MAX = 3 };
+enum { RESTARTS_MAX = 3, RESERVED_MAX_BYTES = 64 << 20 };
 
 struct walks {
     struct list running;
@@ -66,6 +67,11 @@ void walk_start(struct walk *walk)
     resume_walk(walk);
 }
 
+void walk_cancel(struct walk *walk)
+{
+    end_walk(walk);
+}
+
 bool walks_are_full(const struct broker *broker)
 {
     return feature_walks(broker)->count >= WALKS_MAX;
@@ -103,6 +109,15 @@ void walk_open_rows(struct walk *walk)
     json_put_object(&walk->json);
     json_put_key(&walk->json, SLICE("rows"));
     json_put_array(&walk->json);
+}
+
+void walk_reserve_rows(struct walk *walk, size_t count)
+{
+    if (!walk->at || walk->at >= count) return;
+    size_t rest_bytes = walk->body.n / walk->at * (count - walk->at);
+    size_t most_bytes = memory_budget_cap(RESERVED_MAX_BYTES, WALKS_MAX);
+    if (rest_bytes <= walk->body.cap - walk->body.n || rest_bytes > most_bytes) return;
+    buf_reserve(&walk->body, rest_bytes + rest_bytes / 4);
 }
 
 enum walk_result walk_reply_rows(struct walk *walk)

@@ -49,6 +49,9 @@ struct walk {
  * or abandoned, or when the broker stops. */
 void walk_start(struct walk *walk);
 
+/* Ends a running walk that does not wait for the disk. Its steps must not call this. */
+void walk_cancel(struct walk *walk);
+
 /* Returns whether WALKS_MAX walks are running. */
 bool walks_are_full(const struct broker *broker);
 
@@ -65,6 +68,10 @@ bool walk_must_wait(struct walk *walk, bool *out_missed);
 
 /* Starts the body anew, as an object with the open list "rows". */
 void walk_open_rows(struct walk *walk);
+
+/* For a step that has written `at` of `count` rows. Makes room for the rest while the body is still
+ * small, because growing copies it. */
+void walk_reserve_rows(struct walk *walk, size_t count);
 
 /* Ends the list and the object, and replies. This is a step. */
 enum walk_result walk_reply_rows(struct walk *walk);

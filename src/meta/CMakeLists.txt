@@ -2,6 +2,7 @@ room(meta
   SOURCES
     attributes.c
     delay_offsets.c
+    flat_rows.c
     group_spec.c
     groups.c
     groups_snapshot.c
@@ -20,6 +21,7 @@ room(meta
     topics.c
     topics_file.c
   TESTS
+    flat_rows_test.c
     golden_test.c
     groups_test.c
     matrix_test.c

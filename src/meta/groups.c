@@ -29,6 +29,7 @@ struct groups {
     size_t max_count;
     struct light_groups *light;     /* NULL: there are none */
     struct map map;                 /* name -> struct group */
+    struct flat_rows rows;
     struct map forbidden;           /* group -> struct map of topic -> bits */
     struct data_version version;
     struct saver saver;
@@ -49,6 +50,7 @@ static int64_t counted_bytes(const struct group *group)
 static void group_free(void *p)
 {
     struct group *group = p;
+    flat_row_remove(&group->row);
     memory_count(MEMORY_TABLES, -counted_bytes(group));
     arena_done(&group->memory);
     free(group);
@@ -64,12 +66,14 @@ static struct group *put(struct groups *g, const struct group_config *config)
         group = must_zero(sizeof *group);
         group->memory = ARENA_EMPTY;
         map_put(&g->map, copy.name, group);
+        flat_rows_add(&g->rows, &group->row);
     }
     memory_count(MEMORY_TABLES, -counted_bytes(group));
     arena_done(&group->memory);
     group->memory = fresh;
     memory_count(MEMORY_TABLES, counted_bytes(group));
     group->config = copy;
+    flat_row_invalidate(&group->row);
     return group;
 }
 
@@ -167,29 +171,25 @@ static void forbidden_table(const struct groups *g, struct arena *arena, struct 
 
 /* --- the file --- */
 
-void groups_table(const struct groups *g, struct arena *arena, struct group_table *out)
+static void encode_row(const struct flat_row *row, struct buf *out)
 {
-    arena->limit = SIZE_MAX;   /* our own data, however much */
-    *out = (struct group_table){.version = arena_take(arena, sizeof *out->version)};
-    *out->version = g->version;
-    out->groups.items = arena_take(arena, (g->map.count + 1) * sizeof *out->groups.items);
-    const struct group *group;
-    for (size_t at = 0; (group = groups_next(g, &at));) out->groups.items[out->groups.count++] = group->config;
-    forbidden_table(g, arena, out);
+    groups_snapshot_add(&LIST_OWNER(row, struct group, row)->config, out);
 }
 
-static void take_snapshot(void *ctx, struct buf *out)
+void groups_snapshot(struct groups *g, size_t first, size_t count, struct snapshot *out)
 {
-    struct arena arena = ARENA_EMPTY;
-    struct group_table table;
-    groups_table(ctx, &arena, &table);
-    groups_snapshot_take(&table, out);
+    struct arena arena = {.limit = SIZE_MAX};
+    struct group_table table = {.version = &g->version};
+    if (!first) forbidden_table(g, &arena, &table);
+    groups_snapshot_begin(&table, &out->head);
+    flat_rows_share(&g->rows, first, count, out);
     arena_done(&arena);
 }
 
-static void put_table(struct groups *g, const struct group_table *table)
+static void take_snapshot(void *ctx, struct snapshot *out) { groups_snapshot(ctx, 0, SIZE_MAX, out); }
+
+static void put_forbidden(struct groups *g, const struct group_table *table)
 {
-    for (size_t i = 0; i < table->groups.count; i++) put(g, &table->groups.items[i]);
     for (size_t i = 0; i < table->forbidden.count; i++) {
         const struct forbidden_group *f = &table->forbidden.items[i];
         for (size_t k = 0; k < f->topics.count; k++)
@@ -204,7 +204,8 @@ static err_t decode_file(void *ctx, struct slice text)
     struct group_table table;
     arena.limit = (size_t)1 << 30;   /* our own file */
     err_t e = bean_decode(&group_table_bean, text, &arena, "groups", &table);
-    if (!e) put_table(g, &table);
+    for (size_t i = 0; !e && i < table.groups.count; i++) put(g, &table.groups.items[i]);
+    if (!e) put_forbidden(g, &table);
     if (!e && table.version) g->version = *table.version;
     arena_done(&arena);
     return e;
@@ -228,14 +229,16 @@ static void make_start_groups(struct groups *g)
         if (!group) group = put_default(g, name);
         group->system = true;
         if (slice_starts(name, SLICE("CID_ONS"))) group->config.consume_broadcast_enable = true;
+        flat_row_invalidate(&group->row);
     }
 }
 
 err_t groups_open(const struct groups_options *options, struct fs *fs, struct tasks *tasks, struct groups **out)
 {
-    static const struct table_format format = {TABLE_GROUPS, take_snapshot, decode_file,
+    static const struct table_format format = {TABLE_GROUPS, NULL, decode_file, take_snapshot,
                                                groups_snapshot_render};
     struct groups *g = must_zero(sizeof *g);
+    flat_rows_init(&g->rows, encode_row);
     g->tasks = tasks;
     g->on_changed = options->changed;
     g->changed_ctx = options->changed_ctx;
@@ -364,23 +367,14 @@ void groups_disable(struct groups *g, struct slice name)
     struct group *group = map_get(&g->map, name);
     if (!group || !group->config.consume_enable) return;
     group->config.consume_enable = false;
+    flat_row_invalidate(&group->row);
     announce(g, group);
 }
 
-void groups_replace(struct groups *g, const struct group_table *table)
+void groups_replace_forbidden(struct groups *g, const struct group_table *table)
 {
-    struct map wanted = MAP_EMPTY;
-    const struct map_entry *entry;
-    for (size_t i = 0; i < table->groups.count; i++)
-        map_put(&wanted, table->groups.items[i].name, g);
-    for (size_t at = 0; (entry = map_next(&g->map, &at));) {
-        const struct group *group = entry->value;
-        if (!group->system && !map_get(&wanted, entry->key))
-            group_free(map_remove(&g->map, entry->key));
-    }
-    map_done(&wanted);
     map_done_with(&g->forbidden, forbidden_free);
-    put_table(g, table);
+    put_forbidden(g, table);
     changed(g);
 }
 

@@ -8,6 +8,7 @@
 
 #include "codec/body/body_group_config.h"
 #include "codec/broker_limits.h"
+#include "meta/flat_rows.h"
 #include "os/saver.h"
 
 struct groups;
@@ -17,6 +18,7 @@ struct group {
     struct group_config config;
     bool system;            /* known at start: see semantics.md 1.4 */
     struct arena memory;    /* of config's texts */
+    struct flat_row row;
 };
 
 struct groups_options {
@@ -50,8 +52,8 @@ err_t groups_validate(const struct groups *g, const struct group_config *now, st
 void groups_put(struct groups *g, const struct group_config *config);
 /* The group may not consume any more, until an administrator allows it again. */
 void groups_disable(struct groups *g, struct slice name);
-/* Makes the groups and their prohibitions those of a slave's master. System groups stay. */
-void groups_replace(struct groups *g, const struct group_table *table);
+/* Makes the prohibitions those of a slave's master. */
+void groups_replace_forbidden(struct groups *g, const struct group_table *table);
 /* False when there was none. */
 bool groups_delete(struct groups *g, struct slice name);
 
@@ -70,8 +72,9 @@ const struct group *groups_next(const struct groups *g, size_t *at);
 /* A walk may go on in a later turn as long as this number stays the same. */
 size_t groups_moves(const struct groups *g);
 struct data_version groups_version(const struct groups *g);
-/* The table for 201; borrows from g, lists lie in the arena. */
-void groups_table(const struct groups *g, struct arena *arena, struct group_table *out);
+/* Puts at most `count` groups, from the index `first` on, into an empty snapshot (groups_snapshot.h).
+ * It has the prohibitions only if `first` is 0. */
+void groups_snapshot(struct groups *g, size_t first, size_t count, struct snapshot *out);
 void groups_when_saved(struct groups *g, struct saver_waiter *w);
 /* Returns the saver of the file, for saver_attach(). */
 struct saver *groups_saver(struct groups *g);

@@ -6,9 +6,17 @@
 
 struct walk {
     struct buf *snapshot; /* NULL: the walk reads `rest`, and points the table into the arena */
-    struct slice rest;    /* If p is NULL, it reads the table itself. */
+    struct slice rest;
     struct arena arena;
 };
+
+static const void *take_bytes(struct walk *walk, size_t bytes)
+{
+    const void *start = walk->rest.p;
+    assert(start && walk->rest.n >= bytes);
+    walk->rest = slice_skip(walk->rest, bytes);
+    return start;
+}
 
 /* `member` is the address of a pointer to so many bytes. */
 static void visit(struct walk *walk, void *member, size_t bytes)
@@ -20,13 +28,7 @@ static void visit(struct walk *walk, void *member, size_t bytes)
         buf_put(walk->snapshot, target, bytes);
         return;
     }
-    struct slice source = slice_of(target, bytes);
-    if (walk->rest.p) {
-        assert(walk->rest.n >= bytes);
-        source.p = walk->rest.p;
-        walk->rest = slice_skip(walk->rest, bytes);
-    }
-    struct slice copy = arena_copy(&walk->arena, source);
+    struct slice copy = arena_copy(&walk->arena, slice_of(take_bytes(walk, bytes), bytes));
     memcpy(member, &copy.p, sizeof copy.p);
 }
 
@@ -56,7 +58,7 @@ static void visit_group(struct walk *walk, struct group_config *group)
     }
 }
 
-static void visit_table(struct walk *walk, struct group_table *table)
+static void visit_head(struct walk *walk, struct group_table *table)
 {
     visit(walk, &table->version, sizeof *table->version);
     VISIT_LIST(walk, table->forbidden);
@@ -67,31 +69,44 @@ static void visit_table(struct walk *walk, struct group_table *table)
         for (size_t k = 0; k < forbidden->topics.count; k++)
             visit_text(walk, &forbidden->topics.items[k].topic);
     }
-    if (walk->snapshot || walk->rest.p) VISIT_LIST(walk, table->groups);
-    for (size_t i = 0; i < table->groups.count; i++)
-        visit_group(walk, &table->groups.items[i]);
 }
 
-void groups_snapshot_take(const struct group_table *table, struct buf *snapshot)
+void groups_snapshot_begin(const struct group_table *table, struct buf *snapshot)
 {
-    struct group_table root = *table;
-    buf_put(snapshot, &root, sizeof root);
-    visit_table(&(struct walk){.snapshot = snapshot}, &root);
+    struct group_table head = {.version = table->version, .forbidden = table->forbidden};
+    buf_put(snapshot, &head, sizeof head);
+    visit_head(&(struct walk){.snapshot = snapshot}, &head);
 }
 
-void groups_snapshot_detach(struct group_table *table, struct arena *arena)
+void groups_snapshot_add(const struct group_config *group, struct buf *snapshot)
 {
-    struct walk walk = {.arena = *arena};
-    visit_table(&walk, table);
-    *arena = walk.arena;
+    struct group_config copy = *group;
+    buf_put(snapshot, &copy, sizeof copy);
+    visit_group(&(struct walk){.snapshot = snapshot}, &copy);
+}
+
+static void render(struct slice snapshot, enum json_style style, struct buf *out)
+{
+    struct group_table table;
+    struct walk walk = {.rest = snapshot, .arena.limit = SIZE_MAX};
+    memcpy(&table, take_bytes(&walk, sizeof table), sizeof table);
+    visit_head(&walk, &table);
+    while (walk.rest.n) {
+        struct group_config *group = arena_list_add(&walk.arena, (void **)&table.groups.items,
+                                                    &table.groups.count, sizeof *group);
+        memcpy(group, take_bytes(&walk, sizeof *group), sizeof *group);
+        visit_group(&walk, group);
+    }
+    bean_encode(&group_table_bean, &table, style, out);
+    arena_done(&walk.arena);
 }
 
 void groups_snapshot_render(struct slice snapshot, struct buf *out)
 {
-    struct group_table table;
-    struct walk walk = {.rest = slice_skip(snapshot, sizeof table), .arena.limit = SIZE_MAX};
-    memcpy(&table, snapshot.p, sizeof table);
-    visit_table(&walk, &table);
-    bean_encode(&group_table_bean, &table, JSON_PRETTY, out);
-    arena_done(&walk.arena);
+    render(snapshot, JSON_PRETTY, out);
+}
+
+void groups_snapshot_render_reply(struct slice snapshot, struct buf *out)
+{
+    render(snapshot, JSON_RAW, out);
 }

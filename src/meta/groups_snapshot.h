@@ -7,12 +7,13 @@
 
 #include "codec/body/body_group_config.h"
 
-/* Appends a copy of the table, with all that it points to. */
-void groups_snapshot_take(const struct group_table *table, struct buf *snapshot);
-/* Copies into the arena, which has no limit, all that the table points to, except the list of
- * groups itself. That list is changed. */
-void groups_snapshot_detach(struct group_table *table, struct arena *arena);
-/* Appends the JSON text of a snapshot to `out`. */
+/* Starts a snapshot in an empty buffer, with the table's version and prohibitions. */
+void groups_snapshot_begin(const struct group_table *table, struct buf *snapshot);
+/* Appends a copy of one group, with all that it points to. */
+void groups_snapshot_add(const struct group_config *group, struct buf *snapshot);
+/* Appends the text of the file to `out`. */
 void groups_snapshot_render(struct slice snapshot, struct buf *out);
+/* Appends the body of a reply to GET_ALL_SUBSCRIPTIONGROUP_CONFIG to `out`. */
+void groups_snapshot_render_reply(struct slice snapshot, struct buf *out);
 
 #endif

@@ -145,7 +145,8 @@ TEST(groups, a_snapshot_gives_the_text_of_its_table_when_the_table_is_gone)
         "ype\":\"TAG\",\"expression\":\"a\"}]},\"h\":{\"groupName\":\"h\"}}}");
     EXPECT_OK(bean_decode(&group_table_bean, buf_slice(&source), &arena, "groups", &table));
     bean_encode(&group_table_bean, &table, JSON_PRETTY, &expected);
-    groups_snapshot_take(&table, &snapshot);
+    groups_snapshot_begin(&table, &snapshot);
+    for (size_t i = 0; i < table.groups.count; i++) groups_snapshot_add(&table.groups.items[i], &snapshot);
     memset(source.p, 0, source.n);
     arena_done(&arena);
     groups_snapshot_render(buf_slice(&snapshot), &text);

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "codec/lmq.h"
+#include "meta/flat_rows.h"
 #include "meta/offsets_snapshot.h"
 #include "os/saved_table.h"
 
@@ -19,6 +20,7 @@ struct key {
 
 struct offsets {
     struct map map;                 /* "topic@group" -> struct entry */
+    struct flat_rows rows;
     struct data_version version;
     struct saver saver;
     struct tasks *tasks;
@@ -39,6 +41,7 @@ struct offsets {
 
 struct entry {
     struct group_offsets offsets;
+    struct flat_row row;
     struct queue_offsets *block;    /* holds offsets.queues, with free slots before and after them */
     size_t free_before, free_after;
     struct list_node in_changed;
@@ -72,6 +75,7 @@ static struct entry *find(const struct offsets *o, struct slice topic, struct sl
 static void entry_free(void *p)
 {
     struct entry *e = p;
+    flat_row_remove(&e->row);
     list_remove(&e->in_changed);
     memory_table_free(e->block);
     free(e);
@@ -89,6 +93,7 @@ static struct entry *find_or_add(struct offsets *o, struct slice topic, struct s
     e->offsets.topic = slice_of(e->names, topic.n);
     e->offsets.group = slice_of(e->names + topic.n + 1, group.n);
     map_put(&o->map, key.text, e);
+    flat_rows_add(&o->rows, &e->row);
     return e;
 }
 
@@ -138,25 +143,41 @@ static void open_slot(struct entry *e, size_t at)
     else memmove(g->queues + at + 1, g->queues + at, (g->count - at) * sizeof *g->queues);
 }
 
-static struct queue_offsets *add_queue(struct offsets *o, struct slice topic, struct slice group, int32_t queue_id)
+/* Returns NULL if `e` is NULL. */
+static struct queue_offsets *add_queue(struct offsets *o, struct entry *e, int32_t queue_id)
 {
-    struct entry *e = find_or_add(o, topic, group);
     if (!e) return NULL;
-    queue_id = queue_of(o, group, queue_id);
+    queue_id = queue_of(o, e->offsets.group, queue_id);
     struct group_offsets *g = &e->offsets;
     size_t at = place(g, queue_id);
     if (at < g->count && g->queues[at].queue_id == queue_id) return &g->queues[at];
     open_slot(e, at);
     g->queues[at] = (struct queue_offsets){.queue_id = queue_id, .committed = -1, .pulled = -1, .reset = -1};
     g->count++;
+    flat_row_invalidate(&e->row);
     return &g->queues[at];
 }
 
-static void track_queue(struct offsets *o, struct slice topic, struct slice group,
-                        struct queue_offsets *q)
+/* Every change of these two offsets comes here, so that snapshots have it. */
+static void set_offsets(struct entry *e, struct queue_offsets *q, int64_t committed, int64_t pulled)
+{
+    if (q->committed == committed && q->pulled == pulled) return;
+    q->committed = committed;
+    q->pulled = pulled;
+    uint8_t *row = flat_row_edit(&e->row);
+    if (row) offsets_snapshot_update(&e->offsets, q, row);
+}
+
+static void set_since(struct entry *e, int64_t since_ms)
+{
+    e->offsets.since_ms = since_ms;
+    uint8_t *row = flat_row_edit(&e->row);
+    if (row) offsets_snapshot_update_since(since_ms, row);
+}
+
+static void track_queue(struct offsets *o, struct entry *e, struct queue_offsets *q)
 {
     if (!o->tracks || q->changed) return;
-    struct entry *e = find(o, topic, group);
     q->changed = true;
     if (!list_linked(&e->in_changed)) list_add(&o->changed_entries, &e->in_changed);
 }
@@ -176,27 +197,30 @@ bool offsets_has_committed(const struct group_offsets *g)
     return false;
 }
 
-static void take_snapshot(const struct offsets *o, enum json_style style, bool with_pulled,
-                          int64_t log_offset, struct buf *out)
+static void encode_row(const struct flat_row *row, struct buf *out)
 {
-    const struct group_offsets *g;
+    offsets_snapshot_add(&LIST_OWNER(row, struct entry, row)->offsets, out);
+}
+
+static void take_snapshot(struct offsets *o, enum json_style style, bool with_pulled,
+                          int64_t log_offset, struct snapshot *out)
+{
     struct offsets_snapshot_head head = {
         .version = o->version, .log_offset = log_offset, .style = style, .lmq = o->lmq,
         .with_pulled = with_pulled,
     };
-    offsets_snapshot_begin(&head, out);
-    for (size_t at = 0; (g = offsets_next(o, &at));) offsets_snapshot_add(g, out);
+    offsets_snapshot_begin(&head, &out->head);
+    flat_rows_share(&o->rows, 0, SIZE_MAX, out);
 }
 
-void offsets_snapshot_for_reply(const struct offsets *o, bool with_pulled, struct buf *out)
+void offsets_snapshot_for_reply(struct offsets *o, bool with_pulled, struct snapshot *out)
 {
-    saver_reserve(&o->saver, out);
     take_snapshot(o, JSON_RAW, with_pulled, -1, out);
 }
 
-static void snapshot_for_file(void *ctx, struct buf *out)
+static void snapshot_for_file(void *ctx, struct snapshot *out)
 {
-    const struct offsets *o = ctx;
+    struct offsets *o = ctx;
     take_snapshot(o, JSON_PRETTY, true, o->log_offset, out);
 }
 
@@ -211,9 +235,10 @@ static void read_table(struct json *j, struct offsets *o, bool pulled)
             int32_t queue_id;
             if (!slice_to_i32(json_key(j), &queue_id)) json_fail(j, "a queue id was expected");
             int64_t offset = json_i64(j);
-            struct queue_offsets *q = known && json_ok(j) ? add_queue(o, topic, group, queue_id) : NULL;
-            if (q && pulled) q->pulled = offset;
-            else if (q) q->committed = offset;
+            struct entry *e = known && json_ok(j) ? find_or_add(o, topic, group) : NULL;
+            struct queue_offsets *q = add_queue(o, e, queue_id);
+            if (q && pulled) set_offsets(e, q, q->committed, offset);
+            else if (q) set_offsets(e, q, offset, q->pulled);
         }
     }
 }
@@ -225,8 +250,9 @@ static void read_light_table(struct json *j, struct offsets *o)
         struct slice group = json_key(j), topic;
         bool known = slice_split(&group, '@', &topic) && topic.n && group.p;
         int64_t offset = json_i64(j);
-        struct queue_offsets *q = known && json_ok(j) ? add_queue(o, topic, group, 0) : NULL;
-        if (q) q->committed = offset;
+        struct entry *e = known && json_ok(j) ? find_or_add(o, topic, group) : NULL;
+        struct queue_offsets *q = add_queue(o, e, 0);
+        if (q) set_offsets(e, q, offset, q->pulled);
     }
 }
 
@@ -238,7 +264,7 @@ static void read_since_table(struct json *j, struct offsets *o)
         bool known = slice_split(&group, '@', &topic) && group.p;
         int64_t since_ms = json_i64(j);
         struct entry *e = known && since_ms > 0 ? find_or_add(o, topic, group) : NULL;
-        if (e) e->offsets.since_ms = since_ms;
+        if (e) set_since(e, since_ms);
     }
 }
 
@@ -285,8 +311,8 @@ static void offsets_free(struct offsets *o)
 
 /* Indexed by enableLmq. If that file is missing, the other one is read. */
 static const struct table_format formats[] = {
-    {TABLE_OFFSETS, snapshot_for_file, decode_file, offsets_snapshot_render},
-    {TABLE_LMQ_OFFSETS, snapshot_for_file, decode_file, offsets_snapshot_render},
+    {TABLE_OFFSETS, NULL, decode_file, snapshot_for_file, offsets_snapshot_render},
+    {TABLE_LMQ_OFFSETS, NULL, decode_file, snapshot_for_file, offsets_snapshot_render},
 };
 
 static err_t load(struct offsets *o, struct fs *fs, const char *folder)
@@ -302,6 +328,7 @@ static err_t load(struct offsets *o, struct fs *fs, const char *folder)
 err_t offsets_open(const struct offsets_options *options, struct fs *fs, struct tasks *tasks, struct offsets **out)
 {
     struct offsets *o = must_zero(sizeof *o);
+    flat_rows_init(&o->rows, encode_row);
     o->tasks = tasks;
     list_init(&o->changed_entries);
     o->log_offset = -1;
@@ -380,7 +407,7 @@ void offsets_note_since(struct offsets *o, struct slice topic, struct slice grou
     if (topic_name_is_retry(topic) || name_is_lmq(topic)) return;
     struct entry *e = since_ms < offsets_since(o, topic, group) ? find_or_add(o, topic, group) : NULL;
     if (!e) return;
-    e->offsets.since_ms = since_ms;
+    set_since(e, since_ms);
     note_edit(o);
     e->since_changed = o->tracks;
     if (o->tracks && !list_linked(&e->in_changed)) list_add(&o->changed_entries, &e->in_changed);
@@ -395,7 +422,8 @@ void offsets_note_verified(struct offsets *o, struct slice topic, struct slice g
 void offsets_commit(struct offsets *o, struct slice client, struct slice topic, struct slice group, int32_t queue_id,
                     int64_t queue_offset)
 {
-    struct queue_offsets *q = add_queue(o, topic, group, queue_id);
+    struct entry *e = find_or_add(o, topic, group);
+    struct queue_offsets *q = add_queue(o, e, queue_id);
     if (!q) return;
     if (q->committed < 0 && queue_offset >= 0) offsets_note_since(o, topic, group, tasks_wall_ms(o->tasks));
     if (queue_offset < q->committed)
@@ -403,17 +431,18 @@ void offsets_commit(struct offsets *o, struct slice client, struct slice topic, 
                  SLICE_ARG(group), SLICE_ARG(topic), queue_id, (long long)q->committed, (long long)queue_offset);
     if (q->committed != queue_offset) {
         note_edit(o);
-        track_queue(o, topic, group, q);
+        track_queue(o, e, q);
     }
     if (q->committed != queue_offset || !q->uncommitted_since_ms)
         q->uncommitted_since_ms = tasks_mono_ms(o->tasks);
-    q->committed = queue_offset;
+    set_offsets(e, q, queue_offset, q->pulled);
     if (++o->commits % o->version_step == 0) data_version_next(&o->version, tasks_wall_ms(o->tasks));
 }
 
 void offsets_note_pull(struct offsets *o, struct slice topic, struct slice group, int32_t queue_id, int64_t queue_offset, const struct pull_note *note)
 {
-    struct queue_offsets *q = add_queue(o, topic, group, queue_id);
+    struct entry *e = find_or_add(o, topic, group);
+    struct queue_offsets *q = add_queue(o, e, queue_id);
     if (!q) return;
     uint64_t puller = note->puller ? note->puller : q->last.puller;
     q->last = *note;
@@ -422,7 +451,7 @@ void offsets_note_pull(struct offsets *o, struct slice topic, struct slice group
     if (queue_offset >= 0 && (note->from <= q->committed || q->pulled <= q->committed))
         q->uncommitted_since_ms = note->at_ms;
     if (queue_offset < 0 || q->pulled == queue_offset) return;
-    q->pulled = queue_offset;
+    set_offsets(e, q, q->committed, queue_offset);
     note_edit(o);
 }
 
@@ -439,16 +468,17 @@ int64_t offsets_query_pulled(const struct offsets *o, struct slice topic, struct
 
 void offsets_reset(struct offsets *o, struct slice topic, struct slice group, int32_t queue_id, int64_t queue_offset)
 {
-    struct queue_offsets *q = add_queue(o, topic, group, queue_id);
+    struct entry *e = find_or_add(o, topic, group);
+    struct queue_offsets *q = add_queue(o, e, queue_id);
     if (!q) return;
     log_info("offset.reset group=\"%.*s\" topic=\"%.*s\" queue=%d from=%lld to=%lld", SLICE_ARG(group), SLICE_ARG(topic),
              queue_id, (long long)q->committed, (long long)queue_offset);
     if (q->committed < 0) offsets_note_since(o, topic, group, tasks_wall_ms(o->tasks));
     q->is_unverified = false;
     q->reset = queue_offset;
-    q->committed = queue_offset;
+    set_offsets(e, q, queue_offset, q->pulled);
     note_edit(o);
-    track_queue(o, topic, group, q);
+    track_queue(o, e, q);
 }
 
 bool offsets_reset_pending(const struct offsets *o, struct slice topic, struct slice group, int32_t queue_id)
@@ -463,8 +493,17 @@ int64_t offsets_take_reset(struct offsets *o, struct slice topic, struct slice g
     if (!q) return -1;
     int64_t offset = q->reset;
     q->reset = -1;
-    if (offset >= 0) track_queue(o, topic, group, q);
+    if (offset >= 0) track_queue(o, find(o, topic, group), q);
     return offset;
+}
+
+static void remove_key(struct offsets *o, struct slice key)
+{
+    struct entry *e = map_remove(&o->map, key);
+    if (!e) return;
+    track_removal(o, e);
+    entry_free(e);
+    note_edit(o);
 }
 
 /* p NULL stands for any. */
@@ -475,10 +514,7 @@ static void remove_matching(struct offsets *o, struct slice topic, struct slice 
         struct entry *e = m->value;
         if (topic.p && !slice_eq(topic, e->offsets.topic)) continue;
         if (group.p && !slice_eq(group, e->offsets.group)) continue;
-        map_remove(&o->map, m->key);
-        track_removal(o, e);
-        entry_free(e);
-        note_edit(o);
+        remove_key(o, m->key);
     }
 }
 
@@ -488,44 +524,7 @@ void offsets_remove_topic(struct offsets *o, struct slice topic) { remove_matchi
 void offsets_remove(struct offsets *o, struct slice topic, struct slice group)
 {
     struct key key;
-    struct entry *e = make_key(topic, group, &key) ? map_remove(&o->map, key.text) : NULL;
-    if (!e) return;
-    track_removal(o, e);
-    entry_free(e);
-    note_edit(o);
-}
-
-/* The master's offset was within its queue. Recording it as pulled lets a later start move it back
- * if the queue is shorter here, as when its messages had expired before the slave joined. */
-static void adopt_offset(struct offsets *o, struct queue_offsets *q, int64_t committed)
-{
-    if (q->committed == committed && q->pulled >= committed) return;
-    q->committed = q->pulled = committed;
-    q->reset = -1;
-    note_edit(o);
-}
-
-static void adopt_table(struct offsets *o, const struct offsets *master)
-{
-    const struct group_offsets *g;
-    for (size_t at = 0; (g = offsets_next(o, &at));) {
-        for (struct queue_offsets *q = g->queues; q < g->queues + g->count; q++)
-            adopt_offset(o, q, offsets_query(master, g->topic, g->group, q->queue_id));
-        if (!find(master, g->topic, g->group)) offsets_remove(o, g->topic, g->group);
-    }
-    for (size_t at = 0; (g = offsets_next(master, &at));) {
-        for (const struct queue_offsets *q = g->queues; q < g->queues + g->count; q++)
-            adopt_offset(o, add_queue(o, g->topic, g->group, q->queue_id), q->committed);
-    }
-}
-
-err_t offsets_replace(struct offsets *o, struct slice text)
-{
-    struct offsets master = {.lmq = o->lmq};
-    err_t e = decode_file(&master, text);
-    if (!e) adopt_table(o, &master);
-    map_done_with(&master.map, entry_free);
-    return e;
+    if (make_key(topic, group, &key)) remove_key(o, key.text);
 }
 
 void offsets_clone(struct offsets *o, struct slice from, struct slice to, struct slice topic)
@@ -632,9 +631,98 @@ void offsets_apply_change(struct offsets *o, const struct offset_change *c)
         offsets_note_since(o, c->topic, c->group, -1 - c->reset);
         if (c->committed < 0) return;
     }
-    struct queue_offsets *q = add_queue(o, c->topic, c->group, c->queue_id);
+    struct entry *e = find_or_add(o, c->topic, c->group);
+    struct queue_offsets *q = add_queue(o, e, c->queue_id);
     if (!q) return;
-    q->committed = c->committed;
+    set_offsets(e, q, c->committed, q->pulled);
     q->reset = c->reset < 0 ? -1 : c->reset;
     note_edit(o);
+}
+
+/* --- a slave's copy --- */
+
+struct offsets_diff {
+    struct snapshot own;
+    struct offsets master;          /* After the comparison, only the rows that differ. */
+    struct map removed_keys;        /* The rows that the master lacks; the values mean nothing. */
+};
+
+struct offsets_diff *offsets_diff_new(struct offsets *o)
+{
+    struct offsets_diff *diff = must_zero(sizeof *diff);
+    diff->master.lmq = o->lmq;
+    flat_rows_init(&diff->master.rows, encode_row);
+    offsets_snapshot_for_reply(o, true, &diff->own);
+    return diff;
+}
+
+static int64_t committed_of(const struct group_offsets *g, int32_t queue_id)
+{
+    size_t at = place(g, queue_id);
+    return at < g->count && g->queues[at].queue_id == queue_id ? g->queues[at].committed : -1;
+}
+
+static bool has_adopted(const struct queue_offsets *q, int64_t committed)
+{
+    return q->committed == committed && q->pulled >= committed;
+}
+
+static bool has_adopted_row(const struct group_offsets *own, const struct group_offsets *master)
+{
+    for (size_t i = 0; i < own->count; i++)
+        if (!has_adopted(&own->queues[i], committed_of(master, own->queues[i].queue_id))) return false;
+    for (size_t i = 0; i < master->count; i++)
+        if (committed_of(own, master->queues[i].queue_id) != master->queues[i].committed) return false;
+    return true;
+}
+
+static void compare_row(void *ctx, const struct group_offsets *own)
+{
+    struct offsets_diff *diff = ctx;
+    struct key key;
+    if (!make_key(own->topic, own->group, &key)) return;
+    const struct entry *master = map_get(&diff->master.map, key.text);
+    if (!master) map_put(&diff->removed_keys, key.text, diff);
+    else if (has_adopted_row(own, &master->offsets)) entry_free(map_remove(&diff->master.map, key.text));
+}
+
+err_t offsets_diff_compare(struct offsets_diff *diff, struct slice text)
+{
+    struct slice own = snapshot_join(&diff->own);
+    err_t e = decode_file(&diff->master, text);
+    if (!e) offsets_snapshot_each(own, compare_row, diff);
+    snapshot_done(&diff->own);
+    return e;
+}
+
+/* The master's offset was within its queue. Recording it as pulled lets a later start move it back
+ * if the queue is shorter here, as when its messages had expired before the slave joined. */
+static void adopt_row(struct offsets *o, const struct group_offsets *master)
+{
+    struct entry *e = find_or_add(o, master->topic, master->group);
+    for (size_t i = 0; i < master->count; i++) add_queue(o, e, master->queues[i].queue_id);
+    for (size_t i = 0; i < e->offsets.count; i++) {
+        struct queue_offsets *q = &e->offsets.queues[i];
+        int64_t committed = committed_of(master, q->queue_id);
+        if (has_adopted(q, committed)) continue;
+        set_offsets(e, q, committed, committed);
+        q->reset = -1;
+        note_edit(o);
+    }
+}
+
+void offsets_diff_apply(const struct offsets_diff *diff, struct offsets *o)
+{
+    const struct map_entry *m;
+    const struct group_offsets *g;
+    for (size_t at = 0; (m = map_next(&diff->removed_keys, &at));) remove_key(o, m->key);
+    for (size_t at = 0; (g = offsets_next(&diff->master, &at));) adopt_row(o, g);
+}
+
+void offsets_diff_free(struct offsets_diff *diff)
+{
+    snapshot_done(&diff->own);
+    map_done_with(&diff->master.map, entry_free);
+    map_done(&diff->removed_keys);
+    free(diff);
 }

@@ -88,9 +88,15 @@ bool offsets_reset_pending(const struct offsets *o, struct slice topic, struct s
 /* The pending offset, which is pending no longer; -1 when there is none. */
 int64_t offsets_take_reset(struct offsets *o, struct slice topic, struct slice group, int32_t queue_id);
 
-/* Makes the committed offsets those of a slave's master, from its reply to GET_ALL_CONSUMER_OFFSET.
- * Errors: BODY; nothing has changed then. */
-err_t offsets_replace(struct offsets *o, struct slice text) MUST_CHECK;
+/* How a slave's offsets differ from those of its master. */
+struct offsets_diff;
+/* Starts with a snapshot of the slave's offsets. */
+struct offsets_diff *offsets_diff_new(struct offsets *o);
+/* Compares them with the master's reply to GET_ALL_CONSUMER_OFFSET. Errors: BODY. Thread: any. */
+err_t offsets_diff_compare(struct offsets_diff *diff, struct slice text) MUST_CHECK;
+/* After a successful comparison, gives the rows that differed the master's committed offsets. */
+void offsets_diff_apply(const struct offsets_diff *diff, struct offsets *o);
+void offsets_diff_free(struct offsets_diff *diff);
 
 void offsets_remove_group(struct offsets *o, struct slice group);
 void offsets_remove_topic(struct offsets *o, struct slice topic);
@@ -110,7 +116,7 @@ uint64_t offsets_edits(const struct offsets *o);
 bool offsets_has_committed(const struct group_offsets *g);
 struct data_version offsets_version(const struct offsets *o);
 /* Takes a snapshot (offsets_snapshot.h) for the reply to GET_ALL_CONSUMER_OFFSET. */
-void offsets_snapshot_for_reply(const struct offsets *o, bool with_pulled, struct buf *out);
+void offsets_snapshot_for_reply(struct offsets *o, bool with_pulled, struct snapshot *out);
 /* Returns the number of pairs of a topic and a group. */
 size_t offsets_count(const struct offsets *o);
 

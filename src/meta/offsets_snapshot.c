@@ -3,13 +3,14 @@
 #include "base/map.h"
 #include "codec/lmq.h"
 
+#include <stdlib.h>
+
 /* After the head, each row is a row_head, the key "topic@group", and its saved_queues. Nothing is
  * aligned. */
 struct row_head {
     size_t queue_count;
     int64_t since_ms;
     uint16_t topic_bytes, group_bytes;
-    bool has_committed;
 };
 
 struct saved_queue {
@@ -40,7 +41,6 @@ void offsets_snapshot_add(const struct group_offsets *offsets, struct buf *snaps
         .since_ms = offsets->since_ms,
         .topic_bytes = (uint16_t)offsets->topic.n,
         .group_bytes = (uint16_t)offsets->group.n,
-        .has_committed = offsets_has_committed(offsets),
     };
     buf_put(snapshot, &head, sizeof head);
     buf_put_slice(snapshot, offsets->topic);
@@ -51,6 +51,19 @@ void offsets_snapshot_add(const struct group_offsets *offsets, struct buf *snaps
         struct saved_queue saved = {queue->queue_id, queue->committed, queue->pulled};
         buf_put(snapshot, &saved, sizeof saved);
     }
+}
+
+void offsets_snapshot_update(const struct group_offsets *offsets, const struct queue_offsets *queue,
+                             uint8_t *row)
+{
+    struct saved_queue saved = {queue->queue_id, queue->committed, queue->pulled};
+    uint8_t *queues = row + sizeof(struct row_head) + offsets->topic.n + 1 + offsets->group.n;
+    memcpy(queues + (size_t)(queue - offsets->queues) * sizeof saved, &saved, sizeof saved);
+}
+
+void offsets_snapshot_update_since(int64_t since_ms, uint8_t *row)
+{
+    memcpy(row + offsetof(struct row_head, since_ms), &since_ms, sizeof since_ms);
 }
 
 static bool next_row(struct rows *rows, struct row *out)
@@ -73,6 +86,32 @@ static struct saved_queue queue_at(const struct row *row, size_t index)
     struct saved_queue queue;
     memcpy(&queue, row->queues + index * sizeof queue, sizeof queue);
     return queue;
+}
+
+void offsets_snapshot_each(struct slice snapshot,
+                           void (*each)(void *ctx, const struct group_offsets *offsets), void *ctx)
+{
+    struct rows rows = {slice_skip(snapshot, sizeof(struct offsets_snapshot_head))};
+    for (struct row row; next_row(&rows, &row);) {
+        size_t count = row.head.queue_count;
+        struct queue_offsets *queues = must_alloc(count * sizeof *queues);
+        for (size_t i = 0; i < count; i++) {
+            struct saved_queue saved = queue_at(&row, i);
+            queues[i] =
+                (struct queue_offsets){(int32_t)saved.queue_id, .committed = saved.committed,
+                                       .pulled = saved.pulled, .reset = -1};
+        }
+        each(ctx, &(struct group_offsets){row.topic, row.group, queues, count, row.head.since_ms});
+        free(queues);
+    }
+}
+
+static bool has_committed(const struct row *row)
+{
+    for (size_t i = 0; i < row->head.queue_count; i++) {
+        if (queue_at(row, i).committed >= 0) return true;
+    }
+    return false;
 }
 
 static void put_queues(struct json_out *w, const struct row *row, bool pulled)
@@ -108,7 +147,7 @@ static void put_light_table(struct json_out *w, struct rows rows)
     json_put_key(w, SLICE("lmqOffsetTable"));
     json_put_object(w);
     for (struct row row; next_row(&rows, &row);) {
-        if (!row.is_light || !row.head.has_committed) continue;
+        if (!row.is_light || !has_committed(&row)) continue;
         json_put_key(w, row.key);
         json_put_i64(w, queue_at(&row, 0).committed);
     }
@@ -131,7 +170,7 @@ static void put_since_table(struct json_out *w, struct rows rows)
 static void list_group_topics(struct rows rows, struct arena *arena, struct map *groups)
 {
     for (struct row row; next_row(&rows, &row);) {
-        if (row.is_light || !row.head.has_committed) continue;
+        if (row.is_light || !has_committed(&row)) continue;
         struct named_list *list = map_get(groups, row.group);
         if (!list) {
             list = arena_take(arena, sizeof *list);

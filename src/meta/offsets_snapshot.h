@@ -1,7 +1,6 @@
 /* offsets_snapshot.h: a flat copy of the consumer offsets, and its text as consumerOffset.json.
  *
- * Copying takes a fraction of the time that formatting does, so the loop copies and a worker
- * formats. A snapshot is in the machine's byte order and never leaves the process. Thread: any.
+ * A snapshot is in the machine's byte order and never leaves the process. Thread: any.
  */
 #ifndef SKYLARK_META_OFFSETS_SNAPSHOT_H
 #define SKYLARK_META_OFFSETS_SNAPSHOT_H
@@ -20,6 +19,15 @@ struct offsets_snapshot_head {
 void offsets_snapshot_begin(const struct offsets_snapshot_head *head, struct buf *snapshot);
 /* Appends the offsets of one group on one topic. */
 void offsets_snapshot_add(const struct group_offsets *offsets, struct buf *snapshot);
+/* Writes one queue's offsets into the row that offsets_snapshot_add() has made of the same queues.
+ */
+void offsets_snapshot_update(const struct group_offsets *offsets, const struct queue_offsets *queue,
+                             uint8_t *row);
+/* Writes since_ms into such a row. */
+void offsets_snapshot_update_since(int64_t since_ms, uint8_t *row);
+/* Calls `each` for every row. Its queues have only their committed and pulled offsets. */
+void offsets_snapshot_each(struct slice snapshot,
+                           void (*each)(void *ctx, const struct group_offsets *offsets), void *ctx);
 /* Appends the JSON text of a snapshot to `out`. */
 void offsets_snapshot_render(struct slice snapshot, struct buf *out);
 

@@ -153,10 +153,9 @@ TEST(offsets, the_file_reads_as_the_original_writes_it)
     meta_fixture_open(f);
     EXPECT_EQ(offsets_query(f->offsets, T, G, 1), 6);
     EXPECT_EQ(offsets_query_pulled(f->offsets, T, G, 0), 9);
-    struct buf reply = BUF_EMPTY;
-    offsets_snapshot_for_reply(f->offsets, false, &text);
-    offsets_snapshot_render(buf_slice(&text), &reply);
-    buf_done(&text);
+    struct snapshot snapshot = {0};
+    offsets_snapshot_for_reply(f->offsets, false, &snapshot);
+    struct buf reply = snapshot_take_text(&snapshot, offsets_snapshot_render);
     EXPECT_TEXT(buf_slice(&reply), "{\"dataVersion\":{\"counter\":0,\"stateVersion\":0,\"timestamp\":1700000000000},"
                                    "\"groupTopicMap\":{\"G\":[\"T\"]},\"offsetTable\":{\"T@G\":{0:5,1:6}}}");
     buf_done(&reply);
@@ -241,5 +240,57 @@ TEST(offsets, those_of_light_groups_are_in_a_file_with_all_others_that_the_origi
         EXPECT_EQ(offsets_query(f->offsets, SLICE("%LMQ%t"), SLICE("%LMQ%g"), 0), 5);
         if (lmq) meta_fixture_close(f);
     }
+    meta_fixture_free(f);
+}
+
+static void expect_in_file(struct meta_fixture *f, const char *part)
+{
+    EXPECT_OK(offsets_write_now(f->offsets));
+    struct buf text = meta_fixture_read(f, "consumerOffset.json");
+    EXPECT(memmem(text.p, text.n, part, strlen(part)));
+    buf_done(&text);
+}
+
+static int64_t end_of_log(void *ctx) { return ctx != NULL; }
+
+TEST(offsets, each_kind_of_change_reaches_a_row_that_was_saved_before)
+{
+    struct meta_fixture *f = start();
+    offsets_follow_log(f->offsets, end_of_log, NULL);
+    offsets_commit(f->offsets, CLIENT, T, G, 3, 10);
+    expect_in_file(f, "3:10");
+    offsets_commit(f->offsets, CLIENT, T, G, 1, 11);
+    expect_in_file(f, "1:11,");
+    offsets_commit(f->offsets, CLIENT, T, G, 3, 12);
+    expect_in_file(f, "3:12");
+    offsets_note_pull(f->offsets, T, G, 3, 13, &(struct pull_note){.at_ms = 1});
+    expect_in_file(f, "3:13");
+    offsets_reset(f->offsets, T, G, 1, 14);
+    expect_in_file(f, "1:14,");
+    offsets_apply_change(f->offsets, &(struct offset_change){T, G, false, 3, 15, -1});
+    expect_in_file(f, "3:15");
+    offsets_note_since(f->offsets, T, G, 99);
+    expect_in_file(f, "\"T@G\":99");
+    meta_fixture_free(f);
+}
+
+TEST(offsets, a_slave_adopts_only_the_rows_that_differed)
+{
+    struct meta_fixture *f = start();
+    const char *tables[] = {
+        "{\"offsetTable\":{\"T@G\":{0:1},\"moved@G\":{0:1},\"less@G\":{0:1,1:1},\"more@G\":{0:1},\"gone@G\":{0:1}}}",
+        "{\"offsetTable\":{\"T@G\":{0:1},\"moved@G\":{0:2},\"less@G\":{0:1},\"more@G\":{0:1,1:3}}}"};
+    for (int i = 0; i < 2; i++) {
+        struct offsets_diff *diff = offsets_diff_new(f->offsets);
+        offsets_commit(f->offsets, CLIENT, T, G, 0, 9);
+        EXPECT_OK(offsets_diff_compare(diff, slice_text(tables[i])));
+        offsets_diff_apply(diff, f->offsets);
+        offsets_diff_free(diff);
+        EXPECT_EQ(offsets_query(f->offsets, T, G, 0), i ? 9 : 1);
+    }
+    EXPECT_EQ(offsets_query(f->offsets, SLICE("moved"), G, 0), 2);
+    EXPECT_EQ(offsets_query(f->offsets, SLICE("less"), G, 1), -1);
+    EXPECT_EQ(offsets_query(f->offsets, SLICE("more"), G, 1), 3);
+    EXPECT(!offsets_find(f->offsets, SLICE("gone"), G));
     meta_fixture_free(f);
 }

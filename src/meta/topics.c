@@ -25,6 +25,7 @@ struct light_topics {
 struct topics {
     struct light_topics *light;         /* NULL: there are none */
     struct map map;                     /* name -> struct topic */
+    struct flat_rows rows;
     struct map retry_counts;            /* name_ending() -> size_t, the retry topics with it */
     struct data_version version;
     struct saver saver;
@@ -46,6 +47,7 @@ static int64_t counted_bytes(const struct topic *topic)
 static void topic_free(void *p)
 {
     struct topic *topic = p;
+    flat_row_remove(&topic->row);
     memory_count(MEMORY_TABLES, -counted_bytes(topic));
     arena_done(&topic->memory);
     free(topic);
@@ -102,6 +104,7 @@ static struct topic *put(struct topics *t, const struct topic_config *config)
         topic->system = topic_name_is_system(copy.name);
         topic->made = ++t->made;
         map_put(&t->map, copy.name, topic);
+        flat_rows_add(&t->rows, &topic->row);
         if (topic_name_is_retry(copy.name)) count_retry_topic(t, copy.name);
     }
     memory_count(MEMORY_TABLES, -counted_bytes(topic));
@@ -109,6 +112,7 @@ static struct topic *put(struct topics *t, const struct topic_config *config)
     topic->memory = fresh;
     memory_count(MEMORY_TABLES, counted_bytes(topic));
     topic->config = copy;
+    flat_row_invalidate(&topic->row);
     topic->batches = slice_eq(attribute(&copy, SLICE("queue.type")), SLICE("BatchCQ"));
     topic->compacted = slice_eq(attribute(&copy, SLICE("cleanup.policy")), SLICE("COMPACTION"));
     return topic;
@@ -155,13 +159,18 @@ static void changed(struct topics *t, const struct topic *topic)
 
 /* --- the file --- */
 
-static void take_snapshot(void *ctx, struct buf *out)
+static void encode_row(const struct flat_row *row, struct buf *out)
 {
-    const struct topics *t = ctx;
-    const struct topic *topic;
-    topics_snapshot_begin(&t->version, out);
-    for (size_t at = 0; (topic = topics_next(t, &at));) topics_snapshot_add(&topic->config, out);
+    topics_snapshot_add(&LIST_OWNER(row, struct topic, row)->config, out);
 }
+
+void topics_snapshot(struct topics *t, size_t first, size_t count, struct snapshot *out)
+{
+    topics_snapshot_begin(&t->version, &out->head);
+    flat_rows_share(&t->rows, first, count, out);
+}
+
+static void take_snapshot(void *ctx, struct snapshot *out) { topics_snapshot(ctx, 0, SIZE_MAX, out); }
 
 static int32_t within(int32_t queues) { return queues < 0 ? 0 : queues > TOPIC_QUEUES_MAX ? TOPIC_QUEUES_MAX : queues; }
 
@@ -246,9 +255,10 @@ static void topics_free(struct topics *t)
 
 err_t topics_open(const struct topics_options *options, struct fs *fs, struct tasks *tasks, struct topics **out)
 {
-    static const struct table_format format = {TABLE_TOPICS, take_snapshot, decode_file,
+    static const struct table_format format = {TABLE_TOPICS, NULL, decode_file, take_snapshot,
                                                topics_snapshot_render};
     struct topics *t = must_zero(sizeof *t);
+    flat_rows_init(&t->rows, encode_row);
     t->tasks = tasks;
     t->options = *options;
     if (options->lmq) t->light = must_zero(sizeof *t->light);
@@ -342,6 +352,7 @@ const struct topic *topics_ensure(struct topics *t, struct slice name, int32_t q
     if (topic && topic->config.order == order) return topic;
     if (topic) {
         topic->config.order = order;
+        flat_row_invalidate(&topic->row);
     } else {
         struct topic_config config = {.name = name, .read_queues = queues, .write_queues = queues, .perm = perm,
                                       .sys_flag = sys_flag, .order = order};

@@ -8,6 +8,7 @@
 
 #include "codec/body/body_topic_config.h"
 #include "codec/broker_limits.h"
+#include "meta/flat_rows.h"
 #include "os/saver.h"
 
 struct map;
@@ -24,6 +25,7 @@ struct topic {
     bool compacted;         /* cleanup.policy=COMPACTION: the newest message of each key stays */
     uint64_t made;          /* counts the topics that came into being since the start; 0: it was there before */
     struct arena memory;    /* of config's texts */
+    struct flat_row row;
 };
 
 struct topics_options {
@@ -100,7 +102,9 @@ const struct topic *topics_next(const struct topics *t, size_t *at);
 /* A walk may go on in a later turn as long as this number stays the same. */
 size_t topics_moves(const struct topics *t);
 struct data_version topics_version(const struct topics *t);
-/* The table for 21 and 103; borrows from t, lists lie in the arena. */
+/* Puts at most `count` topics, from the index `first` on, into an empty snapshot (topics_file.h). */
+void topics_snapshot(struct topics *t, size_t first, size_t count, struct snapshot *out);
+/* The table for 103; borrows from t, lists lie in the arena. */
 void topics_table(const struct topics *t, struct arena *arena, struct topic_table *out);
 /* As topics_table(), but only with the existing topics that are keys of `names`. */
 void topics_table_of(const struct topics *t, const struct map *names, struct arena *arena, struct topic_table *out);

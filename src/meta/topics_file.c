@@ -54,17 +54,22 @@ static void take_topic(struct slice *rest, struct arena *arena, struct topic_con
     }
 }
 
-void topics_snapshot_render(struct slice snapshot, struct buf *out)
+struct topics_file topics_snapshot_read(struct slice snapshot, struct arena *arena)
 {
-    struct arena arena = ARENA_EMPTY;
     struct topics_file file = {0};
-    arena.limit = SIZE_MAX;
     take_struct(&snapshot, &file.version, sizeof file.version);
     while (snapshot.n) {
         struct topic_config *topic =
-            arena_list_add(&arena, (void **)&file.topics.items, &file.topics.count, sizeof *topic);
-        take_topic(&snapshot, &arena, topic);
+            arena_list_add(arena, (void **)&file.topics.items, &file.topics.count, sizeof *topic);
+        take_topic(&snapshot, arena, topic);
     }
+    return file;
+}
+
+void topics_snapshot_render(struct slice snapshot, struct buf *out)
+{
+    struct arena arena = {.limit = SIZE_MAX};
+    struct topics_file file = topics_snapshot_read(snapshot, &arena);
     bean_encode(&topics_file_bean, &file, JSON_PRETTY, out);
     arena_done(&arena);
 }

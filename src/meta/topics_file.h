@@ -18,6 +18,8 @@ extern const struct bean topics_file_bean;
 void topics_snapshot_begin(const struct data_version *version, struct buf *snapshot);
 /* Appends a copy of one topic, with its texts. */
 void topics_snapshot_add(const struct topic_config *topic, struct buf *snapshot);
+/* Reads a snapshot. Texts borrow from it, and lists lie in the arena, which has no limit. */
+struct topics_file topics_snapshot_read(struct slice snapshot, struct arena *arena);
 /* Appends the JSON text of a snapshot to `out`. */
 void topics_snapshot_render(struct slice snapshot, struct buf *out);
 

@@ -10,6 +10,7 @@ room(os
     residency_epoch.c
     saved_table.c
     saver.c
+    snapshot.c
     threads.c
   TESTS cgroup_test.c file_test.c residency_epoch_test.c threads_test.c
   TEST_KIT sim_fs.c

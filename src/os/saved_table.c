@@ -22,6 +22,7 @@ void saved_table_init(struct saver *s, const struct table_format *format, void *
     char path[TABLE_PATH_BYTES];
     saver_init(s, fs, tasks, saved_table_path(format->id, directory, path), format->encode, ctx);
     s->format = format;
+    s->snapshot = format->snapshot;
     s->render = format->render;
     if (saved_tables[format->id].access == SAVED_SECRET) s->write = fs_replace_secret_file;
 }

@@ -22,14 +22,16 @@ extern const struct saved_table {
     enum { SAVED_FILE, SAVED_ITEM, SAVED_LOCAL } failover;
 } saved_tables[TABLE_COUNT];
 
-/* The functions of a table's owner. The last two are optional. */
+/* The functions of a table's owner. The last three are optional. */
 struct table_format {
     enum table_id id;
-    /* Appends the text of the file; with `render`, a snapshot from which a worker makes it. */
+    /* Appends the text of the file. NULL for a table with `snapshot`. */
     void (*encode)(void *ctx, struct buf *out);
     /* Reads such a text. For a FETCHED table it replaces all entries, or on an error none. */
     err_t (*decode)(void *ctx, struct slice text);
-    saver_render_fn *render;
+    /* A large table gives a snapshot instead, from which a worker makes the text. */
+    void (*snapshot)(void *ctx, struct snapshot *out);
+    snapshot_render_fn *render;
     /* Logs that a slave cannot get this FETCHED table, which then does not hold up the others. */
     void (*warn_not_copied)(const char *why);
 };

@@ -19,8 +19,8 @@ struct saver_job {
     struct fs *fs;
     char *path;
     saver_write_fn *write;
-    saver_render_fn *render;
-    struct buf text;            /* with `render`, the snapshot until the job runs */
+    snapshot_render_fn *render;
+    struct snapshot snapshot;
     err_t e;
     struct list waiters;
 };
@@ -30,7 +30,7 @@ static void job_start(struct saver *s);
 static void job_free(struct saver_job *job)
 {
     pthread_mutex_destroy(&job->lock);
-    buf_done(&job->text);
+    snapshot_done(&job->snapshot);
     free(job->path);
     free(job);
 }
@@ -55,41 +55,25 @@ static void tell_all(struct list *waiters, err_t e)
     err_free(e);
 }
 
-void saver_reserve(const struct saver *s, struct buf *out) { buf_reserve(out, s->encoded_bytes + s->encoded_bytes / 8); }
-
-static void encode_state(struct saver *s, struct buf *out)
+static void take_snapshot(struct saver *s, struct snapshot *out)
 {
-    size_t before = out->n;
-    saver_reserve(s, out);
-    s->encode(s->ctx, out);
-    s->encoded_bytes = out->n - before;
-}
-
-static void put_text(struct saver *s, struct buf *out)
-{
-    struct buf snapshot = BUF_EMPTY;
-    s->encode(s->ctx, s->render ? &snapshot : out);
-    if (s->render) s->render(buf_slice(&snapshot), out);
-    buf_done(&snapshot);
-}
-
-static void render_job(struct saver_job *job)
-{
-    struct buf snapshot = job->text;
-    job->text = BUF_EMPTY;
-    job->render(buf_slice(&snapshot), &job->text);
-    buf_done(&snapshot);
+    if (s->snapshot) {
+        s->snapshot(s->ctx, out);
+        return;
+    }
+    buf_reserve(&out->head, s->encoded_bytes + s->encoded_bytes / 8);   /* Growing would copy it. */
+    s->encode(s->ctx, &out->head);
+    s->encoded_bytes = out->head.n;
 }
 
 static void job_run(struct work *work)
 {
     struct saver_job *job = LIST_OWNER(work, struct saver_job, work);
-    if (job->render) render_job(job);
+    struct buf text = snapshot_take_text(&job->snapshot, job->render);
     pthread_mutex_lock(&job->lock);
-    if (!job->cancelled) job->e = job->write(job->fs, job->path, buf_slice(&job->text));
+    if (!job->cancelled) job->e = job->write(job->fs, job->path, buf_slice(&text));
     pthread_mutex_unlock(&job->lock);
-    /* Memory that another thread frees stays in this worker's heap until it allocates again. */
-    if (job->render) buf_done(&job->text);
+    buf_done(&text);
 }
 
 static void job_done(struct work *work)
@@ -124,7 +108,7 @@ static void job_start(struct saver *s)
     job->path = must_strdup(s->path);
     job->write = s->write;
     job->render = s->render;
-    encode_state(s, &job->text);
+    take_snapshot(s, &job->snapshot);
     list_init(&job->waiters);
     move_all(&s->waiters, &job->waiters);
     s->job = job;
@@ -162,8 +146,9 @@ void saver_init_config(struct saver *s, struct fs *fs, struct tasks *tasks, stru
 
 err_t saver_write_now(struct saver *s)
 {
-    struct buf text = BUF_EMPTY;
-    put_text(s, &text);
+    struct snapshot snapshot = {0};
+    take_snapshot(s, &snapshot);
+    struct buf text = snapshot_take_text(&snapshot, s->render);
     err_t e = s->write(s->fs, s->path, buf_slice(&text));
     buf_done(&text);
     return e;
@@ -248,10 +233,10 @@ void saver_attach(struct saver *s, struct saver_journal *journal)
     s->journal = journal;
 }
 
-void saver_begin_entry(struct saver *s, struct buf *out)
+void saver_begin_entry(struct saver *s, struct snapshot *out)
 {
     assert(s->journal && s->dirty && !s->in_entry);
-    encode_state(s, out);
+    take_snapshot(s, out);
     move_all(&s->waiters, &s->entry_waiters);
     s->dirty = false;
     s->in_entry = true;

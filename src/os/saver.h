@@ -11,6 +11,7 @@
 #include "base/config/config.h"
 #include "base/list.h"
 #include "os/file.h"
+#include "os/snapshot.h"
 #include "os/tasks.h"
 
 struct saver_job;
@@ -18,9 +19,6 @@ struct table_format;
 
 /* How a file is written. Thread: worker. */
 typedef err_t saver_write_fn(struct fs *fs, const char *path, struct slice text);
-
-/* Appends the text of a file, given a snapshot of the state. Thread: any. */
-typedef void saver_render_fn(struct slice snapshot, struct buf *out);
 
 /* Somebody who waits until the state of now is on disk. Embedded in its owner. */
 struct saver_waiter {
@@ -40,9 +38,12 @@ struct saver {
     void (*encode)(void *ctx, struct buf *out);      /* the whole file's text */
     void *ctx;
     saver_write_fn *write;                           /* fs_replace_file, unless another is set after saver_init() */
-    saver_render_fn *render;                         /* if set after saver_init(), `encode` only takes a snapshot, and the worker makes the text */
+    void (*snapshot)(void *ctx, struct snapshot *out); /* If set after saver_init(), it replaces `encode`. */
+    snapshot_render_fn *render;                      /* Makes the text of a snapshot, on the worker. NULL: its bytes are the text. */
     const struct table_format *format;               /* NULL unless it saves a table: see saved_table.h */
     size_t encoded_bytes;                            /* What `encode` appended last time. */
+    bool reuses_backup;                              /* For JSON that is saved very often: overwrites the backup's blocks, and pads with spaces. */
+    bool is_file_durable;                            /* The last job succeeded, so no start needs the backup. */
     bool dirty;                                      /* changed since the text of the last job was made */
     struct saver_job *job;                           /* being written, or NULL */
     struct list waiters;                             /* for the next job */
@@ -64,8 +65,6 @@ void saver_init_config(struct saver *s, struct fs *fs, struct tasks *tasks, stru
 err_t saver_done(struct saver *s) MUST_CHECK;
 /* Writes the current state and blocks until it is on disk. Only for use during start-up. */
 err_t saver_write_now(struct saver *s) MUST_CHECK;
-/* Makes room for about what `encode` appended last time: a buffer that grows is copied each time. */
-void saver_reserve(const struct saver *s, struct buf *out);
 void saver_mark(struct saver *s);
 /* All that was marked so far is on disk. */
 static inline bool saver_is_clean(const struct saver *s)
@@ -79,8 +78,8 @@ void saver_wait(struct saver *s, struct saver_waiter *w);
  * saver_done() still writes the file, and it fails the waiters. The journal outlives the saver.
  * Blocks while a write of the file is under way. */
 void saver_attach(struct saver *s, struct saver_journal *journal);
-/* For the journal: appends the text of a dirty saver to `out`; with `render`, its snapshot. */
-void saver_begin_entry(struct saver *s, struct buf *out);
+/* For the journal: puts the state of a dirty saver into an empty snapshot, for its `render`. */
+void saver_begin_entry(struct saver *s, struct snapshot *out);
 /* For the journal: that text is stored, or with an error it is lost and the saver is dirty again.
  * Runs its waiters. Borrows e. */
 void saver_end_entry(struct saver *s, err_t e);

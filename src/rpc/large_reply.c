@@ -54,25 +54,28 @@ void large_reply_send_text(struct call *call, const struct header_kind *kind, co
     release_text(shared);
 }
 
-static void render(const struct large_reply *reply, struct buf *out)
+static struct buf render(struct large_reply *reply)
 {
-    if (reply->bean) {
-        bean_encode(reply->bean, reply->value, JSON_RAW, out);
-    } else {
-        reply->render(buf_slice(&reply->snapshot), out);
-    }
+    if (!reply->bean) return snapshot_take_text(&reply->snapshot, reply->render);
+    struct arena arena = {.limit = SIZE_MAX};
+    struct buf text = BUF_EMPTY;
+    if (reply->fill) reply->fill(snapshot_join(&reply->snapshot), &arena, (void *)reply->value);
+    bean_encode(reply->bean, reply->value, JSON_RAW, &text);
+    snapshot_done(&reply->snapshot);
+    arena_done(&arena);
+    return text;
 }
 
 static void release_copy(struct large_reply *reply)
 {
     arena_done(&reply->arena);
-    buf_done(&reply->snapshot);
+    snapshot_done(&reply->snapshot);
 }
 
 static void run_job(struct work *work)
 {
     struct reply_job *job = LIST_OWNER(work, struct reply_job, work);
-    render(&job->reply, &job->text);
+    job->text = render(&job->reply);
 }
 
 static void end_job(struct work *work)
@@ -87,7 +90,7 @@ static void end_job(struct work *work)
 
 static bool start_job(struct call *call, struct large_reply *reply)
 {
-    size_t bytes = reply->arena.total + reply->snapshot.n;
+    size_t bytes = reply->arena.total + snapshot_bytes(&reply->snapshot);
     if (bytes < LARGE_REPLY_MIN_BYTES || call->unsent || call_is_abandoned(call)) return false;
     if (memory_level(MEMORY_OUTPUT, bytes) >= MEMORY_HALF) return false;
     if (++job_count > LARGE_REPLY_JOBS_MAX) {
@@ -110,8 +113,7 @@ void large_reply_send(struct call *call, struct large_reply *reply)
                   err_new(ERR_REFUSED, "the list needs more than %zu MiB; ask for less at once",
                           reply->arena.limit >> 20));
     } else if (!start_job(call, reply)) {
-        struct buf text = BUF_EMPTY;
-        render(reply, &text);
+        struct buf text = render(reply);
         large_reply_send_text(call, reply->kind, reply->header, &text);
     }
     release_copy(reply);

@@ -1,7 +1,7 @@
 /* large_reply.h: successful replies whose size grows with a table.
  *
- * As with a saved table, the loop takes a copy and a worker makes the text. The reply shows the
- * table at the time of the copy, and may follow the replies to later requests. Thread: loop.
+ * As with a saved table, the loop takes a copy or snapshot, and a worker makes the text. The reply
+ * shows the table at that time, and may follow the replies to later requests. Thread: loop.
  */
 #ifndef SKYLARK_RPC_LARGE_REPLY_H
 #define SKYLARK_RPC_LARGE_REPLY_H
@@ -23,8 +23,10 @@ struct large_reply {
     const void *header;
     const struct bean *bean;
     const void *value;
-    saver_render_fn *render;
-    struct buf snapshot;
+    /* If set, it completes `value` from the snapshot. */
+    void (*fill)(struct slice snapshot, struct arena *arena, void *value);
+    snapshot_render_fn *render;
+    struct snapshot snapshot;
 };
 
 /* Takes the call, the arena and the snapshot. It fails the call if the arena has overflowed. */

@@ -294,12 +294,11 @@ void handle_get_group(struct broker *b, struct call *call)
 
 void handle_all_groups(struct broker *b, struct call *call)
 {
-    struct arena arena = ARENA_EMPTY;
-    struct group_table *table = arena_take(&arena, sizeof *table);
-    struct all_groups_reply_header *header = arena_take(&arena, sizeof *header);
+    struct large_reply reply = {ARENA_EMPTY, &all_groups_reply_kind, .render = groups_snapshot_render_reply};
+    struct table_page page = table_page_select(call->frame, groups_version(b->groups), groups_count(b->groups));
+    struct all_groups_reply_header *header = arena_take(&reply.arena, sizeof *header);
     header->total_group_num = (int32_t)groups_count(b->groups);
-    groups_table(b->groups, &arena, table);
-    group_table_select_page(table, call->frame);
-    groups_snapshot_detach(table, &arena);
-    large_reply_send(call, &(struct large_reply){arena, &all_groups_reply_kind, header, &group_table_bean, table});
+    reply.header = header;
+    groups_snapshot(b->groups, page.first, page.count, &reply.snapshot);
+    large_reply_send(call, &reply);
 }

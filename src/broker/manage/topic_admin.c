@@ -14,6 +14,7 @@
 #include "codec/body/table_pages.h"
 #include "meta/attributes.h"
 #include "meta/names.h"
+#include "meta/topics_file.h"
 
 #include <stdlib.h>
 
@@ -314,32 +315,36 @@ void handle_get_topic(struct broker *b, struct call *call)
     reply_bean(call, NULL, NULL, &mapped_topic_bean, &reply);
 }
 
-/* Copies into the arena what the table's entries point to. */
-static void detach_table(struct topic_table *table, struct arena *arena)
+/* Returns a table with the versions and a copy of the mappings. fill_topics() sets its topics. */
+static struct topic_table *copy_mappings(struct broker *b, struct table_page page, struct arena *arena)
 {
-    for (size_t i = 0; i < table->topics.count; i++) {
-        struct topic_config *topic = &table->topics.items[i];
-        const struct pair *attributes = topic->attributes.items;
-        topic->name = arena_copy(arena, topic->name);
-        topic->attributes.items = arena_take(arena, topic->attributes.count * sizeof *attributes);
-        for (size_t k = 0; k < topic->attributes.count; k++)
-            topic->attributes.items[k] = (struct pair){arena_copy(arena, attributes[k].key), arena_copy(arena, attributes[k].value)};
-    }
+    struct topic_table *table = arena_take(arena, sizeof *table);
+    bool has_mappings = !page.is_small || !page.first;
+    topics_table_of(b->topics, has_mappings ? &b->mappings.topics : &MAP_EMPTY, arena, table);
+    mappings_add_details(&b->mappings, arena, table);
     for (size_t i = 0; i < table->details.count; i++) {
         struct queue_mapping mapping = table->details.items[i];
         bean_copy(&mapping_detail_bean, &mapping, arena, &table->details.items[i]);
     }
+    return table;
+}
+
+static void fill_topics(struct slice snapshot, struct arena *arena, void *value)
+{
+    struct topic_table *table = value;
+    struct topics_file file = topics_snapshot_read(snapshot, arena);
+    table->topics.items = file.topics.items;
+    table->topics.count = file.topics.count;
 }
 
 void handle_all_topics(struct broker *b, struct call *call)
 {
-    struct arena arena = ARENA_EMPTY;
-    struct topic_table *table = arena_take(&arena, sizeof *table);
-    struct all_topics_reply_header *header = arena_take(&arena, sizeof *header);
+    struct large_reply reply = {ARENA_EMPTY, &all_topics_reply_kind, .bean = &topic_table_bean, .fill = fill_topics};
+    struct table_page page = table_page_select(call->frame, topics_version(b->topics), topics_count(b->topics));
+    struct all_topics_reply_header *header = arena_take(&reply.arena, sizeof *header);
     header->total_topic_num = (int32_t)topics_count(b->topics);
-    topics_table(b->topics, &arena, table);
-    mappings_add_details(&b->mappings, &arena, table);
-    topic_table_select_page(table, call->frame);
-    detach_table(table, &arena);
-    large_reply_send(call, &(struct large_reply){arena, &all_topics_reply_kind, header, &topic_table_bean, table});
+    reply.header = header;
+    reply.value = copy_mappings(b, page, &reply.arena);
+    topics_snapshot(b->topics, page.first, page.count, &reply.snapshot);
+    large_reply_send(call, &reply);
 }

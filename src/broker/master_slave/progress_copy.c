@@ -13,8 +13,9 @@
 
 enum {
     LOG_POLL_MS = 50,
-    DELIVERY_SYNC_MS = 4000,    /* A master counts a delivery only when it is on disk. */
-    FIRST_LAG_BYTES = 64 << 20, /* The first copies of a session may lag the log by so much. */
+    DELIVERY_SYNC_MS = 4000,        /* A master counts a delivery only when it is on disk. */
+    FIRST_LAG_BYTES = 64 << 20,     /* The first copies of a session may lag the log by so much. */
+    LARGE_OFFSETS_BYTES = 64 << 10, /* A worker reads a longer text. */
 };
 
 /* The parts of a copy, in the order in which they are fetched. The classes come before the offsets,
@@ -37,6 +38,15 @@ static const struct {
 
 enum copy_state { COPY_IDLE, COPY_FETCHING, COPY_AWAITS_LOG, COPY_AWAITS_OFFSET_FILE };
 
+/* Compares the master's offsets with the slave's. The state stays COPY_AWAITS_LOG meanwhile. */
+struct comparison {
+    struct work work;
+    struct progress_copy *copy; /* NULL: the copy was abandoned. */
+    struct buf text;
+    struct offsets_diff *diff;
+    err_t error;
+};
+
 struct progress_copy {
     struct broker *broker;
     void (*done)(void *ctx, err_t e);
@@ -52,6 +62,7 @@ struct progress_copy {
     int64_t next_earlier_log_end; /* It takes that place once it is old enough. */
     int64_t next_earlier_ms;      /* Monotonic time at which the master's log ended there. */
     struct timer log_poll;
+    struct comparison *comparison; /* NULL unless one is running. */
     struct saver_waiter offsets_saved;
     struct timer_check timer_check;
     struct saver timer_saver; /* Its path is the root of the store. */
@@ -134,10 +145,11 @@ static void apply_timer_check(struct progress_copy *copy)
     saver_mark(&copy->timer_saver);
 }
 
-static void apply(struct progress_copy *copy)
+/* Takes e, the result of the comparison. */
+static void apply(struct progress_copy *copy, const struct offsets_diff *diff, err_t e)
 {
     struct broker *b = copy->broker;
-    err_t e = offsets_replace(b->offsets, buf_slice(&copy->texts[PART_OFFSETS]));
+    if (!e) offsets_diff_apply(diff, b->offsets);
     if (!e)
         e = delay_offsets_replace(feature_delay_offsets(b), buf_slice(&copy->texts[PART_DELAY]),
                                   copy->earlier_log_end);
@@ -154,12 +166,61 @@ static void apply(struct progress_copy *copy)
     offsets_when_saved(b->offsets, &copy->offsets_saved);
 }
 
+static void run_comparison(struct work *work)
+{
+    struct comparison *job = LIST_OWNER(work, struct comparison, work);
+    job->error = offsets_diff_compare(job->diff, buf_slice(&job->text));
+}
+
+static void end_comparison(struct work *work)
+{
+    struct comparison *job = LIST_OWNER(work, struct comparison, work);
+    struct progress_copy *copy = job->copy;
+    if (copy) {
+        copy->comparison = NULL;
+        copy->texts[PART_OFFSETS] = job->text; /* The next round uses the memory again. */
+        apply(copy, job->diff, job->error);
+    } else {
+        buf_done(&job->text);
+        err_drop(job->error, "the copy was abandoned");
+    }
+    offsets_diff_free(job->diff);
+    free(job);
+}
+
+static void start_comparison(struct progress_copy *copy)
+{
+    struct comparison *job = must_alloc(sizeof *job);
+    *job = (struct comparison){
+        .work = {.run = run_comparison, .done = end_comparison},
+        .copy = copy,
+        .text = copy->texts[PART_OFFSETS],
+        .diff = offsets_diff_new(copy->broker->offsets),
+    };
+    copy->texts[PART_OFFSETS] = BUF_EMPTY;
+    copy->comparison = job;
+    if (job->text.n > LARGE_OFFSETS_BYTES) {
+        tasks_work(copy->broker->tasks, &job->work);
+    } else {
+        run_comparison(&job->work);
+        end_comparison(&job->work);
+    }
+}
+
+static void abandon_copy(struct progress_copy *copy)
+{
+    timer_stop(copy->broker->tasks, &copy->log_poll);
+    if (copy->comparison) copy->comparison->copy = NULL;
+    copy->comparison = NULL;
+    copy->state = COPY_IDLE;
+}
+
 static void apply_when_log_is_synced(void *ctx)
 {
     struct progress_copy *copy = ctx;
     struct broker *b = copy->broker;
     if (store_log_final(b->store) >= copy->log_end) {
-        apply(copy);
+        start_comparison(copy);
     } else {
         timer_start(b->tasks, &copy->log_poll, LOG_POLL_MS);
     }
@@ -279,7 +340,7 @@ err_t progress_copy_new(struct broker *b, void (*done)(void *ctx, err_t e), void
 
 err_t progress_copy_free(struct progress_copy *copy)
 {
-    timer_stop(copy->broker->tasks, &copy->log_poll);
+    abandon_copy(copy);
     list_remove(&copy->offsets_saved.node);
     err_t e = saver_done(&copy->timer_saver);
     err_t classes = saver_done(&copy->class_saver);
@@ -308,8 +369,7 @@ void progress_copy_cancel(struct progress_copy *copy)
     struct broker *b = copy->broker;
     bool lacks_records = copy->state == COPY_AWAITS_LOG && store_log_max(b->store) < copy->log_end;
     if (copy->state != COPY_FETCHING && !lacks_records) return;
-    timer_stop(b->tasks, &copy->log_poll);
-    copy->state = COPY_IDLE;
+    abandon_copy(copy);
 }
 
 int64_t progress_copy_master_log_end(const struct progress_copy *copy)

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "broker/feature.h"
+#include "broker/walk.h"
 #include "codec/body/table_pages.h"
 #include "codec/remoting/requests.h"
 #include "meta/names.h"
@@ -9,6 +10,8 @@
 #include <stdlib.h>
 
 enum { TABLE_BYTES_MAX = 1 << 30 };
+/* In units of a walk's budget. */
+enum { COST_OF_PUT = 16, COST_OF_REMOVAL = 64 };
 
 /* The versions of a table after its last copy. While both stay, there is nothing to copy.
  * A Java master can send a new version with the table from before that change, so a version counts
@@ -34,6 +37,11 @@ struct table_copy {
     struct master_client *master;
     bool has_caught_up;
     struct table_reader table; /* The table that is being fetched. */
+
+    /* Applying that table. */
+    struct walk walk;
+    void (*applied)(struct table_copy *copy); /* NULL unless the walk runs. */
+    struct map wanted;                        /* The names in the table. */
 };
 
 static void finish(struct table_copy *copy, err_t e)
@@ -64,17 +72,78 @@ static void ask_page(struct table_copy *copy,
     master_client_ask(copy->master, table->code, table->kind, &table->header, done, copy);
 }
 
+static void fetch_table(struct table_copy *copy, int32_t code, master_reply_fn *done)
+{
+    table_reader_start(&copy->table, code, TABLE_BYTES_MAX);
+    table_reader_use_small_pages(&copy->table);
+    ask_page(copy, done);
+}
+
 static err_t empty_table(void)
 {
     return err_new(ERR_BODY, "the table is empty, or has no version");
+}
+
+/* --- applying a table, over many iterations --- */
+
+static void end_applying(struct walk *walk)
+{
+    struct table_copy *copy = LIST_OWNER(walk, struct table_copy, walk);
+    void (*applied)(struct table_copy * copy) = copy->applied;
+    copy->applied = NULL;
+    map_done(&copy->wanted);
+    if (!*walk->steps) applied(copy);
+}
+
+static void start_applying(struct table_copy *copy, walk_step *const *steps,
+                           void (*applied)(struct table_copy *copy))
+{
+    copy->walk = (struct walk){copy->broker, .steps = steps, .release = end_applying};
+    copy->applied = applied;
+    walk_start(&copy->walk);
 }
 
 /* --- groups --- */
 
 static void on_group_page(void *ctx, err_t e, const struct frame *reply);
 
+static enum walk_result put_groups(struct walk *walk)
+{
+    struct table_copy *copy = LIST_OWNER(walk, struct table_copy, walk);
+    for (; walk->budget > 0; walk->budget -= COST_OF_PUT) {
+        if (walk->at == copy->table.groups.groups.count) return WALK_DONE;
+        const struct group_config *group = &copy->table.groups.groups.items[walk->at++];
+        groups_put(walk->broker->groups, group);
+        map_put(&copy->wanted, group->name, copy);
+    }
+    return WALK_MORE;
+}
+
+static enum walk_result remove_other_groups(struct walk *walk)
+{
+    struct table_copy *copy = LIST_OWNER(walk, struct table_copy, walk);
+    struct groups *groups = walk->broker->groups;
+    walk_restarts(walk, groups_moves(groups));
+    for (; walk->budget > 0; walk->budget -= COST_OF_ROW) {
+        const struct group *own = groups_next(groups, &walk->at);
+        if (!own) return WALK_DONE;
+        if (own->system || map_get(&copy->wanted, own->config.name)) continue;
+        groups_delete(groups, own->config.name);
+        walk->budget -= COST_OF_REMOVAL;
+    }
+    return WALK_MORE;
+}
+
+static void on_groups_applied(struct table_copy *copy)
+{
+    note_copy(&copy->group_versions, *copy->table.groups.version,
+              groups_version(copy->broker->groups));
+    finish(copy, NULL);
+}
+
 static err_t take_group_page(struct table_copy *copy, const struct frame *reply)
 {
+    static walk_step *const steps[] = {put_groups, remove_other_groups, NULL};
     struct groups *groups = copy->broker->groups;
     const struct group_table *table = &copy->table.groups;
     err_t e = table_reader_take(&copy->table, reply);
@@ -88,9 +157,8 @@ static err_t take_group_page(struct table_copy *copy, const struct frame *reply)
         return NULL;
     }
     if (!table->version || !table->groups.count) return empty_table();
-    groups_replace(groups, table);
-    note_copy(&copy->group_versions, *table->version, groups_version(groups));
-    finish(copy, NULL);
+    groups_replace_forbidden(groups, table);
+    start_applying(copy, steps, on_groups_applied);
     return NULL;
 }
 
@@ -143,24 +211,35 @@ static void delete_unlisted_queues(struct table_copy *copy)
 
 static void on_topic_page(void *ctx, err_t e, const struct frame *reply);
 
-static void replace_topics(struct table_copy *copy)
+static enum walk_result put_topics(struct walk *walk)
 {
-    struct broker *b = copy->broker;
-    struct map wanted = MAP_EMPTY;
-    const struct topic *own;
-    for (size_t i = 0; i < copy->table.topics.topics.count; i++) {
-        topics_put(b->topics, &copy->table.topics.topics.items[i]);
-        map_put(&wanted, copy->table.topics.topics.items[i].name, copy);
+    struct table_copy *copy = LIST_OWNER(walk, struct table_copy, walk);
+    for (; walk->budget > 0; walk->budget -= COST_OF_PUT) {
+        if (walk->at == copy->table.topics.topics.count) return WALK_DONE;
+        const struct topic_config *topic = &copy->table.topics.topics.items[walk->at++];
+        topics_put(walk->broker->topics, topic);
+        map_put(&copy->wanted, topic->name, copy);
     }
-    for (size_t at = 0; (own = topics_next(b->topics, &at));) {
-        if (own->system || map_get(&wanted, own->config.name)) continue;
+    return WALK_MORE;
+}
+
+static enum walk_result remove_other_topics(struct walk *walk)
+{
+    struct table_copy *copy = LIST_OWNER(walk, struct table_copy, walk);
+    struct broker *b = copy->broker;
+    walk_restarts(walk, topics_moves(b->topics));
+    for (; walk->budget > 0; walk->budget -= COST_OF_ROW) {
+        const struct topic *own = topics_next(b->topics, &walk->at);
+        if (!own) return WALK_DONE;
+        if (own->system || map_get(&copy->wanted, own->config.name)) continue;
         char *name = must_dup(own->config.name);
         note_unlisted(copy, slice_text(name));
         topics_remove(b->topics, slice_text(name));
         hold_drop_topic(&b->hold, slice_text(name));
         free(name);
+        walk->budget -= COST_OF_REMOVAL;
     }
-    map_done(&wanted);
+    return WALK_MORE;
 }
 
 static err_t replace_mappings(struct table_copy *copy)
@@ -190,22 +269,27 @@ static bool are_mappings_current(const struct table_copy *copy, const struct top
 
 static void end_topics(struct table_copy *copy)
 {
-    table_reader_start(&copy->table, REQUEST_GET_ALL_SUBSCRIPTIONGROUP_CONFIG, TABLE_BYTES_MAX);
-    ask_page(copy, on_group_page);
+    fetch_table(copy, REQUEST_GET_ALL_SUBSCRIPTIONGROUP_CONFIG, on_group_page);
+}
+
+static void on_topics_applied(struct table_copy *copy)
+{
+    note_copy(&copy->topic_versions, *copy->table.topics.version,
+              topics_version(copy->broker->topics));
+    delete_unlisted_queues(copy);
+    end_topics(copy);
 }
 
 static err_t apply_topics(struct table_copy *copy, const struct topic_table *table)
 {
+    static walk_step *const steps[] = {put_topics, remove_other_topics, NULL};
     struct broker *b = copy->broker;
     if (!are_mappings_current(copy, table)) {
         err_t e = replace_mappings(copy);
         if (e) return e;
         note_copy(&copy->mapping_versions, *table->mapping_version, b->mappings.version);
     }
-    replace_topics(copy);
-    note_copy(&copy->topic_versions, *table->version, topics_version(b->topics));
-    delete_unlisted_queues(copy);
-    end_topics(copy);
+    start_applying(copy, steps, on_topics_applied);
     return NULL;
 }
 
@@ -246,7 +330,7 @@ struct table_copy *table_copy_new(struct broker *b, void (*done)(void *ctx, err_
 
 void table_copy_free(struct table_copy *copy)
 {
-    table_reader_done(&copy->table);
+    table_copy_cancel(copy);
     map_done_with(&copy->unlisted, free);
     free(copy);
 }
@@ -256,13 +340,13 @@ void table_copy_start(struct table_copy *copy, struct master_client *master, boo
     copy->master = master;
     copy->has_caught_up = has_caught_up;
     copy->round++;
-    table_reader_start(&copy->table, REQUEST_GET_ALL_TOPIC_CONFIG, TABLE_BYTES_MAX);
-    ask_page(copy, on_topic_page);
+    fetch_table(copy, REQUEST_GET_ALL_TOPIC_CONFIG, on_topic_page);
 }
 
 void table_copy_cancel(struct table_copy *copy)
 {
     const struct copied_versions none = {.master = {0}};
+    if (copy->applied) walk_cancel(&copy->walk);
     table_reader_done(&copy->table);
     /* The next master may be another broker. */
     copy->topic_versions = copy->mapping_versions = copy->group_versions = none;

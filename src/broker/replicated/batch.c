@@ -9,11 +9,20 @@
 
 enum { VERSION = 1, FLAG_FULL = 1, FLAG_LAST = 2 };
 enum { ENTRY_ITEM = 1, ENTRY_DELETION = 2 };
+enum { BORROWED_MIN_BYTES = 256 << 10 };
+
+static void release_item(struct state_image *image, enum table_id item)
+{
+    if (!image->blocks[item]) buf_done(&image->items[item]);
+    shared_block_unref(image->blocks[item]);
+    image->items[item] = BUF_EMPTY;
+    image->blocks[item] = NULL;
+}
 
 void state_image_done(struct state_image *image)
 {
     for (enum table_id i = 0; i < TABLE_COUNT; i++)
-        buf_done(&image->items[i]);
+        release_item(image, i);
 }
 
 size_t state_image_bytes(const struct state_image *image)
@@ -28,10 +37,19 @@ void state_image_take(struct state_image *to, struct state_image *from, uint32_t
 {
     for (enum table_id i = 0; i < TABLE_COUNT; i++) {
         if (!(items & state_item_bit(i))) continue;
-        buf_done(&to->items[i]);
+        release_item(to, i);
         to->items[i] = from->items[i];
+        to->blocks[i] = from->blocks[i];
         from->items[i] = BUF_EMPTY;
+        from->blocks[i] = NULL;
     }
+}
+
+void state_image_share(struct state_image *image, enum table_id item, struct snapshot *out)
+{
+    if (!image->items[item].n) return;
+    if (!image->blocks[item]) image->blocks[item] = shared_block_new(image->items[item].p);
+    snapshot_share(out, image->blocks[item], buf_slice(&image->items[item]));
 }
 
 /* --- writing --- */
@@ -96,9 +114,21 @@ static void report_deletions(const struct batch_reader *r)
     }
 }
 
+/* A large file of a full batch stays in the batch's memory, at most until the next full batch. */
+static bool borrow_item(struct slice delta, struct shared_block *full_batch, enum table_id item,
+                        struct state_image *after)
+{
+    if (!full_batch || saved_tables[item].failover != SAVED_FILE) return false;
+    struct slice text = delta_whole_text(delta);
+    if (text.n < BORROWED_MIN_BYTES || text.n > STATE_ITEM_MAX_BYTES) return false;
+    after->items[item] = (struct buf){(uint8_t *)text.p, text.n, text.n};
+    after->blocks[item] = shared_block_ref(full_batch);
+    return true;
+}
+
 /* Items of a later release are skipped, so that a group can be upgraded one broker at a time. */
 static bool decode_item(struct slice entry, const struct state_image *before,
-                        struct state_image *after, uint32_t *items)
+                        struct shared_block *full_batch, struct state_image *after, uint32_t *items)
 {
     struct cursor c = {entry};
     enum table_id item = cursor_u8(&c);
@@ -108,15 +138,18 @@ static bool decode_item(struct slice entry, const struct state_image *before,
     if (*items & state_item_bit(item)) return false;
     *items |= state_item_bit(item);
     struct buf *text = &after->items[item];
-    return delta_apply(buf_slice(&before->items[item]), c.rest, STATE_ITEM_MAX_BYTES, text) &&
-           checksum(buf_slice(text)) == crc;
+    bool has_text =
+        borrow_item(c.rest, full_batch, item, after) ||
+        delta_apply(buf_slice(&before->items[item]), c.rest, STATE_ITEM_MAX_BYTES, text);
+    return has_text && checksum(buf_slice(text)) == crc;
 }
 
-/* The image changes only if the whole batch is sound. */
+/* The image changes only if the whole batch is sound. A full batch is consumed. */
 static bool apply_items(struct batch_reader *r, bool full)
 {
     static const struct state_image empty;
     struct state_image after = empty;
+    struct shared_block *full_batch = full ? shared_block_new(r->batch.p) : NULL;
     uint32_t items = 0;
     bool is_sound = true;
     for (struct cursor c = {buf_slice(&r->batch)}; is_sound && c.rest.n;) {
@@ -124,7 +157,7 @@ static bool apply_items(struct batch_reader *r, bool full)
         struct slice entry = cursor_counted(&c);
         is_sound = !c.failed;
         if (is_sound && kind == ENTRY_ITEM) {
-            is_sound = decode_item(entry, full ? &empty : &r->image, &after, &items);
+            is_sound = decode_item(entry, full ? &empty : &r->image, full_batch, &after, &items);
         }
     }
     if (full) items = state_item_bit(TABLE_COUNT) - 1;
@@ -133,6 +166,8 @@ static bool apply_items(struct batch_reader *r, bool full)
         r->changed |= items;
     }
     state_image_done(&after);
+    if (full) r->batch = BUF_EMPTY;
+    shared_block_unref(full_batch);
     return is_sound;
 }
 
@@ -188,6 +223,9 @@ err_t batch_reader_feed(struct batch_reader *r, struct slice body, int64_t queue
     if (r->batch.n + body.n - STATE_HEADER_BYTES > STATE_BATCH_MAX_BYTES) {
         return lose_image(r, log_offset, "belongs to a batch that is too large");
     }
+    /* Growing would copy the records so far. */
+    if (is_fresh_start && !header.last)
+        buf_reserve(&r->batch, state_image_bytes(&r->image) / 4 * 5);
     buf_put_slice(&r->batch, slice_skip(body, STATE_HEADER_BYTES));
     r->parts++;
     return header.last ? complete_batch(r, header.full) : NULL;

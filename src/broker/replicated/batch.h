@@ -20,6 +20,7 @@ enum {
 /* The text of each item, which is a row of catalog/tables.def; an empty one is absent. */
 struct state_image {
     struct buf items[TABLE_COUNT];
+    struct shared_block *blocks[TABLE_COUNT]; /* If set, it owns the item, which is read-only. */
 };
 
 /* Returns the item's bit in a set of items. */
@@ -36,6 +37,9 @@ size_t state_image_bytes(const struct state_image *image);
 
 /* Moves the set `items` from one image into another, and leaves them absent in `from`. */
 void state_image_take(struct state_image *to, struct state_image *from, uint32_t items);
+
+/* Appends an item to a snapshot. From then on the item may be replaced, but not changed. */
+void state_image_share(struct state_image *image, enum table_id item, struct snapshot *out);
 
 /* --- writing --- */
 

@@ -146,6 +146,22 @@ TEST(batch, after_a_gap_or_a_wrong_checksum_only_a_full_batch_helps)
     batch_reader_done(&r);
 }
 
+TEST(batch, a_large_file_is_not_copied_out_of_a_full_batch_and_outlasts_it_in_a_snapshot)
+{
+    static char text[1 << 20];
+    struct batch_reader r = {.deleted = note_deletion};
+    struct snapshot snapshot = {0};
+    memset(text, 'x', sizeof text - 1);
+    EXPECT_OK(feed_topics(&r, 0, true, "", text));
+    EXPECT(r.image.blocks[TABLE_TOPICS]);
+    state_image_share(&r.image, TABLE_TOPICS, &snapshot);
+    EXPECT_OK(feed_topics(&r, 1, false, text, "xxxy"));
+    EXPECT_TEXT(buf_slice(&r.image.items[TABLE_TOPICS]), "xxxy");
+    batch_reader_done(&r);
+    EXPECT(slice_eq(snapshot_join(&snapshot), slice_text(text)));
+    snapshot_done(&snapshot);
+}
+
 /* --- timer progress --- */
 
 TEST(timer_ranges, finished_messages_between_waiting_ones_are_skipped)

@@ -153,3 +153,10 @@ bool delta_apply(struct slice before, struct slice delta, size_t limit_bytes, st
         buf_put_slice(out, bytes);
     return true;
 }
+
+struct slice delta_whole_text(struct slice delta)
+{
+    struct cursor c = {delta};
+    struct slice text;
+    return read_operation(&c, SLICE(""), &text) && !c.rest.n ? text : SLICE("");
+}

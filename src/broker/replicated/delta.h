@@ -15,4 +15,7 @@ void delta_encode(struct slice before, struct slice after, struct buf *out);
  * would grow past `limit_bytes`; `out` then holds a part of the text. */
 bool delta_apply(struct slice before, struct slice delta, size_t limit_bytes, struct buf *out);
 
+/* Returns the new text, within the delta, if that is a single insertion; else an empty slice. */
+struct slice delta_whole_text(struct slice delta);
+
 #endif

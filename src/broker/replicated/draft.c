@@ -1,7 +1,7 @@
 #include "broker/replicated/draft.h"
 
 /* Formatting a byte of a snapshot costs far more than comparing one of a text. */
-enum { LARGE_BYTES = 4 << 20, COST_OF_SNAPSHOT_BYTE = 32 };
+enum { LARGE_BYTES = 1 << 20, COST_OF_SNAPSHOT_BYTE = 8 };
 
 bool state_draft_is_large(const struct state_draft *draft)
 {
@@ -9,25 +9,20 @@ bool state_draft_is_large(const struct state_draft *draft)
     for (enum table_id i = 0; i < TABLE_COUNT; i++) {
         if (!draft->full && !(draft->collected & state_item_bit(i))) continue;
         size_t before = draft->before.items[i].n;
-        size_t after = draft->next.items[i].n * (draft->render[i] ? COST_OF_SNAPSHOT_BYTE : 1);
+        size_t after =
+            draft->next.items[i].n + snapshot_bytes(&draft->snapshots[i]) * COST_OF_SNAPSHOT_BYTE;
         bytes += before > after ? before : after;
     }
     return bytes > LARGE_BYTES;
-}
-
-static void render_item(saver_render_fn *render, struct buf *item)
-{
-    struct buf snapshot = *item;
-    *item = BUF_EMPTY;
-    render(buf_slice(&snapshot), item);
-    buf_done(&snapshot);
 }
 
 void state_draft_encode(struct state_draft *draft)
 {
     for (enum table_id i = 0; i < TABLE_COUNT; i++) {
         if (i == TABLE_QUEUE_ENDS) continue;
-        if (draft->render[i]) render_item(draft->render[i], &draft->next.items[i]);
+        if (draft->render[i]) {
+            draft->next.items[i] = snapshot_take_text(&draft->snapshots[i], draft->render[i]);
+        }
         struct slice before = buf_slice(&draft->before.items[i]);
         struct slice after =
             draft->collected & state_item_bit(i) ? buf_slice(&draft->next.items[i]) : before;
@@ -37,10 +32,15 @@ void state_draft_encode(struct state_draft *draft)
         batch_put_item(&draft->batch, i, draft->full ? SLICE("") : before, after);
         draft->items_bytes += after.n;
     }
+    /* The loop appends the queue ends, and would copy the batch if it had to grow. */
+    size_t ends_bytes = draft->before.items[TABLE_QUEUE_ENDS].n + draft->batch.n / 8;
+    if (draft->full) buf_reserve(&draft->batch, ends_bytes);
 }
 
 void state_draft_done(struct state_draft *draft)
 {
+    for (enum table_id i = 0; i < TABLE_COUNT; i++)
+        snapshot_done(&draft->snapshots[i]);
     state_image_done(&draft->next);
     buf_done(&draft->batch);
 }

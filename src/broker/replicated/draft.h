@@ -14,7 +14,8 @@ struct state_draft {
     struct state_image before; /* It is borrowed, and must not change. */
     struct state_image next;   /* the collected items */
     uint32_t collected;
-    saver_render_fn *render[TABLE_COUNT]; /* If set, the collected item is only a snapshot. */
+    snapshot_render_fn *render[TABLE_COUNT]; /* If set, the collected item is still a snapshot. */
+    struct snapshot snapshots[TABLE_COUNT];
 
     /* The results of state_draft_encode(). */
     struct buf batch;

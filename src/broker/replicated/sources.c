@@ -36,8 +36,10 @@ static uint32_t collect_savers(struct state_log *log, struct state_draft *draft)
     uint32_t items = 0;
     for (enum table_id i = 0; i < TABLE_COUNT; i++) {
         if (!log->broker->tables[i] || !log->broker->tables[i]->dirty) continue;
-        saver_begin_entry(log->broker->tables[i], &draft->next.items[i]);
+        saver_begin_entry(log->broker->tables[i], &draft->snapshots[i]);
         draft->render[i] = log->broker->tables[i]->render;
+        if (!draft->render[i])
+            draft->next.items[i] = snapshot_take_text(&draft->snapshots[i], NULL);
         items |= state_item_bit(i);
     }
     return items;

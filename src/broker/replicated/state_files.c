@@ -11,11 +11,17 @@ enum { WRITE_INTERVAL_MS = 1000, PATH_TEXT_BYTES = 4096 };
 
 #define PREFERRED_MARK "useLocalState"
 
+struct item_source {
+    struct state_image *image;
+    enum table_id item;
+};
+
 struct state_files {
     char *root;
     struct fs *fs;
     struct tasks *tasks;
-    const struct state_image *image;
+    struct state_image *image;
+    struct item_source sources[TABLE_COUNT];
     struct saver savers[TABLE_COUNT]; /* the path is NULL for an item without a file */
     uint32_t marked;
     struct timer pause; /* runs for the interval after a write */
@@ -88,9 +94,10 @@ static bool file_equals(struct fs *fs, const char *path, struct slice text)
 
 /* --- all files --- */
 
-static void copy_item(void *item, struct buf *out)
+static void share_item(void *ctx, struct snapshot *out)
 {
-    buf_put_slice(out, buf_slice(item));
+    const struct item_source *source = ctx;
+    state_image_share(source->image, source->item, out);
 }
 
 static void write_marked(void *ctx)
@@ -108,12 +115,14 @@ static void init_saver(struct state_files *files, enum table_id item, const char
                        saver_write_fn *write)
 {
     struct saver *saver = &files->savers[item];
-    saver_init(saver, files->fs, files->tasks, path, copy_item, (void *)&files->image->items[item]);
+    files->sources[item] = (struct item_source){files->image, item};
+    saver_init(saver, files->fs, files->tasks, path, NULL, &files->sources[item]);
+    saver->snapshot = share_item;
     saver->write = write;
 }
 
 struct state_files *state_files_new(const char *root, struct fs *fs, struct tasks *tasks,
-                                    const struct state_image *image)
+                                    struct state_image *image)
 {
     char path[PATH_TEXT_BYTES];
     struct state_files *files = must_zero(sizeof *files);

@@ -14,7 +14,7 @@ struct state_files;
 
 /* The image outlives the result. */
 struct state_files *state_files_new(const char *root, struct fs *fs, struct tasks *tasks,
-                                    const struct state_image *image);
+                                    struct state_image *image);
 
 /* Writes what is not written yet, and blocks meanwhile. A failure is logged. */
 void state_files_free(struct state_files *files);

@@ -16,7 +16,7 @@ enum {
     RETRY_MS = 1000,
     RECORD_MAX_BYTES = 256 << 10,
     /* So much of a large batch is unconfirmed at a time, and sends wait behind no more. */
-    PORTION_BYTES = 4 << 20,
+    PORTION_BYTES = 1 << 20,
     /* A replay reads each batch from another place of the log, and copies each changed item. */
     COST_OF_BATCH_BYTES = 4096,
     COST_OF_COPY_DIVISOR = 16,
@@ -27,8 +27,9 @@ enum {
 
 struct draft_job {
     struct work work;
-    struct state_log *log; /* NULL: it is gone, and has left draft.before to the job */
+    struct state_log *log; /* NULL: it is gone, and has left its image to the job */
     struct state_draft draft;
+    struct state_image left_image;
 };
 
 void state_log_wake(struct state_log *log)
@@ -167,9 +168,8 @@ static void end_job(struct work *work)
         log->flight.job = NULL;
         if (log->is_running) adopt_draft(log, &job->draft);
         state_log_wake(log);
-    } else {
-        state_image_done(&job->draft.before);
     }
+    state_image_done(&job->left_image);
     state_draft_done(&job->draft);
     free(job);
 }
@@ -411,6 +411,7 @@ void state_log_done(struct state_log *log)
     buf_done(&log->flight.batch);
     if (log->flight.job) {
         log->flight.job->log = NULL;
+        log->flight.job->left_image = log->image;
     } else {
         state_image_done(&log->image);
     }

@@ -11,6 +11,7 @@ static enum walk_result write_groups(struct walk *walk)
         const struct census_group *group = entry->value;
         bean_write(&walk->json, &group_summary_bean, &group->row);
     }
+    walk_reserve_rows(walk, census_of(walk)->groups.count);
     return WALK_MORE;
 }
 

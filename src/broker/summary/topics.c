@@ -75,6 +75,7 @@ static enum walk_result write_topics(struct walk *walk)
         if (is_wanted && !write_topic(topics, topic)) return WALK_COLD;
         walk->at = next;
     }
+    walk_reserve_rows(walk, topics_count(table));
     return WALK_MORE;
 }
 

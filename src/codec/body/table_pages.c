@@ -23,7 +23,7 @@ static bool reads_topics(const struct table_reader *reader)
     return reader->code == REQUEST_GET_ALL_TOPIC_CONFIG;
 }
 
-/* The request names no page size: a Java broker then uses its own, and Skylark sends one reply. */
+/* Without a page size in the request, a Java broker uses its own, and Skylark sends one reply. */
 static void prepare_request(struct table_reader *reader)
 {
     buf_done(&reader->version_text);
@@ -48,6 +48,17 @@ void table_reader_start(struct table_reader *reader, int32_t code, size_t limit_
     reader->code = code;
     reader->memory.limit = limit_bytes;
     prepare_request(reader);
+}
+
+void table_reader_use_small_pages(struct table_reader *reader)
+{
+    if (reads_topics(reader)) {
+        reader->header.topics.max_topic_num = TABLE_SMALL_PAGE_ENTRIES;
+        header_set(&reader->header.topics, all_topics, max_topic_num);
+    } else {
+        reader->header.groups.max_group_num = TABLE_SMALL_PAGE_ENTRIES;
+        header_set(&reader->header.groups, all_groups, max_group_num);
+    }
 }
 
 static err_t too_large(const struct arena *arena)
@@ -176,7 +187,7 @@ static size_t page_start(const struct frame *request, struct slice field,
 {
     struct data_version named;
     int32_t start;
-    if (!version || !slice_to_i32(frame_get(request, field), &start) || start <= 0) return 0;
+    if (!slice_to_i32(frame_get(request, field), &start) || start <= 0) return 0;
     err_t e = data_version_decode(frame_get(request, SLICE("dataVersion")), &named);
     bool is_current = !e && data_version_eq(&named, version);
     err_drop(e, "the caller gets the first page");
@@ -184,26 +195,18 @@ static size_t page_start(const struct frame *request, struct slice field,
     return (size_t)start < count ? (size_t)start : count;
 }
 
-/* Callers advance by what they get. Java's client does not ask for a last page of one entry. */
-static size_t page_length(size_t remaining)
+struct table_page table_page_select(const struct frame *request, struct data_version version,
+                                    size_t count)
 {
-    return remaining > TABLE_SERVED_PAGE_ENTRIES + 1 ? TABLE_SERVED_PAGE_ENTRIES : remaining;
-}
-
-void topic_table_select_page(struct topic_table *table, const struct frame *request)
-{
-    if (!frame_get(request, SLICE("maxTopicNum")).p) return;
-    size_t start = page_start(request, SLICE("topicSeq"), table->version, table->topics.count);
-    if (start) table->topics.items += start;
-    table->topics.count = page_length(table->topics.count - start);
-}
-
-void group_table_select_page(struct group_table *table, const struct frame *request)
-{
-    if (!frame_get(request, SLICE("maxGroupNum")).p) return;
-    size_t start = page_start(request, SLICE("groupSeq"), table->version, table->groups.count);
-    table->groups.count = page_length(table->groups.count - start);
-    if (!start) return;
-    table->groups.items += start;
-    table->forbidden.count = 0;
+    bool has_topics = request->code == REQUEST_GET_ALL_TOPIC_CONFIG;
+    struct slice size =
+        frame_get(request, has_topics ? SLICE("maxTopicNum") : SLICE("maxGroupNum"));
+    if (!size.p) return (struct table_page){0, count};
+    int32_t wanted = 0;
+    bool is_small = slice_to_i32(size, &wanted) && wanted > 0 && wanted <= TABLE_SMALL_PAGE_ENTRIES;
+    size_t most = is_small ? TABLE_SMALL_PAGE_ENTRIES : TABLE_SERVED_PAGE_ENTRIES;
+    size_t first =
+        page_start(request, has_topics ? SLICE("topicSeq") : SLICE("groupSeq"), &version, count);
+    /* Callers advance by what they get. Java's client does not ask for a last page of one entry. */
+    return (struct table_page){first, count - first > most + 1 ? most : count - first, is_small};
 }

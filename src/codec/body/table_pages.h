@@ -12,6 +12,8 @@
 #include "codec/remoting/header.h"
 
 enum { TABLE_PAGES_MAX = 10000, TABLE_SERVED_PAGE_ENTRIES = 10000 };
+/* The page for a request that names at most this size. Java names 2,000. */
+enum { TABLE_SMALL_PAGE_ENTRIES = 1000 };
 
 /* A zeroed reader may be started or released. It must not move while it is in use. */
 struct table_reader {
@@ -43,6 +45,9 @@ bool table_is_paged(int32_t code);
 /* Prepares the first request. The tables will take at most `limit_bytes`. */
 void table_reader_start(struct table_reader *reader, int32_t code, size_t limit_bytes);
 
+/* Makes a started reader ask for small pages, each of which a loop decodes in a few ms. */
+void table_reader_use_small_pages(struct table_reader *reader);
+
 /* Adds a reply with the code SUCCESS, and either prepares the next request or sets is_complete.
  * If the broker's table has changed, the result so far is emptied. Errors: BODY. */
 err_t table_reader_take(struct table_reader *reader, const struct frame *reply) MUST_CHECK;
@@ -56,9 +61,14 @@ void table_reader_encode(const struct table_reader *reader, struct buf *out);
 /* Releases the reader's memory. */
 void table_reader_done(struct table_reader *reader);
 
-/* Each reduces a whole table to the page that a request asks for. A request without a page size
- * gets the whole table. The order of the entries must stay the same while the version does. */
-void topic_table_select_page(struct topic_table *table, const struct frame *request);
-void group_table_select_page(struct group_table *table, const struct frame *request);
+struct table_page {
+    size_t first, count;
+    bool is_small;
+};
+
+/* Returns the entries that a request asks for, of a table with `count`. A request without a page
+ * size gets all. The order of the entries must stay the same while the version does. */
+struct table_page table_page_select(const struct frame *request, struct data_version version,
+                                    size_t count);
 
 #endif

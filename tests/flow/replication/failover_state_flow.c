@@ -159,7 +159,7 @@ TEST(failover_state, a_large_change_goes_in_steps_and_survives_once_acknowledged
     EXPECT(!has_topic(f, long_name(0)));
     EXPECT_EQ(await(f, begin_long_list(f), 30000), RESPONSE_SUCCESS);
 
-    /* The follower gets a message from the time of the encoding, and only the first portion. */
+    /* The follower gets a message from the time of the encoding, and only the first 4 MiB. */
     sim_process_delay_work(f->process, 200);
     replicated_send_queue_ends(f->broker);
     EXPECT(sim_run_until(f->sim, is_encoding, f, 1000));

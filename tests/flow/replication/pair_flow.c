@@ -2,7 +2,9 @@
 #include "flow/replication/pair_kit.h"
 
 #include "broker/feature.h"
+#include "codec/body/table_pages.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define SECOND_SLAVE "brokerRole=SLAVE\nbrokerId=2\n"
@@ -293,24 +295,30 @@ TEST(pair, a_topic_that_is_created_again_at_any_moment_keeps_its_new_messages)
     pair_free(w);
 }
 
+static void list_as(struct topic *topic, const char *name)
+{
+    topic->config.name = slice_text(name);
+    flat_row_invalidate(&topic->row);
+}
+
 /* A Java master reads its table and the version one after the other. Returns the entry of a new
  * topic U, which the master lists under another name until the caller corrects it. */
-static struct topic_config *create_unlisted_topic(struct flow *master)
+static struct topic *create_unlisted_topic(struct flow *master)
 {
     flow_make_topic(master, "U", 1);
     struct topic *topic = (struct topic *)topics_find(master->broker->topics, SLICE("U"));
-    topic->config.name = SLICE("Other");
-    return &topic->config;
+    list_as(topic, "Other");
+    return topic;
 }
 
 TEST(pair, a_table_that_is_older_than_its_version_costs_no_message)
 {
     struct pair_world *w = start_pair("", AS_SLAVE);
     struct flow *master = &w->nodes[0], *slave = &w->nodes[1];
-    struct topic_config *config = create_unlisted_topic(master);
+    struct topic *topic = create_unlisted_topic(master);
     sim_run_for(w->sim, 3 * PAIR_SETTLE_MS);
     EXPECT(!pair_has_topic(slave, "U"));
-    config->name = SLICE("U");
+    list_as(topic, "U");
     EXPECT_EQ(flow_send(master, "U", 0, "", "kept").code, RESPONSE_SUCCESS);
     sim_run_for(w->sim, 2 * PAIR_SETTLE_MS);
     EXPECT(flow_is_there(slave, "/store/consumequeue/U"));
@@ -322,11 +330,11 @@ TEST(pair, a_table_that_is_older_than_its_version_is_copied_again)
 {
     struct pair_world *w = start_pair("", AS_SLAVE);
     struct flow *slave = &w->nodes[1];
-    struct topic_config *config = create_unlisted_topic(&w->nodes[0]);
+    struct topic *topic = create_unlisted_topic(&w->nodes[0]);
     for (int ms = 0; ms < PAIR_SETTLE_MS && !pair_has_topic(slave, "Other"); ms += 10)
         sim_run_for(w->sim, 10);
     EXPECT(pair_has_topic(slave, "Other"));
-    config->name = SLICE("U");
+    list_as(topic, "U");
     sim_run_for(w->sim, PAIR_SETTLE_MS);
     EXPECT(pair_has_topic(slave, "U") && !pair_has_topic(slave, "Other"));
     pair_free(w);
@@ -558,5 +566,88 @@ TEST(pair, a_slave_sends_consumers_back_to_a_live_master_and_serves_them_without
     EXPECT_EQ(suggested_broker(slave, 5, RESPONSE_PULL_NOT_FOUND), 0);
     set_key(slave, "offsetCheckInSlave=true");
     EXPECT_EQ(flow_pull(slave, "T", 0, 5, "*").code, RESPONSE_PULL_OFFSET_MOVED);
+    pair_free(w);
+}
+
+/* --- large tables --- */
+
+enum { LARGE_COUNT = 3500, SLOW_WORK_MS = 300 };
+
+static void fill_tables(void *broker)
+{
+    struct broker *b = broker;
+    for (int i = 0; i < LARGE_COUNT; i++) {
+        char text[16];
+        snprintf(text, sizeof text, "large%d", i);
+        struct slice name = slice_text(text);
+        topics_ensure(b->topics, name, 1, PERM_READ, false, 0);
+        EXPECT(groups_find_or_create(b->groups, name));
+        offsets_commit(b->offsets, SLICE("test"), name, name, 0, 0);
+    }
+}
+
+static struct pair_world *start_large_master(void)
+{
+    struct pair_world *w = pair_new();
+    struct flow *master = pair_start(w, 0, "");
+    sim_call(master->loop, fill_tables, master->broker);
+    return w;
+}
+
+static bool has_first_topic(void *slave)
+{
+    return topics_find(((struct flow *)slave)->broker->topics, SLICE("large0"));
+}
+
+static bool has_first_group(void *slave)
+{
+    return groups_find(((struct flow *)slave)->broker->groups, SLICE("large0"));
+}
+
+TEST(pair, a_slave_applies_large_tables_in_steps_and_may_stop_in_each)
+{
+    struct pair_world *w = start_large_master();
+    struct flow *master = &w->nodes[0], *slave = pair_start(w, 1, AS_SLAVE);
+    EXPECT(sim_run_until(w->sim, has_first_topic, slave, PAIR_SETTLE_MS));
+    EXPECT(topics_count(slave->broker->topics) < LARGE_COUNT / 2);
+    pair_stop(slave);
+    pair_start(w, 1, AS_SLAVE);
+    EXPECT(sim_run_until(w->sim, has_first_group, slave, PAIR_SETTLE_MS));
+    EXPECT(groups_count(slave->broker->groups) < LARGE_COUNT / 2);
+    sim_process_delay_work(slave->process, SLOW_WORK_MS);
+    sim_run_for(w->sim, SLOW_WORK_MS - 1);
+    EXPECT(offsets_count(slave->broker->offsets) < LARGE_COUNT);
+    pair_stop(slave);
+
+    delete_topic(master, "large3000");
+    pair_start(w, 1, AS_SLAVE);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    EXPECT(pair_is_ready(slave) && !pair_has_topic(slave, "large3000"));
+    EXPECT_EQ(topics_count(slave->broker->topics), topics_count(master->broker->topics));
+    EXPECT_EQ(groups_count(slave->broker->groups), groups_count(master->broker->groups));
+    EXPECT_EQ(offsets_count(slave->broker->offsets), offsets_count(master->broker->offsets));
+    pair_free(w);
+}
+
+TEST(pair, a_master_serves_small_pages_on_request)
+{
+    const int32_t codes[] = {REQUEST_GET_ALL_TOPIC_CONFIG,
+                             REQUEST_GET_ALL_SUBSCRIPTIONGROUP_CONFIG};
+    struct pair_world *w = start_large_master();
+    struct caller *caller = w->nodes[0].caller;
+    struct table_reader reader = {0};
+    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
+        table_reader_start(&reader, codes[i], SIZE_MAX);
+        table_reader_use_small_pages(&reader);
+        while (!reader.is_complete) {
+            int32_t opaque =
+                caller_request(caller, codes[i], reader.kind, &reader.header, SLICE(""));
+            struct answer *answer = caller_reply(caller, opaque, PAIR_SETTLE_MS);
+            EXPECT_OK(table_reader_take(&reader, &answer->frame));
+            answer_free(answer);
+        }
+        EXPECT_EQ(reader.pages, LARGE_COUNT / TABLE_SMALL_PAGE_ENTRIES + 1);
+    }
+    table_reader_done(&reader);
     pair_free(w);
 }
