@@ -4,8 +4,7 @@
 
 #include "mqtt/state/state.h"
 
-/* A step is about one small delivery. It is twice what may be unconfirmed, so that one turn can
- * deliver all that the turn before has accepted. */
+/* A step is about one small delivery. */
 enum { STEPS_PER_TURN = 16384 };
 /* Copying so many bytes costs about as much as the rest of a delivery. */
 enum { BYTES_PER_STEP = 512 };

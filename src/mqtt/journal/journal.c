@@ -12,7 +12,7 @@ enum {
     UNCONFIRMED_MAX_RECORDS = 8192,
     UNCONFIRMED_MIN_RECORDS = 256,
     UNCONFIRMED_MAX_BYTES = 32 << 20,
-    UNCONFIRMED_MAX_FAN_OUT = STEPS_PER_TURN / 2,
+    UNCONFIRMED_MAX_FAN_OUT = 65536,
 };
 
 struct unconfirmed {
@@ -156,10 +156,18 @@ static uint32_t max_unconfirmed_records(const struct mqtt_engine *engine)
     return half < UNCONFIRMED_MAX_RECORDS ? (uint32_t)half : UNCONFIRMED_MAX_RECORDS;
 }
 
+/* A large limit lets many messages share a sync, and the write to each subscriber. While deliveries
+ * are behind, a turn accepts only half of what it delivers, so that queues drain. */
+static int64_t max_unconfirmed_fan_out(const struct mqtt_engine *engine)
+{
+    bool is_behind = !list_empty(&engine->ready) || !list_empty(&engine->ready_groups);
+    return is_behind ? STEPS_PER_TURN / 2 : UNCONFIRMED_MAX_FAN_OUT;
+}
+
 bool mqtt_journal_has_room(const struct mqtt_engine *engine)
 {
     const struct journal *journal = &engine->journal;
     return !engine->failed && journal->unconfirmed.count < max_unconfirmed_records(engine) &&
            journal->unconfirmed_bytes < UNCONFIRMED_MAX_BYTES &&
-           journal->unconfirmed_fan_out < UNCONFIRMED_MAX_FAN_OUT;
+           journal->unconfirmed_fan_out < max_unconfirmed_fan_out(engine);
 }

@@ -137,7 +137,11 @@ TEST(mqtt_delivery, offline_subscribers_also_bound_the_work_of_a_turn)
     struct peer *b = join(rig, 1, "b", TRANSIENT);
     for (int i = 0; i < 2000; i++)
         peer_publish(b, "t", "", 0, 0, false);
-    EXPECT_EQ(rig_totals(rig).received[0], 8192 / 64);
+    EXPECT(rig_totals(rig).received[0] <= 16384 / 64);
+    rig->holds_confirmations = true;
+    rig_settle(rig);
+    EXPECT_EQ(rig_totals(rig).received[0], 65536 / 64);
+    rig->holds_confirmations = false;
     rig_settle(rig);
     EXPECT_EQ(rig_totals(rig).received[0], 2000);
     rig_free(rig);
