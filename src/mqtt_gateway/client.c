@@ -52,11 +52,19 @@ void client_finish(struct client *client)
 {
     stop_waiting(client);
     client->state = CLIENT_CLOSING;
+    output_enqueue(client);
+    output_write(client->gateway);
+    if (list_linked(&client->queued_node)) conn_hold(client->conn, true);
+}
+
+void client_linger(struct client *client)
+{
     conn_finish(client->conn);
     timer_start(client->gateway->tasks, &client->deadline, LINGER_MS);
     output_account_later(client);
 }
 
+/* client_finish() must follow. */
 static void send_packet(struct client *client, enum mqtt_type type, int reason)
 {
     struct mqtt_packet packet = {
@@ -65,7 +73,6 @@ static void send_packet(struct client *client, enum mqtt_type type, int reason)
         .reason = (uint8_t)reason,
     };
     mqtt_packet_encode(&packet, conn_out(client->conn));
-    conn_sent(client->conn);
 }
 
 void client_refuse(struct client *client, int reason)

@@ -197,3 +197,25 @@ TEST(flow, a_fan_out_whose_link_ends_gives_the_next_link_no_credit)
     EXPECT_BYTES(site->devices[SUBSCRIBERS / 2].received, "one");
     site_free(site);
 }
+
+static void end_link_and_count_closes(void *gateway)
+{
+    struct gateway *g = gateway;
+    int lingering = 0;
+    end_link(g);
+    LIST_EACH(&g->clients, node) {
+        lingering += LIST_OWNER(node, struct client, node)->deadline.armed;
+    }
+    EXPECT(lingering <= WRITES_PER_TURN);
+}
+
+TEST(flow, the_clients_of_a_lost_link_are_disconnected_over_several_turns)
+{
+    struct site *site = begin_fan_out();
+    sim_call(site->gateway_loop, end_link_and_count_closes, site->gateway);
+    device_send(&site->devices[WRITES_PER_TURN - 1], SLICE("\xC0\0"));
+    sim_run_for(site->sim, 1000);
+    for (int i = 0; i < SUBSCRIBERS; i++)
+        EXPECT(site->devices[i].has_ended);
+    site_free(site);
+}

@@ -210,6 +210,7 @@ void gateway_free(struct gateway *g)
     timer_stop(g->tasks, &g->stop.step);
     close_port(g);
     uplink_done(g);
+    timer_stop(g->tasks, &g->next_writes);
     LIST_EACH(&g->clients, node) {
         client_free(LIST_OWNER(node, struct client, node));
     }

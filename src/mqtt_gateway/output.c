@@ -24,14 +24,19 @@ static void mark_owed(struct client *client)
     if (!list_linked(&client->owed_node)) list_add(&client->gateway->owed, &client->owed_node);
 }
 
+void output_enqueue(struct client *client)
+{
+    if (!list_linked(&client->queued_node))
+        list_add(&client->gateway->queued, &client->queued_node);
+}
+
 void output_deliver(struct client *client, struct slice bytes)
 {
     buf_put_slice(conn_out(client->conn), bytes);
     client->has_output = true;
     client->output_bytes += bytes.n;
     client->queued_bytes += bytes.n;
-    if (!list_linked(&client->queued_node))
-        list_add(&client->gateway->queued, &client->queued_node);
+    output_enqueue(client);
 }
 
 /* The link gets its credit only now, so the broker's window bounds what is queued. */
@@ -47,6 +52,7 @@ static void write_next(struct gateway *g)
     struct client *client = LIST_OWNER(list_first(&g->queued), struct client, queued_node);
     dequeue(client);
     conn_sent(client->conn);
+    if (client->state == CLIENT_CLOSING) client_linger(client);
     if (client->output_bytes >= MQTT_LINK_CREDIT_STEP_BYTES || client->unsent_bytes)
         mark_owed(client);
 }
@@ -66,11 +72,11 @@ void output_resume(void *gateway)
     output_write(g);
 }
 
-void output_write_all(struct gateway *g)
+void output_cancel_credit(struct gateway *g)
 {
-    timer_stop(g->tasks, &g->next_writes);
-    while (!list_empty(&g->queued))
-        write_next(g);
+    LIST_EACH(&g->queued, node) {
+        LIST_OWNER(node, struct client, queued_node)->queued_bytes = 0;
+    }
 }
 
 void output_account_later(struct client *client)

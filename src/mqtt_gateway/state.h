@@ -138,6 +138,8 @@ void client_new(struct gateway *g, const struct sniffed *what);
 void client_free(struct client *client);
 /* Closes the connection after its output. The client must have no id. */
 void client_finish(struct client *client);
+/* Ends the output of a finished client whose turn has come, and waits for its close. */
+void client_linger(struct client *client);
 /* Answers the CONNECT of a client without an id with a refusal, and finishes. */
 void client_refuse(struct client *client, int reason);
 /* Stops reading a linked client, and has the broker disconnect it. */
@@ -164,6 +166,8 @@ enum { WRITES_PER_TURN = 128 };
 
 /* Returns the output above which a client is no longer read. */
 size_t output_limit_bytes(const struct gateway *g);
+/* Has a client wait for its turn to be written to. output_write() must follow. */
+void output_enqueue(struct client *client);
 /* Queues bytes from the broker for a client. output_write() must follow. */
 void output_deliver(struct client *client, struct slice bytes);
 /* Has the queued output written, to WRITES_PER_TURN clients now and to the others in later turns.
@@ -171,8 +175,8 @@ void output_deliver(struct client *client, struct slice bytes);
 void output_write(struct gateway *g);
 /* The `fire` of `next_writes`. */
 void output_resume(void *gateway);
-/* Has all queued output written in this turn, at the end of a link. */
-void output_write_all(struct gateway *g);
+/* At the end of a link, keeps the queued output from earning credit on the next one. */
+void output_cancel_credit(struct gateway *g);
 /* The `taken` of a client's connection. */
 void output_taken(void *ctx);
 /* Has a client's unsent output accounted after this turn's writes. */

@@ -112,7 +112,7 @@ static void reset_link(struct gateway *g)
 {
     struct uplink *link = &g->uplink;
     link->state = UPLINK_DOWN;
-    output_write_all(g);
+    output_cancel_credit(g);
     clients_lose_link(g);
     timer_stop(g->tasks, &link->heartbeat);
     mqtt_link_writer_done(&link->writer);

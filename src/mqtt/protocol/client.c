@@ -16,6 +16,8 @@
 enum { REPLIES_MAX_BYTES = 64 << 10 };
 /* The host bounds only the input of open connections. */
 enum { LOST_INPUT_MAX_BYTES = 64 << 20 };
+/* The end of a client and its session costs about as much as this many deliveries. */
+enum { CLOSE_STEPS = 16 };
 
 static const char taken_over[] = "another connection took over the session";
 
@@ -55,6 +57,7 @@ static void close_client(struct mqtt_client *client)
 {
     const struct mqtt_host *host = client->engine->host;
     void *conn = client->conn;
+    client->engine->budget -= CLOSE_STEPS;
     mqtt_client_free(client);
     if (conn) host->close(conn);
 }
@@ -251,7 +254,13 @@ void mqtt_client_lost(struct mqtt_client *client)
     client->conn = NULL;
     buf_clear(&client->replies);
     limit_lost_input(client);
-    serve_all(client);
+    /* A lost gateway reports all its clients in one turn. */
+    if (client->engine->budget > 0) {
+        serve_all(client);
+    } else {
+        client_wake(client);
+        mqtt_run(client->engine);
+    }
 }
 
 void mqtt_client_take_over(struct mqtt_client *client)

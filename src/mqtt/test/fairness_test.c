@@ -172,3 +172,23 @@ TEST(mqtt_fairness, a_group_does_not_wait_for_the_only_member_that_takes_a_large
     buf_done(&text);
     rig_free(rig);
 }
+
+TEST(mqtt_fairness, many_lost_clients_end_over_several_turns_and_may_return_meanwhile)
+{
+    enum { COUNT = 3000 };
+    struct rig *rig = rig_new();
+    struct mqtt_client *clients[COUNT];
+    char id[16];
+    for (int i = 0; i < COUNT; i++) {
+        snprintf(id, sizeof id, "c%d", i);
+        clients[i] = join(rig, 0, id, DURABLE)->client;
+        rig->peers[0].client = NULL;
+    }
+    for (int i = 0; i < COUNT; i++)
+        mqtt_client_lost(clients[i]);
+    EXPECT(rig_totals(rig).clients > COUNT / 2);
+    peer_connect(&rig->peers[1], id, DURABLE);
+    EXPECT_GOT(&rig->peers[1], "CONNACK present");
+    EXPECT_EQ(rig_totals(rig).clients, 1);
+    rig_free(rig);
+}
