@@ -142,9 +142,8 @@ struct admin *admin_new(const struct admin_options *o)
     return a;
 }
 
-void admin_free(struct admin *a)
+void admin_disconnect(struct admin *a)
 {
-    if (!a) return;
     timer_stop(rpc_tasks(a->options.loop), &a->deadline);
     timer_stop(rpc_tasks(a->options.loop), &a->pause);
     while (!list_empty(&a->asking)) list_remove(list_first(&a->asking));
@@ -156,6 +155,12 @@ void admin_free(struct admin *a)
         free(c->address);
         free(c);
     }
+}
+
+void admin_free(struct admin *a)
+{
+    if (!a) return;
+    admin_disconnect(a);
     admin_forget(a);
     for (struct kept *k = a->kept, *before; k; k = before) {
         before = k->before;

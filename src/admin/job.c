@@ -3,6 +3,7 @@
 #include "os/tasks.h"
 #include "rpc/rpc.h"
 
+#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -184,6 +185,17 @@ void job_wait(struct job *j, job_phase *next)
 {
     j->next = next;
     if (!j->waiting) go_on(j);
+}
+
+void job_compute(struct job *j, job_phase *compute, job_phase *next)
+{
+    assert(!j->waiting);
+    if (j->offload) {
+        j->offload(j->offload_ctx, compute, next);
+        return;
+    }
+    compute(j);
+    next(j);
 }
 
 static void on_paused(void *ctx) { go_on(ctx); }

@@ -76,6 +76,9 @@ struct job {
     const struct admin_call *call;  /* of the command that runs the job; NULL: there is none */
     void (*progress)(void *ctx, int64_t done, int64_t total);   /* NULL: nobody looks */
     void *progress_ctx;
+    /* Carries out job_compute(). NULL if the loop serves nothing but this job. */
+    void (*offload)(void *ctx, job_phase *compute, job_phase *next);
+    void *offload_ctx;
 };
 
 /* Begins: `first` ends with job_end or job_fail, now or later, and then done runs. */
@@ -111,6 +114,9 @@ void job_write_and_end(struct job *j, struct slice path, struct slice text);
 /* The request's header must stay until the answer is there; its body is copied. */
 void job_ask(struct job *j, const struct admin_broker *who, const struct request *r, const void *tag);
 void job_wait(struct job *j, job_phase *next);
+/* Runs `compute`, perhaps on a worker, and then `next`. No request may be in flight. `compute` may
+ * use the job's memory, params and outcome, but must not ask, wait, or end the job. */
+void job_compute(struct job *j, job_phase *compute, job_phase *next);
 /* Instead of asking. */
 void job_pause(struct job *j, int64_t ms, job_phase *next);
 /* Joins j->failures in these words, which are the job's. */

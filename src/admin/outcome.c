@@ -12,7 +12,7 @@ void outcome_init(struct outcome *r, struct arena *arena) { *r = (struct outcome
 /* What does not fit into the arena any more is left out: an answer so large was refused before. */
 static struct outcome_item *add_item(struct outcome *r, enum item_type type, struct slice name)
 {
-    static struct outcome_item lost;
+    static _Thread_local struct outcome_item lost;
     struct outcome_item *i = arena_list_add(r->arena, (void **)&r->items.items, &r->items.count, sizeof *i);
     if (!i) return &lost;
     *i = (struct outcome_item){.type = type, .name = name};
@@ -64,7 +64,7 @@ void outcome_cell(struct outcome *r, const char *name, struct cell value)
 
 static struct table *add_table(struct outcome *r, enum item_type type, const char *name, const struct column *columns, size_t width)
 {
-    static struct table lost;
+    static _Thread_local struct table lost;
     struct table *t = arena_take(r->arena, sizeof *t);
     if (!t) t = &lost;
     *t = (struct table){.name = name, .columns = columns, .width = width, .arena = r->arena};

@@ -4,6 +4,7 @@
 #include "rpc/rpc.h"
 
 #include <assert.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 
 enum { TIMEOUT_DEFAULT_MS = 3000 };
@@ -16,7 +17,15 @@ struct admin_run {
     err_t error;
     struct outcome table; /* Of a command with `tabulate`. */
     struct admin_result result;
+
+    struct work work;
+    job_phase *compute, *next; /* While `compute` is set, a worker has the run's memory. */
+    bool is_cancelled;
+    void (*release)(void *ctx);
+    void *release_ctx;
 };
+
+static atomic_int worker_count;
 
 static const struct command *find_command(const char *name)
 {
@@ -49,6 +58,47 @@ static void schedule(struct admin_run *run, void (*step)(void *ctx))
     timer_start(rpc_tasks(run->in.options.loop), &run->next_step, 0);
 }
 
+/* --- Workers --- */
+
+static void run_work(struct work *work)
+{
+    struct admin_run *run = LIST_OWNER(work, struct admin_run, work);
+    run->compute(run->in.job);
+}
+
+static void end_work(struct work *work)
+{
+    struct admin_run *run = LIST_OWNER(work, struct admin_run, work);
+    worker_count--;
+    run->compute = NULL;
+    if (run->is_cancelled)
+        admin_run_free_then(run, run->release, run->release_ctx);
+    else
+        run->next(run->in.job);
+}
+
+static bool take_worker(const struct admin_run *run)
+{
+    if (admin_arena(run->in.admin)->total < ADMIN_RUN_LARGE_BYTES) return false;
+    if (++worker_count <= ADMIN_RUN_WORKERS_MAX) return true;
+    worker_count--;
+    return false;
+}
+
+static void offload(void *ctx, job_phase *compute, job_phase *next)
+{
+    struct admin_run *run = ctx;
+    if (!take_worker(run)) {
+        compute(run->in.job);
+        next(run->in.job);
+        return;
+    }
+    run->compute = compute;
+    run->next = next;
+    run->work = (struct work){.run = run_work, .done = end_work};
+    tasks_work(rpc_tasks(run->in.options.loop), &run->work);
+}
+
 /* --- The end --- */
 
 static void describe_error(struct admin_run *run)
@@ -76,6 +126,18 @@ static void collect_result(struct admin_run *run)
     run->result.outcome = &run->table;
 }
 
+static void process_job(struct job *job)
+{
+    struct admin_run *run = job->offload_ctx;
+    run->request.process(run->request.ctx, run->result.outcome);
+}
+
+static void report_job(struct job *job)
+{
+    struct admin_run *run = job->offload_ctx;
+    run->request.done(run->request.ctx, run);
+}
+
 static void report(void *ctx)
 {
     struct admin_run *run = ctx;
@@ -83,6 +145,13 @@ static void report(void *ctx)
         describe_error(run);
     else
         collect_result(run);
+    if (run->request.process && run->result.outcome) {
+        if (run->in.job && !run->in.job->waiting) {
+            job_compute(run->in.job, process_job, report_job);
+            return;
+        }
+        run->request.process(run->request.ctx, run->result.outcome);
+    }
     run->request.done(run->request.ctx, run);
 }
 
@@ -102,6 +171,8 @@ static void start_job(struct admin_run *run, job_phase *first, admin_done *done)
     job->call = run->request.environment;
     job->progress = run->request.progress;
     job->progress_ctx = run->request.ctx;
+    job->offload = offload;
+    job->offload_ctx = run;
     random_init(&job->random, random_seed());
     run->in.job = job;
     job_begin(job, first, done, run);
@@ -222,6 +293,7 @@ struct admin_run *admin_run_start(const struct admin_run_request *request)
     run->request = (struct admin_run_request){
         .progress = request->progress, .done = request->done, .ctx = request->ctx};
     run->request.environment = request->environment;
+    run->request.process = request->process;
     run->values.limit = SIZE_MAX;
     run->in.options = request->options;
     run->in.finish = finish;
@@ -233,15 +305,32 @@ struct admin_run *admin_run_start(const struct admin_run_request *request)
     return run;
 }
 
-void admin_run_free(struct admin_run *run)
+static void free_run(struct admin_run *run)
 {
-    if (!run) return;
     timer_stop(rpc_tasks(run->in.options.loop), &run->next_step);
     admin_free(run->in.admin);
     err_free(run->error);
     arena_done(&run->values);
     explicit_bzero(&run->in.options.credentials, sizeof run->in.options.credentials);
     free(run);
+}
+
+void admin_run_free_then(struct admin_run *run, void (*release)(void *ctx), void *ctx)
+{
+    if (run && run->compute) {
+        admin_disconnect(run->in.admin);
+        run->is_cancelled = true;
+        run->release = release;
+        run->release_ctx = ctx;
+        return;
+    }
+    if (run) free_run(run);
+    if (release) release(ctx);
+}
+
+void admin_run_free(struct admin_run *run)
+{
+    admin_run_free_then(run, NULL, NULL);
 }
 
 const struct admin_result *admin_run_result(const struct admin_run *run)

@@ -10,6 +10,13 @@
 #include "admin/outcome.h"
 #include "admin/params.h"
 
+enum {
+    /* A run with less data than this computes on the loop. */
+    ADMIN_RUN_LARGE_BYTES = 128 << 10,
+    /* So it does while the process has this many runs at workers, which the store needs too. */
+    ADMIN_RUN_WORKERS_MAX = 3,
+};
+
 struct admin_run;
 
 /* A value of one of the command's own params. A switch is on if it has any value. */
@@ -30,6 +37,8 @@ struct admin_run_request {
     const struct admin_call *environment;
     /* May be NULL. Must not free the run. */
     void (*progress)(void *ctx, int64_t done, int64_t total);
+    /* May be NULL. Runs before `done` if there is an outcome, and on a worker if that is large. */
+    void (*process)(void *ctx, struct outcome *outcome);
     /* Runs once, in a later turn, unless the run is freed before. May free the run. */
     void (*done)(void *ctx, struct admin_run *run);
     void *ctx;
@@ -66,6 +75,8 @@ struct admin_result {
 struct admin_run *admin_run_start(const struct admin_run_request *request);
 /* Cancels the run if it has not ended. Requests that were sent may still take effect. */
 void admin_run_free(struct admin_run *run);
+/* Calls admin_run_free(), and then `release` once `process` can no longer be running. */
+void admin_run_free_then(struct admin_run *run, void (*release)(void *ctx), void *ctx);
 
 /* The next two are for a run that has ended. */
 const struct admin_result *admin_run_result(const struct admin_run *run);

@@ -165,3 +165,82 @@ TEST(run, errors_are_classified_by_the_servers_answer_and_not_by_a_quoted_name)
                              SLICE("The xMetadataProvider is not configured. (code 1)"));
     EXPECT_EQ(e.kind, ADMIN_ERROR_NOT_SUPPORTED);
 }
+
+/* --- large lists --- */
+
+enum { TOPICS = 3000, WORK_MS = 1000 };
+
+static int processed, released;
+
+static void process_slowly(void *ctx, struct outcome *outcome)
+{
+    const struct attempt *a = ctx;
+    const struct table *table = outcome->items.items[0].table;
+    EXPECT_EQ(table_rows(table) + table->omitted_rows, TOPICS);
+    EXPECT_TEXT(table->cells.items[0].text, "T0001");
+    processed = (int)table_rows(table);
+    sim_work_takes(a->cluster->sim, WORK_MS);
+}
+
+static bool is_processed(void *ctx)
+{
+    (void)ctx;
+    return processed;
+}
+
+static void begin_large_list(struct attempt *a)
+{
+    struct buf text = BUF_EMPTY;
+    buf_put_text(&text, "{'rows':[");
+    for (int i = TOPICS; i > 0; i--)
+        buf_printf(&text, "{'name':'T%04d'}%s", i, i > 1 ? "," : "]}");
+    buf_put_u8(&text, 0);
+    struct line rows[] = {{REQUEST_GET_TOPIC_SUMMARIES, 0, (const char *)text.p}, {0}};
+    processed = released = 0;
+    a->request.command = "topic list";
+    a->request.process = process_slowly;
+    a->cluster = cluster_start();
+    cluster_serve(a->cluster, 0,
+                  (struct line[]){{REQUEST_GET_BROKER_CLUSTER_INFO, 0, two_cluster}, {0}});
+    cluster_serve(a->cluster, 1, rows);
+    cluster_serve(a->cluster, 2, rows);
+    sim_call(a->cluster->loop, start_run, a);
+    EXPECT(sim_run_until(a->cluster->sim, is_processed, NULL, 10000));
+    EXPECT_EQ(a->done, 0);
+    buf_done(&text);
+}
+
+TEST(run, a_worker_processes_a_large_list_with_only_the_rows_that_its_order_needs)
+{
+    for (int is_descending = 0; is_descending < 2; is_descending++) {
+        struct attempt a = {.request.options.first_rows = {10, SLICE("topic"), is_descending}};
+        begin_large_list(&a);
+        sim_run_for(a.cluster->sim, 10000);
+        EXPECT_EQ(a.done, 1);
+        EXPECT_EQ(processed, is_descending ? TOPICS : 10);
+        end(&a);
+    }
+}
+
+static void note_release(void *ctx)
+{
+    (void)ctx;
+    released++;
+}
+
+static void cancel_run(void *ctx)
+{
+    admin_run_free_then(((struct attempt *)ctx)->run, note_release, NULL);
+}
+
+TEST(run, one_that_is_freed_at_a_worker_is_released_afterwards_and_reports_nothing)
+{
+    struct attempt a = {NULL};
+    begin_large_list(&a);
+    sim_call(a.cluster->loop, cancel_run, &a);
+    EXPECT_EQ(released, 0);
+    sim_run_for(a.cluster->sim, 10000);
+    EXPECT_EQ(released, 1);
+    EXPECT_EQ(a.done, 0);
+    cluster_stop(a.cluster);
+}

@@ -43,6 +43,8 @@ void admin_add_why_user(const struct admin *a, struct request *r);
 void admin_keep(struct admin *a);
 /* Gives back what they got since then. No request is under way. */
 void admin_forget(struct admin *a);
+/* Closes the connections and stops all callbacks, but keeps the memory. Only admin_free may follow. */
+void admin_disconnect(struct admin *a);
 
 /* Begins an operation: its deadline counts from here. */
 void admin_begin(struct admin *a, admin_done *done, void *ctx);

@@ -46,15 +46,11 @@ static void put_producers(struct job *j, struct table *t, const struct reply *r)
         }
 }
 
-static void on_consumers(struct job *j)
+static void put_clients(struct job *j)
 {
     const struct clients *clients = j->state;
     struct table *t = OUTCOME_TABLE(&j->outcome, "clients", columns);
-    bool well = false;
-    for (size_t i = 0; i < clients->producers.list.count; i++) {
-        well |= !clients->producers.list.items[i]->code;
-        put_producers(j, t, clients->producers.list.items[i]);
-    }
+    for (size_t i = 0; i < clients->producers.list.count; i++) put_producers(j, t, clients->producers.list.items[i]);
     listings_note_failures(j, &clients->consumers);
     for (size_t i = 0; i < clients->consumers.list.count; i++) {
         const struct listing *listing = &clients->consumers.list.items[i];
@@ -65,9 +61,18 @@ static void on_consumers(struct job *j)
     }
     table_sort(t, 3);
     drop_repetitions(t);
+}
+
+static void end_list(struct job *j)
+{
+    const struct clients *clients = j->state;
+    bool well = false;
+    for (size_t i = 0; i < clients->producers.list.count; i++) well |= !clients->producers.list.items[i]->code;
     if (well) job_end(j);
     else listings_end(j, &clients->consumers);
 }
+
+static void on_consumers(struct job *j) { job_compute(j, put_clients, end_list); }
 
 static void on_producers(struct job *j)
 {

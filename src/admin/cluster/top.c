@@ -14,6 +14,7 @@ struct top {
     int32_t limit;
     struct replies replies;  /* to GET_TRAFFIC, or to its substitute; one for each broker */
     struct traffic *traffic; /* in the same order */
+    struct traffic_sample total;
     bool lacks_history;
     struct listings topics;
     struct listings groups;
@@ -153,18 +154,13 @@ static struct traffic_sample sum_traffic(struct job *job, const struct top *top,
     return total;
 }
 
-static void report(struct job *job)
+static void put_report(struct job *job)
 {
     const struct top *top = job->state;
     struct outcome *outcome = &job->outcome;
-    bool has_traffic;
-    struct traffic_sample now = sum_traffic(job, top, &has_traffic);
+    struct traffic_sample now = top->total;
     bool has_topics = has_answer(&top->topics);
     bool has_groups = has_answer(&top->groups);
-    if (!has_traffic && !has_topics && !has_groups) {
-        job_end_with(job, &top->replies);
-        return;
-    }
     listings_note_failures(job, &top->topics);
     listings_note_failures(job, &top->groups);
     struct topic_totals topics = total_topics(job, &top->topics, false);
@@ -186,7 +182,18 @@ static void report(struct job *job)
         /* A history without some broker's share would understate the cluster's. */
         top_put_history(job, top->traffic, top->lacks_history ? 0 : top->replies.list.count);
     }
-    job_end(job);
+}
+
+static void report(struct job *job)
+{
+    struct top *top = job->state;
+    bool has_traffic;
+    top->total = sum_traffic(job, top, &has_traffic);
+    if (has_traffic || has_answer(&top->topics) || has_answer(&top->groups)) {
+        job_compute(job, put_report, job_end);
+    } else {
+        job_end_with(job, &top->replies);
+    }
 }
 
 /* --- asking --- */

@@ -84,7 +84,7 @@ bool group_is_internal(struct slice group)
            slice_eq(group, SLICE("CID_RMQ_SYS_TRANS")) || slice_eq(group, SLICE("CID_DefaultHeartBeatSyncerTopic"));
 }
 
-static void on_groups(struct job *j)
+static void put_groups(struct job *j)
 {
     const struct listings *all = j->state;
     struct table *t = OUTCOME_TABLE(&j->outcome, "groups", columns);
@@ -96,8 +96,9 @@ static void on_groups(struct job *j)
         row_known_number(t, groups.rows.items[i].lag);
         row_known_number(t, groups.rows.items[i].lag_ms);
     }
-    listings_end(j, all);
 }
+
+static void on_groups(struct job *j) { job_compute(j, put_groups, listings_end_with_state); }
 
 static void ask_groups(struct job *j)
 {

@@ -74,7 +74,7 @@ static void take_wave(struct job *job)
     ask_wave(job);
 }
 
-static void take_names(struct job *job)
+static void read_names(struct job *job)
 {
     struct listings *all = job->state;
     for (size_t i = 0; i < job->replies.list.count; i++) {
@@ -85,26 +85,41 @@ static void take_names(struct job *job)
         fail_listing(job, listing, all->kind.read_names(job, all, listing, &count));
         if (count <= all->by_name_max) all->row_counts[listing - all->list.items] = count;
     }
-    ask_wave(job);
+}
+
+static void take_names(struct job *job)
+{
+    job_compute(job, read_names, ask_wave);
 }
 
 /* --- all at once --- */
 
-static void take_summaries(struct job *job)
+static void read_summaries(struct job *job)
 {
     struct listings *all = job->state;
-    struct replies replies = job->replies;
-    all->list.count = replies.list.count;
-    for (size_t i = 0; i < replies.list.count; i++) {
+    all->list.count = job->replies.list.count;
+    for (size_t i = 0; i < all->list.count; i++) {
         struct listing *listing = &all->list.items[i];
-        listing->reply = replies.list.items[i];
-        if (reply_is_unsupported(listing->reply)) {
+        listing->reply = job->replies.list.items[i];
+        if (listing->reply->code) continue;
+        fail_listing(job, listing, all->kind.read_summaries(job, listing));
+    }
+}
+
+static void ask_names(struct job *job)
+{
+    struct listings *all = job->state;
+    for (size_t i = 0; i < all->list.count; i++) {
+        struct listing *listing = &all->list.items[i];
+        if (reply_is_unsupported(listing->reply))
             job_ask(job, &listing->reply->broker, &all->kind.names, listing);
-        } else if (!listing->reply->code) {
-            fail_listing(job, listing, all->kind.read_summaries(job, listing));
-        }
     }
     job_wait(job, take_names);
+}
+
+static void take_summaries(struct job *job)
+{
+    job_compute(job, read_summaries, ask_names);
 }
 
 static void begin_listings(struct job *job, const struct listing_kind *kind, struct listings *out,
@@ -174,4 +189,9 @@ void listings_end(struct job *job, const struct listings *all)
         replies.list.items[i] = all->list.items[i].reply;
     }
     job_end_with(job, &replies);
+}
+
+void listings_end_with_state(struct job *job)
+{
+    listings_end(job, job->state);
 }

@@ -82,6 +82,9 @@ void listing_note_hidden(struct job *job, const struct listing *listing, int64_t
 /* Ends the job: well if a broker has answered, else with the error of one. */
 void listings_end(struct job *job, const struct listings *all);
 
+/* Calls listings_end() for a job whose state is its listings. */
+void listings_end_with_state(struct job *job);
+
 /* Returns whether the broker does not know the request. */
 bool reply_is_unsupported(const struct reply *reply);
 

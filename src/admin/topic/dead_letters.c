@@ -29,7 +29,7 @@ static void put_listing(struct job *job, struct table *table, const struct listi
     listing_note_hidden(job, listing, hidden, "dead-letter topics, which are left out");
 }
 
-static void report(struct job *job)
+static void put_listings(struct job *job)
 {
     const struct listings *all = job->state;
     struct table *table = OUTCOME_TABLE(&job->outcome, "deadLetters", columns);
@@ -38,7 +38,11 @@ static void report(struct job *job)
         put_listing(job, table, &all->list.items[i]);
     }
     table_sort(table, 2);
-    listings_end(job, all);
+}
+
+static void report(struct job *job)
+{
+    job_compute(job, put_listings, listings_end_with_state);
 }
 
 static void ask(struct job *job)

@@ -128,14 +128,23 @@ static const struct column row_columns[] = {
     {"perm", CELL_TEXT}, {"order", CELL_FLAG}, {"inTps", CELL_RATE}, {"messages", CELL_NUMBER},
 };
 
-static void on_configs(struct job *j)
+/* The rows are in the order of their names, so a page in that order needs no later ones. */
+static size_t count_omitted(const struct job *j, size_t count)
+{
+    const struct admin_first_rows *first = &admin_options(j->admin)->first_rows;
+    bool is_by_name = !first->sort.n || (slice_eq(first->sort, SLICE("topic")) && !first->is_descending);
+    return is_by_name && first->count > 0 && count > (size_t)first->count ? count - (size_t)first->count : 0;
+}
+
+static void put_topics(struct job *j)
 {
     const struct listings *all = j->state;
     struct topic_totals totals = total_topics(j, all, param_has(j->params, "all"));
     struct table *t = OUTCOME_TABLE(&j->outcome, "topics", row_columns);
     t->spare_columns = 2;
     listings_note_failures(j, all);
-    for (size_t i = 0; i < totals.rows.count; i++) {
+    t->omitted_rows = count_omitted(j, totals.rows.count);
+    for (size_t i = 0; i < totals.rows.count - t->omitted_rows; i++) {
         const struct topic_summary *topic = &totals.rows.items[i].summary;
         row_text(t, topic->name);
         row_text(t, topic->type.p ? topic->type : SLICE("NORMAL"));
@@ -147,8 +156,9 @@ static void on_configs(struct job *j)
         row_known_rate(t, topic->in_tps);
         row_known_number(t, topic->messages);
     }
-    listings_end(j, all);
 }
+
+static void on_configs(struct job *j) { job_compute(j, put_topics, listings_end_with_state); }
 
 static void ask_configs(struct job *j)
 {

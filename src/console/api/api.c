@@ -30,18 +30,25 @@ struct api_call {
     struct admin_credentials credentials;
     struct buf command; /* The shown line. */
     struct admin_run *run;
+    struct api_rows rows;
 };
+
+static void release_call(void *ctx)
+{
+    struct api_call *call = ctx;
+    api_input_done(&call->input);
+    buf_done(&call->command);
+    buf_done(&call->rows.csv);
+    explicit_bzero(&call->credentials, sizeof call->credentials);
+    free(call);
+}
 
 static void free_call(struct api_call *call)
 {
     list_remove(&call->node);
     call->api->call_count--;
     call->api->download_count -= call->input.route->kind == API_DOWNLOAD;
-    admin_run_free(call->run);
-    api_input_done(&call->input);
-    buf_done(&call->command);
-    explicit_bzero(&call->credentials, sizeof call->credentials);
-    free(call);
+    admin_run_free_then(call->run, release_call, call);
 }
 
 struct api *api_new(const struct api_options *o)
@@ -86,14 +93,21 @@ static struct admin_run_request prepare_run(struct api_call *call, const char *c
 static void on_done(void *ctx, struct admin_run *run)
 {
     struct api_call *call = ctx;
-    api_send_result(call->http, &call->input, run, buf_slice(&call->command));
+    api_send_result(call->http, &call->input, run, &call->rows, buf_slice(&call->command));
     free_call(call);
+}
+
+static void select_rows(void *ctx, struct outcome *outcome)
+{
+    struct api_call *call = ctx;
+    api_select_rows(&call->input, outcome, &call->rows);
 }
 
 static void start_command(struct api_call *call)
 {
     struct admin_run_request run = prepare_run(call, call->input.route->command, on_done);
     if (call->input.route->kind != API_BACKGROUND) {
+        if (call->input.route->list) run.process = select_rows;
         call->run = admin_run_start(&run);
         return;
     }

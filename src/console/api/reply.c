@@ -105,15 +105,13 @@ static void add_file_name(struct http_call *call, struct slice name, const char 
     buf_done(&value);
 }
 
-static void send_csv(struct http_call *call, const struct table *table, size_t failure_count)
+static void send_csv(struct http_call *call, const struct api_rows *rows, size_t failure_count)
 {
     struct buf text = BUF_EMPTY;
     buf_put_i64_text(&text, (int64_t)failure_count);
     http_add_header(call, "Skylark-Failures", buf_slice(&text));
-    buf_clear(&text);
-    api_list_write_csv(table, &text);
-    add_file_name(call, slice_text(table->name), "csv");
-    http_reply(call, 200, "text/csv; charset=utf-8", buf_slice(&text));
+    add_file_name(call, slice_text(rows->table->name), "csv");
+    http_reply(call, 200, "text/csv; charset=utf-8", buf_slice(&rows->csv));
     buf_done(&text);
 }
 
@@ -140,8 +138,17 @@ static void put_page(struct json_out *w, const struct api_selection *selection, 
     json_put_object_end(w);
 }
 
+void api_select_rows(const struct api_input *input, struct outcome *outcome, struct api_rows *out)
+{
+    struct table *table = api_list_find(outcome, input->route->list);
+    *out = (struct api_rows){table};
+    if (!table) return;
+    out->total = api_list_select(table, &input->selection);
+    if (input->selection.is_csv) api_list_write_csv(table, &out->csv);
+}
+
 void api_send_result(struct http_call *call, const struct api_input *input, struct admin_run *run,
-                     struct slice command)
+                     const struct api_rows *rows, struct slice command)
 {
     const struct admin_result *result = admin_run_result(run);
     const struct api_route *route = input->route;
@@ -154,16 +161,14 @@ void api_send_result(struct http_call *call, const struct api_input *input, stru
         send_download(call, input, result->outcome->bytes);
         return;
     }
-    struct table *table = route->list ? api_list_find(result->outcome, route->list) : NULL;
-    size_t total = table ? api_list_select(table, &input->selection) : 0;
-    if (table && input->selection.is_csv) {
-        send_csv(call, table, result->failures.list.count);
+    if (rows->table && input->selection.is_csv) {
+        send_csv(call, rows, result->failures.list.count);
         return;
     }
     struct api_document document;
     struct json_out *w = api_document_begin(&document);
     admin_run_write(run, w);
-    if (route->list) put_page(w, &input->selection, total);
+    if (route->list) put_page(w, &input->selection, rows->total);
     json_member_text(w, "command", command);
     api_document_send(&document, call, api_route_status(route));
 }

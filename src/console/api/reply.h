@@ -30,8 +30,18 @@ void api_document_send(struct api_document *document, struct http_call *call, in
 
 /* `command` is the shown line; p is NULL if there is none. */
 void api_send_error(struct http_call *call, const struct api_error *error, struct slice command);
+
+/* The rows of a list that a request has selected. */
+struct api_rows {
+    const struct table *table; /* NULL if the result has no list. */
+    size_t total;
+    struct buf csv; /* Empty unless CSV is asked for. */
+};
+
+/* Reduces the outcome's list to the selected rows. The route has a list. Thread: any. */
+void api_select_rows(const struct api_input *input, struct outcome *outcome, struct api_rows *out);
 /* Answers with the result of a run that has ended, or with its error. */
 void api_send_result(struct http_call *call, const struct api_input *input, struct admin_run *run,
-                     struct slice command);
+                     const struct api_rows *rows, struct slice command);
 
 #endif
