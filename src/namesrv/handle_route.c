@@ -1,5 +1,6 @@
 /* Routes: who serves a topic, which topics and brokers there are. */
 #include "namesrv/state.h"
+#include "rpc/large_reply.h"
 
 #define FAQ "\nSee https://rocketmq.apache.org/docs/faq/ for further details."
 
@@ -128,15 +129,15 @@ void handle_member_group(struct namesrv *ns, struct call *call)
 
 static void reply_topics(struct namesrv *ns, struct call *call, bool allowed, enum topic_choice choice, struct slice cluster)
 {
-    struct topic_list list;
-    struct arena arena = ARENA_EMPTY;
     if (!allowed) {
         call_fail(call, err_new(ERR_REFUSED, "disable"));
         return;
     }
-    route_table_topics(ns->routes, choice, cluster, &arena, &list);
-    reply_bean(call, NULL, NULL, &topic_list_bean, &list);
-    arena_done(&arena);
+    struct large_reply reply = {.arena = ARENA_EMPTY, .bean = &topic_list_bean};
+    struct topic_list *list = arena_take(&reply.arena, sizeof *list);
+    route_table_topics(ns->routes, choice, cluster, &reply.arena, list);
+    reply.value = list;
+    large_reply_send(call, &reply);
 }
 
 static const struct slice no_cluster = {NULL, 0};

@@ -18,6 +18,7 @@ enum { PORT = 9876 };
 
 struct fixture {
     struct sim *sim;
+    struct sim_process *process;
     struct sim_fs *disk;
     struct loop *loop, *client;
     struct config config;
@@ -49,7 +50,8 @@ static struct fixture *start(uint64_t seed)
     struct sim_options options = sim_options_default(seed);
     f->sim = sim_new(&options);
     f->disk = sim_fs_new(seed);
-    f->loop = sim_loop_new(sim_process_new(f->sim, "10.0.0.1"));
+    f->process = sim_process_new(f->sim, "10.0.0.1");
+    f->loop = sim_loop_new(f->process);
     f->client = sim_loop_new(sim_process_new(f->sim, "10.0.0.2"));
     config_init(&f->config, CONFIG_NAMESRV);
     EXPECT_OK(config_set(&f->config, SLICE("dataFolder"), SLICE("/data")));
@@ -288,6 +290,22 @@ TEST(namesrv, a_broker_name_with_a_nul_byte_is_refused)
                     bad ? RESPONSE_INVALID_PARAMETER : RESPONSE_SUCCESS);
     }
     buf_done(&text);
+    caller_close(c);
+    stop(f);
+}
+
+TEST(namesrv, a_worker_writes_a_long_list_of_topics_from_a_copy)
+{
+    struct fixture *f = start(14);
+    struct caller *broker = join(f, 5000), *c = open_caller(f);
+    sim_process_delay_work(f->process, 5000);
+    int32_t list = caller_request(c, REQUEST_GET_ALL_TOPIC_LIST_FROM_NAMESERVER, NULL, NULL, SLICE(""));
+    EXPECT(!caller_reply(c, list, 2000));
+    sim_process_delay_work(f->process, 0);
+    caller_close(broker);
+    struct answer *a = caller_reply(c, list, 10000);
+    EXPECT(a && memmem(a->frame.body.p, a->frame.body.n, "\"T4999\"", 7));
+    expect_code(a, RESPONSE_SUCCESS);
     caller_close(c);
     stop(f);
 }

@@ -172,8 +172,9 @@ void route_table_topics(const struct route_table *t, enum topic_choice choice, s
     struct map_entry *e;
     arena->limit = SIZE_MAX;
     *out = (struct topic_list){.broker_address = {NULL, 0}};
+    out->topics.items = arena_take(arena, (t->topics.count + 1) * sizeof *out->topics.items);
     for (size_t at = 0; (e = map_next(&t->topics, &at));)
-        if (is_chosen(e->value, choice, cluster)) *(struct slice *)ADD(arena, out->topics) = e->key;
+        if (is_chosen(e->value, choice, cluster)) out->topics.items[out->topics.count++] = arena_copy(arena, e->key);
 }
 
 void route_table_system_topics(const struct route_table *t, struct arena *arena, struct topic_list *out)

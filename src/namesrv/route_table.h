@@ -104,7 +104,7 @@ void route_table_members(const struct route_table *t, struct slice cluster, stru
                          struct broker_group *out);
 
 enum topic_choice { TOPICS_ALL, TOPICS_OF_CLUSTER, TOPICS_UNIT, TOPICS_WITH_UNIT_SUB, TOPICS_NOT_UNIT_WITH_UNIT_SUB };
-/* cluster counts for TOPICS_OF_CLUSTER only. */
+/* cluster counts for TOPICS_OF_CLUSTER only. The names are copied into the arena. */
 void route_table_topics(const struct route_table *t, enum topic_choice choice, struct slice cluster, struct arena *arena,
                         struct topic_list *out);
 /* Topics named after clusters and groups, and the address of some broker. */
