@@ -161,8 +161,8 @@ void grpc_session_resume(struct grpc_conn *c);
 void grpc_session_served(struct grpc_conn *c);
 /* GOAWAY, and the end when the calls are over. */
 void grpc_session_drain(struct grpc_conn *c);
-/* Ends what is idle, stalled or dead. */
-void grpc_session_look_after(struct grpc_conn *c);
+/* Ends what is idle, stalled or dead. Returns whether it closed the connection, or sent a PING or GOAWAY. */
+bool grpc_session_look_after(struct grpc_conn *c);
 /* True: more is unsent than may be, and messages wait. */
 bool grpc_session_is_full(const struct grpc_conn *c);
 size_t grpc_session_unsent(const struct grpc_conn *c);

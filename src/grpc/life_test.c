@@ -35,6 +35,25 @@ TEST(grpc, a_client_that_is_gone_without_a_word_is_found)
     grpc_fixture_stop(f);
 }
 
+static bool has_lost_any(void *fixture) { return ((struct grpc_fixture *)fixture)->gone; }
+
+TEST(grpc, many_dead_clients_are_closed_over_several_turns)
+{
+    enum { COUNT = 200 };
+    struct grpc_fixture *f = grpc_fixture_start(201, NULL);
+    struct grpc_client *clients[COUNT];
+    for (int i = 0; i < COUNT; i++) clients[i] = grpc_fixture_client(f, NULL);
+    for (int i = 0; i < COUNT; i++) grpc_client_call(clients[i], "/test.Things/Keep", NULL);
+    sim_run_for(f->sim, 1000);
+    sim_partition(f->sim, "10.0.0.1", "10.0.0.2", 1000000);
+    EXPECT(sim_run_until(f->sim, has_lost_any, f, 200000));
+    EXPECT(f->gone < COUNT / 2);
+    sim_run_for(f->sim, 100);
+    EXPECT_EQ(f->gone, COUNT);
+    for (int i = 0; i < COUNT; i++) grpc_client_close(clients[i]);
+    grpc_fixture_stop(f);
+}
+
 TEST(grpc, how_long_calls_take_is_told_by_method_and_status)
 {
     struct grpc_fixture *f = grpc_fixture_start(208, NULL);

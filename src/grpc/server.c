@@ -91,8 +91,10 @@ static void end_turn(void *ctx)
 static void scan(void *ctx)
 {
     struct grpc_server *s = ctx;
-    LIST_EACH(&s->conns, node) grpc_session_look_after(LIST_OWNER(node, struct grpc_conn, node));
-    timer_start(&s->loop->tasks, &s->scan, SCAN_MS);
+    int left = CONN_CLOSES_PER_TURN;
+    LIST_EACH(&s->conns, node)
+        if (grpc_session_look_after(LIST_OWNER(node, struct grpc_conn, node)) && !--left) break;
+    timer_start(&s->loop->tasks, &s->scan, left ? SCAN_MS : 0);
 }
 
 /* A message that can never get a reservation is refused by its size, at once. */

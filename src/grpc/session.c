@@ -394,8 +394,9 @@ static bool is_dead(struct grpc_conn *c, int64_t now)
     return silent >= c->server->options.idle_close_ms + PING_WAIT_MS;
 }
 
-void grpc_session_look_after(struct grpc_conn *c)
+bool grpc_session_look_after(struct grpc_conn *c)
 {
+    bool was_asked = c->asked, was_ending = c->ending;
     int64_t now = tasks_mono_ms(tasks_of(c)), idle_ms = c->server->options.idle_close_ms;
     if (is_stalled(c, now)) {
         grpc_session_log_refusal(c, "the client is not reading its responses");
@@ -407,5 +408,7 @@ void grpc_session_look_after(struct grpc_conn *c)
     } else {
         if (c->unsent) reset_stalled(c, now);
         if (!c->open_calls && idle_ms && now - c->quiet_ms >= idle_ms) grpc_session_drain(c);
+        return c->asked != was_asked || c->ending != was_ending;
     }
+    return true;
 }

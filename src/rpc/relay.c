@@ -656,13 +656,16 @@ static void scan(void *ctx)
 {
     struct rpc_relay *r = ctx;
     int64_t now = tasks_mono_ms(&r->loop->tasks);
+    int left = CONN_CLOSES_PER_TURN;
     LIST_EACH(&r->all, node) {
         struct relayed *x = LIST_OWNER(node, struct relayed, node);
         const struct rpc_relay_options *o = &r->options;
         if (o->idle_close_ms && now - conn_active_ms(x->client.conn) > o->idle_close_ms) close_all(x, "idle");
         else if (o->is_revoked && x->principal.user_id && o->is_revoked(o->ctx, &x->principal)) close_all(x, "its user is revoked");
+        else continue;
+        if (!--left) break;
     }
-    timer_start(&r->loop->tasks, &r->scan, SCAN_MS);
+    timer_start(&r->loop->tasks, &r->scan, left ? SCAN_MS : 0);
 }
 
 struct rpc_relay *rpc_relay_new(struct loop *loop, const struct rpc_relay_options *options)

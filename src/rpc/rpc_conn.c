@@ -706,11 +706,14 @@ static void scan_idle(void *ctx)
 {
     struct rpc_hub *h = ctx;
     int64_t now = tasks_mono_ms(&h->loop->tasks);
+    int left = CONN_CLOSES_PER_TURN;
     LIST_EACH(&h->conns, node) {
         struct rpc_conn *c = LIST_OWNER(node, struct rpc_conn, node);
-        if (now - conn_active_ms(c->conn) > h->options.idle_close_ms) rpc_conn_close(c, "idle");
+        if (now - conn_active_ms(c->conn) <= h->options.idle_close_ms) continue;
+        rpc_conn_close(c, "idle");
+        if (!--left) break;
     }
-    timer_start(&h->loop->tasks, &h->idle_scan, IDLE_SCAN_MS);
+    timer_start(&h->loop->tasks, &h->idle_scan, !left ? 0 : IDLE_SCAN_MS);
 }
 
 void hub_init(struct rpc_hub *h, struct loop *loop, int tag, const struct rpc_service *service, const struct rpc_options *options)

@@ -4,6 +4,7 @@
 #include "kit/test.h"
 
 #include "base/metrics/metrics.h"
+#include "net/conn.h"
 #include "rpc/reply_parts.h"
 
 #include <stdlib.h>
@@ -71,6 +72,22 @@ static void stop(struct server *s)
     sim_free(s->sim);
     buf_done(&s->kept);
     free(s);
+}
+
+static bool has_lost_any(void *server) { return ((struct server *)server)->gone; }
+
+TEST(rpc, many_idle_connections_are_closed_over_several_turns)
+{
+    enum { COUNT = 3 * CONN_CLOSES_PER_TURN };
+    struct server *s = start(1);
+    struct caller *callers[COUNT];
+    for (int i = 0; i < COUNT; i++) callers[i] = caller_open(s->sim, s->client, "10.0.0.1", PORT);
+    EXPECT(sim_run_until(s->sim, has_lost_any, s, 130000));
+    EXPECT(s->gone <= CONN_CLOSES_PER_TURN);
+    sim_run_for(s->sim, 100);
+    EXPECT_EQ(s->gone, COUNT);
+    for (int i = 0; i < COUNT; i++) caller_close(callers[i]);
+    stop(s);
 }
 
 /* --- slow readers --- */
