@@ -28,16 +28,32 @@ void guests_done(struct guests *g)
     map_done(&g->proxies);
 }
 
-void guests_closed(struct guests *g, const struct rpc_conn *conn)
+static void remove_unlisted(struct guests *g, const struct rpc_conn *conn)
 {
     struct map_entry *e;
-    uint64_t id = rpc_conn_id(conn);
-    /* The close of an ordinary client must not walk the table. */
-    if (!map_remove(&g->proxies, slice_of(&id, sizeof id))) return;
     for (size_t at = 0; g->table.count && (e = map_next(&g->table, &at));) {
         struct guest *guest = e->value;
-        if (guest->conn == conn) guest_free(map_remove(&g->table, e->key));
+        if (guest->is_listed) guest->is_listed = false;
+        else if (guest->conn == conn) guest_free(map_remove(&g->table, e->key));
     }
+}
+
+void guests_closed(struct guests *g, const struct rpc_conn *conn)
+{
+    uint64_t id = rpc_conn_id(conn);
+    /* The close of an ordinary client must not walk the table. */
+    if (map_remove(&g->proxies, slice_of(&id, sizeof id))) remove_unlisted(g, conn);
+}
+
+/* Returns false if the guest is new, or has changed. */
+static bool keep(struct guests *g, const struct rpc_conn *conn, const struct guest_row *row)
+{
+    struct guest *guest = (struct guest *)guests_find(g, row->group, row->client_id);
+    if (!guest || guest->conn != conn) return false;
+    const struct guest_row *old = &guest->row;
+    guest->is_listed = old->version == row->version && old->simple == row->simple && slice_eq(old->address, row->address) &&
+                       slice_eq(old->language, row->language) && slice_eq(old->subscription, row->subscription);
+    return guest->is_listed;
 }
 
 static void add(struct guests *g, struct rpc_conn *conn, const struct guest_row *row)
@@ -45,6 +61,7 @@ static void add(struct guests *g, struct rpc_conn *conn, const struct guest_row 
     struct buf key = key_of(row->group, row->client_id);
     struct guest *guest = must_zero(sizeof *guest);
     guest->conn = conn;
+    guest->is_listed = true;
     guest->arena = ARENA_EMPTY;
     guest->row = (struct guest_row){
         arena_copy(&guest->arena, row->address), arena_copy(&guest->arena, row->client_id), arena_copy(&guest->arena, row->group),
@@ -59,10 +76,12 @@ static void add(struct guests *g, struct rpc_conn *conn, const struct guest_row 
 void guests_told(struct guests *g, struct rpc_conn *conn, const struct guest_list *list)
 {
     uint64_t id = rpc_conn_id(conn);
-    guests_closed(g, conn);
     map_put(&g->proxies, slice_of(&id, sizeof id), g);
-    for (size_t i = 0; i < list->rows.count && memory_level(MEMORY_TABLES, 0) < MEMORY_FULL; i++)
-        if (list->rows.items[i].group.n && list->rows.items[i].client_id.n) add(g, conn, &list->rows.items[i]);
+    for (size_t i = 0; i < list->rows.count; i++) {
+        const struct guest_row *row = &list->rows.items[i];
+        if (row->group.n && row->client_id.n && !keep(g, conn, row) && memory_level(MEMORY_TABLES, 0) < MEMORY_FULL) add(g, conn, row);
+    }
+    remove_unlisted(g, conn);
 }
 
 const struct guest *guests_find(const struct guests *g, struct slice group, struct slice client_id)

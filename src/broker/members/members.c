@@ -480,24 +480,40 @@ void members_closed(struct members *m, struct rpc_conn *conn)
     free_client(m, c);
 }
 
-static void expire_in(struct members *m, struct list *of_client, int64_t oldest_ms)
+static int expire_in(struct members *m, struct list *of_client)
 {
+    int count = 0;
     LIST_EACH(of_client, node) {
         struct member *one = LIST_OWNER(node, struct member, in_client);
-        if (one->seen_ms < oldest_ms) remove_member(m, one);
+        if (one->seen_ms >= m->expiry.oldest_ms) continue;
+        remove_member(m, one);
+        count++;
     }
+    return count;
+}
+
+static void expire_some(void *ctx)
+{
+    struct members *m = ctx;
+    int left = MEMBERS_EXPIRED_PER_TURN;
+    for (struct map_entry *e; left > 0 && (e = map_next(&m->clients, &m->expiry.at));) {
+        struct client *c = e->value;
+        left -= expire_in(m, &c->consumers);
+        left -= expire_in(m, &c->producers);
+        if (is_member_of_any(c) || c->seen_ms >= m->expiry.oldest_ms) continue;
+        rpc_conn_close(c->conn, "no heartbeat");   /* and with it the client goes */
+        left--;
+    }
+    if (left <= 0) timer_start(m->tasks, &m->expiry.next_turn, 0);
 }
 
 void members_expire(struct members *m, int64_t after_ms)
 {
-    int64_t oldest_ms = tasks_mono_ms(m->tasks) - after_ms;
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&m->clients, &at));) {
-        struct client *c = e->value;
-        expire_in(m, &c->consumers, oldest_ms);
-        expire_in(m, &c->producers, oldest_ms);
-        if (!is_member_of_any(c) && c->seen_ms < oldest_ms) rpc_conn_close(c->conn, "no heartbeat");   /* and with it the client goes */
-    }
+    if (m->expiry.next_turn.armed) return;
+    timer_init(&m->expiry.next_turn, expire_some, m);
+    m->expiry.oldest_ms = tasks_mono_ms(m->tasks) - after_ms;
+    m->expiry.at = 0;
+    expire_some(m);
 }
 
 struct member_group *members_consumers(struct members *m, struct slice group) { return map_get(&m->consumers, group); }
@@ -553,6 +569,7 @@ struct client *members_consumer_by_id(struct members *m, struct slice group, str
 void members_done(struct members *m)
 {
     struct map_entry *e;
+    if (m->expiry.next_turn.armed) timer_stop(m->tasks, &m->expiry.next_turn);
     for (size_t at = 0; (e = map_next(&m->clients, &at)); at = 0) members_closed(m, ((struct client *)e->value)->conn);
     map_done(&m->consumers);
     map_done(&m->producers);

@@ -462,6 +462,26 @@ TEST(members, producers_have_groups_of_their_own)
     stop(f);
 }
 
+TEST(guests, a_repeated_list_replaces_only_those_that_have_changed)
+{
+    struct fixture *f = start();
+    struct guests guests = GUESTS_EMPTY;
+    struct guest_row rows[] = {
+        {.group = SLICE("G"), .client_id = SLICE("x")},
+        {.group = SLICE("G"), .client_id = SLICE("y")},
+    };
+    guests_told(&guests, f->calls[0]->conn, &(struct guest_list){{rows, 2}});
+    rows[1].subscription = SLICE("new");
+    guests_told(&guests, f->calls[0]->conn, &(struct guest_list){{rows, 2}});
+    EXPECT_EQ(guests.table.used, 2);
+    EXPECT_TEXT(guests_find(&guests, SLICE("G"), SLICE("y"))->row.subscription, "new");
+    guests_told(&guests, f->calls[1]->conn, &(struct guest_list){{rows, 1}});
+    guests_closed(&guests, f->calls[0]->conn);
+    EXPECT(guests.table.count == 1 && guests_find(&guests, SLICE("G"), SLICE("x")));
+    guests_done(&guests);
+    stop(f);
+}
+
 TEST(guests, leave_with_their_own_proxy_only)
 {
     struct fixture *f = start();
@@ -481,5 +501,24 @@ TEST(guests, leave_with_their_own_proxy_only)
     EXPECT(guests_find(&guests, SLICE("G"), SLICE("y")));
     EXPECT_EQ(guests.proxies.count, 1);
     guests_done(&guests);
+    stop(f);
+}
+
+TEST(members, many_expire_over_several_turns)
+{
+    static const char *const topics[] = {"T", "*", NULL};
+    struct fixture *f = start();
+    for (int i = 0; i < CLIENTS * MEMBERS_EXPIRED_PER_TURN; i++) {
+        char group[16];
+        snprintf(group, sizeof group, "G%d", i / CLIENTS);
+        beat(f, i % CLIENTS, group, 1, topics);
+    }
+    sim_run_for(f->sim, EXPIRES_MS + 1000);
+    members_expire(&f->members, EXPIRES_MS);
+    EXPECT_EQ(count_members(f, "G0"), CLIENTS - 1);
+    beat(f, 1, "G0", 1, topics);
+    sim_run_for(f->sim, 100);
+    EXPECT_EQ(count_members(f, "G0"), 1);
+    EXPECT_EQ(count_members(f, "G1"), 0);
     stop(f);
 }

@@ -8,12 +8,16 @@
 #include <stdlib.h>
 
 enum { GOODBYES_MAX = 4096 };   /* between two scans; the streams of further ones are ended when they have been silent for long */
+enum { EXPIRED_PER_TURN = 64 };
+
+static void expire_some(void *ctx);
 
 void clients_init(struct clients *c, struct proxy *p)
 {
     c->proxy = p;
     c->by_id = c->producers = c->goodbyes[0] = c->goodbyes[1] = MAP_EMPTY;
     list_init(&c->streams);
+    timer_init(&c->expire_more, expire_some, c);
 }
 
 static void producers_free(void *value)
@@ -62,6 +66,7 @@ static void client_free(struct clients *all, struct client *c)
 void clients_done(struct clients *all)
 {
     struct map_entry *e;
+    if (all->expire_more.armed) timer_stop(all->proxy->tasks, &all->expire_more);
     for (size_t at = 0; (e = map_next(&all->by_id, &at));) {
         handles_drop(&all->proxy->handles, e->value);
         client_free(all, e->value);
@@ -156,6 +161,13 @@ void clients_scan(struct clients *all)
     map_done(&all->goodbyes[1]);
     all->goodbyes[1] = all->goodbyes[0];
     all->goodbyes[0] = MAP_EMPTY;
+    expire_some(all);
+}
+
+static void expire_some(void *ctx)
+{
+    struct clients *all = ctx;
+    int left = EXPIRED_PER_TURN;
     int64_t oldest_ms = tasks_mono_ms(all->proxy->tasks) - all->proxy->cfg->channel_expired_ms;
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&all->by_id, &at));) {
@@ -164,5 +176,7 @@ void clients_scan(struct clients *all)
         log_info("client.expired id=\"%s\" silent_ms=%lld", c->id, (long long)all->proxy->cfg->channel_expired_ms);
         telemetry_dismiss(c);
         clients_remove(all, c);
+        if (!--left) break;
     }
+    if (!left) timer_start(all->proxy->tasks, &all->expire_more, 0);
 }

@@ -56,6 +56,7 @@ struct clients {
     struct map producers;             /* topic -> struct producers */
     struct list streams;
     struct map goodbyes[2];           /* ids of those who terminated since the last scan, and between the two before */
+    struct timer expire_more;
 };
 
 void clients_init(struct clients *c, struct proxy *p);
