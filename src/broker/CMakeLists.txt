@@ -26,6 +26,7 @@ room(broker
     name_server_watch.c
     registration.c
     registration_body.c
+    registration_frame.c
     stale_routes.c
     shortened_log.c
     topic_peers.c

@@ -9,6 +9,7 @@
 #include "broker/lookup.h"
 #include "broker/name_server_watch.h"
 #include "broker/registration_body.h"
+#include "broker/registration_frame.h"
 #include "broker/replica.h"
 #include "broker/stale_routes.h"
 #include "codec/body/body_lists.h"
@@ -46,6 +47,8 @@ struct name_server {
     int32_t part;                   /* The number of the last one in the present list. */
     bool repeats;                   /* Another list follows: this one may name a deleted topic. */
     bool needs_one_frame;           /* It removes no routes after a list in parts. */
+    bool is_pruned;                 /* It has had such a frame since the last deletion or failure. */
+    struct registration_frame *frame; /* NULL unless one is being encoded. */
 };
 
 /* Everybody is told the same; ends when the last one has answered. */
@@ -138,6 +141,7 @@ static void log_outcome(struct name_server *s, err_t e)
     s->registered = !e;
     s->complained = e;
     if (e) s->conn_id = 0;
+    if (e) s->is_pruned = false;
 }
 
 static void take_reply(struct name_server *s, const struct frame *reply)
@@ -231,6 +235,27 @@ static void send_registration(struct name_server *s, struct slice body, bool is_
     rpc_peer_request(s->peer, &request);
 }
 
+/* The frame must not overtake parts that are still to be sent. Their end starts another one. */
+static void send_frame(void *ctx, struct slice body)
+{
+    struct name_server *s = ctx;
+    struct registration *r = s->owner;
+    s->frame = NULL;
+    if (r->ended || !list_empty(&s->awaiting_parts)) return;
+    s->is_pruned = true;
+    if (!body.n) return;
+    struct round *round = round_new(r, NULL, NULL);
+    s->version = registration_version(r->broker);
+    send_registration(s, body, false, 0, r->cfg->broker.register_timeout_ms, on_registered, join_round(s, round, false));
+    end_part(round);
+}
+
+static void follow_parts_with_frame(struct name_server *s)
+{
+    if (s->needs_one_frame && !s->is_pruned && !s->frame && !s->owner->ended)
+        s->frame = registration_frame_start(s->owner->broker, send_frame, s);
+}
+
 static void send_part(struct name_server *s);
 static void register_again(struct watched_name_server *watched);
 
@@ -253,6 +278,7 @@ static void on_part_registered(void *ctx, err_t e, const struct rpc_reply *reply
                       e ? err_new(err_code(e), "%s", err_text(e)) : NULL, reply);
     if (e) s->conn_id = current_conn_id;
     if (!e && s->repeats && !s->owner->ended) register_again(&s->watched);
+    else if (!e) follow_parts_with_frame(s);
     err_free(e);
 }
 
@@ -301,7 +327,7 @@ static void encode_follower(const struct registration *r, struct buf *out)
 /* One frame must not overtake parts that are still to be sent. */
 static bool prefers_parts(const struct name_server *s)
 {
-    return !list_empty(&s->awaiting_parts) || (registration_is_large(s->owner->broker) && !s->needs_one_frame);
+    return !list_empty(&s->awaiting_parts) || registration_is_large(s->owner->broker);
 }
 
 /* Registers all topics with one name server, such as one that was lost and answers again. */
@@ -474,6 +500,7 @@ static void drop_server(struct name_server *s)
 {
     name_server_watch_remove(&s->watched);
     rpc_peer_free(s->peer);
+    registration_frame_cancel(s->frame);
     stale_routes_free(s->stale);
     list_remove(&s->node);
     free(s->address);
@@ -595,11 +622,17 @@ void registration_refresh(struct registration *r)
     if (!r->ended && !list_empty(&r->servers)) timer_start(r->tasks, &r->soon, 0);
 }
 
+static void note_deletion(struct registration *r)
+{
+    r->deleted = true;
+    LIST_EACH(&r->servers, node) LIST_OWNER(node, struct name_server, node)->is_pruned = false;
+}
+
 void registration_topic_changed(struct registration *r, const struct topic_config *topic)
 {
     if (!r || r->ended || list_empty(&r->servers)) return;
     if (topic) map_put(&r->changed, topic->name, r);
-    else r->deleted = true;
+    else note_deletion(r);
     timer_start(r->tasks, &r->soon, 0);
 }
 

@@ -132,6 +132,33 @@ void registration_encode(struct broker *broker, const struct map *names, struct 
     arena_done(&arena);
 }
 
+static void copy_texts(struct topic_config *topic, struct arena *arena)
+{
+    struct pair *copies = arena_take(arena, topic->attributes.count * sizeof *copies);
+    for (size_t i = 0; i < topic->attributes.count; i++) {
+        copies[i].key = arena_copy(arena, topic->attributes.items[i].key);
+        copies[i].value = arena_copy(arena, topic->attributes.items[i].value);
+    }
+    topic->attributes.items = copies;
+    topic->name = arena_copy(arena, topic->name);
+}
+
+bool registration_copy_topics(struct broker *broker, const struct map *names, struct arena *arena,
+                              struct buf *topics, size_t *bytes)
+{
+    struct arena scratch = ARENA_EMPTY;
+    struct topic_table part;
+    list_topics(broker, names, &scratch, &part);
+    for (size_t i = 0; i < part.topics.count; i++) {
+        struct topic_config topic = part.topics.items[i];
+        *bytes += bound_topic(broker, &topics_find(broker->topics, topic.name)->config);
+        copy_texts(&topic, arena);
+        buf_put(topics, &topic, sizeof topic);
+    }
+    arena_done(&scratch);
+    return *bytes <= WHOLE_MAX_BYTES;
+}
+
 /* With deleteTopicWithBrokerRegistration, name servers delete the topics that a registration lacks,
  * unless it has a queue mapping. No topic can have the name of the one that is added here. */
 void registration_encode_part(struct broker *broker, const struct map *names,

@@ -35,6 +35,11 @@ void registration_encode(struct broker *broker, const struct map *names, struct 
 void registration_next_part(const struct broker *broker, struct registration_cursor *cursor,
                             struct map *names);
 
+/* Appends a struct topic_config for each named topic, with its texts in `arena`. Returns false
+ * once the topics may exceed a frame; `*bytes` sums their size over the calls. */
+bool registration_copy_topics(struct broker *broker, const struct map *names, struct arena *arena,
+                              struct buf *topics, size_t *bytes);
+
 /* Encodes the named topics in a form that no name server takes for the complete list. */
 void registration_encode_part(struct broker *broker, const struct map *names,
                               struct data_version version, struct buf *out);

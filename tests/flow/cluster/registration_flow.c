@@ -22,6 +22,7 @@ struct names {
     size_t mappings;                /* of the last registration */
     struct data_version version;
     int version_changes;
+    int whole_lists;                /* Without a mapping, so that they can remove routes. */
 };
 
 static void remember(struct names *n, const struct call *call)
@@ -36,6 +37,7 @@ static void remember(struct names *n, const struct call *call)
     n->registrations++;
     n->topics = body.table.topics.count;
     n->mappings = body.table.mappings.count;
+    n->whole_lists += !n->mappings;
     n->version_changes += !data_version_eq(&n->version, body.table.version);
     n->version = *body.table.version;
     n->counter = body.table.version->counter;
@@ -275,6 +277,51 @@ TEST(registration, a_change_does_not_wait_for_the_parts_of_a_silent_name_server)
     }
     rpc_listener_close(n.listener);
     flow_stop(f);
+}
+
+TEST(registration, a_java_name_server_gets_a_large_table_in_one_frame_only_once)
+{
+    struct names n;
+    struct flow *f = start_large(&n);
+    n.joins_parts = false;
+    n.whole_lists = n.version_changes = 0;
+    sim_run_for(f->sim, 100000);
+    EXPECT_EQ(n.whole_lists, 1);
+    EXPECT_EQ(n.version_changes, 0);
+    rpc_listener_close(n.listener);
+    flow_stop(f);
+}
+
+static bool has_whole_list(void *names) { return ((struct names *)names)->whole_lists; }
+static bool has_registration(void *names) { return ((struct names *)names)->registrations; }
+
+/* A frame that lacked the new topic would remove its route. */
+TEST(registration, one_frame_has_the_topics_that_are_created_while_it_is_encoded)
+{
+    for (int creations = 1; creations <= 20; creations += 19) {
+        struct names n;
+        struct flow *f = start_large(&n);
+        n.joins_parts = false;
+        n.whole_lists = n.registrations = 0;
+        EXPECT(sim_run_until(f->sim, has_registration, &n, 31000));
+        sim_process_delay_work(f->process, 2000);
+        sim_run_for(f->sim, 1000);
+        EXPECT_EQ(n.whole_lists, 0);
+        for (int i = 0; i < creations && !n.whole_lists; i++) {
+            struct buf list = BUF_EMPTY;
+            buf_printf(&list, "{'topicConfigList':[{'topicName':'new%d'}]}", i);
+            caller_request(f->caller, REQUEST_UPDATE_AND_CREATE_TOPIC_LIST, NULL, NULL, buf_slice(&list));
+            buf_done(&list);
+            sim_run_until(f->sim, has_whole_list, &n, creations == 1 ? 10000 : 2000);
+        }
+        EXPECT_EQ(n.whole_lists, 1);
+        size_t listed = n.topics;
+        sim_process_delay_work(f->process, 0);
+        sim_run_for(f->sim, 10000);
+        EXPECT_EQ(listed, flow_metric(f, "rocketmq_topic_number"));
+        rpc_listener_close(n.listener);
+        flow_stop(f);
+    }
 }
 
 /* --- addresses --- */

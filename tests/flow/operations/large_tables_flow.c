@@ -263,6 +263,7 @@ TEST(large_tables, a_name_server_that_does_not_join_parts_gets_one_frame_after_a
     struct flow *flow = start_large();
     struct name_server server = {.joins_parts = false};
     add_name_server(flow, &server);
+    server.largest = 0;
     await_success(flow, begin(flow, REQUEST_DELETE_TOPIC_IN_BROKER, "topic=T0"));
     sim_run_for(flow->sim, 1000);
     EXPECT_EQ(server.largest, flow_metric(flow, "rocketmq_topic_number"));
