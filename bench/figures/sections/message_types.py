@@ -19,12 +19,13 @@ up to 32 messages. A lost, repeated, corrupt, early or unwanted delivery fails t
 a FIFO message out of order. Java runs broker and proxy in one process. Only FIFO uses gRPC."""
 
 # Each row's label, and the most seconds that Java warms up. Later rows reuse compiled code.
+# A round of timers or retries takes twice as long as its sends.
 # Transactions come last, because Java goes on reading their half messages in the background.
 ROWS = {
-    "sql": ("SQL92 that matches 1 %", 40),
-    "groups": ("One topic with 100 groups (100 deliveries a message)", 30),
-    "timer": ("Timers of 1 s", 30),
-    "retry": ("Retries: each message is sent back once, for 1 s", 30),
+    "sql": ("SQL92 that matches 1 %", 50),
+    "groups": ("One topic with 100 groups (100 deliveries a message)", 40),
+    "timer": ("Timers of 1 s", 50),
+    "retry": ("Retries: each message is sent back once, for 1 s", 50),
     "fifo": ("FIFO over gRPC: 64 message groups, one acknowledgement a call", 90),
     "transaction": ("Transactions, of which 1 % are rolled back", 30),
 }
