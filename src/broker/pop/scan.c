@@ -432,8 +432,24 @@ static bool look_at(struct group_scan *s, struct slice record)
     return poll->messages + s->count < (size_t)poll->header->max_msg_nums && !poll_memory_is_reply_full(poll->body.n + s->records.n);
 }
 
+/* The records of a backlog are not in the processor's cache, so their lengths and properties are
+ * requested together. */
+static void prefetch_properties(const struct read_result *r)
+{
+    enum { LINE_BYTES = 64, HEAD_BYTES = 128, TAIL_BYTES = 256 };
+    for (size_t i = 0; i < r->slices; i++) {
+        struct slice bytes = r->slice[i].bytes;
+        for (size_t at = 0; at < TAIL_BYTES && at < bytes.n; at += LINE_BYTES) {
+            if (at <= HEAD_BYTES) __builtin_prefetch(bytes.p + at);
+            __builtin_prefetch(bytes.p + bytes.n - 1 - at);
+        }
+    }
+}
+
 static bool look_at_all(struct group_scan *s, const struct read_result *r)
 {
+    prefetch_properties(r);
+    if (!s->records.cap) buf_reserve(&s->records, r->bytes);
     for (size_t i = 0; i < r->slices; i++) {
         struct slice rest = r->slice[i].bytes;
         while (rest.n) {
@@ -484,13 +500,13 @@ static void scan_groups(struct poll *poll, const struct scanned *t, struct lease
     };
     struct group_starts_reader reader = {q->next, poll->filter.hash, poll->header->attempt_id, poll->pop_ms};
     s.from = group_starts_begin(s.order, &reader, &starts);
-    struct read_result r = {.slices = 0};
-    int64_t start_offset = q->next, first = s.from, at = first;
-    bool more = true, read = false;
+    int64_t start_offset = q->next, first = s.from, at = first, max_offset = 0;
+    bool more = true;
     while (more && at - start_offset < GROUP_WINDOW) {
+        struct read_result r;
         read_some(poll, t, q->queue_id, at, POINT_MESSAGES_MAX, &r);
         if (poll->cold) break;
-        read = true;
+        max_offset = r.max_offset;
         more = r.status == READ_FOUND || ((r.status == READ_NO_MATCH || r.status == READ_MESSAGE_GONE) && r.next_offset > at);
         if (r.status == READ_FOUND) {
             more = look_at_all(&s, &r);
@@ -517,7 +533,7 @@ static void scan_groups(struct poll *poll, const struct scanned *t, struct lease
     }
     if (poll->notification) poll->messages += s.count;
     else if (s.count) take_groups(&s, start_offset);
-    if (s.count && read && r.max_offset > s.from && !s.skipped.n && first == start_offset) poll->rest += r.max_offset - s.from;
+    if (s.count && max_offset > s.from && !s.skipped.n && first == start_offset) poll->rest += max_offset - s.from;
     buf_done(&s.records);
     buf_done(&s.skipped);
 }
