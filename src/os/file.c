@@ -429,7 +429,9 @@ static err_t write_whole(struct fs *fs, const char *path, enum file_mode mode, s
     struct file *f;
     err_t e = fs_open(fs, path, mode, &f);
     if (e) return e;
-    e = file_set_size(f, 0);
+    int64_t size = 0;
+    e = file_size(f, &size);
+    if (!e && size > (int64_t)text.n) e = file_set_size(f, (int64_t)text.n);
     if (!e) e = file_write_at(f, 0, text.p, text.n);
     if (!e) e = file_sync(f);
     file_close(f);

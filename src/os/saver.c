@@ -19,6 +19,7 @@ struct saver_job {
     struct fs *fs;
     char *path;
     saver_write_fn *write;
+    bool reuses_backup;
     snapshot_render_fn *render;
     struct snapshot snapshot;
     err_t e;
@@ -66,11 +67,30 @@ static void take_snapshot(struct saver *s, struct snapshot *out)
     s->encoded_bytes = out->head.n;
 }
 
+/* Makes the backup the temporary file of fs_replace_file(), and pads the text to its size. The file
+ * system then allocates and frees nothing, which is most of the cost of saving a small file. */
+static void reuse_backup(const struct saver_job *job, struct buf *text)
+{
+    enum { BLOCK_BYTES = 4096 };
+    char backup[4096 + sizeof ".bak"], fresh[sizeof backup];
+    struct file_info info = {0};
+    snprintf(backup, sizeof backup, "%s.bak", job->path);
+    snprintf(fresh, sizeof fresh, "%s.tmp", job->path);
+    err_t e = fs_info(job->fs, backup, &info);
+    if (!e) e = fs_rename(job->fs, backup, fresh);
+    err_drop(e, "the text goes to a new file");
+    size_t bytes = (text->n / BLOCK_BYTES + 1) * BLOCK_BYTES;
+    if ((size_t)info.size > bytes && (size_t)info.size <= 2 * bytes) bytes = (size_t)info.size;
+    size_t padding = bytes - text->n;
+    memset(buf_take(text, padding), ' ', padding);
+}
+
 static void job_run(struct work *work)
 {
     struct saver_job *job = LIST_OWNER(work, struct saver_job, work);
     struct buf text = snapshot_take_text(&job->snapshot, job->render);
     pthread_mutex_lock(&job->lock);
+    if (!job->cancelled && job->reuses_backup) reuse_backup(job, &text);
     if (!job->cancelled) job->e = job->write(job->fs, job->path, buf_slice(&text));
     pthread_mutex_unlock(&job->lock);
     buf_done(&text);
@@ -87,6 +107,7 @@ static void job_done(struct work *work)
         return;
     }
     s->job = NULL;
+    s->is_file_durable = !e;
     if (e) {
         log_error("config.not_saved path=%s error=\"%s\"", s->path, err_text(e));
         s->dirty = true;
@@ -108,6 +129,7 @@ static void job_start(struct saver *s)
     job->path = must_strdup(s->path);
     job->write = s->write;
     job->render = s->render;
+    job->reuses_backup = s->reuses_backup && s->is_file_durable;
     take_snapshot(s, &job->snapshot);
     list_init(&job->waiters);
     move_all(&s->waiters, &job->waiters);
