@@ -13,23 +13,6 @@ static struct buf queue_of(struct slice topic, struct slice lite)
 /* Nothing is known of what is out, after a start for instance: only the next message moves the group on. Others come again. */
 static int64_t ack_unknown(int64_t offset, int64_t old) { return offset == (old < 0 ? 0 : old) ? offset + 1 : -1; }
 
-static void drop_retired(struct saver_waiter *w, err_t e)
-{
-    struct lite *l = LIST_OWNER(w, struct lite, offsets_saved);
-    l->is_retiring = false;
-    if (!e && !l->stopped) order_drop_retired(l->order);
-    err_drop(e, "the entries stay until the next attempt");
-}
-
-void lite_retire(void *ctx)
-{
-    struct lite *l = ctx;
-    if (l->is_retiring || !order_retire_lite(l->order)) return;
-    l->is_retiring = true;
-    l->offsets_saved.done = drop_retired;
-    offsets_when_saved(l->broker->offsets, &l->offsets_saved);
-}
-
 static err_t ack(struct lite *l, struct slice queue, struct slice group, int64_t offset, int64_t pop_ms)
 {
     struct broker *b = l->broker;
@@ -41,7 +24,6 @@ static err_t ack(struct lite *l, struct slice queue, struct slice group, int64_t
         enum order_result result = order_ack(l->order, queue, group, 0, offset, pop_ms, &next);
         if (result == ORDER_ILLEGAL) return err_new(ERR_MESSAGE_ILLEGAL, "ack offset illegal.");
         if (result == ORDER_IGNORED) return NULL;
-        if (!l->retire.armed && !l->stopped) timer_start(b->tasks, &l->retire, b->cfg->broker.flush_offsets_ms);
     }
     if (next >= 0 && !offsets_reset_pending(b->offsets, queue, group, 0)) offsets_commit(b->offsets, SLICE("broker"), queue, group, 0, next);
     metric_add(&b->metrics, METRIC_POP_ACKS, 1);

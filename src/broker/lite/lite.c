@@ -55,7 +55,6 @@ static err_t lite_start(struct broker *b)
     list_init(&l->wildcards);
     list_init(&l->woken);
     l->order = pop_progress_order(b);
-    timer_init(&l->retire, lite_retire, l);
     l->started_ms = tasks_mono_ms(b->tasks);
     timer_init(&l->expire, lite_expire, l);
     timer_init(&l->clean, lite_clean, l);
@@ -78,7 +77,6 @@ static void lite_stop(struct broker *b)
     l->stopped = true;
     timer_stop(l->broker->tasks, &l->expire);
     timer_stop(l->broker->tasks, &l->clean);
-    timer_stop(l->broker->tasks, &l->retire);
     for (size_t at = 0; (e = map_next(&l->topics, &at));) stop_share(l, e->value);
     lite_clean_end(l);
 }

@@ -69,9 +69,6 @@ struct lite_cleaning;
 struct lite {
     struct broker *broker;
     struct order *order;             /* what is out; shared with ordered pops */
-    struct timer retire;             /* of its acknowledged entries */
-    struct saver_waiter offsets_saved;
-    bool is_retiring;                /* offsets_saved waits */
     struct map evictions;            /* client id -> the lite topics that it has lost */
     size_t eviction_count;
     struct map clients;              /* id -> struct lite_client */
@@ -168,10 +165,6 @@ void lite_evictions_remove(struct lite *l, struct slice client_id, struct slice 
 void lite_evictions_replace(struct lite *l, struct slice client_id, const struct map *queues);
 /* Forgets the clients that were last heard of before this monotonic time. */
 void lite_evictions_expire(struct lite *l, int64_t before_ms);
-
-/* --- consume.c --- */
-/* Saves the consumer offsets, and then drops the acknowledged batches from the order table. */
-void lite_retire(void *lite);
 
 /* --- pop.c --- */
 void lite_poll_run(struct lite_poll *p, enum wake_reason reason);

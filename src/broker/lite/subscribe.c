@@ -301,6 +301,5 @@ void lite_expire(void *ctx)
         lite_client_leave(l, c);
     }
     lite_evictions_expire(l, now - b->cfg->broker.lite_expired_ms);
-    lite_retire(l);
     timer_start(b->tasks, &l->expire, b->cfg->broker.lite_check_ms);
 }

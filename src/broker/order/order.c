@@ -107,6 +107,64 @@ void order_when_saved(struct order *o, struct saver_waiter *w)
     else w->done(w, NULL);
 }
 
+/* --- finished queues leave the file (invariant O14) --- */
+
+static bool is_lite(const struct order_queue *q)
+{
+    struct slice parent, name;
+    return lite_queue_parse(q->topic, &parent, &name);
+}
+
+/* With a backlog, a start needs the entry to refuse an old handle of the next message. */
+static bool is_finished(const struct order *o, const struct order_queue *q)
+{
+    if (order_in_flight(o, q->topic, q->group, q->queue_id)) return false;
+    if (is_lite(q)) return true;
+    if (!order_syncs(o)) return false;
+    int64_t end = store_max_offset(o->broker->store, q->topic, q->queue_id);
+    return offsets_query(o->broker->offsets, q->topic, q->group, q->queue_id) >= end;
+}
+
+static void retire_later(struct order *o)
+{
+    if (o->retire.armed) return;
+    timer_start(o->broker->tasks, &o->retire, o->broker->cfg->broker.flush_offsets_ms);
+}
+
+static void finish_retiring(struct saver_waiter *w, err_t failed)
+{
+    struct order *o = LIST_OWNER(w, struct order, offsets_saved);
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&o->queues, &at));) {
+        struct order_queue *q = e->value;
+        if (q->stage != ORDER_RETIRING) continue;
+        q->stage = failed ? ORDER_ACTIVE : ORDER_RETIRED;
+        if (failed || !is_lite(q)) continue;
+        remove_queue(o, q);
+        changed(o);
+    }
+    if (failed) retire_later(o);
+    err_drop(failed, "the entries stay until the next attempt");
+}
+
+static void begin_retiring(void *ctx)
+{
+    struct order *o = ctx;
+    struct map_entry *e;
+    bool any = false;
+    if (list_linked(&o->offsets_saved.node) || !o->may_retire(o)) {
+        retire_later(o);
+        return;
+    }
+    for (size_t at = 0; (e = map_next(&o->queues, &at));) {
+        struct order_queue *q = e->value;
+        if (q->stage != ORDER_ACTIVE || !is_finished(o, q)) continue;
+        q->stage = ORDER_RETIRING;
+        any = true;
+    }
+    if (any) offsets_when_saved(o->broker->offsets, &o->offsets_saved);
+}
+
 /* --- messages --- */
 
 static size_t find_place(const struct order_queue *q, int64_t offset)
@@ -300,7 +358,8 @@ void order_popped(struct order *o, const struct order_pop *pop, struct buf *coun
     if (pop->groups) pop_by_groups(q, pop, same);
     else pop_queue_whole(q, pop, same);
     set_attempt(q, pop->attempt_id);
-    q->suspended = q->retiring = false;
+    q->suspended = false;
+    q->stage = ORDER_ACTIVE;
     q->pop_ms = pop->pop_ms;
     q->invisible_ms = pop->invisible_ms;
     q->used_ms = pop->pop_ms;
@@ -371,6 +430,7 @@ enum order_result order_ack(struct order *o, struct slice topic, struct slice gr
     /* Each unlock time that passes costs a walk over all queues in order_unlocked(). */
     if (!q->count || *out_next > q->messages[q->count - 1].offset) q->unlock_ms = -1;
     changed(o);
+    retire_later(o);
     return ORDER_OK;
 }
 
@@ -410,30 +470,6 @@ void order_clear(struct order *o, struct slice topic, struct slice group, int32_
     write_soon(o);
 }
 
-size_t order_retire_lite(struct order *o)
-{
-    struct map_entry *e;
-    struct slice parent, name;
-    size_t marked = 0;
-    for (size_t at = 0; (e = map_next(&o->queues, &at));) {
-        struct order_queue *q = e->value;
-        if (!lite_queue_parse(q->topic, &parent, &name)) continue;
-        q->retiring = !order_in_flight(o, q->topic, q->group, q->queue_id);
-        marked += q->retiring;
-    }
-    return marked;
-}
-
-void order_drop_retired(struct order *o)
-{
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&o->queues, &at));) {
-        if (!((struct order_queue *)e->value)->retiring) continue;
-        remove_queue(o, e->value);
-        changed(o);
-    }
-}
-
 void order_forget(struct order *o, struct slice topic, struct slice group)
 {
     struct map_entry *e;
@@ -471,7 +507,9 @@ size_t order_in_flight(const struct order *o, struct slice topic, struct slice g
 
 void order_init(struct order *o, struct broker *b)
 {
-    *o = (struct order){.broker = b, .queues = MAP_EMPTY};
+    *o = (struct order){.broker = b, .queues = MAP_EMPTY, .offsets_saved.done = finish_retiring};
+    list_node_init(&o->offsets_saved.node);
+    timer_init(&o->retire, begin_retiring, o);
     timer_init(&o->flush, on_flush, o);
 }
 
@@ -487,8 +525,7 @@ static void catch_up(struct order *o, const struct order_queue *q)
 /* A lite topic has no lease that would bring its offset back into a queue that has lost its end. */
 static void drop_lost_messages(struct order *o, struct order_queue *q)
 {
-    struct slice parent, name;
-    if (!lite_queue_parse(q->topic, &parent, &name)) return;
+    if (!is_lite(q)) return;
     size_t kept = find_place(q, store_max_offset(o->broker->store, q->topic, q->queue_id));
     if (kept == q->count) return;
     q->count = kept;
@@ -504,6 +541,7 @@ void order_begin(struct order *o)
         q->unlock_ms = order_unlock_ms(q, tasks_wall_ms(o->broker->tasks));
         if (store_ended_badly(o->broker->store)) catch_up(o, q);
     }
+    if (o->queues.count) retire_later(o);
     if (o->saver.dirty) err_drop(saver_write_now(&o->saver), "the next change writes the file");
 }
 
@@ -511,6 +549,8 @@ err_t order_end(struct order *o)
 {
     if (o->flush.armed || o->queues.count) o->saver.dirty = true;
     timer_stop(o->broker->tasks, &o->flush);
+    timer_stop(o->broker->tasks, &o->retire);
+    list_remove(&o->offsets_saved.node);
     return saver_done(&o->saver);
 }
 

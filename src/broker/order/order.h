@@ -19,6 +19,9 @@ struct order {
     struct map queues;          /* topic, '@', group, '@', queue id -> struct order_queue */
     struct saver saver;
     struct timer flush;         /* of what nobody waits for */
+    struct timer retire;
+    struct saver_waiter offsets_saved;
+    bool (*may_retire)(struct order *o);
 };
 
 /* One message that was handed out. */
@@ -32,11 +35,18 @@ struct order_message {
     bool acked;
 };
 
+/* An entry is the only durable record of its acknowledgements until the consumer offsets are saved. */
+enum order_stage {
+    ORDER_ACTIVE,
+    ORDER_RETIRING,             /* All is acknowledged, and the offset is being saved. */
+    ORDER_RETIRED,              /* The file omits the entry. That of a lite topic is removed instead. */
+};
+
 struct order_queue {
     struct slice topic, group;  /* behind it */
     int32_t queue_id;
+    enum order_stage stage;
     bool by_groups;
-    bool retiring;              /* of a lite topic: all is acknowledged, and its offset is being saved */
     bool suspended;             /* its client gave the last pop back */
     int64_t pop_ms;             /* of the last pop */
     int64_t invisible_ms;
@@ -49,7 +59,8 @@ struct order_queue {
     struct group_starts *starts;      /* by groups: a cache for pops; may be NULL */
 };
 
-err_t order_open(struct order *o, struct broker *b) MUST_CHECK;
+/* `may_retire` returns whether a start would go on from the saved consumer offsets. */
+err_t order_open(struct order *o, struct broker *b, bool (*may_retire)(struct order *o)) MUST_CHECK;
 err_t order_close(struct order *o) MUST_CHECK;
 
 struct order_queue *order_find(const struct order *o, struct slice topic, struct slice group, int32_t queue_id);
@@ -85,11 +96,6 @@ void order_forget(struct order *o, struct slice topic, struct slice group);
 void order_when_saved(struct order *o, struct saver_waiter *w);
 /* Returns whether a change must be saved before its answer. */
 bool order_syncs(const struct order *o);
-/* Marks the lite topics whose batch is acknowledged, and returns their number. Such an entry is the
- * only durable record of the acknowledgements until the consumer offsets are saved. */
-size_t order_retire_lite(struct order *o);
-/* Removes the marked entries that have not been popped again. */
-void order_drop_retired(struct order *o);
 /* Drops what is of no use any more. */
 void order_tidy(struct order *o);
 /* Keeps cleaning away from the messages that are in flight (store/hold.h). */

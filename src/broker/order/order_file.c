@@ -98,6 +98,7 @@ static void list_by_names(const struct order *o, struct arena *arena, struct map
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&o->queues, &at));) {
         const struct order_queue *q = e->value;
+        if (q->stage == ORDER_RETIRED) continue;
         struct slice names = slice_of(e->key.p, q->topic.n + 1 + q->group.n);
         struct queue_list *list = map_get(out, names);
         if (!list) {
@@ -124,7 +125,7 @@ void order_file_encode(void *ctx, struct buf *out)
     struct json_out w;
     arena.limit = SIZE_MAX;
     list_by_names(ctx, &arena, &by_names);
-    json_out_init(&w, out, JSON_PRETTY);
+    json_out_init(&w, out, JSON_RAW);
     json_put_object(&w);
     json_member_i64(&w, "orderInfoCount", (int64_t)by_names.count);
     json_put_key(&w, SLICE("orderedConsumptionLevel"));
@@ -288,11 +289,13 @@ err_t order_file_decode(void *ctx, struct slice text)
     return e;
 }
 
-err_t order_open(struct order *o, struct broker *b)
+err_t order_open(struct order *o, struct broker *b, bool (*may_retire)(struct order *o))
 {
     static const struct table_format format = {TABLE_ORDER, order_file_encode, order_file_decode};
     order_init(o, b);
     saved_table_init(&o->saver, &format, o, b->config_directory, b->options.fs, b->tasks);
+    o->saver.reuses_backup = true;
+    o->may_retire = may_retire;
     err_t e = saved_table_load(&o->saver);
     order_begin(o);
     if (!e) replicated_attach(b, &o->saver);

@@ -347,7 +347,7 @@ static err_t pop_start(struct broker *b)
     timer_init(&p->tidy, wait_tidy, p);
     timer_init(&p->unlock, on_unlock, p);
     revive_log_init(p);
-    err_t e = order_open(&p->order, b);
+    err_t e = order_open(&p->order, b, rebuild_has_saved_resets);
     if (!e) e = rebuild_begin(p);
     feature_set_pop(b, p);   /* also half made: pop_free() takes it */
     return e;

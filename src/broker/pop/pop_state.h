@@ -245,6 +245,9 @@ err_t rebuild_free(struct pop *p, bool clean) MUST_CHECK;
 void rebuild_changed(struct pop *p);
 /* Something is going on: now and then there will be a snapshot. */
 void rebuild_arm(struct pop *p);
+/* Returns whether the snapshot on disk is newer than all resets. A start that reads a reset in the
+ * log ignores the consumer offset, and needs the entry in `order`. */
+bool rebuild_has_saved_resets(struct order *order);
 /* Whether the retry m is in its topic already; each counts once. A retry that adds no attempt equals
  * its source, so only records after the source's log offset and from the due time on count. */
 bool rebuild_came(struct pop *p, const struct message *m, int64_t source_offset, int64_t due_ms);

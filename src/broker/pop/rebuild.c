@@ -327,6 +327,13 @@ void rebuild_changed(struct pop *p)
     if (!p->stopped) timer_start(p->broker->tasks, &p->save, SOON_MS);
 }
 
+bool rebuild_has_saved_resets(struct order *order)
+{
+    const struct pop *p = LIST_OWNER(order, struct pop, order);
+    if (!p->ready || p->stopped || (p->changed && is_due(p))) return false;
+    return p->snapshot_log < 0 && saver_is_clean(&p->saver);
+}
+
 /* --- life --- */
 
 /* No record was ever stored. */

@@ -192,6 +192,94 @@ TEST(pop_order, a_group_that_was_reset_is_not_taken_back_there_by_each_start)
     flow_stop(f);
 }
 
+static const char *const sync_flush[] = {"flushDiskType=SYNC_FLUSH", NULL};
+
+/* A pop of another group saves the file. */
+static bool next_save_lists_group(struct flow *f)
+{
+    struct pop_header h = ordered(f, "other");
+    h.consumer_group = SLICE("H");
+    EXPECT(pop_with(f, &h).count);
+    struct slice text = sim_fs_peek(f->disk, "/store/config/consumerOrderInfo.json");
+    return memmem(text.p, text.n, "T@G", 3);
+}
+
+TEST(pop_order, a_finished_queue_leaves_the_file_until_its_next_pop)
+{
+    for (int cuts_power = 0; cuts_power < 2; cuts_power++) {
+        struct flow *f = start(sync_flush);
+        for (int i = 0; i < 3; i++) send_in(f, "g", "x");
+        EXPECT_EQ(pop_and_ack(f, "a"), 0);
+        sim_run_for(f->sim, 11000);
+        EXPECT(next_save_lists_group(f));
+        EXPECT_EQ(pop_and_ack(f, "b"), 2);
+        EXPECT(next_save_lists_group(f));
+        sim_run_for(f->sim, 11000);
+        EXPECT(!next_save_lists_group(f));
+        if (cuts_power) flow_cut_power(f);
+        send_in(f, "g", "x");
+        EXPECT_EQ(pop_ordered(f, "c").messages[0].m.queue_offset, 3);
+        sim_run_for(f->sim, 6000);
+        flow_cut_power(f);
+        EXPECT_EQ(pop_ordered(f, "d").count, 0);
+        flow_stop(f);
+    }
+}
+
+TEST(pop_order, a_finished_queue_stays_in_the_file_while_its_offset_or_reset_is_not_saved)
+{
+    for (int resets = 0; resets < 2; resets++) {
+        const char *blocked = resets ? "/store/config/popLeases.tmp" : "/store/config/consumerOffset.json.tmp";
+        struct flow *f = start(sync_flush);
+        send_in(f, "g", "x");
+        EXPECT_OK(fs_make_folder(sim_fs_disk(f->disk), blocked));
+        EXPECT_EQ(pop_and_ack(f, "a"), 0);
+        if (resets) {
+            reset(f, 0);
+            EXPECT_EQ(pop_and_ack(f, "b"), 0);
+        }
+        sim_run_for(f->sim, 11000);
+        EXPECT(next_save_lists_group(f));
+        EXPECT_OK(fs_remove_for_good(sim_fs_disk(f->disk), blocked));
+        flow_cut_power(f);
+        EXPECT_EQ(pop_ordered(f, "c").count, 0);
+        flow_stop(f);
+    }
+}
+
+TEST(pop_order, a_save_needs_no_new_disk_blocks)
+{
+    struct flow *f = start(sync_flush);
+    for (int i = 0; i < 6; i++) send_in(f, "g", "x");
+    EXPECT_EQ(pop_and_ack(f, "a"), 0);
+    sim_fs_set_space(f->disk, 0);
+    EXPECT_EQ(pop_and_ack(f, "b"), 2);
+    flow_cut_power(f);
+    EXPECT_EQ(pop_and_ack(f, "c"), 4);
+    flow_stop(f);
+}
+
+/* Two saves fail, each from any step on. The first may leave the backup as the only whole file. */
+TEST(pop_order, failed_saves_and_a_power_cut_lose_no_acknowledgement)
+{
+    enum { STEPS = 7 };
+    for (uint64_t steps = 0; steps < STEPS * STEPS; steps++) {
+        struct flow *f = start(sync_flush);
+        for (int i = 0; i < 6; i++) send_in(f, "g", "x");
+        EXPECT_EQ(pop_and_ack(f, "a"), 0);
+        struct popped p = pop_ordered(f, "b");
+        int64_t least = 2;
+        for (int i = 0; i < 2; i++) {
+            sim_fs_fail(f->disk, SIM_CHANGES, 1 + (i ? steps % STEPS : steps / STEPS), true, ERR_IO);
+            if (pop_ack(f, "G", &p.messages[i]) == RESPONSE_SUCCESS) least = 3 + i;
+            sim_fs_heal(f->disk);
+        }
+        flow_cut_power(f);
+        EXPECT(flow_offset(f, "G", "T", 0) >= least);
+        flow_stop(f);
+    }
+}
+
 TEST(pop_order, what_is_acknowledged_and_not_known_of_moves_the_group_over_nothing)
 {
     static const char *const settings[] = {"flushDiskType=ASYNC_FLUSH", NULL};
