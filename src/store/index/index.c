@@ -14,6 +14,8 @@
 
 enum {
     SOON_MS = 200,                  /* how long keys may wait for others to come along; a query does not wait for it */
+    BUSY_MS = 2000,                 /* They wait this long instead … */
+    KEYS_OF_BUSY = 128,             /* … after a job with so many keys. */
     RETRY_MS = 5000,
     JOB_BYTES = 32 << 20,           /* of the log, in one job */
     FAR_BEHIND_BYTES = 256 << 20,   /* a query does not wait for so much */
@@ -67,6 +69,7 @@ struct index {
     struct index_state shown;
     int64_t shown_begin_ms;         /* of the newest file at that moment; 0: there is none */
     bool unsure;                    /* the newest file has to be looked through */
+    bool is_busy;                   /* the last job with fresh keys had at least KEYS_OF_BUSY */
     bool complained;
     bool told_behind;
     bool closed;
@@ -473,6 +476,7 @@ static bool take_fresh(struct index *ix)
     j->keys = ix->fresh;
     j->keys.n = n * sizeof *k;
     ix->fresh = rest;
+    ix->is_busy = n >= KEYS_OF_BUSY;
     j->to = ix->visible;
     return true;
 }
@@ -504,7 +508,7 @@ static void begin_job(struct index *ix)
 static void wait_for_more(struct index *ix)
 {
     if (ix->fresh.n >= KEYS_AT_ONCE * sizeof(struct index_key)) begin_job(ix);
-    else if (ix->visible > ix->done && !ix->timer.armed) timer_start(ix->options.tasks, &ix->timer, SOON_MS);
+    else if (ix->visible > ix->done && !ix->timer.armed) timer_start(ix->options.tasks, &ix->timer, ix->is_busy ? BUSY_MS : SOON_MS);
 }
 
 static void go_on(struct index *ix)

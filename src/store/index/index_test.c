@@ -373,6 +373,24 @@ TEST(index, messages_that_come_while_keys_are_written_wait_for_others)
     test_folder_remove(folder);
 }
 
+TEST(index, a_steady_stream_of_keys_is_written_every_two_seconds)
+{
+    struct fake_tasks tasks;
+    char *folder = test_folder();
+    fake_tasks_init(&tasks, 1764460800000);
+    struct index_options o = {.fs = fs_real(), .tasks = &tasks.tasks, .folder = folder, .shape = {7, 10000}, .read = nothing_to_read};
+    struct index *ix = index_new(&o, 0, 0);
+    for (int ms = 0; ms < 5000; ms++) {
+        note(ix, ms * 100);
+        fake_tasks_advance(&tasks, 1);
+        fake_tasks_run_work(&tasks);
+    }
+    EXPECT_EQ(tasks.jobs_given, 3);
+    index_free(ix);
+    fake_tasks_done(&tasks);
+    test_folder_remove(folder);
+}
+
 static void answered(struct index_query *q) { (void)q; }
 
 TEST(index, keys_of_a_burst_are_found_after_their_entries_were_evicted)
