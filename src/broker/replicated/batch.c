@@ -45,11 +45,30 @@ void state_image_take(struct state_image *to, struct state_image *from, uint32_t
     }
 }
 
+static struct shared_block *block_of(struct state_image *image, enum table_id item)
+{
+    if (!image->blocks[item]) image->blocks[item] = shared_block_new(image->items[item].p);
+    return image->blocks[item];
+}
+
 void state_image_share(struct state_image *image, enum table_id item, struct snapshot *out)
 {
     if (!image->items[item].n) return;
-    if (!image->blocks[item]) image->blocks[item] = shared_block_new(image->items[item].p);
-    snapshot_share(out, image->blocks[item], buf_slice(&image->items[item]));
+    snapshot_share(out, block_of(image, item), buf_slice(&image->items[item]));
+}
+
+void state_image_extend(struct state_image *from, enum table_id item, struct slice more,
+                        struct state_image *out)
+{
+    const struct buf *old = &from->items[item];
+    if (old->n && old->cap - old->n >= more.n) {
+        out->blocks[item] = shared_block_ref(block_of(from, item));
+        out->items[item] = *old;
+    } else {
+        buf_reserve(&out->items[item], 2 * old->n + more.n);
+        buf_put_slice(&out->items[item], buf_slice(old));
+    }
+    buf_put_slice(&out->items[item], more);
 }
 
 /* --- writing --- */
@@ -126,8 +145,19 @@ static bool borrow_item(struct slice delta, struct shared_block *full_batch, enu
     return true;
 }
 
+/* The list of offset changes grows with nearly every batch. */
+static bool extend_item(struct slice delta, struct state_image *before, enum table_id item,
+                        struct state_image *after)
+{
+    if (item != TABLE_OFFSET_CHANGES) return false;
+    struct slice more = delta_appended_text(buf_slice(&before->items[item]), delta);
+    if (!more.n || before->items[item].n + more.n > STATE_ITEM_MAX_BYTES) return false;
+    state_image_extend(before, item, more, after);
+    return true;
+}
+
 /* Items of a later release are skipped, so that a group can be upgraded one broker at a time. */
-static bool decode_item(struct slice entry, const struct state_image *before,
+static bool decode_item(struct slice entry, struct state_image *before,
                         struct shared_block *full_batch, struct state_image *after, uint32_t *items)
 {
     struct cursor c = {entry};
@@ -139,7 +169,7 @@ static bool decode_item(struct slice entry, const struct state_image *before,
     *items |= state_item_bit(item);
     struct buf *text = &after->items[item];
     bool has_text =
-        borrow_item(c.rest, full_batch, item, after) ||
+        borrow_item(c.rest, full_batch, item, after) || extend_item(c.rest, before, item, after) ||
         delta_apply(buf_slice(&before->items[item]), c.rest, STATE_ITEM_MAX_BYTES, text);
     return has_text && checksum(buf_slice(text)) == crc;
 }
@@ -147,8 +177,7 @@ static bool decode_item(struct slice entry, const struct state_image *before,
 /* The image changes only if the whole batch is sound. A full batch is consumed. */
 static bool apply_items(struct batch_reader *r, bool full)
 {
-    static const struct state_image empty;
-    struct state_image after = empty;
+    struct state_image empty = {0}, after = {0};
     struct shared_block *full_batch = full ? shared_block_new(r->batch.p) : NULL;
     uint32_t items = 0;
     bool is_sound = true;

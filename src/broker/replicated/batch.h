@@ -41,6 +41,11 @@ void state_image_take(struct state_image *to, struct state_image *from, uint32_t
 /* Appends an item to a snapshot. From then on the item may be replaced, but not changed. */
 void state_image_share(struct state_image *image, enum table_id item, struct snapshot *out);
 
+/* Sets an empty item of `out` to that of `from`, followed by `more`. The two may share memory: the
+ * text in `from` stays, but an earlier extension of it becomes invalid. */
+void state_image_extend(struct state_image *from, enum table_id item, struct slice more,
+                        struct state_image *out);
+
 /* --- writing --- */
 
 struct state_header {

@@ -197,3 +197,33 @@ TEST(timer_ranges, their_number_is_bounded_and_no_message_is_left_out)
     }
     timer_ranges_done(&ranges);
 }
+
+static err_t feed_offset_changes(struct batch_reader *r, struct slice before, struct slice after)
+{
+    struct buf batch = BUF_EMPTY;
+    struct state_header header = {.full = !before.n, .last = true};
+    batch_put_item(&batch, TABLE_OFFSET_CHANGES, before, after);
+    err_t e = feed(r, r->next_queue_offset, header, buf_slice(&batch));
+    buf_done(&batch);
+    return e;
+}
+
+TEST(batch, offset_changes_grow_in_place_and_outlast_an_unsound_batch)
+{
+    struct batch_reader r = {0};
+    struct buf text = topic_table(1, 1000, -1);
+    const struct buf *list = &r.image.items[TABLE_OFFSET_CHANGES];
+    size_t moves = 0, n = 0;
+    for (; n < 100000; n += 1000) {
+        uintptr_t old = (uintptr_t)list->p;
+        EXPECT_OK(feed_offset_changes(&r, slice_of(text.p, n), slice_of(text.p, n + 1000)));
+        moves += (uintptr_t)list->p != old;
+    }
+    EXPECT(moves <= 8);
+    text.p[0] ^= 1;
+    EXPECT_ERR(feed_offset_changes(&r, slice_of(text.p, n), slice_of(text.p, n + 1)), ERR_CORRUPT);
+    text.p[0] ^= 1;
+    EXPECT(slice_eq(buf_slice(list), slice_of(text.p, n)));
+    batch_reader_done(&r);
+    buf_done(&text);
+}

@@ -26,7 +26,7 @@ struct block_index {
 static size_t common_prefix(struct slice a, struct slice b)
 {
     size_t most = a.n < b.n ? a.n : b.n;
-    size_t n = 0;
+    size_t n = a.p == b.p ? most : 0;
     while (most - n >= COMPARE_BYTES && !memcmp(a.p + n, b.p + n, COMPARE_BYTES)) {
         n += COMPARE_BYTES;
     }
@@ -159,4 +159,12 @@ struct slice delta_whole_text(struct slice delta)
     struct cursor c = {delta};
     struct slice text;
     return read_operation(&c, SLICE(""), &text) && !c.rest.n ? text : SLICE("");
+}
+
+struct slice delta_appended_text(struct slice before, struct slice delta)
+{
+    struct cursor c = {delta};
+    struct slice kept;
+    bool keeps_all = read_operation(&c, before, &kept) && kept.p == before.p && kept.n == before.n;
+    return keeps_all ? delta_whole_text(c.rest) : SLICE("");
 }

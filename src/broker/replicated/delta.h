@@ -18,4 +18,7 @@ bool delta_apply(struct slice before, struct slice delta, size_t limit_bytes, st
 /* Returns the new text, within the delta, if that is a single insertion; else an empty slice. */
 struct slice delta_whole_text(struct slice delta);
 
+/* Returns the text that a delta appends to `before`; empty if it does anything else. */
+struct slice delta_appended_text(struct slice before, struct slice delta);
+
 #endif

@@ -26,7 +26,7 @@ void state_draft_encode(struct state_draft *draft)
         struct slice before = buf_slice(&draft->before.items[i]);
         struct slice after =
             draft->collected & state_item_bit(i) ? buf_slice(&draft->next.items[i]) : before;
-        bool differs = after.p != before.p && !slice_eq(before, after);
+        bool differs = after.p == before.p ? after.n != before.n : !slice_eq(before, after);
         if (differs) draft->changed |= state_item_bit(i);
         if (draft->full ? !after.n : !differs) continue;
         batch_put_item(&draft->batch, i, draft->full ? SLICE("") : before, after);

@@ -45,14 +45,17 @@ static uint32_t collect_savers(struct state_log *log, struct state_draft *draft)
     return items;
 }
 
-static uint32_t collect_offset_changes(struct state_log *log, bool has_file, struct buf *out)
+static uint32_t collect_offset_changes(struct state_log *log, bool has_file,
+                                       struct state_image *out)
 {
     struct offsets *offsets = log->broker->offsets;
     if (has_file) {
-        offset_changes_restart(offsets, out);
+        offset_changes_restart(offsets, &out->items[TABLE_OFFSET_CHANGES]);
     } else if (offsets_has_changes(offsets)) {
-        buf_put_slice(out, buf_slice(&log->image.items[TABLE_OFFSET_CHANGES]));
-        offset_changes_append(offsets, out);
+        struct buf changes = BUF_EMPTY;
+        offset_changes_append(offsets, &changes);
+        state_image_extend(&log->image, TABLE_OFFSET_CHANGES, buf_slice(&changes), out);
+        buf_done(&changes);
     } else {
         return 0;
     }
@@ -71,8 +74,7 @@ void state_sources_collect(struct state_log *log, struct state_draft *draft)
     uint32_t items = log->staged_items | collect_savers(log, draft);
     state_image_take(out, &log->staged, log->staged_items);
     log->staged_items = 0;
-    items |= collect_offset_changes(log, items & state_item_bit(offsets),
-                                    &out->items[TABLE_OFFSET_CHANGES]);
+    items |= collect_offset_changes(log, items & state_item_bit(offsets), out);
     if (items & state_item_bit(TABLE_TOPICS)) {
         topic_policies_encode(b->topics, &out->items[TABLE_POLICIES]);
         items |= state_item_bit(TABLE_POLICIES);
