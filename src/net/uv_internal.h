@@ -25,7 +25,7 @@ struct uv_loop {
     _Atomic(struct mail *) mail;  /* newest first */
     atomic_bool stopping;
     struct list hooks;
-    struct timer **heap;          /* by due_ms, then sequence */
+    struct heap_item *heap;       /* by due_ms, then sequence */
     size_t timers;
     size_t timers_cap;
     uint64_t timer_sequence;

@@ -53,49 +53,48 @@ static void loop_refresh(struct tasks *t)
 
 /* --- timers: a heap, and one libuv timer for its top --- */
 
-static bool is_before(const struct timer *a, const struct timer *b)
+enum { HEAP_CHILDREN = 4 };
+
+/* It repeats the timer's order, so that sifting reads no timer: most are not in the CPU's cache. */
+struct heap_item {
+    int64_t due_ms;
+    uint64_t sequence;
+    struct timer *timer;
+};
+
+static bool is_before(struct heap_item a, struct heap_item b)
 {
-    return a->due_ms != b->due_ms ? a->due_ms < b->due_ms : a->sequence < b->sequence;
+    return a.due_ms != b.due_ms ? a.due_ms < b.due_ms : a.sequence < b.sequence;
 }
 
-static void heap_set(struct uv_loop *l, size_t at, struct timer *timer)
+static void heap_set(struct uv_loop *l, size_t at, struct heap_item item)
 {
-    l->heap[at] = timer;
-    timer->impl = (void *)(uintptr_t)at;
+    l->heap[at] = item;
+    item.timer->impl = (void *)(uintptr_t)at;
 }
 
-static void heap_up(struct uv_loop *l, size_t at)
+/* Fills the free place `at`, moving the item up or down from there. */
+static void heap_fill(struct uv_loop *l, size_t at, struct heap_item item)
 {
-    struct timer *timer = l->heap[at];
-    for (; at && is_before(timer, l->heap[(at - 1) / 2]); at = (at - 1) / 2) heap_set(l, at, l->heap[(at - 1) / 2]);
-    heap_set(l, at, timer);
-}
-
-static void heap_down(struct uv_loop *l, size_t at)
-{
-    struct timer *timer = l->heap[at];
-    for (;;) {
-        size_t child = at * 2 + 1;
-        if (child >= l->timers) break;
-        if (child + 1 < l->timers && is_before(l->heap[child + 1], l->heap[child])) child++;
-        if (!is_before(l->heap[child], timer)) break;
-        heap_set(l, at, l->heap[child]);
-        at = child;
+    for (; at && is_before(item, l->heap[(at - 1) / HEAP_CHILDREN]); at = (at - 1) / HEAP_CHILDREN)
+        heap_set(l, at, l->heap[(at - 1) / HEAP_CHILDREN]);
+    for (size_t first; (first = at * HEAP_CHILDREN + 1) < l->timers;) {
+        size_t least = first;
+        for (size_t i = first + 1; i < first + HEAP_CHILDREN && i < l->timers; i++)
+            if (is_before(l->heap[i], l->heap[least])) least = i;
+        if (!is_before(l->heap[least], item)) break;
+        heap_set(l, at, l->heap[least]);
+        at = least;
     }
-    heap_set(l, at, timer);
+    heap_set(l, at, item);
 }
 
 static void heap_remove(struct uv_loop *l, struct timer *timer)
 {
-    size_t at = (size_t)(uintptr_t)timer->impl;
-    struct timer *last = l->heap[--l->timers];
+    struct heap_item last = l->heap[--l->timers];
     timer->armed = false;
-    if (last == timer) return;
-    heap_set(l, at, last);
-    heap_up(l, at);
-    heap_down(l, (size_t)(uintptr_t)last->impl);
+    if (last.timer != timer) heap_fill(l, (size_t)(uintptr_t)timer->impl, last);
 }
-
 
 static void fire_due(uv_timer_t *handle)
 {
@@ -103,8 +102,8 @@ static void fire_due(uv_timer_t *handle)
     int64_t now = (int64_t)uv_now(&l->uv);
     uint64_t newest = l->timer_sequence;   /* a timer started by a timer waits for the next turn */
     l->arm_later = true;                   /* libuv fires what is due and armed meanwhile in the same turn, for ever if need be */
-    while (l->timers && l->heap[0]->due_ms <= now && l->heap[0]->sequence <= newest) {
-        struct timer *timer = l->heap[0];
+    while (l->timers && l->heap[0].due_ms <= now && l->heap[0].sequence <= newest) {
+        struct timer *timer = l->heap[0].timer;
         heap_remove(l, timer);
         timer->fire(timer->ctx);
     }
@@ -116,7 +115,7 @@ static void arm(struct uv_loop *l)
         uv_timer_stop(&l->next_timer);
         return;
     }
-    int64_t delay = l->heap[0]->due_ms - (int64_t)uv_now(&l->uv);
+    int64_t delay = l->heap[0].due_ms - (int64_t)uv_now(&l->uv);
     uv_timer_start(&l->next_timer, fire_due, delay > 0 ? (uint64_t)delay : 0, 0);
 }
 
@@ -131,17 +130,13 @@ static void loop_timer_start(struct tasks *t, struct timer *timer, int64_t delay
     loop_timer_stop(t, timer);
     if (l->timers == l->timers_cap) {
         l->timers_cap = l->timers_cap ? l->timers_cap * 2 : 64;
-        struct timer **heap = must_alloc(l->timers_cap * sizeof(struct timer *));
-        if (l->timers) memcpy(heap, l->heap, l->timers * sizeof(struct timer *));
-        free(l->heap);
-        l->heap = heap;
+        l->heap = must_realloc(l->heap, l->timers_cap * sizeof *l->heap);
     }
     timer->due_ms = (int64_t)uv_now(&l->uv) + (delay_ms > 0 ? delay_ms : 0);
     timer->sequence = ++l->timer_sequence;
     timer->armed = true;
-    heap_set(l, l->timers++, timer);
-    heap_up(l, l->timers - 1);
-    if (l->heap[0] == timer && !l->arm_later) arm(l);
+    heap_fill(l, l->timers++, (struct heap_item){timer->due_ms, timer->sequence, timer});
+    if (l->heap[0].timer == timer && !l->arm_later) arm(l);
 }
 
 /* --- workers --- */
@@ -311,7 +306,7 @@ static void skip_time(struct uv_loop *l)
     int64_t before = (int64_t)uv_now(&l->uv);
     uv_update_time(&l->uv);
     int64_t skipped = (int64_t)uv_now(&l->uv) - before;
-    for (size_t i = 0; i < l->timers; i++) l->heap[i]->due_ms += skipped;
+    for (size_t i = 0; i < l->timers; i++) l->heap[i].timer->due_ms = l->heap[i].due_ms += skipped;
     l->wall_ms = 0;
     arm(l);
 }
