@@ -6,6 +6,7 @@
 
 #include <assert.h>
 #include <openssl/err.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 
 enum { RECORD_BYTES = 16384, HANDSHAKE_BYTES = 48 << 10 /* OpenSSL's buffers and state */ };
@@ -56,6 +57,29 @@ static void release(struct tls_stream *t)
 
 /* --- going out --- */
 
+/* The process keeps one output buffer, which is then in the CPU's cache; a new one would not be. */
+enum { OUTPUT_BYTES = AHEAD_BYTES + RECORD_OVERHEAD_BYTES };
+static _Atomic(uint8_t *) spare_output;
+
+static struct buf take_output_buffer(void)
+{
+    uint8_t *spare = atomic_exchange(&spare_output, NULL);
+    return (struct buf){spare ? spare : must_alloc(OUTPUT_BYTES), 0, OUTPUT_BYTES};
+}
+
+static void release_output_buffer(struct buf *b)
+{
+    if (b->cap == OUTPUT_BYTES) b->p = atomic_exchange(&spare_output, b->p);
+    buf_done(b);
+}
+
+/* OpenSSL frees its buffer after each record, which is useful only after the last one. */
+static void keep_record_buffer(struct tls_stream *t, bool has_next)
+{
+    if (has_next) SSL_clear_mode(t->ssl, SSL_MODE_RELEASE_BUFFERS);
+    else SSL_set_mode(t->ssl, SSL_MODE_RELEASE_BUFFERS);
+}
+
 /* What the session has to send goes below; one write at a time. */
 static void send_out(struct tls_stream *t)
 {
@@ -64,7 +88,7 @@ static void send_out(struct tls_stream *t)
     t->bio.output = BUF_EMPTY;
     struct iovec part = {t->writing.p, t->writing.n};
     t->is_writing = stream_write(t->below, &part, 1) == WRITE_LATER;
-    if (!t->is_writing) buf_done(&t->writing);
+    if (!t->is_writing) release_output_buffer(&t->writing);
 }
 
 static void tell_end(struct tls_stream *t, err_t e)
@@ -121,8 +145,12 @@ static void send_rest(struct tls_stream *t)
     send_out(t);
     while (t->rest_bytes && !t->is_writing) {
         size_t ahead = t->rest_bytes < AHEAD_BYTES ? t->rest_bytes : AHEAD_BYTES;
+        if (ahead >= RECORD_BYTES / 4 && !t->bio.output.cap) t->bio.output = take_output_buffer();
         buf_reserve(&t->bio.output, ahead + RECORD_OVERHEAD_BYTES);
-        for (size_t done = 0; done < ahead; done += RECORD_BYTES) encrypt_record(t);
+        for (size_t done = 0; done < ahead; done += RECORD_BYTES) {
+            keep_record_buffer(t, done + RECORD_BYTES < ahead);
+            encrypt_record(t);
+        }
         send_out(t);
     }
     if (t->rest_bytes) return;
@@ -215,6 +243,7 @@ static void read_on(struct tls_stream *t)
     t->busy++;
     while (!t->closed && !t->ended && !t->paused && (t->ready || shake_hands(t))) {
         size_t n;
+        keep_record_buffer(t, t->bio.unread.n > RECORD_BYTES + RECORD_OVERHEAD_BYTES);
         int result = SSL_read_ex(t->ssl, bytes, sizeof bytes, &n);
         if (result == 1) {
             input_claim_release(&t->claim);
