@@ -36,6 +36,17 @@ void guard_free(struct guard *guard)
 void guard_use_accounts(struct guard *guard, const struct auth *accounts)
 {
     guard->accounts = accounts;
+    guard->seen_sequence = -1;
+}
+
+bool guard_may_have_changed(struct guard *guard, int64_t since_mono_ms)
+{
+    if (!guard->accounts) return true;
+    if (guard->seen_sequence != guard->accounts->sequence) {
+        guard->seen_sequence = guard->accounts->sequence;
+        guard->seen_ms = tasks_mono_ms(guard->tasks);
+    }
+    return guard->seen_ms >= since_mono_ms;
 }
 
 static const struct account *account_of(const struct guard *guard,

@@ -87,6 +87,8 @@ bool guard_allows(const struct guard *guard, const struct principal *principal,
 bool guard_is_super(const struct guard *guard, const struct principal *principal);
 /* Returns whether the principal's user has been disabled or deleted, or has a new password. */
 bool guard_is_revoked(const struct guard *guard, const struct principal *principal);
+/* Returns false only if no user or ACL has changed at or after that time. */
+bool guard_may_have_changed(struct guard *guard, int64_t since_mono_ms);
 /* Returns the user's name, valid until the accounts change; empty if there is no user. */
 struct slice guard_user_name(const struct guard *guard, const struct principal *principal);
 

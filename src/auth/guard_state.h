@@ -15,6 +15,8 @@ struct whitelist {
 struct guard {
     const struct config_security *config;
     const struct auth *accounts;
+    int64_t seen_sequence; /* Of `accounts`; -1: not looked at yet. */
+    int64_t seen_ms;       /* mono_ms at which that number was first seen. */
     enum config_owner server;
     struct slice cluster; /* Owned. */
     struct tasks *tasks;

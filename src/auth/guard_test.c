@@ -484,3 +484,21 @@ TEST(guard, limits_password_guesses_after_a_login_on_the_same_connection)
     EXPECT_ERR(log_in(f, "alice", "alice-secret", "a"), ERR_BUSY);
     stop(f);
 }
+
+TEST(guard, reports_each_change_of_the_accounts_to_requests_that_began_before_it)
+{
+    struct fixture *f = START(LOCKED);
+    EXPECT(guard_may_have_changed(f->guard, tasks_mono_ms(&f->tasks.tasks)));
+    fake_tasks_advance(&f->tasks, 1);
+    int64_t begun_ms = tasks_mono_ms(&f->tasks.tasks);
+    EXPECT(!guard_may_have_changed(f->guard, begun_ms));
+    EXPECT_OK(kit_set_entries(f->accounts, "User:alice", "Custom",
+                              ENTRY_FROM("Topic:mine", "Get", "Deny", "10.0.0.0/8")));
+    EXPECT(guard_may_have_changed(f->guard, begun_ms));
+    fake_tasks_advance(&f->tasks, 1);
+    EXPECT(guard_may_have_changed(f->guard, begun_ms));
+    EXPECT(!guard_may_have_changed(f->guard, begun_ms + 1));
+    guard_use_accounts(f->guard, f->accounts);
+    EXPECT(guard_may_have_changed(f->guard, begun_ms + 1));
+    stop(f);
+}

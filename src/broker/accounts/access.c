@@ -100,6 +100,15 @@ static err_t require_other_group(void *ctx, const struct need *need)
     return require_as_named(ctx, &without_group);
 }
 
+/* The name of a retry topic begins with '%', also as the parent in a light queue's name. */
+static bool may_name_retry_topic(const struct call *call)
+{
+    const struct frame *frame = call->frame;
+    for (size_t i = 0; i < frame->count; i++)
+        if (slice_starts(frame->fields[i].value, SLICE("%"))) return true;
+    return call->body.n > 0;
+}
+
 /* Judges a request that reads %RETRY%g_t as the pop retries of its group g by the group g_t, if
  * that group exists or the topic t does not. Acknowledgements are left out: a pop of g and t hands
  * out what the shared topic holds. */
@@ -107,6 +116,7 @@ static err_t check_retry_name(struct broker *b, const struct call *call)
 {
     if (!b->cfg->security.authorization || request_facts(call->code)->effect != EFFECT_FETCHES)
         return NULL;
+    if (!may_name_retry_topic(call)) return NULL;
     if (!call->principal.user_id || guard_is_super(b->guard, &call->principal)) return NULL;
     struct judging j = {.broker = b, .call = call};
     return rule_visit_needs(call->frame, call->body, require_other_group, &j);
@@ -236,6 +246,8 @@ err_t access_check_waiting(struct broker *b, const struct call *call, struct sli
                                           "password, while the request waited");
     /* A proxy judges the names in its own waiting requests. A report was made on admission. */
     if (principal->kind == PRINCIPAL_DELEGATED || b->cfg->security.report_only) return NULL;
+    bool was_judged = request_facts(call->code)->effect == EFFECT_FETCHES;
+    if (was_judged && !guard_may_have_changed(b->guard, call->begun_ms)) return NULL;
     struct judging j = {.broker = b, .call = call};
     return rule_visit_names(group, topic, ACTION_SUB, require_as_named, &j);
 }

@@ -93,11 +93,14 @@ HOT_PATH err_t header_decode(const struct header_kind *kind, const struct frame 
     return check_required(kind, kind->required & ~present);
 }
 
-/* The last of several fields with one name counts. `initials` has the first byte of each name. */
-static const struct frame_field *find_last_field(const struct frame *f, const uint8_t *initials, struct slice name)
+enum { INITIALS = 64 };
+_Static_assert(FRAME_FIELDS_MAX <= UINT8_MAX, "a count of fields is a byte");
+
+/* The last of several fields with one name counts. `ends` tells for each initial where its fields end. */
+static const struct frame_field *find_last_field(const struct frame *f, const uint8_t ends[static INITIALS], struct slice name)
 {
-    for (const uint8_t *at = initials + f->count; at > initials && (at = memrchr(initials, name.p[0], (size_t)(at - initials)));)
-        if (slice_eq(f->fields[at - initials].name, name)) return &f->fields[at - initials];
+    for (size_t i = ends[name.p[0] % INITIALS]; i-- > 0;)
+        if (slice_eq(f->fields[i].name, name)) return &f->fields[i];
     return NULL;
 }
 
@@ -106,13 +109,14 @@ HOT_PATH err_t header_decode_only(const struct header_kind *kind, const struct f
 {
     memset(out, 0, kind->size);
     uint64_t present = 0;
-    uint8_t initials[FRAME_FIELDS_MAX];
-    for (size_t i = 0; i < f->count; i++) initials[i] = f->fields[i].name.n ? f->fields[i].name.p[0] : 0;
+    uint8_t ends[INITIALS] = {0};
+    for (size_t i = 0, count = f->count; i < count; i++)
+        if (f->fields[i].name.n) ends[f->fields[i].name.p[0] % INITIALS] = (uint8_t)(i + 1);
     uint64_t left = wanted;
     for (const struct field_row *row = kind->rows; left && row->wire.n; row++) {
         if (!(wanted >> row->bit & 1)) continue;
         left &= ~((uint64_t)1 << row->bit);
-        const struct frame_field *field = find_last_field(f, initials, row->wire);
+        const struct frame_field *field = find_last_field(f, ends, row->wire);
         if (!field) continue;
         err_t e = set_field(row, field->value, out);
         if (e) return e;
