@@ -5,12 +5,14 @@
 #include "base/map.h"
 #include "codec/lmq.h"
 #include "meta/flat_rows.h"
+#include "meta/offsets_adoption.h"
 #include "meta/offsets_snapshot.h"
 #include "os/saved_table.h"
 
 #include <stdlib.h>
 
 enum { NAME_MAX_BYTES = 255, KEY_MAX = 2 * NAME_MAX_BYTES + 1 };
+enum { NAME_BUCKETS = 256 };
 
 /* The file's key, "topic@group", is the table's too. */
 struct key {
@@ -37,6 +39,9 @@ struct offsets {
     bool tracks;                    /* see offsets_track_changes() */
     struct list changed_entries;    /* struct entry that have a changed queue */
     struct map removed_keys;        /* of removed entries; the values mean nothing */
+    struct offsets_diff *adopting;  /* NULL unless one is partly applied. */
+    /* The entries by the hash of each name, so that a deletion visits few others. */
+    struct list by_topic[NAME_BUCKETS], by_group[NAME_BUCKETS];
 };
 
 struct entry {
@@ -44,7 +49,7 @@ struct entry {
     struct flat_row row;
     struct queue_offsets *block;    /* holds offsets.queues, with free slots before and after them */
     size_t free_before, free_after;
-    struct list_node in_changed;
+    struct list_node in_changed, in_topic, in_group;
     bool since_changed;             /* since offsets_take_changes() */
     char names[];                   /* topic@group */
 };
@@ -77,9 +82,13 @@ static void entry_free(void *p)
     struct entry *e = p;
     flat_row_remove(&e->row);
     list_remove(&e->in_changed);
+    list_remove(&e->in_topic);
+    list_remove(&e->in_group);
     memory_table_free(e->block);
     free(e);
 }
+
+static struct list *bucket_of(struct list *buckets, struct slice name) { return &buckets[map_hash(name) % NAME_BUCKETS]; }
 
 static struct entry *find_or_add(struct offsets *o, struct slice topic, struct slice group)
 {
@@ -94,6 +103,8 @@ static struct entry *find_or_add(struct offsets *o, struct slice topic, struct s
     e->offsets.group = slice_of(e->names + topic.n + 1, group.n);
     map_put(&o->map, key.text, e);
     flat_rows_add(&o->rows, &e->row);
+    list_add(bucket_of(o->by_topic, topic), &e->in_topic);
+    list_add(bucket_of(o->by_group, group), &e->in_group);
     return e;
 }
 
@@ -221,6 +232,7 @@ void offsets_snapshot_for_reply(struct offsets *o, bool with_pulled, struct snap
 static void snapshot_for_file(void *ctx, struct snapshot *out)
 {
     struct offsets *o = ctx;
+    if (o->adopting) offsets_adopt_part(o, o->adopting, SIZE_MAX);
     take_snapshot(o, JSON_PRETTY, true, o->log_offset, out);
 }
 
@@ -295,10 +307,20 @@ static err_t decode_file(void *ctx, struct slice text)
 
 /* --- life --- */
 
+static void init_lists(struct offsets *o)
+{
+    flat_rows_init(&o->rows, encode_row);
+    list_init(&o->changed_entries);
+    for (size_t i = 0; i < NAME_BUCKETS; i++) {
+        list_init(&o->by_topic[i]);
+        list_init(&o->by_group[i]);
+    }
+}
+
 static void flush_fire(void *ctx)
 {
     struct offsets *o = ctx;
-    offsets_flush(o);
+    if (!o->adopting) offsets_flush(o);
     timer_start(o->tasks, &o->flush, o->flush_interval_ms);
 }
 
@@ -328,9 +350,8 @@ static err_t load(struct offsets *o, struct fs *fs, const char *folder)
 err_t offsets_open(const struct offsets_options *options, struct fs *fs, struct tasks *tasks, struct offsets **out)
 {
     struct offsets *o = must_zero(sizeof *o);
-    flat_rows_init(&o->rows, encode_row);
+    init_lists(o);
     o->tasks = tasks;
-    list_init(&o->changed_entries);
     o->log_offset = -1;
     o->flush_interval_ms = options->flush_interval_ms;
     o->version_step = options->version_step > 0 ? options->version_step : 1;
@@ -506,20 +527,23 @@ static void remove_key(struct offsets *o, struct slice key)
     note_edit(o);
 }
 
-/* p NULL stands for any. */
-static void remove_matching(struct offsets *o, struct slice topic, struct slice group)
+void offsets_remove_group(struct offsets *o, struct slice group)
 {
-    struct map_entry *m;
-    for (size_t at = 0; (m = map_next(&o->map, &at));) {
-        struct entry *e = m->value;
-        if (topic.p && !slice_eq(topic, e->offsets.topic)) continue;
-        if (group.p && !slice_eq(group, e->offsets.group)) continue;
-        remove_key(o, m->key);
+    struct list *bucket = bucket_of(o->by_group, group);
+    LIST_EACH(bucket, node) {
+        const struct group_offsets *g = &LIST_OWNER(node, struct entry, in_group)->offsets;
+        if (slice_eq(g->group, group)) offsets_remove(o, g->topic, group);
     }
 }
 
-void offsets_remove_group(struct offsets *o, struct slice group) { remove_matching(o, (struct slice){NULL, 0}, group); }
-void offsets_remove_topic(struct offsets *o, struct slice topic) { remove_matching(o, topic, (struct slice){NULL, 0}); }
+void offsets_remove_topic(struct offsets *o, struct slice topic)
+{
+    struct list *bucket = bucket_of(o->by_topic, topic);
+    LIST_EACH(bucket, node) {
+        const struct group_offsets *g = &LIST_OWNER(node, struct entry, in_topic)->offsets;
+        if (slice_eq(g->topic, topic)) offsets_remove(o, topic, g->group);
+    }
+}
 
 void offsets_remove(struct offsets *o, struct slice topic, struct slice group)
 {
@@ -645,13 +669,14 @@ struct offsets_diff {
     struct snapshot own;
     struct offsets master;          /* After the comparison, only the rows that differ. */
     struct map removed_keys;        /* The rows that the master lacks; the values mean nothing. */
+    size_t next_removal, next_row;
 };
 
 struct offsets_diff *offsets_diff_new(struct offsets *o)
 {
     struct offsets_diff *diff = must_zero(sizeof *diff);
     diff->master.lmq = o->lmq;
-    flat_rows_init(&diff->master.rows, encode_row);
+    init_lists(&diff->master);
     offsets_snapshot_for_reply(o, true, &diff->own);
     return diff;
 }
@@ -711,12 +736,31 @@ static void adopt_row(struct offsets *o, const struct group_offsets *master)
     }
 }
 
+bool offsets_adopt_part(struct offsets *o, struct offsets_diff *diff, size_t max_queues)
+{
+    const struct map_entry *m;
+    size_t queues = 0;
+    o->adopting = diff;
+    for (; queues < max_queues && (m = map_next(&diff->removed_keys, &diff->next_removal)); queues++) {
+        remove_key(o, m->key);
+        map_remove(&diff->removed_keys, m->key);
+    }
+    while (queues < max_queues && (m = map_next(&diff->master.map, &diff->next_row))) {
+        struct entry *e = map_remove(&diff->master.map, m->key);
+        adopt_row(o, &e->offsets);
+        queues += e->offsets.count;
+        entry_free(e);
+    }
+    return queues >= max_queues;
+}
+
 void offsets_diff_apply(const struct offsets_diff *diff, struct offsets *o)
 {
     const struct map_entry *m;
     const struct group_offsets *g;
     for (size_t at = 0; (m = map_next(&diff->removed_keys, &at));) remove_key(o, m->key);
     for (size_t at = 0; (g = offsets_next(&diff->master, &at));) adopt_row(o, g);
+    o->adopting = NULL;
 }
 
 void offsets_diff_free(struct offsets_diff *diff)

@@ -1,4 +1,5 @@
 #include "meta/meta_fixture.h"
+#include "meta/offsets_adoption.h"
 #include "meta/offsets_snapshot.h"
 
 #include <stdio.h>
@@ -292,5 +293,36 @@ TEST(offsets, a_slave_adopts_only_the_rows_that_differed)
     EXPECT_EQ(offsets_query(f->offsets, SLICE("less"), G, 1), -1);
     EXPECT_EQ(offsets_query(f->offsets, SLICE("more"), G, 1), 3);
     EXPECT(!offsets_find(f->offsets, SLICE("gone"), G));
+    meta_fixture_free(f);
+}
+
+TEST(offsets, no_file_has_a_part_of_a_copy)
+{
+    struct meta_fixture *f = start();
+    struct offsets_diff *diff = offsets_diff_new(f->offsets);
+    EXPECT_OK(offsets_diff_compare(diff, SLICE("{\"offsetTable\":{\"T@G\":{0:1},\"U@G\":{0:22}}}")));
+    EXPECT(offsets_adopt_part(f->offsets, diff, 1));
+    EXPECT_EQ(offsets_count(f->offsets), 1);
+    expect_in_file(f, "0:22");
+    offsets_diff_apply(diff, f->offsets);
+    offsets_diff_free(diff);
+    meta_fixture_free(f);
+}
+
+TEST(offsets, a_deletion_spares_the_other_names_of_its_bucket)
+{
+    enum { COUNT = 1000 };
+    struct meta_fixture *f = start();
+    static char names[COUNT][16];
+    for (int i = 0; i < COUNT; i++) {
+        snprintf(names[i], sizeof names[i], "n%d", i);
+        offsets_commit(f->offsets, CLIENT, slice_text(names[i]), G, 0, 1);
+        offsets_commit(f->offsets, CLIENT, T, slice_text(names[i]), 0, 1);
+    }
+    for (int left = COUNT; left--;) {
+        offsets_remove_topic(f->offsets, slice_text(names[left]));
+        offsets_remove_group(f->offsets, slice_text(names[left]));
+        EXPECT_EQ(offsets_count(f->offsets), 2 * left);
+    }
     meta_fixture_free(f);
 }

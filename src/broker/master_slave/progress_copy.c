@@ -4,7 +4,9 @@
 #include "broker/delay/wheel.h"
 #include "broker/feature.h"
 #include "broker/master_slave/file_copy.h"
+#include "broker/walk.h"
 #include "meta/delay_offsets.h"
+#include "meta/offsets_adoption.h"
 #include "codec/remoting/requests.h"
 #include "store/hold.h"
 #include "store/replica.h"
@@ -38,13 +40,15 @@ static const struct {
 
 enum copy_state { COPY_IDLE, COPY_FETCHING, COPY_AWAITS_LOG, COPY_AWAITS_OFFSET_FILE };
 
-/* Compares the master's offsets with the slave's. The state stays COPY_AWAITS_LOG meanwhile. */
+/* Compares the master's offsets with the slave's, and then adopts those that differ. The state
+ * stays COPY_AWAITS_LOG meanwhile. */
 struct comparison {
     struct work work;
     struct progress_copy *copy; /* NULL: the copy was abandoned. */
     struct buf text;
     struct offsets_diff *diff;
     err_t error;
+    struct walk adoption; /* Its broker is NULL until it starts. */
 };
 
 struct progress_copy {
@@ -145,11 +149,10 @@ static void apply_timer_check(struct progress_copy *copy)
     saver_mark(&copy->timer_saver);
 }
 
-/* Takes e, the result of the comparison. */
-static void apply(struct progress_copy *copy, const struct offsets_diff *diff, err_t e)
+/* Applies the parts that follow the offsets. Takes e, the result of their comparison. */
+static void apply(struct progress_copy *copy, err_t e)
 {
     struct broker *b = copy->broker;
-    if (!e) offsets_diff_apply(diff, b->offsets);
     if (!e)
         e = delay_offsets_replace(feature_delay_offsets(b), buf_slice(&copy->texts[PART_DELAY]),
                                   copy->earlier_log_end);
@@ -172,20 +175,46 @@ static void run_comparison(struct work *work)
     job->error = offsets_diff_compare(job->diff, buf_slice(&job->text));
 }
 
-static void end_comparison(struct work *work)
+static void finish_comparison(struct comparison *job)
 {
-    struct comparison *job = LIST_OWNER(work, struct comparison, work);
     struct progress_copy *copy = job->copy;
     if (copy) {
         copy->comparison = NULL;
         copy->texts[PART_OFFSETS] = job->text; /* The next round uses the memory again. */
-        apply(copy, job->diff, job->error);
+        apply(copy, job->error);
     } else {
         buf_done(&job->text);
         err_drop(job->error, "the copy was abandoned");
     }
     offsets_diff_free(job->diff);
     free(job);
+}
+
+static enum walk_result adopt_offsets(struct walk *walk)
+{
+    struct comparison *job = LIST_OWNER(walk, struct comparison, adoption);
+    bool has_more = offsets_adopt_part(walk->broker->offsets, job->diff, WALK_BUDGET / COST_OF_ROW);
+    return has_more ? WALK_MORE : WALK_DONE;
+}
+
+/* A cancelled walk leaves no mixture of two copies. */
+static void end_adoption(struct walk *walk)
+{
+    struct comparison *job = LIST_OWNER(walk, struct comparison, adoption);
+    offsets_diff_apply(job->diff, walk->broker->offsets);
+    finish_comparison(job);
+}
+
+static void end_comparison(struct work *work)
+{
+    static walk_step *const steps[] = {adopt_offsets, NULL};
+    struct comparison *job = LIST_OWNER(work, struct comparison, work);
+    if (!job->copy || job->error) {
+        finish_comparison(job);
+        return;
+    }
+    job->adoption = (struct walk){job->copy->broker, .steps = steps, .release = end_adoption};
+    walk_start(&job->adoption);
 }
 
 static void start_comparison(struct progress_copy *copy)
@@ -210,7 +239,9 @@ static void start_comparison(struct progress_copy *copy)
 static void abandon_copy(struct progress_copy *copy)
 {
     timer_stop(copy->broker->tasks, &copy->log_poll);
-    if (copy->comparison) copy->comparison->copy = NULL;
+    struct comparison *job = copy->comparison;
+    if (job) job->copy = NULL;
+    if (job && job->adoption.broker) walk_cancel(&job->adoption);
     copy->comparison = NULL;
     copy->state = COPY_IDLE;
 }

@@ -629,6 +629,23 @@ TEST(pair, a_slave_applies_large_tables_in_steps_and_may_stop_in_each)
     pair_free(w);
 }
 
+static bool has_first_offset(void *slave)
+{
+    return offsets_find(((struct flow *)slave)->broker->offsets, SLICE("large0"), SLICE("large0"));
+}
+
+TEST(pair, a_slave_that_stops_while_it_adopts_offsets_saves_them_all)
+{
+    struct pair_world *w = start_large_master();
+    struct flow *slave = pair_start(w, 1, AS_SLAVE);
+    EXPECT(sim_run_until(w->sim, has_first_offset, slave, PAIR_SETTLE_MS));
+    EXPECT(offsets_count(slave->broker->offsets) < LARGE_COUNT);
+    pair_stop(slave);
+    pair_stop(&w->nodes[0]);
+    EXPECT(offsets_count(pair_start(w, 1, "")->broker->offsets) >= LARGE_COUNT);
+    pair_free(w);
+}
+
 TEST(pair, a_master_serves_small_pages_on_request)
 {
     const int32_t codes[] = {REQUEST_GET_ALL_TOPIC_CONFIG,
