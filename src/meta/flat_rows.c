@@ -17,6 +17,7 @@ struct flat_page {
 /* Returns NULL at either end of the list. */
 static struct flat_page *page_at(struct flat_rows *rows, struct list_node *node)
 {
+    assert(node);
     return node == &rows->pages.head ? NULL : LIST_OWNER(node, struct flat_page, node);
 }
 

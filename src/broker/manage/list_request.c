@@ -11,7 +11,7 @@
 #include <stdlib.h>
 
 enum { LONG_LIST_ENTRIES = 1000 };
-/* In units of a walk's budget. A deletion also scans the tables. */
+/* In units of a walk's budget. A deletion may scan the groups, and the statistics. */
 enum { COST_OF_CHANGE = 64, COST_OF_DELETION = 256, SCANNED_ROWS_PER_UNIT = 8 };
 
 struct progress {
