@@ -105,10 +105,12 @@ void conn_out_pinned(struct conn *c, struct pinned *p)
     struct output *o = &c->out;
     if (!o->parts.cap) o->parts = take_buffer(c->group);
     add_range(o);
-    struct part part = {.pinned = *p, .n = p->bytes.n};
-    buf_put(&o->parts, &part, sizeof part);
-    o->total += part.n;
-    if (!p->is_uncounted) o->pinned_bytes += part.n;
+    /* Built in place: copying fields that were just stored would stall the processor for each record. */
+    struct part *part = (struct part *)(void *)buf_take(&o->parts, sizeof *part);
+    part->pinned = *p;
+    part->n = p->bytes.n;
+    o->total += part->n;
+    if (!p->is_uncounted) o->pinned_bytes += part->n;
     *p = (struct pinned){{NULL, 0}, NULL, NULL};
 }
 
