@@ -28,7 +28,7 @@ static bool read_visible(void *ctx, int64_t from, struct pinned *out)
     struct mapped_file *f = mapped_files_at(&s->log.files, from);
     int64_t end = f && mapped_file_end(f) < s->visible ? mapped_file_end(f) : s->visible;
     if (!f || end <= from) return false;
-    *out = commit_log_pin(&s->log, from, slice_of(mapped_file_from(f, from).p, (size_t)(end - from)));
+    commit_log_pin(&s->log, from, slice_of(mapped_file_from(f, from).p, (size_t)(end - from)), out);
     return true;
 }
 
@@ -91,7 +91,7 @@ static bool collect(struct pending_find *p, struct store_found *found)
             commit_log_suspect(log, q->found[i]);
             continue;
         }
-        if (slice_eq(m.topic, p->topic) && has_key(&m, p)) found->record[found->count++] = commit_log_pin(log, q->found[i], record);
+        if (slice_eq(m.topic, p->topic) && has_key(&m, p)) commit_log_pin(log, q->found[i], record, &found->record[found->count++]);
     }
     return true;
 }

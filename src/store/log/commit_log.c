@@ -233,6 +233,18 @@ bool commit_log_find(struct commit_log *l, int64_t at, int32_t size, struct slic
     return is_intact(l, f, at, *out);
 }
 
+struct slice commit_log_trusted(struct commit_log *l, int64_t from, int64_t to)
+{
+    const struct slice none = {NULL, 0};
+    if (!l->cold || l->verifies_all || damage_record_count(&l->damage)) return none;
+    if (!commit_log_wrote(l, from) || to <= from || to > l->written) return none;
+    const struct mapped_file *f = mapped_files_at(&l->files, from);
+    if (!f || to > mapped_file_end(f)) return none;
+    residency_refresh(&l->cold->residency, f->fs, tasks_mono_ms(l->cold->tasks));
+    if (!residency_is_known(&l->cold->residency, f, from, to - from)) return none;
+    return slice_of(mapped_file_from(f, from).p, (size_t)(to - from));
+}
+
 struct mapped_file *commit_log_file_of(struct commit_log *l, int64_t at, int32_t size)
 {
     if (size < RECORD_SMALLEST || at < 0 || at > l->written - size) return NULL;
@@ -273,7 +285,7 @@ static void reader_done(void *file)
     mapped_file_unpin(f);
 }
 
-struct pinned commit_log_pin(struct commit_log *l, int64_t at, struct slice record)
+void commit_log_pin(struct commit_log *l, int64_t at, struct slice record, struct pinned *out)
 {
     struct mapped_file *f = mapped_files_at(&l->files, at);
     assert(f && record.p == mapped_file_from(f, at).p);
@@ -283,7 +295,7 @@ struct pinned commit_log_pin(struct commit_log *l, int64_t at, struct slice reco
     bool of_the_past = f->was_cold && lag_bytes > f->size;
     if (!of_the_past && l->lag_bytes < lag_bytes) l->lag_bytes = lag_bytes;
     if (of_the_past && at < l->hindmost) l->hindmost = at;
-    return (struct pinned){record, reader_done, f, .is_uncounted = true};
+    *out = (struct pinned){record, reader_done, f, .is_uncounted = true};
 }
 
 /* Frees the next place of the ring, unless a reader may still need the handle there. */

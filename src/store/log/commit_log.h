@@ -69,12 +69,15 @@ err_t commit_log_repair(struct commit_log *l) MUST_CHECK;
 /* The record that a queue entry points to; false when it is gone, damaged, or not in memory (then that is what `cold` met). Borrowed until
  * the loop's turn ends. What an earlier run left is compared with its checksum, unless the scrub has been there. */
 bool commit_log_find(struct commit_log *l, int64_t at, int32_t size, struct slice *out);
+/* Returns the bytes [from, to) if commit_log_find() would accept any record in them without a look
+ * at it or a question to the kernel; otherwise none. Borrowed until the loop's turn ends. */
+struct slice commit_log_trusted(struct commit_log *l, int64_t from, int64_t to);
 /* The file that has the record of a queue entry; NULL if it is gone or known to be damaged. Reads nothing. */
 struct mapped_file *commit_log_file_of(struct commit_log *l, int64_t at, int32_t size);
 /* The whole, valid record that begins there; false when none does, or when it is not in memory. */
 bool commit_log_read(struct commit_log *l, int64_t at, struct message *m, struct slice *out);
 /* Keeps the file of a record that was just found. */
-struct pinned commit_log_pin(struct commit_log *l, int64_t at, struct slice record);
+void commit_log_pin(struct commit_log *l, int64_t at, struct slice record, struct pinned *out);
 /* Sets `file` in a slice that commit_log_pin() made, if a handle is available without waiting. At most
  * SEND_FILES_MAX handles are open. */
 void commit_log_attach_file(struct commit_log *l, struct pinned *slice);

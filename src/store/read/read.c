@@ -55,6 +55,8 @@ struct reading {
     struct consume_queue *q;
     const struct read_request *r;
     struct read_result *out;
+    struct slice trusted; /* See commit_log_trusted(). */
+    int64_t trusted_from;
     int32_t scanned;
     bool gone;          /* an entry's record was not there */
     bool matched_none;  /* an entry did not match */
@@ -95,7 +97,7 @@ static bool add_record(struct reading *g, int64_t at, int32_t messages, struct s
         last->bytes.n += record.n;
     } else {
         if (out->slices == READ_SLICES_MAX) return false;
-        out->slice[out->slices++] = commit_log_pin(&g->s->log, at, record);
+        commit_log_pin(&g->s->log, at, record, &out->slice[out->slices++]);
     }
     out->messages += messages;
     out->bytes += record.n;
@@ -107,11 +109,20 @@ static bool add_record(struct reading *g, int64_t at, int32_t messages, struct s
 /* S9. Of a light queue the record states the offset elsewhere. */
 static bool is_hole(struct reading *g, int64_t offset, struct queue_entry e, struct slice record)
 {
-    bool own = !name_is_lmq(g->q->topic->name);
-    if (commit_log_wrote(&g->s->log, e.log_offset) || (own && record_queue_offset(record.p) == offset)) return false;
+    if (commit_log_wrote(&g->s->log, e.log_offset)) return false;
+    if (!name_is_lmq(g->q->topic->name) && record_queue_offset(record.p) == offset) return false;
     if (g->q->kind == QUEUE_OF_BATCHES) return false;   /* its holes are gaps */
     struct queue_entry next;
     return consume_queue_get(g->q, offset + 1, &next) && next.log_offset == e.log_offset && next.size == e.size;
+}
+
+static bool find_trusted(const struct reading *g, const struct queue_entry *e, struct slice *out)
+{
+    if (e->size < RECORD_SMALLEST || e->log_offset < g->trusted_from) return false;
+    int64_t at = e->log_offset - g->trusted_from;
+    if (at > (int64_t)g->trusted.n - e->size) return false;
+    *out = slice_of(g->trusted.p + at, (size_t)e->size);
+    return true;
 }
 
 /* True to go on with the next entry. */
@@ -126,7 +137,7 @@ static bool read_entry(struct reading *g, int64_t number, struct queue_entry e)
         g->matched_none = true;
         return true;
     }
-    bool found = mend_find(g->s, g->q, number, e, &record);
+    bool found = find_trusted(g, &e, &record) || mend_find(g->s, g->q, number, e, &record);
     if (found && rarely(is_hole(g, e.queue_offset, e, record))) {
         found = false;
         mend_hole(g->s, g->q, number, e.log_offset);
@@ -162,13 +173,18 @@ static size_t list_wanted(struct reading *g, const struct queue_entry *entries, 
     return count;
 }
 
-/* Among many queues, asking the kernel about each record would cost more than sending it. */
+/* Among many queues, asking the kernel about each record would cost more than sending it. Among
+ * few, the records are so close that one check covers them all. */
 static void check_together(struct reading *g, const struct queue_entry *entries, size_t n)
 {
     enum { WORTHWHILE = 3 };
     struct scattered_record wanted[ENTRIES_AT_ONCE];
     if (n < WORTHWHILE || g->r->max_messages < WORTHWHILE) return;
-    if ((uint64_t)entries[n - 1].log_offset - (uint64_t)entries[0].log_offset < (n - 1) * NEAR_BYTES) return;
+    if ((uint64_t)entries[n - 1].log_offset - (uint64_t)entries[0].log_offset < (n - 1) * NEAR_BYTES) {
+        g->trusted_from = entries[0].log_offset;
+        g->trusted = commit_log_trusted(&g->s->log, g->trusted_from, entries[n - 1].log_offset + entries[n - 1].size);
+        return;
+    }
     cold_check_together(&g->s->cold, wanted, list_wanted(g, entries, n, wanted));
 }
 
@@ -311,7 +327,7 @@ err_t store_record_at(struct store *s, int64_t log_offset, struct pinned *out)
         return err_new(store_is_cold(s) ? ERR_NOT_IN_MEMORY : ERR_NOT_FOUND,
                        "no message starts at commit log offset %lld", (long long)log_offset);
     }
-    *out = commit_log_pin(&s->log, log_offset, record);
+    commit_log_pin(&s->log, log_offset, record, out);
     return NULL;
 }
 

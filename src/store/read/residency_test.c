@@ -1,6 +1,7 @@
 /* Counts how often reads ask the kernel about pages, where move_pages is refused. */
 #include "store/read/residency.h"
 
+#include "store/state.h"
 #include "store/store_fixture.h"
 
 #include <stdlib.h>
@@ -8,12 +9,18 @@
 enum { BODY_BYTES = 1000, QUEUES = 80, PER_QUEUE = 16 };
 
 static const struct fs_ops *disk_ops;
-static int64_t checks;
+static int64_t checks, epoch_lookups;
 
 static size_t count_check(struct fs *fs, const uint8_t *p, size_t n)
 {
     checks++;
     return disk_ops->in_memory(fs, p, n);
+}
+
+static uint32_t count_epoch_lookup(struct fs *fs, int64_t mono_ms)
+{
+    epoch_lookups++;
+    return disk_ops->residency_epoch(fs, mono_ms);
 }
 
 static uint64_t refuse(struct fs *fs, const struct slice *parts, size_t count)
@@ -32,6 +39,7 @@ static struct store_fixture *open_counted(void)
     disk_ops = fs->ops;
     ops = *disk_ops;
     ops.in_memory = count_check;
+    ops.residency_epoch = count_epoch_lookup;
     ops.which_in_memory = refuse;
     fs->ops = &ops;
     f->options.log_file_bytes = 4 << 20;
@@ -90,6 +98,39 @@ TEST(residency, records_that_this_epoch_appended_need_no_check)
     EXPECT_EQ(checks, 1);
     evict_log(f);
     EXPECT(!read_from(f, 0, COUNT / 2) && store_is_cold(f->store));
+    store_fixture_free(f);
+}
+
+TEST(residency, close_records_are_checked_together_until_the_epoch_ends)
+{
+    struct store_fixture *f = open_counted();
+    append_in_turn(f, 2, PER_QUEUE);
+    EXPECT_EQ(read_from(f, 0, 0), PER_QUEUE);
+    epoch_lookups = 0;
+    EXPECT_EQ(read_from(f, 1, 0), PER_QUEUE);
+    EXPECT_EQ(epoch_lookups, 1);
+    evict_log(f);
+    EXPECT(!read_from(f, 1, 0) && store_is_cold(f->store));
+    store_fixture_free(f);
+}
+
+TEST(residency, no_bytes_are_trusted_if_a_record_may_need_a_check)
+{
+    struct store_fixture *f = open_counted();
+    struct commit_log *log = &f->store->log;
+    append_in_turn(f, 1, PER_QUEUE);
+    EXPECT_EQ(read_from(f, 0, 0), PER_QUEUE);
+    int64_t end = log->written;
+    EXPECT_EQ(commit_log_trusted(log, 0, end).n, end);
+    EXPECT_EQ(commit_log_trusted(log, 0, end + 1).n, 0);
+    log->verifies_all = true;
+    EXPECT_EQ(commit_log_trusted(log, 0, end).n, 0);
+    log->verifies_all = false;
+    log->checked_below = 1;
+    EXPECT_EQ(commit_log_trusted(log, 0, end).n, 0);
+    log->checked_below = 0;
+    damage_add_record(&log->damage, 0, "planted by a test");
+    EXPECT_EQ(commit_log_trusted(log, 0, end).n, 0);
     store_fixture_free(f);
 }
 

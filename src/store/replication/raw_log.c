@@ -28,7 +28,7 @@ bool store_read_log(struct store *s, int64_t log_offset, size_t max_bytes, struc
     if (!cold_is_warm(&s->cold, f, log_offset, (int64_t)bytes.n, s->log.written,
                       &s->replication.unreadable))
         return false;
-    *out = commit_log_pin(&s->log, log_offset, bytes);
+    commit_log_pin(&s->log, log_offset, bytes, out);
     return true;
 }
 
