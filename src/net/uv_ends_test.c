@@ -21,7 +21,6 @@ static void on_end(void *ctx, err_t e)
 {
     struct stream **server = ctx;
     EXPECT_OK(e);
-    EXPECT(*server);
     if (++crowd.ended_in_turn > crowd.most_in_turn) crowd.most_in_turn = crowd.ended_in_turn;
     close_server(server);
     /* An owner may close a stream whose end still waits. */

@@ -10,6 +10,7 @@
 #include "base/map.h"
 #include "base/principal.h"
 #include "codec/subscription_set.h"
+#include "os/tasks.h"
 
 struct grpc_call;
 struct proxy;
