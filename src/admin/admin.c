@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 enum { RPC_GRACE_MS = 1000 };   /* our deadline comes first, and tells in its own words */
-enum { TABLE_BYTES_MAX = 1 << 30 };
+enum { TABLE_BYTES_MAX = 1 << 30, TAKEN_FRAME_MIN_BYTES = 1 << 20 };
 
 /* A server that was asked. */
 struct contact {
@@ -49,11 +49,18 @@ struct kept {
     struct arena arena, jobs;
 };
 
+/* The buffer in which a large reply came. It counts as a part of the arena. */
+struct taken_frame {
+    struct taken_frame *before;
+    struct buf bytes;
+};
+
 struct admin {
     struct admin_options options;
     struct arena arena;         /* answers */
     struct arena jobs;
     struct kept *kept;
+    struct taken_frame *frames, *kept_frames;
     struct list contacts;
     struct list asking;
     struct timer deadline, pause;
@@ -83,6 +90,7 @@ void admin_add_why_user(const struct admin *a, struct request *r)
 }
 
 bool admin_is_late(const struct admin *a) { return a->expired; }
+bool admin_is_idle(const struct admin *a) { return list_empty(&a->asking) && !a->pause.armed; }
 
 static void begin_arenas(struct admin *a)
 {
@@ -95,12 +103,14 @@ void admin_keep(struct admin *a)
     struct kept *k = must_zero(sizeof *k);
     *k = (struct kept){a->kept, a->arena, a->jobs};
     a->kept = k;
+    a->kept_frames = a->frames;
     begin_arenas(a);
 }
 
 void admin_forget(struct admin *a)
 {
     memory_recount(MEMORY_MESSAGES, &a->counted_bytes, 0);
+    for (; a->frames != a->kept_frames; a->frames = a->frames->before) buf_done(&a->frames->bytes);
     arena_done(&a->arena);
     arena_done(&a->jobs);
     begin_arenas(a);
@@ -161,6 +171,7 @@ void admin_free(struct admin *a)
 {
     if (!a) return;
     admin_disconnect(a);
+    a->kept_frames = NULL;
     admin_forget(a);
     for (struct kept *k = a->kept, *before; k; k = before) {
         before = k->before;
@@ -316,13 +327,27 @@ static err_t count_reply(struct admin *a, size_t bytes)
     return NULL;
 }
 
-static err_t take_reply(struct admin *a, err_t e, const struct rpc_reply *reply, struct slice address, struct slice *body)
+static struct slice keep_body(const struct asking *q, struct slice body)
 {
-    if (err_code(e) == ERR_CLOSED || err_code(e) == ERR_TIMEOUT) return err_in(e, "%.*s", SLICE_ARG(address));
+    struct admin *a = q->admin;
+    if (body.n < TAKEN_FRAME_MIN_BYTES || body.n > a->arena.limit - a->arena.total || q->views) return arena_copy(&a->arena, body);
+    struct taken_frame *frame = admin_take(a, sizeof *frame);
+    *frame = (struct taken_frame){a->frames, rpc_peer_take_frame(contact(a, q->address, q->credentials))};
+    a->frames = frame;
+    bool has_body = (uintptr_t)body.p - (uintptr_t)frame->bytes.p < frame->bytes.n; /* Parts are joined elsewhere. */
+    if (!has_body) return arena_copy(&a->arena, body);
+    a->arena.total += body.n;
+    return body;
+}
+
+static err_t take_reply(const struct asking *q, err_t e, const struct rpc_reply *reply, struct slice *body)
+{
+    struct admin *a = q->admin;
+    if (err_code(e) == ERR_CLOSED || err_code(e) == ERR_TIMEOUT) return err_in(e, "%.*s", SLICE_ARG(q->address));
     if (!e && reply->frame->code) return refusal(reply->frame);
     if (!e) e = count_reply(a, reply->frame->body.n);
     if (!e) allow_for_table(a, reply->frame->body);
-    if (!e) *body = arena_copy(&a->arena, reply->frame->body);
+    if (!e) *body = keep_body(q, reply->frame->body);
     if (!e && reply->frame->body.n && !body->p)
         return err_new(ERR_BODY,
             "the responses are too large: more than %zu MiB", a->arena.limit >> 20);
@@ -403,7 +428,7 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     }
     list_remove(&q->node);
     if (is_page && !e && q->table->pages > 1) e = join_pages(q, &body);
-    else e = take_reply(q->admin, e, reply, q->address, &body);
+    else e = take_reply(q, e, reply, &body);
     if (q->table) table_reader_done(q->table);
     q->done(q->ctx, admin_advise(e, q->credentials), body);
     free_asking(q);

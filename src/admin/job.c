@@ -3,7 +3,6 @@
 #include "os/tasks.h"
 #include "rpc/rpc.h"
 
-#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -189,7 +188,6 @@ void job_wait(struct job *j, job_phase *next)
 
 void job_compute(struct job *j, job_phase *compute, job_phase *next)
 {
-    assert(!j->waiting);
     if (j->offload) {
         j->offload(j->offload_ctx, compute, next);
         return;

@@ -114,7 +114,7 @@ void job_write_and_end(struct job *j, struct slice path, struct slice text);
 /* The request's header must stay until the answer is there; its body is copied. */
 void job_ask(struct job *j, const struct admin_broker *who, const struct request *r, const void *tag);
 void job_wait(struct job *j, job_phase *next);
-/* Runs `compute`, perhaps on a worker, and then `next`. No request may be in flight. `compute` may
+/* Runs `compute`, perhaps on a worker, and then `next`. `compute` may
  * use the job's memory, params and outcome, but must not ask, wait, or end the job. */
 void job_compute(struct job *j, job_phase *compute, job_phase *next);
 /* Instead of asking. */

@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-enum { TIMEOUT_DEFAULT_MS = 3000 };
+enum { TIMEOUT_DEFAULT_MS = 3000, SLOW_FREE_BYTES = 8 << 20 };
 
 struct admin_run {
     struct invocation in;
@@ -77,26 +77,32 @@ static void end_work(struct work *work)
         run->next(run->in.job);
 }
 
-static bool take_worker(const struct admin_run *run)
+static bool take_worker(const struct admin_run *run, size_t min_bytes)
 {
-    if (admin_arena(run->in.admin)->total < ADMIN_RUN_LARGE_BYTES) return false;
+    if (admin_arena(run->in.admin)->total < min_bytes) return false;
+    if (!admin_is_idle(run->in.admin)) return false;
     if (++worker_count <= ADMIN_RUN_WORKERS_MAX) return true;
     worker_count--;
     return false;
 }
 
+static void start_work(struct admin_run *run, job_phase *compute)
+{
+    run->compute = compute;
+    run->work = (struct work){.run = run_work, .done = end_work};
+    tasks_work(rpc_tasks(run->in.options.loop), &run->work);
+}
+
 static void offload(void *ctx, job_phase *compute, job_phase *next)
 {
     struct admin_run *run = ctx;
-    if (!take_worker(run)) {
+    if (!take_worker(run, ADMIN_RUN_LARGE_BYTES)) {
         compute(run->in.job);
         next(run->in.job);
         return;
     }
-    run->compute = compute;
     run->next = next;
-    run->work = (struct work){.run = run_work, .done = end_work};
-    tasks_work(rpc_tasks(run->in.options.loop), &run->work);
+    start_work(run, compute);
 }
 
 /* --- The end --- */
@@ -146,7 +152,7 @@ static void report(void *ctx)
     else
         collect_result(run);
     if (run->request.process && run->result.outcome) {
-        if (run->in.job && !run->in.job->waiting) {
+        if (run->in.job) {
             job_compute(run->in.job, process_job, report_job);
             return;
         }
@@ -307,7 +313,6 @@ struct admin_run *admin_run_start(const struct admin_run_request *request)
 
 static void free_run(struct admin_run *run)
 {
-    timer_stop(rpc_tasks(run->in.options.loop), &run->next_step);
     admin_free(run->in.admin);
     err_free(run->error);
     arena_done(&run->values);
@@ -315,11 +320,25 @@ static void free_run(struct admin_run *run)
     free(run);
 }
 
+static void forget_job(struct job *job)
+{
+    admin_forget(job->admin);
+}
+
+/* Returns false if a worker has the run's memory. Giving back many pages takes milliseconds too. */
+static bool cancel(struct admin_run *run)
+{
+    run->is_cancelled = true;
+    timer_stop(rpc_tasks(run->in.options.loop), &run->next_step);
+    if (!run->in.job) return true;
+    admin_disconnect(run->in.admin);
+    if (!run->compute && take_worker(run, SLOW_FREE_BYTES)) start_work(run, forget_job);
+    return !run->compute;
+}
+
 void admin_run_free_then(struct admin_run *run, void (*release)(void *ctx), void *ctx)
 {
-    if (run && run->compute) {
-        admin_disconnect(run->in.admin);
-        run->is_cancelled = true;
+    if (run && !cancel(run)) {
         run->release = release;
         run->release_ctx = ctx;
         return;

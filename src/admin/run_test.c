@@ -168,7 +168,7 @@ TEST(run, errors_are_classified_by_the_servers_answer_and_not_by_a_quoted_name)
 
 /* --- large lists --- */
 
-enum { TOPICS = 3000, WORK_MS = 1000 };
+enum { TOPICS = 9000, PADDING = 120, WORK_MS = 1000 };
 
 static int processed, released;
 
@@ -193,7 +193,7 @@ static void begin_large_list(struct attempt *a)
     struct buf text = BUF_EMPTY;
     buf_put_text(&text, "{'rows':[");
     for (int i = TOPICS; i > 0; i--)
-        buf_printf(&text, "{'name':'T%04d'}%s", i, i > 1 ? "," : "]}");
+        buf_printf(&text, "{'name':'T%04d'}%*s", i, PADDING, i > 1 ? "," : "]}");
     buf_put_u8(&text, 0);
     struct line rows[] = {{REQUEST_GET_TOPIC_SUMMARIES, 0, (const char *)text.p}, {0}};
     processed = released = 0;

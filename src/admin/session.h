@@ -56,6 +56,8 @@ void admin_renew_deadline(struct admin *a);
 void admin_end(struct admin *a, err_t e);
 /* Whether its deadline has passed: all requests fail from then on. */
 bool admin_is_late(const struct admin *a);
+/* Returns whether no request or pause is pending, so that no callback can use its memory. */
+bool admin_is_idle(const struct admin *a);
 /* `then` runs after that time, unless the admin is freed. One at a time. */
 void admin_pause(struct admin *a, int64_t ms, void (*then)(void *ctx), void *ctx);
 /* Ends the pause without running its `then`. */

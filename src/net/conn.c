@@ -9,6 +9,7 @@
 enum {
     SPARES_MAX = 16,
     SPARE_BYTES_MAX = 512 * 1024,   /* larger buffers are freed, not kept */
+    UNIT_RESERVE_FACTOR = 32,       /* A large unit gets its whole buffer once this fraction has come. */
     IOV_PARTS_MAX = 256,
     FORWARD_RETRY_MS = 50,
     COUNT_STEP_BYTES = 4096,        /* Less output than this never touches the memory budget. */
@@ -38,6 +39,7 @@ struct conn {
     struct conn_limits limits;
     void *ctx;
     struct buf in;              /* a unit that has not come whole */
+    struct buf *whole;          /* Such a unit, while it is handed over. */
     struct output out;          /* gathered in this turn */
     struct output writing;      /* on its way: WRITE_LATER */
     bool is_writing;
@@ -330,6 +332,7 @@ static size_t complete_unit(struct conn *c, const uint8_t *p, size_t n)
     }
     size_t want = size ? size - c->in.n : 1;
     size_t use = want < n ? want : n;
+    if (!c->claim.budget && c->in.n >= SPARE_BYTES_MAX && size / UNIT_RESERVE_FACTOR <= c->in.n) buf_reserve(&c->in, want);
     buf_put(&c->in, p, use);
     /* The byte that tells the size may be the unit's last one, and nothing may follow it. */
     if (!size && use && use == n) return use + complete_unit(c, p + use, 0);
@@ -339,11 +342,21 @@ static size_t complete_unit(struct conn *c, const uint8_t *p, size_t n)
         input_claim_release(&c->claim);
         release_output(c);
         struct conn_group *g = c->group;
+        c->whole = &whole;
         c->events->unit(c->ctx, whole.p, whole.n);
+        c->whole = NULL;
         give_back(g, &whole);
         pause_if_over(c);
     }
     return use;
+}
+
+struct buf conn_take_unit(struct conn *c)
+{
+    if (!c->whole) return BUF_EMPTY;
+    struct buf taken = *c->whole;
+    *c->whole = BUF_EMPTY;
+    return taken;
 }
 
 static void keep_rest(struct conn *c, const uint8_t *p, size_t n)

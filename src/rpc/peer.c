@@ -247,6 +247,8 @@ void rpc_peer_request(struct rpc_peer *p, const struct rpc_request *r)
 
 uint64_t rpc_peer_conn_id(const struct rpc_peer *p) { return p->conn && rpc_conn_open(p->conn) ? rpc_conn_id(p->conn) : 0; }
 
+struct buf rpc_peer_take_frame(struct rpc_peer *peer) { return rpc_peer_conn_id(peer) ? conn_take_unit(peer->conn->conn) : BUF_EMPTY; }
+
 void rpc_peer_disconnect(struct rpc_peer *p)
 {
     struct rpc_conn *c = p->conn ? rpc_conn_ref(p->conn) : NULL;

@@ -18,4 +18,8 @@ enum { REPLY_DECODED_FACTOR = 16 };
 /* Returns the size of the largest body that the caller is known to accept. */
 size_t call_max_reply_bytes(const struct call *call);
 
+/* In the callback of a reply: takes the buffer of its last frame, so that a large body needs no
+ * copy. It is empty if the frame has none of its own. */
+struct buf rpc_peer_take_frame(struct rpc_peer *peer);
+
 #endif
