@@ -507,10 +507,11 @@ static void put_part_head(const struct call *call, size_t body_bytes)
     frame_end(&w, body_bytes);
 }
 
+enum { HEADERS_BYTES = 64 << 10 };
+
 /* Writes all parts but the last, which it returns. */
 static struct slice put_leading_parts(const struct call *call, struct slice body)
 {
-    enum { HEADERS_BYTES = 64 << 10 };
     if (body.n > REPLY_PART_BYTES) buf_reserve(conn_out(call->conn->conn), body.n + HEADERS_BYTES);
     for (; body.n > REPLY_PART_BYTES; body = slice_skip(body, REPLY_PART_BYTES)) {
         put_part_head(call, REPLY_PART_BYTES);
@@ -557,7 +558,9 @@ void call_reply_pinned(struct call *call, int32_t code, const char *remark, cons
     if (wants_reply(call)) {
         size_t bytes = 0;
         for (size_t i = 0; i < count; i++) bytes += parts[i].bytes.n;
-        for (; bytes > REPLY_PART_BYTES && count > 1 && call->conn->sends_parts; parts++, count--) {
+        /* The receiver copies parts together, so a body that fits goes in one frame. */
+        bool is_split = bytes > FRAME_MAX_BYTES - HEADERS_BYTES && call->conn->sends_parts;
+        for (; is_split && bytes > REPLY_PART_BYTES && count > 1; parts++, count--) {
             bytes -= parts->bytes.n;
             put_part_head(call, parts->bytes.n);
             conn_out_pinned(call->conn->conn, parts);
