@@ -147,6 +147,28 @@ TEST(mqtt_delivery, offline_subscribers_also_bound_the_work_of_a_turn)
     rig_free(rig);
 }
 
+TEST(mqtt_delivery, less_is_accepted_while_deliveries_are_behind)
+{
+    struct rig *rig = rig_new();
+    rig->config.mqtt.max_queued = 20000;
+    for (int i = 0; i < 5; i++)
+        listen_to(join(rig, i, &"abcde"[i], TRANSIENT), "t", 0);
+    struct peer *publisher = join(rig, 5, "p", TRANSIENT);
+    rig->holds_confirmations = true;
+    for (int i = 0; i < 5000; i++)
+        produce(rig, "t", "", 0);
+    mqtt_engine_resume(rig->engine);
+    rig_settle(rig);
+    rig_confirm(rig, rig_log_count(rig));
+    for (int i = 0; i < 3000; i++)
+        peer_publish(publisher, "t", "", 0, 0, false);
+    EXPECT_EQ(rig_log_count(rig), 5000 + 8192 / 5 + 1);
+    rig->holds_confirmations = false;
+    rig_settle(rig);
+    EXPECT_EQ(rig->peers[4].publishes, 8000);
+    rig_free(rig);
+}
+
 TEST(mqtt_delivery, p2p_reaches_the_named_client_once_and_only_if_enabled)
 {
     struct rig *rig = rig_new();
