@@ -9,8 +9,9 @@ enum { TOPIC_MAX = 256 };
 
 struct hold_queue {
     struct list waiters;
-    char *key;
+    struct list_node in_idle;
     size_t key_bytes;
+    char key[];
 };
 
 struct hold_topic {
@@ -33,6 +34,22 @@ void hold_init(struct hold *h, struct tasks *tasks)
 {
     *h = (struct hold){.tasks = tasks, .queues = MAP_EMPTY, .topics = MAP_EMPTY};
     list_init(&h->parked);
+    list_init(&h->idle);
+}
+
+static void end_idling(struct hold *h, struct hold_queue *q)
+{
+    list_remove(&q->in_idle);
+    h->idle_count--;
+}
+
+static void trim_idle(struct hold *h, size_t most)
+{
+    while (h->idle_count > most) {
+        struct hold_queue *q = LIST_OWNER(list_first(&h->idle), struct hold_queue, in_idle);
+        end_idling(h, q);
+        free(map_remove(&h->queues, slice_of(q->key, q->key_bytes)));
+    }
 }
 
 static void leave(struct waiter *w)
@@ -46,9 +63,9 @@ static void leave(struct waiter *w)
     if (!q) return;
     h->waiting--;
     if (!list_empty(&q->waiters)) return;
-    map_remove(&h->queues, slice_of(q->key, q->key_bytes));
-    free(q->key);
-    free(q);
+    list_add(&h->idle, &q->in_idle);
+    h->idle_count++;
+    trim_idle(h, HOLD_IDLE_QUEUES_MAX);
 }
 
 void hold_wake(struct waiter *w, enum wake_reason reason)
@@ -78,11 +95,14 @@ void hold_wait(struct hold *h, struct waiter *w, struct slice topic, int32_t que
     struct slice k = make_key(key, topic, queue_id);
     struct hold_queue *q = map_get(&h->queues, k);
     if (!q) {
-        q = must_zero(sizeof *q);
+        q = must_zero(sizeof *q + k.n);
         list_init(&q->waiters);
-        q->key = must_dup(k);
+        list_node_init(&q->in_idle);
+        memcpy(q->key, k.p, k.n);
         q->key_bytes = k.n;
         map_put(&h->queues, k, q);
+    } else if (list_empty(&q->waiters)) {
+        end_idling(h, q);
     }
     w->past = past;
     begin(h, w, q, deadline_ms);
@@ -233,6 +253,7 @@ void hold_done(struct hold *h)
     for (size_t at = 0, moves = 0; (e = next_entry(&h->queues, &at, &moves));)
         wake_all(e->value, INT64_MAX, WAKE_DROPPED);
     while (!list_empty(&h->parked)) hold_wake(LIST_OWNER(list_first(&h->parked), struct waiter, node), WAKE_DROPPED);
+    trim_idle(h, 0);
     map_done(&h->queues);
     map_done(&h->topics);
     map_done(&h->watched_queues);

@@ -15,6 +15,8 @@ enum wake_reason { WAKE_ARRIVED, WAKE_TIMEOUT, WAKE_DROPPED };
 
 /* Nobody waits longer, whatever was asked for. */
 enum { HOLD_MAX_MS = 600000 };
+/* So many queues without a waiter keep their entry, because the next poll usually follows at once. */
+enum { HOLD_IDLE_QUEUES_MAX = 1024 };
 
 struct waiter {
     struct list_node node;
@@ -41,6 +43,8 @@ struct hold {
     struct map queues;           /* topic, 0, queue id as 4 bytes -> struct hold_queue */
     struct map topics;           /* -> struct hold_topic: what is watched */
     struct map watched_queues;   /* keys as in `queues` -> struct hold_topic: watches of one queue */
+    struct list idle;            /* the entries of `queues` that have no waiter, oldest first */
+    size_t idle_count;
     struct list parked;          /* waiters without a queue */
     size_t waiting;              /* … for a queue */
     bool holds_nothing;          /* set by the owner: each new wait times out at once */

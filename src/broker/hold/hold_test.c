@@ -299,3 +299,22 @@ TEST(hold, dropping_a_topic_wakes_all_its_queues_while_the_woken_make_the_table_
     EXPECT_EQ(f.hold.waiting, GUESTS);
     stop(&f);
 }
+
+TEST(hold, a_queue_keeps_its_entry_between_polls_and_idle_entries_are_bounded)
+{
+    struct fixture f;
+    struct guest steady = {.again = true}, passing = {.woken = 0};
+    start(&f);
+    wait_for(&f, &steady, "T", 0, 0, 1000);
+    for (int end = 1; end <= 3; end++) hold_arrived(&f.hold, SLICE("T"), 0, end);
+    EXPECT_EQ(f.hold.queues.used, 1);
+    for (int id = 0; id < 2 * HOLD_IDLE_QUEUES_MAX; id++) {
+        wait_for(&f, &passing, "U", id, 0, 1000);
+        hold_cancel(&passing.waiter);
+    }
+    EXPECT_EQ(f.hold.queues.count, 1 + HOLD_IDLE_QUEUES_MAX);
+    steady.again = false;
+    hold_arrived(&f.hold, SLICE("T"), 0, 4);
+    EXPECT_EQ(steady.woken, 4);
+    stop(&f);
+}
