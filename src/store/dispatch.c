@@ -88,8 +88,9 @@ static void tell_arrivals(struct store *s)
     for (size_t at = 0; at < s->arrivals.n; at += sizeof(struct arrival)) {
         struct arrival a;
         memcpy(&a, s->arrivals.p + at, sizeof a);
-        if (s->options.arrived && !a.queue->deleted)
-            s->options.arrived(s->options.arrived_ctx, a.queue->topic->name, a.queue->queue_id, a.first, a.end);
+        if (!s->options.arrived || a.queue->deleted) continue;
+        queues_remember(&s->queues, a.queue);   /* The long polls that wake read it. */
+        s->options.arrived(s->options.arrived_ctx, a.queue->topic->name, a.queue->queue_id, a.first, a.end);
     }
     buf_clear(&s->arrivals);
 }

@@ -62,6 +62,12 @@ struct consume_queue *queues_find(struct queues *qs, struct slice topic, int32_t
     return usually(q && q->queue_id == queue_id && slice_eq(q->topic->name, topic)) ? q : look_up(qs, topic, queue_id);
 }
 
+void queues_remember(struct queues *qs, struct consume_queue *q)
+{
+    assert(!q->deleted);
+    *recent_of(qs, q->queue_id) = q;
+}
+
 static struct queue_topic *topic_get(struct queues *qs, struct slice name, enum queue_kind kind)
 {
     struct queue_topic *t = map_get(&qs->topics, name);

@@ -29,6 +29,8 @@ bool queue_topic_is_legal(struct slice topic);
 struct slice queue_key(struct slice topic, int32_t queue_id, uint8_t key[static QUEUE_KEY_BYTES]);
 /* NULL when there is none. */
 struct consume_queue *queues_find(struct queues *qs, struct slice topic, int32_t queue_id);
+/* Spares the next queues_find() of this queue its lookup. */
+void queues_remember(struct queues *qs, struct consume_queue *q);
 /* Makes it when there is none; the topic must be legal. All queues of a topic are of one kind: that of the first one. */
 struct consume_queue *queues_get(struct queues *qs, struct slice topic, int32_t queue_id, enum queue_kind kind);
 /* Adds every queue that has a folder, with nothing loaded. Of a topic that has folders of both kinds the batches stay: the others were
