@@ -243,7 +243,6 @@ static void read_on(struct tls_stream *t)
     t->busy++;
     while (!t->closed && !t->ended && !t->paused && (t->ready || shake_hands(t))) {
         size_t n;
-        keep_record_buffer(t, t->bio.unread.n > RECORD_BYTES + RECORD_OVERHEAD_BYTES);
         int result = SSL_read_ex(t->ssl, bytes, sizeof bytes, &n);
         if (result == 1) {
             input_claim_release(&t->claim);
