@@ -14,7 +14,8 @@ TINY = "--sizes 16,64 --seconds 0 --messages 2000 --per-queue 52 --backlog 32"
 METHOD = """\
 Messages per CPU second as a share of those with 8 queues, from two rounds of `bench/queues`. All
 queues are active, and the open-file limit is 1,024. For the reads, `burstCacheBytes=0` keeps the
-messages in memory. A queue's memory is the growth of anonymous memory beyond that with 8 queues."""
+messages in memory. A queue's memory is the growth of anonymous memory beyond that with 8 queues.
+The key index is off, because its buffers vary by more than 1,024 queues take."""
 
 
 def pairs(results: Any, part: str, queues: int, figure: str) -> list[tuple[float, float]]:
@@ -34,7 +35,7 @@ def column(results: Any, queues: int) -> list[str]:
 
 def measure(run: Run) -> Iterator[str]:
     brokers.mqload_program()
-    words = run.size(FULL, TINY).split()
+    words = run.size(FULL, TINY).split() + ["--set", "messageIndexEnable=false"]
     script = import_script("queues", run.binary, "--parts", ",".join(PARTS), *words)
     options = script.parse_options()
     benchmark = script.Benchmark(options, run.directory)
