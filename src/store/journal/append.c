@@ -101,7 +101,7 @@ void journal_add_void(struct store *s)
 void journal_before_change(void *store, struct consume_queue *q)
 {
     struct queue_journal *j = &((struct store *)store)->journal;
-    if (write_back_cancel(&j->write_back, q)) {
+    if (write_back_cancel(&j->write_back, q) && j->phase == JOURNAL_WALKING) {
         list_remove(&q->journal.in_cycle);
         list_add(&j->unvisited, &q->journal.in_cycle);
     }

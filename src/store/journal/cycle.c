@@ -16,6 +16,7 @@ enum {
     BYTES_PER_QUEUE = 128,
     /* Less memory than this is not worth more than one sync per flushIntervalConsumeQueue. */
     URGENT_TAIL_BYTES = 2 << 20,
+    LONG_TAIL_BYTES = 2 * BYTES_PER_TAIL,
     RETRY_MS = 1000,
     VISITS_PER_STEP = 4096,
 };
@@ -52,7 +53,8 @@ static void step_ended(struct work *work)
 {
     struct store *s = LIST_OWNER(work, struct store, journal.work);
     struct queue_journal *j = &s->journal;
-    err_t e = write_back_finish(&j->write_back, j->must_repeat, &j->unvisited);
+    struct list *again = j->phase == JOURNAL_WALKING ? &j->unvisited : &s->queues.files.all;
+    err_t e = write_back_finish(&j->write_back, j->must_repeat, again);
     j->is_working = j->must_repeat = false;
     if (s->closed) {
         err_drop(e, "the stop has written the tails itself");
@@ -132,6 +134,56 @@ static bool may_walk(const struct store *s)
     return !j->has_goal || s->synced >= j->goal.resume_offset;
 }
 
+/* --- Long tails, while the next cycle waits for a sync --- */
+
+static int64_t find_synced_end(const struct store *s, const struct consume_queue *q)
+{
+    int64_t low = queue_stored_end(q), high = q->end;
+    while (low < high) {
+        int64_t middle = low + (high - low) / 2;
+        struct queue_entry entry = queue_tail_get(q, middle);
+        if (entry.log_offset + entry.size <= s->synced)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* A disk that is busy with the commit log can take most of a second to sync the queues. */
+static bool should_shorten_tails(const struct store *s)
+{
+    const struct queue_journal *j = &s->journal;
+    const struct queue_files *files = &s->queues.files;
+    if (!s->queue_sync.running || s->queue_sync.keeps_checkpoint) return false;
+    if (!journal_needs_sync_now(s) || j->is_working || j->shortened_at == s->synced) return false;
+    if (j->is_failing || s->queues_in_doubt || !flush_may_checkpoint(s)) return false;
+    return files->tail_bytes >= files->tail_count * LONG_TAIL_BYTES;
+}
+
+/* Writes early what the next cycle would write (S30). No checkpoint depends on it, so that cycle
+ * takes over whatever fails here. */
+static void shorten_tails(struct store *s)
+{
+    struct queue_journal *j = &s->journal;
+    struct list *all = &s->queues.files.all;
+    for (int i = 0; i < VISITS_PER_STEP && !write_back_is_full(&j->write_back); i++) {
+        struct consume_queue *q =
+            LIST_OWNER(list_first(all), struct consume_queue, journal.in_cycle);
+        if (q->journal.write_item) break;
+        list_remove(&q->journal.in_cycle);
+        list_add(all, &q->journal.in_cycle);
+        int64_t end = find_synced_end(s, q);
+        if ((end - queue_stored_end(q)) * queue_kind_entry_bytes(q->kind) >= BYTES_PER_TAIL)
+            write_back_add(&j->write_back, q, end);
+    }
+    j->is_working = j->write_back.count > 0;
+    if (j->is_working)
+        tasks_work(s->tasks, &j->work);
+    else
+        j->shortened_at = s->synced;
+}
+
 /* --- When --- */
 
 /* Entries that earlier runs or this one wrote to the files may not be synced yet. */
@@ -181,8 +233,8 @@ static bool are_tails_worth_a_cycle(const struct store *s)
 static bool is_cycle_due(const struct store *s)
 {
     const struct queue_journal *j = &s->journal;
-    if (j->phase != JOURNAL_IDLE || !is_checkpoint_behind(s) || !flush_may_checkpoint(s))
-        return false;
+    if (j->phase != JOURNAL_IDLE || j->is_working) return false;
+    if (!is_checkpoint_behind(s) || !flush_may_checkpoint(s)) return false;
     if (are_tails_worth_a_cycle(s)) return true;
     if (!j->file || s->cleaning.crowded || s->cleaning.asked) return true;
     return tasks_mono_ms(s->tasks) - j->began_ms >= s->options.queue_least.thorough_ms;
@@ -206,6 +258,7 @@ void journal_advance(struct store *s)
         flush_log(s);
     }
     if (may_walk(s)) walk_on(s);
+    if (rarely(should_shorten_tails(s))) shorten_tails(s);
     journal_write(s);
 }
 
@@ -255,7 +308,7 @@ void journal_sync_begins(struct store *s, struct queue_sync *sync)
         flush_add_path(sync, (struct path_head){.folder = true}, s->options.root);
         j->is_new = false;
     }
-    sync->keeps_checkpoint = j->phase != JOURNAL_WRITTEN;
+    sync->keeps_checkpoint = j->phase != JOURNAL_WRITTEN || j->is_working;
     if (sync->keeps_checkpoint) return;
     assert(j->has_goal && list_empty(&j->unvisited) && !j->is_working); /* S29 */
     sync->checkpoint = j->goal;

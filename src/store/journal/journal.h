@@ -53,6 +53,7 @@ struct queue_journal {
     struct list unvisited;
     struct work work;
     struct write_back write_back;
+    int64_t shortened_at; /* The synced offset at which no long tail was left to write early. */
     bool is_working, must_repeat, is_failing;
     int64_t retry_ms;
 

@@ -195,6 +195,73 @@ TEST(journal, a_burst_ends_its_cycles_without_the_timer_unless_a_sync_has_failed
     store_fixture_free(f);
 }
 
+enum { SLOW_SYNC_ROUNDS = 16000 }; /* They have 2,500 KiB of entries. */
+
+/* Opens the store and sends, while the sync that ends the first cycle does not return. Stops when a
+ * job is about to write tails meanwhile, and returns the rounds that were sent. */
+static int send_during_slow_sync(struct store_fixture *f, bool syncs_log)
+{
+    bool is_syncing = false;
+    f->options.journal_queues = QUEUES;
+    f->options.log_file_bytes = 64 << 20;
+    f->options.queue_file_entries = 4096;
+    f->options.sync_flush = syncs_log;
+    store_fixture_open(f);
+    for (int rounds = 1; rounds <= SLOW_SYNC_ROUNDS; rounds++) {
+        for (int32_t q = 0; q < QUEUES; q++)
+            store_fixture_append(f, "T", q, "x");
+        if (rounds % 100) continue;
+        fake_tasks_turn(&f->tasks);
+        for (struct work *work; (work = fake_tasks_take_work(&f->tasks));) {
+            if (work == &f->store->queue_sync.work)
+                is_syncing = true;
+            else
+                work->done(work);
+            if (is_syncing && f->store->journal.is_working) return rounds;
+        }
+    }
+    EXPECT(is_syncing);
+    return SLOW_SYNC_ROUNDS;
+}
+
+static void end_slow_sync(struct store_fixture *f)
+{
+    f->store->queue_sync.work.done(&f->store->queue_sync.work);
+}
+
+TEST(journal, long_tails_are_written_during_a_slow_sync_and_outlive_a_stop_or_power_cut)
+{
+    for (int cuts_power = 0; cuts_power < 2; cuts_power++) {
+        struct store_fixture *f = store_fixture_new(1);
+        int rounds = send_during_slow_sync(f, true);
+        EXPECT(rounds < SLOW_SYNC_ROUNDS);
+        if (cuts_power) {
+            fake_tasks_settle(&f->tasks);
+            EXPECT(f->store->queues.files.tail_bytes < 2 << 20);
+            end_slow_sync(f);
+            store_fixture_cut_power(f);
+        } else {
+            end_slow_sync(f);
+            store_fixture_close(f);
+        }
+        store_fixture_open(f);
+        for (int32_t q = 0; q < QUEUES; q++) {
+            EXPECT_EQ(store_fixture_max(f, "T", q), rounds);
+            for (int i = 0; i < rounds; i += 97)
+                store_fixture_expect(f, "T", q, i, "x");
+        }
+        store_fixture_free(f);
+    }
+}
+
+TEST(journal, tails_of_records_that_are_not_synced_are_not_written_early)
+{
+    struct store_fixture *f = store_fixture_new(1);
+    EXPECT_EQ(send_during_slow_sync(f, false), SLOW_SYNC_ROUNDS);
+    end_slow_sync(f);
+    store_fixture_free(f);
+}
+
 TEST(journal, a_clean_shutdown_leaves_whole_queue_files_and_no_journal)
 {
     struct store_fixture *f = with_five_rounds(1);
