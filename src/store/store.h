@@ -279,6 +279,7 @@ void store_find(struct store *s, const struct store_find *f, find_done *done, vo
 struct store_tail {
     bool (*take)(struct store_tail *t, const struct message *m);   /* a whole record; false: that is enough. Thread: worker */
     void (*done)(struct store_tail *t, err_t e);                   /* takes e: IO. Also after the store was closed. Thread: loop */
+    int64_t hole_end;   /* For `take`: the end of the last lost or corrupt bytes before its record; 0 if there are none. */
 };
 /* A worker reads the records from a position of the log to where it ends now, in their order; what is damaged or gone is passed. */
 void store_tail(struct store *s, int64_t from, struct store_tail *t);

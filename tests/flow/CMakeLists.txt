@@ -202,7 +202,7 @@ room_test(failover_state_test
 
 # Mirrors between clusters. A killed process leaks what its workers were busy with.
 room_test(mirror_flow_test
-  SOURCES replication/failover_kit.c bridges/mirror_flow.c bridges/mirror_kit.c bridges/mirror_model.c bridges/mirror_offsets_flow.c
+  SOURCES replication/failover_kit.c bridges/mirror_flow.c bridges/mirror_holes_flow.c bridges/mirror_kit.c bridges/mirror_model.c bridges/mirror_offsets_flow.c
   USES flow_kit namesrv)
 set_tests_properties(mirror_flow_test PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
 

@@ -64,6 +64,7 @@ struct position *progress_get(struct progress *progress, struct slice topic, int
         .next = -1,
         .last_offset = -1,
         .last_log_offset = -1,
+        .ignored_log_offset = -1,
         .trusted_ms = INT64_MAX,
     };
     queue->positions = position;
@@ -154,8 +155,18 @@ void position_pass(struct position *position, const struct passage *passage)
     }
 }
 
+/* MR12. The copies after a lost one ascend, until an earlier run began to copy them again. */
+static bool may_follow_lost_copy(const struct position *position, int64_t source, int64_t hole_end)
+{
+    if (source <= position->next) return false;
+    if (position->ignored_log_offset > position->last_log_offset) {
+        return source > position->ignored_offset || hole_end > position->ignored_log_offset;
+    }
+    return hole_end > 0 && hole_end > position->last_log_offset;
+}
+
 void progress_replay(struct progress *progress, struct slice mirror, int64_t created_ms,
-                     const struct message *record)
+                     const struct message *record, int64_t hole_end)
 {
     struct mark mark;
     if (!mark_read(record, &mark)) return;
@@ -173,7 +184,14 @@ void progress_replay(struct progress *progress, struct slice mirror, int64_t cre
         .log_offset = record->log_offset,
     };
     if (!position || !passage.count || record->log_offset <= position->last_log_offset) return;
+    if (record->log_offset <= position->ignored_log_offset) return;
     if (position->first < 0) position->first = mark.first;
+    if (position->next < 0 && hole_end) position->next = mark.first;
+    if (may_follow_lost_copy(position, mark.offset, hole_end)) {
+        position->ignored_offset = mark.offset;
+        position->ignored_log_offset = record->log_offset;
+        return;
+    }
     position_pass(position, &passage);
 }
 

@@ -43,6 +43,8 @@ struct position {
 
     /* The rest is not saved. */
     bool is_appending;
+    /* The last copy that a replay ignored: its source offset, and its log offset or -1. */
+    int64_t ignored_offset, ignored_log_offset;
     /* The monotonic time since which the source's offsets mean the messages that were copied;
      * INT64_MAX while that is not known. */
     int64_t trusted_ms;
@@ -79,9 +81,10 @@ struct target_queue *progress_find(const struct progress *progress, struct slice
 /* Returns the position, which is created if necessary; NULL at MIRROR_QUEUES_MAX. */
 struct position *progress_get(struct progress *progress, struct slice topic, int32_t queue_id,
                               struct slice broker);
-/* Applies a record of this broker's log, if it is a copy by that mirror and is not known yet. */
+/* Applies a record of this broker's log, if it is a copy by that mirror and is not known yet.
+ * `hole_end` is where the last lost bytes before it end, or 0 (invariant MR12). */
 void progress_replay(struct progress *progress, struct slice mirror, int64_t created_ms,
-                     const struct message *record);
+                     const struct message *record, int64_t hole_end);
 
 /* Notes the next record. One below `next` means that the source has lost its end, and that the
  * copies from there on no longer have an original. */

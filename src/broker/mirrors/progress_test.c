@@ -97,18 +97,55 @@ TEST(mirror_progress, a_mark_counts_once_and_only_for_its_mirror_and_with_its_se
     buf_put_text(&text, "open\x01property");
     mark_put(&mark, SLICE(STORE_ID_NONE), &text);
     struct message record = {.topic = SLICE("T"), .properties = buf_slice(&text)};
-    progress_replay(&progress, SLICE("m"), 5, &record);
+    progress_replay(&progress, SLICE("m"), 5, &record, 0);
     record.prepared_offset = mark_seal(SLICE("Other"), 0);
-    progress_replay(&progress, SLICE("m"), 5, &record);
+    progress_replay(&progress, SLICE("m"), 5, &record, 0);
     record.prepared_offset = mark_seal(SLICE("T"), 0);
-    progress_replay(&progress, SLICE("n"), 5, &record);
-    progress_replay(&progress, SLICE("m"), 6, &record);
+    progress_replay(&progress, SLICE("n"), 5, &record, 0);
+    progress_replay(&progress, SLICE("m"), 6, &record, 0);
     EXPECT_EQ(progress.positions, 0);
-    progress_replay(&progress, SLICE("m"), 5, &record);
-    progress_replay(&progress, SLICE("m"), 5, &record);
+    progress_replay(&progress, SLICE("m"), 5, &record, 0);
+    progress_replay(&progress, SLICE("m"), 5, &record, 0);
     const struct position *position = progress_get(&progress, SLICE("T"), 0, SLICE("a b"));
     EXPECT_EQ(position->next, 8);
     EXPECT_EQ(position->copied, 1);
     progress_done(&progress);
     buf_done(&text);
+}
+
+/* Replays a log in which a digit is the copy of that offset, and '_' a hole. */
+static int64_t next_after(const char *log)
+{
+    struct progress progress = {.queues = MAP_EMPTY};
+    int64_t hole_end = 0;
+    for (int64_t at = 0; log[at]; at++) {
+        if (log[at] == '_') {
+            hole_end = at + 1;
+            continue;
+        }
+        struct buf text = BUF_EMPTY;
+        struct mark mark = {.mirror = SLICE("m"), .broker = SLICE("b"), .offset = log[at] - '0'};
+        mark_put(&mark, SLICE(STORE_ID_NONE), &text);
+        struct message record = {.topic = SLICE("T"),
+                                 .properties = buf_slice(&text),
+                                 .prepared_offset = mark_seal(SLICE("T"), 0),
+                                 .queue_offset = at,
+                                 .log_offset = at};
+        progress_replay(&progress, SLICE("m"), 0, &record, hole_end);
+        buf_done(&text);
+    }
+    int64_t next = progress_get(&progress, SLICE("T"), 0, SLICE("b"))->next;
+    progress_done(&progress);
+    return next;
+}
+
+TEST(mirror_progress, resumes_at_a_copy_that_a_hole_may_have_held)
+{
+    EXPECT_EQ(next_after("023"), 4);
+    EXPECT_EQ(next_after("0_13"), 4);
+    EXPECT_EQ(next_after("0_23"), 1);
+    EXPECT_EQ(next_after("_12"), 0);
+    EXPECT_EQ(next_after("0_2312"), 3);
+    EXPECT_EQ(next_after("0_2323"), 4);
+    EXPECT_EQ(next_after("0_23_23"), 1);
 }

@@ -22,7 +22,8 @@ struct recovery {
 static bool take_record(struct store_tail *tail, const struct message *record)
 {
     struct recovery *recovery = LIST_OWNER(tail, struct recovery, tail);
-    progress_replay(&recovery->progress, slice_text(recovery->name), recovery->created_ms, record);
+    progress_replay(&recovery->progress, slice_text(recovery->name), recovery->created_ms, record,
+                    tail->hole_end);
     return !atomic_load_explicit(&recovery->is_cancelled, memory_order_relaxed);
 }
 

@@ -1,6 +1,8 @@
 #include "store/log/log_walk.h"
 #include "store/state.h"
 
+#include "codec/stored/record.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -20,7 +22,7 @@ static bool walk_file(struct tail_job *j, int64_t start)
 {
     char path[PATH_BYTES];
     struct log_walk w;
-    struct log_step step = {.kind = LOG_RECORD};
+    struct log_step step;
     bool more = true;
     log_folders_find(&j->folders, j->fs, start, path);
     j->e = log_walk_open(&w, j->fs, path, start);
@@ -31,9 +33,12 @@ static bool walk_file(struct tail_job *j, int64_t start)
     }
     if (j->e) return false;
     if (j->from > start) log_walk_go_to(&w, j->from);
-    while (!j->e && more && w.at < j->to && step.kind != LOG_FILE_END) {
+    while (!j->e && more && w.at < j->to) {
         j->e = log_walk_next(&w, &step);
-        if (!j->e && step.kind == LOG_RECORD && step.at < j->to) more = j->tail->take(j->tail, &step.message);
+        if (j->e || step.kind == LOG_BLANK || step.kind == LOG_FILE_END) break;
+        /* A record that is torn after its body has a valid checksum, but no queue entry. */
+        if (step.kind == LOG_RECORD && record_looks_written(&step.message)) more = j->tail->take(j->tail, &step.message);
+        else j->tail->hole_end = w.at;
     }
     log_walk_close(&w);
     return more && !j->e;
@@ -66,6 +71,7 @@ void store_tail(struct store *s, int64_t from, struct store_tail *t)
     const struct mapped_files *files = &s->log.files;
     j->work = (struct work){.run = run, .done = done};
     j->tail = t;
+    t->hole_end = 0;
     j->fs = s->fs;
     j->folders = *files->folders;
     j->from = from;
