@@ -32,56 +32,29 @@ void mac_key_init(struct mac_key *key, struct slice secret)
 
 void mac_key_done(struct mac_key *key) { OPENSSL_cleanse(key, sizeof *key); }
 
-/* Short texts are collected, because SHA-1 is much faster on a run of blocks than on one at a time. */
-enum { GATHERED_BYTES = 32 * SHA_CBLOCK, LENGTH_BYTES = 8 };
-
-/* A hash that has taken a key's block. `state` only gets whole blocks. */
-struct hashing {
-    SHA_CTX state;
-    size_t hashed_bytes;
-    uint8_t bytes[GATHERED_BYTES + 2 * SHA_CBLOCK]; /* The padding follows the text. */
-};
-
-static void begin_hash(struct hashing *h, const SHA_CTX *keyed)
+static void mac_end(const struct mac_key *key, SHA_CTX *state, uint8_t out[static HMAC_BYTES])
 {
-    h->state = *keyed;
-    h->hashed_bytes = SHA_CBLOCK;
+    SHA1_Final(out, state);
+    *state = key->outer;
+    SHA1_Update(state, out, HMAC_BYTES);
+    SHA1_Final(out, state);
 }
 
-/* Adds a text to the `used` bytes that wait, and returns how many wait then. */
-static size_t gather(struct hashing *h, size_t used, struct slice text)
+/* Short texts are collected, because SHA-1 is much faster on a run of blocks than on one at a time. */
+enum { GATHERED_BYTES = 32 * SHA_CBLOCK };
+
+/* Adds a text to the `used` bytes that wait for `state`, and returns how many wait then. */
+static size_t gather(SHA_CTX *state, uint8_t bytes[static GATHERED_BYTES], size_t used, struct slice text)
 {
     size_t room = GATHERED_BYTES - used;
-    if (rarely(text.n > room)) {
-        size_t whole = (text.n - room) / SHA_CBLOCK * SHA_CBLOCK;
-        memcpy(h->bytes + used, text.p, room);
-        SHA1_Update(&h->state, h->bytes, GATHERED_BYTES);
-        SHA1_Update(&h->state, text.p + room, whole);
-        h->hashed_bytes += GATHERED_BYTES + whole;
-        text = slice_of(text.p + room + whole, text.n - room - whole);
-        used = 0;
+    if (usually(text.n <= room)) {
+        slice_move(bytes + used, text);
+        return used + text.n;
     }
-    slice_move(h->bytes + used, text);
-    return used + text.n;
-}
-
-/* Pads the text (RFC 3174, section 4) within its run of blocks, where SHA1_Final() would start another. */
-static void end_hash(struct hashing *h, size_t used, uint8_t out[static HMAC_BYTES])
-{
-    size_t end = (used + LENGTH_BYTES) / SHA_CBLOCK * SHA_CBLOCK + SHA_CBLOCK;
-    memset(h->bytes + used, 0, SHA_CBLOCK);
-    h->bytes[used] = 0x80;
-    put_be64(h->bytes + end - LENGTH_BYTES, 8 * (uint64_t)(h->hashed_bytes + used));
-    SHA1_Update(&h->state, h->bytes, end);
-    const SHA_LONG words[] = {h->state.h0, h->state.h1, h->state.h2, h->state.h3, h->state.h4};
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) put_be32(out + 4 * i, words[i]);
-}
-
-static void mac_end(const struct mac_key *key, struct hashing *h, size_t used, uint8_t out[static HMAC_BYTES])
-{
-    end_hash(h, used, h->bytes);
-    begin_hash(h, &key->outer);
-    end_hash(h, HMAC_BYTES, out);
+    memcpy(bytes + used, text.p, room);
+    SHA1_Update(state, bytes, GATHERED_BYTES);
+    SHA1_Update(state, text.p + room, text.n - room);
+    return 0;
 }
 
 /* Clients before 4.9.4 sign without a field that they add afterwards. */
@@ -109,45 +82,41 @@ static bool sorts_after(const struct frame *f, uint64_t a, uint64_t b)
     return slice_compare(f->fields[(uint8_t)a].name, f->fields[(uint8_t)b].name) > 0;
 }
 
-/* Gathers the values that are signed, in the order of their names. The list also grows at its
- * front, where AccessKey belongs. */
-static size_t gather_values(struct hashing *h, const struct frame *f)
+/* Lists the values that are signed, in the order of their names. */
+static size_t signed_values(const struct frame *f, struct slice out[static FRAME_FIELDS_MAX])
 {
-    uint64_t keys[2 * FRAME_FIELDS_MAX], *first = keys + FRAME_FIELDS_MAX, *end = first;
-    size_t used = 0;
-    for (size_t i = 0, count = f->count; i < count; i++) {
-        struct slice name = f->fields[i].name;
-        if (name.n != 1 && !is_signed(f, name)) continue;
-        uint64_t key = sort_key(name, i);
-        if (first == end || !sorts_after(f, end[-1], key)) {
-            *end++ = key;
-        } else if (sorts_after(f, *first, key)) {
-            *--first = key;
-        } else {
-            uint64_t *at = end++;
-            for (; at > first && sorts_after(f, at[-1], key); at--) *at = at[-1];
-            *at = key;
-        }
+    uint64_t keys[FRAME_FIELDS_MAX];
+    size_t n = 0;
+    for (size_t i = 0; i < f->count; i++) {
+        if (!is_signed(f, f->fields[i].name)) continue;
+        uint64_t key = sort_key(f->fields[i].name, i);
+        size_t at = n++;
+        for (; at > 0 && sorts_after(f, keys[at - 1], key); at--) keys[at] = keys[at - 1];
+        keys[at] = key;
     }
-    for (; first < end; first++) used = gather(h, used, f->fields[(uint8_t)*first].value);
-    return used;
+    for (size_t i = 0; i < n; i++) out[i] = f->fields[(uint8_t)keys[i]].value;
+    return n;
 }
 
 HOT_PATH void mac_sign_frame(const struct mac_key *key, const struct frame *frame, struct slice body,
                              char out[static SIGNATURE_TEXT])
 {
-    struct hashing h;
-    uint8_t code[HMAC_BYTES];
-    begin_hash(&h, &key->inner);
-    mac_end(key, &h, gather(&h, gather_values(&h, frame), body), code);
+    struct slice values[FRAME_FIELDS_MAX];
+    uint8_t code[HMAC_BYTES], bytes[GATHERED_BYTES];
+    SHA_CTX state = key->inner;
+    size_t count = signed_values(frame, values), used = 0;
+    for (size_t i = 0; i < count; i++) used = gather(&state, bytes, used, values[i]);
+    used = gather(&state, bytes, used, body);
+    SHA1_Update(&state, bytes, used);
+    mac_end(key, &state, code);
     EVP_EncodeBlock((uint8_t *)out, code, HMAC_BYTES);
 }
 
 void mac_sign_text(const struct mac_key *key, struct slice text, uint8_t out[static HMAC_BYTES])
 {
-    struct hashing h;
-    begin_hash(&h, &key->inner);
-    mac_end(key, &h, gather(&h, 0, text), out);
+    SHA_CTX state = key->inner;
+    if (text.n) SHA1_Update(&state, text.p, text.n);
+    mac_end(key, &state, out);
 }
 
 void auth_sign_frame(const struct frame *frame, struct slice body, struct slice secret, char out[static SIGNATURE_TEXT])
