@@ -1,5 +1,6 @@
 #include "store/state.h"
 
+#include "base/clamped.h"
 #include "codec/lmq.h"
 #include "codec/stored/record.h"
 #include "store/compaction/compaction.h"
@@ -182,7 +183,7 @@ static void check_together(struct reading *g, const struct queue_entry *entries,
     if (n < WORTHWHILE || g->r->max_messages < WORTHWHILE) return;
     if ((uint64_t)entries[n - 1].log_offset - (uint64_t)entries[0].log_offset < (n - 1) * NEAR_BYTES) {
         g->trusted_from = entries[0].log_offset;
-        g->trusted = commit_log_trusted(&g->s->log, g->trusted_from, entries[n - 1].log_offset + entries[n - 1].size);
+        g->trusted = commit_log_trusted(&g->s->log, g->trusted_from, clamped_plus(entries[n - 1].log_offset, entries[n - 1].size));
         return;
     }
     cold_check_together(&g->s->cold, wanted, list_wanted(g, entries, n, wanted));
