@@ -158,11 +158,10 @@ void position_pass(struct position *position, const struct passage *passage)
 /* MR12. The copies after a lost one ascend, until an earlier run began to copy them again. */
 static bool may_follow_lost_copy(const struct position *position, int64_t source, int64_t hole_end)
 {
-    if (source <= position->next) return false;
-    if (position->ignored_log_offset > position->last_log_offset) {
-        return source > position->ignored_offset || hole_end > position->ignored_log_offset;
-    }
-    return hole_end > 0 && hole_end > position->last_log_offset;
+    bool is_ignoring = position->ignored_log_offset > position->last_log_offset;
+    if (is_ignoring && source > position->ignored_offset) return true;
+    int64_t previous = is_ignoring ? position->ignored_log_offset : position->last_log_offset;
+    return source != position->next && hole_end > 0 && hole_end > previous;
 }
 
 void progress_replay(struct progress *progress, struct slice mirror, int64_t created_ms,

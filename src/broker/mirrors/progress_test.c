@@ -149,3 +149,10 @@ TEST(mirror_progress, resumes_at_a_copy_that_a_hole_may_have_held)
     EXPECT_EQ(next_after("0_2323"), 4);
     EXPECT_EQ(next_after("0_23_23"), 1);
 }
+
+TEST(mirror_progress, a_rewind_that_began_in_a_hole_is_left_to_the_check_of_the_source)
+{
+    EXPECT_EQ(next_after("0123_12"), 4);
+    EXPECT_EQ(next_after("0123_12345"), 4);
+    EXPECT_EQ(next_after("0123_12012"), 3);
+}
