@@ -96,7 +96,7 @@ static err_t add_topics(struct table_reader *reader, struct slice body, struct p
     if (!e) e = APPEND_ALL(&reader->memory, all->mappings, page.mappings);
     if (e) return e;
     all->version = page.version;
-    all->mapping_version = page.mapping_version;
+    if (!all->mapping_version) all->mapping_version = page.mapping_version;
     out->entries = page.topics.count;
     if (page.version) out->version = *page.version;
     return NULL;
