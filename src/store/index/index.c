@@ -69,7 +69,7 @@ struct index {
     struct index_state shown;
     int64_t shown_begin_ms;         /* of the newest file at that moment; 0: there is none */
     bool unsure;                    /* the newest file has to be looked through */
-    bool is_busy;                   /* the last job with fresh keys had at least KEYS_OF_BUSY */
+    bool is_busy;                   /* the last job with fresh keys had at least KEYS_OF_BUSY, and was no burst */
     bool complained;
     bool told_behind;
     bool closed;
@@ -476,7 +476,7 @@ static bool take_fresh(struct index *ix)
     j->keys = ix->fresh;
     j->keys.n = n * sizeof *k;
     ix->fresh = rest;
-    ix->is_busy = n >= KEYS_OF_BUSY;
+    ix->is_busy = n >= KEYS_OF_BUSY && n < KEYS_OF_BURST;
     j->to = ix->visible;
     return true;
 }
@@ -507,7 +507,8 @@ static void begin_job(struct index *ix)
 /* Keys of what was just appended wait for others: a page of slots costs the same for one key and for many. */
 static void wait_for_more(struct index *ix)
 {
-    if (ix->fresh.n >= KEYS_AT_ONCE * sizeof(struct index_key)) begin_job(ix);
+    size_t enough = ix->is_busy ? KEYS_OF_BURST : KEYS_AT_ONCE;   /* The longer wait must not take more memory. */
+    if (ix->fresh.n >= enough * sizeof(struct index_key)) begin_job(ix);
     else if (ix->visible > ix->done && !ix->timer.armed) timer_start(ix->options.tasks, &ix->timer, ix->is_busy ? BUSY_MS : SOON_MS);
 }
 
