@@ -15,7 +15,7 @@ METHOD = """\
 Messages per CPU second as a share of those with 8 queues, from two rounds of `bench/queues`. All
 queues are active, and the open-file limit is 1,024. For the reads, `burstCacheBytes=0` keeps the
 messages in memory. A queue's memory is the growth of anonymous memory beyond that with 8 queues.
-The key index is off, because its buffers vary by more than 1,024 queues take."""
+It is measured without the key index, whose buffers vary by more than 1,024 queues take."""
 
 
 def pairs(results: Any, part: str, queues: int, figure: str) -> list[tuple[float, float]]:
@@ -33,18 +33,23 @@ def column(results: Any, queues: int) -> list[str]:
     return [tables.spread(values) for values in shares + memory]
 
 
-def measure(run: Run) -> Iterator[str]:
-    brokers.mqload_program()
-    words = run.size(FULL, TINY).split() + ["--set", "messageIndexEnable=false"]
-    script = import_script("queues", run.binary, "--parts", ",".join(PARTS), *words)
-    options = script.parse_options()
-    benchmark = script.Benchmark(options, run.directory)
+def run_rounds(run: Run, *words: str) -> Any:
+    script = import_script("queues", run.binary, *words, *run.size(FULL, TINY).split())
+    benchmark = script.Benchmark(script.parse_options(), brokers.new_directory(run))
     for number in range(run.size(2, 1)):
         benchmark.run_round(number)
-    sizes = options.sizes[1:]
+    return benchmark.results
+
+
+def measure(run: Run) -> Iterator[str]:
+    brokers.mqload_program()
+    results = run_rounds(run, "--parts", ",".join(PARTS))
+    without_index = run_rounds(run, "--parts", "memory", "--set", "messageIndexEnable=false")
+    results.update({key: rounds for key, rounds in without_index.items() if key[0] == "memory"})
+    sizes = sorted({queues for _, queues in results} - {BASE})
     labels = [*PARTS.values(), "KiB per active queue", "KiB per idle queue"]
     yield METHOD
     yield tables.table(
         ["Load", *(f"{queues:,} queues" for queues in sizes)],
-        zip(labels, *(column(benchmark.results, queues) for queues in sizes), strict=True),
+        zip(labels, *(column(results, queues) for queues in sizes), strict=True),
     )
