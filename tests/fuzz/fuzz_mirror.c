@@ -81,7 +81,7 @@ static void replay_marks(struct slice rest, struct progress *progress)
         record.properties = fuzz_take(&rest);
         record.log_offset++;
         record.queue_offset += (int64_t)(record.properties.n % 3);
-        progress_replay(progress, SLICE("m"), 1, &record);
+        progress_replay(progress, SLICE("m"), 1, &record, record.log_offset / 4 * 4);
     }
 }
 
