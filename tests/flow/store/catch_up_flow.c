@@ -24,6 +24,7 @@ struct race {
     int64_t pull_every_ms; /* 0: the consumer is gone */
     bool evicts;           /* Each pull must wait for the disk. */
     int64_t consumed;
+    int64_t queue_end; /* At the last pull. A send of the same step may follow it. */
 };
 
 static int64_t never_idle(struct tasks *tasks)
@@ -70,6 +71,7 @@ static void step_consumer(struct race *race)
         struct pull_reply_header header;
         EXPECT_OK(header_decode(&pull_reply_kind, &reply->frame, &header));
         race->consumed = header.next_begin_offset;
+        race->queue_end = header.max_offset;
         answer_free(reply);
     }
     if (race->pull != NONE || !race->pull_every_ms) return;
@@ -94,7 +96,7 @@ static bool run(struct race *race, int64_t ms)
     for (int64_t i = 0; i < ms; i++) {
         step_producer(race);
         step_consumer(race);
-        if (race->consumed && race->consumed >= race->stored) return true;
+        if (race->consumed && race->consumed >= race->queue_end) return true;
         sim_run_for(race->flow->sim, 1);
     }
     return false;
