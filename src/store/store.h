@@ -217,10 +217,12 @@ size_t store_entries(struct store *s, struct slice topic, int32_t queue_id, int6
 
 /* One record by its place. NOT_FOUND when no whole, valid record begins there; NOT_IN_MEMORY. */
 err_t store_record_at(struct store *s, int64_t log_offset, struct pinned *out) MUST_CHECK;
-/* As store_record_at(), for the first record of the log. */
+/* As store_record_at(), for the oldest record of the tier, or else the first one of the log. */
 err_t store_oldest_record(struct store *s, struct pinned *out) MUST_CHECK;
 
 /* --- what is not in memory --- */
+
+enum { STORE_FETCH_TIMEOUT_MS = 10000, STORE_FETCH_RETRY_MS = 250 };
 
 /* Embedded in whoever asks. */
 struct store_fetch {
@@ -229,10 +231,17 @@ struct store_fetch {
     int64_t bytes;                         /* when it is done: read of the log, what is ahead included */
     bool for_replica;                      /* Set by the caller: the cold-read throttle does not apply. */
     bool was_throttled;                    /* When it is done: the cold-read throttle delayed it. */
+    int32_t timeout_ms;                    /* Set by the caller: the longest wait for the tier; 0 means STORE_FETCH_TIMEOUT_MS. */
+    /* Valid only during `done`: why the tier gave nothing, with the object's name; else NULL. The messages still exist, so fail
+     * the request or ask again. A failure takes at least STORE_FETCH_RETRY_MS, so asking again at once is no busy loop. */
+    const char *error;
 };
 /* No function that reads waits for the disk. When one needed bytes that are not in memory this is true until the loop's turn ends, and
  * what the function said means nothing: store_fetch(), and ask again. */
 bool store_is_cold(const struct store *s);
+/* Returns whether store_is_cold() is true because of the tier. Such a read stays cold for as long as the tier fails, and never looks
+ * like expiry. A caller that serves several queues can call store_forget_cold() or store_fetch(), and go on with the others. */
+bool store_needs_tier(const struct store *s);
 /* Lets a worker read what was needed, and what a reader is likely to need next. When the store is closed, done runs at once. */
 void store_fetch(struct store *s, struct store_fetch *f);
 /* While the loop has no idle time, sequential fetches are limited to the ingest rate divided by this
@@ -243,7 +252,8 @@ void store_set_cold_read_divisor(struct store *s, int32_t divisor);
 void store_reconfigure(struct store *s, const struct store_options *options);
 /* What was needed is not, after all: store_is_cold() is false. */
 void store_forget_cold(struct store *s);
-/* While true, reads block instead of reporting cold data. Only for start-up and promotion. */
+/* While true, reads block instead of reporting cold data. Only for start-up and promotion. They never block for the tier:
+ * a read that needs it is cold as usual, until this is turned off. */
 void store_wait_for_disk(struct store *s, bool waits);
 /* After it f->done does not run. Harmless when nothing is under way. */
 void store_fetch_cancel(struct store_fetch *f);
@@ -266,6 +276,7 @@ struct store_found {
     int64_t index_ms;               /* store time and place of the newest record in the index */
     int64_t index_offset;
     bool incomplete;                /* the index cannot be written, so a message that was not found may still exist */
+    const char *error;              /* Why the tier could not be searched, in which case `incomplete` is set too; else NULL. */
 };
 /* The receiver releases the records. */
 typedef void find_done(void *ctx, struct store_found *found);
@@ -284,8 +295,10 @@ struct store_tail {
 /* A worker reads the records from a position of the log to where it ends now, in their order; what is damaged or gone is passed. */
 void store_tail(struct store *s, int64_t from, struct store_tail *t);
 
-/* Of visible messages. Unknown queue: 0. max is the offset the next message gets. */
+/* Of visible messages. Unknown queue: 0. max is the offset the next message gets. They include the tier, without a request to it. */
 int64_t store_min_offset(struct store *s, struct slice topic, int32_t queue_id);
+/* Returns the lowest offset that can be read without the tier. */
+int64_t store_local_min_offset(struct store *s, struct slice topic, int32_t queue_id);
 int64_t store_max_offset(struct store *s, struct slice topic, int32_t queue_id);
 /* As store_max_offset(), but it also counts the messages that are not visible yet. */
 int64_t store_next_offset(struct store *s, struct slice topic, int32_t queue_id);
@@ -341,6 +354,10 @@ struct store_counts {
     uint64_t compacted_messages; /* that they removed */
     uint64_t queue_topics;       /* topics that have queues, light ones among them */
     uint64_t light_queues;
+    uint64_t tier_reads, tier_read_bytes; /* Requests to the object store for readers, and the bytes that they returned. */
+    uint64_t tier_read_errors;   /* Those that failed, for any reason. */
+    uint64_t tier_corrupt_reads; /* Those that found an object missing or corrupt. */
+    uint64_t tier_cache_bytes;
     struct disk_space disk_space; /* of the disk of the root; zeros until it is measured */
     int64_t disk_used_bytes;     /* of the disk of the root; 0 and less: not known */
     int32_t disk_used_percent;   /* of the fuller disk; -1: not known yet */

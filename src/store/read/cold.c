@@ -32,6 +32,7 @@ struct cold_job {
     bool was_throttled;
     int failures;                   /* of the disk */
     err_t e;
+    const char *tier_error;
 };
 
 static void look_again(void *ctx) { (void)ctx; /* the turn it makes is what it is for */ }
@@ -58,7 +59,7 @@ static void place_done(struct cold_place *p)
 
 void cold_forget(struct cold *c)
 {
-    c->met = c->met_gap = false;
+    c->met = c->met_gap = c->met_tier = false;
     place_done(&c->place);
     scattered_clear(&c->further);
 }
@@ -194,6 +195,7 @@ static void answer(struct cold_job *j)
     f->job = NULL;
     f->bytes = j->place.file ? (int64_t)(j->place.bytes + j->ahead + j->further_bytes) : 0;
     f->was_throttled = j->was_throttled;
+    f->error = j->tier_error;
     f->done(f);
 }
 
@@ -295,6 +297,24 @@ void cold_fetch(struct cold *c, struct store_fetch *f)
     list_add(c->met_gap ? &c->parked : &c->waiting, &j->node);
     cold_forget(c);
     give_away(c);
+}
+
+struct cold_job *cold_park(struct cold *c, struct store_fetch *f)
+{
+    assert(c->met_tier && !f->job);
+    f->job = must_zero(sizeof *f->job);
+    f->job->asker = f;
+    cold_forget(c);
+    return f->job;
+}
+
+bool cold_is_cancelled(const struct cold_job *job) { return !job->asker; }
+
+void cold_finish(struct cold_job *job, const char *error)
+{
+    job->tier_error = error;
+    answer(job);
+    job_free(job);
 }
 
 void cold_cancel(struct store_fetch *f)

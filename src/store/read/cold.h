@@ -43,6 +43,8 @@ struct cold {
     bool queue_waits;               /* … while a queue is read that could not be fetched */
     bool met;
     bool met_gap;                   /* and it was no place, but entries that are being made again (mend.h) */
+    bool met_tier;                  /* or something that `reader` has to fetch */
+    struct tier_reader *reader;     /* NULL: the tier has not been read yet */
     struct cold_place place;
     struct scattered further;       /* records that the same read wants behind `place` */
     struct slice known[KNOWN_MAX];  /* Records of the current read that are in the page cache. */
@@ -77,6 +79,12 @@ void cold_meet_queue(struct cold *c, const char *path, int64_t at);
 /* Who asks for this to be fetched waits until cold_mended(). */
 void cold_meet_gap(struct cold *c);
 void cold_mended(struct cold *c);
+/* As cold_fetch(), for what the tier's reader fetches. The job waits for cold_finish(). */
+struct cold_job *cold_park(struct cold *c, struct store_fetch *f);
+/* Returns whether a parked job's fetch was cancelled. */
+bool cold_is_cancelled(const struct cold_job *job);
+/* Ends the fetch of a parked job, and frees the job. `error` may be NULL. */
+void cold_finish(struct cold_job *job, const char *error);
 /* What was met does not matter. */
 void cold_forget(struct cold *c);
 /* The turn is over. `written`: where the log ends. */

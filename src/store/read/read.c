@@ -16,11 +16,18 @@ static int64_t min_of(struct store *s, struct consume_queue *q)
     return consume_queue_min(q, log_first);
 }
 
-int64_t store_min_offset(struct store *s, struct slice topic, int32_t queue_id)
+bool store_needs_tier(const struct store *s) { return s->cold.met_tier; }
+
+int64_t store_local_min_offset(struct store *s, struct slice topic, int32_t queue_id)
 {
     struct consume_queue *q = queues_find(&s->queues, topic, queue_id);
     int64_t kept = s->compaction ? compaction_first(s->compaction, topic, queue_id) : -1;
     return !q ? 0 : kept >= 0 ? kept : min_of(s, q);
+}
+
+int64_t store_min_offset(struct store *s, struct slice topic, int32_t queue_id)
+{
+    return store_local_min_offset(s, topic, queue_id);
 }
 
 int64_t store_max_offset(struct store *s, struct slice topic, int32_t queue_id)
