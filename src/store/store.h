@@ -217,8 +217,10 @@ size_t store_entries(struct store *s, struct slice topic, int32_t queue_id, int6
 
 /* One record by its place. NOT_FOUND when no whole, valid record begins there; NOT_IN_MEMORY. */
 err_t store_record_at(struct store *s, int64_t log_offset, struct pinned *out) MUST_CHECK;
-/* As store_record_at(), for the oldest record of the tier, or else the first one of the log. */
+/* As store_record_at(), for the first record of the local log. */
 err_t store_oldest_record(struct store *s, struct pinned *out) MUST_CHECK;
+/* Returns the store time at which the tier begins, without a request to it; -1 if it holds nothing. */
+int64_t store_tier_oldest_ms(struct store *s);
 
 /* --- what is not in memory --- */
 
@@ -310,6 +312,8 @@ enum time_boundary { BOUNDARY_LOWER, BOUNDARY_UPPER };
 int64_t store_offset_by_time(struct store *s, struct slice topic, int32_t queue_id, int64_t store_ms, enum time_boundary b);
 /* Store time of the entry, -1 when there is none. */
 int64_t store_time_of(struct store *s, struct slice topic, int32_t queue_id, int64_t queue_offset);
+/* As store_time_of(), but it never needs the tier: the time of a message there is estimated from that of its log file. */
+int64_t store_time_near(struct store *s, struct slice topic, int32_t queue_id, int64_t queue_offset);
 
 int64_t store_log_min(struct store *s);
 int64_t store_log_max(struct store *s);
@@ -358,6 +362,7 @@ struct store_counts {
     uint64_t tier_read_errors;   /* Those that failed, for any reason. */
     uint64_t tier_corrupt_reads; /* Those that found an object missing or corrupt. */
     uint64_t tier_cache_bytes;
+    const char *tier_read_error; /* Of the last failed one, with the object's name; valid in this turn. NULL: none. */
     struct disk_space disk_space; /* of the disk of the root; zeros until it is measured */
     int64_t disk_used_bytes;     /* of the disk of the root; 0 and less: not known */
     int32_t disk_used_percent;   /* of the fuller disk; -1: not known yet */

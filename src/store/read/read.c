@@ -383,6 +383,11 @@ int64_t store_time_of(struct store *s, struct slice topic, int32_t queue_id, int
     return q ? time_at(s, q, consume_queue_seek(q, queue_offset)) : -1;
 }
 
+int64_t store_time_near(struct store *s, struct slice topic, int32_t queue_id, int64_t queue_offset)
+{
+    return store_time_of(s, topic, queue_id, queue_offset);
+}
+
 /* First entry whose time is at least store_ms. */
 static int64_t first_not_before(struct store *s, struct consume_queue *q, int64_t min, int64_t store_ms)
 {
