@@ -1,0 +1,37 @@
+/* topic_retention.h: how much of each topic the store keeps, and how much it has. It is public,
+ * like store.h. Sizes count whole records, without queue entries. Thread: the store's loop. */
+#ifndef SKYLARK_STORE_TOPIC_RETENTION_H
+#define SKYLARK_STORE_TOPIC_RETENTION_H
+
+#include "codec/retention_rule.h"
+#include "store/store.h"
+
+/* Sets the topic's rule. Messages beyond it are hidden within a round of cleaning. A rule that
+ * keeps more shows them again, if they still exist. */
+void store_set_retention(struct store *s, struct slice topic, struct retention_rule rule);
+
+/* Returns whether any topic is kept until it is consumed. */
+bool store_awaits_consumers(const struct store *s);
+
+/* For the function of store_on_cleaning(): a group has not consumed the queue from this offset on,
+ * so those messages do not expire by time. The lowest offset of a round counts. In a topic that is
+ * kept until it is consumed, a queue that no call names keeps everything. */
+void store_keep_unconsumed(struct store *s, struct slice topic, int32_t queue_id,
+                           int64_t queue_offset);
+
+/* For the same function: the rules or offsets may be outdated, so nothing expires in this round.
+ * `kind` is as in hold.h. */
+void store_hold_everything(struct store *s, const char *kind);
+
+/* Returns a number that changes when the lowest offset of a queue may have risen. */
+uint64_t store_expiry_count(const struct store *s);
+
+struct topic_size {
+    int64_t local_bytes; /* -1 while the queues are being measured after a start */
+    int64_t tier_bytes;
+};
+
+/* Returns the size of the messages that can be read. It visits the topic's queues in memory. */
+struct topic_size store_topic_size(struct store *s, struct slice topic);
+
+#endif
