@@ -15,6 +15,20 @@ static struct clean_options clean_rules(const struct config *cfg)
         .batch = cfg->store.clean_batch,
         .hours = (uint32_t)cfg->store.clean_hours,
         .forces_held = cfg->store.clean_waiting,
+        .drops_not_uploaded = cfg->store.clean_unuploaded,
+        .tier_reserved_ms = cfg->store.tier_reserved_hours * 3600000,
+    };
+}
+
+static struct tier_options tier_options_of(const struct broker_options *options)
+{
+    const struct config *cfg = options->config;
+    return (struct tier_options){
+        .objects = options->objects.open ? options->objects : object_store_options_of(cfg),
+        .cluster = cfg->broker.cluster,
+        .broker_name = cfg->broker.name,
+        .key_file = cfg->store.backup_key_file,
+        .cache_bytes = cfg->store.tier_cache_bytes / cfg->broker.shards,
     };
 }
 
@@ -48,6 +62,7 @@ struct store_options broker_store_options(const struct broker_options *options)
         .lmq = cfg->store.lmq && cfg->store.multi_dispatch,
         .lmq_max = cfg->store.lmq_quota ? cfg->store.lmq_max : INT32_MAX,
         .clean = clean_rules(cfg),
+        .tier = tier_options_of(options),
         .compaction =
             {
                 .on = cfg->store.compaction,

@@ -71,6 +71,8 @@ struct broker_options {
     /* Adds the facts of the machine. May be NULL. Thread: worker */
     void (*inspect)(void *ctx, struct host_facts *out);
     void *inspect_ctx; /* outlives the loop */
+    /* For the simulator: if its `open` is set, it replaces the configured object store. */
+    struct object_store_options objects;
     /* Borrowed: see definitions/home.h. NULL: the broker keeps its definitions to itself. */
     const struct definitions_home *definitions;
 

@@ -14,11 +14,12 @@
 enum { OBJECT_BYTES_MAX = 64 << 20, OBJECT_KEY_BYTES = 768, OBJECT_LIST_MAX = 1000 };
 
 enum object_method { OBJECT_PUT, OBJECT_GET, OBJECT_DELETE, OBJECT_LIST };
+enum { OBJECT_METHODS = OBJECT_LIST + 1 };
 
 /* Embedded in its owner, who keeps it and all that it points to until `done`. */
 struct object_call {
     enum object_method method;
-    char key[OBJECT_KEY_BYTES]; /* Names joined by '/'. LIST: a prefix that ends with '/'. */
+    char key[OBJECT_KEY_BYTES]; /* See names.h. LIST: a prefix that ends with '/'. */
     struct slice body;          /* PUT. */
     bool if_absent;             /* PUT: never replace an object. */
     int64_t offset, size;       /* GET: the range, cut at the object's end. Size 0 means all. */
@@ -36,6 +37,7 @@ struct object_call {
     void *impl;
 };
 
+struct config;
 struct object_store;
 
 struct object_store_ops {
@@ -43,18 +45,32 @@ struct object_store_ops {
     void (*close)(struct object_store *store);
 };
 
+/* Of finished calls. A missing object is no error. */
+struct object_counts {
+    int64_t requests, errors, bytes;
+};
+
 struct object_store {
     const struct object_store_ops *ops;
+    struct object_counts counts[OBJECT_METHODS];
 };
 
 /* Texts are NULL or empty if they are not set. */
 struct object_store_options {
     const char *directory; /* tieredStoreFilePath */
-    const char *endpoint, *bucket, *region, *access_key, *secret_key;
+    const char *endpoint, *bucket, *region, *access_key, *secret_key, *ca_file;
+    bool is_host_style;
+    int64_t stall_ms; /* A call fails after so long without progress. 0 means 20 s. */
     /* Replaces the back ends, for the simulator. */
     struct object_store *(*open)(void *ctx, struct tasks *tasks);
     void *open_ctx;
 };
+
+/* Returns options that borrow the configuration's texts. */
+struct object_store_options object_store_options_of(const struct config *config);
+
+/* Checks that the options fit together, without I/O. Errors: CONFIG. */
+err_t object_store_check(const struct object_store_options *options) MUST_CHECK;
 
 /* Returns whether the options name a back end. */
 bool object_store_is_configured(const struct object_store_options *options);
@@ -66,6 +82,8 @@ err_t object_store_open(const struct object_store_options *options, struct fs *f
 /* Starts a call. The caller limits how many it has in flight. */
 static inline void object_store_start(struct object_store *store, struct object_call *call)
 {
+    buf_clear(&call->result);
+    call->has_more = call->existed = false;
     store->ops->start(store, call);
 }
 

@@ -351,6 +351,18 @@ static err_t real_exchange(struct fs *fs, const char *a, const char *b)
     return failed("exchange", a);
 }
 
+static err_t real_link(struct fs *fs, const char *from, const char *to, bool *out_existed)
+{
+    (void)fs;
+    struct stat s;
+    bool is_refused = link(from, to) != 0;
+    if (is_refused && errno != EEXIST) return failed("create the hard link", to);
+    /* NFS answers a repeated request with EEXIST, although the first one made the link. */
+    if (is_refused && stat(from, &s)) return failed("stat", from);
+    *out_existed = is_refused && s.st_nlink == 1;
+    return NULL;
+}
+
 static err_t real_info(struct fs *fs, const char *path, struct file_info *out)
 {
     (void)fs;
@@ -373,21 +385,25 @@ static err_t real_list(struct fs *fs, const char *path, void (*each)(void *ctx, 
     DIR *d = opendir(path);
     if (!d) return errno == ENOENT ? NULL : failed("list", path);
     struct buf names = BUF_EMPTY;   /* of char * */
-    for (struct dirent *entry; (entry = readdir(d));) {
+    for (;;) {
+        errno = 0;
+        struct dirent *entry = readdir(d);
+        if (!entry) break;
         if (!strcmp(entry->d_name, ".") || !strcmp(entry->d_name, "..")) continue;
         char *name = must_strdup(entry->d_name);
         buf_put(&names, &name, sizeof name);
     }
+    err_t e = errno ? failed("list", path) : NULL;
     closedir(d);
     char **all = (char **)(void *)names.p;
     size_t n = names.n / sizeof *all;
     if (n) qsort(all, n, sizeof *all, by_name);
     for (size_t i = 0; i < n; i++) {
-        each(ctx, all[i]);
+        if (!e) each(ctx, all[i]);
         free(all[i]);
     }
     buf_done(&names);
-    return NULL;
+    return e;
 }
 
 static const struct fs_ops real_ops = {
@@ -397,7 +413,7 @@ static const struct fs_ops real_ops = {
     .set_size = real_set_size, .allocate = real_allocate, .size = real_size, .map = real_map, .unmap = real_unmap,
     .lock = real_lock, .make_folder = real_make_folder, .sync_folder = real_sync_folder,
     .sync_all = real_sync_all, .used_percent = real_used_percent, .space = real_space, .remove = real_remove,
-    .rename = real_rename, .exchange = real_exchange, .info = real_info, .list = real_list, .descriptor = fd_of,
+    .rename = real_rename, .exchange = real_exchange, .link = real_link, .info = real_info, .list = real_list, .descriptor = fd_of,
 };
 
 struct fs *fs_real(void)

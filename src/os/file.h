@@ -56,6 +56,7 @@ struct fs_ops {
     err_t (*remove)(struct fs *, const char *path);
     err_t (*rename)(struct fs *, const char *from, const char *to);
     err_t (*exchange)(struct fs *, const char *a, const char *b);
+    err_t (*link)(struct fs *, const char *from, const char *to, bool *out_existed);
     err_t (*info)(struct fs *, const char *path, struct file_info *out);
     err_t (*used_percent)(struct fs *, const char *path, int32_t *out);
     struct disk_space (*space)(struct fs *, const char *path);
@@ -122,6 +123,8 @@ static inline err_t fs_rename(struct fs *fs, const char *from, const char *to) {
 /* The two names trade what they name, in one step: at no moment is one of them gone. Errors: NOT_FOUND; NOT_SUPPORTED, where the
  * disk has no such step. */
 static inline err_t fs_exchange(struct fs *fs, const char *a, const char *b) { return fs->ops->exchange(fs, a, b); }
+/* Gives a file a second name, unless that name exists. Atomic, also between processes and over NFS. */
+static inline err_t fs_link(struct fs *fs, const char *from, const char *to, bool *out_existed) { return fs->ops->link(fs, from, to, out_existed); }
 static inline err_t fs_info(struct fs *fs, const char *path, struct file_info *out) { return fs->ops->info(fs, path, out); }
 /* Returns the size and free space of the file system that holds the path. Thread: worker. */
 static inline struct disk_space fs_space(struct fs *fs, const char *path)

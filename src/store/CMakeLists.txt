@@ -96,7 +96,7 @@ room(store
     replication/replay_test.c
     replication/replica_model_test.c
     replication/truncate_test.c
-  USES os codec
+  USES os codec object_store
   TEST_KIT fake_tasks.c sim_fs.c
   TEST_LIBS PkgConfig::JANSSON)
 if(SKYLARK_TESTS)

@@ -13,6 +13,7 @@
 #include "base/pin.h"
 #include "codec/delay_levels.h"
 #include "codec/message.h"
+#include "object_store/object_store.h"
 #include "os/file.h"
 #include "os/tasks.h"
 
@@ -29,6 +30,8 @@ struct clean_options {
     bool may_force;                 /* cleanFileForciblyEnable */
     int32_t batch;                  /* deleteFileBatchMax, 10: log files of one round */
     bool forces_held;               /* cleanWaitingMessagesForcibly: forced cleaning ignores hold.h */
+    bool drops_not_uploaded;        /* cleanUnuploadedFilesForcibly: it waits for no tier or backup */
+    int64_t tier_reserved_ms;       /* tieredStoreFileReservedTime, 72 h; counts only with a tier */
 };
 
 /* Topics of which the newest message of each key is kept: see store_set_compacted(). */
@@ -51,6 +54,14 @@ enum store_replication {
     STORE_ALONE,
     STORE_CLASSIC,  /* Fixed roles. Readers see a message before the slaves have it. */
     STORE_FAILOVER, /* Readers see a message only after store_confirm() has passed it. */
+};
+
+/* The tier is on if object_store_is_configured(&objects). Texts are borrowed during store_open(). */
+struct tier_options {
+    struct object_store_options objects;
+    const char *cluster, *broker_name;
+    const char *key_file;           /* backupKeyFile, for seal_keys_load(); NULL: no backup, no encryption */
+    int64_t cache_bytes;            /* tieredStoreCacheBytes, of this shard; 0: the store chooses */
 };
 
 enum { STORE_ANCHOR_QUEUE = 1, STORE_RESERVE_PERCENT = 98 };
@@ -84,6 +95,7 @@ struct store_options {
     struct delay_levels delay_levels; /* messageDelayLevel; without any, the default ones */
     struct clean_options clean;
     struct compaction_options compaction;
+    struct tier_options tier;
     /* The body of the newest record in queue STORE_ANCHOR_QUEUE of this topic begins with a log
      * offset (8 bytes, big-endian), from which the log is kept as by store_keep_from(). A replica
      * thus keeps what its leader does. A static text; NULL: none. */

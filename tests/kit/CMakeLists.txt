@@ -19,6 +19,10 @@ add_library(fake_tasks STATIC fake_tasks.c)
 target_include_directories(fake_tasks PUBLIC ${PROJECT_SOURCE_DIR}/tests ${PROJECT_SOURCE_DIR}/src)
 target_link_libraries(fake_tasks PUBLIC base)
 
+add_library(fake_object_store STATIC fake_object_store.c)
+target_include_directories(fake_object_store PUBLIC ${PROJECT_SOURCE_DIR}/tests)
+target_link_libraries(fake_object_store PUBLIC object_store)
+
 add_library(sim_clients STATIC history.c sim_base.c sim_producer.c sim_consumer.c sim_watcher.c)
 target_link_libraries(sim_clients PUBLIC sim rpc codec)
 

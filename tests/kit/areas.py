@@ -28,6 +28,7 @@ AREAS = {
     "replication": "src/etcd src/failover src/replication src/broker/replicated tests/sim",
     "security": "src/account_sync src/auth",
     "sending": "src/broker src/timer",
+    "storage": "src/backup src/broker/backup src/object_store src/store/tier",
     "store": "src/meta src/store src/store_tools src/broker/disk",
 }
 OWNERS = {

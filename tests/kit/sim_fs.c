@@ -884,6 +884,18 @@ static err_t sim_exchange(struct fs *fs, const char *a, const char *b)
     return NULL;
 }
 
+static err_t sim_link(struct fs *fs, const char *from, const char *to, bool *out_existed)
+{
+    struct sim_fs *s = sim_of(fs);
+    err_t e = enter(s, SIM_NAME, "link", from);
+    if (e) return e;
+    if (!node_at(s, from)) return not_found("link", from);
+    if (!parent_is_there(s, to)) return not_found("link to", to);
+    *out_existed = node_at(s, to) != NULL;
+    if (!*out_existed) note_change(s, MADE, to, NULL, node_at(s, from));
+    return NULL;
+}
+
 static err_t sim_info(struct fs *fs, const char *path, struct file_info *out)
 {
     struct sim_fs *s = sim_of(fs);
@@ -927,7 +939,7 @@ static const struct fs_ops sim_ops = {
     .set_size = sim_set_size, .allocate = sim_allocate, .size = sim_size, .map = sim_map, .unmap = sim_unmap,
     .lock = sim_lock, .make_folder = sim_make_folder, .sync_folder = sim_sync_folder,
     .sync_all = sim_sync_all, .used_percent = sim_used_percent, .remove = sim_remove,
-    .rename = sim_rename, .exchange = sim_exchange, .info = sim_info, .list = sim_list,
+    .rename = sim_rename, .exchange = sim_exchange, .link = sim_link, .info = sim_info, .list = sim_list,
 };
 
 /* --- the whole --- */

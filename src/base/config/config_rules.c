@@ -250,7 +250,7 @@ err_t config_check_replication(const struct config *c)
 bool config_is_secret(struct slice key)
 {
     return matches("tlsKeyPassword|tls.server.keyPassword|tls.client.keyPassword|"
-                   "objectStoreSecretKey|etcdPassword|initAuthenticationUser|"
+                   "objectStoreAccessKey|objectStoreSecretKey|etcdPassword|initAuthenticationUser|"
                    "innerClientAuthenticationCredentials|metricsGrpcExporterHeader",
                    key);
 }

@@ -1,0 +1,73 @@
+#include "object_store/object_store.h"
+
+#include "base/config/config.h"
+#include "object_store/back_end.h"
+#include "object_store/names.h"
+
+static const char *const method_names[OBJECT_METHODS] = {"PUT", "GET", "DELETE", "LIST"};
+
+static bool is_set(const char *text)
+{
+    return text && *text;
+}
+
+bool object_store_is_configured(const struct object_store_options *options)
+{
+    return options->open || is_set(options->directory) || is_set(options->endpoint);
+}
+
+struct object_store_options object_store_options_of(const struct config *config)
+{
+    const struct config_store *keys = &config->store;
+    return (struct object_store_options){
+        .directory = keys->tier_directory,
+        .endpoint = keys->object_endpoint,
+        .bucket = keys->object_bucket,
+        .region = keys->object_region,
+        .access_key = keys->object_access_key,
+        .secret_key = keys->object_secret_key,
+        .ca_file = keys->object_ca_file,
+        .is_host_style = keys->object_host_style,
+    };
+}
+
+err_t object_store_open(const struct object_store_options *options, struct fs *fs,
+                        struct tasks *tasks, struct object_store **out)
+{
+    (void)fs;
+    if (!options->open) return err_new(ERR_CONFIG, "no object store is configured");
+    *out = options->open(options->open_ctx, tasks);
+    return NULL;
+}
+
+err_t object_call_check(const struct object_call *call)
+{
+    if (!object_key_is_valid(slice_text(call->key), call->method == OBJECT_LIST))
+        return err_new(ERR_NOT_AVAILABLE, "the key is not valid");
+    if (call->method == OBJECT_PUT && call->body.n > OBJECT_BYTES_MAX)
+        return err_new(ERR_NOT_AVAILABLE, "an object has at most %d bytes", OBJECT_BYTES_MAX);
+    if (call->method == OBJECT_GET &&
+        (call->offset < 0 || call->size < 0 || call->size > INT64_MAX - call->offset))
+        return err_new(ERR_NOT_AVAILABLE, "the range is not valid");
+    return NULL;
+}
+
+void object_call_finish(struct object_store *store, struct object_call *call, err_t cause)
+{
+    struct object_counts *counts = &store->counts[call->method];
+    bool is_absent = call->method == OBJECT_GET && err_code(cause) == ERR_NOT_FOUND;
+    err_t e = NULL;
+    counts->requests++;
+    if (cause) {
+        counts->errors += !is_absent;
+        e = err_new(is_absent ? ERR_NOT_FOUND : ERR_NOT_AVAILABLE, "object store: %s %s: %s",
+                    method_names[call->method], call->key,
+                    is_absent ? "no such object" : err_text(cause));
+        err_free(cause);
+        buf_clear(&call->result);
+        call->has_more = call->existed = false;
+    } else {
+        counts->bytes += (int64_t)(call->method == OBJECT_PUT ? call->body.n : call->result.n);
+    }
+    call->done(call, e);
+}
