@@ -245,7 +245,6 @@ room(broker
     replica_admin/status.c
     replicated/batch.c
     replicated/deletions.c
-    replicated/delta.c
     replicated/draft.c
     replicated/feature.c
     replicated/offset_changes.c

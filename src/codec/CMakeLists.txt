@@ -55,6 +55,7 @@ room(codec
     stored/excerpt.c
     bytes/base64.c
     bytes/crc.c
+    bytes/delta.c
     bytes/java_hash.c
     bytes/jump_hash.c
     bytes/md5.c

@@ -6,7 +6,7 @@
 #include "broker/master_slave/change_format.h"
 #include "broker/move/item.h"
 #include "broker/replicated/batch.h"
-#include "broker/replicated/delta.h"
+#include "codec/bytes/delta.h"
 #include "broker/replicated/offset_changes.h"
 #include "broker/replicated/timer_progress.h"
 #include "kit/fake_tasks.h"

@@ -1,6 +1,6 @@
 #include "broker/definitions/copy_format.h"
 
-#include "broker/cursor.h"
+#include "base/cursor.h"
 #include "codec/bytes/crc.h"
 
 void copy_put_entry(struct buf *out, struct copy_entry entry)

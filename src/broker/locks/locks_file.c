@@ -1,5 +1,5 @@
 /* Locks over a clean stop. */
-#include "broker/cursor.h"
+#include "base/cursor.h"
 #include "broker/locks/locks_state.h"
 
 #include "base/clamped.h"

@@ -1,6 +1,6 @@
 #include "broker/master_slave/change_format.h"
 
-#include "broker/cursor.h"
+#include "base/cursor.h"
 
 static void put_position(const struct change_position *position, struct buf *out)
 {

@@ -1,6 +1,6 @@
 #include "broker/move/item.h"
 
-#include "broker/cursor.h"
+#include "base/cursor.h"
 #include "codec/stored/record.h"
 
 void move_item_put(const struct move_item *item, struct buf *out)

@@ -1,7 +1,7 @@
 #include "broker/replicated/batch.h"
 
-#include "broker/cursor.h"
-#include "broker/replicated/delta.h"
+#include "base/cursor.h"
+#include "codec/bytes/delta.h"
 #include "codec/bytes/crc.h"
 #include "meta/names.h"
 

@@ -1,6 +1,6 @@
 #include "broker/replicated/batch.h"
 
-#include "broker/replicated/delta.h"
+#include "codec/bytes/delta.h"
 #include "broker/replicated/timer_progress.h"
 #include "kit/test.h"
 #include "os/random.h"

@@ -1,6 +1,6 @@
 #include "broker/replicated/offset_changes.h"
 
-#include "broker/cursor.h"
+#include "base/cursor.h"
 
 /* A name entry selects the topic and group for the entries after it. */
 enum { ENTRY_NAMES = 1, ENTRY_QUEUE = 2, ENTRY_REMOVAL = 3 };

@@ -1,6 +1,6 @@
 #include "broker/replicated/queue_ends.h"
 
-#include "broker/cursor.h"
+#include "base/cursor.h"
 #include "store/replica.h"
 
 static void put_end(void *out, const struct store_queue_end *end)

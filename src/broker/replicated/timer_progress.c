@@ -1,6 +1,6 @@
 #include "broker/replicated/timer_progress.h"
 
-#include "broker/cursor.h"
+#include "base/cursor.h"
 
 #include <assert.h>
 

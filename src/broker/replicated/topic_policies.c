@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "base/map.h"
-#include "broker/cursor.h"
+#include "base/cursor.h"
 
 struct policy {
     struct slice topic;

@@ -1,8 +1,8 @@
 /* The common prefix and suffix are copied. For the rest, the old text is indexed in blocks, and a
  * block that is found in the new text is extended in both directions. */
-#include "broker/replicated/delta.h"
+#include "codec/bytes/delta.h"
 
-#include "broker/cursor.h"
+#include "base/cursor.h"
 
 #include <stdlib.h>
 

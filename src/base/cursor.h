@@ -2,8 +2,8 @@
  *
  * A read past the end yields zeros and sets `failed`, so a decoder checks once per entry.
  */
-#ifndef SKYLARK_BROKER_CURSOR_H
-#define SKYLARK_BROKER_CURSOR_H
+#ifndef SKYLARK_BASE_CURSOR_H
+#define SKYLARK_BASE_CURSOR_H
 
 #include "base/slice.h"
 

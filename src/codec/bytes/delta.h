@@ -3,8 +3,8 @@
  * The format is in docs/internals/protocol/replicated-state.md. Texts are shorter than 4 GiB. No
  * I/O; any thread.
  */
-#ifndef SKYLARK_BROKER_REPLICATED_DELTA_H
-#define SKYLARK_BROKER_REPLICATED_DELTA_H
+#ifndef SKYLARK_CODEC_BYTES_DELTA_H
+#define SKYLARK_CODEC_BYTES_DELTA_H
 
 #include "base/buf.h"
 
