@@ -11,6 +11,7 @@ room(broker
     accounts/origin.c
     accounts/test_acl.c
     accounts/watch.c
+    backup/feature.c
     broker.c
     cluster_client.c
     advertised.c

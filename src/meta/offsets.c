@@ -58,6 +58,7 @@ static void note_edit(struct offsets *o)
 {
     o->changed = true;
     o->edits++;
+    o->saver.version++;
 }
 
 /* False when the names are longer than names can be. */

@@ -56,7 +56,7 @@ static void tell_all(struct list *waiters, err_t e)
     err_free(e);
 }
 
-static void take_snapshot(struct saver *s, struct snapshot *out)
+void saver_take_snapshot(struct saver *s, struct snapshot *out)
 {
     if (s->snapshot) {
         s->snapshot(s->ctx, out);
@@ -130,7 +130,7 @@ static void job_start(struct saver *s)
     job->write = s->write;
     job->render = s->render;
     job->reuses_backup = s->reuses_backup && s->is_file_durable;
-    take_snapshot(s, &job->snapshot);
+    saver_take_snapshot(s, &job->snapshot);
     list_init(&job->waiters);
     move_all(&s->waiters, &job->waiters);
     s->job = job;
@@ -169,7 +169,7 @@ void saver_init_config(struct saver *s, struct fs *fs, struct tasks *tasks, stru
 err_t saver_write_now(struct saver *s)
 {
     struct snapshot snapshot = {0};
-    take_snapshot(s, &snapshot);
+    saver_take_snapshot(s, &snapshot);
     struct buf text = snapshot_take_text(&snapshot, s->render);
     err_t e = s->write(s->fs, s->path, buf_slice(&text));
     buf_done(&text);
@@ -208,6 +208,7 @@ err_t saver_done(struct saver *s)
 
 void saver_mark(struct saver *s)
 {
+    s->version++;
     s->has_deferred = s->defers;
     if (s->defers) return;
     s->dirty = true;
@@ -258,7 +259,7 @@ void saver_attach(struct saver *s, struct saver_journal *journal)
 void saver_begin_entry(struct saver *s, struct snapshot *out)
 {
     assert(s->journal && s->dirty && !s->in_entry);
-    take_snapshot(s, out);
+    saver_take_snapshot(s, out);
     move_all(&s->waiters, &s->entry_waiters);
     s->dirty = false;
     s->in_entry = true;

@@ -51,6 +51,7 @@ struct saver {
     struct saver_journal *journal;                   /* NULL: changes go to the file */
     bool in_entry;                                   /* the journal is storing a text */
     struct list entry_waiters;                       /* for that text */
+    uint64_t version;                                /* Counts the changes; while it is 0, the file has the state. */
     bool defers;                                     /* the changes are saved elsewhere: saver_mark() only sets `has_deferred` */
     bool has_deferred;                               /* they go out with the next other change, or with saver_done() */
 };
@@ -66,6 +67,8 @@ err_t saver_done(struct saver *s) MUST_CHECK;
 /* Writes the current state and blocks until it is on disk. Only for use during start-up. */
 err_t saver_write_now(struct saver *s) MUST_CHECK;
 void saver_mark(struct saver *s);
+/* Puts the state into an empty snapshot, for the saver's `render`. */
+void saver_take_snapshot(struct saver *s, struct snapshot *out);
 /* All that was marked so far is on disk. */
 static inline bool saver_is_clean(const struct saver *s)
 {

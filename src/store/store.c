@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "codec/stored/record.h"
 #include "os/process.h"
+#include "store/backup.h"
 #include "store/compaction/compaction.h"
 #include "store/queue/queue_ends.h"
 
@@ -148,7 +149,7 @@ void store_job_ended(void *store)
     bool compaction_idle = !s->compaction || compaction_is_idle(s->compaction);
     bool idle = flush_is_idle(s) && clean_is_idle(s) && cold_is_idle(&s->cold) && scrub_is_idle(&s->scrub) && compaction_idle;
     idle = idle && burst_is_idle(&s->burst) && mend_is_idle(&s->mend);
-    idle = idle && !s->replication.repair.job.running;
+    idle = idle && !s->replication.repair.job.running && !s->lendings;
     if (!s->closed || s->index || !idle) return;
     void (*released)(void *ctx) = s->options.released;
     void *ctx = s->options.released_ctx;
@@ -228,11 +229,23 @@ static err_t expect_log(const struct store *s)
     return recovery_expect_log(&s->checkpoint, commit_log_first(&s->log), last ? mapped_file_end(last) : 0);
 }
 
+static err_t refuse_incomplete_restore(const struct store *s)
+{
+    bool is_incomplete = false;
+    char *path = path_in(s->options.root, RESTORE_INCOMPLETE_MARK);
+    err_t e = store_file_exists(s->fs, path, &is_incomplete);
+    free(path);
+    if (e || !is_incomplete) return e;
+    return err_new(ERR_CORRUPT, "its restore did not finish; empty the directory, and run "
+                                "'skylark store restore' again");
+}
+
 static err_t open_files(struct store *s)
 {
     bool abnormal;
     int64_t truncated_to = -1;
     err_t e = fs_make_durable_folder(s->fs, s->options.root);
+    if (!e && !s->options.is_restoring) e = refuse_incomplete_restore(s);
     if (!e) e = log_folders_make(&s->log_folders, s->fs);
     if (!e) e = take_lock(s);
     if (!e) e = truncate_resume(s, &truncated_to);
