@@ -178,6 +178,7 @@ struct store {
     struct burst burst;
     struct index *index;         /* NULL: there is none */
     struct compaction *compaction;   /* NULL: topics are not compacted */
+    struct tier *tier;           /* NULL: messages end with their log file */
     struct checkpoint checkpoint;
 
     struct fifo records;         /* waiting_record, in the order of the log */

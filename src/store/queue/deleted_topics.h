@@ -15,6 +15,7 @@ struct deleted_topics {
     struct map ends;             /* int64_t: records of that topic below it are nobody's */
     struct saver saver;
     size_t look_at;              /* so many are too many: those that nobody needs any more are looked for */
+    int64_t keep_from;           /* Deletions from this offset on are not forgotten: the tier needs them. */
 };
 
 void deleted_topics_init(struct deleted_topics *d, const char *root, struct fs *fs, struct tasks *tasks);
