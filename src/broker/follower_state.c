@@ -13,6 +13,7 @@
 #include "rpc/rpc.h"
 #include "store/compacted_copy.h"
 #include "store/hold.h"
+#include "store/keep.h"
 #include "store/replica.h"
 
 #include <stdlib.h>
@@ -80,7 +81,7 @@ static void update_settings(struct state_mirror *mirror)
 static void update_store(struct state_mirror *mirror)
 {
     int64_t full_log_offset = mirror->reader.full_log_offset;
-    store_keep_from(mirror->store, full_log_offset);
+    store_keep_log(mirror->store, KEEPER_REPLICATED_STATE, full_log_offset);
     const struct buf *hold = &mirror->reader.image.items[TABLE_CLEANING_HOLD];
     int64_t held_from = hold->n == sizeof held_from ? (int64_t)get_be64(hold->p) : INT64_MAX;
     store_follow_hold(mirror->store, held_from, HOLD_FROM_LOG);

@@ -6,6 +6,7 @@ room(store
     cleaning/anchor.c
     cleaning/clean.c
     cleaning/holds.c
+    cleaning/keep.c
     cleaning/retention.c
     compaction/compaction.c
     compaction/compaction_copy.c
@@ -64,6 +65,7 @@ room(store
     replication/replay.c
     replication/role.c
     replication/truncate.c
+    tier/segment/format.c
   TESTS
     fault_test.c
     golden_test.c

@@ -257,6 +257,7 @@ void dispatch_turn_end(void *store)
     else if (rarely(s->again_timer.armed)) timer_stop(s->tasks, &s->again_timer);
     if (rarely(s->options.replication)) confirm_turn_ended(s);
     if (!s->closed) burst_turn_ended(&s->burst, s->synced);
+    if (rarely(s->log.written >= s->cleaning.wake_offset)) clean_wake(s);
     cold_turn_ended(&s->cold, s->log.written);
     flush_arm(s);
 }

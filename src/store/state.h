@@ -12,6 +12,7 @@
 #include "store/fifo.h"
 #include "store/index/index.h"
 #include "store/journal/journal.h"
+#include "store/keep.h"
 #include "store/queue/mend.h"
 #include "store/queue/queues.h"
 #include "store/cleaning/holds.h"
@@ -134,7 +135,13 @@ struct cleaning {
     struct retention retention;  /* topics with a time of their own */
     struct holds holds;          /* messages that still wait */
     int64_t log_first, log_end;
-    int64_t keep_from;           /* See store_keep_from(). */
+    int64_t kept_from[KEEPERS];  /* See keep.h. */
+    int64_t backup_from;         /* The backup's hold when the round began. */
+    int64_t due_end;             /* The files before it were due to go in the last round. */
+    int64_t wake_offset;         /* A round begins when the log has grown to here. */
+    struct offload *offload;     /* NULL without a tier. */
+    bool is_woken;               /* Another round follows the running one at once. */
+    bool needs_checkpoint;       /* A file that is due to go waits for the checkpoint. */
     int64_t log_file_bytes;
     struct store_fetch fetch;    /* of entries that tell which files of a queue are old */
     struct unused_maps unused;   /* the loop's */
@@ -281,6 +288,9 @@ void resync_done(struct store *s);
 void clean_init(struct store *s);
 void clean_done(struct store *s);
 void clean_start(struct store *s);
+void clean_stop(struct store *s);
+/* Begins a round soon, because the log has grown or the tier has changed. */
+void clean_wake(struct store *s);
 bool clean_is_idle(const struct store *s);
 
 /* --- lmq.c: light message queues --- */

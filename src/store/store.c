@@ -323,7 +323,7 @@ static void stop_timers(struct store *s)
     timer_stop(s->tasks, &s->answer_timer);
     timer_stop(s->tasks, &s->retry_timer);
     timer_stop(s->tasks, &s->again_timer);
-    timer_stop(s->tasks, &s->cleaning.timer);
+    clean_stop(s);
     timer_stop(s->tasks, &s->resync.timer);
 }
 

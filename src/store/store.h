@@ -97,7 +97,7 @@ struct store_options {
     struct compaction_options compaction;
     struct tier_options tier;
     /* The body of the newest record in queue STORE_ANCHOR_QUEUE of this topic begins with a log
-     * offset (8 bytes, big-endian), from which the log is kept as by store_keep_from(). A replica
+     * offset (8 bytes, big-endian), from which the log is kept as by store_keep_log(). A replica
      * thus keeps what its leader does. A static text; NULL: none. */
     const char *anchor_topic;
     bool is_restoring;              /* The store opens although its restore is incomplete (backup.h). */
@@ -127,9 +127,6 @@ void store_set_clean_rules(struct store *s, const struct clean_options *rules);
 /* Messages of a topic are kept for so long, not as long as the others (reserve.time): shorter, they are not shown any more within a
  * round of cleaning after it; longer, log files that hold them stay unless there is no room. < 0: as the others. */
 void store_reserve(struct store *s, struct slice topic, int64_t reserved_ms);
-/* From the next cleaning round on, no log file that ends after this offset is deleted, even when
- * the disk is full. INT64_MAX, the default, sets no limit. */
-void store_keep_from(struct store *s, int64_t log_offset);
 /* Old files go now, whatever the hour. */
 void store_clean_now(struct store *s);
 /* Answers what is pending, flushes everything, writes the checkpoint, removes `abort`. Frees s in any case. */

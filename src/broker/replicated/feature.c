@@ -10,6 +10,7 @@
 #include "broker/replicated/state_files.h"
 #include "broker/replicated/timer_progress.h"
 #include "meta/names.h"
+#include "store/keep.h"
 #include "timer/timer.h"
 
 #include <assert.h>
@@ -58,7 +59,7 @@ static err_t read_log(struct state_log *log)
     err_t e = state_replay(b->store, b->options.role->group_start, &reader, &deleted);
     if (reader.has_image) {
         state_image_take(&log->image, &reader.image, UINT32_MAX);
-        store_keep_from(b->store, reader.full_log_offset);
+        store_keep_log(b->store, KEEPER_REPLICATED_STATE, reader.full_log_offset);
         log->is_founding = false;
         e = state_queue_ends_apply(b->store, replicated_get(b, TABLE_QUEUE_ENDS), &deleted, NULL);
     }
@@ -170,7 +171,7 @@ static err_t found_group(struct state_log *log)
     state_log_append(log);
     e = log->flight.failure;
     if (e) return err_new(err_code(e), "append the state to the commit log: %s", err_text(e));
-    store_keep_from(log->broker->store, log->flight.log_offset);
+    store_keep_log(log->broker->store, KEEPER_REPLICATED_STATE, log->flight.log_offset);
     return NULL;
 }
 

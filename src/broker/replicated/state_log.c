@@ -7,6 +7,7 @@
 #include "broker/replicated/state_files.h"
 #include "broker/write_gate.h"
 #include "meta/names.h"
+#include "store/keep.h"
 #include "store/replica.h"
 
 #include <assert.h>
@@ -233,7 +234,8 @@ static void note_confirmation(struct state_log *log)
 {
     if (log->has_failed) log_info("state.stored_again");
     log->has_failed = false;
-    if (log->flight.full) store_keep_from(log->broker->store, log->flight.log_offset);
+    if (log->flight.full)
+        store_keep_log(log->broker->store, KEEPER_REPLICATED_STATE, log->flight.log_offset);
     state_files_clear_preferred(log->files);
 }
 

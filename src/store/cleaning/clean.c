@@ -146,7 +146,8 @@ static void choose_log_files(struct store *s)
     int64_t limit = s->checkpoint.resume_offset < s->synced ? s->checkpoint.resume_offset : s->synced;
     int64_t needed = s->compaction ? compaction_log_limit(s->compaction) : INT64_MAX;
     if (needed < limit) limit = needed;
-    if (c->keep_from < limit) limit = c->keep_from;
+    for (int i = 0; i <= KEEPER_BACKUP; i++)
+        if (c->kept_from[i] < limit) limit = c->kept_from[i];
     int64_t anchor = s->log.files.count > 1 ? anchor_find(s) : INT64_MAX;
     if (anchor < limit) limit = anchor;
     if (store_is_cold(s) && !c->fetch.job) store_fetch(s, &c->fetch);
@@ -170,6 +171,7 @@ static void begin_round(void *store)
     struct store *s = store;
     struct cleaning *c = &s->cleaning;
     if (c->running) return;
+    c->is_woken = false;
     c->rules = s->options.clean;
     c->now_ms = tasks_wall_ms(s->tasks);
     c->right_hour = c->asked || is_right_hour(&s->options.clean, c->now_ms);
@@ -270,14 +272,16 @@ static void round_done(struct work *w)
     bool more = follow_log(s) || c->removed || c->paths.n || unused_maps_hand_over(&c->unused, &c->freed);
     int64_t wait_ms = more || c->asked ? SOON_MS : c->crowded || unused_maps_count(&c->unused) ? CROWDED_MS : s->options.clean.interval_ms;
     if (wait_ms > 0) timer_start(s->tasks, &c->timer, wait_ms);
+    if (c->is_woken) clean_wake(s);
 }
 
 void clean_init(struct store *s)
 {
     s->cleaning = (struct cleaning){
         .work = {.run = run_round, .done = round_done}, .fs = s->fs, .root = s->options.root,
-        .log_folders = &s->log_folders, .fetch = {.done = on_fetched}, .keep_from = INT64_MAX,
+        .log_folders = &s->log_folders, .fetch = {.done = on_fetched}, .wake_offset = INT64_MAX,
     };
+    for (int i = 0; i < KEEPERS; i++) s->cleaning.kept_from[i] = INT64_MAX;
     retention_init(&s->cleaning.retention, &s->queues);
     timer_init(&s->cleaning.timer, begin_round, s);
 }
@@ -303,8 +307,6 @@ void store_reserve(struct store *s, struct slice topic, int64_t reserved_ms)
     else if (s->options.clean.interval_ms > 0) timer_start(s->tasks, &s->cleaning.timer, SOON_MS);   /* more may follow in this turn */
 }
 
-void store_keep_from(struct store *s, int64_t log_offset) { s->cleaning.keep_from = log_offset; }
-
 void store_pause_expiry(struct store *s, bool is_paused) { s->cleaning.is_expiry_paused = is_paused; }
 
 void store_use_reserve(struct store *s, bool uses) { s->cleaning.reserve_users += uses ? 1 : -1; }
@@ -322,6 +324,20 @@ void clean_start(struct store *s)
 {
     holds_start(s);
     if (s->options.clean.interval_ms > 0) timer_start(s->tasks, &s->cleaning.timer, SOON_MS);
+}
+
+void clean_wake(struct store *s)
+{
+    struct cleaning *c = &s->cleaning;
+    c->wake_offset = INT64_MAX;
+    if (s->closed || (s->options.clean.interval_ms <= 0 && !c->asked)) return;
+    c->is_woken = true;
+    if (!c->running) timer_start(s->tasks, &c->timer, 0);
+}
+
+void clean_stop(struct store *s)
+{
+    timer_stop(s->tasks, &s->cleaning.timer);
 }
 
 bool clean_is_idle(const struct store *s) { return !s->cleaning.running; }

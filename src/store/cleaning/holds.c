@@ -43,6 +43,7 @@ void store_on_cleaning(struct store *s, void (*list)(void *ctx), void *ctx)
     struct holds *holds = &s->cleaning.holds;
     holds->list = list;
     holds->ctx = ctx;
+    holds->knows_floors = false;
     holds->from = holds->settled.from = commit_log_first(&s->log);
 }
 
@@ -102,8 +103,32 @@ static bool was_popped_in_time(struct holds *holds, const struct in_flight *mess
     return end && messages->first < *end;
 }
 
+static void lower_floor(struct holds *holds, const struct in_flight *messages)
+{
+    uint8_t bytes[QUEUE_KEY_BYTES];
+    if (messages->topic.n > TOPIC_BYTES_MAX) return;
+    struct slice key = queue_key(messages->topic, messages->queue_id, bytes);
+    int64_t *floor = map_get(&holds->floors, key);
+    if (!floor) {
+        floor = must_alloc(sizeof *floor);
+        *floor = INT64_MAX;
+        map_put(&holds->floors, key, floor);
+    }
+    *floor = lower(*floor, messages->first);
+}
+
+int64_t holds_queue_floor(const struct store *s, struct slice topic, int32_t queue_id)
+{
+    const struct holds *holds = &s->cleaning.holds;
+    uint8_t bytes[QUEUE_KEY_BYTES];
+    if (!holds->knows_floors) return holds->list || s->options.awaits_hold ? 0 : INT64_MAX;
+    const int64_t *floor = map_get(&holds->floors, queue_key(topic, queue_id, bytes));
+    return floor ? *floor : INT64_MAX;
+}
+
 void store_hold_in_flight(struct store *s, const struct in_flight *messages)
 {
+    if (s->cleaning.offload) lower_floor(&s->cleaning.holds, messages);
     if (s->cleaning.crowded && !was_popped_in_time(&s->cleaning.holds, messages)) return;
     store_hold_message(s, in_flight_kind, messages->topic, messages->queue_id, messages->first);
 }
@@ -139,7 +164,17 @@ void holds_start(struct store *s)
 void holds_done(struct holds *holds)
 {
     buf_done(&holds->round.messages);
+    map_done_with(&holds->floors, free);
     map_done_with(&holds->popped_ends, free);
+}
+
+static void list_waiting(struct holds *holds)
+{
+    map_done_with(&holds->floors, free);
+    holds->floors = MAP_EMPTY;
+    holds->list(holds->ctx);
+    /* A feature that is still loading its state holds the whole log. */
+    holds->knows_floors = holds->round.sample.from > 0;
 }
 
 void holds_prepare(struct store *s)
@@ -161,8 +196,8 @@ void holds_prepare(struct store *s)
     round->is_final = store_log_final(s) >= round->sample.log_end;
     round->ceiling = round->is_final ? INT64_MAX : holds->settled.from;
     bool has_full_file = s->log.written - commit_log_first(&s->log) >= s->options.log_file_bytes;
-    if (has_full_file || !retention_is_empty(&s->cleaning.retention)) {
-        holds->list(holds->ctx);
+    if (has_full_file || s->cleaning.offload || !retention_is_empty(&s->cleaning.retention)) {
+        list_waiting(holds);
     } else {
         round->sample.from = commit_log_first(&s->log);
     }

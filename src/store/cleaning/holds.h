@@ -21,6 +21,7 @@ struct hold_round {
     struct hold_sample sample;
     const char *backlog_kind; /* NULL if store_hold_backlog() was not called. */
     int64_t backlog_from;
+    int64_t upload_limit; /* As sample.from, without the messages that the tier can hold. */
     int64_t ceiling; /* From earlier samples, or from the leader. */
     char holder[HOLDER_TEXT_BYTES];
     bool is_listed, is_final, is_by_pop;
@@ -39,6 +40,9 @@ struct holds {
 
     struct map popped_ends; /* group, topic, queue id -> int64_t; see store_hold_in_flight() */
     bool limits_pops;
+
+    struct map floors; /* queue_key() -> int64_t; see holds_queue_floor() */
+    bool knows_floors;
 
     bool may_lapse;
     int64_t told_ms, told_log_end;
@@ -60,5 +64,9 @@ void holds_apply(struct store *s);
 
 /* Returns whether the hold reflects all that had happened when the log ended at this offset. */
 bool holds_are_current(const struct store *s, int64_t log_end);
+
+/* Returns the lowest offset of the queue that the tier must keep for a popped message: INT64_MAX if
+ * there is none, and 0 while that is unknown. */
+int64_t holds_queue_floor(const struct store *s, struct slice topic, int32_t queue_id);
 
 #endif

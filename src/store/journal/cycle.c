@@ -237,6 +237,7 @@ static bool is_cycle_due(const struct store *s)
     if (!is_checkpoint_behind(s) || !flush_may_checkpoint(s)) return false;
     if (are_tails_worth_a_cycle(s)) return true;
     if (!j->file || s->cleaning.crowded || s->cleaning.asked) return true;
+    if (s->cleaning.needs_checkpoint) return true;
     return tasks_mono_ms(s->tasks) - j->began_ms >= s->options.queue_least.thorough_ms;
 }
 

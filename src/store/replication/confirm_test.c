@@ -1,5 +1,7 @@
 #include "store/replication/pair_fixture.h"
 
+#include "store/keep.h"
+
 #include "store/state.h"
 
 static struct appended append_waiting(struct store_fixture *f, enum store_wait wait)
@@ -210,7 +212,7 @@ TEST(confirm, cleaning_keeps_unconfirmed_files_and_those_asked_for)
     sim_fs_set_used(f->disk, 50);
     pair_append(f, "T", 0, 400);
     const int64_t confirmed[] = {PAIR_FILE_BYTES + 500, INT64_MAX};
-    store_keep_from(f->store, 2 * PAIR_FILE_BYTES + 1);
+    store_keep_log(f->store, KEEPER_REPLICATED_STATE, 2 * PAIR_FILE_BYTES + 1);
     for (int i = 0; i < 2; i++) {
         pair_confirm(f, confirmed[i]);
         pair_checkpoint(f);
