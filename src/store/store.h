@@ -276,6 +276,7 @@ struct store_find {
     struct slice topic;
     struct slice key;               /* a unique key, or a word of KEYS; or the tags, with by_tags */
     bool by_tags;
+    bool is_local;                  /* The tier is not searched. */
     int64_t begin_ms, end_ms;       /* store times, both included */
     int32_t max;
 };
