@@ -39,6 +39,7 @@ static int64_t ticking_us(void)
 
 broker_resolver *flow_resolver;
 struct webhook_client *flow_webhooks;
+struct object_store_options flow_objects;
 
 static void start_broker(void *ctx)
 {
@@ -50,6 +51,7 @@ static void start_broker(void *ctx)
     o.default_advertised = o.advertised;
     o.resolve = flow_resolver;
     o.webhooks = flow_webhooks;
+    o.objects = flow_objects;
     s->e = broker_new(&o, &s->flow->broker);
 }
 

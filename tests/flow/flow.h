@@ -51,6 +51,8 @@ extern const char *const flow_host;
 extern broker_resolver *flow_resolver;
 /* The HTTP caller of brokers that start from now on; NULL: none. */
 extern struct webhook_client *flow_webhooks;
+/* The object store of brokers that start from now on; zeros: none. */
+extern struct object_store_options flow_objects;
 enum { FLOW_PORT = 10911, FLOW_SYNC_US = 300 };
 
 /* Whether the disk has a file or folder of that name. */

@@ -65,6 +65,7 @@ static void open_server(void *ctx)
         .config = &f->config,
         .listen = {.port = FLOW_PORT},
         .webhooks = flow_webhooks,
+        .objects = flow_objects,
         .seed = random_u64(sim_random(f->sim)),
     };
     snprintf(address, sizeof address, "%s:%d", r->ip, FLOW_PORT);

@@ -82,6 +82,7 @@ static void start_node(void *ctx)
         .loop = f->loop,
         .fs = sim_fs_disk(f->disk),
         .config = &f->config,
+        .objects = flow_objects,
         .seed = 7,
     };
     snprintf(address, sizeof address, "%s:%d", f->advertised, FLOW_PORT);
