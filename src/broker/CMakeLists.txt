@@ -258,6 +258,9 @@ room(broker
     replicated/timer_progress.c
     replicated/topic_policies.c
     reply/reply.c
+    retention/consumers.c
+    retention/losses.c
+    retention/marks.c
     retry/replay.c
     retry/send_back.c
     retry/settle.c

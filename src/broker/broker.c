@@ -23,6 +23,7 @@
 #include "rpc/watch.h"
 #include "store/hold.h"
 #include "store/replica.h"
+#include "store/topic_retention.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,7 +40,7 @@ static void on_arrived(void *ctx, struct slice topic, int32_t queue_id, int64_t 
 
 static void reserve(struct broker *b, const struct topic *topic)
 {
-    store_reserve(b->store, topic->config.name, topic_reserved_ms(topic));
+    store_set_retention(b->store, topic->config.name, topic->retention);
 }
 
 static void reserve_all(struct broker *b)

@@ -4,8 +4,8 @@
 
 enum { MONTH_MINUTES = 30 * 24 * 60 };
 
-/* What a value has to be: one of a set, a number within limits, "true" or "false", or any text. */
-enum value_kind { ONE_OF, NUMBER, TRUTH, TEXT };
+/* What a value has to be: one of a set, a number within limits, a positive number or -1, "true" or "false", or any text. */
+enum value_kind { ONE_OF, NUMBER, LIMIT, TRUTH, TEXT };
 
 struct rule {
     const char *key;
@@ -21,7 +21,9 @@ static const struct rule topic_rules[] = {
     {"lite.topic.expiration", true, NUMBER, NULL, -1, MONTH_MINUTES},
     {"message.type", true, ONE_OF, "UNSPECIFIED, MIXED, TRANSACTION, PRIORITY, FIFO, DELAY, LITE, NORMAL", 0, 0},
     {"order.when.absent", true, ONE_OF, "wait, reroute", 0, 0},
+    {"reserve.bytes", true, LIMIT, NULL, 0, 0},
     {"reserve.time", true, NUMBER, NULL, -1, INT64_MAX},
+    {"reserve.until.consumed", true, ONE_OF, "true, false", 0, 0},
 };
 
 static const struct rule group_rules[] = {
@@ -112,6 +114,13 @@ static err_t check_number(const struct rule *rule, struct slice value)
     return err_new(ERR_REFUSED, "value is not in range(%lld, %lld)", (long long)rule->least, (long long)rule->most);
 }
 
+static err_t check_limit(const struct rule *rule, struct slice value)
+{
+    int64_t number;
+    if (slice_to_i64(value, &number) && (number > 0 || number == -1)) return NULL;
+    return err_new(ERR_REFUSED, "%s must be a positive whole number, or -1 for no limit, not \"%.*s\"", rule->key, SLICE_ARG(value));
+}
+
 static err_t check_value(const struct rule *rule, struct slice value)
 {
     switch (rule->kind) {
@@ -119,6 +128,7 @@ static err_t check_value(const struct rule *rule, struct slice value)
         if (in_values(rule->values, value)) return NULL;
         return err_new(ERR_REFUSED, "value is not in set: [%s]", rule->values);
     case NUMBER: return check_number(rule, value);
+    case LIMIT: return check_limit(rule, value);
     case TRUTH:
         if (slice_is_word(value, "true") || slice_is_word(value, "false")) return NULL;
         return err_new(ERR_REFUSED, "boolean attribute format is wrong.");

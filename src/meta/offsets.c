@@ -546,6 +546,15 @@ void offsets_remove_topic(struct offsets *o, struct slice topic)
     }
 }
 
+void offsets_each_of_topic(struct offsets *o, struct slice topic, void (*each)(void *ctx, const struct group_offsets *g), void *ctx)
+{
+    struct list *bucket = bucket_of(o->by_topic, topic);
+    LIST_EACH(bucket, node) {
+        const struct group_offsets *g = &LIST_OWNER(node, struct entry, in_topic)->offsets;
+        if (slice_eq(g->topic, topic)) each(ctx, g);
+    }
+}
+
 void offsets_remove(struct offsets *o, struct slice topic, struct slice group)
 {
     struct key key;

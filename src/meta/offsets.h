@@ -108,6 +108,8 @@ void offsets_clone(struct offsets *o, struct slice from, struct slice to, struct
 const struct group_offsets *offsets_find(const struct offsets *o, struct slice topic, struct slice group);
 /* Walks: `for (size_t at = 0; (g = offsets_next(o, &at));)`; nothing may be added meanwhile. */
 const struct group_offsets *offsets_next(const struct offsets *o, size_t *at);
+/* Visits the groups of one topic, without a walk over all. Nothing may be added or removed meanwhile. */
+void offsets_each_of_topic(struct offsets *o, struct slice topic, void (*each)(void *ctx, const struct group_offsets *g), void *ctx);
 /* A walk may go on in a later turn as long as this number stays the same. */
 size_t offsets_moves(const struct offsets *o);
 /* Returns how often an offset has changed. A commit of the same offset does not count. */

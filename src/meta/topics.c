@@ -90,6 +90,20 @@ bool topics_may_have_retries(const struct topics *t, struct slice topic)
     return map_get(&t->retry_counts, name_ending(topic));
 }
 
+/* The time counts hours, as in the tiered storage of Apache RocketMQ, the only one of its stores
+ * that heeds it. A file may hold any text in these attributes. */
+static struct retention_rule retention_of(const struct topic_config *config)
+{
+    enum { HOUR_MS = 3600000 };
+    struct retention_rule rule = RETENTION_DEFAULT;
+    int64_t hours, bytes;
+    if (slice_to_i64(attribute(config, SLICE(ATTRIBUTE_RESERVE_TIME)), &hours) && hours >= 0)
+        rule.reserved_ms = hours > INT64_MAX / HOUR_MS ? INT64_MAX : hours * HOUR_MS;
+    if (slice_to_i64(attribute(config, SLICE(ATTRIBUTE_RESERVE_BYTES)), &bytes) && bytes > 0) rule.max_bytes = bytes;
+    rule.until_consumed = slice_eq(attribute(config, SLICE(ATTRIBUTE_UNTIL_CONSUMED)), SLICE("true"));
+    return rule;
+}
+
 /* Puts a copy of the config into the table; the struct topic of that name stays the same. */
 static struct topic *put(struct topics *t, const struct topic_config *config)
 {
@@ -113,6 +127,7 @@ static struct topic *put(struct topics *t, const struct topic_config *config)
     memory_count(MEMORY_TABLES, counted_bytes(topic));
     topic->config = copy;
     flat_row_invalidate(&topic->row);
+    topic->retention = retention_of(&copy);
     topic->batches = slice_eq(attribute(&copy, SLICE("queue.type")), SLICE("BatchCQ"));
     topic->compacted = slice_eq(attribute(&copy, SLICE("cleanup.policy")), SLICE("COMPACTION"));
     return topic;
@@ -408,6 +423,17 @@ static err_t check_queues(const struct topic_config *wanted)
                    wanted->read_queues, wanted->write_queues);
 }
 
+/* Neither a compaction log nor a lite topic's queue follows these rules. */
+static err_t check_retention(const struct topic_config *config)
+{
+    struct retention_rule rule = retention_of(config);
+    bool is_compacted = slice_eq(attribute(config, SLICE("cleanup.policy")), SLICE("COMPACTION"));
+    bool is_lite = slice_eq(attribute(config, SLICE("message.type")), SLICE("LITE"));
+    if (!(rule.max_bytes || rule.until_consumed) || !(is_compacted || is_lite)) return NULL;
+    return err_new(ERR_REFUSED, "a topic with %s cannot have %s", is_compacted ? "cleanup.policy=COMPACTION" : "message.type=LITE",
+                   rule.max_bytes ? ATTRIBUTE_RESERVE_BYTES : ATTRIBUTE_UNTIL_CONSUMED);
+}
+
 err_t topics_validate(const struct topics *t, const struct topic_config *now, struct arena *arena,
                       struct topic_config *config)
 {
@@ -415,7 +441,8 @@ err_t topics_validate(const struct topics *t, const struct topic_config *now, st
     if (!e) e = check_queues(config);
     if (!e && !map_get(&t->map, config->name)) e = check_count(t);
     if (!e && wants_mixed(config) && !t->options.allow_mixed) e = err_new(ERR_INVALID, "MIXED message type is not supported.");
-    return e ? e : edit_attributes(now, config, arena);
+    if (!e) e = edit_attributes(now, config, arena);
+    return e ? e : check_retention(config);
 }
 
 err_t topics_set(struct topics *t, const struct topic_config *wanted, bool *out_changed)
@@ -519,14 +546,3 @@ void topics_table_of(const struct topics *t, const struct map *names, struct are
 }
 
 struct saver *topics_saver(struct topics *t) { return &t->saver; }
-
-/* The attribute counts hours, as in the tiered storage of Apache RocketMQ, the only one of its
- * stores that heeds it. A file may hold any text there. */
-int64_t topic_reserved_ms(const struct topic *topic)
-{
-    enum { HOUR_MS = 3600000 };
-    int64_t hours;
-    struct slice text = attribute(&topic->config, SLICE("reserve.time"));
-    if (!slice_to_i64(text, &hours) || hours < 0) return -1;
-    return hours > INT64_MAX / HOUR_MS ? INT64_MAX : hours * HOUR_MS;
-}

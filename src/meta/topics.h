@@ -8,6 +8,7 @@
 
 #include "codec/body/body_topic_config.h"
 #include "codec/broker_limits.h"
+#include "codec/retention_rule.h"
 #include "meta/flat_rows.h"
 #include "os/saver.h"
 
@@ -23,6 +24,7 @@ struct topic {
     bool closed;            /* clients may not send to it */
     bool batches;           /* queue.type=BatchCQ: a batch stays one record */
     bool compacted;         /* cleanup.policy=COMPACTION: the newest message of each key stays */
+    struct retention_rule retention;
     uint64_t made;          /* counts the topics that came into being since the start; 0: it was there before */
     struct arena memory;    /* of config's texts */
     struct flat_row row;
@@ -112,8 +114,5 @@ void topics_table_of(const struct topics *t, const struct map *names, struct are
 void topics_when_saved(struct topics *t, struct saver_waiter *w);
 /* Returns the saver of the file, for saver_attach(). */
 struct saver *topics_saver(struct topics *t);
-/* Returns how long the topic's messages are kept, by its attribute reserve.time; negative: as long
- * as fileReservedTime says. */
-int64_t topic_reserved_ms(const struct topic *topic);
 
 #endif

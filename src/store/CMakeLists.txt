@@ -8,6 +8,8 @@ room(store
     cleaning/holds.c
     cleaning/keep.c
     cleaning/retention.c
+    cleaning/sizes.c
+    cleaning/topic_rules.c
     compaction/compaction.c
     compaction/compaction_copy.c
     compaction/compaction_feed.c

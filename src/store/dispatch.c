@@ -41,6 +41,8 @@ static void put_entry(struct store *s, struct consume_queue *q, const struct wai
         .log_offset = r->log_offset, .size = r->size, .count = r->count, .tag_hash = r->tag_hash, .queue_offset = r->queue_offset,
         .store_ms = r->store_ms,
     };
+    q->tally.end++;
+    q->tally.bytes += r->size;
     if (!journal_is_on(&s->journal) || !may_use_tail(s, q)) {
         consume_queue_put(q, &e);
         return;

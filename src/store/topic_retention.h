@@ -10,8 +10,9 @@
  * keeps more shows them again, if they still exist. */
 void store_set_retention(struct store *s, struct slice topic, struct retention_rule rule);
 
-/* Returns whether any topic is kept until it is consumed. */
-bool store_awaits_consumers(const struct store *s);
+/* Lists the topics whose rule has `until_consumed`. */
+void store_each_kept_until_consumed(const struct store *s,
+                                    void (*each)(void *ctx, struct slice topic), void *ctx);
 
 /* For the function of store_on_cleaning(): a group has not consumed the queue from this offset on,
  * so those messages do not expire by time. The lowest offset of a round counts. In a topic that is

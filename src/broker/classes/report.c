@@ -79,6 +79,21 @@ struct slice classes_listed_group(const struct broker *b, const struct group_off
     return slice_eq(classes_slowest(b, name, offsets->topic, -1), offsets->group) ? name : none;
 }
 
+bool classes_use_offsets(const struct broker *b, const struct group_offsets *offsets)
+{
+    struct slice group = classes_group_name(b, offsets->group), name;
+    if (topic_name_is_retry(offsets->topic)) return true;
+    for (size_t at = 0; classes_next_name(b, group, offsets->topic, &at, &name);) {
+        if (slice_eq(name, offsets->group)) return true;
+    }
+    return false;
+}
+
+bool classes_is_handover(struct slice stored_as)
+{
+    return handover_is_cursor_name(stored_as);
+}
+
 struct class_identity classes_identify(const struct broker *b, struct slice stored_as,
                                        struct slice topic)
 {

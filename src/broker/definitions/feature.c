@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "broker/drain/drain.h"
 #include "broker/registration.h"
-#include "store/hold.h"
+#include "store/topic_retention.h"
 
 enum { CLEANING_WAIT_MS = 10 * 60 * 1000 };
 
@@ -242,7 +242,7 @@ static void hold_log(struct broker *b)
     if (!definitions_are_managed(b) || b->options.definitions->is_takeover) return;
     bool is_overdue = d->is_serving && definitions_now(d) - d->started_ms >= CLEANING_WAIT_MS;
     if (d->has_caught_up || is_overdue) return;
-    store_hold_log(b->store, "the wait for the cluster's definitions", 0);
+    store_hold_everything(b->store, "the wait for the cluster's definitions");
 }
 
 static void stop_definitions(struct broker *b)

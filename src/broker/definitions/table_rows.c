@@ -12,7 +12,7 @@ struct row {
     struct buf text; /* empty: there is no such row */
     /* Followers act on these, and learn of them only with the whole table. */
     bool is_compacted;
-    int64_t reserved_ms;
+    struct retention_rule retention;
 };
 
 static struct row read_topic(struct broker *b, struct slice name)
@@ -21,7 +21,7 @@ static struct row read_topic(struct broker *b, struct slice name)
     struct row row = {name, topics_saver(b->topics), topics_version(b->topics).counter};
     if (topic) bean_encode(&topic_config_bean, &topic->config, JSON_RAW, &row.text);
     row.is_compacted = topic && topic->compacted;
-    row.reserved_ms = topic ? topic_reserved_ms(topic) : -1;
+    row.retention = topic ? topic->retention : RETENTION_DEFAULT;
     return row;
 }
 
@@ -42,7 +42,7 @@ static void save_change(struct broker_definitions *d, enum copy_entry_type type,
                           !slice_eq(buf_slice(&before.text), buf_slice(&after.text));
     after.saver->defers = false;
     if (is_only_change && before.is_compacted == after.is_compacted &&
-        before.reserved_ms == after.reserved_ms) {
+        retention_rule_equals(before.retention, after.retention)) {
         uint8_t key[sizeof(int64_t)];
         put_be64(key, (uint64_t)after.counter);
         struct copy_entry entry = {type, {key, sizeof key}, buf_slice(&after.text)};

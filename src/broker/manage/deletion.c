@@ -5,6 +5,7 @@
 #include "broker/feature.h"
 #include "broker/registration.h"
 #include "broker/replicated/replicated.h"
+#include "broker/retention/retention.h"
 #include "codec/handle/pop_info.h"
 #include "meta/topics_retry.h"
 
@@ -34,6 +35,7 @@ static void delete_retry_topic(struct broker *b, enum pop_kind kind, struct slic
     struct buf name = BUF_EMPTY;
     pop_topic_name(kind, group, topic, &name);
     if (is_retry_of(b, kind, buf_slice(&name), group, topic)) {
+        retention_note_deletion(b, buf_slice(&name));
         topics_remove(b->topics, buf_slice(&name));
         forget_topic(b, buf_slice(&name));
     }
@@ -59,6 +61,7 @@ static void delete_retry_topics(struct broker *b, struct slice topic)
 
 void delete_local_topic(struct broker *b, struct slice name)
 {
+    retention_note_deletion(b, name);
     topics_remove(b->topics, name);
     if (b->cfg->broker.clear_retry_topics) delete_retry_topics(b, name);
     forget_topic(b, name);

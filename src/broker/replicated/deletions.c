@@ -7,6 +7,7 @@
 #include "codec/lmq.h"
 #include "codec/remoting/requests.h"
 #include "codec/stored/properties.h"
+#include "store/topic_retention.h"
 
 #include <stdlib.h>
 
@@ -118,7 +119,7 @@ static void delete_queues(struct broker *b, struct slice name)
     store_delete_topic(b->store, name);
     free(map_remove(&b->state_log->last_appends, name));
     if (!again) return;
-    store_reserve(b->store, name, topic_reserved_ms(again));
+    store_set_retention(b->store, name, again->retention);
     err_drop(store_set_compacted(b->store, name, again->compacted, true),
              "the topic's messages are stored only in the commit log until the next start");
     broker_topic_deleted(b, name);

@@ -3,36 +3,73 @@
 #include "base/log.h"
 #include "base/map.h"
 #include "base/cursor.h"
+#include "store/topic_retention.h"
 
 struct policy {
     struct slice topic;
-    int64_t reserved_ms;
+    struct retention_rule retention;
     bool compacted;
 };
+
+/* An empty name separates the short rows from the long ones. Earlier versions stop reading there.
+ * A topic with a long row may also have a short one for them, which keeps at least as much. */
+struct policy_reader {
+    struct cursor cursor;
+    bool has_long_rows;
+};
+
+static bool needs_long_row(struct retention_rule rule)
+{
+    return rule.max_bytes || rule.until_consumed;
+}
+
+static void put_row(const struct topic *topic, int64_t reserved_ms, struct buf *out)
+{
+    buf_put_counted(out, topic->config.name);
+    buf_put_be64(out, (uint64_t)reserved_ms);
+    buf_put_u8(out, topic->compacted);
+}
 
 void topic_policies_encode(const struct topics *topics, struct buf *out)
 {
     const struct topic *topic;
+    struct buf long_rows = BUF_EMPTY;
     for (size_t at = 0; (topic = topics_next(topics, &at));) {
-        int64_t reserved_ms = topic_reserved_ms(topic);
-        if (reserved_ms < 0 && !topic->compacted) continue;
-        buf_put_counted(out, topic->config.name);
-        buf_put_be64(out, (uint64_t)reserved_ms);
-        buf_put_u8(out, topic->compacted);
+        struct retention_rule rule = topic->retention;
+        int64_t short_ms = rule.until_consumed ? INT64_MAX : rule.reserved_ms;
+        if (short_ms >= 0 || topic->compacted) put_row(topic, short_ms, out);
+        if (!needs_long_row(rule)) continue;
+        put_row(topic, rule.reserved_ms, &long_rows);
+        buf_put_be64(&long_rows, (uint64_t)rule.max_bytes);
+        buf_put_u8(&long_rows, rule.until_consumed);
     }
+    if (long_rows.n) {
+        buf_put_counted(out, SLICE(""));
+        buf_put_slice(out, buf_slice(&long_rows));
+    }
+    buf_done(&long_rows);
 }
 
-static bool read_policy(struct cursor *c, struct policy *out)
+static bool read_policy(struct policy_reader *reader, struct policy *out)
 {
-    out->topic = cursor_counted(c);
-    out->reserved_ms = cursor_i64(c);
+    struct cursor *c = &reader->cursor;
+    *out = (struct policy){.topic = cursor_counted(c)};
+    if (!out->topic.n && !reader->has_long_rows) {
+        reader->has_long_rows = true;
+        out->topic = cursor_counted(c);
+    }
+    out->retention.reserved_ms = cursor_i64(c);
     out->compacted = cursor_u8(c);
-    return !c->failed && out->topic.n;
+    if (reader->has_long_rows) {
+        out->retention.max_bytes = cursor_i64(c);
+        out->retention.until_consumed = cursor_u8(c);
+    }
+    return !c->failed && out->topic.n && out->retention.max_bytes >= 0;
 }
 
 static void set_policy(struct store *store, const struct policy *policy, bool at_start)
 {
-    store_reserve(store, policy->topic, policy->reserved_ms);
+    store_set_retention(store, policy->topic, policy->retention);
     err_t e = store_set_compacted(store, policy->topic, policy->compacted, !at_start);
     if (!e) return;
     log_error("state.compaction_failed topic=\"%.*s\" error=\"%s\" text=\"cannot open the topic's "
@@ -46,13 +83,17 @@ void topic_policies_apply(struct store *store, struct slice before, struct slice
 {
     struct map listed = MAP_EMPTY;
     struct policy policy;
-    for (struct cursor c = {after}; read_policy(&c, &policy);) {
+    for (struct policy_reader c = {{after}}; read_policy(&c, &policy);) {
+        if (c.has_long_rows) map_put(&listed, policy.topic, store);
+    }
+    for (struct policy_reader c = {{after}}; read_policy(&c, &policy);) {
+        if (!c.has_long_rows && map_get(&listed, policy.topic)) continue;
         set_policy(store, &policy, at_start);
         map_put(&listed, policy.topic, store);
     }
-    for (struct cursor c = {before}; read_policy(&c, &policy);) {
+    for (struct policy_reader c = {{before}}; read_policy(&c, &policy);) {
         if (map_get(&listed, policy.topic)) continue;
-        set_policy(store, &(struct policy){policy.topic, -1, false}, at_start);
+        set_policy(store, &(struct policy){policy.topic, RETENTION_DEFAULT, false}, at_start);
     }
     map_done(&listed);
 }
@@ -60,7 +101,7 @@ void topic_policies_apply(struct store *store, struct slice before, struct slice
 void topic_policies_list_compacted(struct slice text, struct map *out)
 {
     struct policy policy;
-    for (struct cursor c = {text}; read_policy(&c, &policy);) {
+    for (struct policy_reader c = {{text}}; read_policy(&c, &policy);) {
         if (policy.compacted) map_put(out, policy.topic, out);
     }
 }

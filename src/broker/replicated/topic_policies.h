@@ -1,6 +1,6 @@
 /* topic_policies.h: the attributes of topics that a follower's store has to obey.
  *
- * Only topics with a retention time of their own or with compaction are listed, so a follower need
+ * Only topics with a retention rule of their own or with compaction are listed, so a follower need
  * not parse topics.json. Thread: the store's loop.
  */
 #ifndef SKYLARK_BROKER_REPLICATED_TOPIC_POLICIES_H

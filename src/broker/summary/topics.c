@@ -4,12 +4,14 @@
 #include "broker/intake/dead_letter_marks.h"
 #include "broker/summary/summaries.h"
 #include "meta/names.h"
+#include "store/topic_retention.h"
 
 #include <stdlib.h>
 
 struct topic_walk {
     struct walk walk;
     bool dead_letters; /* only those topics, with the time of their last message */
+    char *only; /* the name of the one topic to list, or NULL */
     bool with_messages;
     bool with_out_tps;
 };
@@ -38,6 +40,9 @@ static bool count_messages(struct topic_walk *topics, struct topic_summary *row)
         if (store_ms > row->last_store_ms) row->last_store_ms = store_ms;
     }
     if (missed) row->messages = SUMMARY_UNKNOWN;
+    struct topic_size size = store_topic_size(store, row->name);
+    row->local_bytes = size.local_bytes;
+    row->tier_bytes = size.tier_bytes;
     return true;
 }
 
@@ -67,6 +72,10 @@ static enum walk_result write_topics(struct walk *walk)
     const struct topics *table = walk->broker->topics;
     walk_restarts(walk, topics_moves(table));
     if (!walk->at) walk_open_rows(walk);
+    if (topics->only) {
+        const struct topic *topic = topics_find(table, slice_text(topics->only));
+        return !topic || write_topic(topics, topic) ? WALK_DONE : WALK_COLD;
+    }
     for (; walk->budget > 0; walk->budget -= COST_OF_QUEUE) {
         size_t next = walk->at;
         const struct topic *topic = topics_next(table, &next);
@@ -81,7 +90,9 @@ static enum walk_result write_topics(struct walk *walk)
 
 static void release_topics(struct walk *walk)
 {
-    free(LIST_OWNER(walk, struct topic_walk, walk));
+    struct topic_walk *topics = LIST_OWNER(walk, struct topic_walk, walk);
+    free(topics->only);
+    free(topics);
 }
 
 void handle_topic_summaries(struct broker *broker, struct call *call)
@@ -96,6 +107,7 @@ void handle_topic_summaries(struct broker *broker, struct call *call)
     /* The other source of delivery rates, VIEW_BROKER_STATS_DATA, needs this right too. */
     struct need cluster = {.type = RESOURCE_CLUSTER, .actions = ACTION_GET};
     struct topic_walk *topics = must_zero(sizeof *topics);
+    topics->only = header.topic.n ? must_dup(header.topic) : NULL;
     topics->dead_letters = header.dead_letters;
     topics->with_messages = header.messages || header.dead_letters;
     topics->with_out_tps = access_allows(broker, call, &cluster);

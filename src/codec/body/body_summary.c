@@ -105,6 +105,8 @@ const struct bean traffic_bean = BEAN(struct traffic, traffic_rows, NULL);
 
 static const struct topic_summary topic_blank = {
     .settled = SUMMARY_UNKNOWN,
+    .local_bytes = SUMMARY_UNKNOWN,
+    .tier_bytes = SUMMARY_UNKNOWN,
     .messages = SUMMARY_UNKNOWN,
     .last_store_ms = SUMMARY_UNKNOWN,
     .in_tps = SUMMARY_UNKNOWN,
@@ -127,6 +129,7 @@ static const struct bean_field topic_rows[] = {
     FLAG(topic_summary, hidden, "hidden"),
     ROW(topic_summary, in_tps, "inTps", decimal, NULL),
     ROW(topic_summary, last_store_ms, "lastStoreTime", count, NULL),
+    ROW(topic_summary, local_bytes, "localBytes", count, NULL),
     ROW(topic_summary, messages, "messages", count, NULL),
     ROW(topic_summary, name, "name", text, NULL),
     FLAG(topic_summary, order, "order"),
@@ -134,6 +137,7 @@ static const struct bean_field topic_rows[] = {
     ROW(topic_summary, perm, "perm", i32, NULL),
     ROW(topic_summary, read_queues, "readQueues", i32, NULL),
     ROW(topic_summary, settled, "settled", count, NULL),
+    ROW(topic_summary, tier_bytes, "tierBytes", count, NULL),
     ROW(topic_summary, type, "type", text, NULL),
     ROW(topic_summary, write_queues, "writeQueues", i32, NULL),
 };

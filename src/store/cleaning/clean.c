@@ -17,8 +17,6 @@ enum {
     SEARCHES_MAX = 64,      /* queues whose first entry is looked for in one round; some 30 us each */
 };
 
-#define RESERVED_MS_MAX (INT64_MAX / 4)   /* can be added to any time */
-
 /* --- the job; thread: worker --- */
 
 static void note(struct cleaning *c, err_t e)
@@ -112,6 +110,8 @@ static int64_t find_expired_end(struct cleaning *c)
 static void spare_held_files(struct cleaning *c)
 {
     int64_t backlog_floor = is_short_of_space(c) ? find_expired_end(c) : 0;
+    struct retention_log log = log_of(c);
+    retention_hold_unconsumed(LIST_OWNER(c, struct store, cleaning), &log);
     int64_t held_from = holds_resolve(LIST_OWNER(c, struct store, cleaning), backlog_floor);
     c->was_held = false;
     if (must_force(c) && c->rules.forces_held) return;
@@ -263,14 +263,14 @@ static void round_done(struct work *w)
         mapped_files_forget_first(&s->log.files, c->removed, &c->unused);
         log_info("store.log_files_removed count=%zu log_min=%" PRId64 " used_percent=%d", c->removed, commit_log_first(&s->log), c->used_percent);
     }
-    retention_apply(&c->retention, &s->queues);
+    bool measures_more = retention_apply(&c->retention, &s->queues);
     s->log.spare.full = c->full_folders;
     tell_crowded(s);
     holds_apply(s);
     bool is_current = c->checkpoint_offset >= c->asked_offset && holds_are_current(s, c->asked_log_end);
     if (!c->removed && c->right_hour && is_current) c->asked = false;   /* nothing old is left; what was asked during a round has the next one */
     bool more = follow_log(s) || c->removed || c->paths.n || unused_maps_hand_over(&c->unused, &c->freed);
-    int64_t wait_ms = more || c->asked ? SOON_MS : c->crowded || unused_maps_count(&c->unused) ? CROWDED_MS : s->options.clean.interval_ms;
+    int64_t wait_ms = more || measures_more || c->asked ? SOON_MS : c->crowded || unused_maps_count(&c->unused) ? CROWDED_MS : s->options.clean.interval_ms;
     if (wait_ms > 0) timer_start(s->tasks, &c->timer, wait_ms);
     if (c->is_woken) clean_wake(s);
 }
@@ -292,19 +292,6 @@ void store_set_clean_rules(struct store *s, const struct clean_options *rules)
     assert_on_loop(s->tasks);
     s->options.clean = *rules;
     s->options.clean.interval_ms = interval_ms;
-}
-
-static void show_all(struct consume_queue *q) { q->expired_below = 0; }
-
-void store_reserve(struct store *s, struct slice topic, int64_t reserved_ms)
-{
-    assert_on_loop(s->tasks);
-    if (!queue_topic_is_legal(topic)) return;
-    const int64_t *before_ms = map_get(&s->cleaning.retention.rules, topic);
-    if (before_ms && *before_ms < reserved_ms) queues_each_of(&s->queues, topic, show_all);   /* or consumers would skip what is kept now */
-    retention_set(&s->cleaning.retention, topic, reserved_ms < RESERVED_MS_MAX ? reserved_ms : RESERVED_MS_MAX);
-    if (reserved_ms < 0) queues_each_of(&s->queues, topic, show_all);
-    else if (s->options.clean.interval_ms > 0) timer_start(s->tasks, &s->cleaning.timer, SOON_MS);   /* more may follow in this turn */
 }
 
 void store_pause_expiry(struct store *s, bool is_paused) { s->cleaning.is_expiry_paused = is_paused; }

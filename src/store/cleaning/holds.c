@@ -128,7 +128,7 @@ int64_t holds_queue_floor(const struct store *s, struct slice topic, int32_t que
 
 void store_hold_in_flight(struct store *s, const struct in_flight *messages)
 {
-    if (s->cleaning.offload) lower_floor(&s->cleaning.holds, messages);
+    if (!retention_is_empty(&s->cleaning.retention)) lower_floor(&s->cleaning.holds, messages);
     if (s->cleaning.crowded && !was_popped_in_time(&s->cleaning.holds, messages)) return;
     store_hold_message(s, in_flight_kind, messages->topic, messages->queue_id, messages->first);
 }

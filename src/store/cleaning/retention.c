@@ -1,21 +1,28 @@
 #include "store/cleaning/retention.h"
 
 #include "codec/stored/record.h"
+#include "store/cleaning/sizes.h"
+#include "store/hold.h"
 #include "store/log/mapped_file.h"
+#include "store/state.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 enum { HEAD_BYTES = 96 };   /* the store time is among them, whatever hosts the record has */
 
-/* A queue of a topic that has a time of its own. */
+/* What holds for the measured queue of the same index. */
 struct watched {
-    struct queue_snapshot queue;
-    int64_t reserved_ms;
-    int64_t expired_below;       /* as the worker found it; -1: it did not */
+    struct topic_rule own;       /* serial 0: its topic has no rule */
+    int64_t unconsumed_from;     /* queue offsets; INT64_MAX: there is no such message */
+    int64_t held_from;
 };
 
 static struct watched *watched_at(const struct retention *r, size_t i) { return (struct watched *)(void *)r->watched.p + i; }
 static size_t watched_count(const struct retention *r) { return r->watched.n / sizeof(struct watched); }
+static struct measured_queue *measured_at(const struct retention *r, size_t i) { return (struct measured_queue *)(void *)r->measured.p + i; }
+static size_t measured_count(const struct retention *r) { return r->measured.n / sizeof(struct measured_queue); }
+static struct store *store_of(const struct retention *r) { return LIST_OWNER(r, struct store, cleaning.retention); }
 
 /* --- what is wanted; thread: loop --- */
 
@@ -24,34 +31,71 @@ void retention_init(struct retention *r, const struct queues *queues)
     *r = (struct retention){.rules = MAP_EMPTY, .watched = BUF_EMPTY, .files = &queues->files};
 }
 
-void retention_done(struct retention *r)
+static void end_round(struct retention *r)
 {
-    map_done_with(&r->rules, free);
+    for (size_t i = 0; i < measured_count(r); i++) buf_done(&measured_at(r, i)->tail);
+    buf_done(&r->measured);
     buf_done(&r->watched);
 }
 
-void retention_set(struct retention *r, struct slice topic, int64_t reserved_ms)
+void retention_done(struct retention *r)
 {
-    if (reserved_ms < 0) {
-        free(map_remove(&r->rules, topic));
-        return;
-    }
-    int64_t *rule = must_alloc(sizeof *rule);
-    *rule = reserved_ms;
-    free(map_put(&r->rules, topic, rule));
+    map_done_with(&r->rules, free);
+    map_done_with(&r->listed, free);
+    map_done_with(&r->unconsumed, free);
+    end_round(r);
+}
+
+bool retention_is_empty(const struct retention *r) { return !r->rules.count && !store_of(r)->tier; }
+
+static void take_list(struct store *s)
+{
+    struct retention *r = &s->cleaning.retention;
+    bool is_replica = s->options.is_replica;
+    map_done_with(&r->unconsumed, free);
+    r->unconsumed = r->listed;
+    r->listed = MAP_EMPTY;
+    r->listed_serial = r->serial;
+    r->is_known = !is_replica && !r->is_list_incomplete && (s->cleaning.holds.list || !s->options.awaits_hold);
+    r->is_list_incomplete = false;
+    r->may_hide = is_replica ? !s->cleaning.is_expiry_paused : r->is_known;
+    r->local_first = retention_local_first(s);
+    r->has_tier = s->tier;
+    s->queues.files.keeps_hidden = is_replica;
+}
+
+static void watch(struct retention *r, struct consume_queue *q, const struct topic_rule *own, bool with_tail)
+{
+    struct watched w = {*own, retention_unconsumed_from(r, own, q->topic->name, q->queue_id), INT64_MAX};
+    if (w.unconsumed_from >= consume_queue_max(q)) w.unconsumed_from = INT64_MAX;
+    if (!own->serial && w.unconsumed_from == INT64_MAX) return;
+    if (r->is_known) w.held_from = holds_queue_floor(store_of(r), q->topic->name, q->queue_id);
+    struct measured_queue measured = size_prepare(q, with_tail);
+    buf_put(&r->measured, &measured, sizeof measured);
+    buf_put(&r->watched, &w, sizeof w);
+}
+
+static void watch_topic(struct retention *r, const struct queues *queues, struct slice topic, const struct topic_rule *own)
+{
+    struct queue_topic *t = map_get(&queues->topics, topic);
+    if (!t) return;
+    int64_t bytes = own->rule.max_bytes ? size_of_topic(queues, topic) : 0;
+    bool with_tail = own->log_floor || bytes < 0 || bytes > own->rule.max_bytes;
+    LIST_EACH(&t->queues, node) watch(r, LIST_OWNER(node, struct consume_queue, in_topic), own, with_tail);
 }
 
 void retention_prepare(struct retention *r, const struct queues *queues)
 {
+    struct store *s = store_of(r);
     struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&r->rules, &at));) {
-        struct queue_topic *t = map_get(&queues->topics, e->key);
-        if (!t) continue;
-        LIST_EACH(&t->queues, node) {
-            struct watched w = {consume_queue_snapshot(LIST_OWNER(node, struct consume_queue, in_topic)), *(int64_t *)e->value, -1};
-            if (w.queue.first >= 0) buf_put(&r->watched, &w, sizeof w);
-        }
+    take_list(s);
+    for (size_t at = 0; (e = map_next(&r->rules, &at));) watch_topic(r, queues, e->key, e->value);
+    for (size_t at = 0; (e = map_next(&r->unconsumed, &at));) {
+        struct consume_queue *q = map_get(&queues->by_key, e->key);
+        if (q && !q->tally.is_lent) watch(r, q, &(struct topic_rule){RETENTION_DEFAULT}, false);
     }
+    r->pass_before = r->pass;
+    r->has_more = size_list_outdated(&r->pass, queues, r->local_first, tasks_mono_ms(s->tasks), &r->measured);
 }
 
 /* --- searches; thread: worker --- */
@@ -66,12 +110,12 @@ struct goal {
 };
 
 /* The first entry that reaches the goal, or may; the end when none does. *out: zeros when it cannot be read. */
-static err_t search(const struct retention *r, const struct queue_snapshot *q, const struct goal *g, int64_t *out_at, struct queue_entry *out)
+static err_t search(const struct retention *r, const struct measured_queue *q, const struct goal *g, int64_t *out_at, struct queue_entry *out)
 {
     struct queue_view v;
-    int64_t low = q->first, high = q->end;
+    int64_t low = q->queue.first > 0 ? q->queue.first : 0, high = q->queue.end;
     err_t e = NULL;
-    queue_view_init(&v, r->files, q);
+    size_open_view(r->files, q, &v);
     while (low < high && !e) {
         int64_t middle = low + (high - low) / 2;
         struct queue_entry entry;
@@ -113,44 +157,133 @@ static err_t reaches_time(const struct goal *g, struct queue_entry entry, bool *
 err_t retention_keeps(struct retention *r, const struct retention_log *log, int64_t start, int64_t modified_ms, int64_t usual_ms,
                       bool *out)
 {
-    struct goal goal = {.log_offset = start, .reached = reaches_place};
+    struct goal goal = {.reached = reaches_place};
     *out = false;
     for (size_t i = 0; i < watched_count(r) && !*out; i++) {
         const struct watched *w = watched_at(r, i);
         struct queue_entry entry;
         int64_t at;
-        if (w->reserved_ms <= usual_ms || modified_ms + w->reserved_ms <= log->now_ms) continue;
-        err_t e = search(r, &w->queue, &goal, &at, &entry);
+        if (w->own.rule.reserved_ms <= usual_ms || modified_ms + w->own.rule.reserved_ms <= log->now_ms) continue;
+        goal.log_offset = start > w->own.log_floor ? start : w->own.log_floor;
+        err_t e = search(r, measured_at(r, i), &goal, &at, &entry);
         if (e) return e;
         bool damaged = !queue_entry_is_written(entry) || entry.log_offset >= log->end;
-        *out = at < w->queue.end && (damaged || entry.log_offset < start + log->file_bytes);
+        *out = at < measured_at(r, i)->queue.end && (damaged || entry.log_offset < start + log->file_bytes);
     }
+    return NULL;
+}
+
+/* Returns the entry that holds a message, or the end. */
+static int64_t entry_of(const struct retention *r, const struct measured_queue *q, int64_t queue_offset)
+{
+    struct queue_view v;
+    if (queue_offset == INT64_MAX) return q->queue.end;
+    size_open_view(r->files, q, &v);
+    int64_t at = consume_queue_seek(&v.queue, queue_offset);
+    queue_view_done(&v);
+    return at;
+}
+
+/* Returns a log offset that is not after the queue's first unconsumed message within the size limit. */
+static int64_t locate_unconsumed(const struct store *s, const struct retention_log *log, size_t i)
+{
+    const struct retention *r = &s->cleaning.retention;
+    const struct watched *w = watched_at(r, i);
+    const struct measured_queue *q = measured_at(r, i);
+    int64_t floor = w->own.log_floor > log->first ? w->own.log_floor : log->first;
+    struct queue_view v;
+    struct queue_entry entry;
+    size_open_view(r->files, q, &v);
+    v.queue.expired_below = consume_queue_seek(&v.queue, w->unconsumed_from);
+    int64_t at = consume_queue_min_entry(&v.queue, floor);
+    bool is_read = consume_queue_get(&v.queue, at, &entry) && queue_entry_is_written(entry);
+    queue_view_done(&v);
+    if (at >= q->tally.end) return INT64_MAX;
+    if (at >= q->queue.end) return s->cleaning.checkpoint_offset;   /* It is in the tail (S29). */
+    return is_read && entry.log_offset < log->end ? entry.log_offset : floor;
+}
+
+void retention_hold_unconsumed(struct store *s, const struct retention_log *log)
+{
+    const struct retention *r = &s->cleaning.retention;
+    for (size_t i = 0; r->is_known && !r->has_tier && i < watched_count(r); i++) {
+        const struct queue_snapshot *q = &measured_at(r, i)->queue;
+        char holder[HOLDER_TEXT_BYTES];
+        if (watched_at(r, i)->unconsumed_from == INT64_MAX) continue;
+        snprintf(holder, sizeof holder, "a message that " ATTRIBUTE_UNTIL_CONSUMED " keeps (topic %.*s, queue %d)",
+                 SLICE_ARG(queue_snapshot_topic(q)), q->queue_id);
+        store_hold_log(s, holder, locate_unconsumed(s, log, i));
+    }
+}
+
+static void raise_floors(struct retention *r)
+{
+    for (size_t first = 0, end = 0; first < watched_count(r); first = end) {
+        struct topic_rule own = watched_at(r, first)->own;
+        bool has_more = false;
+        while (end < watched_count(r) && watched_at(r, end)->own.serial == own.serial) end++;
+        if (!own.rule.max_bytes) continue;
+        int64_t floor = size_find_floor(r->files, measured_at(r, first), end - first, own.rule.max_bytes, &has_more);
+        if (floor <= own.log_floor) continue;
+        r->has_more |= has_more;
+        for (size_t i = first; i < end; i++) watched_at(r, i)->own.log_floor = floor;
+    }
+}
+
+static err_t find_expired(const struct retention *r, const struct retention_log *log, const struct watched *w, struct measured_queue *q)
+{
+    struct goal time = {.fs = r->files->fs, .log = log, .store_ms = log->now_ms - w->own.rule.reserved_ms, .reached = reaches_time};
+    struct goal size = {.log_offset = w->own.log_floor, .reached = reaches_place};
+    struct queue_entry entry;
+    int64_t too_old = 0, too_many = 0;
+    err_t e = w->own.rule.reserved_ms >= 0 ? search(r, q, &time, &too_old, &entry) : NULL;
+    if (!e && w->own.log_floor > log->first) e = search(r, q, &size, &too_many, &entry);
+    if (e) return e;
+    int64_t unconsumed = entry_of(r, q, w->unconsumed_from), held = entry_of(r, q, w->held_from);
+    if (too_old > unconsumed) too_old = unconsumed;
+    q->expired_below = too_old > too_many ? too_old : too_many;
+    if (q->expired_below > held) q->expired_below = held;
     return NULL;
 }
 
 err_t retention_search(struct retention *r, const struct retention_log *log)
 {
-    for (size_t i = 0; i < watched_count(r); i++) {
-        struct watched *w = watched_at(r, i);
-        struct goal goal = {.fs = r->files->fs, .log = log, .store_ms = log->now_ms - w->reserved_ms, .reached = reaches_time};
-        struct queue_entry entry;
-        err_t e = search(r, &w->queue, &goal, &w->expired_below, &entry);
-        if (e) return e;
+    struct retention_log local = *log;
+    if (local.first < r->local_first) local.first = r->local_first;
+    int64_t budget = SIZE_ENTRIES_AT_ONCE;
+    err_t e = NULL;
+    for (size_t i = 0; i < measured_count(r); i++) size_measure(r->files, &local, measured_at(r, i), &budget);
+    if (!r->may_hide) return NULL;
+    raise_floors(r);
+    budget = SIZE_ENTRIES_AT_ONCE;
+    for (size_t i = 0; !e && i < watched_count(r); i++) {
+        e = find_expired(r, log, watched_at(r, i), measured_at(r, i));
+        size_measure(r->files, &local, measured_at(r, i), &budget);
     }
-    return NULL;
+    return e;
 }
 
 /* --- thread: loop --- */
 
-/* The rule may have changed since, or the topic may be another one of that name: then the next round tells. */
-void retention_apply(struct retention *r, struct queues *queues)
+/* The rule may have changed since: then the next round tells. */
+static void hide(struct retention *r, const struct watched *w, struct consume_queue *q, int64_t expired_below)
 {
-    for (size_t i = 0; i < watched_count(r); i++) {
-        const struct watched *w = watched_at(r, i);
-        struct slice topic = queue_snapshot_topic(&w->queue);
-        const int64_t *rule = map_get(&r->rules, topic);
-        struct consume_queue *q = queues_find(queues, topic, w->queue.queue_id);
-        if (w->expired_below >= 0 && q && q->kind == w->queue.kind && rule && *rule == w->reserved_ms) q->expired_below = w->expired_below;
+    struct topic_rule *own = map_get(&r->rules, q->topic->name);
+    if (!own || own->serial != w->own.serial) return;
+    own->log_floor = w->own.log_floor;
+    r->hidings += expired_below > q->expired_below;
+    q->expired_below = expired_below;
+}
+
+bool retention_apply(struct retention *r, struct queues *queues)
+{
+    for (size_t i = 0; i < measured_count(r); i++) {
+        const struct measured_queue *measured = measured_at(r, i);
+        struct consume_queue *q = size_apply(queues, measured);
+        if (q && i < watched_count(r)) hide(r, watched_at(r, i), q, measured->expired_below);
+        if (measured->has_more && i >= watched_count(r)) r->pass = r->pass_before;
+        r->has_more |= measured->has_more;
     }
-    buf_done(&r->watched);
+    end_round(r);
+    return r->has_more || r->serial != r->listed_serial;
 }

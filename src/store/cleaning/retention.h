@@ -1,6 +1,7 @@
-/* retention.h - topics whose messages are kept for a time of their own, whatever holds for the others.
+/* retention.h - topics whose messages are kept by a rule of their own (store/topic_retention.h), whatever holds for the others.
  * Longer   a log file that holds young enough messages of such a topic is not expired. That its room is needed counts more
  * Shorter  messages that are too old are not shown any more, though they are in the log as long as their neighbours
+ * Size     so are the oldest ones of a topic over its limit
  * How      a worker searches the files of the queues: their entries are in the order of the log, hence of time
  * Units    reserved_ms: since a message was stored
  * Threads  loop; what says worker runs on one, on what it was handed, and reads files that the loop may be writing to
@@ -8,12 +9,42 @@
 #ifndef SKYLARK_STORE_RETENTION_H
 #define SKYLARK_STORE_RETENTION_H
 
+#include "codec/retention_rule.h"
 #include "store/log/log_folders.h"
 #include "store/queue/queues.h"
 
+struct store;
+
+struct topic_rule {
+    struct retention_rule rule;
+    int64_t log_floor;           /* The topic's records below it exceed the size limit. */
+    uint64_t serial;             /* Differs after each change. */
+};
+
+/* The walk over all queues that keeps their sizes current (sizes.h). */
+struct size_pass {
+    size_t at;
+    int64_t queues;              /* measured so far */
+    int64_t resume_ms;
+};
+
 struct retention {
-    struct map rules;            /* topic -> int64_t, its reserved_ms: the loop's */
-    struct buf watched;          /* their queues: the worker's during a round */
+    struct map rules;            /* topic -> struct topic_rule: the loop's */
+    uint64_t serial, version;    /* of the newest rule; see cutoff_version() */
+    uint64_t hidings;            /* counts the rises of any queue's expired_below */
+
+    struct map listed;           /* queue_key() -> int64_t: from store_keep_unconsumed() */
+    struct map unconsumed;       /* the same, once the list is complete */
+    uint64_t listed_serial;      /* `serial` at that time */
+    bool is_list_incomplete;
+    bool is_known;               /* see cutoff_is_known() */
+    struct size_pass pass, pass_before;
+
+    /* The worker's during a round. */
+    struct buf measured;         /* of struct measured_queue */
+    struct buf watched;          /* the rules of the first of them, by topic */
+    int64_t local_first;
+    bool may_hide, has_tier, has_more;
     const struct queue_files *files;
 };
 
@@ -28,19 +59,26 @@ struct retention_log {
 
 void retention_init(struct retention *r, const struct queues *queues);
 void retention_done(struct retention *r);
-/* reserved_ms < 0: as for the others. */
-void retention_set(struct retention *r, struct slice topic, int64_t reserved_ms);
-static inline bool retention_is_empty(const struct retention *r) { return r->rules.count == 0; }
+/* Returns the log offset from which records count as local. The tier has counted the earlier ones. */
+int64_t retention_local_first(const struct store *s);
+/* Returns whether nothing but the deletion of log files can make a message expire. */
+bool retention_is_empty(const struct retention *r);
+/* Shows again what a replica has hidden, because it did not know which messages still wait. */
+void retention_promote(struct store *s);
+/* Returns the offset from which a queue is kept for its consumers, or INT64_MAX. `rule` may be NULL. */
+int64_t retention_unconsumed_from(const struct retention *r, const struct topic_rule *rule, struct slice topic, int32_t queue_id);
 
-/* Before the worker begins. */
+/* After holds_prepare(), and before the worker begins. */
 void retention_prepare(struct retention *r, const struct queues *queues);
 /* Whether a file of the log that was last changed then holds messages that are to be kept longer than `usual_ms`, and still are young
  * enough. Thread: worker. */
 err_t retention_keeps(struct retention *r, const struct retention_log *log, int64_t start, int64_t modified_ms, int64_t usual_ms,
                       bool *out) MUST_CHECK;
-/* Finds the messages that are too old. Thread: worker. */
+/* Without a tier, holds the log from the oldest message that is kept for its consumers. Call it before holds_resolve(). Thread: worker. */
+void retention_hold_unconsumed(struct store *s, const struct retention_log *log);
+/* Finds the messages that are too old or too many, and measures queues. Thread: worker. */
 err_t retention_search(struct retention *r, const struct retention_log *log) MUST_CHECK;
-/* When the worker is done: tells the queues. */
-void retention_apply(struct retention *r, struct queues *queues);
+/* When the worker is done: tells the queues. Returns whether the next round should follow soon. */
+bool retention_apply(struct retention *r, struct queues *queues);
 
 #endif

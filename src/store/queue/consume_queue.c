@@ -1031,7 +1031,9 @@ size_t consume_queue_old_files(struct consume_queue *q, int64_t log_first)
     int64_t step = consume_queue_file_entries(q);
     int64_t stored = queue_stored_end(q);
     if (q->first < 0 || stored - q->first <= step) return 0;   /* the usual case costs nothing */
-    int64_t keep = file_first(q, consume_queue_min_entry(q, log_first)), last = file_first(q, stored - 1);
+    int64_t needed = q->files->keeps_hidden ? first_in_log(q, log_first) : consume_queue_min_entry(q, log_first);
+    if (q->tally.end == q->end && !q->tally.is_partial) needed = min_of(needed, q->tally.first);   /* They are still to be subtracted. */
+    int64_t keep = file_first(q, needed), last = file_first(q, stored - 1);
     if (keep > last) keep = last;
     return keep > q->first ? (size_t)((keep - q->first) / step) : 0;
 }

@@ -29,6 +29,7 @@ struct queue_files {
     int64_t file_entries[QUEUE_KINDS];
     bool names_gone[QUEUE_KINDS]; /* topics were deleted there, and that is not durable yet */
     bool mend;                  /* the last stop was a bad one: a file that is too short was being cleared behind its end */
+    bool keeps_hidden;          /* Files stay although expired_below has passed them: a leader may still need the messages. */
     struct cold *cold;          /* NULL: the disk is waited for */
     struct list open;           /* queues with an open file, the one used longest ago first */
     size_t open_count;
@@ -52,6 +53,16 @@ struct queue_in_journal {
     struct list_node in_cycle;
     int64_t due_end;            /* this cycle writes the entries before it */
     uint16_t write_item;        /* its place in the running write-back, from 1; 0: none */
+};
+
+/* The size of the records of the entries [first, end): see cleaning/sizes.h. */
+struct queue_tally {
+    int64_t end, bytes;
+    int64_t first;
+    int64_t first_log_offset;   /* not after the record of `first` */
+    int64_t expired_below;      /* the queue's, when `first` was found */
+    bool is_partial;            /* `first` has not reached the oldest message yet */
+    bool is_lent;               /* a worker has a copy */
 };
 
 struct queue_topic {
@@ -78,7 +89,8 @@ struct consume_queue {
     bool is_replacement;        /* of a queue that a replica has restarted */
     struct buf tail;
     struct buf pending;
-    struct queue_in_journal journal;   /* An append uses only the fields up to here. */
+    struct queue_in_journal journal;
+    struct queue_tally tally;   /* An append uses only the fields up to its `bytes`. */
     struct list_node in_topic;
     struct list_node in_open;   /* in `open`, or without a file in `read_ahead` */
     struct list_node in_dirty;

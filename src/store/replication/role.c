@@ -118,4 +118,5 @@ void store_promote(struct store *s, const struct store_options *options)
     store_adopt_listener(s, options);
     s->options.store_host = options->store_host;
     s->ended_badly = true;
+    retention_promote(s);
 }

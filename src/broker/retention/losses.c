@@ -1,0 +1,203 @@
+/* Finds the messages that were deleted before a group had consumed them. Whatever deleted them, the
+ * queue's lowest offset has then passed the group's offset. */
+#include "base/log.h"
+#include "broker/classes/classes.h"
+#include "broker/feature.h"
+#include "broker/pop/progress.h"
+#include "broker/retention/consumers.h"
+#include "broker/retention/marks.h"
+#include "broker/retention/retention.h"
+#include "store/topic_retention.h"
+
+#include <inttypes.h>
+
+struct losses {
+    struct loss_marks marks;
+    struct walk walk;
+    bool is_walking;
+    int32_t checked_queue; /* of the row at which the walk stands; -1: none */
+    /* As of the start of the last walk. */
+    uint64_t expiry_count;
+    size_t rows;
+    int64_t walk_ms;
+    int64_t known_before_ms; /* A walk has seen the groups that began earlier; 0: none. */
+};
+
+static void report(struct broker *b, const struct group_queue *queue, int64_t messages,
+                   const char *cause)
+{
+    if (messages <= 0) return;
+    struct slice group = classes_group_name(b, queue->group);
+    metric_count(&b->metrics, METRIC_UNCONSUMED_DELETED, messages,
+                 LABELS(group, queue->topic, slice_text(cause)));
+    /* No rate limit applies, because each line is the only record of a loss. */
+    log_write(NULL, LOG_WARN, "retention.unconsumed_deleted group=\"%.*s\" topic=\"%.*s\" messages=%" PRId64
+             " cause=%s text=\"messages were deleted before the group had consumed them\"",
+             SLICE_ARG(group), SLICE_ARG(queue->topic), messages, cause);
+}
+
+/* A compacted topic drops only what newer messages have replaced. */
+static bool can_lose(struct broker *b, const struct group_offsets *offsets)
+{
+    if (!offsets || !retention_is_consumer(b, offsets)) return false;
+    const struct topic *topic = topics_find(b->topics, offsets->topic);
+    return topic && !topic->compacted;
+}
+
+/* Returns how many messages of [first, end) were not counted yet, and marks them. */
+static int64_t take_range(struct losses *losses, const struct group_queue *queue, int64_t first,
+                          int64_t end)
+{
+    if (end <= first) return 0;
+    int64_t mark = loss_marks_get(&losses->marks, queue);
+    if (end <= mark) return 0;
+    loss_marks_set(&losses->marks, queue, end);
+    return end - (first > mark ? first : mark);
+}
+
+void retention_note_skip(struct broker *b, const struct group_queue *queue, int64_t offset,
+                         int64_t min_offset)
+{
+    struct losses *losses = feature_retention(b);
+    if (!losses || offset >= min_offset || store_is_cold(b->store)) return;
+    int64_t next = offsets_query(b->offsets, queue->topic, queue->group, queue->queue_id);
+    if (next < 0 || !can_lose(b, offsets_find(b->offsets, queue->topic, queue->group))) return;
+    report(b, queue, take_range(losses, queue, offset > next ? offset : next, min_offset),
+           "retention");
+}
+
+/* Without an offset, a group is owed what the queue had when a walk first saw the group. */
+static bool is_owed_without_offset(struct losses *losses, const struct group_offsets *offsets,
+                                   const struct group_queue *queue)
+{
+    return offsets_has_committed(offsets) &&
+           (offsets->since_ms < losses->known_before_ms || loss_marks_get(&losses->marks, queue));
+}
+
+/* Returns the newly lost messages, or 0 if it leaves the store cold. */
+static int64_t check_queue(struct broker *b, const struct group_offsets *offsets,
+                           const struct group_queue *queue)
+{
+    struct losses *losses = feature_retention(b);
+    int64_t next = offsets_query(b->offsets, queue->topic, queue->group, queue->queue_id);
+    if (next >= store_max_offset(b->store, queue->topic, queue->queue_id)) return 0;
+    losses->walk.budget -= COST_OF_READ;
+    int64_t min_offset = store_min_offset(b->store, queue->topic, queue->queue_id);
+    if (store_is_cold(b->store)) return 0;
+    bool is_owed = next >= 0 || is_owed_without_offset(losses, offsets, queue);
+    int64_t messages = take_range(losses, queue, next, min_offset);
+    return is_owed ? messages : 0;
+}
+
+/* --- the deletion of a topic --- */
+
+static void note_deletion_for(void *ctx, const struct group_offsets *offsets)
+{
+    struct broker *b = ctx;
+    struct losses *losses = feature_retention(b);
+    struct group_queue q = {offsets->group, offsets->topic, -1};
+    int64_t messages = 0;
+    while ((q.queue_id = retention_next_queue(b, q.topic, offsets, q.queue_id)) >= 0) {
+        int64_t next = offsets_query(b->offsets, q.topic, q.group, q.queue_id);
+        int64_t mark = loss_marks_get(&losses->marks, &q);
+        int64_t left = store_max_offset(b->store, q.topic, q.queue_id) - (next > mark ? next : mark);
+        messages += (left > 0 ? left : 0) + pop_progress_of(b, &q).concurrent;
+        loss_marks_set(&losses->marks, &q, 0);
+    }
+    if (offsets_has_committed(offsets) && retention_is_consumer(b, offsets))
+        report(b, &q, messages, "topic_deleted");
+}
+
+void retention_note_deletion(struct broker *b, struct slice topic)
+{
+    if (feature_retention(b)) offsets_each_of_topic(b->offsets, topic, note_deletion_for, b);
+}
+
+/* --- the periodic check --- */
+
+static enum walk_result check_row(struct losses *losses, const struct group_offsets *offsets)
+{
+    struct broker *b = losses->walk.broker;
+    struct group_queue q = {offsets->group, offsets->topic, losses->checked_queue};
+    int64_t messages = 0;
+    while (losses->walk.budget > 0 &&
+           (q.queue_id = retention_next_queue(b, q.topic, offsets, q.queue_id)) >= 0) {
+        messages += check_queue(b, offsets, &q);
+        if (store_is_cold(b->store)) break;
+        losses->checked_queue = q.queue_id;
+        losses->walk.budget -= COST_OF_QUEUE;
+    }
+    report(b, &q, messages, "retention");
+    if (store_is_cold(b->store)) return WALK_COLD;
+    return q.queue_id < 0 ? WALK_DONE : WALK_MORE;
+}
+
+static enum walk_result check_rows(struct walk *walk)
+{
+    struct losses *losses = LIST_OWNER(walk, struct losses, walk);
+    const struct offsets *table = walk->broker->offsets;
+    if (walk_restarts(walk, offsets_moves(table))) losses->checked_queue = -1;
+    for (; walk->budget > 0; walk->budget -= COST_OF_ROW) {
+        size_t next = walk->at;
+        const struct group_offsets *offsets = offsets_next(table, &next);
+        if (!offsets) return WALK_DONE;
+        if (next != walk->at + 1) losses->checked_queue = -1; /* Its row was removed. */
+        walk->at = next - 1;
+        enum walk_result result =
+            can_lose(walk->broker, offsets) ? check_row(losses, offsets) : WALK_DONE;
+        if (result != WALK_DONE) return result;
+        walk->at = next;
+        losses->checked_queue = -1;
+    }
+    return WALK_MORE;
+}
+
+static enum walk_result prune_marks(struct walk *walk)
+{
+    return loss_marks_prune(&LIST_OWNER(walk, struct losses, walk)->marks, walk);
+}
+
+static void end_check(struct walk *walk)
+{
+    struct losses *losses = LIST_OWNER(walk, struct losses, walk);
+    losses->is_walking = false;
+    losses->known_before_ms = losses->walk_ms;
+}
+
+static void begin_check(struct broker *b)
+{
+    static walk_step *const steps[] = {check_rows, prune_marks, NULL};
+    struct losses *losses = feature_retention(b);
+    uint64_t expiry_count = store_expiry_count(b->store);
+    size_t rows = offsets_count(b->offsets);
+    if (!expiry_count) losses->known_before_ms = tasks_wall_ms(b->tasks);
+    if (!expiry_count || losses->is_walking) return;
+    if (expiry_count == losses->expiry_count && rows == losses->rows) return;
+    losses->expiry_count = expiry_count;
+    losses->rows = rows;
+    losses->walk_ms = tasks_wall_ms(b->tasks);
+    losses->is_walking = true;
+    losses->checked_queue = -1;
+    losses->walk = (struct walk){.broker = b, .steps = steps, .release = end_check};
+    walk_start(&losses->walk);
+}
+
+static err_t open_marks(struct broker *b)
+{
+    return loss_marks_open(&feature_retention(b)->marks, b);
+}
+
+static err_t close_marks(struct broker *b, bool offsets_saved)
+{
+    (void)offsets_saved;
+    return loss_marks_close(&feature_retention(b)->marks);
+}
+
+const struct feature retention_feature = {
+    .leader_only = true,
+    .state_bytes = sizeof(struct losses),
+    .open = open_marks,
+    .close = close_marks,
+    .tick = begin_check,
+    .hold_waiting = retention_keep_unconsumed,
+};

@@ -1,0 +1,105 @@
+#include "broker/retention/marks.h"
+
+#include "broker/replicated/replicated.h"
+
+#include <stdlib.h>
+
+static struct slice key_of(struct loss_marks *marks, const struct group_queue *queue)
+{
+    buf_clear(&marks->key);
+    buf_printf(&marks->key, "%.*s@%.*s@%d", SLICE_ARG(queue->topic), SLICE_ARG(queue->group),
+               queue->queue_id);
+    return buf_slice(&marks->key);
+}
+
+static bool parse_key(struct slice key, struct group_queue *out)
+{
+    return slice_split(&key, '@', &out->topic) && slice_split(&key, '@', &out->group) &&
+           slice_to_i32(key, &out->queue_id);
+}
+
+static void put_mark(struct loss_marks *marks, struct slice key, int64_t offset)
+{
+    int64_t *mark = must_alloc(sizeof *mark);
+    *mark = offset;
+    free(map_put(&marks->offsets, key, mark));
+}
+
+int64_t loss_marks_get(struct loss_marks *marks, const struct group_queue *queue)
+{
+    const int64_t *mark =
+        marks->offsets.count ? map_get(&marks->offsets, key_of(marks, queue)) : NULL;
+    return mark ? *mark : 0;
+}
+
+void loss_marks_set(struct loss_marks *marks, const struct group_queue *queue, int64_t offset)
+{
+    if (offset == loss_marks_get(marks, queue)) return;
+    if (offset) {
+        put_mark(marks, key_of(marks, queue), offset);
+    } else {
+        free(map_remove(&marks->offsets, key_of(marks, queue)));
+    }
+    saver_mark(&marks->saver);
+}
+
+enum walk_result loss_marks_prune(struct loss_marks *marks, struct walk *walk)
+{
+    const struct offsets *offsets = walk->broker->offsets;
+    walk_restarts(walk, marks->offsets.moves);
+    for (; walk->budget > 0; walk->budget -= COST_OF_ROW) {
+        const struct map_entry *entry = map_next(&marks->offsets, &walk->at);
+        struct group_queue q;
+        if (!entry) return WALK_DONE;
+        if (parse_key(entry->key, &q) && offsets_find(offsets, q.topic, q.group) &&
+            offsets_query(offsets, q.topic, q.group, q.queue_id) <= *(const int64_t *)entry->value)
+            continue;
+        free(map_remove(&marks->offsets, entry->key));
+        saver_mark(&marks->saver);
+    }
+    return WALK_MORE;
+}
+
+static void encode_file(void *ctx, struct buf *out)
+{
+    const struct loss_marks *marks = ctx;
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&marks->offsets, &at));) {
+        buf_put_i64_text(out, *(const int64_t *)entry->value);
+        buf_put_u8(out, ' ');
+        buf_put_slice(out, entry->key);
+        buf_put_u8(out, '\n');
+    }
+    buf_put_slice(out, SLICE("end\n")); /* An empty file would look like a torn one. */
+}
+
+/* A line that is skipped only lets some messages be counted again. */
+static err_t decode_file(void *ctx, struct slice text)
+{
+    struct slice line, digits;
+    struct group_queue queue;
+    int64_t offset;
+    while (slice_split(&text, '\n', &line)) {
+        if (slice_split(&line, ' ', &digits) && slice_to_i64(digits, &offset) && offset > 0 &&
+            parse_key(line, &queue))
+            put_mark(ctx, line, offset);
+    }
+    return NULL;
+}
+
+err_t loss_marks_open(struct loss_marks *marks, struct broker *b)
+{
+    static const struct table_format format = {TABLE_LOSS_MARKS, encode_file, decode_file};
+    err_t e = saved_table_open(&marks->saver, &format, marks, b->config_directory, b->options.fs,
+                               b->tasks, NULL);
+    if (!e) replicated_attach(b, &marks->saver);
+    return e;
+}
+
+err_t loss_marks_close(struct loss_marks *marks)
+{
+    err_t e = saver_done(&marks->saver);
+    map_done_with(&marks->offsets, free);
+    buf_done(&marks->key);
+    return e;
+}
