@@ -11,7 +11,6 @@
 struct topic_walk {
     struct walk walk;
     bool dead_letters; /* only those topics, with the time of their last message */
-    char *only; /* the name of the one topic to list, or NULL */
     bool with_messages;
     bool with_out_tps;
 };
@@ -72,10 +71,6 @@ static enum walk_result write_topics(struct walk *walk)
     const struct topics *table = walk->broker->topics;
     walk_restarts(walk, topics_moves(table));
     if (!walk->at) walk_open_rows(walk);
-    if (topics->only) {
-        const struct topic *topic = topics_find(table, slice_text(topics->only));
-        return !topic || write_topic(topics, topic) ? WALK_DONE : WALK_COLD;
-    }
     for (; walk->budget > 0; walk->budget -= COST_OF_QUEUE) {
         size_t next = walk->at;
         const struct topic *topic = topics_next(table, &next);
@@ -90,9 +85,7 @@ static enum walk_result write_topics(struct walk *walk)
 
 static void release_topics(struct walk *walk)
 {
-    struct topic_walk *topics = LIST_OWNER(walk, struct topic_walk, walk);
-    free(topics->only);
-    free(topics);
+    free(LIST_OWNER(walk, struct topic_walk, walk));
 }
 
 void handle_topic_summaries(struct broker *broker, struct call *call)
@@ -107,7 +100,6 @@ void handle_topic_summaries(struct broker *broker, struct call *call)
     /* The other source of delivery rates, VIEW_BROKER_STATS_DATA, needs this right too. */
     struct need cluster = {.type = RESOURCE_CLUSTER, .actions = ACTION_GET};
     struct topic_walk *topics = must_zero(sizeof *topics);
-    topics->only = header.topic.n ? must_dup(header.topic) : NULL;
     topics->dead_letters = header.dead_letters;
     topics->with_messages = header.messages || header.dead_letters;
     topics->with_out_tps = access_allows(broker, call, &cluster);

@@ -56,8 +56,14 @@ static const struct bean_field topic_rows[] = {
 };
 static const struct bean topic_offsets_bean = BEAN(struct topic_offsets, topic_rows, NULL);
 static const struct bean_by_bean_of topic_by_queue = BY_QUEUE(topic_offsets, &topic_offsets_bean);
+static const struct bean_field topic_bytes_rows[] = {
+    ROW(topic_bytes, local, "localBytes", i64, NULL),
+    ROW(topic_bytes, tier, "tierBytes", i64, NULL),
+};
+static const struct bean topic_bytes_bean = BEAN(struct topic_bytes, topic_bytes_rows, NULL);
 static const struct bean_field topic_stats_rows[] = {
     ROW(topic_stats, queues, "offsetTable", by_queue, &topic_by_queue),
+    ROW(topic_stats, size, "size", ref, &topic_bytes_bean),
     ROW(topic_stats, put_tps, "topicPutTps", double, NULL),
 };
 const struct bean topic_stats_bean = BEAN(struct topic_stats, topic_stats_rows, NULL);

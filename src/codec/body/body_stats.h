@@ -13,9 +13,14 @@ struct topic_offsets {
     int64_t max_offset;
     int64_t last_update_ms;
 };
+struct topic_bytes {
+    int64_t local, tier; /* -1: not known */
+};
+
 struct topic_stats {
     double put_tps;
     BEAN_LIST(struct topic_offsets) queues;
+    struct topic_bytes *size; /* NULL unless a Skylark broker was asked for it */
 };
 
 struct consume_offsets {
