@@ -23,8 +23,10 @@ static struct clean_options clean_rules(const struct config *cfg)
 static struct tier_options tier_options_of(const struct broker_options *options)
 {
     const struct config *cfg = options->config;
+    struct object_store_options objects = object_store_options_of(cfg);
+    objects.home = cfg->store.root;
     return (struct tier_options){
-        .objects = options->objects.open ? options->objects : object_store_options_of(cfg),
+        .objects = options->objects.open ? options->objects : objects,
         .cluster = cfg->broker.cluster,
         .broker_name = cfg->broker.name,
         .key_file = cfg->store.backup_key_file,

@@ -2,6 +2,7 @@
 
 #include "base/config/config.h"
 #include "object_store/back_end.h"
+#include "object_store/metrics.h"
 #include "object_store/names.h"
 
 static const char *const method_names[OBJECT_METHODS] = {"PUT", "GET", "DELETE", "LIST"};
@@ -70,4 +71,16 @@ void object_call_finish(struct object_store *store, struct object_call *call, er
         counts->bytes += (int64_t)(call->method == OBJECT_PUT ? call->body.n : call->result.n);
     }
     call->done(call, e);
+}
+
+void object_store_put_metrics(const struct object_counts counts[static OBJECT_METHODS],
+                              const char *purpose, const struct metrics *metrics,
+                              struct metric_page *page)
+{
+    for (size_t i = 0; i < OBJECT_METHODS; i++) {
+        const struct slice labels[] = {slice_text(purpose), slice_text(method_names[i])};
+        metric_page_put_for(page, metrics, METRIC_OBJECT_REQUESTS, labels, counts[i].requests);
+        metric_page_put_for(page, metrics, METRIC_OBJECT_ERRORS, labels, counts[i].errors);
+        metric_page_put_for(page, metrics, METRIC_OBJECT_BYTES, labels, counts[i].bytes);
+    }
 }

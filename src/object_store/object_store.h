@@ -24,7 +24,7 @@ struct object_call {
     bool if_absent;             /* PUT: never replace an object. */
     int64_t offset, size;       /* GET: the range, cut at the object's end. Size 0 means all. */
     const char *after;          /* LIST: only greater keys. May be NULL. */
-    bool lists_folders;         /* LIST: the next level's prefixes, ending with '/', not objects. */
+    bool lists_folders;         /* LIST: the next level's prefixes, which may have no objects. */
 
     /* Runs once, in a later turn, and takes `e`. Errors: NOT_FOUND (GET, and only if the bucket
      * itself exists), NOT_AVAILABLE (all else; the text names the key and the cause). */
@@ -58,6 +58,9 @@ struct object_store {
 /* Texts are NULL or empty if they are not set. */
 struct object_store_options {
     const char *directory; /* tieredStoreFilePath */
+    /* A local directory that remembers that `directory` is in use, so that an unmounted one is not
+     * taken for an empty one after a restart. */
+    const char *home;
     const char *endpoint, *bucket, *region, *access_key, *secret_key, *ca_file;
     bool is_host_style;
     int64_t stall_ms; /* A call fails after so long without progress. 0 means 20 s. */
@@ -69,8 +72,9 @@ struct object_store_options {
 /* Returns options that borrow the configuration's texts. */
 struct object_store_options object_store_options_of(const struct config *config);
 
-/* Checks that the options fit together, without I/O. Errors: CONFIG. */
-err_t object_store_check(const struct object_store_options *options) MUST_CHECK;
+/* Checks the options before a start, also if they name no back end. Makes no request, and looks at
+ * `directory` only before its first use. Blocks. Errors: CONFIG. */
+err_t object_store_check(const struct object_store_options *options, struct fs *fs) MUST_CHECK;
 
 /* Returns whether the options name a back end. */
 bool object_store_is_configured(const struct object_store_options *options);
@@ -87,7 +91,8 @@ static inline void object_store_start(struct object_store *store, struct object_
     store->ops->start(store, call);
 }
 
-/* Cancels all calls. Each still gets its `done`, soon; the handle is freed after the last one. */
+/* Cancels all calls. Each still gets its `done`, soon; the handle is freed after the last one.
+ * Call it before the loop is freed. */
 static inline void object_store_close(struct object_store *store)
 {
     store->ops->close(store);

@@ -126,6 +126,12 @@ void thread_join(struct thread *t)
     free(t);
 }
 
+void thread_detach(struct thread *t)
+{
+    pthread_detach(t->id);
+    free(t);
+}
+
 struct spread_part {
     struct thread *thread;   /* NULL: the caller's */
     void (*each)(void *ctx, size_t i);

@@ -48,6 +48,8 @@ struct thread;
 err_t thread_start(const char *name, void (*f)(void *ctx), void *ctx, struct thread **out) MUST_CHECK;
 /* Waits for its end, and frees it. */
 void thread_join(struct thread *t);
+/* Frees it without waiting. Its function must have begun. */
+void thread_detach(struct thread *t);
 /* Calls `each` for every i below count on a thread of its own, and waits for all. The caller takes 0, and those that get no thread. */
 void threads_spread(size_t count, void (*each)(void *ctx, size_t i), void *ctx);
 
