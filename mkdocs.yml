@@ -39,6 +39,7 @@ nav:
   - Operate:
       - Deploying: operate/deploying.md
       - Production checklist: operate/production.md
+      - Retention: operate/retention.md
       - Choosing a replication mode: operate/replication.md
       - Failover groups: operate/failover.md
       - Master and slave: operate/master-slave.md
