@@ -167,6 +167,7 @@ struct broker_peer *brokers_put(struct brokers *all, struct slice name, struct s
     if (b) {
         log_info("broker.moved broker=\"%s\" from=%s to=%.*s", b->name, b->address, SLICE_ARG(address));
         retire(all, b->peer);
+        all->proxy->transactions.heartbeat_ms = 0; /* The new master must learn whom to ask. */
     } else {
         b = must_zero(sizeof *b);
         b->proxy = all->proxy;
