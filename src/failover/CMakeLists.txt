@@ -1,5 +1,6 @@
 room(failover
   SOURCES
+    candidate.c
     cluster_source.c
     commands.c
     controller/broker_identity.c
@@ -12,8 +13,10 @@ room(failover
     controller/roles.c
     controller/sync_set.c
     detector.c
+    election.c
     failover.c
     follower.c
+    founding.c
     front.c
     front_forward.c
     front_guard.c
@@ -27,6 +30,7 @@ room(failover
     membership.c
     record.c
     record_view.c
+    restored_store.c
     retirement.c
     repair.c
     slow_replicas.c

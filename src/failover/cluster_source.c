@@ -5,13 +5,17 @@
 #include "definitions/definitions.h"
 #include "definitions/etcd_source.h"
 #include "etcd/etcd.h"
+#include "os/saved_table.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 /* Below the cluster's prefix. The key of a group's record has no further slash. */
 #define DEFINITIONS_DIRECTORY ".definitions/"
 
-enum { RETRY_MS = 200 };
+#define MEMBER_DIRECTORY DEFINITIONS_DIRECTORY DEFINITION_KEY_PREFIX DEFINITION_MEMBER "/"
+
+enum { RETRY_MS = 200, LISTED_RETRY_MS = 2000 };
 
 static bool confirm_unmanaged(void *ctx);
 
@@ -84,11 +88,62 @@ static bool has_definitions(const struct source_page *page)
     return false;
 }
 
+/* A repair can bring a group's record back before the definitions. */
+static bool has_managed_group(const struct source_page *page)
+{
+    struct slice flag = SLICE(GROUP_MANAGED_JSON);
+    for (size_t i = 0; i < page->count; i++) {
+        struct slice value = page->pairs[i].value;
+        if (value.n && memmem(value.p, value.n, flag.p, flag.n)) return true;
+    }
+    return false;
+}
+
+static bool is_own_member(const struct failover *node, const struct source_pair *pair)
+{
+    struct definition *member = NULL;
+    struct slice key = slice_skip(pair->key, strlen(DEFINITIONS_DIRECTORY));
+    err_drop(definition_decode(key, pair->value, &member), "a malformed record counts as absent");
+    bool is_own =
+        definition_is_live(member) && slice_eq(member->name, slice_text(node->cfg->broker.name));
+    definition_unref(member);
+    return is_own;
+}
+
+static void on_member_listed(void *ctx, err_t e, const struct source_page *page)
+{
+    struct failover *node = ctx;
+    struct cluster_source *cluster = &node->cluster;
+    bool was_listed = cluster->is_listed;
+    cluster->is_listed =
+        !e && !node->view.has_value && page->count && is_own_member(node, &page->pairs[0]);
+    if (!cluster->is_listed) {
+        end_founding(node, e);
+        return;
+    }
+    if (!was_listed) log_warn("failover.founding_failed why=\"%s\"", GROUP_AWAITS_STORE);
+    cluster->retry_ms = node_now(node) + LISTED_RETRY_MS;
+}
+
+static void list_own_member(struct failover *node)
+{
+    struct source *source = node->cluster.founding;
+    struct buf key = BUF_EMPTY;
+    buf_printf(&key, MEMBER_DIRECTORY "%s", node->cfg->broker.name);
+    source->list(source, &(struct source_range){buf_slice(&key)}, on_member_listed, node);
+    buf_done(&key);
+}
+
 static void on_listed(void *ctx, err_t e, const struct source_page *page)
 {
     struct failover *node = ctx;
-    if (!e && (!page->count || has_definitions(page))) node->cluster.expects_head = true;
-    if (e || has_definitions(page) || !node->cluster.expects_head) {
+    if (!e && has_definitions(page)) {
+        node->cluster.expects_head = true;
+        list_own_member(node);
+        return;
+    }
+    if (!e && (!page->count || has_managed_group(page))) node->cluster.expects_head = true;
+    if (e || !node->cluster.expects_head) {
         end_founding(node, e);
         return;
     }
@@ -116,6 +171,19 @@ bool cluster_source_found(struct failover *node)
     if (!definitions_store_is_new(node->cfg, node->options.fs)) return true;
     begin_founding(node);
     return false;
+}
+
+bool cluster_source_is_managed(struct failover *node)
+{
+    const struct cluster_source *cluster = &node->cluster;
+    if (definitions_store_is_new(node->cfg, node->options.fs))
+        return node->view.record.is_managed || (cluster->is_founded && !cluster->is_unmanaged);
+    char path[TABLE_PATH_BYTES];
+    struct file_info info = {0};
+    snprintf(path, sizeof path, "%s/config/%s", node->cfg->store.root,
+             saved_tables[TABLE_DEFINITIONS].file);
+    err_drop(fs_info(node->options.fs, path, &info), "a store without a copy is not managed");
+    return *node_group_id(node) && info.size > 0;
 }
 
 /* A group whose etcd is wiped before it has entered does what one does that starts afterwards. */

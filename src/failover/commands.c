@@ -81,6 +81,10 @@ static err_t check_election(struct failover *node, int64_t id)
         return err_new(ERR_REFUSED, "the store of this replica is not open: %s",
                        status_problem(node));
     }
+    if (founding_must_yield(node)) {
+        return err_new(ERR_REFUSED, "etcd has another group of this name, and this replica has no "
+                                    "messages; start the replicas of that group");
+    }
     return NULL;
 }
 
@@ -165,13 +169,12 @@ static void force_election(struct failover *node)
     struct group_record draft = view->record;
     struct group_member *self = view->has_record ? membership_enter(node, &draft) : NULL;
     if (self) {
-        for (size_t i = 0; i < draft.count; i++)
-            draft.members[i].in_sync = &draft.members[i] == self;
-        self->removed = false;
-        draft.leader_id = self->id;
+        self->removed = draft.provisional.is_set = false;
+        group_restart_from(&draft, self->id);
     } else {
-        membership_found(node, &draft);
+        founding_draft(node, &draft);
     }
+    founding_describe(node, &draft);
     const int32_t epochs[] = {view->record.epoch, view->stale_epoch, epochs_last(&node->epochs)};
     for (size_t i = 0; i < sizeof epochs / sizeof *epochs; i++) {
         if (draft.epoch < epochs[i]) draft.epoch = epochs[i];
@@ -226,7 +229,7 @@ void commands_step(struct failover *node)
     } else if (elects(command->kind)) {
         if (is_overtaken(node))
             fail_command(node, "another replica was elected meanwhile");
-        else if (record_view_is_idle(node))
+        else if (node->store && record_view_is_idle(node) && !founding_must_yield(node))
             force_election(node);
     } else if (!node->broker || node->view.record.epoch != command->epoch) {
         fail_command(node, "another replica was elected meanwhile");

@@ -37,6 +37,11 @@ struct group_member *node_leader(struct failover *node)
     return group_member_by_id(&node->view.record, node->view.record.leader_id);
 }
 
+const char *node_group_id(const struct failover *node)
+{
+    return *node->identity.group_id ? node->identity.group_id : node->view.record.group_id;
+}
+
 void node_random_token(struct failover *node, char out[static GROUP_TOKEN_TEXT])
 {
     uint64_t halves[2];
@@ -63,7 +68,7 @@ static void steer_front(struct failover *node)
     const char *address = "";
     bool follows = node->phase == PHASE_FOLLOWING || node->phase == PHASE_CLOSED;
     bool failed = node->detector.leader_failed && node->detector.epoch == node->view.record.epoch;
-    if (follows && leader && leader->id != node->id && !failed &&
+    if (follows && leader && !founding_is_replaced(node) && leader->id != node->id && !failed &&
         strcmp(leader->address, node->address) != 0) {
         address = leader->address;
     }
@@ -215,6 +220,8 @@ static void step(void *ctx)
         step_removed(node);
         return;
     }
+    founding_step(node);
+    membership_answer_probe(node);
     if (node->phase == PHASE_PROMOTING || node->phase == PHASE_LEADING) leader_step(node);
     steer_front(node);
     if (node->phase == PHASE_CLOSED) local_store_step(node);
@@ -222,6 +229,7 @@ static void step(void *ctx)
     steer_front(node);
     steer_registration(node);
     repair_step(node);
+    restored_store_step(node);
     record_view_poll(node, is_calm(node) ? CALM_POLL_MS : BUSY_POLL_MS);
     record_view_check_writes(node);
     stop_step(node);
@@ -247,20 +255,6 @@ err_t failover_check_alone(const struct config *config, struct fs *fs)
                    config->store.root);
 }
 
-/* Epochs without an identity are those of another group, or of a Java controller. */
-static err_t load_identity(struct failover *node)
-{
-    struct fs *fs = node->options.fs;
-    const char *root = node->cfg->store.root;
-    err_t e = identity_load(fs, root, &node->identity);
-    if (e) return e;
-    if (*node->identity.token) return epochs_load(fs, node->epochs_path, &node->epochs);
-    e = epochs_save(fs, node->epochs_path, &node->epochs);
-    if (!e && !store_log_max(node->store)) e = definitions_mark_new_store(node->cfg, fs);
-    node_random_token(node, node->identity.token);
-    return e ? e : identity_save(fs, root, &node->identity);
-}
-
 static void on_status(void *ctx, struct arena *arena, struct replication_status *out)
 {
     failover_status(ctx, arena, out);
@@ -282,7 +276,8 @@ static struct failover *node_new(const struct broker_options *broker)
     node->silence_ms = node->cfg->store.replica_silence_ms;
     node->min_in_sync = config_min_in_sync_replicas(node->cfg);
     node->started_ms = node_now(node);
-    node->id = node->truncate_to = node->led_until_ms = -1;
+    node->id = node->truncate_to = node->led_until_ms = node->restored_end = -1;
+    node->candidate.current_from = INT64_MAX;
     node->role = (struct broker_role){.kind = BROKER_SLAVE};
     random_init(&node->random, broker->seed);
     timer_init(&node->step, step, node);
@@ -318,7 +313,7 @@ err_t failover_new(const struct broker_options *broker, const struct failover_op
     node->secure_random = options ? options->secure_random : NULL;
     broker_apply_group_settings(&node->options);
     e = local_store_open(node); /* First, because it locks the directory. */
-    if (!e) e = load_identity(node);
+    if (!e) e = membership_load(node);
     if (!e) e = open_front(node);
     if (!e) e = leader_check_port(node);
     if (e) {

@@ -1,4 +1,4 @@
-/* Follows the recorded leader, and stands for election when that leader has failed. */
+/* Follows the recorded leader, and notices when it has failed. */
 #include "failover/node.h"
 
 #include "base/log.h"
@@ -36,6 +36,7 @@ static void on_streaming(void *ctx)
     log_often("failover.following leader=%" PRId64 " epoch=%d log_offset=%" PRId64,
               node->view.record.leader_id, node->detector.epoch, store_log_max(node->store));
     follower->streaming = true;
+    candidate_note_current(node, receiver_leader_offset(follower->receiver));
     node->detector.leader_failed = follower->diverged = false;
     node->detector.elect_ms = 0;
     follower->trouble[0] = node->trouble[0] = 0;
@@ -135,25 +136,12 @@ static void begin_epoch(struct failover *node, bool was_leader)
     };
 }
 
-static bool may_stand(struct failover *node, const struct group_member *self)
-{
-    return self->in_sync && !node->view.stale && !node->stop.stage &&
-           node_now(node) >= node->detector.elect_ms && record_view_is_idle(node);
-}
-
-/* The other members stay in the set (F3). Each has all that was confirmed, and so has this one. */
-static void stand(struct failover *node)
-{
-    struct group_record draft = node->view.record;
-    group_elect(&draft, node->id, draft.leader_id != node->id);
-    record_view_swap(node, &draft);
-}
-
 /* A leader cannot see that its target is stopping, and the others would wait for this replica to
  * start listening. It declines only once, because the next one may be stopping too. */
 static void pass_on(struct failover *node)
 {
     if (node->stop.passed_on || node->view.stale || !record_view_is_idle(node)) return;
+    if (node->view.record.provisional.is_set) return;
     node->stop.passed_on = true;
     struct group_record draft = node->view.record;
     for (size_t i = 0; i < draft.count; i++) {
@@ -176,15 +164,17 @@ void follower_step(struct failover *node)
         return;
     }
     /* An epoch is led once: after a restart, followers may have bytes that this log has lost. */
-    if (is_named && node->view.record.epoch > epochs_last(&node->epochs)) {
+    if (is_named && node->view.record.epoch > epochs_last(&node->epochs) &&
+        !candidate_is_outdated(node)) {
         follower_disconnect(node);
         if (node->stop.stage)
             pass_on(node);
-        else
+        else if (candidate_accept_election(node))
             leader_begin(node);
         return;
     }
-    if ((is_named || node->detector.leader_failed) && may_stand(node, self)) stand(node);
+    if (candidate_overrule(node, self)) return;
+    if (is_named || node->detector.leader_failed) candidate_stand(node, self);
     if (!is_named && !node->follower.receiver && node_now(node) >= node->detector.connect_ms) {
         connect_to(node, leader);
     }

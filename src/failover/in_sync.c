@@ -9,6 +9,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+enum { RECORD_CONFIRMED_MS = 30000 };
+
 struct in_sync_set *in_sync_now(struct failover *node)
 {
     node->leader.set.facts = (struct leader_facts){
@@ -60,7 +62,20 @@ void in_sync_load(struct failover *node)
         log_info("failover.in_sync_changed epoch=%d in_sync=%s", record->epoch,
                  group_format_set(record, set));
     }
+    if (!record->provisional.is_set) candidate_note_current(node, 0);
     in_sync_confirm(node);
+}
+
+/* Returns whether it has changed the draft. An idle group writes nothing (F12). */
+static bool record_confirm_offset(struct failover *node, struct group_record *draft)
+{
+    struct leader *leader = &node->leader;
+    if (node_now(node) < leader->sample.due_ms) return false;
+    bool has_moved = leader->sample.confirmed && leader->set.confirmed > leader->sample.confirmed;
+    if (leader->sample.due_ms) leader->sample.confirmed = leader->set.confirmed;
+    leader->sample.due_ms = node_now(node) + RECORD_CONFIRMED_MS;
+    if (has_moved) draft->confirmed = leader->set.confirmed;
+    return has_moved;
 }
 
 /* --- the write gate --- */
@@ -88,6 +103,8 @@ static const char *find_refusal(struct failover *node)
                  "in-sync replica %" PRId64 " is gone, and the set cannot change without etcd; "
                  "restore either",
                  blocking->id);
+    } else if (leader->set.is_provisional) {
+        return "the new leader is waiting for its in-sync replicas to compare their logs";
     } else {
         return NULL;
     }
@@ -120,6 +137,7 @@ void in_sync_step(struct failover *node)
     if (record_view_is_idle(node) && !node->view.stale) {
         struct group_record draft = node->view.record;
         bool is_edited = commands_edit(node, &draft);
+        is_edited |= record_confirm_offset(node, &draft);
         if (in_sync_set_propose(set, &draft) || is_edited) record_view_swap(node, &draft);
     }
     update_gate(node);

@@ -32,6 +32,7 @@ bool in_sync_set_load(struct in_sync_set *set, const struct group_record *record
     memcpy(set->peers, peers, count * sizeof *peers);
     set->count = count;
     set->size = group_in_sync_count(record);
+    set->is_provisional = record->provisional.is_set;
     return changed;
 }
 
@@ -71,7 +72,8 @@ bool in_sync_set_confirm(struct in_sync_set *set)
     for (const struct peer *peer = set->peers; peer < set->peers + set->count; peer++) {
         if (is_required(peer) && peer->offset < offset) offset = peer->offset;
     }
-    if (set->size < set->facts.min_size && offset > set->epoch_start) offset = set->epoch_start;
+    bool may_advance = set->size >= set->facts.min_size && !set->is_provisional;
+    if (!may_advance && offset > set->epoch_start) offset = set->epoch_start;
     if (offset <= set->confirmed) return false;
     int32_t copies = count_members_with(set, offset);
     assert(copies >= set->size);                                         /* F2 */
@@ -154,13 +156,25 @@ static void keep_minimum(const struct in_sync_set *set, struct group_record *dra
     }
 }
 
-/* A wiped replica returns as a new member at the address of the old one. */
+/* A wiped replica returns as a new member at the address of the old one. A copy of another
+ * member's store may have that member's id. */
 static bool is_replaced(const struct group_record *draft, const struct group_member *member)
 {
-    for (const struct group_member *later = member; ++later < draft->members + draft->count;) {
-        if (!strcmp(later->address, member->address)) return true;
+    for (size_t i = 0; i < draft->count; i++) {
+        const struct group_member *other = &draft->members[i];
+        bool is_newer = other > member || (other < member && other->id == draft->leader_id);
+        if (is_newer && !strcmp(other->address, member->address)) return true;
     }
     return false;
+}
+
+/* A follower reports only to a leader that it does not overrule. */
+static bool is_leader_accepted(const struct in_sync_set *set, struct group_record *draft)
+{
+    for (const struct peer *peer = set->peers; peer < set->peers + set->count; peer++) {
+        if (group_member_by_id(draft, peer->id)->in_sync && peer->offset < 0) return false;
+    }
+    return group_in_sync_count(draft) >= set->facts.min_size;
 }
 
 bool in_sync_set_propose(struct in_sync_set *set, struct group_record *draft)
@@ -171,6 +185,10 @@ bool in_sync_set_propose(struct in_sync_set *set, struct group_record *draft)
         member->in_sync = !member->removed && belongs(set, peer);
     }
     keep_minimum(set, draft);
+    if (set->is_provisional && is_leader_accepted(set, draft)) {
+        draft->provisional.is_set = false;
+        differs = true;
+    }
     for (size_t i = 0; i < set->count; i++) {
         struct peer *peer = &set->peers[i];
         struct group_member *member = group_member_by_id(draft, peer->id);
@@ -178,6 +196,10 @@ bool in_sync_set_propose(struct in_sync_set *set, struct group_record *draft)
             assert(peer->offset >= set->confirmed);         /* F2 */
             assert(peer->joining && set->facts.is_serving); /* F8 */
             peer->uncertain = true;
+        }
+        if (member->offer.is_set && peer->connected) {
+            member->offer.is_set = false;
+            differs = true;
         }
         differs |= peer->uncertain || peer->recorded != member->in_sync;
         if (peer->connected || is_required(peer) || !is_replaced(draft, member)) continue;
@@ -235,6 +257,7 @@ const struct peer *in_sync_set_absent(const struct in_sync_set *set)
 bool in_sync_set_awaits_members(const struct in_sync_set *set)
 {
     if (set->facts.now_ms - set->elected_ms >= set->facts.silence_ms) return false;
+    if (set->is_provisional && set->size > 1) return true;
     int32_t copies = count_members_with(set, set->epoch_start);
     return copies < set->size && copies < set->facts.min_size;
 }

@@ -47,6 +47,7 @@ struct in_sync_set {
     int64_t join_offset; /* A follower needs at least this much of the log to join. */
     int64_t confirmed;   /* The caller sets the first value only. */
 
+    bool is_provisional;       /* A member with a longer log may still depose the leader (F11). */
     int32_t size;              /* of the recorded set, with the leader */
     int64_t uncertain_version; /* of the record that the last proposal replaces */
     size_t count;

@@ -71,7 +71,9 @@ err_t local_store_close(struct failover *node)
 static err_t truncate_log(struct failover *node)
 {
     struct store_options options = options_of(node);
-    err_t e = store_truncate(&options, node->options.fs, node->truncate_to);
+    err_t e = restored_store_forget(node);
+    if (!e) e = store_truncate(&options, node->options.fs, node->truncate_to);
+    if (!e && node->is_starting_over) e = membership_forget(node);
     if (e) return err_in(e, "truncate the commit log at offset %" PRId64, node->truncate_to);
     node->truncate_to = -1;
     node->truncations++;

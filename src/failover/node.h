@@ -19,6 +19,9 @@
 #include "rpc/rpc.h"
 
 #define EPOCH_FILE "epochFileCheckpoint"
+#define GROUP_AWAITS_STORE                                                                         \
+    "the cluster has a group of this name, whose record etcd has lost; start a replica that has "  \
+    "its data, or run 'skylark admin replica elect --unclean' to begin without it"
 
 enum { NODE_TEXT = 512 };
 
@@ -36,6 +39,8 @@ struct record_view {
     char *key;
     struct group_record record; /* The last one that was accepted. */
     bool has_record;
+    struct group_record rival; /* `value`, if it is of another group or of a dissolved one */
+    bool has_rival;
     struct buf value; /* What etcd returned last; swaps compare with it. */
     bool has_value;
     bool was_read;       /* etcd has answered at least once. */
@@ -67,6 +72,7 @@ struct cluster_source {
     char *prefix;            /* of all keys of the cluster */
     struct source *founding; /* while it finds out whether the cluster is new */
     bool is_founded;
+    bool is_listed;    /* The definitions have this group, so an empty store does not found it. */
     bool is_unmanaged; /* It has had group records and no definitions, or they may not be read. */
     bool expects_head; /* It has had definitions, or etcd has lost this group's record. */
     int64_t retry_ms;  /* INT64_MAX during an attempt */
@@ -80,6 +86,17 @@ struct follower {
     char trouble[NODE_TEXT]; /* Why the last stream ended, or empty. */
 };
 
+struct candidate {
+    int64_t current_from; /* A log of this length is no old copy. INT64_MAX after a start. */
+    int32_t overruled_epoch, overruled_count;
+};
+
+/* The question whether another process runs with this store's token. */
+struct probe {
+    int32_t number; /* The odd one in the record, or 0. */
+    int64_t deadline_ms;
+};
+
 enum transfer_stage { TRANSFER_NONE, TRANSFER_DRAINING, TRANSFER_SAVING, TRANSFER_SWAPPING };
 
 struct leader {
@@ -88,6 +105,9 @@ struct leader {
     int64_t writable_ms; /* When the store was last seen writable. */
     char refusal[NODE_TEXT];
     bool told_refusal; /* The log says that writes are refused. */
+    struct {
+        int64_t confirmed, due_ms;
+    } sample; /* of the confirm offset, for the record */
     struct {
         int64_t durable;
         int64_t progress_ms; /* When `durable` last moved, or nothing waited for a flush. */
@@ -129,6 +149,9 @@ struct failover {
 
     struct identity identity;
     int64_t id; /* -1 until it is a member */
+    struct probe probe;
+    int64_t restored_end;  /* The log's end in the mark of `store restore`; -1 without a mark. */
+    bool is_starting_over; /* Its group was dissolved, and the store is being emptied. */
     struct epoch_list epochs;
     char *epochs_path;
     struct record_view view;
@@ -154,6 +177,7 @@ struct failover {
 
     struct follower follower;
     struct detector detector;
+    struct candidate candidate;
     struct leader leader;
     struct command command;
     struct replication_counters counters;
@@ -184,6 +208,9 @@ struct group_member *node_self(struct failover *node);
 
 /* Returns the leader's entry in the record, or NULL if no record is known. */
 struct group_member *node_leader(struct failover *node);
+
+/* Returns the id of this replica's group, or "" if it has none yet. */
+const char *node_group_id(const struct failover *node);
 
 /* Writes 128 random bits in hex. */
 void node_random_token(struct failover *node, char out[static GROUP_TOKEN_TEXT]);
@@ -225,6 +252,12 @@ bool record_view_is_idle(const struct failover *node);
 /* Replaces the value that etcd returned last by `draft`, with the next version. */
 void record_view_swap(struct failover *node, struct group_record *draft);
 
+/* Replaces that value by one that is no record. */
+void record_view_swap_value(struct failover *node, struct slice value);
+
+/* Forgets all records that were seen. */
+void record_view_forget(struct failover *node);
+
 /* --- cluster_source.c --- */
 
 /* Call it after record_view_init(). */
@@ -234,6 +267,9 @@ void cluster_source_done(struct failover *node);
 /* Makes the cluster managed if it has no key in etcd and the store is new. Returns whether that is
  * settled; only then may the group's record be created. */
 bool cluster_source_found(struct failover *node);
+
+/* Returns whether this store shares the cluster's definitions, or is about to. Blocks. */
+bool cluster_source_is_managed(struct failover *node);
 
 /* --- retirement.c --- */
 
@@ -250,11 +286,71 @@ void retirement_cancel(void *owner);
 /* Founds or joins the group. Returns whether this replica is a member, also on its disk. */
 bool membership_step(struct failover *node);
 
-/* Makes `draft` a record with a new secret and this replica alone, as leader in epoch 0. */
-void membership_found(struct failover *node, struct group_record *draft);
-
 /* Returns this replica's entry in `draft`, which is added if needed. NULL: there is no room. */
 struct group_member *membership_enter(struct failover *node, struct group_record *draft);
+
+/* Loads the identity and the epochs, or creates them. Blocks. Errors: CORRUPT, IO, DISK_FULL. */
+err_t membership_load(struct failover *node) MUST_CHECK;
+
+/* Makes a closed store without a log a new one, of no group. Blocks. Errors: IO, DISK_FULL. */
+err_t membership_forget(struct failover *node) MUST_CHECK;
+
+/* In any phase: tells a copy of this store that this replica runs. */
+void membership_answer_probe(struct failover *node);
+
+/* --- founding.c --- */
+
+/* Creates the group's record, unless an empty store has to wait. */
+void founding_begin(struct failover *node);
+
+/* Makes `draft` a record with a new secret and this replica alone, as leader in epoch 0. */
+void founding_draft(struct failover *node, struct group_record *draft);
+
+/* Notes in a new or repaired record whether the group is managed, and which group it replaces. */
+void founding_describe(struct failover *node, struct group_record *draft);
+
+/* In any phase: marks a lost record, and settles which of two groups keeps the name. */
+void founding_step(struct failover *node);
+
+/* Returns whether the value of a group's key says that its record was lost. */
+bool founding_is_lost_mark(struct slice value);
+
+/* Returns whether another group has taken the name from this replica's. */
+bool founding_is_replaced(const struct failover *node);
+
+/* Returns whether the open store has no messages, and the other group of its name may have some. */
+bool founding_must_yield(struct failover *node);
+
+/* --- restored_store.c --- */
+
+/* Reads the mark, and gives a store without a token its group id. Blocks. Errors: CORRUPT, IO. */
+err_t restored_store_load(struct failover *node) MUST_CHECK;
+
+/* Removes the mark, if there is one. Blocks. Errors: IO. */
+err_t restored_store_forget(struct failover *node) MUST_CHECK;
+
+/* Removes the mark once the group has continued the restored log. */
+void restored_store_step(struct failover *node);
+
+/* --- candidate.c; the store must be open --- */
+
+/* Without a leader: stands for election when that is due, or offers its log. */
+void candidate_stand(struct failover *node, const struct group_member *self);
+
+/* Returns whether it may lead the epoch in which the record names it. If not, it stands again. */
+bool candidate_accept_election(struct failover *node);
+
+/* Deposes a provisional leader that has less. Returns whether that one must not be followed. */
+bool candidate_overrule(struct failover *node, const struct group_member *self);
+
+/* Notes that the log has all that the group has confirmed once it reaches this offset. */
+void candidate_note_current(struct failover *node, int64_t log_offset);
+
+/* Returns whether the record shows that the log lacks confirmed messages. */
+bool candidate_is_outdated(const struct failover *node);
+
+/* Returns where the log ends. */
+struct log_position candidate_position(const struct failover *node);
 
 /* --- follower.c --- */
 

@@ -12,13 +12,17 @@ enum { RECORD_FORMAT = 1, COUNTER_MAX = INT32_MAX - 1 };
 struct member_json {
     int64_t id;
     struct slice token, address, ha_address;
-    bool in_sync, removed;
+    bool in_sync, removed, was_in_sync, is_restored;
+    int32_t probe;
+    const struct log_position *offer;
 };
 
 struct record_json {
-    int32_t format, epoch, unclean_epoch;
-    int64_t version, leader_id, next_id;
-    struct slice group_id, secret;
+    int32_t format, epoch, unclean_epoch, claim;
+    int64_t version, leader_id, next_id, confirmed;
+    struct slice group_id, secret, replaces;
+    const struct log_position *provisional;
+    bool is_managed;
     BEAN_LIST(struct member_json) members;
 };
 
@@ -27,6 +31,12 @@ struct record_json {
         name, offsetof(struct kind, member), &bean_##type, more, false                             \
     }
 
+static const struct bean_field position_rows[] = {
+    ROW(log_position, epoch, "epoch", i32, NULL),
+    ROW(log_position, end, "end", i64, NULL),
+};
+static const struct bean position_bean = BEAN(struct log_position, position_rows, NULL);
+
 static const struct bean_field member_rows[] = {
     ROW(member_json, id, "id", i64, NULL),
     ROW(member_json, token, "token", text, NULL),
@@ -34,6 +44,10 @@ static const struct bean_field member_rows[] = {
     ROW(member_json, ha_address, "haAddress", text, NULL),
     ROW(member_json, in_sync, "inSync", bool, NULL),
     ROW(member_json, removed, "removed", bool, NULL),
+    ROW(member_json, was_in_sync, "wasInSync", bool, NULL),
+    ROW(member_json, is_restored, "restored", bool, NULL),
+    ROW(member_json, probe, "probe", i32, NULL),
+    ROW(member_json, offer, "offer", ref, &position_bean),
 };
 static const struct bean member_bean = BEAN(struct member_json, member_rows, NULL);
 
@@ -46,6 +60,11 @@ static const struct bean_field record_rows[] = {
     ROW(record_json, unclean_epoch, "uncleanEpoch", i32, NULL),
     ROW(record_json, leader_id, "leaderId", i64, NULL),
     ROW(record_json, next_id, "nextId", i64, NULL),
+    ROW(record_json, confirmed, "confirmed", i64, NULL),
+    ROW(record_json, provisional, "provisional", ref, &position_bean),
+    ROW(record_json, claim, "claim", i32, NULL),
+    ROW(record_json, replaces, "replaces", text, NULL),
+    ROW(record_json, is_managed, "managed", bool, NULL),
     ROW(record_json, members, "members", list, &member_bean),
 };
 static const struct bean record_bean = BEAN(struct record_json, record_rows, NULL);
@@ -62,6 +81,10 @@ void group_record_encode(const struct group_record *record, struct buf *out)
             .ha_address = slice_text(member->ha_address),
             .in_sync = member->in_sync,
             .removed = member->removed,
+            .was_in_sync = member->was_in_sync && record->provisional.is_set,
+            .is_restored = member->is_restored && !member->in_sync,
+            .probe = member->probe,
+            .offer = member->offer.is_set ? &member->offer : NULL,
         };
     }
     struct record_json json = {
@@ -73,6 +96,11 @@ void group_record_encode(const struct group_record *record, struct buf *out)
         .unclean_epoch = record->unclean_epoch,
         .leader_id = record->leader_id,
         .next_id = record->next_id,
+        .confirmed = record->confirmed,
+        .provisional = record->provisional.is_set ? &record->provisional : NULL,
+        .claim = record->claim,
+        .replaces = slice_text(record->replaces),
+        .is_managed = record->is_managed,
         .members = {members, record->count},
     };
     bean_encode(&record_bean, &json, JSON_STRICT, out);
@@ -104,11 +132,22 @@ static bool copy_address(struct slice text, char out[static GROUP_ADDRESS_TEXT])
     return true;
 }
 
+static bool take_position(const struct log_position *json, struct log_position *out)
+{
+    if (json) *out = (struct log_position){true, json->epoch, json->end};
+    return !json || (json->epoch >= 0 && json->end >= 0);
+}
+
 static bool take_member(const struct member_json *json, struct group_record *record)
 {
     int64_t previous_id = record->count ? record->members[record->count - 1].id : 0;
     struct group_member member = {.id = json->id, .in_sync = json->in_sync};
     member.removed = json->removed;
+    member.was_in_sync = json->was_in_sync;
+    member.is_restored = json->is_restored;
+    member.probe = json->probe;
+    if (member.probe < 0 || member.probe >= COUNTER_MAX) return false;
+    if (!take_position(json->offer, &member.offer)) return false;
     if (member.id <= previous_id || member.id >= record->next_id) return false;
     if (member.removed && member.in_sync) return false;
     if (!copy_token(json->token, member.token)) return false;
@@ -136,9 +175,14 @@ static err_t take_record(const struct record_json *json, struct group_record *ou
         .unclean_epoch = json->unclean_epoch,
         .leader_id = json->leader_id,
         .next_id = json->next_id,
+        .confirmed = json->confirmed,
+        .claim = json->claim,
+        .is_managed = json->is_managed,
     };
     bool valid = is_counter(out->version) && is_counter(out->epoch) && is_counter(out->next_id) &&
                  out->unclean_epoch >= 0 && out->unclean_epoch <= out->epoch &&
+                 take_position(json->provisional, &out->provisional) &&
+                 (!json->replaces.n || copy_token(json->replaces, out->replaces)) &&
                  copy_token(json->group_id, out->group_id) &&
                  copy_token(json->secret, out->secret) && json->members.count <= GROUP_MEMBERS_MAX;
     if (!valid) return err_new(ERR_CORRUPT, "the group record has a missing or invalid field");
@@ -161,10 +205,21 @@ err_t group_record_decode(struct slice text, struct group_record *out)
     return e;
 }
 
+/* The stored text will not do, because another release may have written it. */
+static bool is_same_record(const struct group_record *a, const struct group_record *b)
+{
+    struct buf text = BUF_EMPTY;
+    group_record_encode(a, &text);
+    size_t size = text.n;
+    group_record_encode(b, &text);
+    bool is_same = slice_eq(slice_of(text.p, size), slice_skip(buf_slice(&text), size));
+    buf_done(&text);
+    return is_same;
+}
+
 /* A forced election starts a new history, in which versions may be lower. Without one, a record
  * that has been stale stays so: a replica that missed the lost changes may have built on it. */
-err_t group_check_history(struct group_history history, const struct group_record *found,
-                          struct slice text)
+err_t group_check_history(struct group_history history, const struct group_record *found)
 {
     const struct group_record *known = history.record;
     int32_t epoch = known && known->epoch > history.log_epoch ? known->epoch : history.log_epoch;
@@ -177,11 +232,7 @@ err_t group_check_history(struct group_history history, const struct group_recor
     bool is_forked =
         history.was_stale || (found->epoch == known->epoch && found->leader_id != known->leader_id);
     if (!is_forked && found->version > known->version) return NULL;
-    struct buf encoded = BUF_EMPTY;
-    group_record_encode(known, &encoded);
-    bool same = slice_eq(buf_slice(&encoded), text);
-    buf_done(&encoded);
-    if (same) return NULL;
+    if (is_same_record(known, found)) return NULL;
     if (found->version >= known->version) {
         return err_new(ERR_REFUSED, "it does not follow from the record that this replica knows");
     }
@@ -231,6 +282,16 @@ void group_elect(struct group_record *record, int64_t id, bool former_leaves)
     assert(elected && elected->in_sync); /* F3 */
     record->leader_id = id;
     record->epoch++;
+    for (size_t i = 0; i < record->count; i++)
+        record->members[i].offer.is_set = false;
+}
+
+void group_restart_from(struct group_record *record, int64_t id)
+{
+    for (size_t i = 0; i < record->count; i++)
+        record->members[i].in_sync = record->members[i].id == id;
+    record->leader_id = id;
+    record->confirmed = 0;
 }
 
 int32_t group_in_sync_count(const struct group_record *record)

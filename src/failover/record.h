@@ -11,13 +11,31 @@ enum {
     GROUP_ADDRESS_TEXT = 320,
 };
 
+/* In the value of a group's key if the group shares the cluster's definitions. */
+#define GROUP_MANAGED_JSON "\"managed\":true"
+
+/* The end of a commit log, and the epoch of its last byte. */
+struct log_position {
+    bool is_set;
+    int32_t epoch;
+    int64_t end;
+};
+
+/* A group that an empty store has founded may have taken the name of one that etcd had lost. The
+ * stores of that one claim it back (F15). The numbers are stored. */
+enum group_claim { CLAIM_NONE, CLAIM_POSSIBLE, CLAIM_MADE, CLAIM_REFUSED, CLAIM_GRANTED };
+
 struct group_member {
     int64_t id;
     char token[GROUP_TOKEN_TEXT]; /* Identifies the store, so a wiped replica is a new member. */
     char address[GROUP_ADDRESS_TEXT];
     char ha_address[GROUP_ADDRESS_TEXT];
     bool in_sync;
-    bool removed; /* An operator keeps it out. */
+    bool removed;     /* An operator keeps it out. */
+    bool was_in_sync; /* when the provisional leader was elected */
+    bool is_restored; /* It has joined with a copy of the group's log, and is not in sync yet. */
+    int32_t probe;    /* Odd while a store with this token waits at another address (F14). */
+    struct log_position offer; /* Its log, while it cannot be elected and has no leader (F13). */
 };
 
 struct group_record {
@@ -28,6 +46,11 @@ struct group_record {
     int32_t unclean_epoch; /* The latest epoch that began with a forced election, or 0. */
     int64_t leader_id;     /* Always a member of the in-sync set. */
     int64_t next_id;
+    int64_t confirmed; /* A recent confirm offset. A shorter log is not elected (F12). */
+    struct log_position provisional; /* The leader's log, until others have compared it (F11). */
+    int32_t claim;                   /* enum group_claim */
+    char replaces[GROUP_TOKEN_TEXT]; /* The id of a group that has lost the name, or empty. */
+    bool is_managed; /* as far as was known when the record was created or repaired */
     size_t count;
     struct group_member members[GROUP_MEMBERS_MAX]; /* in the order of their ids */
 };
@@ -45,9 +68,9 @@ struct group_history {
     bool was_stale;                    /* It has refused a value since. */
 };
 
-/* Checks that `found`, which was decoded from `text`, is not stale (F9). Errors: REFUSED. */
-err_t group_check_history(struct group_history history, const struct group_record *found,
-                          struct slice text) MUST_CHECK;
+/* Checks that `found` is not stale (F9). Errors: REFUSED. */
+err_t group_check_history(struct group_history history,
+                          const struct group_record *found) MUST_CHECK;
 
 /* Returns the member with this id, or NULL. */
 struct group_member *group_member_by_id(struct group_record *record, int64_t id);
@@ -64,6 +87,9 @@ void group_delete_member(struct group_record *record, struct group_member *membe
 
 /* Begins the next epoch under a member of the in-sync set, which the former leader may leave. */
 void group_elect(struct group_record *record, int64_t id, bool former_leaves);
+
+/* Makes a member the leader and the whole in-sync set, whatever it lacks. */
+void group_restart_from(struct group_record *record, int64_t id);
 
 /* Returns the size of the in-sync set. */
 int32_t group_in_sync_count(const struct group_record *record);

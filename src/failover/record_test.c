@@ -113,12 +113,9 @@ TEST(group_record, an_election_changes_only_the_epoch_the_leader_and_its_predece
 
 static bool is_stale(struct group_history history, const struct group_record *found)
 {
-    struct buf text = BUF_EMPTY;
-    group_record_encode(found, &text);
-    err_t e = group_check_history(history, found, buf_slice(&text));
+    err_t e = group_check_history(history, found);
     bool refused = e;
     err_free(e);
-    buf_done(&text);
     return refused;
 }
 

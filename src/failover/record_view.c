@@ -51,13 +51,10 @@ void record_view_done(struct failover *node)
 static err_t check_record(struct failover *node, const struct group_record *found)
 {
     const struct record_view *view = &node->view;
-    if (*node->identity.group_id && strcmp(node->identity.group_id, found->group_id) != 0) {
-        return err_new(ERR_REFUSED, "it belongs to another group than this store");
-    }
     struct group_history history = {view->has_record ? &view->record : NULL,
                                     epochs_last(&node->epochs),
                                     view->has_record ? view->stale : view->was_behind_log};
-    return group_check_history(history, found, buf_slice(&view->value));
+    return group_check_history(history, found);
 }
 
 static void mark_stale(struct failover *node, err_t e)
@@ -98,6 +95,41 @@ static void take_mark(struct failover *node)
              view->key);
 }
 
+/* Any other store of the group may be behind the rest without knowing, so it needs a repair. */
+static bool is_fresh_from_backup(const struct failover *node)
+{
+    return node->restored_end >= 0 && !node->view.has_record;
+}
+
+static void take_absence(struct failover *node)
+{
+    struct record_view *view = &node->view;
+    if (*node_group_id(node)) node->cluster.expects_head = true;
+    if (view->has_value || (*node_group_id(node) && !is_fresh_from_backup(node)))
+        mark_stale(node, err_new(ERR_NOT_FOUND, "it is missing"));
+    else
+        view->stale = false;
+}
+
+static bool is_rival(const struct failover *node, const struct group_record *found)
+{
+    const char *own = node_group_id(node);
+    return found->claim == CLAIM_GRANTED || (*own && strcmp(own, found->group_id) != 0);
+}
+
+static void take_rival(struct failover *node, const struct group_record *found)
+{
+    struct record_view *view = &node->view;
+    view->rival = *found;
+    view->has_rival = true;
+    if (found->claim != CLAIM_GRANTED)
+        mark_stale(node, err_new(ERR_REFUSED, "it belongs to another group than this store"));
+    else if (is_fresh_from_backup(node))
+        view->stale = false;
+    else
+        mark_stale(node, err_new(ERR_NOT_FOUND, "it is that of a dissolved group"));
+}
+
 static void take_value(struct failover *node, struct slice value)
 {
     struct record_view *view = &node->view;
@@ -110,13 +142,9 @@ static void take_value(struct failover *node, struct slice value)
     if (value.p) buf_put_slice(&view->value, value);
     view->stale_epoch = 0;
     view->stale_version = 0;
-    if (!value.p) {
-        if (*node->identity.group_id || view->has_record) {
-            node->cluster.expects_head = true;
-            mark_stale(node, err_new(ERR_NOT_FOUND, "it is missing"));
-        } else {
-            view->stale = false;
-        }
+    view->has_rival = false;
+    if (!value.p || founding_is_lost_mark(value)) {
+        take_absence(node);
         return;
     }
     if (retirement_is_mark(value)) {
@@ -128,6 +156,10 @@ static void take_value(struct failover *node, struct slice value)
     if (!e) {
         view->stale_epoch = found.epoch;
         view->stale_version = found.version;
+        if (is_rival(node, &found)) {
+            take_rival(node, &found);
+            return;
+        }
         view->was_behind_log |= found.epoch < epochs_last(&node->epochs);
         e = check_record(node, &found);
     }
@@ -226,16 +258,28 @@ void record_view_poll(struct failover *node, int64_t period_ms)
     etcd_get(view->etcd, slice_text(view->key), on_answer, node);
 }
 
-void record_view_swap(struct failover *node, struct group_record *draft)
+void record_view_swap_value(struct failover *node, struct slice value)
 {
     struct record_view *view = &node->view;
-    struct buf value = BUF_EMPTY;
     struct slice expected = {NULL, 0};
     assert(view->was_read && !view->busy); /* F1 */
     if (view->has_value) expected = view->value.n ? buf_slice(&view->value) : SLICE("");
+    view->busy = true;
+    etcd_swap(view->etcd, slice_text(view->key), expected, value, on_answer, node);
+}
+
+void record_view_swap(struct failover *node, struct group_record *draft)
+{
+    struct buf value = BUF_EMPTY;
     draft->version++;
     group_record_encode(draft, &value);
-    view->busy = true;
-    etcd_swap(view->etcd, slice_text(view->key), expected, buf_slice(&value), on_answer, node);
+    record_view_swap_value(node, buf_slice(&value));
     buf_done(&value);
+}
+
+void record_view_forget(struct failover *node)
+{
+    struct record_view *view = &node->view;
+    view->record = (struct group_record){0};
+    view->has_record = view->has_rival = view->was_read = view->was_behind_log = false;
 }

@@ -22,10 +22,17 @@ const char *status_problem(struct failover *node)
     if (node->phase == PHASE_PROMOTING) return "the new leader is waiting for its in-sync replicas";
     if (node->phase == PHASE_CLOSED) return "the replica is reopening its store";
     if (node->follower.streaming) return "";
+    if (founding_is_replaced(node))
+        return "another group has replaced this store's; save its messages, then empty the store";
     if ((view->stale || !view->reachable) && *view->trouble) return view->trouble;
+    if (!view->has_record && node->cluster.is_listed) return GROUP_AWAITS_STORE;
     if (!self) return "the replica has not joined its group yet";
     if (self->removed)
         return "the replica was removed; 'skylark admin replica add' admits it again";
+    if (self->offer.is_set) {
+        return "this store is an old copy, and waits for the other replicas; if they are lost, run "
+               "'skylark admin replica elect --unclean'";
+    }
     return *node->follower.trouble ? node->follower.trouble : "the replica is looking for a leader";
 }
 

@@ -20,6 +20,8 @@ err_t transfer_begin(struct failover *node, int64_t id)
     if (!node->view.reachable || node->view.stale) {
         return err_new(ERR_REFUSED, "%s", node->view.trouble);
     }
+    if (set->is_provisional)
+        return err_new(ERR_REFUSED, "the leader still waits for its followers");
     if (id < 0 && !target) return err_new(ERR_REFUSED, "no other replica is connected and in sync");
     if (!target || !in_sync_set_is_healthy(set, target)) {
         return err_new(ERR_REFUSED,

@@ -19,7 +19,7 @@ target_link_options(failover_world INTERFACE
   -Wl,--wrap=store_truncate,--wrap=random_seed,--wrap=machine_memory_bytes)
 
 room_test(failover_flow_test SOURCES scenario.c hazards_flow.c failures_flow.c operations_flow.c
-  repair_flow.c settings_flow.c trouble_flow.c USES failover_world)
+  repair_flow.c restore_flow.c settings_flow.c trouble_flow.c USES failover_world)
 
 add_executable(failover_sim failover_sim.c failover_model.c planted_bugs.c)
 target_link_libraries(failover_sim PRIVATE failover_world)

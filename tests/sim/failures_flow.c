@@ -479,14 +479,13 @@ TEST(failure, a_replica_that_only_an_old_backup_calls_in_sync_acknowledges_nothi
     fake_etcd_restore(s.etcd, backup);
     host_start(s.third);
     sim_run_for(s.sim, 2 * ELECTION_MS);
-    host_start(s.follower);
     group_client_pin(&s.producer->client, s.third);
     for (int i = 0; i < 10; i++) {
         sim_run_for(s.sim, 500);
         EXPECT(world_send(s.world, MESSAGE_PLAIN) != RESPONSE_SUCCESS);
     }
-    EXPECT(host_status(s.follower).diverged);
-    EXPECT_EQ(world_command(s.world, s.follower, "elect", host_status(s.follower).id),
-              RESPONSE_SUCCESS);
+    host_start(s.follower);
+    scenario_await_send(&s);
+    EXPECT(replica_group_leader(s.group) == s.follower);
     scenario_finish(&s);
 }

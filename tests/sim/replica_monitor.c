@@ -76,7 +76,7 @@ static void sample(void *ctx)
     struct replica_monitor *m = ctx;
     EACH_HOST(m->group, h)
     {
-        if (h->failover && !h->disk_failing) check_host(m, h);
+        if (h->failover && !h->disk_failing && !m->is_paused) check_host(m, h);
     }
     sim_after(m->group->sim, SAMPLE_MS, sample, m);
 }

@@ -14,6 +14,7 @@ struct replica_monitor {
     struct replica_group *group;
     struct ledger *ledger;
     int min_copies;       /* that an acknowledged message must have */
+    bool is_paused;       /* The hosts may belong to another group meanwhile. */
     struct buf confirmed; /* the confirmed log, from offset 0 */
     struct {
         int start; /* of the host's process; each process is compared from offset 0 */

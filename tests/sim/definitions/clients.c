@@ -130,11 +130,6 @@ static void on_repaired(struct model *m, const struct request *r, const struct f
 
 static void on_status(struct model *m, const struct request *r, const struct frame *reply)
 {
-    /* As `doctor` advises for a group that first started in the middle of a repair. */
-    if (reply && m->restores && r->group == GROUPS - 1 && m->enrolled != ~0U &&
-        find_after(reply->body, "\"adoptable\"").p && find_leader(m, r->group))
-        request_send(m, (struct request_text){REQUEST_ADOPT_DEFINITIONS},
-                     (struct request){r->group});
     if (!reply || !find_after(reply->body, "\"needsRepair\":true").p || !find_leader(m, r->group))
         return;
     if (!m->restores && find_after(reply->body, "restored").p)

@@ -2,8 +2,6 @@
 #include "sim/definitions/model.h"
 #include "sim/group_faults.h"
 
-#include "failover/identity.h"
-
 void take_snapshot(struct model *m)
 {
     if (m->is_restored) return;
@@ -12,27 +10,8 @@ void take_snapshot(struct model *m)
     m->snapshot_time = m->history.now;
 }
 
-/* An empty replica that finds no record founds a second group of the same name, so the manual
- * forbids a restore while one is about to join. */
-static bool has_empty_replica_beside_members(struct model *m)
-{
-    unsigned all = 0;
-    bool is_unknown = false;
-    EACH_HOST(m->groups[GROUPS - 1], h)
-    {
-        struct identity identity = {0};
-        all |= 1U << h->index;
-        err_t e = identity_load(sim_fs_disk(h->disk), "/data/store", &identity);
-        is_unknown |= e != NULL;
-        err_drop(e, "its disk is off");
-        if (*identity.group_id) m->enrolled |= 1U << h->index;
-    }
-    return (m->enrolled || is_unknown) && (m->enrolled & all) != all;
-}
-
 static void restore_etcd(struct model *m)
 {
-    if (has_empty_replica_beside_members(m)) return;
     log_info("sim.%s", m->snapshot ? "restore_etcd" : "wipe_etcd");
     fake_etcd_restore(m->etcd, m->snapshot);
     history_note_restore(&m->history, m->snapshot ? m->snapshot_time : 0);

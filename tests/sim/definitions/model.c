@@ -181,7 +181,6 @@ static void run_cluster(struct model *m)
     for (int i = 0; i < GROUPS - joins_late; i++)
         start_group(m->groups[i]);
     create_things(m);
-    if (!joins_late) m->enrolled = ~0U;
     if (joins_late) sim_after(m->sim, model_draw(m, FAULTY_MS), start_last_group, m);
     if (m->tombstone_ms) settle(m);
     take_snapshot(m);

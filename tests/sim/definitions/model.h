@@ -37,8 +37,7 @@ struct model {
     bool may_restore; /* Otherwise the clocks jump. */
     struct fake_etcd_snapshot *snapshot;
     int snapshot_time, forking_group;
-    unsigned enrolled; /* a bit for each replica of the last group that has saved its identity */
-    bool is_restored;  /* and some group has not joined the repair yet */
+    bool is_restored; /* and some group has not joined the repair yet */
     int64_t next_election_ms[GROUPS];
     int restores, repairs;
 };
