@@ -67,6 +67,20 @@ room(store
     replication/replay.c
     replication/role.c
     replication/truncate.c
+    tier/core.c
+    tier/expiry.c
+    tier/head.c
+    tier/job.c
+    tier/lineage.c
+    tier/lookup.c
+    tier/sweep.c
+    tier/writer.c
+    tier/manifest/edit.c
+    tier/manifest/encoding.c
+    tier/manifest/local_copy.c
+    tier/manifest/manifest.c
+    tier/manifest/objects.c
+    tier/manifest/walk.c
     tier/segment/format.c
   TESTS
     fault_test.c

@@ -6,6 +6,7 @@
 #include "store/backup.h"
 #include "store/compaction/compaction.h"
 #include "store/queue/queue_ends.h"
+#include "store/tier/core.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -136,6 +137,7 @@ static void store_free(struct store *s)
     mend_done(&s->mend);
     clean_done(s);
     replication_done(s);
+    tier_free(s);
     file_close(s->lock);
     free(s->why);
     free(s->checkpoint_path);
@@ -148,7 +150,7 @@ void store_job_ended(void *store)
     struct store *s = store;
     bool compaction_idle = !s->compaction || compaction_is_idle(s->compaction);
     bool idle = flush_is_idle(s) && clean_is_idle(s) && cold_is_idle(&s->cold) && scrub_is_idle(&s->scrub) && compaction_idle;
-    idle = idle && burst_is_idle(&s->burst) && mend_is_idle(&s->mend);
+    idle = idle && burst_is_idle(&s->burst) && mend_is_idle(&s->mend) && tier_is_idle(s);
     idle = idle && !s->replication.repair.job.running && !s->lendings;
     if (!s->closed || s->index || !idle) return;
     void (*released)(void *ctx) = s->options.released;
@@ -240,7 +242,7 @@ static err_t refuse_incomplete_restore(const struct store *s)
                                 "'skylark store restore' again");
 }
 
-static err_t open_files(struct store *s)
+static err_t open_files(struct store *s, const struct store_options *options)
 {
     bool abnormal;
     int64_t truncated_to = -1;
@@ -248,6 +250,7 @@ static err_t open_files(struct store *s)
     if (!e && !s->options.is_restoring) e = refuse_incomplete_restore(s);
     if (!e) e = log_folders_make(&s->log_folders, s->fs);
     if (!e) e = take_lock(s);
+    if (!e) e = tier_open(s, options);
     if (!e) e = truncate_resume(s, &truncated_to);
     if (!e) e = fs_make_folder(s->fs, s->queues.files.folder[QUEUE_OF_SINGLES]);
     if (e) return e;
@@ -293,10 +296,11 @@ err_t store_open(const struct store_options *options, struct fs *fs, struct task
     struct store *s = store_new(options, fs, tasks);
     const char *log_root = options->log_root ? options->log_root : options->root;
     e = log_folders_parse(log_root, options->log_folder, options->read_only_folders, &s->log_folders);
-    if (!e) e = open_files(s);
+    if (!e) e = open_files(s, options);
     s->synced = s->log.written;
     if (!e && options->index) s->index = find_index_new(s);
     if (!e) e = replication_after_recovery(s);
+    if (!e) e = tier_start(s);
     if (e) {
         e = err_in(e, "open the store in %s", options->root);
         index_free(s->index);
@@ -345,6 +349,7 @@ err_t store_close(struct store *s)
     stop_timers(s);
     scrub_stop(&s->scrub);
     mend_stop(s);
+    tier_stop(s);
     dispatch_turn_end(s);
     cold_end(&s->cold);
     s->cold.waits = true;
@@ -680,6 +685,7 @@ static int64_t deletion_offset(struct store *s, struct slice topic)
     struct queue_topic *t = map_get(&s->queues.topics, topic);
     if (s->replication.replay.active) return s->visible;
     if (!s->replication.gated) return s->log.written;
+    if (!t) return s->visible;
     LIST_EACH(&t->queues, node) {
         const struct consume_queue *q = LIST_OWNER(node, struct consume_queue, in_topic);
         if (q->next != consume_queue_pending_end(q)) return s->log.written;
@@ -692,7 +698,7 @@ void store_delete_topic(struct store *s, struct slice topic)
     assert_on_loop(s->tasks);
     store_reserve(s, topic, -1);
     if (s->compaction) compaction_delete(s->compaction, topic);
-    if (!map_get(&s->queues.topics, topic)) return;   /* no message was ever written */
+    if (!map_get(&s->queues.topics, topic) && !tier_may_have_topic(s, topic)) return;   /* no message was ever written */
     dispatch_write_early(s);                          /* S16: behind a write that fails, new records would lie before the mark */
     int64_t end = deletion_offset(s, topic);
     deleted_topics_add(&s->deleted_topics, topic, commit_log_first(&s->log),

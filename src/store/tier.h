@@ -71,7 +71,7 @@ struct object_store;
 struct seal_keys;
 
 /* Visits the objects of a position. Embedded in its owner, who keeps it and all that it points to
- * until `done`. Closing the object store ends it with an error. */
+ * until `done`. To cancel it, close the object store and set `objects` to NULL. */
 struct tier_walk {
     struct object_store *objects;
     const struct seal_keys *keys;

@@ -29,6 +29,7 @@ void deleted_topics_init(struct deleted_topics *d, const char *root, struct fs *
     snprintf(path, sizeof path, "%s/" DELETED_TOPICS, root);
     d->ends = MAP_EMPTY;
     d->look_at = MORE;
+    d->keep_from = INT64_MAX;
     saver_init(&d->saver, fs, tasks, path, encode, d);
 }
 
@@ -100,6 +101,7 @@ err_t deleted_topics_merge(struct deleted_topics *d, const struct map *ends)
 
 err_t deleted_topics_fit(struct deleted_topics *d, int64_t first, int64_t end)
 {
+    if (first >= d->keep_from) first = d->keep_from - 1;
     bool changed = false;
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&d->ends, &at));) {
@@ -118,6 +120,7 @@ static void forget(struct deleted_topics *d, int64_t first, int64_t on_disk)
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&d->ends, &at));) {
         int64_t end = *(int64_t *)e->value;
+        if (end >= d->keep_from) continue;
         if (end <= first || (end < on_disk && name_is_lmq(e->key))) free(map_remove(&d->ends, e->key));
     }
     d->look_at = d->ends.count * 2 + MORE;

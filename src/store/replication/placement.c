@@ -219,6 +219,9 @@ void store_drop_queues_before(struct store *s, struct slice topic, int64_t log_o
 {
     struct queue_topic *found = map_get(&s->queues.topics, topic);
     bool waited = s->cold.waits, has_dropped = false, has_kept = false;
+    if (s->tier && queue_topic_is_legal(topic) && !store_was_deleted(s, topic, log_offset - 1))
+        deleted_topics_add(&s->deleted_topics, topic, commit_log_first(&s->log),
+                           s->checkpoint.resume_offset, log_offset);
     if (!found) return;
     s->cold.waits = true;
     LIST_EACH(&found->queues, node) {

@@ -2,6 +2,7 @@
 #include "store/state.h"
 
 #include "store/compaction/compaction.h"
+#include "store/tier/core.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -118,5 +119,6 @@ void store_promote(struct store *s, const struct store_options *options)
     store_adopt_listener(s, options);
     s->options.store_host = options->store_host;
     s->ended_badly = true;
+    tier_promote(s);
     retention_promote(s);
 }

@@ -46,6 +46,8 @@ struct tier_segment {
     int64_t first_ms, last_ms; /* The lowest and highest store time. */
     int64_t data_objects, index_objects, table_rows;
     int64_t stored_bytes;
+    int64_t rewrites;
+    int64_t record_bytes;   /* Of the records that it was written with. */
     int64_t live_bytes;     /* Of records that have not expired. */
     int64_t needs_review;   /* 1: `live` may have more objects than it must. */
     struct object_set live; /* Entries that point to other data objects have expired. */
@@ -99,6 +101,8 @@ bool tier_find_queue(const struct store *s, struct slice topic, int32_t queue_id
 void tier_each_topic(const struct store *s, void (*each)(void *ctx, struct slice topic), void *ctx);
 /* Returns the bytes of a topic's records below tier_log_end(). */
 int64_t tier_topic_bytes(const struct store *s, struct slice topic);
+/* Returns whether a topic without local queues may still have messages. */
+bool tier_may_have_topic(const struct store *s, struct slice topic);
 /* Returns false for a record that has expired, or belongs to a deleted topic of that name. */
 bool tier_keeps_record(const struct store *s, struct slice topic, int64_t log_offset);
 

@@ -1,0 +1,404 @@
+/* core.c: the tier's life cycle, its role, and the choice of its next task. */
+#include "store/tier/state.h"
+
+#include "base/log.h"
+#include "base/memory_budget.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    DEFAULT_INTERVAL_MS = 10000,
+    GRACE_INTERVALS = 60,
+    CHECKS_PER_GRACE = 6,
+    MANIFEST_COPIES = 4, /* The store's, the draft, the sweep's, and the encoded forms. */
+};
+
+#define NO_KEYS_TEXT                                                                               \
+    "older messages are in a tier, but neither tieredStoreFilePath nor objectStoreEndpoint is "    \
+    "set; set the tier's keys, or give those messages up by creating the file " TIER_ABANDON_FILE  \
+    " in storePathRootDir"
+
+int64_t tier_interval_ms(const struct tier *t)
+{
+    int64_t interval_ms = t->store->options.clean.interval_ms;
+    return interval_ms > 0 ? interval_ms : DEFAULT_INTERVAL_MS;
+}
+
+int64_t tier_grace_ms(const struct tier *t)
+{
+    return GRACE_INTERVALS * tier_interval_ms(t);
+}
+
+bool tier_leads(const struct tier *t)
+{
+    const struct store_options *o = &t->store->options;
+    return !o->is_replica && (t->epoch || o->replication != STORE_FAILOVER);
+}
+
+bool tier_is_behind(const struct tier *t)
+{
+    struct tier_position own = tier_local_position(t);
+    if (!t->told.lineage) return false;
+    if (t->told.lineage == own.lineage) return t->told.number > own.number;
+    return t->origin == ORIGIN_RESTORE || t->told.number >= own.number ||
+           !manifest_find_ancestor(t->manifest, t->told.lineage);
+}
+
+/* --- Tasks --- */
+
+/* A replica with a full disk receives no log, and so no position either. */
+static bool must_poll(const struct tier *t, int64_t now_ms)
+{
+    const char *why;
+    return t->store->options.is_replica && !store_is_working(t->store, &why) &&
+           tier_local_position(t).lineage && now_ms - t->listed_ms >= tier_interval_ms(t);
+}
+
+static tier_step *choose_task(struct tier *t)
+{
+    int64_t now_ms = tasks_mono_ms(t->store->tasks);
+    if (t->is_fenced) return NULL;
+    if (tier_is_behind(t)) return tier_reconcile;
+    if (t->origin == ORIGIN_RESTORE && (tier_leads(t) || t->told.lineage))
+        return tier_publish_restored;
+    if (!tier_leads(t)) return must_poll(t, now_ms) ? tier_poll : NULL;
+    if (!tier_local_position(t).lineage) return tier_discover;
+    if (!t->is_writer) return tier_reconcile;
+    if (t->commit) return tier_write_commit;
+    if (now_ms >= t->expiry_due_ms) {
+        t->expiry_due_ms = now_ms + tier_interval_ms(t);
+        if (t->needs_manifest || tier_has_expired(t)) return tier_expire;
+    }
+    return now_ms - t->verified_ms >= tier_grace_ms(t) / CHECKS_PER_GRACE ? tier_reconcile : NULL;
+}
+
+static void release_task(struct tier *t)
+{
+    manifest_unref(&t->head.manifest);
+    manifest_unref(&t->draft.manifest);
+    buf_done(&t->draft.plain);
+    buf_done(&t->draft.sealed);
+    buf_done(&t->draft.table);
+    t->draft = (struct tier_draft){0};
+}
+
+void tier_advance(struct tier *t)
+{
+    release_task(t);
+    if (t->commit && !t->upload.lineage) tier_end_upload(t, tier_not_writer_error());
+    tier_step *task = choose_task(t);
+    t->is_resting = !task;
+    if (task) {
+        task(t);
+        return;
+    }
+    t->is_missing = false;
+    tier_job_succeed(&t->job);
+    tier_job_pause(&t->job, tier_interval_ms(t), tier_advance);
+}
+
+void tier_finish_task(struct tier *t)
+{
+    tier_job_succeed(&t->job);
+    tier_advance(t);
+}
+
+void tier_wake(struct tier *t)
+{
+    if (t->objects && t->is_resting) tier_job_pause(&t->job, 0, tier_advance);
+}
+
+/* --- The manifest --- */
+
+/* A rebuilt or copied store lacks the queues that have no record in its log. A failover group
+ * replicates their ends itself. */
+static void continue_queues(struct tier *t)
+{
+    struct store *s = t->store;
+    const struct manifest *m = t->manifest;
+    if (s->options.is_replica || s->options.replication == STORE_FAILOVER) return;
+    for (size_t i = 0; i < m->topic_count; i++) {
+        const struct manifest_topic *topic = &m->topics[i];
+        struct slice name = manifest_topic_name(m, topic);
+        if (store_was_deleted(s, name, topic->last_record)) continue;
+        for (int64_t n = 0; n < topic->queue_count; n++) {
+            const struct manifest_queue *q = &m->queues[topic->first_queue + n];
+            struct store_queue_end end = {name, (int32_t)q->queue_id, q->row.end_offset,
+                                          topic->kind == QUEUE_OF_BATCHES};
+            if (store_next_offset(s, name, end.queue_id)) continue;
+            err_drop(store_continue_queue(s, &end), "the store has stopped writing, and says why");
+        }
+    }
+}
+
+static void take_manifest(struct tier *t, struct manifest *m, enum manifest_origin origin)
+{
+    if (t->hints && m->header.position.lineage != tier_local_position(t).lineage) {
+        memory_table_free(t->hints);
+        t->hints = NULL;
+    }
+    manifest_unref(&t->manifest);
+    t->manifest = m;
+    t->origin = origin;
+    t->version++;
+    t->stored_bytes = 0;
+    for (size_t i = 0; i < m->segment_count; i++)
+        t->stored_bytes += m->segments[i].stored_bytes;
+    t->store->deleted_topics.keep_from = m->header.log_end; /* T6 */
+    memory_recount(MEMORY_TABLES, &t->counted_bytes, MANIFEST_COPIES * manifest_memory_bytes(m));
+}
+
+void tier_install_draft(struct tier *t)
+{
+    take_manifest(t, manifest_ref(t->draft.manifest), t->draft.origin);
+    t->is_missing = false;
+    if (!t->is_writer) continue_queues(t);
+}
+
+/* --- Life cycle --- */
+
+static void create_tier(struct store *s, struct manifest *m, enum manifest_origin origin)
+{
+    struct tier *t = s->tier = must_zero(sizeof *t);
+    t->store = s;
+    tier_job_init(&t->job, t);
+    tier_job_init(&t->sweep.job, t);
+    take_manifest(t, m, origin);
+}
+
+static bool has_abandon_file(const struct store *s)
+{
+    char path[PATH_BYTES];
+    bool exists = false;
+    snprintf(path, sizeof path, "%s/" TIER_ABANDON_FILE, s->options.root);
+    err_drop(store_file_exists(s->fs, path, &exists), "nothing is given up");
+    return exists;
+}
+
+static err_t open_without_keys(struct store *s, const struct manifest *m)
+{
+    if (!m->segment_count) return NULL;
+    if (!has_abandon_file(s)) return err_new(ERR_CONFIG, NO_KEYS_TEXT);
+    tier_log_abandoned(s, m->header.position);
+    return local_copy_remove(s->fs, s->options.root);
+}
+
+/* A simulation must repeat exactly. */
+static uint64_t choose_seed(const struct store *s, const struct object_store_options *objects)
+{
+    char host[ADDR_TEXT_MAX];
+    if (!objects->open) return random_seed();
+    addr_format(&s->options.store_host, host);
+    return map_hash(slice_text(s->options.root)) + map_hash(slice_text(host)) +
+           (uint64_t)tasks_wall_ms(s->tasks);
+}
+
+err_t tier_open(struct store *s, const struct store_options *options)
+{
+    const struct tier_options *o = &options->tier;
+    struct manifest *m;
+    enum manifest_origin origin;
+    err_t e = local_copy_load(s->fs, s->options.root, &m, &origin);
+    if (e) return e;
+    if (!object_store_is_configured(&o->objects)) {
+        e = open_without_keys(s, m);
+        manifest_unref(&m);
+        return e;
+    }
+    create_tier(s, m, origin);
+    struct tier *t = s->tier;
+    t->may_abandon = has_abandon_file(s);
+    random_init(&t->random, choose_seed(s, &o->objects));
+    object_group_prefix(o->cluster, o->broker_name, t->group);
+    e = seal_keys_load(s->fs, o->key_file, &t->keys);
+    return e ? e : object_store_open(&o->objects, s->fs, s->tasks, &t->objects);
+}
+
+/* The log was truncated below the manifest's end, and will get other records there. */
+static err_t discard_local_copy(struct tier *t)
+{
+    struct store *s = t->store;
+    if (!s->options.is_replica && t->manifest->segment_count)
+        return err_new(ERR_CORRUPT,
+                       "the commit log ends at offset %" PRId64 ", but the tier has it up to "
+                       "%" PRId64 "; restore the log, or delete the file " TIER_LOCAL_FILE
+                       " to start without the tiered messages",
+                       s->log.written, t->manifest->header.log_end);
+    take_manifest(t, manifest_new(), ORIGIN_FOLLOWER);
+    return local_copy_remove(s->fs, s->options.root);
+}
+
+err_t tier_start(struct store *s)
+{
+    struct tier *t = s->tier;
+    if (!t) return NULL;
+    int64_t log_end = t->manifest->header.log_end;
+    err_t e = log_end && log_end >= s->log.written ? discard_local_copy(t) : NULL;
+    if (e) return e;
+    t->opened_log_end = s->log.written;
+    t->is_resting = true;
+    tier_schedule_sweep(t);
+    tier_promote(s);
+    return NULL;
+}
+
+void tier_promote(struct store *s)
+{
+    if (!s->tier) return;
+    continue_queues(s->tier);
+    tier_wake(s->tier);
+}
+
+static void cancel_commit(struct tier *t)
+{
+    if (!t->job.is_running) tier_end_upload(t, err_new(ERR_CLOSED, "the store is closing"));
+}
+
+void tier_stop(struct store *s)
+{
+    struct tier *t = s->tier;
+    if (!t || !t->objects) return;
+    timer_stop(s->tasks, &t->job.timer);
+    timer_stop(s->tasks, &t->sweep.job.timer);
+    object_store_close(t->objects);
+    t->objects = NULL;
+    t->is_writer = false;
+    cancel_commit(t);
+}
+
+void tier_job_cancelled(struct tier *t)
+{
+    cancel_commit(t);
+    store_job_ended(t->store);
+}
+
+bool tier_is_idle(const struct store *s)
+{
+    const struct tier *t = s->tier;
+    return !t || (!t->job.is_running && !t->sweep.job.is_running && !t->is_calling_back);
+}
+
+void tier_free(struct store *s)
+{
+    struct tier *t = s->tier;
+    if (!t) return;
+    tier_stop(s);
+    release_task(t);
+    tier_job_done(&t->job);
+    tier_job_done(&t->sweep.job);
+    manifest_unref(&t->manifest);
+    manifest_unref(&t->sweep.horizon);
+    buf_done(&t->sweep.listing);
+    seal_keys_wipe(&t->keys);
+    memory_recount(MEMORY_TABLES, &t->counted_bytes, 0);
+    memory_table_free(t->hints);
+    free(t);
+    s->tier = NULL;
+    s->deleted_topics.keep_from = INT64_MAX;
+}
+
+/* --- What the broker tells and asks --- */
+
+void store_tier_set_epoch(struct store *s, int64_t epoch)
+{
+    struct tier *t = s->tier;
+    if (!t || epoch <= t->epoch) return;
+    t->epoch = epoch;
+    t->is_fenced = false;
+    tier_wake(t);
+}
+
+static void follow_without_keys(struct store *s, struct tier_position position)
+{
+    if (!position.lineage) {
+        tier_free(s);
+        return;
+    }
+    if (!s->tier) {
+        if (has_abandon_file(s)) return;
+        create_tier(s, manifest_new(), ORIGIN_FOLLOWER);
+        s->tier->is_missing = true;
+        s->tier->job.error = must_strdup(NO_KEYS_TEXT);
+        s->tier->job.error_since_ms = tasks_wall_ms(s->tasks);
+        log_error("tier.missing root=\"%s\" text=\"%s\"", s->options.root, NO_KEYS_TEXT);
+    }
+    s->tier->told = position;
+}
+
+/* A restored log still names the source's positions. Only a leader that has since sent records can
+ * make the store return to that lineage. */
+static bool is_from_restored_log(const struct tier *t, struct tier_position position)
+{
+    const struct store *s = t->store;
+    return t->origin == ORIGIN_RESTORE && manifest_find_ancestor(t->manifest, position.lineage) &&
+           (!s->options.is_replica || s->visible <= t->opened_log_end);
+}
+
+void store_tier_follow(struct store *s, struct tier_position position)
+{
+    struct tier *t = s->tier;
+    if (s->closed || position.number < 0 || position.number > MANIFEST_NUMBER_MAX) return;
+    if (!t || !t->objects) {
+        follow_without_keys(s, position);
+    } else if (!t->has_claimed && !is_from_restored_log(t, position)) {
+        t->told = position;
+        t->was_told = true;
+        tier_wake(t);
+    }
+}
+
+void store_tier_pin(struct store *s, struct tier_position position)
+{
+    if (!s->tier) return;
+    s->tier->pin = position;
+    s->tier->has_pin = true;
+}
+
+bool tier_is_blind(const struct store *s)
+{
+    const struct tier *t = s->tier;
+    if (!t || commit_log_first(&s->log) <= t->manifest->header.log_end) return false;
+    return tier_is_behind(t) || (!tier_local_position(t).lineage && !t->was_told);
+}
+
+bool store_tier_position(const struct store *s, struct tier_position *out)
+{
+    const struct tier *t = s->tier;
+    if (!t)
+        *out = (struct tier_position){0};
+    else if (tier_is_behind(t))
+        *out = t->told;
+    else if (tier_is_blind(s))
+        return false;
+    else
+        *out = tier_local_position(t);
+    return true;
+}
+
+static enum tier_state state_of(const struct tier *t)
+{
+    if (t->is_fenced) return TIER_FENCED;
+    if (t->is_missing) return TIER_MISSING;
+    if (t->store->options.is_replica) return TIER_FOLLOWING;
+    return t->is_writer ? TIER_WRITING : TIER_STARTING;
+}
+
+struct tier_status store_tier_status(const struct store *s)
+{
+    const struct tier *t = s->tier;
+    if (!t) return (struct tier_status){TIER_OFF};
+    const struct tier_job *failing = t->job.error ? &t->job : &t->sweep.job;
+    return (struct tier_status){
+        .state = state_of(t),
+        .is_blind = tier_is_blind(s),
+        .position = tier_local_position(t),
+        .segments = (int64_t)t->manifest->segment_count,
+        .stored_bytes = t->stored_bytes,
+        .log_end = t->manifest->header.log_end,
+        .deleted_objects = t->sweep.deleted_objects,
+        .error = failing->error,
+        .error_since_ms = failing->error ? failing->error_since_ms : 0,
+    };
+}

@@ -1,0 +1,368 @@
+/* lineage.c: decides whether a store continues the newest manifest, begins a lineage of its own, or
+ * stops. README.md has the decisions as a table. */
+#include "store/tier/state.h"
+
+#include "base/log.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+static bool is_in_failover_group(const struct tier *t)
+{
+    return t->store->options.replication == STORE_FAILOVER;
+}
+
+static bool is_deposed_by(const struct tier *t, int64_t epoch)
+{
+    return is_in_failover_group(t) && epoch > t->epoch;
+}
+
+static void fence(struct tier *t)
+{
+    log_warn("tier.fenced root=\"%s\" epoch=%" PRId64 " text=\"a leader with a higher epoch has "
+             "written to the tier, so this broker no longer does\"",
+             t->store->options.root, t->epoch);
+    t->is_fenced = true;
+    tier_finish_task(t);
+}
+
+/* --- Beginning a lineage --- */
+
+static void close_ancestors(struct tier *t);
+
+/* Another successor was first. It gives way to a restore, and to a later leader of its group. */
+static void on_earlier_closing(struct tier *t)
+{
+    struct manifest *m = t->draft.manifest;
+    struct closing closing = tier_open_closing(t);
+    bool is_restore = t->draft.origin == ORIGIN_RESTORE;
+    if (closing.successor != m->header.position.lineage &&
+        !manifest_find_ancestor(m, closing.successor)) {
+        if (!is_restore && is_deposed_by(t, closing.epoch)) {
+            fence(t);
+            return;
+        }
+        bool inherits = is_restore || (is_in_failover_group(t) && closing.epoch);
+        if (!inherits || !closing.successor || m->ancestor_count == MANIFEST_ANCESTORS_MAX)
+            manifest_disown(m);
+        else
+            manifest_add_ancestor(m, closing.successor, MANIFEST_NUMBER_MAX);
+    }
+    close_ancestors(t);
+}
+
+static void on_closed(struct tier *t)
+{
+    if (t->job.call.existed)
+        tier_job_request(&t->job, OBJECT_GET, on_earlier_closing);
+    else
+        close_ancestors(t);
+}
+
+/* T5: a lineage is closed before a manifest claims its objects. */
+static void close_ancestors(struct tier *t)
+{
+    struct tier_draft *draft = &t->draft;
+    const struct manifest *m = draft->manifest;
+    while (draft->ancestor < m->ancestor_count) {
+        const struct ancestor *ancestor = &m->ancestors[draft->ancestor++];
+        if (!ancestor->owned_up_to) continue;
+        struct closing closing = {m->header.position.lineage};
+        if (ancestor->owned_up_to == MANIFEST_NUMBER_MAX) closing.epoch = m->header.epoch;
+        buf_clear(&draft->plain);
+        closing_encode(&closing, &draft->plain);
+        tier_key_in_lineage(t->group, ancestor->lineage, TIER_CLOSING, t->job.call.key);
+        tier_seal(NULL, t->job.call.key, buf_slice(&draft->plain), &draft->sealed);
+        tier_job_put(&t->job, &draft->sealed, on_closed);
+        return;
+    }
+    tier_write_draft(t);
+}
+
+void tier_publish_restored(struct tier *t)
+{
+    t->draft.origin = ORIGIN_RESTORE;
+    tier_begin_draft(t, close_ancestors);
+}
+
+static void fork_draft(struct tier *t, int64_t owned_up_to)
+{
+    struct manifest *m = t->draft.manifest;
+    struct tier_position *position = &m->header.position;
+    if (position->number < t->head.asked.number) position->number = t->head.asked.number;
+    if (position->number < t->head.position.number) position->number = t->head.position.number;
+    manifest_fork(m, random_u64(&t->random) | 1, owned_up_to);
+    manifest_add_ancestor(m, t->head.asked.lineage, owned_up_to);
+    m->header.epoch = t->epoch;
+    close_ancestors(t);
+}
+
+/* Another store has written with this writer's own epoch, so it is a copy. */
+static bool has_rival(const struct tier *t)
+{
+    const struct manifest *newest = t->head.manifest;
+    return t->has_claimed && !t->head.is_closed && newest &&
+           (!is_in_failover_group(t) || newest->header.epoch == t->epoch);
+}
+
+static int64_t choose_ownership(const struct tier *t)
+{
+    if (has_rival(t)) return tier_local_position(t).number; /* The rest is the rival's. */
+    bool is_groups = t->head.is_closed ? t->head.closing.epoch != 0 : t->head.manifest != NULL;
+    return is_in_failover_group(t) && is_groups ? MANIFEST_NUMBER_MAX : 0;
+}
+
+static void leave_lineage(struct tier *t)
+{
+    int64_t owned_up_to = choose_ownership(t);
+    log_warn("tier.lineage_left root=\"%s\" lineage=%016" PRIx64 " text=\"another store has "
+             "continued this lineage, so the broker begins a new one; the older objects are %s\"",
+             t->store->options.root, t->head.asked.lineage,
+             owned_up_to ? "deleted when they expire"
+                         : "left to that store, which may delete them");
+    fork_draft(t, owned_up_to);
+}
+
+static void begin_empty_lineage(struct tier *t)
+{
+    t->draft.manifest = manifest_new();
+    fork_draft(t, 0);
+}
+
+/* --- Continuing a lineage --- */
+
+static bool head_fits(const struct tier *t)
+{
+    return t->head.fit == LOG_CONTINUES || t->head.fit == LOG_STARTS_LATER;
+}
+
+static void adopt_head(struct tier *t)
+{
+    t->draft.manifest = manifest_ref(t->head.manifest);
+    t->draft.origin = tier_leads(t) ? ORIGIN_LEADER : ORIGIN_FOLLOWER;
+    t->draft.plain = t->job.call.result;
+    t->job.call.result = BUF_EMPTY;
+    tier_save_draft(t);
+}
+
+void tier_log_abandoned(const struct store *s, struct tier_position position)
+{
+    log_warn("tier.abandoned root=\"%s\" lineage=%016" PRIx64 " text=\"its messages are given up, "
+             "and its objects stay where they are; now delete the file " TIER_ABANDON_FILE "\"",
+             s->options.root, position.lineage);
+}
+
+static void report_missing(struct tier *t)
+{
+    char key[OBJECT_KEY_BYTES], text[2 * OBJECT_KEY_BYTES];
+    tier_key_of_manifest(t->group, t->head.asked, key);
+    snprintf(text, sizeof text,
+             "the object store has no manifest %s that fits the commit log, so log files are kept; "
+             "all replicas need the same bucket or shared directory as before. To give the tiered "
+             "messages up, create " TIER_ABANDON_FILE " in the leader's storePathRootDir and "
+             "restart it",
+             key);
+    if (!t->is_missing)
+        log_error("tier.missing root=\"%s\" text=\"%s\"", t->store->options.root, text);
+    t->is_missing = true;
+    tier_job_retry(&t->job, text, tier_advance);
+}
+
+/* A leader goes on without the manifest if that loses nothing, or the operator has agreed. */
+static void on_missing(struct tier *t)
+{
+    bool is_behind = tier_is_behind(t);
+    bool loses = is_behind ? tier_is_blind(t->store) : t->manifest->segment_count > 0;
+    if (!tier_leads(t) || (loses && !t->may_abandon)) {
+        report_missing(t);
+        return;
+    }
+    if (loses) tier_log_abandoned(t->store, t->head.asked);
+    t->told = (struct tier_position){0};
+    if (is_behind)
+        tier_advance(t);
+    else
+        begin_empty_lineage(t);
+}
+
+static void adopt_if_fitting(struct tier *t)
+{
+    if (head_fits(t))
+        adopt_head(t);
+    else if (!tier_leads(t) && t->head.fit == LOG_ENDS_EARLIER)
+        tier_job_retry(&t->job, NULL, tier_advance);
+    else
+        on_missing(t);
+}
+
+/* Outside a failover group, a leader's disk is at most one manifest behind its own writes. */
+static bool may_adopt(const struct tier *t)
+{
+    if (tier_is_behind(t)) return true;
+    if (t->head.is_closed || has_rival(t)) return false;
+    return is_in_failover_group(t) || t->origin == ORIGIN_FOLLOWER ||
+           t->head.position.number == t->head.asked.number + 1;
+}
+
+static bool is_local_manifest(const struct tier *t)
+{
+    const struct tier_head *head = &t->head;
+    if (head->is_closed || !tier_position_eq(head->position, tier_local_position(t))) return false;
+    return head->manifest ? head->manifest->header.token == t->manifest->header.token
+                          : err_code(t->job.e) == ERR_CORRUPT;
+}
+
+static void decide_as_leader(struct tier *t)
+{
+    struct tier_head *head = &t->head;
+    bool is_newer = head->manifest && head->position.number > head->asked.number;
+    if (is_deposed_by(t, head->closing.epoch) ||
+        (is_newer && is_deposed_by(t, head->manifest->header.epoch))) {
+        fence(t);
+    } else if (head_fits(t) && may_adopt(t)) {
+        adopt_head(t);
+    } else if (tier_is_blind(t->store)) {
+        head->position = head->asked;
+        tier_load_head(t, adopt_if_fitting);
+    } else {
+        tier_begin_draft(t, leave_lineage);
+    }
+}
+
+static struct tier_position wanted_position(const struct tier *t)
+{
+    return tier_is_behind(t) ? t->told : tier_local_position(t);
+}
+
+/* The store was told another position while it asked. A follower can still use the answer. */
+static bool is_outdated(const struct tier *t)
+{
+    if (tier_leads(t)) return !tier_position_eq(t->head.asked, wanted_position(t));
+    return !tier_is_behind(t) || t->head.asked.lineage != t->told.lineage;
+}
+
+static void decide(struct tier *t)
+{
+    const struct tier_head *head = &t->head;
+    bool is_unreadable = head->position.number && !head->manifest;
+    if (is_outdated(t))
+        tier_advance(t);
+    else if (is_local_manifest(t))
+        tier_begin_draft(t, tier_write_next);
+    else if (is_unreadable && (!t->may_abandon || err_code(t->job.e) == ERR_NOT_FOUND))
+        tier_job_retry(&t->job, err_text(t->job.e), tier_advance);
+    else if (!tier_leads(t))
+        adopt_if_fitting(t);
+    else if (!head->position.number && !head->is_closed)
+        on_missing(t);
+    else
+        decide_as_leader(t);
+}
+
+static void on_head_listed(struct tier *t)
+{
+    struct tier_head *head = &t->head;
+    if (t->is_writer && !head->is_closed && tier_position_eq(head->position, head->asked)) {
+        t->verified_ms = t->listed_ms;
+        tier_finish_task(t);
+        return;
+    }
+    tier_stop_writing(t);
+    head->fit = LOG_DIFFERS;
+    if (head->position.number)
+        tier_load_head(t, decide);
+    else
+        decide(t);
+}
+
+void tier_reconcile(struct tier *t)
+{
+    tier_list_head(t, wanted_position(t), on_head_listed);
+}
+
+static void on_polled(struct tier *t)
+{
+    const struct tier_head *head = &t->head;
+    if (!tier_leads(t) && !tier_is_behind(t) && head->position.number) {
+        t->told = head->position;
+    }
+    tier_finish_task(t);
+}
+
+void tier_poll(struct tier *t)
+{
+    tier_list_head(t, tier_local_position(t), on_polled);
+}
+
+/* --- A leader without a manifest looks for the lineage that its log continues --- */
+
+static void list_next_lineage(struct tier *t);
+
+static void on_candidate_loaded(struct tier *t)
+{
+    struct tier_discovery *d = &t->discovery;
+    const struct manifest *m = t->head.manifest;
+    if (!m && store_log_min(t->store) > 0 && !t->may_abandon) {
+        tier_job_retry(&t->job, err_text(t->job.e), tier_advance);
+        return;
+    }
+    /* Every log continues an empty manifest, but must not inherit the duties of one. */
+    bool fits = m && t->head.fit == LOG_CONTINUES && (m->header.log_end || !m->ancestor_count);
+    if (fits && m->header.log_end > d->best_log_end) {
+        d->best = t->head.position;
+        d->best_log_end = m->header.log_end;
+    }
+    list_next_lineage(t);
+}
+
+static void on_candidate_listed(struct tier *t)
+{
+    if (t->head.position.number && !t->head.is_closed)
+        tier_load_head(t, on_candidate_loaded);
+    else
+        list_next_lineage(t);
+}
+
+static void end_discovery(struct tier *t)
+{
+    if (!t->told.lineage) t->told = t->discovery.best;
+    if (t->told.lineage) {
+        tier_advance(t);
+        return;
+    }
+    if (t->discovery.last_lineage)
+        log_warn("tier.other_lineages prefix=\"%stier/\" text=\"the object store has messages of "
+                 "another commit log; this broker neither reads nor deletes them\"",
+                 t->group);
+    t->head.asked = t->head.position = (struct tier_position){0};
+    begin_empty_lineage(t);
+}
+
+static void on_lineages_listed(struct tier *t)
+{
+    const char *text;
+    for (size_t at = 0; (text = tier_job_next_key(&t->job, &t->job.call.result, &at));) {
+        struct tier_key key = tier_key_parse(t->group, text);
+        if (key.kind != KEY_LINEAGE || key.id.lineage <= t->discovery.last_lineage) continue;
+        t->discovery.last_lineage = key.id.lineage;
+        tier_list_head(t, (struct tier_position){key.id.lineage}, on_candidate_listed);
+        return;
+    }
+    if (t->job.call.has_more)
+        tier_job_list_folders(&t->job, on_lineages_listed);
+    else
+        end_discovery(t);
+}
+
+static void list_next_lineage(struct tier *t)
+{
+    t->job.after[0] = 0;
+    tier_key_of_group(t->group, t->job.call.key);
+    tier_job_list_folders(&t->job, on_lineages_listed);
+}
+
+void tier_discover(struct tier *t)
+{
+    t->discovery = (struct tier_discovery){.best_log_end = -1};
+    list_next_lineage(t);
+}

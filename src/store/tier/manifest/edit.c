@@ -1,0 +1,207 @@
+/* edit.c: changes a manifest that is not shared yet. */
+#include "store/tier/manifest/manifest.h"
+
+#include "base/log.h"
+#include "codec/lmq.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+void manifest_add_ancestor(struct manifest *m, uint64_t lineage, int64_t owned_up_to)
+{
+    if (!lineage || manifest_find_ancestor(m, lineage)) return;
+    if (m->ancestor_count == MANIFEST_ANCESTORS_MAX)
+        memmove(m->ancestors, m->ancestors + 1, --m->ancestor_count * sizeof *m->ancestors);
+    m->ancestors[m->ancestor_count++] = (struct ancestor){lineage, owned_up_to};
+}
+
+void manifest_disown(struct manifest *m)
+{
+    for (size_t i = 0; i < m->ancestor_count; i++)
+        m->ancestors[i].owned_up_to = 0;
+}
+
+void manifest_fork(struct manifest *m, uint64_t lineage, int64_t owned_up_to)
+{
+    struct tier_position *position = &m->header.position;
+    manifest_add_ancestor(m, position->lineage, owned_up_to);
+    if (!owned_up_to) manifest_disown(m);
+    m->header.token = position->lineage = lineage;
+    m->header.open_number = position->number++;
+}
+
+static void mark_for_review(struct manifest *m, const struct manifest_topic *topic)
+{
+    size_t first, count = manifest_topic_range(m, topic, &first);
+    for (size_t i = 0; i < count; i++)
+        m->segments[first + i].needs_review = 1;
+}
+
+void manifest_drop_topic(struct manifest *m, struct manifest_topic *topic)
+{
+    if (!name_is_lmq(manifest_topic_name(m, topic))) mark_for_review(m, topic);
+    topic->kept_from = m->header.log_end;
+}
+
+/* --- Merging the rows of topics and queues with the shares of a new segment --- */
+
+struct merge {
+    struct manifest *m;
+    const struct tier_share *shares; /* Those that are left. */
+    size_t share_count;
+    int64_t log_start;
+    struct buf topics, queues, names;
+};
+
+/* No checksum covers a record's store time. */
+static int64_t clamp_time(int64_t ms)
+{
+    return ms < 0 ? 0 : ms > MANIFEST_NUMBER_MAX ? MANIFEST_NUMBER_MAX : ms;
+}
+
+static void add_share(struct merge *merge, struct manifest_queue *q, const struct tier_share *share)
+{
+    struct queue_row before = q->row;
+    int64_t last_ms = clamp_time(share->last_ms);
+    if (q->min_offset == before.end_offset) q->min_offset = share->first_offset;
+    q->queue_id = share->queue_id;
+    q->row = (struct queue_row){
+        .serial = before.end_offset ? before.serial : merge->m->header.next_serial++,
+        .end_offset = share->end_offset,
+        .last_ms = last_ms > before.last_ms ? last_ms : before.last_ms,
+        .total_bytes = before.total_bytes + share->bytes,
+        .segment = merge->log_start,
+        .before_end = before.end_offset,
+        .before_ms = before.last_ms,
+        .before_bytes = before.total_bytes,
+        .objects = share->objects,
+    };
+}
+
+/* The local queue has begun again (S27), so its older messages have lost their offsets. */
+static void restart_queue(struct merge *merge, const struct manifest_topic *topic,
+                          struct manifest_queue *q)
+{
+    log_warn("tier.queue_restarted topic=\"%.*s\" queue=%" PRId64 " from=%" PRId64 " to=%" PRId64
+             " text=\"the queue reuses its offsets; its earlier messages leave the tier\"",
+             SLICE_ARG(merge->shares->topic), q->queue_id, q->row.end_offset,
+             merge->shares->first_offset);
+    mark_for_review(merge->m, topic);
+    *q = (struct manifest_queue){0};
+}
+
+static void merge_topic(struct merge *merge, struct slice name, struct manifest_topic topic)
+{
+    const struct manifest_queue *old = merge->m->queues;
+    int64_t at = topic.first_queue, end = at + topic.queue_count;
+    topic.first_queue = (int64_t)(merge->queues.n / sizeof *old);
+    for (; merge->share_count && slice_eq(merge->shares->topic, name); merge->share_count--) {
+        const struct tier_share *share = merge->shares;
+        struct manifest_queue q = {0};
+        while (at < end && old[at].queue_id < share->queue_id)
+            buf_put(&merge->queues, &old[at++], sizeof *old);
+        if (at < end && old[at].queue_id == share->queue_id) q = old[at++];
+        if (share->first_offset < q.row.end_offset) restart_queue(merge, &topic, &q);
+        add_share(merge, &q, share);
+        buf_put(&merge->queues, &q, sizeof q);
+        topic.kind = share->kind;
+        if (share->last_log_offset > topic.last_record) topic.last_record = share->last_log_offset;
+        merge->shares++;
+    }
+    if (at < end) buf_put(&merge->queues, &old[at], (size_t)(end - at) * sizeof *old);
+    topic.queue_count = (int64_t)(merge->queues.n / sizeof *old) - topic.first_queue;
+    topic.name_at = (int64_t)merge->names.n;
+    topic.name_bytes = (int64_t)name.n;
+    buf_put_slice(&merge->names, name);
+    buf_put(&merge->topics, &topic, sizeof topic);
+}
+
+static void merge_rows(struct merge *merge)
+{
+    struct manifest *m = merge->m;
+    struct manifest_topic added = {.kept_from = merge->log_start};
+    for (size_t i = 0, first; i < m->topic_count; i++) {
+        struct slice name = manifest_topic_name(m, &m->topics[i]);
+        while (merge->share_count && slice_compare(merge->shares->topic, name) < 0)
+            merge_topic(merge, merge->shares->topic, added);
+        if (manifest_topic_range(m, &m->topics[i], &first)) merge_topic(merge, name, m->topics[i]);
+    }
+    while (merge->share_count)
+        merge_topic(merge, merge->shares->topic, added);
+    free(m->topics);
+    free(m->queues);
+    buf_done(&m->names);
+    m->topics = (void *)merge->topics.p;
+    m->topic_count = merge->topics.n / sizeof *m->topics;
+    m->queues = (void *)merge->queues.p;
+    m->queue_count = merge->queues.n / sizeof *m->queues;
+    m->names = merge->names;
+}
+
+void manifest_prune(struct manifest *m)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < m->segment_count; i++)
+        if (m->segments[i].live_bytes) m->segments[kept++] = m->segments[i];
+    m->segment_count = kept;
+    merge_rows(&(struct merge){.m = m});
+}
+
+/* --- A new segment --- */
+
+static int compare_shares(const void *left, const void *right)
+{
+    const struct tier_share *a = left, *b = right;
+    int order = slice_compare(a->topic, b->topic);
+    return order ? order : (a->queue_id > b->queue_id) - (a->queue_id < b->queue_id);
+}
+
+static int compare_serials(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(int64_t));
+}
+
+static void put_table(const struct manifest *m, const struct tier_commit *commit, struct buf *out)
+{
+    queue_table_put_header(commit, out);
+    uint8_t *rows = buf_take(out, m->queue_count * QUEUE_ROW_BYTES);
+    for (size_t i = 0; i < m->queue_count; i++)
+        queue_row_put(&m->queues[i].row, rows + i * QUEUE_ROW_BYTES);
+    qsort(rows, m->queue_count, QUEUE_ROW_BYTES, compare_serials);
+}
+
+static struct tier_segment describe_segment(const struct segment_id *id,
+                                            const struct tier_commit *commit, struct slice table)
+{
+    struct tier_segment segment = {
+        .id = *id,
+        .log_end = commit->log_end,
+        .first_ms = MANIFEST_NUMBER_MAX,
+        .data_objects = commit->data_objects,
+        .index_objects = commit->index_objects,
+        .table_rows = (int64_t)(table.n - QUEUE_TABLE_HEADER_BYTES) / QUEUE_ROW_BYTES,
+        .live = object_set_below(commit->data_objects),
+    };
+    segment.stored_bytes =
+        commit->index_bytes + (int64_t)table.n + queue_table_object_bytes(table, &segment.live);
+    for (size_t i = 0; i < commit->share_count; i++) {
+        const struct tier_share *share = &commit->shares[i];
+        if (share->first_ms < segment.first_ms) segment.first_ms = clamp_time(share->first_ms);
+        if (share->last_ms > segment.last_ms) segment.last_ms = clamp_time(share->last_ms);
+        if (!name_is_lmq(share->topic)) segment.live_bytes += share->bytes;
+    }
+    segment.record_bytes = segment.live_bytes;
+    return segment;
+}
+
+void manifest_add_segment(struct manifest *m, const struct segment_id *id,
+                          const struct tier_commit *commit, struct buf *out_table)
+{
+    m->header.log_end = commit->log_end;
+    if (!commit->share_count) return;
+    qsort(commit->shares, commit->share_count, sizeof *commit->shares, compare_shares);
+    merge_rows(&(struct merge){m, commit->shares, commit->share_count, id->log_start});
+    put_table(m, commit, out_table);
+    m->segments = must_realloc(m->segments, (m->segment_count + 1) * sizeof *m->segments);
+    m->segments[m->segment_count++] = describe_segment(id, commit, buf_slice(out_table));
+}

@@ -1,0 +1,115 @@
+/* walk.c: lists and verifies the objects of a manifest, one at a time and without a store. */
+#include "store/tier/manifest/objects.h"
+
+#include <stdlib.h>
+
+struct walker {
+    struct tier_walk *walk;
+    char group[OBJECT_PREFIX_BYTES];
+    struct object_call call;
+    struct work work;
+    struct manifest *manifest;
+    size_t segment;
+    uint32_t object;
+    int64_t segment_bytes; /* Of its objects so far. */
+    err_t e;
+};
+
+static void finish(struct walker *w, err_t e)
+{
+    struct tier_walk *walk = w->walk;
+    manifest_unref(&w->manifest);
+    buf_done(&w->call.result);
+    free(w);
+    walk->done(walk, e);
+}
+
+static void report_key(struct walker *w)
+{
+    w->walk->object_count++;
+    if (w->walk->each) w->walk->each(w->walk, w->call.key);
+}
+
+/* Moves to the first object that exists, from the current number on. */
+static bool find_object(struct walker *w)
+{
+    for (; w->manifest && w->segment < w->manifest->segment_count; w->segment++) {
+        const struct tier_segment *segment = &w->manifest->segments[w->segment];
+        for (; w->object <= TIER_TABLE_OBJECT + segment->index_objects; w->object++) {
+            if (w->object == segment->data_objects) w->object = TIER_TABLE_OBJECT;
+            if (!tier_segment_has_object(segment, w->object)) continue;
+            tier_key_of_object(w->group, &segment->id, w->object, w->call.key);
+            return true;
+        }
+        w->object = 0;
+        w->segment_bytes = 0;
+    }
+    return false;
+}
+
+/* Only the sum of the sizes shows an object that has lost whole blocks. */
+static err_t check_object(struct walker *w, const struct tier_segment *segment, uint32_t object)
+{
+    struct buf *bytes = &w->call.result;
+    w->segment_bytes += (int64_t)bytes->n;
+    if (object == TIER_TABLE_OBJECT)
+        return tier_unseal_table(w->walk->keys, w->call.key, segment, bytes);
+    err_t e = tier_unseal(w->walk->keys, w->call.key, bytes);
+    bool is_last = object == TIER_TABLE_OBJECT + segment->index_objects;
+    if (e || !is_last || w->segment_bytes >= segment->stored_bytes) return e;
+    return err_new(ERR_CORRUPT, "object %s, or one beside it, is truncated", w->call.key);
+}
+
+/* Thread: worker. */
+static void check_download(struct work *work)
+{
+    struct walker *w = LIST_OWNER(work, struct walker, work);
+    if (w->manifest) {
+        w->e = check_object(w, &w->manifest->segments[w->segment], w->object++);
+    } else if (w->walk->position.lineage) {
+        w->e = tier_unseal_manifest(w->walk->keys, w->call.key, &w->call.result, &w->manifest);
+        if (!w->e) buf_put_slice(&w->walk->manifest, buf_slice(&w->call.result));
+    }
+}
+
+static void on_checked(struct work *work)
+{
+    struct walker *w = LIST_OWNER(work, struct walker, work);
+    if (!w->e && !w->walk->objects) w->e = err_new(ERR_CLOSED, "the object store was closed");
+    bool visits = !w->e && (w->walk->each || w->walk->verifies);
+    for (; visits && find_object(w); w->object++) {
+        report_key(w);
+        if (!w->walk->verifies) continue;
+        object_store_start(w->walk->objects, &w->call);
+        return;
+    }
+    finish(w, w->e);
+}
+
+static void on_downloaded(struct object_call *call, err_t e)
+{
+    struct walker *w = LIST_OWNER(call, struct walker, call);
+    if (e) {
+        finish(w, e);
+        return;
+    }
+    w->walk->bytes += (int64_t)call->result.n;
+    tasks_work(w->walk->tasks, &w->work);
+}
+
+void store_tier_walk(struct tier_walk *walk)
+{
+    struct walker *w = must_zero(sizeof *w);
+    w->walk = walk;
+    w->call = (struct object_call){.method = OBJECT_GET, .done = on_downloaded};
+    w->work = (struct work){.run = check_download, .done = on_checked};
+    buf_clear(&walk->manifest);
+    if (!walk->position.lineage) {
+        tasks_work(walk->tasks, &w->work);
+        return;
+    }
+    object_group_prefix(walk->cluster, walk->broker_name, w->group);
+    tier_key_of_manifest(w->group, walk->position, w->call.key);
+    report_key(w);
+    object_store_start(walk->objects, &w->call);
+}

@@ -1,0 +1,179 @@
+/* state.h: the tier's core, for the files of this directory. Others use core.h.
+ *
+ * One job reads and writes manifests, so they change one at a time; tier_advance() chooses its next
+ * task. Thread: the store's loop. A job's worker uses only what no other job changes.
+ */
+#ifndef SKYLARK_STORE_TIER_STATE_H
+#define SKYLARK_STORE_TIER_STATE_H
+
+#include "os/random.h"
+#include "store/state.h"
+#include "store/tier/job.h"
+#include "store/tier/manifest/local_copy.h"
+#include "store/tier/manifest/objects.h"
+
+/* How the local log relates to the end of a manifest. */
+enum log_fit {
+    LOG_CONTINUES,
+    LOG_STARTS_LATER,
+    LOG_NOT_FINAL,
+    LOG_ENDS_EARLIER,
+    LOG_DIFFERS,
+};
+
+/* The newest manifest of a lineage in the object store. */
+struct tier_head {
+    struct tier_position asked;    /* Older manifests are not listed. */
+    struct tier_position position; /* The number is 0 if there is none. */
+    bool is_closed;
+    struct closing closing;
+    struct manifest *manifest; /* NULL if it was not read; the job then has the error. */
+    enum log_fit fit;
+    tier_step *next;
+};
+
+/* The manifest that is on its way to the object store, or from there to the disk. */
+struct tier_draft {
+    struct manifest *manifest;
+    enum manifest_origin origin;
+    struct buf plain, sealed, table;
+    bool is_own; /* This store has written it. */
+    bool has_commit;
+    size_t ancestor; /* The next one to close. */
+    size_t segment;  /* The one that expiry is at. */
+    int tables_left;
+};
+
+struct tier_discovery {
+    uint64_t last_lineage;
+    struct tier_position best;
+    int64_t best_log_end;
+};
+
+struct tier_sweep {
+    struct tier_job job;
+    struct tier_position aged; /* The manifest at the start of the pause. */
+    struct manifest *horizon;  /* The oldest manifest that stays whole. */
+    size_t lineage;            /* An index of its ancestors; their count means its own. */
+    struct buf listing;
+    size_t at;
+    bool has_more;
+    int64_t deleted_objects;
+};
+
+struct tier {
+    struct store *store;
+    struct object_store *objects; /* NULL without keys, and after the stop. */
+    struct seal_keys keys;
+    char group[OBJECT_PREFIX_BYTES];
+    struct random random;
+    bool may_abandon; /* TIER_ABANDON_FILE existed at the start. */
+
+    struct manifest *manifest; /* As on the local disk. Empty, of lineage 0, without a file. */
+    enum manifest_origin origin;
+    uint64_t version;
+    int64_t stored_bytes;
+    size_t counted_bytes;
+    struct search_hint *hints;
+
+    struct tier_position told, pin;
+    bool was_told, has_pin;
+    int64_t opened_log_end;
+    int64_t epoch;
+    bool has_claimed; /* This run has written a manifest. */
+    bool is_writer;   /* It knows of no later one. */
+    bool is_fenced, is_missing;
+    int64_t verified_ms; /* When the last request began that showed it to be the writer. */
+    int64_t listed_ms, expiry_due_ms;
+    bool needs_manifest; /* The sweep waits for a higher open_number. */
+
+    struct segment_id upload; /* The lineage is 0 if none is open. */
+    struct tier_commit *commit;
+    bool is_calling_back; /* Keeps a closed store from being freed. */
+
+    struct tier_job job;
+    bool is_resting; /* The job waits for a task. */
+    struct tier_head head;
+    struct tier_draft draft;
+    struct tier_discovery discovery;
+    struct tier_sweep sweep;
+};
+
+static inline struct tier_position tier_local_position(const struct tier *t)
+{
+    return t->manifest->header.position;
+}
+
+static inline bool tier_position_eq(struct tier_position a, struct tier_position b)
+{
+    return a.lineage == b.lineage && a.number == b.number;
+}
+
+/* --- core.c --- */
+
+/* Ends the job's task, and begins the next one or rests. */
+void tier_advance(struct tier *t);
+/* As tier_advance(), after a task that succeeded. */
+void tier_finish_task(struct tier *t);
+void tier_wake(struct tier *t);
+/* A request or a piece of work has ended after the stop. May free the tier. */
+void tier_job_cancelled(struct tier *t);
+/* Makes the draft, which is on the local disk, the store's manifest. */
+void tier_install_draft(struct tier *t);
+bool tier_leads(const struct tier *t);
+/* Returns whether the store was told a position that its manifest does not include. */
+bool tier_is_behind(const struct tier *t);
+/* Returns the time between rounds of expiry. */
+int64_t tier_interval_ms(const struct tier *t);
+/* Returns how long an object stays after the manifest that drops it. */
+int64_t tier_grace_ms(const struct tier *t);
+
+/* --- head.c: fills t->head --- */
+
+/* Finds the number of the newest manifest, and the closing. */
+void tier_list_head(struct tier *t, struct tier_position from, tier_step *next);
+/* Reads the manifest at head.position into the job's result, and compares it with the log. */
+void tier_load_head(struct tier *t, tier_step *next);
+/* Decodes the job's result. A corrupt closing names no successor. */
+struct closing tier_open_closing(struct tier *t);
+/* Thread: worker. */
+err_t tier_read_fingerprint(const struct store *s, int64_t log_offset, uint64_t *out) MUST_CHECK;
+
+/* --- lineage.c: tasks that decide which manifest the store continues --- */
+
+void tier_reconcile(struct tier *t);
+void tier_poll(struct tier *t);
+void tier_discover(struct tier *t);
+void tier_publish_restored(struct tier *t);
+void tier_log_abandoned(const struct store *s, struct tier_position position);
+
+/* --- writer.c --- */
+
+/* Makes the draft a copy of the manifest. */
+void tier_begin_draft(struct tier *t, tier_step *next);
+/* Writes the draft as the next manifest, and ends the task. */
+void tier_write_next(struct tier *t);
+/* Writes the draft at the position that it has, and ends the task. */
+void tier_write_draft(struct tier *t);
+/* Saves and installs the draft, and ends the task. */
+void tier_save_draft(struct tier *t);
+/* The task for t->commit. */
+void tier_write_commit(struct tier *t);
+/* Ends the open upload, and gives `e` to its commit. */
+void tier_end_upload(struct tier *t, err_t e);
+void tier_stop_writing(struct tier *t);
+err_t tier_not_writer_error(void) MUST_CHECK;
+
+/* --- expiry.c --- */
+
+bool tier_has_expired(const struct tier *t);
+/* The task that takes what has expired out of the manifest. */
+void tier_expire(struct tier *t);
+void tier_drop_deleted_topics(const struct tier *t, struct manifest *draft);
+
+/* --- sweep.c --- */
+
+/* Starts the pause before the next sweep. */
+void tier_schedule_sweep(struct tier *t);
+
+#endif
