@@ -7,6 +7,7 @@ room(store
     cleaning/clean.c
     cleaning/holds.c
     cleaning/keep.c
+    cleaning/offload.c
     cleaning/retention.c
     cleaning/sizes.c
     cleaning/topic_rules.c
@@ -81,7 +82,12 @@ room(store
     tier/manifest/manifest.c
     tier/manifest/objects.c
     tier/manifest/walk.c
+    tier/segment/builder.c
     tier/segment/format.c
+    tier/segment/offsets.c
+    tier/segment/part.c
+    tier/segment/part_write.c
+    tier/segment/uploader.c
   TESTS
     fault_test.c
     golden_test.c

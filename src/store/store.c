@@ -378,6 +378,13 @@ RARE_PATH static err_t refuse(const struct store *s)
         return err_new(ERR_DISK_FULL, "the store is not writable: the disk is %d percent full, "
                        "and its oldest file is kept for %s; free disk space on the broker",
                        s->cleaning.used_percent, s->cleaning.holds.holder);
+    struct log_hold holds[KEEPERS];
+    for (size_t i = s->mode == STORE_WRITABLE && s->tier ? store_list_holds(s, holds) : 0; i-- > 0;) {
+        if (holds[i].is_blocking)
+            return err_new(ERR_DISK_FULL, "the store is not writable: the disk is %d percent full, "
+                           "and its oldest file is kept for %s", s->cleaning.used_percent,
+                           holds[i].reason);
+    }
     if (s->mode == STORE_WRITABLE)
         return err_new(ERR_DISK_FULL, "the store is not writable: the disk is %d percent full, "
                        "above diskSpaceWarningLevelRatio=%d; free disk space on the broker",

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "store/cleaning/anchor.h"
+#include "store/cleaning/offload.h"
 #include "store/compaction/compaction.h"
 #include "store/hold.h"
 #include "store/queue/queue_tail.h"
@@ -109,7 +110,8 @@ static int64_t find_expired_end(struct cleaning *c)
 
 static void spare_held_files(struct cleaning *c)
 {
-    int64_t backlog_floor = is_short_of_space(c) ? find_expired_end(c) : 0;
+    int64_t old_end = c->offload ? offload_find_old_end(c->offload) : 0;
+    int64_t backlog_floor = !is_short_of_space(c) ? 0 : c->offload ? old_end : find_expired_end(c);
     struct retention_log log = log_of(c);
     retention_hold_unconsumed(LIST_OWNER(c, struct store, cleaning), &log);
     int64_t held_from = holds_resolve(LIST_OWNER(c, struct store, cleaning), backlog_floor);
@@ -121,6 +123,13 @@ static void spare_held_files(struct cleaning *c)
     }
 }
 
+static void remove_offloaded_files(struct cleaning *c)
+{
+    int64_t end = offload_choose(c->offload, must_force(c) && c->rules.forces_held);
+    while (c->count && c->starts[c->count - 1] >= end) c->count--;
+    remove_log_files(c, INT64_MAX);
+}
+
 static void run_round(struct work *w)
 {
     struct cleaning *c = LIST_OWNER(w, struct cleaning, work);
@@ -130,8 +139,9 @@ static void run_round(struct work *w)
     look(c);
     c->removed = 0;
     spare_held_files(c);
-    if (c->spares_expired && !is_short_of_space(c)) c->count = 0;
-    if (must_force(c)) remove_log_files(c, INT64_MAX);
+    if (!c->offload && c->spares_expired && !is_short_of_space(c)) c->count = 0;
+    if (c->offload) remove_offloaded_files(c);
+    else if (must_force(c)) remove_log_files(c, INT64_MAX);
     else if (c->right_hour || c->used_percent > o->used_percent) remove_log_files(c, c->now_ms - o->reserved_ms);
     struct retention_log log = log_of(c);
     note(c, retention_search(&c->retention, &log));
@@ -144,12 +154,14 @@ static void choose_log_files(struct store *s)
 {
     struct cleaning *c = &s->cleaning;
     int64_t limit = s->checkpoint.resume_offset < s->synced ? s->checkpoint.resume_offset : s->synced;
-    int64_t needed = s->compaction ? compaction_log_limit(s->compaction) : INT64_MAX;
-    if (needed < limit) limit = needed;
-    for (int i = 0; i <= KEEPER_BACKUP; i++)
-        if (c->kept_from[i] < limit) limit = c->kept_from[i];
-    int64_t anchor = s->log.files.count > 1 ? anchor_find(s) : INT64_MAX;
-    if (anchor < limit) limit = anchor;
+    c->kept_from[KEEPER_COMPACTION] = s->compaction ? compaction_log_limit(s->compaction) : INT64_MAX;
+    c->kept_from[KEEPER_ANCHOR] = s->log.files.count > 1 ? anchor_find(s) : INT64_MAX;
+    c->backup_from = c->kept_from[KEEPER_BACKUP];
+    for (int i = 0; i <= KEEPER_COMPACTION; i++) {
+        bool may_give_way = i == KEEPER_BACKUP && c->offload;
+        if (!may_give_way && c->kept_from[i] < limit) limit = c->kept_from[i];
+    }
+    if (c->offload) offload_prepare(c->offload, limit);
     if (store_is_cold(s) && !c->fetch.job) store_fetch(s, &c->fetch);
     size_t most = (size_t)s->options.clean.batch < CLEAN_BATCH_MAX ? (size_t)s->options.clean.batch : CLEAN_BATCH_MAX;
     for (c->count = 0; c->count < most && c->count + 1 < s->log.files.count; c->count++) {
@@ -171,6 +183,7 @@ static void begin_round(void *store)
     struct store *s = store;
     struct cleaning *c = &s->cleaning;
     if (c->running) return;
+    if (s->tier && !c->offload) c->offload = offload_new(s, NULL);   /* A replica has learned of one. */
     c->is_woken = false;
     c->rules = s->options.clean;
     c->now_ms = tasks_wall_ms(s->tasks);
@@ -247,6 +260,17 @@ static void tell_crowded(struct store *s)
     }
 }
 
+/* A commit, the backup's progress and a growing log wake the cleaning themselves. */
+static int64_t choose_pause_ms(const struct store *s, bool has_more, bool awaits_upload)
+{
+    const struct cleaning *c = &s->cleaning;
+    int64_t interval_ms = s->options.clean.interval_ms;
+    bool is_due = c->offload && c->due_end > commit_log_first(&s->log);
+    if (has_more || c->needs_checkpoint || (c->asked && !awaits_upload)) return SOON_MS;
+    if (is_due && interval_ms > 0 && interval_ms < CROWDED_MS) return interval_ms;
+    return c->crowded || is_due || unused_maps_count(&c->unused) ? CROWDED_MS : interval_ms;
+}
+
 static void round_done(struct work *w)
 {
     struct store *s = LIST_OWNER(w, struct store, cleaning.work);
@@ -267,12 +291,14 @@ static void round_done(struct work *w)
     s->log.spare.full = c->full_folders;
     tell_crowded(s);
     holds_apply(s);
+    c->due_end = must_force(c) ? c->log_end : 0;
+    bool awaits_upload = c->offload && offload_apply(c->offload);
     bool is_current = c->checkpoint_offset >= c->asked_offset && holds_are_current(s, c->asked_log_end);
-    if (!c->removed && c->right_hour && is_current) c->asked = false;   /* nothing old is left; what was asked during a round has the next one */
+    if (!c->removed && c->right_hour && is_current && !awaits_upload) c->asked = false;   /* nothing old is left; what was asked during a round has the next one */
     bool more = follow_log(s) || c->removed || c->paths.n || unused_maps_hand_over(&c->unused, &c->freed);
-    int64_t wait_ms = more || measures_more || c->asked ? SOON_MS : c->crowded || unused_maps_count(&c->unused) ? CROWDED_MS : s->options.clean.interval_ms;
+    int64_t wait_ms = choose_pause_ms(s, more || measures_more, awaits_upload);
     if (wait_ms > 0) timer_start(s->tasks, &c->timer, wait_ms);
-    if (c->is_woken) clean_wake(s);
+    if (c->is_woken || (c->offload && c->removed)) clean_wake(s);
 }
 
 void clean_init(struct store *s)
@@ -310,6 +336,7 @@ void store_clean_now(struct store *s)
 void clean_start(struct store *s)
 {
     holds_start(s);
+    if (s->tier) s->cleaning.offload = offload_new(s, s->options.tier.objects.directory);
     if (s->options.clean.interval_ms > 0) timer_start(s->tasks, &s->cleaning.timer, SOON_MS);
 }
 
@@ -325,9 +352,13 @@ void clean_wake(struct store *s)
 void clean_stop(struct store *s)
 {
     timer_stop(s->tasks, &s->cleaning.timer);
+    if (s->cleaning.offload) offload_stop(s->cleaning.offload);
 }
 
-bool clean_is_idle(const struct store *s) { return !s->cleaning.running; }
+bool clean_is_idle(const struct store *s)
+{
+    return !s->cleaning.running && (!s->cleaning.offload || offload_is_idle(s->cleaning.offload));
+}
 
 void clean_done(struct store *s)
 {
@@ -336,4 +367,5 @@ void clean_done(struct store *s)
     buf_done(&s->cleaning.paths);
     retention_done(&s->cleaning.retention);
     holds_done(&s->cleaning.holds);
+    if (s->cleaning.offload) offload_free(s->cleaning.offload);
 }

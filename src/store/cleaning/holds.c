@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "store/hold.h"
 #include "store/state.h"
+#include "store/tier/core.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,7 +17,8 @@ struct held_message {
     struct queue_snapshot queue;
     const char *kind;
     int64_t queue_offset;
-    int64_t entry; /* Set by the worker. */
+    int64_t tier_end; /* If the tier has the message: where the queue ends there; else 0. */
+    int64_t entry;    /* Set by the worker. */
     bool is_backlog;
 };
 
@@ -68,6 +70,9 @@ static void add_message(struct store *s, struct slice topic, int32_t queue_id,
 {
     const struct consume_queue *q = queues_find(&s->queues, topic, queue_id);
     if (!q || message.queue_offset >= consume_queue_max(q)) return;
+    struct tier_queue tiered;
+    if (tier_find_queue(s, topic, queue_id, &tiered) && message.queue_offset >= tiered.min_offset)
+        message.tier_end = tiered.end_offset;
     message.queue = consume_queue_snapshot(q);
     buf_put(&s->cleaning.holds.round.messages, &message, sizeof message);
 }
@@ -226,6 +231,15 @@ static int64_t locate(const struct store *s, struct held_message *message)
     return is_read && entry.log_offset < c->log_end ? entry.log_offset : c->log_first;
 }
 
+/* The tier holds what it has of the queue (holds_queue_floor), and the log only the rest. */
+static int64_t locate_outside_tier(const struct store *s, struct held_message *message)
+{
+    int64_t log_offset = locate(s, message);
+    if (message->tier_end <= message->queue_offset) return log_offset;
+    struct held_message rest = {.queue = message->queue, .queue_offset = message->tier_end};
+    return locate(s, &rest);
+}
+
 int64_t holds_resolve(struct store *s, int64_t backlog_floor)
 {
     struct hold_round *round = &s->cleaning.holds.round;
@@ -233,10 +247,13 @@ int64_t holds_resolve(struct store *s, int64_t backlog_floor)
     struct held_message *messages = messages_of(round, &count);
     if (round->backlog_kind)
         store_hold_log(s, round->backlog_kind, higher(round->backlog_from, backlog_floor));
+    round->upload_limit = round->sample.from;
     for (size_t i = 0; i < count; i++) {
         struct held_message *message = &messages[i];
-        int64_t log_offset = locate(s, message);
+        int64_t log_offset = locate_outside_tier(s, message);
         if (message->is_backlog) log_offset = higher(log_offset, backlog_floor);
+        if (message->kind != in_flight_kind)
+            round->upload_limit = lower(round->upload_limit, log_offset);
         if (log_offset >= round->sample.from) continue;
         round->sample.from = log_offset;
         round->is_by_pop = message->kind == in_flight_kind;
@@ -282,6 +299,9 @@ void holds_apply(struct store *s)
     struct cleaning *c = &s->cleaning;
     struct holds *holds = &c->holds;
     struct hold_round *round = &holds->round;
+    /* The upload of its file ends the hold of a popped message. */
+    if (round->is_by_pop && round->sample.from >= tier_log_end(s) && !c->rules.drops_not_uploaded)
+        c->was_held = false;
     if (round->is_listed) {
         holds->from = lower(round->sample.from, round->ceiling);
         if (round->is_final) holds->settled = round->sample;
@@ -290,6 +310,7 @@ void holds_apply(struct store *s)
         holds->settled.from = lower(holds->settled.from, round->sample.from);
         holds->pending.from = lower(holds->pending.from, round->sample.from);
     }
+    c->kept_from[KEEPER_WAITING_MESSAGES] = has_lapsed(s) && !holds->list ? INT64_MAX : holds->from;
     keep_readable(s);
     report_blocking(s);
     buf_done(&round->messages);
