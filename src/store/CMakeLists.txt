@@ -82,6 +82,14 @@ room(store
     tier/manifest/manifest.c
     tier/manifest/objects.c
     tier/manifest/walk.c
+    tier/read/access.c
+    tier/read/ahead.c
+    tier/read/cache.c
+    tier/read/download.c
+    tier/read/fetch.c
+    tier/read/queue.c
+    tier/read/records.c
+    tier/read/times.c
     tier/segment/builder.c
     tier/segment/format.c
     tier/segment/offsets.c
@@ -120,9 +128,12 @@ room(store
     replication/replay_test.c
     replication/replica_model_test.c
     replication/truncate_test.c
+    tier/tier_fixture.c
+    tier/read/model_test.c
+    tier/read/reader_test.c
   USES os codec object_store
   TEST_KIT fake_tasks.c sim_fs.c
-  TEST_LIBS PkgConfig::JANSSON)
+  TEST_LIBS fake_object_store PkgConfig::JANSSON)
 if(SKYLARK_TESTS)
   foreach(bench store_bench queues_bench scan_bench)
     add_executable(${bench} ${bench}.c ${PROJECT_SOURCE_DIR}/tests/kit/fake_tasks.c)

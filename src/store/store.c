@@ -7,6 +7,7 @@
 #include "store/compaction/compaction.h"
 #include "store/queue/queue_ends.h"
 #include "store/tier/core.h"
+#include "store/tier/read/reader.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -137,6 +138,7 @@ static void store_free(struct store *s)
     mend_done(&s->mend);
     clean_done(s);
     replication_done(s);
+    tier_reader_free(s->cold.reader);
     tier_free(s);
     file_close(s->lock);
     free(s->why);
@@ -150,7 +152,7 @@ void store_job_ended(void *store)
     struct store *s = store;
     bool compaction_idle = !s->compaction || compaction_is_idle(s->compaction);
     bool idle = flush_is_idle(s) && clean_is_idle(s) && cold_is_idle(&s->cold) && scrub_is_idle(&s->scrub) && compaction_idle;
-    idle = idle && burst_is_idle(&s->burst) && mend_is_idle(&s->mend) && tier_is_idle(s);
+    idle = idle && burst_is_idle(&s->burst) && mend_is_idle(&s->mend) && tier_is_idle(s) && tier_reader_is_idle(s->cold.reader);
     idle = idle && !s->replication.repair.job.running && !s->lendings;
     if (!s->closed || s->index || !idle) return;
     void (*released)(void *ctx) = s->options.released;
@@ -352,6 +354,7 @@ err_t store_close(struct store *s)
     tier_stop(s);
     dispatch_turn_end(s);
     cold_end(&s->cold);
+    tier_reader_stop(s->cold.reader);
     s->cold.waits = true;
     err_t e = flush_all(s);
     if (s->compaction) compaction_stop(s->compaction);
@@ -597,10 +600,23 @@ struct store_counts store_counts(const struct store *s)
 
 bool store_ended_badly(const struct store *s) { return s->ended_badly; }
 
+struct topic_listing {
+    const struct queues *queues;
+    void (*each)(void *ctx, struct slice topic);
+    void *ctx;
+};
+
+static void list_if_only_tiered(void *ctx, struct slice topic)
+{
+    const struct topic_listing *listing = ctx;
+    if (!map_get(&listing->queues->topics, topic)) listing->each(listing->ctx, topic);
+}
+
 void store_each_topic(struct store *s, void (*each)(void *ctx, struct slice topic), void *ctx)
 {
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&s->queues.topics, &at));) each(ctx, e->key);
+    tier_each_topic(s, list_if_only_tiered, &(struct topic_listing){&s->queues, each, ctx});
 }
 
 /* --- what is not in memory --- */
@@ -611,7 +627,8 @@ void store_fetch(struct store *s, struct store_fetch *f)
 {
     assert_on_loop(s->tasks);
     assert(!s->closed);
-    cold_fetch(&s->cold, f);
+    if (s->cold.met_tier) tier_reader_fetch(s->cold.reader, f);
+    else cold_fetch(&s->cold, f);
 }
 
 void store_attach_files(struct store *s, struct read_result *r)
@@ -626,7 +643,11 @@ void store_set_cold_read_divisor(struct store *s, int32_t divisor) { s->cold.sha
 
 void store_forget_cold(struct store *s) { cold_forget(&s->cold); }
 
-void store_wait_for_disk(struct store *s, bool waits) { s->cold.waits = waits; }
+void store_wait_for_disk(struct store *s, bool waits)
+{
+    s->cold.waits = waits;
+    if (s->cold.met_tier) cold_forget(&s->cold);
+}
 
 void store_fetch_cancel(struct store_fetch *f) { cold_cancel(f); }
 

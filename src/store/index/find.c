@@ -1,11 +1,15 @@
 #include "store/state.h"
 
+#include "base/memory_budget.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
+#include "store/tier/read/reader.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+enum { RESEND_MS = 60000 };   /* The tier is searched this far back for duplicates of a message that a producer sent again. */
 
 /* Somebody who looks for a key. */
 struct pending_find {
@@ -18,6 +22,11 @@ struct pending_find {
     bool by_tags;
     find_done *done;
     void *ctx;
+    struct store_found found;
+    bool is_local;              /* The tier is not searched. */
+    struct segment_key_query tier_query;
+    int64_t tier_due_ms;        /* mono_ms at which the search of the tier gives up */
+    size_t copied_bytes;        /* Of records from the tier, as counted in the memory budget. */
 };
 
 /* --- the log, as the index reads it --- */
@@ -56,13 +65,19 @@ struct index *find_index_new(struct store *s)
 
 /* --- what was found --- */
 
+/* Such a message is the one that was meant, so the search need not go through the whole tier. */
+static bool has_unique_key(const struct message *m, const struct pending_find *p)
+{
+    return !p->by_tags && slice_eq(properties_get(m->properties, SLICE("UNIQ_KEY")), p->key);
+}
+
 /* Hashes of different keys may agree. */
 static bool has_key(const struct message *m, const struct pending_find *p)
 {
     struct slice key = p->key;
     if (p->by_tags) return slice_eq(properties_get(m->properties, SLICE("TAGS")), key);
     struct slice words = properties_get(m->properties, SLICE("KEYS")), word;
-    if (slice_eq(properties_get(m->properties, SLICE("UNIQ_KEY")), key)) return true;
+    if (has_unique_key(m, p)) return true;
     while (words.n && slice_split(&words, ' ', &word))
         if (slice_eq(word, key)) return true;
     return false;
@@ -91,29 +106,88 @@ static bool collect(struct pending_find *p, struct store_found *found)
             commit_log_suspect(log, q->found[i]);
             continue;
         }
-        if (slice_eq(m.topic, p->topic) && has_key(&m, p)) commit_log_pin(log, q->found[i], record, &found->record[found->count++]);
+        if (!slice_eq(m.topic, p->topic) || !has_key(&m, p)) continue;
+        commit_log_pin(log, q->found[i], record, &found->record[found->count++]);
+        p->is_local |= has_unique_key(&m, p);
     }
     return true;
 }
 
-static void show_found(struct pending_find *p)
+static void finish(struct pending_find *p, const char *tier_error)
 {
-    struct store_found found = {.count = 0};
-    if (!p->store->closed) {
-        if (!collect(p, &found)) {
-            for (size_t i = 0; i < found.count; i++) pin_release(&found.record[i]);
-            store_fetch(p->store, &p->fetch);
-            return;
-        }
-        struct index_state state = {0};
-        if (p->store->index) state = index_state(p->store->index);
-        found.index_ms = state.newest_ms;
-        found.index_offset = state.newest_offset;
-    }
-    found.incomplete = p->query.incomplete;
-    p->done(p->ctx, &found);
+    p->found.error = tier_error;
+    p->found.incomplete = p->query.incomplete || tier_error;
+    memory_recount(MEMORY_MESSAGES, &p->copied_bytes, 0);
+    p->done(p->ctx, &p->found);
     buf_done(&p->texts);
     free(p);
+}
+
+/* Takes a record of the tier, which is older than all that were found before. */
+static void add_older(struct pending_find *p, struct pinned record)
+{
+    struct store_found *found = &p->found;
+    struct message m;
+    if (record_read(record.bytes, &m) != RECORD_WHOLE || !slice_eq(m.topic, p->topic) || !has_key(&m, p)) {
+        pin_release(&record);
+        return;
+    }
+    memmove(found->record + 1, found->record, found->count++ * sizeof record);
+    found->record[0] = record;
+    memory_recount(MEMORY_MESSAGES, &p->copied_bytes, p->copied_bytes + record.bytes.n);
+    if (has_unique_key(&m, p) && p->tier_query.begin_ms < m.store_ms - RESEND_MS) p->tier_query.begin_ms = m.store_ms - RESEND_MS;
+}
+
+static void search_tier(struct store_fetch *fetch)
+{
+    struct pending_find *p = LIST_OWNER(fetch, struct pending_find, fetch);
+    struct store *s = p->store;
+    const char *error = fetch->error;
+    struct pinned record;
+    while (!error && (p->tier_query.max = p->query.max - p->found.count)) {
+        if (p->copied_bytes && memory_level(MEMORY_MESSAGES, 0) == MEMORY_FULL)
+            error = "the messages found in the tier exceed the memory budget; ask for fewer";
+        else if (tier_read_by_key(s, p->topic, &p->tier_query, &record)) add_older(p, record);
+        else break;
+    }
+    if (!error && store_is_cold(s)) {
+        fetch->timeout_ms = (int32_t)(p->tier_due_ms - tasks_mono_ms(s->tasks));
+        if (fetch->timeout_ms > 0) {
+            store_fetch(s, fetch);
+            return;
+        }
+        store_forget_cold(s);
+        error = "the search of the tier has not ended in time; ask for a shorter time range";
+    }
+    finish(p, error);
+}
+
+static void show_found(struct pending_find *p)
+{
+    struct store *s = p->store;
+    if (s->closed || !s->index) {
+        finish(p, NULL);
+        return;
+    }
+    store_forget_cold(s);
+    if (!collect(p, &p->found)) {
+        while (p->found.count) pin_release(&p->found.record[--p->found.count]);
+        store_fetch(s, &p->fetch);
+        return;
+    }
+    struct index_state state = index_state(s->index);
+    p->found.index_ms = state.newest_ms;
+    p->found.index_offset = state.newest_offset;
+    if (!s->tier || p->is_local) {
+        finish(p, NULL);
+        return;
+    }
+    p->tier_query = (struct segment_key_query){
+        .hash = p->query.hash, .begin_ms = p->query.begin_ms, .end_ms = p->query.end_ms, .below_log_offset = commit_log_first(&s->log),
+    };
+    p->tier_due_ms = tasks_mono_ms(s->tasks) + STORE_FETCH_TIMEOUT_MS;
+    p->fetch = (struct store_fetch){.done = search_tier};
+    search_tier(&p->fetch);
 }
 
 static void on_found(struct index_query *q) { show_found(LIST_OWNER(q, struct pending_find, query)); }
@@ -129,6 +203,7 @@ void store_find(struct store *s, const struct store_find *f, find_done *done, vo
     p->topic = slice_of(p->texts.p, f->topic.n);
     p->key = slice_of(p->texts.p + f->topic.n, f->key.n);
     p->by_tags = f->by_tags;
+    p->is_local = f->is_local;
     p->done = done;
     p->ctx = ctx;
     p->fetch = (struct store_fetch){.done = on_fetched};

@@ -33,6 +33,8 @@ struct cold_job {
     int failures;                   /* of the disk */
     err_t e;
     const char *tier_error;
+    void (*cancelled)(void *ctx);   /* See cold_park(). */
+    void *ctx;
 };
 
 static void look_again(void *ctx) { (void)ctx; /* the turn it makes is what it is for */ }
@@ -299,16 +301,16 @@ void cold_fetch(struct cold *c, struct store_fetch *f)
     give_away(c);
 }
 
-struct cold_job *cold_park(struct cold *c, struct store_fetch *f)
+struct cold_job *cold_park(struct cold *c, struct store_fetch *f, void (*cancelled)(void *ctx), void *ctx)
 {
     assert(c->met_tier && !f->job);
     f->job = must_zero(sizeof *f->job);
     f->job->asker = f;
+    f->job->cancelled = cancelled;
+    f->job->ctx = ctx;
     cold_forget(c);
     return f->job;
 }
-
-bool cold_is_cancelled(const struct cold_job *job) { return !job->asker; }
 
 void cold_finish(struct cold_job *job, const char *error)
 {
@@ -319,8 +321,13 @@ void cold_finish(struct cold_job *job, const char *error)
 
 void cold_cancel(struct store_fetch *f)
 {
-    if (f->job) f->job->asker = NULL;
+    struct cold_job *j = f->job;
+    if (!j) return;
+    j->asker = NULL;
     f->job = NULL;
+    if (!j->cancelled) return;
+    j->cancelled(j->ctx);
+    job_free(j);
 }
 
 /* Those that no worker has. Who asks again meanwhile stays on the list. */

@@ -79,10 +79,10 @@ void cold_meet_queue(struct cold *c, const char *path, int64_t at);
 /* Who asks for this to be fetched waits until cold_mended(). */
 void cold_meet_gap(struct cold *c);
 void cold_mended(struct cold *c);
-/* As cold_fetch(), for what the tier's reader fetches. The job waits for cold_finish(). */
-struct cold_job *cold_park(struct cold *c, struct store_fetch *f);
-/* Returns whether a parked job's fetch was cancelled. */
-bool cold_is_cancelled(const struct cold_job *job);
+/* The tier's reader has met something, and knows what. */
+static inline void cold_meet_tier(struct cold *c) { c->met = c->met_tier = true; }
+/* As cold_fetch(), for that reader. The job waits for cold_finish(), unless cold_cancel() frees it and calls `cancelled`. */
+struct cold_job *cold_park(struct cold *c, struct store_fetch *f, void (*cancelled)(void *ctx), void *ctx);
 /* Ends the fetch of a parked job, and frees the job. `error` may be NULL. */
 void cold_finish(struct cold_job *job, const char *error);
 /* What was met does not matter. */

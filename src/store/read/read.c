@@ -4,6 +4,7 @@
 #include "codec/lmq.h"
 #include "codec/stored/record.h"
 #include "store/compaction/compaction.h"
+#include "store/tier/read/reader.h"
 
 #include <assert.h>
 
@@ -16,9 +17,29 @@ static int64_t min_of(struct store *s, struct consume_queue *q)
     return consume_queue_min(q, log_first);
 }
 
+/* While queues are in doubt, min_of() includes entries whose log file is gone. The tier then serves all that it has. */
+static int64_t skip_tiered(struct store *s, const struct consume_queue *q, int64_t min)
+{
+    struct tier_queue tiered;
+    return tier_find_queue(s, q->topic->name, q->queue_id, &tiered) && tiered.end_offset > min ? tiered.end_offset : min;
+}
+
+/* Returns whether the queue has offsets that only the tier can serve. Local messages that have expired take the older ones with them. */
+static bool find_tier_range(struct store *s, struct slice topic, int32_t queue_id, struct tier_range *out)
+{
+    if (usually(!s->tier) || (s->compaction && compaction_first(s->compaction, topic, queue_id) >= 0)) return false;
+    struct consume_queue *q = queues_find(&s->queues, topic, queue_id);
+    if (!q) return tier_range_of(s, topic, queue_id, 0, 0, out);
+    int64_t min = min_of(s, q), max = consume_queue_max(q);
+    bool knows_min = q->min_log_first == commit_log_first(&s->log);
+    if (knows_min && q->expired_below > q->min) return false;
+    if (!knows_min && !store_is_cold(s)) min = skip_tiered(s, q, min);
+    return tier_range_of(s, topic, queue_id, min, max, out);
+}
+
 bool store_needs_tier(const struct store *s) { return s->cold.met_tier; }
 
-int64_t store_local_min_offset(struct store *s, struct slice topic, int32_t queue_id)
+static int64_t local_min_offset(struct store *s, struct slice topic, int32_t queue_id)
 {
     struct consume_queue *q = queues_find(&s->queues, topic, queue_id);
     int64_t kept = s->compaction ? compaction_first(s->compaction, topic, queue_id) : -1;
@@ -27,13 +48,22 @@ int64_t store_local_min_offset(struct store *s, struct slice topic, int32_t queu
 
 int64_t store_min_offset(struct store *s, struct slice topic, int32_t queue_id)
 {
-    return store_local_min_offset(s, topic, queue_id);
+    struct tier_range range;
+    return find_tier_range(s, topic, queue_id, &range) ? range.queue.min_offset : local_min_offset(s, topic, queue_id);
+}
+
+int64_t store_local_min_offset(struct store *s, struct slice topic, int32_t queue_id)
+{
+    struct tier_range range;
+    return find_tier_range(s, topic, queue_id, &range) ? range.local_min : local_min_offset(s, topic, queue_id);
 }
 
 int64_t store_max_offset(struct store *s, struct slice topic, int32_t queue_id)
 {
     struct consume_queue *q = queues_find(&s->queues, topic, queue_id);
-    return q ? consume_queue_max(q) : 0;
+    struct tier_queue tiered;
+    int64_t max = q ? consume_queue_max(q) : 0;
+    return !max && s->tier && tier_find_queue(s, topic, queue_id, &tiered) ? tiered.end_offset : max;
 }
 
 int64_t store_next_offset(struct store *s, struct slice topic, int32_t queue_id)
@@ -269,13 +299,9 @@ static void settle(struct store *s, const struct read_request *r, const struct r
     s->counts.read_messages += (uint64_t)out->messages;
 }
 
-void store_read(struct store *s, const struct read_request *r, struct read_result *out)
+static void read_local(struct store *s, const struct read_request *r, struct read_result *out)
 {
-    assert_on_loop(s->tasks);
-    memset(out, 0, offsetof(struct read_result, slice));
-    out->status = READ_NO_QUEUE;
     struct consume_queue *q = queues_find(&s->queues, r->topic, r->queue_id);
-    s->counts.reads++;
     if (!q) return;
     out->next_offset = r->offset;
     out->min_offset = min_of(s, q);
@@ -298,6 +324,41 @@ void store_read(struct store *s, const struct read_request *r, struct read_resul
     else if (!out->messages) out->status = g.gone && !g.matched_none ? READ_MESSAGE_GONE : READ_NO_MATCH;
 }
 
+static void read_with_tier(struct store *s, const struct read_request *r, struct read_result *out)
+{
+    struct tier_range range;
+    if (!find_tier_range(s, r->topic, r->queue_id, &range)) {
+        /* A consumer with an offset in an unknown queue must not be sent back to 0. */
+        if (r->offset > 0 && tier_hides_topic(s, r->topic) && !store_max_offset(s, r->topic, r->queue_id))
+            tier_read(s, &(struct tier_range){.is_blind = true}, r, out);
+        else read_local(s, r, out);
+        return;
+    }
+    out->next_offset = r->offset;
+    out->min_offset = range.queue.min_offset;
+    out->max_offset = range.max_offset;
+    if (store_is_cold(s)) return;
+    out->status = check_range(r, out);
+    if (out->status != READ_FOUND) return;
+    if (r->offset < range.local_min) {
+        tier_read(s, &range, r, out);
+        s->counts.read_messages += (uint64_t)out->messages;
+        return;
+    }
+    read_local(s, r, out);
+    out->min_offset = range.queue.min_offset;
+}
+
+void store_read(struct store *s, const struct read_request *r, struct read_result *out)
+{
+    assert_on_loop(s->tasks);
+    memset(out, 0, offsetof(struct read_result, slice));
+    out->status = READ_NO_QUEUE;
+    s->counts.reads++;
+    if (rarely(s->tier)) read_with_tier(s, r, out);
+    else read_local(s, r, out);
+}
+
 void read_result_release(struct read_result *r)
 {
     for (size_t i = 0; i < r->slices; i++) pin_release(&r->slice[i]);
@@ -310,6 +371,13 @@ size_t store_entries(struct store *s, struct slice topic, int32_t queue_id, int6
     struct queue_entry entries[ENTRIES_AT_ONCE];
     struct consume_queue *q = queues_find(&s->queues, topic, queue_id);
     size_t count = 0;
+    struct tier_range range;
+    if (find_tier_range(s, topic, queue_id, &range) && from < range.local_min) {
+        count = tier_read_entries(s, &range, from, n, out);
+        if (count || store_is_cold(s)) return count;
+        from = range.local_min;
+    }
+    if (s->tier && store_is_cold(s)) return 0;
     if (!q || q->kind != QUEUE_OF_SINGLES || q->first < 0 || !n) return 0;
     for (int64_t at = from > q->first ? from : q->first; at < q->end && !count;) {
         size_t got = mend_read(s, q, at, n < ENTRIES_AT_ONCE ? n : ENTRIES_AT_ONCE, entries);
@@ -330,8 +398,10 @@ err_t store_record_at(struct store *s, int64_t log_offset, struct pinned *out)
     struct message m;
     struct slice record;
     bool hidden = s->replication.gated && log_offset >= s->visible;
-    if (hidden || !commit_log_read(&s->log, log_offset, &m, &record)) {
-        if (!hidden) repair_hold_lookup(s, log_offset);
+    bool is_tiered = s->tier && log_offset >= 0 && log_offset < commit_log_first(&s->log);
+    if (is_tiered && tier_read_record(s, log_offset, out)) return NULL;
+    if (hidden || is_tiered || !commit_log_read(&s->log, log_offset, &m, &record)) {
+        if (!hidden && !is_tiered) repair_hold_lookup(s, log_offset);
         return err_new(store_is_cold(s) ? ERR_NOT_IN_MEMORY : ERR_NOT_FOUND,
                        "no message starts at commit log offset %lld", (long long)log_offset);
     }
@@ -353,6 +423,7 @@ bool store_is_recent(struct store *s, struct slice topic, int32_t queue_id, int6
     struct consume_queue *q = queues_find(&s->queues, topic, queue_id);
     struct queue_entry e;
     if (!q || !consume_queue_get(q, consume_queue_seek(q, queue_offset), &e)) return false;
+    if (s->tier && queue_offset < store_local_min_offset(s, topic, queue_id)) return false;
     return !queue_entry_is_written(e) || s->visible - e.log_offset <= s->recent_bytes;   /* S20 */
 }
 
@@ -380,11 +451,17 @@ static int64_t time_from(struct store *s, struct consume_queue *q, int64_t at, i
 int64_t store_time_of(struct store *s, struct slice topic, int32_t queue_id, int64_t queue_offset)
 {
     struct consume_queue *q = queues_find(&s->queues, topic, queue_id);
+    struct tier_range range;
+    struct queue_entry e;
+    if (find_tier_range(s, topic, queue_id, &range) && queue_offset < range.local_min)
+        return queue_offset >= range.queue.min_offset && tier_entry_at(s, &range, queue_offset, &e) ? e.store_ms : -1;
     return q ? time_at(s, q, consume_queue_seek(q, queue_offset)) : -1;
 }
 
 int64_t store_time_near(struct store *s, struct slice topic, int32_t queue_id, int64_t queue_offset)
 {
+    struct tier_range range;
+    if (find_tier_range(s, topic, queue_id, &range) && queue_offset < range.local_min) return tier_estimate_time(&range, queue_offset);
     return store_time_of(s, topic, queue_id, queue_offset);
 }
 
@@ -408,11 +485,32 @@ static int64_t entry_by_time(struct store *s, struct consume_queue *q, int64_t s
     return behind > min ? behind - 1 : min;
 }
 
+/* Returns false if the answer lies in the local log. */
+static bool find_time_in_tier(struct store *s, struct consume_queue *q, const struct tier_range *range, int64_t store_ms,
+                              enum time_boundary b, int64_t *out)
+{
+    int64_t goal_ms = b == BOUNDARY_UPPER ? clamped_plus(store_ms, 1) : store_ms;
+    if (q && time_from(s, q, consume_queue_min_entry(q, commit_log_first(&s->log)), q->end) < goal_ms) return false;
+    bool has_batches = range->queue.kind == QUEUE_OF_BATCHES;
+    int64_t offset = tier_offset_by_time(s, range, goal_ms);
+    bool steps_back = b == BOUNDARY_UPPER || (has_batches && offset == range->max_offset);
+    if (steps_back && offset > range->queue.min_offset) {
+        struct queue_entry e;
+        offset = (offset < tier_range_end(range) ? offset : tier_range_end(range)) - 1;
+        if (has_batches && tier_entry_at(s, range, offset, &e) && e.queue_offset < offset) offset = e.queue_offset;
+    }
+    *out = offset;
+    return true;
+}
+
 int64_t store_offset_by_time(struct store *s, struct slice topic, int32_t queue_id, int64_t store_ms, enum time_boundary b)
 {
     assert_on_loop(s->tasks);
     struct consume_queue *q = queues_find(&s->queues, topic, queue_id);
     struct queue_entry e;
+    struct tier_range range;
+    int64_t offset;
+    if (find_tier_range(s, topic, queue_id, &range) && find_time_in_tier(s, q, &range, store_ms, b, &offset)) return offset;
     if (!q || q->end == 0) return 0;
     int64_t number = entry_by_time(s, q, store_ms, b);
     if (q->kind != QUEUE_OF_BATCHES) return number;
