@@ -2,6 +2,7 @@ room(http_target
   SOURCES
     allow_list.c
     curl_client.c
+    easy.c
     engine.c
     libcurl.c
     network_range.c
@@ -18,5 +19,5 @@ room(http_target
 # Only the headers are used here. A project that builds only libskylark never compiles this module.
 if(PROJECT_IS_TOP_LEVEL)
   pkg_check_modules(CURL REQUIRED libcurl>=7.87)
-  target_include_directories(http_target SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
+  target_include_directories(http_target SYSTEM PUBLIC ${CURL_INCLUDE_DIRS})
 endif()

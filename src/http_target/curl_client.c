@@ -1,9 +1,7 @@
 #include "http_target/curl_client.h"
 
-#include "http_target/engine.h"
+#include "http_target/transfer.h"
 
-#include <openssl/err.h>
-#include <openssl/x509.h>
 #include <stdlib.h>
 
 struct curl_client {
@@ -11,6 +9,7 @@ struct curl_client {
     struct tasks *tasks;
     struct allow_list *allowed;
     char *trust_path;
+    struct transfer_settings settings;
     struct engine_options engine_options;
     struct engine *engine; /* NULL until the first call. */
     struct list calls;     /* Neither done nor cancelled. */
@@ -19,7 +18,8 @@ struct curl_client {
 
 /* Only deliver_result() frees a submitted call. */
 struct webhook_call {
-    struct engine_job job;
+    struct transfer transfer;
+    struct webhook_result result;
     struct tasks *tasks;
     struct mail mail;
     struct curl_client *client; /* NULL: cancelled. */
@@ -35,8 +35,8 @@ static struct curl_client *client_of(struct webhook_client *base)
 
 static void free_call(struct webhook_call *call)
 {
-    request_copy_done(&call->job.request);
-    err_free(call->job.result.error);
+    request_copy_done(&call->transfer.request);
+    err_free(call->result.error);
     free(call);
 }
 
@@ -52,15 +52,16 @@ static void deliver_result(struct mail *mail)
     struct webhook_call *call = LIST_OWNER(mail, struct webhook_call, mail);
     if (call->client) {
         detach(call);
-        call->done(call->ctx, &call->job.result);
+        call->done(call->ctx, &call->result);
     }
     free_call(call);
 }
 
 /* Thread: the engine's. */
-static void post_result(struct engine_job *job)
+static void post_result(struct engine_job *job, CURLcode code, err_t error)
 {
-    struct webhook_call *call = LIST_OWNER(job, struct webhook_call, job);
+    struct webhook_call *call = LIST_OWNER(job, struct webhook_call, transfer.job);
+    call->result = error ? (struct webhook_result){0, -1, error} : transfer_result(&call->transfer, code);
     call->mail.deliver = deliver_result;
     tasks_post(call->tasks, &call->mail);
 }
@@ -82,8 +83,8 @@ static err_t start_call(struct webhook_client *base, const struct webhook_reques
     struct webhook_call *call = must_alloc(sizeof *call);
     *call =
         (struct webhook_call){.tasks = client->tasks, .client = client, .done = done, .ctx = ctx};
-    err_t e = request_copy_init(&call->job.request, request);
-    if (!e) e = allow_list_check_target(client->allowed, &call->job.request.target);
+    err_t e = request_copy_init(&call->transfer.request, request);
+    if (!e) e = allow_list_check_target(client->allowed, &call->transfer.request.target);
     if (!e && !client->engine) e = engine_new(&client->engine_options, &client->engine);
     if (e) {
         free_call(call);
@@ -91,7 +92,9 @@ static err_t start_call(struct webhook_client *base, const struct webhook_reques
     }
     list_add(&client->calls, &call->node);
     client->call_count++;
-    engine_submit(client->engine, &call->job, request->timeout_ms);
+    call->transfer.settings = &client->settings;
+    call->transfer.job.target = &call->transfer.request.target;
+    engine_submit(client->engine, &call->transfer.job, request->timeout_ms);
     *out = call;
     return NULL;
 }
@@ -99,21 +102,10 @@ static err_t start_call(struct webhook_client *base, const struct webhook_reques
 static void cancel_call(struct webhook_client *base, struct webhook_call *call)
 {
     detach(call);
-    engine_cancel(client_of(base)->engine, &call->job);
+    engine_cancel(client_of(base)->engine, &call->transfer.job);
 }
 
 static const struct webhook_ops ops = {check_target, start_call, cancel_call};
-
-static err_t check_trust_file(const char *path)
-{
-    X509_STORE *store = X509_STORE_new();
-    bool is_loaded = store && X509_STORE_load_file(store, path) == 1;
-    X509_STORE_free(store);
-    ERR_clear_error();
-    if (is_loaded) return NULL;
-    return err_new(ERR_CONFIG, "ruleTrustCertPath: %s is not a readable file of PEM certificates",
-                   path);
-}
 
 err_t curl_client_new(const struct curl_client_options *options, struct webhook_client **out)
 {
@@ -124,14 +116,17 @@ err_t curl_client_new(const struct curl_client_options *options, struct webhook_
         client->trust_path = must_strdup(options->trust_path);
     const struct libcurl *curl = NULL;
     err_t e = allow_list_parse(slice_text(options->allowed_hosts), &client->allowed);
-    if (!e && client->trust_path) e = check_trust_file(client->trust_path);
-    if (!e && !allow_list_is_empty(client->allowed)) e = libcurl_load(&curl);
+    if (!e && client->trust_path) e = easy_check_trust_file("ruleTrustCertPath", client->trust_path);
+    if (!e && !allow_list_is_empty(client->allowed)) e = libcurl_load("ruleAllowedHosts", &curl);
     if (e) {
         curl_client_free(&client->base);
         return e;
     }
+    client->settings = (struct transfer_settings){client->allowed, client->trust_path};
     client->engine_options = (struct engine_options){
-        .transfer = {curl, client->allowed, client->trust_path},
+        .curl = curl,
+.thread_name = "sky-webhook",
+.open = transfer_open,
         .resolve = options->resolve ? options->resolve : network_resolve_all,
         .finished = post_result,
     };

@@ -1,5 +1,6 @@
 #include "http_target/engine.h"
 
+#include "base/buf.h"
 #include "os/process.h"
 #include "os/threads.h"
 
@@ -44,24 +45,23 @@ static struct engine_job *job_of(struct list_node *node)
     return LIST_OWNER(node, struct engine_job, node);
 }
 
-static void finish(struct engine *engine, struct engine_job *job, struct webhook_result result)
+static void finish(struct engine *engine, struct engine_job *job, CURLcode code, err_t error)
 {
-    if (job->transfer.easy) engine->curl->multi_remove_handle(engine->multi, job->transfer.easy);
-    transfer_close(&job->transfer);
+    if (job->easy.handle) engine->curl->multi_remove_handle(engine->multi, job->easy.handle);
+    easy_close(&job->easy);
     list_remove(&job->node);
-    job->result = result;
     lock_take(&engine->lock);
     job->is_finished = true;
     list_remove(&job->cancel_node);
     lock_give(&engine->lock);
     engine->last_finished_ms = now_ms();
-    engine->options.finished(job);
+    engine->options.finished(job, code, error);
 }
 
 /* Takes the error. */
 static void fail(struct engine *engine, struct engine_job *job, err_t error)
 {
-    finish(engine, job, (struct webhook_result){.retry_after_ms = -1, .error = error});
+    finish(engine, job, CURLE_OK, error);
 }
 
 /* --- libcurl's sockets and timer --- */
@@ -131,10 +131,9 @@ static void finish_transfers(struct engine *engine)
 {
     int left = 0;
     for (const CURLMsg *message; (message = engine->curl->multi_info_read(engine->multi, &left));) {
-        char *transfer = NULL;
-        engine->curl->easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &transfer);
-        struct engine_job *job = LIST_OWNER(transfer, struct engine_job, transfer);
-        finish(engine, job, transfer_result(&job->transfer, message->data.result));
+        char *job = NULL;
+        engine->curl->easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, &job);
+        finish(engine, (void *)job, message->data.result, NULL);
     }
 }
 
@@ -145,15 +144,15 @@ static err_t start_transfer(struct engine *engine, struct engine_job *job,
 {
     int64_t left_ms = job->deadline_ms - now_ms();
     err_t e = engine->multi ? NULL : open_multi(engine);
-    if (!e) e = transfer_open(&job->transfer, found, left_ms > 0 ? left_ms : 1);
-    if (!e && engine->curl->multi_add_handle(engine->multi, job->transfer.easy) != CURLM_OK)
+    if (!e) e = engine->options.open(job, found, left_ms > 0 ? left_ms : 1);
+    if (!e && (!EASY_SET(&job->easy, PRIVATE, job) || engine->curl->multi_add_handle(engine->multi, job->easy.handle) != CURLM_OK))
         e = err_new(ERR_INTERNAL, "libcurl cannot start the call");
     return e;
 }
 
 static void advance(struct engine *engine, struct engine_job *job)
 {
-    const struct url_target *target = &job->request.target;
+    const struct url_target *target = job->target;
     const struct resolved *found = NULL;
     err_t e = NULL;
     if (!target->is_address) e = resolver_find(engine->resolver, target->host, now_ms(), &found);
@@ -170,7 +169,7 @@ static void on_lookup_ended(void *ctx, const char *host, err_t error)
     struct list waiting;
     list_init(&waiting);
     LIST_EACH(&engine->resolving, node) {
-        if (strcmp(job_of(node)->request.target.host, host) != 0) continue;
+        if (strcmp(job_of(node)->target->host, host) != 0) continue;
         list_remove(node);
         list_add(&waiting, node);
     }
@@ -190,7 +189,7 @@ static void expire_resolving(struct engine *engine)
         if (job->deadline_ms > now) continue;
         fail(
             engine, job,
-            err_new(ERR_TIMEOUT, "the name %s was not resolved in time", job->request.target.host));
+            err_new(ERR_TIMEOUT, "the name %s was not resolved in time", job->target->host));
     }
 }
 
@@ -271,7 +270,7 @@ err_t engine_new(const struct engine_options *options, struct engine **out)
 {
     struct engine *engine = must_alloc(sizeof *engine);
     *engine = (struct engine){.options = *options,
-                              .curl = options->transfer.curl,
+                              .curl = options->curl,
                               .epoll_fd = epoll_create1(EPOLL_CLOEXEC),
                               .wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK),
                               .curl_due_ms = INT64_MAX};
@@ -284,7 +283,7 @@ err_t engine_new(const struct engine_options *options, struct engine **out)
     struct epoll_event wake = {.events = EPOLLIN, .data.fd = engine->wake_fd};
     err_t e = epoll_ctl(engine->epoll_fd, EPOLL_CTL_ADD, engine->wake_fd, &wake)
                   ? err_new(ERR_INTERNAL, "cannot make HTTP calls; check the limit of open files")
-                  : thread_start("sky-webhook", run, engine, &engine->thread);
+                  : thread_start(options->thread_name, run, engine, &engine->thread);
     if (e)
         engine_free(engine);
     else
@@ -310,8 +309,7 @@ void engine_free(struct engine *engine)
 void engine_submit(struct engine *engine, struct engine_job *job, int64_t timeout_ms)
 {
     job->deadline_ms = now_ms() + timeout_ms;
-    job->transfer.settings = &engine->options.transfer;
-    job->transfer.request = &job->request;
+    job->easy.curl = engine->curl;
     list_node_init(&job->cancel_node);
     lock_take(&engine->lock);
     bool is_first = list_empty(&engine->submitted);

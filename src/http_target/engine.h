@@ -3,27 +3,30 @@
 #define SKYLARK_WEBHOOK_ENGINE_H
 
 #include "base/list.h"
+#include "http_target/easy.h"
 #include "http_target/resolver.h"
-#include "http_target/transfer.h"
 
 /* The engine owns a job from engine_submit() until it calls `finished`. */
 struct engine_job {
-    struct request_copy request;
-    struct webhook_result result;
+    const struct url_target *target;
 
     /* The rest is the engine's, and starts as zeros. */
     struct list_node node;        /* In the list of its stage. */
     struct list_node cancel_node; /* Guarded by the engine's lock, like is_finished. */
     bool is_finished;
     int64_t deadline_ms;
-    struct transfer transfer;
+    struct easy easy;
 };
 
 struct engine_options {
-    struct transfer_settings transfer; /* What it points to must outlive the engine. */
+    const struct libcurl *curl;
+    const char *thread_name;
     resolver_function *resolve;
-    /* Runs once for every job, also a cancelled one. Thread: the engine's. */
-    void (*finished)(struct engine_job *job);
+    /* Opens the job's `easy`. `found` is NULL for a literal address. Thread: the engine's. */
+    err_t (*open)(struct engine_job *job, const struct resolved *found, int64_t timeout_ms);
+    /* Runs once for every job, also a cancelled one, when `easy` is closed. Takes `error`; if that
+     * is NULL, libcurl has ended the call with `code`. Thread: the engine's. */
+    void (*finished)(struct engine_job *job, CURLcode code, err_t error);
 };
 
 struct engine;

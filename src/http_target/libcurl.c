@@ -35,15 +35,15 @@ static void load(void)
         snprintf(failure, sizeof failure, "its initialization failed");
 }
 
-err_t libcurl_load(const struct libcurl **out)
+err_t libcurl_load(const char *key, const struct libcurl **out)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     pthread_once(&once, load);
     if (*failure)
         return err_new(ERR_CONFIG,
-                       "ruleAllowedHosts needs libcurl 7.87 or later (Debian: libcurl4; container "
+                       "%s needs libcurl 7.87 or later (Debian: libcurl4; container "
                        "image: --build-arg WITH_LIBCURL=true): %s",
-                       failure);
+                       key, failure);
     *out = &functions;
     return NULL;
 }

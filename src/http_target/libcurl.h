@@ -33,7 +33,8 @@ struct libcurl {
 #undef LIBCURL_MEMBER
 };
 
-/* Loads and initializes the library once; it stays loaded. Blocks. Thread: any. Errors: CONFIG. */
-err_t libcurl_load(const struct libcurl **out) MUST_CHECK;
+/* Loads and initializes the library once; it stays loaded. `key` is the setting that needs it.
+ * Blocks. Thread: any. Errors: CONFIG. */
+err_t libcurl_load(const char *key, const struct libcurl **out) MUST_CHECK;
 
 #endif

@@ -1,7 +1,15 @@
 room(object_store
   SOURCES
+    directory/directory.c
+    directory/files.c
     names.c
     object_store.c
+    s3/bucket.c
+    s3/credentials.c
+    s3/exchange.c
+    s3/reply.c
+    s3/s3.c
+    s3/signature.c
     seal.c
   USES os codec http_target
   LIBS OpenSSL::Crypto)

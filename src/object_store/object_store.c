@@ -2,8 +2,11 @@
 
 #include "base/config/config.h"
 #include "object_store/back_end.h"
+#include "object_store/directory/files.h"
 #include "object_store/metrics.h"
 #include "object_store/names.h"
+
+enum { DEFAULT_STALL_MS = 20000 };
 
 static const char *const method_names[OBJECT_METHODS] = {"PUT", "GET", "DELETE", "LIST"};
 
@@ -32,13 +35,39 @@ struct object_store_options object_store_options_of(const struct config *config)
     };
 }
 
+static err_t check_choice(const struct object_store_options *options)
+{
+    if (is_set(options->endpoint) != is_set(options->bucket))
+        return err_new(ERR_CONFIG, "objectStoreEndpoint and objectStoreBucket need each other");
+    if (is_set(options->endpoint) && is_set(options->directory))
+        return err_new(ERR_CONFIG, "set tieredStoreFilePath or objectStoreEndpoint, not both");
+    return NULL;
+}
+
+err_t object_store_check(const struct object_store_options *options, struct fs *fs)
+{
+    err_t e = check_choice(options);
+    if (!e && is_set(options->endpoint)) return object_s3_check(options, fs);
+    if (e || !is_set(options->directory)) return e;
+    struct object_files files;
+    e = object_files_init(&files, options, fs);
+    return e ? e : object_files_check(&files);
+}
+
 err_t object_store_open(const struct object_store_options *options, struct fs *fs,
                         struct tasks *tasks, struct object_store **out)
 {
-    (void)fs;
-    if (!options->open) return err_new(ERR_CONFIG, "no object store is configured");
-    *out = options->open(options->open_ctx, tasks);
-    return NULL;
+    if (options->open) {
+        *out = options->open(options->open_ctx, tasks);
+        return NULL;
+    }
+    struct object_store_options own = *options;
+    if (!own.stall_ms) own.stall_ms = DEFAULT_STALL_MS;
+    err_t e = check_choice(&own);
+    if (e) return e;
+    if (is_set(own.endpoint)) return object_s3_open(&own, fs, tasks, out);
+    if (is_set(own.directory)) return object_directory_open(&own, fs, tasks, out);
+    return err_new(ERR_CONFIG, "set tieredStoreFilePath, or objectStoreEndpoint and objectStoreBucket");
 }
 
 err_t object_call_check(const struct object_call *call)

@@ -29,6 +29,9 @@ target_link_libraries(sim_clients PUBLIC sim rpc codec)
 add_library(fake_etcd STATIC fake_etcd.c fake_etcd_data.c)
 target_link_libraries(fake_etcd PUBLIC sim grpc net)
 
+add_executable(object_probe object_probe.c)
+target_link_libraries(object_probe PRIVATE fake_object_store net)
+
 add_executable(etcd_probe etcd_probe.c)
 target_link_libraries(etcd_probe PRIVATE etcd)
 

@@ -40,6 +40,7 @@ struct request {
     struct handle *handle;
     struct object_call *call;
     struct timer timer;
+    struct mail cancellation;
     int64_t started_ms;
     bool has_arrived;
     err_t error;
@@ -253,6 +254,11 @@ static void advance(void *ctx)
     free_if_unused(handle);
 }
 
+static void on_cancelled(struct mail *mail)
+{
+    advance(LIST_OWNER(mail, struct request, cancellation));
+}
+
 static void start(struct object_store *store, struct object_call *call)
 {
     struct handle *handle = LIST_OWNER(store, struct handle, store);
@@ -282,7 +288,9 @@ static void close_handle(struct object_store *store)
             postpone(handle, request->call);
         request->has_arrived = true;
         if (!request->error) request->error = err_new(ERR_CLOSED, NULL);
-        timer_start(handle->tasks, &request->timer, 0);
+        timer_stop(handle->tasks, &request->timer);
+        request->cancellation.deliver = on_cancelled;
+        tasks_post(handle->tasks, &request->cancellation);
     }
     free_if_unused(handle);
 }

@@ -245,8 +245,8 @@ class Proxy(Endpoint):
     def send_reply(self, client: socket.socket, reply: http.client.HTTPResponse) -> None:
         body = memoryview(reply.read())
         head = f"HTTP/1.1 {reply.status} {reply.reason}\r\nContent-Length: {len(body)}\r\n"
-        if content_range := reply.getheader("Content-Range"):
-            head += f"Content-Range: {content_range}\r\n"
+        for name in filter(reply.getheader, ("Content-Range", "X-Amz-Checksum-Crc32")):
+            head += f"{name}: {reply.getheader(name)}\r\n"
         if self.cuts_replies:
             client.sendall(f"{head}\r\n".encode() + body[: len(body) // 2] if body else b"")
             raise ConnectionResetError

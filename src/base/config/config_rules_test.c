@@ -190,7 +190,6 @@ TEST(config_rules, a_change_is_logged_without_line_ends_or_secrets)
     expect_update_logged("traceOn=false\n", ERR_NONE, "config.changed keys=\"traceOn=false\"\n");
     expect_update_logged("# note\r\ntraceOn=false\r\n\r\nfileReservedTime\t48\r\n", ERR_NONE,
                          "config.changed keys=\"traceOn=false, fileReservedTime=48\"\n");
-    expect_update_logged("objectStoreSecretKey=abc\n", ERR_NONE,
-                         "config.changed keys=\"objectStoreSecretKey=******\"\n");
+    expect_update_logged("objectStoreSecretKey=abc\n", ERR_CONFIG, "");
     expect_update_logged("traceOn=maybe\n", ERR_CONFIG, "");
 }

@@ -1,0 +1,30 @@
+/* bucket.h: where a bucket is, and with which credentials it is reached. Thread: one at a time. */
+#ifndef SKYLARK_OBJECT_STORE_S3_BUCKET_H
+#define SKYLARK_OBJECT_STORE_S3_BUCKET_H
+
+#include "http_target/url.h"
+#include "object_store/object_store.h"
+#include "object_store/s3/credentials.h"
+
+struct s3_bucket {
+    struct fs *fs;
+    struct url_target target;
+    struct buf origin; /* Scheme, host and port. */
+    struct buf path;   /* "/bucket", or empty in host style. */
+    char region[S3_REGION_BYTES];
+    char *ca_file;
+    int64_t stall_ms;
+    struct s3_credentials credentials;
+    int64_t reload_due_ms;
+    bool verifies_crc; /* The server has confirmed a CRC, so uploads need no MD5. */
+};
+
+/* Reads small local files. It needs s3_bucket_done(), also after an error. Errors: CONFIG. */
+err_t s3_bucket_init(struct s3_bucket *bucket, const struct object_store_options *options,
+                     struct fs *fs) MUST_CHECK;
+void s3_bucket_done(struct s3_bucket *bucket);
+
+/* Reads the credentials again if they are a second old. Fails only if there never were any. */
+err_t s3_bucket_reload(struct s3_bucket *bucket, int64_t now_ms) MUST_CHECK;
+
+#endif
