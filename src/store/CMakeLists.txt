@@ -131,6 +131,8 @@ room(store
     tier/tier_fixture.c
     tier/read/model_test.c
     tier/read/reader_test.c
+    tier/segment/part_test.c
+    tier/segment/uploader_test.c
   USES os codec object_store
   TEST_KIT fake_tasks.c sim_fs.c
   TEST_LIBS fake_object_store PkgConfig::JANSSON)

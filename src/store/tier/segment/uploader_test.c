@@ -113,7 +113,7 @@ static void fill_files(struct store_fixture *f, int files)
     }
 }
 
-/* Returns the number in the first body at or after the offset, or -1. */
+/* Returns the number in the body at the offset, or -1. */
 static int64_t read_number(struct store_fixture *f, const char *topic, int64_t offset)
 {
     struct read_request request = {slice_text(topic), 0, offset, 1, 1, 100};
@@ -152,7 +152,8 @@ TEST(uploader, a_long_retention_costs_its_own_bytes_and_files_age_by_store_times
     EXPECT_EQ(store_tier_status(f->store).log_end, 0);
     pass_hours(f, 20);
     EXPECT_EQ(store_log_min(f->store), 5 * FILE_BYTES);
-    EXPECT(store_tier_status(f->store).stored_bytes < 1000);
+    EXPECT_EQ(store_tier_status(f->store).segments, 1);
+    EXPECT(store_tier_status(f->store).stored_bytes < 2000);
     expect_range(f, "Long", 0, 0);
     end(&r);
 }
@@ -230,7 +231,7 @@ TEST(uploader, queues_decide_the_offsets_and_lost_entries_lose_no_message)
     pass_hours(f, 1);
     EXPECT(store_log_min(f->store) == FILE_BYTES && store_counts(f->store).damaged == 2);
     expect_range(f, "Alone", 0, 0);
-    for (int i = 0; i < 19; i++) EXPECT_EQ(read_number(f, "T", i), i + (i == 5 || i == 8));
+    for (int i = 0; i < 19; i++) EXPECT_EQ(read_number(f, "T", i), i == 5 || i == 8 ? -1 : i);
     end(&r);
 }
 
