@@ -103,6 +103,7 @@ room(store
     store_test.c
     cleaning/clean_test.c
     cleaning/retention_test.c
+    cleaning/sizes_test.c
     compaction/compaction_test.c
     index/find_test.c
     index/index_test.c

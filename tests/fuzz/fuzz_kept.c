@@ -1,7 +1,7 @@
 /* Files in which a server keeps what it was told, with any text in them: each is read or refused with a sentence, and what was read is written
  * and read again.
- * Shape  1 queueLocks.json | 2 topics-deleted | 3 messageRequestMode.json | 4 kvConfig.json | 5 definitions | 6 clusterKeys.json or a sealed spec,
- *        u8 | text; another first byte is the text of
+ * Shape  1 queueLocks.json | 2 topics-deleted | 3 messageRequestMode.json | 4 kvConfig.json | 5 definitions | 6 clusterKeys.json or a sealed spec |
+ *        7 unconsumedDeleted, u8 | text; another first byte is the text of
  *        consumerFilter.json */
 #include "fuzz/fuzz.h"
 
@@ -10,6 +10,7 @@
 #include "broker/definitions/cluster_keys.h"
 #include "broker/filters/filters.h"
 #include "broker/locks/locks.h"
+#include "broker/retention/marks.h"
 #include "kit/fake_tasks.h"
 #include "kit/sim_fs.h"
 #include "meta/request_modes.h"
@@ -167,6 +168,18 @@ static int64_t use_cluster_keys(struct fs *fs, struct fake_tasks *tasks)
     return count;
 }
 
+static int64_t use_loss_marks(struct fs *fs, struct fake_tasks *tasks)
+{
+    struct loss_marks marks = {0};
+    err_t e = loss_marks_open(&marks, "/config", fs, &tasks->tasks);
+    if (!e) loss_marks_set(&marks, &(struct group_queue){SLICE("G"), SLICE("T"), 0}, 7);
+    int64_t count = e ? -1 : (int64_t)marks.offsets.count;
+    err_free(e);
+    fake_tasks_settle(tasks);
+    err_free(loss_marks_close(&marks));
+    return count;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     static const struct {
@@ -180,6 +193,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
         {"/config/kvConfig.json", use_kv},
         {"/config/definitions", use_definitions},
         {"/config/clusterKeys.json", use_cluster_keys},
+        {"/config/unconsumedDeleted", use_loss_marks},
     };
     size_t which = n && p[0] && p[0] < sizeof files / sizeof *files ? p[0] : 0;
     struct fake_tasks tasks;

@@ -7,8 +7,7 @@
 #include "store/topic_retention.h"
 
 /* Broadcasting consumers pull too, but never commit. */
-static bool will_commit(struct broker *b, const struct group_offsets *offsets,
-                        struct slice group)
+static bool will_commit(struct broker *b, const struct group_offsets *offsets, struct slice group)
 {
     if (offsets_has_committed(offsets)) return true;
     const struct member_group *members = members_consumers(&b->members, group);

@@ -4,6 +4,7 @@
 #include "broker/classes/classes.h"
 #include "broker/feature.h"
 #include "broker/pop/progress.h"
+#include "broker/replicated/replicated.h"
 #include "broker/retention/consumers.h"
 #include "broker/retention/marks.h"
 #include "broker/retention/retention.h"
@@ -31,9 +32,10 @@ static void report(struct broker *b, const struct group_queue *queue, int64_t me
     metric_count(&b->metrics, METRIC_UNCONSUMED_DELETED, messages,
                  LABELS(group, queue->topic, slice_text(cause)));
     /* No rate limit applies, because each line is the only record of a loss. */
-    log_write(NULL, LOG_WARN, "retention.unconsumed_deleted group=\"%.*s\" topic=\"%.*s\" messages=%" PRId64
-             " cause=%s text=\"messages were deleted before the group had consumed them\"",
-             SLICE_ARG(group), SLICE_ARG(queue->topic), messages, cause);
+    log_write(NULL, LOG_WARN,
+              "retention.unconsumed_deleted group=\"%.*s\" topic=\"%.*s\" messages=%" PRId64
+              " cause=%s text=\"messages were deleted before the group had consumed them\"",
+              SLICE_ARG(group), SLICE_ARG(queue->topic), messages, cause);
 }
 
 /* A compacted topic drops only what newer messages have replaced. */
@@ -100,7 +102,8 @@ static void note_deletion_for(void *ctx, const struct group_offsets *offsets)
     while ((q.queue_id = retention_next_queue(b, q.topic, offsets, q.queue_id)) >= 0) {
         int64_t next = offsets_query(b->offsets, q.topic, q.group, q.queue_id);
         int64_t mark = loss_marks_get(&losses->marks, &q);
-        int64_t left = store_max_offset(b->store, q.topic, q.queue_id) - (next > mark ? next : mark);
+        int64_t left =
+            store_max_offset(b->store, q.topic, q.queue_id) - (next > mark ? next : mark);
         messages += (left > 0 ? left : 0) + pop_progress_of(b, &q).concurrent;
         loss_marks_set(&losses->marks, &q, 0);
     }
@@ -184,7 +187,10 @@ static void begin_check(struct broker *b)
 
 static err_t open_marks(struct broker *b)
 {
-    return loss_marks_open(&feature_retention(b)->marks, b);
+    struct loss_marks *marks = &feature_retention(b)->marks;
+    err_t e = loss_marks_open(marks, b->config_directory, b->options.fs, b->tasks);
+    if (!e) replicated_attach(b, &marks->saver);
+    return e;
 }
 
 static err_t close_marks(struct broker *b, bool offsets_saved)

@@ -1,7 +1,5 @@
 #include "broker/retention/marks.h"
 
-#include "broker/replicated/replicated.h"
-
 #include <stdlib.h>
 
 static struct slice key_of(struct loss_marks *marks, const struct group_queue *queue)
@@ -87,13 +85,11 @@ static err_t decode_file(void *ctx, struct slice text)
     return NULL;
 }
 
-err_t loss_marks_open(struct loss_marks *marks, struct broker *b)
+err_t loss_marks_open(struct loss_marks *marks, const char *directory, struct fs *fs,
+                      struct tasks *tasks)
 {
     static const struct table_format format = {TABLE_LOSS_MARKS, encode_file, decode_file};
-    err_t e = saved_table_open(&marks->saver, &format, marks, b->config_directory, b->options.fs,
-                               b->tasks, NULL);
-    if (!e) replicated_attach(b, &marks->saver);
-    return e;
+    return saved_table_open(&marks->saver, &format, marks, directory, fs, tasks, NULL);
 }
 
 err_t loss_marks_close(struct loss_marks *marks)

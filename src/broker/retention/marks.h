@@ -13,7 +13,8 @@ struct loss_marks {
 };
 
 /* Loads the table. Blocks. Errors: IO. */
-err_t loss_marks_open(struct loss_marks *marks, struct broker *b) MUST_CHECK;
+err_t loss_marks_open(struct loss_marks *marks, const char *directory, struct fs *fs,
+                      struct tasks *tasks) MUST_CHECK;
 /* Saves and releases the table. Blocks. Errors: IO. */
 err_t loss_marks_close(struct loss_marks *marks) MUST_CHECK;
 

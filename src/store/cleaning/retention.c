@@ -70,7 +70,7 @@ static void watch(struct retention *r, struct consume_queue *q, const struct top
     if (w.unconsumed_from >= consume_queue_max(q)) w.unconsumed_from = INT64_MAX;
     if (!own->serial && w.unconsumed_from == INT64_MAX) return;
     if (r->is_known) w.held_from = holds_queue_floor(store_of(r), q->topic->name, q->queue_id);
-    struct measured_queue measured = size_prepare(q, with_tail);
+    struct measured_queue measured = size_prepare(q, r->local_first, with_tail);
     buf_put(&r->measured, &measured, sizeof measured);
     buf_put(&r->watched, &w, sizeof w);
 }

@@ -8,7 +8,8 @@ enum {
     READ_ENTRIES = 128,
     VISITS_AT_ONCE = 32768,
     QUEUES_AT_ONCE = 2048,
-    /* A deleted log file can outdate every queue. This keeps their cost at a few percent of a core. */
+    /* A deleted log file can outdate every queue. This keeps their cost at a few percent of a core.
+     */
     PAUSE_MS_PER_QUEUE = 1,
 };
 
@@ -44,19 +45,21 @@ int64_t size_of_topic(const struct queues *queues, struct slice topic)
 
 static void restart_tally(struct consume_queue *q)
 {
-    q->tally = (struct queue_tally){.first = queue_stored_end(q), .end = q->end, .is_partial = true};
+    q->tally =
+        (struct queue_tally){.first = queue_stored_end(q), .end = q->end, .is_partial = true};
     for (int64_t at = q->tally.first; at < q->end; at++)
         q->tally.bytes += bytes_of(queue_tail_get(q, at));
 }
 
-struct measured_queue size_prepare(struct consume_queue *q, bool with_tail)
+struct measured_queue size_prepare(struct consume_queue *q, int64_t log_first, bool with_tail)
 {
     if (!reaches_end(q)) restart_tally(q);
     struct measured_queue measured = {.queue = consume_queue_snapshot(q),
                                       .tally = q->tally,
                                       .lent_bytes = q->tally.bytes,
                                       .expired_below = q->expired_below};
-    if (q->tail.n && (with_tail || q->tally.first > measured.queue.end)) {
+    if (q->tail.n && (with_tail || q->tally.first > measured.queue.end ||
+                      queue_tail_get(q, measured.queue.end).log_offset < log_first)) {
         buf_put_slice(&measured.tail, buf_slice(&q->tail));
         measured.queue.end = q->end;
     }
@@ -93,7 +96,7 @@ bool size_list_outdated(struct size_pass *pass, const struct queues *queues, int
         struct consume_queue *q = entry->value;
         if (q->tally.is_lent || size_is_current(q, log_first)) continue;
         if (!reaches_end(q)) visits += queue_tail_count(q);
-        struct measured_queue measured = size_prepare(q, false);
+        struct measured_queue measured = size_prepare(q, log_first, false);
         buf_put(out, &measured, sizeof measured);
         listed++;
         pass->queues++;
@@ -111,15 +114,33 @@ void size_open_view(const struct queue_files *files, const struct measured_queue
     out->queue.min_log_first = -1;
 }
 
+/* Reads some of the entries [first, end). One that overlaps the next record is a hole (S9) or
+ * corrupt, and gets size 0: a wrong size must not push messages over a limit. */
+static size_t read_entries(struct consume_queue *q, int64_t first, int64_t end,
+                           struct queue_entry out[static READ_ENTRIES + 1])
+{
+    size_t wanted = end - first < READ_ENTRIES ? (size_t)(end - first) : READ_ENTRIES;
+    size_t count = consume_queue_read(q, first, wanted, out);
+    int64_t next = first + (int64_t)count;
+    bool has_next = next < q->end;
+    if (has_next && !consume_queue_get(q, next, &out[count])) return 0;
+    for (size_t i = 0; i + 1 < count + has_next; i++) {
+        if (!bytes_of(out[i]) || !bytes_of(out[i + 1]) ||
+            out[i].size > out[i + 1].log_offset - out[i].log_offset)
+            out[i].size = 0;
+    }
+    return count;
+}
+
 static bool sum_entries(struct consume_queue *q, int64_t first, int64_t end, int64_t *out)
 {
-    struct queue_entry entries[READ_ENTRIES];
+    struct queue_entry entries[READ_ENTRIES + 1];
     int64_t bytes = 0;
     while (first < end) {
-        size_t wanted = end - first < READ_ENTRIES ? (size_t)(end - first) : READ_ENTRIES;
-        size_t count = consume_queue_read(q, first, wanted, entries);
+        size_t count = read_entries(q, first, end, entries);
         if (!count) return false;
-        for (size_t i = 0; i < count; i++) bytes += bytes_of(entries[i]);
+        for (size_t i = 0; i < count; i++)
+            bytes += bytes_of(entries[i]);
         first += (int64_t)count;
     }
     *out = bytes;
@@ -179,12 +200,11 @@ struct sized_record {
 
 static void list_oldest(struct consume_queue *q, int64_t at, int64_t most, struct oldest *oldest)
 {
-    struct queue_entry entries[READ_ENTRIES];
+    struct queue_entry entries[READ_ENTRIES + 1];
     struct sized_record record = {-1, 0};
     for (int64_t end = at + most, bytes = 0; at < q->end;) {
         if (at >= end || bytes > oldest->excess_bytes || record.log_offset > oldest->horizon) break;
-        size_t wanted = end - at < READ_ENTRIES ? (size_t)(end - at) : READ_ENTRIES;
-        size_t count = consume_queue_read(q, at, wanted, entries);
+        size_t count = read_entries(q, at, end, entries);
         oldest->has_failed |= !count;
         if (!count) break;
         for (size_t i = 0; i < count; i++, at++) {

@@ -15,7 +15,7 @@ enum { SIZE_ENTRIES_AT_ONCE = 1 << 19 };
 /* A queue as the worker sees it. */
 struct measured_queue {
     struct queue_snapshot queue;
-    struct buf tail; /* A copy, if it was asked for. queue.end then includes it. */
+    struct buf tail; /* A copy, if it is needed. queue.end then includes it. */
     struct queue_tally tally;
     int64_t lent_bytes; /* tally.bytes at the start of the round */
     int64_t expired_below;
@@ -30,7 +30,7 @@ bool size_is_current(const struct consume_queue *q, int64_t log_first);
 int64_t size_of_topic(const struct queues *queues, struct slice topic);
 
 /* Begins the measurement of a queue, which size_apply() ends. */
-struct measured_queue size_prepare(struct consume_queue *q, bool with_tail);
+struct measured_queue size_prepare(struct consume_queue *q, int64_t log_first, bool with_tail);
 
 /* As queue_view_init(), with the tail. Thread: worker. */
 void size_open_view(const struct queue_files *files, const struct measured_queue *measured,

@@ -4,6 +4,7 @@
 #include "store/cleaning/sizes.h"
 #include "store/hold.h"
 #include "store/state.h"
+#include "store/tier/core.h"
 #include "store/topic_retention.h"
 
 #include <assert.h>
@@ -128,13 +129,14 @@ static int class_of_time(int64_t reserved_ms)
 {
     int class = 0;
     for (int64_t hours = reserved_ms / HOUR_MS; hours && class < CLASS_TIMES - 1; hours /= 2)
-        class++;
+        class ++;
     return class;
 }
 
 int64_t retention_local_first(const struct store *s)
 {
-    return commit_log_first(&s->log);
+    int64_t first = commit_log_first(&s->log);
+    return s->tier && tier_log_end(s) > first ? tier_log_end(s) : first;
 }
 
 bool cutoff_is_known(const struct store *s)
@@ -183,10 +185,10 @@ int64_t cutoff_tier_bytes(const struct store *s, struct slice topic)
 
 uint64_t store_expiry_count(const struct store *s)
 {
-    return s->cleaning.retention.hidings + (uint64_t)commit_log_first(&s->log);
+    return s->cleaning.retention.hidings + (uint64_t)commit_log_first(&s->log) + tier_version(s);
 }
 
 struct topic_size store_topic_size(struct store *s, struct slice topic)
 {
-    return (struct topic_size){size_of_topic(&s->queues, topic), 0};
+    return (struct topic_size){size_of_topic(&s->queues, topic), tier_topic_bytes(s, topic)};
 }
