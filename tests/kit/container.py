@@ -20,12 +20,12 @@ DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 class Image:
     """A target of the Containerfile. `binary` replaces its first stage, which needs a registry."""
 
-    def __init__(self, binary, directory, target=None, with_libcurl=False):
+    def __init__(self, binary, directory, target=None, with_libcurl=True):
         buildah = (
             f"buildah --root {directory}/images --runroot {directory}/run --storage-driver vfs"
         )
         output = isolation.shell(
-            f"""export WITH_LIBCURL={str(with_libcurl).lower()}
+            f"""export WITH_LIBCURL={"" if with_libcurl else "false"}
             deploy/container/image-root {binary} {directory}/build/image
             {buildah} bud --isolation chroot --build-context build={directory}/build \
                 {f"--target {target}" if target else ""} -t skylark deploy/container >&2
