@@ -15,6 +15,7 @@ enum {
     MAGIC_SEARCH_BYTES = 17 << 20,
 };
 
+#define TIERED_FORMAT "a Java broker's tiered storage (messageStorePlugIn)"
 #define DLEDGER_FORMAT "a DLedger log (enableDLegerCommitLog)"
 
 static bool join(char out[static PATH_BYTES], const char *directory, const char *name)
@@ -103,22 +104,23 @@ static const struct {
     {"/rocksdbstore", is_rocksdb_data, "timers, transactions or keys in RocksDB"},
     {"/kvStore", is_rocksdb_data, "popped messages in RocksDB (popConsumerKVServiceEnable)"},
     {"", is_timer_snapshot, "timer wheel snapshots (timerWheelSnapshotFlush)"},
-    {"/config", is_tiered_metadata, "tiered storage (messageStorePlugIn)"},
+    {"/config", is_tiered_metadata, TIERED_FORMAT},
 };
 
 static err_t refuse(const char *root, const char *format, const char *path)
 {
+    const char *way_out = "Keep the Java broker on this store; if that data is no longer in use, "
+                          "move it out of the store";
     if (!strcmp(format, DLEDGER_FORMAT))
-        return err_new(ERR_NOT_SUPPORTED,
-                       "the store in %s has %s, which this version cannot read: %s. Nothing was "
-                       "changed. Start a group with etcdEndpoints on empty stores under a new "
-                       "brokerName, and drain the DLedger group (docs/operate/migration.md)",
-                       root, format, path);
+        way_out = "Start a group with etcdEndpoints on empty stores under a new brokerName, and "
+                  "drain the DLedger group (docs/operate/migration.md)";
+    if (!strcmp(format, TIERED_FORMAT))
+        way_out = "Consume or mirror the tiered messages through the Java broker, then move that "
+                  "file out of the store (docs/operate/migration.md)";
     return err_new(ERR_NOT_SUPPORTED,
                    "the store in %s has %s, which this version cannot read: %s. Nothing was "
-                   "changed. Keep the Java broker on this store; if that data is no longer in use, "
-                   "move it out of the store",
-                   root, format, path);
+                   "changed. %s",
+                   root, format, path, way_out);
 }
 
 static err_t check_names(struct fs *fs, const char *root)

@@ -10,6 +10,8 @@
 #include "base/utf8.h"
 #include "console/console.h"
 #include "net/client_limits.h"
+#include "object_store/object_store.h"
+#include "object_store/seal.h"
 #include "os/network.h"
 #include "os/process.h"
 #include "telemetry/pusher.h"
@@ -201,6 +203,21 @@ static void skip_keys_of_other_replicas(struct launch *l, struct config *c)
     launch_derive(l, c, "haMasterAddress", "%s", "");
 }
 
+static err_t check_object_store(const struct config *c)
+{
+    struct object_store_options objects = object_store_options_of(c);
+    struct seal_keys keys;
+    objects.home = c->store.root;
+    err_t e = object_store_check(&objects, fs_real());
+    if (e || !c->store.backup_key_file) return e;
+    if (!object_store_is_configured(&objects))
+        return err_new(ERR_CONFIG, "backupKeyFile needs tieredStoreFilePath, or "
+                                   "objectStoreEndpoint and objectStoreBucket");
+    e = seal_keys_load(fs_real(), c->store.backup_key_file, &keys);
+    seal_keys_wipe(&keys);
+    return e;
+}
+
 static void check_broker(struct launch *l, struct config *c)
 {
     struct findings *f = &l->findings;
@@ -210,6 +227,8 @@ static void check_broker(struct launch *l, struct config *c)
     struct curl_client_options webhooks = {.allowed_hosts = c->broker.rule_allowed_hosts,
                                            .trust_path = c->broker.rule_trust_path};
     findings_error(f, curl_client_check(&webhooks));
+    findings_error(f, check_object_store(c));
+    if (c->store.backup_key_file) settings_warn_if_exposed(c->store.backup_key_file, f);
     bool has_ha_port = c->store.ha_port && (settings_find(&l->settings, "haListenPort") ||
                                             map_get(&c->changed, SLICE("haListenPort")));
     if (!has_ha_port && c->broker.listen_port > 0 && c->broker.listen_port < UINT16_MAX)

@@ -36,7 +36,7 @@ static bool may_continue_secret(struct slice key)
     return !has_role && !config_owners(key) && !config_nearest(key, CONFIG_SERVER);
 }
 
-static void warn_if_others_can_read(const char *path, struct findings *f)
+void settings_warn_if_exposed(const char *path, struct findings *f)
 {
     struct stat status;
     if (stat(path, &status) || !S_ISREG(status.st_mode) || !(status.st_mode & S_IROTH)) return;
@@ -98,7 +98,7 @@ void settings_add_file(struct settings *s, const char *path, bool force_json, st
     if (force_json) reader.format = CONFIG_JSON;
     if (!e) e = config_file_read(buf_slice(&text), reader.format, path, add_entry, &reader);
     if (reader.format == CONFIG_PROPERTIES) warn_of_byte_order_mark(buf_slice(&text), path, f);
-    if (reader.has_secret) warn_if_others_can_read(path, f);
+    if (reader.has_secret) settings_warn_if_exposed(path, f);
     findings_error(f, e);
     buf_done(&text);
 }

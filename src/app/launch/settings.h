@@ -34,4 +34,7 @@ const struct setting *settings_find(const struct settings *s, const char *key);
  * RocketMQ lets roles share a file. */
 void settings_apply(const struct settings *s, struct config *c, struct findings *f);
 
+/* Warns if every user may read this file, which holds a secret. */
+void settings_warn_if_exposed(const char *path, struct findings *f);
+
 #endif

@@ -81,6 +81,8 @@ const char *config_why_superseded(const struct config *c, struct slice key)
     if (!s->authorization && matches("authorization*", key)) return "authorization is off";
     if (c->broker.namesrv_addr && matches("fetchNamesrvAddrByAddressServer", key))
         return "namesrvAddr lists the name servers";
+    if (!c->store.tier_directory && !c->store.object_endpoint && matches("tiered*", key))
+        return "tiered storage is off";
     if (matches("enableRemoteEscape", key)) return "it needs enableSlaveActingMaster";
     return NULL;
 }
