@@ -53,6 +53,7 @@ nav:
       - Console: operate/console.md
       - Scaling: operate/scaling.md
       - Add, drain and resize: operate/resizing.md
+      - Object storage: operate/object-storage.md
       - Memory: operate/memory.md
       - Benchmarking: operate/bench.md
       - Troubleshooting: operate/troubleshooting.md

@@ -61,7 +61,8 @@ static void deliver_result(struct mail *mail)
 static void post_result(struct engine_job *job, CURLcode code, err_t error)
 {
     struct webhook_call *call = LIST_OWNER(job, struct webhook_call, transfer.job);
-    call->result = error ? (struct webhook_result){0, -1, error} : transfer_result(&call->transfer, code);
+    call->result =
+        error ? (struct webhook_result){0, -1, error} : transfer_result(&call->transfer, code);
     call->mail.deliver = deliver_result;
     tasks_post(call->tasks, &call->mail);
 }
@@ -116,7 +117,8 @@ err_t curl_client_new(const struct curl_client_options *options, struct webhook_
         client->trust_path = must_strdup(options->trust_path);
     const struct libcurl *curl = NULL;
     err_t e = allow_list_parse(slice_text(options->allowed_hosts), &client->allowed);
-    if (!e && client->trust_path) e = easy_check_trust_file("ruleTrustCertPath", client->trust_path);
+    if (!e && client->trust_path)
+        e = easy_check_trust_file("ruleTrustCertPath", client->trust_path);
     if (!e && !allow_list_is_empty(client->allowed)) e = libcurl_load("ruleAllowedHosts", &curl);
     if (e) {
         curl_client_free(&client->base);
@@ -125,8 +127,8 @@ err_t curl_client_new(const struct curl_client_options *options, struct webhook_
     client->settings = (struct transfer_settings){client->allowed, client->trust_path};
     client->engine_options = (struct engine_options){
         .curl = curl,
-.thread_name = "sky-webhook",
-.open = transfer_open,
+        .thread_name = "sky-webhook",
+        .open = transfer_open,
         .resolve = options->resolve ? options->resolve : network_resolve_all,
         .finished = post_result,
     };

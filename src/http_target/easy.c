@@ -24,7 +24,8 @@ static bool set_addresses(struct easy *easy, const struct easy_request *request)
     buf_printf(&entry, "+%s:%u", request->target->host, (unsigned)request->target->port);
     for (size_t i = 0; i < request->addresses->count; i++) {
         const struct addr *address = &request->addresses->items[i];
-        buf_printf(&entry, address->v6 ? "%c[%s]" : "%c%s", i ? ',' : ':', addr_format_ip(address, ip));
+        buf_printf(&entry, address->v6 ? "%c[%s]" : "%c%s", i ? ',' : ':',
+                   addr_format_ip(address, ip));
     }
     buf_put_u8(&entry, 0);
     bool is_set = append(easy, &easy->addresses, entry.p) && SET(RESOLVE, easy->addresses);
@@ -69,8 +70,9 @@ static bool set_request(struct easy *easy, const struct easy_request *request)
 bool easy_open(struct easy *easy, const struct easy_request *request)
 {
     easy->handle = easy->curl->easy_init();
-    return easy->handle && set_addresses(easy, request) && set_restrictions(easy, request->timeout_ms) &&
-           set_tls(easy, request->trust_path) && set_request(easy, request);
+    return easy->handle && set_addresses(easy, request) &&
+           set_restrictions(easy, request->timeout_ms) && set_tls(easy, request->trust_path) &&
+           set_request(easy, request);
 }
 
 void easy_close(struct easy *easy)
@@ -101,9 +103,10 @@ err_t easy_failure(const struct easy *easy, CURLcode code, const struct url_targ
         return err_new(ERR_NETWORK, "%s port %u did not send a complete HTTP response",
                        target->host, port);
     if (code == CURLE_PEER_FAILED_VERIFICATION)
-        return err_new(ERR_NETWORK,
-                       "the certificate of %s port %u is not trusted (%s); for a private CA, set %s",
-                       target->host, port, easy->error_text, trust_key);
+        return err_new(
+            ERR_NETWORK,
+            "the certificate of %s port %u is not trusted (%s); for a private CA, set %s",
+            target->host, port, easy->error_text, trust_key);
     /* libcurl's detailed texts can quote the response, and so an echoed secret. */
     return err_new(ERR_NETWORK, "the call to %s port %u failed: %s", target->host, port,
                    easy->curl->easy_strerror(code));
@@ -116,6 +119,6 @@ err_t easy_check_trust_file(const char *trust_key, const char *path)
     X509_STORE_free(store);
     ERR_clear_error();
     if (is_loaded) return NULL;
-    return err_new(ERR_CONFIG, "%s: %s is not a readable file of PEM certificates",
-                   trust_key, path);
+    return err_new(ERR_CONFIG, "%s: %s is not a readable file of PEM certificates", trust_key,
+                   path);
 }

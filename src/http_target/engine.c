@@ -145,7 +145,8 @@ static err_t start_transfer(struct engine *engine, struct engine_job *job,
     int64_t left_ms = job->deadline_ms - now_ms();
     err_t e = engine->multi ? NULL : open_multi(engine);
     if (!e) e = engine->options.open(job, found, left_ms > 0 ? left_ms : 1);
-    if (!e && (!EASY_SET(&job->easy, PRIVATE, job) || engine->curl->multi_add_handle(engine->multi, job->easy.handle) != CURLM_OK))
+    if (!e && (!EASY_SET(&job->easy, PRIVATE, job) ||
+               engine->curl->multi_add_handle(engine->multi, job->easy.handle) != CURLM_OK))
         e = err_new(ERR_INTERNAL, "libcurl cannot start the call");
     return e;
 }
@@ -187,9 +188,8 @@ static void expire_resolving(struct engine *engine)
     LIST_EACH(&engine->resolving, node) {
         struct engine_job *job = job_of(node);
         if (job->deadline_ms > now) continue;
-        fail(
-            engine, job,
-            err_new(ERR_TIMEOUT, "the name %s was not resolved in time", job->target->host));
+        fail(engine, job,
+             err_new(ERR_TIMEOUT, "the name %s was not resolved in time", job->target->host));
     }
 }
 

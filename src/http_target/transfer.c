@@ -64,14 +64,16 @@ static size_t on_body(const char *bytes, size_t size, size_t count, void *ctx)
     return transfer->body_bytes > WEBHOOK_RESPONSE_BODY_MAX_BYTES ? 0 : size * count;
 }
 
-static err_t admit_addresses(const struct transfer *transfer, const struct resolved *found, struct resolved *out)
+static err_t admit_addresses(const struct transfer *transfer, const struct resolved *found,
+                             struct resolved *out)
 {
     const struct url_target *target = &transfer->request.target;
     char ip[ADDR_TEXT_MAX];
     for (size_t i = 0; i < found->count; i++) {
         struct addr address = found->items[i];
         address.port = target->port;
-        if (allow_list_admits_address(transfer->settings->allowed, &address)) out->items[out->count++] = address;
+        if (allow_list_admits_address(transfer->settings->allowed, &address))
+            out->items[out->count++] = address;
     }
     if (out->count) return NULL;
     return err_new(ERR_REFUSED,
@@ -102,8 +104,9 @@ err_t transfer_open(struct engine_job *job, const struct resolved *found, int64_
         .trust_path = transfer->settings->trust_path,
         .timeout_ms = timeout_ms,
     };
-    if (easy_open(&job->easy, &request) && SET(OPENSOCKETFUNCTION, open_socket) && SET(OPENSOCKETDATA, transfer) &&
-        SET(HEADERFUNCTION, on_header) && SET(HEADERDATA, transfer) && SET(WRITEFUNCTION, on_body) && SET(WRITEDATA, transfer))
+    if (easy_open(&job->easy, &request) && SET(OPENSOCKETFUNCTION, open_socket) &&
+        SET(OPENSOCKETDATA, transfer) && SET(HEADERFUNCTION, on_header) &&
+        SET(HEADERDATA, transfer) && SET(WRITEFUNCTION, on_body) && SET(WRITEDATA, transfer))
         return NULL;
     return err_new(ERR_INTERNAL, "libcurl cannot prepare the call");
 }

@@ -11,5 +11,7 @@ room(object_store
     s3/s3.c
     s3/signature.c
     seal.c
+  TESTS directory/files_test.c s3/s3_test.c seal_test.c
+  TEST_LIBS sim_disk
   USES os codec http_target
   LIBS OpenSSL::Crypto)

@@ -11,8 +11,10 @@ err_t object_call_check(const struct object_call *call) MUST_CHECK;
 void object_call_finish(struct object_store *store, struct object_call *call, err_t cause);
 
 /* As object_store_open() and object_store_check(), for one back end. `stall_ms` must be set. */
-err_t object_directory_open(const struct object_store_options *options, struct fs *fs, struct tasks *tasks, struct object_store **out) MUST_CHECK;
-err_t object_s3_open(const struct object_store_options *options, struct fs *fs, struct tasks *tasks, struct object_store **out) MUST_CHECK;
+err_t object_directory_open(const struct object_store_options *options, struct fs *fs,
+                            struct tasks *tasks, struct object_store **out) MUST_CHECK;
+err_t object_s3_open(const struct object_store_options *options, struct fs *fs, struct tasks *tasks,
+                     struct object_store **out) MUST_CHECK;
 err_t object_s3_check(const struct object_store_options *options, struct fs *fs) MUST_CHECK;
 
 #endif

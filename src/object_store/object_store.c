@@ -22,16 +22,15 @@ bool object_store_is_configured(const struct object_store_options *options)
 
 struct object_store_options object_store_options_of(const struct config *config)
 {
-    const struct config_store *keys = &config->store;
     return (struct object_store_options){
-        .directory = keys->tier_directory,
-        .endpoint = keys->object_endpoint,
-        .bucket = keys->object_bucket,
-        .region = keys->object_region,
-        .access_key = keys->object_access_key,
-        .secret_key = keys->object_secret_key,
-        .ca_file = keys->object_ca_file,
-        .is_host_style = keys->object_host_style,
+        .directory = config->store.tier_directory,
+        .endpoint = config->store.object_endpoint,
+        .bucket = config->store.object_bucket,
+        .region = config->store.object_region,
+        .access_key = config->store.object_access_key,
+        .secret_key = config->store.object_secret_key,
+        .ca_file = config->store.object_ca_file,
+        .is_host_style = config->store.object_host_style,
     };
 }
 
@@ -67,7 +66,8 @@ err_t object_store_open(const struct object_store_options *options, struct fs *f
     if (e) return e;
     if (is_set(own.endpoint)) return object_s3_open(&own, fs, tasks, out);
     if (is_set(own.directory)) return object_directory_open(&own, fs, tasks, out);
-    return err_new(ERR_CONFIG, "set tieredStoreFilePath, or objectStoreEndpoint and objectStoreBucket");
+    return err_new(ERR_CONFIG,
+                   "set tieredStoreFilePath, or objectStoreEndpoint and objectStoreBucket");
 }
 
 err_t object_call_check(const struct object_call *call)

@@ -174,7 +174,8 @@ void seal_block(struct sealer *sealer, uint64_t position, const struct slice *pa
                 struct buf *out)
 {
     size_t size = SEAL_OVERHEAD_BYTES;
-    for (size_t i = 0; i < count; i++) size += parts[i].n;
+    for (size_t i = 0; i < count; i++)
+        size += parts[i].n;
     assert(size <= INT_MAX);
     uint8_t *block = buf_take(out, size), *to = block + SEAL_HEAD_BYTES;
     if (sealer->keys->count) {
@@ -183,7 +184,8 @@ void seal_block(struct sealer *sealer, uint64_t position, const struct slice *pa
     }
     memset(block, 0, SEAL_HEAD_BYTES);
     block[0] = FORMAT_CHECKSUM;
-    for (size_t i = 0; i < count; i++) to = slice_move(to, parts[i]);
+    for (size_t i = 0; i < count; i++)
+        to = slice_move(to, parts[i]);
     checksum(sealer, position, slice_of(block, size - SEAL_TAG_BYTES), to);
 }
 

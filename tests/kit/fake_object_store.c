@@ -63,7 +63,8 @@ static size_t lower_bound(const struct fake_bucket *bucket, const char *key)
 
 static struct object *object_at(const struct fake_bucket *bucket, const char *prefix, size_t at)
 {
-    bool is_inside = at < bucket->count && !strncmp(bucket->objects[at]->key, prefix, strlen(prefix));
+    bool is_inside =
+        at < bucket->count && !strncmp(bucket->objects[at]->key, prefix, strlen(prefix));
     return is_inside ? bucket->objects[at] : NULL;
 }
 
@@ -76,7 +77,8 @@ const char *fake_bucket_key(const struct fake_bucket *bucket, const char *prefix
 size_t fake_bucket_count(const struct fake_bucket *bucket, const char *prefix)
 {
     size_t first = lower_bound(bucket, prefix), count = 0;
-    while (object_at(bucket, prefix, first + count)) count++;
+    while (object_at(bucket, prefix, first + count))
+        count++;
     return count;
 }
 
@@ -106,7 +108,8 @@ void fake_bucket_delete(struct fake_bucket *bucket, const char *key)
     if (!fake_bucket_find(bucket, key)) return;
     size_t at = lower_bound(bucket, key);
     free_object(bucket->objects[at]);
-    for (bucket->count--; at < bucket->count; at++) bucket->objects[at] = bucket->objects[at + 1];
+    for (bucket->count--; at < bucket->count; at++)
+        bucket->objects[at] = bucket->objects[at + 1];
 }
 
 void fake_bucket_put(struct fake_bucket *bucket, const char *key, struct slice body)
@@ -117,7 +120,8 @@ void fake_bucket_put(struct fake_bucket *bucket, const char *key, struct slice b
     fake_bucket_delete(bucket, object->key);
     size_t at = lower_bound(bucket, object->key);
     bucket->objects = must_realloc(bucket->objects, (bucket->count + 1) * sizeof(struct object *));
-    for (size_t i = bucket->count++; i > at; i--) bucket->objects[i] = bucket->objects[i - 1];
+    for (size_t i = bucket->count++; i > at; i--)
+        bucket->objects[i] = bucket->objects[i - 1];
     bucket->objects[at] = object;
 }
 
@@ -329,7 +333,8 @@ void fake_bucket_free(struct fake_bucket *bucket)
     fake_bucket_settle(bucket);
     LIST_EACH(&bucket->handles, node)
         free_abandoned(LIST_OWNER(node, struct handle, node));
-    for (size_t i = 0; i < bucket->count; i++) free_object(bucket->objects[i]);
+    for (size_t i = 0; i < bucket->count; i++)
+        free_object(bucket->objects[i]);
     free(bucket->objects);
     free(bucket);
 }

@@ -39,7 +39,8 @@ static void answer(struct slot *slot)
 {
     err_t e = slot->error;
     struct slice bytes = e ? slice_text(err_text(e)) : buf_slice(&slot->call.result);
-    printf("%s %d %zu\n", e ? err_name(err_code(e)) : "ok", slot->call.existed || slot->call.has_more, bytes.n);
+    printf("%s %d %zu\n", e ? err_name(err_code(e)) : "ok",
+           slot->call.existed || slot->call.has_more, bytes.n);
     if (bytes.n) fwrite(bytes.p, 1, bytes.n, stdout);
     err_free(e);
     buf_done(&slot->call.result);
@@ -51,7 +52,8 @@ static void on_done(struct object_call *call, err_t e)
     slot->error = e;
     buf_done(&slot->body);
     if (--probe.unfinished) return;
-    for (size_t i = 0; i < probe.count; i++) answer(&probe.slots[i]);
+    for (size_t i = 0; i < probe.count; i++)
+        answer(&probe.slots[i]);
     fflush(stdout);
     read_batch();
 }
@@ -74,15 +76,17 @@ static void read_call(char *line, struct slot *slot)
 static void read_batch(void)
 {
     char line[3 * OBJECT_KEY_BYTES] = "";
-    for (probe.count = 0; probe.store && fgets(line, sizeof line, stdin); probe.count++) {
+    if (!probe.store) return;
+    for (probe.count = 0; fgets(line, sizeof line, stdin); probe.count++) {
         if (!strchr(line, '/') || probe.count == CALLS_MAX) break;
         read_call(line, &probe.slots[probe.count]);
     }
     tasks_refresh(&probe.loop->tasks);
     probe.unfinished = probe.count;
-    for (size_t i = 0; i < probe.count; i++) object_store_start(probe.store, &probe.slots[i].call);
+    for (size_t i = 0; i < probe.count; i++)
+        object_store_start(probe.store, &probe.slots[i].call);
     if (!strcmp(line, "run\n")) return;
-    if (probe.store) object_store_close(probe.store);
+    object_store_close(probe.store);
     probe.store = NULL;
     real_loop_stop(probe.loop);
 }
@@ -97,7 +101,8 @@ int main(int argc, char **argv)
         require(config_set(&config, key, value));
     }
     struct fake_bucket_link link = {.bucket = fake_bucket_new(1)};
-    struct object_store_options options = argc > 1 ? object_store_options_of(&config) : fake_bucket_options(&link);
+    struct object_store_options options =
+        argc > 1 ? object_store_options_of(&config) : fake_bucket_options(&link);
     options.home = config.store.root;
     slice_to_i64(slice_text(getenv("STALL_MS")), &options.stall_ms);
     require(real_loop_new(&probe.loop));

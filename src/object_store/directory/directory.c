@@ -47,7 +47,8 @@ struct job {
 static void directory_unref(struct directory *directory)
 {
     if (--directory->references) return;
-    for (size_t i = 0; i < directory->thread_count; i++) thread_detach(directory->threads[i]);
+    for (size_t i = 0; i < directory->thread_count; i++)
+        thread_detach(directory->threads[i]);
     monitor_done(&directory->monitor);
     free(directory);
 }
@@ -186,7 +187,8 @@ static void check_progress(void *ctx)
     if (atomic_exchange(&job->has_progressed, false))
         timer_start(directory->tasks, &job->watchdog, directory->stall_ms);
     else
-        decide(job, false, err_new(ERR_TIMEOUT, "%s did not answer in time", directory->files.root));
+        decide(job, false,
+               err_new(ERR_TIMEOUT, "%s did not answer in time", directory->files.root));
 }
 
 static void start(struct object_store *store, struct object_call *call)

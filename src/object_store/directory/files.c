@@ -98,11 +98,12 @@ static void refuse_java_name(void *ctx, const char *name)
     if (*e || strlen(name) <= DIGITS || name[DIGITS] != '_') return;
     md5_text(slice_text(name + DIGITS + 1), hash);
     if (strncasecmp(name, hash, DIGITS) != 0) return;
-    *e = err_new(ERR_CONFIG,
-                 "tieredStoreFilePath holds the tiered storage of a Java broker (%s), which this "
-                 "version cannot read. Nothing was changed. Consume or mirror those messages "
-                 "through the Java broker, and choose another directory (docs/operate/migration.md)",
-                 name);
+    *e =
+        err_new(ERR_CONFIG,
+                "tieredStoreFilePath holds the tiered storage of a Java broker (%s), which this "
+                "version cannot read. Nothing was changed. Consume or mirror those messages "
+                "through the Java broker, and choose another directory (docs/operate/migration.md)",
+                name);
 }
 
 err_t object_files_check(struct object_files *files)
@@ -262,7 +263,8 @@ static void add_entry(void *ctx, const char *name)
     if (slice_compare(folder, after) <= 0 && !(wants_files && slice_starts(after, folder))) return;
     if (!object_key_is_valid(file, false)) return;
     struct file_info info;
-    level->error = fs_info(level->files->fs, path_of(level->files, level->prefix, name).text, &info);
+    level->error =
+        fs_info(level->files->fs, path_of(level->files, level->prefix, name).text, &info);
     if (take_not_found(&level->error) || level->error) return;
     if (!info.folder && (!wants_files || slice_compare(file, after) <= 0)) return;
     struct slice key = slice_text(must_dup(info.folder ? folder : file));
@@ -330,12 +332,14 @@ err_t object_files_init(struct object_files *files, const struct object_store_op
                         struct fs *fs)
 {
     struct slice root = slice_text(options->directory), home = slice_text(options->home);
-    while (root.n > 1 && root.p[root.n - 1] == '/') root.n--;
+    while (root.n > 1 && root.p[root.n - 1] == '/')
+        root.n--;
     if (root.n >= OBJECT_ROOT_BYTES || home.n >= OBJECT_ROOT_BYTES)
         return err_new(ERR_CONFIG, "tieredStoreFilePath or storePathRootDir is too long");
     if (text_contains(root, "://"))
-        return err_new(ERR_CONFIG, "tieredStoreFilePath must be a directory, not a URL; for S3, set "
-                                   "objectStoreEndpoint and objectStoreBucket");
+        return err_new(ERR_CONFIG,
+                       "tieredStoreFilePath must be a directory, not a URL; for S3, set "
+                       "objectStoreEndpoint and objectStoreBucket");
     *files = (struct object_files){.fs = fs};
     slice_move((uint8_t *)files->root, root);
     slice_move((uint8_t *)files->home, home);

@@ -11,7 +11,8 @@ enum { RELOAD_MS = 1000 };
 
 static bool is_word(struct slice text)
 {
-    return object_key_is_valid(text, false) && !text_contains(text, "/") && !text_contains(text, "=");
+    return object_key_is_valid(text, false) && !text_contains(text, "/") &&
+           !text_contains(text, "=");
 }
 
 /* No error quotes the endpoint, which could hold a password. */
@@ -19,7 +20,8 @@ static err_t set_address(struct s3_bucket *bucket, const struct object_store_opt
 {
     struct url url = url_split(slice_text(options->endpoint), "/?#");
     if (!is_word(slice_text(options->bucket)))
-        return err_new(ERR_CONFIG, "objectStoreBucket must be the name of a bucket, without a path");
+        return err_new(ERR_CONFIG,
+                       "objectStoreBucket must be the name of a bucket, without a path");
     buf_put_text(&bucket->origin, url.scheme == URL_HTTP ? "http://" : "https://");
     if (options->is_host_style)
         buf_printf(&bucket->origin, "%s.", options->bucket);
@@ -30,8 +32,9 @@ static err_t set_address(struct s3_bucket *bucket, const struct object_store_opt
     bool is_valid = !e && (!url.rest.n || slice_eq(url.rest, SLICE("/")));
     err_free(e);
     if (!is_valid)
-        return err_new(ERR_CONFIG, "objectStoreEndpoint must be http://HOST[:PORT] or "
-                                   "https://HOST[:PORT], without a user or a path%s",
+        return err_new(ERR_CONFIG,
+                       "objectStoreEndpoint must be http://HOST[:PORT] or "
+                       "https://HOST[:PORT], without a user or a path%s",
                        options->is_host_style ? "; objectStoreHostStyle needs a host name" : "");
     return NULL;
 }

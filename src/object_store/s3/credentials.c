@@ -65,7 +65,8 @@ err_t s3_credentials_set(struct slice access_key, struct slice secret_key, struc
         return err_new(ERR_CONFIG, "an access key and a secret key need each other");
     if (!fits_header(access_key, S3_KEY_BYTES) || !fits_header(token, S3_TOKEN_BYTES) ||
         secret_key.n >= S3_KEY_BYTES)
-        return err_new(ERR_CONFIG, "a key or token is too long, or has a blank or control character");
+        return err_new(ERR_CONFIG,
+                       "a key or token is too long, or has a blank or control character");
     *slice_move((uint8_t *)out->access_key, access_key) = 0;
     *slice_move((uint8_t *)out->secret_key, secret_key) = 0;
     *slice_move((uint8_t *)out->token, token) = 0;
@@ -76,8 +77,10 @@ err_t s3_credentials_set(struct slice access_key, struct slice secret_key, struc
 static err_t read_shared_file(struct fs *fs, bool is_config, struct buf *out)
 {
     char usual[PATH_MAX];
-    snprintf(usual, sizeof usual, "%s/.aws/%s", variable("HOME", ""), is_config ? "config" : "credentials");
-    const char *path = variable(is_config ? "AWS_CONFIG_FILE" : "AWS_SHARED_CREDENTIALS_FILE", usual);
+    snprintf(usual, sizeof usual, "%s/.aws/%s", variable("HOME", ""),
+             is_config ? "config" : "credentials");
+    const char *path =
+        variable(is_config ? "AWS_CONFIG_FILE" : "AWS_SHARED_CREDENTIALS_FILE", usual);
     err_t e = fs_read_file(fs, path, FILE_BYTES_MAX, out);
     if (err_code(e) != ERR_NOT_FOUND) return e;
     err_free(e);

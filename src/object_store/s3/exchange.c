@@ -122,9 +122,11 @@ static bool set_options(struct s3_exchange *exchange, int64_t connect_ms)
     return SET(HEADERFUNCTION, on_header) && SET(HEADERDATA, exchange) &&
            SET(WRITEFUNCTION, on_body) && SET(WRITEDATA, &exchange->reply) &&
            SET(PREREQFUNCTION, on_send) && SET(PREREQDATA, exchange) &&
-           SET(CONNECTTIMEOUT_MS, (long)connect_ms) && SET(LOW_SPEED_LIMIT, (long)STALL_BYTES_PER_S) &&
+           SET(CONNECTTIMEOUT_MS, (long)connect_ms) &&
+           SET(LOW_SPEED_LIMIT, (long)STALL_BYTES_PER_S) &&
            SET(LOW_SPEED_TIME, (long)(exchange->bucket->stall_ms + 999) / 1000) &&
-           (is_get ? SET(BUFFERSIZE, (long)BUFFER_BYTES) : SET(UPLOAD_BUFFERSIZE, (long)BUFFER_BYTES));
+           (is_get ? SET(BUFFERSIZE, (long)BUFFER_BYTES)
+                   : SET(UPLOAD_BUFFERSIZE, (long)BUFFER_BYTES));
 }
 
 err_t s3_exchange_open(struct engine_job *job, const struct resolved *found, int64_t timeout_ms)

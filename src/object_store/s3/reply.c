@@ -101,11 +101,12 @@ static struct slice element(struct slice text, const char *name)
 static err_t refusal(int status, struct slice code)
 {
     for (size_t i = 0; i < sizeof advice / sizeof *advice; i++) {
-        if (text_eq_nocase(code, advice[i].code))
+        if (code.n && text_eq_nocase(code, advice[i].code))
             return err_new(ERR_NETWORK, "HTTP %d %s: %s", status, advice[i].code, advice[i].advice);
     }
     size_t n = 0;
-    while (n < code.n && n < WORD_BYTES_MAX && isalnum(code.p[n])) n++;
+    while (n < code.n && n < WORD_BYTES_MAX && isalnum(code.p[n]))
+        n++;
     if (!n) return err_new(ERR_NETWORK, "HTTP %d without an S3 error code", status);
     return err_new(ERR_NETWORK, "HTTP %d %.*s", status, (int)n, (const char *)code.p);
 }
@@ -130,7 +131,8 @@ static err_t find_keys(const struct object_call *call, struct slice text, struct
         if (!key.n || !slice_starts(key, slice_text(call->key)) ||
             keys->n == OBJECT_LIST_MAX * sizeof key)
             return err_new(ERR_NETWORK, "the listing has keys that were not requested");
-        if (object_key_is_valid(key, call->lists_folders) && !slice_eq(key, slice_text(call->after)))
+        if (object_key_is_valid(key, call->lists_folders) &&
+            !slice_eq(key, slice_text(call->after)))
             buf_put(keys, &key, sizeof key);
     }
     return NULL;
@@ -168,7 +170,7 @@ err_t s3_reply_finish(struct s3_reply *reply)
     switch (call->method) {
     case OBJECT_PUT:
         call->existed = call->if_absent && reply->status == S3_PRECONDITION_FAILED;
-        if (is_ok || call->existed) return NULL;
+        if ((is_ok && !slice_trim(buf_slice(&reply->text)).n) || call->existed) return NULL;
         break;
     case OBJECT_GET:
         if (carries_object(reply)) return check_range(reply);

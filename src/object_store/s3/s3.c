@@ -63,8 +63,10 @@ static err_t need_engine(struct s3 *s3)
 static struct object_call *prepare_probe(struct request *request)
 {
     const char *key = request->call->key, *end = key;
-    for (int level = 0; level < 2 && strchr(end, '/'); level++) end = strchr(end, '/') + 1;
-    request->probe = (struct object_call){.method = OBJECT_PUT, .body = SLICE("probe\n"), .if_absent = true};
+    for (int level = 0; level < 2 && strchr(end, '/'); level++)
+        end = strchr(end, '/') + 1;
+    request->probe =
+        (struct object_call){.method = OBJECT_PUT, .body = SLICE("probe\n"), .if_absent = true};
     snprintf(request->probe.key, OBJECT_KEY_BYTES, "%.*s.if-none-match", (int)(end - key), key);
     return &request->probe;
 }
@@ -87,7 +89,8 @@ static void send_next(struct request *request)
     }
     if (call->method == OBJECT_PUT && call->if_absent && !s3->honours_condition)
         call = prepare_probe(request);
-    struct s3_exchange next = {.job.target = &s3->bucket.target, .bucket = &s3->bucket, .reply.call = call};
+    struct s3_exchange next = {
+        .job.target = &s3->bucket.target, .bucket = &s3->bucket, .reply.call = call};
     buf_put_slice(&next.token, buf_slice(&request->exchange.reply.next_token));
     clear_exchange(&request->exchange);
     request->exchange = next;
@@ -100,8 +103,9 @@ static err_t judge_probe(struct request *request)
 {
     request->s3->honours_condition |= request->probe.existed;
     if (request->probe.existed || request->exchanges == 1) return NULL;
-    return err_new(ERR_NOT_SUPPORTED, "the server ignores If-None-Match, so two brokers could "
-                                      "overwrite each other's objects; use a server with conditional writes");
+    return err_new(ERR_NOT_SUPPORTED,
+                   "the server ignores If-None-Match, so two brokers could "
+                   "overwrite each other's objects; use a server with conditional writes");
 }
 
 static void on_outcome(struct mail *mail)
@@ -160,7 +164,8 @@ err_t object_s3_check(const struct object_store_options *options, struct fs *fs)
     struct s3_bucket bucket;
     const struct libcurl *curl = NULL;
     err_t e = s3_bucket_init(&bucket, options, fs);
-    if (!e && bucket.ca_file) e = easy_check_trust_file("objectStoreCaFile or AWS_CA_BUNDLE", bucket.ca_file);
+    if (!e && bucket.ca_file)
+        e = easy_check_trust_file("objectStoreCaFile or AWS_CA_BUNDLE", bucket.ca_file);
     s3_bucket_done(&bucket);
     return e ? e : libcurl_load("objectStoreEndpoint", &curl);
 }

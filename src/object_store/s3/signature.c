@@ -43,14 +43,16 @@ static void put_header_names(struct slice headers, struct buf *out)
     out->n--;
 }
 
-static void put_request_hash(const struct s3_signing *signing, struct slice headers, struct buf *out)
+static void put_request_hash(const struct s3_signing *signing, struct slice headers,
+                             struct buf *out)
 {
     struct buf text = BUF_EMPTY;
     uint8_t hash[HASH_BYTES];
     buf_printf(&text, "%s\n%.*s\n", signing->method, SLICE_ARG(signing->path));
     buf_put_slice(&text, signing->query);
     buf_put_u8(&text, '\n');
-    for (size_t i = 0; i < headers.n; i++) buf_put_u8(&text, headers.p[i] ? headers.p[i] : '\n');
+    for (size_t i = 0; i < headers.n; i++)
+        buf_put_u8(&text, headers.p[i] ? headers.p[i] : '\n');
     buf_put_u8(&text, '\n');
     put_header_names(headers, &text);
     buf_printf(&text, "\n%s", signing->payload_hash);
@@ -89,7 +91,8 @@ void s3_sign(const struct s3_signing *signing, struct buf *headers)
     chain(&key, buf_slice(&text));
 
     buf_clear(&text);
-    buf_printf(&text, "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=", credentials->access_key, scope);
+    buf_printf(&text, "AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=", credentials->access_key,
+               scope);
     put_header_names(buf_slice(headers), &text);
     buf_put_text(&text, ", Signature=");
     put_hash(key.p, &text);
