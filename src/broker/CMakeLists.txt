@@ -96,6 +96,7 @@ room(broker
     disk/cold_control.c
     disk/disk.c
     disk/send_pacer.c
+    disk/tier_reads.c
     drain/backlog.c
     drain/feature.c
     drain/mqtt_messages.c
@@ -244,6 +245,7 @@ room(broker
     replica_admin/findings.c
     replica_admin/metrics.c
     replica_admin/status.c
+    replica_admin/tier.c
     replicated/batch.c
     replicated/deletions.c
     replicated/draft.c
@@ -255,6 +257,7 @@ room(broker
     replicated/sources.c
     replicated/state_files.c
     replicated/state_log.c
+    replicated/tier_position.c
     replicated/timer_progress.c
     replicated/topic_policies.c
     reply/reply.c

@@ -8,6 +8,7 @@
 #include "broker/replicated/queue_ends.h"
 #include "broker/replicated/replay.h"
 #include "broker/replicated/state_files.h"
+#include "broker/replicated/tier_position.h"
 #include "broker/replicated/topic_policies.h"
 #include "meta/names.h"
 #include "rpc/rpc.h"
@@ -85,6 +86,7 @@ static void update_store(struct state_mirror *mirror)
     const struct buf *hold = &mirror->reader.image.items[TABLE_CLEANING_HOLD];
     int64_t held_from = hold->n == sizeof held_from ? (int64_t)get_be64(hold->p) : INT64_MAX;
     store_follow_hold(mirror->store, held_from, HOLD_FROM_LOG);
+    tier_position_follow(mirror->store, buf_slice(&mirror->reader.image.items[TABLE_TIER]));
     update_settings(mirror);
     update_policies(mirror);
     if (mirror->continued_at != full_log_offset) continue_compacted_queues(mirror);

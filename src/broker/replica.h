@@ -58,6 +58,10 @@ bool broker_config_has_own_key(const struct broker_options *o, struct slice text
 /* Answers such a request on a follower. */
 void state_mirror_update_config(struct state_mirror *m, struct call *call);
 
+/* Adds the tier and the holds of a store, which may be NULL. `now_ms` is wall-clock time. */
+void replication_describe_store(struct store *store, int64_t now_ms, struct arena *arena,
+                                struct replication_status *status);
+
 /* Returns whether replication_answer() takes requests with this code. They describe one replica,
  * and must not be forwarded. */
 bool replication_is_query(int32_t code);

@@ -1,6 +1,7 @@
 #include "broker/walk.h"
 
 #include "base/memory_budget.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "rpc/large_reply.h"
 #include "rpc/reply_parts.h"
@@ -63,6 +64,7 @@ void walk_start(struct walk *walk)
     list_add(&all->running, &walk->node);
     timer_init(&walk->timer, resume_walk, walk);
     walk->disk.go_on = on_fetched;
+    walk->disk.tier_timeout_ms = TIER_WAIT_LISTING_MS;
     walk->started_ms = tasks_mono_ms(walk->broker->tasks);
     resume_walk(walk);
 }

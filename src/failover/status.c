@@ -98,6 +98,7 @@ void failover_status(struct failover *node, struct arena *arena, struct replicat
     }
     out->min_in_sync = node->min_in_sync;
     out->max_offset = node->store ? store_log_max(node->store) : -1;
+    replication_describe_store(node->store, tasks_wall_ms(node->tasks), arena, out);
     out->confirm_offset = node->store ? store_log_confirmed(node->store) : -1;
     if (node->store) out->disk_used_percent = store_counts(node->store).disk_used_percent;
     out->leader_offset = follower->leader_offset ? follower->leader_offset : -1;

@@ -41,6 +41,9 @@ enum epoch_frame_kind {
 
 /* As the `start` of a later report: the follower's disk is too full for it to take sends. */
 #define REPORT_NEARLY_FULL LOG_OFFSET_MAX
+/* Plus an offset, as the `start` of a later report: the follower wants to delete its log below that
+ * offset, and waits for the tier. Older leaders ignore it. */
+#define REPORT_WANTS_TIER (LOG_OFFSET_MAX / 2)
 
 /* All 64-bit fields are between 0 and LOG_OFFSET_MAX, but a report's offset may be -1. */
 struct epoch_frame {

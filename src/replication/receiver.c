@@ -5,6 +5,7 @@
 #include "replication/autoswitch_frame.h"
 #include "replication/backfill.h"
 #include "replication/classic_frame.h"
+#include "store/tier/upload.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -165,6 +166,17 @@ static err_t autoswitch_master_frame_size(const uint8_t *p, size_t n, size_t *ou
     return autoswitch_frame_size(FROM_LEADER, p, n, out);
 }
 
+/* A slave asks in GET_SLAVE_CHANGES instead. */
+static void request_tiering(struct receiver *r)
+{
+    if (r->state != RECEIVER_STREAMING || !r->options.epochs || r->options.is_autoswitch) return;
+    int64_t end = store_log_wanted_end(r->options.store);
+    if (end <= r->wanted_tier_end || conn_is_behind(r->conn)) return;
+    r->wanted_tier_end = end;
+    receiver_send_frame(r, &(struct epoch_frame){FRAME_REPORT, .offset = r->reported,
+                                                 .start = REPORT_WANTS_TIER + end});
+}
+
 static void on_tick(void *ctx)
 {
     struct receiver *r = ctx;
@@ -179,6 +191,7 @@ static void on_tick(void *ctx)
                                 r->liveness.quiet_ms));
     else if (r->state >= RECEIVER_COMPARING && liveness_needs_heartbeat(&r->liveness))
         receiver_send_report(r);
+    request_tiering(r);
 }
 
 static void connect_to_leader(struct receiver *r);

@@ -46,9 +46,10 @@ struct receiver {
     struct saver_waiter saved;
     struct buf held_bytes; /* The bytes before `position` that wait for the epoch file. */
 
-    int64_t start;    /* The offset from which the stream was requested. */
-    int64_t position; /* The offset that the next frame must have. */
-    int64_t reported; /* -1 until something is promised. */
+    int64_t start;           /* The offset from which the stream was requested. */
+    int64_t position;        /* The offset that the next frame must have. */
+    int64_t reported;        /* -1 until something is promised. */
+    int64_t wanted_tier_end; /* As last told to the leader. */
     int64_t leader_end;
     int64_t leader_confirmed;
 

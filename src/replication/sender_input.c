@@ -5,6 +5,7 @@
 #include "replication/autoswitch_frame.h"
 #include "replication/backfill.h"
 #include "replication/classic_frame.h"
+#include "store/tier/upload.h"
 
 #include <inttypes.h>
 
@@ -120,7 +121,12 @@ static void take_epoch_report(struct peer *peer, const struct epoch_frame *repor
         if (!check_start(peer, report->start)) return;
         start_streaming(peer, report->start);
     }
-    peer->link.lacks_space = report->start == REPORT_NEARLY_FULL;
+    const struct sender_options *o = &peer->sender->options;
+    if (!o->is_autoswitch && report->start > REPORT_WANTS_TIER &&
+        report->start < REPORT_NEARLY_FULL)
+        store_upload_up_to(o->store, report->start - REPORT_WANTS_TIER);
+    else
+        peer->link.lacks_space = report->start == REPORT_NEARLY_FULL;
     take_report(peer, report->offset);
 }
 

@@ -54,6 +54,7 @@ struct tier_status {
     int64_t deleted_objects; /* In this run. */
     const char *error;       /* NULL unless work on manifests is failing. Valid in this turn. */
     int64_t error_since_ms;  /* Wall time. */
+    const struct object_store *objects; /* For its counts. May be NULL; valid in this turn. */
 };
 
 struct tier_status store_tier_status(const struct store *s);

@@ -16,6 +16,11 @@ static const struct column finding_columns[] = {
     {"brokerAddr", CELL_TEXT}, {"level", CELL_TEXT},  {"name", CELL_TEXT},
     {"finding", CELL_TEXT},    {"remedy", CELL_TEXT},
 };
+static const struct column tier_columns[] = {
+    {"brokerAddr", CELL_TEXT},    {"tier", CELL_TEXT},      {"manifest", CELL_NUMBER},
+    {"storedBytes", CELL_NUMBER}, {"logEnd", CELL_NUMBER},  {"dueBytes", CELL_NUMBER},
+    {"dueSeconds", CELL_NUMBER},  {"logHeldBy", CELL_TEXT},
+};
 
 struct tables {
     struct table *groups;
@@ -30,6 +35,28 @@ static void row_known(struct table *table, int64_t number)
         row_number(table, number);
     } else {
         row_none(table);
+    }
+}
+
+/* Adds the table only if a replica has a tier. */
+static void put_tiers(struct job *job, const struct replica_survey *survey)
+{
+    struct table *table = NULL;
+    for (size_t i = 0; i < survey->groups.count; i++) {
+        for (size_t k = 0; k < survey->groups.items[i].reports.count; k++) {
+            const struct replica_report *report = &survey->groups.items[i].reports.items[k];
+            if (!report->status || !report->status->tier.state.n) continue;
+            const struct tier_report *tier = &report->status->tier;
+            if (!table) table = OUTCOME_TABLE(&job->outcome, "tiers", tier_columns);
+            row_text(table, report->member->broker.address);
+            row_text(table, tier->state);
+            row_number(table, tier->manifest);
+            row_number(table, tier->stored_bytes);
+            row_number(table, tier->log_end);
+            row_number(table, tier->due_bytes);
+            row_number(table, tier->due_age_ms / 1000);
+            row_text(table, report->status->held_by);
+        }
     }
 }
 
@@ -202,6 +229,7 @@ static void on_surveyed(struct job *job)
     struct tables tables;
     tables.groups = OUTCOME_TABLE(&job->outcome, "groups", group_columns);
     tables.replicas = OUTCOME_TABLE(&job->outcome, "replicas", replica_columns);
+    put_tiers(job, &survey);
     tables.findings = OUTCOME_TABLE(&job->outcome, "findings", finding_columns);
     tables.findings->has_prose = true;
     bool all_in_sync = true;
@@ -257,6 +285,7 @@ const struct command replica_status_commands[] = {
                 "connected and in sync. Wait for that between the steps of a rolling restart,\n"
                 "and go on only while there is no finding about etcd.\n"
                 "The exit status is 1 if a finding is an error or a replica does not answer.\n"
+                "With tiered storage, it also shows each broker's view of the tier.\n"
                 "Of a Java broker only the id and role are shown; use haStatus for it.\n\n"
                 "Examples:\n"
                 "  skylark admin replica status\n"
@@ -264,7 +293,8 @@ const struct command replica_status_commands[] = {
         .result = "message? allInSync:bool groups:[brokerName mode leaderAddr epoch:int inSync:int "
                   "minInSync:int confirmOffset:int] replicas:[brokerName brokerAddr id:int role "
                   "inSync:bool lagBytes:int logEpoch:int maxOffset:int] findings:[level name "
-                  "brokerAddr finding remedy]",
+                  "brokerAddr finding remedy] tiers:[brokerAddr tier manifest:int storedBytes:int "
+                  "logEnd:int dueBytes:int dueSeconds:int logHeldBy]?",
         .routes = API_ROUTES(
             {"GET", "/replicas", "listReplicas", API_PARAMS({"brokerName", .max = 255})}),
     },

@@ -2,6 +2,7 @@
 
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/pop/progress.h"
 #include "broker/start/later_queues.h"
 
@@ -18,6 +19,10 @@ bool backlog_fetch_if_cold(struct broker *b)
     if (!store_is_cold(b->store)) return false;
     if (b->stopping) {
         store_forget_cold(b->store);
+        return true;
+    }
+    if (store_needs_tier(b->store)) {
+        tier_read_prefetch(b);
         return true;
     }
     struct disk_wait *wait = must_zero(sizeof *wait);

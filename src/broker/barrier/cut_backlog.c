@@ -25,7 +25,10 @@ int64_t cut_end(const struct broker *b, const struct layout_cut *cut, struct sli
     if (cut_topic(topic).n == topic.n)
         return (size_t)queue_id < cut->ends.count ? cut->ends.items[queue_id] : 0;
     /* Lite topics are too many to be listed in a cut. */
-    int64_t low = store_min_offset(b->store, topic, 0), high = store_max_offset(b->store, topic, 0);
+    int64_t low = cut->log_offset >= store_log_min(b->store)
+                      ? store_local_min_offset(b->store, topic, 0)
+                      : store_min_offset(b->store, topic, 0);
+    int64_t high = store_max_offset(b->store, topic, 0);
     while (low < high && !store_is_cold(b->store)) {
         struct store_entry entry;
         int64_t middle = low + (high - low) / 2;

@@ -89,9 +89,10 @@ static bool has_consumed_after(const struct gate *gate, const struct layout_cut 
                                const struct queue_offsets *queue)
 {
     struct store_entry last;
-    return queue->committed > 0 &&
-           store_entries(gate->broker->store, gate->topic, queue->queue_id, queue->committed - 1, 1,
-                         &last) &&
+    struct store *store = gate->broker->store;
+    return queue->committed > store_local_min_offset(store, gate->topic, queue->queue_id) &&
+           !store_is_cold(store) &&
+           store_entries(store, gate->topic, queue->queue_id, queue->committed - 1, 1, &last) &&
            last.queue_offset < queue->committed && last.log_offset >= cut->log_offset;
 }
 

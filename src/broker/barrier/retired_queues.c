@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "broker/barrier/backlog.h"
 #include "broker/classes/listing.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/pop/pop.h"
 #include "broker/replicated/replicated.h"
@@ -68,6 +69,18 @@ static int32_t count_with_backlog(struct broker *b, const struct topic_config *c
     return !least && reader && has_pop_retries(b, config->name, *reader) ? 1 : least;
 }
 
+/* Returns `least`, or the number of queues up to the last with messages in the tier. These are kept
+ * for future readers, whoever has consumed them. */
+static int32_t count_with_history(struct broker *b, const struct topic_config *config,
+                                  int32_t least)
+{
+    for (int32_t id = config->read_queues - 1; id >= least; id--) {
+        int64_t count = tier_count_messages(b->store, config->name, id);
+        if (backlog_fetch_if_cold(b) || count) return id + 1;
+    }
+    return least;
+}
+
 /* A group or class may consume the topic on other brokers, and not have come here yet. Until they
  * have answered, all stored messages count. */
 static int32_t count_needed(struct broker *b, const struct topic *topic, int32_t wanted,
@@ -87,7 +100,7 @@ static int32_t count_needed(struct broker *b, const struct topic *topic, int32_t
         if (needed < used && class_listing_count_absent(b, walk.group->config.name)) needed = used;
         needed = count_with_backlog(b, config, &reader, needed);
     }
-    return has_reader ? needed : used;
+    return has_reader ? count_with_history(b, config, needed) : used;
 }
 
 /* --- the table --- */

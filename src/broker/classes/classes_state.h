@@ -104,6 +104,8 @@ struct class_file {
 /* The batch of retries that is being copied to a successor. */
 struct handover {
     struct disk_wait disk;
+    struct disk_wait tier; /* Other batches go on meanwhile. */
+    bool awaits_tier;
     struct buf topic;
     struct buf cursor;
     int32_t queue_id;

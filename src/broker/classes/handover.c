@@ -7,6 +7,7 @@
 #include "broker/classes/classes_state.h"
 
 #include "base/log.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/intake/intake.h"
 #include "broker/pop/pop.h"
@@ -229,6 +230,29 @@ static void on_fetched(struct disk_wait *wait, bool stopping)
     if (!stopping) classes_tick(table);
 }
 
+static void on_tier_read(struct disk_wait *wait, bool stopping)
+{
+    struct classes *table = LIST_OWNER(wait, struct classes, handover.tier);
+    table->handover.awaits_tier = false;
+    if (!stopping && !wait->fetch.error) classes_tick(table);
+}
+
+static void wait_for_records(struct classes *table)
+{
+    struct handover *batch = &table->handover;
+    batch->busy = !store_needs_tier(table->broker->store);
+    if (batch->busy) {
+        batch->disk.go_on = on_fetched;
+        disk_wait(table->broker, &batch->disk);
+    } else if (batch->awaits_tier) {
+        tier_read_prefetch(table->broker);
+    } else {
+        batch->awaits_tier = true;
+        batch->tier.go_on = on_tier_read;
+        disk_wait(table->broker, &batch->tier);
+    }
+}
+
 static void begin_batch(const struct transfer *t, int32_t queue_id, int64_t offset)
 {
     struct classes *table = t->from->group->table;
@@ -246,8 +270,7 @@ static void begin_batch(const struct transfer *t, int32_t queue_id, int64_t offs
     store_read(table->broker->store, &request, &result);
     if (store_is_cold(table->broker->store)) {
         read_result_release(&result);
-        batch->disk.go_on = on_fetched;
-        disk_wait(table->broker, &batch->disk);
+        wait_for_records(table);
         return;
     }
     buf_clear(&batch->topic);

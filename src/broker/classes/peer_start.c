@@ -4,6 +4,7 @@
 #include "broker/classes/classes_state.h"
 
 #include "broker/cluster_client.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/pop/progress.h"
 #include "broker/topic_peers.h"
@@ -82,14 +83,15 @@ static void finish_check(struct disk_wait *wait, bool stopping)
     struct peer_check *check = LIST_OWNER(wait, struct peer_check, disk);
     struct broker *b = check->table->broker;
     struct subscription_class *class = stopping ? NULL : find_class(check);
-    if (class && !rewind_class(check, class)) {
+    bool is_unfinished = class && !rewind_class(check, class);
+    if (is_unfinished && !tier_read_gives_up(b)) {
         disk_wait(b, wait);
         return;
     }
     if (class) {
         class->next_check_ms = tasks_mono_ms(b->tasks) + RETRY_MS;
-        class->awaits_peers = check->has_failed && !check->is_known &&
-                              check->began_ms - class->created_ms < GIVE_UP_MS;
+        class->awaits_peers = is_unfinished || (check->has_failed && !check->is_known &&
+                                                check->began_ms - class->created_ms < GIVE_UP_MS);
         if (!class->awaits_peers) class_file_mark(class->group);
     }
     check->table->peer_checks--;

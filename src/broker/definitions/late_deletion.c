@@ -27,7 +27,7 @@ static bool find_last_message(struct broker_definitions *d, const struct topic_c
     store_forget_cold(store);
     for (int32_t id = 0; id < topic->read_queues || id < topic->write_queues; id++) {
         int64_t end = store_max_offset(store, topic->name, id);
-        int64_t stored_ms = end ? store_time_of(store, topic->name, id, end - 1) : -1;
+        int64_t stored_ms = end ? store_time_near(store, topic->name, id, end - 1) : -1;
         if (store_is_cold(store)) {
             d->late.fetch.done = on_fetched;
             store_fetch(store, &d->late.fetch);

@@ -71,7 +71,7 @@ static void recalled(void *ctx, err_t e)
     struct pending_recall *p = ctx;
     e = replicated_append_outcome(p->broker, e);
     p->offered = timed_offered(p->broker);
-    struct store_find find = {.topic = SLICE(TIMER_TOPIC), .key = slice_of(p->key, p->key_bytes), .end_ms = INT64_MAX, .max = FIND_MAX};
+    struct store_find find = {.topic = SLICE(TIMER_TOPIC), .key = slice_of(p->key, p->key_bytes), .end_ms = INT64_MAX, .max = FIND_MAX, .is_local = true};
     if (e || (p->offered && p->broker->stopping)) conclude(p, RESPONSE_SYSTEM_ERROR, "recall failed, execute error");
     else if (p->offered) store_find(p->broker->store, &find, check_not_moved, p);
     else conclude(p, RESPONSE_SUCCESS, NULL);

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "broker/delay/wheel.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/intake/due.h"
 #include "broker/intake/late.h"
 #include "broker/replicated/replicated.h"
@@ -215,7 +216,7 @@ static bool get_record(struct timed *t, const struct timer_unit *u, struct pinne
 {
     struct store *s = t->broker->store;
     *record = (struct pinned){.bytes = {NULL, 0}};
-    err_t e = store_record_at(s, u->log_offset, record);
+    err_t e = local_record_at(s, u->log_offset, record);
     bool cold = e && store_is_cold(s);
     err_free(e);
     return !cold;

@@ -8,6 +8,7 @@
 #include "broker/delay/timed_move.h"
 #include "broker/delay/wheel.h"
 #include "broker/disk/disk.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/handlers.h"
 
 #include "base/utf8.h"
@@ -218,7 +219,7 @@ static size_t read_candidate(struct listing *l, const struct candidate *c)
 {
     struct pinned record;
     struct message m;
-    err_t e = store_record_at(l->broker->store, c->log_offset, &record);
+    err_t e = local_record_at(l->broker->store, c->log_offset, &record);
     if (e) {
         err_drop(e, "a record that is gone is not delivered either");
         return 0;

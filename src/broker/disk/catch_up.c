@@ -1,6 +1,7 @@
 #include "broker/disk/catch_up.h"
 
 #include "broker/disk/disk.h"
+#include "broker/disk/tier_reads.h"
 
 #include <stdlib.h>
 
@@ -111,6 +112,8 @@ void catch_up_note_read(struct broker *broker, const struct call *call,
     if (feature_disk(broker)->was_throttled) note_throttled(broker, reader);
     if (!state->pacer.reader_count && result->behind_bytes < min_lag_bytes) return;
     if (!read_percent(broker)) return;
+    /* Pausing the producers does not make the object store faster. */
+    if (store_needs_tier(broker->store) || tier_read_gave(broker->store, result)) return;
     struct pacer_clock now = read_clock(broker);
     struct pacer_read read = {
         .key = key_of(reader, rpc_conn_id(call->conn)),

@@ -1,11 +1,20 @@
 #include "broker/disk/disk.h"
 
 #include "base/memory_budget.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "rpc/call_memory.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+
+static void note_tier_error(struct broker *b, const char *error)
+{
+    struct disk *disk = feature_disk(b);
+    snprintf(disk->last_tier_error, sizeof disk->last_tier_error, "%s", error);
+    disk->last_tier_error_ms = tasks_mono_ms(b->tasks);
+}
 
 static void on_fetched(struct store_fetch *f)
 {
@@ -15,7 +24,10 @@ static void on_fetched(struct store_fetch *f)
     feature_disk(b)->fetched_bytes = f->bytes;
     feature_disk(b)->may_read_cold = true;
     feature_disk(b)->was_throttled = f->was_throttled;
+    feature_disk(b)->tier_error = f->error;
+    if (f->error) note_tier_error(b, f->error);
     w->go_on(w, false);
+    feature_disk(b)->tier_error = NULL;
     feature_disk(b)->fetched_bytes = 0;
     feature_disk(b)->may_read_cold = false;
     feature_disk(b)->was_throttled = false;
@@ -23,7 +35,7 @@ static void on_fetched(struct store_fetch *f)
 
 void disk_wait(struct broker *b, struct disk_wait *w)
 {
-    w->fetch = (struct store_fetch){.done = on_fetched};
+    w->fetch = (struct store_fetch){.done = on_fetched, .timeout_ms = w->tier_timeout_ms};
     w->broker = b;
     list_add(&feature_disk(b)->waits, &w->node);
     store_fetch(b->store, &w->fetch);
@@ -100,8 +112,14 @@ static void on_saved(struct saver_waiter *w, err_t e)
 bool disk_again(struct broker *b, struct call *call)
 {
     if (!store_is_cold(b->store)) return false;
+    if (tier_read_gives_up(b)) {
+        call_fail(call, tier_read_error(b));
+        return true;
+    }
     struct again *a = keep_call(b, call);
     if (!a) return true;
+    if (call->code != REQUEST_PULL_MESSAGE && call->code != REQUEST_LITE_PULL_MESSAGE)
+        a->fetched.tier_timeout_ms = TIER_WAIT_REQUEST_MS;
     a->fetched.go_on = on_in_memory;
     disk_wait(b, &a->fetched);
     return true;

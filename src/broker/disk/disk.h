@@ -18,6 +18,9 @@ struct disk {
     int64_t fetched_bytes; /* read from the disk for the request that goes on now; else 0 */
     bool may_read_cold;    /* that request has waited once, and is not held back */
     bool was_throttled;    /* The cold-read throttle has delayed that request. */
+    const char *tier_error; /* Why the tier gave that request nothing, or NULL (tier_reads.h). */
+    char last_tier_error[512];
+    int64_t last_tier_error_ms; /* monotonic */
 };
 
 /* One who waits; embedded in its owner. */
@@ -26,6 +29,7 @@ struct disk_wait {
     struct store_fetch fetch;
     struct broker *broker;
     void (*go_on)(struct disk_wait *w, bool stopping);   /* stopping: there will be no answer from the store */
+    int32_t tier_timeout_ms;   /* 0 means STORE_FETCH_TIMEOUT_MS. */
 };
 
 /* What was just read is not in memory: w->go_on runs when it is, or when the broker stops; fetched_bytes tells meanwhile what the disk was
@@ -33,7 +37,7 @@ struct disk_wait {
 void disk_wait(struct broker *b, struct disk_wait *w);
 
 /* For a handler, before it answers. True: what the store told it means nothing, the call is no longer the handler's, and begins anew
- * when the bytes are there. What the handler did so far it will do again. */
+ * when the bytes are there. What the handler did so far it will do again. If the tier fails, so does the call. */
 bool disk_again(struct broker *b, struct call *call);
 
 /* For a handler that is about to store a message in a topic. True: the topic was made just now and would not survive a crash, so the call

@@ -5,6 +5,7 @@
 
 #include "broker/classes/classes.h"
 #include "broker/classes/listing.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/pop/progress.h"
 #include "broker/start/later_queues.h"
 #include "codec/lite_topic.h"
@@ -30,6 +31,7 @@ struct backlog {
     struct slice parent; /* of a lite topic; else empty */
     BEAN_LIST(struct queue_range) queues;
     int64_t messages;
+    int64_t tiered; /* those of the messages that only the tier has */
 };
 
 /* --- who reads what --- */
@@ -119,6 +121,7 @@ static void read_queues(struct backlog *backlog, const struct topic_config *conf
         struct queue_range range = {.end = store_max_offset(store, backlog->topic, id)};
         if (!range.end && id >= config->read_queues && id >= config->write_queues) break;
         if (range.end) range.first = store_min_offset(store, backlog->topic, id);
+        if (range.end) backlog->tiered += tier_count_messages(store, backlog->topic, id);
         *SPEC_LIST_ADD(arena, backlog->queues) = range;
         backlog->messages += range.end - range.first;
         backlog->tally->walk.budget -= COST_OF_ROW;
@@ -234,6 +237,20 @@ static void count_unread(const struct backlog *backlog)
                     SLICE_ARG(unread.topic), tally->address);
 }
 
+/* Messages are in the tier to be read again, so they count even if all groups have consumed them.
+ */
+static void count_history(const struct backlog *backlog)
+{
+    struct drain_tally *tally = backlog->tally;
+    struct drain_blocker history = {SLICE("tiered_history"), backlog->topic, SLICE(""),
+                                    .count = backlog->tiered, .is_messages = true};
+    drain_tally_add(tally, history,
+                    "only this group can serve them from tiered storage; wait until they expire, "
+                    "copy them with a rule or mirror, or give them up: skylark admin topic delete "
+                    "%.*s -b %s",
+                    SLICE_ARG(history.topic), tally->address);
+}
+
 /* The consumers of lite topics have no offsets in the parent's own queues. */
 static void count_backlog(const struct backlog *backlog, const struct topic *topic)
 {
@@ -255,7 +272,9 @@ static void count_backlog(const struct backlog *backlog, const struct topic *top
         if (!is_parent || (offsets && offsets_has_committed(offsets)))
             count_lag(backlog, reader->stored_as);
     }
-    if (!tally->repeats_visit) survey_check_answers(tally, backlog->topic);
+    if (tally->repeats_visit) return;
+    if (needs_reader(b, topic) && !topic_name_is_retry(backlog->topic)) count_history(backlog);
+    survey_check_answers(tally, backlog->topic);
 }
 
 static void measure_topic(struct drain_tally *tally, struct slice name)

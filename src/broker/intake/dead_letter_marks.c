@@ -1,5 +1,6 @@
 #include "broker/intake/dead_letter_marks.h"
 
+#include "broker/disk/tier_reads.h"
 #include "broker/write_gate.h"
 #include "codec/stored/record.h"
 
@@ -34,6 +35,7 @@ int64_t dead_letter_count_pending(struct broker *b, struct slice topic, int32_t 
     struct buf marks = BUF_EMPTY;
     int64_t first = store_min_offset(b->store, topic, queue_id);
     dead_letter_marks_read(b, topic, queue_id, &marks);
+    tier_read_gives_up(b); /* Without their marks, all letters count as pending. */
     int64_t count = letter_marks_count_pending(buf_slice(&marks), first,
                                                store_max_offset(b->store, topic, queue_id));
     buf_done(&marks);

@@ -66,7 +66,7 @@ static bool look_at(struct lite_cleaning *c, struct slice queue)
     int64_t max = store_max_offset(b->store, queue, 0);
     int32_t minutes = lite_queue_parse(queue, &parent, &name) ? ttl_of(b, parent) : -1;
     if (max <= 0 || minutes <= 0) return true;
-    int64_t last_ms = store_time_of(b->store, queue, 0, max - 1);
+    int64_t last_ms = store_time_near(b->store, queue, 0, max - 1);
     bool unreadable = last_ms < 0 && store_min_offset(b->store, queue, 0) < max;   /* which does not make it old */
     if (store_is_cold(b->store)) return false;
     if (unreadable) return true;

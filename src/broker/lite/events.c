@@ -136,14 +136,24 @@ static void put_first(struct list *l, struct list_node *n)
     l->head.next = n;
 }
 
-void lite_put_back(struct lite *l, struct lite_client *c, struct lite_share *s)
+static void put_ready(struct lite *l, struct lite_client *c, struct lite_share *s, void (*put)(struct list *, struct list_node *))
 {
     if (s->group->wildcard.p) {
-        if (!list_linked(&s->in_ready)) put_first(&s->group->ready, &s->in_ready);
+        if (!list_linked(&s->in_ready)) put(&s->group->ready, &s->in_ready);
         return;
     }
     struct lite_sub *sub = lite_sub_find(l, c, s->topic->queue);
-    if (sub && !list_linked(&sub->in_ready)) put_first(&c->ready, &sub->in_ready);
+    if (sub && !list_linked(&sub->in_ready)) put(&c->ready, &sub->in_ready);
+}
+
+void lite_put_back(struct lite *l, struct lite_client *c, struct lite_share *s)
+{
+    put_ready(l, c, s, put_first);
+}
+
+void lite_put_last(struct lite *l, struct lite_client *c, struct lite_share *s)
+{
+    put_ready(l, c, s, list_add);
 }
 
 /* --- arrivals --- */

@@ -150,6 +150,8 @@ void lite_wake(struct lite *l, struct lite_client *c);
 struct lite_share *lite_next(struct lite_client *c);
 /* It is not done with, after all. */
 void lite_put_back(struct lite *l, struct lite_client *c, struct lite_share *s);
+/* As lite_put_back(), but after all other shares. */
+void lite_put_last(struct lite *l, struct lite_client *c, struct lite_share *s);
 /* Looks at all queues of a client, or of a wildcard group. */
 void lite_dispatch_client(struct lite *l, struct lite_client *c);
 void lite_dispatch_group(struct lite *l, struct lite_group *g);

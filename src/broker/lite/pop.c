@@ -2,6 +2,7 @@
 #include "broker/accounts/access.h"
 #include "base/memory_budget.h"
 #include "broker/barrier/barrier.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/intake/dead_letter.h"
@@ -250,7 +251,9 @@ static void look_at_all(struct lite_poll *p)
         p->unfinished = i == QUEUES_AT_ONCE;
         if (p->unfinished || !(s = lite_next(c))) break;
         if (!look_at(p, c, s)) {
-            lite_put_back(l, c, s);
+            /* A lite topic that the tier cannot serve must not stand before the others. */
+            if (p->cold && feature_disk(l->broker)->tier_error) lite_put_last(l, c, s);
+            else lite_put_back(l, c, s);
             return;
         }
         if (s->group->wildcard.p) lite_share_tidy(l, s);
@@ -400,7 +403,8 @@ static void look(struct lite_poll *p)
     }
     look_at_all(p);
     if (p->cold && !p->messages) {
-        disk_wait(l->broker, &p->disk);
+        if (tier_read_gives_up(l->broker)) give_up(p, tier_read_error(l->broker));
+        else disk_wait(l->broker, &p->disk);
         return;
     }
     if (p->cold) store_forget_cold(l->broker->store);

@@ -199,7 +199,7 @@ static struct lite_offsets offsets_of(struct broker *b, struct slice parent, str
     struct lite_offsets o = {.max_offset = store_max_offset(b->store, buf_slice(&queue), 0)};
     if (o.max_offset > 0) {
         o.min_offset = store_min_offset(b->store, buf_slice(&queue), 0);
-        o.last_ms = store_time_of(b->store, buf_slice(&queue), 0, o.max_offset - 1);
+        o.last_ms = store_time_near(b->store, buf_slice(&queue), 0, o.max_offset - 1);
     }
     buf_done(&queue);
     return o;
@@ -294,7 +294,7 @@ static void find_times(struct broker *b, struct slice group, struct lite_group_i
         struct lite_lag *lag = &info->by_lag.items[i];
         buf_clear(&queue);
         lite_queue_name(info->parent, lag->lite_topic, &queue);
-        lag->earliest_ms = store_time_of(b->store, buf_slice(&queue), 0, offsets_query(b->offsets, buf_slice(&queue), group, 0));
+        lag->earliest_ms = store_time_near(b->store, buf_slice(&queue), 0, offsets_query(b->offsets, buf_slice(&queue), group, 0));
     }
     buf_done(&queue);
 }
@@ -318,9 +318,9 @@ static void describe_one(struct broker *b, const struct lite_group_header *h, st
     } else if (offset >= 0) {
         struct lite_progress *p = arena_take(arena, sizeof *p);
         info->lag = max - offset;
-        info->earliest_ms = store_time_of(b->store, queue, 0, offset);
+        info->earliest_ms = store_time_near(b->store, queue, 0, offset);
         if (p) *p = (struct lite_progress){.broker_offset = max, .consumer_offset = offset};
-        if (p && offset > 0) p->last_ms = store_time_of(b->store, queue, 0, offset - 1);
+        if (p && offset > 0) p->last_ms = store_time_near(b->store, queue, 0, offset - 1);
         info->progress = p;
     }
     buf_done(&name);

@@ -1,6 +1,7 @@
 /* browse.c: answers BROWSE_MESSAGES (docs/internals/protocol/message-inspection.md). It reads
  * without a consumer group, so no offset, retry topic or consumption statistic changes. */
 #include "broker/disk/disk.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/handlers.h"
 #include "codec/stored/excerpt.h"
 #include "codec/stored/record.h"
@@ -106,6 +107,11 @@ struct key_search {
 static void reply_found(void *ctx, struct store_found *found)
 {
     struct key_search *search = ctx;
+    if (found->error) {
+        call_fail(search->call, tier_read_fail_search(found));
+        free(search);
+        return;
+    }
     struct buf excerpts = BUF_EMPTY;
     for (size_t i = found->count; i--;) {
         struct message m;

@@ -36,11 +36,11 @@ static void put_span(struct broker *b, const struct time_span_header *h, int32_t
     struct slice slowest = classes_slowest(b, h->group, h->topic, queue_id);
     int64_t at = offsets_query(b->offsets, h->topic, slowest, queue_id);
     row->queue = (struct message_queue){.topic = h->topic, .broker = slice_text(b->cfg->broker.name), .queue_id = queue_id};
-    row->min_ms = store_time_of(b->store, h->topic, queue_id, store_min_offset(b->store, h->topic, queue_id));
-    row->max_ms = store_time_of(b->store, h->topic, queue_id, max - 1);
-    row->consume_ms = at > 0 ? store_time_of(b->store, h->topic, queue_id, at - 1) : row->min_ms;
+    row->min_ms = store_time_near(b->store, h->topic, queue_id, store_min_offset(b->store, h->topic, queue_id));
+    row->max_ms = store_time_near(b->store, h->topic, queue_id, max - 1);
+    row->consume_ms = at > 0 ? store_time_near(b->store, h->topic, queue_id, at - 1) : row->min_ms;
     if (at < max) {   /* one that never committed begins with the first message */
-        int64_t next_ms = at >= 0 ? store_time_of(b->store, h->topic, queue_id, at) : row->min_ms;
+        int64_t next_ms = at >= 0 ? store_time_near(b->store, h->topic, queue_id, at) : row->min_ms;
         if (next_ms >= 0) row->delay_ms = tasks_wall_ms(b->tasks) - next_ms;
     }
     row->min_text = time_text(row->min_ms, arena);

@@ -1,3 +1,4 @@
+#include "broker/disk/tier_reads.h"
 #include "broker/handlers.h"
 #include "meta/names.h"
 #include "rpc/reply_parts.h"
@@ -20,6 +21,10 @@ static void on_found(void *ctx, struct store_found *found)
 {
     struct call *call = ctx;
     struct query_message_reply_header reply = {.index_last_update_timestamp = 0};
+    if (found->error) {
+        call_fail(call, tier_read_fail_search(found));
+        return;
+    }
     if (!found->count) {
         call_reply(call, RESPONSE_QUERY_NOT_FOUND, "can not find message, maybe time range not correct", &query_message_reply_kind, &reply,
                    (struct slice){NULL, 0});
@@ -30,6 +35,13 @@ static void on_found(void *ctx, struct store_found *found)
     size_t dropped = drop_oldest(found, call_max_reply_bytes(call));
     call_reply_pinned(call, RESPONSE_SUCCESS, NULL, &query_message_reply_kind, &reply,
                       found->record + dropped, found->count - dropped);
+}
+
+/* A unique key names one message, so any copy of it is an answer. */
+static void on_found_unique(void *ctx, struct store_found *found)
+{
+    if (found->count) found->error = NULL;
+    on_found(ctx, found);
 }
 
 /* Messages of a topic by a key: UNIQ_KEY, a word of KEYS, or the tags. Facts: docs/internals/protocol/remoting.md A18 */
@@ -43,9 +55,10 @@ void handle_query_message(struct broker *b, struct call *call)
         call_fail(call, e);
         return;
     }
+    bool is_unique = slice_eq(h.unique_key_query, SLICE("true"));
     struct store_find f = {
         .topic = h.topic, .key = h.key, .by_tags = slice_eq(h.index_type, SLICE("T")), .begin_ms = h.begin_timestamp,
-        .end_ms = h.end_timestamp, .max = slice_eq(h.unique_key_query, SLICE("true")) ? UNIQUE_KEY_MAX : h.max_num,
+        .end_ms = h.end_timestamp, .max = is_unique ? UNIQUE_KEY_MAX : h.max_num,
     };
-    store_find(b->store, &f, on_found, call);
+    store_find(b->store, &f, is_unique ? on_found_unique : on_found, call);
 }

@@ -157,7 +157,8 @@ static void put_earliest(struct broker *b, struct table *t)
     struct pinned record = {.release = NULL};
     err_t e = store_log_max(b->store) > store_log_min(b->store) ? store_oldest_record(b->store, &record) : NULL;
     bool there = !e && record.bytes.n;
-    put_number(t, "earliestMessageTimeStamp", there ? record_store_ms(record.bytes.p) : -1);
+    int64_t tier_ms = store_tier_oldest_ms(b->store);
+    put_number(t, "earliestMessageTimeStamp", tier_ms >= 0 ? tier_ms : there ? record_store_ms(record.bytes.p) : -1);
     err_drop(e, "earliestMessageTimeStamp is reported as -1 (unknown)");
     pin_release(&record);
 }

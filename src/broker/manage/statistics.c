@@ -34,7 +34,7 @@ static void put_topic_offsets(struct broker *b, const struct topic *t, int32_t q
     row->queue = (struct message_queue){.topic = t->config.name, .broker = broker_name(b), .queue_id = queue_id};
     row->min_offset = store_min_offset(b->store, t->config.name, queue_id);
     row->max_offset = store_max_offset(b->store, t->config.name, queue_id);
-    if (row->max_offset > 0) row->last_update_ms = store_time_of(b->store, t->config.name, queue_id, row->max_offset - 1);
+    if (row->max_offset > 0) row->last_update_ms = store_time_near(b->store, t->config.name, queue_id, row->max_offset - 1);
 }
 
 void handle_topic_stats(struct broker *b, struct call *call)
@@ -70,7 +70,7 @@ static void read_consume_offsets(struct broker *b, struct slice topic, struct sl
     struct pop_progress pops = pop_progress_of(b, &(struct group_queue){group, topic, queue_id});
     if (pops.ordered) row->pull_offset = row->consumer_offset + pops.ordered;
     row->pop_in_flight = pops.concurrent;
-    if (row->consumer_offset > 0) row->last_ms = store_time_of(b->store, topic, queue_id, row->consumer_offset - 1);
+    if (row->consumer_offset > 0) row->last_ms = store_time_near(b->store, topic, queue_id, row->consumer_offset - 1);
     if (row->last_ms < 0) row->last_ms = 0;
 }
 

@@ -5,8 +5,10 @@
 #include "broker/master_slave/change_format.h"
 #include "broker/master_slave/offset_return.h"
 #include "broker/replicated/offset_changes.h"
+#include "broker/replicated/tier_position.h"
 #include "codec/remoting/requests.h"
 #include "store/replica.h"
+#include "store/tier/upload.h"
 
 #include <stdlib.h>
 
@@ -113,6 +115,7 @@ static err_t take_reply(struct change_copy *copy, struct slice body)
     buf_put_slice(&copy->body, body);
     err_t e = change_reply_decode(buf_slice(&copy->body), &copy->reply);
     if (e) return e;
+    tier_position_follow(copy->broker->store, copy->reply.tier);
     if (group_settings_adopt(copy->broker->settings, copy->reply.settings, NULL))
         broker_configured(copy->broker, copy->reply.settings);
     struct slice list = copy->reply.deletions, topic;
@@ -131,6 +134,7 @@ static void on_changes(void *ctx, err_t e, const struct frame *reply)
         on_offsets_returned(copy, e);
         return;
     }
+    if (err_code(e) == ERR_NOT_SUPPORTED) tier_position_follow(copy->broker->store, SLICE(""));
     err_drop(e, "a Java master, or one of release 0.2.0, sends only whole tables");
     offset_return_start(copy->returns, copy->master,
                         copy->has_reply && copy->current_ms > copy->reply.rewound_ms);
@@ -141,7 +145,9 @@ static void poll_master(void *ctx)
     struct change_copy *copy = ctx;
     struct buf body = BUF_EMPTY;
     copy->rounds = progress_copy_rounds(copy->progress);
-    change_request_encode(&(struct change_request){.after = copy->applied}, &body);
+    struct change_request request = {.after = copy->applied,
+                                     .wanted_tier_end = store_log_wanted_end(copy->broker->store)};
+    change_request_encode(&request, &body);
     master_client_post(copy->master, REQUEST_GET_SLAVE_CHANGES, buf_slice(&body), on_changes, copy);
     buf_done(&body);
 }

@@ -5,6 +5,7 @@
 #include "broker/feature.h"
 #include "broker/group_settings.h"
 #include "broker/replicated/offset_changes.h"
+#include "broker/replicated/tier_position.h"
 
 #include <stdlib.h>
 
@@ -127,6 +128,7 @@ void change_feed_read(struct change_feed *feed, const struct change_position *af
     change_feed_collect(feed);
     break_at_class_change(feed);
     group_settings_encode(b->settings, &settings);
+    uint8_t tier[TIER_POSITION_BYTES];
     struct change_reply reply = {
         .next = {feed->run, tail_end(&feed->offsets), tail_end(&feed->deletions),
                  settings.n ? (int64_t)map_hash(buf_slice(&settings)) : 0},
@@ -135,6 +137,7 @@ void change_feed_read(struct change_feed *feed, const struct change_position *af
         .now_ms = tasks_wall_ms(b->tasks),
         .rewound_ms = feed->rewound_ms,
         .deletions = buf_slice(&feed->deletions.bytes),
+        .tier = tier_position_encode(b->store, tier),
     };
     bool is_same_run = after->run == feed->run;
     reply.has_gap = !is_same_run || !tail_read(&feed->offsets, after->offsets, &reply.offsets);

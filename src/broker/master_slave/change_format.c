@@ -24,6 +24,7 @@ void change_request_encode(const struct change_request *request, struct buf *out
 {
     put_position(&request->after, out);
     buf_put_counted(out, request->stream_address);
+    buf_put_be64(out, (uint64_t)request->wanted_tier_end);
 }
 
 err_t change_request_decode(struct slice body, struct change_request *out)
@@ -31,6 +32,7 @@ err_t change_request_decode(struct slice body, struct change_request *out)
     struct cursor c = {body};
     struct change_request request = {.after = read_position(&c)};
     request.stream_address = cursor_counted(&c);
+    if (c.rest.n) request.wanted_tier_end = cursor_i64(&c);
     if (c.failed) return err_new(ERR_BODY, "the body of GET_SLAVE_CHANGES is too short");
     *out = request;
     return NULL;
@@ -47,6 +49,7 @@ void change_reply_encode(const struct change_reply *reply, struct buf *out)
     buf_put_counted(out, reply->offsets);
     buf_put_counted(out, reply->deletions);
     buf_put_counted(out, reply->settings);
+    buf_put_counted(out, reply->tier);
 }
 
 err_t change_reply_decode(struct slice body, struct change_reply *out)
@@ -61,6 +64,7 @@ err_t change_reply_decode(struct slice body, struct change_reply *out)
     reply.offsets = cursor_counted(&c);
     reply.deletions = cursor_counted(&c);
     reply.settings = cursor_counted(&c);
+    if (c.rest.n) reply.tier = cursor_counted(&c);
     if (c.failed) return err_new(ERR_BODY, "the reply to GET_SLAVE_CHANGES is too short");
     *out = reply;
     return NULL;

@@ -22,6 +22,7 @@ struct change_position {
 struct change_request {
     struct change_position after;
     struct slice stream_address; /* the slave's brokerIP2 and haListenPort, or empty */
+    int64_t wanted_tier_end;     /* Optional. The slave wants to delete its log below it. */
 };
 
 struct change_reply {
@@ -34,6 +35,7 @@ struct change_reply {
     struct slice offsets;   /* as in replicated/offset_changes.h */
     struct slice deletions; /* for each topic, its name and the log's end at its deletion */
     struct slice settings;  /* a properties text; empty if the slave has it */
+    struct slice tier;      /* Optional; as in replicated/tier_position.h. */
 };
 
 /* Appends the body of a request. */

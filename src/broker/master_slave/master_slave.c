@@ -12,6 +12,7 @@
 #include "broker/master_slave/slave_hosts.h"
 #include "broker/replica.h"
 #include "broker/replicated/replicated.h"
+#include "store/tier/upload.h"
 
 enum { LAST_POLLS = 3, REPEAT_MS = 10000 };
 
@@ -77,6 +78,7 @@ void handle_slave_changes(struct broker *b, struct call *call)
         if (!e) note_slave_host(b, call, &host);
         err_drop(e, "a slave with a host name is known by the source of its requests");
     }
+    store_upload_up_to(b->store, request.wanted_tier_end);
     change_feed_read(feed, &request.after, &body);
     call_reply(call, RESPONSE_SUCCESS, NULL, NULL, NULL, buf_slice(&body));
     buf_done(&body);

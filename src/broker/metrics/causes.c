@@ -102,7 +102,7 @@ static enum step_result examine_groups(struct collector *collector)
                                            collector};
         collector->causes->group = entry->key;
         size_t work = group_causes_list(collector->broker, &query);
-        if (store_is_cold(store) && collector->reads) return STEP_COLD;
+        if (store_is_cold(store) && !store_needs_tier(store) && collector->reads) return STEP_COLD;
         store_forget_cold(store);
         collector->budget -= work < COLLECT_AT_ONCE ? (int)work : COLLECT_AT_ONCE;
         collector->at = next;

@@ -144,7 +144,7 @@ static enum step_result put_gauges(struct collector *c)
 bool collect_age(struct collector *c, struct slice topic, int32_t queue_id, int64_t queue_offset, int64_t *out)
 {
     struct broker *b = c->broker;
-    int64_t ms = store_time_of(b->store, topic, queue_id, queue_offset), age_ms = clamped_minus(tasks_wall_ms(b->tasks), ms);
+    int64_t ms = store_time_near(b->store, topic, queue_id, queue_offset), age_ms = clamped_minus(tasks_wall_ms(b->tasks), ms);
     if (ms > 0) *out = age_ms > 0 ? age_ms : 0;
     return ms > 0 || !store_is_cold(b->store);
 }
@@ -229,7 +229,7 @@ static void on_read(struct disk_wait *w, bool stopping)
 /* Bytes that are not in memory are waited for, as long as there is patience. */
 static bool wait_for_disk(struct collector *c)
 {
-    if (!c->reads) {
+    if (!c->reads || store_needs_tier(c->broker->store)) {
         store_forget_cold(c->broker->store);
         return false;
     }

@@ -48,7 +48,7 @@ static bool take_age(struct collector *c, struct slice topic, int32_t queue_id, 
 {
     struct store *s = c->broker->store;
     int64_t min = store_min_offset(s, topic, queue_id);
-    int64_t ms = store_is_cold(s) ? -1 : store_time_of(s, topic, queue_id, offset < min ? min : offset);
+    int64_t ms = store_is_cold(s) ? -1 : store_time_near(s, topic, queue_id, offset < min ? min : offset);
     if (store_is_cold(s)) return false;
     if (ms <= 0) *unknown = true;
     else if (!*oldest || ms < *oldest) *oldest = ms;

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "broker/definitions/definitions.h"
 #include "broker/disk/disk.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/replicated/replicated.h"
 
@@ -101,6 +102,10 @@ static bool run_source(struct mover *mover)
     enum collected collected = sources[mover->at]->collect(batch, run->state);
     if (collected == COLLECTED_NOTHING) {
         if (!store_is_cold(b->store)) return false;
+        if (tier_read_gives_up(b)) {
+            if (!batch->problem) batch->problem = tier_read_error(b);
+            return false;
+        }
         disk_wait(b, &mover->disk);
         return true;
     }

@@ -52,8 +52,9 @@ static err_t read_marker(struct store *store, int64_t queue_offset, struct mqtt_
     struct pinned bytes;
     struct message record;
     struct slice topic = SLICE(MQTT_JOURNAL_TOPIC);
-    bool is_expired = store_min_offset(store, topic, STORE_ANCHOR_QUEUE) > queue_offset;
-    size_t count = store_entries(store, topic, STORE_ANCHOR_QUEUE, queue_offset, 1, &entry);
+    bool is_expired = store_local_min_offset(store, topic, STORE_ANCHOR_QUEUE) > queue_offset;
+    size_t count =
+        is_expired ? 0 : store_entries(store, topic, STORE_ANCHOR_QUEUE, queue_offset, 1, &entry);
     if (store_is_cold(store)) return err_new(ERR_NOT_IN_MEMORY, "the marker is not in memory");
     if (is_expired) return err_new(ERR_NOT_FOUND, "the last MQTT checkpoint has expired");
     err_t e = count ? store_record_at(store, entry.log_offset, &bytes) : NULL;

@@ -8,12 +8,14 @@ static void resume_reads(struct store_fetch *fetch)
     mqtt_resume_after(LIST_OWNER(fetch, struct mqtt_fetch, fetch)->host, 0);
 }
 
-/* Without a free slot, the end of another fetch brings the next try. */
+/* Without a free slot, the end of another fetch brings the next try. The tier gets only half
+ * of the slots, because it may hold them for long. */
 static void fetch_record(struct mqtt_state *host, int64_t log_offset)
 {
     struct store *store = host->broker->store;
     struct mqtt_fetch *unused = NULL;
-    for (size_t i = 0; i < MQTT_FETCHES_MAX; i++) {
+    size_t slots = store_needs_tier(store) ? MQTT_FETCHES_MAX / 2 : MQTT_FETCHES_MAX;
+    for (size_t i = 0; i < slots; i++) {
         struct mqtt_fetch *slot = &host->fetches[i];
         if (!slot->fetch.job) {
             unused = slot;

@@ -1,5 +1,6 @@
 #include "broker/accounts/access.h"
 #include "broker/classes/classes.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/lite/lite.h"
@@ -232,7 +233,7 @@ static void begin_look(struct poll *poll)
     struct pop *p = poll->pop;
     poll->scans = 0;
     poll->rest = 0;
-    poll->unfinished = poll->cold = poll->lacks_memory = poll->held_back = poll->awaits_peers = false;
+    poll->unfinished = poll->cold = poll->lacks_memory = poll->lacks_tier = poll->held_back = poll->awaits_peers = false;
     poll->pop_ms = classes_pop_time(p->broker, poll->header->consumer_group,
                                     tasks_wall_ms(p->broker->tasks));
     if (!poll->header->order) poll->revive_queue = (int32_t)(p->next_revive_queue++ % (uint32_t)p->broker->cfg->broker.revive_queues);
@@ -304,6 +305,10 @@ static void look(struct poll *poll)
     case SCAN_DONE: break;
     }
     if (poll->storing) return;   /* poll_stored() comes */
+    if (!poll->messages && poll->lacks_tier) {
+        give_up(poll, tier_read_error(poll->pop->broker));
+        return;
+    }
     if (!poll->messages && poll->awaits_peers) {
         poll->saved.done = resume_poll;
         later_queues_wait(poll->pop->broker, poll->header->topic, &poll->saved);

@@ -341,6 +341,7 @@ static err_t pop_start(struct broker *b)
     list_init(&p->early);
     list_init(&p->scanning);
     list_init(&p->revivals);
+    list_init(&p->awaiting_tier);
     list_init(&p->foreign_order);
     p->snapshot_log = p->written_log = -1;
     timer_init(&p->due, on_due, p);

@@ -88,6 +88,8 @@ struct pop {
     /* Putting back (revive.c). */
     struct list revivals;
     size_t reviving;                 /* of these, those that go on */
+    size_t reviving_from_tier;       /* They have a limit of their own, and are not in `reviving`. */
+    struct list awaiting_tier;       /* Revivals over that limit. */
 
     /* Start and snapshot (rebuild.c). */
     struct rebuild *rebuild;         /* while the log is read */
@@ -140,6 +142,7 @@ struct poll {
     int scans;                       /* in this turn */
     bool unfinished;                 /* … and there is more to be looked at */
     bool cold;                       /* … and it is not in memory */
+    bool lacks_tier;                 /* The scan has left out a queue, because the tier failed. */
     bool lacks_memory;               /* With `cold`: it is the memory budget that stops the scan. */
     bool has_lacked_memory;
     bool awaits_peers;               /* a queue was left out: later_queues_must_wait() */

@@ -3,6 +3,7 @@
 
 #include "base/backoff.h"
 #include "broker/classes/classes.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/intake/intake.h"
 #include "broker/write_gate.h"
@@ -20,6 +21,9 @@
 
 enum { AT_ONCE_MAX = 64, REFUSED_MS = 1000, REFUSED_MAX_MS = 30000 };
 
+/* The limit of AT_ONCE_MAX against which a revival counts. A failing tier thus holds up no retry of a local message. */
+enum slot { SLOT_LOCAL, SLOT_TIER, SLOT_NONE };
+
 /* A check point that is due. */
 struct revival {
     struct list_node node;
@@ -31,6 +35,9 @@ struct revival {
     bool waits;                      /* for the disk, a topic, or better times */
     int refusals;                    /* of the store, in a row */
     bool ending;
+    enum slot slot;
+    int64_t tier_pause_ms;
+    struct list_node in_awaiting_tier;
     struct disk_wait disk;
     struct saver_waiter saved;
     struct timer again;
@@ -116,13 +123,51 @@ static bool is_wanted(const struct pop *p, const struct check_point *point)
 
 /* --- one check point --- */
 
+static void release_slot(struct revival *r)
+{
+    struct pop *p = r->pop;
+    struct list_node *first = p->stopped ? NULL : list_first(&p->awaiting_tier);
+    if (r->slot == SLOT_LOCAL) {
+        p->reviving--;
+    } else if (r->slot == SLOT_TIER && first) {
+        struct revival *next = LIST_OWNER(first, struct revival, in_awaiting_tier);
+        list_remove(first);
+        next->slot = SLOT_TIER;
+        timer_start(p->broker->tasks, &next->again, 0);
+    } else if (r->slot == SLOT_TIER) {
+        p->reviving_from_tier--;
+    }
+    r->slot = SLOT_NONE;
+}
+
+static void wait_for_tier(struct revival *r)
+{
+    struct pop *p = r->pop;
+    struct broker *b = p->broker;
+    bool has_failed = tier_read_gives_up(b);
+    if (has_failed || r->slot == SLOT_LOCAL) release_slot(r);
+    pop_arm(p);
+    if (has_failed) {
+        r->tier_pause_ms = backoff_next_ms(r->tier_pause_ms, REFUSED_MS, REFUSED_MAX_MS);
+        timer_start(b->tasks, &r->again, r->tier_pause_ms);
+    } else if (r->slot == SLOT_NONE && p->reviving_from_tier == AT_ONCE_MAX) {
+        store_forget_cold(b->store);
+        list_add(&p->awaiting_tier, &r->in_awaiting_tier);
+    } else {
+        p->reviving_from_tier += r->slot == SLOT_NONE;
+        r->slot = SLOT_TIER;
+        disk_wait(b, &r->disk);
+    }
+}
+
 static void revival_free(struct revival *r)
 {
     struct pop *p = r->pop;
     struct check_point *point = r->point;
     list_remove(&r->node);
     timer_stop(p->broker->tasks, &r->again);
-    p->reviving--;
+    if (list_linked(&r->in_awaiting_tier)) list_remove(&r->in_awaiting_tier);
+    release_slot(r);
     point->revival = NULL;
     free(r);
     if (p->stopped) return;
@@ -316,7 +361,8 @@ static enum put_result put_one(struct revival *r)
         }
     } else if (store_is_cold(b->store)) {
         r->waits = true;
-        disk_wait(b, &r->disk);
+        if (store_needs_tier(b->store)) wait_for_tier(r);
+        else disk_wait(b, &r->disk);
         result = PUT_WAITS;
     }
     pin_release(&record);
@@ -365,6 +411,7 @@ void revive_begin(struct pop *p, struct check_point *point)
     r->point = point;
     r->disk.go_on = on_fetched;
     list_node_init(&r->saved.node);
+    list_node_init(&r->in_awaiting_tier);
     timer_init(&r->again, on_again, r);
     point->revival = r;
     p->reviving++;

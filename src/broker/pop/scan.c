@@ -2,6 +2,7 @@
 
 #include "broker/barrier/barrier.h"
 #include "broker/disk/catch_up.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/drain/drain.h"
 #include "broker/handlers.h"
 #include "broker/intake/traffic.h"
@@ -641,6 +642,9 @@ static void scan_one(struct poll *poll, const struct scanned *t, int32_t queue_i
 {
     if (poll->notification) ask_queue(poll, t, queue_id);
     else scan_queue(poll, t, queue_id);
+    if (!poll->cold || !tier_read_gives_up(poll->pop->broker)) return;
+    poll->cold = false;
+    poll->lacks_tier = true;
 }
 
 /* A pop of all queues takes from few of them. For each of the others this does what scan_queue()

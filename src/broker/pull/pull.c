@@ -3,6 +3,7 @@
 #include "broker/disk/catch_up.h"
 #include "broker/disk/cold_control.h"
 #include "broker/disk/disk.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/intake/traffic.h"
@@ -206,6 +207,8 @@ static void reply_pull(struct broker *b, struct call *call, const struct pull_he
     };
     /* A slave has no order barriers. */
     if (reply.suggest_which_broker_id && barrier_exists(b, h->topic)) reply.suggest_which_broker_id = 0;
+    /* A slave may not see the tier, and its disk would not serve this reader anyway. */
+    if (reply.suggest_which_broker_id && tier_read_gave(b->store, r)) reply.suggest_which_broker_id = 0;
     if (returns_to_master(b, r)) {
         reply.suggest_which_broker_id = 0;
         if (code == RESPONSE_PULL_NOT_FOUND) code = RESPONSE_PULL_RETRY_IMMEDIATELY;
@@ -300,6 +303,10 @@ static bool look_again(struct held_pull *held, struct slice name, struct pull_fi
     }
     if (w->deadline_ms > latest_ms) w->deadline_ms = latest_ms;
     if (store_is_cold(b->store)) {
+        if (tier_read_gives_up(b)) {
+            refuse(b, held->call, held->header, 0, tier_read_error(b));
+            return false;
+        }
         held->reason = reason;
         held->disk.go_on = on_fetched;
         disk_wait(b, &held->disk);

@@ -8,7 +8,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { TEXT_MAX = 640, DISK_WARNING_PERCENT = 75 };
+enum { TEXT_MAX = 640, DISK_WARNING_PERCENT = 75, TIER_LATE_MS = 900000 };
 
 enum severity {
     WARNING,
@@ -238,6 +238,63 @@ static void check_follower_disk(struct diagnosis *d)
         SLICE("free disk space, or lower fileReservedTime with 'skylark admin broker config set'"));
 }
 
+static void check_tier_access(struct diagnosis *d)
+{
+    const struct tier_report *tier = &d->status->tier;
+    struct slice why = tier->error.n ? text(d, ": %.*s", SLICE_ARG(tier->error)) : SLICE("");
+    if (slice_eq(tier->state, SLICE("missing"))) {
+        add(d, ERROR, "tier_not_shared",
+            text(d, "this replica does not find its group's tier, and keeps all its log files%.*s",
+                 SLICE_ARG(why)),
+            SLICE("give all replicas the same bucket or shared tieredStoreFilePath, and the same "
+                  "backupKeyFile"));
+    } else if (slice_eq(tier->state, SLICE("fenced"))) {
+        add(d, ERROR, "tier_fenced",
+            text(d, "another broker writes this group's tier, so this one has stopped%.*s",
+                 SLICE_ARG(why)),
+            SLICE("stop the broker that has the same cluster and brokerName by mistake"));
+    } else if (why.n) {
+        add(d, ERROR, "tier_failing",
+            text(d, "log files cannot move to the tier; %" PRId64 " bytes are due%.*s",
+                 tier->due_bytes, SLICE_ARG(why)),
+            SLICE("check the object store and the credentials, before the disk is full and sends "
+                  "are refused"));
+    }
+}
+
+static void check_tier_losses(struct diagnosis *d)
+{
+    const struct tier_report *tier = &d->status->tier;
+    if (tier->read_error.n) {
+        add(d, ERROR, "tier_unreadable",
+            text(d, "reads from the tier fail: %.*s", SLICE_ARG(tier->read_error)),
+            SLICE("check the object store; consumers retry, and skip nothing"));
+    }
+    if (tier->corrupt_reads) {
+        add(d, WARNING, "tier_corrupt",
+            text(d, "%" PRId64 " reads since the start have found an object missing or corrupt",
+                 tier->corrupt_reads),
+            SLICE("the broker's log names the objects; put back their earlier versions, or move "
+                  "the consumers past them with 'skylark admin group reset-offset'"));
+    }
+    if (tier->dropped_bytes) {
+        add(d, WARNING, "tier_dropped",
+            text(d, "a full disk has deleted %" PRId64 " bytes of the log before their upload",
+                 tier->dropped_bytes),
+            SLICE("to refuse sends instead, set cleanUnuploadedFilesForcibly=false"));
+    }
+}
+
+static void check_tier_backlog(struct diagnosis *d)
+{
+    const struct tier_report *tier = &d->status->tier;
+    if (tier->due_age_ms < TIER_LATE_MS || tier->error.n) return;
+    add(d, WARNING, "tier_behind",
+        text(d, "%" PRId64 " bytes of the log wait for the tier, the oldest for %" PRId64 " s",
+             tier->due_bytes, tier->due_age_ms / 1000),
+        SLICE("check that the leader has the object store's keys, and enough bandwidth to it"));
+}
+
 void replication_diagnose(const struct config *cfg, struct arena *arena,
                           struct replication_status *status)
 {
@@ -252,6 +309,9 @@ void replication_diagnose(const struct config *cfg, struct arena *arena,
         check_follower(&d);
     }
     check_other_problem(&d);
+    check_tier_access(&d);
+    check_tier_losses(&d);
+    check_tier_backlog(&d);
     check_etcd(&d);
     check_follower_disk(&d);
     if (!leads) return;

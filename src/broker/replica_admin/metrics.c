@@ -1,5 +1,6 @@
-/* Turns a replication status into the skylark_replication_ metrics (docs/reference/metrics.md). */
+/* Turns a replication status into metrics (docs/reference/metrics.md). */
 #include "broker/replica_admin/status.h"
+#include "object_store/metrics.h"
 #include "os/scrape.h"
 
 #include <inttypes.h>
@@ -91,11 +92,26 @@ static void put_follower(const struct output *out, const struct replication_stat
     put(out, METRIC_REPLICATION_LAG, &name, lag_bytes > 0 ? lag_bytes : 0);
 }
 
+static void put_tier(const struct output *out, const struct tier_report *tier)
+{
+    put(out, METRIC_TIER_BYTES, NULL, tier->stored_bytes);
+    put(out, METRIC_TIER_CACHE, NULL, tier->cache_bytes);
+    put(out, METRIC_TIER_CORRUPT, NULL, tier->corrupt_reads);
+    put(out, METRIC_TIER_DROPPED, NULL, tier->dropped_bytes);
+    put(out, METRIC_TIER_READ_ERRORS, NULL, tier->read_errors);
+    put(out, METRIC_TIER_UPLOAD_AGE, NULL, tier->due_age_ms / 1000);
+    put(out, METRIC_TIER_UPLOAD_DUE, NULL, tier->due_bytes);
+    put(out, METRIC_TIER_VISIBLE, NULL, tier->is_visible);
+    if (tier->objects)
+        object_store_put_metrics(tier->objects->counts, "tier", out->metrics, out->page);
+}
+
 void replication_put_series(const struct replication_status *status, const struct metrics *metrics,
                             struct metric_page *page)
 {
-    if (status->mode == REPLICATION_NONE) return;
     struct output out = {metrics, page};
+    if (status->tier.state.n) put_tier(&out, &status->tier);
+    if (status->mode == REPLICATION_NONE) return;
     char id[LABEL_MAX];
     struct slice name = id_label(status->id, id);
     struct slice mode = slice_text(replication_mode_names[status->mode]);

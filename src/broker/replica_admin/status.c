@@ -1,6 +1,7 @@
 /* Answers the requests that read a broker's replication state, and passes replica commands on to
  * the failover owner. Facts: docs/internals/protocol/replica-requests.md. */
 #include "base/version.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/handlers.h"
 #include "broker/replica_admin/status.h"
 #include "codec/body/body_ha.h"
@@ -16,6 +17,9 @@ void replication_status_read(struct broker *b, struct arena *arena, struct repli
     if (b->options.replication_status) {
         b->options.replication_status(b->options.replication_ctx, arena, out);
     }
+    replication_describe_store(b->store, tasks_wall_ms(b->tasks), arena, out);
+    const char *read_error = tier_read_recent_error(b);
+    if (read_error) out->tier.read_error = arena_copy(arena, slice_text(read_error));
     out->totals.unconfirmed_sends = metric_get(&b->metrics, METRIC_SENDS_UNCONFIRMED);
 }
 

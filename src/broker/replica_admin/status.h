@@ -21,7 +21,7 @@ void replication_diagnose(const struct config *cfg, struct arena *arena,
 void replication_set_totals(const struct replication_status *status, struct metrics *metrics);
 
 /* Adds the replication series that have labels or are gauges. `metrics` supplies the labels of the
- * process. Adds nothing for a broker that does not replicate. */
+ * process. A broker that does not replicate gets only those of its tier. */
 void replication_put_series(const struct replication_status *status, const struct metrics *metrics,
                             struct metric_page *page);
 

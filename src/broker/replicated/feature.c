@@ -8,9 +8,11 @@
 #include "broker/replicated/queue_ends.h"
 #include "broker/replicated/replay.h"
 #include "broker/replicated/state_files.h"
+#include "broker/replicated/tier_position.h"
 #include "broker/replicated/timer_progress.h"
 #include "meta/names.h"
 #include "store/keep.h"
+#include "store/tier.h"
 #include "timer/timer.h"
 
 #include <assert.h>
@@ -60,6 +62,7 @@ static err_t read_log(struct state_log *log)
     if (reader.has_image) {
         state_image_take(&log->image, &reader.image, UINT32_MAX);
         store_keep_log(b->store, KEEPER_REPLICATED_STATE, reader.full_log_offset);
+        tier_position_follow(b->store, replicated_get(b, TABLE_TIER));
         log->is_founding = false;
         e = state_queue_ends_apply(b->store, replicated_get(b, TABLE_QUEUE_ENDS), &deleted, NULL);
     }
@@ -85,6 +88,8 @@ static err_t restore(struct state_log *log)
 err_t replicated_restore(struct broker *b)
 {
     const char *root = b->cfg->store.root;
+    if (b->cfg->broker.controller_mode && b->options.role && !b->options.master)
+        store_tier_set_epoch(b->store, b->options.role->epoch);
     /* Java brokers do not understand state records. */
     if (!b->options.role || b->cfg->broker.controller_mode) {
         bool was_in_group = store_max_offset(b->store, SLICE(STATE_TOPIC), 0) > 0;

@@ -95,7 +95,7 @@ err_t state_replay(struct store *store, int64_t min_log_offset, struct batch_rea
     reader->deleted = repeat_deletion;
     reader->ctx = &replay;
     store_wait_for_disk(store, true);
-    int64_t min = store_min_offset(store, SLICE(STATE_TOPIC), 0);
+    int64_t min = store_local_min_offset(store, SLICE(STATE_TOPIC), 0);
     int64_t max = store_max_offset(store, SLICE(STATE_TOPIC), 0);
     int64_t start = min;
     err_t e = find_start(store, min, max, min_log_offset, &start);

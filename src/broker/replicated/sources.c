@@ -2,6 +2,7 @@
  * that the leader really had (invariant RP1). */
 #include "broker/replicated/offset_changes.h"
 #include "broker/replicated/state_log.h"
+#include "broker/replicated/tier_position.h"
 #include "broker/replicated/topic_policies.h"
 #include "store/hold.h"
 
@@ -13,6 +14,16 @@ static bool has_hold_moved(const struct state_log *log)
     const struct buf *told = &log->image.items[TABLE_CLEANING_HOLD];
     return told->n != sizeof(int64_t) ||
            (int64_t)get_be64(told->p) != store_held_from(log->broker->store);
+}
+
+/* A leader that does not know the position leaves its predecessor's in the state. */
+static bool has_tier_moved(const struct state_log *log)
+{
+    uint8_t text[TIER_POSITION_BYTES];
+    struct slice told = buf_slice(&log->image.items[TABLE_TIER]);
+    struct slice position = tier_position_encode(log->broker->store, text);
+    if (position.n == 1 && told.n >= TIER_POSITION_BYTES) return false;
+    return !slice_eq(position, told);
 }
 
 bool state_sources_are_urgent(const struct state_log *log)
@@ -27,7 +38,7 @@ bool state_sources_have_changes(const struct state_log *log)
 {
     const struct broker *b = log->broker;
     return state_sources_are_urgent(log) || log->needs_full || log->staged_items ||
-           has_hold_moved(log) || log->lock_changes != b->locks.changes ||
+           has_hold_moved(log) || has_tier_moved(log) || log->lock_changes != b->locks.changes ||
            offsets_has_changes(b->offsets);
 }
 
@@ -87,6 +98,11 @@ void state_sources_collect(struct state_log *log, struct state_draft *draft)
     if (has_hold_moved(log)) {
         buf_put_be64(&out->items[TABLE_CLEANING_HOLD], (uint64_t)store_held_from(b->store));
         items |= state_item_bit(TABLE_CLEANING_HOLD);
+    }
+    if (has_tier_moved(log)) {
+        uint8_t text[TIER_POSITION_BYTES];
+        buf_put_slice(&out->items[TABLE_TIER], tier_position_encode(b->store, text));
+        items |= state_item_bit(TABLE_TIER);
     }
     draft->collected = items;
 }

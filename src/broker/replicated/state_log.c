@@ -9,6 +9,7 @@
 #include "meta/names.h"
 #include "store/keep.h"
 #include "store/replica.h"
+#include "store/tier.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -236,6 +237,8 @@ static void note_confirmation(struct state_log *log)
     log->has_failed = false;
     if (log->flight.full)
         store_keep_log(log->broker->store, KEEPER_REPLICATED_STATE, log->flight.log_offset);
+    /* Until its first batch is confirmed, a leader may be a stale copy. */
+    if (log->flight.full) store_tier_set_epoch(log->broker->store, log->broker->first_role.epoch);
     state_files_clear_preferred(log->files);
 }
 

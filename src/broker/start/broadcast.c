@@ -3,6 +3,7 @@
  * message is younger than the connection's first pull of the topic cannot have been read yet. */
 #include "broker/start/later_queues.h"
 
+#include "broker/disk/tier_reads.h"
 #include "codec/lmq.h"
 
 #include <stdlib.h>
@@ -47,7 +48,7 @@ int64_t later_queues_broadcast_start(struct broker *b, struct rpc_conn *conn,
     }
     int64_t first = store_min_offset(b->store, queue->topic, queue->queue_id);
     bool skips = offset > first &&
-                 store_time_of(b->store, queue->topic, queue->queue_id, first) > pulls->began_ms;
+                 tier_read_time_against(b, queue, first, pulls->began_ms) > pulls->began_ms;
     if (!store_is_cold(b->store)) *last = skips ? first : offset;
     return skips ? first : -1;
 }

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "broker/classes/classes.h"
 #include "broker/cluster_client.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/drain/drain.h"
 #include "broker/feature.h"
 #include "broker/manage/kinds/kinds.h"
@@ -450,7 +451,7 @@ int64_t later_queues_start(struct broker *b, const struct group_queue *queue, in
     }
     int64_t since_ms = find_since(b, topic, queue->group);
     if (since_ms == OFFSETS_NEVER) return offset;
-    int64_t skipped_ms = store_time_of(b->store, queue->topic, queue->queue_id, offset - 1);
+    int64_t skipped_ms = tier_read_time_against(b, queue, offset - 1, since_ms);
     if (store_is_cold(b->store) || (skipped_ms >= 0 && skipped_ms < since_ms)) return offset;
     int64_t owed =
         store_offset_by_time(b->store, queue->topic, queue->queue_id, since_ms, BOUNDARY_LOWER);

@@ -55,7 +55,7 @@ bool ages_find(struct walk *walk, const struct group_queue *queue, int32_t queue
     if (!walk_may_read(walk)) return true;
     walk->budget -= COST_OF_READ;
     int64_t store_ms =
-        store_time_of(walk->broker->store, queue->topic, queue->queue_id, queue_offset);
+        store_time_near(walk->broker->store, queue->topic, queue->queue_id, queue_offset);
     if (store_is_cold(walk->broker->store)) return false;
     if (store_ms <= 0) return true;
     if (slot) *slot = (struct message_age){queue_offset, store_ms};

@@ -1,5 +1,6 @@
 /* Producers that say nothing are asked. */
 #include "broker/accounts/access.h"
+#include "broker/disk/tier_reads.h"
 #include "broker/handlers.h"
 #include "broker/transaction/transaction.h"
 
@@ -201,7 +202,7 @@ static bool act(struct transactions *t, struct half *half, enum deed deed)
     struct pinned record;
     struct message m;
     struct half_facts facts;
-    err_t e = store_record_at(b->store, half->log_offset, &record);
+    err_t e = local_record_at(b->store, half->log_offset, &record);
     if (e) {
         bool cold = store_is_cold(b->store);
         err_drop(e, "the half message is read from disk, or logged as lost");

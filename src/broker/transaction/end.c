@@ -35,7 +35,9 @@ static void count_end(struct transactions *t, const struct ending *end)
 
 static err_t find_record(struct broker *b, int64_t log_offset, struct pinned *record, struct message *m, struct half_facts *facts)
 {
-    err_t e = replicated_client_record_at(b, log_offset, record);
+    /* The tier has no half messages. */
+    err_t e = log_offset < store_log_min(b->store) ? err_new(ERR_NOT_FOUND, "the record has expired")
+                                                   : replicated_client_record_at(b, log_offset, record);
     if (!e && record_read(record->bytes, m) == RECORD_WHOLE && half_facts_read(m, facts)) return NULL;
     if (e) err_drop(e, "the producer gets Apache RocketMQ's error text instead");
     else pin_release(record);

@@ -395,6 +395,7 @@ static void look(struct lookup *l)
     l->places &= l->places - 1;
     struct store_find f = {
         .topic = topic[l->place], .key = l->key, .begin_ms = 0, .end_ms = INT64_MAX, .max = FIND_MAX,
+        .is_local = true,   /* The half message holds the log, and its copy comes after it. */
     };
     store_find(l->t->broker->store, &f, on_found, l);
 }

@@ -68,6 +68,10 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
          .remedy_name = "start_consumer_or_drop_class",
          .remedy = "Start a consumer with that subscription, or give up its messages with "
                    "'skylark admin group drop-class {group} {class}'"},
+    [CAUSE_TIER_UNREADABLE] = {.name = "tier_unreadable",
+                               .remedy_name = "check_object_store",
+                               .remedy = "Nothing is skipped, and the group goes on when the "
+                                         "object store works. See 'skylark admin doctor'"},
     [CAUSE_ORDER_BARRIER] =
         {.name = "order_barrier",
          .remedy_name = "finish_older_messages",

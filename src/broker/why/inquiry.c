@@ -2,6 +2,7 @@
 
 #include "broker/accounts/access.h"
 #include "broker/disk/disk.h"
+#include "broker/disk/tier_reads.h"
 #include "rpc/reply.h"
 
 #include <stdlib.h>
@@ -66,7 +67,7 @@ static void answer_inquiry(struct inquiry *inquiry, bool stopping)
     diagnosis_run(&diagnosis);
     inquiry->explain(&diagnosis);
     findings_report(&diagnosis);
-    if (store_is_cold(inquiry->broker->store)) {
+    if (store_is_cold(inquiry->broker->store) && !tier_read_gives_up(inquiry->broker)) {
         inquiry->disk_waits++;
         disk_wait(inquiry->broker, &inquiry->disk);
     } else {
@@ -102,6 +103,7 @@ void inquiry_start(struct broker *broker, struct call *call, const struct group_
     inquiry->explain = explain;
     inquiry->surveyed.done = on_surveyed;
     inquiry->disk.go_on = on_fetched;
+    inquiry->disk.tier_timeout_ms = TIER_WAIT_LISTING_MS;
     buf_put_slice(&inquiry->names, subject->group);
     buf_put_slice(&inquiry->names, subject->topic);
     buf_put_u8(&inquiry->names, 0); /* Even empty names get an address. */

@@ -34,6 +34,7 @@ struct quest {
     size_t next_class;                /* each subscription class has pop retry topics of its own */
     enum place place;
     bool found;
+    const char *tier_error;           /* in `answer`; NULL unless the tier could not be searched */
     int64_t newest;                   /* log_offset of the copy below */
     enum place where;
     struct buf record;                /* of the newest copy */
@@ -272,6 +273,9 @@ static void conclude(struct quest *q)
         if (!q->broker->cfg->store.index)
             answer_say(&q->answer, "this broker cannot find messages by key: "
                        "messageIndexEnable=false");
+        if (q->tier_error)
+            answer_say(&q->answer, "the message is not in the local log, and tiered storage cannot "
+                       "be searched: %s. See 'skylark admin doctor'", q->tier_error);
         answer_say(&q->answer, "this broker has no message of topic %.*s with that key: it was "
                    "never stored here, or has expired. Check the msgId and the producer's send "
                    "result", SLICE_ARG(q->topic));
@@ -308,6 +312,10 @@ static void on_found(void *ctx, struct store_found *found)
         add_copy(q, found->record[i].bytes);
         pin_release(&found->record[i]);
     }
+    if (found->error) {
+        q->tier_error = answer_format(&q->answer, "%s", found->error);
+        answer_fact(&q->answer, "tierError", "%s", found->error);
+    }
     if (q->place != IN_POP_RETRY_V1 && q->place != IN_POP_RETRY_V2) q->place++;
     look(q);
 }
@@ -338,6 +346,7 @@ static void look(struct quest *q)
     if (q->place < end) choose_pop_retry(q);
     if (q->place < end) {
         struct store_find f = {.topic = topic_of(q, q->place), .key = q->key, .begin_ms = 0, .end_ms = INT64_MAX, .max = FIND_MAX};
+        f.is_local = q->tier_error;
         store_find(q->broker->store, &f, on_found, q);
         return;
     }

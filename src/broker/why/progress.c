@@ -37,6 +37,9 @@ bool progress_read_message(struct broker *broker, const struct group_queue *queu
 {
     struct store_entry entry;
     if (offset < 0 || store_is_cold(broker->store)) return false;
+    /* An explanation must come at once, above all while the tier fails. */
+    int64_t first = store_local_min_offset(broker->store, queue->topic, queue->queue_id);
+    if (offset < first || store_is_cold(broker->store)) return false;
     if (!store_entries(broker->store, queue->topic, queue->queue_id, offset, 1, &entry)) {
         return false;
     }

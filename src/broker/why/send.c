@@ -37,6 +37,8 @@ static void check_replication(struct broker *b, struct answer_text *a)
 {
     struct replication_status status;
     replication_status_read(b, &a->arena, &status);
+    if (status.held_by.n) answer_fact(a, "logHeldBy", "%.*s", SLICE_ARG(status.held_by));
+    if (status.tier.error.n) answer_fact(a, "tierError", "%.*s", SLICE_ARG(status.tier.error));
     if (status.mode == REPLICATION_NONE) return;
     answer_fact(a, "role", "%s", replica_role_names[status.role]);
     if (status.role == REPLICA_SLAVE) {

@@ -4,6 +4,7 @@
 #include "base/clamped.h"
 #include "broker/barrier/barrier.h"
 #include "broker/disk/catch_up.h"
+#include "broker/disk/tier_reads.h"
 #include "codec/stored/properties.h"
 #include "meta/names.h"
 
@@ -71,6 +72,18 @@ static void check_offset(struct diagnosis *diagnosis, const struct examined_queu
         findings_describe(diagnosis, "%lld messages of %s expired before the group consumed them",
                           (long long)expired, name_queue(diagnosis, queue));
     }
+}
+
+static void check_tier(struct diagnosis *diagnosis, const struct examined_queue *queue)
+{
+    const char *error = tier_read_recent_error(diagnosis->broker);
+    struct store *store = diagnosis->broker->store;
+    if (!error || store_is_cold(store)) return;
+    int64_t local = store_local_min_offset(store, queue->queue.topic, queue->queue.queue_id);
+    if (queue->at.next >= local || !findings_add(diagnosis, CAUSE_TIER_UNREADABLE, 1)) return;
+    findings_describe(diagnosis,
+                      "the next messages of %s are in tiered storage, where reads fail: %s",
+                      name_queue(diagnosis, queue), error);
 }
 
 static void check_barrier(struct diagnosis *diagnosis, const struct examined_queue *queue)
@@ -348,6 +361,7 @@ static struct owners *find_owners(const struct diagnosis *diagnosis,
 static void check_queue(struct diagnosis *diagnosis, const struct examined_queue *queue)
 {
     check_offset(diagnosis, queue);
+    check_tier(diagnosis, queue);
     check_barrier(diagnosis, queue);
     if (diagnosis->is_rule) return;
     check_in_flight(diagnosis, queue);

@@ -49,6 +49,23 @@ static const struct bean_field finding_rows[] = {
 };
 static const struct bean finding_bean = BEAN(struct replication_finding, finding_rows, NULL);
 
+static const struct bean_field tier_rows[] = {
+    ROW(tier_report, cache_bytes, "cacheBytes", i64, NULL),
+    ROW(tier_report, corrupt_reads, "corruptReads", i64, NULL),
+    ROW(tier_report, dropped_bytes, "droppedBytes", i64, NULL),
+    ROW(tier_report, due_age_ms, "dueAgeMillis", i64, NULL),
+    ROW(tier_report, due_bytes, "dueBytes", i64, NULL),
+    ROW(tier_report, error, "error", text, NULL),
+    ROW(tier_report, log_end, "logEnd", i64, NULL),
+    ROW(tier_report, manifest, "manifest", i64, NULL),
+    ROW(tier_report, read_error, "readError", text, NULL),
+    ROW(tier_report, read_errors, "readErrors", i64, NULL),
+    ROW(tier_report, state, "state", text, NULL),
+    ROW(tier_report, stored_bytes, "storedBytes", i64, NULL),
+    ROW(tier_report, is_visible, "visible", bool, NULL),
+};
+static const struct bean tier_bean = BEAN(struct tier_report, tier_rows, NULL);
+
 static const struct bean_field status_rows[] = {
     ROW(replication_status, confirm_offset, "confirmOffset", i64, NULL),
     ROW(replication_status, connected, "connected", bool, NULL),
@@ -59,6 +76,7 @@ static const struct bean_field status_rows[] = {
     ROW(replication_status, etcd_stale, "etcdStale", bool, NULL),
     ROW(replication_status, etcd_unreachable, "etcdUnreachable", bool, NULL),
     ROW(replication_status, findings, "findings", list, &finding_bean),
+    ROW(replication_status, held_by, "heldBy", text, NULL),
     ROW(replication_status, id, "id", i64, NULL),
     ROW(replication_status, in_sync_epoch, "inSyncEpoch", i32, NULL),
     ROW(replication_status, leader_address, "leaderAddress", text, NULL),
@@ -70,6 +88,7 @@ static const struct bean_field status_rows[] = {
     ROW(replication_status, problem, "problem", text, NULL),
     ROW(replication_status, replicas, "replicas", list, &replica_bean),
     ROW(replication_status, role, "role", choice, replica_role_names),
+    ROW(replication_status, tier, "tier", part, &tier_bean),
     ROW(replication_status, totals, "totals", part, &totals_bean),
     ROW(replication_status, version, "version", text, NULL),
 };

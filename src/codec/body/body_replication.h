@@ -8,6 +8,8 @@
 
 #include "codec/body/body_replicas.h"
 
+struct object_store;
+
 enum replication_mode {
     REPLICATION_NONE,
     REPLICATION_CLASSIC,
@@ -67,6 +69,19 @@ struct replication_finding {
     struct slice remedy;
 };
 
+/* The tier, as one replica sees it. */
+struct tier_report {
+    struct slice state; /* starting, writing, following, fenced or missing; empty without a tier */
+    bool is_visible;    /* The replica knows what the tier holds. */
+    int64_t manifest, stored_bytes;
+    int64_t log_end;               /* The tier covers the log below it. */
+    int64_t due_bytes, due_age_ms; /* of log files that wait for their upload */
+    struct slice error;            /* Why uploads or manifests fail now. */
+    struct slice read_error;       /* Why a read has lately failed. */
+    int64_t dropped_bytes, read_errors, corrupt_reads, cache_bytes;
+    const struct object_store *objects; /* for the metrics only; may be NULL */
+};
+
 struct replication_status {
     int32_t mode; /* enum replication_mode */
     int32_t role; /* enum replica_role */
@@ -89,6 +104,8 @@ struct replication_status {
     int32_t disk_used_percent;   /* of a follower, which answers no other request; -1: unknown */
     int64_t master_flush_offset; /* of a slave, for GET_BROKER_HA_STATUS only */
     struct slice version;        /* Skylark's; empty in the status of an older broker */
+    struct slice held_by;        /* What keeps a log file that is due to go. */
+    struct tier_report tier;
     struct replication_totals totals;
     BEAN_LIST(struct log_epoch) epochs;
     /* With failover, every member of the group, including this one. Otherwise a master's slaves. */

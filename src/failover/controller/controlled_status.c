@@ -69,6 +69,7 @@ void controlled_status(void *ctx, struct arena *arena, struct replication_status
     out->in_sync_epoch = node->view.set_epoch;
     out->leader_id = master ? master->id : -1;
     if (master) out->leader_address = arena_copy(arena, slice_text(master->address));
+    replication_describe_store(node->store, tasks_wall_ms(node->tasks), arena, out);
     out->confirm_offset = node->store ? store_log_confirmed(node->store) : -1;
     out->totals = stream_status_totals(&node->counters);
     out->totals.elections = node->elections;

@@ -398,6 +398,7 @@ struct tier_status store_tier_status(const struct store *s)
         .stored_bytes = t->stored_bytes,
         .log_end = t->manifest->header.log_end,
         .deleted_objects = t->sweep.deleted_objects,
+        .objects = t->objects,
         .error = failing->error,
         .error_since_ms = failing->error ? failing->error_since_ms : 0,
     };

@@ -403,6 +403,7 @@ static void seek_first(struct destination *destination)
     struct query_message_header header = {.topic = slice_text(destination->topic),
                                           .key = buf_slice(&destination->sought_key),
                                           .max_num = QUERY_MAX_RECORDS,
+                                          .unique_key_query = SLICE("true"),
                                           .end_timestamp = INT64_MAX};
     struct rpc_request request = {.code = REQUEST_QUERY_MESSAGE,
                                   .kind = &query_message_kind,

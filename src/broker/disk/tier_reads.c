@@ -1,0 +1,87 @@
+#include "broker/disk/tier_reads.h"
+
+#include "broker/disk/disk.h"
+#include "broker/feature.h"
+#include "codec/stored/record.h"
+
+#include <assert.h>
+
+enum { RECENT_MS = 30000 };
+
+bool tier_read_gives_up(struct broker *b)
+{
+    if (!feature_disk(b)->tier_error || !store_needs_tier(b->store)) return false;
+    store_forget_cold(b->store);
+    return true;
+}
+
+err_t tier_read_error(const struct broker *b)
+{
+    assert(feature_disk(b)->tier_error);
+    return err_new(ERR_NOT_AVAILABLE, "cannot read from tiered storage; retry later: %s",
+                   feature_disk(b)->tier_error);
+}
+
+const char *tier_read_recent_error(const struct broker *b)
+{
+    const struct disk *disk = feature_disk(b);
+    if (!disk || tasks_mono_ms(b->tasks) - disk->last_tier_error_ms > RECENT_MS) return NULL;
+    return *disk->last_tier_error ? disk->last_tier_error : NULL;
+}
+
+bool tier_read_gave(struct store *store, const struct read_result *result)
+{
+    return result->slices && record_log_offset(result->slice[0].bytes.p) < store_log_min(store);
+}
+
+static void ignore_fetch(struct store_fetch *fetch)
+{
+    (void)fetch;
+}
+
+void tier_read_prefetch(struct broker *b)
+{
+    struct store_fetch fetch = {.done = ignore_fetch};
+    store_fetch(b->store, &fetch);
+    store_fetch_cancel(&fetch);
+}
+
+err_t tier_read_fail_search(struct store_found *found)
+{
+    for (size_t i = 0; i < found->count; i++)
+        pin_release(&found->record[i]);
+    return err_new(ERR_NOT_AVAILABLE,
+                   "cannot search tiered storage; retry later, or ask for a recent time range: %s",
+                   found->error);
+}
+
+err_t local_record_at(struct store *store, int64_t log_offset, struct pinned *out)
+{
+    if (log_offset >= store_log_min(store)) return store_record_at(store, log_offset, out);
+    return err_new(ERR_NOT_FOUND, "the commit log no longer has offset %lld",
+                   (long long)log_offset);
+}
+
+int64_t tier_read_time_against(struct broker *b, const struct group_queue *queue,
+                               int64_t queue_offset, int64_t since_ms)
+{
+    int64_t store_ms = store_time_of(b->store, queue->topic, queue->queue_id, queue_offset);
+    if (!store_needs_tier(b->store)) return store_ms;
+    store_forget_cold(b->store);
+    struct pinned oldest = {.release = NULL};
+    err_t e = store_oldest_record(b->store, &oldest);
+    int64_t local_ms = e ? INT64_MAX : record_store_ms(oldest.bytes.p);
+    err_drop(e, "the store is cold, or the tier is asked");
+    pin_release(&oldest);
+    if (store_is_cold(b->store)) return -1;
+    if (local_ms < since_ms) return local_ms;
+    return store_time_of(b->store, queue->topic, queue->queue_id, queue_offset);
+}
+
+int64_t tier_count_messages(struct store *store, struct slice topic, int32_t queue_id)
+{
+    int64_t first = store_min_offset(store, topic, queue_id);
+    if (store_is_cold(store)) return 0;
+    int64_t end = store_local_min_offset(store, topic, queue_id);
+    return end > first ? end - first : 0;
+}
