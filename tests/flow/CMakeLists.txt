@@ -231,6 +231,12 @@ room_test(barrier_flow_test
   SOURCES consuming/barrier_flow.c consuming/classes_kit.c definitions/kinds_kit.c
   USES managed_kit)
 
+# Clients, replicas and drains over the tier.
+room_test(tier_flow_test
+  SOURCES consuming/classes_kit.c definitions/kinds_kit.c drain/drain_kit.c operations/why_kit.c
+    replication/pair_kit.c storage/tier_clients_flow.c storage/tier_kit.c storage/tier_replicas_flow.c
+  USES managed_kit fake_object_store)
+
 room_test(drain_flow_test
   SOURCES consuming/classes_kit.c definitions/kinds_kit.c drain/blockers_flow.c drain/drain_kit.c
     drain/states_flow.c
