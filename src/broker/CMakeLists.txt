@@ -174,6 +174,7 @@ room(broker
     metrics/collect.c
     metrics/connections.c
     metrics/lag.c
+    metrics/topic_sizes.c
     metrics/wheel.c
     master_slave/change_copy.c
     master_slave/change_feed.c

@@ -60,16 +60,10 @@ static const struct group *find_user_group(const struct broker *b, struct slice 
     return group && !group->system && !group_name_is_system(name) ? group : NULL;
 }
 
-/* A class keeps its offsets in a topic that only other classes still subscribe to. */
 static bool is_in_use(const struct broker *b, const struct group_offsets *offsets)
 {
-    struct slice group = classes_group_name(b, offsets->group), name;
-    if (!find_user_group(b, group)) return false;
-    if (topic_name_is_retry(offsets->topic)) return true;
-    for (size_t at = 0; classes_next_name(b, group, offsets->topic, &at, &name);) {
-        if (slice_eq(name, offsets->group)) return true;
-    }
-    return false;
+    return find_user_group(b, classes_group_name(b, offsets->group)) &&
+           classes_use_offsets(b, offsets);
 }
 
 enum walk_result backlog_read_offsets(struct walk *walk)

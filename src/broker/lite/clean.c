@@ -4,6 +4,7 @@
 #include "broker/replicated/replicated.h"
 
 #include "base/log.h"
+#include "broker/retention/retention.h"
 
 #include <stdlib.h>
 
@@ -29,6 +30,7 @@ void lite_delete_queue(struct lite *l, struct slice parent, struct slice queue)
 {
     struct broker *b = l->broker;
     const struct group *group;
+    retention_note_deletion(b, queue);
     for (size_t at = 0; (group = groups_next(b->groups, &at));) {
         if (!slice_eq(group_config_attribute(&group->config, SLICE("lite.bind.topic")), parent)) continue;
         offsets_remove(b->offsets, queue, group->config.name);

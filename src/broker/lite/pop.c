@@ -8,6 +8,7 @@
 #include "broker/intake/dead_letter.h"
 #include "broker/lite/lite_state.h"
 #include "broker/replicated/replicated.h"
+#include "broker/retention/retention.h"
 #include "broker/start/later_queues.h"
 
 #include "base/log.h"
@@ -196,6 +197,7 @@ static bool read_queue(struct lite_poll *p, struct slice queue, int64_t at)
         read_result_release(&r);
         bool wrong = r.status == READ_OFFSET_TOO_SMALL || r.status == READ_OFFSET_PAST_END || r.status == READ_MESSAGE_GONE || r.status == READ_NO_MATCH;
         if (p->cold || !wrong || r.next_offset == at) return !p->cold && r.status == READ_FOUND;
+        retention_note_read(b, &(struct group_queue){p->header->consumer_group, queue, 0}, at, &r);
         log_warn("lite.offset_corrected queue=\"%.*s\" group=\"%.*s\" from=%lld to=%lld", SLICE_ARG(queue), SLICE_ARG(p->header->consumer_group),
                  (long long)at, (long long)r.next_offset);
         at = r.next_offset;

@@ -12,6 +12,7 @@
 #include "codec/body/body_stats.h"
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
+#include "store/topic_retention.h"
 
 #include <stdlib.h>
 
@@ -50,7 +51,9 @@ void handle_topic_stats(struct broker *b, struct call *call)
     struct arena arena = ARENA_EMPTY;
     struct stats_sum puts;
     stats_of(&b->stats, TOPIC_PUT_NUMS, h.topic, SPAN_MINUTE, &puts);
-    struct topic_stats stats = {.put_tps = puts.per_second};
+    struct topic_size size = store_topic_size(b->store, h.topic);
+    struct topic_bytes bytes = {size.local_bytes, size.tier_bytes};
+    struct topic_stats stats = {.put_tps = puts.per_second, .size = h.size ? &bytes : NULL};
     for (int32_t i = 0; i < queues_of(&t->config); i++) put_topic_offsets(b, t, i, &arena, &stats);
     if (!disk_again(b, call)) reply_bean(call, NULL, NULL, &topic_stats_bean, &stats);
     arena_done(&arena);

@@ -203,6 +203,7 @@ static enum step_result put_timing(struct collector *c)
 static enum step_result (*const steps[])(struct collector *c) = {
     put_totals, put_gauges, put_revive, put_oldest, put_series, collect_timers, collect_wheel, put_timing, collect_connections, collect_lag,
     collect_classes,
+    collect_topic_sizes,
     collect_causes,
 };
 enum { STEPS = sizeof steps / sizeof *steps };

@@ -51,6 +51,7 @@ enum step_result collect_timers(struct collector *c);
 enum step_result collect_wheel(struct collector *c);
 enum step_result collect_connections(struct collector *c);
 enum step_result collect_classes(struct collector *c);
+enum step_result collect_topic_sizes(struct collector *c);
 enum step_result collect_lag(struct collector *c);
 /* The first turns of it: copies the names of topics and groups; false: there are more. */
 bool collect_lag_names(struct collector *c);

@@ -6,6 +6,7 @@
 #include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/intake/intake.h"
+#include "broker/retention/retention.h"
 #include "broker/write_gate.h"
 
 #include "base/log.h"
@@ -14,6 +15,7 @@
 #include "codec/stored/record.h"
 #include "meta/names.h"
 #include "store/hold.h"
+#include "store/topic_retention.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -364,6 +366,9 @@ static enum put_result put_one(struct revival *r)
         if (store_needs_tier(b->store)) wait_for_tier(r);
         else disk_wait(b, &r->disk);
         result = PUT_WAITS;
+    } else {
+        const struct lease_queue *q = r->point->queue;
+        retention_note_lost_pop(b, &(struct group_queue){q->group, q->topic, q->queue_id});
     }
     pin_release(&record);
     buf_done(&properties);
@@ -468,7 +473,7 @@ void pop_hold_waiting(struct broker *b)
     const struct pop *p = feature_pop(b);
     const struct map_entry *entry;
     if (!p->ready) {
-        store_hold_log(b->store, "the search for popped messages after a start", 0);
+        store_hold_everything(b->store, "the search for popped messages after a start");
         return;
     }
     for (size_t at = 0; (entry = map_next(&p->leases.queues, &at));)

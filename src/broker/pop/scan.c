@@ -11,6 +11,7 @@
 #include "broker/pop/progress.h"
 #include "broker/pop/segment_gate.h"
 #include "broker/replicated/replicated.h"
+#include "broker/retention/retention.h"
 #include "broker/start/later_queues.h"
 #include "broker/static/segments.h"
 
@@ -267,6 +268,7 @@ static void read_some(struct poll *poll, const struct scanned *t, int32_t queue_
     };
     if (poll->header->order) barrier_read(b, poll->header->consumer_group, &r, out);
     else store_read(b->store, &r, out);
+    retention_note_read(b, &(struct group_queue){poll->header->consumer_group, r.topic, queue_id}, offset, out);
     if (!store_is_cold(b->store)) {
         if (out->status != READ_FOUND || poll->notification || poll_memory_may_take(poll, out->bytes)) return;
         poll->lacks_memory = true;

@@ -9,6 +9,7 @@
 #include "broker/intake/traffic.h"
 #include "broker/master_slave/master_slave.h"
 #include "broker/pull/pull_filter.h"
+#include "broker/retention/retention.h"
 #include "broker/shortened_log.h"
 #include "broker/start/later_queues.h"
 
@@ -165,11 +166,16 @@ static int64_t read_for(struct broker *b, const struct pull_header *h, struct sl
         .max_scan = scan_entries(b, h->max_msg_nums),
         .filter = pull_filter_begin(filter),
     };
-    if (barrier_covers_pull(b, &(struct group_queue){name, h->topic, h->queue_id}))
-        return barrier_read(b, name, &r, out) ? tasks_mono_ms(b->tasks) + BARRIER_PULL_WAIT_MS : INT64_MAX;
-    store_read(b->store, &r, out);
-    if (pair_is_slave(b)) keep_offset_on_slave(b, offset, out);
-    return INT64_MAX;
+    struct group_queue queue = {name, h->topic, h->queue_id};
+    bool is_barred = false;
+    if (barrier_covers_pull(b, &queue)) {
+        is_barred = barrier_read(b, name, &r, out);
+    } else {
+        store_read(b->store, &r, out);
+        if (pair_is_slave(b)) keep_offset_on_slave(b, offset, out);
+    }
+    retention_note_read(b, &queue, offset, out);
+    return is_barred ? tasks_mono_ms(b->tasks) + BARRIER_PULL_WAIT_MS : INT64_MAX;
 }
 
 /* Where the group had better pull the next time: one that is far behind reads what only the disk has, and a slave may do that for it. */

@@ -57,15 +57,23 @@ static int64_t take_range(struct losses *losses, const struct group_queue *queue
     return end - (first > mark ? first : mark);
 }
 
-void retention_note_skip(struct broker *b, const struct group_queue *queue, int64_t offset,
-                         int64_t min_offset)
+/* READ_MESSAGE_GONE is a gap amid a queue, which only a reader finds. */
+void retention_note_read(struct broker *b, const struct group_queue *queue, int64_t offset,
+                         const struct read_result *result)
 {
+    if (result->status != READ_OFFSET_TOO_SMALL && result->status != READ_MESSAGE_GONE) return;
     struct losses *losses = feature_retention(b);
-    if (!losses || offset >= min_offset || store_is_cold(b->store)) return;
+    if (!losses || store_is_cold(b->store)) return;
     int64_t next = offsets_query(b->offsets, queue->topic, queue->group, queue->queue_id);
     if (next < 0 || !can_lose(b, offsets_find(b->offsets, queue->topic, queue->group))) return;
-    report(b, queue, take_range(losses, queue, offset > next ? offset : next, min_offset),
-           "retention");
+    int64_t first = offset > next ? offset : next;
+    report(b, queue, take_range(losses, queue, first, result->next_offset), "retention");
+}
+
+void retention_note_lost_pop(struct broker *b, const struct group_queue *queue)
+{
+    if (can_lose(b, offsets_find(b->offsets, queue->topic, queue->group)))
+        report(b, queue, 1, "retention");
 }
 
 /* Without an offset, a group is owed what the queue had when a walk first saw the group. */

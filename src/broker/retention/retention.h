@@ -7,9 +7,12 @@
 
 #include "broker/state.h"
 
-/* Call it before a consumer that asked for `offset` is moved to the queue's lowest offset. */
-void retention_note_skip(struct broker *b, const struct group_queue *queue, int64_t offset,
-                         int64_t min_offset);
+/* Call it with the result of a consumer's read from `offset`, before its offset moves. */
+void retention_note_read(struct broker *b, const struct group_queue *queue, int64_t offset,
+                         const struct read_result *result);
+
+/* Call it for a popped message that is gone when it is to be delivered again. */
+void retention_note_lost_pop(struct broker *b, const struct group_queue *queue);
 
 /* Call it before the queues and offsets of a topic are deleted. */
 void retention_note_deletion(struct broker *b, struct slice topic);

@@ -178,8 +178,7 @@ static void list_waiting(struct holds *holds)
     map_done_with(&holds->floors, free);
     holds->floors = MAP_EMPTY;
     holds->list(holds->ctx);
-    /* A feature that is still loading its state holds the whole log. */
-    holds->knows_floors = holds->round.sample.from > 0;
+    holds->knows_floors = !LIST_OWNER(holds, struct cleaning, holds)->retention.is_list_incomplete;
 }
 
 void holds_prepare(struct store *s)
