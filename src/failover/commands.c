@@ -83,7 +83,7 @@ static err_t check_election(struct failover *node, int64_t id)
     }
     if (founding_must_yield(node)) {
         return err_new(ERR_REFUSED, "etcd has another group of this name, and this replica has no "
-                                    "messages; start the replicas of that group");
+                                    "messages; start the replicas of that group, or retry in 10 s");
     }
     return NULL;
 }

@@ -9,6 +9,7 @@
 
 enum {
     EMPTY_FOUNDER_WAIT_MS = 500, /* Of replicas that start together, one with data should found. */
+    ANSWER_WAIT_MS = 10000,      /* The other group may have no replica left. */
     CLAIMABLE_MS = 3600 * 1000,
 };
 
@@ -29,6 +30,8 @@ static bool has_messages(struct failover *node)
 void founding_describe(struct failover *node, struct group_record *draft)
 {
     draft->is_managed = cluster_source_is_managed(node);
+    /* etcd may also have lost a second group of this name, whose unused stores then join. */
+    if (!draft->claim && node->view.stale) draft->claim = CLAIM_REFUSED;
     if (node->view.has_rival)
         memcpy(draft->replaces, node->view.rival.group_id, sizeof draft->replaces);
 }
@@ -137,23 +140,27 @@ bool founding_must_yield(struct failover *node)
 {
     const struct record_view *view = &node->view;
     bool is_open = view->rival.claim != CLAIM_NONE && view->rival.claim != CLAIM_GRANTED;
-    return view->has_rival && is_open && is_surely_unused(node);
+    return view->has_rival && is_open && node_now(node) - view->rival_ms < ANSWER_WAIT_MS &&
+           is_surely_unused(node);
+}
+
+static bool has_lost_to(struct failover *node, const struct group_record *rival)
+{
+    if (!strcmp(rival->group_id, node_group_id(node))) return true;
+    if (founding_is_replaced(node)) return !has_messages(node);
+    if (rival->claim == CLAIM_POSSIBLE) return !store_log_max(node->store);
+    return rival->claim == CLAIM_REFUSED && is_surely_unused(node);
 }
 
 static void meet_rival(struct failover *node)
 {
     const struct group_record *rival = &node->view.rival;
-    if (founding_is_replaced(node)) {
-        if (has_messages(node))
-            stop_replicating(node);
-        else
-            start_over(node);
-    } else if (rival->claim == CLAIM_POSSIBLE) {
-        swap_claim(node, rival, CLAIM_MADE);
-    } else if (!strcmp(rival->group_id, node_group_id(node)) ||
-               (rival->claim == CLAIM_REFUSED && is_surely_unused(node))) {
+    if (has_lost_to(node, rival))
         start_over(node);
-    }
+    else if (founding_is_replaced(node))
+        stop_replicating(node);
+    else if (rival->claim == CLAIM_POSSIBLE)
+        swap_claim(node, rival, CLAIM_MADE);
 }
 
 void founding_step(struct failover *node)

@@ -41,6 +41,7 @@ struct record_view {
     bool has_record;
     struct group_record rival; /* `value`, if it is of another group or of a dissolved one */
     bool has_rival;
+    int64_t rival_ms; /* When that group was first seen. */
     struct buf value; /* What etcd returned last; swaps compare with it. */
     bool has_value;
     bool was_read;       /* etcd has answered at least once. */
@@ -318,7 +319,7 @@ bool founding_is_lost_mark(struct slice value);
 /* Returns whether another group has taken the name from this replica's. */
 bool founding_is_replaced(const struct failover *node);
 
-/* Returns whether the open store has no messages, and the other group of its name may have some. */
+/* Returns whether the open store has no messages, and should wait for the answer to its claim. */
 bool founding_must_yield(struct failover *node);
 
 /* --- restored_store.c --- */

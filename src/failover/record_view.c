@@ -120,6 +120,7 @@ static bool is_rival(const struct failover *node, const struct group_record *fou
 static void take_rival(struct failover *node, const struct group_record *found)
 {
     struct record_view *view = &node->view;
+    if (strcmp(view->rival.group_id, found->group_id) != 0) view->rival_ms = node_now(node);
     view->rival = *found;
     view->has_rival = true;
     if (found->claim != CLAIM_GRANTED)

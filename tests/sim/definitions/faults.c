@@ -49,6 +49,23 @@ static void begin_fork(struct model *m, int group)
     sim_after(m->sim, 500, finish_fork, m);
 }
 
+static void finish_split(void *model)
+{
+    struct model *m = model;
+    struct replica_group *group = m->groups[GROUPS - 1];
+    if (!m->may_restore) return;
+    if (model_draw(m, 2)) host_kill(group->hosts, model_draw(m, 3000));
+    restore_etcd(m);
+    for (int i = 1; i < group->options.hosts; i++)
+        host_start(&group->hosts[i]);
+}
+
+void faults_split_last_group(struct model *m)
+{
+    host_start(m->groups[GROUPS - 1]->hosts);
+    sim_after(m->sim, 500 + model_draw(m, 200), finish_split, m);
+}
+
 static void disturb_history(struct model *m, int group)
 {
     if (!m->may_restore) {

@@ -39,7 +39,10 @@ static void start_group(struct replica_group *group)
 static void start_last_group(void *model)
 {
     struct model *m = model;
-    start_group(m->groups[GROUPS - 1]);
+    if (m->may_restore && model_draw(m, 2))
+        faults_split_last_group(m);
+    else
+        start_group(m->groups[GROUPS - 1]);
 }
 
 /* Returns what keeps the group from serving, or an empty text. */

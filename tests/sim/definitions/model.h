@@ -73,6 +73,8 @@ void client_repair(struct model *m, int group);
 
 /* faults.c */
 void faults_inject_one(struct model *m);
+/* Starts one replica of the last group, and the others after etcd has lost its record. */
+void faults_split_last_group(struct model *m);
 void faults_heal(struct model *m);
 void take_snapshot(struct model *m);
 
