@@ -74,6 +74,8 @@ room(store
     tier/job.c
     tier/lineage.c
     tier/lookup.c
+    tier/repack.c
+    tier/rewrite.c
     tier/sweep.c
     tier/writer.c
     tier/manifest/edit.c

@@ -12,7 +12,7 @@ enum {
     DEFAULT_INTERVAL_MS = 10000,
     GRACE_INTERVALS = 60,
     CHECKS_PER_GRACE = 6,
-    MANIFEST_COPIES = 4, /* The store's, the draft, the sweep's, and the encoded forms. */
+    MANIFEST_COPIES = 5, /* Of the store, the draft, the sweep and the rewrite; and encoded. */
 };
 
 #define NO_KEYS_TEXT                                                                               \
@@ -71,6 +71,7 @@ static tier_step *choose_task(struct tier *t)
         t->expiry_due_ms = now_ms + tier_interval_ms(t);
         if (t->needs_manifest || tier_has_expired(t)) return tier_expire;
     }
+    if (t->rewrite.is_ready) return tier_commit_rewrite;
     return now_ms - t->verified_ms >= tier_grace_ms(t) / CHECKS_PER_GRACE ? tier_reconcile : NULL;
 }
 
@@ -163,8 +164,12 @@ static void create_tier(struct store *s, struct manifest *m, enum manifest_origi
 {
     struct tier *t = s->tier = must_zero(sizeof *t);
     t->store = s;
-    tier_job_init(&t->job, t);
-    tier_job_init(&t->sweep.job, t);
+    struct tier_job **job = t->jobs;
+    *job++ = &t->job;
+    *job++ = &t->rewrite.job;
+    *job++ = &t->sweep.job;
+    for (size_t i = 0; i < TIER_DELETERS; i++) *job++ = &t->sweep.deleters[i];
+    for (size_t i = 0; i < TIER_JOBS; i++) tier_job_init(t->jobs[i], t);
     take_manifest(t, m, origin);
 }
 
@@ -240,6 +245,7 @@ err_t tier_start(struct store *s)
     t->opened_log_end = s->log.written;
     t->is_resting = true;
     tier_schedule_sweep(t);
+    tier_schedule_rewrites(t);
     tier_promote(s);
     return NULL;
 }
@@ -260,8 +266,7 @@ void tier_stop(struct store *s)
 {
     struct tier *t = s->tier;
     if (!t || !t->objects) return;
-    timer_stop(s->tasks, &t->job.timer);
-    timer_stop(s->tasks, &t->sweep.job.timer);
+    for (size_t i = 0; i < TIER_JOBS; i++) timer_stop(s->tasks, &t->jobs[i]->timer);
     object_store_close(t->objects);
     t->objects = NULL;
     t->is_writer = false;
@@ -277,7 +282,9 @@ void tier_job_cancelled(struct tier *t)
 bool tier_is_idle(const struct store *s)
 {
     const struct tier *t = s->tier;
-    return !t || (!t->job.is_running && !t->sweep.job.is_running && !t->is_calling_back);
+    if (!t) return true;
+for (size_t i = 0; i < TIER_JOBS; i++) if (t->jobs[i]->is_running) return false;
+return !t->is_calling_back;
 }
 
 void tier_free(struct store *s)
@@ -286,8 +293,8 @@ void tier_free(struct store *s)
     if (!t) return;
     tier_stop(s);
     release_task(t);
-    tier_job_done(&t->job);
-    tier_job_done(&t->sweep.job);
+    tier_release_rewrite(t);
+for (size_t i = 0; i < TIER_JOBS; i++) tier_job_done(t->jobs[i]);
     manifest_unref(&t->manifest);
     manifest_unref(&t->sweep.horizon);
     buf_done(&t->sweep.listing);
@@ -389,7 +396,8 @@ struct tier_status store_tier_status(const struct store *s)
 {
     const struct tier *t = s->tier;
     if (!t) return (struct tier_status){TIER_OFF};
-    const struct tier_job *failing = t->job.error ? &t->job : &t->sweep.job;
+    const struct tier_job *failing = &t->job;
+for (size_t i = 0; i < TIER_JOBS && !failing->error; i++) failing = t->jobs[i];
     return (struct tier_status){
         .state = state_of(t),
         .is_blind = tier_is_blind(s),

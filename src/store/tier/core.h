@@ -46,7 +46,8 @@ struct tier_segment {
     int64_t first_ms, last_ms; /* The lowest and highest store time. */
     int64_t data_objects, index_objects, table_rows;
     int64_t stored_bytes;
-    int64_t rewrites;
+    int64_t was_reviewed;
+    int64_t has_light_keepers; /* 1: at the last review, a light queue kept records. */
     int64_t record_bytes;   /* Of the records that it was written with. */
     int64_t live_bytes;     /* Of records that have not expired. */
     int64_t needs_review;   /* 1: `live` may have more objects than it must. */
@@ -141,6 +142,7 @@ struct tier_share {
     int64_t first_ms, last_ms; /* The lowest and highest store time. */
     int64_t last_log_offset;   /* Of its last record. */
     struct object_set objects; /* That hold its records; also for a light queue. */
+    bool keeps_records; /* Some record was sent to it, or has left the queue that it was sent to. */
 };
 
 /* Embedded in its owner, who keeps it and all that it points to until `done`. */

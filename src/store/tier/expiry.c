@@ -59,13 +59,29 @@ static bool may_leave(const struct tier *t, const struct manifest *m,
     return true;
 }
 
+bool tier_keeps_records(const struct tier *t, const struct manifest *m, const struct manifest_topic *topic, const struct tier_segment *segment, int64_t end)
+{
+    struct slice name = manifest_topic_name(m, topic);
+    if (!name_is_lmq(name) || end > holds_queue_floor(t->store, name, LMQ_QUEUE_ID)) return true;
+    struct cutoff cutoff = cutoff_of_queue(t->store, name, LMQ_QUEUE_ID);
+    return topic->keeps_records && !cutoff_expires(&cutoff, segment->log_end - 1, segment->last_ms, end);
+}
+
+/* A light queue has an `oldest_end` only while it keeps records in its first segment. */
+static bool is_due(const struct tier *t, const struct manifest *m, const struct manifest_topic *topic, const struct tier_segment *segment)
+{
+    if (!is_light(m, topic)) return may_leave(t, m, topic, segment);
+    int64_t end = m->queues[topic->first_queue].oldest_end;
+    return end && !tier_keeps_records(t, m, topic, segment, end);
+}
+
 /* Returns the first segment from that index on whose table is needed, or their number. */
 static size_t find_due_segment(const struct tier *t, const struct manifest *m, size_t from)
 {
     size_t due = m->segment_count;
     for (size_t i = 0; i < m->topic_count; i++) {
         size_t first = first_segment(m, &m->topics[i]);
-        if (first >= from && first < due && may_leave(t, m, &m->topics[i], &m->segments[first]))
+        if (first >= from && first < due && is_due(t, m, &m->topics[i], &m->segments[first]))
             due = first;
     }
     while (from < due && !m->segments[from].needs_review)
@@ -84,6 +100,7 @@ bool tier_has_expired(const struct tier *t)
 /* --- One segment of the draft --- */
 
 struct visit {
+    const struct tier *tier;
     struct manifest *m;
     struct tier_segment *segment;
     struct slice table; /* Empty if it cannot be read. Every estimate then keeps more. */
@@ -146,13 +163,26 @@ static int64_t collect_objects(const struct visit *v, const struct manifest_topi
     return bytes;
 }
 
+static bool keeps_records(const struct visit *v, const struct manifest_topic *topic)
+{
+    struct queue_row row = v->m->queues[topic->first_queue].row;
+    if (v->table.n) queue_table_find(v->table, row.serial, &row);
+    return tier_keeps_records(v->tier, v->m, topic, v->segment, row.end_offset);
+}
+
 static void drop_unused_objects(const struct visit *v)
 {
     struct tier_segment *segment = v->segment;
     struct object_set live = {{0}};
     int64_t bytes = 0;
-    for (size_t i = 0; i < v->m->topic_count; i++)
-        if (!is_light(v->m, &v->m->topics[i])) bytes += collect_objects(v, &v->m->topics[i], &live);
+    segment->has_light_keepers = 0;
+    for (size_t i = 0; i < v->m->topic_count; i++) {
+        const struct manifest_topic *topic = &v->m->topics[i];
+        int64_t kept_bytes = keeps_records(v, topic) ? collect_objects(v, topic, &live) : 0;
+        segment->has_light_keepers |= kept_bytes && is_light(v->m, topic);
+        bytes += kept_bytes;
+    }
+    segment->was_reviewed = 1;
     segment->needs_review = 0;
     segment->live_bytes = clamp(bytes, 0, segment->live_bytes);
     if (!v->table.n) return;
@@ -161,24 +191,25 @@ static void drop_unused_objects(const struct visit *v)
     segment->live = live;
 }
 
-/* A light queue has only entries, which expire with the records of other topics. Its next segment
- * may have lost those records already. */
+/* A light queue leaves a segment when its records there are gone. Its next segment may have lost
+ * them already. */
 static void follow_records(const struct visit *v, struct manifest_topic *topic)
 {
     struct object_set objects = {{0}};
+    if (!keeps_records(v, topic)) v->m->queues[topic->first_queue].oldest_end = 0;
     if (collect_objects(v, topic, &objects)) return;
     leave_segment(v, topic);
     size_t next = first_segment(v->m, topic);
     if (next == v->m->segment_count) return;
     struct tier_segment *segment = &v->m->segments[next];
-    if (segment->live_bytes < segment->record_bytes || segment->rewrites) segment->needs_review = 1;
+    if (segment->was_reviewed) segment->needs_review = 1;
 }
 
 static void visit_segment(struct tier *t, struct slice table)
 {
     struct manifest *m = t->draft.manifest;
     size_t index = t->draft.segment;
-    struct visit v = {m, &m->segments[index], table};
+    struct visit v = {t, m, &m->segments[index], table};
     for (size_t i = 0; i < m->topic_count; i++) {
         struct manifest_topic *topic = &m->topics[i];
         if (first_segment(m, topic) != index) continue;

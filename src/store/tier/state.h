@@ -11,6 +11,9 @@
 #include "store/tier/job.h"
 #include "store/tier/manifest/local_copy.h"
 #include "store/tier/manifest/objects.h"
+#include "store/tier/repack.h"
+
+enum { TIER_DELETERS = 8, TIER_JOBS = TIER_DELETERS + 3 };
 
 /* How the local log relates to the end of a manifest. */
 enum log_fit {
@@ -50,8 +53,20 @@ struct tier_discovery {
     int64_t best_log_end;
 };
 
-struct tier_sweep {
+struct tier_rewrite {
     struct tier_job job;
+    int64_t next_log_offset;
+    struct manifest *manifest; /* As it was at the start. */
+    struct segment_id id;
+    struct repack repack;
+    struct buf sealed;
+    size_t counted_bytes;
+    bool is_open;  /* It may still be committed. */
+    bool is_ready; /* All objects are stored, and the job waits. */
+};
+
+struct tier_sweep {
+    struct tier_job job, deleters[TIER_DELETERS];
     struct tier_position aged; /* The manifest at the start of the pause. */
     struct manifest *horizon;  /* The oldest manifest that stays whole. */
     size_t lineage;            /* An index of its ancestors; their count means its own. */
@@ -97,6 +112,8 @@ struct tier {
     struct tier_draft draft;
     struct tier_discovery discovery;
     struct tier_sweep sweep;
+    struct tier_rewrite rewrite;
+    struct tier_job *jobs[TIER_JOBS];
 };
 
 static inline struct tier_position tier_local_position(const struct tier *t)
@@ -157,6 +174,7 @@ void tier_write_next(struct tier *t);
 void tier_write_draft(struct tier *t);
 /* Saves and installs the draft, and ends the task. */
 void tier_save_draft(struct tier *t);
+struct segment_id tier_new_segment_id(struct tier *t, int64_t log_start);
 /* The task for t->commit. */
 void tier_write_commit(struct tier *t);
 /* Ends the open upload, and gives `e` to its commit. */
@@ -170,6 +188,18 @@ bool tier_has_expired(const struct tier *t);
 /* The task that takes what has expired out of the manifest. */
 void tier_expire(struct tier *t);
 void tier_drop_deleted_topics(const struct tier *t, struct manifest *draft);
+
+/* Returns false for a light queue that only follows the records of other topics in a segment, where
+ * it ends at that offset. */
+bool tier_keeps_records(const struct tier *t, const struct manifest *m, const struct manifest_topic *topic, const struct tier_segment *segment, int64_t end);
+
+/* --- rewrite.c --- */
+
+/* Starts the pause before the next search for sparse segments. */
+void tier_schedule_rewrites(struct tier *t);
+/* The task for a rewrite that is ready. */
+void tier_commit_rewrite(struct tier *t);
+void tier_release_rewrite(struct tier *t);
 
 /* --- sweep.c --- */
 

@@ -35,7 +35,7 @@ static bool is_garbage(struct tier *t, const struct tier_key *key)
     }
     if (key->kind == KEY_MANIFEST) return key->id.number < horizon->header.position.number;
     bool is_undecided = key->id.number >= t->manifest->header.open_number;
-    if (is_undecided && !t->upload.lineage && !lists_object(t->manifest, key))
+    if (is_undecided && !t->upload.lineage && !t->rewrite.is_open && !lists_object(t->manifest, key))
         t->needs_manifest = true;
     return key->id.number < horizon->header.open_number;
 }
@@ -48,19 +48,33 @@ static void on_deleted(struct tier *t)
     delete_next(t);
 }
 
-static void delete_next(struct tier *t)
+/* Returns false at the end of the page. */
+static bool start_deletion(struct tier *t, struct tier_job *deleter)
 {
     struct tier_sweep *sweep = &t->sweep;
-    tier_job_succeed(&sweep->job);
-    if (!may_delete(t, sweep->horizon->header.position.lineage)) {
-        tier_schedule_sweep(t);
-        return;
-    }
     for (const char *text; (text = tier_job_next_key(&sweep->job, &sweep->listing, &sweep->at));) {
         struct tier_key key = tier_key_parse(t->group, text);
         if (!is_garbage(t, &key)) continue;
-        strcpy(sweep->job.call.key, sweep->job.after);
-        tier_job_request(&sweep->job, OBJECT_DELETE, on_deleted);
+        strcpy(deleter->call.key, sweep->job.after);
+        tier_job_request(deleter, OBJECT_DELETE, on_deleted);
+        return true;
+    }
+    return false;
+}
+
+static void delete_next(struct tier *t)
+{
+    struct tier_sweep *sweep = &t->sweep;
+    bool goes_on = may_delete(t, sweep->horizon->header.position.lineage), waits = false;
+    for (size_t i = 0; i < TIER_DELETERS; i++) {
+        struct tier_job *deleter = &sweep->deleters[i];
+        bool is_busy = deleter->is_running || deleter->timer.armed;
+        if (!is_busy) tier_job_succeed(deleter);
+        waits |= is_busy || (goes_on && start_deletion(t, deleter));
+    }
+    if (waits) return;
+    if (!goes_on) {
+        tier_schedule_sweep(t);
         return;
     }
     if (!sweep->has_more) {
@@ -73,6 +87,7 @@ static void delete_next(struct tier *t)
 static void on_page(struct tier *t)
 {
     struct tier_sweep *sweep = &t->sweep;
+    tier_job_succeed(&sweep->job);
     buf_clear(&sweep->listing);
     buf_put_slice(&sweep->listing, buf_slice(&sweep->job.call.result));
     sweep->at = 0;

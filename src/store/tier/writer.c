@@ -26,7 +26,7 @@ void tier_end_upload(struct tier *t, err_t e)
 
 void tier_stop_writing(struct tier *t)
 {
-    t->is_writer = false;
+    t->is_writer = t->rewrite.is_open = false;
     tier_end_upload(t, tier_not_writer_error());
 }
 
@@ -177,6 +177,7 @@ void tier_write_next(struct tier *t)
 {
     struct manifest_header *header = &t->draft.manifest->header;
     header->open_number = t->upload.lineage ? t->upload.number : header->position.number;
+    if (t->rewrite.is_open && t->rewrite.id.number < header->open_number) header->open_number = t->rewrite.id.number;
     header->position.number++;
     header->epoch = t->epoch;
     header->token = random_u64(&t->random);
@@ -196,8 +197,18 @@ static err_t add_segment(struct tier *t)
                                  &draft->manifest->header.log_fingerprint);
 }
 
+/* No checksum covers a store time, and one in the far future would stop all expiry. If all of them
+ * are ahead, it is the clock that is wrong. */
+static void limit_last_time(struct manifest *m, int64_t now_ms)
+{
+    enum { DAY_MS = 24 * 3600 * 1000 };
+    struct tier_segment *segment = &m->segments[m->segment_count - 1];
+    if (segment->first_ms <= now_ms && segment->last_ms > now_ms + DAY_MS) segment->last_ms = now_ms + DAY_MS;
+}
+
 static void on_segment_added(struct tier *t)
 {
+    if (t->commit->share_count) limit_last_time(t->draft.manifest, tasks_wall_ms(t->store->tasks));
     if (t->job.e)
         fail_draft(t);
     else if (t->draft.sealed.n)
@@ -219,14 +230,18 @@ void tier_write_commit(struct tier *t)
     tier_begin_draft(t, on_commit_drafted);
 }
 
+struct segment_id tier_new_segment_id(struct tier *t, int64_t log_start)
+{
+    struct tier_position position = tier_local_position(t);
+    return (struct segment_id){position.lineage, log_start, t->epoch, position.number, random_u64(&t->random)};
+}
+
 bool tier_begin(struct store *s, int64_t log_start, struct segment_id *out)
 {
     struct tier *t = s->tier;
     if (!t || !t->is_writer || t->commit) return false;
     assert(log_start >= t->manifest->header.log_end);
-    struct tier_position position = tier_local_position(t);
-    t->upload = (struct segment_id){position.lineage, log_start, t->epoch, position.number,
-                                    random_u64(&t->random)};
+    t->upload = tier_new_segment_id(t, log_start);
     *out = t->upload;
     return true;
 }

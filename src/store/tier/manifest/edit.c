@@ -33,13 +33,14 @@ void manifest_fork(struct manifest *m, uint64_t lineage, int64_t owned_up_to)
 static void mark_for_review(struct manifest *m, const struct manifest_topic *topic)
 {
     size_t first, count = manifest_topic_range(m, topic, &first);
-    for (size_t i = 0; i < count; i++)
-        m->segments[first + i].needs_review = 1;
+    bool is_light = name_is_lmq(manifest_topic_name(m, topic));
+    for (size_t i = first; i < first + count; i++)
+        if (!is_light || m->segments[i].has_light_keepers) m->segments[i].needs_review = 1;
 }
 
 void manifest_drop_topic(struct manifest *m, struct manifest_topic *topic)
 {
-    if (!name_is_lmq(manifest_topic_name(m, topic))) mark_for_review(m, topic);
+    mark_for_review(m, topic);
     topic->kept_from = m->header.log_end;
 }
 
@@ -105,6 +106,7 @@ static void merge_topic(struct merge *merge, struct slice name, struct manifest_
         add_share(merge, &q, share);
         buf_put(&merge->queues, &q, sizeof q);
         topic.kind = share->kind;
+        topic.keeps_records |= share->keeps_records;
         if (share->last_log_offset > topic.last_record) topic.last_record = share->last_log_offset;
         merge->shares++;
     }
@@ -161,13 +163,28 @@ static int compare_serials(const void *a, const void *b)
     return memcmp(a, b, sizeof(int64_t));
 }
 
+static void sort_shares(const struct tier_commit *commit)
+{
+    if (commit->share_count) qsort(commit->shares, commit->share_count, sizeof *commit->shares, compare_shares);
+}
+
+static size_t count_rows(struct slice table)
+{
+    return (table.n - QUEUE_TABLE_HEADER_BYTES) / QUEUE_ROW_BYTES;
+}
+
+static void sort_table(struct buf *table)
+{
+    qsort(table->p + QUEUE_TABLE_HEADER_BYTES, count_rows(buf_slice(table)), QUEUE_ROW_BYTES, compare_serials);
+}
+
 static void put_table(const struct manifest *m, const struct tier_commit *commit, struct buf *out)
 {
     queue_table_put_header(commit, out);
     uint8_t *rows = buf_take(out, m->queue_count * QUEUE_ROW_BYTES);
     for (size_t i = 0; i < m->queue_count; i++)
         queue_row_put(&m->queues[i].row, rows + i * QUEUE_ROW_BYTES);
-    qsort(rows, m->queue_count, QUEUE_ROW_BYTES, compare_serials);
+    sort_table(out);
 }
 
 static struct tier_segment describe_segment(const struct segment_id *id,
@@ -179,7 +196,7 @@ static struct tier_segment describe_segment(const struct segment_id *id,
         .first_ms = MANIFEST_NUMBER_MAX,
         .data_objects = commit->data_objects,
         .index_objects = commit->index_objects,
-        .table_rows = (int64_t)(table.n - QUEUE_TABLE_HEADER_BYTES) / QUEUE_ROW_BYTES,
+        .table_rows = (int64_t)count_rows(table),
         .live = object_set_below(commit->data_objects),
     };
     segment.stored_bytes =
@@ -188,8 +205,10 @@ static struct tier_segment describe_segment(const struct segment_id *id,
         const struct tier_share *share = &commit->shares[i];
         if (share->first_ms < segment.first_ms) segment.first_ms = clamp_time(share->first_ms);
         if (share->last_ms > segment.last_ms) segment.last_ms = clamp_time(share->last_ms);
-        if (!name_is_lmq(share->topic)) segment.live_bytes += share->bytes;
+        if (!name_is_lmq(share->topic) || share->keeps_records) segment.live_bytes += share->bytes;
+        if (name_is_lmq(share->topic) && share->keeps_records) segment.needs_review = 1;
     }
+    if (segment.live_bytes > segment.stored_bytes) segment.live_bytes = segment.stored_bytes;
     segment.record_bytes = segment.live_bytes;
     return segment;
 }
@@ -199,9 +218,53 @@ void manifest_add_segment(struct manifest *m, const struct segment_id *id,
 {
     m->header.log_end = commit->log_end;
     if (!commit->share_count) return;
-    qsort(commit->shares, commit->share_count, sizeof *commit->shares, compare_shares);
+    sort_shares(commit);
     merge_rows(&(struct merge){m, commit->shares, commit->share_count, id->log_start});
     put_table(m, commit, out_table);
     m->segments = must_realloc(m->segments, (m->segment_count + 1) * sizeof *m->segments);
     m->segments[m->segment_count++] = describe_segment(id, commit, buf_slice(out_table));
+}
+
+/* --- A rewritten segment --- */
+
+static const struct tier_share *find_share(const struct tier_commit *commit, struct slice topic,
+                                           int64_t queue_id)
+{
+    static const struct tier_share none;
+    struct tier_share key = {topic, (int32_t)queue_id};
+    const struct tier_share *share = NULL;
+    if (commit->share_count)
+        share = bsearch(&key, commit->shares, commit->share_count, sizeof key, compare_shares);
+    return share ? share : &none;
+}
+
+bool manifest_describe_rewrite(const struct manifest *m, const struct tier_segment *old,
+                               struct slice old_table, const struct tier_commit *commit,
+                               struct buf *out_table, struct tier_segment *out)
+{
+    bool has_light_queues = false;
+    sort_shares(commit);
+    queue_table_put_header(commit, out_table);
+    for (size_t i = 0; i < m->topic_count; i++) {
+        const struct manifest_topic *topic = &m->topics[i];
+        struct slice name = manifest_topic_name(m, topic);
+        for (int64_t n = 0; n < topic->queue_count && topic->kept_from < old->log_end; n++) {
+            const struct manifest_queue *q = &m->queues[topic->first_queue + n];
+            const struct tier_share *share = find_share(commit, name, q->queue_id);
+            struct queue_row row;
+            if (!queue_table_find(old_table, q->row.serial, &row)) continue;
+            int64_t bytes = row.segment == old->id.log_start ? row.total_bytes - row.before_bytes : 0;
+            if (name_is_lmq(name)) has_light_queues = true;
+            else if (share->bytes != bytes) return false;
+            row.objects = share->objects;
+            queue_row_put(&row, buf_take(out_table, QUEUE_ROW_BYTES));
+        }
+    }
+    sort_table(out_table);
+    *out = describe_segment(&old->id, commit, buf_slice(out_table));
+    out->first_ms = old->first_ms;
+    out->last_ms = old->last_ms;
+    out->needs_review = has_light_queues;
+    out->was_reviewed = 1;
+    return true;
 }

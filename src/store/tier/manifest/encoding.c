@@ -19,7 +19,7 @@ enum {
 #define SEGMENT_BYTES_MAX (INT64_C(1) << 40)
 
 static_assert(sizeof(struct manifest_header) == 64 && sizeof(struct ancestor) == 16 &&
-                  sizeof(struct tier_segment) == 144 && sizeof(struct manifest_topic) == 64 &&
+                  sizeof(struct tier_segment) == 152 && sizeof(struct manifest_topic) == 72 &&
                   sizeof(struct manifest_queue) == 112 &&
                   sizeof(struct queue_row) == QUEUE_ROW_BYTES,
               "a change of these rows needs a new version");
@@ -64,7 +64,7 @@ static bool has_valid_segments(const struct manifest *m)
             !is_within(s->table_rows, MANIFEST_ROWS_MAX) ||
             !is_within(s->stored_bytes, SEGMENT_BYTES_MAX) ||
             !is_within(s->record_bytes, SEGMENT_BYTES_MAX) ||
-            !is_within(s->live_bytes, s->record_bytes) || !are_ordered(0, s->rewrites))
+            !is_within(s->live_bytes, s->record_bytes) )
             return false;
         end = s->log_end;
     }

@@ -50,6 +50,7 @@ struct manifest_topic {
     int64_t name_at, name_bytes;
     int64_t first_queue, queue_count;
     int64_t kind;
+    int64_t keeps_records; /* 1: as in some tier_share. */
     int64_t kept_from;    /* Its records below this log offset have expired. */
     int64_t last_record;  /* A log offset. Below kept_from, the topic is gone. */
     int64_t oldest_bytes; /* Its bytes in its first segment; 0 until that table is read. */
@@ -106,6 +107,12 @@ void manifest_prune(struct manifest *m);
 /* Adds a commit, and appends the plain bytes of its queue table. Without shares there is none. */
 void manifest_add_segment(struct manifest *m, const struct segment_id *id,
                           const struct tier_commit *commit, struct buf *out_table);
+
+/* Makes the table and the row of a segment that replaces `old`. Returns false if the commit lacks
+ * a record that the manifest keeps. */
+bool manifest_describe_rewrite(const struct manifest *m, const struct tier_segment *old,
+                               struct slice old_table, const struct tier_commit *commit,
+                               struct buf *out_table, struct tier_segment *out);
 
 /* --- encoding.c --- */
 

@@ -167,6 +167,7 @@ static void select_entries(struct part *part, const struct part_queue *queue)
         end = entry->queue_offset + record->messages;
         part->kept_records += !record->is_kept;
         record->is_kept = true;
+        record->is_in_own_queue |= entry->is_own;
     }
 }
 
@@ -223,6 +224,7 @@ static void add_share(struct share_list *list, const struct part *part,
         if (store_ms < share->first_ms) share->first_ms = store_ms;
         if (store_ms > share->last_ms) share->last_ms = store_ms;
         share->bytes += record->size;
+        share->keeps_records |= entry->is_own || !record->is_in_own_queue;
         share->last_log_offset = part->log_start + record->log_position;
         object_set_add(&share->objects, record->object);
     }

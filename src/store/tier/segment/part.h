@@ -27,7 +27,7 @@ struct part_record {
     int32_t tag_hash;
     uint32_t object, position, entry;
     uint16_t messages;
-    bool has_expired, is_kept;
+    bool has_expired, is_kept, is_in_own_queue;
 };
 
 /* A record's place in one queue. */
