@@ -69,6 +69,7 @@ room(store
     replication/role.c
     replication/truncate.c
     tier/core.c
+    tier/deletion_notes.c
     tier/expiry.c
     tier/head.c
     tier/job.c
@@ -131,6 +132,9 @@ room(store
     replication/replay_test.c
     replication/replica_model_test.c
     replication/truncate_test.c
+    tier/expiry_test.c
+    tier/group_fixture.c
+    tier/lineage_test.c
     tier/tier_fixture.c
     tier/read/model_test.c
     tier/read/reader_test.c

@@ -272,6 +272,7 @@ static err_t open_files(struct store *s, const struct store_options *options)
     }
     if (!e) e = expect_log(s);
     if (!e) e = deleted_topics_load(&s->deleted_topics);
+    if (!e) e = tier_apply_deletion_notes(s);
     if (!e) e = mark_running(s, path);
     if (!e) e = recovery_run(s, abnormal);
     if (!e && s->options.compaction.on) e = compaction_open(s, &s->compaction);
@@ -729,6 +730,7 @@ void store_delete_topic(struct store *s, struct slice topic)
     if (!map_get(&s->queues.topics, topic) && !tier_may_have_topic(s, topic)) return;   /* no message was ever written */
     dispatch_write_early(s);                          /* S16: behind a write that fails, new records would lie before the mark */
     int64_t end = deletion_offset(s, topic);
+    tier_note_deletion(s, topic, end);
     deleted_topics_add(&s->deleted_topics, topic, commit_log_first(&s->log),
                        s->checkpoint.resume_offset, end);
     if (journal_is_on(&s->journal)) journal_add_deletion(&s->journal, topic, end);

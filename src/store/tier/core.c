@@ -89,6 +89,7 @@ void tier_advance(struct tier *t)
 {
     release_task(t);
     if (t->commit && !t->upload.lineage) tier_end_upload(t, tier_not_writer_error());
+    tier_discard_deletion_notes(t);
     tier_step *task = choose_task(t);
     t->is_resting = !task;
     if (task) {

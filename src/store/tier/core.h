@@ -66,6 +66,11 @@ void tier_stop(struct store *s);
 bool tier_is_idle(const struct store *s);
 void tier_free(struct store *s);
 
+/* Call it before a deleted topic's queues go. */
+void tier_note_deletion(struct store *s, struct slice topic, int64_t log_offset);
+/* Adds the deletions that a crash kept from `topics-deleted`. Blocks. Errors: IO. */
+err_t tier_apply_deletion_notes(struct store *s) MUST_CHECK;
+
 /* --- Objects --- */
 
 /* Returns NULL if none is configured, or the store is closed. */

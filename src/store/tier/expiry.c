@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "codec/lmq.h"
 #include "store/cleaning/cutoff.h"
+#include "store/recovery/redispatch.h"
 
 enum { TABLES_PER_MANIFEST = 64 };
 

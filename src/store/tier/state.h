@@ -90,6 +90,7 @@ struct tier {
     int64_t stored_bytes;
     size_t counted_bytes;
     struct search_hint *hints;
+    bool has_deletion_notes;
 
     struct tier_position told, pin;
     bool was_told, has_pin;
@@ -192,6 +193,10 @@ void tier_drop_deleted_topics(const struct tier *t, struct manifest *draft);
 /* Returns false for a light queue that only follows the records of other topics in a segment, where
  * it ends at that offset. */
 bool tier_keeps_records(const struct tier *t, const struct manifest *m, const struct manifest_topic *topic, const struct tier_segment *segment, int64_t end);
+
+/* --- deletion_notes.c --- */
+
+void tier_discard_deletion_notes(struct tier *t);
 
 /* --- rewrite.c --- */
 
