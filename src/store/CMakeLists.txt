@@ -136,6 +136,7 @@ room(store
     tier/group_fixture.c
     tier/lineage_test.c
     tier/tier_fixture.c
+    tier/manifest/manifest_test.c
     tier/read/model_test.c
     tier/read/reader_test.c
     tier/segment/part_test.c
@@ -144,8 +145,9 @@ room(store
   TEST_KIT fake_tasks.c sim_fs.c
   TEST_LIBS fake_object_store PkgConfig::JANSSON)
 if(SKYLARK_TESTS)
-  foreach(bench store_bench queues_bench scan_bench)
-    add_executable(${bench} ${bench}.c ${PROJECT_SOURCE_DIR}/tests/kit/fake_tasks.c)
+  foreach(bench store_bench queues_bench scan_bench tier_start_bench)
+    string(REPLACE tier_ tier/ source ${bench}.c)
+    add_executable(${bench} ${source} ${PROJECT_SOURCE_DIR}/tests/kit/fake_tasks.c)
     target_include_directories(${bench} PRIVATE ${PROJECT_SOURCE_DIR}/tests)
     target_link_libraries(${bench} PRIVATE store)
   endforeach()

@@ -66,7 +66,8 @@ struct consumer {
 static void report_offset(void *ctx)
 {
     const struct consumer *c = ctx;
-    if (c->holds) store_hold_message(c->store, "a test", slice_text(c->topic), 0, c->offset);
+    struct in_flight popped = {SLICE("G"), slice_text(c->topic), 0, c->offset, c->offset + 1};
+if (c->holds) store_hold_in_flight(c->store, &popped);
     else store_keep_unconsumed(c->store, slice_text(c->topic), 0, c->offset);
 }
 
@@ -255,7 +256,7 @@ TEST(tier_sweep, deletes_after_the_grace_time_and_spares_other_files)
     EXPECT_OK(group_walk(g, before, &walk));
     group_run(g, 2 * GROUP_GRACE_MS);
     EXPECT(fake_bucket_find(g->bucket, other));
-    EXPECT_EQ(fake_bucket_count(g->bucket, ""), 2);
+    EXPECT(!group_key(g, "/segments/", 1));
     buf_done(&walk.manifest);
     group_free(g);
 }
@@ -290,7 +291,7 @@ TEST(tier_sweep, deletes_nothing_with_a_key_file_until_the_backup_has_pinned)
     EXPECT_EQ(g->links[0].requests[OBJECT_DELETE], 0);
     store_tier_pin(f->store, group_position(f));
     group_run(g, 2 * GROUP_GRACE_MS);
-    EXPECT_EQ(fake_bucket_count(g->bucket, ""), 1);
+    EXPECT(!group_key(g, "/segments/", 0));
     group_free(g);
 }
 

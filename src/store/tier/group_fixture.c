@@ -190,6 +190,8 @@ void group_expect_no_leak(struct tier_group *g, struct store_fixture *f)
     group_run(g, 5 * GROUP_GRACE_MS);
     EXPECT_OK(group_walk(g, group_position(f), &walk));
     while (group_key(g, "/closed", closings)) closings++;
-    EXPECT_EQ(fake_bucket_count(g->bucket, "") - closings, walk.object_count);
+    size_t count = fake_bucket_count(g->bucket, "");
+for (size_t i = 0; i < count && count - closings != (size_t)walk.object_count; i++) print_message("%s\n", group_key(g, "", i));
+EXPECT_EQ(count - closings, walk.object_count);
     buf_done(&walk.manifest);
 }

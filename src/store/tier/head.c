@@ -1,28 +1,45 @@
 /* head.c: finds the newest manifest of a lineage, and checks whether the local log continues it. */
 #include "store/tier/state.h"
 
-#include "base/log.h"
-
 /* These bytes of a record have its size, body checksum, offsets, born time and store time. */
 enum { FINGERPRINT_BYTES = 76 };
 
-struct closing tier_open_closing(struct tier *t)
-{
-    struct object_call *call = &t->job.call;
-    struct closing closing = {0};
-    err_t e = tier_unseal(&t->keys, call->key, &call->result);
-    if (e || !closing_decode(buf_slice(&call->result), &closing))
-        log_error("tier.object_unreadable key=\"%s\" text=\"the lineage counts as taken over by "
-                  "another store, so this broker deletes none of its objects\"",
-                  call->key);
-    err_free(e);
-    return closing;
-}
+static void request_closing(struct tier *t);
 
 static void on_closing(struct tier *t)
 {
-    t->head.closing = tier_open_closing(t);
-    t->head.next(t);
+    struct object_call *call = &t->job.call;
+    err_t e = tier_unseal(&t->keys, call->key, &call->result);
+    t->head.closing = (struct closing){0};
+    if (!e && !closing_decode(buf_slice(&call->result), &t->head.closing))
+        e = err_new(ERR_CORRUPT, "object %s is malformed", call->key);
+    if (e && !t->may_abandon) tier_job_retry(&t->job, err_text(e), request_closing);
+    else t->head.next(t);
+    err_free(e);
+}
+
+static void request_closing(struct tier *t)
+{
+    tier_job_request(&t->job, OBJECT_GET, on_closing);
+}
+
+static void on_closed(struct tier *t)
+{
+    if (t->job.call.existed) request_closing(t);
+    else t->head.next(t);
+}
+
+void tier_close_lineage(struct tier *t, uint64_t lineage, struct closing closing, tier_step *next)
+{
+    struct tier_draft *draft = &t->draft;
+    t->head.closing = closing;
+    t->head.next = next;
+    buf_clear(&draft->plain);
+    closing_encode(&closing, &draft->plain);
+    tier_key_in_lineage(t->group, lineage, TIER_CLOSING, t->job.call.key);
+    /* It outlives every key, so it has only a checksum. */
+    tier_seal(NULL, t->job.call.key, buf_slice(&draft->plain), &draft->sealed);
+    tier_job_put(&t->job, &draft->sealed, on_closed);
 }
 
 static void on_listed(struct tier *t)
@@ -39,7 +56,7 @@ static void on_listed(struct tier *t)
         tier_job_request(&t->job, OBJECT_LIST, on_listed);
     } else if (head->is_closed) {
         tier_key_in_lineage(t->group, head->position.lineage, TIER_CLOSING, t->job.call.key);
-        tier_job_request(&t->job, OBJECT_GET, on_closing);
+request_closing(t);
     } else {
         head->next(t);
     }

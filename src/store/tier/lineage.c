@@ -30,11 +30,11 @@ static void fence(struct tier *t)
 
 static void close_ancestors(struct tier *t);
 
-/* Another successor was first. It gives way to a restore, and to a later leader of its group. */
-static void on_earlier_closing(struct tier *t)
+/* If another successor was first, it gives way to a restore, and to a later leader of its group. */
+static void on_closed(struct tier *t)
 {
     struct manifest *m = t->draft.manifest;
-    struct closing closing = tier_open_closing(t);
+    struct closing closing = t->head.closing;
     bool is_restore = t->draft.origin == ORIGIN_RESTORE;
     if (closing.successor != m->header.position.lineage &&
         !manifest_find_ancestor(m, closing.successor)) {
@@ -51,14 +51,6 @@ static void on_earlier_closing(struct tier *t)
     close_ancestors(t);
 }
 
-static void on_closed(struct tier *t)
-{
-    if (t->job.call.existed)
-        tier_job_request(&t->job, OBJECT_GET, on_earlier_closing);
-    else
-        close_ancestors(t);
-}
-
 /* T5: a lineage is closed before a manifest claims its objects. */
 static void close_ancestors(struct tier *t)
 {
@@ -69,11 +61,7 @@ static void close_ancestors(struct tier *t)
         if (!ancestor->owned_up_to) continue;
         struct closing closing = {m->header.position.lineage};
         if (ancestor->owned_up_to == MANIFEST_NUMBER_MAX) closing.epoch = m->header.epoch;
-        buf_clear(&draft->plain);
-        closing_encode(&closing, &draft->plain);
-        tier_key_in_lineage(t->group, ancestor->lineage, TIER_CLOSING, t->job.call.key);
-        tier_seal(NULL, t->job.call.key, buf_slice(&draft->plain), &draft->sealed);
-        tier_job_put(&t->job, &draft->sealed, on_closed);
+tier_close_lineage(t, ancestor->lineage, closing, on_closed);
         return;
     }
     tier_write_draft(t);
@@ -85,13 +73,18 @@ void tier_publish_restored(struct tier *t)
     tier_begin_draft(t, close_ancestors);
 }
 
-static void fork_draft(struct tier *t, int64_t owned_up_to)
+static uint64_t new_lineage(struct tier *t)
+{
+ return random_u64(&t->random) | 1;
+}
+
+static void fork_draft(struct tier *t, uint64_t lineage, int64_t owned_up_to)
 {
     struct manifest *m = t->draft.manifest;
     struct tier_position *position = &m->header.position;
     if (position->number < t->head.asked.number) position->number = t->head.asked.number;
     if (position->number < t->head.position.number) position->number = t->head.position.number;
-    manifest_fork(m, random_u64(&t->random) | 1, owned_up_to);
+    manifest_fork(m, lineage, owned_up_to);
     manifest_add_ancestor(m, t->head.asked.lineage, owned_up_to);
     m->header.epoch = t->epoch;
     close_ancestors(t);
@@ -120,13 +113,13 @@ static void leave_lineage(struct tier *t)
              t->store->options.root, t->head.asked.lineage,
              owned_up_to ? "deleted when they expire"
                          : "left to that store, which may delete them");
-    fork_draft(t, owned_up_to);
+    fork_draft(t, new_lineage(t), owned_up_to);
 }
 
-static void begin_empty_lineage(struct tier *t)
+static void begin_empty_lineage(struct tier *t, uint64_t lineage)
 {
     t->draft.manifest = manifest_new();
-    fork_draft(t, 0);
+    fork_draft(t, lineage, 0);
 }
 
 /* --- Continuing a lineage --- */
@@ -182,7 +175,7 @@ static void on_missing(struct tier *t)
     if (is_behind)
         tier_advance(t);
     else
-        begin_empty_lineage(t);
+        begin_empty_lineage(t, new_lineage(t));
 }
 
 static void adopt_if_fitting(struct tier *t)
@@ -302,7 +295,7 @@ static void on_candidate_loaded(struct tier *t)
 {
     struct tier_discovery *d = &t->discovery;
     const struct manifest *m = t->head.manifest;
-    if (!m && store_log_min(t->store) > 0 && !t->may_abandon) {
+    if (!m && !t->may_abandon && (store_log_min(t->store) > 0 || err_code(t->job.e) != ERR_CONFIG)) {
         tier_job_retry(&t->job, err_text(t->job.e), tier_advance);
         return;
     }
@@ -317,10 +310,17 @@ static void on_candidate_loaded(struct tier *t)
 
 static void on_candidate_listed(struct tier *t)
 {
+ t->discovery.has_any |= t->head.position.number || t->head.is_closed;
     if (t->head.position.number && !t->head.is_closed)
         tier_load_head(t, on_candidate_loaded);
     else
         list_next_lineage(t);
+}
+
+static void on_first_lineage_named(struct tier *t)
+{
+    uint64_t lineage = t->head.closing.successor;
+    begin_empty_lineage(t, lineage ? lineage : new_lineage(t));
 }
 
 static void end_discovery(struct tier *t)
@@ -330,12 +330,15 @@ static void end_discovery(struct tier *t)
         tier_advance(t);
         return;
     }
-    if (t->discovery.last_lineage)
-        log_warn("tier.other_lineages prefix=\"%stier/\" text=\"the object store has messages of "
+    t->head.asked = t->head.position = (struct tier_position){0};
+    if (!t->discovery.has_any) { /* Leaders that find no lineage must all begin the same one. */
+        tier_close_lineage(t, 0, (struct closing){new_lineage(t)}, on_first_lineage_named);
+        return;
+    }
+    log_warn("tier.other_lineages prefix=\"%stier/\" text=\"the object store has messages of "
                  "another commit log; this broker neither reads nor deletes them\"",
                  t->group);
-    t->head.asked = t->head.position = (struct tier_position){0};
-    begin_empty_lineage(t);
+    begin_empty_lineage(t, new_lineage(t));
 }
 
 static void on_lineages_listed(struct tier *t)

@@ -49,6 +49,7 @@ struct tier_draft {
 
 struct tier_discovery {
     uint64_t last_lineage;
+    bool has_any;
     struct tier_position best;
     int64_t best_log_end;
 };
@@ -152,8 +153,8 @@ int64_t tier_grace_ms(const struct tier *t);
 void tier_list_head(struct tier *t, struct tier_position from, tier_step *next);
 /* Reads the manifest at head.position into the job's result, and compares it with the log. */
 void tier_load_head(struct tier *t, tier_step *next);
-/* Decodes the job's result. A corrupt closing names no successor. */
-struct closing tier_open_closing(struct tier *t);
+/* Closes a lineage. head.closing then has this closing, or the one that was there before. */
+void tier_close_lineage(struct tier *t, uint64_t lineage, struct closing closing, tier_step *next);
 /* Thread: worker. */
 err_t tier_read_fingerprint(const struct store *s, int64_t log_offset, uint64_t *out) MUST_CHECK;
 

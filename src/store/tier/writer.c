@@ -102,13 +102,26 @@ static void verify_newest(struct tier *t)
     tier_list_head(t, t->draft.manifest->header.position, on_verified);
 }
 
+static void read_existing(struct tier *t);
+
 /* The object is this draft if only the reply to an earlier attempt was lost. */
 static void on_existing_read(struct tier *t)
 {
-    if (!t->job.e && slice_eq(buf_slice(&t->job.call.result), buf_slice(&t->draft.sealed)))
+    if (err_code(t->job.e) == ERR_CORRUPT) tier_job_retry(&t->job, err_text(t->job.e), read_existing);
+else if (!t->job.e && slice_eq(buf_slice(&t->job.call.result), buf_slice(&t->draft.plain)))
         verify_newest(t);
     else
         give_up_draft(t);
+}
+
+static err_t open_existing(struct tier *t)
+{
+    return tier_unseal(&t->keys, t->job.call.key, &t->job.call.result);
+}
+
+static void read_existing(struct tier *t)
+{
+    tier_job_load(&t->job, open_existing, on_existing_read);
 }
 
 static void probe_condition(struct tier *t);
@@ -134,7 +147,7 @@ static void on_put(struct tier *t)
         t->draft.origin = ORIGIN_LEADER;
         tier_save_draft(t);
     } else if (t->job.call.existed) {
-        tier_job_request(&t->job, OBJECT_GET, on_existing_read);
+        read_existing(t);
     } else if (t->has_claimed) {
         verify_newest(t);
     } else {

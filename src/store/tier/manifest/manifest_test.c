@@ -1,0 +1,86 @@
+#include "kit/test.h"
+#include "store/tier/manifest/objects.h"
+
+/* Two segments, in a lineage that has taken over another. `table` gets that of the second. */
+static struct manifest *make_sample(struct buf *table)
+{
+    static const int64_t data_bytes[] = {700, 900};
+    struct manifest *m = manifest_new();
+    m->header.position = (struct tier_position){0xa1, 4};
+    for (int64_t i = 0; i < 2; i++) {
+        int64_t start = i * 4096, ms = 1700000000000 + i;
+        struct tier_share shares[] = {
+            {SLICE("Orders"), 3, QUEUE_OF_SINGLES, 5 + i, 6 + i, 600, ms, ms, start, {{1}}, true},
+            {SLICE("Logs"), (int32_t)i, QUEUE_OF_BATCHES, 0, 9, 800, ms, ms, start + 600, {{2}}, true},
+        };
+        struct tier_commit commit = {start + 4096, shares, 2, data_bytes, 2, 1, 300};
+        buf_clear(table);
+        manifest_add_segment(m, &(struct segment_id){0xa1, start, 1, 2 + i, UINT64_MAX}, &commit, table);
+    }
+    manifest_fork(m, 0xb2, MANIFEST_NUMBER_MAX);
+    return m;
+}
+
+static void expect_fixture(struct buf *bytes, const char *name)
+{
+    struct buf fixture = test_fixture(name);
+    EXPECT(slice_eq(buf_slice(bytes), buf_slice(&fixture)));
+    buf_done(&fixture);
+    buf_done(bytes);
+}
+
+TEST(tier_manifest, writes_version_1)
+{
+    struct buf bytes = BUF_EMPTY;
+    struct manifest *m = make_sample(&bytes);
+    expect_fixture(&bytes, "tier/queue-table-v1.bin");
+    EXPECT_OK(manifest_encode(m, &bytes));
+    expect_fixture(&bytes, "tier/manifest-v1.bin");
+    closing_encode(&(struct closing){0xb2, 7}, &bytes);
+    expect_fixture(&bytes, "tier/closing-v1.bin");
+    manifest_unref(&m);
+}
+
+TEST(tier_manifest, reads_version_1)
+{
+    struct buf bytes = test_fixture("tier/manifest-v1.bin");
+    struct buf table = test_fixture("tier/queue-table-v1.bin");
+    struct manifest *m;
+    struct queue_row row;
+    EXPECT_OK(manifest_decode(buf_slice(&bytes), &m));
+    EXPECT(m->header.position.number == 5 && m->header.log_end == 8192);
+    EXPECT(manifest_find_ancestor(m, 0xa1));
+    const struct manifest_topic *topic = manifest_find_topic(m, SLICE("Orders"));
+    const struct manifest_queue *q = manifest_find_queue(m, topic, 3);
+    EXPECT_EQ(manifest_topic_size(m, topic).bytes, 1200);
+    EXPECT(queue_table_is_valid(buf_slice(&table), &m->segments[1]));
+    EXPECT(queue_table_find(buf_slice(&table), q->row.serial, &row));
+    EXPECT(q->min_offset == 5 && row.before_end == 6 && row.end_offset == 7);
+    manifest_unref(&m);
+    buf_done(&bytes);
+    buf_done(&table);
+}
+
+TEST(tier_manifest, refuses_truncated_bytes_and_a_later_version)
+{
+    struct buf bytes = test_fixture("tier/manifest-v1.bin");
+    struct manifest *m;
+    for (size_t size = 0; size < bytes.n; size++)
+        EXPECT_ERR(manifest_decode(slice_of(bytes.p, size), &m), ERR_CORRUPT);
+    bytes.p[7]++;
+    EXPECT_ERR(manifest_decode(buf_slice(&bytes), &m), ERR_NOT_SUPPORTED);
+    buf_done(&bytes);
+}
+
+TEST(tier_manifest, has_stable_keys)
+{
+    char key[OBJECT_KEY_BYTES];
+    struct segment_id id = {0xa1, 4096, 1, 3, 0xff};
+    tier_key_of_object("c/b/", &id, SEGMENT_INDEX_OBJECT + 2, key);
+    EXPECT_TEXT(slice_text(key), "c/b/tier/00000000000000a1/segments/"
+                                 "00000000000000004096-1-3-00000000000000ff/index-2");
+    struct tier_key parsed = tier_key_parse("c/b/", key);
+    EXPECT(parsed.kind == KEY_OBJECT && parsed.object == SEGMENT_INDEX_OBJECT + 2);
+    EXPECT(!memcmp(&parsed.id, &id, sizeof id));
+    EXPECT_EQ(tier_key_parse("c/b2/", key).kind, KEY_UNKNOWN);
+}
