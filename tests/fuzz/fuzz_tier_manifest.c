@@ -21,7 +21,8 @@ static void look_up_rows(const struct manifest *m)
 static void read_table(const struct manifest *m, struct slice table)
 {
     struct queue_row row;
-    if (!m->segment_count || !queue_table_is_valid(table, &m->segments[m->segment_count - 1])) return;
+    if (!m->segment_count || !queue_table_is_valid(table, &m->segments[m->segment_count - 1]))
+        return;
     for (size_t i = 0; i < m->queue_count; i++) {
         int64_t serial = m->queues[i].row.serial;
         FUZZ_EXPECT(!queue_table_find(table, serial, &row) || row.serial == serial);
@@ -55,7 +56,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     manifest_unref(&m);
     closing_decode(fuzz_take(&rest), &(struct closing){0});
     char *key = must_dup(fuzz_take(&rest));
-    FUZZ_EXPECT(tier_key_parse("c/b/", key).kind == KEY_UNKNOWN || object_key_is_valid(slice_text(key), key[strlen(key) - 1] == '/'));
+    FUZZ_EXPECT(tier_key_parse("c/b/", key).kind == KEY_UNKNOWN ||
+                object_key_is_valid(slice_text(key), key[strlen(key) - 1] == '/'));
     free(key);
     return 0;
 }

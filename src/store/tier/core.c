@@ -87,6 +87,7 @@ static void release_task(struct tier *t)
 
 void tier_advance(struct tier *t)
 {
+    t->is_resting = false;
     release_task(t);
     if (t->commit && !t->upload.lineage) tier_end_upload(t, tier_not_writer_error());
     tier_discard_deletion_notes(t);
@@ -169,8 +170,10 @@ static void create_tier(struct store *s, struct manifest *m, enum manifest_origi
     *job++ = &t->job;
     *job++ = &t->rewrite.job;
     *job++ = &t->sweep.job;
-    for (size_t i = 0; i < TIER_DELETERS; i++) *job++ = &t->sweep.deleters[i];
-    for (size_t i = 0; i < TIER_JOBS; i++) tier_job_init(t->jobs[i], t);
+    for (size_t i = 0; i < TIER_DELETERS; i++)
+        *job++ = &t->sweep.deleters[i];
+    for (size_t i = 0; i < TIER_JOBS; i++)
+        tier_job_init(t->jobs[i], t);
     take_manifest(t, m, origin);
 }
 
@@ -267,7 +270,8 @@ void tier_stop(struct store *s)
 {
     struct tier *t = s->tier;
     if (!t || !t->objects) return;
-    for (size_t i = 0; i < TIER_JOBS; i++) timer_stop(s->tasks, &t->jobs[i]->timer);
+    for (size_t i = 0; i < TIER_JOBS; i++)
+        timer_stop(s->tasks, &t->jobs[i]->timer);
     object_store_close(t->objects);
     t->objects = NULL;
     t->is_writer = false;
@@ -284,8 +288,9 @@ bool tier_is_idle(const struct store *s)
 {
     const struct tier *t = s->tier;
     if (!t) return true;
-for (size_t i = 0; i < TIER_JOBS; i++) if (t->jobs[i]->is_running) return false;
-return !t->is_calling_back;
+    for (size_t i = 0; i < TIER_JOBS; i++)
+        if (t->jobs[i]->is_running) return false;
+    return !t->is_calling_back;
 }
 
 void tier_free(struct store *s)
@@ -295,7 +300,8 @@ void tier_free(struct store *s)
     tier_stop(s);
     release_task(t);
     tier_release_rewrite(t);
-for (size_t i = 0; i < TIER_JOBS; i++) tier_job_done(t->jobs[i]);
+    for (size_t i = 0; i < TIER_JOBS; i++)
+        tier_job_done(t->jobs[i]);
     manifest_unref(&t->manifest);
     manifest_unref(&t->sweep.horizon);
     buf_done(&t->sweep.listing);
@@ -398,7 +404,8 @@ struct tier_status store_tier_status(const struct store *s)
     const struct tier *t = s->tier;
     if (!t) return (struct tier_status){TIER_OFF};
     const struct tier_job *failing = &t->job;
-for (size_t i = 0; i < TIER_JOBS && !failing->error; i++) failing = t->jobs[i];
+    for (size_t i = 0; i < TIER_JOBS && !failing->error; i++)
+        failing = t->jobs[i];
     return (struct tier_status){
         .state = state_of(t),
         .is_blind = tier_is_blind(s),

@@ -48,10 +48,10 @@ struct tier_segment {
     int64_t stored_bytes;
     int64_t was_reviewed;
     int64_t has_light_keepers; /* 1: at the last review, a light queue kept records. */
-    int64_t record_bytes;   /* Of the records that it was written with. */
-    int64_t live_bytes;     /* Of records that have not expired. */
-    int64_t needs_review;   /* 1: `live` may have more objects than it must. */
-    struct object_set live; /* Entries that point to other data objects have expired. */
+    int64_t record_bytes;      /* Of the records that it was written with. */
+    int64_t live_bytes;        /* Of records that have not expired. */
+    int64_t needs_review;      /* 1: `live` may have more objects than it must. */
+    struct object_set live;    /* Entries that point to other data objects have expired. */
 };
 
 /* --- Life cycle --- */

@@ -64,8 +64,10 @@ err_t tier_apply_deletion_notes(struct store *s)
     if (!s->tier) return NULL;
     snprintf(path, sizeof path, NOTES, s->options.root);
     err_t e = fs_list(s->fs, path, read_offset, &r);
-    if (e) err_free(r.e);
-    else e = r.e;
+    if (e)
+        err_free(r.e);
+    else
+        e = r.e;
     if (!e) e = deleted_topics_merge(&s->deleted_topics, &r.ends);
     if (!e && r.ends.count) e = fs_remove_tree(s->fs, path);
     map_done_with(&r.ends, free);

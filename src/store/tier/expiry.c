@@ -60,16 +60,20 @@ static bool may_leave(const struct tier *t, const struct manifest *m,
     return true;
 }
 
-bool tier_keeps_records(const struct tier *t, const struct manifest *m, const struct manifest_topic *topic, const struct tier_segment *segment, int64_t end)
+bool tier_keeps_records(const struct tier *t, const struct manifest *m,
+                        const struct manifest_topic *topic, const struct tier_segment *segment,
+                        int64_t end)
 {
     struct slice name = manifest_topic_name(m, topic);
     if (!name_is_lmq(name) || end > holds_queue_floor(t->store, name, LMQ_QUEUE_ID)) return true;
     struct cutoff cutoff = cutoff_of_queue(t->store, name, LMQ_QUEUE_ID);
-    return topic->keeps_records && !cutoff_expires(&cutoff, segment->log_end - 1, segment->last_ms, end);
+    return topic->keeps_records &&
+           !cutoff_expires(&cutoff, segment->log_end - 1, segment->last_ms, end);
 }
 
 /* A light queue has an `oldest_end` only while it keeps records in its first segment. */
-static bool is_due(const struct tier *t, const struct manifest *m, const struct manifest_topic *topic, const struct tier_segment *segment)
+static bool is_due(const struct tier *t, const struct manifest *m,
+                   const struct manifest_topic *topic, const struct tier_segment *segment)
 {
     if (!is_light(m, topic)) return may_leave(t, m, topic, segment);
     int64_t end = m->queues[topic->first_queue].oldest_end;

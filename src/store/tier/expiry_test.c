@@ -67,8 +67,10 @@ static void report_offset(void *ctx)
 {
     const struct consumer *c = ctx;
     struct in_flight popped = {SLICE("G"), slice_text(c->topic), 0, c->offset, c->offset + 1};
-if (c->holds) store_hold_in_flight(c->store, &popped);
-    else store_keep_unconsumed(c->store, slice_text(c->topic), 0, c->offset);
+    if (c->holds)
+        store_hold_in_flight(c->store, &popped);
+    else
+        store_keep_unconsumed(c->store, slice_text(c->topic), 0, c->offset);
 }
 
 TEST(tier_expiry, waits_for_consumers_and_holds)
@@ -116,7 +118,8 @@ static int64_t repack_first(struct tier_group *g, struct manifest *m, struct par
     struct segment_id id = m->segments->id;
     id.unique++;
     repack_init(&r, m, m->segments, limits);
-    for (size_t i = 0; i < m->topic_count; i++) r.rules[i].keeps_records = true;
+    for (size_t i = 0; i < m->topic_count; i++)
+        r.rules[i].keeps_records = true;
     while (r.stage != REPACK_IS_DONE) {
         char key[OBJECT_KEY_BYTES];
         tier_key_of_object("c/b/", r.stage == REPACK_READS ? &m->segments->id : &id, r.object, key);
@@ -150,7 +153,8 @@ TEST(tier_expiry, repacks_in_parts_when_memory_is_short)
     EXPECT_EQ(repack_first(g, m, (struct part_limits){0, 2000, 1000}), 10);
     buf_clear(&walk.manifest);
     EXPECT_OK(manifest_encode(m, &walk.manifest));
-    EXPECT_OK(store_tier_restore(sim_fs_disk(f->disk), "/store", buf_slice(&walk.manifest), 7, true));
+    EXPECT_OK(
+        store_tier_restore(sim_fs_disk(f->disk), "/store", buf_slice(&walk.manifest), 7, true));
     store_fixture_open(f);
     group_expect(f, "T", 0, 100, 1);
     manifest_unref(&m);
@@ -285,7 +289,8 @@ TEST(tier_sweep, deletes_nothing_with_a_key_file_until_the_backup_has_pinned)
     EXPECT_OK(fs_put_file(sim_fs_disk(f->disk), f->options.tier.key_file, key));
     store_fixture_open(f);
     group_offload(g, f);
-    EXPECT(seal_is_encrypted(buf_slice(fake_bucket_find(g->bucket, group_key(g, "/manifests/", 1)))));
+    EXPECT(
+        seal_is_encrypted(buf_slice(fake_bucket_find(g->bucket, group_key(g, "/manifests/", 1)))));
     group_age(g, 100);
     group_run(g, 3 * GROUP_GRACE_MS);
     EXPECT_EQ(g->links[0].requests[OBJECT_DELETE], 0);
@@ -318,7 +323,8 @@ struct counting_search {
     int reads;
 };
 
-static bool read_table(struct tier_search *search, const struct tier_segment *segment, int64_t position, size_t size, uint8_t *out)
+static bool read_table(struct tier_search *search, const struct tier_segment *segment,
+                       int64_t position, size_t size, uint8_t *out)
 {
     struct counting_search *c = LIST_OWNER(search, struct counting_search, search);
     char key[OBJECT_KEY_BYTES];
@@ -348,8 +354,10 @@ TEST(tier_search, finds_sparse_and_dense_queues_in_few_reads)
         group_send(g->members[0], "Dense", 1, 1);
         group_offload(g, g->members[0]);
     }
-    for (int i = 0; i * GAP < FILES; i++) EXPECT(count_reads(g, "Sparse", i, i * GAP) <= 4);
-    for (int i = 0; i < FILES; i++) EXPECT(count_reads(g, "Dense", i, i) <= 1);
+    for (int i = 0; i * GAP < FILES; i++)
+        EXPECT(count_reads(g, "Sparse", i, i * GAP) <= 4);
+    for (int i = 0; i < FILES; i++)
+        EXPECT(count_reads(g, "Dense", i, i) <= 1);
     for (int i = FILES - 1; i >= 0; i--) {
         EXPECT(count_reads(g, "Dense", i, i) <= 9);
         EXPECT_EQ(count_reads(g, "Dense", i, i), 0);

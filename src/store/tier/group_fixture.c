@@ -37,7 +37,8 @@ struct tier_group *group_open(enum store_replication mode)
 
 void group_free(struct tier_group *g)
 {
-    for (int i = 0; i < GROUP_SIZE; i++) store_fixture_free(g->members[i]);
+    for (int i = 0; i < GROUP_SIZE; i++)
+        store_fixture_free(g->members[i]);
     fake_bucket_free(g->bucket);
     free(g);
 }
@@ -54,7 +55,8 @@ void group_run(struct tier_group *g, int64_t ms)
 
 void group_age(struct tier_group *g, int64_t hours)
 {
-    for (int i = 0; i < GROUP_SIZE; i++) g->members[i]->tasks.wall_ms += hours * GROUP_HOUR_MS;
+    for (int i = 0; i < GROUP_SIZE; i++)
+        g->members[i]->tasks.wall_ms += hours * GROUP_HOUR_MS;
     group_run(g, 10000);
 }
 
@@ -74,7 +76,8 @@ void group_offload(struct tier_group *g, struct store_fixture *f)
 {
     int64_t file_bytes = f->options.log_file_bytes;
     int64_t end = (store_log_max(f->store) / file_bytes + 1) * file_bytes;
-    while (store_log_max(f->store) <= end) group_send(f, "Filler", 1, 1);
+    while (store_log_max(f->store) <= end)
+        group_send(f, "Filler", 1, 1);
     for (int steps = 0; store_log_min(f->store) < end; steps++) {
         EXPECT(steps < 6000);
         group_run(g, 100);
@@ -102,7 +105,8 @@ void group_expect(struct store_fixture *f, const char *topic, int64_t first, int
 
 void group_keep_hours(struct store_fixture *f, const char *topic, int64_t hours)
 {
-    store_set_retention(f->store, slice_text(topic), (struct retention_rule){hours * GROUP_HOUR_MS});
+    store_set_retention(f->store, slice_text(topic),
+                        (struct retention_rule){hours * GROUP_HOUR_MS});
 }
 
 struct tier_position group_position(struct store_fixture *f)
@@ -138,8 +142,10 @@ static void copy_entry(void *parent, const char *name)
     size_t size = strlen(c.path);
     snprintf(c.path + size, sizeof c.path - size, "/%s", name);
     EXPECT_OK(fs_info(sim_fs_disk(c.from), c.path, &info));
-    if (info.folder) EXPECT_OK(fs_list(sim_fs_disk(c.from), c.path, copy_entry, &c));
-    else EXPECT_OK(fs_put_file(sim_fs_disk(c.to), c.path, sim_fs_peek(c.from, c.path)));
+    if (info.folder)
+        EXPECT_OK(fs_list(sim_fs_disk(c.from), c.path, copy_entry, &c));
+    else
+        EXPECT_OK(fs_put_file(sim_fs_disk(c.to), c.path, sim_fs_peek(c.from, c.path)));
 }
 
 void group_copy_disk(struct store_fixture *from, struct store_fixture *to)
@@ -165,7 +171,8 @@ err_t group_walk(struct tier_group *g, struct tier_position position, struct tie
     struct store_fixture *f = store_fixture_new(1);
     struct fake_bucket_link link = {g->bucket};
     struct tasks *tasks = &f->tasks.tasks;
-    struct walking w = {{fake_bucket_open(&link, tasks), NULL, tasks, "c", "b", position, .verifies = true, .done = on_walked}};
+    struct walking w = {{fake_bucket_open(&link, tasks), NULL, tasks, "c", "b", position,
+                         .verifies = true, .done = on_walked}};
     store_tier_walk(&w.walk);
     tier_fixture_await(f, &w.is_done);
     object_store_close(w.walk.objects);
@@ -189,9 +196,11 @@ void group_expect_no_leak(struct tier_group *g, struct store_fixture *f)
     fake_bucket_settle(g->bucket);
     group_run(g, 5 * GROUP_GRACE_MS);
     EXPECT_OK(group_walk(g, group_position(f), &walk));
-    while (group_key(g, "/closed", closings)) closings++;
+    while (group_key(g, "/closed", closings))
+        closings++;
     size_t count = fake_bucket_count(g->bucket, "");
-for (size_t i = 0; i < count && count - closings != (size_t)walk.object_count; i++) print_message("%s\n", group_key(g, "", i));
-EXPECT_EQ(count - closings, walk.object_count);
+    for (size_t i = 0; i < count && count - closings != (size_t)walk.object_count; i++)
+        print_message("%s\n", group_key(g, "", i));
+    EXPECT_EQ(count - closings, walk.object_count);
     buf_done(&walk.manifest);
 }

@@ -32,7 +32,8 @@ void group_send(struct store_fixture *f, const char *topic, int count, int label
 /* Moves all that was sent to the tier, by sending to the topic "Filler". */
 void group_offload(struct tier_group *g, struct store_fixture *f);
 /* Expects queue 0 to have exactly the offsets [first, end), with that label unless it is 0. */
-void group_expect(struct store_fixture *f, const char *topic, int64_t first, int64_t end, int label);
+void group_expect(struct store_fixture *f, const char *topic, int64_t first, int64_t end,
+                  int label);
 void group_keep_hours(struct store_fixture *f, const char *topic, int64_t hours);
 
 struct tier_position group_position(struct store_fixture *f);
@@ -43,7 +44,8 @@ void group_promote(struct store_fixture *f, int64_t epoch);
 void group_copy_disk(struct store_fixture *from, struct store_fixture *to);
 
 /* Verifies all objects of the position. The caller releases out->manifest. */
-err_t group_walk(struct tier_group *g, struct tier_position position, struct tier_walk *out) MUST_CHECK;
+err_t group_walk(struct tier_group *g, struct tier_position position,
+                 struct tier_walk *out) MUST_CHECK;
 /* Lets the sweep work, and expects only the objects of the store's manifest, and closings. */
 void group_expect_no_leak(struct tier_group *g, struct store_fixture *f);
 /* Returns the key with that index among those that contain the text, or NULL. */

@@ -13,8 +13,10 @@ static void on_closing(struct tier *t)
     t->head.closing = (struct closing){0};
     if (!e && !closing_decode(buf_slice(&call->result), &t->head.closing))
         e = err_new(ERR_CORRUPT, "object %s is malformed", call->key);
-    if (e && !t->may_abandon) tier_job_retry(&t->job, err_text(e), request_closing);
-    else t->head.next(t);
+    if (e && !t->may_abandon)
+        tier_job_retry(&t->job, err_text(e), request_closing);
+    else
+        t->head.next(t);
     err_free(e);
 }
 
@@ -25,8 +27,10 @@ static void request_closing(struct tier *t)
 
 static void on_closed(struct tier *t)
 {
-    if (t->job.call.existed) request_closing(t);
-    else t->head.next(t);
+    if (t->job.call.existed)
+        request_closing(t);
+    else
+        t->head.next(t);
 }
 
 void tier_close_lineage(struct tier *t, uint64_t lineage, struct closing closing, tier_step *next)
@@ -56,7 +60,7 @@ static void on_listed(struct tier *t)
         tier_job_request(&t->job, OBJECT_LIST, on_listed);
     } else if (head->is_closed) {
         tier_key_in_lineage(t->group, head->position.lineage, TIER_CLOSING, t->job.call.key);
-request_closing(t);
+        request_closing(t);
     } else {
         head->next(t);
     }

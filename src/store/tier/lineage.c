@@ -61,7 +61,7 @@ static void close_ancestors(struct tier *t)
         if (!ancestor->owned_up_to) continue;
         struct closing closing = {m->header.position.lineage};
         if (ancestor->owned_up_to == MANIFEST_NUMBER_MAX) closing.epoch = m->header.epoch;
-tier_close_lineage(t, ancestor->lineage, closing, on_closed);
+        tier_close_lineage(t, ancestor->lineage, closing, on_closed);
         return;
     }
     tier_write_draft(t);
@@ -75,7 +75,7 @@ void tier_publish_restored(struct tier *t)
 
 static uint64_t new_lineage(struct tier *t)
 {
- return random_u64(&t->random) | 1;
+    return random_u64(&t->random) | 1;
 }
 
 static void fork_draft(struct tier *t, uint64_t lineage, int64_t owned_up_to)
@@ -108,6 +108,10 @@ static int64_t choose_ownership(const struct tier *t)
 static void leave_lineage(struct tier *t)
 {
     int64_t owned_up_to = choose_ownership(t);
+    struct tier_position own = tier_local_position(t), newest = t->head.position;
+    if (t->head.manifest && newest.lineage == own.lineage && newest.number > own.number &&
+        !has_rival(t))
+        manifest_catch_up(t->draft.manifest, t->head.manifest, owned_up_to > 0);
     log_warn("tier.lineage_left root=\"%s\" lineage=%016" PRIx64 " text=\"another store has "
              "continued this lineage, so the broker begins a new one; the older objects are %s\"",
              t->store->options.root, t->head.asked.lineage,
@@ -295,7 +299,8 @@ static void on_candidate_loaded(struct tier *t)
 {
     struct tier_discovery *d = &t->discovery;
     const struct manifest *m = t->head.manifest;
-    if (!m && !t->may_abandon && (store_log_min(t->store) > 0 || err_code(t->job.e) != ERR_CONFIG)) {
+    if (!m && !t->may_abandon &&
+        (store_log_min(t->store) > 0 || err_code(t->job.e) != ERR_CONFIG)) {
         tier_job_retry(&t->job, err_text(t->job.e), tier_advance);
         return;
     }
@@ -310,7 +315,7 @@ static void on_candidate_loaded(struct tier *t)
 
 static void on_candidate_listed(struct tier *t)
 {
- t->discovery.has_any |= t->head.position.number || t->head.is_closed;
+    t->discovery.has_any |= t->head.position.number || t->head.is_closed;
     if (t->head.position.number && !t->head.is_closed)
         tier_load_head(t, on_candidate_loaded);
     else
@@ -336,8 +341,8 @@ static void end_discovery(struct tier *t)
         return;
     }
     log_warn("tier.other_lineages prefix=\"%stier/\" text=\"the object store has messages of "
-                 "another commit log; this broker neither reads nor deletes them\"",
-                 t->group);
+             "another commit log; this broker neither reads nor deletes them\"",
+             t->group);
     begin_empty_lineage(t, new_lineage(t));
 }
 

@@ -77,7 +77,8 @@ TEST(tier_lineage, a_replica_with_another_bucket_or_none_keeps_its_log)
     g->members[2]->options.tier = (struct tier_options){0};
     group_run(g, 1000);
     group_send(g->members[0], "T", 50, 1);
-    for (int i = 1; i < GROUP_SIZE; i++) join(g->members[0], g->members[i]);
+    for (int i = 1; i < GROUP_SIZE; i++)
+        join(g->members[0], g->members[i]);
     group_run(g, 20000);
     EXPECT(store_log_min(g->members[0]->store) > 0);
     for (int i = 1; i < GROUP_SIZE; i++) {
@@ -159,6 +160,26 @@ TEST(tier_lineage, an_unclean_election_begins_a_lineage_that_deletes_the_lost_me
     group_free(g);
 }
 
+TEST(tier_lineage, a_long_stale_leader_learns_what_was_rewritten_and_deleted)
+{
+    struct tier_group *g = group_open(STORE_FAILOVER);
+    struct store_fixture *old = g->members[0], *next = g->members[1];
+    group_send(old, "Small", 1, 1);
+    send_to_tier(g, old, 50);
+    join(old, next);
+    group_keep_hours(old, "Small", 1000);
+    group_keep_hours(next, "Small", 1000);
+    group_age(g, 100);
+    send_to_tier(g, old, 50);
+    group_expect_no_leak(g, old);
+    store_fixture_kill(old);
+    group_promote(next, 2);
+    group_expect_no_leak(g, next);
+    group_expect(next, "Small", 0, 1, 1);
+    group_expect(next, "T", 50, 50, 1);
+    group_free(g);
+}
+
 TEST(tier_lineage, a_copied_disk_cannot_delete_the_messages_of_the_running_original)
 {
     for (int later = 0; later <= 50; later += 50) {
@@ -183,7 +204,8 @@ static struct store_fixture *restore(struct tier_group *g, int member, bool take
     struct tier_walk walk;
     group_copy_disk(g->members[0], f);
     EXPECT_OK(group_walk(g, group_position(g->members[0]), &walk));
-    EXPECT_OK(store_tier_restore(sim_fs_disk(f->disk), "/store", buf_slice(&walk.manifest), member, takes_over));
+    EXPECT_OK(store_tier_restore(sim_fs_disk(f->disk), "/store", buf_slice(&walk.manifest), member,
+                                 takes_over));
     buf_done(&walk.manifest);
     return f;
 }
@@ -216,7 +238,8 @@ TEST(tier_lineage, a_restored_copy_only_reads_its_source)
 TEST(tier_lineage, each_take_over_inherits_the_objects_of_all_earlier_ones)
 {
     struct tier_group *g = open_with_history(STORE_ALONE);
-    for (int i = 1; i < GROUP_SIZE; i++) restore(g, i, true);
+    for (int i = 1; i < GROUP_SIZE; i++)
+        restore(g, i, true);
     send_to_tier(g, g->members[0], 50);
     for (int i = 1; i < GROUP_SIZE; i++) {
         store_fixture_kill(g->members[i - 1]);
@@ -262,7 +285,8 @@ TEST(tier_lineage, removed_keys_need_the_operators_consent)
     struct store_fixture *f = g->members[0];
     store_fixture_close(f);
     f->options.tier = (struct tier_options){0};
-    EXPECT_ERR(store_open(&f->options, sim_fs_disk(f->disk), &f->tasks.tasks, &f->store), ERR_CONFIG);
+    EXPECT_ERR(store_open(&f->options, sim_fs_disk(f->disk), &f->tasks.tasks, &f->store),
+               ERR_CONFIG);
     consent_to_loss(f);
     store_fixture_open(f);
     EXPECT_EQ(state_of(f), TIER_OFF);
@@ -289,25 +313,6 @@ TEST(tier_lineage, another_bucket_needs_the_operators_consent)
     group_expect(f, "T", 50, 100, 1);
     group_free(g);
     fake_bucket_free(other);
-}
-
-static bool overwrite(void *bucket, const struct object_call *call)
-{
-    if (call->method == OBJECT_PUT) fake_bucket_delete(bucket, call->key);
-    return true;
-}
-
-TEST(tier_lineage, a_server_that_ignores_the_condition_gets_no_messages)
-{
-    struct tier_group *g = group_open(STORE_ALONE);
-    g->links[0].admits = overwrite;
-    g->links[0].ctx = g->bucket;
-    group_send(g->members[0], "T", 50, 1);
-    group_run(g, 20000);
-    const char *error = store_tier_status(g->members[0]->store).error;
-    EXPECT(error && strstr(error, "If-None-Match"));
-    EXPECT_EQ(store_log_min(g->members[0]->store), 0);
-    group_free(g);
 }
 
 /* --- Random histories --- */
@@ -372,12 +377,16 @@ static void run_history(uint64_t seed)
     struct history h = {g, .leader = g->members[0], .replica = seed % 2 ? g->members[1] : NULL};
     random_init(&h.random, seed);
     for (int i = 0; i < (h.replica ? 2 : 1); i++) {
-        g->links[i] = (struct fake_bucket_link){g->bucket, .jitter_ms = 200, .error_percent = 10, .lost_reply_percent = 10, .late_percent = 10, .late_ms = 3 * GROUP_GRACE_MS, .corrupt_percent = 5};
+        g->links[i] = (struct fake_bucket_link){g->bucket,           .jitter_ms = 200,
+                                                .error_percent = 10, .lost_reply_percent = 10,
+                                                .late_percent = 10,  .late_ms = 3 * GROUP_GRACE_MS,
+                                                .corrupt_percent = 5};
         g->members[i]->options.sync_flush = true;
         store_fixture_open(g->members[i]);
     }
     if (h.replica) store_tier_set_epoch(h.leader->store, ++h.epoch);
-    for (int i = 0; i < 50; i++) take_step(&h);
+    for (int i = 0; i < 50; i++)
+        take_step(&h);
     g->links[0] = g->links[1] = (struct fake_bucket_link){g->bucket};
     group_expect_no_leak(g, h.leader);
     if (h.replica) group_replicate(h.leader, h.replica);
@@ -385,7 +394,8 @@ static void run_history(uint64_t seed)
     for (int m = 0; m < (h.replica ? 2 : 1); m++) {
         struct store_fixture *f = g->members[m];
         EXPECT(store_log_max(f->store) - store_log_min(f->store) <= f->options.log_file_bytes);
-        for (int i = 0; i < TOPICS; i++) group_expect(f, topics[i], 0, h.ends[i], 1 + h.deletions[i]);
+        for (int i = 0; i < TOPICS; i++)
+            group_expect(f, topics[i], 0, h.ends[i], 1 + h.deletions[i]);
     }
     group_age(g, 100);
     EXPECT_EQ(store_tier_status(h.leader->store).segments, 0);

@@ -29,7 +29,8 @@ static size_t item_count(const struct repack *r)
 static size_t next_record(const struct repack *r, size_t first)
 {
     size_t i = first + 1;
-    while (i < item_count(r) && item_at(r, i)->log_offset == item_at(r, first)->log_offset) i++;
+    while (i < item_count(r) && item_at(r, i)->log_offset == item_at(r, first)->log_offset)
+        i++;
     return i;
 }
 
@@ -92,8 +93,12 @@ static bool list_queue(struct repack *r, struct segment_source *source, uint32_t
         segment_seek(source, topic_name(r, topic), (int32_t)q->queue_id, 0, &cursor);
     while (result == SEGMENT_FOUND &&
            (result = segment_next(source, &cursor, &found)) == SEGMENT_FOUND) {
-        struct item item = {found.entry.log_offset, found.entry.queue_offset, topic,
-                            (uint32_t)found.entry.size, found.object, found.position};
+        struct item item = {found.entry.log_offset,
+                            found.entry.queue_offset,
+                            topic,
+                            (uint32_t)found.entry.size,
+                            found.object,
+                            found.position};
         if (tier_segment_has_object(r->old, found.object)) buf_put(&r->items, &item, sizeof item);
     }
     return result == SEGMENT_ABSENT;
@@ -160,11 +165,13 @@ static bool add_record(struct repack *r, size_t first)
         m.log_offset - r->part.log_start >= INT32_MAX || m.topic.n > TOPIC_BYTES_MAX)
         return false;
     size_t end = next_record(r, first), own = first;
-    while (own < end && !slice_eq(topic_name(r, item_at(r, own)->topic), m.topic)) own++;
+    while (own < end && !slice_eq(topic_name(r, item_at(r, own)->topic), m.topic))
+        own++;
     part_add_record(&r->part, bytes.p, &m, own < end ? item_at(r, own)->queue_offset : -1);
     for (size_t i = first; i < end; i++) {
         const struct item *item = item_at(r, i);
-        if (i != own) part_add_light_entry(&r->part, topic_name(r, item->topic), item->queue_offset);
+        if (i != own)
+            part_add_light_entry(&r->part, topic_name(r, item->topic), item->queue_offset);
     }
     return true;
 }

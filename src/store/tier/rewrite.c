@@ -7,7 +7,8 @@
 
 static void begin_next(struct tier *t);
 
-/* Each rewrite at least halves the records, so all of them together copy no more than one upload. */
+/* Each rewrite at least halves the records, so all of them together copy no more than one upload.
+ */
 static bool is_sparse(const struct manifest *m, const struct tier_segment *segment)
 {
     const struct ancestor *ancestor = manifest_find_ancestor(m, segment->id.lineage);
@@ -51,8 +52,10 @@ static err_t write_object(struct tier *t)
 
 static void on_written(struct tier *t)
 {
-    if (t->rewrite.job.e) next_object(t);
-    else tier_job_put(&t->rewrite.job, &t->rewrite.sealed, next_object);
+    if (t->rewrite.job.e)
+        next_object(t);
+    else
+        tier_job_put(&t->rewrite.job, &t->rewrite.sealed, next_object);
 }
 
 static void next_object(struct tier *t)
@@ -106,9 +109,12 @@ static void begin_next(struct tier *t)
 {
     const struct manifest *m = t->manifest;
     size_t i = t->is_writer ? manifest_seek(m, t->rewrite.next_log_offset) : m->segment_count;
-    while (i < m->segment_count && !is_sparse(m, &m->segments[i])) i++;
-    if (i < m->segment_count) begin_rewrite(t, &m->segments[i]);
-    else tier_schedule_rewrites(t);
+    while (i < m->segment_count && !is_sparse(m, &m->segments[i]))
+        i++;
+    if (i < m->segment_count)
+        begin_rewrite(t, &m->segments[i]);
+    else
+        tier_schedule_rewrites(t);
 }
 
 void tier_schedule_rewrites(struct tier *t)

@@ -34,7 +34,8 @@ static struct manifest *begin_manifest(int64_t segments)
     struct manifest *m = manifest_new();
     struct buf table = BUF_EMPTY;
     struct segment_id id = {1, (segments - 1) * FILE_BYTES};
-    for (int i = 0; i < OBJECTS; i++) data_bytes[i] = FILE_BYTES / OBJECTS;
+    for (int i = 0; i < OBJECTS; i++)
+        data_bytes[i] = FILE_BYTES / OBJECTS;
     for (int i = 0; i < QUEUES; i++)
         shares[i] = (struct tier_share){
             .topic = slice_text(names[i % TOPICS]),
@@ -46,7 +47,8 @@ static struct manifest *begin_manifest(int64_t segments)
     struct tier_commit commit = {segments * FILE_BYTES, shares, QUEUES, data_bytes, OBJECTS, 4};
     m->header.position = (struct tier_position){1, segments};
     manifest_add_segment(m, &id, &commit, &table);
-    for (size_t i = 0; i < m->topic_count; i++) m->topics[i].kept_from = 0;
+    for (size_t i = 0; i < m->topic_count; i++)
+        m->topics[i].kept_from = 0;
     buf_done(&table);
     return m;
 }
@@ -96,20 +98,23 @@ static void generate_log(const struct store_options *o, struct fake_tasks *tasks
     for (int i = 0; i < QUEUES; i++) {
         struct appended at;
         snprintf(names[i % TOPICS], sizeof *names, "topic-%d", i % TOPICS);
-        struct message m = {.topic = slice_text(names[i % TOPICS]), .queue_id = i / TOPICS, .body = SLICE("x")};
+        struct message m = {
+            .topic = slice_text(names[i % TOPICS]), .queue_id = i / TOPICS, .body = SLICE("x")};
         must(store_append(s, &m, 1, STORE_WAIT_WRITE, NULL, NULL, &at));
     }
     close_store(s, tasks);
 }
 
-static double measure_start_ms(const struct store_options *o, struct fake_tasks *tasks, int64_t segments)
+static double measure_start_ms(const struct store_options *o, struct fake_tasks *tasks,
+                               int64_t segments)
 {
     struct timespec from, to;
     struct store *s;
     clock_gettime(CLOCK_MONOTONIC, &from);
     must(store_open(o, fs_real(), &tasks->tasks, &s));
     clock_gettime(CLOCK_MONOTONIC, &to);
-    if (store_tier_status(s).segments != segments) must(err_new(ERR_CORRUPT, "the store has not loaded the manifest"));
+    if (store_tier_status(s).segments != segments)
+        must(err_new(ERR_CORRUPT, "the store has not loaded the manifest"));
     close_store(s, tasks);
     return (double)(to.tv_sec - from.tv_sec) * 1e3 + (double)(to.tv_nsec - from.tv_nsec) / 1e6;
 }
@@ -119,14 +124,18 @@ int main(int argc, char **argv)
     char root[PATH_BYTES / 2], objects[PATH_BYTES];
     int32_t terabytes;
     struct fake_tasks tasks;
-    if (argc != 3 || strlen(argv[1]) > sizeof root / 2 || !slice_to_i32(slice_text(argv[2]), &terabytes) || terabytes < 1 || terabytes > 500) {
+    if (argc != 3 || strlen(argv[1]) > sizeof root / 2 ||
+        !slice_to_i32(slice_text(argv[2]), &terabytes) || terabytes < 1 || terabytes > 500) {
         fprintf(stderr, "usage: tier_start_bench DIRECTORY TERABYTES (1 to 500)\n");
         return 2;
     }
     int64_t segments = terabytes * 1000;
     snprintf(root, sizeof root, "%s/tier-start-bench", argv[1]);
     snprintf(objects, sizeof objects, "%s/objects", root);
-    struct store_options o = {.root = root, .log_file_bytes = FILE_BYTES, .queue_file_entries = 300000, .max_message_bytes = 4 << 20};
+    struct store_options o = {.root = root,
+                              .log_file_bytes = FILE_BYTES,
+                              .queue_file_entries = 300000,
+                              .max_message_bytes = 4 << 20};
     log_set_level(LOG_ERROR);
     fake_tasks_init(&tasks, START_MS);
     must(fs_remove_tree(fs_real(), root));
@@ -134,7 +143,8 @@ int main(int argc, char **argv)
     double without_ms = measure_start_ms(&o, &tasks, 0);
     generate_manifest(root, segments);
     o.tier = (struct tier_options){{.directory = objects}, "c", "b"};
-    printf("start_ms_without=%.0f start_ms_with=%.0f\n", without_ms, measure_start_ms(&o, &tasks, segments));
+    printf("start_ms_without=%.0f start_ms_with=%.0f\n", without_ms,
+           measure_start_ms(&o, &tasks, segments));
     fake_tasks_done(&tasks);
     must(fs_remove_tree(fs_real(), root));
     return 0;

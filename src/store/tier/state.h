@@ -193,7 +193,9 @@ void tier_drop_deleted_topics(const struct tier *t, struct manifest *draft);
 
 /* Returns false for a light queue that only follows the records of other topics in a segment, where
  * it ends at that offset. */
-bool tier_keeps_records(const struct tier *t, const struct manifest *m, const struct manifest_topic *topic, const struct tier_segment *segment, int64_t end);
+bool tier_keeps_records(const struct tier *t, const struct manifest *m,
+                        const struct manifest_topic *topic, const struct tier_segment *segment,
+                        int64_t end);
 
 /* --- deletion_notes.c --- */
 

@@ -35,7 +35,8 @@ static bool is_garbage(struct tier *t, const struct tier_key *key)
     }
     if (key->kind == KEY_MANIFEST) return key->id.number < horizon->header.position.number;
     bool is_undecided = key->id.number >= t->manifest->header.open_number;
-    if (is_undecided && !t->upload.lineage && !t->rewrite.is_open && !lists_object(t->manifest, key))
+    if (is_undecided && !t->upload.lineage && !t->rewrite.is_open &&
+        !lists_object(t->manifest, key))
         t->needs_manifest = true;
     return key->id.number < horizon->header.open_number;
 }

@@ -107,8 +107,9 @@ static void read_existing(struct tier *t);
 /* The object is this draft if only the reply to an earlier attempt was lost. */
 static void on_existing_read(struct tier *t)
 {
-    if (err_code(t->job.e) == ERR_CORRUPT) tier_job_retry(&t->job, err_text(t->job.e), read_existing);
-else if (!t->job.e && slice_eq(buf_slice(&t->job.call.result), buf_slice(&t->draft.plain)))
+    if (err_code(t->job.e) == ERR_CORRUPT)
+        tier_job_retry(&t->job, err_text(t->job.e), read_existing);
+    else if (!t->job.e && slice_eq(buf_slice(&t->job.call.result), buf_slice(&t->draft.plain)))
         verify_newest(t);
     else
         give_up_draft(t);
@@ -124,23 +125,6 @@ static void read_existing(struct tier *t)
     tier_job_load(&t->job, open_existing, on_existing_read);
 }
 
-static void probe_condition(struct tier *t);
-
-static void on_probed(struct tier *t)
-{
-    if (t->job.call.existed)
-        verify_newest(t);
-    else
-        tier_job_retry(&t->job,
-                       "the object store ignores If-None-Match, so the tier cannot use it safely",
-                       probe_condition);
-}
-
-static void probe_condition(struct tier *t)
-{
-    tier_job_put(&t->job, &t->draft.sealed, on_probed);
-}
-
 static void on_put(struct tier *t)
 {
     if (t->draft.origin == ORIGIN_RESTORE) { /* The claim follows as a task of its own. */
@@ -148,10 +132,8 @@ static void on_put(struct tier *t)
         tier_save_draft(t);
     } else if (t->job.call.existed) {
         read_existing(t);
-    } else if (t->has_claimed) {
-        verify_newest(t);
     } else {
-        probe_condition(t);
+        verify_newest(t);
     }
 }
 
@@ -190,7 +172,8 @@ void tier_write_next(struct tier *t)
 {
     struct manifest_header *header = &t->draft.manifest->header;
     header->open_number = t->upload.lineage ? t->upload.number : header->position.number;
-    if (t->rewrite.is_open && t->rewrite.id.number < header->open_number) header->open_number = t->rewrite.id.number;
+    if (t->rewrite.is_open && t->rewrite.id.number < header->open_number)
+        header->open_number = t->rewrite.id.number;
     header->position.number++;
     header->epoch = t->epoch;
     header->token = random_u64(&t->random);
@@ -216,7 +199,8 @@ static void limit_last_time(struct manifest *m, int64_t now_ms)
 {
     enum { DAY_MS = 24 * 3600 * 1000 };
     struct tier_segment *segment = &m->segments[m->segment_count - 1];
-    if (segment->first_ms <= now_ms && segment->last_ms > now_ms + DAY_MS) segment->last_ms = now_ms + DAY_MS;
+    if (segment->first_ms <= now_ms && segment->last_ms > now_ms + DAY_MS)
+        segment->last_ms = now_ms + DAY_MS;
 }
 
 static void on_segment_added(struct tier *t)
@@ -246,7 +230,8 @@ void tier_write_commit(struct tier *t)
 struct segment_id tier_new_segment_id(struct tier *t, int64_t log_start)
 {
     struct tier_position position = tier_local_position(t);
-    return (struct segment_id){position.lineage, log_start, t->epoch, position.number, random_u64(&t->random)};
+    return (struct segment_id){position.lineage, log_start, t->epoch, position.number,
+                               random_u64(&t->random)};
 }
 
 bool tier_begin(struct store *s, int64_t log_start, struct segment_id *out)

@@ -44,6 +44,42 @@ void manifest_drop_topic(struct manifest *m, struct manifest_topic *topic)
     topic->kept_from = m->header.log_end;
 }
 
+static int64_t lower(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+static void take_expiry(struct manifest *m, struct manifest_topic *topic,
+                        const struct manifest *later)
+{
+    const struct manifest_topic *same = manifest_find_topic(later, manifest_topic_name(m, topic));
+    topic->kept_from = same ? same->kept_from : m->header.log_end;
+    topic->oldest_bytes = 0;
+    for (int64_t i = 0; same && i < topic->queue_count; i++) {
+        struct manifest_queue *q = &m->queues[topic->first_queue + i];
+        const struct manifest_queue *now = manifest_find_queue(later, same, (int32_t)q->queue_id);
+        if (!now || now->row.serial != q->row.serial) continue;
+        q->min_offset = lower(now->min_offset, q->row.end_offset);
+        q->expired_bytes = lower(now->expired_bytes, q->row.total_bytes);
+        q->oldest_end = lower(now->oldest_end, q->row.end_offset);
+    }
+}
+
+void manifest_catch_up(struct manifest *m, const struct manifest *later, bool takes_expiry)
+{
+    for (size_t i = 0; i < m->segment_count; i++) {
+        struct tier_segment *segment = &m->segments[i];
+        size_t at = manifest_seek(later, segment->id.log_start);
+        if (at == later->segment_count || later->segments[at].log_end != segment->log_end) {
+            if (takes_expiry) segment->live_bytes = 0;
+        } else if (takes_expiry || !manifest_find_segment(later, &segment->id)) {
+            *segment = later->segments[at];
+        }
+    }
+    for (size_t i = 0; takes_expiry && i < m->topic_count; i++)
+        take_expiry(m, &m->topics[i], later);
+}
+
 /* --- Merging the rows of topics and queues with the shares of a new segment --- */
 
 struct merge {
@@ -165,7 +201,8 @@ static int compare_serials(const void *a, const void *b)
 
 static void sort_shares(const struct tier_commit *commit)
 {
-    if (commit->share_count) qsort(commit->shares, commit->share_count, sizeof *commit->shares, compare_shares);
+    if (commit->share_count)
+        qsort(commit->shares, commit->share_count, sizeof *commit->shares, compare_shares);
 }
 
 static size_t count_rows(struct slice table)
@@ -175,7 +212,8 @@ static size_t count_rows(struct slice table)
 
 static void sort_table(struct buf *table)
 {
-    qsort(table->p + QUEUE_TABLE_HEADER_BYTES, count_rows(buf_slice(table)), QUEUE_ROW_BYTES, compare_serials);
+    qsort(table->p + QUEUE_TABLE_HEADER_BYTES, count_rows(buf_slice(table)), QUEUE_ROW_BYTES,
+          compare_serials);
 }
 
 static void put_table(const struct manifest *m, const struct tier_commit *commit, struct buf *out)
@@ -253,9 +291,12 @@ bool manifest_describe_rewrite(const struct manifest *m, const struct tier_segme
             const struct tier_share *share = find_share(commit, name, q->queue_id);
             struct queue_row row;
             if (!queue_table_find(old_table, q->row.serial, &row)) continue;
-            int64_t bytes = row.segment == old->id.log_start ? row.total_bytes - row.before_bytes : 0;
-            if (name_is_lmq(name)) has_light_queues = true;
-            else if (share->bytes != bytes) return false;
+            int64_t bytes =
+                row.segment == old->id.log_start ? row.total_bytes - row.before_bytes : 0;
+            if (name_is_lmq(name))
+                has_light_queues = true;
+            else if (share->bytes != bytes)
+                return false;
             row.objects = share->objects;
             queue_row_put(&row, buf_take(out_table, QUEUE_ROW_BYTES));
         }

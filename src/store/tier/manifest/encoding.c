@@ -64,7 +64,7 @@ static bool has_valid_segments(const struct manifest *m)
             !is_within(s->table_rows, MANIFEST_ROWS_MAX) ||
             !is_within(s->stored_bytes, SEGMENT_BYTES_MAX) ||
             !is_within(s->record_bytes, SEGMENT_BYTES_MAX) ||
-            !is_within(s->live_bytes, s->record_bytes) )
+            !is_within(s->live_bytes, s->record_bytes))
             return false;
         end = s->log_end;
     }

@@ -51,9 +51,9 @@ struct manifest_topic {
     int64_t first_queue, queue_count;
     int64_t kind;
     int64_t keeps_records; /* 1: as in some tier_share. */
-    int64_t kept_from;    /* Its records below this log offset have expired. */
-    int64_t last_record;  /* A log offset. Below kept_from, the topic is gone. */
-    int64_t oldest_bytes; /* Its bytes in its first segment; 0 until that table is read. */
+    int64_t kept_from;     /* Its records below this log offset have expired. */
+    int64_t last_record;   /* A log offset. Below kept_from, the topic is gone. */
+    int64_t oldest_bytes;  /* Its bytes in its first segment; 0 until that table is read. */
 };
 
 struct manifest {
@@ -102,6 +102,9 @@ void manifest_disown(struct manifest *m);
 void manifest_fork(struct manifest *m, uint64_t lineage, int64_t owned_up_to);
 /* Expires all of a topic, and marks its segments for review. */
 void manifest_drop_topic(struct manifest *m, struct manifest_topic *topic);
+/* `later` descends from `m`. Takes over the segments that it has rewritten, and with `takes_expiry`
+ * all that it has dropped, because the old objects may be gone. */
+void manifest_catch_up(struct manifest *m, const struct manifest *later, bool takes_expiry);
 /* Removes the rows of segments without live bytes, and of topics without segments. */
 void manifest_prune(struct manifest *m);
 /* Adds a commit, and appends the plain bytes of its queue table. Without shares there is none. */

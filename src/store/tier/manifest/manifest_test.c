@@ -11,11 +11,22 @@ static struct manifest *make_sample(struct buf *table)
         int64_t start = i * 4096, ms = 1700000000000 + i;
         struct tier_share shares[] = {
             {SLICE("Orders"), 3, QUEUE_OF_SINGLES, 5 + i, 6 + i, 600, ms, ms, start, {{1}}, true},
-            {SLICE("Logs"), (int32_t)i, QUEUE_OF_BATCHES, 0, 9, 800, ms, ms, start + 600, {{2}}, true},
+            {SLICE("Logs"),
+             (int32_t)i,
+             QUEUE_OF_BATCHES,
+             0,
+             9,
+             800,
+             ms,
+             ms,
+             start + 600,
+             {{2}},
+             true},
         };
         struct tier_commit commit = {start + 4096, shares, 2, data_bytes, 2, 1, 300};
         buf_clear(table);
-        manifest_add_segment(m, &(struct segment_id){0xa1, start, 1, 2 + i, UINT64_MAX}, &commit, table);
+        manifest_add_segment(m, &(struct segment_id){0xa1, start, 1, 2 + i, UINT64_MAX}, &commit,
+                             table);
     }
     manifest_fork(m, 0xb2, MANIFEST_NUMBER_MAX);
     return m;

@@ -174,8 +174,10 @@ static void select_entries(struct part *part, const struct part_queue *queue)
 void part_select(struct part *part)
 {
     size_t count = part_queue_count(part);
-    for (size_t i = 0; i < count; i++) mark_expired(part, part_queue_at(part, i));
-    for (size_t i = 0; i < count; i++) select_entries(part, part_queue_at(part, i));
+    for (size_t i = 0; i < count; i++)
+        mark_expired(part, part_queue_at(part, i));
+    for (size_t i = 0; i < count; i++)
+        select_entries(part, part_queue_at(part, i));
     part->unwritten_records = part->kept_records;
 }
 
