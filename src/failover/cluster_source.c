@@ -88,13 +88,17 @@ static bool has_definitions(const struct source_page *page)
     return false;
 }
 
+static bool says_managed(struct slice value)
+{
+    struct slice flag = SLICE(GROUP_MANAGED_JSON);
+    return value.n && memmem(value.p, value.n, flag.p, flag.n);
+}
+
 /* A repair can bring a group's record back before the definitions. */
 static bool has_managed_group(const struct source_page *page)
 {
-    struct slice flag = SLICE(GROUP_MANAGED_JSON);
     for (size_t i = 0; i < page->count; i++) {
-        struct slice value = page->pairs[i].value;
-        if (value.n && memmem(value.p, value.n, flag.p, flag.n)) return true;
+        if (says_managed(page->pairs[i].value)) return true;
     }
     return false;
 }
@@ -176,8 +180,11 @@ bool cluster_source_found(struct failover *node)
 bool cluster_source_is_managed(struct failover *node)
 {
     const struct cluster_source *cluster = &node->cluster;
-    if (definitions_store_is_new(node->cfg, node->options.fs))
-        return node->view.record.is_managed || (cluster->is_founded && !cluster->is_unmanaged);
+    if (definitions_store_is_new(node->cfg, node->options.fs)) {
+        if (node->view.has_record) return node->view.record.is_managed;
+        return says_managed(buf_slice(&node->view.value)) ||
+               (cluster->expects_head && !cluster->is_unmanaged);
+    }
     char path[TABLE_PATH_BYTES];
     struct file_info info = {0};
     snprintf(path, sizeof path, "%s/config/%s", node->cfg->store.root,
