@@ -42,6 +42,7 @@ nav:
       - Retention: operate/retention.md
       - Choosing a replication mode: operate/replication.md
       - Failover groups: operate/failover.md
+      - Backup and restore: operate/backup.md
       - Restore a lost site: operate/lost-site.md
       - Master and slave: operate/master-slave.md
       - Under a RocketMQ controller: operate/controller-mode.md

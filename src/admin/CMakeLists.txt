@@ -101,6 +101,9 @@ room(admin
     job.c
     job_find.c
     lookup.c
+    backup/commands.c
+    backup/survey.c
+    cluster/doctor_backup.c
     members/can_stop.c
     members/census.c
     members/forget.c

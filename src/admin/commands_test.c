@@ -307,6 +307,7 @@ static bool is_tested_elsewhere(const char *name)
                                          "group drop-class", "replica status", "replica transfer",
                                          "replica add", "replica remove", "replica elect",
                                          "replica replace", "cluster can-stop",
+                                         "backup status", "backup verify",
                                          "cluster adopt", "cluster repair", "broker config unset",
                                          "acl test", "acl import", "dlq dismiss", "dlq export",
                                          "broker drain", "broker remove", "topic resize",

@@ -140,6 +140,11 @@ err_t param_duration(const struct params *p, const char *name, int64_t *out)
     return err_new(ERR_USAGE, "--%s must be 0, or a number with a unit such as 90s, 15m, 2h or 7d", name);
 }
 
+bool param_read_time(struct slice text, int64_t now_ms, int64_t *out)
+{
+    return slice_to_i64(text, out) || read_ago(text, now_ms, out) || read_date(text, out);
+}
+
 err_t param_time(const struct params *p, const char *name, int64_t now_ms, int64_t unless, int64_t *out)
 {
     struct slice text = slice_trim(param_get(p, name));
@@ -147,7 +152,7 @@ err_t param_time(const struct params *p, const char *name, int64_t now_ms, int64
     else if (slice_eq(text, SLICE("now"))) *out = now_ms;
     else if (slice_eq(text, SLICE("end")) || slice_eq(text, SLICE("latest"))) *out = -1;
     else if (slice_eq(text, SLICE("beginning")) || slice_eq(text, SLICE("earliest"))) *out = 0;
-    else if (!slice_to_i64(text, out) && !read_ago(text, now_ms, out) && !read_date(text, out))
+    else if (!param_read_time(text, now_ms, out))
         return err_new(ERR_USAGE,
             "--%s must be a time: now, beginning, end, -2h, ms since 1970 or "
             "2026-11-30T12:00:00 (UTC), not \"%.*s\"",

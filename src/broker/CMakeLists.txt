@@ -12,6 +12,8 @@ room(broker
     accounts/test_acl.c
     accounts/watch.c
     backup/feature.c
+    backup/status.c
+    backup/tables.c
     broker.c
     cluster_client.c
     advertised.c
@@ -353,7 +355,7 @@ room(broker
     stats/stats_test.c
     transaction/halves_test.c
     transaction/selection_test.c
-  USES event mqtt http_target cluster account_sync os codec allocate rpc meta filter auth store timer replication definitions
+  USES backup event mqtt http_target cluster account_sync os codec allocate rpc meta filter auth store timer replication definitions
   TEST_KIT fake_tasks.c
   TEST_LIBS call_kit sim_disk)
 add_subdirectory(move)

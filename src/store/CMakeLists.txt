@@ -1,5 +1,8 @@
 room(store
   SOURCES
+    backup/description.c
+    backup/restore.c
+    backup/source.c
     dispatch.c
     reconfigure.c
     store.c

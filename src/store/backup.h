@@ -22,22 +22,39 @@ void store_begin_lending(struct store *s);
 void store_end_lending(struct store *s);
 
 /* Lists the compacted queues, each with its first offset that is in the commit log. Returns false
- * if that is not in memory yet; the calls then mean nothing. */
+ * if it has left out a queue that is not in memory yet. */
 bool store_each_compacted_queue(struct store *s,
                                 void (*each)(void *ctx, const struct compacted_place *), void *ctx);
 
-/* --- Restoring. These functions block. --- */
+/* --- Restoring, in this order. These functions block. Errors: CORRUPT, IO, DISK_FULL. --- */
 
-/* Opens the log files below options->root, and builds the queues as the description says. File
- * sizes come from the description too. Errors: CORRUPT, and as store_open(). */
-err_t store_restore_open(const struct store_options *options, struct slice description,
-                         struct fs *fs, struct tasks *tasks, struct store **out) MUST_CHECK;
+struct store_restore;
 
+/* Uses `root`, `log_folder` and `progress` of the options, whose texts must stay. Writes nothing.
+ * Errors: also EXISTS if one of those directories is not empty, and CONFIG. */
+err_t store_restore_new(const struct store_options *options, struct fs *fs, struct tasks *tasks,
+                        struct store_restore **out) MUST_CHECK;
+/* Marks the store as incomplete. The text of store_describe() must stay. */
+err_t store_restore_begin(struct store_restore *r, struct slice description,
+                          int64_t log_start) MUST_CHECK;
+/* Appends bytes that lie in one file of the commit log. */
+err_t store_restore_log(struct store_restore *r, struct slice bytes) MUST_CHECK;
+/* Opens the store, and builds its queues. */
+err_t store_restore_queues(struct store_restore *r, int64_t log_end) MUST_CHECK;
 /* Adds records of one queue to its compaction log, unless their topic was deleted since. They were
- * read when the commit log began at `log_start`. Errors: CORRUPT, IO, DISK_FULL. */
-err_t store_restore_compacted(struct store *s, int64_t log_start, struct slice records) MUST_CHECK;
-
-/* Completes the compaction logs and the index, and closes the store in any case. */
-err_t store_restore_close(struct store *s, struct slice description) MUST_CHECK;
+ * read when the commit log began at `log_start`. */
+err_t store_restore_compacted(struct store_restore *r, int64_t log_start,
+                              struct slice records) MUST_CHECK;
+/* Completes the index, and closes the store if it is open. Call it also after an error, which it
+ * takes. `done` runs in a later turn, and takes the first error. */
+void store_restore_close(struct store_restore *r, err_t e, void (*done)(void *ctx, err_t e),
+                         void *ctx);
+/* Writes a file in the root or in config/. */
+err_t store_restore_file(struct store_restore *r, struct slice name, struct slice text,
+                         bool is_secret) MUST_CHECK;
+/* Syncs everything, and removes the mark of store_restore_begin(). */
+err_t store_restore_commit(struct store_restore *r) MUST_CHECK;
+/* NULL is fine. */
+void store_restore_free(struct store_restore *r);
 
 #endif

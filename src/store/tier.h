@@ -79,7 +79,9 @@ struct tier_walk {
     struct tasks *tasks;
     const char *cluster, *broker_name;
     struct tier_position position;
-    bool verifies; /* Downloads each object, and checks its blocks on a worker. */
+    bool verifies;      /* Downloads each object, and checks its blocks on a worker. */
+    int retries;        /* Of each download, if the object store is not available. */
+    struct slice known; /* The `manifest` of an earlier walk, whose objects are left out. */
     /* Gets the key of each object, the manifest included. May be NULL. */
     void (*each)(struct tier_walk *walk, const char *key);
     /* Runs in a later turn, and takes `e`, which names the first missing or corrupt object. */

@@ -249,3 +249,8 @@ room_test(definitions_flow_test
   USES managed_kit)
 
 add_subdirectory(mqtt)
+
+# A broker that is restored from its backup.
+room_test(backup_flow_test
+  SOURCES storage/backup_flow.c
+  USES flow_kit fake_object_store)

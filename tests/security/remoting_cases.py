@@ -336,6 +336,8 @@ def mqtt_cases():
     yield Case(90152, SUPER)
     yield Case(90155, SUPER)
     yield Case(90156, SUPER, answers=(1, INVALID))
+    yield Case(90171, READ_CLUSTER)
+    yield Case(90172, CHANGE_CLUSTER)
     yield Case(90095, READ_CLUSTER)
     yield Case(90096, CHANGE_CLUSTER, {"clientId": "absent"}, answers=(unavailable,))
 

@@ -40,8 +40,10 @@ void doctor_causes(struct job *j);
 void doctor_hosts(struct job *j);
 /* Checks the mirrors, rules and webhooks of the masters; then doctor_mqtt(). */
 void doctor_bridges(struct job *j);
-/* Checks the session broker, its limits and the masters' backlogs; then doctor_differences(). */
+/* Checks the session broker, its limits and the masters' backlogs; then doctor_backup(). */
 void doctor_mqtt(struct job *j);
+/* Checks the masters' backups; then doctor_differences(). */
+void doctor_backup(struct job *job);
 /* Names what differs between masters that keep their own definitions; then doctor_security(). */
 void doctor_differences(struct job *j);
 /* Checks authentication and TLS of all servers, and compares the brokers' users. Ends the job. */

@@ -107,7 +107,7 @@ static void check_mqtt(struct job *j)
                    SLICE("it has no master that answers, so MQTT clients are refused"),
                    "start that broker");
     }
-    doctor_differences(j);
+    doctor_backup(j);
 }
 
 void doctor_mqtt(struct job *j)

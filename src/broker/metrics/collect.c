@@ -2,6 +2,7 @@
 
 #include "base/clamped.h"
 #include "base/audit/audit_output.h"
+#include "broker/backup/backup.h"
 #include "broker/definitions/health.h"
 #include "broker/delay/wheel.h"
 #include "broker/drain/drain.h"
@@ -136,6 +137,7 @@ static enum step_result put_gauges(struct collector *c)
     put_syncs(c);
     put_replication(c);
     definitions_put_metrics(b, &c->scrape->page);
+    backup_put_metrics(b, &c->scrape->page);
     drain_put_metrics(b, &c->scrape->page);
     mqtt_put_metrics(b, &c->scrape->page);
     return STEP_OVER;

@@ -144,3 +144,8 @@ void state_deletions_end(struct state_log *log, bool confirmed)
         delete_queues(log->broker, entry->key);
     map_done_with(&due, free);
 }
+
+bool replicated_is_deleting(const struct broker *b)
+{
+    return b->state_log && b->state_log->deletions.count;
+}

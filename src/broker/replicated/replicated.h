@@ -60,6 +60,9 @@ void replicated_set(struct broker *b, enum table_id item, struct buf *text);
 /* Replaces store_delete_topic(). In failover mode the queues go when the deletion is confirmed. */
 void replicated_delete_queues(struct broker *b, struct slice topic);
 
+/* Returns whether such a deletion waits for its confirmation. */
+bool replicated_is_deleting(const struct broker *b);
+
 /* Refuses a change that cannot be confirmed for now. Errors: NOT_AVAILABLE. */
 err_t replicated_check_change(const struct broker *b) MUST_CHECK;
 

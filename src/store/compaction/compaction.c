@@ -34,7 +34,7 @@ struct compaction_log *compaction_log_of(const struct compaction *c, struct slic
 }
 
 /* As the original rounds them: it counts on the one being a multiple of the other. */
-static struct compaction_sizes sizes_of(const struct compaction_options *o)
+struct compaction_sizes compaction_sizes_of(const struct compaction_options *o)
 {
     int64_t unit = o->entry_file_bytes / COMPACTION_ENTRY_BYTES * COMPACTION_ENTRY_BYTES;
     if (unit < 2 * COMPACTION_ENTRY_BYTES) unit = 2 * COMPACTION_ENTRY_BYTES;
@@ -45,7 +45,7 @@ static struct compaction_sizes sizes_of(const struct compaction_options *o)
 static err_t open_log(struct compaction *c, struct slice topic, int32_t queue_id, struct compaction_log **out)
 {
     char key[COMPACTION_KEY_BYTES];
-    struct compaction_sizes sizes = sizes_of(&c->s->options.compaction);
+    struct compaction_sizes sizes = compaction_sizes_of(&c->s->options.compaction);
     err_t e = compaction_log_open(c->s->fs, c->folder, topic, queue_id, sizes, compaction_position(c, topic, queue_id), out);
     if (e) return e;
     map_put(&c->logs, compaction_key_of(topic, queue_id, key), *out);
@@ -396,7 +396,7 @@ __attribute__((noinline)) err_t compaction_check_size(const struct compaction *c
 {
     if (!c->topics.count || !is_on(c, topic)) return NULL;
     const struct compaction_log *l = compaction_log_of(c, topic, queue_id);
-    int64_t limit = (l ? l->sizes : sizes_of(&c->s->options.compaction)).log_bytes - RECORD_BLANK_BYTES;
+    int64_t limit = (l ? l->sizes : compaction_sizes_of(&c->s->options.compaction)).log_bytes - RECORD_BLANK_BYTES;
     if ((int64_t)bytes <= limit) return NULL;
     return err_new(ERR_MESSAGE_ILLEGAL, "the message is illegal: %zu bytes do not fit into a file of the compaction log"
                    " (compactionMappedFileSize)", bytes);

@@ -65,6 +65,8 @@ struct compaction {
 
 /* "TOPIC_ID", as the original names a queue in its file of positions. */
 struct slice compaction_key_of(struct slice topic, int32_t queue_id, char key[static COMPACTION_KEY_BYTES]);
+/* Returns the sizes of new files. */
+struct compaction_sizes compaction_sizes_of(const struct compaction_options *o);
 /* NULL: the topic is not compacted, or the queue never had a message. */
 struct compaction_log *compaction_log_of(const struct compaction *c, struct slice topic, int32_t queue_id);
 /* Opens it when it is not open, and compares it with its queue. */

@@ -655,6 +655,11 @@ static void do_not_vouch(struct index *ix)
     if (ix->shown_begin_ms > 0 && ix->shown.sure_ms >= ix->shown_begin_ms) ix->shown.sure_ms = ix->shown_begin_ms - 1;
 }
 
+bool index_is_current(const struct index *ix)
+{
+    return !ix->job.running && (ix->done >= ix->visible || !ix->timer.armed);
+}
+
 void index_catch_up(struct index *ix)
 {
     err_t e = NULL;

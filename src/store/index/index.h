@@ -51,6 +51,8 @@ void index_advance(struct index *ix, int64_t end);
 void index_begin_at(struct index *ix, int64_t log_first, struct buf *paths);
 /* The empty log now begins at this offset. Only while index_is_idle(). */
 void index_restart(struct index *ix, int64_t log_offset);
+/* Returns whether no visible record waits for its keys. */
+bool index_is_current(const struct index *ix);
 /* As of the last job that ended. */
 struct index_state {
     int64_t sure_ms;             /* store time up to which the index is surely on disk; for the checkpoint */

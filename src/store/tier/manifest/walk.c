@@ -8,7 +8,8 @@ struct walker {
     char group[OBJECT_PREFIX_BYTES];
     struct object_call call;
     struct work work;
-    struct manifest *manifest;
+    int failures;
+    struct manifest *manifest, *known;
     size_t segment;
     uint32_t object;
     int64_t segment_bytes; /* Of its objects so far. */
@@ -19,6 +20,7 @@ static void finish(struct walker *w, err_t e)
 {
     struct tier_walk *walk = w->walk;
     manifest_unref(&w->manifest);
+    manifest_unref(&w->known);
     buf_done(&w->call.result);
     free(w);
     walk->done(walk, e);
@@ -35,6 +37,7 @@ static bool find_object(struct walker *w)
 {
     for (; w->manifest && w->segment < w->manifest->segment_count; w->segment++) {
         const struct tier_segment *segment = &w->manifest->segments[w->segment];
+        if (w->known && manifest_find_segment(w->known, &segment->id)) continue;
         for (; w->object <= TIER_TABLE_OBJECT + segment->index_objects; w->object++) {
             if (w->object == segment->data_objects) w->object = TIER_TABLE_OBJECT;
             if (!tier_segment_has_object(segment, w->object)) continue;
@@ -69,6 +72,7 @@ static void check_download(struct work *work)
     } else if (w->walk->position.lineage) {
         w->e = tier_unseal_manifest(w->walk->keys, w->call.key, &w->call.result, &w->manifest);
         if (!w->e) buf_put_slice(&w->walk->manifest, buf_slice(&w->call.result));
+        if (!w->e && w->walk->known.n) w->e = manifest_decode(w->walk->known, &w->known);
     }
 }
 
@@ -89,6 +93,12 @@ static void on_checked(struct work *work)
 static void on_downloaded(struct object_call *call, err_t e)
 {
     struct walker *w = LIST_OWNER(call, struct walker, call);
+    if (err_code(e) == ERR_NOT_AVAILABLE && w->walk->objects && w->failures++ < w->walk->retries) {
+        err_drop(e, "the download is repeated");
+        object_store_start(w->walk->objects, call);
+        return;
+    }
+    w->failures = 0;
     if (e) {
         finish(w, e);
         return;

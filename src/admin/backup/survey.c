@@ -1,0 +1,72 @@
+#include "admin/backup/survey.h"
+
+#include <inttypes.h>
+
+/* A request that is being repeated counts only when the backup is later than it should be. */
+enum { LATE_MS = 10000, FAR_BEHIND_MS = 60000 };
+
+const char *const backup_state_names[] = {"ok", "starting", "failing", "off", "down"};
+
+void backup_survey_ask(struct job *job, int32_t code, job_phase *next)
+{
+    struct request request = {.code = code, .timeout_ms = job_probe_timeout_ms(job)};
+    for (size_t i = 0; i < job->brokers.list.count; i++) {
+        const struct member *member = &job->brokers.list.items[i];
+        if (!member->id) job_ask(job, &member->broker, &request, NULL);
+    }
+    job_wait(job, next);
+}
+
+static void judge_report(struct job *job, struct group_backup *group)
+{
+    const struct backup_report *report = &group->report;
+    group->state = BACKUP_FAILING;
+    if (!report->is_on) {
+        group->state = BACKUP_OFF;
+        group->problem = SLICE("it has no backup; set backupKeyFile and an object store");
+    } else if (report->problem.n && (report->lag_ms > LATE_MS || !report->restorable_ms)) {
+        group->problem = report->problem;
+    } else if (!report->restorable_ms) {
+        group->state = BACKUP_STARTING;
+        group->problem = SLICE("this leader has not completed a point yet");
+    } else if (report->lag_ms > FAR_BEHIND_MS) {
+        group->problem = job_text(job, "the upload is %" PRId64 " s behind", report->lag_ms / 1000);
+    } else {
+        group->state = BACKUP_OK;
+    }
+}
+
+static struct group_backup group_down(const struct admin_broker *broker, struct slice why)
+{
+    return (struct group_backup){broker->name.n ? broker->name : broker->address, BACKUP_DOWN, why};
+}
+
+static struct group_backup read_reply(struct job *job, const struct reply *reply)
+{
+    struct group_backup group = group_down(&reply->broker, (struct slice){0});
+    if (reply->code && reply->code != ERR_NOT_SUPPORTED)
+        return group_down(&reply->broker, reply->text);
+    if (!reply->code && !job_read(job, reply, &backup_report_bean, &group.report))
+        return group_down(&reply->broker, SLICE("its reply is malformed"));
+    judge_report(job, &group);
+    return group;
+}
+
+static void add_down(struct backup_survey *survey, const struct admin_failures *down)
+{
+    for (size_t i = 0; i < down->list.count; i++) {
+        const struct admin_failure *failure = &down->list.items[i];
+        survey->groups.items[survey->groups.count++] = group_down(&failure->broker, failure->text);
+    }
+}
+
+struct backup_survey backup_survey_read(struct job *job)
+{
+    size_t count = job->replies.list.count + job->masterless.list.count + job->absent.list.count;
+    struct backup_survey survey = {{job_take(job, (count + 1) * sizeof(struct group_backup))}};
+    for (size_t i = 0; i < job->replies.list.count; i++)
+        survey.groups.items[survey.groups.count++] = read_reply(job, job->replies.list.items[i]);
+    add_down(&survey, &job->masterless);
+    add_down(&survey, &job->absent);
+    return survey;
+}

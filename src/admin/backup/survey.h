@@ -1,0 +1,28 @@
+/* survey.h: the state of each broker group's backup, for `backup` and `doctor`. Thread: loop. */
+#ifndef SKYLARK_ADMIN_BACKUP_SURVEY_H
+#define SKYLARK_ADMIN_BACKUP_SURVEY_H
+
+#include "admin/command.h"
+#include "codec/body/body_backup.h"
+
+enum backup_state { BACKUP_OK, BACKUP_STARTING, BACKUP_FAILING, BACKUP_OFF, BACKUP_DOWN };
+
+extern const char *const backup_state_names[];
+
+struct group_backup {
+    struct slice name;
+    enum backup_state state;
+    struct slice problem; /* Set unless the state is BACKUP_OK. */
+    struct backup_report report;
+};
+
+struct backup_survey {
+    BEAN_LIST(struct group_backup) groups;
+};
+
+/* Sends the request to the masters among job->brokers, and waits. */
+void backup_survey_ask(struct job *job, int32_t code, job_phase *next);
+/* Reads their replies, and adds the groups without a master. */
+struct backup_survey backup_survey_read(struct job *job);
+
+#endif

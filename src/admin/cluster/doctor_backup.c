@@ -1,0 +1,45 @@
+/* The checks of `doctor` that concern the backup. A cluster without any backup gets no row. */
+#include "admin/backup/survey.h"
+#include "admin/cluster/doctor.h"
+
+#include <inttypes.h>
+
+static void check_group(struct job *job, const struct group_backup *group)
+{
+    const struct backup_report *report = &group->report;
+    struct slice finding = group->problem;
+    enum verdict verdict = group->state == BACKUP_FAILING ? VERDICT_WRONG : VERDICT_LOOK;
+    if (group->state == BACKUP_OK) {
+        verdict = VERDICT_FINE;
+        finding = job_text(job, "%" PRId64 " s behind", report->lag_ms / 1000);
+    }
+    doctor_put(job, verdict, "backup", group->name, finding,
+               "see 'skylark admin backup status', and check the object store");
+    if (report->is_copy)
+        doctor_put(job, VERDICT_LOOK, "backup", group->name,
+                   SLICE("this store is a copy of another broker"),
+                   "to restore it, name its lineage with --lineage");
+    if (report->verification.problems.count)
+        doctor_put(job, VERDICT_WRONG, "backup", group->name,
+                   report->verification.problems.items[0],
+                   "check the object store, and run 'skylark admin backup verify' again");
+}
+
+static void check_backups(struct job *job)
+{
+    bool is_used = false;
+    for (size_t i = 0; i < job->replies.list.count; i++)
+        doctor_has_answer(job, job->replies.list.items[i], "backup");
+    struct backup_survey survey = backup_survey_read(job);
+    for (size_t i = 0; i < survey.groups.count; i++)
+        is_used |= survey.groups.items[i].report.is_on;
+    for (size_t i = 0; is_used && i < survey.groups.count; i++) {
+        if (survey.groups.items[i].state != BACKUP_DOWN) check_group(job, &survey.groups.items[i]);
+    }
+    doctor_differences(job);
+}
+
+void doctor_backup(struct job *job)
+{
+    backup_survey_ask(job, REQUEST_GET_BACKUP_STATUS, check_backups);
+}

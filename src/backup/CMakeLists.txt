@@ -1,0 +1,23 @@
+room(backup
+  SOURCES
+    bucket.c
+    capture.c
+    catalog.c
+    compacted.c
+    download.c
+    expiry.c
+    files.c
+    format.c
+    join.c
+    restore.c
+    tier_visit.c
+    verify.c
+    writer.c
+  TESTS
+    backup_fixture.c
+    restore_test.c
+    writer_test.c
+    ../store/store_fixture.c
+  USES os codec object_store store
+  TEST_KIT fake_tasks.c sim_fs.c
+  TEST_LIBS fake_object_store)

@@ -1,0 +1,53 @@
+/* backup_fixture.h: machines with a store and a backup writer, which share a fake bucket and a
+ * clock. A machine's state is the text of config/state. */
+#ifndef SKYLARK_BACKUP_BACKUP_FIXTURE_H
+#define SKYLARK_BACKUP_BACKUP_FIXTURE_H
+
+#include "backup/writer.h"
+#include "kit/fake_object_store.h"
+#include "store/store_fixture.h"
+
+enum { MACHINES_MAX = 16, POINT_MS = 2 * BACKUP_INTERVAL_MS + 500, EXPIRY_MS = 240000 };
+
+struct machine {
+    struct store_fixture *f;
+    struct fake_bucket_link link;
+    struct seal_keys keys;
+    struct backup_identity identity;
+    struct backup_writer *writer;
+    int64_t epoch, reserved_ms;
+    const char *refusal, *state;
+    bool is_done;
+    err_t error;
+};
+
+extern struct fake_bucket *test_bucket;
+
+/* Starts a test, and returns a machine whose store is not open yet. */
+struct machine *world_begin(uint64_t seed);
+void world_end(void);
+void world_run(int64_t ms);
+
+struct machine *machine_new(void);
+/* Lets closed log files go at once; with `has_tier`, to the tier. */
+void machine_clean_eagerly(struct machine *m, bool has_tier);
+/* Opens the store if it is closed, and starts the writer. */
+void machine_start(struct machine *m);
+void machine_stop_writer(struct machine *m);
+/* Appends messages of about 1 KB to queue 0, whose bodies are their offsets. */
+void machine_send(struct machine *m, const char *topic, int count);
+/* Expects that queue 0 has exactly those messages from `first` to `end`. */
+void machine_expect(struct machine *m, const char *topic, int64_t first, int64_t end);
+
+/* Restores to the machine's disk, and on success takes the identity from the mark. */
+err_t machine_restore(struct machine *m, struct restore_options options) MUST_CHECK;
+/* Returns a new machine with an open, restored store. */
+struct machine *restored(struct restore_options options);
+/* The caller frees the result, which is finished. */
+struct backup_verifier *machine_verify(struct machine *m);
+/* Expects that the lineage is intact, and has no object that its points do not need. */
+void machine_expect_exact_backup(struct machine *m);
+/* Returns the key of an object in one of the lineage's directories. */
+const char *machine_key(const struct machine *m, enum backup_stream stream, size_t index);
+
+#endif

@@ -1,0 +1,276 @@
+#include "backup/bucket.h"
+
+#include "base/backoff.h"
+#include "base/memory_budget.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    RETRY_FIRST_MS = 100,
+    RETRY_MAX_MS = 5000,
+    CORRUPT_READS_MAX = 3, /* The bytes may have been corrupted on the way. */
+    SPARES_MAX = 4,
+};
+
+struct bucket {
+    struct tasks *tasks;
+    struct object_store *objects; /* NULL: the bucket is closed, and goes with its last transfer. */
+    struct seal_keys keys;
+    int attempts;
+    struct list transfers;
+    struct buf spares[SPARES_MAX];
+    size_t spare_count;
+};
+
+/* At any time a worker, the object store or the timer has it. */
+struct transfer {
+    struct list_node node;
+    struct bucket *bucket;
+    struct bucket_request request; /* `done` is NULL once it is cancelled. */
+    struct object_call call;
+    struct work work;
+    struct timer retry;
+    char *after;
+    struct buf sealed;
+    struct slice opened;
+    err_t open_error; /* The worker sets it. */
+    err_t error;
+    int failures, corrupt_reads;
+    size_t counted_bytes;
+};
+
+void bucket_trim(struct bucket *bucket)
+{
+    while (bucket->spare_count)
+        buf_done(&bucket->spares[--bucket->spare_count]);
+}
+
+static void free_if_unused(struct bucket *bucket)
+{
+    if (bucket->objects || !list_empty(&bucket->transfers)) return;
+    bucket_trim(bucket);
+    seal_keys_wipe(&bucket->keys);
+    free(bucket);
+}
+
+static void release_buffer(struct transfer *t)
+{
+    struct bucket *bucket = t->bucket;
+    if (t->sealed.p && bucket->spare_count < SPARES_MAX) {
+        buf_clear(&t->sealed);
+        bucket->spares[bucket->spare_count++] = t->sealed;
+        t->sealed = BUF_EMPTY;
+    }
+    buf_done(&t->sealed);
+    memory_recount(MEMORY_MESSAGES, &t->counted_bytes, 0);
+}
+
+static void free_transfer(struct transfer *t)
+{
+    release_buffer(t);
+    list_remove(&t->node);
+    buf_done(&t->call.result);
+    err_free(t->error);
+    free(t->after);
+    free(t);
+}
+
+static void finish(struct transfer *t, err_t e)
+{
+    struct bucket *bucket = t->bucket;
+    struct bucket_reply reply = {
+        .key = t->call.key,
+        .tag = t->request.tag,
+        .error = e,
+        .bytes = t->call.method == OBJECT_GET ? t->opened : buf_slice(&t->call.result),
+        .memory = t->call.result,
+        .existed = t->call.existed,
+        .has_more = t->call.has_more,
+    };
+    release_buffer(t);
+    if (t->request.done) t->request.done(t->request.ctx, &reply);
+    t->call.result = reply.memory;
+    err_free(reply.error);
+    free_transfer(t);
+    free_if_unused(bucket);
+}
+
+static void send_call(void *ctx)
+{
+    struct transfer *t = ctx;
+    object_store_start(t->bucket->objects, &t->call);
+}
+
+static void end_attempt(struct transfer *t, err_t e)
+{
+    bool repeats = err_code(e) == ERR_NOT_AVAILABLE ? ++t->failures != t->bucket->attempts
+                                                    : e && err_code(e) != ERR_NOT_FOUND &&
+                                                          ++t->corrupt_reads < CORRUPT_READS_MAX;
+    if (!repeats || !t->request.done) {
+        finish(t, e);
+        return;
+    }
+    err_free(t->error);
+    t->error = e;
+    timer_start(t->bucket->tasks, &t->retry,
+                backoff_after_ms(t->failures, RETRY_FIRST_MS, RETRY_MAX_MS));
+}
+
+/* Thread: worker. */
+static void run_cipher(struct work *work)
+{
+    struct transfer *t = LIST_OWNER(work, struct transfer, work);
+    struct sealer *sealer = sealer_new(&t->bucket->keys, t->call.key);
+    struct buf *result = &t->call.result;
+    if (t->call.method == OBJECT_PUT) {
+        seal_block(sealer, 0, &t->request.body.bytes, 1, &t->sealed);
+    } else if (seal_is_encrypted(buf_slice(result))) {
+        t->open_error = seal_open(sealer, 0, result->p, result->n, &t->opened);
+    } else {
+        t->open_error =
+            err_new(ERR_CORRUPT, "the object %s is corrupt or not encrypted", t->call.key);
+    }
+    sealer_free(sealer);
+}
+
+static void on_sealed(struct work *work)
+{
+    struct transfer *t = LIST_OWNER(work, struct transfer, work);
+    pin_release(&t->request.body);
+    t->call.body = buf_slice(&t->sealed);
+    memory_recount(MEMORY_MESSAGES, &t->counted_bytes, t->sealed.n);
+    if (t->request.done) {
+        send_call(t);
+    } else {
+        finish(t, NULL);
+    }
+}
+
+static void on_opened(struct work *work)
+{
+    struct transfer *t = LIST_OWNER(work, struct transfer, work);
+    end_attempt(t, t->open_error);
+}
+
+static void on_answered(struct object_call *call, err_t e)
+{
+    struct transfer *t = LIST_OWNER(call, struct transfer, call);
+    if (err_code(e) == ERR_NOT_FOUND) {
+        err_free(e);
+        e = err_new(ERR_NOT_FOUND, "the object %s is missing", call->key);
+    }
+    if (e || call->method != OBJECT_GET || !t->request.done) {
+        end_attempt(t, e);
+        return;
+    }
+    t->work = (struct work){.run = run_cipher, .done = on_opened};
+    tasks_work(t->bucket->tasks, &t->work);
+}
+
+void bucket_start(struct bucket *bucket, const struct bucket_request *request)
+{
+    struct transfer *t = must_zero(sizeof *t);
+    t->bucket = bucket;
+    t->request = *request;
+    t->call.method = request->method;
+    t->call.if_absent = request->if_absent;
+    t->call.lists_folders = request->lists_folders;
+    t->call.after = t->after = request->after ? must_strdup(request->after) : NULL;
+    t->call.done = on_answered;
+    snprintf(t->call.key, sizeof t->call.key, "%s", request->key);
+    timer_init(&t->retry, send_call, t);
+    list_add(&bucket->transfers, &t->node);
+    if (request->method != OBJECT_PUT) {
+        send_call(t);
+        return;
+    }
+    if (bucket->spare_count) t->sealed = bucket->spares[--bucket->spare_count];
+    t->work = (struct work){.run = run_cipher, .done = on_sealed};
+    tasks_work(bucket->tasks, &t->work);
+}
+
+void bucket_cancel(struct bucket *bucket)
+{
+    LIST_EACH(&bucket->transfers, node) {
+        struct transfer *t = LIST_OWNER(node, struct transfer, node);
+        t->request.done = NULL;
+        if (!t->retry.armed) continue;
+        timer_stop(bucket->tasks, &t->retry);
+        free_transfer(t);
+    }
+}
+
+err_t bucket_open(const struct backup_source *source, int attempts, struct bucket **out)
+{
+    struct object_store *objects;
+    if (!source->keys->count) return err_new(ERR_CONFIG, "a backup needs a key: set backupKeyFile");
+    err_t e = object_store_open(&source->objects, source->fs, source->tasks, &objects);
+    if (e) return e;
+    struct bucket *bucket = must_alloc(sizeof *bucket);
+    *bucket = (struct bucket){source->tasks, objects, *source->keys, attempts};
+    list_init(&bucket->transfers);
+    *out = bucket;
+    return NULL;
+}
+
+void bucket_close(struct bucket *bucket)
+{
+    if (!bucket) return;
+    bucket_cancel(bucket);
+    object_store_close(bucket->objects);
+    bucket->objects = NULL;
+    free_if_unused(bucket);
+}
+
+const char *bucket_problem(const struct bucket *bucket)
+{
+    LIST_EACH(&bucket->transfers, node) {
+        const struct transfer *t = LIST_OWNER(node, struct transfer, node);
+        if (t->error && t->request.done) return err_text(t->error);
+    }
+    return NULL;
+}
+
+struct object_store *bucket_objects(const struct bucket *bucket)
+{
+    return bucket->objects;
+}
+
+/* --- bodies and replies --- */
+
+struct pinned bucket_body_take(struct buf *bytes)
+{
+    struct pinned body = {buf_slice(bytes), free, bytes->p};
+    *bytes = BUF_EMPTY;
+    return body;
+}
+
+err_t bucket_take_error(struct bucket_reply *reply)
+{
+    err_t e = reply->error;
+    reply->error = NULL;
+    return e;
+}
+
+err_t bucket_read_point(struct bucket_reply *reply, struct backup_point *out)
+{
+    if (reply->error) return bucket_take_error(reply);
+    return err_in(backup_point_decode(reply->bytes, out), "the object %s", reply->key);
+}
+
+const char *bucket_next_key(struct slice *listing)
+{
+    if (!listing->n) return NULL;
+    const char *key = (const char *)listing->p;
+    *listing = slice_skip(*listing, strlen(key) + 1);
+    return key;
+}
+
+int64_t bucket_newest_point(struct slice listing)
+{
+    int64_t number = 0;
+    for (const char *key; !number && (key = bucket_next_key(&listing));)
+        number = backup_point_number(key);
+    return number;
+}

@@ -1,0 +1,270 @@
+/* Chooses a point, and downloads it into a new store: the tier's manifest, the state, the log and
+ * the compacted messages. The directory stays untouched until the state has been read. */
+#include "backup/catalog.h"
+#include "backup/download.h"
+#include "backup/files.h"
+#include "backup/tier_visit.h"
+#include "base/cursor.h"
+#include "store/backup.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct restore {
+    struct restore_options options;
+    struct random random;
+    struct catalog catalog;
+    const struct backup_lineage *lineage;
+    struct point_search search; /* Its `found` is the chosen point. */
+    struct download download;
+    struct buf tier_manifest, changes;
+    struct backup_files files;
+    struct store_restore *target;
+    int64_t log_bytes;
+};
+
+static void finish(void *ctx, err_t e)
+{
+    struct restore *r = ctx;
+    bucket_close(r->download.bucket);
+    store_restore_free(r->target);
+    r->options.done(r->options.ctx, e, r->lineage ? r->lineage->id : 0, &r->search.found);
+    backup_point_done(&r->search.found);
+    catalog_done(&r->catalog);
+    backup_files_done(&r->files);
+    buf_done(&r->tier_manifest);
+    buf_wipe(&r->changes);
+    free(r);
+}
+
+static void report_progress(const struct restore *r, const char *step, int64_t done, int64_t total)
+{
+    if (r->options.progress) r->options.progress(r->options.ctx, step, done, total);
+}
+
+static void on_queue_progress(void *ctx, int64_t done, int64_t total)
+{
+    report_progress(ctx, "queues", done, total);
+}
+
+/* --- the files --- */
+
+static struct backup_identity make_identity(struct restore *r)
+{
+    const struct backup_point *point = &r->search.found, *newest = &r->lineage->newest;
+    struct backup_identity identity = {.owner = backup_new_id(&r->random),
+                                       .restored = point->owner};
+    identity.is_copy = !r->options.takes_over;
+    identity.lineage = identity.is_copy ? backup_new_id(&r->random) : r->lineage->id;
+    identity.replaces = identity.is_copy ? 0 : newest->owner;
+    return identity;
+}
+
+/* The mark begins with the lines that the broker has put into the backup. */
+static err_t write_mark(struct restore *r)
+{
+    struct buf text = BUF_EMPTY;
+    struct backup_identity identity = make_identity(r);
+    buf_put_slice(&text, backup_files_get(&r->files, RESTORED_MARK));
+    buf_printf(&text, "logEnd=%" PRId64 "\n" RESTORED_IDENTITY_KEY, r->search.found.log_end);
+    backup_identity_encode(&identity, &text);
+    err_t e = store_restore_file(r->target, SLICE(RESTORED_MARK), buf_slice(&text), false);
+    buf_done(&text);
+    return e;
+}
+
+static err_t write_files(struct restore *r)
+{
+    const struct map_entry *entry;
+    err_t e = NULL;
+    for (size_t at = 0; !e && (entry = map_next(&r->files.by_name, &at));) {
+        const struct backup_file *file = entry->value;
+        if (!file->text.n || slice_eq(entry->key, SLICE(BACKUP_DESCRIPTION))) continue;
+        e = store_restore_file(r->target, entry->key, buf_slice(&file->text), file->is_secret);
+    }
+    return e ? e : write_mark(r);
+}
+
+static void on_store_closed(void *ctx, err_t e)
+{
+    struct restore *r = ctx;
+    const struct restore_options *o = &r->options;
+    if (!e) e = write_files(r);
+    if (!e)
+        e = store_tier_restore(o->source.fs, o->root, buf_slice(&r->tier_manifest),
+                               random_u64(&r->random), o->takes_over);
+    finish(r, e ? e : store_restore_commit(r->target));
+}
+
+/* --- the streams --- */
+
+static err_t write_compacted(struct restore *r, struct slice sections)
+{
+    err_t e = NULL;
+    for (struct cursor c = {sections}; !e && c.rest.n;) {
+        int64_t log_start = cursor_i64(&c);
+        struct slice records = cursor_counted(&c);
+        if (c.failed || log_start < 0) return err_new(ERR_CORRUPT, "it is malformed");
+        e = store_restore_compacted(r->target, log_start, records);
+    }
+    return e;
+}
+
+static err_t take_object(struct download *d, struct bucket_reply *reply)
+{
+    struct restore *r = LIST_OWNER(d, struct restore, download);
+    const struct backup_range *range = &d->point->streams[d->stream];
+    if (reply->error) return bucket_take_error(reply);
+    if (d->stream == BACKUP_STATE) {
+        buf_put_slice(&r->changes, reply->bytes);
+        return NULL;
+    }
+    if (d->stream == BACKUP_COMPACTED) {
+        report_progress(r, "compacted", d->delivered - range->first, range->end - range->first);
+        return err_in(write_compacted(r, reply->bytes), "restore %s", reply->key);
+    }
+    r->log_bytes += (int64_t)reply->bytes.n;
+    report_progress(r, "commit log", r->log_bytes, d->point->log_end - d->point->log_start);
+    return err_in(store_restore_log(r->target, reply->bytes), "restore %s", reply->key);
+}
+
+static void read_stream(struct download *d, enum backup_stream stream)
+{
+    download_start(d, stream, d->point->streams[stream].first, d->point->streams[stream].end);
+}
+
+static err_t begin_store(struct restore *r)
+{
+    err_t e = backup_files_apply(&r->files, buf_slice(&r->changes), BACKUP_FILE_MAX_BYTES);
+    buf_wipe(&r->changes);
+    if (e) return e;
+    return store_restore_begin(r->target, backup_files_get(&r->files, BACKUP_DESCRIPTION),
+                               r->search.found.log_start);
+}
+
+static void on_stream_read(struct download *d, err_t e)
+{
+    struct restore *r = LIST_OWNER(d, struct restore, download);
+    if (!e && d->stream == BACKUP_STATE) e = begin_store(r);
+    if (!e && d->stream == BACKUP_LOG) e = store_restore_queues(r->target, d->point->log_end);
+    if (e || d->stream == BACKUP_COMPACTED) {
+        if (!e) report_progress(r, "index", 0, 1);
+        store_restore_close(r->target, e, on_store_closed, r);
+    } else {
+        read_stream(d, d->stream == BACKUP_STATE ? BACKUP_LOG : BACKUP_COMPACTED);
+    }
+}
+
+static void on_tier_manifest(void *ctx, err_t e, const struct tier_walk *walk)
+{
+    struct restore *r = ctx;
+    if (e) {
+        finish(r, err_in(e, "read the tier's manifest"));
+        return;
+    }
+    buf_put_slice(&r->tier_manifest, buf_slice(&walk->manifest));
+    read_stream(&r->download, BACKUP_STATE);
+}
+
+/* --- the choice --- */
+
+static void on_point_found(struct point_search *search, err_t e)
+{
+    struct restore *r = LIST_OWNER(search, struct restore, search);
+    struct tier_visit *visit;
+    if (!e && !search->found.number)
+        e = err_new(ERR_NOT_FOUND, "%s has no such point; --list shows its oldest and newest",
+                    search->prefix);
+    if (!e) e = tier_visit_start(&r->options.source, search->found.tier, NULL, &visit);
+    if (e) {
+        finish(r, e);
+        return;
+    }
+    visit->done = on_tier_manifest;
+    visit->ctx = r;
+}
+
+/* Invariant BK6. A lineage without a point does not count. */
+static bool is_unrivalled(const struct catalog *catalog, const struct backup_lineage *lineage)
+{
+    for (const struct backup_lineage *l = catalog->lineages; l < catalog->lineages + catalog->count;
+         l++) {
+        if (l == lineage || (!l->newest.number && !l->error)) continue;
+        if (!l->newest.is_copy || l->newest.time_ms >= lineage->newest.time_ms) return false;
+    }
+    return !lineage->newest.is_copy;
+}
+
+static err_t choose_lineage(struct restore *r)
+{
+    const struct catalog *catalog = &r->catalog;
+    const struct backup_source *source = &r->options.source;
+    const struct backup_lineage *unreadable = NULL;
+    bool has_points = false;
+    for (size_t i = 0; i < catalog->count; i++) {
+        const struct backup_lineage *l = &catalog->lineages[i];
+        if (l->error) unreadable = l;
+        has_points |= l->newest.number > 0;
+        bool is_usable = l->newest.number || (l->error && r->options.point);
+        if (is_usable && (r->options.lineage || is_unrivalled(catalog, l))) r->lineage = l;
+    }
+    if (r->lineage) return NULL;
+    if (has_points)
+        return err_new(ERR_USAGE,
+                       "broker %s has several backups, or only that of a restored copy; see them "
+                       "with --list, and choose one with --lineage",
+                       source->broker_name);
+    if (unreadable) return err_new(err_code(unreadable->error), "%s", err_text(unreadable->error));
+    return err_new(ERR_NOT_FOUND,
+                   "there is no such backup of broker %s in cluster %s; --list shows what there is",
+                   source->broker_name, source->cluster);
+}
+
+static void on_loaded(struct catalog *catalog, err_t e)
+{
+    struct restore *r = LIST_OWNER(catalog, struct restore, catalog);
+    const struct restore_options *o = &r->options;
+    if (!e) e = choose_lineage(r);
+    if (e) {
+        finish(r, e);
+        return;
+    }
+    int64_t high = o->point ? o->point : r->lineage->newest.number;
+    r->download.prefix = r->lineage->prefix;
+    r->search = (struct point_search){
+        .done = on_point_found,
+        .bucket = r->download.bucket,
+        .prefix = r->lineage->prefix,
+        .low = o->time_ms && !o->point ? r->lineage->newest.oldest : high,
+        .high = high,
+        .time_ms = o->time_ms ? o->time_ms : INT64_MAX,
+    };
+    point_search_start(&r->search);
+}
+
+err_t backup_restore(const struct restore_options *options)
+{
+    char group[OBJECT_PREFIX_BYTES], prefix[BACKUP_PREFIX_BYTES];
+    const struct backup_source *source = &options->source;
+    struct restore *r = must_alloc(sizeof *r);
+    *r = (struct restore){*options, .catalog = {on_loaded}};
+    r->download = (struct download){.point = &r->search.found, take_object, on_stream_read};
+    struct store_options store = {
+        .root = options->root,
+        .log_folder = options->log_folder,
+        .progress = on_queue_progress,
+        .progress_ctx = r,
+    };
+    err_t e = store_restore_new(&store, source->fs, source->tasks, &r->target);
+    if (!e) e = bucket_open(source, READER_ATTEMPTS, &r->download.bucket);
+    if (e) {
+        store_restore_free(r->target);
+        free(r);
+        return e;
+    }
+    random_init(&r->random, options->seed);
+    object_group_prefix(source->cluster, source->broker_name, group);
+    backup_lineage_prefix(group, options->lineage, prefix);
+    catalog_load(&r->catalog, r->download.bucket, options->lineage ? prefix : group);
+    return NULL;
+}

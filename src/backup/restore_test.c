@@ -1,0 +1,273 @@
+#include "backup/backup_fixture.h"
+
+#include "base/cursor.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+static const struct restore_options newest = {0};
+
+/* Returns a time at which the newest point has the messages. */
+static int64_t back_up(struct machine *m, const char *topic, int count)
+{
+    if (!m->writer) machine_start(m);
+    machine_send(m, topic, count);
+    world_run(2 * POINT_MS);
+    return m->f->tasks.wall_ms;
+}
+
+TEST(restore, gives_the_messages_and_the_state_of_any_kept_time)
+{
+    static const char *const states[] = {"first", "second", "", "fourth", "fifth"};
+    int64_t times_ms[5];
+    struct machine *m = world_begin(1);
+    int64_t start_ms = m->f->tasks.wall_ms;
+    m->reserved_ms = INT32_MAX;
+    for (int i = 0; i < 5; i++) {
+        m->state = states[i];
+        times_ms[i] = back_up(m, "T", 50);
+    }
+    world_run(EXPIRY_MS);
+    for (int i = 0; i < 5; i++) {
+        struct machine *result = restored((struct restore_options){.time_ms = times_ms[i]});
+        machine_expect(result, "T", 0, 50 * (i + 1));
+        EXPECT_TEXT(sim_fs_peek(result->f->disk, "/store/config/state"), states[i]);
+    }
+    EXPECT_ERR(machine_restore(machine_new(), (struct restore_options){.time_ms = start_ms}),
+               ERR_NOT_FOUND);
+    world_end();
+}
+
+TEST(restore, reads_a_bounded_number_of_state_changes)
+{
+    struct machine *m = world_begin(1);
+    machine_start(m);
+    for (int i = 0; i < 400; i++) {
+        m->state = i % 2 ? "odd" : "even";
+        world_run(BACKUP_INTERVAL_MS + 200);
+    }
+    struct machine *result = restored(newest);
+    EXPECT_TEXT(sim_fs_peek(result->f->disk, "/store/config/state"), "odd");
+    EXPECT(result->link.requests[OBJECT_GET] < 140);
+    world_end();
+}
+
+TEST(restore, keeps_topic_deletions_and_the_ends_of_expired_queues)
+{
+    struct machine *m = world_begin(1);
+    struct message batch = store_fixture_batch("Batches", 0, "x", 7);
+    machine_clean_eagerly(m, false);
+    back_up(m, "Expired", 5);
+    EXPECT_OK(store_fixture_try(m->f, &batch, &(struct appended){0}));
+    machine_send(m, "Deleted", 130);
+    machine_send(m, "Again", 3);
+    store_delete_topic(m->f->store, SLICE("Deleted"));
+    store_delete_topic(m->f->store, SLICE("Again"));
+    back_up(m, "Again", 1);
+    struct machine *result = restored(newest);
+    machine_expect(result, "Expired", 5, 5);
+    machine_expect(result, "Batches", 7, 7);
+    machine_expect(result, "Deleted", 0, 0);
+    machine_expect(result, "Again", 0, 1);
+    world_end();
+}
+
+static void send_keyed(struct machine *m, const char *topic, const char *key)
+{
+    char properties[64];
+    struct message message = store_fixture_message(topic, 0, key);
+    snprintf(properties, sizeof properties, "KEYS\x01%s\x02", key);
+    message.properties = slice_text(properties);
+    EXPECT_OK(store_set_compacted(m->f->store, slice_text(topic), true, true));
+    EXPECT_OK(store_fixture_try(m->f, &message, &(struct appended){0}));
+}
+
+TEST(restore, has_the_compacted_messages_that_left_the_log)
+{
+    static const char *const keys[] = {"one", "two", "three", "four"};
+    struct machine *m = world_begin(1);
+    machine_clean_eagerly(m, false);
+    machine_start(m);
+    send_keyed(m, "Again", "deleted");
+    for (int i = 0; i < 3; i++) {
+        send_keyed(m, "C", keys[i]);
+        if (i == 1) machine_stop_writer(m);
+        back_up(m, "Filler", 130);
+    }
+    store_delete_topic(m->f->store, SLICE("Again"));
+    backup_writer_topic_deleted(m->writer, SLICE("Again"));
+    send_keyed(m, "Again", "new");
+    send_keyed(m, "C", keys[3]);
+    for (int round = 0; round < 2; round++) {
+        back_up(m, "Filler", round * 130);
+        struct machine *result = restored(newest);
+        EXPECT_EQ(store_fixture_min(result->f, "C", 0), 3 + round);
+        EXPECT_OK(store_set_compacted(result->f->store, SLICE("C"), true, false));
+        EXPECT_OK(store_set_compacted(result->f->store, SLICE("Again"), true, false));
+        for (int i = 0; i < 4; i++)
+            store_fixture_expect(result->f, "C", 0, i, keys[i]);
+        store_fixture_expect(result->f, "Again", 0, 0, "new");
+    }
+    world_run(EXPIRY_MS);
+    machine_expect_exact_backup(m);
+    world_end();
+}
+
+/* The fixture has the counted key and the counted plain bytes of each object. */
+TEST(restore, reads_the_first_format)
+{
+    struct machine *m = world_begin(1);
+    struct buf fixture = test_fixture("backup/objects-v1.bin");
+    for (struct cursor c = {buf_slice(&fixture)}; c.rest.n;) {
+        char *key = must_dup(cursor_counted(&c));
+        struct slice plain = cursor_counted(&c);
+        struct sealer *sealer = sealer_new(&m->keys, key);
+        struct buf sealed = BUF_EMPTY;
+        seal_block(sealer, 0, &plain, 1, &sealed);
+        fake_bucket_put(test_bucket, key, buf_slice(&sealed));
+        buf_done(&sealed);
+        sealer_free(sealer);
+        free(key);
+    }
+    buf_done(&fixture);
+    struct machine *result = restored(newest);
+    EXPECT_OK(store_set_compacted(result->f->store, SLICE("C"), true, false));
+    store_fixture_expect(result->f, "C", 0, 0, "one");
+    machine_expect(result, "T", 59, 62);
+    EXPECT_TEXT(sim_fs_peek(result->f->disk, "/store/config/state"), "second");
+    world_end();
+}
+
+TEST(restore, has_the_tiered_history_of_a_topic_that_was_deleted_later)
+{
+    struct machine *m = world_begin(1);
+    machine_clean_eagerly(m, true);
+    m->reserved_ms = INT32_MAX;
+    back_up(m, "T", 300);
+    int64_t before_ms = back_up(m, "T", 0);
+    EXPECT(store_log_min(m->f->store) > 0);
+    store_delete_topic(m->f->store, SLICE("T"));
+    back_up(m, "Other", 100);
+    world_run(EXPIRY_MS);
+    machine_expect(restored((struct restore_options){.time_ms = before_ms}), "T", 0, 300);
+    machine_expect(restored(newest), "T", 0, 0);
+    world_end();
+}
+
+TEST(restore, never_chooses_a_drill_or_passes_over_a_newer_one)
+{
+    struct machine *m = world_begin(1);
+    back_up(m, "T", 1);
+    struct machine *drill = restored(newest);
+    back_up(drill, "T", 10);
+    machine_expect_exact_backup(m);
+    EXPECT_ERR(machine_restore(machine_new(), newest), ERR_USAGE);
+    back_up(m, "T", 1);
+    machine_expect(restored(newest), "T", 0, 2);
+    machine_stop_writer(m);
+    while (machine_key(m, BACKUP_POINTS, 0))
+        fake_bucket_delete(test_bucket, machine_key(m, BACKUP_POINTS, 0));
+    EXPECT_ERR(machine_restore(machine_new(), newest), ERR_USAGE);
+    machine_expect(restored((struct restore_options){.lineage = drill->identity.lineage}), "T", 0,
+                   11);
+    world_end();
+}
+
+TEST(restore, refuses_a_wrong_key_and_a_used_directory_and_writes_nothing)
+{
+    struct machine *m = world_begin(1), *target = machine_new();
+    EXPECT_ERR(machine_restore(target, newest), ERR_NOT_FOUND);
+    back_up(m, "T", 1);
+    EXPECT_ERR(machine_restore(m, newest), ERR_EXISTS);
+    target->keys.keys[0].id[0] ^= 1;
+    EXPECT_ERR(machine_restore(target, newest), ERR_CONFIG);
+    target->keys = m->keys;
+    target->link.is_down = true;
+    EXPECT_ERR(machine_restore(target, newest), ERR_NOT_AVAILABLE);
+    target->link = (struct fake_bucket_link){test_bucket, .error_percent = 30};
+    EXPECT_OK(machine_restore(target, (struct restore_options){.takes_over = true}));
+    EXPECT_EQ(target->link.requests[OBJECT_PUT] + target->link.requests[OBJECT_DELETE], 0);
+    world_end();
+}
+
+/* Returns whether the restore got to its end before the power went. */
+static bool interrupt_restore(uint64_t nth_change)
+{
+    back_up(world_begin(nth_change), "T", 70);
+    struct machine *target = machine_new();
+    struct store_fixture *f = target->f;
+    sim_fs_fail(f->disk, SIM_CHANGES, nth_change, true, ERR_IO);
+    err_t e = machine_restore(target, newest);
+    sim_fs_cut_power(f->disk);
+    sim_fs_restart(f->disk);
+    bool is_complete = !e,
+         has_log = sim_fs_peek(f->disk, "/store/commitlog/00000000000000000000").p;
+    err_free(e);
+    e = store_open(&f->options, sim_fs_disk(f->disk), &f->tasks.tasks, &f->store);
+    if (e) EXPECT(!is_complete && strstr(err_text(e), "restore did not finish"));
+    if (!e && has_log) {
+        machine_expect(target, "T", 0, 70);
+        EXPECT_TEXT(sim_fs_peek(f->disk, "/store/config/state"), "first");
+    }
+    err_free(e);
+    world_end();
+    return is_complete;
+}
+
+TEST(restore, that_is_interrupted_at_any_step_leaves_no_partial_store_that_opens)
+{
+    uint64_t steps = 1;
+    while (!interrupt_restore(steps))
+        steps++;
+    EXPECT(steps > 20);
+}
+
+static void expect_named(struct machine *m, const char *key)
+{
+    struct backup_verifier *verifier = machine_verify(m);
+    EXPECT_EQ(backup_verifier_report(verifier)->problem_count, 1);
+    EXPECT(strstr(backup_verifier_report(verifier)->problems[0], key));
+    backup_verifier_free(verifier);
+}
+
+TEST(verify, names_each_corrupt_object_of_the_backup_and_the_tier)
+{
+    const char *key;
+    size_t tiered = 0;
+    struct machine *m = world_begin(1);
+    machine_clean_eagerly(m, true);
+    back_up(m, "T", 130);
+    back_up(m, "T", 0);
+    store_delete_topic(m->f->store, SLICE("T"));
+    back_up(m, "U", 70);
+    back_up(m, "U", 0);
+    machine_stop_writer(m);
+    store_fixture_close(m->f);
+    for (size_t i = 0; (key = fake_bucket_key(test_bucket, "", i)); i++) {
+        struct buf *bytes = fake_bucket_find(test_bucket, key);
+        if (strstr(key, "/manifest")) continue; /* No point may name it. */
+        tiered += strstr(key, "/tier/") != NULL;
+        bytes->p[bytes->n - 1] ^= 1;
+        expect_named(m, key);
+        bytes->p[bytes->n - 1] ^= 1;
+    }
+    EXPECT(tiered > 3);
+    world_end();
+}
+
+TEST(verify, names_a_missing_object_and_a_new_upload_repairs_the_newest_point)
+{
+    struct machine *m = world_begin(1);
+    back_up(m, "T", 130);
+    char *key = must_strdup(machine_key(m, BACKUP_LOG, 1));
+    fake_bucket_delete(test_bucket, key);
+    expect_named(m, key);
+    err_t e = machine_restore(machine_new(), newest);
+    EXPECT(e && strstr(err_text(e), key));
+    err_free(e);
+    free(key);
+    backup_writer_renew(m->writer);
+    world_run(POINT_MS);
+    machine_expect(restored(newest), "T", 0, 130);
+    world_end();
+}

@@ -1,0 +1,56 @@
+#include "backup/tier_visit.h"
+
+#include "backup/catalog.h"
+
+#include <stdlib.h>
+
+static void on_walked(struct tier_walk *walk, err_t e)
+{
+    struct tier_visit *visit = LIST_OWNER(walk, struct tier_visit, walk);
+    if (visit->done) {
+        object_store_close(walk->objects);
+        visit->done(visit->ctx, e, walk);
+    } else {
+        err_free(e);
+    }
+    seal_keys_wipe(&visit->keys);
+    buf_done(&walk->manifest);
+    buf_done(&visit->known);
+    free((void *)walk->cluster);
+    free((void *)walk->broker_name);
+    free(visit);
+}
+
+err_t tier_visit_start(const struct backup_source *source, struct tier_position position,
+                       const struct buf *verified, struct tier_visit **out)
+{
+    struct object_store *objects;
+    err_t e = object_store_open(&source->objects, source->fs, source->tasks, &objects);
+    if (e) return e;
+    struct tier_visit *visit = must_zero(sizeof *visit);
+    visit->keys = *source->keys;
+    if (verified) buf_put_slice(&visit->known, buf_slice(verified));
+    visit->walk = (struct tier_walk){
+        .objects = objects,
+        .keys = &visit->keys,
+        .tasks = source->tasks,
+        .cluster = must_strdup(source->cluster),
+        .broker_name = must_strdup(source->broker_name),
+        .position = position,
+        .verifies = verified,
+        .retries = READER_ATTEMPTS - 1,
+        .known = buf_slice(&visit->known),
+        .done = on_walked,
+    };
+    store_tier_walk(&visit->walk);
+    *out = visit;
+    return NULL;
+}
+
+void tier_visit_abandon(struct tier_visit *visit)
+{
+    if (!visit) return;
+    visit->done = NULL;
+    object_store_close(visit->walk.objects);
+    visit->walk.objects = NULL;
+}

@@ -1,0 +1,24 @@
+/* tier_visit.h: a walk over the tier's objects that its owner can abandon. Thread: its loop. */
+#ifndef SKYLARK_BACKUP_TIER_VISIT_H
+#define SKYLARK_BACKUP_TIER_VISIT_H
+
+#include "backup/backup.h"
+
+struct tier_visit {
+    struct tier_walk walk;
+    struct seal_keys keys;
+    struct buf known;
+    /* Takes e. The visit is freed afterwards. */
+    void (*done)(void *ctx, err_t e, const struct tier_walk *walk);
+    void *ctx;
+};
+
+/* Starts a walk; the caller then sets `done` and `ctx`. If `verified` is NULL, it reads only the
+ * manifest. Otherwise it checks the objects that this earlier manifest, which may be empty, lacks.
+ * Errors: CONFIG. */
+err_t tier_visit_start(const struct backup_source *source, struct tier_position position,
+                       const struct buf *verified, struct tier_visit **out) MUST_CHECK;
+/* After it `done` does not run. NULL is fine. */
+void tier_visit_abandon(struct tier_visit *visit);
+
+#endif

@@ -1,0 +1,139 @@
+/* writer_state.h: what the files of the writer share. Thread: the store's loop. */
+#ifndef SKYLARK_BACKUP_WRITER_STATE_H
+#define SKYLARK_BACKUP_WRITER_STATE_H
+
+#include "backup/catalog.h"
+#include "backup/writer.h"
+#include "store/backup.h"
+#include "store/replica.h"
+
+enum { UPLOADS_MAX = 4 };
+
+enum writer_phase {
+    PHASE_UNJOINED,
+    PHASE_LOADING,   /* The catalog is being loaded, or the lineage claimed. */
+    PHASE_COMPARING, /* The log is compared with the newest points. */
+    PHASE_SAVING,    /* The identity is being saved. */
+    PHASE_IDLE,
+    PHASE_CHECKING,
+    PHASE_UPLOADING, /* `next` is captured, and its objects are on their way. */
+    PHASE_COMMITTING,
+};
+
+/* Copies the compacted messages that lie before the commit log. */
+struct compacted_copy {
+    /* The objects [first, end) are complete for a log that begins at log_start. */
+    int64_t log_start, first, end;
+
+    bool has_base; /* The objects from `base` on continue at `offsets`. */
+    int64_t base;
+    struct map offsets; /* Queue id and topic -> int64_t. */
+    int64_t bytes, base_bytes;
+    struct buf pending;
+    bool is_complete;
+};
+
+struct expiry {
+    bool is_running;
+    bool wants_sweep;
+    int64_t sweeps;
+    int64_t searched_ms;      /* Monotonic; 0: never. */
+    struct backup_point view; /* The committed point by which the sweep decides. */
+    enum backup_stream stream;
+    struct buf listing;
+    struct slice rest;
+    const char *last_key;
+    bool has_more;
+    int deletions;
+    struct point_search search;
+    struct backup_point oldest; /* It becomes the oldest point with the next commit. */
+};
+
+/* One run in a lineage. It is discarded when another writer has interfered. */
+struct session {
+    enum writer_phase phase;
+    struct catalog catalog;
+    char prefix[BACKUP_PREFIX_BYTES];
+    struct backup_point newest; /* The last committed point, perhaps another writer's. */
+    struct backup_point next;   /* Its runs include this one, and its log_files all that began. */
+    bool has_committed;
+    bool has_news; /* `next` does more than let points expire. */
+    int64_t captured_ms;
+    int64_t capture_due_ms, check_due_ms;
+
+    int64_t next_object[BACKUP_STREAMS];
+    int uploads[BACKUP_STREAMS];
+    int64_t log_position; /* The log before it is uploaded, or on its way. */
+    struct buf changes;   /* Of the state, for `next`. */
+    size_t changes_sent;
+    size_t replay_cost; /* Of the changes since the last full state, in bytes. */
+    struct compacted_copy compacted;
+    struct expiry expiry;
+};
+
+struct backup_writer {
+    struct backup_writer_options options;
+    struct tasks *tasks;
+    struct store *store;
+    struct bucket *bucket;
+    struct random random;
+    struct timer tick;
+    struct store_fetch fetch;
+    size_t object_bytes;
+    struct backup_files files;
+    struct encoding *encoding; /* A worker has the files. */
+    struct session session;
+
+    int64_t join_due_ms;
+    int outranked_joins; /* In a row, that found a point with a higher epoch. */
+    bool was_overtaken;  /* Another writer has continued this one's point. */
+    bool must_renew;
+    bool is_expiry_paused;
+    err_t join_error;
+    bool is_problem_logged;
+    int64_t start_ms, restorable_ms;
+};
+
+/* --- writer.c --- */
+
+/* Does all that can be done now. */
+void writer_step(struct backup_writer *w);
+/* Discards the session. The writer joins again after a pause. */
+void writer_restart(struct backup_writer *w);
+/* Reads the log as store_read_log() does. What is cold is fetched, and a step follows. */
+bool writer_read_log(struct backup_writer *w, int64_t log_offset, size_t max_bytes,
+                     struct pinned *out);
+/* Computes the checksum of a record's header. Returns false if it cannot be read now. */
+bool writer_fingerprint(struct backup_writer *w, int64_t log_offset, int64_t *out);
+/* Writes `next`, unless a point has its number. */
+void writer_put_point(struct backup_writer *w, void (*done)(void *ctx, struct bucket_reply *reply));
+/* Uploads the next object of a stream. Takes the body. */
+void writer_upload(struct backup_writer *w, enum backup_stream stream, struct pinned body);
+
+/* --- join.c --- */
+
+/* Advances the phases before PHASE_IDLE. */
+void join_step(struct backup_writer *w);
+
+/* --- capture.c --- */
+
+/* Captures `next`, and enters PHASE_UPLOADING, if anything has changed. */
+void capture_point(struct backup_writer *w);
+/* Starts the uploads of log and state that there is room for. Returns whether `next` has all. */
+bool capture_upload(struct backup_writer *w);
+/* Leaves the files to the worker that has them, or else releases them. */
+void capture_done(struct backup_writer *w);
+
+/* --- compacted.c --- */
+
+void compacted_step(struct backup_writer *w);
+void compacted_done(struct compacted_copy *copy);
+
+/* --- expiry.c --- */
+
+/* Sweeps and looks for expired points, if that is due. Call it only when `newest` was just seen to
+ * be the newest point in the bucket. */
+void expiry_start(struct backup_writer *w);
+void expiry_done(struct expiry *expiry);
+
+#endif

@@ -1,0 +1,239 @@
+#include "backup/backup_fixture.h"
+
+static const struct restore_options newest = {0};
+
+static struct machine *begin_with(int messages)
+{
+    struct machine *m = world_begin(1);
+    m->epoch = 1;
+    machine_start(m);
+    machine_send(m, "T", messages);
+    world_run(POINT_MS);
+    return m;
+}
+
+/* Returns a machine with the log of the newest point, and the identity of its writer. */
+static struct machine *replica_of(const struct machine *m, int64_t epoch)
+{
+    struct machine *replica = restored(newest);
+    replica->identity = m->identity;
+    replica->epoch = epoch;
+    return replica;
+}
+
+TEST(writer, uploads_nothing_while_nothing_changes)
+{
+    struct machine *m = begin_with(100);
+    machine_send(m, "T", 1);
+    world_run(EXPIRY_MS);
+    int64_t puts = m->link.requests[OBJECT_PUT];
+    world_run(EXPIRY_MS);
+    EXPECT_EQ(m->link.requests[OBJECT_PUT], puts);
+    EXPECT(backup_writer_status(m->writer).lag_ms <= BACKUP_INTERVAL_MS + 200);
+    EXPECT(machine_key(m, BACKUP_POINTS, 0) && !machine_key(m, BACKUP_POINTS, 1));
+    machine_expect(restored(newest), "T", 0, 101);
+    world_end();
+}
+
+TEST(writer, encrypts_every_object)
+{
+    begin_with(10);
+    const char *key;
+    for (size_t i = 0; (key = fake_bucket_key(test_bucket, "", i)); i++) {
+        const struct buf *bytes = fake_bucket_find(test_bucket, key);
+        EXPECT(!memmem(bytes->p, bytes->n, "00000000", 8) &&
+               !memmem(bytes->p, bytes->n, "first", 5));
+    }
+    EXPECT(fake_bucket_count(test_bucket, "") >= 3);
+    world_end();
+}
+
+TEST(writer, holds_the_log_and_reports_the_problem_while_the_bucket_is_down)
+{
+    struct machine *m = world_begin(1);
+    machine_clean_eagerly(m, false);
+    machine_start(m);
+    world_run(POINT_MS);
+    m->link.is_stalled = true;
+    int64_t sent_ms = m->f->tasks.wall_ms, puts = m->link.requests[OBJECT_PUT];
+    machine_send(m, "T", 1000);
+    world_run(20000);
+    EXPECT_EQ(m->link.requests[OBJECT_PUT] - puts, 4); /* The bound on its memory. */
+    world_run(20000);
+    struct backup_status status = backup_writer_status(m->writer);
+    EXPECT(status.problem && status.restorable_ms <= sent_ms && status.pending_bytes > 1000000);
+    EXPECT_EQ(store_log_min(m->f->store), 0);
+    m->link.is_stalled = false;
+    world_run(EXPIRY_MS);
+    EXPECT(!backup_writer_status(m->writer).problem);
+    EXPECT(fake_bucket_bytes(test_bucket, "") < 100000);
+    machine_expect(restored(newest), "T", store_fixture_min(m->f, "T", 0), 1000);
+    world_end();
+}
+
+TEST(writer, a_new_leader_uploads_only_the_rest_and_the_deposed_one_commits_nothing)
+{
+    struct machine *old = begin_with(200), *leader = replica_of(old, 2);
+    machine_start(leader);
+    machine_send(leader, "T", 3);
+    world_run(POINT_MS);
+    EXPECT(leader->link.bytes_put < 10000);
+    machine_send(old, "Stale", 100);
+    world_run(3 * POINT_MS);
+    EXPECT(strstr(backup_writer_status(old->writer).problem, "later epoch 2"));
+    EXPECT_EQ(backup_writer_status(old->writer).restorable_ms, 0);
+    old->refusal = "deposed";
+    world_run(EXPIRY_MS);
+    machine_expect_exact_backup(leader);
+    struct machine *result = restored(newest);
+    machine_expect(result, "T", 0, 203);
+    machine_expect(result, "Stale", 0, 0);
+    world_end();
+}
+
+TEST(writer, a_leader_that_slept_until_its_successors_first_point_expired_deletes_nothing)
+{
+    struct machine *old = begin_with(10), *leader = replica_of(old, 2);
+    old->link.is_down = true;
+    machine_send(old, "Stale", 100);
+    machine_start(leader);
+    world_run(POINT_MS);
+    machine_send(leader, "T", 3);
+    world_run(EXPIRY_MS);
+    old->link.is_down = false;
+    world_run(EXPIRY_MS);
+    machine_expect_exact_backup(leader);
+    machine_expect(restored((struct restore_options){.lineage = leader->identity.lineage}), "T", 0,
+                   13);
+    world_end();
+}
+
+TEST(writer, after_an_unclean_election_both_histories_can_be_restored)
+{
+    struct machine *old = begin_with(10), *leader = replica_of(old, 2);
+    machine_send(old, "T", 5);
+    world_run(POINT_MS);
+    machine_stop_writer(old);
+    int64_t before_ms = old->f->tasks.wall_ms;
+    machine_send(leader, "U", 20);
+    machine_start(leader);
+    world_run(POINT_MS);
+    machine_expect(restored(newest), "U", 0, 20);
+    machine_expect(restored((struct restore_options){.time_ms = before_ms}), "T", 0, 15);
+    world_end();
+}
+
+TEST(writer, a_promoted_slave_finds_the_lineage_by_its_log)
+{
+    struct machine *master = begin_with(200), *slave = replica_of(master, 0);
+    machine_stop_writer(master);
+    slave->identity = (struct backup_identity){0};
+    machine_start(slave);
+    machine_send(slave, "T", 1);
+    world_run(POINT_MS);
+    EXPECT(slave->link.bytes_put < 10000);
+    machine_expect(restored(newest), "T", 0, 201);
+    world_end();
+}
+
+TEST(writer, a_copied_disk_and_its_original_end_in_two_intact_lineages)
+{
+    struct machine *both[2] = {begin_with(10)};
+    both[1] = replica_of(both[0], 1);
+    machine_start(both[1]);
+    machine_send(both[0], "T", 1);
+    machine_send(both[1], "T", 2);
+    world_run(EXPIRY_MS);
+    EXPECT_ERR(machine_restore(machine_new(), newest), ERR_USAGE);
+    for (int i = 0; i < 2; i++) {
+        machine_expect_exact_backup(both[i]);
+        machine_expect(restored((struct restore_options){.lineage = both[i]->identity.lineage}),
+                       "T", 0, 11 + i);
+    }
+    world_end();
+}
+
+TEST(writer, a_take_over_continues_the_lineage_and_fences_the_old_site)
+{
+    struct machine *old = begin_with(200),
+                   *site = restored((struct restore_options){.takes_over = true});
+    machine_start(site);
+    world_run(POINT_MS);
+    machine_send(old, "Stale", 1);
+    world_run(3 * POINT_MS);
+    machine_send(site, "T", 1);
+    world_run(POINT_MS);
+    EXPECT(site->link.bytes_put < 10000);
+    EXPECT(old->identity.is_copy && old->identity.lineage != site->identity.lineage);
+    machine_expect(restored(newest), "T", 0, 201);
+    world_end();
+}
+
+TEST(writer, a_take_over_succeeds_although_the_old_site_keeps_committing)
+{
+    struct machine *old = begin_with(2000);
+    struct machine *site = restored((struct restore_options){.takes_over = true});
+    site->link.delay_ms = 400;
+    machine_start(site);
+    for (int i = 0; i < 40; i++) {
+        machine_send(old, "T", 1);
+        world_run(1000);
+    }
+    EXPECT(old->identity.is_copy);
+    machine_expect(restored((struct restore_options){.lineage = site->identity.lineage}), "T", 0,
+                   2000);
+    world_end();
+}
+
+TEST(writer, sweeps_more_objects_than_one_listing_has)
+{
+    struct machine *m = begin_with(1);
+    m->reserved_ms = INT32_MAX;
+    while (backup_writer_status(m->writer).point < OBJECT_LIST_MAX + 200) {
+        machine_send(m, "T", 1);
+        world_run(BACKUP_INTERVAL_MS);
+    }
+    m->reserved_ms = 0;
+    world_run(EXPIRY_MS);
+    EXPECT(!machine_key(m, BACKUP_POINTS, 1));
+    machine_expect_exact_backup(m);
+    world_end();
+}
+
+static void run_model(uint64_t seed)
+{
+    struct random random;
+    struct machine *m = world_begin(seed);
+    random_init(&random, seed);
+    m->link = (struct fake_bucket_link){
+        test_bucket,     10, 200, .error_percent = 10, .lost_reply_percent = 10, .late_percent = 10,
+        .late_ms = 20000};
+    machine_clean_eagerly(m, false);
+    machine_start(m);
+    for (int round = 0; round < 40; round++) {
+        machine_send(m, "T", (int)random_below(&random, 30));
+        int64_t sent_ms = m->f->tasks.wall_ms, sent = store_fixture_max(m->f, "T", 0);
+        world_run(random_below(&random, 8000));
+        bool is_promised = backup_writer_status(m->writer).restorable_ms > sent_ms;
+        if (round % 4) continue;
+        machine_stop_writer(m);
+        if (is_promised) EXPECT_EQ(store_fixture_max(restored(newest)->f, "T", 0), sent);
+        world_run(100);
+        store_fixture_cut_power(m->f);
+        machine_start(m);
+    }
+    m->link = (struct fake_bucket_link){test_bucket};
+    world_run(EXPIRY_MS);
+    machine_expect_exact_backup(m);
+    machine_expect(restored(newest), "T", store_fixture_min(m->f, "T", 0),
+                   store_fixture_max(m->f, "T", 0));
+    world_end();
+}
+
+TEST(model, a_failing_bucket_and_power_cuts_break_no_promise_and_leak_no_object)
+{
+    for (uint64_t i = 0; i < store_fixture_seeds() / 6 + 1; i++) {
+        print_message("seed %d\n", (int)(store_fixture_first_seed() + i));
+        run_model(store_fixture_first_seed() + i);
+    }
+}

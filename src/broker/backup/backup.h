@@ -1,0 +1,43 @@
+/* backup.h: joins the backup's writer (src/backup) to a leader or master. Thread: broker loop. */
+#ifndef SKYLARK_BROKER_BACKUP_BACKUP_H
+#define SKYLARK_BROKER_BACKUP_BACKUP_H
+
+#include "backup/writer.h"
+#include "broker/feature.h"
+#include "codec/stored/timer.h"
+
+struct metric_page;
+
+/* Follows the broker's tables. Starts zeroed. */
+struct backup_tables {
+    bool has_collected;
+    uint64_t versions[TABLE_COUNT];
+    struct buf loaded[TABLE_COUNT]; /* Files of the previous run, until the first collection. */
+    struct timer_check timer_check;
+};
+
+struct broker_backup {
+    struct saver saver; /* Of the identity, which is kept also while the backup is off. */
+    struct backup_identity identity;
+    struct seal_keys keys;
+    struct backup_source source;
+    struct backup_tables tables;
+    struct backup_writer *writer; /* NULL: the backup is off, or the broker stops. */
+    struct backup_verifier *verifier;
+    int64_t verify_start_ms;
+};
+
+/* --- tables.c --- */
+
+/* Reads the files whose owners cannot encode them yet. Blocks. Errors: IO. */
+err_t backup_tables_load(struct broker *b, struct backup_tables *tables) MUST_CHECK;
+/* Stages each table that has changed, as the file that a start after a crash would need. */
+void backup_tables_collect(struct broker *b, struct backup_tables *tables,
+                           struct backup_files *out);
+void backup_tables_done(struct backup_tables *tables);
+
+/* --- status.c --- */
+
+void backup_put_metrics(struct broker *b, struct metric_page *page);
+
+#endif

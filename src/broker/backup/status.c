@@ -1,0 +1,106 @@
+/* The backup's requests and metrics. */
+#include "broker/backup/backup.h"
+
+#include "base/log.h"
+#include "broker/handlers.h"
+#include "codec/body/body_backup.h"
+#include "object_store/metrics.h"
+#include "rpc/reply.h"
+
+#include <inttypes.h>
+
+static struct broker_backup *running_backup(const struct broker *b)
+{
+    struct broker_backup *backup = feature_backup(b);
+    return backup && backup->writer ? backup : NULL;
+}
+
+void backup_put_metrics(struct broker *b, struct metric_page *page)
+{
+    if (!running_backup(b)) return;
+    const struct metrics *m = &b->metrics;
+    struct backup_status status = backup_writer_status(feature_backup(b)->writer);
+    metric_page_put_for(page, m, METRIC_BACKUP_LAG, NULL, status.lag_ms / 1000);
+    metric_page_put_for(page, m, METRIC_BACKUP_PENDING, NULL, status.pending_bytes);
+    object_store_put_metrics(status.objects->counts, "backup", m, page);
+}
+
+static struct backup_verification
+describe_verification(const struct broker_backup *backup,
+                      struct slice problems[static VERIFY_PROBLEMS_MAX])
+{
+    const struct verify_report *report = backup_verifier_report(backup->verifier);
+    size_t count = 0;
+    for (; count < VERIFY_PROBLEMS_MAX && report->problems[count]; count++)
+        problems[count] = slice_text(report->problems[count]);
+    return (struct backup_verification){
+        .start_ms = backup->verify_start_ms,
+        .is_finished = report->is_finished,
+        .objects = report->objects,
+        .total_objects = report->total_objects,
+        .bytes = report->bytes,
+        .problem_count = report->problem_count,
+        .problems = {problems, count},
+    };
+}
+
+void handle_backup_status(struct broker *b, struct call *call)
+{
+    char lineage[BACKUP_ID_BYTES];
+    struct slice problems[VERIFY_PROBLEMS_MAX];
+    const struct broker_backup *backup = running_backup(b);
+    struct backup_report report = {.is_on = backup};
+    if (backup) {
+        struct backup_status status = backup_writer_status(backup->writer);
+        if (backup->identity.lineage)
+            report.lineage = slice_text(backup_id_text(backup->identity.lineage, lineage));
+        report.is_copy = backup->identity.is_copy;
+        report.restorable_ms = status.restorable_ms;
+        report.oldest_ms = status.oldest_ms;
+        report.lag_ms = status.lag_ms;
+        report.pending_bytes = status.pending_bytes;
+        report.problem = slice_text(status.problem);
+        if (backup->verifier) report.verification = describe_verification(backup, problems);
+    }
+    reply_bean(call, NULL, NULL, &backup_report_bean, &report);
+}
+
+static void on_verified(void *ctx)
+{
+    struct broker_backup *backup = ctx;
+    const struct verify_report *report = backup_verifier_report(backup->verifier);
+    backup_writer_pause_expiry(backup->writer, false);
+    if (!report->problem_count) {
+        log_info("backup.verified objects=%" PRId64 " bytes=%" PRId64, report->objects,
+                 report->bytes);
+        return;
+    }
+    log_error("backup.verify_failed problems=%" PRId64 " first=\"%s\" uploads_again=%s",
+              report->problem_count, report->problems[0],
+              report->is_newest_damaged ? "true" : "false");
+    if (report->is_newest_damaged) backup_writer_renew(backup->writer);
+}
+
+/* A verification that is running serves later requests too. */
+static err_t start_verification(struct broker_backup *backup)
+{
+    if (backup->verifier && !backup_verifier_report(backup->verifier)->is_finished) return NULL;
+    backup_verifier_free(backup->verifier);
+    backup->verifier = NULL;
+    backup->verify_start_ms = tasks_wall_ms(backup->source.tasks);
+    err_t e = backup_verifier_start(&backup->source, backup->identity.lineage, on_verified, backup,
+                                    &backup->verifier);
+    backup_writer_pause_expiry(backup->writer, !e);
+    return e;
+}
+
+void handle_verify_backup(struct broker *b, struct call *call)
+{
+    struct broker_backup *backup = running_backup(b);
+    err_t e = backup && backup->identity.lineage ? start_verification(backup) : NULL;
+    if (e) {
+        call_fail(call, e);
+    } else {
+        handle_backup_status(b, call);
+    }
+}

@@ -1,0 +1,29 @@
+/* body_backup.h: the reply to GET_BACKUP_STATUS and VERIFY_BACKUP. Times are ms since 1970, or 0
+ * if they are unknown. Thread: any. */
+#ifndef SKYLARK_CODEC_BODY_BODY_BACKUP_H
+#define SKYLARK_CODEC_BODY_BODY_BACKUP_H
+
+#include "codec/body/bean.h"
+
+/* The running or last verification of this leader. */
+struct backup_verification {
+    int64_t start_ms;
+    bool is_finished;
+    int64_t objects, total_objects, bytes;
+    int64_t problem_count;
+    BEAN_LIST(struct slice) problems; /* The first ones. */
+};
+
+struct backup_report {
+    bool is_on;
+    bool is_copy;
+    struct slice lineage;
+    int64_t restorable_ms, oldest_ms;
+    int64_t lag_ms, pending_bytes;
+    struct slice problem;
+    struct backup_verification verification;
+};
+
+extern const struct bean backup_report_bean;
+
+#endif

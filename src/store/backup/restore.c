@@ -1,0 +1,315 @@
+/* Builds a store from a commit log and a description. Recovery makes the queues, as it does for any
+ * log without them; this file adds what the log does not say. */
+#include "store/backup.h"
+
+#include "codec/stored/record.h"
+#include "store/backup/description.h"
+#include "store/compaction/compaction_state.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { INDEX_POLL_MS = 20, FLUSH_INTERVAL_MS = 3600000 };
+
+struct store_restore {
+    struct store_options options;
+    struct fs *fs;
+    struct tasks *tasks;
+    struct log_folders folders;
+    struct store_description description;
+    struct file *log_file;
+    int64_t file_start, log_end;
+    struct store *store;
+    struct timer closing;
+    err_t error;
+    void (*done)(void *ctx, err_t e);
+    void *ctx;
+};
+
+/* --- the directories --- */
+
+/* The root of a new file system has lost+found. */
+static void note_entry(void *is_empty, const char *name)
+{
+    if (strcmp(name, "lost+found") != 0) *(bool *)is_empty = false;
+}
+
+static err_t expect_empty(struct fs *fs, const char *path)
+{
+    bool is_empty = true;
+    err_t e = fs_list(fs, path, note_entry, &is_empty);
+    if (e || is_empty) return e;
+    return err_new(ERR_EXISTS, "%s is not empty; a restore never overwrites files", path);
+}
+
+static err_t expect_no_store(const struct store_restore *r)
+{
+    err_t e = expect_empty(r->fs, r->options.root);
+    for (size_t i = 0; !e && i < r->folders.count; i++)
+        e = expect_empty(r->fs, log_folder(&r->folders, i));
+    return e;
+}
+
+err_t store_restore_new(const struct store_options *options, struct fs *fs, struct tasks *tasks,
+                        struct store_restore **out)
+{
+    struct store_restore r = {*options, fs, tasks};
+    if (strlen(options->root) > PATH_BYTES / 2)
+        return err_new(ERR_CONFIG, "the store's path is too long");
+    err_t e = log_folders_parse(options->root, options->log_folder, NULL, &r.folders);
+    if (!e) e = expect_no_store(&r);
+    if (e) return e;
+    *out = must_alloc(sizeof r);
+    **out = r;
+    return NULL;
+}
+
+static const char *path_of(const struct store_restore *r, struct slice name,
+                           char out[static PATH_BYTES])
+{
+    snprintf(out, PATH_BYTES, "%s/%.*s", r->options.root, SLICE_ARG(name));
+    return out;
+}
+
+err_t store_restore_file(struct store_restore *r, struct slice name, struct slice text,
+                         bool is_secret)
+{
+    char path[PATH_BYTES];
+    struct file *file;
+    err_t e =
+        fs_open(r->fs, path_of(r, name, path), is_secret ? FILE_CREATE_SECRET : FILE_CREATE, &file);
+    if (e) return e;
+    e = file_write_at(file, 0, text.p, text.n);
+    if (!e) e = file_sync(file);
+    file_close(file);
+    return e;
+}
+
+/* --- the log --- */
+
+static err_t begin_log_file(struct store_restore *r)
+{
+    char path[PATH_BYTES];
+    int64_t size = r->options.log_file_bytes;
+    r->file_start = r->log_end;
+    segment_path(path, log_folders_choose(&r->folders, (uint64_t)(r->log_end / size), 0),
+                 r->log_end);
+    err_t e = fs_open(r->fs, path, FILE_CREATE, &r->log_file);
+    return e ? e : file_set_size(r->log_file, size);
+}
+
+static err_t end_log_file(struct store_restore *r)
+{
+    err_t e = file_sync(r->log_file);
+    file_close(r->log_file);
+    r->log_file = NULL;
+    return e;
+}
+
+err_t store_restore_begin(struct store_restore *r, struct slice description, int64_t log_start)
+{
+    char path[PATH_BYTES];
+    r->log_end = log_start;
+    err_t e = description_decode(description, &r->options, &r->description);
+    if (!e) e = expect_no_store(r);
+    if (!e) e = fs_make_durable_folder(r->fs, r->options.root);
+    if (!e) e = store_restore_file(r, SLICE(RESTORE_INCOMPLETE_MARK), SLICE("\n"), false);
+    if (!e) e = fs_sync_folder(r->fs, r->options.root);
+    if (!e) e = fs_make_folder(r->fs, path_of(r, SLICE("config"), path));
+    if (!e) e = log_folders_make(&r->folders, r->fs);
+    if (!e && r->description.deleted_topics.n)
+        e = store_restore_file(r, SLICE(DELETED_TOPICS), r->description.deleted_topics, false);
+    return e ? e : begin_log_file(r);
+}
+
+err_t store_restore_log(struct store_restore *r, struct slice bytes)
+{
+    int64_t at = r->log_end - r->file_start, left = r->options.log_file_bytes - at;
+    if ((int64_t)bytes.n > left) return err_new(ERR_CORRUPT, "it crosses the end of a log file");
+    err_t e = file_write_at(r->log_file, at, bytes.p, bytes.n);
+    r->log_end += (int64_t)bytes.n;
+    if (e || (int64_t)bytes.n < left) return e;
+    e = end_log_file(r);
+    return e ? e : begin_log_file(r);
+}
+
+/* --- the queues --- */
+
+/* An empty queue of batches keeps its end only in an entry, which points before the log. */
+static err_t keep_batch_end(struct store *s, const struct store_queue_end *end)
+{
+    struct consume_queue *q = queues_find(&s->queues, end->topic, end->queue_id);
+    if (q->end || !commit_log_first(&s->log)) return NULL;
+    struct queue_entry entry = {
+        .size = RECORD_SMALLEST, .count = 1, .queue_offset = end->next_offset - 1, .store_ms = 1};
+    consume_queue_put(q, &entry);
+    return consume_queue_write(q);
+}
+
+static err_t continue_queue(struct store *s, const struct store_queue_end *end)
+{
+    err_t e =
+        end->batches ? store_expect_kind(s, end->topic, end->queue_id, QUEUE_OF_BATCHES) : NULL;
+    if (!e) e = store_continue_queue(s, end);
+    return e || !end->batches ? e : keep_batch_end(s, end);
+}
+
+static void add_topic(void *topics, struct slice topic)
+{
+    map_put(topics, topic, topics);
+}
+
+/* A topic that the description lacks was deleted, although topics-deleted may have forgotten it. */
+static err_t fit_queues(struct store_restore *r)
+{
+    struct map deleted = MAP_EMPTY;
+    const struct map_entry *entry;
+    struct store_queue_end end;
+    struct cursor queues = {r->description.queues};
+    err_t e = NULL;
+    store_each_topic(r->store, add_topic, &deleted);
+    while (!e && description_next_queue(&queues, &end, &(bool){false})) {
+        map_remove(&deleted, end.topic);
+        e = continue_queue(r->store, &end);
+    }
+    for (size_t at = 0; !e && (entry = map_next(&deleted, &at));)
+        store_delete_topic(r->store, entry->key);
+    map_done(&deleted);
+    return e;
+}
+
+static void on_released(void *ctx)
+{
+    struct store_restore *r = ctx;
+    timer_start(r->tasks, &r->closing, 0);
+}
+
+err_t store_restore_queues(struct store_restore *r, int64_t log_end)
+{
+    struct store_options *o = &r->options;
+    o->is_restoring = true;
+    o->lmq_max = INT32_MAX;
+    o->flush_interval_ms = o->queue_flush_interval_ms = o->compaction.interval_ms =
+        FLUSH_INTERVAL_MS;
+    o->released = on_released;
+    o->released_ctx = r;
+    err_t e = end_log_file(r);
+    if (!e) e = log_folders_sync(&r->folders, r->fs);
+    if (!e) e = store_open(o, r->fs, r->tasks, &r->store);
+    if (e) return e;
+    if (store_log_max(r->store) != log_end)
+        return err_new(ERR_CORRUPT,
+                       "the restored commit log ends at offset %" PRId64 " instead of %" PRId64
+                       "; restore an earlier point",
+                       store_log_max(r->store), log_end);
+    store_wait_for_disk(r->store, true);
+    return fit_queues(r);
+}
+
+/* --- compacted topics --- */
+
+static err_t read_record(struct slice records, struct message *out)
+{
+    if (record_read(records, out) == RECORD_WHOLE) return NULL;
+    return err_new(ERR_CORRUPT, "a compacted message is malformed");
+}
+
+static err_t append_records(const struct compaction_log *log, struct slice records)
+{
+    struct compaction_writer writer;
+    struct unused_maps unused = {0};
+    size_t count = compaction_log_count(log);
+    err_t e = NULL;
+    compaction_writer_begin(&writer, log->fs, log->log_folder, log->entry_folder, log->sizes,
+                            count ? compaction_log_file(log, count - 1) : NULL);
+    while (!e && records.n) {
+        struct message m;
+        e = read_record(records, &m);
+        if (e) break;
+        e = compaction_writer_put(&writer, slice_of(records.p, record_read_size(&m)), &m);
+        records = slice_skip(records, record_read_size(&m));
+    }
+    if (!e) e = compaction_writer_flush(&writer);
+    compaction_writer_done(&writer, &unused);
+    unused_maps_drop(&unused);
+    return e;
+}
+
+err_t store_restore_compacted(struct store_restore *r, int64_t log_start, struct slice records)
+{
+    struct store *s = r->store;
+    struct compaction_log *log;
+    struct message m;
+    err_t e = read_record(records, &m);
+    if (e || !s->compaction || !queues_find(&s->queues, m.topic, m.queue_id)) return e;
+    if (log_start && store_was_deleted(s, m.topic, log_start - 1)) return NULL;
+    e = compaction_log_open(r->fs, s->compaction->folder, m.topic, m.queue_id,
+                            compaction_sizes_of(&r->options.compaction), -1, &log);
+    if (e) return e;
+    e = append_records(log, records);
+    compaction_log_free(log);
+    return e;
+}
+
+/* The store's close then copies these topics' messages from the commit log. */
+static err_t open_compacted(struct store_restore *r)
+{
+    struct store_queue_end end;
+    struct cursor queues = {r->description.queues};
+    err_t e = NULL;
+    for (bool is_compacted; !e && description_next_queue(&queues, &end, &is_compacted);) {
+        if (is_compacted) e = store_set_compacted(r->store, end.topic, true, false);
+    }
+    return e;
+}
+
+/* --- the end --- */
+
+static void continue_closing(void *ctx)
+{
+    struct store_restore *r = ctx;
+    struct store *s = r->store;
+    if (!s) {
+        r->done(r->ctx, r->error);
+        return;
+    }
+    if (!r->error && s->index && index_state(s->index).failed)
+        r->error = err_new(ERR_IO, "the index cannot be written; see the preceding log lines");
+    if (!r->error && s->index && !index_is_current(s->index)) {
+        timer_start(r->tasks, &r->closing, INDEX_POLL_MS);
+        return;
+    }
+    if (!r->error) r->error = open_compacted(r);
+    r->store = NULL;
+    err_t e = store_close(s);
+    if (r->error) {
+        err_drop(e, "the first error is reported instead");
+    } else {
+        r->error = e;
+    }
+}
+
+void store_restore_close(struct store_restore *r, err_t e, void (*done)(void *ctx, err_t e),
+                         void *ctx)
+{
+    r->error = e;
+    r->done = done;
+    r->ctx = ctx;
+    timer_init(&r->closing, continue_closing, r);
+    timer_start(r->tasks, &r->closing, 0);
+}
+
+err_t store_restore_commit(struct store_restore *r)
+{
+    char path[PATH_BYTES];
+    err_t e = fs_sync_folder(r->fs, path_of(r, SLICE("config"), path));
+    if (!e) e = fs_sync_folder(r->fs, r->options.root);
+    return e ? e : fs_remove_for_good(r->fs, path_of(r, SLICE(RESTORE_INCOMPLETE_MARK), path));
+}
+
+void store_restore_free(struct store_restore *r)
+{
+    if (r) file_close(r->log_file);
+    free(r);
+}

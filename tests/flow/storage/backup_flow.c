@@ -1,0 +1,177 @@
+/* A broker that is restored from its backup goes on as after a crash. */
+#include "flow/consuming/pop_kit.h"
+
+#include "backup/backup.h"
+#include "codec/handle/message_id.h"
+#include "kit/fake_object_store.h"
+
+#include <stdio.h>
+
+enum { SETTLE_MS = 10000 };
+
+#define KEY "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
+
+static struct fake_bucket_link bucket;
+static struct seal_keys keys;
+
+static void turn_backup_on(struct flow *f)
+{
+    bucket = (struct fake_bucket_link){fake_bucket_new(1), .delay_ms = 30};
+    flow_objects = fake_bucket_options(&bucket);
+    EXPECT_OK(seal_keys_parse(SLICE(KEY), &keys));
+    EXPECT_OK(fs_put_file(sim_fs_disk(f->disk), "/etc/key", SLICE(KEY)));
+    EXPECT_OK(config_set(&f->config, SLICE("tieredStoreFilePath"), SLICE("/unused")));
+    EXPECT_OK(config_set(&f->config, SLICE("backupKeyFile"), SLICE("/etc/key")));
+    flow_restart(f);
+}
+
+static struct flow *start(bool has_backup)
+{
+    flow_objects = (struct object_store_options){0};
+    struct flow *f = flow_start((const char *[]){"maxHashSlotNum=100", "maxIndexNum=1000", NULL});
+    flow_make_topic(f, "T", 1);
+    if (has_backup) turn_backup_on(f);
+    return f;
+}
+
+static void stop(struct flow *f)
+{
+    flow_stop(f);
+    fake_bucket_free(bucket.bucket);
+}
+
+static void on_restored(void *ctx, err_t e, int64_t lineage, const struct backup_point *point)
+{
+    EXPECT_OK(e);
+    EXPECT(ctx && lineage && point->number);
+}
+
+static void begin_restore(void *ctx)
+{
+    struct flow *f = ctx;
+    struct restore_options options = {
+        .source = {sim_fs_disk(f->disk), rpc_tasks(f->loop), flow_objects, &keys, "DefaultCluster",
+                   "broker-a"},
+        .root = "/store",
+        .takes_over = true,
+        .seed = (uint64_t)bucket.bytes_put,
+        .done = on_restored,
+        .ctx = f,
+    };
+    EXPECT_OK(backup_restore(&options));
+}
+
+static void lose_disk_and_restore(struct flow *f)
+{
+    sim_run_for(f->sim, SETTLE_MS);
+    flow_free_broker(f);
+    sim_run_for(f->sim, 100);
+    EXPECT_OK(fs_remove_tree(sim_fs_disk(f->disk), "/store"));
+    sim_call(f->loop, begin_restore, f);
+    sim_run_for(f->sim, 5000);
+    EXPECT(flow_is_there(f, "/store/restored"));
+    flow_restart(f);
+    sim_run_for(f->sim, 1000);
+}
+
+static void expect_bodies(struct flow *f, const char *expected)
+{
+    struct buf text = BUF_EMPTY;
+    struct pulled pulled = flow_pull(f, "T", 0, 0, "*");
+    for (size_t i = 0; i < pulled.count; i++)
+        buf_printf(&text, "%.*s ", SLICE_ARG(pulled.messages[i].body));
+    EXPECT_TEXT(buf_slice(&text), expected);
+    buf_done(&text);
+}
+
+TEST(backup, delayed_messages_come_once_across_two_restores)
+{
+    struct flow *f = start(true);
+    flow_send(f, "T", 0, "DELAY=1", "level-1s");
+    flow_send(f, "T", 0, "TIMER_DELAY_SEC=3", "timer-3s");
+    flow_send(f, "T", 0, "TIMER_DELAY_SEC=13", "timer-13s");
+    flow_send(f, "T", 0, "DELAY=5", "level-1m");
+    flow_send(f, "T", 0, "TIMER_DELAY_SEC=70", "timer-70s");
+    lose_disk_and_restore(f);
+    lose_disk_and_restore(f);
+    expect_bodies(f, "level-1s timer-3s timer-13s ");
+    sim_run_for(f->sim, 60000);
+    expect_bodies(f, "level-1s timer-3s timer-13s level-1m timer-70s ");
+    stop(f);
+}
+
+TEST(backup, a_popped_message_stays_invisible_and_an_acknowledged_one_stays_away)
+{
+    for (int has_backup = 0; has_backup < 2; has_backup++) {
+        struct flow *f = start(has_backup);
+        flow_send(f, "T", 0, "", "open");
+        flow_send(f, "T", 0, "", "acknowledged");
+        struct popped popped = pop_once(f);
+        EXPECT_EQ(pop_ack(f, "G", &popped.messages[1]), RESPONSE_SUCCESS);
+        if (!has_backup) turn_backup_on(f);
+        lose_disk_and_restore(f);
+        EXPECT_EQ(pop_once(f).count, 0);
+        sim_run_for(f->sim, 70000);
+        popped = pop_once(f);
+        EXPECT_EQ(popped.count, 1);
+        EXPECT_TEXT(popped.messages[0].m.body, "open");
+        stop(f);
+    }
+}
+
+static struct sent send_half(struct flow *f, const char *key)
+{
+    char properties[100];
+    struct send_header header = flow_send_fields("T", 0);
+    snprintf(properties, sizeof properties, "TRAN_MSG=true;PGROUP=P;UNIQ_KEY=%s", key);
+    header.properties = flow_properties(properties);
+    header.sys_flag = SYS_FLAG_TRANSACTION_PREPARED;
+    header.born_timestamp = tasks_wall_ms(rpc_tasks(f->loop));
+    return flow_send_header(f, REQUEST_SEND_MESSAGE_V2, &header, slice_text(key));
+}
+
+static void commit(struct flow *f, const struct sent *half)
+{
+    struct end_transaction_header header = {
+        .producer_group = SLICE("P"),
+        .tran_state_table_offset = half->queue_offset,
+        .commit_or_rollback = SYS_FLAG_TRANSACTION_COMMIT,
+        .msg_id = slice_text(half->transaction_id),
+    };
+    EXPECT_OK(
+        offset_id_parse(slice_text(half->msg_id), &(struct addr){0}, &header.commit_log_offset));
+    flow_code(f, REQUEST_END_TRANSACTION, &end_transaction_kind, &header, NULL, NULL);
+}
+
+TEST(backup, a_transaction_is_committed_once_at_whatever_moment_the_backup_ends)
+{
+    for (int64_t ms = 0; ms <= 6000; ms += 1000) {
+        struct flow *f = start(true);
+        struct sent ended = send_half(f, "ended"), open = send_half(f, "open");
+        sim_run_for(f->sim, SETTLE_MS);
+        commit(f, &ended);
+        sim_run_for(f->sim, ms);
+        flow_free_broker(f);
+        lose_disk_and_restore(f);
+        commit(f, &ended);
+        commit(f, &open);
+        expect_bodies(f, "ended open ");
+        stop(f);
+    }
+}
+
+TEST(backup, an_idle_broker_with_a_polling_consumer_and_a_waiting_timer_uploads_nothing)
+{
+    struct flow *f = start(true);
+    int64_t puts = 0;
+    flow_send(f, "T", 0, "", "now");
+    flow_send(f, "T", 0, "TIMER_DELAY_SEC=7200", "later");
+    for (int i = 0; i < 40; i++) {
+        if (i == 5) puts = bucket.requests[OBJECT_PUT];
+        flow_pull(f, "T", 0, 1, "*");
+        sim_run_for(f->sim, 5000);
+    }
+    EXPECT(puts > 0);
+    EXPECT_EQ(bucket.requests[OBJECT_PUT], puts);
+    stop(f);
+}
