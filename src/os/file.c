@@ -186,7 +186,7 @@ static size_t page_bytes(void) { return (size_t)sysconf(_SC_PAGESIZE); }
 
 static size_t real_in_memory(struct fs *fs, const uint8_t *p, size_t n)
 {
-    enum { PAGES = 64 };
+    enum { PAGES = 4096 };
     unsigned char there[PAGES];
     size_t page = page_bytes(), before = (uintptr_t)p % page, left = before + n, found = 0;
     uint8_t *from = (uint8_t *)p - before;

@@ -329,7 +329,7 @@ void store_clean_now(struct store *s)
     assert_on_loop(s->tasks);
     s->cleaning.asked = true;
     s->cleaning.asked_log_end = s->visible;
-    s->cleaning.asked_offset = journal_is_on(&s->journal) ? s->visible : -1;
+    s->cleaning.asked_offset = journal_is_on(&s->journal) || s->tier ? s->visible : -1;
     begin_round(s);
 }
 

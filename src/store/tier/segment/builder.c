@@ -10,10 +10,12 @@
 
 enum { FETCH_BYTES = 2 << 20, STEP_BYTES = 16 << 20, STEP_QUEUES = 1024 };
 
-void builder_init(struct builder *b, const struct mapped_file *file, struct part_limits limits)
+void builder_start(struct builder *b, const struct mapped_file *file, struct part_limits limits)
 {
-    *b = (struct builder){.file = file};
-    part_init(&b->part, limits, file->start);
+    share_list_done(&b->shares);
+    buf_done(&b->data_bytes);
+    *b = (struct builder){.file = file, .part = b->part};
+    part_restart(&b->part, limits, file->start);
 }
 
 void builder_done(struct builder *b)
@@ -30,10 +32,8 @@ static bool is_last_part(const struct builder *b)
 
 static void end_part(struct builder *b)
 {
-    struct part ended = b->part;
     b->stage = is_last_part(b) ? BUILDER_IS_DONE : BUILDER_SCANS;
-    part_init(&b->part, ended.limits, ended.log_end);
-    part_done(&ended);
+    part_restart(&b->part, b->part.limits, b->part.log_end);
 }
 
 /* --- Scanning --- */

@@ -35,8 +35,8 @@ struct builder {
 /* Returns whether the topic is an internal one that never enters the tier. */
 bool builder_skips_topic(struct slice topic);
 
-/* Borrows the file until the builder is done. */
-void builder_init(struct builder *b, const struct mapped_file *file, struct part_limits limits);
+/* Takes a builder of zeros or a used one. Borrows the file until the last object is written. */
+void builder_start(struct builder *b, const struct mapped_file *file, struct part_limits limits);
 /* Also accepts zeros. */
 void builder_done(struct builder *b);
 

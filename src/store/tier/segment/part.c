@@ -45,6 +45,18 @@ void part_done(struct part *part)
     *part = (struct part){0};
 }
 
+void part_restart(struct part *part, struct part_limits limits, int64_t log_start)
+{
+    struct buf records = part->records, keys = part->keys;
+    part->records = part->keys = BUF_EMPTY;
+    part_done(part);
+    part_init(part, limits, log_start);
+    buf_clear(&records);
+    buf_clear(&keys);
+    part->records = records;
+    part->keys = keys;
+}
+
 bool part_is_full(const struct part *part)
 {
     return part->log_end - part->log_start >= part->limits.log_bytes ||

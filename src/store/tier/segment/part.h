@@ -75,6 +75,8 @@ struct part_limits part_default_limits(void);
 
 void part_init(struct part *part, struct part_limits limits, int64_t log_start);
 void part_done(struct part *part);
+/* As part_done() and part_init(), but it keeps the largest buffers. */
+void part_restart(struct part *part, struct part_limits limits, int64_t log_start);
 bool part_is_full(const struct part *part);
 
 /* Adds a verified record, which `m` was read from, with its offset in its own queue. */

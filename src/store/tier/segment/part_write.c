@@ -6,7 +6,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { CACHE_LINE_BYTES = 64, PREFETCH_BYTES = 2048, PREFETCH_DISTANCE = 2, RADIX_BITS = 11 };
+enum { CACHE_LINE_BYTES = 64, PREFETCH_BYTES = 2048, PREFETCH_DISTANCE = 4, RADIX_BITS = 11 };
 
 /* Gathers small pieces, because the cipher is much faster on a whole block. */
 struct writer {
@@ -75,7 +75,7 @@ static void prefetch_record(const struct part *part, const struct part_queue *qu
     if (entry >= part_entry_count(queue)) return;
     const struct part_record *record = part_record_at(part, part_entry_at(queue, entry)->record);
     for (size_t at = 0; at < record->size && at < PREFETCH_BYTES; at += CACHE_LINE_BYTES)
-        __builtin_prefetch(record->bytes + at);
+        __builtin_prefetch(record->bytes + at, 0, 2);
 }
 
 /* Moves on to the next record that must be written. */

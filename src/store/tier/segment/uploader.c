@@ -98,6 +98,7 @@ static void release_buffers(void *uploader)
 {
     struct uploader *u = uploader;
     for (size_t i = 0; i < SLOTS; i++) buf_done(&u->slots[i].body);
+    builder_done(&u->builder);
     count_memory(u);
 }
 
@@ -185,7 +186,6 @@ static void release_file(struct uploader *u)
 
 static void end_upload(struct uploader *u)
 {
-    builder_done(&u->builder);
     for (size_t i = 0; i < SLOTS; i++) u->slots[i].state = SLOT_FREE;
     u->state = UPLOAD_NONE;
     if (!u->store->closed) timer_start(u->store->tasks, &u->linger, LINGER_MS);
@@ -261,7 +261,7 @@ static void begin_upload(struct uploader *u)
     mapped_file_pin(file);
     u->file = file;
     u->cutoff_version = cutoff_version(s);
-    builder_init(&u->builder, file, part_default_limits());
+    builder_start(&u->builder, file, part_default_limits());
     u->state = UPLOAD_BUILDING;
 }
 

@@ -1,4 +1,5 @@
 /* uploader_test.c: log files move to a fake bucket, and cleaning waits for that. */
+#include "base/memory_budget.h"
 #include "codec/stored/record.h"
 #include "store/hold.h"
 #include "store/keep.h"
@@ -343,6 +344,27 @@ TEST(uploader, a_growing_log_does_not_wait_for_the_interval_or_the_journal)
     sim_fs_set_used(f->disk, 80);
     fill_files(f, 75);
     EXPECT(store_log_min(f->store) >= INT64_C(64) * FILE_BYTES);
+    end(&r);
+}
+
+TEST(uploader, a_file_of_many_parts_moves_within_a_small_memory_budget)
+{
+    struct rig r;
+    struct store_fixture *f = begin(&r, 11);
+    send_some(f, "T", 400);
+    end_file(f);
+    memory_budget_set(128 << 10);
+    r.link.is_stalled = true;
+    int64_t used = memory_used(MEMORY_MESSAGES), puts = r.link.requests[OBJECT_PUT];
+    pass_hours(f, 1);
+    EXPECT_EQ(r.link.requests[OBJECT_PUT] - puts, 3);
+    store_fixture_evict(f);
+    memory_budget_set(0);
+    r.link.is_stalled = false;
+    pass(f, 5000);
+    EXPECT(store_log_min(f->store) == FILE_BYTES && r.link.requests[OBJECT_PUT] - puts > 25);
+    EXPECT_EQ(memory_used(MEMORY_MESSAGES), used);
+    expect_range(f, "T", 0, 399);
     end(&r);
 }
 
