@@ -147,11 +147,14 @@ room(store
   USES os codec object_store
   TEST_KIT fake_tasks.c sim_fs.c
   TEST_LIBS fake_object_store PkgConfig::JANSSON)
-if(SKYLARK_TESTS)
-  foreach(bench store_bench queues_bench scan_bench tier_start_bench)
-    string(REPLACE tier_ tier/ source ${bench}.c)
+foreach(bench store_bench queues_bench scan_bench tier_start_bench)
+  string(REPLACE tier_ tier/ source ${bench}.c)
+  if(EXISTS ${PROJECT_SOURCE_DIR}/tests/kit/fake_tasks.c)
     add_executable(${bench} ${source} ${PROJECT_SOURCE_DIR}/tests/kit/fake_tasks.c)
     target_include_directories(${bench} PRIVATE ${PROJECT_SOURCE_DIR}/tests)
     target_link_libraries(${bench} PRIVATE store)
-  endforeach()
-endif()
+    if(NOT SKYLARK_TESTS) # bench/all builds what it needs.
+      set_target_properties(${bench} PROPERTIES EXCLUDE_FROM_ALL ON)
+    endif()
+  endif()
+endforeach()
