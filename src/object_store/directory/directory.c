@@ -1,7 +1,7 @@
 /* directory.c: runs the calls of the directory back end on threads of its own.
  *
  * A system call on a hung mount cannot be interrupted. So a thread works on a copy of the call, and
- * the loop may give the job up and leave it to that thread (invariant OB3).
+ * the loop may give the job up and leave it to that thread (invariant OJ3).
  */
 #include "object_store/back_end.h"
 #include "object_store/directory/files.h"

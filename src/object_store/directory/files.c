@@ -54,7 +54,7 @@ static err_t sync_parents(const struct object_files *files, struct path path)
     return e;
 }
 
-/* --- is this the right directory? (invariant OB2) --- */
+/* --- is this the right directory? (invariant OJ2) --- */
 
 static struct path record_path(const struct object_files *files)
 {

@@ -37,7 +37,7 @@ static void add_digest(struct buf *headers, const char *name, struct slice diges
     buf_put_u8(headers, 0);
 }
 
-/* MD5 costs far more than a CRC, but some servers verify nothing else (invariant OB5). */
+/* MD5 costs far more than a CRC, but some servers verify nothing else (invariant OJ5). */
 static void add_headers(const struct s3_bucket *bucket, const struct object_call *call,
                         struct buf *headers)
 {

@@ -98,7 +98,7 @@ static void send_next(struct request *request)
     engine_submit(s3->engine, &request->exchange.job, s3->bucket.stall_ms);
 }
 
-/* Invariant OB4: the first probe may create its object, but the second must be refused. */
+/* Invariant OJ4: the first probe may create its object, but the second must be refused. */
 static err_t judge_probe(struct request *request)
 {
     request->s3->honours_condition |= request->probe.existed;
