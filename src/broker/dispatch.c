@@ -17,6 +17,8 @@ void broker_dispatch(void *broker, struct call *call)
     struct broker *b = broker;
     enum { EVERY_PORT, MAIN_PORT };
     bool is_fast = rpc_conn_tag(call->conn) == PORT_FAST;
+    /* No request waits for the object store because of an earlier one of this iteration. */
+    if (store_needs_tier(b->store)) store_forget_cold(b->store);
     switch (call->code) {
 #define BROKER_REQUEST(name, code, handler, port, ...)                                             \
     case code:                                                                                     \

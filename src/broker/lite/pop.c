@@ -405,6 +405,7 @@ static void look(struct lite_poll *p)
     }
     look_at_all(p);
     if (p->cold && !p->messages) {
+        p->disk.tier_timeout_ms = TIER_WAIT_REQUEST_MS;
         if (tier_read_gives_up(l->broker)) give_up(p, tier_read_error(l->broker));
         else disk_wait(l->broker, &p->disk);
         return;

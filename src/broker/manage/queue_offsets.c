@@ -1,7 +1,6 @@
 #include "broker/accounts/access.h"
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
-#include "broker/disk/tier_reads.h"
 #include "broker/handlers.h"
 #include "broker/intake/half.h"
 #include "broker/replicated/replicated.h"
@@ -48,8 +47,6 @@ static void answer_without_offset(struct broker *b, struct call *call, const str
      * would skip a message that arrives between its two requests. */
     if (max == min && is_being_consumed(b, queue)) takes_all = true;
     if (!takes_all && max > min) takes_all = later_queues_start(b, queue, min + 1) <= min;
-    /* Clients of RocketMQ 4 take any error for "no offset", and would skip to the end. */
-    if (tier_read_gives_up(b)) takes_all = true;
     if (disk_again(b, call)) return;
     if (takes_all) reply_offset(call, min);
     else if (max > min && later_queues_must_wait(b, queue)) wait_for_peers(b, call, queue->topic);

@@ -295,6 +295,7 @@ static void look(struct poll *poll)
     if (poll->storing) call_memory_set_reply(&poll->memory, poll->call, poll->body.n);
     switch (result) {
     case SCAN_COLD:
+        poll->disk.tier_timeout_ms = TIER_WAIT_REQUEST_MS;   /* Messages must not go to a client that has timed out. */
         if (poll->lacks_memory) wait_for_memory(poll);
         else disk_wait(poll->pop->broker, &poll->disk);
         return;

@@ -221,6 +221,28 @@ TEST(tier_clients, a_class_passes_on_retries_that_are_in_the_tier)
     stop(f);
 }
 
+TEST(tier_clients, dead_letters_and_their_marks_are_read_from_the_tier)
+{
+    const char *replay = "action=replay;consumerGroup=G;queueId=0;offsets=1";
+    struct flow *f = start(1);
+    for (int i = 0; i < 2; i++)
+        ask(f, REQUEST_CONSUMER_SEND_MSG_BACK, "group=G;offset=0;delayLevel=-1;originTopic=T", 0);
+    ask(f, REQUEST_SETTLE_DEAD_LETTERS, "action=dismiss;consumerGroup=G;queueId=0;offsets=0", 0);
+    tiered_push_out(f);
+    commit(f, 1);
+    tiered_link.is_stalled = true;
+    ask(f, REQUEST_SETTLE_DEAD_LETTERS, replay, RESPONSE_SERVICE_NOT_AVAILABLE);
+    ask(f, REQUEST_GET_TOPIC_SUMMARIES, "messages=true;deadLetters=true", 0);
+    ask(f, REQUEST_GET_DRAIN_STATUS, "", 0);
+    why_expect_text(ask(f, REQUEST_WHY_GROUP, "consumerGroup=G", 0), "2 dead letters");
+    tiered_link.is_stalled = false;
+    sim_run_for(f->sim, 5000);
+    why_expect_text(ask(f, REQUEST_WHY_GROUP, "consumerGroup=G", 0), "1 dead letters");
+    ask(f, REQUEST_SETTLE_DEAD_LETTERS, replay, 0);
+    EXPECT_TEXT(pop_once(f).messages[0].m.body, "m0");
+    stop(f);
+}
+
 TEST(tier_clients, a_transaction_ends_after_a_crash_without_the_bucket)
 {
     struct flow *f = start(1);
