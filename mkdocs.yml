@@ -40,6 +40,7 @@ nav:
       - Deploying: operate/deploying.md
       - Production checklist: operate/production.md
       - Retention: operate/retention.md
+      - Tiered storage: operate/tiered-storage.md
       - Choosing a replication mode: operate/replication.md
       - Failover groups: operate/failover.md
       - Backup and restore: operate/backup.md
