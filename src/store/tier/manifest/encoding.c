@@ -5,6 +5,7 @@
 #include "store/queue/queues.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 enum {
     MANIFEST_MAGIC = 0x534b544d, /* "SKTM" */
@@ -143,19 +144,28 @@ static uint64_t get_delta(struct cursor *c)
     return 0;
 }
 
-/* Returns the rows, which are allocated if `room` is NULL. */
-static void *get_rows(struct cursor *c, void *room, size_t max, size_t row_bytes, size_t *out_count)
+/* The caller frees the rows. */
+static void *get_rows(struct cursor *c, size_t max, size_t row_bytes, size_t *out_count)
 {
     size_t count = cursor_u32(c), bytes = count * row_bytes;
     if (count > max || bytes / WORD_BYTES > c->rest.n) c->failed = true;
-    if (c->failed || !count) return room;
-    uint8_t *rows = room ? room : must_zero(bytes);
+    if (c->failed || !count) return NULL;
+    uint8_t *rows = must_zero(bytes);
     for (size_t at = 0; at < bytes; at += WORD_BYTES) {
         uint64_t word = get_delta(c) + (at < row_bytes ? 0 : word_at(rows, at - row_bytes));
         memcpy(rows + at, &word, sizeof word);
     }
     *out_count = count;
     return rows;
+}
+
+static size_t get_rows_into(struct cursor *c, size_t max, size_t row_bytes, void *out)
+{
+    size_t count = 0;
+    void *rows = get_rows(c, max, row_bytes, &count);
+    if (rows) memcpy(out, rows, count * row_bytes);
+    free(rows);
+    return count;
 }
 
 static void put_magic(uint32_t magic, struct buf *out)
@@ -191,17 +201,17 @@ err_t manifest_encode(const struct manifest *m, struct buf *out)
 err_t manifest_decode(struct slice bytes, struct manifest **out)
 {
     struct cursor c = {bytes};
-    size_t headers;
     if (cursor_u32(&c) != MANIFEST_MAGIC) return err_new(ERR_CORRUPT, "it is not a manifest");
     uint32_t version = cursor_u32(&c);
     if (version > VERSION)
         return err_new(ERR_NOT_SUPPORTED, "the manifest has version %u; upgrade Skylark", version);
     struct manifest *m = manifest_new();
-    get_rows(&c, &m->header, 1, sizeof m->header, &headers);
-    get_rows(&c, m->ancestors, MANIFEST_ANCESTORS_MAX, sizeof *m->ancestors, &m->ancestor_count);
-    m->segments = get_rows(&c, NULL, MANIFEST_ROWS_MAX, sizeof *m->segments, &m->segment_count);
-    m->topics = get_rows(&c, NULL, MANIFEST_ROWS_MAX, sizeof *m->topics, &m->topic_count);
-    m->queues = get_rows(&c, NULL, MANIFEST_ROWS_MAX, sizeof *m->queues, &m->queue_count);
+    get_rows_into(&c, 1, sizeof m->header, &m->header);
+    m->ancestor_count =
+        get_rows_into(&c, MANIFEST_ANCESTORS_MAX, sizeof *m->ancestors, m->ancestors);
+    m->segments = get_rows(&c, MANIFEST_ROWS_MAX, sizeof *m->segments, &m->segment_count);
+    m->topics = get_rows(&c, MANIFEST_ROWS_MAX, sizeof *m->topics, &m->topic_count);
+    m->queues = get_rows(&c, MANIFEST_ROWS_MAX, sizeof *m->queues, &m->queue_count);
     buf_put_slice(&m->names, cursor_counted(&c));
     if (!version || c.failed || c.rest.n || !is_valid(m)) {
         manifest_unref(&m);
