@@ -1,4 +1,5 @@
 /* The size of each topic that has messages. */
+#include "broker/classes/classes.h"
 #include "broker/metrics/collect.h"
 #include "store/topic_retention.h"
 
@@ -10,6 +11,7 @@ static bool copy_names(struct collector *c)
     for (int n = 0; n < COLLECT_NAMES_AT_ONCE; n++) {
         const struct topic *topic = topics_next(topics, &c->at);
         if (!topic) return true;
+        if (classes_own_topic(c->broker, topic->config.name)) continue; /* Its name is internal. */
         collect_put_names(c, topic->config.name, SLICE(""));
     }
     return false;

@@ -29,13 +29,16 @@ static void report(struct broker *b, const struct group_queue *queue, int64_t me
 {
     if (messages <= 0) return;
     struct slice group = classes_group_name(b, queue->group);
+    struct buf name = BUF_EMPTY;
+    struct slice topic = classes_shown_topic(b, queue->group, queue->topic, &name);
     metric_count(&b->metrics, METRIC_UNCONSUMED_DELETED, messages,
-                 LABELS(group, queue->topic, slice_text(cause)));
+                 LABELS(group, topic, slice_text(cause)));
     /* No rate limit applies, because each line is the only record of a loss. */
     log_write(NULL, LOG_WARN,
               "retention.unconsumed_deleted group=\"%.*s\" topic=\"%.*s\" messages=%" PRId64
               " cause=%s text=\"messages were deleted before the group had consumed them\"",
-              SLICE_ARG(group), SLICE_ARG(queue->topic), messages, cause);
+              SLICE_ARG(group), SLICE_ARG(topic), messages, cause);
+    buf_done(&name);
 }
 
 /* A compacted topic drops only what newer messages have replaced. */
