@@ -190,6 +190,7 @@ room(admin
     topic/logical.c
     topic/perm.c
     topic/plan.c
+    topic/retention.c
     topic/static.c
     topic/stats.c
     topic/topic.c

@@ -222,3 +222,39 @@ test("is_deleted_only_after_its_name_is_typed", async (t) => {
   assert.equal(await tab.row("Doomed").count(), 0);
   assert.equal(await cluster.tryAdmin("topic", "describe", "Doomed"), null);
 });
+
+test("shows_the_size_and_edits_the_retention", async (t) => {
+  const { cluster, tab } = await openNewTopic(t, "Archive", 1);
+  const describe = () => cluster.admin("topic", "describe", "Archive");
+  const rule = async () => {
+    const topic = await describe();
+    return ["time", "bytes", "until.consumed"].map((name) => topic[`reserve.${name}`]);
+  };
+  await tab.button("Send message").click();
+  await tab.field("Body").fill("kept");
+  await send(tab, "Archive");
+  const { bytes } = await describe();
+  assert.ok(bytes > 100 && bytes < 1000, `${bytes}`);
+  await tab.goto("/topics");
+  await tab.row("Archive").getByText(`${bytes} B`).waitFor();
+  await tab.goto("/topics/Archive");
+  await tab.sees(`${bytes} B`);
+
+  await tab.button("Edit retention").click();
+  await tab.field("Keep for").fill("30d");
+  await tab.field("Size limit").fill("much");
+  await tab.field("Keep until consumed").check();
+  await tab.button("Save").click();
+  await refusal(tab, "such as 10GiB");
+  await tab.field("Size limit").fill("2 GiB");
+  await tab.button("Save").click();
+  await tab.sees("2GiB");
+  assert.deepEqual(await rule(), ["720", String(2 ** 31), "true"]);
+
+  await tab.goto("/topics/Archive");
+  await tab.button("Edit retention").click();
+  assert.equal(await tab.field("Keep for").inputValue(), "30d");
+  await tab.field("Size limit").clear();
+  await tab.button("Save").click();
+  await waitForEqual(rule, ["720", "-1", "true"]);
+});

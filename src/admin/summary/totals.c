@@ -167,6 +167,8 @@ static void add_topic(struct topic_total *total, const struct topic_summary *par
     summary->read_queues = add_queues(summary->read_queues, part->read_queues);
     summary->write_queues = add_queues(summary->write_queues, part->write_queues);
     summary->messages = total_of_numbers(summary->messages, part->messages);
+    summary->local_bytes = total_of_numbers(summary->local_bytes, part->local_bytes);
+    summary->tier_bytes = total_of_numbers(summary->tier_bytes, part->tier_bytes);
     summary->in_tps = total_of_rates(summary->in_tps, part->in_tps);
     summary->out_tps = total_of_rates(summary->out_tps, part->out_tps);
 }

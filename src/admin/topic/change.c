@@ -144,7 +144,7 @@ static err_t read_change(struct job *j, struct change *c)
     if (!e) e = param_bool(j->params, "hasUnitSub", false, &sub);
     h->topic_sys_flag = (unit ? TOPIC_SYS_UNIT : 0) | (sub ? TOPIC_SYS_UNIT_SUB : 0);
     h->attributes = job_param(j, "attributes");
-    return e;
+    return e ? e : topic_add_retention(j, &h->attributes);
 }
 
 static void update_topic(struct job *j)
@@ -229,10 +229,7 @@ static void create_topic(struct job *j)
     struct slice type = job_param(j, "type");
     err_t e = read_change(j, c);
     c->created = true;
-    if (!e && type.p)
-        c->header.attributes = c->header.attributes.p ? job_text(j, "%.*s,+message.type=%.*s", SLICE_ARG(c->header.attributes),
-                                                                 SLICE_ARG(type))
-                                                      : job_text(j, "+message.type=%.*s", SLICE_ARG(type));
+    if (!e && type.p) topic_add_attribute(j, "message.type", type, &c->header.attributes);
     j->state = c;
     if (e) job_fail(j, e);
     else if (admin_options(j->admin)->broker.p) create_if_new(j);
@@ -246,6 +243,9 @@ static void create_topic(struct job *j)
     {"writeQueueNums", NULL, PARAM_VALUE, "N", "Number of write queues, if different from --queues."}, \
     {"perm", NULL, PARAM_VALUE, "R|W|RW", "Permission: R, W or RW (default for a new topic: RW)."}, \
     {"order", NULL, PARAM_VALUE, "BOOL", "Ordered topic; also recorded on the name servers."}, \
+    {"reserveTime", NULL, PARAM_VALUE, "TIME", "How long messages are kept: 12h, 30d, or default."}, \
+    {"reserveBytes", NULL, PARAM_VALUE, "SIZE", "Size limit on each broker group: 10GiB, or none."}, \
+    {"reserveUntilConsumed", NULL, PARAM_VALUE, "BOOL", "Keep messages until every group has consumed them, up to the size limit."}, \
     {"attributes", NULL, PARAM_VALUE, "LIST", "Attributes to set or remove: +key=value,-key."}, \
     {"cluster", NULL, PARAM_VALUE, "CLUSTER", "Only the masters of this cluster (default: all masters)."}
 
@@ -341,6 +341,8 @@ static const struct param change_params[] = {CONFIG_PARAMS, {.name = NULL}};
 #define API_TOPIC_SETTINGS                                                                         \
     API_TOPIC, {"queues", API_QUEUE_COUNT}, {"readQueueNums", API_QUEUE_COUNT},                    \
         {"writeQueueNums", API_QUEUE_COUNT}, {"perm", .choices = "R|W|RW"},                        \
+        {"reserveTime", .max = 32}, {"reserveBytes", .max = 32},                                   \
+        {"reserveUntilConsumed", API_BOOLEAN},                                                     \
         {"order", API_BOOLEAN}, {"attributes", .max = 4096}, API_CLUSTER
 
 const struct command topic_change_commands[] = {

@@ -126,6 +126,7 @@ enum { COUNTED_BY_NAME_MAX = 1000 };
 static const struct column row_columns[] = {
     {"topic", CELL_TEXT}, {"type", CELL_TEXT}, {"brokers", CELL_NUMBER}, {"readQueueNums", CELL_NUMBER}, {"writeQueueNums", CELL_NUMBER},
     {"perm", CELL_TEXT}, {"order", CELL_FLAG}, {"inTps", CELL_RATE}, {"messages", CELL_NUMBER},
+    {"bytes", CELL_NUMBER}, {"tierBytes", CELL_NUMBER},
 };
 
 /* The rows are in the order of their names, so a page in that order needs no later ones. */
@@ -141,7 +142,7 @@ static void put_topics(struct job *j)
     const struct listings *all = j->state;
     struct topic_totals totals = total_topics(j, all, param_has(j->params, "all"));
     struct table *t = OUTCOME_TABLE(&j->outcome, "topics", row_columns);
-    t->spare_columns = 2;
+    t->spare_columns = 4;
     listings_note_failures(j, all);
     t->omitted_rows = count_omitted(j, totals.rows.count);
     for (size_t i = 0; i < totals.rows.count - t->omitted_rows; i++) {
@@ -155,6 +156,8 @@ static void put_topics(struct job *j)
         row_flag(t, topic->order);
         row_known_rate(t, topic->in_tps);
         row_known_number(t, topic->messages);
+        row_known_number(t, total_of_numbers(topic->local_bytes, topic->tier_bytes));
+        row_known_number(t, topic->tier_bytes);
     }
 }
 
@@ -177,9 +180,9 @@ static const struct param short_params[] = {
 
 const struct command topic_list_commands[] = {
     {.name = "topic list", .params = short_params, .start = list_topics,
-     .summary = "List topics with their message types, queues, rates and stored messages.",
+     .summary = "List topics with their message types, queues, rates, messages and sizes.",
      .result = "topics:[topic! type brokers:int readQueueNums:int writeQueueNums:int perm "
-               "order:bool inTps:number messages:int]!",
+               "order:bool inTps:number messages:int bytes:int tierBytes:int]!",
      .routes = API_ROUTES({"GET", "/topics", "listTopics",
                            API_PARAMS({"all", API_BOOLEAN}, API_CLUSTER), .list = "topics"})},
     {.name = "topicList", .params = list_params, .start = topic_list,

@@ -22,6 +22,11 @@ struct rollout_choice topic_choice(struct slice topic, bool only_holders);
 /* Rows of j->replies: broker and "fine"; failures as everywhere. For operations that change something. */
 void topic_report_changes(struct job *j, const char *what);
 
+/* Appends "+key=value" to a list of attribute edits. */
+void topic_add_attribute(struct job *j, const char *key, struct slice value, struct slice *edits);
+/* Appends the edits that the job's retention options stand for. Errors: USAGE. */
+err_t topic_add_retention(struct job *j, struct slice *edits) MUST_CHECK;
+
 /* dead_letters.c: the first phase of `dlq list`. */
 void topic_list_dead_letters(struct job *j);
 

@@ -1,5 +1,6 @@
 /* What a topic is made of: topicRoute, topicStatus, topic describe, allocateMQ. */
 #include "admin/topic/topic.h"
+#include "admin/summary/totals.h"
 #include "admin/topic/logical.h"
 
 #include <stdlib.h>
@@ -77,13 +78,18 @@ static const struct column status_columns[] = {
     {"lastUpdateTimestamp", CELL_TIME},
 };
 
-static void report_status(struct job *j)
+/* Returns the topic's size on all brokers together. */
+static struct topic_bytes report_status(struct job *j)
 {
+    struct topic_bytes size = {0};
     struct table *t = OUTCOME_TABLE(&j->outcome, "queues", status_columns);
     double tps = 0;
     for (size_t i = 0; i < j->replies.list.count; i++) {
         struct topic_stats stats;
-        if (!job_read(j, j->replies.list.items[i], &topic_stats_bean, &stats)) continue;
+        bool is_read = job_read(j, j->replies.list.items[i], &topic_stats_bean, &stats);
+        size.local = total_of_numbers(size.local, is_read && stats.size ? stats.size->local : -1);
+        size.tier = total_of_numbers(size.tier, is_read && stats.size ? stats.size->tier : -1);
+        if (!is_read) continue;
         tps += stats.put_tps;
         for (size_t k = 0; k < stats.queues.count; k++) {
             const struct topic_offsets *q = &stats.queues.items[k];
@@ -96,6 +102,7 @@ static void report_status(struct job *j)
     }
     table_sort(t, 2);
     outcome_rate(&j->outcome, "topicPutTps", tps);
+    return size;
 }
 
 static void on_status(struct job *j)
@@ -104,13 +111,8 @@ static void on_status(struct job *j)
     job_end_with(j, &j->replies);
 }
 
-static void ask_status_then(struct job *j, job_phase *next)
-{
-    job_ask_all_offsets(j, slice_trim(job_param(j, "topic")), next);
-}
-
 static void add_logical(struct job *j) { logical_add_stats(j, on_status); }
-static void ask_status(struct job *j) { ask_status_then(j, add_logical); }
+static void ask_status(struct job *j) { job_ask_all_offsets(j, slice_trim(job_param(j, "topic")), add_logical); }
 
 static void topic_status(struct job *j)
 {
@@ -146,7 +148,9 @@ static void on_groups(struct job *j)
 static void on_described_status(struct job *j)
 {
     struct topic_consume_by_who_header *h = job_take(j, sizeof *h);
-    report_status(j);
+    struct topic_bytes size = report_status(j);
+    outcome_known_number(&j->outcome, "bytes", total_of_numbers(size.local, size.tier));
+    outcome_known_number(&j->outcome, "tierBytes", size.tier);
     *h = (struct topic_consume_by_who_header){.topic = job_param(j, "topic")};
     struct request r = {.code = REQUEST_QUERY_TOPIC_CONSUME_BY_WHO, .kind = &topic_consume_by_who_kind, .header = h};
     job_ask_all(j, &r, on_groups);
@@ -172,7 +176,10 @@ static void on_config(struct job *j)
     for (size_t i = 0; i < shown->attributes.count; i++)
         outcome_text(&j->outcome, shown->attributes.items[i].key, shown->attributes.items[i].value);
     if (j->route.queues.count) report_route(j);
-    ask_status_then(j, on_described_status);
+    struct topic_stats_header *h = job_take(j, sizeof *h);
+    *h = (struct topic_stats_header){.topic = slice_trim(job_param(j, "topic")), .size = true};
+    header_set(h, topic_stats, size);
+    job_ask_all(j, &(struct request){.code = REQUEST_GET_TOPIC_STATS_INFO, .kind = &topic_stats_kind, .header = h}, on_described_status);
 }
 
 static void ask_config(struct job *j)
@@ -254,8 +261,8 @@ static const struct param allocate_params[] = {
 
 const struct command topic_view_commands[] = {
     {.name = "topic describe", .params = describe_params, .start = describe_topic,
-     .summary = "Show a topic's configuration, brokers, queue offsets and consumer groups.",
-     .result = "topic! type perm order:bool topicPutTps:number consumerGroups:texts " SHAPE_ROUTE
+     .summary = "Show a topic's configuration, brokers, offsets, size and consumer groups.",
+     .result = "topic! type perm order:bool topicPutTps:number bytes:int tierBytes:int consumerGroups:texts " SHAPE_ROUTE
                " " SHAPE_QUEUES " orderTopicConf?",
      .routes = API_ROUTES({"GET", "/topics/{topic}", "getTopic", API_PARAMS(API_TOPIC)})},
     {.name = "topicRoute", .params = route_params, .start = topic_route,

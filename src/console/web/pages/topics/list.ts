@@ -4,7 +4,7 @@ import { linkButton } from "../../components/button";
 import { pageHeader } from "../../components/layout";
 import { pagedTable } from "../../components/paged-table";
 import { systemSwitch } from "../../components/system-switch";
-import { rate, topicLink } from "../../components/values";
+import { bytes, rate, topicLink } from "../../components/values";
 import type { RowOf } from "../../lib/api";
 import { common } from "../../lib/common.texts";
 import type { Page } from "../../lib/router";
@@ -38,6 +38,13 @@ export function topicsPage(page: Page): void {
       { label: t.queues, key: "writeQueueNums", numeric: true, optional: true },
       { label: t.inRate, key: "inTps", numeric: true, cell: (row) => rate(row.inTps) },
       { label: t.messages, key: "messages", numeric: true },
+      {
+        label: t.size,
+        key: "bytes",
+        numeric: true,
+        optional: true,
+        cell: (row) => bytes(row.bytes),
+      },
       { label: common.actions, actions: true, optional: true, cell: browseButton },
     ],
     empty: { icon: "topics", title: t.empty, hint: t.emptyHint },

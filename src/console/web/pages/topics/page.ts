@@ -15,7 +15,7 @@ import {
 import { load } from "../../components/load";
 import { notice } from "../../components/notice";
 import { table, type TableState, tableState } from "../../components/table";
-import { age, flag, muted, number, rate } from "../../components/values";
+import { age, bytes, flag, muted, number, rate } from "../../components/values";
 import { whyButton } from "../../components/why";
 import { api } from "../../lib/api";
 import { common } from "../../lib/common.texts";
@@ -27,13 +27,16 @@ import { consumersCard, fetchConsumers } from "./consumers";
 import { openDelete, openEdit } from "./forms";
 import { newestCard, newestFetcher } from "./newest";
 import { resizeButton } from "./resize";
+import { RETENTION_ATTRIBUTES, retentionButton, retentionFacts } from "./retention";
 import { openSend } from "./send";
 import { t } from "./texts";
 import { accessLabel, countMessages, type Queue, type Topic, typeBadge } from "./topic";
 
 const REFRESH_MS = 5000;
-/** The answer's other text fields are the topic's attributes. */
-const NOT_ATTRIBUTES = ["topic", "type", "message.type", "perm", "command", "message"];
+/** The answer's other text fields are the attributes without a row of their own. */
+const NOT_ATTRIBUTES = ["topic", "type", "message.type", "perm", "command", "message"].concat(
+  RETENTION_ATTRIBUTES,
+);
 
 function lastMessage(queues: readonly Queue[]): Child {
   if (countMessages(queues) === 0) return muted(common.none);
@@ -44,6 +47,7 @@ function headline(topic: Topic): HTMLElement {
   return stats([
     { label: t.inRate, value: rate(topic.topicPutTps), note: common.lastMinute },
     { label: t.messages, value: number(countMessages(topic.queues)) },
+    { label: t.size, value: bytes(topic.bytes) },
     { label: t.lastMessage, value: lastMessage(topic.queues) },
     { label: t.queues, value: number(topic.queues.length) },
   ]);
@@ -104,6 +108,7 @@ function settingsCard(topic: Topic): HTMLElement {
       [t.type, typeBadge(topic.type)],
       [t.access, accessLabel(topic.perm)],
       [t.ordered, flag(topic.order)],
+      ...retentionFacts(topic),
       ...placements,
       ...attributes,
     ]),
@@ -119,6 +124,7 @@ function actionsFor(current: () => Topic, refresh: () => void): Child {
     linkButton(t.browseMessages, browse, { icon: "message" }),
     ifWritable(
       button(common.edit, () => openEdit(current(), refresh), { icon: "edit" }),
+      retentionButton(current, refresh),
       resizeButton(current, refresh),
       button(common.delete, () => openDelete(current()), { icon: "trash" }),
     ),
