@@ -123,6 +123,7 @@ room_test(access_flow_test
 room_test(pair_flow_test
   SOURCES consuming/classes_kit.c operations/live_keys_flow.c store/cleaning_hold_flow.c replication/failover_kit.c
     replication/pair_flow.c replication/pair_kit.c security/secure_cluster_flow.c security/signed_caller.c replication/takeover_flow.c
+    store/retention_flow.c
   USES flow_kit namesrv)
 set_tests_properties(pair_flow_test PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
 

@@ -1,0 +1,262 @@
+/* reserve.bytes, reserve.until.consumed, and the count of messages that go unconsumed. */
+#include "broker/replicated/topic_policies.h"
+#include "broker/state.h"
+#include "flow/consuming/classes_kit.h"
+#include "flow/replication/failover_kit.h"
+#include "flow/replication/pair_kit.h"
+#include "store/topic_retention.h"
+
+#include <stdio.h>
+
+enum { BODY_BYTES = 20000, CLEANED_MS = 15000, FORCED = 87 };
+
+#define UNTIL_CONSUMED "+reserve.time=0,+reserve.until.consumed=true"
+#define TWO_MESSAGES "+reserve.bytes=40000"
+
+static struct flow *start(const char *attributes)
+{
+    struct flow *f = flow_start(
+        (const char *const[]){"mappedFileSizeCommitLog=65536", "cleanResourceInterval=1000",
+                              "messageDelayLevel=1s 1s 1s", "flushDiskType=SYNC_FLUSH", NULL});
+    flow_make_topic_with(f, "T", 2, attributes);
+    flow_make_topic(f, "Filler", 1);
+    return f;
+}
+
+static void send_large(struct flow *f, const char *topic, int32_t queue_id, int count)
+{
+    static char body[BODY_BYTES + 1];
+    memset(body, 'x', BODY_BYTES);
+    while (count--)
+        EXPECT_EQ(flow_send(f, topic, queue_id, "", body).code, RESPONSE_SUCCESS);
+}
+
+static void commit(struct flow *f, const char *group, const char *topic, int32_t queue_id,
+                   int64_t offset)
+{
+    struct update_offset_header h = {.consumer_group = slice_text(group),
+                                     .topic = slice_text(topic),
+                                     .queue_id = queue_id,
+                                     .commit_offset = offset};
+    char body[64];
+    snprintf(body, sizeof body, "{\"groupName\":\"%s\"}", group);
+    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL, body, NULL), 0);
+    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &h, NULL, NULL), 0);
+}
+
+static void settle(struct flow *f)
+{
+    sim_run_for(f->sim, CLEANED_MS);
+    flow_metric(f, "skylark_connections"); /* The connection is not idle. */
+}
+
+static int64_t settled_min(struct flow *f, const char *topic, int32_t queue_id)
+{
+    settle(f);
+    return store_min_offset(f->broker->store, slice_text(topic), queue_id);
+}
+
+static int64_t settled_losses(struct flow *f)
+{
+    settle(f);
+    return metric_get(&f->broker->metrics, METRIC_UNCONSUMED_DELETED);
+}
+
+static int64_t messages_by_size(struct store *store)
+{
+    return store_topic_size(store, SLICE("T")).local_bytes / BODY_BYTES;
+}
+
+static void expect_refused(struct flow *f, const char *attributes, const char *why)
+{
+    char remark[512];
+    struct create_topic_header h = {.topic = SLICE("New"),
+                                    .default_topic = SLICE("TBW102"),
+                                    .topic_filter_type = SLICE("SINGLE_TAG"),
+                                    .attributes = slice_text(attributes)};
+    EXPECT(flow_code(f, REQUEST_UPDATE_AND_CREATE_TOPIC, &create_topic_kind, &h, NULL, remark));
+    EXPECT(strstr(remark, why));
+}
+
+TEST(retention, rules_that_cannot_hold_are_refused)
+{
+    struct flow *f = start("+reserve.bytes=-1");
+    expect_refused(f, "+reserve.bytes=0", "or -1 for no limit");
+    expect_refused(f, "+reserve.bytes=1G", "or -1 for no limit");
+    expect_refused(f, "+reserve.until.consumed=yes", "true, false");
+    expect_refused(f, "+cleanup.policy=COMPACTION," TWO_MESSAGES, "cannot have reserve.bytes");
+    expect_refused(f, "+message.type=LITE," UNTIL_CONSUMED, "cannot have reserve.until.consumed");
+    flow_stop(f);
+}
+
+TEST(retention, messages_wait_for_the_first_and_then_the_slowest_group)
+{
+    struct flow *f = start(UNTIL_CONSUMED);
+    send_large(f, "T", 0, 6);
+    send_large(f, "T", 1, 2);
+    EXPECT_EQ(settled_min(f, "T", 0), 0);
+    commit(f, "Slow", "T", 0, 2);
+    commit(f, "Fast", "T", 0, 5);
+    commit(f, "Fast", "T", 1, 2);
+    EXPECT_EQ(settled_min(f, "T", 0), 2);
+    flow_crash(f);
+    EXPECT_EQ(settled_min(f, "T", 0), 2);
+    EXPECT_EQ(settled_min(f, "T", 1), 0);
+    struct delete_group_header h = {.group_name = SLICE("Slow")};
+    EXPECT_EQ(flow_code(f, REQUEST_DELETE_SUBSCRIPTIONGROUP, &delete_group_kind, &h, NULL, NULL),
+              0);
+    EXPECT_EQ(settled_min(f, "T", 0), 5);
+    EXPECT_EQ(settled_min(f, "T", 1), 2);
+    EXPECT_EQ(settled_losses(f), 0);
+    flow_stop(f);
+}
+
+TEST(retention, a_popped_message_and_its_retry_are_not_consumed)
+{
+    struct flow *f = start(UNTIL_CONSUMED);
+    send_large(f, "T", 0, 1);
+    struct pop_header header = pop_fields(f);
+    header.invisible_time = CLEANED_MS + 5000;
+    EXPECT_EQ(pop_with(f, &header).count, 1);
+    EXPECT_EQ(settled_min(f, "T", 0), 0);
+    EXPECT_EQ(settled_min(f, "T", 0), 1);
+    send_large(f, "Filler", 0, 9);
+    sim_fs_set_used(f->disk, FORCED);
+    EXPECT_EQ(settled_min(f, "Filler", 0), 0);
+    struct popped again = pop_once(f);
+    EXPECT_EQ(again.count, 1);
+    EXPECT_EQ(pop_ack(f, "G", &again.messages[0]), RESPONSE_SUCCESS);
+    EXPECT(settled_min(f, "Filler", 0) > 0);
+    flow_stop(f);
+}
+
+TEST(retention, each_subscription_class_counts)
+{
+    struct flow *f = classes_flow_start("cleanResourceInterval=1000");
+    flow_make_topic_with(f, "A", CLASS_QUEUES, UNTIL_CONSUMED);
+    struct class_consumer x = consumer_join(f, "x", "A:x"), y = consumer_join(f, "y", "A:y");
+    consumer_poll(&x);
+    consumer_poll(&y);
+    classes_send(f, "A", 0, "y1");
+    consumer_poll(&x);
+    EXPECT_EQ(settled_min(f, "A", 0), 0);
+    EXPECT_TEXT(slice_text(consumer_poll(&y)), "y1");
+    EXPECT_EQ(settled_min(f, "A", 0), 1);
+    flow_stop(f);
+}
+
+TEST(retention, unconsumed_messages_hold_the_log_of_all_replicas_up_to_the_size_limit)
+{
+    struct replicas *replicas = replicas_found(start(UNTIL_CONSUMED));
+    struct flow *f = replicas->flow;
+    send_large(f, "T", 0, 60);
+    commit(f, "G", "T", 0, 10);
+    sim_fs_set_used(f->disk, FORCED);
+    sim_fs_set_used(replicas->follower_disk, FORCED);
+    EXPECT_EQ(settled_min(f, "T", 0), 10);
+    int64_t held_from = store_log_min(replicas->leader);
+    EXPECT(held_from > 0);
+    replicas_fail_over(replicas);
+    EXPECT_EQ(settled_min(f, "T", 0), 10);
+    EXPECT_EQ(flow_pull(f, "T", 0, 10, "*").code, RESPONSE_SUCCESS);
+
+    flow_make_topic_with(f, "T", 2, TWO_MESSAGES);
+    EXPECT_EQ(settled_losses(f), 48);
+    EXPECT(store_log_min(replicas->leader) > held_from);
+    EXPECT_EQ(messages_by_size(replicas->leader), 2);
+    EXPECT_EQ(messages_by_size(replicas->follower), 2);
+    replicas_fail_over(replicas);
+    EXPECT_EQ(settled_losses(f), 0);
+    replicas_stop(replicas);
+}
+
+TEST(retention, a_follower_of_an_earlier_version_is_told_to_keep_unconsumed_messages)
+{
+    struct flow *f = start(UNTIL_CONSUMED);
+    struct buf text = BUF_EMPTY;
+    topic_policies_encode(f->broker->topics, &text);
+    /* It reads topic T with the longest time, and stops at the empty name. */
+    EXPECT(slice_starts(buf_slice(&text),
+                        SLICE("\0\0\0\1T\x7f\xff\xff\xff\xff\xff\xff\xff\0\0\0\0\0")));
+    buf_done(&text);
+    flow_stop(f);
+}
+
+TEST(retention, a_slave_obeys_the_size_limit_and_keeps_unconsumed_messages)
+{
+    struct pair_world *world = pair_new();
+    struct flow *master = pair_start(world, 0, "cleanResourceInterval=1000\n");
+    struct flow *slave = pair_start(world, 1, AS_SLAVE);
+    flow_make_topic_with(master, "T", 1, UNTIL_CONSUMED "," TWO_MESSAGES);
+    settle(master);
+    send_large(master, "T", 0, 9);
+    send_large(master, "Filler", 0, 9);
+    sim_fs_set_used(slave->disk, FORCED);
+    settle(master);
+    EXPECT_EQ(settled_min(slave, "T", 0), 7);
+    EXPECT_EQ(messages_by_size(slave->broker->store), 2);
+    EXPECT(store_log_min(slave->broker->store) > 0);
+    pair_free(world);
+}
+
+TEST(retention, each_lost_message_is_counted_once_for_each_group)
+{
+    struct flow *f = start(TWO_MESSAGES);
+    commit(f, "G", "T", 0, 0);
+    commit(f, "OtherQueue", "T", 1, 0);
+    settle(f);
+    send_large(f, "T", 0, 5);
+    EXPECT_EQ(settled_losses(f), 3 + 3);
+    commit(f, "Late", "T", 1, 0);
+    EXPECT_EQ(flow_pull(f, "T", 0, 0, "*").code, RESPONSE_PULL_OFFSET_MOVED);
+    EXPECT_EQ(settled_losses(f), 3 + 3);
+
+    send_large(f, "T", 0, 1);
+    flow_crash(f);
+    EXPECT_EQ(settled_losses(f), 1 + 1 + 1);
+    commit(f, "G", "T", 0, 5);
+    struct delete_topic_header h = {.topic = SLICE("T")};
+    EXPECT_EQ(flow_code(f, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &h, NULL, NULL), 0);
+    EXPECT_EQ(settled_losses(f), 3 + 1 + 2 + 2);
+
+    flow_make_topic_with(f, "T", 1, "+reserve.time=0");
+    commit(f, "G", "T", 0, 0);
+    send_large(f, "T", 0, 1);
+    EXPECT_EQ(settled_losses(f), 8 + 1);
+    flow_stop(f);
+}
+
+TEST(retention, a_loss_is_counted_although_the_consumer_moves_on_before_the_next_check)
+{
+    for (int pops = 0; pops < 2; pops++) {
+        struct flow *f = start("+reserve.time=100");
+        commit(f, "G", "T", 0, 0);
+        send_large(f, "T", 0, 9);
+        sim_fs_set_used(f->disk, FORCED);
+        sim_run_for(f->sim, 4000);
+        int64_t lost = store_min_offset(f->broker->store, SLICE("T"), 0);
+        EXPECT(lost > 0 && !metric_get(&f->broker->metrics, METRIC_UNCONSUMED_DELETED));
+        if (pops) {
+            EXPECT(pop_once(f).count);
+        } else {
+            commit(f, "G", "T", 0, flow_pull(f, "T", 0, 0, "*").next);
+        }
+        EXPECT_EQ(settled_losses(f), lost);
+        flow_stop(f);
+    }
+}
+
+TEST(retention, a_popped_message_that_is_cleaned_by_force_is_counted)
+{
+    struct flow *f = start("+reserve.time=100");
+    const char *setting = "cleanWaitingMessagesForcibly=true";
+    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_BROKER_CONFIG, NULL, NULL, setting, NULL), 0);
+    send_large(f, "T", 0, 1);
+    struct pop_header header = pop_fields(f);
+    header.invisible_time = CLEANED_MS / 2;
+    EXPECT_EQ(pop_with(f, &header).count, 1);
+    send_large(f, "Filler", 0, 9);
+    sim_fs_set_used(f->disk, FORCED);
+    EXPECT_EQ(settled_losses(f), 1);
+    flow_stop(f);
+}
