@@ -15,7 +15,6 @@
     X(message_story_commands) X(dlq_commands) X(message_queue_commands) X(timer_show_commands) \
     X(message_dump_commands) X(transaction_commands) X(broker_status_commands) \
     X(member_can_stop_commands) \
-    X(backup_commands) \
     X(member_forget_commands) X(cluster_adopt_commands) X(cluster_repair_commands) \
     X(definitions_file_commands) X(retire_commands) \
     X(broker_config_commands) X(broker_care_commands) X(broker_engine_commands) \
@@ -25,7 +24,7 @@
     X(route_commands) X(group_status_commands) X(monitor_commands) X(why_commands) \
     X(why_bridge_commands) X(why_mqtt_commands) X(doctor_commands) X(top_commands) \
     X(export_commands) X(export_metrics_commands) X(mirror_commands) X(rule_commands) \
-    X(webhook_commands) X(mqtt_commands)
+    X(webhook_commands) X(mqtt_commands) X(backup_commands)
 
 #define DECLARE(list) extern const struct command list[];
 #define ELEMENT(list) list,

@@ -156,6 +156,8 @@ const struct line world_broker[] = {
                              "{'kind':'mirror','name':'r','spec':{},'status':{'state':'running'}},{'kind':'webhook','name':'r','spec':{},'status':{'state':'running'}}]}"},
     {REQUEST_GET_MQTT_STATE, 0, "{'state':'running','sessionBroker':'a','service':{'gateways':1,'clients':77}," /* All views in one. */
                                 "'rows':[{'clientId':'c','topic':'t/1'}],'message':'Client c sleeps.','session':{'queued':88}}"},
+    {REQUEST_GET_BACKUP_STATUS, 0, "{'on':true,'lineage':'00ab','restorableMs':1796042445070,'verification':{'startMs':1,'finished':true,'objects':4711}}"},
+    {REQUEST_VERIFY_BACKUP, 0, "{'on':true}"},
     {REQUEST_MQTT_KICK, 0, "{'wasConnected':true}"},
     {REQUEST_PUT_BRIDGE, 0, ""},
     {REQUEST_DELETE_BRIDGE, 0, ""},

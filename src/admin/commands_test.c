@@ -122,6 +122,8 @@ static const struct row rows[] = {
     {"dumpCompactionLog -f compacted", -1, 0, NULL, NULL, "messageCount  2\n"},
     {"dlq list", BROKER, REQUEST_GET_TOPIC_STATS_INFO, "topic", "%DLQ%G", "G      a           2"},
     /* MQTT */
+    {"backup status", BROKER, REQUEST_GET_BACKUP_STATUS, NULL, NULL, "00ab"},
+    {"backup verify", BROKER, REQUEST_VERIFY_BACKUP, NULL, NULL, "4711"},
     {"mqtt status", BROKER, REQUEST_GET_MQTT_STATE, NULL, NULL, "running on broker a"},
     {"mqtt clients", BROKER, REQUEST_GET_MQTT_STATE, "connectedOnly", "true", "\nc "},
     {"mqtt sessions --prefix c", BROKER, REQUEST_GET_MQTT_STATE, "match", "c", "\nc "},
@@ -307,7 +309,6 @@ static bool is_tested_elsewhere(const char *name)
                                          "group drop-class", "replica status", "replica transfer",
                                          "replica add", "replica remove", "replica elect",
                                          "replica replace", "cluster can-stop",
-                                         "backup status", "backup verify",
                                          "cluster adopt", "cluster repair", "broker config unset",
                                          "acl test", "acl import", "dlq dismiss", "dlq export",
                                          "broker drain", "broker remove", "topic resize",

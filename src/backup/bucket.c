@@ -14,6 +14,7 @@ enum {
 };
 
 struct bucket {
+    struct fs *fs;
     struct tasks *tasks;
     struct object_store *objects; /* NULL: the bucket is closed, and goes with its last transfer. */
     struct seal_keys keys;
@@ -34,7 +35,7 @@ struct transfer {
     char *after;
     struct buf sealed;
     struct slice opened;
-    err_t open_error; /* The worker sets it. */
+    err_t work_error; /* The worker sets it. */
     err_t error;
     int failures, corrupt_reads;
     size_t counted_bytes;
@@ -124,11 +125,14 @@ static void run_cipher(struct work *work)
     struct sealer *sealer = sealer_new(&t->bucket->keys, t->call.key);
     struct buf *result = &t->call.result;
     if (t->call.method == OBJECT_PUT) {
-        seal_block(sealer, 0, &t->request.body.bytes, 1, &t->sealed);
+        /* Without the fetch, a failing disk would raise a signal. */
+        struct slice body = t->request.body.bytes;
+        if (t->request.is_mapped) t->work_error = fs_fetch(t->bucket->fs, body.p, body.n, 0);
+        if (!t->work_error) seal_block(sealer, 0, &body, 1, &t->sealed);
     } else if (seal_is_encrypted(buf_slice(result))) {
-        t->open_error = seal_open(sealer, 0, result->p, result->n, &t->opened);
+        t->work_error = seal_open(sealer, 0, result->p, result->n, &t->opened);
     } else {
-        t->open_error =
+        t->work_error =
             err_new(ERR_CORRUPT, "the object %s is corrupt or not encrypted", t->call.key);
     }
     sealer_free(sealer);
@@ -140,17 +144,17 @@ static void on_sealed(struct work *work)
     pin_release(&t->request.body);
     t->call.body = buf_slice(&t->sealed);
     memory_recount(MEMORY_MESSAGES, &t->counted_bytes, t->sealed.n);
-    if (t->request.done) {
+    if (t->request.done && !t->work_error) {
         send_call(t);
     } else {
-        finish(t, NULL);
+        finish(t, t->work_error);
     }
 }
 
 static void on_opened(struct work *work)
 {
     struct transfer *t = LIST_OWNER(work, struct transfer, work);
-    end_attempt(t, t->open_error);
+    end_attempt(t, t->work_error);
 }
 
 static void on_answered(struct object_call *call, err_t e)
@@ -208,7 +212,7 @@ err_t bucket_open(const struct backup_source *source, int attempts, struct bucke
     err_t e = object_store_open(&source->objects, source->fs, source->tasks, &objects);
     if (e) return e;
     struct bucket *bucket = must_alloc(sizeof *bucket);
-    *bucket = (struct bucket){source->tasks, objects, *source->keys, attempts};
+    *bucket = (struct bucket){source->fs, source->tasks, objects, *source->keys, attempts};
     list_init(&bucket->transfers);
     *out = bucket;
     return NULL;

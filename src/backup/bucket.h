@@ -27,6 +27,7 @@ struct bucket_request {
     enum object_method method;
     const char *key, *after;
     bool if_absent, lists_folders;
+    bool is_mapped;     /* The body lies in a mapped file, whose read errors the reply gets. */
     struct pinned body; /* The bucket takes it. */
     int64_t tag;
     /* Runs in a later turn. It may cancel or close the bucket. */

@@ -94,14 +94,6 @@ static void leave_lineage(struct backup_writer *w, bool is_copy, const char *why
     begin_lineage(w, is_copy);
 }
 
-/* Takes e. */
-static void try_again(struct backup_writer *w, err_t e)
-{
-    err_free(w->join_error);
-    w->join_error = e;
-    writer_restart(w);
-}
-
 static void on_claimed(void *ctx, struct bucket_reply *reply)
 {
     struct backup_writer *w = ctx;
@@ -139,9 +131,9 @@ static void join_point(struct backup_writer *w, const struct backup_point *newes
     } else if (!is_owner && relation != LOG_CONTINUES) {
         claim_lineage(w, newest);
     } else if (is_outranked && ++w->outranked_joins < OUTRANKED_JOINS_MAX) {
-        try_again(w, err_new(ERR_NOT_LEADER,
-                             "the leader of the later epoch %" PRId64 " writes this backup",
-                             newest_epoch));
+        writer_fail(w, err_new(ERR_NOT_LEADER,
+                               "the leader of the later epoch %" PRId64 " writes this backup",
+                               newest_epoch));
     } else if (is_outranked || w->was_overtaken) {
         leave_lineage(w, identity->is_copy, "a copy of this store writes to the same backup");
     } else if (relation == LOG_DIFFERS && epoch <= newest_epoch) {
@@ -156,7 +148,7 @@ static void join_own_lineage(struct backup_writer *w, const struct backup_lineag
     if (err_code(lineage->error) == ERR_CORRUPT) {
         leave_lineage(w, w->options.identity->is_copy, err_text(lineage->error));
     } else if (lineage->error) {
-        try_again(w, err_new(err_code(lineage->error), "%s", err_text(lineage->error)));
+        writer_fail(w, err_new(err_code(lineage->error), "%s", err_text(lineage->error)));
     } else if (lineage->newest.number) {
         join_point(w, &lineage->newest);
     } else {
@@ -189,7 +181,7 @@ static void on_loaded(struct catalog *catalog, err_t e)
 {
     struct backup_writer *w = LIST_OWNER(catalog, struct backup_writer, session.catalog);
     w->session.phase = PHASE_COMPARING;
-    if (e) try_again(w, e);
+    if (e) writer_fail(w, e);
     writer_step(w);
 }
 

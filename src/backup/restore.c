@@ -175,13 +175,10 @@ static void on_point_found(struct point_search *search, err_t e)
     if (!e && !search->found.number)
         e = err_new(ERR_NOT_FOUND, "%s has no such point; --list shows its oldest and newest",
                     search->prefix);
-    if (!e) e = tier_visit_start(&r->options.source, search->found.tier, NULL, &visit);
-    if (e) {
-        finish(r, e);
-        return;
-    }
-    visit->done = on_tier_manifest;
-    visit->ctx = r;
+    if (!e)
+        e = tier_visit_start(&r->options.source, search->found.tier, NULL, on_tier_manifest, r,
+                             &visit);
+    if (e) finish(r, e);
 }
 
 /* Invariant BK6. A lineage without a point does not count. */

@@ -4,6 +4,14 @@
 
 #include <stdlib.h>
 
+struct tier_visit {
+    struct tier_walk walk;
+    struct seal_keys keys;
+    struct buf known;
+    tier_visit_done *done; /* NULL: the visit is abandoned. */
+    void *ctx;
+};
+
 static void on_walked(struct tier_walk *walk, err_t e)
 {
     struct tier_visit *visit = LIST_OWNER(walk, struct tier_visit, walk);
@@ -22,13 +30,16 @@ static void on_walked(struct tier_walk *walk, err_t e)
 }
 
 err_t tier_visit_start(const struct backup_source *source, struct tier_position position,
-                       const struct buf *verified, struct tier_visit **out)
+                       const struct buf *verified, tier_visit_done *done, void *ctx,
+                       struct tier_visit **out)
 {
     struct object_store *objects;
     err_t e = object_store_open(&source->objects, source->fs, source->tasks, &objects);
     if (e) return e;
     struct tier_visit *visit = must_zero(sizeof *visit);
     visit->keys = *source->keys;
+    visit->done = done;
+    visit->ctx = ctx;
     if (verified) buf_put_slice(&visit->known, buf_slice(verified));
     visit->walk = (struct tier_walk){
         .objects = objects,

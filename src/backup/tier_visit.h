@@ -4,20 +4,16 @@
 
 #include "backup/backup.h"
 
-struct tier_visit {
-    struct tier_walk walk;
-    struct seal_keys keys;
-    struct buf known;
-    /* Takes e. The visit is freed afterwards. */
-    void (*done)(void *ctx, err_t e, const struct tier_walk *walk);
-    void *ctx;
-};
+struct tier_visit;
 
-/* Starts a walk; the caller then sets `done` and `ctx`. If `verified` is NULL, it reads only the
- * manifest. Otherwise it checks the objects that this earlier manifest, which may be empty, lacks.
- * Errors: CONFIG. */
+/* Takes e. The visit is freed afterwards. */
+typedef void tier_visit_done(void *ctx, err_t e, const struct tier_walk *walk);
+
+/* Starts a walk. If `verified` is NULL, it reads only the manifest. Otherwise it checks the objects
+ * that this earlier manifest, which may be empty, lacks. Errors: CONFIG. */
 err_t tier_visit_start(const struct backup_source *source, struct tier_position position,
-                       const struct buf *verified, struct tier_visit **out) MUST_CHECK;
+                       const struct buf *verified, tier_visit_done *done, void *ctx,
+                       struct tier_visit **out) MUST_CHECK;
 /* After it `done` does not run. NULL is fine. */
 void tier_visit_abandon(struct tier_visit *visit);
 

@@ -72,13 +72,8 @@ static void visit_tier(struct backup_verifier *v, const struct buf *verified)
     }
     memcpy(&position, v->positions.p + v->visited_bytes, sizeof position);
     v->visited_bytes += sizeof position;
-    err_t e = tier_visit_start(&v->source, position, verified, &v->tier);
-    if (e) {
-        finish(v, e);
-        return;
-    }
-    v->tier->done = on_tier_visited;
-    v->tier->ctx = v;
+    err_t e = tier_visit_start(&v->source, position, verified, on_tier_visited, v, &v->tier);
+    if (e) finish(v, e);
 }
 
 static struct backup_range range_of(const struct backup_point *point, enum backup_stream stream)

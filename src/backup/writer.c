@@ -35,7 +35,7 @@ static void on_uploaded(void *ctx, struct bucket_reply *reply)
 {
     struct backup_writer *w = ctx;
     w->session.uploads[reply->tag]--;
-    if (reply->error) writer_restart(w);
+    if (reply->error) writer_fail(w, err_in(bucket_take_error(reply), "upload %s", reply->key));
     writer_step(w);
 }
 
@@ -46,7 +46,8 @@ void writer_upload(struct backup_writer *w, enum backup_stream stream, struct pi
     backup_object_key(s->prefix, &s->next, stream, s->next_object[stream]++, key);
     s->uploads[stream]++;
     bucket_start(w->bucket,
-                 &(struct bucket_request){OBJECT_PUT, key, .body = body, stream, on_uploaded, w});
+                 &(struct bucket_request){OBJECT_PUT, key, .is_mapped = stream == BACKUP_LOG, body,
+                                          stream, on_uploaded, w});
 }
 
 void writer_restart(struct backup_writer *w)
@@ -61,6 +62,13 @@ void writer_restart(struct backup_writer *w)
     expiry_done(&s->expiry);
     *s = (struct session){0};
     w->join_due_ms = tasks_mono_ms(w->tasks) + BACKUP_INTERVAL_MS;
+}
+
+void writer_fail(struct backup_writer *w, err_t e)
+{
+    err_free(w->join_error);
+    w->join_error = e;
+    writer_restart(w);
 }
 
 /* --- committing --- */

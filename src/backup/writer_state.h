@@ -100,6 +100,8 @@ struct backup_writer {
 void writer_step(struct backup_writer *w);
 /* Discards the session. The writer joins again after a pause. */
 void writer_restart(struct backup_writer *w);
+/* The same after an error, which it takes, and reports until the next run begins. */
+void writer_fail(struct backup_writer *w, err_t e);
 /* Reads the log as store_read_log() does. What is cold is fetched, and a step follows. */
 bool writer_read_log(struct backup_writer *w, int64_t log_offset, size_t max_bytes,
                      struct pinned *out);

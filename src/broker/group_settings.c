@@ -252,11 +252,6 @@ err_t group_settings_close(struct group_settings *settings)
     return e;
 }
 
-struct saver *group_settings_saver(struct group_settings *settings)
-{
-    return &settings->saver;
-}
-
 void group_settings_when_saved(struct group_settings *settings, struct saver_waiter *waiter)
 {
     saver_wait(&settings->saver, waiter);

@@ -40,9 +40,6 @@ bool group_settings_adopt(struct group_settings *settings, struct slice text, st
 /* Logs that this replica cannot take a setting. Takes e. */
 void group_settings_report_refusal(struct slice key, err_t e);
 
-/* Returns the saver of the file. */
-struct saver *group_settings_saver(struct group_settings *settings);
-
 /* Runs `waiter` when the file is current. */
 void group_settings_when_saved(struct group_settings *settings, struct saver_waiter *waiter);
 

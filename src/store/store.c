@@ -244,6 +244,15 @@ static err_t refuse_incomplete_restore(const struct store *s)
                                 "'skylark store restore' again");
 }
 
+/* The broker's state in a restored store is that of a crash. */
+static err_t note_restore(struct store *s)
+{
+    char *path = path_in(s->options.root, RESTORED_MARK);
+    err_t e = store_file_exists(s->fs, path, &s->ended_badly);
+    free(path);
+    return e;
+}
+
 static err_t open_files(struct store *s, const struct store_options *options)
 {
     bool abnormal;
@@ -260,6 +269,7 @@ static err_t open_files(struct store *s, const struct store_options *options)
     e = store_file_exists(s->fs, path, &abnormal);
     if (truncated_to >= 0) abnormal = true;
     if (!e) s->ended_badly = abnormal;
+    if (!e && !abnormal) e = note_restore(s);
     if (!e) e = load_checkpoint(s);
     if (!e) e = fs_list(s->fs, s->options.root, remove_leftover, s);
     if (!e) e = queues_discover(&s->queues);

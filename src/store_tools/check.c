@@ -1,5 +1,6 @@
 #include "store_tools/check.h"
 
+#include "store/backup.h"
 #include "store/state.h"
 
 #include <stdlib.h>
@@ -167,11 +168,23 @@ static void tell_summary(struct check *c)
     report_number(&c->r, "compactionMessages", c->kept);
 }
 
+static void check_restore(struct check *c)
+{
+    char path[PATH_BYTES];
+    bool is_incomplete = false;
+    view_path(&c->v, RESTORE_INCOMPLETE_MARK, path);
+    err_drop(store_file_exists(c->v.fs, path, &is_incomplete), "the other checks report a bad disk");
+    if (is_incomplete)
+        report_add(&c->r, DAMAGE, RESTORE_INCOMPLETE_MARK, -1, "does not start",
+                   "a restore did not finish; empty the directory, and restore again");
+}
+
 static void check_all(struct check *c)
 {
     if (c->v.abort)
         report_add(&c->r, NOTE, "abort", -1, "verifies the most recent writes",
             "the file exists: a broker is running, or did not shut down cleanly");
+    check_restore(c);
     check_log(c);
     check_queues(c);
     check_index(c);

@@ -255,3 +255,5 @@ add_subdirectory(mqtt)
 room_test(backup_flow_test
   SOURCES storage/backup_flow.c
   USES flow_kit fake_object_store)
+add_test(NAME backup_flow_test_evicted COMMAND backup_flow_test)
+set_tests_properties(backup_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT FLOW_EVICTS=1)

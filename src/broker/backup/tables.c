@@ -13,9 +13,11 @@
 static struct saver *saver_of(struct broker *b, enum table_id id)
 {
     struct saver *const unattached[] = {
-        topics_saver(b->topics),           &b->mappings.saver,
-        groups_saver(b->groups),           offsets_saver(b->offsets),
-        group_settings_saver(b->settings),
+        topics_saver(b->topics),
+        &b->mappings.saver,
+        groups_saver(b->groups),
+        offsets_saver(b->offsets),
+
     };
     for (size_t i = 0; i < sizeof unattached / sizeof(struct saver *); i++) {
         if (unattached[i]->format->id == id) return unattached[i];
@@ -71,6 +73,16 @@ static void collect_table(struct backup_tables *tables, struct saver *saver,
     }
 }
 
+/* A single broker's own file leaves the values to its configuration, so this is a replica's. */
+static void collect_settings(struct broker *b, struct backup_files *out)
+{
+    char name[TABLE_PATH_BYTES];
+    struct buf text = BUF_EMPTY;
+    group_settings_encode(b->settings, &text);
+    backup_files_set(out, saved_table_path(TABLE_SETTINGS, "config", name), buf_slice(&text));
+    buf_done(&text);
+}
+
 /* The wheel stays out. With this checkpoint a start builds it again from the timer topic. */
 static void collect_timers(struct broker *b, const struct backup_tables *tables,
                            struct backup_files *out)
@@ -117,6 +129,7 @@ void backup_tables_collect(struct broker *b, struct backup_tables *tables, struc
         struct saver *saver = saver_of(b, i);
         if (saver) collect_table(tables, saver, out);
     }
+    collect_settings(b, out);
     collect_timers(b, tables, out);
     if (tables->has_collected) return;
     if (b->options.role && b->options.replication_status) collect_group(b, out);

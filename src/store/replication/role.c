@@ -1,7 +1,6 @@
 /* role.c: opens a store in its replication mode, and promotes a replica. */
 #include "store/state.h"
 
-#include "store/backup.h"
 #include "store/compaction/compaction.h"
 #include "store/tier/core.h"
 
@@ -56,9 +55,6 @@ err_t replication_before_recovery(struct store *s)
     char path[PATH_BYTES];
     marker_path(s, path);
     err_t e = store_file_exists(s->fs, path, &s->replication.was_gated);
-    /* The broker's state in a restored store is that of a crash. */
-    snprintf(path, sizeof path, "%s/" RESTORED_MARK, s->options.root);
-    if (!e && !s->ended_badly) e = store_file_exists(s->fs, path, &s->ended_badly);
     /* The records have the clocks of several leaders, so their times prove nothing. */
     if (s->replication.was_gated) s->checkpoint.log_ms = s->checkpoint.queues_ms = 0;
     return e;

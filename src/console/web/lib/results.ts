@@ -10,6 +10,8 @@ export interface Results {
   "acl test": { message?: string | null; allowed?: boolean | null; brokersAgree?: boolean | null; brokers?: { brokerName: string | null; brokerAddr: string | null; allowed: boolean | null; reason: string | null; policyType: string | null; resource: string | null; actions: string | null; sourceIps: string | null; decision: string | null }[] };
   "acl update": { message: string; brokers: { brokerName: string | null; brokerAddr: string }[]; behind?: { brokerName: string; note: string }[] };
   "audit list": { message?: string | null; enabled?: boolean | null; entries: { time: number | null; event: string | null; brokerName: string | null; server: string | null; user: string | null; authenticated: boolean | null; source: string | null; request: string | null; target: string | null; detail: string | null; outcome: string | null }[] };
+  "backup status": { groups: { broker: string; state: string; restorableUntil: number | null; oldestPoint: number | null; pendingBytes: number | null; lineage: string | null; error: string | null }[]; complete: boolean; restorableUntil?: number | null };
+  "backup verify": { groups: { broker: string; intact: boolean; objects: number; bytes: number; problems: number }[]; problems: { broker: string; problem: string }[]; intact: boolean };
   "broker config diff": { message?: string | null; config?: { brokerAddr: string | null; key: string | null; value: string | null }[] };
   "broker config get": { config: { brokerAddr: string | null; key: string; value: string | null; live: boolean | null; default: string | null; help: string | null }[] };
   "broker config set": { message: string; brokers: { brokerName: string | null; brokerAddr: string }[]; behind?: { brokerName: string; note: string }[] };
