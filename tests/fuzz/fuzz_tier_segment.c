@@ -39,7 +39,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     struct input input = {.source.read = read_input};
     struct slice rest = slice_of(p, n);
     struct segment_cursor cursor;
-    for (size_t i = 0; i < PARTS; i++) input.parts[i] = fuzz_take(&rest);
+    for (size_t i = 0; i < PARTS; i++)
+        input.parts[i] = fuzz_take(&rest);
     if (segment_seek(&input.source, SLICE("T"), 0, 4, &cursor) == SEGMENT_FOUND)
         read_entries(&input.source, &cursor);
     if (segment_seek_time(&input.source, SLICE("B"), 1, 1002, &cursor) == SEGMENT_FOUND)

@@ -22,7 +22,7 @@ struct hold_round {
     const char *backlog_kind; /* NULL if store_hold_backlog() was not called. */
     int64_t backlog_from;
     int64_t upload_limit; /* As sample.from, without the messages that the tier can hold. */
-    int64_t ceiling; /* From earlier samples, or from the leader. */
+    int64_t ceiling;      /* From earlier samples, or from the leader. */
     char holder[HOLDER_TEXT_BYTES];
     bool is_listed, is_final, is_by_pop;
 };

@@ -17,7 +17,7 @@ enum { FILES_AHEAD = 2, WAKE_BYTES_MIN = 4 << 20 };
 struct offload_round {
     int64_t limit, covered;
     int64_t old_end, due_end;
-    int64_t wanted_end;              /* Files before it should be uploaded. */
+    int64_t wanted_end;               /* Files before it should be uploaded. */
     int64_t drop_from_ms, drop_to_ms; /* Store times around the files that are dropped. */
 };
 
@@ -154,7 +154,9 @@ static void report_drop(struct offload *o)
     const struct cleaning *c = &o->store->cleaning;
     int64_t end = commit_log_first(&o->store->log), covered = tier_log_end(o->store);
     if (!c->removed || end <= lower(covered, c->backup_from)) return;
-    const char *lacking = end <= covered ? "backup" : end <= c->backup_from ? "tier" : "tier,backup";
+    const char *lacking = end <= covered          ? "backup"
+                          : end <= c->backup_from ? "tier"
+                                                  : "tier,backup";
     o->dropped_bytes += end - c->log_first;
     log_error("store.dropped_before_upload missing_from=%s log_from=%" PRId64 " log_to=%" PRId64
               " stored_from_ms=%" PRId64 " stored_to_ms=%" PRId64 " used_percent=%d text=\"the "

@@ -38,7 +38,8 @@ static void end_part(struct builder *b)
 
 /* --- Scanning --- */
 
-/* One step. A failing disk is an error in fs_fetch(), and a signal in a page that it has not read. */
+/* One step. A failing disk is an error in fs_fetch(), and a signal in a page that it has not read.
+ */
 struct scan {
     struct builder *builder;
     int64_t fetched_end;

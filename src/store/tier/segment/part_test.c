@@ -75,7 +75,8 @@ static void write_part(struct rig *r, bool is_last)
 {
     struct part_limits limits = r->part.limits;
     part_select(&r->part);
-    while (r->part.unwritten_records) write_object(r, is_last);
+    while (r->part.unwritten_records)
+        write_object(r, is_last);
     write_object(r, is_last);
     share_list_add(&r->shares, &r->part);
     part_done(&r->part);
@@ -196,12 +197,14 @@ TEST(segment, the_largest_message_gets_its_own_object)
     struct rig r;
     struct buf body = BUF_EMPTY;
     begin(&r);
-    for (uint64_t i = 0; body.n < 16 << 20; i++) buf_put_be64(&body, i);
+    for (uint64_t i = 0; body.n < 16 << 20; i++)
+        buf_put_be64(&body, i);
     add(&r, message("T", 0, ""), 0);
     add(&r, (struct message){.topic = SLICE("T"), .body = buf_slice(&body)}, 1);
     add(&r, message("T", 0, ""), 2);
     write_part(&r, true);
-    for (int i = 0; i < 3; i++) EXPECT_EQ(seek(&r, "T", 0, i).object, i);
+    for (int i = 0; i < 3; i++)
+        EXPECT_EQ(seek(&r, "T", 0, i).object, i);
     buf_done(&body);
     end(&r);
 }

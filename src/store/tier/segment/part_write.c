@@ -131,9 +131,12 @@ static void sort_keys(struct buf *keys)
         uint32_t starts[DIGITS + 1] = {0};
         size_t count;
         struct part_key *to = keys_of(&other, &count), *from = keys_of(keys, &count);
-        for (size_t i = 0; i < count; i++) starts[(from[i].hash >> shift) % DIGITS + 1]++;
-        for (size_t digit = 1; digit < DIGITS; digit++) starts[digit] += starts[digit - 1];
-        for (size_t i = 0; i < count; i++) to[starts[(from[i].hash >> shift) % DIGITS]++] = from[i];
+        for (size_t i = 0; i < count; i++)
+            starts[(from[i].hash >> shift) % DIGITS + 1]++;
+        for (size_t digit = 1; digit < DIGITS; digit++)
+            starts[digit] += starts[digit - 1];
+        for (size_t i = 0; i < count; i++)
+            to[starts[(from[i].hash >> shift) % DIGITS]++] = from[i];
         struct buf sorted = other;
         other = *keys;
         *keys = sorted;
@@ -269,14 +272,16 @@ void part_write_index(struct part *part, bool is_last, struct sealer *sealer, st
     sort_keys(&part->keys);
     prune_keys(part);
     outline_records(&o, part);
-    for (size_t i = 0; i < queue_count; i++) outline_queue(&o, part, part_queue_at(part, i));
+    for (size_t i = 0; i < queue_count; i++)
+        outline_queue(&o, part, part_queue_at(part, i));
 
     put_header(next_row(&w), part, &o);
     write_table(&w, part, &o.records, PART_FENCE_ROWS);
     write_table(&w, part, &part->keys, PART_FENCE_ROWS);
     write_bytes(&w, buf_slice(&o.queues));
     write_bytes(&w, buf_slice(&o.names));
-    for (size_t i = 0; i < queue_count; i++) write_entries(&w, part, part_queue_at(part, i));
+    for (size_t i = 0; i < queue_count; i++)
+        write_entries(&w, part, part_queue_at(part, i));
     write_table(&w, part, &o.records, 1);
     write_table(&w, part, &part->keys, 1);
     finish(&w);

@@ -90,14 +90,16 @@ static void end_callback(struct uploader *u)
 static void count_memory(struct uploader *u)
 {
     size_t bytes = u->builder.part.table_bytes + u->builder.shares.shares.n;
-    for (size_t i = 0; i < SLOTS; i++) bytes += u->slots[i].body.cap;
+    for (size_t i = 0; i < SLOTS; i++)
+        bytes += u->slots[i].body.cap;
     memory_recount(MEMORY_MESSAGES, &u->counted_bytes, bytes);
 }
 
 static void release_buffers(void *uploader)
 {
     struct uploader *u = uploader;
-    for (size_t i = 0; i < SLOTS; i++) buf_done(&u->slots[i].body);
+    for (size_t i = 0; i < SLOTS; i++)
+        buf_done(&u->slots[i].body);
     builder_done(&u->builder);
     count_memory(u);
 }
@@ -186,7 +188,8 @@ static void release_file(struct uploader *u)
 
 static void end_upload(struct uploader *u)
 {
-    for (size_t i = 0; i < SLOTS; i++) u->slots[i].state = SLOT_FREE;
+    for (size_t i = 0; i < SLOTS; i++)
+        u->slots[i].state = SLOT_FREE;
     u->state = UPLOAD_NONE;
     if (!u->store->closed) timer_start(u->store->tasks, &u->linger, LINGER_MS);
 }

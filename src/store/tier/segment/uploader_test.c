@@ -102,7 +102,8 @@ static void end_file(struct store_fixture *f)
 {
     char body[8000] = {0};
     memset(body, 'x', sizeof body - 1);
-    while (store_fixture_append(f, "Pad", 0, body).log_offset % FILE_BYTES) pass(f, 10);
+    while (store_fixture_append(f, "Pad", 0, body).log_offset % FILE_BYTES)
+        pass(f, 10);
     pass(f, 2000);
 }
 
@@ -123,14 +124,16 @@ static int64_t read_number(struct store_fixture *f, const char *topic, int64_t o
     int64_t number = -1;
     tier_fixture_read(f, &request, &got);
     if (got.slices)
-        EXPECT(record_read(got.slice[0].bytes, &m) == RECORD_WHOLE && slice_to_i64(m.body, &number));
+        EXPECT(record_read(got.slice[0].bytes, &m) == RECORD_WHOLE &&
+               slice_to_i64(m.body, &number));
     read_result_release(&got);
     return number;
 }
 
 static void expect_range(struct store_fixture *f, const char *topic, int64_t first, int64_t last)
 {
-    for (int64_t i = first; i <= last; i++) EXPECT_EQ(read_number(f, topic, i), i);
+    for (int64_t i = first; i <= last; i++)
+        EXPECT_EQ(read_number(f, topic, i), i);
 }
 
 static bool is_blocked_by(const struct store_fixture *f, const char *name)
@@ -232,7 +235,8 @@ TEST(uploader, queues_decide_the_offsets_and_lost_entries_lose_no_message)
     pass_hours(f, 1);
     EXPECT(store_log_min(f->store) == FILE_BYTES && store_counts(f->store).damaged == 2);
     expect_range(f, "Alone", 0, 0);
-    for (int i = 0; i < 19; i++) EXPECT_EQ(read_number(f, "T", i), i == 5 || i == 8 ? -1 : i);
+    for (int i = 0; i < 19; i++)
+        EXPECT_EQ(read_number(f, "T", i), i == 5 || i == 8 ? -1 : i);
     end(&r);
 }
 
@@ -274,7 +278,8 @@ TEST(uploader, each_kind_of_queue_moves_and_keeps_its_end_without_its_files)
     struct message batch = store_fixture_batch("B", 0, "7", 5);
     light.properties = SLICE("INNER_MULTI_DISPATCH\1%LMQ%a,%LMQ%a\2");
     EXPECT_OK(store_fixture_try(f, &light, &(struct appended){0}));
-    for (int i = 0; i < 3; i++) EXPECT_OK(store_fixture_try(f, &batch, &(struct appended){0}));
+    for (int i = 0; i < 3; i++)
+        EXPECT_OK(store_fixture_try(f, &batch, &(struct appended){0}));
     store_fixture_append(f, "T", 0, "99");
     send_some(f, "%RETRY%G", 2);
     send_some(f, "rmq_sys_skylark_state", 1);
