@@ -212,7 +212,7 @@ struct slice classes_slowest(const struct broker *b, struct slice group, struct 
  * to be skipped, so that each topic and group appears once. */
 struct slice classes_listed_group(const struct broker *b, const struct group_offsets *offsets);
 
-/* Returns false for the offsets of a class in a topic that only other classes still subscribe to. */
+/* Returns false for a class's offsets in a topic that only other classes still subscribe to. */
 bool classes_use_offsets(const struct broker *b, const struct group_offsets *offsets);
 
 /* Returns whether the offsets of this name track a backlog that other classes are being given. */
