@@ -37,9 +37,14 @@ class Program:
     def __init__(self, command, cluster, ledger):
         self.ledger, self.lock, self.answers = ledger, threading.Lock(), {}
         self.log = cluster.directory / f"{os.path.basename(command[0])}.log"
-        with self.log.open("w") as log:
+        self.command, self.cluster = command, cluster
+        self.launch()
+
+    def launch(self) -> None:
+        cluster = self.cluster
+        with self.log.open("a") as log:
             self.child = subprocess.Popen(
-                [*command, cluster.namesrv, f"{skylark.HOST}:{cluster.proxy.grpc_port}"],
+                [*self.command, cluster.namesrv, f"{skylark.HOST}:{cluster.proxy.grpc_port}"],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=log,
@@ -55,6 +60,8 @@ class Program:
                 self.ledger.record_delivery(name, text)
             elif name in self.answers:
                 self.answers.pop(name).put((event, text))
+        for answer in list(self.answers.values()):
+            answer.put(("error", "the program has ended"))
 
     def call(self, verb, name, *fields):
         answer = self.answers[name] = queue.Queue()

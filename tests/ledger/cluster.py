@@ -20,7 +20,8 @@ BROKER_SETTINGS.append("messageDelayLevel=3s" + " 1s" * 17)
 
 
 class LedgerCluster(Cluster):
-    def __init__(self, binary, directory):
+    def __init__(self, binary, directory, settings=()):
+        self.settings, self.filler_bytes = [*BROKER_SETTINGS, *settings], 0
         self.certificates = Certificates(directory / "tls")
         self.tls = ssl.create_default_context(cafile=self.certificates.ca)
         self.etcd = Etcd(directory, certificates=self.certificates)
@@ -54,7 +55,7 @@ class LedgerCluster(Cluster):
 
     def start_replica(self, group):
         own = f"brokerName={group}", f"haListenPort={skylark.free_ports(1)[0]}"
-        return self.add("broker", *own, *self.etcd.broker_settings(), *BROKER_SETTINGS)
+        return self.add("broker", *own, *self.etcd.broker_settings(), *self.settings)
 
     def start_group(self, name):
         self.groups[name] = [self.start_replica(name) for _ in range(3)]
@@ -115,7 +116,7 @@ class LedgerCluster(Cluster):
 
     def stored_bytes(self):
         ends = (self.status(self.leader(group))["maxOffset"] for group in self.groups)
-        return self.retired_bytes + sum(ends)
+        return self.retired_bytes + sum(ends) - self.filler_bytes
 
     def change(self, *words):
         """Repeats a command that can be repeated, since a busy machine can cause an election."""

@@ -2,6 +2,7 @@
 
 import collections
 import dataclasses
+import math
 import threading
 import time
 
@@ -23,6 +24,8 @@ class Message:
     fate: str = "plain"
     delay_s: int = 0
     acknowledged: bool = False
+    acknowledged_at: float = math.inf
+    may_be_lost: bool = False
     created: float = dataclasses.field(default_factory=time.time)
 
     def body(self):
@@ -53,7 +56,7 @@ class Reader:
 
     def must_get(self, message):
         wanted = self.only_fate in ("", message.fate)
-        return message.acknowledged and wanted and self.may_get(message)
+        return message.acknowledged and not message.may_be_lost and wanted and self.may_get(message)
 
 
 class Ledger:
@@ -75,6 +78,12 @@ class Ledger:
             known = message and message.body() == body
             entry = message.id if known else f"corrupt {body[:40]!r}"
             self.deliveries[reader_name].append((entry, time.time()))
+
+    def excuse_losses(self, point: float, lost_at: float) -> None:
+        """A restore owes only what was acknowledged before its point."""
+        with self.lock:
+            for message in self.messages.values():
+                message.may_be_lost = message.created < lost_at and message.acknowledged_at > point
 
     def received(self, reader):
         with self.lock:

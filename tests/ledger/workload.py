@@ -5,6 +5,7 @@ import concurrent.futures
 import itertools
 import json
 import threading
+import time
 
 from kit.cluster_client import UPDATE_OFFSET
 
@@ -160,7 +161,7 @@ class Workload:
             while not message.acknowledged:
                 try:
                     self.clients[client].send(kind, message)
-                    message.acknowledged = True
+                    message.acknowledged, message.acknowledged_at = True, time.time()
                 except OSError as error:
                     self.errors[sender] = str(error)[:300]
                     if self.stopping.wait(0.5):
