@@ -71,6 +71,7 @@ room(store
     replication/replay.c
     replication/role.c
     replication/truncate.c
+    tier/ancestors.c
     tier/core.c
     tier/deletion_notes.c
     tier/expiry.c

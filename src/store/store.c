@@ -533,6 +533,7 @@ static err_t append_all(struct store *s, const struct message *m, size_t count, 
     size_t bytes;
     struct consume_queue *known = queues_find(&s->queues, m->topic, m->queue_id);
     err_t e = check_all(s, m, count, known, out, &bytes);
+    if (!e && rarely(!known || !known->next)) e = tier_check_new_queue(s, m->topic);
     if (!e) e = make_room(s, bytes);
     if (e) return e;
     enum queue_kind kind = m->batch_topic ? QUEUE_OF_BATCHES : QUEUE_OF_SINGLES;

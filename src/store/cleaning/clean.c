@@ -178,12 +178,25 @@ static bool is_right_hour(const struct clean_options *o, int64_t now_ms)
     return localtime_r(&seconds, &t) && (o->hours >> t.tm_hour & 1);
 }
 
+/* A replica without the tier's keys has a tier only while its leader names one. It never uploads. */
+static void follow_tier(struct store *s)
+{
+    struct cleaning *c = &s->cleaning;
+    if (s->tier && !c->offload) c->offload = offload_new(s, NULL);
+    if (s->tier || !c->offload) return;
+    offload_stop(c->offload);
+    offload_free(c->offload);
+    c->offload = NULL;
+    c->kept_from[KEEPER_TIER] = INT64_MAX;
+    c->needs_checkpoint = false;
+}
+
 static void begin_round(void *store)
 {
     struct store *s = store;
     struct cleaning *c = &s->cleaning;
     if (c->running) return;
-    if (s->tier && !c->offload) c->offload = offload_new(s, NULL);   /* A replica has learned of one. */
+    follow_tier(s);
     c->is_woken = false;
     c->rules = s->options.clean;
     c->now_ms = tasks_wall_ms(s->tasks);

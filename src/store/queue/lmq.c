@@ -3,6 +3,7 @@
 #include "codec/lmq.h"
 #include "codec/stored/properties.h"
 #include "store/recovery/redispatch.h"
+#include "store/tier/core.h"
 
 #include <assert.h>
 
@@ -37,6 +38,8 @@ static err_t list_offsets(struct store *s, struct slice names, struct buf *offse
                            "the message is illegal: INNER_MULTI_DISPATCH names more than %d light "
                            "message queues", NAMES_MAX);
         const struct consume_queue *q = queues_find(&s->queues, name, LMQ_QUEUE_ID);
+        err_t e = q && q->next ? NULL : tier_check_new_queue(s, name);
+        if (e) return e;
         if (!q) ++*made;
         if (count > 1) buf_put_u8(offsets, ',');
         buf_put_i64_text(offsets, q ? q->next : 0);

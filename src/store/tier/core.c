@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/memory_budget.h"
+#include "store/tier/read/reader.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -72,7 +73,11 @@ static tier_step *choose_task(struct tier *t)
         if (t->needs_manifest || tier_has_expired(t)) return tier_expire;
     }
     if (t->rewrite.is_ready) return tier_commit_rewrite;
-    return now_ms - t->verified_ms >= tier_grace_ms(t) / CHECKS_PER_GRACE ? tier_reconcile : NULL;
+    int64_t check_ms = tier_grace_ms(t) / CHECKS_PER_GRACE;
+    if (now_ms - t->verified_ms >= check_ms) return tier_reconcile;
+    if (now_ms < t->owners_due_ms) return NULL;
+    t->owners_due_ms = now_ms + check_ms;
+    return tier_borrows_segments(t) ? tier_follow_owners : NULL;
 }
 
 static void release_task(struct tier *t)
@@ -115,13 +120,29 @@ void tier_wake(struct tier *t)
 
 /* --- The manifest --- */
 
-/* A rebuilt or copied store lacks the queues that have no record in its log. A failover group
- * replicates their ends itself. */
+/* A failover group replicates them with the position, except to its founder. */
+static bool was_told_queue_ends(const struct tier *t)
+{
+    return t->store->options.replication == STORE_FAILOVER && t->was_told;
+}
+
+err_t tier_check_new_queue(const struct store *s, struct slice topic)
+{
+    if (!tier_hides_topic(s, topic) || was_told_queue_ends(s->tier) ||
+        store_was_deleted(s, topic, commit_log_first(&s->log) - 1))
+        return NULL;
+    return err_new(ERR_NOT_AVAILABLE,
+                   "a queue of topic \"%.*s\" cannot take its first message until this broker has "
+                   "read the tier's manifest; check that it reaches the object store",
+                   SLICE_ARG(topic));
+}
+
+/* A rebuilt or copied store lacks the queues that have no record in its log. */
 static void continue_queues(struct tier *t)
 {
     struct store *s = t->store;
     const struct manifest *m = t->manifest;
-    if (s->options.is_replica || s->options.replication == STORE_FAILOVER) return;
+    if (s->options.is_replica || was_told_queue_ends(t)) return;
     for (size_t i = 0; i < m->topic_count; i++) {
         const struct manifest_topic *topic = &m->topics[i];
         struct slice name = manifest_topic_name(m, topic);
@@ -257,7 +278,7 @@ err_t tier_start(struct store *s)
 void tier_promote(struct store *s)
 {
     if (!s->tier) return;
-    continue_queues(s->tier);
+    if (s->options.replication != STORE_FAILOVER) continue_queues(s->tier);
     tier_wake(s->tier);
 }
 
@@ -339,6 +360,7 @@ static void follow_without_keys(struct store *s, struct tier_position position)
         log_error("tier.missing root=\"%s\" text=\"%s\"", s->options.root, NO_KEYS_TEXT);
     }
     s->tier->told = position;
+    s->tier->was_told = true;
 }
 
 /* A restored log still names the source's positions. Only a leader that has since sent records can

@@ -85,6 +85,8 @@ void tier_object_key(const struct store *s, const struct segment_id *id, uint32_
 
 /* Returns whether there may be messages below the local log that the answers here lack. */
 bool tier_is_blind(const struct store *s);
+/* Call it before a queue gets offset 0. Errors: NOT_AVAILABLE if the tier may have that offset. */
+err_t tier_check_new_queue(const struct store *s, struct slice topic) MUST_CHECK;
 /* Returns the offset below which log files may go, and at which the next upload begins unless the
  * local log starts later. INT64_MAX without a tier. */
 int64_t tier_log_end(const struct store *s);

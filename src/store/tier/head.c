@@ -55,6 +55,7 @@ static void on_listed(struct tier *t)
         if (key.kind == KEY_CLOSING) head->is_closed = true;
         if (key.kind == KEY_MANIFEST && key.id.number < MANIFEST_NUMBER_MAX)
             head->position.number = key.id.number;
+        if (!head->oldest) head->oldest = head->position.number;
     }
     if (t->job.call.has_more) {
         tier_job_request(&t->job, OBJECT_LIST, on_listed);
@@ -141,10 +142,15 @@ static err_t open_manifest(struct tier *t)
     return err_new(ERR_CORRUPT, "object %s holds another manifest", call->key);
 }
 
-void tier_load_head(struct tier *t, tier_step *next)
+void tier_read_head(struct tier *t, tier_step *next)
 {
     manifest_unref(&t->head.manifest);
-    t->head.next = next;
     tier_key_of_manifest(t->group, t->head.position, t->job.call.key);
-    tier_job_load(&t->job, open_manifest, on_loaded);
+    tier_job_load(&t->job, open_manifest, next);
+}
+
+void tier_load_head(struct tier *t, tier_step *next)
+{
+    t->head.next = next;
+    tier_read_head(t, on_loaded);
 }

@@ -30,6 +30,26 @@ static void fence(struct tier *t)
 
 static void close_ancestors(struct tier *t);
 
+static void inherit_rewrites(struct tier *t);
+
+static void on_rewrites_taken(struct tier *t)
+{
+    if (t->head.position.number && !t->head.manifest && !t->may_abandon)
+        tier_job_retry(&t->job, err_text(t->job.e), inherit_rewrites);
+    else
+        close_ancestors(t);
+}
+
+/* It follows the closing, after which that lineage commits nothing. */
+static void inherit_rewrites(struct tier *t)
+{
+    const struct ancestor *closed = &t->draft.manifest->ancestors[t->draft.ancestor - 1];
+    if (closed->owned_up_to == MANIFEST_NUMBER_MAX)
+        tier_take_rewrites(t, closed->lineage, on_rewrites_taken);
+    else
+        close_ancestors(t);
+}
+
 /* If another successor was first, it gives way to a restore, and to a later leader of its group. */
 static void on_closed(struct tier *t)
 {
@@ -48,7 +68,7 @@ static void on_closed(struct tier *t)
         else
             manifest_add_ancestor(m, closing.successor, MANIFEST_NUMBER_MAX);
     }
-    close_ancestors(t);
+    inherit_rewrites(t);
 }
 
 /* T5: a lineage is closed before a manifest claims its objects. */
@@ -108,10 +128,10 @@ static int64_t choose_ownership(const struct tier *t)
 static void leave_lineage(struct tier *t)
 {
     int64_t owned_up_to = choose_ownership(t);
-    struct tier_position own = tier_local_position(t), newest = t->head.position;
+    struct tier_position own = t->draft.manifest->header.position, newest = t->head.position;
     if (t->head.manifest && newest.lineage == own.lineage && newest.number > own.number &&
-        !has_rival(t))
-        manifest_catch_up(t->draft.manifest, t->head.manifest, owned_up_to > 0);
+        owned_up_to == MANIFEST_NUMBER_MAX)
+        manifest_catch_up(t->draft.manifest, t->head.manifest);
     log_warn("tier.lineage_left root=\"%s\" lineage=%016" PRIx64 " text=\"another store has "
              "continued this lineage, so the broker begins a new one; the older objects are %s\"",
              t->store->options.root, t->head.asked.lineage,
@@ -192,6 +212,47 @@ static void adopt_if_fitting(struct tier *t)
         on_missing(t);
 }
 
+/* The job's result has the last queue table before the draft's end, if there is one. */
+static err_t truncate_head(struct tier *t)
+{
+    struct object_call *call = &t->job.call;
+    struct tier_draft *draft = &t->draft;
+    struct manifest *m = draft->manifest = manifest_copy(t->head.manifest);
+    size_t count = manifest_seek(m, draft->log_end);
+    err_t e = tier_read_fingerprint(t->store, draft->log_end, &m->header.log_fingerprint);
+    if (!e && count)
+        e = tier_unseal_table(&t->keys, call->key, &m->segments[count - 1], &call->result);
+    if (!e) manifest_truncate(m, draft->log_end, count ? buf_slice(&call->result) : SLICE(""));
+    return e;
+}
+
+static void on_truncated(struct tier *t)
+{
+    if (!t->job.e)
+        leave_lineage(t);
+    else if (t->may_abandon)
+        on_missing(t);
+    else
+        tier_job_retry(&t->job, err_text(t->job.e), tier_advance);
+}
+
+/* The log was copied from the lineage's writer, so all below its start is this store's history. */
+static void leave_at_log_start(struct tier *t)
+{
+    const struct manifest *m = t->head.manifest;
+    t->draft.log_end = store_log_min(t->store);
+    size_t count = manifest_seek(m, t->draft.log_end);
+    if (t->draft.log_end >= store_log_final(t->store)) {
+        tier_job_retry(&t->job, NULL, tier_advance);
+    } else if (count) {
+        tier_key_of_object(t->group, &m->segments[count - 1].id, TIER_TABLE_OBJECT,
+                           t->job.call.key);
+        tier_job_load(&t->job, truncate_head, on_truncated);
+    } else {
+        tier_job_work(&t->job, truncate_head, on_truncated);
+    }
+}
+
 /* Outside a failover group, a leader's disk is at most one manifest behind its own writes. */
 static bool may_adopt(const struct tier *t)
 {
@@ -216,8 +277,14 @@ static void decide_as_leader(struct tier *t)
     if (is_deposed_by(t, head->closing.epoch) ||
         (is_newer && is_deposed_by(t, head->manifest->header.epoch))) {
         fence(t);
+    } else if (head->fit == LOG_STARTS_LATER && head->closing.epoch && tier_is_blind(t->store)) {
+        /* The log was copied from a later leader, whose lineage has the files before it. */
+        t->told = (struct tier_position){head->closing.successor, 1};
+        tier_job_retry(&t->job, NULL, tier_advance);
     } else if (head_fits(t) && may_adopt(t)) {
         adopt_head(t);
+    } else if (tier_is_blind(t->store) && head->manifest) {
+        leave_at_log_start(t);
     } else if (tier_is_blind(t->store)) {
         head->position = head->asked;
         tier_load_head(t, adopt_if_fitting);

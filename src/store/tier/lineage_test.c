@@ -213,7 +213,8 @@ static struct store_fixture *restore(struct tier_group *g, int member, bool take
 static bool expect_only_lineage_1(void *ctx, const struct object_call *call)
 {
     (void)ctx;
-    EXPECT(call->method == OBJECT_GET || strstr(call->key, "/tier/0000000000000001/"));
+    bool reads = call->method == OBJECT_GET || call->method == OBJECT_LIST;
+    EXPECT(reads || strstr(call->key, "/tier/0000000000000001/"));
     return true;
 }
 
@@ -313,6 +314,190 @@ TEST(tier_lineage, another_bucket_needs_the_operators_consent)
     group_expect(f, "T", 50, 100, 1);
     group_free(g);
     fake_bucket_free(other);
+}
+
+static err_t try_send(struct store_fixture *f, const char *topic, const char *properties)
+{
+    struct message m = store_fixture_message(topic, 0, "x");
+    struct appended appended;
+    m.properties = slice_text(properties);
+    return store_fixture_try(f, &m, &appended);
+}
+
+TEST(tier_lineage, a_blind_store_begins_no_queue_that_the_tier_may_have)
+{
+    for (int has_group = 0; has_group < 2; has_group++) {
+        struct tier_group *g = open_with_history(has_group ? STORE_FAILOVER : STORE_ALONE);
+        struct store_fixture *f = g->members[0];
+        store_fixture_close(f);
+        EXPECT_OK(fs_remove(sim_fs_disk(f->disk), "/store/" TIER_LOCAL_FILE));
+        EXPECT_OK(fs_remove_tree(sim_fs_disk(f->disk), "/store/consumequeue"));
+        g->links[0].is_down = true;
+        store_fixture_open(f);
+        store_tier_set_epoch(f->store, has_group);
+        group_send(f, "Filler", 1, 1);
+        EXPECT_ERR(try_send(f, "T", ""), ERR_NOT_AVAILABLE);
+        EXPECT_ERR(try_send(f, "Filler", "INNER_MULTI_DISPATCH\1%LMQ%a\2"), ERR_NOT_AVAILABLE);
+        store_delete_topic(f->store, SLICE("U"));
+        group_send(f, "U", 1, 1);
+        group_send(f, "rmq_sys_own", 1, 1);
+        g->links[0].is_down = false;
+        group_run(g, 10000);
+        send_to_tier(g, f, 10);
+        group_expect(f, "T", 0, 60, 1);
+        group_free(g);
+    }
+}
+
+TEST(tier_lineage, a_replica_that_is_told_of_no_tier_any_more_obeys_long_retentions_again)
+{
+    struct tier_group *g = group_open(STORE_FAILOVER);
+    struct store_fixture *replica = g->members[1];
+    replica->options.tier = (struct tier_options){0};
+    sim_fs_set_time(replica->disk, replica->tasks.wall_ms);
+    group_run(g, 1000);
+    group_send(g->members[0], "T", 50, 1);
+    join(g->members[0], replica);
+    group_keep_hours(replica, "T", 1000);
+    group_run(g, 5000);
+    store_tier_follow(replica->store, (struct tier_position){0});
+    group_run(g, 20000);
+    group_expect(replica, "T", 0, 50, 1);
+    group_free(g);
+}
+
+TEST(tier_lineage, an_unclean_leader_that_never_read_a_manifest_keeps_all_below_its_log)
+{
+    for (int is_swept = 0; is_swept < 2; is_swept++) {
+        struct tier_group *g = open_with_history(STORE_FAILOVER);
+        struct store_fixture *old = g->members[0], *next = g->members[1];
+        struct tier_position early = group_position(old);
+        send_to_tier(g, old, 50);
+        group_send(old, "T", 5, 1);
+        g->links[1].is_down = true;
+        join(old, next);
+        store_tier_follow(next->store, early); /* The log that it has copied names no later one. */
+        group_send(old, "T", 50, 2);
+        group_send(old, "Lost", 5, 2);
+        store_fixture_append(old, "T", 1, "lost");
+        group_offload(g, old);
+        if (is_swept) group_expect_no_leak(g, old);
+        store_fixture_kill(old);
+        group_promote(next, 2);
+        g->links[1].is_down = false;
+        send_to_tier(g, next, 10);
+        group_expect_no_leak(g, next);
+        group_expect(next, "T", 0, 115, 1);
+        group_expect(next, "Lost", 0, 0, 1);
+        EXPECT_EQ(store_fixture_max(next, "T", 1), 0);
+        group_free(g);
+    }
+}
+
+TEST(tier_lineage, a_blind_leader_goes_on_to_the_successor_of_a_lineage_that_ends_below_its_log)
+{
+    struct tier_group *g = open_with_history(STORE_FAILOVER);
+    struct store_fixture *first = g->members[0], *second = g->members[1], *third = g->members[2];
+    struct tier_position early = group_position(first);
+    join(first, second);
+    send_to_tier(g, first, 1);
+    store_fixture_kill(first);
+    store_tier_pin(second->store, early);
+    group_promote(second, 2);
+    send_to_tier(g, second, 100);
+    g->links[2].is_down = true;
+    join(second, third);
+    store_tier_follow(third->store, early);
+    store_fixture_kill(second);
+    group_promote(third, 3);
+    g->links[2].is_down = false;
+    group_expect_no_leak(g, third);
+    group_expect(third, "T", 0, 150, 1);
+    group_free(g);
+}
+
+/* The first segment has one message of "Small", and is rewritten once T is deleted. */
+static struct tier_group *open_with_small_topic(enum store_replication mode)
+{
+    struct tier_group *g = group_open(mode);
+    group_send(g->members[0], "Small", 1, 1);
+    send_to_tier(g, g->members[0], 50);
+    return g;
+}
+
+static void cause_rewrite(struct tier_group *g, struct store_fixture *f)
+{
+    struct segment_id before = tier_segment_at(f->store, 0)->id;
+    store_delete_topic(f->store, SLICE("T"));
+    group_run(g, 5 * GROUP_GRACE_MS);
+    EXPECT(tier_segment_at(f->store, 0)->id.number > before.number);
+}
+
+static void expect_small_topic(struct store_fixture *f)
+{
+    struct read_request request = {SLICE("Small"), 0, 0, 1, 1, 1};
+    struct read_result result;
+    do {
+        EXPECT_EQ(store_counts(f->store).tier_read_errors, 0);
+        store_read(f->store, &request, &result);
+    } while (tier_fixture_retry(f));
+    EXPECT_EQ(result.messages, 1);
+    read_result_release(&result);
+}
+
+TEST(tier_lineage, an_unclean_leader_keeps_what_a_lineage_that_it_missed_has_rewritten)
+{
+    struct tier_group *g = open_with_small_topic(STORE_FAILOVER);
+    for (int i = 1; i < GROUP_SIZE; i++)
+        join(g->members[0], g->members[i]);
+    group_run(g, 5000);
+    send_to_tier(g, g->members[0], 50);
+    store_fixture_kill(g->members[0]);
+    group_promote(g->members[1], 2);
+    cause_rewrite(g, g->members[1]);
+    store_fixture_kill(g->members[1]);
+    group_promote(g->members[2], 3);
+    group_run(g, 5 * GROUP_GRACE_MS);
+    expect_small_topic(g->members[2]);
+    group_free(g);
+}
+
+TEST(tier_lineage, a_take_over_uses_a_rewrite_only_if_the_old_objects_are_gone)
+{
+    for (int is_pinned = 0; is_pinned < 2; is_pinned++) {
+        struct tier_group *g = open_with_small_topic(STORE_ALONE);
+        struct store_fixture *source = g->members[0], *heir = restore(g, 1, true);
+        if (is_pinned) store_tier_pin(source->store, group_position(source));
+        cause_rewrite(g, source);
+        store_fixture_kill(source);
+        store_fixture_open(heir);
+        group_run(g, 5 * GROUP_GRACE_MS);
+        expect_small_topic(heir);
+        if (is_pinned) group_expect(heir, "T", 0, 50, 1);
+        group_free(g);
+    }
+}
+
+TEST(tier_lineage, a_restored_copy_follows_the_rewrites_of_its_source_and_of_a_successor)
+{
+    for (int has_successor = 0; has_successor < 2; has_successor++) {
+        struct tier_group *g = open_with_small_topic(STORE_ALONE);
+        struct store_fixture *owner = g->members[0], *copy = restore(g, 1, false);
+        store_fixture_open(copy);
+        if (has_successor) {
+            owner = restore(g, 2, true);
+            store_fixture_kill(g->members[0]);
+            store_fixture_open(owner);
+        }
+        store_tier_pin(owner->store, group_position(owner));
+        cause_rewrite(g, owner);
+        group_expect(copy, "T", 0, 50, 1);
+        store_tier_pin(owner->store, group_position(owner));
+        group_run(g, 5 * GROUP_GRACE_MS);
+        expect_small_topic(copy);
+        expect_small_topic(owner);
+        group_free(g);
+    }
 }
 
 /* --- Random histories --- */

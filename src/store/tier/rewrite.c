@@ -11,10 +11,9 @@ static void begin_next(struct tier *t);
  */
 static bool is_sparse(const struct manifest *m, const struct tier_segment *segment)
 {
-    const struct ancestor *ancestor = manifest_find_ancestor(m, segment->id.lineage);
     return segment->live_bytes * 2 <= segment->record_bytes &&
            segment->live_bytes * 3 < segment->stored_bytes && !segment->needs_review &&
-           (!ancestor || segment->id.number <= ancestor->owned_up_to);
+           manifest_owns(m, &segment->id);
 }
 
 void tier_release_rewrite(struct tier *t)
@@ -90,6 +89,7 @@ static void begin_rewrite(struct tier *t, const struct tier_segment *segment)
     struct tier_rewrite *w = &t->rewrite;
     const struct manifest *m = w->manifest = manifest_ref(t->manifest);
     w->id = tier_new_segment_id(t, segment->id.log_start);
+    w->id.unique = (segment->id.unique & SEGMENT_UPLOAD_BITS) | (uint32_t)w->id.unique;
     w->is_open = true;
     w->next_log_offset = segment->log_end;
     repack_init(&w->repack, m, segment, part_default_limits());

@@ -28,6 +28,7 @@ enum log_fit {
 struct tier_head {
     struct tier_position asked;    /* Older manifests are not listed. */
     struct tier_position position; /* The number is 0 if there is none. */
+    int64_t oldest;                /* The lowest number that was listed, or 0. */
     bool is_closed;
     struct closing closing;
     struct manifest *manifest; /* NULL if it was not read; the job then has the error. */
@@ -42,9 +43,11 @@ struct tier_draft {
     struct buf plain, sealed, table;
     bool is_own; /* This store has written it. */
     bool has_commit;
-    size_t ancestor; /* The next one to close. */
+    size_t ancestor; /* The next one to close or follow. */
     size_t segment;  /* The one that expiry is at. */
+    int64_t log_end; /* At which the head is truncated. */
     int tables_left;
+    tier_step *after_rewrites;
 };
 
 struct tier_discovery {
@@ -101,7 +104,7 @@ struct tier {
     bool is_writer;   /* It knows of no later one. */
     bool is_fenced, is_missing;
     int64_t verified_ms; /* When the last request began that showed it to be the writer. */
-    int64_t listed_ms, expiry_due_ms;
+    int64_t listed_ms, expiry_due_ms, owners_due_ms;
     bool needs_manifest; /* The sweep waits for a higher open_number. */
 
     struct segment_id upload; /* The lineage is 0 if none is open. */
@@ -151,7 +154,9 @@ int64_t tier_grace_ms(const struct tier *t);
 
 /* Finds the number of the newest manifest, and the closing. */
 void tier_list_head(struct tier *t, struct tier_position from, tier_step *next);
-/* Reads the manifest at head.position into the job's result, and compares it with the log. */
+/* Reads the manifest at head.position into the job's result. */
+void tier_read_head(struct tier *t, tier_step *next);
+/* Also compares it with the log. */
 void tier_load_head(struct tier *t, tier_step *next);
 /* Closes a lineage. head.closing then has this closing, or the one that was there before. */
 void tier_close_lineage(struct tier *t, uint64_t lineage, struct closing closing, tier_step *next);
@@ -165,6 +170,15 @@ void tier_poll(struct tier *t);
 void tier_discover(struct tier *t);
 void tier_publish_restored(struct tier *t);
 void tier_log_abandoned(const struct store *s, struct tier_position position);
+
+/* --- ancestors.c --- */
+
+/* Gives the draft a lineage's rewrites. If its manifest is unreadable, the job has the error. */
+void tier_take_rewrites(struct tier *t, uint64_t lineage, tier_step *next);
+/* Returns whether the manifest has segments that another lineage deletes. */
+bool tier_borrows_segments(const struct tier *t);
+/* The task that takes over the rewrites of those segments. */
+void tier_follow_owners(struct tier *t);
 
 /* --- writer.c --- */
 

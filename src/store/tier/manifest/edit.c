@@ -65,19 +65,71 @@ static void take_expiry(struct manifest *m, struct manifest_topic *topic,
     }
 }
 
-void manifest_catch_up(struct manifest *m, const struct manifest *later, bool takes_expiry)
+void manifest_catch_up(struct manifest *m, const struct manifest *later)
 {
     for (size_t i = 0; i < m->segment_count; i++) {
         struct tier_segment *segment = &m->segments[i];
         size_t at = manifest_seek(later, segment->id.log_start);
-        if (at == later->segment_count || later->segments[at].log_end != segment->log_end) {
-            if (takes_expiry) segment->live_bytes = 0;
-        } else if (takes_expiry || !manifest_find_segment(later, &segment->id)) {
+        if (at == later->segment_count || later->segments[at].log_end != segment->log_end)
+            segment->live_bytes = 0;
+        else
             *segment = later->segments[at];
-        }
     }
-    for (size_t i = 0; takes_expiry && i < m->topic_count; i++)
+    for (size_t i = 0; i < m->topic_count; i++)
         take_expiry(m, &m->topics[i], later);
+}
+
+/* Returns whether a manifest's segment stems from the same upload as `old`, and has replaced it. */
+static bool replaces(const struct manifest *m, const struct tier_segment *segment,
+                     const struct tier_segment *old)
+{
+    const struct segment_id *id = &segment->id;
+    if (id->log_start != old->id.log_start || segment->log_end != old->log_end ||
+        ((id->unique ^ old->id.unique) & SEGMENT_UPLOAD_BITS) || !memcmp(id, &old->id, sizeof *id))
+        return false;
+    if (old->id.lineage == m->header.position.lineage)
+        return id->lineage == old->id.lineage && id->number > old->id.number;
+    return manifest_find_ancestor(m, old->id.lineage) && manifest_owns(m, &old->id);
+}
+
+void manifest_take_rewrites(struct manifest *m, const struct manifest *other)
+{
+    for (size_t i = 0; i < m->segment_count; i++) {
+        struct tier_segment *segment = &m->segments[i];
+        size_t at = manifest_seek(other, segment->id.log_start);
+        if (at == other->segment_count || !replaces(other, &other->segments[at], segment)) continue;
+        *segment = other->segments[at];
+        segment->needs_review = 1;
+    }
+}
+
+static void truncate_topic(struct manifest *m, struct manifest_topic *topic, struct slice table)
+{
+    int64_t kept = 0, last_segment = -1;
+    for (int64_t i = 0; table.n && i < topic->queue_count; i++) {
+        struct manifest_queue q = m->queues[topic->first_queue + i];
+        if (!queue_table_find(table, q.row.serial, &q.row)) continue;
+        q.min_offset = lower(q.min_offset, q.row.end_offset);
+        q.expired_bytes = lower(q.expired_bytes, q.row.total_bytes);
+        q.oldest_end = lower(q.oldest_end, q.row.end_offset);
+        if (q.row.segment > last_segment) last_segment = q.row.segment;
+        m->queues[topic->first_queue + kept++] = q;
+    }
+    topic->queue_count = kept;
+    /* Any deletion of the topic so far lies before its last record, and so before this offset. */
+    if (last_segment < topic->kept_from)
+        topic->last_record = -1;
+    else
+        topic->last_record = lower(topic->last_record, m->header.log_end - 1);
+}
+
+void manifest_truncate(struct manifest *m, int64_t log_end, struct slice table)
+{
+    m->header.log_end = log_end;
+    m->segment_count = manifest_seek(m, log_end);
+    for (size_t i = 0; i < m->topic_count; i++)
+        truncate_topic(m, &m->topics[i], table);
+    manifest_prune(m);
 }
 
 /* --- Merging the rows of topics and queues with the shares of a new segment --- */

@@ -109,6 +109,12 @@ const struct ancestor *manifest_find_ancestor(const struct manifest *m, uint64_t
     return NULL;
 }
 
+bool manifest_owns(const struct manifest *m, const struct segment_id *id)
+{
+    const struct ancestor *ancestor = manifest_find_ancestor(m, id->lineage);
+    return !ancestor || id->number <= ancestor->owned_up_to;
+}
+
 size_t manifest_topic_range(const struct manifest *m, const struct manifest_topic *topic,
                             size_t *out_first)
 {

@@ -13,6 +13,8 @@
 enum { MANIFEST_ROWS_MAX = 500000, MANIFEST_ANCESTORS_MAX = 256 };
 
 #define MANIFEST_NUMBER_MAX (INT64_C(1) << 62)
+/* The part of segment_id.unique that a rewrite keeps. */
+#define SEGMENT_UPLOAD_BITS UINT64_C(0xffffffff00000000)
 
 struct manifest_header {
     struct tier_position position;
@@ -82,6 +84,8 @@ struct manifest_queue *manifest_find_queue(const struct manifest *m,
                                            const struct manifest_topic *topic, int32_t queue_id);
 struct tier_segment *manifest_find_segment(const struct manifest *m, const struct segment_id *id);
 const struct ancestor *manifest_find_ancestor(const struct manifest *m, uint64_t lineage);
+/* Returns false for a segment of an ancestor that another lineage deletes. */
+bool manifest_owns(const struct manifest *m, const struct segment_id *id);
 /* Returns the index of the first segment that ends after the offset, or their count. */
 size_t manifest_seek(const struct manifest *m, int64_t log_offset);
 /* Returns the number of segments that may have the topic's messages. */
@@ -102,9 +106,14 @@ void manifest_disown(struct manifest *m);
 void manifest_fork(struct manifest *m, uint64_t lineage, int64_t owned_up_to);
 /* Expires all of a topic, and marks its segments for review. */
 void manifest_drop_topic(struct manifest *m, struct manifest_topic *topic);
-/* `later` descends from `m`. Takes over the segments that it has rewritten, and with `takes_expiry`
- * all that it has dropped, because the old objects may be gone. */
-void manifest_catch_up(struct manifest *m, const struct manifest *later, bool takes_expiry);
+/* `later` descends from `m`. Takes over the segments that it has rewritten, and all that it has
+ * dropped, because the old objects may be gone. */
+void manifest_catch_up(struct manifest *m, const struct manifest *later);
+/* Takes over the segments that `other`, of any lineage, has in place of objects that it deletes. */
+void manifest_take_rewrites(struct manifest *m, const struct manifest *other);
+/* Drops all from the start of a log file on. `table` is the valid table of the last segment before
+ * it, or empty if there is none. The caller sets the fingerprint. */
+void manifest_truncate(struct manifest *m, int64_t log_end, struct slice table);
 /* Removes the rows of segments without live bytes, and of topics without segments. */
 void manifest_prune(struct manifest *m);
 /* Adds a commit, and appends the plain bytes of its queue table. Without shares there is none. */
