@@ -66,6 +66,16 @@ void cold_forget(struct cold *c)
     scattered_clear(&c->further);
 }
 
+/* Returns whether this is the first miss. One of the disk replaces one of the tier, which another reader may have left: replication must
+ * not wait for the bucket. */
+static bool meet(struct cold *c)
+{
+    bool is_first = !c->met || c->met_tier;
+    c->met = true;
+    c->met_tier = false;
+    return is_first;
+}
+
 /* The first unknown record is left to cold_is_warm(), whose answer also serves later reads. */
 void cold_check_together(struct cold *c, const struct scattered_record *records, size_t count)
 {
@@ -97,8 +107,7 @@ bool cold_is_warm(struct cold *c, struct mapped_file *f, int64_t at, int64_t byt
     if (c->waits || take_known(c, f, at, bytes)) return true;
     residency_refresh(&c->residency, c->fs, tasks_mono_ms(c->tasks));
     if (residency_check(&c->residency, f, at, bytes, end)) return true;
-    if (c->met) return false;
-    c->met = true;
+    if (!meet(c)) return false;
     f->was_cold = true;
     mapped_file_pin(f);
     c->place.file = f;
@@ -117,13 +126,16 @@ void cold_want_also(struct cold *c, struct mapped_file *f, int64_t at, int64_t b
 
 void cold_meet_queue(struct cold *c, const char *path, int64_t at)
 {
-    if (c->met) return;
-    c->met = true;
+    if (!meet(c)) return;
     snprintf(c->place.path, sizeof c->place.path, "%s", path);
     c->place.at = at;
 }
 
-void cold_meet_gap(struct cold *c) { c->met = c->met_gap = true; }
+void cold_meet_gap(struct cold *c)
+{
+    meet(c);
+    c->met_gap = true;
+}
 
 /* --- jobs --- */
 

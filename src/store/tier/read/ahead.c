@@ -10,6 +10,7 @@
 
 enum {
     WINDOW_GROWTH = 8, /* Window bytes for each byte read. */
+    WINDOW_BYTES_MAX = 64 << 20,
     INDEX_WINDOWS = 2,
     INDEX_STEP_BYTES = 8 * TIER_BLOCK_BYTES,
     SEGMENT_COST_BYTES = 4 * TIER_BLOCK_BYTES, /* Of the window, to look into one more segment. */
@@ -26,7 +27,7 @@ static int64_t lesser(int64_t a, int64_t b)
 bool ahead_request(struct tier_reader *reader, struct block_range range)
 {
     struct block_cache *cache = &reader->cache;
-    if (!list_empty(&reader->queued) || cache->pinned + range.count > cache->capacity / 2)
+    if (!list_empty(&reader->queued) || cache->pinned + range.count > block_cache_limit(cache) / 2)
         return false;
     for (; range.count; range.count--, range.first.number++)
         block_cache_request(cache, &range.first, false);
@@ -102,7 +103,8 @@ static int64_t share_of_cache(const struct tier_reader *reader, const struct tie
     int64_t active = 1;
     for (const struct tier_stream *s = reader->streams; s < reader->streams + TIER_STREAMS_MAX; s++)
         active += s != stream && s->ahead_bytes && stream->used_ms - s->used_ms < STREAM_ACTIVE_MS;
-    return (int64_t)reader->cache.capacity * TIER_BLOCK_BYTES * 2 / 5 / active;
+    int64_t bytes = (int64_t)block_cache_limit(&reader->cache) * TIER_BLOCK_BYTES;
+    return lesser(bytes * 2 / 5 / active, WINDOW_BYTES_MAX);
 }
 
 /* Requests up to `count` records that fit the window. Returns false if it has to wait. */

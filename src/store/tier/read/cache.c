@@ -74,17 +74,18 @@ struct block *block_cache_find(struct block_cache *cache, const struct block_key
 }
 
 /* The cache stops growing long before topics and groups would be refused for lack of memory. */
-static bool is_full(const struct block_cache *cache)
+size_t block_cache_limit(const struct block_cache *cache)
 {
-    if (cache->blocks.count >= cache->capacity) return true;
-    return cache->blocks.count - cache->pinned >= SMALLEST_BYTES / TIER_BLOCK_BYTES &&
-           memory_level(MEMORY_TABLES, sizeof(struct block)) >= MEMORY_HALF;
+    size_t limit = SMALLEST_BYTES / TIER_BLOCK_BYTES;
+    if (limit < cache->blocks.count) limit = cache->blocks.count;
+    bool may_grow = memory_level(MEMORY_TABLES, sizeof(struct block)) < MEMORY_HALF;
+    return may_grow || limit > cache->capacity ? cache->capacity : limit;
 }
 
 static struct block *add_block(struct block_cache *cache, const struct block_key *key)
 {
     struct block *block;
-    if (is_full(cache) && !list_empty(&cache->unpinned)) {
+    if (cache->blocks.count >= block_cache_limit(cache) && !list_empty(&cache->unpinned)) {
         block = LIST_OWNER(list_first(&cache->unpinned), struct block, node);
         forget_block(cache, block);
     } else {

@@ -77,6 +77,8 @@ void block_cache_init(struct block_cache *cache, struct store *s,
 /* Releases all memory. No download may be running, and no reader may hold a pin. */
 void block_cache_clear(struct block_cache *cache);
 
+/* Returns the capacity, or less while the memory budget is short. */
+size_t block_cache_limit(const struct block_cache *cache);
 /* Returns NULL if the block is unknown. Without a pin, the next request may evict it. */
 struct block *block_cache_find(struct block_cache *cache, const struct block_key *key);
 /* Queues a block, unless it is there, on its way, or has just failed. The cache exceeds its

@@ -96,7 +96,7 @@ static bool has_room(struct block_cache *cache, const struct tier_fetch *fetch)
         const struct block *block = block_cache_find(cache, &fetch->wanted[i].key);
         needed += !block || !block->pins;
     }
-    return !cache->pinned || cache->pinned + needed <= cache->capacity;
+    return !cache->pinned || cache->pinned + needed <= block_cache_limit(cache);
 }
 
 static void admit_fetches(struct tier_reader *reader)

@@ -1,9 +1,11 @@
 #include "store/tier/tier_fixture.h"
 
+#include "base/memory_budget.h"
 #include "codec/stored/record.h"
 #include "object_store/seal.h"
 #include "store/replication/pair_fixture.h"
 #include "store/tier/core.h"
+#include "store/topic_retention.h"
 
 #include <stdlib.h>
 
@@ -173,6 +175,14 @@ TEST(tier_read, a_stalled_bucket_delays_no_local_read_and_no_stop)
     EXPECT(store_counts(f->store).tier_reads == 1);
     store_fixture_evict(f);
     store_fixture_expect(f, "T", 0, 300, "new");
+
+    struct pinned bytes;
+    store_fixture_evict(f);
+    store_time_of(f->store, SLICE("T"), 0, 5);
+    EXPECT(store_needs_tier(f->store));
+    EXPECT(!store_read_log(f->store, store_log_min(f->store), 100, &bytes));
+    store_fixture_fetch(f);
+
     store_fetch_cancel(&fetches[0].fetch);
     store_fixture_close(f);
     EXPECT(!fetches[0].is_done && strstr(fetches[39].error, "closing"));
@@ -232,6 +242,47 @@ TEST(tier_read, a_topic_that_is_created_again_has_none_of_its_old_messages)
             EXPECT_ERR(e, store_is_cold(f->store) ? ERR_NOT_IN_MEMORY : ERR_NOT_FOUND);
         } while (tier_fixture_retry(f));
     }
+    free_store(f);
+}
+
+TEST(tier_read, a_retention_rule_hides_only_what_has_expired)
+{
+    struct buf body = BUF_EMPTY;
+    struct store_fixture *f = open_store(MIB / 8, 0);
+    store_set_retention(f->store, SLICE("T"), (struct retention_rule){.reserved_ms = 60000});
+    fill(f, 1, 300, 1000);
+    append(f, "T", 1, 1, 10);
+    tier_fixture_run(f, 30000);
+    expect_messages(f, 0, 0, 301);
+    append(f, "T", 1, 1, 10);
+    bucket_link.is_down = true;
+    tier_fixture_run(f, 40000);
+    EXPECT_EQ(store_fixture_min(f, "T", 0), 301);
+    EXPECT_EQ(store_fixture_read(f, "T", 0, 0, &body), READ_OFFSET_TOO_SMALL);
+    free_store(f);
+}
+
+TEST(tier_read, messages_dropped_on_a_full_disk_are_a_gap_that_readers_pass)
+{
+    struct read_result result;
+    struct read_request request = request_at(0, 100);
+    struct store_fixture *f = open_store(MIB / 8, 0);
+    struct clean_options dropping = f->options.clean;
+    dropping.drops_not_uploaded = dropping.may_force = true;
+    dropping.force_percent = -1;
+    fill(f, 1, 100, 1000);
+    bucket_link.is_down = true;
+    store_set_clean_rules(f->store, &dropping);
+    fill(f, 1, 100, 1000);
+    bucket_link.is_down = false;
+    store_set_clean_rules(f->store, &f->options.clean);
+    for (int round = 0; round < 2; round++) {
+        if (round) fill(f, 1, 100, 1000);
+        expect_messages(f, 0, 0, 100);
+        tier_fixture_read(f, &request, &result);
+        EXPECT(result.status == READ_MESSAGE_GONE && result.next_offset == 200);
+    }
+    expect_messages(f, 0, 200, 300);
     free_store(f);
 }
 
@@ -330,6 +381,19 @@ TEST(tier_read, more_readers_than_blocks_all_finish_within_the_memory_limit)
     tier_fixture_run(f, 121000);
     EXPECT_EQ(store_counts(f->store).tier_cache_bytes, 0);
     expect_messages(f, 0, 0, 2);
+    free_store(f);
+}
+
+TEST(tier_read, the_cache_stays_small_while_the_memory_budget_is_short)
+{
+    struct store_fixture *f = open_store(8 * MIB, 0);
+    fill(f, 2, 160, 50000);
+    memory_budget_set(256 * MIB);
+    memory_count(MEMORY_TABLES, 80 * MIB);
+    consume_all(f, 2, 12 * MIB);
+    memory_count(MEMORY_TABLES, -80 * MIB);
+    memory_budget_set(0);
+    EXPECT(store_counts(f->store).tier_read_bytes < 20 * MIB);
     free_store(f);
 }
 
