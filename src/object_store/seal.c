@@ -203,32 +203,39 @@ static err_t select_key(struct sealer *sealer, const uint8_t *id)
                                        : "but backupKeyFile is not set");
 }
 
-static bool verify(struct sealer *sealer, uint64_t position, uint8_t *block, size_t size)
+static bool verify(struct sealer *sealer, uint64_t position, uint8_t *block, size_t size, uint8_t *plain)
 {
     if (size < SEAL_OVERHEAD_BYTES || size > INT_MAX) return false;
     uint8_t *text = block + SEAL_HEAD_BYTES, *tag = block + size - SEAL_TAG_BYTES;
     if (block[0] == FORMAT_CHECKSUM) {
         uint8_t expected[SEAL_TAG_BYTES];
         checksum(sealer, position, slice_of(block, size - SEAL_TAG_BYTES), expected);
+        if (plain) memcpy(plain, text, (size_t)(tag - text));
         return !memcmp(tag, expected, SEAL_TAG_BYTES);
     }
     int length = 0;
     return block[0] == FORMAT_GCM && begin_gcm(sealer, block, position, false) &&
-           EVP_CipherUpdate(sealer->gcm, text, &length, text, (int)(tag - text)) &&
+           EVP_CipherUpdate(sealer->gcm, plain ? plain : text, &length, text, (int)(tag - text)) &&
            EVP_CIPHER_CTX_ctrl(sealer->gcm, EVP_CTRL_GCM_SET_TAG, SEAL_TAG_BYTES, tag) &&
            EVP_CipherFinal_ex(sealer->gcm, tag, &length) > 0;
+}
+
+err_t seal_open_into(struct sealer *sealer, uint64_t position, uint8_t *block, size_t size, uint8_t *plain)
+{
+    err_t e = seal_is_encrypted(slice_of(block, size)) ? select_key(sealer, block + ID_AT) : NULL;
+    if (e) return e;
+    if (!verify(sealer, position, block, size, plain))
+        return err_new(ERR_CORRUPT, "object %s is corrupt: block %" PRIu64 " fails its check",
+                       sealer->name, position);
+    return NULL;
 }
 
 err_t seal_open(struct sealer *sealer, uint64_t position, uint8_t *block, size_t size,
                 struct slice *out)
 {
-    err_t e = seal_is_encrypted(slice_of(block, size)) ? select_key(sealer, block + ID_AT) : NULL;
-    if (e) return e;
-    if (!verify(sealer, position, block, size))
-        return err_new(ERR_CORRUPT, "object %s is corrupt: block %" PRIu64 " fails its check",
-                       sealer->name, position);
-    *out = slice_of(block + SEAL_HEAD_BYTES, size - SEAL_OVERHEAD_BYTES);
-    return NULL;
+    err_t e = seal_open_into(sealer, position, block, size, NULL);
+    if (!e) *out = slice_of(block + SEAL_HEAD_BYTES, size - SEAL_OVERHEAD_BYTES);
+    return e;
 }
 
 bool seal_is_encrypted(struct slice block)

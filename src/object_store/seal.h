@@ -53,6 +53,10 @@ void seal_block(struct sealer *sealer, uint64_t position, const struct slice *pa
 err_t seal_open(struct sealer *sealer, uint64_t position, uint8_t *block, size_t size,
                 struct slice *out) MUST_CHECK;
 
+/* As seal_open(), but unless `plain` is NULL, the size - SEAL_OVERHEAD_BYTES bytes go there. */
+err_t seal_open_into(struct sealer *sealer, uint64_t position, uint8_t *block, size_t size,
+                     uint8_t *plain) MUST_CHECK;
+
 /* seal_open() accepts unencrypted blocks, which anyone can forge. A reader of objects that are
  * always encrypted must check this too. */
 bool seal_is_encrypted(struct slice block);

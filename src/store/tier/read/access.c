@@ -28,7 +28,6 @@ static struct block *use_block(struct tier_access *access, const struct block_ra
         block->read_by = reader->trail_number;
         buf_put(&reader->trail, &block->key, sizeof block->key);
     }
-    block_cache_touch(&reader->cache, block);
     return block;
 }
 
@@ -48,6 +47,10 @@ static bool read_bytes(struct segment_source *source, uint32_t object, int64_t p
             return false;
         }
         memcpy(out, block->bytes + at, part);
+        /* Every search needs the tables again. */
+        if (!access->is_ahead && object != TIER_TABLE_OBJECT && at == block->read_end)
+            block->read_end += part;
+        block_cache_touch(&access->reader->cache, block);
         out += part;
         position += (int64_t)part;
         size -= part;

@@ -1,6 +1,6 @@
 /* ahead.c: requests blocks before a reader needs them.
  *
- * A stream's window grows with what it has read, and all windows share 40 % of the cache. Records
+ * A stream's window grows with what it has read, and all windows share under half of the cache. Records
  * are requested one window ahead. Their entries are requested further ahead, in several segments at
  * once, because reaching a segment's first record takes four requests in a row.
  */
@@ -9,13 +9,15 @@
 #include "store/tier/segment/layout.h"
 
 enum {
-    WINDOW_GROWTH = 8, /* Window bytes for each byte read. */
-    WINDOW_BYTES_MAX = 64 << 20,
+    WINDOW_GROWTH = 16, /* Window bytes for each byte read. */
+    ALL_WINDOWS_BYTES = 48 << 20, /* Or two downloads for each stream, if that is more. */
     INDEX_WINDOWS = 2,
     INDEX_STEP_BYTES = 8 * TIER_BLOCK_BYTES,
     SEGMENT_COST_BYTES = 4 * TIER_BLOCK_BYTES, /* Of the window, to look into one more segment. */
     SEGMENTS_AHEAD_MAX = 32,
     ENTRIES_AT_ONCE = 8192,
+    SMALL_QUEUE_BYTES = 2 * TIER_BLOCK_BYTES, /* In each segment. */
+    SMALL_QUEUES_CROWD = 16,
     STREAM_ACTIVE_MS = 5000,
 };
 
@@ -40,13 +42,24 @@ static const struct block *find_near(struct block_cache *cache, struct block_key
     return block_cache_find(cache, &key);
 }
 
+/* While very many queues are read, the neighbours of a block will be needed too. So a whole download
+ * is worth its memory, as long as it evicts nothing. */
+static bool request_for_crowd(struct tier_reader *reader, struct block_key key)
+{
+    uint32_t count = (uint32_t)reader->cache.download_blocks;
+    key.number -= key.number % count;
+    return tasks_mono_ms(reader->store->tasks) < reader->crowded_until_ms &&
+           reader->cache.blocks.count + count <= block_cache_limit(&reader->cache) &&
+           ahead_request(reader, (struct block_range){key, count});
+}
+
 /* Small queues share blocks and requests in this way, in whatever order they are read. Blocks that
  * were requested in vain do not count, so scattered reads of much data stay small. */
 void ahead_widen(struct tier_reader *reader, struct block_range missed)
 {
     struct block_cache *cache = &reader->cache;
     int64_t reach = (int64_t)cache->download_blocks, count = missed.count;
-    if (!block_cache_find(cache, &missed.first)) {
+    if (!block_cache_find(cache, &missed.first) && !request_for_crowd(reader, missed.first)) {
         for (int64_t step = -reach; step <= reach && count < reach; step++) {
             const struct block *near = find_near(cache, missed.first, step);
             count += near && near->read_by;
@@ -70,8 +83,20 @@ void ahead_request_indexes(struct tier_reader *reader, const struct tier_segment
 
 /* --- Streams --- */
 
+static void notice_crowd(struct tier_reader *reader, const struct tier_queue *newcomer)
+{
+    size_t segments, active = 0;
+    int64_t now_ms = tasks_mono_ms(reader->store->tasks);
+    tier_topic_segments(reader->store, newcomer->topic, &segments);
+    for (const struct tier_stream *s = reader->streams; s < reader->streams + TIER_STREAMS_MAX; s++)
+        active += s->use_number && now_ms - s->used_ms < STREAM_ACTIVE_MS;
+    bool is_small = newcomer->bytes < (int64_t)segments * SMALL_QUEUE_BYTES;
+    if (active >= (is_small ? SMALL_QUEUES_CROWD : TIER_STREAMS_MAX))
+        reader->crowded_until_ms = now_ms + STREAM_ACTIVE_MS;
+}
+
 /* Returns the stream that a read continues, or a new one in place of the least recently used. */
-static struct tier_stream *find_stream(struct tier_reader *reader,
+static struct tier_stream *find_stream(struct tier_reader *reader, const struct tier_queue *queue,
                                        const struct read_request *request)
 {
     uint64_t hash = map_hash(request->topic) + (uint64_t)request->queue_id;
@@ -81,6 +106,7 @@ static struct tier_stream *find_stream(struct tier_reader *reader,
         if (s->queue_hash == hash && offset >= s->last_offset && offset <= s->next_offset) return s;
         if (s->use_number < oldest->use_number) oldest = s;
     }
+    notice_crowd(reader, queue);
     *oldest = (struct tier_stream){.queue_hash = hash, .last_offset = offset, .next_offset = offset};
     return oldest;
 }
@@ -104,26 +130,48 @@ static int64_t share_of_cache(const struct tier_reader *reader, const struct tie
     for (const struct tier_stream *s = reader->streams; s < reader->streams + TIER_STREAMS_MAX; s++)
         active += s != stream && s->ahead_bytes && stream->used_ms - s->used_ms < STREAM_ACTIVE_MS;
     int64_t bytes = (int64_t)block_cache_limit(&reader->cache) * TIER_BLOCK_BYTES;
-    return lesser(bytes * 2 / 5 / active, WINDOW_BYTES_MAX);
+    int64_t enough = 2 * (int64_t)reader->cache.download_blocks * TIER_BLOCK_BYTES;
+    if (enough < ALL_WINDOWS_BYTES / active) enough = ALL_WINDOWS_BYTES / active;
+    return lesser(bytes * 2 / 5 / active, enough);
 }
 
-/* Requests up to `count` records that fit the window. Returns false if it has to wait. */
+/* Returns how much of a window is refilled at once. Smaller steps would mean more requests. */
+static int64_t refill_bytes(const struct block_cache *cache, const struct tier_stream *stream)
+{
+    return lesser(stream->window_bytes / 2, (int64_t)cache->download_blocks * TIER_BLOCK_BYTES);
+}
+
+static bool has_room(const struct block_cache *cache, const struct tier_stream *stream)
+{
+    return stream->window_bytes - stream->ahead_bytes >= refill_bytes(cache, stream);
+}
+
+static bool request_data(struct tier_reader *reader, struct block_range blocks)
+{
+    if (!block_cache_find(&reader->cache, &blocks.first)) request_for_crowd(reader, blocks.first);
+    return ahead_request(reader, blocks);
+}
+
+/* Requests up to `count` records, and returns false if it has to wait. It prefers to stop at a
+ * multiple of a download's size, so that an object takes as few requests as possible. */
 static bool request_records(struct tier_stream *stream, struct queue_walk *walk,
                             const struct read_filter *filter, int64_t count)
 {
+    struct block_cache *cache = &walk->access.reader->cache;
+    int64_t max_bytes = stream->window_bytes + refill_bytes(cache, stream) / 4;
     struct block_key last = {0};
-    for (int i = 0; i < ENTRIES_AT_ONCE && count > 0; i++) {
+    for (int i = 0; i < ENTRIES_AT_ONCE && count > 0 && stream->ahead_bytes < max_bytes; i++) {
         struct segment_entry found;
-        if (stream->ahead_bytes >= stream->window_bytes) break;
         if (queue_walk_next(walk, &found) != SEGMENT_FOUND) return false;
         bool matches = !filter || !filter->entry || filter->entry(filter->ctx, found.entry.tag_hash);
         if (matches && tier_access_has(&walk->access, &found)) {
             struct block_range blocks = tier_access_blocks(&walk->access, &found);
             int64_t added = blocks.count - (memcmp(&blocks.first, &last, sizeof last) == 0);
-            if (added && !ahead_request(walk->access.reader, blocks)) return false;
-            stream->ahead_bytes += added * TIER_BLOCK_BYTES;
             last = blocks.first;
             last.number += blocks.count - 1;
+            if (added && last.number % cache->download_blocks == 0 && !has_room(cache, stream)) break;
+            if (added && !request_data(walk->access.reader, blocks)) return false;
+            stream->ahead_bytes += added * TIER_BLOCK_BYTES;
             count -= found.entry.count;
         }
         stream->ahead_bytes += PART_ENTRY_BYTES;
@@ -181,13 +229,10 @@ static void request_indexes(struct tier_reader *reader, const struct tier_stream
     }
 }
 
-/* A window is refilled in steps of a whole download, or else requests would be small. */
 static bool needs_refill(const struct block_cache *cache, const struct tier_stream *stream)
 {
-    int64_t download_bytes = (int64_t)cache->download_blocks * TIER_BLOCK_BYTES;
-    int64_t step = lesser(stream->window_bytes / 4, download_bytes * 7 / 8);
     bool is_waiting = cache->loads < stream->resume_load && cache->running;
-    return !is_waiting && stream->window_bytes - stream->ahead_bytes >= step;
+    return !is_waiting && has_room(cache, stream);
 }
 
 static void refill(struct tier_reader *reader, struct tier_stream *stream,
@@ -210,7 +255,7 @@ static void refill(struct tier_reader *reader, struct tier_stream *stream,
 void ahead_follow(struct tier_reader *reader, const struct tier_range *range,
                   const struct read_request *request, int64_t next_offset, int64_t read_bytes)
 {
-    struct tier_stream *stream = find_stream(reader, request);
+    struct tier_stream *stream = find_stream(reader, &range->queue, request);
     stream->use_number = ++reader->stream_uses;
     stream->used_ms = tasks_mono_ms(reader->store->tasks);
     stream->continues |= request->offset > stream->last_offset;

@@ -6,7 +6,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { DEFAULT_BYTES = 128 << 20, SMALLEST_BYTES = 4 << 20, BUDGET_PARTS = 8 };
+enum { DEFAULT_BYTES = 1 << 30, SMALLEST_BYTES = 4 << 20, BUDGET_PARTS = 8 };
+enum { SPENT_BLOCKS = 128 }; /* They stay for repeated reads, and for a reader just behind. */
 
 struct block_range block_range_of(const struct tier_segment *segment, uint32_t object,
                                   int64_t position, int64_t size)
@@ -28,6 +29,7 @@ void block_cache_init(struct block_cache *cache, struct store *s,
     cache->loaded = loaded;
     cache->download_blocks = each < DOWNLOAD_BLOCKS_MAX ? each : DOWNLOAD_BLOCKS_MAX;
     cache->capacity = bytes / sizeof(struct block) - cache->download_blocks * DOWNLOADS_MAX;
+    list_init(&cache->spent);
     list_init(&cache->unpinned);
     list_init(&cache->urgent);
     list_init(&cache->ahead);
@@ -39,9 +41,16 @@ void block_cache_count(struct block_cache *cache, int64_t bytes)
     cache->store->counts.tier_cache_bytes += (uint64_t)bytes;
 }
 
-static void forget_block(struct block_cache *cache, struct block *block)
+static void unlink_block(struct block_cache *cache, struct block *block)
 {
     list_remove(&block->node);
+    cache->spent_count -= block->is_spent;
+    block->is_spent = false;
+}
+
+static void forget_block(struct block_cache *cache, struct block *block)
+{
+    unlink_block(cache, block);
     map_remove(&cache->blocks, slice_of(&block->key, sizeof block->key));
     cache->recent[0] = cache->recent[1] = NULL;
     block_cache_count(cache, -(int64_t)sizeof *block);
@@ -82,11 +91,23 @@ size_t block_cache_limit(const struct block_cache *cache)
     return may_grow || limit > cache->capacity ? cache->capacity : limit;
 }
 
+/* Returns the block to reuse, or NULL if the cache should or must grow. */
+static struct block *choose_victim(struct block_cache *cache)
+{
+    size_t limit = block_cache_limit(cache);
+    bool is_full = cache->blocks.count >= limit;
+    bool takes_spent = cache->spent_count > SPENT_BLOCKS ||
+                       (is_full && (cache->spent_count > limit / 8 || list_empty(&cache->unpinned)));
+    struct list_node *node = list_first(takes_spent ? &cache->spent : &cache->unpinned);
+    if (!node) return NULL;
+    struct block *block = LIST_OWNER(node, struct block, node);
+    return is_full || takes_spent || block->period + 1 < cache->period ? block : NULL;
+}
+
 static struct block *add_block(struct block_cache *cache, const struct block_key *key)
 {
-    struct block *block;
-    if (cache->blocks.count >= block_cache_limit(cache) && !list_empty(&cache->unpinned)) {
-        block = LIST_OWNER(list_first(&cache->unpinned), struct block, node);
+    struct block *block = choose_victim(cache);
+    if (block) {
         forget_block(cache, block);
     } else {
         block = must_alloc(sizeof *block);
@@ -126,7 +147,7 @@ struct block *block_cache_request(struct block_cache *cache, const struct block_
 void block_cache_pin(struct block_cache *cache, struct block *block)
 {
     if (block->pins++) return;
-    list_remove(&block->node);
+    unlink_block(cache, block);
     cache->pinned++;
 }
 
@@ -135,12 +156,12 @@ void block_cache_unpin(struct block_cache *cache, struct block *block)
     assert(block->pins);
     if (--block->pins) return;
     cache->pinned--;
-    list_add(&cache->unpinned, &block->node);
+    block_cache_touch(cache, block);
 }
 
-void block_cache_trim(struct block_cache *cache)
+static void trim_list(struct block_cache *cache, struct list *blocks)
 {
-    LIST_EACH(&cache->unpinned, node) {
+    LIST_EACH(blocks, node) {
         if (cache->blocks.count <= cache->capacity) return;
         struct block *block = LIST_OWNER(node, struct block, node);
         forget_block(cache, block);
@@ -148,9 +169,18 @@ void block_cache_trim(struct block_cache *cache)
     }
 }
 
+void block_cache_trim(struct block_cache *cache)
+{
+    trim_list(cache, &cache->spent);
+    trim_list(cache, &cache->unpinned);
+}
+
 void block_cache_touch(struct block_cache *cache, struct block *block)
 {
     if (block->pins) return;
-    list_remove(&block->node);
-    list_add(&cache->unpinned, &block->node);
+    unlink_block(cache, block);
+    block->period = cache->period;
+    block->is_spent = block->read_end >= block->size;
+    cache->spent_count += block->is_spent;
+    list_add(block->is_spent ? &cache->spent : &cache->unpinned, &block->node);
 }

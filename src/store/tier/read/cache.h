@@ -1,8 +1,9 @@
 /* cache.h: the verified, decrypted blocks of tier objects that readers use.
  *
  * A block that is requested joins a queue. Queued neighbours become one ranged GET, which a worker
- * verifies. Three quarters of the memory limit hold blocks, and the rest the running downloads.
- * The least recently used block that is not pinned goes first. Thread: the store's loop.
+ * verifies. Up to a quarter of the memory limit holds the running downloads, and the rest blocks.
+ * Blocks that were read from start to end are reused before the cache grows, so that only scattered
+ * reads fill it. Otherwise the least recently used one goes first. Thread: the store's loop.
  */
 #ifndef SKYLARK_STORE_TIER_READ_CACHE_H
 #define SKYLARK_STORE_TIER_READ_CACHE_H
@@ -12,7 +13,7 @@
 
 enum {
     DOWNLOADS_MAX = 16,
-    DOWNLOAD_BLOCKS_MAX = 32,
+    DOWNLOAD_BLOCKS_MAX = 64,
     READ_ERROR_BYTES = OBJECT_KEY_BYTES + 256,
 };
 
@@ -32,12 +33,15 @@ enum block_state { BLOCK_QUEUED, BLOCK_LOADING, BLOCK_READY, BLOCK_FAILED };
 
 struct block {
     struct block_key key;
-    struct list_node node; /* In a queue, or without pins in `unpinned`. */
+    struct list_node node; /* In a queue, or without pins in `spent` or `unpinned`. */
     enum block_state state;
     uint32_t pins;     /* A queued or loading block pins itself. */
     uint64_t read_by;  /* The last trail that has it; 0 if no reader has used it. */
     int64_t failed_ms; /* Monotonic. */
     size_t size;       /* 0 after the object's end. */
+    size_t read_end; /* Readers have used all bytes before it. */
+    uint64_t period; /* Of its last use. */
+    bool is_spent; /* It is in that list. */
     union {
         uint8_t bytes[TIER_BLOCK_BYTES];
         char error[READ_ERROR_BYTES]; /* With BLOCK_FAILED. */
@@ -60,9 +64,10 @@ struct block_cache {
     void (*loaded)(struct block_cache *cache); /* A download has ended. It may free the cache. */
     struct map blocks;
     struct block *recent[2]; /* The last data block and the last other block that were found. */
-    struct list unpinned, urgent, ahead;
-    size_t capacity, pinned, download_blocks; /* In blocks. */
+    struct list spent, unpinned, urgent, ahead;
+    size_t capacity, pinned, spent_count, download_blocks; /* In blocks. */
     size_t running;
+    uint64_t period; /* The owner counts it up. A block that is idle for a whole one is reused. */
     uint64_t loads; /* Downloads that have ended. */
     struct download downloads[DOWNLOADS_MAX];
     char last_error[READ_ERROR_BYTES];

@@ -70,14 +70,11 @@ static void open_blocks(struct work *work)
     const struct buf *sealed = &d->call.result;
     for (size_t i = 0, at = 0; i < d->count; i++, at += SEALED_BYTES) {
         struct block *block = d->blocks[i];
-        struct slice plain;
         block->size = 0;
         if (at >= sealed->n) continue;
         size_t size = sealed->n - at < SEALED_BYTES ? sealed->n - at : SEALED_BYTES;
-        d->errors[i] = seal_open(sealer, block->key.number, sealed->p + at, size, &plain);
-        if (d->errors[i]) continue;
-        memcpy(block->bytes, plain.p, plain.n);
-        block->size = plain.n;
+        d->errors[i] = seal_open_into(sealer, block->key.number, sealed->p + at, size, block->bytes);
+        if (!d->errors[i]) block->size = size - SEAL_OVERHEAD_BYTES;
     }
     sealer_free(sealer);
 }

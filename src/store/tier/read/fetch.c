@@ -216,6 +216,7 @@ static void release_if_idle(void *ctx)
         release_memory(reader);
     }
     reader->was_used = false;
+    reader->cache.period++;
 }
 
 struct tier_reader *tier_reader_of(struct store *s)

@@ -430,6 +430,15 @@ TEST(tier_read, downloads_run_ahead_of_a_consumer_across_segments)
     }
 }
 
+TEST(tier_read, blocks_that_were_read_through_are_reused_before_the_cache_grows)
+{
+    struct store_fixture *f = open_store(4 * MIB, 0);
+    fill(f, 10, 80, 50000);
+    for (int i = 0; i < 10; i++) expect_messages(f, i, 0, 80);
+    EXPECT(store_counts(f->store).tier_cache_bytes < 36 * MIB);
+    free_store(f);
+}
+
 static uint64_t count_requests(int queues, int stride)
 {
     struct store_fixture *f = open_store(16 * MIB, 0);

@@ -37,6 +37,7 @@ struct tier_reader {
 
     struct tier_stream streams[TIER_STREAMS_MAX];
     uint64_t stream_uses;
+    int64_t crowded_until_ms; /* Many queues are being read. */
     struct map answers, old_answers; /* See times.c. */
     struct timer idle_timer;
     bool was_used;
