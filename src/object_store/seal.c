@@ -203,7 +203,8 @@ static err_t select_key(struct sealer *sealer, const uint8_t *id)
                                        : "but backupKeyFile is not set");
 }
 
-static bool verify(struct sealer *sealer, uint64_t position, uint8_t *block, size_t size, uint8_t *plain)
+static bool verify(struct sealer *sealer, uint64_t position, uint8_t *block, size_t size,
+                   uint8_t *plain)
 {
     if (size < SEAL_OVERHEAD_BYTES || size > INT_MAX) return false;
     uint8_t *text = block + SEAL_HEAD_BYTES, *tag = block + size - SEAL_TAG_BYTES;
@@ -220,7 +221,8 @@ static bool verify(struct sealer *sealer, uint64_t position, uint8_t *block, siz
            EVP_CipherFinal_ex(sealer->gcm, tag, &length) > 0;
 }
 
-err_t seal_open_into(struct sealer *sealer, uint64_t position, uint8_t *block, size_t size, uint8_t *plain)
+err_t seal_open_into(struct sealer *sealer, uint64_t position, uint8_t *block, size_t size,
+                     uint8_t *plain)
 {
     err_t e = seal_is_encrypted(slice_of(block, size)) ? select_key(sealer, block + ID_AT) : NULL;
     if (e) return e;

@@ -1,15 +1,15 @@
 /* ahead.c: requests blocks before a reader needs them.
  *
- * A stream's window grows with what it has read, and all windows share under half of the cache. Records
- * are requested one window ahead. Their entries are requested further ahead, in several segments at
- * once, because reaching a segment's first record takes four requests in a row.
+ * A stream's window grows with what it has read, and all windows share under half of the cache.
+ * Records are requested one window ahead. Their entries are requested further ahead, in several
+ * segments at once, because reaching a segment's first record takes four requests in a row.
  */
 #include "store/tier/read/state.h"
 
 #include "store/tier/segment/layout.h"
 
 enum {
-    WINDOW_GROWTH = 16, /* Window bytes for each byte read. */
+    WINDOW_GROWTH = 16,           /* Window bytes for each byte read. */
     ALL_WINDOWS_BYTES = 48 << 20, /* Or two downloads for each stream, if that is more. */
     INDEX_WINDOWS = 2,
     INDEX_STEP_BYTES = 8 * TIER_BLOCK_BYTES,
@@ -42,8 +42,8 @@ static const struct block *find_near(struct block_cache *cache, struct block_key
     return block_cache_find(cache, &key);
 }
 
-/* While very many queues are read, the neighbours of a block will be needed too. So a whole download
- * is worth its memory, as long as it evicts nothing. */
+/* While very many queues are read, the neighbours of a block will be needed too. So a whole
+ * download is worth its memory, as long as it evicts nothing. */
 static bool request_for_crowd(struct tier_reader *reader, struct block_key key)
 {
     uint32_t count = (uint32_t)reader->cache.download_blocks;
@@ -65,7 +65,8 @@ void ahead_widen(struct tier_reader *reader, struct block_range missed)
             count += near && near->read_by;
         }
     }
-    while (missed.count < count && !find_near(cache, missed.first, missed.count)) missed.count++;
+    while (missed.count < count && !find_near(cache, missed.first, missed.count))
+        missed.count++;
     while (missed.count < count && missed.first.number && !find_near(cache, missed.first, -1)) {
         missed.first.number--;
         missed.count++;
@@ -107,7 +108,8 @@ static struct tier_stream *find_stream(struct tier_reader *reader, const struct 
         if (s->use_number < oldest->use_number) oldest = s;
     }
     notice_crowd(reader, queue);
-    *oldest = (struct tier_stream){.queue_hash = hash, .last_offset = offset, .next_offset = offset};
+    *oldest =
+        (struct tier_stream){.queue_hash = hash, .last_offset = offset, .next_offset = offset};
     return oldest;
 }
 
@@ -163,13 +165,15 @@ static bool request_records(struct tier_stream *stream, struct queue_walk *walk,
     for (int i = 0; i < ENTRIES_AT_ONCE && count > 0 && stream->ahead_bytes < max_bytes; i++) {
         struct segment_entry found;
         if (queue_walk_next(walk, &found) != SEGMENT_FOUND) return false;
-        bool matches = !filter || !filter->entry || filter->entry(filter->ctx, found.entry.tag_hash);
+        bool matches =
+            !filter || !filter->entry || filter->entry(filter->ctx, found.entry.tag_hash);
         if (matches && tier_access_has(&walk->access, &found)) {
             struct block_range blocks = tier_access_blocks(&walk->access, &found);
             int64_t added = blocks.count - (memcmp(&blocks.first, &last, sizeof last) == 0);
             last = blocks.first;
             last.number += blocks.count - 1;
-            if (added && last.number % cache->download_blocks == 0 && !has_room(cache, stream)) break;
+            if (added && last.number % cache->download_blocks == 0 && !has_room(cache, stream))
+                break;
             if (added && !request_data(walk->access.reader, blocks)) return false;
             stream->ahead_bytes += added * TIER_BLOCK_BYTES;
             count -= found.entry.count;
@@ -246,7 +250,8 @@ static void refill(struct tier_reader *reader, struct tier_stream *stream,
     if (stream->ahead_offset >= tier_range_end(range) || !needs_refill(&reader->cache, stream))
         return;
     int64_t count = request->max_messages - (stream->ahead_offset - request->offset);
-    struct queue_walk walk = queue_walk_from(tier_access_ahead(reader), range, stream->ahead_offset);
+    struct queue_walk walk =
+        queue_walk_from(tier_access_ahead(reader), range, stream->ahead_offset);
     if (!request_records(stream, &walk, request->filter, is_first ? count : INT64_MAX))
         stream->resume_load = reader->cache.loads + 1;
     if (!is_first) request_indexes(reader, stream, &range->queue);

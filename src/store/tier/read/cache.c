@@ -96,8 +96,9 @@ static struct block *choose_victim(struct block_cache *cache)
 {
     size_t limit = block_cache_limit(cache);
     bool is_full = cache->blocks.count >= limit;
-    bool takes_spent = cache->spent_count > SPENT_BLOCKS ||
-                       (is_full && (cache->spent_count > limit / 8 || list_empty(&cache->unpinned)));
+    bool takes_spent =
+        cache->spent_count > SPENT_BLOCKS ||
+        (is_full && (cache->spent_count > limit / 8 || list_empty(&cache->unpinned)));
     struct list_node *node = list_first(takes_spent ? &cache->spent : &cache->unpinned);
     if (!node) return NULL;
     struct block *block = LIST_OWNER(node, struct block, node);

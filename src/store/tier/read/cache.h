@@ -39,9 +39,9 @@ struct block {
     uint64_t read_by;  /* The last trail that has it; 0 if no reader has used it. */
     int64_t failed_ms; /* Monotonic. */
     size_t size;       /* 0 after the object's end. */
-    size_t read_end; /* Readers have used all bytes before it. */
-    uint64_t period; /* Of its last use. */
-    bool is_spent; /* It is in that list. */
+    size_t read_end;   /* Readers have used all bytes before it. */
+    uint64_t period;   /* Of its last use. */
+    bool is_spent;     /* It is in that list. */
     union {
         uint8_t bytes[TIER_BLOCK_BYTES];
         char error[READ_ERROR_BYTES]; /* With BLOCK_FAILED. */
@@ -68,7 +68,7 @@ struct block_cache {
     size_t capacity, pinned, spent_count, download_blocks; /* In blocks. */
     size_t running;
     uint64_t period; /* The owner counts it up. A block that is idle for a whole one is reused. */
-    uint64_t loads; /* Downloads that have ended. */
+    uint64_t loads;  /* Downloads that have ended. */
     struct download downloads[DOWNLOADS_MAX];
     char last_error[READ_ERROR_BYTES];
 };

@@ -73,7 +73,8 @@ static void open_blocks(struct work *work)
         block->size = 0;
         if (at >= sealed->n) continue;
         size_t size = sealed->n - at < SEALED_BYTES ? sealed->n - at : SEALED_BYTES;
-        d->errors[i] = seal_open_into(sealer, block->key.number, sealed->p + at, size, block->bytes);
+        d->errors[i] =
+            seal_open_into(sealer, block->key.number, sealed->p + at, size, block->bytes);
         if (!d->errors[i]) block->size = size - SEAL_OVERHEAD_BYTES;
     }
     sealer_free(sealer);
@@ -134,7 +135,8 @@ static void start_download(struct block_cache *cache, struct block *block)
 {
     struct store *s = cache->store;
     struct download *d = cache->downloads;
-    while (d->count) d++;
+    while (d->count)
+        d++;
     d->cache = cache;
     d->keys = tier_keys(s);
     take_blocks(d, block);

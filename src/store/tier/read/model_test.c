@@ -169,16 +169,18 @@ static struct question random_question(struct model *m)
 
 static void compare_answers(struct model *m, uint64_t seed)
 {
-    void (*asks[])(struct store_fixture *, const struct question *, struct buf *) = {
-        ask_times, ask_record, ask_key, ask_entries, ask_messages};
+    void (*asks[])(struct store_fixture *, const struct question *,
+                   struct buf *) = {ask_times, ask_record, ask_key, ask_entries, ask_messages};
     struct question q = random_question(m);
     struct buf answers[2] = {0};
     int kind = below(m, 5);
-    for (int i = 0; i < 2; i++) asks[kind](m->stores[i], &q, &answers[i]);
+    for (int i = 0; i < 2; i++)
+        asks[kind](m->stores[i], &q, &answers[i]);
     if (!slice_eq(buf_slice(&answers[0]), buf_slice(&answers[1])))
         fail_msg("SEED=%d: the answers of kind %d differ for %.*s", (int)seed, kind,
                  SLICE_ARG(q.read.topic));
-    for (int i = 0; i < 2; i++) buf_done(&answers[i]);
+    for (int i = 0; i < 2; i++)
+        buf_done(&answers[i]);
 }
 
 static void run_model(uint64_t seed)
@@ -197,7 +199,8 @@ static void run_model(uint64_t seed)
     }
     struct store_fixture *tiered = m.stores[1];
     for (int round = 0; round < ROUNDS; round++) {
-        for (int i = 0; i < MESSAGES; i++) append_one(&m);
+        for (int i = 0; i < MESSAGES; i++)
+            append_one(&m);
         if (round == 1 || below(&m, 2)) tier_fixture_offload(tiered);
         if (below(&m, 2)) {
             store_fixture_close(tiered);
@@ -212,7 +215,8 @@ static void run_model(uint64_t seed)
         m.link.error_percent = m.link.corrupt_percent = 0;
     }
     EXPECT(store_counts(tiered->store).tier_reads > 0);
-    for (int i = 0; i < 2; i++) store_fixture_free(m.stores[i]);
+    for (int i = 0; i < 2; i++)
+        store_fixture_free(m.stores[i]);
     fake_bucket_free(m.link.bucket);
 }
 

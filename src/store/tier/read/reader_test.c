@@ -125,7 +125,8 @@ static void expect_all_reads_to_fail(struct store_fixture *f)
 {
     struct pinned record;
     struct store_entry entry;
-    for (int i = 0; i < 3; i++) expect_failure(f, "cannot read the tier");
+    for (int i = 0; i < 3; i++)
+        expect_failure(f, "cannot read the tier");
     EXPECT_EQ(store_fixture_min(f, "T", 0), 0);
     EXPECT_ERR(store_record_at(f->store, 0, &record), ERR_NOT_IN_MEMORY);
     expect_needs_tier(f);
@@ -133,7 +134,8 @@ static void expect_all_reads_to_fail(struct store_fixture *f)
     expect_needs_tier(f);
     store_time_of(f->store, SLICE("T"), 0, 5);
     expect_needs_tier(f);
-    struct store_find find = {.topic = SLICE("T"), .key = SLICE("k"), .end_ms = INT64_MAX, .max = 1};
+    struct store_find find = {
+        .topic = SLICE("T"), .key = SLICE("k"), .end_ms = INT64_MAX, .max = 1};
     EXPECT(tier_fixture_find(f, &find).error);
     find.is_local = true;
     EXPECT(!tier_fixture_find(f, &find).error);
@@ -171,7 +173,8 @@ TEST(tier_read, a_stalled_bucket_delays_no_local_read_and_no_stop)
     tier_fixture_run(f, 2000);
     bucket_link.is_stalled = true;
     expect_failure(f, "not ended in time");
-    for (int i = 0; i < 40; i++) start_read(f, &fetches[i]);
+    for (int i = 0; i < 40; i++)
+        start_read(f, &fetches[i]);
     EXPECT(store_counts(f->store).tier_reads == 1);
     store_fixture_evict(f);
     store_fixture_expect(f, "T", 0, 300, "new");
@@ -362,7 +365,8 @@ static int64_t consume_all(struct store_fixture *f, int queues, uint64_t max_byt
     int64_t begin_ms = f->tasks.mono_ms;
     bucket_link.delay_ms = DELAY_MS;
     for (int i = 0; i < queues; i++) {
-        all[i] = (struct consumer){.fetch.done = consume, .store = f->store, .request = request_at(i, 0)};
+        all[i] = (struct consumer){
+            .fetch.done = consume, .store = f->store, .request = request_at(i, 0)};
         consume(&all[i].fetch);
     }
     for (int i = 0; i < queues; i++) {
@@ -434,7 +438,8 @@ TEST(tier_read, blocks_that_were_read_through_are_reused_before_the_cache_grows)
 {
     struct store_fixture *f = open_store(4 * MIB, 0);
     fill(f, 10, 80, 50000);
-    for (int i = 0; i < 10; i++) expect_messages(f, i, 0, 80);
+    for (int i = 0; i < 10; i++)
+        expect_messages(f, i, 0, 80);
     EXPECT(store_counts(f->store).tier_cache_bytes < 36 * MIB);
     free_store(f);
 }
@@ -443,7 +448,8 @@ static uint64_t count_requests(int queues, int stride)
 {
     struct store_fixture *f = open_store(16 * MIB, 0);
     fill(f, queues, 16000 / queues, 900);
-    for (int i = 0; i < queues; i++) expect_messages(f, i * stride % queues, 0, 16000 / queues);
+    for (int i = 0; i < queues; i++)
+        expect_messages(f, i * stride % queues, 0, 16000 / queues);
     uint64_t requests = store_counts(f->store).tier_reads;
     free_store(f);
     return requests;

@@ -17,7 +17,7 @@ struct tier_stream {
     bool continues; /* It has made more than one read. */
     int64_t read_bytes, read_offsets;
     int64_t ahead_offset, ahead_bytes; /* Requested from next_offset on. */
-    int64_t ahead_log_offset; /* Of the last record among them. */
+    int64_t ahead_log_offset;          /* Of the last record among them. */
     int64_t window_bytes;
     uint64_t resume_load; /* Read-ahead waits until so many downloads have ended. */
 };
@@ -33,11 +33,11 @@ struct tier_reader {
     const char *error; /* Instead of them, if no download can help. */
 
     struct list queued, loading, ready, failed; /* Fetches. */
-    int answering;                       /* Callbacks of fetches that are running. */
+    int answering;                              /* Callbacks of fetches that are running. */
 
     struct tier_stream streams[TIER_STREAMS_MAX];
     uint64_t stream_uses;
-    int64_t crowded_until_ms; /* Many queues are being read. */
+    int64_t crowded_until_ms;        /* Many queues are being read. */
     struct map answers, old_answers; /* See times.c. */
     struct timer idle_timer;
     bool was_used;
@@ -48,7 +48,7 @@ struct tier_access {
     struct segment_source source;
     struct tier_reader *reader;
     const struct tier_segment *segment;
-    bool is_ahead;   /* A missing block is requested, and no reader waits for it. */
+    bool is_ahead;             /* A missing block is requested, and no reader waits for it. */
     struct block *short_block; /* It ended before the bytes that a read needed. */
 };
 
@@ -61,12 +61,14 @@ struct queue_walk {
 };
 
 /* Returns false if the object with an entry's record has expired. */
-static inline bool tier_access_has(const struct tier_access *access, const struct segment_entry *entry)
+static inline bool tier_access_has(const struct tier_access *access,
+                                   const struct segment_entry *entry)
 {
     return object_set_has(&access->segment->live, entry->object);
 }
 
-static inline struct block_range tier_access_blocks(const struct tier_access *access, const struct segment_entry *entry)
+static inline struct block_range tier_access_blocks(const struct tier_access *access,
+                                                    const struct segment_entry *entry)
 {
     return block_range_of(access->segment, entry->object, entry->position, entry->entry.size);
 }
