@@ -63,6 +63,9 @@ static void start_encoding(struct backup_writer *w)
     struct session *s = &w->session;
     bool is_full = !s->has_committed || s->replay_cost > REPLAY_COST_MIN_BYTES + 2 * w->files.bytes;
     if (is_full) s->next.streams[BACKUP_STATE].first = s->next_object[BACKUP_STATE];
+    char owner[BACKUP_ID_BYTES];
+    backup_id_text(s->next.owner, owner);
+    backup_files_set(&w->files, BACKUP_STATE_OWNER, slice_text(owner));
     store_describe(w->store, &backup_files_stage(&w->files, BACKUP_DESCRIPTION, false, NULL)->head);
     w->encoding = must_alloc(sizeof *w->encoding);
     *w->encoding =

@@ -10,6 +10,8 @@ enum { BACKUP_FILES_MAX = 256, BACKUP_FILE_MAX_BYTES = 1 << 30 };
 
 /* The result of store_describe(). A restore does not write it. */
 #define BACKUP_DESCRIPTION "description"
+/* The owner who captured the state, which a repeated point does not name. Not written either. */
+#define BACKUP_STATE_OWNER "owner"
 
 struct backup_file {
     struct buf text; /* If it is empty, the file does not exist. */

@@ -13,7 +13,7 @@ enum relation {
     LOG_COLD, /* Ask again later. */
     LOG_CONTINUES,
     LOG_DIFFERS,
-    LOG_UNKNOWN, /* The log no longer has the point's last record, or the point has none. */
+    LOG_UNKNOWN, /* The point's last record is not known, or its log starts too late. */
 };
 
 static enum relation compare_log(struct backup_writer *w, const struct backup_point *point)
@@ -24,6 +24,16 @@ static enum relation compare_log(struct backup_writer *w, const struct backup_po
     if (point->last_record < store_log_min(w->store)) return LOG_UNKNOWN;
     if (!writer_fingerprint(w, point->last_record, &crc)) return LOG_COLD;
     return crc == point->last_record_crc ? LOG_CONTINUES : LOG_DIFFERS;
+}
+
+/* A point that builds on another starts no earlier, so this store's tier must have the log files
+ * before that start. A new leader's tier may still be reading its predecessor's last manifest. */
+static enum relation compare_start(struct backup_writer *w, const struct backup_point *point)
+{
+    struct tier_status tier = store_tier_status(w->store);
+    if (point->log_start <= store_log_min(w->store) || point->log_start <= tier.log_end)
+        return LOG_CONTINUES;
+    return tier.state == TIER_STARTING && !tier.error ? LOG_COLD : LOG_UNKNOWN;
 }
 
 static void set_prefix(struct backup_writer *w)
@@ -125,6 +135,7 @@ static void join_point(struct backup_writer *w, const struct backup_point *newes
     bool is_owner = newest->owner == identity->owner;
     bool is_outranked = is_owner && epoch && epoch < newest_epoch;
     enum relation relation = compare_log(w, newest);
+    if (relation == LOG_CONTINUES) relation = compare_start(w, newest);
     if (relation == LOG_COLD) return;
     if (!is_owner && newest->owner != identity->replaces) {
         leave_lineage(w, true, "a restored store has taken this backup over");
@@ -138,8 +149,10 @@ static void join_point(struct backup_writer *w, const struct backup_point *newes
         leave_lineage(w, identity->is_copy, "a copy of this store writes to the same backup");
     } else if (relation == LOG_DIFFERS && epoch <= newest_epoch) {
         leave_lineage(w, identity->is_copy, "the commit log does not continue its backup");
+    } else if (relation == LOG_CONTINUES && w->must_renew) {
+        claim_lineage(w, newest); /* So no later writer builds on the damaged point either. */
     } else {
-        begin_run(w, newest, relation == LOG_CONTINUES && !w->must_renew);
+        begin_run(w, newest, relation == LOG_CONTINUES);
     }
 }
 

@@ -54,6 +54,7 @@ static struct backup_identity make_identity(struct restore *r)
     const struct backup_point *point = &r->search.found, *newest = &r->lineage->newest;
     struct backup_identity identity = {.owner = backup_new_id(&r->random),
                                        .restored = point->owner};
+    backup_id_parse(backup_files_get(&r->files, BACKUP_STATE_OWNER), &identity.restored);
     identity.is_copy = !r->options.takes_over;
     identity.lineage = identity.is_copy ? backup_new_id(&r->random) : r->lineage->id;
     identity.replaces = identity.is_copy ? 0 : newest->owner;
@@ -80,6 +81,7 @@ static err_t write_files(struct restore *r)
     for (size_t at = 0; !e && (entry = map_next(&r->files.by_name, &at));) {
         const struct backup_file *file = entry->value;
         if (!file->text.n || slice_eq(entry->key, SLICE(BACKUP_DESCRIPTION))) continue;
+        if (slice_eq(entry->key, SLICE(BACKUP_STATE_OWNER))) continue;
         e = store_restore_file(r->target, entry->key, buf_slice(&file->text), file->is_secret);
     }
     return e ? e : write_mark(r);

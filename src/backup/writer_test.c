@@ -185,6 +185,57 @@ TEST(writer, a_take_over_succeeds_although_the_old_site_keeps_committing)
     world_end();
 }
 
+TEST(writer, a_take_over_backs_up_the_log_files_that_the_newest_point_had_dropped)
+{
+    struct machine *old = begin_with(200);
+    struct restore_options earlier = {.time_ms = old->f->tasks.wall_ms, .takes_over = true};
+    machine_stop_writer(old);
+    store_fixture_close(old->f);
+    machine_clean_eagerly(old, false);
+    old->reserved_ms = INT32_MAX;
+    machine_start(old);
+    world_run(EXPIRY_MS);
+    machine_stop_writer(old);
+    EXPECT(store_log_min(restored(newest)->f->store) > 0);
+    machine_start(restored(earlier));
+    world_run(POINT_MS);
+    machine_expect(restored(newest), "T", 0, 200);
+    world_end();
+}
+
+/* A broker replaces the identity in its tables only if the mark names that owner. */
+TEST(writer, a_point_that_a_take_over_has_repeated_names_the_owner_of_its_state)
+{
+    struct machine *old = begin_with(10);
+    struct machine *site = restored((struct restore_options){.takes_over = true});
+    machine_send(old, "T", 1);
+    world_run(POINT_MS);
+    machine_stop_writer(old);
+    struct restore_options before = {.time_ms = old->f->tasks.wall_ms};
+    world_run(POINT_MS);
+    machine_start(site);
+    world_run(POINT_MS);
+    EXPECT_EQ(restored(before)->identity.restored, old->identity.owner);
+    EXPECT_EQ(restored(newest)->identity.restored, site->identity.owner);
+    world_end();
+}
+
+TEST(writer, a_restart_during_a_renewal_does_not_build_on_the_damaged_point)
+{
+    struct machine *m = begin_with(2000);
+    fake_bucket_find(test_bucket, machine_key(m, BACKUP_LOG, 0))->p[100] ^= 1;
+    m->link.delay_ms = 400;
+    backup_writer_renew(m->writer);
+    for (int64_t bytes = m->link.bytes_put; m->link.bytes_put < bytes + 100000;)
+        world_run(100);
+    machine_stop_writer(m);
+    m->link.delay_ms = 0;
+    machine_start(m);
+    world_run(POINT_MS);
+    machine_expect(restored(newest), "T", 0, 2000);
+    world_end();
+}
+
 TEST(writer, sweeps_more_objects_than_one_listing_has)
 {
     struct machine *m = begin_with(1);
