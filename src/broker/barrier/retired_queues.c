@@ -13,6 +13,7 @@
 #include "codec/handle/pop_info.h"
 #include "codec/lmq.h"
 #include "os/saved_table.h"
+#include "store/tier.h"
 
 #include <stdlib.h>
 
@@ -69,13 +70,13 @@ static int32_t count_with_backlog(struct broker *b, const struct topic_config *c
     return !least && reader && has_pop_retries(b, config->name, *reader) ? 1 : least;
 }
 
-/* Returns `least`, or the number of queues up to the last with messages in the tier. These are kept
- * for future readers, whoever has consumed them. */
+/* Returns `least`, or the number of queues up to the last with tiered history. That is kept for
+ * future readers, whoever has consumed it. */
 static int32_t count_with_history(struct broker *b, const struct topic_config *config,
                                   int32_t least)
 {
     for (int32_t id = config->read_queues - 1; id >= least; id--) {
-        int64_t count = tier_count_messages(b->store, config->name, id);
+        int64_t count = tier_count_history(b, config->name, id);
         if (backlog_fetch_if_cold(b) || count) return id + 1;
     }
     return least;
@@ -186,8 +187,14 @@ void retired_queues_keep(struct broker *b, struct topic_config *config)
     const struct topic *topic = topics_find(b->topics, config->name);
     int32_t wanted = config->read_queues;
     if (!feature_retired_queues(b) || !topic) return;
-    if (wanted < topic->config.read_queues && covers(b, config))
-        config->read_queues = count_needed(b, topic, wanted, tasks_wall_ms(b->tasks));
+    /* The same change may lengthen the topic's time, which only the first check sees. */
+    bool may_add_history =
+        config->attributes.count && store_tier_status(b->store).state != TIER_OFF;
+    if (wanted < topic->config.read_queues && covers(b, config)) {
+        int32_t least =
+            may_add_history ? count_with_backlog(b, &topic->config, NULL, wanted) : wanted;
+        config->read_queues = count_needed(b, topic, least, tasks_wall_ms(b->tasks));
+    }
     if (config->read_queues == wanted) {
         forget_topic(b, config->name);
     } else {

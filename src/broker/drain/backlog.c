@@ -31,7 +31,7 @@ struct backlog {
     struct slice parent; /* of a lite topic; else empty */
     BEAN_LIST(struct queue_range) queues;
     int64_t messages;
-    int64_t tiered; /* those of the messages that only the tier has */
+    int64_t history; /* those of the messages that the tier has, or will get */
 };
 
 /* --- who reads what --- */
@@ -110,12 +110,13 @@ enum walk_result backlog_read_groups(struct walk *walk)
 static void read_queues(struct backlog *backlog, const struct topic_config *config,
                         struct arena *arena)
 {
-    struct store *store = backlog->tally->walk.broker->store;
+    const struct broker *b = backlog->tally->walk.broker;
+    struct store *store = b->store;
     for (int32_t id = 0; id < TOPIC_QUEUES_MAX; id++) {
         struct queue_range range = {.end = store_max_offset(store, backlog->topic, id)};
         if (!range.end && id >= config->read_queues && id >= config->write_queues) break;
         if (range.end) range.first = store_min_offset(store, backlog->topic, id);
-        if (range.end) backlog->tiered += tier_count_messages(store, backlog->topic, id);
+        if (range.end) backlog->history += tier_count_history(b, backlog->topic, id);
         *SPEC_LIST_ADD(arena, backlog->queues) = range;
         backlog->messages += range.end - range.first;
         backlog->tally->walk.budget -= COST_OF_ROW;
@@ -231,15 +232,14 @@ static void count_unread(const struct backlog *backlog)
                     SLICE_ARG(unread.topic), tally->address);
 }
 
-/* Messages are in the tier to be read again, so they count even if all groups have consumed them.
- */
+/* History is kept to be read again, so it counts even if all groups have consumed it. */
 static void count_history(const struct backlog *backlog)
 {
     struct drain_tally *tally = backlog->tally;
     struct drain_blocker history = {SLICE("tiered_history"), backlog->topic, SLICE(""),
-                                    .count = backlog->tiered, .is_messages = true};
+                                    .count = backlog->history, .is_messages = true};
     drain_tally_add(tally, history,
-                    "only this group can serve them from tiered storage; wait until they expire, "
+                    "only this group can serve these kept messages; wait until they expire, "
                     "copy them with a rule or mirror, or give them up: skylark admin topic delete "
                     "%.*s -b %s",
                     SLICE_ARG(history.topic), tally->address);

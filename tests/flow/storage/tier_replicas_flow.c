@@ -180,6 +180,38 @@ TEST(tier_drain, consumed_history_blocks_a_removal_until_it_is_given_up)
     stop(m);
 }
 
+TEST(tier_drain, local_messages_are_history_if_their_topic_outlives_the_log)
+{
+    struct managed *m = start_with_history(2, 1, NULL);
+    retiring_commit(m, A, "T", 3);
+    kinds_put_topic(m, A, "T", 2, FOR_CLUSTER ";attributes=+reserve.time=73");
+    EXPECT_EQ(retiring_start(m, A, A), 0);
+    retiring_await(m, A, DRAIN_FENCED);
+    EXPECT_EQ(retiring_count(m, A, "tiered_history"), 3);
+    retiring_stays(m, A, DRAIN_FENCED);
+    EXPECT(retiring_remove(m, A, A, 0));
+    kinds_put_topic(m, B, "T", 2, FOR_CLUSTER ";attributes=+reserve.time=72");
+    sim_run_for(m->sim, 10000);
+    EXPECT_EQ(retiring_count(m, A, "tiered_history"), 0);
+    stop(m);
+}
+
+TEST(tier_drain, a_retired_queue_keeps_local_history_only_with_a_tier)
+{
+    for (int has_tier = 0; has_tier < 2; has_tier++) {
+        if (has_tier) tiered_begin();
+        struct managed *m = retiring_cluster(1, 1, NULL);
+        tiered_send(managed_flow(m, A), "T", 1, 1);
+        kinds_change(m, A, REQUEST_UPDATE_CONSUMER_OFFSET,
+                     "consumerGroup=G;topic=T;queueId=1;commitOffset=1", NULL);
+        kinds_put_topic(m, A, "T", 1, FOR_CLUSTER ";attributes=+reserve.time=73");
+        sim_run_for(m->sim, 60000);
+        EXPECT_EQ(kinds_queues(m, A, "T"), 1 + has_tier);
+        managed_free(m);
+    }
+    tiered_end();
+}
+
 TEST(tier_drain, dead_letters_in_the_tier_move_when_the_bucket_is_back)
 {
     struct managed *m = start_with_history(2, 1, settings);
