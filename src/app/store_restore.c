@@ -43,7 +43,7 @@ static const char help[] =
     "      --shard N         Only this shard. By default as many as the key shards says.\n"
     "      --json            Print JSON.\n"
     "  -h, --help            Print this help.\n\n"
-    "Exit status: 0 success, 1 failed, 2 wrong usage or configuration.\n\n"
+    "Exit status: 0 success, 1 failed, 2 wrong usage.\n\n"
     "Examples:\n"
     "  skylark store restore --list -c broker.conf\n"
     "  skylark store restore /var/lib/skylark/store -c broker.conf --take-over\n"

@@ -11,11 +11,16 @@
 #include "store/topic_retention.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+
+/* In the store's root. It gives the operator of an old store the time to lengthen its rules. */
+#define PAUSE_FILE "retention-paused"
 
 struct losses {
     struct loss_marks marks;
     struct walk walk;
     bool is_walking;
+    bool is_retention_paused;
     int32_t checked_queue; /* of the row at which the walk stands; -1: none */
     /* As of the start of the last walk. */
     uint64_t expiry_count;
@@ -196,12 +201,35 @@ static void begin_check(struct broker *b)
     walk_start(&losses->walk);
 }
 
-static err_t open_marks(struct broker *b)
+static err_t read_pause_file(struct broker *b)
+{
+    char path[TABLE_PATH_BYTES];
+    snprintf(path, sizeof path, "%s/" PAUSE_FILE, b->cfg->store.root);
+    err_t e = fs_info(b->options.fs, path, &(struct file_info){0});
+    if (!e) {
+        feature_retention(b)->is_retention_paused = true;
+        log_warn("retention.paused file=\"%s\" text=\"no message expires until you delete this "
+                 "file and restart the broker\"",
+                 path);
+    }
+    if (err_code(e) != ERR_NOT_FOUND) return e;
+    err_free(e);
+    return NULL;
+}
+
+static void keep_messages(struct broker *b)
+{
+    if (feature_retention(b)->is_retention_paused)
+        store_hold_everything(b->store, "the file " PAUSE_FILE);
+    retention_keep_unconsumed(b);
+}
+
+static err_t open_retention(struct broker *b)
 {
     struct loss_marks *marks = &feature_retention(b)->marks;
     err_t e = loss_marks_open(marks, b->config_directory, b->options.fs, b->tasks);
     if (!e) replicated_attach(b, &marks->saver);
-    return e;
+    return e ? e : read_pause_file(b);
 }
 
 static err_t close_marks(struct broker *b, bool offsets_saved)
@@ -213,8 +241,8 @@ static err_t close_marks(struct broker *b, bool offsets_saved)
 const struct feature retention_feature = {
     .leader_only = true,
     .state_bytes = sizeof(struct losses),
-    .open = open_marks,
+    .open = open_retention,
     .close = close_marks,
     .tick = begin_check,
-    .hold_waiting = retention_keep_unconsumed,
+    .hold_waiting = keep_messages,
 };

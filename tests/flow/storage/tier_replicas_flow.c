@@ -246,3 +246,22 @@ TEST(tier_drain, a_retired_queue_stays_readable_while_it_has_history)
     EXPECT_EQ(kinds_queues(m, A, "T"), 1);
     stop(m);
 }
+
+TEST(tier_pause, a_file_keeps_expired_history_until_it_is_deleted)
+{
+    struct managed *m = start_with_history(1, 1, settings);
+    tiered_push_out(managed_flow(m, A));
+    struct fs *fs = sim_fs_disk(managed_flow(m, A)->disk);
+    EXPECT_OK(fs_put_file(fs, "/store/retention-paused", SLICE("")));
+    managed_kill(m, A);
+    managed_start(m, A);
+    kinds_put_topic(m, A, "T", 2, FOR_CLUSTER ";attributes=+reserve.time=0");
+    sim_run_for(m->sim, 30000);
+    EXPECT_TEXT(pair_bodies(managed_flow(m, A), "T"), "m0 m1 m2");
+    EXPECT_OK(fs_remove_for_good(fs, "/store/retention-paused"));
+    managed_kill(m, A);
+    managed_start(m, A);
+    sim_run_for(m->sim, 30000);
+    EXPECT_TEXT(pair_bodies(managed_flow(m, A), "T"), "");
+    stop(m);
+}
