@@ -19,6 +19,7 @@ enum {
     OPTION_JSON,
     OPTION_LIST,
     OPTION_TIME,
+    OPTION_REPEAT_FROM,
     OPTION_POINT,
     OPTION_LINEAGE,
     OPTION_TAKE_OVER,
@@ -37,6 +38,9 @@ static const char help[] =
     "      --time TIME       Restore the last point up to this time: -2h, ms since 1970, or\n"
     "                        2026-11-30T12:00:00 (UTC). By default the newest point.\n"
     "      --point N         Restore the point with this number.\n"
+    "      --repeat-from TIME\n"
+    "                        Repeat what was passed to other broker groups since this time.\n"
+    "                        By default since the earliest of their points.\n"
     "      --lineage ID      Choose one of several backups of this broker.\n"
     "      --take-over       Replace the original broker, and continue its backup and tier.\n"
     "                        Without it the store is a copy, which leaves them alone.\n"
@@ -85,6 +89,10 @@ static err_t take_option(struct restore_call *c, int option, const char *value)
         return expect(param_read_time(text, tasks_wall_ms(o->source.tasks), &o->time_ms) &&
                           o->time_ms > 0,
                       "--time must be like -2h or 2026-11-30T12:00:00, or ms since 1970", value);
+    case OPTION_REPEAT_FROM:
+        return expect(param_read_time(text, tasks_wall_ms(o->source.tasks), &o->repeat_from_ms) &&
+                          o->repeat_from_ms > 0,
+                      "--repeat-from must be a time, as for --time", value);
     case OPTION_POINT:
         return expect(slice_to_i64(text, &o->point) && o->point > 0 && o->point < INT64_MAX,
                       "--point must be a positive number", value);
@@ -106,6 +114,7 @@ static err_t read_options(struct restore_call *c, int argc, char **argv)
         {"json", no_argument, NULL, OPTION_JSON},
         {"list", no_argument, NULL, OPTION_LIST},
         {"time", required_argument, NULL, OPTION_TIME},
+        {"repeat-from", required_argument, NULL, OPTION_REPEAT_FROM},
         {"point", required_argument, NULL, OPTION_POINT},
         {"lineage", required_argument, NULL, OPTION_LINEAGE},
         {"take-over", no_argument, NULL, OPTION_TAKE_OVER},

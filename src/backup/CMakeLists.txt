@@ -5,6 +5,7 @@ room(backup
     catalog.c
     compacted.c
     download.c
+    earlier.c
     expiry.c
     files.c
     format.c

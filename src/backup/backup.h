@@ -36,6 +36,12 @@ err_t backup_list(const struct backup_source *source, backup_list_done *done, vo
 
 /* --- restoring --- */
 
+/* The state's file with the forwarders' positions, as one line. If they must repeat their work, the
+ * restored store's mark has its text of the restored point and of an earlier one. */
+#define BACKUP_FORWARDERS "forwarders"
+#define RESTORED_FORWARDERS_KEY "forwarders="
+#define RESTORED_EARLIER_KEY "earlierForwarders="
+
 struct restore_options {
     struct backup_source source;
     const char *root;       /* It must be empty or absent. */
@@ -43,6 +49,7 @@ struct restore_options {
     int64_t lineage;        /* 0: the only one that can be meant. */
     int64_t time_ms;        /* The newest point up to this time; 0: the newest of all. */
     int64_t point;          /* The point with this number; 0: by the time. */
+    int64_t repeat_from_ms; /* The other groups have all up to this time; 0: by their points. */
     bool takes_over;        /* The store replaces its source, and continues that backup. */
     uint64_t seed;
     void (*progress)(void *ctx, const char *step, int64_t done, int64_t total); /* May be NULL. */

@@ -2,6 +2,7 @@
  * the compacted messages. The directory stays untouched until the state has been read. */
 #include "backup/catalog.h"
 #include "backup/download.h"
+#include "backup/earlier.h"
 #include "backup/files.h"
 #include "backup/tier_visit.h"
 #include "base/cursor.h"
@@ -19,6 +20,7 @@ struct restore {
     struct download download;
     struct buf tier_manifest, changes;
     struct backup_files files;
+    struct earlier_state earlier;
     struct store_restore *target;
     int64_t log_bytes;
 };
@@ -31,6 +33,7 @@ static void finish(void *ctx, err_t e)
     r->options.done(r->options.ctx, e, r->lineage ? r->lineage->id : 0, &r->search.found);
     backup_point_done(&r->search.found);
     catalog_done(&r->catalog);
+    earlier_state_done(&r->earlier);
     backup_files_done(&r->files);
     buf_done(&r->tier_manifest);
     buf_wipe(&r->changes);
@@ -61,12 +64,21 @@ static struct backup_identity make_identity(struct restore *r)
     return identity;
 }
 
+static void put_line(struct buf *out, const char *key, struct slice value)
+{
+    if (value.n) buf_printf(out, "%s%.*s\n", key, SLICE_ARG(value));
+}
+
 /* The mark begins with the lines that the broker has put into the backup. */
 static err_t write_mark(struct restore *r)
 {
     struct buf text = BUF_EMPTY;
     struct backup_identity identity = make_identity(r);
     buf_put_slice(&text, backup_files_get(&r->files, RESTORED_MARK));
+    if (r->earlier.is_needed) {
+        put_line(&text, RESTORED_FORWARDERS_KEY, backup_files_get(&r->files, BACKUP_FORWARDERS));
+        put_line(&text, RESTORED_EARLIER_KEY, buf_slice(&r->earlier.forwarders));
+    }
     buf_printf(&text, "logEnd=%" PRId64 "\n" RESTORED_IDENTITY_KEY, r->search.found.log_end);
     backup_identity_encode(&identity, &text);
     err_t e = store_restore_file(r->target, SLICE(RESTORED_MARK), buf_slice(&text), false);
@@ -82,6 +94,7 @@ static err_t write_files(struct restore *r)
         const struct backup_file *file = entry->value;
         if (!file->text.n || slice_eq(entry->key, SLICE(BACKUP_DESCRIPTION))) continue;
         if (slice_eq(entry->key, SLICE(BACKUP_STATE_OWNER))) continue;
+        if (slice_eq(entry->key, SLICE(BACKUP_FORWARDERS))) continue;
         e = store_restore_file(r->target, entry->key, buf_slice(&file->text), file->is_secret);
     }
     return e ? e : write_mark(r);
@@ -135,25 +148,51 @@ static void read_stream(struct download *d, enum backup_stream stream)
     download_start(d, stream, d->point->streams[stream].first, d->point->streams[stream].end);
 }
 
-static err_t begin_store(struct restore *r)
+static void begin_store(struct restore *r, err_t e)
 {
-    err_t e = backup_files_apply(&r->files, buf_slice(&r->changes), BACKUP_FILE_MAX_BYTES);
+    if (!e)
+        e = store_restore_begin(r->target, backup_files_get(&r->files, BACKUP_DESCRIPTION),
+                                r->search.found.log_start);
+    if (e) {
+        store_restore_close(r->target, e, on_store_closed, r);
+    } else {
+        read_stream(&r->download, BACKUP_LOG);
+    }
+}
+
+static void on_earlier_state(struct earlier_state *earlier, err_t e)
+{
+    begin_store(LIST_OWNER(earlier, struct restore, earlier),
+                err_in(e, "find the point from which to repeat messages for other groups "
+                          "(--repeat-from chooses another)"));
+}
+
+static void on_state_read(struct restore *r, err_t e)
+{
+    if (!e) e = backup_files_apply(&r->files, buf_slice(&r->changes), BACKUP_FILE_MAX_BYTES);
     buf_wipe(&r->changes);
-    if (e) return e;
-    return store_restore_begin(r->target, backup_files_get(&r->files, BACKUP_DESCRIPTION),
-                               r->search.found.log_start);
+    if (e || !backup_files_get(&r->files, BACKUP_FORWARDERS).n) {
+        begin_store(r, e);
+        return;
+    }
+    r->earlier = (struct earlier_state){on_earlier_state, r->download.bucket, &r->options,
+                                        r->lineage, &r->search.found};
+    earlier_state_read(&r->earlier);
 }
 
 static void on_stream_read(struct download *d, err_t e)
 {
     struct restore *r = LIST_OWNER(d, struct restore, download);
-    if (!e && d->stream == BACKUP_STATE) e = begin_store(r);
+    if (d->stream == BACKUP_STATE) {
+        on_state_read(r, e);
+        return;
+    }
     if (!e && d->stream == BACKUP_LOG) e = store_restore_queues(r->target, d->point->log_end);
     if (e || d->stream == BACKUP_COMPACTED) {
         if (!e) report_progress(r, "index", 0, 1);
         store_restore_close(r->target, e, on_store_closed, r);
     } else {
-        read_stream(d, d->stream == BACKUP_STATE ? BACKUP_LOG : BACKUP_COMPACTED);
+        read_stream(d, BACKUP_COMPACTED);
     }
 }
 

@@ -12,6 +12,7 @@ room(broker
     accounts/test_acl.c
     accounts/watch.c
     backup/feature.c
+    backup/repeats.c
     backup/status.c
     backup/tables.c
     broker.c

@@ -8,8 +8,6 @@
 #include <limits.h>
 #include <stdio.h>
 
-enum { MARK_BYTES_MAX = 4096 };
-
 static const char *mark_path(const struct failover *node, char out[static PATH_MAX])
 {
     snprintf(out, PATH_MAX, "%s/" RESTORED_MARK, node->cfg->store.root);
@@ -36,7 +34,7 @@ err_t restored_store_load(struct failover *node)
 {
     char path[PATH_MAX];
     struct buf text = BUF_EMPTY;
-    err_t e = fs_read_file(node->options.fs, mark_path(node, path), MARK_BYTES_MAX, &text);
+    err_t e = fs_read_file(node->options.fs, mark_path(node, path), RESTORED_MARK_MAX_BYTES, &text);
     if (!e && !parse_mark(node, buf_slice(&text)))
         e = err_new(ERR_CORRUPT, "%s is damaged; restore the store again", path);
     buf_done(&text);

@@ -8,6 +8,7 @@
 /* Files in the store's root. The first says that no broker has taken charge of a restored store
  * yet. A store with the second does not open. */
 #define RESTORED_MARK "restored"
+#define RESTORED_MARK_MAX_BYTES (256 << 20)
 #define RESTORE_INCOMPLETE_MARK "restore-incomplete"
 
 /* Writes the appends of this turn and starts their sync, so that store_log_max() covers all that

@@ -17,8 +17,9 @@ struct backup_tables {
 };
 
 struct broker_backup {
-    struct saver saver; /* Of the identity, which is kept also while the backup is off. */
+    struct saver saver; /* Of the next two, which are kept also while the backup is off. */
     struct backup_identity identity;
+    struct map repeats; /* The ranges that forwarders must repeat, by name. */
     struct seal_keys keys;
     struct backup_source source;
     struct backup_tables tables;
@@ -35,6 +36,22 @@ err_t backup_tables_load(struct broker *b, struct backup_tables *tables) MUST_CH
 void backup_tables_collect(struct broker *b, struct backup_tables *tables,
                            struct backup_files *out);
 void backup_tables_done(struct backup_tables *tables);
+
+/* --- repeats.c --- */
+
+void repeats_clear(struct map *ranges);
+/* Appends one line without its end, or nothing if there are no ranges. */
+void repeats_encode(const struct map *ranges, struct buf *out);
+/* Replaces the ranges. Errors: BODY, CORRUPT. */
+err_t repeats_decode(struct slice text, struct map *ranges) MUST_CHECK;
+/* The same, from the texts of BACKUP_FORWARDERS in two points. */
+err_t repeats_plan(struct slice restored, struct slice earlier, struct map *ranges) MUST_CHECK;
+/* Moves the forwarders back to their ranges. Blocks. */
+void repeats_start(struct broker *b);
+/* Stages BACKUP_FORWARDERS. Pop must have started. */
+void repeats_collect(struct broker *b, struct backup_files *out);
+/* Forgets what has been repeated. Pop must have started. */
+void repeats_advance(struct broker *b);
 
 /* --- status.c --- */
 

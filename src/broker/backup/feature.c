@@ -1,37 +1,51 @@
 /* Keeps the backup's identity, and runs the writer while the broker leads. */
 #include "broker/backup/backup.h"
 
+#include "broker/pop/pop.h"
 #include "broker/replicated/replicated.h"
 #include "broker/write_gate.h"
 #include "store/backup.h"
 
 #include <stdio.h>
 
-enum { MARK_MAX_BYTES = 4096, HOUR_MS = 3600000 };
+enum { HOUR_MS = 3600000 };
 
-/* --- the identity --- */
+/* --- the identity and the repeats --- */
 
-static void encode_identity(void *identity, struct buf *out)
+static void encode_table(void *ctx, struct buf *out)
 {
-    backup_identity_encode(identity, out);
+    const struct broker_backup *backup = ctx;
+    backup_identity_encode(&backup->identity, out);
+    if (backup->identity.lineage) repeats_encode(&backup->repeats, out);
 }
 
-static err_t decode_identity(void *identity, struct slice text)
+static err_t decode_table(void *ctx, struct slice text)
 {
-    return backup_identity_decode(text, identity);
+    struct broker_backup *backup = ctx;
+    const uint8_t *end = text.n ? memchr(text.p, '\n', text.n) : NULL;
+    size_t line_bytes = end ? (size_t)(end + 1 - text.p) : text.n;
+    err_t e = backup_identity_decode(slice_of(text.p, line_bytes), &backup->identity);
+    return e ? e : repeats_decode(slice_skip(text, line_bytes), &backup->repeats);
 }
 
-static err_t read_mark(struct fs *fs, const char *path, struct backup_identity *out)
+static struct slice find_value(const char *mark, const char *key)
 {
-    struct buf text = BUF_EMPTY;
-    err_t e = fs_read_file(fs, path, MARK_MAX_BYTES, &text);
-    buf_put_u8(&text, 0);
-    const char *line = e ? NULL : strstr((const char *)text.p, RESTORED_IDENTITY_KEY);
-    if (line) e = backup_identity_decode(slice_text(line + strlen(RESTORED_IDENTITY_KEY)), out);
-    buf_done(&text);
-    if (err_code(e) != ERR_NOT_FOUND) return err_in(e, "read %s", path);
-    err_free(e);
-    return NULL;
+    const char *line = strstr(mark, key);
+    return line ? slice_skip(slice_of(line, strcspn(line, "\n")), strlen(key)) : SLICE("");
+}
+
+static err_t apply_mark(struct broker_backup *backup, const char *mark)
+{
+    struct backup_identity restored;
+    const char *line = strstr(mark, RESTORED_IDENTITY_KEY);
+    if (!line) return err_new(ERR_NOT_FOUND, "it has no identity");
+    err_t e = backup_identity_decode(slice_text(line + strlen(RESTORED_IDENTITY_KEY)), &restored);
+    if (e || (backup->identity.lineage && backup->identity.owner != restored.restored)) return e;
+    struct slice forwarders = find_value(mark, RESTORED_FORWARDERS_KEY);
+    if (forwarders.n)
+        e = repeats_plan(forwarders, find_value(mark, RESTORED_EARLIER_KEY), &backup->repeats);
+    if (!e) backup->identity = restored;
+    return e;
 }
 
 /* The tables of a restored store, also those in its log, have the identity of its source. In a
@@ -40,13 +54,17 @@ static err_t adopt_restored_identity(struct broker *b)
 {
     char path[TABLE_PATH_BYTES];
     struct broker_backup *backup = feature_backup(b);
-    struct backup_identity restored = {0};
+    struct buf mark = BUF_EMPTY;
     snprintf(path, sizeof path, "%s/" RESTORED_MARK, b->cfg->store.root);
-    err_t e = read_mark(b->options.fs, path, &restored);
-    if (e || !restored.lineage) return e;
-    if (!backup->identity.lineage || backup->identity.owner == restored.restored)
-        backup->identity = restored;
-    if (replicated_is_on(b)) return NULL;
+    err_t e = fs_read_file(b->options.fs, path, RESTORED_MARK_MAX_BYTES, &mark);
+    buf_put_u8(&mark, 0);
+    if (!e) e = apply_mark(backup, (const char *)mark.p);
+    buf_done(&mark);
+    if (err_code(e) == ERR_NOT_FOUND) {
+        err_free(e);
+        return NULL;
+    }
+    if (e || replicated_is_on(b)) return err_in(e, "read %s", path);
     e = saver_write_now(&backup->saver);
     return e ? e : fs_remove_for_good(b->options.fs, path);
 }
@@ -60,7 +78,7 @@ static const char *find_refusal(void *b)
 
 static bool is_settled(void *b)
 {
-    return !replicated_is_deleting(b);
+    return !replicated_is_deleting(b) && pop_has_started(feature_pop(b));
 }
 
 static void collect(void *b, struct backup_files *files)
@@ -87,10 +105,10 @@ static int64_t reserved_ms(void *b)
 
 static err_t open_backup(struct broker *b)
 {
-    static const struct table_format format = {TABLE_BACKUP, encode_identity, decode_identity};
+    static const struct table_format format = {TABLE_BACKUP, encode_table, decode_table};
     struct broker_backup *backup = feature_backup(b);
-    err_t e = saved_table_open(&backup->saver, &format, &backup->identity, b->config_directory,
-                               b->options.fs, b->tasks, NULL);
+    err_t e = saved_table_open(&backup->saver, &format, backup, b->config_directory, b->options.fs,
+                               b->tasks, NULL);
     if (!e) e = adopt_restored_identity(b);
     if (!e) replicated_attach(b, &backup->saver);
     return e;
@@ -102,6 +120,7 @@ static err_t start_backup(struct broker *b)
                                             save_identity, is_identity_saved, reserved_ms};
     struct broker_backup *backup = feature_backup(b);
     struct tier_options tier = broker_store_options(&b->options).tier;
+    repeats_start(b);
     err_t e = seal_keys_load(b->options.fs, tier.key_file, &backup->keys);
     if (e || !backup->keys.count) return e;
     backup->source = (struct backup_source){b->options.fs, b->tasks,     tier.objects,
@@ -135,7 +154,14 @@ static err_t close_backup(struct broker *b, bool offsets_saved)
     (void)offsets_saved;
     backup_tables_done(&backup->tables);
     seal_keys_wipe(&backup->keys);
-    return saver_done(&backup->saver);
+    err_t e = saver_done(&backup->saver);
+    repeats_clear(&backup->repeats);
+    return e;
+}
+
+static void on_tick(struct broker *b)
+{
+    if (pop_has_started(feature_pop(b))) repeats_advance(b);
 }
 
 static void on_topic_deleted(struct broker *b, struct slice topic)
@@ -150,5 +176,6 @@ const struct feature backup_feature = {
     .start = start_backup,
     .stop = stop_backup,
     .close = close_backup,
+    .tick = on_tick,
     .topic_deleted = on_topic_deleted,
 };

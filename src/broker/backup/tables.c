@@ -130,6 +130,7 @@ void backup_tables_collect(struct broker *b, struct backup_tables *tables, struc
         if (saver) collect_table(tables, saver, out);
     }
     collect_settings(b, out);
+    repeats_collect(b, out);
     collect_timers(b, tables, out);
     if (tables->has_collected) return;
     if (b->options.role && b->options.replication_status) collect_group(b, out);

@@ -3,6 +3,7 @@
 
 #include "broker/classes/classes.h"
 #include "broker/feature.h"
+#include "broker/forwarding.h"
 #include "broker/pop/progress.h"
 #include "broker/replicated/replicated.h"
 #include "codec/body/body_classes.h"
@@ -86,6 +87,63 @@ bool rule_group_prepare(struct rule_runner *runner)
     runner->prepared_queues = queues;
     runner->may_have_messages = true;
     return true;
+}
+
+/* --- after a restore --- */
+
+static int64_t find_start(struct broker *b, const struct group_queue *q)
+{
+    int64_t created_ms = bridges_find_rule_of(b, q->group)->created_ms;
+    store_wait_for_disk(b->store, true);
+    int64_t offset =
+        store_offset_by_time(b->store, q->topic, q->queue_id, created_ms, BOUNDARY_LOWER);
+    if (store_is_cold(b->store)) {
+        store_forget_cold(b->store);
+        offset = store_local_min_offset(b->store, q->topic, q->queue_id);
+    }
+    store_wait_for_disk(b->store, false);
+    return offset;
+}
+
+static void rewind_queue(struct broker *b, const struct group_queue *q, int64_t position)
+{
+    offsets_reset(b->offsets, q->topic, q->group, q->queue_id, position);
+    broker_offset_reset(b, q->topic, q->group, q->queue_id, position);
+}
+
+static void visit_queues(const struct rule_runner *runner, enum pop_kind kind,
+                         forwarding_visitor *visit, void *ctx)
+{
+    struct broker *b = runner->broker;
+    struct group_queue q = {.group = runner->group, .topic = runner->topics[kind]};
+    const struct group_offsets *row = offsets_find(b->offsets, q.topic, q.group);
+    bool starts_by_time = kind == POP_NORMAL && !runner->spec->starts_at_earliest;
+    for (size_t i = 0; row && i < row->count; i++) {
+        struct popped_state first;
+        q.queue_id = row->queues[i].queue_id;
+        struct forwarding reader = {
+            .queue = q,
+            .position = offsets_query(b->offsets, q.topic, q.group, q.queue_id),
+            .end = store_next_offset(b->store, q.topic, q.queue_id),
+            .rewind = rewind_queue,
+            .find_start = starts_by_time ? find_start : NULL,
+        };
+        if (pop_progress_first(b, &q, &first) && first.queue_offset < reader.position)
+            reader.position = first.queue_offset;
+        if (reader.position >= 0) visit(ctx, &reader);
+    }
+}
+
+/* A target topic that is on this broker now may have been elsewhere before. */
+void rules_each_forwarding(struct broker *b, forwarding_visitor *visit, void *ctx)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&feature_rules(b)->runners, &at));) {
+        const struct rule_runner *runner = entry->value;
+        if (!runner->spec || !runner->spec->target_topic.n) continue;
+        for (enum pop_kind kind = POP_NORMAL; kind < POP_KINDS; kind++)
+            visit_queues(runner, kind, visit, ctx);
+    }
 }
 
 /* --- deleting --- */

@@ -5,6 +5,7 @@
 #include "broker/disk/disk.h"
 #include "broker/drain/drain.h"
 #include "broker/feature.h"
+#include "broker/forwarding.h"
 #include "broker/intake/intake.h"
 #include "broker/intake/late.h"
 #include "base/backoff.h"
@@ -249,6 +250,25 @@ static void read_next(void *ctx)
 static void on_fetched(struct disk_wait *wait, bool stopping)
 {
     if (!stopping) continue_after(LIST_OWNER(wait, struct forwarder, disk), 0);
+}
+
+/* --- after a restore --- */
+
+static void rewind_queue(struct broker *b, const struct group_queue *queue, int64_t position)
+{
+    (void)queue;
+    pass_to(feature_forwarder(b), position);
+}
+
+void static_each_forwarding(struct broker *b, forwarding_visitor *visit, void *ctx)
+{
+    struct forwarding reader = {
+        .queue = {.group = FORWARDER_GROUP, .topic = SLICE(LATE_TOPIC)},
+        .position = offsets_query(b->offsets, SLICE(LATE_TOPIC), FORWARDER_GROUP, 0),
+        .end = store_next_offset(b->store, SLICE(LATE_TOPIC), 0),
+        .rewind = rewind_queue,
+    };
+    if (reader.position >= 0) visit(ctx, &reader);
 }
 
 /* --- the feature --- */

@@ -1,4 +1,5 @@
 /* feature.c: the descriptor, and what operators see. */
+#include "broker/forwarding.h"
 #include "broker/mqtt/cluster/state.h"
 #include "store/hold.h"
 
@@ -98,17 +99,68 @@ static void on_arrived(struct broker *b, struct slice topic, int32_t queue_id, i
         cluster_task_wake(&cluster->feed.task, FEED_DELAY_MS);
 }
 
-static void hold_transfers(struct broker *b)
+static int64_t first_in_outbox(const struct mqtt_cluster *cluster)
 {
-    static const char kind[] = "an MQTT message for another broker";
-    const struct mqtt_cluster *cluster = feature_mqtt_cluster(b);
     const struct map_entry *entry;
-    if (feed_status(cluster).backlog) store_hold_backlog(b->store, kind, cluster->feed.position);
     int64_t first = cluster->outbox.position;
     for (size_t at = 0; (entry = map_next(&cluster->outbox.destinations, &at));) {
         int64_t waiting = outbox_first_waiting(entry->value);
         if (waiting >= 0 && waiting < first) first = waiting;
     }
+    return first;
+}
+
+static void rewind_outbox(struct broker *b, const struct group_queue *queue, int64_t position)
+{
+    struct outbox *outbox = &feature_mqtt_cluster(b)->outbox;
+    const struct map_entry *entry;
+    (void)queue;
+    for (size_t at = 0; (entry = map_next(&outbox->destinations, &at));)
+        ((struct destination *)entry->value)->scan_from = -1;
+    outbox->position = position;
+    cluster_task_wake(&outbox->task, 0);
+}
+
+/* Position 0 stands for the time at which the session broker was chosen. */
+static void rewind_feed(struct broker *b, const struct group_queue *queue, int64_t position)
+{
+    struct mqtt_cluster *cluster = feature_mqtt_cluster(b);
+    (void)queue;
+    if (!designation_names_other(cluster)) return;
+    if (position) {
+        feed_start_at(cluster, position);
+    } else {
+        feed_start(cluster, cluster->designation.since_ms);
+    }
+}
+
+void mqtt_each_forwarding(struct broker *b, forwarding_visitor *visit, void *ctx)
+{
+    const struct mqtt_cluster *cluster = feature_mqtt_cluster(b);
+    struct forwarding outbox = {
+        .queue = {.group = SLICE("outbox"), .topic = SLICE(MQTT_OUTBOX_TOPIC)},
+        .position = first_in_outbox(cluster),
+        .end = store_next_offset(b->store, SLICE(MQTT_OUTBOX_TOPIC), 0),
+        .rewind = rewind_outbox,
+    };
+    struct forwarding feed = {
+        .queue = {.group = SLICE("feed"), .topic = SLICE(MQTT_FEED_TOPIC)},
+        .position = cluster->feed.since_ms ? 0 : cluster->feed.position,
+        .end = store_log_max(b->store),
+        .rewind = rewind_feed,
+    };
+    /* If the sessions move away later, the feed must not repeat what was routed here. */
+    if (designation_names_self(cluster)) feed.position = feed.end;
+    if (outbox.end) visit(ctx, &outbox);
+    if (cluster->designation.broker.n) visit(ctx, &feed);
+}
+
+static void hold_transfers(struct broker *b)
+{
+    static const char kind[] = "an MQTT message for another broker";
+    const struct mqtt_cluster *cluster = feature_mqtt_cluster(b);
+    if (feed_status(cluster).backlog) store_hold_backlog(b->store, kind, cluster->feed.position);
+    int64_t first = first_in_outbox(cluster);
     if (first < store_max_offset(b->store, SLICE(MQTT_OUTBOX_TOPIC), 0))
         store_hold_queue_backlog(b->store, kind, SLICE(MQTT_OUTBOX_TOPIC), 0, first);
 }

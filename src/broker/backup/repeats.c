@@ -1,0 +1,181 @@
+/* Lets the forwarders of a restored store repeat their last work (BK8 in src/backup/README.md).
+ *
+ * A range stays in the backup's table until its forwarder has passed it, and each start goes back
+ * to it. So it does not matter when a forwarder saves its own position. */
+#include "broker/backup/backup.h"
+
+#include "base/log.h"
+#include "broker/forwarding.h"
+#include "codec/body/bean.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* What one forwarder has yet to pass on. */
+struct range {
+    struct slice name;
+    int64_t from, until;
+    bool from_start; /* Also all before `from`. */
+};
+
+struct range_list {
+    BEAN_LIST(struct range) ranges;
+};
+
+static const struct bean_field range_fields[] = {
+    {"from", offsetof(struct range, from), &bean_i64},
+    {"fromStart", offsetof(struct range, from_start), &bean_bool},
+    {"name", offsetof(struct range, name), &bean_text},
+    {"until", offsetof(struct range, until), &bean_i64},
+};
+static const struct bean range_bean = BEAN(struct range, range_fields, NULL);
+
+static const struct bean_field list_fields[] = {
+    {"ranges", offsetof(struct range_list, ranges), &bean_list, &range_bean},
+};
+static const struct bean list_bean = BEAN(struct range_list, list_fields, NULL);
+
+static int64_t lower(int64_t a, int64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* --- sets of ranges --- */
+
+static void put_range(struct map *ranges, struct range range)
+{
+    struct range *copy = must_alloc(sizeof *copy + range.name.n);
+    *copy = range;
+    copy->name.p = (uint8_t *)(copy + 1);
+    slice_move((uint8_t *)(copy + 1), range.name);
+    free(map_put(ranges, range.name, copy));
+}
+
+void repeats_clear(struct map *ranges)
+{
+    map_done_with(ranges, free);
+    *ranges = MAP_EMPTY;
+}
+
+void repeats_encode(const struct map *ranges, struct buf *out)
+{
+    if (!ranges->count) return;
+    struct range_list list = {{must_alloc(ranges->count * sizeof(struct range)), 0}};
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(ranges, &at));)
+        list.ranges.items[list.ranges.count++] = *(const struct range *)entry->value;
+    bean_encode(&list_bean, &list, JSON_STRICT, out);
+    free(list.ranges.items);
+}
+
+err_t repeats_decode(struct slice text, struct map *ranges)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct range_list list = {0};
+    err_t e = text.n ? bean_decode(&list_bean, text, &arena, "forwarders", &list) : NULL;
+    repeats_clear(ranges);
+    for (size_t i = 0; !e && i < list.ranges.count; i++) {
+        struct range range = list.ranges.items[i];
+        if (range.name.n && range.from >= 0) {
+            put_range(ranges, range);
+        } else {
+            e = err_new(ERR_CORRUPT, "a forwarder has no name, or a negative position");
+        }
+    }
+    arena_done(&arena);
+    return e;
+}
+
+err_t repeats_plan(struct slice restored, struct slice earlier, struct map *ranges)
+{
+    struct map before = MAP_EMPTY;
+    const struct map_entry *entry;
+    err_t e = repeats_decode(restored, ranges);
+    if (!e) e = repeats_decode(earlier, &before);
+    for (size_t at = 0; !e && (entry = map_next(ranges, &at));) {
+        struct range *range = entry->value;
+        const struct range *old = map_get(&before, range->name);
+        range->from_start = !old;
+        if (old) range->from = lower(range->from, old->from);
+    }
+    repeats_clear(&before);
+    return e;
+}
+
+/* --- the forwarders --- */
+
+static void each_forwarding(struct broker *b, forwarding_visitor *visit, void *ctx)
+{
+    rules_each_forwarding(b, visit, ctx);
+    static_each_forwarding(b, visit, ctx);
+    mqtt_each_forwarding(b, visit, ctx);
+}
+
+static struct slice name_of(const struct forwarding *reader, struct buf *out)
+{
+    const struct group_queue *q = &reader->queue;
+    buf_printf(out, "%.*s@%.*s@%d", SLICE_ARG(q->topic), SLICE_ARG(q->group), q->queue_id);
+    return buf_slice(out);
+}
+
+static void add_backlog(void *ranges, const struct forwarding *reader)
+{
+    struct buf name = BUF_EMPTY;
+    put_range(ranges, (struct range){name_of(reader, &name), reader->position, reader->end});
+    buf_done(&name);
+}
+
+void repeats_collect(struct broker *b, struct backup_files *out)
+{
+    struct map backlogs = MAP_EMPTY;
+    struct buf text = BUF_EMPTY;
+    each_forwarding(b, add_backlog, &backlogs);
+    repeats_encode(&backlogs, &text);
+    backup_files_set(out, BACKUP_FORWARDERS, buf_slice(&text));
+    buf_done(&text);
+    repeats_clear(&backlogs);
+}
+
+static void rewind_reader(void *b, const struct forwarding *reader)
+{
+    struct buf name = BUF_EMPTY;
+    const struct range *range = map_get(&feature_backup(b)->repeats, name_of(reader, &name));
+    buf_done(&name);
+    if (!range) return;
+    int64_t from = lower(range->from, reader->position);
+    if (range->from_start)
+        from = reader->find_start ? lower(from, reader->find_start(b, &reader->queue)) : 0;
+    if (from >= range->until) return;
+    log_info("backup.repeating forwarder=\"%.*s\" from=%" PRId64 " until=%" PRId64,
+             SLICE_ARG(range->name), from, range->until);
+    reader->rewind(b, &reader->queue, from);
+}
+
+void repeats_start(struct broker *b)
+{
+    if (feature_backup(b)->repeats.count) each_forwarding(b, rewind_reader, b);
+}
+
+void repeats_advance(struct broker *b)
+{
+    struct broker_backup *backup = feature_backup(b);
+    struct map backlogs = MAP_EMPTY;
+    const struct map_entry *entry;
+    bool has_changed = false;
+    if (!backup->repeats.count) return;
+    each_forwarding(b, add_backlog, &backlogs);
+    for (size_t at = 0; (entry = map_next(&backup->repeats, &at));) {
+        struct range *range = entry->value;
+        const struct range *now = map_get(&backlogs, range->name);
+        bool is_done = !now || now->from >= lower(range->until, now->until);
+        has_changed |= is_done || range->from_start || range->from != now->from;
+        if (is_done) {
+            free(map_remove(&backup->repeats, range->name));
+        } else {
+            *range = (struct range){range->name, now->from, range->until};
+        }
+    }
+    repeats_clear(&backlogs);
+    if (has_changed) saver_mark(&backup->saver);
+    if (!backup->repeats.count) log_info("backup.repeated");
+}
