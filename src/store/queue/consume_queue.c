@@ -879,12 +879,15 @@ static bool is_kept(struct queue_entry e, int64_t log_first)
     return queue_entry_is_written(e) && !queue_entry_is_filler(e) && e.log_offset >= log_first;
 }
 
-static int64_t search_kept(struct consume_queue *q, int64_t low, int64_t high, int64_t log_first)
+/* Sets *is_guess if an entry is unreadable. The result may then be too low. */
+static int64_t search_kept(struct consume_queue *q, int64_t low, int64_t high, int64_t log_first, bool *is_guess)
 {
     while (low < high) {
         int64_t middle = low + (high - low) / 2;
         struct queue_entry e;
-        if (!consume_queue_probe(q, middle, &e) || is_kept(e, log_first)) high = middle;
+        bool is_read = consume_queue_probe(q, middle, &e);
+        *is_guess |= !is_read;
+        if (!is_read || is_kept(e, log_first)) high = middle;
         else low = middle + 1;
     }
     return low;
@@ -918,11 +921,12 @@ static int64_t first_in_log(struct consume_queue *q, int64_t log_first)
 {
     if (q->min_log_first == log_first) return q->min;
     int64_t low = first_entry(q), high = q->end, min, before;
+    bool is_guess = false;
     do {
-        min = search_kept(q, low, high, log_first);
+        min = search_kept(q, low, high, log_first, &is_guess);
         before = high = kept_before(q, low, min, log_first);   /* then the one the search took for too old is damaged */
     } while (before >= 0);
-    if (q->files->cold && q->files->cold->met) return min;   /* not to be remembered */
+    if (is_guess || (q->files->cold && q->files->cold->met)) return min;   /* not to be remembered */
     q->min = min;
     q->min_offset = offset_of(q, min);
     q->min_log_first = log_first;

@@ -17,10 +17,11 @@ static int64_t min_of(struct store *s, struct consume_queue *q)
     return consume_queue_min(q, log_first);
 }
 
-/* While queues are in doubt, min_of() includes entries whose log file is gone. The tier then serves all that it has. */
+/* While a queue is in doubt or unreadable, min_of() includes entries whose log file is gone. The tier then serves all that it has. */
 static int64_t skip_tiered(struct store *s, const struct consume_queue *q, int64_t min)
 {
     struct tier_queue tiered;
+    if (tier_hides_topic(s, q->topic->name)) return consume_queue_max(q);
     return tier_find_queue(s, q->topic->name, q->queue_id, &tiered) && tiered.end_offset > min ? tiered.end_offset : min;
 }
 
@@ -349,6 +350,14 @@ static void read_with_tier(struct store *s, const struct read_request *r, struct
     out->min_offset = range.queue.min_offset;
 }
 
+/* Entries that could not be written yet will follow, so a reader that is past them keeps its offset. */
+static void await_unwritten(struct store *s, const struct read_request *r, struct read_result *out)
+{
+    if (r->offset <= 0 || r->offset > store_next_offset(s, r->topic, r->queue_id)) return;
+    out->status = READ_OFFSET_AT_END;
+    out->next_offset = r->offset;
+}
+
 void store_read(struct store *s, const struct read_request *r, struct read_result *out)
 {
     assert_on_loop(s->tasks);
@@ -357,6 +366,7 @@ void store_read(struct store *s, const struct read_request *r, struct read_resul
     s->counts.reads++;
     if (rarely(s->tier)) read_with_tier(s, r, out);
     else read_local(s, r, out);
+    if (out->status == READ_QUEUE_EMPTY || out->status == READ_OFFSET_PAST_END) await_unwritten(s, r, out);
 }
 
 void read_result_release(struct read_result *r)

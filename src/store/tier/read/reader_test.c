@@ -461,3 +461,38 @@ TEST(tier_read, small_queues_share_requests_in_any_order)
     EXPECT(count_requests(2000, 1) <= 2 * few);
     EXPECT(count_requests(2000, 617) <= 2 * few);
 }
+
+TEST(tier_read, an_unreadable_queue_file_hides_no_tiered_message)
+{
+    for (int has_rule = 0; has_rule < 2; has_rule++) {
+        struct store_fixture *f = open_store(64 << 10, 0);
+        fill(f, 1, 3, 1000);
+        store_fixture_close(f);
+        store_fixture_open(f);
+        if (has_rule) store_set_retention(f->store, SLICE("T"), (struct retention_rule){3600000});
+        tier_fixture_run(f, 2000);
+        sim_fs_fail(f->disk, SIM_OPEN | SIM_READ, 1, true, ERR_IO);
+        EXPECT_EQ(store_min_offset(f->store, SLICE("T"), 0), 0);
+        sim_fs_heal(f->disk);
+        expect_messages(f, 0, 0, 3);
+        free_store(f);
+    }
+}
+
+TEST(tier_read, a_reader_is_not_sent_back_while_queue_entries_cannot_be_written)
+{
+    struct store_fixture *f = open_store(64 << 10, 0);
+    struct read_result result;
+    append(f, "Local", 1, 1, 10);
+    sim_fs_fail(f->disk, SIM_OPEN, 1, true, ERR_IO);
+    append(f, "T", 1, 1, 10);
+    EXPECT_EQ(store_max_offset(f->store, SLICE("T"), 0), 0);
+    for (struct read_request r = request_at(0, 1); r.offset <= 2; r.offset++) {
+        store_read(f->store, &r, &result);
+        EXPECT_EQ(result.next_offset, r.offset == 1 ? 1 : 0);
+    }
+    sim_fs_heal(f->disk);
+    tier_fixture_run(f, 3000);
+    expect_messages(f, 0, 0, 1);
+    free_store(f);
+}
