@@ -42,7 +42,7 @@ generate:
 
 night:
 	tools/install build test
-	PATIENCE=0 CUTS=200000 SEEDS=50000 FAILOVER_SEEDS=50000 DEFINITION_SEEDS=20000 RESIZING_SEEDS=10000 CRASHES=2000 FUZZ_SECONDS=600 MIXED=3600 tests/run --full crash sim fuzz interop
+	PATIENCE=0 CUTS=200000 SEEDS=50000 FAILOVER_SEEDS=50000 DEFINITION_SEEDS=20000 RESIZING_SEEDS=10000 STORAGE_SEEDS=20000 CRASHES=2000 FUZZ_SECONDS=600 MIXED=3600 tests/run --full crash sim fuzz interop
 	PATIENCE=0 THOROUGH=1 FAILOVERS=200 tests/run --full java
 	PATIENCE=0 HEAVY=1 tests/run --full limits
 	tests/system/consuming/light_queues build/plain/src/app/skylark

@@ -36,10 +36,11 @@ room_test(failover_applications_test SOURCES applications.c applications_flow.c 
 add_subdirectory(definitions)
 add_subdirectory(mqtt)
 add_subdirectory(resizing)
+add_subdirectory(storage)
 
 if(SKYLARK_MIMALLOC AND NOT SKYLARK_SANITIZE AND NOT SKYLARK_THREAD_SANITIZE)
   find_package(mimalloc REQUIRED CONFIG)
-  foreach(program failover_sim definitions_sim resizing_sim)
+  foreach(program failover_sim definitions_sim resizing_sim storage_sim)
     target_link_libraries(${program} PRIVATE
       "-Wl,--push-state,--no-as-needed" mimalloc "-Wl,--pop-state")
   endforeach()

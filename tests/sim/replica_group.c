@@ -96,6 +96,7 @@ static struct broker_options broker_options_of(struct host *h)
         .loop = h->loop,
         .fs = sim_fs_disk(h->disk),
         .config = &h->config,
+        .objects = h->objects,
         .listen = {.port = GROUP_PORT},
         .seed = random_u64(sim_random(h->group->sim)),
     };

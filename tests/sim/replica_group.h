@@ -12,6 +12,7 @@
 #include "codec/body/body_replication.h"
 #include "kit/fake_etcd.h"
 #include "kit/sim_fs.h"
+#include "object_store/object_store.h"
 #include "sim/ledger.h"
 
 #define GROUP_BROKER_NAME "broker-a"
@@ -22,7 +23,7 @@
 
 enum {
     GROUP_HOSTS_MAX = 3,
-    GROUP_SETTINGS_MAX = 8,
+    GROUP_SETTINGS_MAX = 12,
     GROUP_PORT = 10911,
     GROUP_STREAM_PORT = 10912,
     GROUP_LOG_FILE_BYTES = 65536,
@@ -37,6 +38,7 @@ struct host {
     char ip[16];
     char address[24];
     struct sim_fs *disk;
+    struct object_store_options objects;
     struct sim_process *process; /* NULL while it is down */
     struct loop *loop;
     struct config config;

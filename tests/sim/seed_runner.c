@@ -72,6 +72,17 @@ static struct model_result run_seed(uint64_t seed)
     return run_first_of(seed, 1);
 }
 
+static bool covers_all(const struct model_result *total, int64_t seeds)
+{
+    if (!model->covering_seeds || seeds < model->covering_seeds) return true;
+    for (int i = 0; i < MODEL_COUNTS_MAX && model->count_names[i]; i++) {
+        if (total->counts[i]) continue;
+        printf("%" PRId64 " seeds had no %s\n", seeds, model->count_names[i]);
+        return false;
+    }
+    return true;
+}
+
 static int run_range(const char *program, int64_t first, int64_t count)
 {
     struct model_result total = {0};
@@ -89,7 +100,7 @@ static int run_range(const char *program, int64_t first, int64_t count)
     for (int i = 0; i < MODEL_COUNTS_MAX && model->count_names[i]; i++)
         printf(", %" PRId64 " %s", total.counts[i], model->count_names[i]);
     printf("\n");
-    return failed > 0;
+    return failed > 0 || !covers_all(&total, count);
 }
 
 /* The second run follows another seed in its process, which must make no difference. */

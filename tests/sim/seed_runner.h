@@ -12,7 +12,7 @@
 
 #include <stdint.h>
 
-enum { MODEL_COUNTS_MAX = 8 };
+enum { MODEL_COUNTS_MAX = 12 };
 
 struct model_result {
     char violation[400]; /* empty if all rules held */
@@ -24,7 +24,8 @@ struct seeded_model {
     struct model_result (*run)(uint64_t seed, int bug); /* Bug 0 is none. */
     const char *count_names[MODEL_COUNTS_MAX];
     const char *const *bug_names;
-    int bug_count; /* with bug 0 */
+    int bug_count;      /* with bug 0 */
+    int covering_seeds; /* If set, a run of so many seeds fails if one of its totals is 0. */
 };
 
 /* Returns the exit status. */

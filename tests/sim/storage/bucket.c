@@ -1,0 +1,199 @@
+/* bucket.c: reads the bucket from outside of the brokers: restores, missing and leaked objects. */
+#include "backup/backup.h"
+#include "sim/storage/model.h"
+
+#include <stdio.h>
+
+#define CLUSTER "DefaultCluster"
+
+enum { STEP_MS = 5000, SETTLE_MS = 400000, POINT_EXPIRY_MS = 61000, PROBLEM_BYTES = 300 };
+
+/* One operation, on a link without faults. */
+struct visit {
+    struct model *model;
+    struct fake_bucket_link link;
+    struct seal_keys keys;
+    struct backup_source source;
+    struct tier_walk walk;
+    struct buf read_keys; /* Each with its terminator. */
+    int64_t lineage;
+    bool is_done;
+    char problem[PROBLEM_BYTES]; /* The first. */
+};
+
+static void note_problem(struct visit *v, const char *rule, const char *text)
+{
+    if (!v->problem[0]) snprintf(v->problem, sizeof v->problem, "%s: %s", rule, text);
+}
+
+/* Takes e. */
+static void end_step(struct visit *v, err_t e)
+{
+    if (e) note_problem(v, "missing", err_text(e));
+    err_free(e);
+    v->is_done = true;
+}
+
+static bool is_done(void *visit)
+{
+    return ((struct visit *)visit)->is_done;
+}
+
+/* Takes the error of the step's start. */
+static void await_step(struct visit *v, err_t e)
+{
+    if (e) end_step(v, e);
+    while (!v->is_done)
+        sim_run_until(v->model->sim, is_done, v, STEP_MS);
+    v->is_done = false;
+}
+
+static bool note_read(void *visit, const struct object_call *call)
+{
+    struct visit *v = visit;
+    if (call->method == OBJECT_GET) buf_put(&v->read_keys, call->key, strlen(call->key) + 1);
+    return true;
+}
+
+static void begin_visit(struct visit *v, struct model *m, struct host *h)
+{
+    *v = (struct visit){m, {m->bucket, .admits = note_read, .ctx = v}};
+    v->source = (struct backup_source){.fs = sim_fs_disk(h->disk),
+                                       .tasks = m->world->admin.tasks,
+                                       .objects = fake_bucket_options(&v->link),
+                                       .keys = &v->keys,
+                                       .cluster = CLUSTER,
+                                       .broker_name = GROUP_BROKER_NAME};
+    if (m->has_backup) err_drop(seal_keys_parse(SLICE(KEY_TEXT), &v->keys), "all reads fail");
+}
+
+static void end_visit(struct visit *v)
+{
+    if (v->problem[0]) ledger_fail(v->model->ledger, "%s", v->problem);
+    buf_done(&v->read_keys);
+}
+
+/* --- restoring --- */
+
+static void on_restored(void *visit, err_t e, int64_t lineage, const struct backup_point *point)
+{
+    (void)lineage;
+    if (!e) log_info("sim.restored point=%d log_end=%d", (int)point->number, (int)point->log_end);
+    end_step(visit, e);
+}
+
+void bucket_restore(struct model *m, struct host *h)
+{
+    struct visit v;
+    begin_visit(&v, m, h);
+    struct restore_options options = {.source = v.source,
+                                      .root = GROUP_ROOT,
+                                      .takes_over = true,
+                                      .seed = random_u64(sim_random(m->sim)),
+                                      .done = on_restored,
+                                      .ctx = &v};
+    await_step(&v, backup_restore(&options));
+    end_visit(&v);
+}
+
+/* --- reading all that is needed --- */
+
+static void on_listed(void *visit, err_t e, const struct backup_lineage *lineages, size_t count)
+{
+    struct visit *v = visit;
+    if (count > 1) note_problem(v, "leak", "the backup has a second lineage");
+    if (count) v->lineage = lineages[0].id;
+    end_step(v, e);
+}
+
+static void on_verified(void *visit)
+{
+    end_step(visit, NULL);
+}
+
+static void read_backup(struct visit *v)
+{
+    struct backup_verifier *verifier = NULL;
+    await_step(v, backup_list(&v->source, on_listed, v));
+    await_step(v, backup_verifier_start(&v->source, v->lineage, on_verified, v, &verifier));
+    if (verifier && backup_verifier_report(verifier)->problem_count)
+        note_problem(v, "missing", backup_verifier_report(verifier)->problems[0]);
+    backup_verifier_free(verifier);
+}
+
+static void on_walked(struct tier_walk *walk, err_t e)
+{
+    end_step(LIST_OWNER(walk, struct visit, walk), e);
+}
+
+static void read_tier(struct visit *v, struct tier_position position)
+{
+    v->walk = (struct tier_walk){.objects = fake_bucket_open(&v->link, v->source.tasks),
+                                 .keys = &v->keys,
+                                 .tasks = v->source.tasks,
+                                 .cluster = CLUSTER,
+                                 .broker_name = GROUP_BROKER_NAME,
+                                 .position = position,
+                                 .verifies = true,
+                                 .done = on_walked};
+    store_tier_walk(&v->walk);
+    await_step(v, NULL);
+    object_store_close(v->walk.objects);
+    buf_done(&v->walk.manifest);
+}
+
+void bucket_check_points(struct model *m)
+{
+    struct visit v;
+    begin_visit(&v, m, m->leader);
+    read_backup(&v);
+    end_visit(&v);
+}
+
+/* --- leaks --- */
+
+/* The closing of a lineage stays for good (T5). */
+static const char *next_key(const struct model *m, size_t *index)
+{
+    for (;;) {
+        const char *key = fake_bucket_key(m->bucket, "", (*index)++);
+        if (!key || !strstr(key, "/manifests/closed")) return key;
+    }
+}
+
+static void compare_objects(struct visit *v)
+{
+    struct model *m = v->model;
+    const char *key, *manifest = NULL;
+    for (size_t i = 0; (key = next_key(m, &i));) {
+        if (!strstr(key, "/manifests/")) continue;
+        if (manifest) {
+            note_problem(v, "leak: more than one manifest", manifest);
+            return;
+        }
+        manifest = key;
+    }
+    read_tier(v, m->positions[m->leader->index]);
+    if (m->has_backup) read_backup(v);
+    for (size_t i = 0; !v->problem[0] && (key = next_key(m, &i));) {
+        if (!memmem(v->read_keys.p, v->read_keys.n, key, strlen(key) + 1))
+            note_problem(v, "leak", key);
+    }
+}
+
+/* The leader deletes meanwhile, so only a problem that lasts is a violation. */
+void bucket_check_exact(struct model *m)
+{
+    struct visit v = {m};
+    for (int ms = 0; ms < SETTLE_MS && !ledger_violation(m->ledger); ms += STEP_MS) {
+        buf_done(&v.read_keys);
+        skip_time(m, POINT_EXPIRY_MS);
+        sim_run_for(m->sim, STEP_MS);
+        fake_bucket_settle(m->bucket);
+        find_leader(m);
+        begin_visit(&v, m, m->leader);
+        compare_objects(&v);
+        if (!v.problem[0]) break;
+    }
+    end_visit(&v);
+}
