@@ -398,6 +398,30 @@ static void find_moves_into(struct sim_fs *s, const char *folder, struct map *ou
     }
 }
 
+static bool lies_within(const char *path, const char *folder)
+{
+    size_t size = strlen(folder);
+    return !strncmp(path, folder, size) && path[size] == '/';
+}
+
+/* What a removed folder held must not come back in a new folder of that name. Moves into or out of it keep their order. */
+static void settle_removed_folder(struct sim_fs *s, const char *folder, struct buf *earlier)
+{
+    struct name_change *all = (struct name_change *)(void *)earlier->p;
+    size_t count = earlier->n / sizeof *all, kept = 0;
+    for (size_t i = 0; i < count; i++)
+        if (all[i].to && lies_within(all[i].to, folder) != lies_within(all[i].path, folder)) return;
+    for (size_t i = 0; i < count; i++) {
+        if (lies_within(all[i].path, folder)) {
+            apply(s, &s->durable, &all[i]);
+            change_done(s, &all[i]);
+        } else {
+            all[kept++] = all[i];
+        }
+    }
+    earlier->n = kept * sizeof *all;
+}
+
 /* The changes in a folder go to the disk, the others are kept. */
 static void settle_folder(struct sim_fs *s, const char *folder)
 {
@@ -409,6 +433,7 @@ static void settle_folder(struct sim_fs *s, const char *folder)
         memcpy(&c, s->changes.p + i, sizeof c);
         const uint8_t *move = moves.count ? map_get(&moves, slice_text(c.path)) : NULL;
         if (is_in(c.path, folder) || is_in(c.to, folder) || (move && move > s->changes.p + i)) {
+            if (c.kind == GONE && c.node->folder) settle_removed_folder(s, c.path, &rest);
             apply(s, &s->durable, &c);
             change_done(s, &c);
         } else {
