@@ -176,6 +176,21 @@ static err_t read_evicted(struct file *f, const char *path, int64_t at)
     return e;
 }
 
+TEST(file, a_power_cut_brings_no_file_back_into_a_new_folder_of_the_same_name)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct sim_fs *disk = sim_fs_new(seed);
+        struct fs *fs = sim_fs_disk(disk);
+        EXPECT_OK(fs_put_file(fs, "/a/old", SLICE("old")));
+        EXPECT_OK(fs_remove_tree(fs, "/a"));
+        EXPECT_OK(fs_make_folder(fs, "/a"));
+        EXPECT_OK(fs_sync_folder(fs, "/"));
+        sim_fs_cut_power(disk);
+        EXPECT(!sim_fs_peek(disk, "/a/old").n);
+        sim_fs_free(disk);
+    }
+}
+
 TEST(file, a_read_that_may_not_wait_gives_all_or_says_so)
 {
     char *folder = test_folder(), path[600];
