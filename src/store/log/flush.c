@@ -300,7 +300,20 @@ void flush_add_path(struct queue_sync *job, struct path_head head, const char *p
     job->count++;
 }
 
-static void put_queue(struct consume_queue *q, struct queue_sync *paths)
+/* A failed sync may have left entries of a deleted queue, whose path a shorter file has now. The disk has not lost those. */
+static void forget_entries_after(struct queue_sync *job, const char *path, int64_t end)
+{
+    for (size_t at = 0; at < job->paths.n;) {
+        struct path_head head;
+        const char *listed = (const char *)job->paths.p + at + sizeof head;
+        memcpy(&head, job->paths.p + at, sizeof head);
+        if (head.to > end && !strcmp(listed, path)) head.to = head.from;
+        memcpy(job->paths.p + at, &head, sizeof head);
+        at += sizeof head + strlen(listed) + 1;
+    }
+}
+
+static void put_queue(struct consume_queue *q, bool may_replace, struct queue_sync *paths)
 {
     char folder[PATH_BYTES], path[PATH_BYTES];
     int64_t step = consume_queue_file_entries(q), end = queue_stored_end(q);
@@ -309,6 +322,7 @@ static void put_queue(struct consume_queue *q, struct queue_sync *paths)
         int64_t one = queue_kind_entry_bytes(q->kind);
         if (to < from) to = from;
         consume_queue_path(q, first, path);
+        if (may_replace) forget_entries_after(paths, path, (to - first) * one);
         flush_add_path(paths, (struct path_head){.kind = q->kind, .from = (from - first) * one, .to = (to - first) * one}, path);
     }
     if (!q->new_files) return;
@@ -329,7 +343,8 @@ static void queue_sync_begin(struct store *s, struct queue_sync *q)
     LIST_EACH(&files->dirty, node) {
         struct consume_queue *queue = LIST_OWNER(node, struct consume_queue, in_dirty);
         names[queue->kind] |= queue->new_files;
-        put_queue(queue, q);
+        bool may_replace = q->again && queue->new_files && (queue->is_replacement || store_was_deleted(s, queue->topic->name, 0));
+        put_queue(queue, may_replace, q);
         consume_queue_count(queue);
         list_remove(node);
     }

@@ -392,11 +392,20 @@ void store_tier_pin(struct store *s, struct tier_position position)
     s->tier->has_pin = true;
 }
 
-bool tier_is_blind(const struct store *s)
+bool tier_lacks_manifest(const struct store *s)
 {
     const struct tier *t = s->tier;
     if (!t || commit_log_first(&s->log) <= t->manifest->header.log_end) return false;
     return tier_is_behind(t) || (!tier_local_position(t).lineage && !t->was_told);
+}
+
+/* The previous leader may have deleted log files by a manifest that it could not replicate. */
+bool tier_is_blind(const struct store *s)
+{
+    const struct tier *t = s->tier;
+    if (!t || commit_log_first(&s->log) <= t->manifest->header.log_end) return false;
+    bool is_successor = s->options.replication == STORE_FAILOVER && !s->options.is_replica;
+    return tier_lacks_manifest(s) || (is_successor && !t->has_claimed);
 }
 
 bool store_tier_position(const struct store *s, struct tier_position *out)
@@ -406,7 +415,7 @@ bool store_tier_position(const struct store *s, struct tier_position *out)
         *out = (struct tier_position){0};
     else if (tier_is_behind(t))
         *out = t->told;
-    else if (tier_is_blind(s))
+    else if (tier_lacks_manifest(s))
         return false;
     else
         *out = tier_local_position(t);

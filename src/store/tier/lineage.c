@@ -189,7 +189,7 @@ static void report_missing(struct tier *t)
 static void on_missing(struct tier *t)
 {
     bool is_behind = tier_is_behind(t);
-    bool loses = is_behind ? tier_is_blind(t->store) : t->manifest->segment_count > 0;
+    bool loses = is_behind ? tier_lacks_manifest(t->store) : t->manifest->segment_count > 0;
     if (!tier_leads(t) || (loses && !t->may_abandon)) {
         report_missing(t);
         return;
@@ -277,15 +277,15 @@ static void decide_as_leader(struct tier *t)
     if (is_deposed_by(t, head->closing.epoch) ||
         (is_newer && is_deposed_by(t, head->manifest->header.epoch))) {
         fence(t);
-    } else if (head->fit == LOG_STARTS_LATER && head->closing.epoch && tier_is_blind(t->store)) {
+    } else if (head->fit == LOG_STARTS_LATER && head->closing.epoch && tier_lacks_manifest(t->store)) {
         /* The log was copied from a later leader, whose lineage has the files before it. */
         t->told = (struct tier_position){head->closing.successor, 1};
         tier_job_retry(&t->job, NULL, tier_advance);
     } else if (head_fits(t) && may_adopt(t)) {
         adopt_head(t);
-    } else if (tier_is_blind(t->store) && head->manifest) {
+    } else if (tier_lacks_manifest(t->store) && head->manifest) {
         leave_at_log_start(t);
-    } else if (tier_is_blind(t->store)) {
+    } else if (tier_lacks_manifest(t->store)) {
         head->position = head->asked;
         tier_load_head(t, adopt_if_fitting);
     } else {

@@ -55,6 +55,34 @@ TEST(tier_lineage, a_new_replica_is_blind_until_it_has_the_manifest)
     group_free(g);
 }
 
+TEST(tier_lineage, a_successor_that_was_told_an_old_position_is_blind_until_its_claim)
+{
+    struct tier_group *g = open_with_history(STORE_FAILOVER);
+    struct store_fixture *old = g->members[0], *next = g->members[1];
+    store_fixture_open(next);
+    group_replicate(old, next);
+    group_run(g, 1000);
+    store_fixture_close(next);
+    struct buf copy = BUF_EMPTY;
+    buf_put_slice(&copy, sim_fs_peek(next->disk, "/store/" TIER_LOCAL_FILE));
+    struct tier_position told = group_position(old);
+    send_to_tier(g, old, 50);
+    EXPECT_OK(store_truncate(&next->options, sim_fs_disk(next->disk), 0));
+    g->links[1].is_down = true;
+    join(old, next);
+    store_fixture_close(next);
+    EXPECT_OK(fs_put_file(sim_fs_disk(next->disk), "/store/" TIER_LOCAL_FILE, buf_slice(&copy)));
+    store_fixture_open(next);
+    store_tier_follow(next->store, told);
+    group_promote(next, 2);
+    EXPECT(tier_is_blind(next->store));
+    g->links[1].is_down = false;
+    group_run(g, 10000);
+    group_expect(next, "T", 0, 100, 1);
+    buf_done(&copy);
+    group_free(g);
+}
+
 TEST(tier_lineage, a_blind_replica_remembers_a_deletion_that_the_leader_never_committed)
 {
     struct tier_group *g = open_with_history(STORE_FAILOVER);

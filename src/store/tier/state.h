@@ -145,6 +145,8 @@ void tier_install_draft(struct tier *t);
 bool tier_leads(const struct tier *t);
 /* Returns whether the store was told a position that its manifest does not include. */
 bool tier_is_behind(const struct tier *t);
+/* Returns whether the log starts after the manifest's end, and a later one must be assumed. */
+bool tier_lacks_manifest(const struct store *s);
 /* Returns the time between rounds of expiry. */
 int64_t tier_interval_ms(const struct tier *t);
 /* Returns how long an object stays after the manifest that drops it. */

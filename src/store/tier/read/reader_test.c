@@ -496,3 +496,18 @@ TEST(tier_read, a_reader_is_not_sent_back_while_queue_entries_cannot_be_written)
     expect_messages(f, 0, 0, 1);
     free_store(f);
 }
+
+TEST(tier_read, log_files_go_although_a_topic_was_recreated_after_a_failed_sync)
+{
+    struct store_fixture *f = open_store(64 << 10, 0);
+    append(f, "T", 1, 5, 10);
+    fake_tasks_settle(&f->tasks);
+    sim_fs_fail(f->disk, SIM_OPEN, 1, true, ERR_IO);
+    pair_checkpoint(f);
+    sim_fs_heal(f->disk);
+    store_delete_topic(f->store, SLICE("T"));
+    fake_tasks_settle(&f->tasks);
+    fill(f, 1, 2, 10);
+    expect_messages(f, 0, 0, 2);
+    free_store(f);
+}
