@@ -116,6 +116,8 @@ void capture_point(struct backup_writer *w)
     /* A start forgets the topic deletions before the log, which an earlier log_start would need. */
     if (!s->has_committed && s->compacted.log_start < store_log_min(w->store)) return;
     if (!w->options.host->is_settled(w->options.ctx)) return;
+    /* Its position may name a manifest that ends before the log. */
+    if (store_tier_status(w->store).is_blind) return;
     if (!store_tier_position(w->store, &next->tier) || !capture_log_end(w)) return;
     capture_log_start(s);
     w->options.host->collect(w->options.ctx, &w->files);
@@ -123,6 +125,7 @@ void capture_point(struct backup_writer *w)
                   next->log_start != s->newest.log_start ||
                   next->tier.lineage != s->newest.tier.lineage ||
                   next->tier.number != s->newest.tier.number;
+    w->earlier_restorable_ms = w->restorable_ms;
     s->captured_ms = tasks_wall_ms(w->tasks);
     s->capture_due_ms = tasks_mono_ms(w->tasks) + BACKUP_INTERVAL_MS;
     s->phase = PHASE_UPLOADING;

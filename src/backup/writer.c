@@ -9,7 +9,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { TICK_MS = 100, BUDGET_PARTS_PER_OBJECT = 128 };
+enum { TICK_MS = 100, STALL_MS = 1000, BUDGET_PARTS_PER_OBJECT = 128 };
 
 /* --- for the other files --- */
 
@@ -163,6 +163,8 @@ static void begin_next(struct backup_writer *w)
 {
     int64_t now_ms = tasks_mono_ms(w->tasks);
     if (w->options.host->refusal(w->options.ctx)) return;
+    /* After a stall, the broker needs a tick to notice that it was deposed. */
+    if (now_ms - w->tick_ms > STALL_MS) return;
     if (now_ms >= w->session.check_due_ms) {
         check_newest(w);
     } else if (now_ms >= w->session.capture_due_ms) {
@@ -201,6 +203,7 @@ static void on_tick(void *ctx)
     struct backup_writer *w = ctx;
     timer_start(w->tasks, &w->tick, TICK_MS);
     writer_step(w);
+    w->tick_ms = tasks_mono_ms(w->tasks);
     const char *problem = find_problem(w);
     if (problem && !w->is_problem_logged)
         log_error(
@@ -253,11 +256,14 @@ struct backup_status backup_writer_status(const struct backup_writer *w)
     int64_t log_end = s->has_committed ? s->newest.log_end : s->log_position;
     int64_t lag_ms = tasks_wall_ms(w->tasks) - (w->restorable_ms ? w->restorable_ms : w->start_ms);
     const char *problem = find_problem(w);
-    if (!problem) problem = w->options.host->refusal(w->options.ctx);
-    if (!problem && !store_tier_position(w->store, &(struct tier_position){0}))
+    const char *refusal = w->options.host->refusal(w->options.ctx);
+    /* At the last capture, another leader may already have acknowledged sends. */
+    int64_t restorable_ms = refusal ? w->earlier_restorable_ms : w->restorable_ms;
+    if (!problem) problem = refusal;
+    if (!problem && store_tier_status(w->store).is_blind)
         problem = store_tier_status(w->store).error;
     return (struct backup_status){
-        .restorable_ms = s->has_committed ? w->restorable_ms : 0,
+        .restorable_ms = s->has_committed ? restorable_ms : 0,
         .oldest_ms = s->newest.oldest_ms,
         .point = s->newest.number,
         .lag_ms = lag_ms > 0 ? lag_ms : 0,

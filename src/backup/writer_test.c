@@ -35,6 +35,32 @@ TEST(writer, uploads_nothing_while_nothing_changes)
     world_end();
 }
 
+TEST(writer, does_not_promise_its_last_capture_once_it_may_be_deposed)
+{
+    struct machine *m = begin_with(10);
+    int64_t deposed_ms = m->f->tasks.wall_ms;
+    while (backup_writer_status(m->writer).restorable_ms <= deposed_ms)
+        world_run(100);
+    m->refusal = "the followers are gone";
+    int64_t restorable_ms = backup_writer_status(m->writer).restorable_ms;
+    EXPECT(restorable_ms > 0 && restorable_ms <= deposed_ms);
+    world_end();
+}
+
+TEST(writer, promises_nothing_in_the_first_turn_after_a_stall)
+{
+    struct machine *m = begin_with(10);
+    int64_t stalled_ms = m->f->tasks.wall_ms;
+    m->f->tasks.mono_ms += POINT_MS;
+    m->f->tasks.wall_ms += POINT_MS;
+    fake_tasks_advance(&m->f->tasks, 1);
+    fake_tasks_settle(&m->f->tasks);
+    EXPECT(backup_writer_status(m->writer).restorable_ms <= stalled_ms);
+    world_run(POINT_MS);
+    EXPECT(backup_writer_status(m->writer).restorable_ms > stalled_ms);
+    world_end();
+}
+
 TEST(writer, encrypts_every_object)
 {
     begin_with(10);
