@@ -92,7 +92,7 @@ struct backup_writer {
     err_t join_error;
     bool is_problem_logged;
     int64_t start_ms, restorable_ms;
-    int64_t tick_ms; /* Of the last tick; monotonic. */
+    int64_t tick_ms;               /* Of the last tick; monotonic. */
     int64_t earlier_restorable_ms; /* Before the last capture. */
 };
 

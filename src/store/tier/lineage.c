@@ -277,7 +277,8 @@ static void decide_as_leader(struct tier *t)
     if (is_deposed_by(t, head->closing.epoch) ||
         (is_newer && is_deposed_by(t, head->manifest->header.epoch))) {
         fence(t);
-    } else if (head->fit == LOG_STARTS_LATER && head->closing.epoch && tier_lacks_manifest(t->store)) {
+    } else if (head->fit == LOG_STARTS_LATER && head->closing.epoch &&
+               tier_lacks_manifest(t->store)) {
         /* The log was copied from a later leader, whose lineage has the files before it. */
         t->told = (struct tier_position){head->closing.successor, 1};
         tier_job_retry(&t->job, NULL, tier_advance);
