@@ -1,6 +1,7 @@
 /* access.c: reads rows and records from the cache, and notes what is missing. */
 #include "store/tier/read/state.h"
 
+#include "base/prefetch.h"
 #include "codec/stored/record.h"
 
 #include <stdlib.h>
@@ -47,6 +48,7 @@ static bool read_bytes(struct segment_source *source, uint32_t object, int64_t p
             return false;
         }
         memcpy(out, block->bytes + at, part);
+        prefetch_to_read(block->bytes + at + part, part); /* The next record or row. */
         /* Every search needs the tables again. */
         if (!access->is_ahead && object != TIER_TABLE_OBJECT && at == block->read_end)
             block->read_end += part;

@@ -284,3 +284,20 @@ TEST(segment, a_short_or_newer_index_is_never_taken_for_an_empty_one)
     }
     end(&r);
 }
+
+TEST(segment, a_full_object_gets_a_buffer_of_its_own_size)
+{
+    struct rig r;
+    struct buf sealed = BUF_EMPTY;
+    struct sealer *sealer = sealer_new(NULL, "o");
+    begin(&r);
+    r.part.limits.object_bytes = (size_t)5 * TIER_BLOCK_BYTES;
+    for (int i = 0; r.log.n < 2 * r.part.limits.object_bytes; i++)
+        add(&r, message("T", 0, ""), i);
+    part_select(&r.part);
+    part_write_data(&r.part, 0, sealer, &sealed);
+    EXPECT(sealed.n > (size_t)4 * SEALED && sealed.cap - sealed.n < TIER_BLOCK_BYTES);
+    buf_done(&sealed);
+    sealer_free(sealer);
+    end(&r);
+}

@@ -6,7 +6,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { CACHE_LINE_BYTES = 64, PREFETCH_BYTES = 2048, PREFETCH_DISTANCE = 4, RADIX_BITS = 11 };
+enum { RADIX_BITS = 11 };
 
 /* Gathers small pieces, because the cipher is much faster on a whole block. */
 struct writer {
@@ -70,14 +70,6 @@ static void sort_queues(struct part *part, int (*compare)(const void *, const vo
 
 /* --- Data --- */
 
-static void prefetch_record(const struct part *part, const struct part_queue *queue, size_t entry)
-{
-    if (entry >= part_entry_count(queue)) return;
-    const struct part_record *record = part_record_at(part, part_entry_at(queue, entry)->record);
-    for (size_t at = 0; at < record->size && at < PREFETCH_BYTES; at += CACHE_LINE_BYTES)
-        __builtin_prefetch(record->bytes + at, 0, 2);
-}
-
 /* Moves on to the next record that must be written. */
 static struct part_record *find_unwritten(struct part *part)
 {
@@ -91,18 +83,27 @@ static struct part_record *find_unwritten(struct part *part)
     }
 }
 
+/* Growing by steps would copy the object several times, each time into fresh pages. */
+static void reserve_object(const struct part *part, struct buf *out)
+{
+    size_t size = (size_t)(part->log_end - part->log_start);
+    if (size > part->limits.object_bytes) size = part->limits.object_bytes;
+    buf_reserve(out, size + (size / TIER_BLOCK_BYTES + 1) * SEAL_OVERHEAD_BYTES);
+}
+
 void part_write_data(struct part *part, uint32_t object, struct sealer *sealer, struct buf *out)
 {
     struct writer w = {.sealer = sealer, .out = out};
     uint8_t retention_class = 0;
     assert(part->unwritten_records);
     if (part->unwritten_records == part->kept_records) sort_queues(part, by_class);
+    reserve_object(part, out);
     for (size_t size = 0; part->unwritten_records; part->unwritten_records--) {
         struct part_record *record = find_unwritten(part);
         const struct part_queue *queue = part_queue_at(part, part->next_queue);
         bool fits = size + record->size <= part->limits.object_bytes;
         if (size && (!fits || queue->cutoff.retention_class != retention_class)) break;
-        prefetch_record(part, queue, part->next_entry++ + PREFETCH_DISTANCE);
+        part->next_entry++;
         write_bytes(&w, slice_of(record->bytes, record->size));
         record->object = object;
         record->position = (uint32_t)size;
