@@ -20,6 +20,7 @@ from kit import remoting, s3_server, skylark  # type: ignore[import-not-found]
 
 TITLE = "Object storage"
 MIB, RUNTIME_INFO, CATCH_UP_S = 1 << 20, 28, 120
+READ_LIMIT_S = 15
 RECORD_BYTES_MIN = 1024 + 91
 STORED, LOCAL = "With tier and backup", "Without"
 METHOD = """\
@@ -28,7 +29,8 @@ Messages have 1 KB, and log files 128 MiB. With `fileReservedTime=0` each file m
 soon as it is full, so every byte is uploaded twice; CPU time counts until both uploads have ended.
 The broker without object storage deletes its files as early. The consumer pulls 8 queues, 32
 messages at a time, after a restart. The plain download is `curl` on the same objects, one after
-another. A proxy adds the delay. Many queues are read in random order, and hold twice the cache."""
+another. A proxy adds the delay. To count requests, queues are read in random order in two passes:
+the first message of each, and then the rest. The broker restarts to get the smaller cache."""
 
 Rows = Iterator[list[tables.Cell]]
 
@@ -169,28 +171,46 @@ def measure_reads(run: Run) -> Rows:
         yield ["Anonymous memory after those reads, MiB", memory]
 
 
-def count_requests(run: Run, queues: int) -> tuple[float, float]:
-    """Returns the requests for storing the same messages in that many queues, and for reading."""
+def count_reads(broker: Broker, **options: object) -> str:
+    """Reads all queues for at most READ_LIMIT_S, and describes the requests that it took."""
+    names = "object_store_requests_total", "object_store_bytes_total"
+    before = {name: broker.metric(name, "tier", "GET") for name in names}
+    command = [str(brokers.mqload_program()), "drain", "--addr", broker.server.address]
+    command += [word for name, value in options.items() for word in (f"--{name}", str(value))]
+    note = ""
+    try:
+        subprocess.run(command, timeout=READ_LIMIT_S, check=True)
+    except subprocess.TimeoutExpired:
+        note = f", unfinished after {READ_LIMIT_S} s"
+    requests, size = (broker.metric(name, "tier", "GET") - before[name] for name in names)
+    return f"{requests:,.0f} ({size / MIB:,.0f} MiB){note}"
+
+
+def count_requests(run: Run, queues: int) -> tuple[str, str, str]:
+    """Returns the requests for storing the same messages in that many queues, and for two reads."""
     shape = {"topic": "Q", "topics": queues // 8, "queues": 8}
     per_queue = run.size(208_000, 12_800) // queues
     with broker_with_minio(run) as (broker, _):
         loads.mqload(broker.server, "topics", **shape)
         before = broker.metric("object_store_requests_total")
         loads.mqload(broker.server, "spread", count=per_queue, **shape)
+        data_bytes = broker.log_range()[1]
         broker.end_file(topic="Rest")
         broker.catch_up()
         storing = broker.metric("object_store_requests_total") - before
-        before = broker.metric("object_store_requests_total", "tier", "GET")
-        loads.mqload(broker.server, "drain", count=per_queue - 1, **shape)
-        return storing, broker.metric("object_store_requests_total", "tier", "GET") - before
+        with_default = count_reads(broker, count=per_queue - 1, **shape)
+        broker.restart(f"tieredStoreCacheBytes={data_bytes // 2}")
+        with_half = count_reads(broker, count=per_queue - 1, **shape)
+        return f"{storing:,.0f} ({data_bytes / MIB:,.0f} MiB of log)", with_default, with_half
 
 
 def measure_requests(run: Run) -> str:
     queues = run.size(16_000, 64)
     counts = count_requests(run, 8), count_requests(run, queues)
+    labels = "Storing", "Reading with the default cache", "Reading with a cache of half the data"
     return tables.table(
         ["Requests to the bucket for the same messages", "8 queues", f"{queues:,} queues"],
-        zip(("Storing", "Reading"), *counts, strict=True),
+        zip(labels, *counts, strict=True),
     )
 
 
