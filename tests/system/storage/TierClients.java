@@ -28,6 +28,8 @@ import org.apache.rocketmq.remoting.RPCHook;
  * the two halves. Message i has the key "m" + i, the property n = i, and the tag "even" or "odd".
  */
 public class TierClients {
+    // A cold JVM can miss the default of 3 s, and its start then fails.
+    private static final int FIRST_ROUTE_MS = 60_000;
     private static final String TOPIC = "History";
     private static RPCHook hook;
     private static int count;
@@ -48,6 +50,7 @@ public class TierClients {
     private static Set<String> push(String group, MessageSelector selector) throws Exception {
         Set<String> keys = ConcurrentHashMap.newKeySet();
         var consumer = new DefaultMQPushConsumer(group, hook);
+        consumer.setMqClientApiTimeout(FIRST_ROUTE_MS);
         consumer.setClientRebalance(!group.equals("pop"));
         consumer.setPollNameServerInterval(1000);
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
@@ -89,6 +92,7 @@ public class TierClients {
 
     private static void pullFromTime(long middleMs) throws Exception {
         var consumer = new DefaultLitePullConsumer("pull", hook);
+        consumer.setMqClientApiTimeout(FIRST_ROUTE_MS);
         consumer.start();
         var queue = consumer.fetchMessageQueues(TOPIC).iterator().next();
         consumer.assign(List.of(queue));
@@ -104,6 +108,7 @@ public class TierClients {
     @SuppressWarnings("deprecation")
     private static void query() throws Exception {
         var client = new DefaultMQProducer("queries", hook);
+        client.setMqClientApiTimeout(FIRST_ROUTE_MS);
         client.start();
         var found = client.queryMessage(TOPIC, "m7", 8, 0, Long.MAX_VALUE).getMessageList();
         check(found.size() == 1 && found.get(0).getQueueOffset() == 7, found);
