@@ -174,15 +174,20 @@ static void find_lineage(struct backup_writer *w)
 {
     const struct catalog *catalog = &w->session.catalog;
     const struct backup_lineage *found = NULL;
+    int64_t copy_end = 0;
     for (size_t i = 0; i < catalog->count; i++) {
         const struct backup_point *newest = &catalog->lineages[i].newest;
         enum relation relation = compare_log(w, newest);
         if (relation == LOG_COLD) return;
-        if (relation != LOG_CONTINUES || newest->is_copy) continue;
+        if (relation != LOG_CONTINUES) continue;
+        if (newest->is_copy && newest->log_end > copy_end) copy_end = newest->log_end;
+        if (newest->is_copy) continue;
         if (!found || newest->time_ms > found->newest.time_ms) found = &catalog->lineages[i];
     }
-    if (!found) {
-        begin_lineage(w, false);
+    /* A log with records that only a copy has is that copy's, though it continues the original. */
+    bool is_copy = found && copy_end > found->newest.log_end;
+    if (!found || is_copy) {
+        begin_lineage(w, is_copy);
         return;
     }
     *w->options.identity = (struct backup_identity){found->id, found->newest.owner};

@@ -162,6 +162,23 @@ TEST(writer, a_promoted_slave_finds_the_lineage_by_its_log)
     world_end();
 }
 
+TEST(writer, the_promoted_slave_of_a_copy_leaves_an_idle_original_alone)
+{
+    struct machine *original = begin_with(10), *copy = restored(newest);
+    struct restore_options of_original = {.lineage = original->identity.lineage};
+    machine_start(copy);
+    machine_send(copy, "T", 5);
+    world_run(POINT_MS);
+    machine_stop_writer(copy);
+    struct machine *slave = restored((struct restore_options){.lineage = copy->identity.lineage});
+    slave->identity = (struct backup_identity){0};
+    machine_start(slave);
+    world_run(POINT_MS);
+    machine_expect(restored(of_original), "T", 0, 10);
+    EXPECT(slave->identity.is_copy);
+    world_end();
+}
+
 TEST(writer, a_copied_disk_and_its_original_end_in_two_intact_lineages)
 {
     struct machine *both[2] = {begin_with(10)};
