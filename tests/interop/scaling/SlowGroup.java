@@ -42,6 +42,7 @@ public class SlowGroup {
 
     static class Member {
         final DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group);
+        consumer.setMqClientApiTimeout(15_000); // A cold JVM can miss its first route in 3 s.
         final AtomicInteger received = new AtomicInteger();
 
         Member() throws Exception {
