@@ -173,7 +173,9 @@ static void check_restore(struct check *c)
     char path[PATH_BYTES];
     bool is_incomplete = false;
     view_path(&c->v, RESTORE_INCOMPLETE_MARK, path);
-    err_drop(store_file_exists(c->v.fs, path, &is_incomplete), "the other checks report a bad disk");
+    err_t e = store_file_exists(c->v.fs, path, &is_incomplete);
+    if (e) report_add(&c->r, DAMAGE, RESTORE_INCOMPLETE_MARK, -1, "does not start", "%s", err_text(e));
+    err_free(e);
     if (is_incomplete)
         report_add(&c->r, DAMAGE, RESTORE_INCOMPLETE_MARK, -1, "does not start",
                    "a restore did not finish; empty the directory, and restore again");
