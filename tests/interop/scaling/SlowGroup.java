@@ -42,11 +42,11 @@ public class SlowGroup {
 
     static class Member {
         final DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group);
-        consumer.setMqClientApiTimeout(15_000); // A cold JVM can miss its first route in 3 s.
         final AtomicInteger received = new AtomicInteger();
 
         Member() throws Exception {
             consumer.setNamesrvAddr(namesrv);
+            consumer.setMqClientApiTimeout(15_000); // A cold JVM can miss its first route in 3 s.
             consumer.setInstanceName("consumer-" + joined++);
             consumer.setPollNameServerInterval(pollMs);
             consumer.setClientRebalance(clientRebalance);
