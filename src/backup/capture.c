@@ -229,6 +229,7 @@ bool capture_upload(struct backup_writer *w)
     }
     if (s->phase != PHASE_UPLOADING || w->encoding || count_uploads(s)) return false;
     if (s->log_position < s->next.log_end) return false;
+    if (w->options.host->may_commit && !w->options.host->may_commit(w->options.ctx)) return false;
     if (complete_point(w)) return true;
     w->restorable_ms = s->captured_ms;
     s->phase = PHASE_IDLE;

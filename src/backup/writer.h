@@ -24,6 +24,8 @@ struct backup_host {
     /* Returns whether the next leader would find the identity as it is now. */
     bool (*is_identity_saved)(void *ctx);
     int64_t (*reserved_ms)(void *ctx);
+    /* Returns whether the state of the last `collect` may become a point now. NULL: always. */
+    bool (*may_commit)(void *ctx);
 };
 
 /* All that it points to outlives the writer. */

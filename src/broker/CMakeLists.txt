@@ -105,6 +105,7 @@ room(broker
     drain/mqtt_messages.c
     drain/placement.c
     drain/progress.c
+    drain/receivers.c
     drain/removal.c
     drain/requests.c
     drain/survey.c

@@ -26,6 +26,7 @@ struct broker_backup {
     struct backup_writer *writer; /* NULL: the backup is off, or the broker stops. */
     struct backup_verifier *verifier;
     int64_t verify_start_ms;
+    int64_t collected_move; /* The drain's last move before the tables were collected. */
 };
 
 /* --- tables.c --- */

@@ -1,6 +1,7 @@
 /* Keeps the backup's identity, and runs the writer while the broker leads. */
 #include "broker/backup/backup.h"
 
+#include "broker/drain/receivers.h"
 #include "broker/pop/pop.h"
 #include "broker/replicated/replicated.h"
 #include "broker/write_gate.h"
@@ -84,6 +85,12 @@ static bool is_settled(void *b)
 static void collect(void *b, struct backup_files *files)
 {
     backup_tables_collect(b, &feature_backup(b)->tables, files);
+    feature_backup(b)->collected_move = receivers_last_move(b);
+}
+
+static bool may_commit(void *b)
+{
+    return receivers_have_backed_up(b, feature_backup(b)->collected_move);
 }
 
 static void save_identity(void *b)
@@ -117,7 +124,8 @@ static err_t open_backup(struct broker *b)
 static err_t start_backup(struct broker *b)
 {
     static const struct backup_host host = {find_refusal,  is_settled,        collect,
-                                            save_identity, is_identity_saved, reserved_ms};
+                                            save_identity, is_identity_saved, reserved_ms,
+                                            may_commit};
     struct broker_backup *backup = feature_backup(b);
     struct tier_options tier = broker_store_options(&b->options).tier;
     repeats_start(b);
@@ -135,6 +143,7 @@ static err_t start_backup(struct broker *b)
         .host = &host,
         .ctx = b,
     };
+    receivers_start(b);
     e = backup_tables_load(b, &backup->tables);
     return e ? e : backup_writer_new(&options, &backup->writer);
 }

@@ -2,6 +2,7 @@
 #include "broker/backup/backup.h"
 
 #include "base/log.h"
+#include "broker/drain/receivers.h"
 #include "broker/handlers.h"
 #include "codec/body/body_backup.h"
 #include "object_store/metrics.h"
@@ -59,7 +60,7 @@ void handle_backup_status(struct broker *b, struct call *call)
         report.oldest_ms = status.oldest_ms;
         report.lag_ms = status.lag_ms;
         report.pending_bytes = status.pending_bytes;
-        report.problem = slice_text(status.problem);
+        report.problem = slice_text(status.problem ? status.problem : receivers_problem(b));
         if (backup->verifier) report.verification = describe_verification(backup, problems);
     }
     reply_bean(call, NULL, NULL, &backup_report_bean, &report);

@@ -205,13 +205,20 @@ static void stop_drain(struct broker *b)
 {
     const struct definitions_home *home = b->options.definitions;
     timer_stop(b->tasks, &feature_drain(b)->step);
+    receivers_stop(b);
     if (home && home->cancel_retirement) home->cancel_retirement(home->ctx);
+}
+
+static err_t close_drain(struct broker *b, bool offsets_saved)
+{
+    receivers_close(b);
+    return mqtt_messages_close(b, offsets_saved);
 }
 
 const struct feature drain_feature = {
     .state_bytes = sizeof(struct group_drain),
     .open = open_drain,
     .stop = stop_drain,
-    .close = mqtt_messages_close,
+    .close = close_drain,
     .topic_deleted = mqtt_messages_forget,
 };

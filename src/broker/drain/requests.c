@@ -182,6 +182,16 @@ static err_t edit_remove(struct broker *b, void *ctx, struct member_record *reco
     return check_is_not_last(b, request->name);
 }
 
+/* A count of messages to give up does not include those that have moved (DR8). */
+static err_t check_is_backed_up(const struct broker *b)
+{
+    if (receivers_have_backed_up(b, receivers_last_move(b))) return NULL;
+    return err_new(ERR_REFUSED,
+                   "the other groups' backups do not have all that %s has moved; see 'skylark "
+                   "admin backup status' and try again, or add --give-up all",
+                   b->cfg->broker.name);
+}
+
 static void remove_if_allowed(void *ctx, err_t e, struct drain_tally *tally)
 {
     struct member_request *request = ctx;
@@ -194,6 +204,7 @@ static void remove_if_allowed(void *ctx, err_t e, struct drain_tally *tally)
                     request->name, report->blockers.count, report->blockers.count == 1 ? "" : "s",
                     (long long)report->messages, request->name);
     }
+    if (!e && request->give_up != DRAIN_GIVE_UP_ALL) e = check_is_backed_up(request->broker);
     if (e) {
         end_request(request, e);
         return;

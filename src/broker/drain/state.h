@@ -5,11 +5,20 @@
 #include "broker/advertised.h"
 #include "broker/definitions/member_records.h"
 #include "broker/drain/drain.h"
+#include "broker/drain/receivers.h"
 #include "broker/feature.h"
 #include "broker/manage/kinds/kinds.h"
 #include "broker/walk.h"
 
 enum { DRAIN_ROUND_MS = 1000, DRAIN_PROBLEM_BYTES = 512 };
+
+struct receivers {
+    bool is_on;
+    bool was_empty; /* The last count found no other blocker. */
+    int64_t last_move;
+    struct map awaited; /* group name -> struct receiver (receivers.c) */
+    struct timer poll;
+};
 
 struct group_drain {
     struct broker *broker;
@@ -18,6 +27,7 @@ struct group_drain {
     bool owes_step;         /* The features have not heard of the cancel yet. */
     bool has_read_members;  /* since a record changed */
     bool has_retiring_member;
+    struct receivers receivers;
 
     /* A round counts the blockers, and takes the next step of a drain or of a removal. */
     bool is_in_round;
@@ -122,6 +132,15 @@ int64_t mqtt_messages_skip(struct drain_tally *tally, struct slice topic, int32_
 /* The hooks `topic_deleted` and `close`. */
 void mqtt_messages_forget(struct broker *b, struct slice topic);
 err_t mqtt_messages_close(struct broker *b, bool offsets_saved) MUST_CHECK;
+
+/* --- receivers.c --- */
+
+/* Reports the blocker `backup`. It must follow all other blockers. */
+void receivers_count_blockers(struct drain_tally *tally);
+
+/* For the hooks `stop` and `close`. */
+void receivers_stop(struct broker *b);
+void receivers_close(struct broker *b);
 
 /* --- placement.c --- */
 

@@ -90,6 +90,7 @@ static enum walk_result ask_features(struct walk *walk)
         return WALK_COLD;
     }
     count_producers(tally);
+    receivers_count_blockers(tally);
     tally->is_consistent = tally->visible_log_offset == store_replicate_position(b->store);
     return WALK_DONE;
 }

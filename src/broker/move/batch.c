@@ -2,6 +2,7 @@
 
 #include "broker/classes/classes.h"
 #include "broker/cluster_client.h"
+#include "broker/drain/receivers.h"
 #include "broker/move/receive.h"
 #include "broker/move/targets.h"
 #include "codec/handle/pop_info.h"
@@ -183,6 +184,8 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
         buf_put_slice(&batch->avoided, target);
         batch->avoided_until_ms = tasks_mono_ms(batch->broker->tasks) + AVOID_MS;
         move_batch_note_problem(batch, err_in(e, "move to %.*s", SLICE_ARG(target)));
+    } else {
+        receivers_note_move(batch->broker, target);
     }
     count_answer(batch);
 }

@@ -2,6 +2,7 @@
  * compare-and-set; gateways decide what it holds (gateway/locator). */
 #include "base/log.h"
 #include "broker/advertised.h"
+#include "broker/drain/receivers.h"
 #include "broker/handlers.h"
 #include "broker/mqtt/cluster/state.h"
 #include "broker/write_gate.h"
@@ -54,6 +55,8 @@ void designation_change(struct mqtt_cluster *cluster, const struct mqtt_designat
     struct broker *b = cluster->broker;
     bool was_feeding = designation_names_other(cluster);
     bool has_moved = cluster->move.stage == MOVE_HANDING_OVER;
+    /* After a restore, this name in any group's backup would end the former broker's sessions. */
+    if (wanted->is_moved) receivers_note_move(b, wanted->broker);
     designation_set(cluster, wanted);
     cluster->changes++;
     log_info("mqtt.session_broker_recorded broker=\"%.*s\" generation=%lld",

@@ -4,6 +4,7 @@
 #include "broker/cluster_client.h"
 #include "broker/definitions/definitions.h"
 #include "broker/drain/drain.h"
+#include "broker/drain/receivers.h"
 #include "broker/mqtt/cluster/state.h"
 #include "codec/remoting/requests.h"
 #include "store/replica.h"
@@ -195,6 +196,7 @@ static void on_decision_saved(void *ctx, err_t e)
 /* From here on the target may hold the sessions, so only its refusal brings them back (SB12). */
 static void save_decision(struct session_move *move)
 {
+    receivers_note_move(move->task.broker, slice_text(move->target));
     move->stage = MOVE_HANDING_OVER;
     move->task.is_busy = true;
     saved_append(cluster_of(move), on_decision_saved, move);

@@ -1,0 +1,25 @@
+/* receivers.h: tracks which of this group's moves are in the backups of the groups that received
+ * them (invariant DR8). Moves are numbered from 1. Thread: broker loop. */
+#ifndef SKYLARK_BROKER_DRAIN_RECEIVERS_H
+#define SKYLARK_BROKER_DRAIN_RECEIVERS_H
+
+#include "base/slice.h"
+
+struct broker;
+
+/* Starts the tracking, on a leader with a backup. Without this call, moves are ignored. */
+void receivers_start(struct broker *b);
+
+/* Notes that the named group has stored something. Call it before this group gives that up. */
+void receivers_note_move(struct broker *b, struct slice name);
+
+/* Returns the number of the last move, or 0. */
+int64_t receivers_last_move(const struct broker *b);
+
+/* Returns whether the receivers' backups have all moves up to this number. */
+bool receivers_have_backed_up(const struct broker *b, int64_t move);
+
+/* Returns why an awaited backup does not advance, or NULL. Valid in this turn. */
+const char *receivers_problem(const struct broker *b);
+
+#endif
