@@ -218,12 +218,21 @@ static bool draw_key(struct broker *b, uint8_t out[static CIPHER_KEY_BYTES])
 }
 
 /* Another group has saved a published key. A new group that cannot replicate yet thus gets its
- * users, without whom nobody could repair it. */
-static bool is_own_published(const struct broker *b)
+ * users, without whom nobody could repair it, even if it has drawn a key meanwhile. */
+static bool prefer_published_key(struct broker *b)
 {
-    size_t at = 0;
-    struct slice id = map_next(&feature_cluster_keys(b)->by_id, &at)->key;
-    return definitions_get(b, &key_definitions, id).n;
+    struct cluster_keys *keys = feature_cluster_keys(b);
+    for (size_t moved = 0; moved < keys->by_id.count; moved++) {
+        struct cipher_key *first = map_next(&keys->by_id, &(size_t){0})->value;
+        struct slice id = slice_text(first->id);
+        if (definitions_get(b, &key_definitions, id).n) {
+            if (moved) saver_mark(&keys->saver);
+            return true;
+        }
+        map_remove(&keys->by_id, id);
+        map_put(&keys->by_id, id, first);
+    }
+    return false;
 }
 
 const char *cluster_keys_prepare(struct broker *b)
@@ -231,14 +240,14 @@ const char *cluster_keys_prepare(struct broker *b)
     struct cluster_keys *keys = feature_cluster_keys(b);
     uint8_t bytes[CIPHER_KEY_BYTES];
     if (!replicated_is_on(b) || keys->is_own_saved) return NULL;
+    definitions_each(b, &key_definitions, fetch_if_missing, b);
     if (!keys->by_id.count) {
-        definitions_each(b, &key_definitions, fetch_if_missing, b);
         if (keys->missing.count && !keys->has_asked_all) return "fetching the cluster key";
         if (!draw_key(b, bytes)) return "the kernel gives no random numbers";
         add_key(&keys->by_id, bytes);
         saver_mark(&keys->saver);
     }
-    keys->is_own_saved = saver_is_clean(&keys->saver) || is_own_published(b);
+    keys->is_own_saved = saver_is_clean(&keys->saver) || prefer_published_key(b);
     if (!keys->is_own_saved) return "saving the cluster key";
     definitions_publish(b, &key_definitions, slice_text(cluster_keys_own(b)->id));
     return NULL;

@@ -277,6 +277,26 @@ TEST(managed_accounts, a_new_group_serves_nobody_until_a_member_gives_it_the_key
     managed_free(m);
 }
 
+TEST(managed_accounts, a_group_that_cannot_replicate_its_own_key_still_gets_its_users)
+{
+    static const char *const settings[] = {"authenticationEnabled=true", ROOT_USER, INNER_USER,
+                                           "minInSyncReplicas=2", NULL};
+    struct managed *m = managed_new(1, 3, settings);
+    m->user = "root";
+    managed_kill(m, A);
+    managed_start_replica(m->replicas[B]); /* Nobody answers, so it makes a key. */
+    sim_run_for(m->sim, RECOVERY_MS);
+    EXPECT_EQ(managed_call(m, B, REQUEST_GET_DEFINITIONS_STATUS, "", NULL), REFUSED);
+    managed_start(m, A);
+    sim_run_for(m->sim, RECOVERY_MS);
+    managed_do(m, B, REQUEST_GET_DEFINITIONS_STATUS, "", NULL);
+    managed_start(m, B);
+    add_user(m, B, "u");
+    managed_fail_over(m, B);
+    EXPECT(logs_in(m, A, "u") && logs_in(m, B, "u"));
+    managed_free(m);
+}
+
 TEST(managed_accounts, a_returning_group_that_cannot_fetch_a_new_key_reports_it)
 {
     struct managed *m = start_locked(2, 1);
