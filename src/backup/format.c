@@ -251,23 +251,26 @@ bool backup_is_garbage(const char *prefix, const struct backup_point *point,
 void backup_identity_encode(const struct backup_identity *identity, struct buf *out)
 {
     if (!identity->lineage) return;
-    buf_printf(out, "%016" PRIx64 " %016" PRIx64 " %016" PRIx64 " %016" PRIx64 " %s\n",
-               identity->lineage, identity->owner, identity->replaces, identity->restored,
-               identity->is_copy ? "copy" : "original");
+    buf_printf(out, "%016" PRIx64 " %016" PRIx64 " %016" PRIx64 " %016" PRIx64 " ",
+               identity->lineage, identity->owner, identity->replaces, identity->restored);
+    if (identity->fork)
+        buf_printf(out, "%016" PRIx64 " %016" PRIx64 " ", identity->fork, identity->source);
+    buf_printf(out, "%s\n", identity->is_copy ? "copy" : "original");
 }
 
 err_t backup_identity_decode(struct slice text, struct backup_identity *out)
 {
-    int64_t ids[4] = {0};
+    int64_t ids[6] = {0};
+    size_t count = text.n / (ID_DIGITS + 1) > 4 ? 6 : 4;
     bool is_valid = true;
-    for (size_t i = 0; is_valid && i < sizeof ids / sizeof *ids; i++) {
+    for (size_t i = 0; is_valid && i < count; i++) {
         is_valid = backup_id_parse(text, &ids[i]) && ids[i] <= NUMBER_MAX;
         text = slice_skip(text, ID_DIGITS + 1);
     }
     bool is_copy = slice_eq(text, SLICE("copy\n"));
     if (!is_valid || !ids[0] || (!is_copy && !slice_eq(text, SLICE("original\n"))))
         return err_new(ERR_CORRUPT, "the backup's identity is malformed");
-    *out = (struct backup_identity){ids[0], ids[1], ids[2], ids[3], is_copy};
+    *out = (struct backup_identity){ids[0], ids[1], ids[2], ids[3], is_copy, ids[4], ids[5]};
     return NULL;
 }
 

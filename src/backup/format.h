@@ -104,6 +104,8 @@ struct backup_identity {
     int64_t replaces; /* An owner from which this one may take over; else 0. */
     int64_t restored; /* The owner of the point from which the store was restored; else 0. */
     bool is_copy;
+    int64_t fork;   /* The lineage of the last store_fork that was applied; else 0. */
+    int64_t source; /* The lineage that a copied store has left to the owner `replaces`; else 0. */
 };
 
 /* Returns an id for a lineage, an owner or a run. It is never 0. */

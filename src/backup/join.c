@@ -90,7 +90,8 @@ static void begin_run(struct backup_writer *w, const struct backup_point *newest
 static void begin_lineage(struct backup_writer *w, bool is_copy)
 {
     struct backup_identity *identity = w->options.identity;
-    *identity = (struct backup_identity){backup_new_id(&w->random), .is_copy = is_copy};
+    *identity = (struct backup_identity){backup_new_id(&w->random), .is_copy = is_copy,
+                                         .fork = identity->fork};
     identity->owner = backup_new_id(&w->random);
     w->options.host->save_identity(w->options.ctx);
     begin_run(w, NULL, false);

@@ -2,7 +2,9 @@
 #include "failover/node.h"
 
 #include "base/log.h"
+#include "codec/bytes/crc.h"
 #include "os/saved_table.h"
+#include "store/copies.h"
 #include "store/replica.h"
 
 #include <inttypes.h>
@@ -114,6 +116,16 @@ static bool save_group_id(struct failover *node)
     return is_saved;
 }
 
+/* A record that is founded again, as in another etcd, has the same group id but a new secret. */
+static bool join_with_store(struct failover *node)
+{
+    uint64_t record_id = UINT64_C(1) + crc_of(slice_text(node->view.record.secret));
+    err_t e = store_join_group(node->store, record_id);
+    bool has_joined = !e;
+    if (e) node_failed(node, e);
+    return has_joined;
+}
+
 static bool is_here(const struct failover *node, const struct group_member *member)
 {
     return member && !strcmp(member->address, node->address) &&
@@ -174,6 +186,7 @@ bool membership_step(struct failover *node)
     }
     node->probe.number = 0;
     if (!*node->identity.group_id && !save_group_id(node)) return false;
+    if (!join_with_store(node)) return false;
     if (node->id != self->id) {
         log_info("failover.member id=%" PRId64 " key=\"%s\"", self->id, node->view.key);
     }

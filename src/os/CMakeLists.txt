@@ -3,6 +3,7 @@ room(os
     cgroup.c
     config_writer.c
     file.c
+    file_identity.c
     network.c
     notify.c
     memory_limit.c process.c

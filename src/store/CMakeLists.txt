@@ -72,10 +72,12 @@ room(store
     replication/role.c
     replication/truncate.c
     tier/ancestors.c
+    tier/copies.c
     tier/core.c
     tier/deletion_notes.c
     tier/expiry.c
     tier/head.c
+    tier/identity.c
     tier/job.c
     tier/lineage.c
     tier/lookup.c

@@ -1,7 +1,8 @@
 /* The tier's own objects. The input is a manifest, a queue table, a closing and an object's key,
- * each after its length in two bytes. */
+ * each after its length in two bytes. The rest is the file tier-identity. */
 #include "fuzz/fuzz.h"
 
+#include "store/tier/identity.h"
 #include "store/tier/manifest/objects.h"
 
 static void look_up_rows(const struct manifest *m)
@@ -59,5 +60,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     FUZZ_EXPECT(tier_key_parse("c/b/", key).kind == KEY_UNKNOWN ||
                 object_key_is_valid(slice_text(key), key[strlen(key) - 1] == '/'));
     free(key);
+    tier_identity_decode(rest, &(struct tier_identity){0});
     return 0;
 }

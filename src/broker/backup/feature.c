@@ -6,6 +6,7 @@
 #include "broker/replicated/replicated.h"
 #include "broker/write_gate.h"
 #include "store/backup.h"
+#include "store/copies.h"
 
 #include <stdio.h>
 
@@ -70,6 +71,34 @@ static err_t adopt_restored_identity(struct broker *b)
     return e ? e : fs_remove_for_good(b->options.fs, path);
 }
 
+/* A copied store gets the identity that a restore would give it. */
+static void apply_fork(struct broker *b, struct store_fork fork, struct backup_identity *identity)
+{
+    bool has_forked = identity->fork && !store_was_copied_with(b->store, identity->fork);
+    if (has_forked && !fork.takes_over) return;
+    if (!has_forked) {
+        identity->source = identity->lineage;
+        identity->replaces = identity->owner;
+        identity->owner = backup_new_id(&b->random);
+    }
+    if (!fork.takes_over) {
+        identity->lineage = backup_new_id(&b->random);
+    } else if (identity->source) {
+        identity->lineage = identity->source;
+    }
+    identity->is_copy = !fork.takes_over || (identity->is_copy && !has_forked);
+    identity->fork = fork.lineage;
+}
+
+static err_t follow_fork(struct broker *b)
+{
+    struct broker_backup *backup = feature_backup(b);
+    struct store_fork fork = store_current_fork(b->store);
+    if (!fork.lineage || fork.lineage == backup->identity.fork) return NULL;
+    apply_fork(b, fork, &backup->identity);
+    return replicated_is_on(b) ? NULL : saver_write_now(&backup->saver);
+}
+
 /* --- the writer's host --- */
 
 static const char *find_refusal(void *b)
@@ -117,6 +146,7 @@ static err_t open_backup(struct broker *b)
     err_t e = saved_table_open(&backup->saver, &format, backup, b->config_directory, b->options.fs,
                                b->tasks, NULL);
     if (!e) e = adopt_restored_identity(b);
+    if (!e) e = follow_fork(b);
     if (!e) replicated_attach(b, &backup->saver);
     return e;
 }

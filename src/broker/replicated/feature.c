@@ -11,6 +11,7 @@
 #include "broker/replicated/tier_position.h"
 #include "broker/replicated/timer_progress.h"
 #include "meta/names.h"
+#include "store/copies.h"
 #include "store/keep.h"
 #include "store/tier.h"
 #include "timer/timer.h"
@@ -88,6 +89,8 @@ static err_t restore(struct state_log *log)
 err_t replicated_restore(struct broker *b)
 {
     const char *root = b->cfg->store.root;
+    err_t e = b->cfg->broker.controller_mode ? store_join_group(b->store, 0) : NULL;
+    if (e) return e;
     if (b->cfg->broker.controller_mode && b->options.role && !b->options.master)
         store_tier_set_epoch(b->store, b->options.role->epoch);
     /* Java brokers do not understand state records. */

@@ -60,7 +60,7 @@ static bool must_poll(const struct tier *t, int64_t now_ms)
 static tier_step *choose_task(struct tier *t)
 {
     int64_t now_ms = tasks_mono_ms(t->store->tasks);
-    if (t->is_fenced) return NULL;
+    if (t->is_fenced || t->is_copied) return NULL;
     if (tier_is_behind(t)) return tier_reconcile;
     if (t->origin == ORIGIN_RESTORE && (tier_leads(t) || t->told.lineage))
         return tier_publish_restored;
@@ -157,7 +157,7 @@ static void continue_queues(struct tier *t)
     }
 }
 
-static void take_manifest(struct tier *t, struct manifest *m, enum manifest_origin origin)
+void tier_take_manifest(struct tier *t, struct manifest *m, enum manifest_origin origin)
 {
     if (t->hints && m->header.position.lineage != tier_local_position(t).lineage) {
         memory_table_free(t->hints);
@@ -176,7 +176,7 @@ static void take_manifest(struct tier *t, struct manifest *m, enum manifest_orig
 
 void tier_install_draft(struct tier *t)
 {
-    take_manifest(t, manifest_ref(t->draft.manifest), t->draft.origin);
+    tier_take_manifest(t, manifest_ref(t->draft.manifest), t->draft.origin);
     t->is_missing = false;
     if (!t->is_writer) continue_queues(t);
 }
@@ -195,7 +195,7 @@ static void create_tier(struct store *s, struct manifest *m, enum manifest_origi
         *job++ = &t->sweep.deleters[i];
     for (size_t i = 0; i < TIER_JOBS; i++)
         tier_job_init(t->jobs[i], t);
-    take_manifest(t, m, origin);
+    tier_take_manifest(t, m, origin);
 }
 
 static bool has_abandon_file(const struct store *s)
@@ -256,7 +256,7 @@ static err_t discard_local_copy(struct tier *t)
                        "%" PRId64 "; restore the log, or delete the file " TIER_LOCAL_FILE
                        " to start without the tiered messages",
                        s->log.written, t->manifest->header.log_end);
-    take_manifest(t, manifest_new(), ORIGIN_FOLLOWER);
+    tier_take_manifest(t, manifest_new(), ORIGIN_FOLLOWER);
     return local_copy_remove(s->fs, s->options.root);
 }
 
@@ -266,6 +266,7 @@ err_t tier_start(struct store *s)
     if (!t) return NULL;
     int64_t log_end = t->manifest->header.log_end;
     err_t e = log_end && log_end >= s->log.written ? discard_local_copy(t) : NULL;
+    if (!e) e = tier_check_identity(t);
     if (e) return e;
     t->opened_log_end = s->log.written;
     t->is_resting = true;

@@ -56,8 +56,11 @@ static void on_closed(struct tier *t)
     struct manifest *m = t->draft.manifest;
     struct closing closing = t->head.closing;
     bool is_restore = t->draft.origin == ORIGIN_RESTORE;
-    if (closing.successor != m->header.position.lineage &&
-        !manifest_find_ancestor(m, closing.successor)) {
+    const struct ancestor *known = manifest_find_ancestor(m, closing.successor);
+    if (is_restore && known && !known->owned_up_to && known >= m->ancestors + t->draft.ancestor) {
+        /* A copy has learned of it before its take-over. It is closed in its turn. */
+        m->ancestors[known - m->ancestors].owned_up_to = MANIFEST_NUMBER_MAX;
+    } else if (closing.successor != m->header.position.lineage && !known) {
         if (!is_restore && is_deposed_by(t, closing.epoch)) {
             fence(t);
             return;

@@ -1,4 +1,6 @@
+#include "codec/bytes/crc.h"
 #include "os/random.h"
+#include "store/copies.h"
 #include "store/tier/group_fixture.h"
 
 #include <inttypes.h>
@@ -224,6 +226,123 @@ TEST(tier_lineage, a_copied_disk_cannot_delete_the_messages_of_the_running_origi
         group_expect(copy, "U", 0, 50, 2);
         group_free(g);
     }
+}
+
+/* Simulated files have no inodes, so this changes the recorded one. */
+static void copy_files(struct store_fixture *from, struct store_fixture *to)
+{
+    enum { INODE_AT = 3, CRC_BYTES = 4 };
+    struct buf file = BUF_EMPTY;
+    group_copy_disk(from, to);
+    sim_fs_flip(to->disk, "/store/" TIER_IDENTITY_FILE, INODE_AT, 1);
+    buf_put_slice(&file, sim_fs_peek(to->disk, "/store/" TIER_IDENTITY_FILE));
+    file.n -= CRC_BYTES;
+    buf_put_be32(&file, crc_of(buf_slice(&file)));
+    EXPECT_OK(fs_put_file(sim_fs_disk(to->disk), "/store/" TIER_IDENTITY_FILE, buf_slice(&file)));
+    buf_done(&file);
+}
+
+static void open_with_take_over(struct store_fixture *f)
+{
+    EXPECT_OK(fs_put_file(sim_fs_disk(f->disk), "/store/" TAKE_OVER_FILE, SLICE("")));
+    store_fixture_open(f);
+}
+
+TEST(tier_lineage, copied_files_and_their_own_successor_spare_a_stopped_original)
+{
+    struct tier_group *g = open_with_history(STORE_ALONE);
+    struct store_fixture *original = g->members[0], *copy = g->members[1];
+    store_fixture_close(original);
+    copy_files(original, copy);
+    store_fixture_open(copy);
+    group_expect(copy, "T", 0, 50, 1);
+    store_delete_topic(copy->store, SLICE("T"));
+    group_run(g, 5 * GROUP_GRACE_MS);
+    store_fixture_close(copy);
+    copy_files(copy, g->members[2]);
+    open_with_take_over(g->members[2]);
+    group_run(g, 5 * GROUP_GRACE_MS);
+    store_fixture_open(original);
+    group_expect(original, "T", 0, 50, 1);
+    group_free(g);
+}
+
+TEST(tier_lineage, moved_files_inherit_the_objects_before_or_after_their_first_start)
+{
+    for (int is_late = 0; is_late <= 1; is_late++) {
+        struct tier_group *g = open_with_history(STORE_ALONE);
+        struct store_fixture *moved = g->members[1], *other = g->members[2];
+        store_fixture_close(g->members[0]);
+        copy_files(g->members[0], moved);
+        copy_files(g->members[0], other);
+        open_with_take_over(other);
+        send_to_tier(g, other, 10);
+        store_fixture_close(other);
+        if (is_late) {
+            store_fixture_open(moved);
+            send_to_tier(g, moved, 10);
+            store_fixture_kill(moved);
+        }
+        open_with_take_over(moved);
+        group_expect_no_leak(g, moved);
+        group_expect(moved, "T", 0, is_late ? 60 : 50, 1);
+        group_free(g);
+    }
+}
+
+TEST(tier_lineage, copied_files_with_a_higher_epoch_succeed_only_in_the_same_record)
+{
+    for (uint64_t record_id = 7; record_id <= 8; record_id++) {
+        struct tier_group *g = open_with_history(STORE_FAILOVER);
+        struct store_fixture *original = g->members[0], *copy = g->members[1];
+        EXPECT_OK(store_join_group(original->store, 7));
+        copy_files(original, copy);
+        store_fixture_open(copy);
+        store_tier_follow(copy->store, group_position(original));
+        EXPECT_OK(store_join_group(copy->store, record_id));
+        group_promote(copy, 9);
+        group_run(g, GROUP_GRACE_MS);
+        group_expect(copy, "T", 0, 50, 1);
+        EXPECT_EQ(state_of(copy), TIER_WRITING);
+        EXPECT_EQ(state_of(original), record_id == 7 ? TIER_FENCED : TIER_WRITING);
+        group_free(g);
+    }
+}
+
+TEST(tier_lineage, a_copied_replica_stays_a_copy_only_if_its_leader_is_one)
+{
+    for (int leader = 0; leader <= 1; leader++) {
+        struct tier_group *g = open_with_history(STORE_FAILOVER);
+        struct store_fixture *replica = g->members[2];
+        for (int i = 1; i < GROUP_SIZE; i++) {
+            copy_files(g->members[0], g->members[i]);
+            store_fixture_open(g->members[i]);
+        }
+        group_promote(g->members[1], 2);
+        group_send(g->members[leader], "T", 1, 1);
+        group_run(g, 1000);
+        group_replicate(g->members[leader], replica);
+        group_run(g, 5000);
+        EXPECT(store_tier_status(replica->store).position.lineage ==
+               group_position(g->members[leader]).lineage);
+        EXPECT_EQ(store_current_fork(replica->store).lineage != 0, leader);
+        group_free(g);
+    }
+}
+
+TEST(tier_lineage, copied_files_without_a_manifest_open_only_to_take_over)
+{
+    struct tier_group *g = open_with_history(STORE_ALONE);
+    struct store_fixture *f = g->members[1];
+    store_fixture_close(g->members[0]);
+    copy_files(g->members[0], f);
+    EXPECT_OK(fs_remove(sim_fs_disk(f->disk), "/store/" TIER_LOCAL_FILE));
+    EXPECT_ERR(store_open(&f->options, sim_fs_disk(f->disk), &f->tasks.tasks, &f->store),
+               ERR_CONFIG);
+    open_with_take_over(f);
+    group_expect_no_leak(g, f);
+    group_expect(f, "T", 0, 50, 1);
+    group_free(g);
 }
 
 static struct store_fixture *restore(struct tier_group *g, int member, bool takes_over)

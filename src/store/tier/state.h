@@ -8,6 +8,7 @@
 
 #include "os/random.h"
 #include "store/state.h"
+#include "store/tier/identity.h"
 #include "store/tier/job.h"
 #include "store/tier/manifest/local_copy.h"
 #include "store/tier/manifest/objects.h"
@@ -87,6 +88,8 @@ struct tier {
     char group[OBJECT_PREFIX_BYTES];
     struct random random;
     bool may_abandon; /* TIER_ABANDON_FILE existed at the start. */
+    struct tier_identity identity;
+    bool is_copied; /* It does not know yet whether it is still in the original's group. */
 
     struct manifest *manifest; /* As on the local disk. Empty, of lineage 0, without a file. */
     enum manifest_origin origin;
@@ -142,6 +145,8 @@ void tier_wake(struct tier *t);
 void tier_job_cancelled(struct tier *t);
 /* Makes the draft, which is on the local disk, the store's manifest. */
 void tier_install_draft(struct tier *t);
+/* The same for any manifest, but leaves the queues as they are. */
+void tier_take_manifest(struct tier *t, struct manifest *m, enum manifest_origin origin);
 bool tier_leads(const struct tier *t);
 /* Returns whether the store was told a position that its manifest does not include. */
 bool tier_is_behind(const struct tier *t);
@@ -151,6 +156,11 @@ bool tier_lacks_manifest(const struct store *s);
 int64_t tier_interval_ms(const struct tier *t);
 /* Returns how long an object stays after the manifest that drops it. */
 int64_t tier_grace_ms(const struct tier *t);
+
+/* --- copies.c --- */
+
+/* Call it before the first task. Blocks. Errors: CONFIG, IO, DISK_FULL. */
+err_t tier_check_identity(struct tier *t) MUST_CHECK;
 
 /* --- head.c: fills t->head --- */
 

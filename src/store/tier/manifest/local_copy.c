@@ -59,18 +59,24 @@ err_t local_copy_remove(struct fs *fs, const char *root)
     return fs_remove_for_good(fs, path_of(root, path));
 }
 
+err_t local_copy_fork(struct fs *fs, const char *root, struct manifest *m, uint64_t lineage,
+                      bool takes_over)
+{
+    struct buf encoded = BUF_EMPTY;
+    manifest_fork(m, lineage, takes_over ? MANIFEST_NUMBER_MAX : 0);
+    m->header.epoch = 0;
+    err_t e = manifest_encode(m, &encoded);
+    if (!e) e = local_copy_save(fs, root, buf_slice(&encoded), ORIGIN_RESTORE);
+    buf_done(&encoded);
+    return e;
+}
+
 err_t store_tier_restore(struct fs *fs, const char *root, struct slice manifest, uint64_t lineage,
                          bool takes_over)
 {
     struct manifest *m = manifest.n ? NULL : manifest_new();
-    struct buf encoded = BUF_EMPTY;
     err_t e = m ? NULL : manifest_decode(manifest, &m);
-    if (e) return e;
-    manifest_fork(m, lineage ? lineage : 1, takes_over ? MANIFEST_NUMBER_MAX : 0);
-    m->header.epoch = 0;
-    e = manifest_encode(m, &encoded);
-    if (!e) e = local_copy_save(fs, root, buf_slice(&encoded), ORIGIN_RESTORE);
-    buf_done(&encoded);
+    if (!e) e = local_copy_fork(fs, root, m, lineage ? lineage : 1, takes_over);
     manifest_unref(&m);
     return e;
 }

@@ -14,6 +14,9 @@ enum manifest_origin {
 /* Replaces the copy, atomically and durably. Errors: IO, DISK_FULL. */
 err_t local_copy_save(struct fs *fs, const char *root, struct slice manifest,
                       enum manifest_origin origin) MUST_CHECK;
+/* Makes `m` the first manifest of that lineage, and saves it with ORIGIN_RESTORE. */
+err_t local_copy_fork(struct fs *fs, const char *root, struct manifest *m, uint64_t lineage,
+                      bool takes_over) MUST_CHECK;
 /* Without a file, the manifest is empty. Errors: CORRUPT, NOT_SUPPORTED, IO. */
 err_t local_copy_load(struct fs *fs, const char *root, struct manifest **out,
                       enum manifest_origin *out_origin) MUST_CHECK;

@@ -1,4 +1,5 @@
 #include "kit/test.h"
+#include "store/tier/identity.h"
 #include "store/tier/manifest/objects.h"
 
 /* Two segments, in a lineage that has taken over another. `table` gets that of the second. */
@@ -50,6 +51,19 @@ TEST(tier_manifest, writes_version_1)
     closing_encode(&(struct closing){0xb2, 7}, &bytes);
     expect_fixture(&bytes, "tier/closing-v1.bin");
     manifest_unref(&m);
+}
+
+TEST(tier_manifest, reads_only_a_whole_identity_of_version_1)
+{
+    struct buf bytes = test_fixture("tier/identity-v1.bin");
+    struct tier_identity id;
+    EXPECT(tier_identity_decode(buf_slice(&bytes), &id));
+    EXPECT(id.file.inode == 11 && id.file.birth_ns == 12 && id.record_id == 13);
+    EXPECT(id.fork.lineage == 0xb2 && id.fork.takes_over && !id.is_forking);
+    EXPECT(id.source_count == 1 && id.sources[0].lineage == 0xa1 && id.sources[0].owned_up_to == 4);
+    for (size_t size = 0; size < bytes.n; size++)
+        EXPECT(!tier_identity_decode(slice_of(bytes.p, size), &id));
+    buf_done(&bytes);
 }
 
 TEST(tier_manifest, reads_version_1)
