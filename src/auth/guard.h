@@ -97,5 +97,7 @@ struct slice guard_user_name(const struct guard *guard, const struct principal *
  * principal has no user and no rights. The source is an IP address, with or without a port. */
 #define ON_BEHALF_USER_FIELD SLICE("skylarkUser")
 #define ON_BEHALF_SOURCE_FIELD SLICE("skylarkSource")
+/* The id or address of that client. It decides only whose quota the request uses. */
+#define ON_BEHALF_CLIENT_FIELD SLICE("skylarkClient")
 
 #endif

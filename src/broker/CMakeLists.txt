@@ -245,6 +245,8 @@ room(broker
     pop/wait.c
     pull/pull.c
     pull/pull_filter.c
+    quota/tenant.c
+    quota/usage.c
     relay/relay.c
     replica_admin/controller.c
     replica_admin/findings.c

@@ -7,6 +7,7 @@
 #include "broker/feature_table.h"
 #include "broker/handlers.h"
 #include "broker/master_slave/master_slave.h"
+#include "broker/quota/tenant.h"
 #include "broker/replicated/replicated.h"
 #include "broker/static/static.h"
 #include "broker/table_growth.h"
@@ -50,6 +51,7 @@ static void on_call(void *ctx, struct call *call)
     struct broker *b = ctx;
     if (b->options.definitions && definitions_hold(b, call, on_call)) return;
     err_t e = b->guard ? access_admit(b, call) : NULL;
+    if (!e) tenant_admit(b, call);
     if (e)
         call_fail(call, e);
     else

@@ -43,6 +43,7 @@ struct call {
     uint32_t generation;          /* of its connection when it came in: see call_is_abandoned() */
     int64_t begun_ms;             /* mono_ms when it came in */
     struct principal principal;   /* Set by the service's guard; anonymous until then. */
+    char *client;                 /* The client that a proxy has named, or NULL. Set by the service, freed with the call. */
 };
 
 struct rpc_service {

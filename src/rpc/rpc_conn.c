@@ -406,6 +406,7 @@ static void call_free(struct call *call)
 {
     call->conn->unanswered--;
     rpc_conn_unref(call->conn);
+    if (call->client && !call->nested) free(call->client);
     free(call);
 }
 

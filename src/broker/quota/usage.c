@@ -1,0 +1,122 @@
+#include "broker/quota/usage.h"
+
+#include "broker/feature.h"
+
+#include <stdlib.h>
+
+enum { CLIENT_IDLE_MS = 60000, IDLE_MS = 3600000 };
+
+const char *usage_kind_name(enum usage_kind kind)
+{
+    static const char *const names[] = {"user", "client", "topic"};
+    return names[kind];
+}
+
+struct quota_usage *usage_find(const struct broker *b, enum usage_kind kind, struct slice name)
+{
+    return map_get(&feature_quota_usage(b)->records[kind], name);
+}
+
+static struct quota_usage *add_record(struct map *records, enum usage_kind kind, struct slice name)
+{
+    struct quota_usage *usage = must_zero(sizeof *usage + name.n);
+    usage->kind = kind;
+    usage->name = slice_of(usage + 1, name.n);
+    slice_move((uint8_t *)(usage + 1), name);
+    map_put(records, name, usage);
+    return usage;
+}
+
+struct quota_usage *usage_of(struct broker *b, enum usage_kind kind, struct slice name)
+{
+    struct map *records = &feature_quota_usage(b)->records[kind];
+    struct quota_usage *usage = map_get(records, name);
+    if (!usage && kind == USAGE_CLIENT && records->count >= USAGE_CLIENTS_MAX) {
+        name = SLICE("(other clients)");
+        usage = map_get(records, name);
+    }
+    if (!usage) usage = add_record(records, kind, name);
+    usage->idle_ticks = 0;
+    return usage;
+}
+
+struct quota_usage *usage_of_tenant(struct broker *b, const struct tenant *tenant)
+{
+    char text[TENANT_CLIENT_BYTES_MAX];
+    if (tenant->kind == TENANT_SERVER) return NULL;
+    if (tenant->kind == TENANT_CLIENT)
+        return usage_of(b, USAGE_CLIENT, tenant_client_name(tenant, text));
+    struct quota_usage *usage = usage_of(b, USAGE_USER, tenant->user);
+    usage->is_super = tenant->is_super;
+    return usage;
+}
+
+/* Clients come and go, so their names are not labels. */
+static void note_limited(struct broker *b, struct quota_usage *usage, const char *limit,
+                         enum metric metric, int64_t amount)
+{
+    usage->limited_ms = tasks_wall_ms(b->tasks);
+    usage->limited_by = limit;
+    struct slice name = usage->kind == USAGE_CLIENT ? (struct slice){0} : usage->name;
+    metric_count(&b->metrics, metric, amount,
+                 LABELS(slice_text(usage_kind_name(usage->kind)), name, slice_text(limit)));
+}
+
+void usage_note_refusal(struct broker *b, struct quota_usage *usage, const char *limit)
+{
+    usage->refused++;
+    note_limited(b, usage, limit, METRIC_QUOTA_REFUSALS, 1);
+}
+
+static bool is_needed(const struct quota_usage *usage)
+{
+    for (size_t i = 0; i < HELD_KINDS; i++) {
+        if (usage->held[i]) return true;
+    }
+    return false;
+}
+
+static void free_record(void *record)
+{
+    struct quota_usage *usage = record;
+    free(usage->rates);
+    free(usage);
+}
+
+static void expire_records(struct broker *b)
+{
+    for (size_t kind = 0; kind < USAGE_KINDS; kind++) {
+        struct map *records = &feature_quota_usage(b)->records[kind];
+        int ticks = (kind == USAGE_CLIENT ? CLIENT_IDLE_MS : IDLE_MS) / STATS_PERIOD_MS;
+        struct map_entry *entry;
+        for (size_t at = 0; (entry = map_next(records, &at));) {
+            struct quota_usage *usage = entry->value;
+            if (is_needed(usage) || ++usage->idle_ticks <= ticks) continue;
+            free_record(map_remove(records, usage->name));
+        }
+    }
+}
+
+static err_t open_records(struct broker *b)
+{
+    for (size_t kind = 0; kind < USAGE_KINDS; kind++) {
+        feature_quota_usage(b)->records[kind] = MAP_EMPTY;
+    }
+    return NULL;
+}
+
+static err_t close_records(struct broker *b, bool offsets_saved)
+{
+    (void)offsets_saved;
+    for (size_t kind = 0; kind < USAGE_KINDS; kind++) {
+        map_done_with(&feature_quota_usage(b)->records[kind], free_record);
+    }
+    return NULL;
+}
+
+const struct feature quota_usage_feature = {
+    .state_bytes = sizeof(struct quota_usages),
+    .open = open_records,
+    .tick = expire_records,
+    .close = close_records,
+};

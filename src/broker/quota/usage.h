@@ -1,0 +1,58 @@
+/* usage.h: what each user, client and topic uses on this broker.
+ *
+ * A record is made on first use. It stays at its address while one of its `held` counts is not 0,
+ * and otherwise at least until the handler returns to the loop. Thread: broker loop.
+ */
+#ifndef SKYLARK_BROKER_QUOTA_USAGE_H
+#define SKYLARK_BROKER_QUOTA_USAGE_H
+
+#include "base/map.h"
+#include "broker/quota/tenant.h"
+
+/* Further clients share one record. */
+enum { USAGE_CLIENTS_MAX = 16384 };
+
+enum usage_kind { USAGE_USER, USAGE_CLIENT, USAGE_TOPIC, USAGE_KINDS };
+
+/* Whoever adds to a count takes the same amount away again. */
+enum usage_held {
+    HELD_CONNECTIONS,
+    HELD_WAITING,
+    HELD_RETAINED_BYTES,
+    HELD_REFERENCES, /* Only keeps the record. */
+    HELD_KINDS,
+};
+
+struct usage_rates;
+
+struct quota_usage {
+    enum usage_kind kind;
+    struct slice name;
+    bool is_super;
+    int64_t held[HELD_KINDS];
+    int64_t refused;           /* Requests that a quota has refused. */
+    int64_t limited_ms;        /* Wall time of the last delay or refusal; 0 if there was none. */
+    const char *limited_by;    /* The name of that limit. */
+    int idle_ticks;            /* Since the last lookup. */
+    struct usage_rates *rates; /* NULL until a message is counted. */
+};
+
+/* The state that feature_quota_usage() returns. */
+struct quota_usages {
+    struct map records[USAGE_KINDS]; /* name -> struct quota_usage */
+};
+
+struct quota_usage *usage_of(struct broker *b, enum usage_kind kind, struct slice name);
+/* Returns NULL for TENANT_SERVER. */
+struct quota_usage *usage_of_tenant(struct broker *b, const struct tenant *tenant);
+/* Returns NULL if there is no record. */
+struct quota_usage *usage_find(const struct broker *b, enum usage_kind kind, struct slice name);
+
+/* Returns "user", "client" or "topic". */
+const char *usage_kind_name(enum usage_kind kind);
+
+/* Counts a refusal for `quota usage`, `why` and the metrics. `limit` is a static text: the name of
+ * the limit's option, such as "retained-bytes". */
+void usage_note_refusal(struct broker *b, struct quota_usage *usage, const char *limit);
+
+#endif
