@@ -68,6 +68,7 @@ room(broker
     classes/retries.c
     classes/subscribers.c
     classes/table.c
+    dedup/feature.c
     definitions/cipher.c
     definitions/cluster_keys.c
     definitions/secrets.c

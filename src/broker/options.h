@@ -10,6 +10,7 @@
 
 struct arena;
 struct broker;
+struct dedup_index;
 struct definitions_home;
 struct epoch_list;
 struct host_facts;
@@ -84,6 +85,8 @@ struct broker_options {
     const struct broker_role *role;
     /* An open replica in which everything is visible. broker_new() takes it, also if it fails. */
     struct store *store;
+    /* What the follower remembers of that store's messages, or NULL. broker_new() takes it too. */
+    struct dedup_index *dedup_index;
     /* Borrowed. Only for a slave with enableControllerMode, whose `store` stays a replica. */
     const struct broker_master *master;
     /* The broker listens on no address: see broker_lend_ports(). `advertised` has the port. */

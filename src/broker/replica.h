@@ -46,6 +46,8 @@ void follower_registration_free(struct follower_registration *f);
 /* Applies the confirmed state records of a replica (topic deletion, compaction, retention), and
  * keeps the files in config/ close to current. */
 struct state_mirror *state_mirror_new(const struct broker_options *o, struct store *replica);
+/* Hands over the broker option `dedup_index`. Call it right before state_mirror_free(). */
+struct dedup_index *state_mirror_take_dedup_index(struct state_mirror *m);
 /* Call it before the store is closed or promoted. */
 void state_mirror_free(struct state_mirror *m);
 /* Returns the size of the state, which a new leader must load; 0 for NULL. */

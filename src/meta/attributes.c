@@ -1,5 +1,7 @@
 #include "meta/attributes.h"
 
+#include "codec/dedup.h"
+
 #include <strings.h>
 
 enum { MONTH_MINUTES = 30 * 24 * 60 };
@@ -18,6 +20,7 @@ struct rule {
 static const struct rule topic_rules[] = {
     {"queue.type", false, ONE_OF, "BatchCQ, SimpleCQ", 0, 0},
     {"cleanup.policy", false, ONE_OF, "COMPACTION, DELETE", 0, 0},
+    {ATTRIBUTE_DEDUP_WINDOW, true, NUMBER, NULL, 0, DEDUP_WINDOW_MAX_S},
     {"lite.topic.expiration", true, NUMBER, NULL, -1, MONTH_MINUTES},
     {"message.type", true, ONE_OF, "UNSPECIFIED, MIXED, TRANSACTION, PRIORITY, FIFO, DELAY, LITE, NORMAL", 0, 0},
     {"order.when.absent", true, ONE_OF, "wait, reroute", 0, 0},

@@ -3,6 +3,7 @@
 #include "base/map.h"
 #include "base/memory_budget.h"
 #include "codec/lmq.h"
+#include "codec/dedup.h"
 #include "meta/attributes.h"
 #include "meta/names.h"
 #include "meta/topics_file.h"
@@ -90,6 +91,19 @@ bool topics_may_have_retries(const struct topics *t, struct slice topic)
     return map_get(&t->retry_counts, name_ending(topic));
 }
 
+/* A file may hold any text in this attribute. */
+static int32_t dedup_window_of(const struct topic_config *config)
+{
+    int64_t seconds;
+    if (!slice_to_i64(attribute(config, SLICE(ATTRIBUTE_DEDUP_WINDOW)), &seconds) || seconds < 0) return 0;
+    return seconds < DEDUP_WINDOW_MAX_S ? (int32_t)seconds : DEDUP_WINDOW_MAX_S;
+}
+
+static bool takes_copies(struct slice name)
+{
+    return topic_name_is_retry(name) || slice_starts(name, SLICE("%DLQ%"));
+}
+
 /* The time counts hours, as in the tiered storage of Apache RocketMQ, the only one of its stores
  * that heeds it. A file may hold any text in these attributes. */
 static struct retention_rule retention_of(const struct topic_config *config)
@@ -128,6 +142,7 @@ static struct topic *put(struct topics *t, const struct topic_config *config)
     topic->config = copy;
     flat_row_invalidate(&topic->row);
     topic->retention = retention_of(&copy);
+    topic->dedup_window_s = takes_copies(copy.name) ? 0 : dedup_window_of(&copy);
     topic->batches = slice_eq(attribute(&copy, SLICE("queue.type")), SLICE("BatchCQ"));
     topic->compacted = slice_eq(attribute(&copy, SLICE("cleanup.policy")), SLICE("COMPACTION"));
     return topic;
@@ -442,6 +457,8 @@ err_t topics_validate(const struct topics *t, const struct topic_config *now, st
     if (!e && !map_get(&t->map, config->name)) e = check_count(t);
     if (!e && wants_mixed(config) && !t->options.allow_mixed) e = err_new(ERR_INVALID, "MIXED message type is not supported.");
     if (!e) e = edit_attributes(now, config, arena);
+    if (!e && dedup_window_of(config) && takes_copies(config->name))
+        e = err_new(ERR_REFUSED, "a retry or dead-letter topic cannot have " ATTRIBUTE_DEDUP_WINDOW);
     return e ? e : check_retention(config);
 }
 

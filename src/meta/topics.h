@@ -24,6 +24,7 @@ struct topic {
     bool closed;            /* clients may not send to it */
     bool batches;           /* queue.type=BatchCQ: a batch stays one record */
     bool compacted;         /* cleanup.policy=COMPACTION: the newest message of each key stays */
+    int32_t dedup_window_s; /* dedup.window; 0: repeated sends are stored again */
     struct retention_rule retention;
     uint64_t made;          /* counts the topics that came into being since the start; 0: it was there before */
     struct arena memory;    /* of config's texts */
