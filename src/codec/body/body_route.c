@@ -30,11 +30,18 @@ static const struct bean_field layout_rows[] = {
 };
 static const struct bean layout_bean = BEAN(struct route_layout, layout_rows, NULL);
 
+static const struct bean_field dedup_rows[] = {
+    ROW_OPTIONAL(route_dedup, awaited, "awaited", list, &queues_bean),
+    ROW(route_dedup, window_s, "windowSeconds", i32, NULL),
+};
+static const struct bean dedup_bean = BEAN(struct route_dedup, dedup_rows, NULL);
+
 static const struct bean_field route_rows[] = {
     ROW(topic_route, brokers, "brokerDatas", list, &route_broker_bean),
     ROW(topic_route, filter_servers, "filterServerTable", text_lists, NULL),
     ROW(topic_route, order, "orderTopicConf", text, NULL),
     ROW(topic_route, queues, "queueDatas", list, &queues_bean),
+    ROW(topic_route, dedup, "skylarkDedup", ref, &dedup_bean),
     ROW(topic_route, layout, "skylarkLayout", ref, &layout_bean),
     ROW_OPTIONAL(topic_route, mappings, "topicQueueMappingByBroker", table, &mapping_by_broker),
 };

@@ -30,6 +30,12 @@ struct route_layout {
     struct slice queues;                            /* "b0:4;b1:4" */
 };
 
+/* A topic with the attribute dedup.window. See codec/dedup_route.h. */
+struct route_dedup {
+    int32_t window_s;
+    BEAN_LIST(struct route_queues) awaited;         /* Groups that lost their master within the window. */
+};
+
 struct topic_route {
     struct slice order;                             /* orderTopicConf, "b0:4;b1:4"; p NULL: none */
     BEAN_LIST(struct route_broker) brokers;
@@ -37,6 +43,7 @@ struct topic_route {
     BEAN_LIST(struct named_list) filter_servers;
     BEAN_LIST(struct queue_mapping) mappings;       /* by broker name */
     struct route_layout *layout;                    /* NULL: none */
+    struct route_dedup *dedup;                      /* NULL: none */
 };
 
 /* Reply of GET_BROKER_CLUSTER_INFO. */
