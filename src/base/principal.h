@@ -14,6 +14,7 @@ struct origin {
     const char *certificate_name; /* The common name of a verified client certificate, or NULL. */
     uint64_t connection_id;       /* Unique in the process; 0 if there is no connection. */
     bool is_own_process;          /* A server of this process calls, and relays for no client. */
+    bool is_tls;                  /* The client's own connection is encrypted. */
 };
 
 enum principal_kind {

@@ -249,6 +249,7 @@ room(broker
     quota/tenant.c
     quota/usage.c
     relay/relay.c
+    connections/connections.c
     replica_admin/controller.c
     replica_admin/findings.c
     replica_admin/metrics.c

@@ -82,6 +82,7 @@ struct grpc_options {
     bool     tls_only;                /* plaintext is refused */
     struct metrics *metrics;          /* where calls and connections are counted; NULL: nowhere */
     const struct config_security *security; /* Whose PROXY headers count; NULL: those of all. */
+    struct grpc_roster *roster;       /* Lists the connections (grpc/roster.h); may be NULL. */
 };
 /* 130 MiB, 32 KiB, 1000, 64 MiB, 120 s */
 struct grpc_options grpc_options_default(void);

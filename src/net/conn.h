@@ -90,6 +90,8 @@ bool conn_is_behind(const struct conn *c);
 int64_t conn_active_ms(const struct conn *c);
 /* Returns how many bytes have been read so far. */
 uint64_t conn_received_bytes(const struct conn *c);
+/* Returns how many bytes have been given to the stream so far. */
+uint64_t conn_written_bytes(const struct conn *c);
 /* Inside of `unit`: takes the buffer that holds the unit. It is empty if the unit has none of its own. */
 struct buf conn_take_unit(struct conn *c);
 

@@ -22,7 +22,7 @@ struct stream {
     struct input_budget *budget; /* Set on accepted streams and those on top of them; else NULL. */
     const char *certificate_name; /* As in struct origin; final before the first `data`. */
     bool is_own_process;          /* As in struct origin. */
-    bool is_tls;                  /* Set by tls_endpoint_accept(), before the first `data`. */
+    bool is_tls;                  /* As in struct origin; final before the first `data`. */
 };
 struct listener {
     struct loop *loop;

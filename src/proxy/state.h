@@ -50,6 +50,7 @@ struct proxy {
     struct brokers brokers;
     struct facts facts;
     struct announcer *announcer;   /* NULL before proxy_announce() */
+    struct proxy_connections *connections;
     struct clients clients;
     struct handles handles;
     struct transactions transactions;

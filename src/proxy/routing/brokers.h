@@ -22,6 +22,8 @@ struct broker_peer {
     char *address;                  /* of its master, or of whoever stands in */
     struct rpc_peer *peer;          /* NULL: the proxy ends */
     bool knows_no_guests;           /* it takes no 90021 */
+    uint64_t attached_conn_id;      /* the connection on which it answered ATTACH_PROXY */
+    bool is_attaching, refuses_attach;
     int64_t failed_ms;              /* mono: when it did not answer last; 0: never */
     bool is_replicated;             /* a route has shown a slave or follower of it */
     struct list retries;            /* of struct broker_retry */
