@@ -248,6 +248,10 @@ room(broker
     pull/pull_filter.c
     quota/tenant.c
     quota/usage.c
+    quota/creators.c
+    quota/quota_kind.c
+    quota/requests.c
+    quota/table.c
     relay/relay.c
     connections/connections.c
     replica_admin/controller.c

@@ -105,7 +105,7 @@ static void end_batch(struct state_mirror *mirror)
 static void update_files(struct state_mirror *mirror, int64_t log_offset)
 {
     if (log_offset < mirror->opened_at) return;
-    state_files_mark(mirror->files, mirror->has_files ? mirror->reader.changed : UINT32_MAX);
+    state_files_mark(mirror->files, mirror->has_files ? mirror->reader.changed : UINT64_MAX);
     state_files_clear_preferred(mirror->files);
     mirror->has_files = true;
 }

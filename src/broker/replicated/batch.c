@@ -33,7 +33,7 @@ size_t state_image_bytes(const struct state_image *image)
     return bytes;
 }
 
-void state_image_take(struct state_image *to, struct state_image *from, uint32_t items)
+void state_image_take(struct state_image *to, struct state_image *from, uint64_t items)
 {
     for (enum table_id i = 0; i < TABLE_COUNT; i++) {
         if (!(items & state_item_bit(i))) continue;
@@ -158,7 +158,7 @@ static bool extend_item(struct slice delta, struct state_image *before, enum tab
 
 /* Items of a later release are skipped, so that a group can be upgraded one broker at a time. */
 static bool decode_item(struct slice entry, struct state_image *before,
-                        struct shared_block *full_batch, struct state_image *after, uint32_t *items)
+                        struct shared_block *full_batch, struct state_image *after, uint64_t *items)
 {
     struct cursor c = {entry};
     enum table_id item = cursor_u8(&c);
@@ -179,7 +179,7 @@ static bool apply_items(struct batch_reader *r, bool full)
 {
     struct state_image empty = {0}, after = {0};
     struct shared_block *full_batch = full ? shared_block_new(r->batch.p) : NULL;
-    uint32_t items = 0;
+    uint64_t items = 0;
     bool is_sound = true;
     for (struct cursor c = {buf_slice(&r->batch)}; is_sound && c.rest.n;) {
         uint8_t kind = cursor_u8(&c);

@@ -9,7 +9,7 @@
 
 #include "os/saved_table.h"
 
-_Static_assert(TABLE_COUNT < 32, "a set of items has 32 bits; widen it");
+_Static_assert(TABLE_COUNT < 64, "a set of items has 64 bits; widen it");
 
 enum {
     STATE_ITEM_MAX_BYTES = 768 << 20, /* The most topics with the longest names take over 256. */
@@ -24,9 +24,9 @@ struct state_image {
 };
 
 /* Returns the item's bit in a set of items. */
-static inline uint32_t state_item_bit(enum table_id item)
+static inline uint64_t state_item_bit(enum table_id item)
 {
-    return UINT32_C(1) << item;
+    return UINT64_C(1) << item;
 }
 
 /* Releases all items, which are then absent. */
@@ -36,7 +36,7 @@ void state_image_done(struct state_image *image);
 size_t state_image_bytes(const struct state_image *image);
 
 /* Moves the set `items` from one image into another, and leaves them absent in `from`. */
-void state_image_take(struct state_image *to, struct state_image *from, uint32_t items);
+void state_image_take(struct state_image *to, struct state_image *from, uint64_t items);
 
 /* Appends an item to a snapshot. From then on the item may be replaced, but not changed. */
 void state_image_share(struct state_image *image, enum table_id item, struct snapshot *out);
@@ -74,7 +74,7 @@ struct batch_reader {
     struct state_image image;
     bool has_image;          /* a full batch and every batch since were applied */
     int64_t full_log_offset; /* where that full batch starts in the commit log */
-    uint32_t changed;        /* the set of items that batches have set; the owner clears it */
+    uint64_t changed;        /* the set of items that batches have set; the owner clears it */
     /* Runs for each deletion of a complete batch, also without an image. */
     void (*deleted)(void *ctx, struct slice topic, int64_t log_offset);
     void *ctx;

@@ -13,13 +13,13 @@ struct state_draft {
     bool full;
     struct state_image before; /* It is borrowed, and must not change. */
     struct state_image next;   /* the collected items */
-    uint32_t collected;
+    uint64_t collected;
     snapshot_render_fn *render[TABLE_COUNT]; /* If set, the collected item is still a snapshot. */
     struct snapshot snapshots[TABLE_COUNT];
 
     /* The results of state_draft_encode(). */
     struct buf batch;
-    uint32_t changed;   /* the items of `next` that differ from `before` */
+    uint64_t changed;   /* the items of `next` that differ from `before` */
     size_t items_bytes; /* the sizes of the items that the batch sets */
 };
 

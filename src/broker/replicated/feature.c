@@ -61,7 +61,7 @@ static err_t read_log(struct state_log *log)
     struct map deleted = MAP_EMPTY;
     err_t e = state_replay(b->store, b->options.role->group_start, &reader, &deleted);
     if (reader.has_image) {
-        state_image_take(&log->image, &reader.image, UINT32_MAX);
+        state_image_take(&log->image, &reader.image, UINT64_MAX);
         store_keep_log(b->store, KEEPER_REPLICATED_STATE, reader.full_log_offset);
         tier_position_follow(b->store, replicated_get(b, TABLE_TIER));
         log->is_founding = false;
@@ -82,7 +82,7 @@ static err_t restore(struct state_log *log)
     err_t e = state_files_are_preferred(log->files) ? NULL : read_log(log);
     if (!e && log->is_founding) e = adopt_timer_progress(log);
     if (e) return e;
-    uint32_t items = log->is_founding ? state_item_bit(TABLE_TIMER) : UINT32_MAX;
+    uint64_t items = log->is_founding ? state_item_bit(TABLE_TIMER) : UINT64_MAX;
     return state_files_restore(log->files, items);
 }
 

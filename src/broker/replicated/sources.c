@@ -42,9 +42,9 @@ bool state_sources_have_changes(const struct state_log *log)
            offsets_has_changes(b->offsets);
 }
 
-static uint32_t collect_savers(struct state_log *log, struct state_draft *draft)
+static uint64_t collect_savers(struct state_log *log, struct state_draft *draft)
 {
-    uint32_t items = 0;
+    uint64_t items = 0;
     for (enum table_id i = 0; i < TABLE_COUNT; i++) {
         if (!log->broker->tables[i] || !log->broker->tables[i]->dirty) continue;
         saver_begin_entry(log->broker->tables[i], &draft->snapshots[i]);
@@ -56,7 +56,7 @@ static uint32_t collect_savers(struct state_log *log, struct state_draft *draft)
     return items;
 }
 
-static uint32_t collect_offset_changes(struct state_log *log, bool has_file,
+static uint64_t collect_offset_changes(struct state_log *log, bool has_file,
                                        struct state_image *out)
 {
     struct offsets *offsets = log->broker->offsets;
@@ -82,7 +82,7 @@ void state_sources_collect(struct state_log *log, struct state_draft *draft)
     if (changes_bytes > OFFSET_CHANGES_BYTES + log->image.items[offsets].n) {
         offsets_flush(b->offsets);
     }
-    uint32_t items = log->staged_items | collect_savers(log, draft);
+    uint64_t items = log->staged_items | collect_savers(log, draft);
     state_image_take(out, &log->staged, log->staged_items);
     log->staged_items = 0;
     items |= collect_offset_changes(log, items & state_item_bit(offsets), out);

@@ -23,7 +23,7 @@ struct state_files {
     struct state_image *image;
     struct item_source sources[TABLE_COUNT];
     struct saver savers[TABLE_COUNT]; /* the path is NULL for an item without a file */
-    uint32_t marked;
+    uint64_t marked;
     struct timer pause; /* runs for the interval after a write */
     bool preferred;
 };
@@ -162,7 +162,7 @@ void state_files_free(struct state_files *files)
     free(files);
 }
 
-void state_files_mark(struct state_files *files, uint32_t items)
+void state_files_mark(struct state_files *files, uint64_t items)
 {
     for (enum table_id i = 0; i < TABLE_COUNT; i++) {
         if (files->savers[i].path) files->marked |= items & state_item_bit(i);
@@ -170,7 +170,7 @@ void state_files_mark(struct state_files *files, uint32_t items)
     if (!files->pause.armed) write_marked(files);
 }
 
-err_t state_files_restore(struct state_files *files, uint32_t items)
+err_t state_files_restore(struct state_files *files, uint64_t items)
 {
     char path[PATH_TEXT_BYTES];
     config_path(files->root, saved_tables[TABLE_LOCKS].file, path);

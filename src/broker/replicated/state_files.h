@@ -20,12 +20,12 @@ struct state_files *state_files_new(const char *root, struct fs *fs, struct task
 void state_files_free(struct state_files *files);
 
 /* Schedules a write of the set `items`. Items that have no file are ignored. */
-void state_files_mark(struct state_files *files, uint32_t items);
+void state_files_mark(struct state_files *files, uint64_t items);
 
 /* Makes the files of the set `items` equal to the image, and removes files that only the
  * process that wrote them can use. TABLE_TIMER discards the timer wheel. Blocks. Errors: IO,
  * DISK_FULL. */
-err_t state_files_restore(struct state_files *files, uint32_t items) MUST_CHECK;
+err_t state_files_restore(struct state_files *files, uint64_t items) MUST_CHECK;
 
 /* Reads the files into an empty image, all but TABLE_TIMER. Blocks. Errors: IO. */
 err_t state_files_load(const struct state_files *files, struct state_image *out) MUST_CHECK;

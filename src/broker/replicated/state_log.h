@@ -43,7 +43,7 @@ struct state_log {
 
     /* The sources of the next batch, besides the broker's tables. */
     struct state_image staged;
-    uint32_t staged_items;
+    uint64_t staged_items;
     uint64_t lock_changes; /* the count that the image has */
     struct map deletions;  /* topic -> struct deletion, until it is confirmed */
     struct list waiters;   /* of replicated_wait() */

@@ -1,0 +1,120 @@
+/* PUT_QUOTA, DELETE_QUOTA and GET_QUOTAS (docs/internals/protocol/quota-requests.md). */
+#include "auth/guard.h"
+#include "broker/accounts/access.h"
+#include "broker/definitions/definitions.h"
+#include "broker/handlers.h"
+#include "broker/quota/table.h"
+#include "meta/names.h"
+#include "rpc/reply.h"
+
+#include <stdlib.h>
+
+struct quota_request {
+    struct call *call;
+    struct quota_values change;
+};
+
+static err_t edit_quota(struct broker *b, void *ctx, struct spec_edit *edit)
+{
+    const struct quota_request *request = ctx;
+    struct quota_values values = {0};
+    err_t e = edit->current.n ? quota_spec_decode(edit->current, &values) : NULL;
+    if (e) return e;
+    bool is_empty = true;
+    for (enum quota_limit limit = 0; limit < QUOTA_LIMITS; limit++) {
+        if (request->change.of[limit] != QUOTA_KEEP) values.of[limit] = request->change.of[limit];
+        if (values.of[limit] != QUOTA_UNSET) is_empty = false;
+    }
+    if (is_empty) {
+        edit->deletes = edit->current.n > 0;
+        return NULL;
+    }
+    if (!edit->current.n && quota_table_count(feature_quota_table(b)) >= QUOTAS_MAX) {
+        return err_new(ERR_INVALID, "a broker has at most %d quotas; delete one, or use a default",
+                       QUOTAS_MAX);
+    }
+    quota_spec_encode(&values, edit->spec);
+    return NULL;
+}
+
+static err_t delete_quota(struct broker *b, void *ctx, struct spec_edit *edit)
+{
+    (void)b;
+    (void)ctx;
+    edit->deletes = edit->current.n > 0;
+    return NULL;
+}
+
+static void on_changed(struct broker *b, void *ctx, err_t e, bool changed)
+{
+    struct quota_request *request = ctx;
+    definitions_reply(b, request->call, e, changed);
+    free(request);
+}
+
+static err_t check_subject(const struct broker *b, struct slice key)
+{
+    struct quota_subject subject;
+    err_t e = quota_key_parse(key, &subject);
+    if (e || subject.type != QUOTA_TOPIC || !subject.name.n) return e;
+    if (topic_name_is_local(subject.name) || topics_is_system(b->topics, subject.name)) {
+        return err_new(ERR_INVALID, "system, retry, dead-letter and light topics cannot have a "
+                                    "quota; set one for the user instead");
+    }
+    return topic_name_check(subject.name);
+}
+
+static void change_quota(struct broker *b, struct call *call, bool deletes)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct quota_entry change;
+    err_t e = quota_change_decode(call->body, &arena, &change);
+    if (!e && !deletes) e = check_subject(b, change.key);
+    if (e) {
+        call_fail(call, e);
+    } else {
+        struct quota_request *request = must_alloc(sizeof *request);
+        *request = (struct quota_request){call, change.values};
+        definitions_change(b, &(struct spec_change){&quota_definitions, &change.key, 1,
+                                                    deletes ? delete_quota : edit_quota, on_changed,
+                                                    request});
+    }
+    arena_done(&arena);
+}
+
+void handle_put_quota(struct broker *b, struct call *call)
+{
+    change_quota(b, call, false);
+}
+
+void handle_delete_quota(struct broker *b, struct call *call)
+{
+    change_quota(b, call, true);
+}
+
+struct quota_reader {
+    const struct broker *broker;
+    const struct call *call;
+};
+
+static bool applies_to_reader(void *ctx, struct quota_subject subject)
+{
+    const struct quota_reader *reader = ctx;
+    const struct broker *b = reader->broker;
+    if (!subject.name.n) return true;
+    if (subject.type == QUOTA_USER)
+        return slice_eq(subject.name, guard_user_name(b->guard, &reader->call->principal));
+    struct need need = {RESOURCE_TOPIC, subject.name, ACTION_PUB | ACTION_SUB | ACTION_GET};
+    return access_allows(b, reader->call, &need);
+}
+
+void handle_get_quotas(struct broker *b, struct call *call)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct need need = {.type = RESOURCE_CLUSTER, .actions = ACTION_GET | ACTION_UPDATE};
+    struct quota_reader reader = {b, call};
+    quota_filter_fn *accepts = access_allows(b, call, &need) ? NULL : applies_to_reader;
+    struct quota_list list = quota_table_list(feature_quota_table(b), accepts, &reader, &arena);
+    reply_bean(call, NULL, NULL, &quota_list_bean, &list);
+    arena_done(&arena);
+}
