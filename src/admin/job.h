@@ -79,6 +79,7 @@ struct job {
     /* Carries out job_compute(). NULL if the loop serves nothing but this job. */
     void (*offload)(void *ctx, job_phase *compute, job_phase *next);
     void *offload_ctx;
+    bool needs_worker; /* job_compute() may take long even with little data, as when it decompresses. */
 };
 
 /* Begins: `first` ends with job_end or job_fail, now or later, and then done runs. */

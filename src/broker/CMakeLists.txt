@@ -314,6 +314,8 @@ room(broker
     summary/lag.c
     summary/queues.c
     summary/topics.c
+    summary/trend_table.c
+    summary/trends.c
     transaction/check.c
     transaction/commit_search.c
     transaction/end.c

@@ -291,6 +291,8 @@ def skylark_cases():
     yield Case(90045, [topic("List", "*")], {"messages": "true"})
     yield Case(90046, [group("List", "*")], {"ages": "true", "diff": "true"})
     yield Case(90047, [group("Get")], G)
+    yield Case(90215, [topic("Sub|Get")], T)
+    yield Case(90216, [group("Get")], G)
     yield Case(90048, [group("List", "*")])
     browse, story = {"begin": 0, "end": 1, "maxNum": 1, "bodyBytes": 1}, T | {"uniqKey": "7F00"}
     yield Case(90052, [topic("Sub|Get")], QUEUE | browse)

@@ -1,10 +1,18 @@
 #include "broker/summary/summaries.h"
 
+#include "base/memory_budget.h"
+
 /* The store times are forgotten when no request has needed one for this long. */
 enum { AGES_KEPT_MS = 600000 };
 
+/* The memory for the history of all topics, and as much for that of all groups. */
+enum { TRENDS_BYTES_MAX = 16 << 20, TRENDS_BUDGET_PARTS = 64 };
+
 static err_t open_summaries(struct broker *broker)
 {
+    struct summaries *all = feature_summaries(broker);
+    all->topics.max_bytes = memory_budget_cap(TRENDS_BYTES_MAX, TRENDS_BUDGET_PARTS);
+    all->groups.max_bytes = all->topics.max_bytes;
     history_open(broker);
     return NULL;
 }
@@ -12,6 +20,8 @@ static err_t open_summaries(struct broker *broker)
 static void stop_summaries(struct broker *broker)
 {
     ages_clear(&feature_summaries(broker)->ages);
+    trend_table_done(&feature_summaries(broker)->topics);
+    trend_table_done(&feature_summaries(broker)->groups);
 }
 
 static void tick_summaries(struct broker *broker)
@@ -22,10 +32,15 @@ static void tick_summaries(struct broker *broker)
 }
 
 /* A new topic of the same name has other messages at the same offsets. */
-static void forget_ages(struct broker *broker, struct slice topic)
+static void forget_topic(struct broker *broker, struct slice topic)
 {
-    (void)topic;
+    trend_table_forget(&feature_summaries(broker)->topics, topic);
     ages_clear(&feature_summaries(broker)->ages);
+}
+
+static void forget_group(struct broker *broker, struct slice group)
+{
+    trend_table_forget(&feature_summaries(broker)->groups, group);
 }
 
 const struct feature summaries_feature = {
@@ -33,5 +48,6 @@ const struct feature summaries_feature = {
     .open = open_summaries,
     .stop = stop_summaries,
     .tick = tick_summaries,
-    .topic_deleted = forget_ages,
+    .topic_deleted = forget_topic,
+    .group_deleted = forget_group,
 };

@@ -1,7 +1,7 @@
 #include "broker/summary/history.h"
 
 #include "broker/handlers.h"
-#include "broker/summary/census.h"
+#include "broker/summary/trends.h"
 #include "meta/names.h"
 #include "rpc/reply.h"
 
@@ -66,17 +66,22 @@ static struct lag_inputs read_inputs(struct broker *broker)
 }
 
 /* An idle broker repeats its last lag, and walks nothing. */
-static void count_lag(struct broker *broker, struct history *history)
+static void count_lag(struct broker *broker, struct history *history, bool has_traffic)
 {
-    static walk_step *const steps[] = {CENSUS_STEPS, record_lag, NULL};
+    static walk_step *const steps[] = {CENSUS_STEPS, TRENDS_STEPS, record_lag, NULL};
     struct lag_inputs inputs = read_inputs(broker);
-    bool is_current = history->counted_at && !memcmp(&inputs, &history->inputs, sizeof inputs) &&
+    has_traffic |= history->counted_at && inputs.messages != history->inputs.messages;
+    bool is_current = !has_traffic && !history->had_traffic && history->counted_at &&
+                      !memcmp(&inputs, &history->inputs, sizeof inputs) &&
                       history->taken - history->counted_at < RECOUNT_SAMPLES;
     if (is_current || history->is_counting || broker->stopping) return;
     history->inputs = inputs;
     history->counted_at = history->taken;
     history->is_counting = true;
-    walk_start(&census_new(broker, NULL, steps, sizeof(struct census))->walk);
+    history->had_traffic = has_traffic;
+    struct census *census = census_new(broker, NULL, steps, sizeof *census);
+    trends_begin(census, history->taken);
+    walk_start(&census->walk);
 }
 
 /* --- samples --- */
@@ -102,7 +107,7 @@ void history_sample(struct broker *broker)
     sample->out_tps = history_live_rate(broker, BROKER_GET_NUMS, broker->cluster);
     sample->send_p99_ms = latency_p99_ms(&stats->send_latency, false);
     sample->lag = history->lag;
-    count_lag(broker, history);
+    count_lag(broker, history, sample->in_tps > 0 || sample->out_tps > 0);
 }
 
 void handle_traffic(struct broker *broker, struct call *call)

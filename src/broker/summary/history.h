@@ -26,6 +26,7 @@ struct history {
     struct lag_inputs inputs;
     int64_t lag;
     bool is_counting;
+    bool had_traffic; /* at the last count, so the rates of topics and groups will change */
 };
 
 /* Notes when the broker started. */

@@ -5,6 +5,7 @@
 #include "broker/feature.h"
 #include "broker/summary/ages.h"
 #include "broker/summary/history.h"
+#include "broker/summary/trend_table.h"
 #include "codec/body/body_summary.h"
 
 /* How long a walk over all topics or groups may read from the store. */
@@ -16,6 +17,7 @@ enum { DETAIL_READS_FOR_MS = 1500 };
 struct summaries {
     struct ages ages;
     struct history history;
+    struct trend_table topics, groups;
 };
 
 #endif
