@@ -1,5 +1,6 @@
 #include "admin/session.h"
 
+#include "auth/guard.h"
 #include "auth/signer.h"
 #include "base/memory_budget.h"
 #include "codec/body/table_pages.h"
@@ -226,6 +227,11 @@ void admin_abandon(struct admin *a, const void *ctx)
     LIST_EACH(&a->asking, node)
         if (LIST_OWNER(node, struct asking, node)->ctx == ctx) list_remove(node);
 }
+
+const struct frame_field visible_only_field = {
+    {(const uint8_t *)VISIBLE_ONLY_FIELD, sizeof VISIBLE_ONLY_FIELD - 1},
+    {(const uint8_t *)"true", sizeof "true" - 1},
+};
 
 static void add_fields(void *ctx, const struct rpc_request *r, struct frame_writer *w)
 {

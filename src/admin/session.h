@@ -22,6 +22,11 @@ struct request {
     int64_t timeout_ms;                     /* 0: until the operation's deadline */
 };
 
+/* In the initializer of a request for a list: the reply may lack the rows that the user may not
+ * see. Only for lists that are shown; a command that acts on what is absent needs the whole list. */
+#define VISIBLE_ROWS_ONLY .extra = &visible_only_field, .extra_count = 1
+extern const struct frame_field visible_only_field;
+
 /* What an answer says besides its body, also one that is not SUCCESS; filled before `done` runs. */
 struct heard {
     int32_t code;                           /* -1: no answer */

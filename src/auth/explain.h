@@ -12,6 +12,12 @@
 
 #include "auth/auth.h"
 
+/* What an MQTT client does within a RocketMQ topic. Entries with topic filters count only then. */
+struct mqtt_need {
+    struct slice topic;     /* A valid MQTT topic name, or a filter without "$share/NAME/". */
+    struct slice client_id; /* May be empty. */
+};
+
 /* The request needs one of `actions` on the resource. */
 struct need {
     enum resource_type type;
@@ -19,6 +25,7 @@ struct need {
     uint32_t actions;
     struct slice group; /* The request's consumer group, if any. It counts for pop retry topics. */
     bool is_implied;    /* Allowed unless a Deny for this name, or for a prefix of it, decides. */
+    const struct mqtt_need *mqtt; /* NULL for other protocols. */
 };
 
 enum verdict_cause {

@@ -92,6 +92,7 @@ struct judge {
     const struct principal *principal;
     const struct account *account; /* NULL: anonymous, or revoked. */
     struct buf refused;            /* The resource that was refused, as "Topic:orders". */
+    enum list_scope list_scope;
 };
 
 static struct verdict decide(const struct guard *guard, const struct account *account,
@@ -118,6 +119,11 @@ static err_t judge_need(void *ctx, const struct need *need)
     struct judge *judge = ctx;
     struct verdict verdict = decide(judge->guard, judge->account, judge->principal, need);
     if (usually(verdict.allowed)) return NULL;
+    bool is_about_all = need->type == RESOURCE_CLUSTER || slice_eq(need->name, SLICE("*"));
+    if (judge->list_scope != LIST_WHOLE && is_about_all) {
+        judge->list_scope = LIST_OWN;
+        return NULL;
+    }
     buf_clear(&judge->refused);
     buf_printf(&judge->refused, "%s:", resource_type_name(verdict.judged.type));
     buf_put_slice(&judge->refused, verdict.judged.name);
@@ -177,6 +183,28 @@ err_t guard_require_super(struct guard *guard, const struct principal *principal
                         lack_super(account_of(guard, principal), principal));
 }
 
+/* --- lists --- */
+
+bool guard_shows_row(const struct guard *guard, const struct principal *principal,
+                     const struct need *need)
+{
+    if (principal->list_scope == LIST_WHOLE) return true;
+    struct verdict verdict = decide(guard, account_of(guard, principal), principal, need);
+    if (verdict.cause == VERDICT_NO_ENTRY) return principal->list_scope == LIST_WITHOUT_DENIED;
+    return verdict.allowed && verdict.cause != VERDICT_ANY_USER;
+}
+
+bool guard_shows_name(const struct guard *guard, const struct principal *principal,
+                      enum resource_type type, struct slice name)
+{
+    static const uint32_t actions[] = {ACTION_LIST, ACTION_GET, ACTION_SUB, ACTION_PUB};
+    for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
+        struct need need = {.type = type, .name = name, .actions = ACTION_LIST | actions[i]};
+        if (guard_shows_row(guard, principal, &need)) return true;
+    }
+    return false;
+}
+
 /* --- remoting --- */
 
 /* No whitelist opens a row that is for super users (AU7). A code without a row has no handler, so
@@ -194,11 +222,15 @@ static err_t judge_frame(struct judge *judge, const struct rule *rule, const str
     if (rule->access == ACCESS_SUPER || rule->access == ACCESS_SUPER_OR_SELF)
         return rule->name || needs_entries ? lack_super(account, judge->principal) : NULL;
     if (!needs_entries || rule->access == ACCESS_USER) return NULL;
+    if (rarely(rule->filters) && account &&
+        slice_eq(frame_get(frame, SLICE(VISIBLE_ONLY_FIELD)), SLICE("true")))
+        judge->list_scope = LIST_WITHOUT_DENIED;
     return rule_visit_needs(frame, body, judge_need, judge);
 }
 
 static err_t authorize_frame(struct guard *guard, const struct rule *rule,
-                             const struct account *account, struct audited_request *request)
+                             const struct account *account, struct audited_request *request,
+                             enum list_scope *out_scope)
 {
     struct judge judge = {guard, request->principal, account, BUF_EMPTY};
     err_t e = judge_frame(&judge, rule, request->frame, request->body);
@@ -208,6 +240,7 @@ static err_t authorize_frame(struct guard *guard, const struct rule *rule,
         e = guard_refuse(guard, &refused, REFUSAL_AUTHORIZATION, e);
         buf_done(&judge.refused);
     }
+    if (!e && !guard->config->report_only) *out_scope = judge.list_scope;
     return e;
 }
 
@@ -244,7 +277,7 @@ static err_t admit_client(struct guard *guard, const struct rule *rule, const st
         err_free(e);
     }
     if (login.account && login.account->super) return admit_trusted(guard, request, principal);
-    return authorize_frame(guard, rule, login.account, request);
+    return authorize_frame(guard, rule, login.account, request, &principal->list_scope);
 }
 
 err_t guard_admit_frame(struct guard *guard, const struct frame *frame, struct slice body,

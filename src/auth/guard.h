@@ -82,6 +82,13 @@ err_t guard_require_super(struct guard *guard, const struct principal *principal
 /* Returns what guard_require() would decide, without counting or auditing. */
 bool guard_allows(const struct guard *guard, const struct principal *principal,
                   const struct need *need);
+/* Returns whether a list in the principal's list_scope shows a row that takes this need. */
+bool guard_shows_row(const struct guard *guard, const struct principal *principal,
+                     const struct need *need);
+/* Returns whether such a list shows the name of a topic or group. That takes List, Get, Sub or Pub,
+ * and no Deny of List that is at least as exact. `guard` may be NULL in both functions. */
+bool guard_shows_name(const struct guard *guard, const struct principal *principal,
+                      enum resource_type type, struct slice name);
 /* Returns whether the principal is this process or a proven super user, or authentication is off.
  * securityReportOnly makes no difference. */
 bool guard_is_super(const struct guard *guard, const struct principal *principal);
@@ -91,6 +98,10 @@ bool guard_is_revoked(const struct guard *guard, const struct principal *princip
 bool guard_may_have_changed(struct guard *guard, int64_t since_mono_ms);
 /* Returns the user's name, valid until the accounts change; empty if there is no user. */
 struct slice guard_user_name(const struct guard *guard, const struct principal *principal);
+
+/* With "true" in this field, a request for a list accepts a reply with only the rows that its user
+ * may see. Without it, a reply is whole or refused, so no copy of a table can lack rows. */
+#define VISIBLE_ONLY_FIELD "skylarkVisibleOnly"
 
 /* A proxy names its client in these fields. They count only in a request of a super user or of
  * this process, and make its principal PRINCIPAL_DELEGATED. If this server lacks that user, the

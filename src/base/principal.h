@@ -25,12 +25,20 @@ enum principal_kind {
     PRINCIPAL_PROCESS,   /* A server of this process acts for itself. It may do everything. */
 };
 
+/* Which rows of a list the reply may have. */
+enum list_scope {
+    LIST_WHOLE,          /* The request has not asked for a filtered list, or nothing is hidden. */
+    LIST_WITHOUT_DENIED, /* The user may read the whole list, but Deny entries hide rows. */
+    LIST_OWN,            /* Only the rows that the user has a right on. */
+};
+
 /* A plain value that owns nothing, so a request that waits can keep it. */
 struct principal {
     uint64_t user_id; /* See auth_find_by_id(). 0: no user. */
     struct addr source;
     enum principal_kind kind;
     uint32_t audit_id; /* Of an administrative change whose outcome is awaited; else 0. */
+    enum list_scope list_scope;
 };
 
 #endif

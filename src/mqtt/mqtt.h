@@ -40,6 +40,7 @@ struct mqtt_identity {
     struct slice user; /* Empty: no user. */
     uint64_t user_id;  /* The host's, valid in this process only. It is 0 after a replay. */
     struct addr source;
+    struct slice client_id; /* The engine sets it after the login. */
 };
 
 struct mqtt_login {
@@ -77,7 +78,8 @@ struct mqtt_host {
      * message before it is sent. */
     int (*check_will)(void *ctx, const struct mqtt_identity *who, struct slice topic);
     int (*check_subscribe)(void *ctx, const struct mqtt_identity *who, struct slice filter);
-    bool (*may_receive)(void *ctx, const struct mqtt_identity *who, struct slice store_topic);
+    bool (*may_receive)(void *ctx, const struct mqtt_identity *who, struct slice store_topic,
+                        struct slice topic);
 
     /* Judges and appends a message, and sets its store_topic. The engine routes it. */
     int (*publish)(void *ctx, const struct mqtt_identity *who, struct mqtt_message *message,
@@ -173,6 +175,9 @@ void mqtt_client_disconnect(struct mqtt_client *client, int reason);
 /* --- for operators; the types are those of codec/mqtt/status.h --- */
 
 void mqtt_engine_totals(const struct mqtt_engine *engine, struct mqtt_totals *out);
+/* Counts the clients, sessions, subscriptions and deliveries of one user. The rest is zero. */
+void mqtt_engine_user_totals(const struct mqtt_engine *engine, struct slice user,
+                             struct mqtt_totals *out);
 /* Each fills one page, with bounded work. */
 void mqtt_engine_list_sessions(struct mqtt_engine *engine, const struct mqtt_query *query,
                                struct arena *arena, struct mqtt_session_page *out);

@@ -28,6 +28,22 @@ void mqtt_engine_totals(const struct mqtt_engine *engine, struct mqtt_totals *ou
                        (out->queued + out->in_flight + out->retained) * DELIVERY_ENTRY_BYTES;
 }
 
+void mqtt_engine_user_totals(const struct mqtt_engine *engine, struct slice user,
+                             struct mqtt_totals *out)
+{
+    const struct map_entry *entry;
+    *out = (struct mqtt_totals){0};
+    for (size_t at = 0; (entry = map_next(&engine->sessions, &at));) {
+        const struct session *session = entry->value;
+        if (!slice_eq(session->identity.user, user)) continue;
+        out->sessions++;
+        out->clients += session->client && session->client->conn;
+        out->subscriptions += session->subscription_count;
+        out->queued += session->queue.deliveries.count;
+        out->in_flight += session->flights.count;
+    }
+}
+
 /* Returns an empty slice if the arena is full. */
 static struct slice copy(struct arena *arena, struct slice bytes)
 {
@@ -68,6 +84,7 @@ static bool is_listed(const struct session *session, const struct mqtt_query *qu
 {
     if (!session || (query->connected_only && !(session->client && session->client->conn)))
         return false;
+    if (query->user.p && !slice_eq(session->identity.user, query->user)) return false;
     return !query->match.n || slice_starts(session->client_id, query->match);
 }
 
@@ -118,8 +135,11 @@ void mqtt_engine_list_retained(struct mqtt_engine *engine, const struct mqtt_que
     struct retained *retained = NULL;
     while (out->count < limit &&
            retained_scan_next(&scan, engine->retained, &steps, &retained) == RETAINED_FOUND) {
-        if (!message_is_expired(engine, &retained->message))
-            out->items[out->count++] = describe_retained(&retained->message, arena);
+        const struct mqtt_message *message = &retained->message;
+        if (message_is_expired(engine, message)) continue;
+        if (!query->shows_retained ||
+            query->shows_retained(query->ctx, message->store_topic, message->topic))
+            out->items[out->count++] = describe_retained(message, arena);
     }
     if (!scan.ended) out->next = copy(arena, buf_slice(&scan.position));
     retained_scan_done(&scan);

@@ -36,6 +36,7 @@ struct rule {
     enum rule_access access;
     enum rule_form form;
     bool is_change; /* An administrative change, which the audit log records. */
+    bool filters;   /* The handler obeys the list_scope of the principal. */
 };
 
 /* Returns the rule of a request code. A code without a row gets ACCESS_SUPER, as a change. */

@@ -42,6 +42,18 @@ bool access_allows_group(const struct broker *b, const struct call *call, struct
     return access_allows(b, call, &need);
 }
 
+bool access_shows_topic_row(const struct broker *b, const struct call *call, struct slice topic)
+{
+    struct need need = {.type = RESOURCE_TOPIC, .name = topic, .actions = ACTION_GET};
+    return guard_shows_row(b->guard, &call->principal, &need);
+}
+
+struct slice access_listed_user(const struct broker *b, const struct call *call)
+{
+    if (call->principal.list_scope != LIST_OWN) return (struct slice){0};
+    return guard_user_name(b->guard, &call->principal);
+}
+
 err_t access_check_reply(struct broker *b, const struct call *call)
 {
     if (!b->cfg->security.authorization) return NULL;

@@ -24,6 +24,12 @@ bool access_allows(const struct broker *b, const struct call *call, const struct
 bool access_allows_group(const struct broker *b, const struct call *call, struct slice group,
                          uint32_t actions);
 
+/* Returns whether the reply to a request for a list shows the row of a topic that takes Get. */
+bool access_shows_topic_row(const struct broker *b, const struct call *call, struct slice topic);
+
+/* Returns the user to whose connections and sessions a list is limited; p is NULL if it has all. */
+struct slice access_listed_user(const struct broker *b, const struct call *call);
+
 /* Requires Pub on the cluster's reply topic: a reply is pushed whatever topic it names. */
 err_t access_check_reply(struct broker *b, const struct call *call) MUST_CHECK;
 

@@ -16,7 +16,8 @@ static int log_in(void *ctx, void *conn, const struct mqtt_login *login,
                              host->link->principal(conn), identity);
 }
 
-typedef bool may_use(const struct broker *, const struct mqtt_identity *, struct slice topic);
+typedef bool may_use(const struct broker *, const struct mqtt_identity *, struct slice topic,
+                     struct slice name);
 
 /* Returns the RocketMQ topic by which a will or a filter is judged. These cannot wait for the name
  * server, so the right to either candidate is enough; each message is judged again. */
@@ -24,14 +25,15 @@ static struct slice judged_topic(struct broker *b, const struct mqtt_identity *w
                                  struct slice name, may_use *may)
 {
     struct slice topic, level = mqtt_first_level(name);
-    return mqtt_host_store_topic(b, name, &topic) || !may(b, who, level) ? topic : level;
+    return mqtt_host_store_topic(b, name, &topic) || !may(b, who, level, name) ? topic : level;
 }
 
 static int check_will(void *ctx, const struct mqtt_identity *who, struct slice topic)
 {
     struct broker *b = ((struct mqtt_state *)ctx)->broker;
     if (!b->guard) return MQTT_SUCCESS;
-    return mqtt_access_check_publish(b, who, judged_topic(b, who, topic, mqtt_access_may_publish));
+    return mqtt_access_check_publish(b, who, judged_topic(b, who, topic, mqtt_access_may_publish),
+                                     topic);
 }
 
 /* A wildcard in the first level spans topics, so only may_receive() can judge it. */
@@ -42,14 +44,15 @@ static int check_subscribe(void *ctx, const struct mqtt_identity *who, struct sl
     if (!b->guard || slice_eq(level, SLICE("+")) || slice_eq(level, SLICE("#"))) {
         return MQTT_SUCCESS;
     }
-    return mqtt_access_check_subscribe(b, who,
-                                       judged_topic(b, who, filter, mqtt_access_may_receive));
+    return mqtt_access_check_subscribe(
+        b, who, judged_topic(b, who, filter, mqtt_access_may_receive), filter);
 }
 
-static bool may_receive(void *ctx, const struct mqtt_identity *who, struct slice store_topic)
+static bool may_receive(void *ctx, const struct mqtt_identity *who, struct slice store_topic,
+                        struct slice topic)
 {
     const struct broker *b = ((struct mqtt_state *)ctx)->broker;
-    return !b->guard || mqtt_access_may_receive(b, who, store_topic);
+    return !b->guard || mqtt_access_may_receive(b, who, store_topic, topic);
 }
 
 static int64_t journal_record_limit(const struct broker *b)

@@ -155,7 +155,8 @@ HOT_PATH int mqtt_publish(void *ctx, const struct mqtt_identity *who, struct mqt
     enum mqtt_place place = mqtt_find_place(host, level, &topic);
     if (rarely(place == MQTT_PLACE_PENDING)) return MQTT_PUBLISH_LATER;
     message->store_topic = place == MQTT_PLACE_DEFAULT ? host->default_topic : level;
-    int reason = b->guard ? mqtt_access_check_publish(b, who, message->store_topic) : MQTT_SUCCESS;
+    int reason = b->guard ? mqtt_access_check_publish(b, who, message->store_topic, message->topic)
+                          : MQTT_SUCCESS;
     if (rarely(reason)) return reason;
     if (place == MQTT_PLACE_DEFAULT) topic = mqtt_default_topic(host);
     if (topic && rarely(!topics_is_saved(b->topics, topic))) return wait_for_topics(host);

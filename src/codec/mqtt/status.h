@@ -39,6 +39,10 @@ struct mqtt_query {
     struct slice cursor; /* `next` of the previous page; empty: the first page. */
     int32_t limit;       /* 1 to 1000. */
     bool connected_only;
+    struct slice user; /* Only the sessions of this user; p NULL: all. */
+    /* Chooses the retained messages; NULL: all. */
+    bool (*shows_retained)(const void *ctx, struct slice store_topic, struct slice topic);
+    const void *ctx;
 };
 
 struct mqtt_session_info {

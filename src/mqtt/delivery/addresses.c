@@ -19,10 +19,11 @@ struct session *mqtt_p2p_session(const struct mqtt_engine *engine, struct slice 
 struct search {
     const struct mqtt_engine *engine;
     struct session *session;
+    struct slice store_topic;
     int64_t comparisons;
 };
 
-static bool is_wanted(struct search *search, struct slice topic, bool needs_slash)
+static bool is_subscribed(struct search *search, struct slice topic, bool needs_slash)
 {
     struct session *session = search->session;
     search->comparisons++;
@@ -40,6 +41,14 @@ static bool is_wanted(struct search *search, struct slice topic, bool needs_slas
     return false;
 }
 
+static bool is_wanted(struct search *search, struct slice topic, bool needs_slash)
+{
+    const struct mqtt_engine *engine = search->engine;
+    return is_subscribed(search, topic, needs_slash) &&
+           engine->host->may_receive(engine->ctx, &search->session->identity, search->store_topic,
+                                     topic);
+}
+
 static struct slice find_wanted(struct search *search, const struct mqtt_message *message)
 {
     if (is_wanted(search, message->topic, false)) return message->topic;
@@ -53,7 +62,8 @@ static struct slice find_wanted(struct search *search, const struct mqtt_message
 struct slice mqtt_topic_for_session(struct mqtt_engine *engine, struct session *session,
                                     const struct mqtt_message *message)
 {
-    struct search search = {.engine = engine, .session = session};
+    struct search search = {
+        .engine = engine, .session = session, .store_topic = message->store_topic};
     struct slice topic = find_wanted(&search, message);
     engine->budget -= search.comparisons;
     return topic;

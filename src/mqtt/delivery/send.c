@@ -45,7 +45,7 @@ static struct slice own_properties(struct mqtt_engine *engine, const struct deli
 
 /* Leaves the PUBLISH up to its payload in engine->packet. Returns false if it is too large. */
 static bool encode(struct mqtt_client *client, const struct delivery *delivery,
-                   const struct mqtt_message *message)
+                   const struct mqtt_message *message, struct slice topic)
 {
     struct mqtt_engine *engine = client->engine;
     struct mqtt_packet packet;
@@ -53,12 +53,10 @@ static bool encode(struct mqtt_client *client, const struct delivery *delivery,
     packet.version = client->version;
     packet.packet_id = 1;
     packet.properties = (struct mqtt_properties){.block = message->properties};
-    packet.publish = (struct mqtt_publish){.topic = message->topic,
+    packet.publish = (struct mqtt_publish){.topic = topic,
                                            .payload = message->payload,
                                            .qos = delivery->qos,
                                            .retain = delivery->retain};
-    if (rarely(message->queue_topics.n))
-        packet.publish.topic = mqtt_topic_for_session(engine, client->session, message);
     struct slice own = SLICE("");
     if (client->version == MQTT_V5) own = own_properties(engine, delivery, message);
     if (mqtt_publish_size(&packet, own) > client->max_packet_bytes) return false;
@@ -72,11 +70,13 @@ bool mqtt_send_prepare(struct mqtt_engine *engine, struct session *session,
                        enum mqtt_drop *out_why)
 {
     engine->budget--;
-    if (!engine->host->may_receive(engine->ctx, &session->identity, message->store_topic)) {
+    struct slice topic = message->topic;
+    if (rarely(message->queue_topics.n)) topic = mqtt_topic_for_session(engine, session, message);
+    if (!engine->host->may_receive(engine->ctx, &session->identity, message->store_topic, topic)) {
         *out_why = MQTT_DROP_NOT_AUTHORIZED;
         return false;
     }
-    if (session->client && !encode(session->client, delivery, message)) {
+    if (session->client && !encode(session->client, delivery, message, topic)) {
         *out_why = MQTT_DROP_TOO_LARGE; /* [MQTT-3.1.2-25] */
         return false;
     }

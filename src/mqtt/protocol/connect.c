@@ -82,6 +82,7 @@ static struct mqtt_verdict log_in(struct attempt *attempt)
         return mqtt_refuse(MQTT_BAD_USER_OR_PASSWORD, "the user name is longer than 1024 bytes");
     uint8_t *room = attempt->user;
     identity->user = place_bytes(&room, identity->user);
+    identity->client_id = attempt->client_id;
     return MQTT_ACCEPTED;
 }
 

@@ -58,6 +58,7 @@ void mqtt_session_set_identity(struct session *session, const struct mqtt_identi
     free((void *)session->identity.user.p);
     session->identity = *identity;
     session->identity.user = slice_of(user, identity->user.n);
+    session->identity.client_id = session->client_id;
 }
 
 void mqtt_session_set_will(struct mqtt_engine *engine, struct session *session,

@@ -57,9 +57,10 @@ static int check_topic(void *ctx, const struct mqtt_identity *who, struct slice 
     return slice_eq(mqtt_first_level(topic), SLICE("closed")) ? MQTT_NOT_AUTHORIZED : MQTT_SUCCESS;
 }
 
-static bool may_receive(void *ctx, const struct mqtt_identity *who, struct slice store_topic)
+static bool may_receive(void *ctx, const struct mqtt_identity *who, struct slice store_topic,
+                        struct slice topic)
 {
-    assert(ctx);
+    assert(ctx && topic.n);
     return !slice_eq(store_topic, SLICE("secret")) || slice_eq(who->user, SLICE("boss"));
 }
 

@@ -48,11 +48,12 @@ static struct principal principal_of(const struct broker *b, const struct mqtt_i
 }
 
 static int require(struct broker *b, const struct mqtt_identity *who, struct slice request,
-                   struct slice topic, uint32_t actions)
+                   struct slice topic, struct slice name, uint32_t actions)
 {
     if (!b->cfg->security.authorization) return 0;
     struct principal principal = principal_of(b, who);
-    struct need need = {.type = RESOURCE_TOPIC, .name = topic, .actions = actions};
+    struct mqtt_need mqtt = {name, who->client_id};
+    struct need need = {.type = RESOURCE_TOPIC, .name = topic, .actions = actions, .mqtt = &mqtt};
     err_t e = guard_require(b->guard, &principal, request, &need);
     if (!e) return 0;
     err_free(e);
@@ -60,34 +61,35 @@ static int require(struct broker *b, const struct mqtt_identity *who, struct sli
 }
 
 static bool allows(const struct broker *b, const struct mqtt_identity *who, struct slice topic,
-                   uint32_t actions)
+                   struct slice name, uint32_t actions)
 {
     if (!b->cfg->security.authorization) return true;
     struct principal principal = principal_of(b, who);
-    struct need need = {.type = RESOURCE_TOPIC, .name = topic, .actions = actions};
+    struct mqtt_need mqtt = {name, who->client_id};
+    struct need need = {.type = RESOURCE_TOPIC, .name = topic, .actions = actions, .mqtt = &mqtt};
     return guard_allows(b->guard, &principal, &need);
 }
 
 int mqtt_access_check_publish(struct broker *b, const struct mqtt_identity *who,
-                              struct slice store_topic)
+                              struct slice store_topic, struct slice name)
 {
-    return require(b, who, SLICE("MQTT_PUBLISH"), store_topic, ACTION_PUB);
+    return require(b, who, SLICE("MQTT_PUBLISH"), store_topic, name, ACTION_PUB);
 }
 
 int mqtt_access_check_subscribe(struct broker *b, const struct mqtt_identity *who,
-                                struct slice store_topic)
+                                struct slice store_topic, struct slice name)
 {
-    return require(b, who, SLICE("MQTT_SUBSCRIBE"), store_topic, ACTION_SUB);
+    return require(b, who, SLICE("MQTT_SUBSCRIBE"), store_topic, name, ACTION_SUB);
 }
 
 bool mqtt_access_may_publish(const struct broker *b, const struct mqtt_identity *who,
-                             struct slice store_topic)
+                             struct slice store_topic, struct slice name)
 {
-    return allows(b, who, store_topic, ACTION_PUB);
+    return allows(b, who, store_topic, name, ACTION_PUB);
 }
 
 bool mqtt_access_may_receive(const struct broker *b, const struct mqtt_identity *who,
-                             struct slice store_topic)
+                             struct slice store_topic, struct slice name)
 {
-    return allows(b, who, store_topic, ACTION_SUB);
+    return allows(b, who, store_topic, name, ACTION_SUB);
 }

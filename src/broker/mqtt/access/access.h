@@ -16,15 +16,16 @@ int mqtt_access_login(struct broker *b, const struct mqtt_login *login, const st
 /* Returns whether the user has been disabled or deleted since the login, or has a new password. */
 bool mqtt_access_is_revoked(const struct broker *b, const struct principal *principal);
 
-/* Require Pub or Sub on a RocketMQ topic. A refusal is counted and audited. */
+/* Require Pub or Sub on an MQTT topic or filter, `name`, within a RocketMQ topic. A refusal is
+ * counted and audited. */
 int mqtt_access_check_publish(struct broker *b, const struct mqtt_identity *who,
-                              struct slice store_topic);
+                              struct slice store_topic, struct slice name);
 int mqtt_access_check_subscribe(struct broker *b, const struct mqtt_identity *who,
-                                struct slice store_topic);
-/* Return whether the client has Pub or Sub on a RocketMQ topic, without counting or auditing. */
+                                struct slice store_topic, struct slice name);
+/* Return whether the client has that right, without counting or auditing. */
 bool mqtt_access_may_publish(const struct broker *b, const struct mqtt_identity *who,
-                             struct slice store_topic);
+                             struct slice store_topic, struct slice name);
 bool mqtt_access_may_receive(const struct broker *b, const struct mqtt_identity *who,
-                             struct slice store_topic);
+                             struct slice store_topic, struct slice name);
 
 #endif

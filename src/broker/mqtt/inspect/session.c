@@ -28,9 +28,10 @@ static enum explain_permission judge_permission(const struct inspection *in,
     if (!guard_is_super(b->guard, &in->call->principal) &&
         !slice_eq(guard_user_name(b->guard, &in->call->principal), session->info.user))
         return EXPLAIN_NOT_CHECKED;
-    struct mqtt_identity who = {session->info.user, session->identity_user_id,
-                                session->info.remote};
-    return mqtt_access_may_receive(b, &who, facts->store_topic) ? EXPLAIN_ALLOWED : EXPLAIN_DENIED;
+    struct mqtt_identity who = {session->info.user, session->identity_user_id, session->info.remote,
+                                facts->client_id};
+    return mqtt_access_may_receive(b, &who, facts->store_topic, facts->topic) ? EXPLAIN_ALLOWED
+                                                                              : EXPLAIN_DENIED;
 }
 
 /* `rows` has room for MQTT_PAGE_ROWS_MAX. Returns their number. */
