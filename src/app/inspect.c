@@ -3,6 +3,7 @@
 #include "net/tls.h"
 #include "os/file.h"
 #include "os/process.h"
+#include "os/process_use.h"
 
 #include <fcntl.h>
 #include <stdio.h>
@@ -10,21 +11,6 @@
 #include <unistd.h>
 
 enum { SYNCS = 3, PAGE_BYTES = 4096, CERTIFICATE_MAX_BYTES = 1 << 20 };
-
-/* The number behind a label at the start of a line; label NULL: the number of lines. */
-static int64_t proc_number(const char *path, const char *label)
-{
-    char line[PATH_MAX + 128];
-    int64_t number = 0;
-    FILE *f = fopen(path, "re");
-    if (!f) return 0;
-    while (fgets(line, sizeof line, f)) {
-        if (!label) number++;
-        else if (!strncmp(line, label, strlen(label))) number = strtoll(line + strlen(label), NULL, 10);
-    }
-    fclose(f);
-    return number;
-}
 
 static void count_entry(void *count, const char *name)
 {

@@ -6,7 +6,7 @@ room(os
     file_identity.c
     network.c
     notify.c
-    memory_limit.c process.c
+    memory_limit.c process.c process_use.c
     random.c
     residency_epoch.c
     saved_table.c
