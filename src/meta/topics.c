@@ -101,7 +101,7 @@ static int32_t dedup_window_of(const struct topic_config *config)
 
 static bool takes_copies(struct slice name)
 {
-    return topic_name_is_retry(name) || slice_starts(name, SLICE("%DLQ%"));
+    return topic_name_is_retry(name) || topic_name_is_dead_letter(name);
 }
 
 /* The time counts hours, as in the tiered storage of Apache RocketMQ, the only one of its stores
