@@ -110,5 +110,7 @@ struct slice guard_user_name(const struct guard *guard, const struct principal *
 #define ON_BEHALF_SOURCE_FIELD SLICE("skylarkSource")
 /* The id or address of that client. It decides only whose quota the request uses. */
 #define ON_BEHALF_CLIENT_FIELD SLICE("skylarkClient")
+/* Its user, for quotas only, if the proxy has authenticated it but has not judged its rights. */
+#define ON_BEHALF_TENANT_FIELD SLICE("skylarkTenant")
 
 #endif

@@ -249,6 +249,7 @@ room(broker
     pull/pull_filter.c
     quota/tenant.c
     quota/usage.c
+    quota/usage_report.c
     quota/creators.c
     quota/quota_kind.c
     quota/requests.c

@@ -27,6 +27,7 @@ struct link_request {
     /* Fields without a typed header. They may be empty, so such a request is sent as JSON. */
     const struct frame_field *fields;
     size_t field_count;
+    struct slice client; /* Whose quota an unsigned request without `fields` uses; may be empty. */
     struct link *link;
 };
 

@@ -37,6 +37,7 @@ room(codec
     body/body_queue.c
     body/body_queue_data.c
     body/body_quota.c
+    body/body_quota_usage.c
     body/body_register.c
     body/body_replicas.c
     body/body_replication.c

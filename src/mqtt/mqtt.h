@@ -80,6 +80,10 @@ struct mqtt_host {
     int (*check_subscribe)(void *ctx, const struct mqtt_identity *who, struct slice filter);
     bool (*may_receive)(void *ctx, const struct mqtt_identity *who, struct slice store_topic,
                         struct slice topic);
+    /* Charges a PUBLISH that is about to be sent. After false it waits, and the host calls
+     * mqtt_engine_resume() when it is worth another try. NULL: there are no quotas. */
+    bool (*charge_delivery)(void *ctx, const struct mqtt_identity *who, struct slice client_id,
+                            const struct mqtt_message *message);
 
     /* Judges and appends a message, and sets its store_topic. The engine routes it. */
     int (*publish)(void *ctx, const struct mqtt_identity *who, struct mqtt_message *message,

@@ -163,6 +163,10 @@ struct mqtt_client {
     bool is_bridge;      /* It gets no echo of its messages, and gets the retain flag. */
     bool was_taken_over; /* A takeover has closed its connection. */
     bool has_successor;  /* A CONNECT with its client id waits for its end. */
+    bool output_deferred; /* Its next delivery waits for mqtt_engine_resume(). */
+    bool is_over_quota;   /* The deferred packet is a publish that waits for its quota. */
+    bool has_had_turn;    /* It has published or received since it was last resumed. */
+    size_t passed_bytes;  /* So much of `input` has no packet that may overtake that publish. */
     struct buf replies;
     struct buf input;  /* Packets that had to wait. */
     size_t lost_bytes; /* The size of `input` when the connection was lost. */
