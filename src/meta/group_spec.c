@@ -10,6 +10,7 @@ static const struct bean_table_of classes = {&class_bean, offsetof(struct listed
 static const struct bean_field spec_rows[] = {
     {"classes", offsetof(struct group_spec, classes), &bean_table, &classes, true},
     {"config", offsetof(struct group_spec, config), &bean_part, &group_config_bean},
+    {"creator", offsetof(struct group_spec, creator), &bean_text},
     {"deletedOn", offsetof(struct group_spec, deleted_on), &bean_texts, NULL, true},
     {"deletesOffsets", offsetof(struct group_spec, deletes_offsets), &bean_bool, NULL, true},
     {"deletesTopics", offsetof(struct group_spec, deletes_topics), &bean_bool, NULL, true},

@@ -34,6 +34,7 @@ struct group_spec {
     struct name_set disabled_on; /* The broker groups that have stopped it for being slow. */
     /* Only in a tombstone: its offsets, and its retry and dead-letter topics, go with it. */
     bool deletes_offsets, deletes_topics;
+    struct slice creator; /* The user whose quota it counts against; may be absent. */
 };
 
 extern const struct bean group_spec_bean;

@@ -19,6 +19,7 @@ static const struct bean_table_of places = {&place_bean, offsetof(struct topic_p
 static const struct bean_field spec_rows[] = {
     {"attributes", offsetof(struct topic_spec, config.attributes), &bean_pairs, NULL, true},
     {"brokers", offsetof(struct topic_spec, places), &bean_table, &places, true},
+    {"creator", offsetof(struct topic_spec, creator), &bean_text},
     {"default", offsetof(struct topic_spec, default_part), &bean_ref, &part_bean},
     {"layout", offsetof(struct topic_spec, layout), &bean_ref, &topic_layout_bean},
     {"order", offsetof(struct topic_spec, config.order), &bean_bool, NULL, true},

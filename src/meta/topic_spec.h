@@ -30,6 +30,7 @@ struct topic_spec {
     bool is_pinned; /* It is static, consumers lock its queues, or its layout has changed. */
     bool is_static;
     struct topic_layout *layout; /* NULL until the first change: see topic_layout.h. */
+    struct slice creator;        /* The user whose quota it counts against; may be absent. */
 };
 
 struct broker_names {
