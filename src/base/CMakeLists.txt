@@ -23,6 +23,7 @@ room(base
     metrics/metric_labels.c
     metrics/metric_page.c
     metrics/metric_text.c
+    pool.c
     printable.c
     config/properties_file.c
     config/secret_keys.c

@@ -251,6 +251,7 @@ room(broker
     quota/usage.c
     quota/usage_report.c
     quota/creators.c
+    quota/holdings.c
     quota/quota_kind.c
     quota/requests.c
     quota/table.c

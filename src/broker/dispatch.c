@@ -8,6 +8,7 @@
 #include "broker/handlers.h"
 #include "broker/master_slave/master_slave.h"
 #include "broker/quota/tenant.h"
+#include "broker/quota/holdings.h"
 #include "broker/replicated/replicated.h"
 #include "broker/static/static.h"
 #include "broker/table_growth.h"
@@ -54,7 +55,7 @@ static void on_call(void *ctx, struct call *call)
     if (!e) tenant_admit(b, call);
     if (e)
         call_fail(call, e);
-    else
+    else if (!call->principal.user_id || holdings_admit_call(b, call))
         broker_serve_admitted(ctx, call);
 }
 

@@ -94,6 +94,13 @@ struct mqtt_host {
     enum mqtt_read (*read)(void *ctx, struct mqtt_ref ref, struct mqtt_message *out);
     /* The last journal record of a checkpoint has been appended. */
     void (*checkpoint_written)(void *ctx);
+
+    /* The host's quotas; all three may be NULL. The first judges a valid CONNECT, maybe several
+     * times. With `replaces`, the client ends another connection of its user. */
+    bool (*admit_connection)(void *conn, const struct mqtt_identity *who, bool replaces);
+    /* Judges and reports the size of all retained messages of a user. They end no slice's life. */
+    bool (*admit_retained)(void *ctx, struct slice user, int64_t bytes);
+    void (*count_retained)(void *ctx, struct slice user, int64_t bytes);
 };
 
 struct mqtt_engine_options {
@@ -129,6 +136,12 @@ void mqtt_engine_start(struct mqtt_engine *engine);
 void mqtt_engine_order_journal(struct mqtt_engine *engine);
 void mqtt_engine_route(struct mqtt_engine *engine, const struct mqtt_message *message,
                        struct mqtt_ref ref);
+/* The same for a message that counts against `owner` while it is retained. */
+void mqtt_engine_route_owned(struct mqtt_engine *engine, const struct mqtt_message *message,
+                             struct mqtt_ref ref, struct slice owner);
+/* Returns whether the limits let `owner` retain the message, and counts a refusal. */
+bool mqtt_engine_may_retain(struct mqtt_engine *engine, const struct mqtt_message *message,
+                            struct slice owner);
 /* All records that begin below the offset are durable and readable. The offset never decreases. */
 void mqtt_engine_confirm(struct mqtt_engine *engine, int64_t log_offset);
 /* Tries the publishes and reads again that were put off. */

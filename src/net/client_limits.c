@@ -105,10 +105,22 @@ static void warn_of_few_descriptors(int descriptor)
              descriptor + 1, (long long)open_files_limit);
 }
 
+static int64_t allowed_connections(void)
+{
+    return smaller(limits.connections, limits.sockets - atomic_load(&other_sockets));
+}
+
+int64_t client_limits_connections_left(void)
+{
+    if (!limits.connections) return INT32_MAX;
+    int64_t left = allowed_connections() - atomic_load(&connections);
+    return left > 0 ? left : 0;
+}
+
 bool client_limits_admit(const struct addr *remote, int descriptor)
 {
     warn_of_few_descriptors(descriptor);
-    int64_t allowed = smaller(limits.connections, limits.sockets - atomic_load(&other_sockets));
+    int64_t allowed = allowed_connections();
     if (atomic_fetch_add(&connections, 1) < allowed || !limits.connections) return true;
     client_limits_leave();
     char text[ADDR_TEXT_MAX];
@@ -127,6 +139,14 @@ int64_t client_limits_sockets_max(void)
 {
     if (!limits.sockets) return INT64_MAX;
     return limits.sockets - smaller(SPARE_FILES_MAX, limits.sockets / SPARE_FILES_PARTS);
+}
+
+int64_t client_limits_sockets_left(void)
+{
+    if (!limits.sockets) return INT32_MAX;
+    int64_t most = smaller(client_limits_sockets_max(), limits.sockets - atomic_load(&connections));
+    int64_t left = most - atomic_load(&other_sockets);
+    return left > 0 ? left : 0;
 }
 
 bool client_limits_take_socket(void)

@@ -31,6 +31,8 @@ struct input_budget *client_limits_input_budget(void);
 bool client_limits_admit(const struct addr *remote, int descriptor);
 /* Counts the end of a connection that was admitted. */
 void client_limits_leave(void);
+/* Returns how many more connections would be admitted; INT32_MAX if nothing is limited. */
+int64_t client_limits_connections_left(void);
 
 /* Counts a connection of a listener that has its own limit instead of maxConnections. Such
  * connections share the open files with the others, and leave them a quarter, up to 1,024.
@@ -40,5 +42,7 @@ bool client_limits_take_socket(void);
 void client_limits_return_socket(void);
 /* Returns how many such connections the open files allow; INT64_MAX if nothing is limited. */
 int64_t client_limits_sockets_max(void);
+/* Returns how many more of them fit now; INT32_MAX if nothing is limited. */
+int64_t client_limits_sockets_left(void);
 
 #endif

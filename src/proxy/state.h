@@ -6,6 +6,7 @@
 
 #include "base/map.h"
 #include "base/metrics/metrics.h"
+#include "base/pool.h"
 #include "codec/proto/rocketmq_v2.h"
 #include "os/random.h"
 #include "os/saver.h"
@@ -47,6 +48,7 @@ struct proxy {
     struct random random;
     struct grpc_service service;
     struct proxy_access access;
+    struct user_limits *user_limits; /* NULL without authentication */
     struct brokers brokers;
     struct facts facts;
     struct announcer *announcer;   /* NULL before proxy_announce() */
@@ -79,6 +81,7 @@ struct request {
     struct arena arena;            /* of the decoded request, and what is made for the answer */
     uint8_t *bytes;                /* of the request, which borrows from them */
     size_t counted_bytes;          /* against the memory budget */
+    struct pool_claim memory_claim; /* the same bytes, in its user's share */
     const void *in;                /* the decoded request */
     struct principal principal;
     bool is_delegated;             /* a broker was told its user (access/inner.h) */

@@ -8,6 +8,7 @@
 #include "broker/lite/lite.h"
 #include "broker/order/order.h"
 #include "codec/lite_topic.h"
+#include "broker/quota/holdings.h"
 #include "rpc/call_memory.h"
 
 /* A lite topic that somebody subscribes to, or that a wildcard group has something of. */
@@ -90,6 +91,7 @@ struct lite {
 /* A pop from its arrival to its answer. */
 struct lite_poll {
     struct call_memory memory;
+    struct wait_claim wait_claim;
     struct waiter waiter;
     struct list_node in_client;
     struct disk_wait disk;

@@ -326,6 +326,7 @@ static void leave(struct lite_poll *p)
     p->client = NULL;
     c->poll_count--;
     p->lite->polls--;
+    holdings_end_wait(p->lite->broker, &p->wait_claim);
     lite_client_tidy(p->lite, c);
 }
 
@@ -365,6 +366,8 @@ static int32_t park(struct lite_poll *p)
     if (left_ms < 0) return RESPONSE_POLLING_TIMEOUT;
     if (known && known->poll_count > (size_t)b->cfg->broker.pop_polling) return RESPONSE_POLLING_FULL;
     err_t e = call_memory_hold(&p->memory, p->call, sizeof *p + memory_block_bytes(p->header));
+    struct wait_demand demand = {WAIT_LITE_POP, b->cfg->broker.max_pop_polling - (int64_t)l->polls, p->memory.request_bytes};
+    if (!e) e = holdings_begin_wait(b, p->call, demand, &p->wait_claim);
     if (e) {
         err_drop(e, "the client is told that polling is full");
         return RESPONSE_POLLING_FULL;

@@ -37,6 +37,7 @@ struct mqtt_link_ops {
     bool (*can_write)(void *conn);
     void (*consumed)(void *conn, size_t bytes);
     void (*close)(void *conn);
+    bool (*admit_connection)(void *conn, const struct mqtt_identity *who, bool replaces);
     /* For the login: the client's origin, and where the connection keeps its principal. */
     const struct origin *(*origin)(void *conn);
     struct principal *(*principal)(void *conn);

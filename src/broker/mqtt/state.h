@@ -89,6 +89,8 @@ struct mqtt_state {
     bool waits_for_topics;
     struct list held_sends;
     size_t held_count;
+    struct principal sender; /* Of the last send that was checked, which had this body. */
+    struct slice sender_body;
     struct buf properties, more_properties; /* Of the record that is being made. */
 };
 

@@ -10,6 +10,7 @@
 #include "broker/pop/pop_filter.h"
 #include "broker/pop/postponed.h"
 #include "codec/handle/pop_info.h"
+#include "broker/quota/holdings.h"
 #include "rpc/call_memory.h"
 
 struct wait_point;
@@ -127,6 +128,7 @@ struct poll {
     char *stored_as;                 /* that name, if it is another */
     struct pop_filter filter;
     struct call_memory memory;
+    struct wait_claim wait_claim;
     bool notification;
     bool last_look;                  /* its time is over */
     int64_t expired_ms;              /* wall_ms: bornTime + pollTime */

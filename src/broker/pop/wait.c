@@ -105,6 +105,18 @@ static bool is_full(const struct pop *p, const struct wait_point *point, bool no
     return (int64_t)all >= cfg->max_pop_polling || here > (size_t)cfg->pop_polling;
 }
 
+static bool claim_wait(struct poll *poll)
+{
+    const struct pop *p = poll->pop;
+    size_t all = poll->notification ? p->notifications_waiting : p->pops_waiting;
+    struct wait_demand demand = {poll->notification ? WAIT_NOTIFICATION : WAIT_POP,
+                                 p->broker->cfg->broker.max_pop_polling - (int64_t)all, poll->memory.request_bytes};
+    err_t e = holdings_begin_wait(p->broker, poll->call, demand, &poll->wait_claim);
+    bool is_claimed = !e;
+    err_drop(e, "the client is told that polling is full");
+    return is_claimed;
+}
+
 /* Who gives up first comes first; most come in that order. */
 static void insert(struct list *l, struct poll *poll)
 {
@@ -131,6 +143,7 @@ void wait_leave(struct poll *poll)
     struct pop *p = poll->pop;
     list_remove(&poll->in_point);
     poll->point = NULL;
+    holdings_end_wait(p->broker, &poll->wait_claim);
     if (poll->notification) point->notification_count--, p->notifications_waiting--;
     else point->pop_count--, p->pops_waiting--;
     if (!is_empty(point)) return;
@@ -149,7 +162,7 @@ enum park_result wait_park(struct poll *poll)
     if (is_full(p, point, poll->notification)) return PARK_FULL;
     left_ms -= ENDS_EARLY_MS;
     if (left_ms < 0) return PARK_TOO_LATE;
-    if (!poll_memory_hold(poll)) return PARK_FULL;
+    if (!poll_memory_hold(poll) || !claim_wait(poll)) return PARK_FULL;
     if (left_ms > HOLD_MAX_MS) left_ms = HOLD_MAX_MS;
     if (!point) point = make_point(p, h->topic, h->consumer_group, h->queue_id);
     enter(p, point, poll);

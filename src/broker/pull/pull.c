@@ -18,6 +18,7 @@
 #include "codec/lmq.h"
 #include "codec/stored/attempts.h"
 #include "meta/names.h"
+#include "broker/quota/holdings.h"
 #include "rpc/call_memory.h"
 
 #include <stdlib.h>
@@ -33,6 +34,7 @@ struct held_pull {
     struct call *call;
     struct pull_header *header;
     struct call_memory memory;
+    struct wait_claim wait_claim;
     uint64_t class_id;               /* its sender's subscription class when it came */
     struct pull_filter filter;       /* what the pull brought along; what its group says is looked up anew each time */
 };
@@ -330,6 +332,7 @@ static bool look_again(struct held_pull *held, struct slice name, struct pull_fi
 static void held_pull_free(struct held_pull *held)
 {
     call_memory_done(&held->memory);
+    holdings_end_wait(held->broker, &held->wait_claim);
     pull_filter_done(&held->filter);
     free(held->header);
     free(held);
@@ -417,10 +420,13 @@ static void hold_pull(struct broker *b, struct call *call, const struct pull_hea
     held->call = call;
     held->header = header_copy(&pull_kind, h);
     held->memory = (struct call_memory){0};
+    held->wait_claim = (struct wait_claim){0};
     held->class_id = class_of(b, call, h);
     held->filter = PULL_FILTER_EMPTY;
     size_t filter_bytes = memory_block_bytes(filter->own) + filter->arena.total;
     err_t e = call_memory_hold(&held->memory, call, sizeof *held + memory_block_bytes(held->header) + filter_bytes);
+    struct wait_demand demand = {WAIT_PULL, b->cfg->netty.max_held_pulls - (int64_t)b->hold.waiting, held->memory.request_bytes};
+    if (!e) e = holdings_begin_wait(b, call, demand, &held->wait_claim);
     if (e) {
         refuse(b, call, h, 0, e);
         held_pull_free(held);
