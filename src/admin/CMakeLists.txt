@@ -111,6 +111,7 @@ room(admin
     message/direct.c
     message/dlq.c
     message/dump.c
+    message/edit.c
     message/find.c
     message/message.c
     message/open.c
@@ -120,6 +121,7 @@ room(admin
     message/send.c
     message/trace.c
     message/body.c
+    message/browse/body_search.c
     message/browse/command.c
     message/browse/cursor.c
     message/browse/keyed.c
@@ -179,6 +181,7 @@ room(admin
     scale/survey.c
     shape.c
     summary/groups.c
+    summary/history.c
     summary/listing.c
     summary/topics.c
     summary/totals.c

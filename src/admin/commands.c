@@ -14,7 +14,7 @@
     X(message_rt_commands) X(message_browse_commands) X(message_body_commands) \
     X(message_story_commands) X(dlq_commands) X(message_queue_commands) X(timer_show_commands) \
     X(message_dump_commands) X(transaction_commands) X(broker_status_commands) \
-    X(member_can_stop_commands) \
+    X(history_commands) X(member_can_stop_commands) \
     X(member_forget_commands) X(cluster_adopt_commands) X(cluster_repair_commands) \
     X(definitions_file_commands) X(retire_commands) \
     X(broker_config_commands) X(broker_care_commands) X(broker_engine_commands) \

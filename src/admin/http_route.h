@@ -45,6 +45,9 @@ struct api_param {
     const char *(*conceal)(const struct admin_value *values, size_t count, struct slice value);
 };
 
+/* A `conceal` for a message's body, which hides one that is binary or long. */
+const char *admin_conceal_body(const struct admin_value *values, size_t count, struct slice body);
+
 enum api_kind {
     API_DOCUMENT,   /* Answers with the command's JSON. */
     API_DOWNLOAD,   /* Answers with the command's bytes. */

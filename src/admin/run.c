@@ -7,7 +7,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-enum { TIMEOUT_DEFAULT_MS = 3000, SLOW_FREE_BYTES = 8 << 20 };
+enum { TIMEOUT_DEFAULT_MS = 3000, SLOW_FREE_BYTES = 8 << 20, WORKER_WAIT_MS = 5 };
 
 struct admin_run {
     struct invocation in;
@@ -20,6 +20,7 @@ struct admin_run {
 
     struct work work;
     job_phase *compute, *next; /* While `compute` is set, a worker has the run's memory. */
+    job_phase *queued;         /* A `compute` that waits for a worker. */
     bool is_cancelled;
     void (*release)(void *ctx);
     void *release_ctx;
@@ -93,9 +94,27 @@ static void start_work(struct admin_run *run, job_phase *compute)
     tasks_work(rpc_tasks(run->in.options.loop), &run->work);
 }
 
+/* One worker stays free for the runs that would otherwise compute on the loop. */
+static void await_worker(void *ctx)
+{
+    struct admin_run *run = ctx;
+    if (worker_count + 1 < ADMIN_RUN_WORKERS_MAX && take_worker(run, 0)) {
+        start_work(run, run->queued);
+        return;
+    }
+    timer_init(&run->next_step, await_worker, run);
+    timer_start(rpc_tasks(run->in.options.loop), &run->next_step, WORKER_WAIT_MS);
+}
+
 static void offload(void *ctx, job_phase *compute, job_phase *next)
 {
     struct admin_run *run = ctx;
+    if (run->in.job->needs_worker) {
+        run->queued = compute;
+        run->next = next;
+        await_worker(run);
+        return;
+    }
     if (!take_worker(run, ADMIN_RUN_LARGE_BYTES)) {
         compute(run->in.job);
         next(run->in.job);

@@ -4,6 +4,7 @@
 #include "app/host.h"
 #include "base/log.h"
 #include "console/console.h"
+#include "console/path_prefix.h"
 #include "net/loop.h"
 #include "net/loop_meter.h"
 #include "os/network.h"
@@ -21,6 +22,7 @@ struct hosted_console {
     struct console *console; /* Belongs to the loop. */
     struct mail stop;
     struct addr bound;
+    char prefix[PATH_PREFIX_MAX_BYTES + 1];
     struct certificate *certificate; /* NULL: the port has no TLS. */
     struct certificate *outgoing;    /* NULL: the cluster is called in plaintext. */
     struct tls_endpoint tls;
@@ -98,11 +100,14 @@ static char *list_hosts(const struct config *c)
 static err_t open_console(struct hosted_console *h, const struct hosted_console_options *o)
 {
     const struct config *c = o->config;
+    snprintf(h->prefix, sizeof h->prefix, "%.*s",
+             SLICE_ARG(path_prefix_of(c->skylark.console_prefix)));
     char *hosts = list_hosts(c);
     struct console_options options = {
         .loop = h->loop,
         .port_tls = &h->tls,
         .hosts = hosts,
+        .path_prefix = h->prefix,
         .version = SKYLARK_VERSION,
         .cluster = {.namesrv = o->is_alone ? c->edge.namesrv_addr : c->broker.namesrv_addr,
                     .tls = certificate_tls(h->outgoing),
@@ -207,7 +212,7 @@ void hosted_console_print(const struct hosted_console *h)
     const char *reach = network_is_loopback(&h->bound)   ? ", from this machine only"
                         : network_is_wildcard(&h->bound) ? ", and on all other addresses"
                                                          : "";
-    printf("  console      %s://%s/ (HTTP API: /api/v1)%s\n",
+    printf("  console      %s://%s%s/ (HTTP API: %s/api/v1)%s\n",
            h->tls.mode == TLS_ENFORCING ? "https" : "http", host_format_local(h->bound, text),
-           reach);
+           h->prefix, h->prefix, reach);
 }

@@ -77,6 +77,7 @@ room(codec
     remoting/header.c
     remoting/request_facts.c
     stored/checkpoint.c
+    stored/message_edit.c
     stored/properties.c
     stored/queue_entry.c
     stored/record.c

@@ -25,6 +25,7 @@ room(console
     messaging/settle.c
     messaging/watch.c
     messaging/webhook_send.c
+    path_prefix.c
     recent_logins.c
     same_site.c
     sessions.c

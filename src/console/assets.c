@@ -1,6 +1,7 @@
 #include "console/assets.h"
 
 #include "console/api/api.h"
+#include "console/path_prefix.h"
 
 #include <libdeflate.h>
 #include <stdio.h>
@@ -31,31 +32,49 @@ static bool accepts_gzip(struct slice codings)
     return false;
 }
 
-static void reply_uncompressed(struct http_call *call, const struct asset *asset)
+static void reply_with_prefix(struct http_call *call, const char *type, struct slice rest,
+                              const char *prefix)
+{
+    struct slice link = SLICE("\"/assets/");
+    struct buf text = BUF_EMPTY;
+    for (const uint8_t *at; *prefix && (at = memmem(rest.p, rest.n, link.p, link.n));) {
+        size_t before = (size_t)(at - rest.p) + 1;
+        buf_put(&text, rest.p, before);
+        buf_put_text(&text, prefix);
+        rest = slice_skip(rest, before);
+    }
+    buf_put_slice(&text, rest);
+    http_reply(call, 200, type, buf_slice(&text));
+    buf_done(&text);
+}
+
+static void reply_uncompressed(struct http_call *call, const struct asset *asset,
+                               const char *prefix)
 {
     struct libdeflate_decompressor *decompressor = libdeflate_alloc_decompressor();
     uint8_t *bytes = must_alloc(asset->size_bytes + 1);
     if (decompressor &&
         !libdeflate_gzip_decompress(decompressor, asset->gzipped.p, asset->gzipped.n, bytes,
                                     asset->size_bytes, NULL))
-        http_reply(call, 200, asset->type, slice_of(bytes, asset->size_bytes));
+        reply_with_prefix(call, asset->type, slice_of(bytes, asset->size_bytes), prefix);
     else
         api_reply_error(call, 503, "UNAVAILABLE", "the file cannot be decompressed; try again");
     libdeflate_free_decompressor(decompressor);
     free(bytes);
 }
 
-void assets_serve(struct http_call *call, const struct http_request *request)
+void assets_serve(struct http_call *call, const struct http_request *request, const char *prefix)
 {
     const struct asset *asset = find_asset(request->path);
     if (!asset) {
         api_reply_error(call, 404, "NOT_FOUND", "there is no such file");
         return;
     }
-    char tag[64];
-    bool is_gzipped = accepts_gzip(http_field(request, "Accept-Encoding"));
+    if (asset != &embedded_assets[0]) prefix = "";
+    char tag[64 + PATH_PREFIX_MAX_BYTES];
+    bool is_gzipped = !*prefix && accepts_gzip(http_field(request, "Accept-Encoding"));
     struct slice known_tags = http_field(request, "If-None-Match");
-    snprintf(tag, sizeof tag, "\"%s%s\"", asset->hash, is_gzipped ? "-gzip" : "");
+    snprintf(tag, sizeof tag, "\"%s%s\"", asset->hash, is_gzipped ? "-gzip" : prefix);
     http_add_header(call, "ETag", slice_text(tag));
     http_add_header(call, "Cache-Control", SLICE("no-cache"));
     http_add_header(call, "Vary", SLICE("Accept-Encoding"));
@@ -65,6 +84,6 @@ void assets_serve(struct http_call *call, const struct http_request *request)
         http_add_header(call, "Content-Encoding", SLICE("gzip"));
         http_reply(call, 200, asset->type, asset->gzipped);
     } else {
-        reply_uncompressed(call, asset);
+        reply_uncompressed(call, asset, prefix);
     }
 }

@@ -16,7 +16,8 @@ struct asset {
 /* embed.cmake generates this table. The first row is the page. */
 extern const struct asset embedded_assets[];
 
-/* Answers a GET or HEAD request. Every path outside /assets/ gets the page. */
-void assets_serve(struct http_call *call, const struct http_request *request);
+/* Answers a GET or HEAD request. Every path outside /assets/ gets the page, whose links begin
+ * with `prefix`. */
+void assets_serve(struct http_call *call, const struct http_request *request, const char *prefix);
 
 #endif

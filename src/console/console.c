@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "console/assets.h"
+#include "console/path_prefix.h"
 #include "console/same_site.h"
 #include "console/visit.h"
 #include "os/network.h"
@@ -12,7 +13,7 @@ struct console {
     struct http_server *http;
     struct visit_context visits;
     struct console_cluster cluster;
-    char *hosts, *version, *namesrv, *own_broker;
+    char *hosts, *prefix, *version, *namesrv, *own_broker;
 };
 
 #define SECURITY_HEADERS                                                                           \
@@ -67,9 +68,9 @@ static bool is_forged(const struct http_request *request, bool is_api)
            api_access_of(request->method, request->path) != API_ACCESS_TOKEN;
 }
 
-static void serve(void *ctx, struct http_call *call, const struct http_request *request)
+static void dispatch(struct console *console, struct http_call *call,
+                     const struct http_request *request)
 {
-    struct console *console = ctx;
     bool is_api =
         slice_eq(request->path, SLICE("/api")) || slice_starts(request->path, SLICE("/api/"));
     http_set_fixed_headers(call, is_api ? SLICE(SECURITY_HEADERS "Cache-Control: no-store\r\n")
@@ -91,16 +92,25 @@ static void serve(void *ctx, struct http_call *call, const struct http_request *
         visit_start(&console->visits, call, request);
     } else if (slice_eq(request->method, SLICE("GET")) ||
                slice_eq(request->method, SLICE("HEAD"))) {
-        assets_serve(call, request);
+        assets_serve(call, request, console->prefix);
     } else {
         http_add_header(call, "Allow", SLICE("GET, HEAD"));
         api_reply_error(call, 405, "METHOD_NOT_ALLOWED", "the API is below " API_PREFIX);
     }
 }
 
+static void serve(void *ctx, struct http_call *call, const struct http_request *request)
+{
+    struct console *console = ctx;
+    struct http_request below = *request;
+    below.path = path_prefix_skip(slice_text(console->prefix), request->path);
+    dispatch(console, call, &below);
+}
+
 static void keep_options(struct console *console, const struct console_options *options)
 {
     console->hosts = must_dup(slice_text(options->hosts));
+    console->visits.prefix = console->prefix = must_dup(path_prefix_of(options->path_prefix));
     console->visits.version = console->version = must_strdup(options->version);
     console->visits.namesrv = console->namesrv = must_strdup(options->cluster.namesrv);
     if (options->cluster.own_broker) console->own_broker = must_strdup(options->cluster.own_broker);
@@ -125,6 +135,7 @@ err_t console_new(const struct console_options *options, struct console **out)
                               .namesrv = console->namesrv,
                               .tls = cluster->tls,
                               .version = console->version,
+                              .path_prefix = console->prefix,
                               .authentication = cluster->is_own_broker_locked};
     console->visits.api = api_new(&api);
     console->visits.gate = gate_new(options->loop, cluster, !network_is_loopback(&options->at));
@@ -147,6 +158,7 @@ void console_free(struct console *console)
     http_close(console->http);
     sessions_done(&console->visits.sessions);
     free(console->hosts);
+    free(console->prefix);
     free(console->version);
     free(console->namesrv);
     free(console->own_broker);

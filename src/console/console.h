@@ -27,13 +27,17 @@ struct console_options {
     struct loop *loop;
     struct addr at;
     const struct tls_endpoint *port_tls; /* NULL: plaintext. */
-    const char *hosts; /* Names that the Host header may have, separated by commas. */
+    const char *hosts;       /* Names that the Host header may have, separated by commas. */
+    const char *path_prefix; /* It has passed console_check_prefix(). */
     const char *version;
     struct console_cluster cluster;
 };
 
 /* Checks the syntax of a list of host names, which may be NULL. Errors: CONFIG. */
 err_t console_check_hosts(const char *hosts) MUST_CHECK;
+
+/* Checks the path below which the console is served, which may be NULL. Errors: CONFIG. */
+err_t console_check_prefix(const char *setting) MUST_CHECK;
 
 /* Listens. Errors: NETWORK, ADDRESS. */
 err_t console_new(const struct console_options *options, struct console **out) MUST_CHECK;

@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "codec/bytes/base64.h"
 #include "console/api/api.h"
+#include "console/path_prefix.h"
 #include "console/same_site.h"
 
 #include <stdio.h>
@@ -102,14 +103,15 @@ struct slice login_find_token(const struct http_request *request)
 }
 
 /* Origin reveals TLS that a proxy has ended. */
-void login_set_token(struct http_call *call, const struct http_request *request, const char *token)
+void login_set_token(struct http_call *call, const struct http_request *request,
+                     const char *path_prefix, const char *token)
 {
-    char name[COOKIE_NAME_TEXT], cookie[256];
+    char name[COOKIE_NAME_TEXT], cookie[256 + PATH_PREFIX_MAX_BYTES];
     bool is_secure =
         request->is_tls || slice_starts(http_field(request, "Origin"), SLICE("https:"));
     name_cookie(request, is_secure, name);
-    snprintf(cookie, sizeof cookie, "%s%s; Path=" API_PREFIX "; HttpOnly; SameSite=Strict%s%s",
-             name, token, is_secure ? "; Secure" : "", *token ? "" : "; Max-Age=0");
+    snprintf(cookie, sizeof cookie, "%s%s; Path=%s" API_PREFIX "; HttpOnly; SameSite=Strict%s%s",
+             name, token, path_prefix, is_secure ? "; Secure" : "", *token ? "" : "; Max-Age=0");
     http_add_header(call, "Set-Cookie", slice_text(cookie));
     explicit_bzero(cookie, sizeof cookie);
 }

@@ -15,6 +15,7 @@ bool login_read_basic(struct slice value, struct admin_credentials *out);
 /* Returns the token in the session cookie; it is empty if there is none. */
 struct slice login_find_token(const struct http_request *request);
 /* Adds Set-Cookie to the answer. An empty token deletes the cookie. */
-void login_set_token(struct http_call *call, const struct http_request *request, const char *token);
+void login_set_token(struct http_call *call, const struct http_request *request,
+                     const char *path_prefix, const char *token);
 
 #endif

@@ -14,7 +14,7 @@ struct user_check {
     struct user_check_result result;
     char subject[sizeof SUBJECT_PREFIX + sizeof((struct admin_credentials *)0)->access_key];
     struct map bound_at; /* Names of the brokers whose entries name source addresses. */
-    bool has_entries;
+    bool has_entries, is_unrestricted;
     bool may_change; /* Something besides Get and List is allowed. */
 };
 
@@ -31,7 +31,7 @@ static void note_type(struct user_check *check, const struct survey_broker *brok
 {
     if (type) check->result.facts.type = type;
     if (!is_restricted)
-        check->may_change = true;
+        check->may_change = check->is_unrestricted = true;
     else if (map_get(&check->bound_at, broker->name))
         raise_verdict(check, USER_BOUND_TO_HOST);
 }
@@ -165,6 +165,7 @@ static void on_end(void *ctx, const char *failure)
     struct user_check *check = ctx;
     if (failure) snprintf(check->result.failure, sizeof check->result.failure, "%s", failure);
     check->result.facts.is_read_only = !check->may_change;
+    check->result.facts.is_restricted = !check->is_unrestricted;
     check->options.done(check->options.ctx, &check->result);
     map_done(&check->bound_at);
     free(check);

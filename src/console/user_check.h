@@ -23,6 +23,7 @@ enum user_verdict {
 struct user_facts {
     const char *type; /* "Super" or "Normal", as a literal; NULL: unknown. */
     bool is_read_only;
+    bool is_restricted; /* Every broker applies the user's ACL. */
 };
 
 struct user_check_result {

@@ -12,7 +12,7 @@
 struct visit {
     struct visit_context *context;
     struct http_call *call;
-    const struct http_request *request;
+    struct http_request request;
     struct gate_attempt attempt;
     size_t body_max_bytes;
     void (*proceed)(struct visit *visit); /* After the gate's decision; it ends the visit. */
@@ -26,7 +26,7 @@ static void visit_free(struct visit *visit)
 
 static bool has_method(const struct visit *visit, const char *method)
 {
-    return slice_eq(visit->request->method, slice_text(method));
+    return slice_eq(visit->request.method, slice_text(method));
 }
 
 static bool is_admitted(const struct visit *visit)
@@ -36,7 +36,7 @@ static bool is_admitted(const struct visit *visit)
 
 static struct session *find_session(const struct visit *visit)
 {
-    return sessions_find(&visit->context->sessions, login_find_token(visit->request));
+    return sessions_find(&visit->context->sessions, login_find_token(&visit->request));
 }
 
 /* --- refusals, each of which ends the visit --- */
@@ -56,8 +56,8 @@ static void refuse_body(struct visit *visit, int status, const char *why)
 /* A browser answers a Basic challenge with a prompt of its own, and then keeps the password. */
 static void refuse_unauthorized(struct visit *visit)
 {
-    bool is_browser = slice_starts(http_field(visit->request, "User-Agent"), SLICE("Mozilla/")) ||
-                      http_field(visit->request, "Sec-Fetch-Site").p;
+    bool is_browser = slice_starts(http_field(&visit->request, "User-Agent"), SLICE("Mozilla/")) ||
+                      http_field(&visit->request, "Sec-Fetch-Site").p;
     const struct gate_attempt *attempt = &visit->attempt;
     http_add_header(visit->call, "WWW-Authenticate",
                     is_browser ? SLICE("Session realm=\"Skylark\"")
@@ -133,7 +133,7 @@ static void on_decision(struct gate_attempt *attempt)
 static void ask_gate(struct visit *visit, void (*proceed)(struct visit *visit))
 {
     visit->proceed = proceed;
-    visit->attempt.source = visit->request->remote;
+    visit->attempt.source = visit->request.remote;
     visit->attempt.done = on_decision;
     gate_admit(visit->context->gate, &visit->attempt);
 }
@@ -147,7 +147,7 @@ static void find_credentials(struct visit *visit)
     if (session)
         attempt->credentials = session->credentials;
     else
-        login_read_basic(http_field(visit->request, "Authorization"), &attempt->credentials);
+        login_read_basic(http_field(&visit->request, "Authorization"), &attempt->credentials);
 }
 
 /* --- /session --- */
@@ -171,6 +171,8 @@ static void reply_session(struct visit *visit)
     json_put_text(&out, slice_text(has_user ? attempt->result.facts.type : NULL));
     json_put_key(&out, SLICE("readOnly"));
     json_put_bool(&out, has_user && attempt->result.facts.is_read_only);
+    json_put_key(&out, SLICE("restricted"));
+    json_put_bool(&out, has_user && attempt->result.facts.is_restricted);
     json_put_key(&out, SLICE("version"));
     json_put_text(&out, slice_text(visit->context->version));
     json_put_key(&out, SLICE("namesrv"));
@@ -193,8 +195,8 @@ static void begin_session(struct visit *visit)
     }
     session->facts = visit->attempt.result.facts;
     log_info("console.login user=\"%s\" source=%s", session->credentials.access_key,
-             addr_format_ip(&visit->request->remote, ip));
-    login_set_token(visit->call, visit->request, session->token);
+             addr_format_ip(&visit->request.remote, ip));
+    login_set_token(visit->call, &visit->request, visit->context->prefix, session->token);
     reply_session(visit);
 }
 
@@ -231,7 +233,7 @@ static void serve_session(struct visit *visit)
         http_read_body(visit->call, VISIT_LOGIN_MAX_BYTES, on_login_body, visit);
     } else if (has_method(visit, "DELETE")) {
         sessions_end(&visit->context->sessions, find_session(visit));
-        login_set_token(visit->call, visit->request, "");
+        login_set_token(visit->call, &visit->request, visit->context->prefix, "");
         ask_gate(visit, reply_session);
     } else {
         http_add_header(visit->call, "Allow", SLICE("GET, HEAD, POST, DELETE"));
@@ -246,7 +248,7 @@ static void call_api(void *ctx, int status, const char *why, struct slice body)
     struct visit *visit = ctx;
     struct buf inflated = BUF_EMPTY;
     if (!status)
-        status = content_coding_decode(http_field(visit->request, "Content-Encoding"),
+        status = content_coding_decode(http_field(&visit->request, "Content-Encoding"),
                                        visit->body_max_bytes, &body, &inflated, &why);
     if (status == 415) http_add_header(visit->call, "Accept-Encoding", SLICE("gzip"));
     if (status) {
@@ -254,11 +256,11 @@ static void call_api(void *ctx, int status, const char *why, struct slice body)
         refuse_body(visit, status, why);
         return;
     }
-    struct api_request request = {.method = visit->request->method,
-                                  .path = visit->request->path,
-                                  .query = visit->request->query,
-                                  .fields = visit->request->fields,
-                                  .content_type = http_field(visit->request, "Content-Type"),
+    struct api_request request = {.method = visit->request.method,
+                                  .path = visit->request.path,
+                                  .query = visit->request.query,
+                                  .fields = visit->request.fields,
+                                  .content_type = http_field(&visit->request, "Content-Type"),
                                   .body = body,
                                   .credentials = &visit->attempt.credentials};
     api_serve(visit->context->api, visit->call, &request);
@@ -273,10 +275,14 @@ static void read_body(struct visit *visit, size_t max_bytes)
     http_read_body(visit->call, max_bytes, call_api, visit);
 }
 
+static bool ends_with(struct slice path, struct slice end)
+{
+    return path.n > end.n && slice_eq(slice_skip(path, path.n - end.n), end);
+}
+
 static size_t body_limit(struct slice path)
 {
-    struct slice end = SLICE("/messages");
-    bool is_send = path.n > end.n && slice_eq(slice_skip(path, path.n - end.n), end);
+    bool is_send = ends_with(path, SLICE("/messages")) || ends_with(path, SLICE("/edit"));
     return is_send ? VISIT_MESSAGE_MAX_BYTES : VISIT_JSON_MAX_BYTES;
 }
 
@@ -284,7 +290,7 @@ static size_t body_limit(struct slice path)
 static void read_body_if_admitted(struct visit *visit)
 {
     if (is_admitted(visit))
-        read_body(visit, body_limit(visit->request->path));
+        read_body(visit, body_limit(visit->request.path));
     else
         refuse_attempt(visit);
 }
@@ -304,7 +310,7 @@ void visit_start(struct visit_context *context, struct http_call *call,
                  const struct http_request *request)
 {
     struct visit *visit = must_alloc(sizeof *visit);
-    *visit = (struct visit){.context = context, .call = call, .request = request};
+    *visit = (struct visit){.context = context, .call = call, .request = *request};
     enum api_access access = api_access_of(request->method, request->path);
     if (slice_eq(request->path, SLICE(API_PREFIX "/session"))) {
         serve_session(visit);

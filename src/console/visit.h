@@ -21,7 +21,7 @@ struct visit_context {
     struct api *api; /* NULL: the console is stopping, and calls get no answer. */
     struct gate *gate;
     struct sessions sessions;
-    const char *version, *namesrv;
+    const char *version, *namesrv, *prefix;
 };
 
 /* Answers the call, now or later. */

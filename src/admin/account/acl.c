@@ -183,7 +183,11 @@ const struct command acl_commands[] = {
                            API_PARAMS({"subject", .max = 260}, {"resource"}, API_CLUSTER),
                            .list = "permissions"})},
     {.name = "acl show", .params = short_word_params, .start = get_acl,
-     .summary = "Show a user's ACL.", .result = SHAPE_PERMISSIONS},
+     .summary = "Show a user's ACL.", .result = SHAPE_PERMISSIONS,
+     .routes = API_ROUTES({"GET", "/permissions/of-user", "getPermissionsOfUser",
+                           API_PARAMS({"subject", .max = 260, .is_required = true,
+                                       .help = "The user. A normal user may name only itself."},
+                                      API_CLUSTER)})},
     {.name = "acl create", .params = short_set_params, .start = create_acl,
      .summary = "Create an ACL that allows or denies actions for a user.",
      .help = "Create an ACL. A user of type Normal may do what an ACL allows and none denies.\n"

@@ -36,9 +36,9 @@ static const struct traffic_sample *find_nearest(const struct traffic *broker, i
     return llabs(samples[*at].age_ms - age_ms) <= PERIOD_MS ? &samples[*at] : NULL;
 }
 
-void top_put_history(struct job *job, const struct traffic *brokers, size_t count)
+static void put_samples(struct job *job, struct table *table, const struct traffic *brokers,
+                        size_t count, bool is_common)
 {
-    struct table *table = OUTCOME_TABLE(&job->outcome, "history", columns);
     size_t *positions = job_take(job, (count + 1) * sizeof *positions);
     size_t longest = 0;
     for (size_t i = 0; i < count; i++) {
@@ -46,16 +46,32 @@ void top_put_history(struct job *job, const struct traffic *brokers, size_t coun
     }
     for (size_t k = 0; count && k < brokers[longest].history.count; k++) {
         struct traffic_sample total = brokers[longest].history.items[k];
+        size_t parts = 1;
         for (size_t i = 0; i < count; i++) {
             const struct traffic_sample *part =
                 i == longest ? NULL : find_nearest(&brokers[i], total.age_ms, &positions[i]);
             if (part) traffic_sample_add(&total, part);
+            parts += part != NULL;
         }
+        if (is_common && parts < count) continue;
         row_time(table, total.time_ms);
         row_known_rate(table, total.in_tps);
         row_known_rate(table, total.out_tps);
         row_known_number(table, total.lag);
+        if (is_common) continue;
         row_known_rate(table, total.send_p99_ms);
         row_known_rate(table, total.disk_ratio);
     }
+}
+
+void top_put_history(struct job *job, const struct traffic *brokers, size_t count)
+{
+    put_samples(job, OUTCOME_TABLE(&job->outcome, "history", columns), brokers, count, false);
+}
+
+void top_put_common_history(struct job *job, const struct traffic *brokers, size_t count)
+{
+    static const struct column few[] = {
+        {"time", CELL_TIME}, {"inTps", CELL_RATE}, {"outTps", CELL_RATE}, {"lag", CELL_NUMBER}};
+    put_samples(job, OUTCOME_TABLE(&job->outcome, "history", few), brokers, count, true);
 }

@@ -10,4 +10,8 @@ void traffic_sample_add(struct traffic_sample *total, const struct traffic_sampl
 /* Adds the table "history", with one row for each sample of the broker that has the most. */
 void top_put_history(struct job *job, const struct traffic *brokers, size_t count);
 
+/* Adds the table "history" with the rates and the lag, for the times of which every broker has a
+ * sample: a sum without one of them would look like a lag that falls or grows. */
+void top_put_common_history(struct job *job, const struct traffic *brokers, size_t count);
+
 #endif

@@ -1,4 +1,4 @@
-/* Dead letters: dlq list, show, export, resend and dismiss. They lie in topic %DLQ%GROUP. */
+/* Dead letters: dlq list, show, export, resend, edit and dismiss. They lie in topic %DLQ%GROUP. */
 #include "admin/message/letters.h"
 #include "admin/topic/topic.h"
 
@@ -45,6 +45,13 @@ static const struct param resend_params[] = {
     {"again", NULL, PARAM_SWITCH, NULL, "Include letters that were resent or dismissed."},
     FROM_OFFSET,
     {"rate", NULL, PARAM_VALUE, "N", "Send at most this many per second, from 1 to 100000."},
+    {.name = NULL},
+};
+static const struct param edit_params[] = {
+    {"group", NULL, PARAM_WORD, "GROUP", NULL},
+    {"id", NULL, PARAM_WORD, "ID", NULL},
+    EDIT_PARAMS,
+    {"to-topic", NULL, PARAM_SWITCH, NULL, "Send to the original topic, for all of its groups."},
     {.name = NULL},
 };
 
@@ -100,6 +107,17 @@ const struct command dlq_commands[] = {
                      {"all", API_BOOLEAN}, {"offset", API_OFFSET_RULE},
                      {"rate", API_RANGE(1, 100000)}, API_BROKER),
           .one_of = "ids|all", .kind = API_BACKGROUND})},
+    {.name = "dlq edit", .params = edit_params, .start = letters_edit, .timeout_ms = 50000,
+     .summary = "Resend a changed copy of one dead letter.",
+     .help = "Give a group one of its dead letters again, with another body, tag, keys or\n"
+             "properties. This needs Pub on the original topic, and the group's filter must\n"
+             "match the copy. The letter itself stays unchanged, and is marked as resent.\n\n"
+             "Example:\n"
+             "  skylark admin dlq edit billing 7F0000010A1B2C3D4E5F000000000001 \\\n"
+             "    --body-file order.json\n",
+     .result = "message sent:int marked:int resent:[msgId topic queueOffset:int]",
+     .routes = API_ROUTES({"POST", "/dead-letters/{group}/{id}/edit", "editDeadLetter",
+                           API_PARAMS(API_GROUP, API_MESSAGE_ID, API_EDIT, {"toTopic", API_BOOLEAN})})},
     {.name = "dlq dismiss", .params = dismiss_params, .start = letters_dismiss, .timeout_ms = 600000,
      .is_harmless = is_not_of_all,
      .asks = "dismisses all pending dead letters of this group:",

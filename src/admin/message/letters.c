@@ -148,13 +148,15 @@ static bool is_wanted(struct job *j, struct letters *l, const struct message *m)
     bool is_marked =
         letter_marks_get(letters_marks_of(l, l->span)->ranges, m->queue_offset) != LETTER_PENDING;
     if (!l->id_count) return !(is_marked && l->wants_pending);
+    if (l->edit && l->found.list.count) return false;
     bool by_offset = match_id(l, message_offset_id(j, m));
     bool by_key = match_id(l, message_property(m, "UNIQ_KEY"));
     bool by_origin = match_id(l, message_property(m, "DLQ_ORIGIN_MESSAGE_ID"));
     l->offset_ids_found += by_offset;
     if (!by_offset && !by_key && !by_origin) return false;
     /* A replay keeps its key, so the key also names the letters of earlier replays. */
-    bool is_earlier = l->action == LETTERS_REPLAY && !by_offset && !param_has(j->params, "again");
+    bool is_earlier =
+        (l->action == LETTERS_REPLAY || l->edit) && !by_offset && !param_has(j->params, "again");
     if (!is_marked || !(is_earlier || l->wants_pending)) return true;
     l->has_left_out = true;
     return false;
@@ -200,7 +202,7 @@ static void show_progress(struct job *j, const struct letters *l)
 static struct span *choose_span(const struct job *j, struct letters *l)
 {
     /* Unlike a key, an offset id names one letter. */
-    bool has_all = l->id_count && l->offset_ids_found == l->id_count;
+    bool has_all = (l->id_count && l->offset_ids_found == l->id_count) || (l->edit && l->wanted);
     bool is_full = !changes_letters(l) &&
                    (l->found.list.count >= (size_t)l->limit || l->found_bytes >= SHOWN_BYTES_MAX);
     for (size_t i = 0; i < l->scan.spans.count; i++) {
@@ -340,10 +342,10 @@ static void take_route(struct job *j)
 
 static void read_ids(struct job *j, struct letters *l)
 {
-    size_t count = j->params->repeated_count;
+    size_t count = l->edit ? 1 : j->params->repeated_count;
     l->ids = job_take(j, (count + 1) * sizeof *l->ids);
     for (size_t i = 0; i < count; i++)
-        l->ids[i].text = j->params->repeated[i];
+        l->ids[i].text = l->edit ? job_param(j, "id") : j->params->repeated[i];
     qsort(l->ids, count, sizeof *l->ids, by_text);
     for (size_t i = 0; i < count; i++)
         if (l->ids[i].text.n && (!l->id_count || by_text(&l->ids[l->id_count - 1], &l->ids[i])))
@@ -375,10 +377,11 @@ static err_t read_options(struct job *j, struct letters *l)
     return e;
 }
 
-static void start(struct job *j, enum letters_action action)
+static void start(struct job *j, enum letters_action action, struct message_edit *edit)
 {
     struct letters *l = job_take(j, sizeof *l);
     l->action = action;
+    l->edit = edit;
     j->state = l;
     err_t e = read_options(j, l);
     if (e) {
@@ -392,20 +395,31 @@ static void start(struct job *j, enum letters_action action)
 
 void letters_show(struct job *j)
 {
-    start(j, LETTERS_SHOW);
+    start(j, LETTERS_SHOW, NULL);
 }
 
 void letters_export(struct job *j)
 {
-    start(j, LETTERS_EXPORT);
+    start(j, LETTERS_EXPORT, NULL);
 }
 
 void letters_dismiss(struct job *j)
 {
-    start(j, LETTERS_DISMISS);
+    start(j, LETTERS_DISMISS, NULL);
 }
 
 void letters_resend(struct job *j)
 {
-    start(j, param_has(j->params, "only-group") ? LETTERS_REPLAY : LETTERS_RESEND);
+    start(j, param_has(j->params, "only-group") ? LETTERS_REPLAY : LETTERS_RESEND, NULL);
+}
+
+void letters_edit(struct job *j)
+{
+    struct message_edit *edit = job_take(j, sizeof *edit);
+    err_t e = edit_read(j, edit);
+    if (e) {
+        job_fail(j, e);
+    } else {
+        start(j, param_has(j->params, "to-topic") ? LETTERS_RESEND : LETTERS_REPLAY, edit);
+    }
 }

@@ -4,6 +4,7 @@
 #ifndef SKYLARK_ADMIN_MESSAGE_LETTERS_H
 #define SKYLARK_ADMIN_MESSAGE_LETTERS_H
 
+#include "admin/message/edit.h"
 #include "admin/message/scan.h"
 
 /* The actions from LETTERS_RESEND on change the letters' marks. */
@@ -36,6 +37,7 @@ struct letters {
     struct span *span; /* Of this round. */
     struct slice group;
     enum letters_action action;
+    struct message_edit *edit; /* Of `dlq edit`, which sends one letter; else NULL. */
     bool is_csv;
     bool wants_pending;        /* Letters that are marked are left out. */
     bool has_left_out;         /* There was such a letter. */
@@ -68,6 +70,7 @@ static inline struct queue_marks *letters_marks_of(const struct letters *l, cons
 void letters_export(struct job *j);
 void letters_dismiss(struct job *j);
 void letters_show(struct job *j);
+void letters_edit(struct job *j);
 void letters_resend(struct job *j);
 
 /* Reads on, or ends the job. */

@@ -41,6 +41,16 @@ static void put_counts(struct job *j, const struct letters *l)
     outcome_number(&j->outcome, "marked", l->marked);
 }
 
+static void fail_edit(struct job *j)
+{
+    if (j->failures.list.count) {
+        message_fail_as_first_failure(j);
+    } else {
+        job_fail(j, err_new(ERR_REFUSED, "the dead letter was resent or dismissed already; name it "
+                                         "by its offsetId to send it again"));
+    }
+}
+
 void letters_report_resent(struct job *j, struct letters *l)
 {
     if (!l->wanted && !l->has_left_out && !j->failures.list.count) {
@@ -49,6 +59,10 @@ void letters_report_resent(struct job *j, struct letters *l)
                                           "dlq show' lists the ids"
                                         : "group \"%.*s\" has no dead letters",
                             SLICE_ARG(l->group)));
+        return;
+    }
+    if (l->edit && !l->sent) {
+        fail_edit(j);
         return;
     }
     put_counts(j, l);
@@ -165,12 +179,14 @@ static void send_letter(struct job *j, const struct letters *l, const struct fou
     }
     struct slice group = message_property(&f->message, "__SHARDINGKEY");
     err_t e = route ? writable_choose(route, topic, group, &queue) : NULL;
+    struct found copy = *f;
+    if (!e && l->edit) e = edit_apply(j, l->edit, &copy);
     if (e) {
         job_note_failure(j, &from, job_copy(j, slice_text(err_text(e))));
         letters_stop_at(l->span, f);
         err_free(e);
     } else {
-        message_ask_resend(j, &queue, f, topic, f);
+        message_ask_resend(j, &queue, &copy, topic, f);
     }
 }
 

@@ -94,6 +94,14 @@ void letters_settle_batch(struct job *j)
                         .kind = &settle_letters_kind,
                         .header = h,
                         .heard_kind = &offset_reply_kind};
+    struct buf edit = BUF_EMPTY;
+    if (l->edit && l->action == LETTERS_REPLAY) {
+        /* An older broker refuses this action; with "replay" it would ignore the edit. */
+        h->action = SLICE("replayEdited");
+        batch_put(&edit, 0, l->edit->body, l->edit->changes);
+        r.body = job_copy(j, buf_slice(&edit));
+    }
+    buf_done(&edit);
     job_ask(j, &l->span->broker, &r, NULL);
     job_wait(j, take_reply);
 }

@@ -1,9 +1,10 @@
 /* Messages are sent: sendMessage, message send, message resend, dlq resend. */
-#include "admin/message/message.h"
+#include "admin/message/edit.h"
 #include "admin/message/writable.h"
 #include "admin/topic/logical.h"
 
 #include "codec/bytes/compress.h"
+#include "codec/dedup.h"
 #include "codec/handle/message_id.h"
 #include "codec/mqtt/mapping.h"
 #include "codec/route_layout.h"
@@ -55,6 +56,7 @@ struct single_send {
     struct sending message;
     struct slice key;
     int retries;
+    struct message_edit edit; /* Of a resend. */
 };
 
 static void on_sent(struct job *j)
@@ -233,7 +235,7 @@ static bool is_of_delivery(struct slice name)
         "ORIGIN_MESSAGE_ID", "TIMER_DELAY_MS", "TIMER_DELAY_SEC", "TIMER_DELIVER_MS", "TIMER_OUT_MS", "INNER_NUM", "INNER_BASE", "__CRC32#",
         "ORIGIN_GROUP", "DLQ_REASON", "TIMER_ENQUEUE_MS", "TIMER_DEQUEUE_MS", "TIMER_ROLL_TIMES",
         "SKYLARK_RULE_HOPS", "SKYLARK_RULE_TOPICS", "SKYLARK_RULE_FANOUT", "SKYLARK_DLQ_POPPED",
-        "SKYLARK_DLQ_GROUPS", "SKYLARK_MQTT_FORWARDED", "__SUBSCRIPTION_CLASS"};
+        "SKYLARK_DLQ_GROUPS", "SKYLARK_MQTT_FORWARDED", "__SUBSCRIPTION_CLASS", PROPERTY_DEDUP_ID};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (slice_eq(name, slice_text(names[i]))) return true;
     return false;
@@ -270,7 +272,7 @@ struct slice message_ask_resend(struct job *j, const struct writable_queue *queu
 static void on_found(struct job *j, const struct found *f)
 {
     struct slice topic = slice_trim(job_param(j, "topic"));
-    struct single_send *send = job_take(j, sizeof *send);
+    struct single_send *send = j->state;
     if (!f || !copy_is_of_topic(&f->message, topic)) {
         job_fail(j, message_not_found(topic, job_param(j, "id")));
         return;
@@ -288,12 +290,13 @@ static void on_found(struct job *j, const struct found *f)
     }
     struct writable_queue chosen = {f->broker, message_ordered_queue(&f->message, topic)};
     err_t e = writable_choose(&j->route, topic, message_property(&f->message, "__SHARDINGKEY"), &chosen);
+    struct found edited = *f;
+    if (!e) e = edit_apply(j, &send->edit, &edited);
     if (e) {
         job_fail(j, e);
         return;
     }
-    send->key = message_ask_resend(j, &chosen, f, topic, NULL);
-    j->state = send;
+    send->key = message_ask_resend(j, &chosen, &edited, topic, NULL);
     job_wait(j, on_sent);
 }
 
@@ -302,10 +305,17 @@ static void ask_original(struct job *j)
     message_locate(j, slice_trim(job_param(j, "topic")), slice_trim(job_param(j, "id")), on_found);
 }
 
-static void resend(struct job *j) { job_topic_masters(j, slice_trim(job_param(j, "topic")), ask_original); }
+static void resend(struct job *j)
+{
+    struct single_send *send = job_take(j, sizeof *send);
+    err_t e = edit_read(j, &send->edit);
+    j->state = send;
+    if (e) job_fail(j, e);
+    else job_topic_masters(j, slice_trim(job_param(j, "topic")), ask_original);
+}
 
 static const struct param resend_params[] = {{"topic", NULL, PARAM_WORD, "TOPIC", NULL}, {"id", NULL, PARAM_WORD, "KEY", NULL},
-                                             {.name = NULL}};
+                                             EDIT_PARAMS, {.name = NULL}};
 
 #define SHAPE_SENT "sent:[brokerName queueId:int queueOffset:int sendResult! msgId!]!"
 
@@ -319,12 +329,16 @@ const struct command message_send_commands[] = {
     {.name = "message resend", .params = resend_params, .start = resend,
      .summary = "Resend a copy of a message to its topic; every group receives it.",
      .help = "Find a message by its msgId or offsetId and send a copy to its topic as a new\n"
-             "message. Every group subscribed to the topic receives it.\n\n"
+             "message. Every group subscribed to the topic receives it. The options change\n"
+             "the copy. It has a new id and no DEDUP_ID, so deduplication never drops it.\n\n"
              "Example:\n"
              "  skylark admin message resend Orders 7F0000010A1B2C3D4E5F000000000001\n",
      .result = SHAPE_SENT,
      .routes = API_ROUTES({"POST", "/topics/{topic}/messages/{id}/resend", "resendMessage",
-                           API_PARAMS(API_TOPIC, API_MESSAGE_ID)})},
+                           API_PARAMS(API_TOPIC, API_MESSAGE_ID)},
+                          {"POST", "/topics/{topic}/messages/{id}/edit", "editMessage",
+                           API_PARAMS(API_TOPIC, API_MESSAGE_ID, API_EDIT),
+                           .summary = "Send a changed copy of a message to its topic."})},
     {.name = "sendMessage", .params = send_params, .start = send_message,
      .summary = "Send one message.", .result = SHAPE_SENT},
     {.name = NULL},

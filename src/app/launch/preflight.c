@@ -102,6 +102,8 @@ static void check_console(struct launch *l, const struct config *c)
                        check_listen_host("consoleBindAddress", c->skylark.console_address));
     findings_error(&l->findings,
                    err_in(console_check_hosts(c->skylark.console_hosts), "consoleAllowedHosts"));
+    findings_error(&l->findings,
+                   err_in(console_check_prefix(c->skylark.console_prefix), "consolePathPrefix"));
 }
 
 enum { PORTS_MAX = 3 * SHARDS_MAX + 7 };

@@ -6,11 +6,12 @@
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/intake/dead_letter_marks.h"
+#include "broker/intake/intake.h"
 #include "broker/intake/intake_state.h"
 #include "broker/replicated/replicated.h"
 #include "broker/retry/replay.h"
 #include "broker/write_gate.h"
-#include "codec/stored/record.h"
+#include "codec/stored/message_edit.h"
 #include "meta/names.h"
 
 #include <stdlib.h>
@@ -24,7 +25,8 @@ struct settlement {
     struct buf topic, marks;
     int32_t queue_id;
     enum letter_state state;
-    bool replays;
+    bool replays, edits;
+    struct message_edit edit; /* Valid while the handler runs. */
     int64_t offsets[OFFSETS_MAX];
     size_t count, settled_count, copied_bytes;
     const struct topic *unsaved; /* A retry topic that would not survive a crash yet. */
@@ -126,14 +128,27 @@ static err_t append_copies(struct settlement *s, const struct replay *replay)
     return e;
 }
 
-/* The copy lies in a queue of the parent topic, so rights on the group are not enough. */
-static err_t check_lite_access(struct settlement *s, const struct replay *replay)
+static err_t require_pub(struct settlement *s, struct slice topic, const char *what)
 {
-    struct need need = {
-        .type = RESOURCE_TOPIC, .name = replay->topics[0]->config.name, .actions = ACTION_PUB};
+    struct need need = {.type = RESOURCE_TOPIC, .name = topic, .actions = ACTION_PUB};
     if (access_allows(s->broker, s->call, &need)) return NULL;
-    return err_new(ERR_NO_PERMISSION, "a replay to a lite topic needs Pub on %.*s",
-                   SLICE_ARG(need.name));
+    return err_new(ERR_NO_PERMISSION, "%s needs Pub on %.*s", what, SLICE_ARG(topic));
+}
+
+/* Rights on the group are not enough for a copy in a queue of a lite topic's parent, nor for new
+ * content that consumers take for the topic's. */
+static err_t copy_letter(struct settlement *s, struct message *letter)
+{
+    struct buf properties = BUF_EMPTY;
+    struct replay replay = {0};
+    err_t e = s->edits ? message_edit_apply(&s->edit, letter, &properties) : NULL;
+    if (!e) e = replay_plan(s->broker, topic_name_group(buf_slice(&s->topic)), letter, &replay);
+    if (!e && replay.lite_queue.n)
+        e = require_pub(s, replay.topics[0]->config.name, "a replay to a lite topic");
+    if (!e && s->edits) e = require_pub(s, replay.source, "editing a dead letter");
+    if (!e) e = append_copies(s, &replay);
+    buf_done(&properties);
+    return e;
 }
 
 static err_t replay_letter(struct settlement *s, int64_t offset)
@@ -148,14 +163,11 @@ static err_t replay_letter(struct settlement *s, int64_t offset)
     };
     struct read_result result;
     struct message letter;
-    struct replay replay;
     err_t e;
     store_read(s->broker->store, &request, &result);
     if (!store_is_cold(s->broker->store) && result.slices &&
         record_read(result.slice[0].bytes, &letter) == RECORD_WHOLE) {
-        e = replay_plan(s->broker, topic_name_group(request.topic), &letter, &replay);
-        if (!e && replay.lite_queue.n) e = check_lite_access(s, &replay);
-        if (!e) e = append_copies(s, &replay);
+        e = copy_letter(s, &letter);
     } else {
         e = err_new(ERR_MESSAGE_ILLEGAL, "it has expired");
     }
@@ -195,6 +207,13 @@ static err_t read_offsets(struct settlement *s, struct slice list)
                    OFFSETS_MAX);
 }
 
+static err_t read_edit(struct settlement *s)
+{
+    if (s->count != 1) return err_new(ERR_INVALID, "replayEdited takes one offset");
+    err_t e = message_edit_decode(s->call->frame->body, &s->edit);
+    return e ? e : intake_check_size(s->broker, s->edit.body);
+}
+
 static err_t read_request(struct settlement *s)
 {
     struct broker *b = s->broker;
@@ -205,17 +224,19 @@ static err_t read_request(struct settlement *s)
     struct need need = {
         .type = RESOURCE_TOPIC, .name = buf_slice(&s->topic), .actions = ACTION_SUB | ACTION_GET};
     s->queue_id = h.queue_id;
-    s->replays = slice_eq(h.action, SLICE("replay"));
+    s->edits = slice_eq(h.action, SLICE("replayEdited"));
+    s->replays = s->edits || slice_eq(h.action, SLICE("replay"));
     s->state = slice_eq(h.action, SLICE("dismiss")) ? LETTER_DISMISSED : LETTER_RESENT;
     if (s->state == LETTER_RESENT && !s->replays && !slice_eq(h.action, SLICE("markResent")))
-        return err_new(ERR_INVALID, "action must be replay, markResent or dismiss");
+        return err_new(ERR_INVALID, "action must be replay, replayEdited, markResent or dismiss");
     if (s->replays && !access_allows(b, s->call, &need))
         return err_new(ERR_NO_PERMISSION, "a replay needs Sub or Get on %.*s",
                        SLICE_ARG(need.name));
     if (map_get(&feature_intake(b)->settlements, need.name))
         return err_new(ERR_BUSY, "another command is changing this group's dead letters; retry");
     e = check_queue(b, need.name, h.queue_id);
-    return e ? e : read_offsets(s, h.offsets);
+    if (!e) e = read_offsets(s, h.offsets);
+    return e || !s->edits ? e : read_edit(s);
 }
 
 void handle_settle_letters(struct broker *b, struct call *call)

@@ -20,10 +20,11 @@ struct api;
 /* What the pointers refer to outlives the API. */
 struct api_options {
     struct loop *loop;
-    const char *namesrv;   /* "host:port", several separated by semicolons. */
-    const struct tls *tls; /* For connections to the cluster; NULL: plaintext. */
-    const char *version;   /* Of the program, for the OpenAPI document. */
-    bool authentication;   /* Whether the OpenAPI document says that calls need a login. */
+    const char *namesrv;     /* "host:port", several separated by semicolons. */
+    const struct tls *tls;   /* For connections to the cluster; NULL: plaintext. */
+    const char *version;     /* Of the program, for the OpenAPI document. */
+    const char *path_prefix; /* Precedes API_PREFIX in that document; may be NULL. */
+    bool authentication;     /* Whether the OpenAPI document says that calls need a login. */
 };
 
 /* Borrowed during api_serve() only. */

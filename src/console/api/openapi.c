@@ -300,7 +300,11 @@ void api_openapi_write(const struct api_options *options, struct json_out *w)
     json_member_text(w, "version", slice_text(options->version ?: "1"));
     json_member_text(w, "description", slice_text(description));
     json_put_object_end(w);
-    api_put_members(w, "\"servers\":[{\"url\":\"" API_PREFIX "\"}]");
+    struct buf servers = BUF_EMPTY;
+    buf_printf(&servers, "[{\"url\":\"%s" API_PREFIX "\"}]", options->path_prefix ?: "");
+    json_put_key(w, SLICE("servers"));
+    json_put_source(w, buf_slice(&servers));
+    buf_done(&servers);
     if (options->authentication) api_put_members(w, "\"security\":[{\"basic\":[]}]");
     put_paths(w);
     put_components(w);

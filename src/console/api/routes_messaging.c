@@ -1,18 +1,6 @@
 /* The routes that publish and consume, which console/messaging serves. */
 #include "console/api/route.h"
 
-#include "base/utf8.h"
-
-enum { SHOWN_BODY_MAX_BYTES = 1024 };
-
-static const char *conceal_body(const struct admin_value *values, size_t count, struct slice body)
-{
-    (void)values;
-    (void)count;
-    bool is_shown = body.n <= SHOWN_BODY_MAX_BYTES && !memchr(body.p, 0, body.n);
-    return is_shown && utf8_is_valid(body) ? NULL : "--body-file FILE";
-}
-
 enum { INVISIBLE_MAX_MS = 12 * 60 * 60 * 1000, HANDLE_MAX_CHARS = 2048 };
 
 const struct api_route api_messaging_routes[] = {
@@ -22,7 +10,8 @@ const struct api_route api_messaging_routes[] = {
         "sendMessage",
         API_PARAMS(
             API_TOPIC,
-            {"body", API_BYTES, .is_required = true, .may_be_empty = true, .conceal = conceal_body,
+            {"body", API_BYTES, .is_required = true, .may_be_empty = true,
+             .conceal = admin_conceal_body,
              .help = "The message's body: any bytes, with any Content-Type. With ce-* "
                      "headers, or with the type application/cloudevents+json or "
                      "application/cloudevents-batch+json, the request must be valid "

@@ -5,7 +5,8 @@
     {                                                                                              \
         "id", .max = 64, .help = "The operation's id."                                             \
     }
-#define SESSION "authentication:bool username userType readOnly:bool! version! namesrv"
+#define SESSION                                                                                    \
+    "authentication:bool username userType readOnly:bool! restricted:bool! version! namesrv"
 
 const struct api_route api_own_routes[] = {
     {

@@ -1,4 +1,5 @@
-/* browse.h: what the files of `message browse` share. Thread: loop.
+/* browse.h: what the files of `message browse` share. Thread: loop; a worker may
+ * filter the records of a round.
  *
  * command.c reads the options; queues.c merges the queues by store time, and keyed.c asks the index
  * instead; page.c keeps the best rows. The state is allocated before job_keep(), and each round's
@@ -17,6 +18,14 @@ struct rank {
     int64_t time, log_offset;
 };
 
+struct body_search {
+    struct slice text;                     /* p is NULL without --contains. */
+    bool ignores_case;                     /* Of ASCII letters. */
+    int64_t unreadable;                    /* Bodies that could not be decompressed. */
+    uint8_t excerpt[BROWSE_PREVIEW_BYTES]; /* From just before the latest match. */
+    size_t excerpt_bytes;
+};
+
 struct page_row;
 struct filter;
 struct lane;
@@ -31,11 +40,14 @@ struct browse {
     struct cursor cursor;  /* As given; without one, it has only the direction and the time. */
     struct filter *filter; /* `sql`, compiled between page_open() and page_close(). */
 
+    struct body_search search;
+    int32_t seconds; /* If not 0, only this time limits the scan. */
+
     int32_t limit;
     struct page_row **rows; /* Sorted by rank. There is room for `limit`. */
     size_t row_count;
     bool is_cut; /* A matching message did not fit. */
-    int64_t scanned;
+    int64_t scanned, remaining;
     struct opening opening;
     struct founds keyed; /* What the index has found. */
 
@@ -45,6 +57,12 @@ struct browse {
     size_t first_span; /* Wins among equals; taken modulo the number of spans. */
     int64_t stop_mono_ms;
 };
+
+/* --- body_search.c --- */
+
+/* Returns whether the whole body has the text. What it decompresses counts in `opening`. */
+bool body_search_matches(struct body_search *search, struct opening *opening,
+                         const struct message *m);
 
 /* --- page.c --- */
 
@@ -59,8 +77,8 @@ bool rank_is_before(struct rank x, struct rank y);
 err_t page_open(struct browse *b) MUST_CHECK;
 void page_close(struct browse *b);
 
-/* Returns whether the message passes the filters of time, tag and SQL92. */
-bool page_matches(const struct browse *b, const struct message *m);
+/* Returns whether the message passes the filters of time, tag, SQL92 and body. */
+bool page_matches(struct browse *b, const struct message *m);
 
 /* Returns whether a message of this rank would get a row. */
 bool page_has_room(const struct browse *b, struct rank rank);
@@ -71,8 +89,8 @@ struct row_source {
     int64_t queue_offset;
 };
 
-/* Adds a row, for which there must be room. Returns the source of the row that had to go, whose
- * `span` is NULL if none had to. */
+/* Adds a row for the latest match; there must be room. Returns the source of the row that had to
+ * go, whose `span` is NULL if none had to. */
 struct row_source page_add(struct job *j, struct browse *b, const struct found *f, struct rank rank,
                            struct span *span);
 

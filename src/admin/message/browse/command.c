@@ -3,7 +3,7 @@
 
 #include "base/utf8.h"
 
-enum { LIMIT_DEFAULT = 50, TIME_END = -1 };
+enum { LIMIT_DEFAULT = 50, TIME_END = -1, SECONDS_MAX = 3600, SEARCH_BYTES_MAX = 4096 };
 
 static err_t read_number(const struct params *p, const char *name, int64_t max, int64_t *out)
 {
@@ -66,6 +66,22 @@ static err_t check_sql(struct browse *b)
     return e;
 }
 
+static err_t read_search(struct job *j, struct browse *b)
+{
+    const struct params *p = j->params;
+    b->search.text = param_get(p, "contains");
+    b->search.ignores_case = param_has(p, "ignore-case");
+    if (!b->search.text.p)
+        return b->search.ignores_case ? err_new(ERR_USAGE, "--ignore-case needs --contains") : NULL;
+    if (!b->search.text.n || b->search.text.n > SEARCH_BYTES_MAX)
+        return err_new(ERR_USAGE, "--contains must have from 1 to %d bytes", SEARCH_BYTES_MAX);
+    if (param_has(p, "key") || param_has(p, "id"))
+        return err_new(ERR_USAGE, "--contains cannot be combined with --key or --id");
+    b->scan.body_bytes = INT32_MAX;
+    j->needs_worker = true;
+    return NULL;
+}
+
 static err_t read_options(struct job *j, struct browse *b)
 {
     const struct params *p = j->params;
@@ -79,6 +95,8 @@ static err_t read_options(struct job *j, struct browse *b)
     if (!e) e = param_count(p, "limit", LIMIT_DEFAULT, BROWSE_LIMIT_MAX, &b->limit);
     if (!e) e = read_number(p, "queue", INT32_MAX, &queue_id);
     if (!e) e = read_number(p, "offset", INT64_MAX, &b->offset);
+    if (!e) e = param_count(p, "seconds", 0, SECONDS_MAX, &b->seconds);
+    if (!e) e = read_search(j, b);
     if (!e) e = read_times(j, b);
     if (!e) e = read_start(j, b);
     b->queue_id = (int32_t)queue_id;
@@ -133,6 +151,9 @@ static const struct param browse_params[] = {
     {"id", NULL, PARAM_VALUE, "ID", "Find the message with this msgId or offsetId."},
     {"tags", NULL, PARAM_VALUE, "EXPR", "Only messages with these tags, such as 'a || b'."},
     {"sql", NULL, PARAM_VALUE, "EXPR", "Only messages that match this SQL92 expression."},
+    {"contains", NULL, PARAM_VALUE, "TEXT", "Only messages whose body contains this text."},
+    {"ignore-case", NULL, PARAM_SWITCH, NULL, "Let A to Z in that text match either case."},
+    {"seconds", NULL, PARAM_VALUE, "N", "Scan for up to this many seconds (at most 3600)."},
     {"limit", NULL, PARAM_VALUE, "N", "Maximum number of messages (default 50, at most 500)."},
     {"cursor", NULL, PARAM_VALUE, "CURSOR", "Continue with the cursor or olderCursor of a result."},
     {.name = NULL},
@@ -150,17 +171,22 @@ const struct command message_browse_commands[] = {
              "either. A call stops after 20,000 messages, 64 MiB or 2 s, so a page can be\n"
              "short or empty. It covers at most 4,096 queues. Get on the topic is enough, and\n"
              "no group, offset or consumption rate changes.\n\n"
-             "Example:\n"
+             "--contains searches whole bodies, also compressed ones. \"remaining\" counts the\n"
+             "messages that are not searched yet, and \"unreadable\" the bodies that are corrupt\n"
+             "or exceed 32 MiB. --seconds replaces the three limits, and shows the progress.\n\n"
+             "Examples:\n"
+             "  skylark admin message browse Orders --contains A-4711 --seconds 60\n"
              "  skylark admin message browse Orders --from -1h --sql 'amount > 100'\n",
      .result = "messages:[msgId offsetId brokerName queueId:int! queueOffset:int! "
                "storeTimestamp:time bornTimestamp:time tags keys bodySize:int preview]! cursor "
-               "olderCursor scanned:int more:bool",
-     .routes = API_ROUTES({"GET", "/topics/{topic}/messages", "browseMessages",
-                           API_PARAMS(API_TOPIC, {"from", API_TIME_RULE}, {"to", API_TIME_RULE},
-                                      {"queue", API_QUEUE_RULE}, {"brokerName", .max = 255},
-                                      {"offset", API_OFFSET_RULE}, {"key", API_TEXT},
-                                      {"id", .max = 255}, {"tags", API_TEXT},
-                                      {"sql", API_TEXT, .max = 4096}, {"limit", API_RANGE(1, 500)},
-                                      {"cursor", .pattern = "^[A-Za-z0-9_-]+$", .max = 24576})})},
+               "olderCursor scanned:int more:bool remaining:int? unreadable:int?",
+     .routes = API_ROUTES(
+         {"GET", "/topics/{topic}/messages", "browseMessages",
+          API_PARAMS(API_TOPIC, {"from", API_TIME_RULE}, {"to", API_TIME_RULE},
+                     {"queue", API_QUEUE_RULE}, {"brokerName", .max = 255},
+                     {"offset", API_OFFSET_RULE}, {"key", API_TEXT}, {"id", .max = 255},
+                     {"tags", API_TEXT}, {"sql", API_TEXT, .max = 4096}, {"contains", API_TEXT},
+                     {"ignoreCase", API_BOOLEAN}, {"limit", API_RANGE(1, 500)},
+                     {"cursor", .pattern = "^[A-Za-z0-9_-]+$", .max = 24576})})},
     {.name = NULL},
 };

@@ -42,12 +42,13 @@ void page_close(struct browse *b)
     b->filter = NULL;
 }
 
-bool page_matches(const struct browse *b, const struct message *m)
+bool page_matches(struct browse *b, const struct message *m)
 {
     assert(!b->sql.p || b->filter);
     if (m->store_ms < b->from_ms || m->store_ms > b->to_ms) return false;
     if (!selector_has_tag(b->tags, m)) return false;
-    return !b->filter || filter_evaluate(b->filter, m->properties) == FILTER_TRUE;
+    if (b->filter && filter_evaluate(b->filter, m->properties) != FILTER_TRUE) return false;
+    return !b->search.text.p || body_search_matches(&b->search, &b->opening, m);
 }
 
 bool page_has_room(const struct browse *b, struct rank rank)
@@ -120,7 +121,9 @@ struct row_source page_add(struct job *j, struct browse *b, const struct found *
     row->source = (struct row_source){span, f->message.queue_offset};
     if (!f->wrong.p && !(f->message.sys_flag & SYS_FLAG_INNER_BATCH))
         message_unpack(j, &b->opening, f, &opened);
-    fill_row(j, row, opened.list.count ? opened.list.items : f);
+    struct found shown = opened.list.count ? *opened.list.items : *f;
+    if (b->search.text.p) shown.message.body = slice_of(b->search.excerpt, b->search.excerpt_bytes);
+    fill_row(j, row, &shown);
     return dropped;
 }
 
@@ -157,6 +160,10 @@ void page_report(struct job *j, const struct browse *b, struct slice cursor,
     for (size_t i = 0; i < b->row_count; i++)
         put_row(t, b->rows[i]);
     outcome_number(&j->outcome, "scanned", b->scanned);
+    if (b->search.text.p) {
+        outcome_number(&j->outcome, "remaining", b->remaining);
+        outcome_number(&j->outcome, "unreadable", b->search.unreadable);
+    }
     outcome_flag(&j->outcome, "more", has_more);
     outcome_text(&j->outcome, SLICE("cursor"), cursor);
     outcome_text(&j->outcome, SLICE("olderCursor"), older_cursor);

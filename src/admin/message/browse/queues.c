@@ -6,6 +6,8 @@
  */
 #include "admin/message/browse/browse.h"
 
+#include "base/clamped.h"
+
 #include <assert.h>
 
 enum {
@@ -92,7 +94,7 @@ static void report(struct job *j)
 
 static bool is_spent(const struct browse *b)
 {
-    return b->scanned >= SCANNED_MAX || b->opening.opened_bytes >= BYTES_MAX;
+    return (!b->seconds && b->scanned >= SCANNED_MAX) || b->opening.opened_bytes >= BYTES_MAX;
 }
 
 static void close_at(const struct browse *b, struct row_source unread)
@@ -169,25 +171,47 @@ static size_t choose_spans(struct browse *b)
     return open;
 }
 
+static void count_remaining(struct browse *b)
+{
+    b->remaining = 0;
+    for (size_t i = 0; i < b->scan.spans.count; i++) {
+        const struct span *span = &b->scan.spans.items[i];
+        if (span->begin < span->end)
+            b->remaining = clamped_plus(b->remaining, span->end - span->begin);
+    }
+}
+
+/* With --seconds, the limits of bytes and the timeout apply to each round. */
+static void renew_limits(struct job *j, struct browse *b)
+{
+    opening_begin(&b->opening);
+    b->scan.received_bytes = 0;
+    admin_restart_deadline(j->admin);
+    job_progress(j, b->scanned, clamped_plus(b->scanned, b->remaining));
+}
+
 static void take_round(struct job *j);
 
 static void begin_round(struct job *j)
 {
     struct browse *b = j->state;
     size_t open = choose_spans(b);
+    count_remaining(b);
+    if (b->seconds) renew_limits(j, b);
     if (!open || is_spent(b) || b->scan.received_bytes >= BYTES_MAX ||
         job_mono_ms(j) > b->stop_mono_ms) {
         report(j);
         return;
     }
     /* Without a filter, each queue's share of the page is nearly all that is needed. */
-    size_t records = b->tags.p || b->sql.p ? SCAN_RECORDS_MAX : (size_t)b->limit / open;
+    bool is_filtered = b->tags.p || b->sql.p || b->search.text.p;
+    size_t records = is_filtered ? SCAN_RECORDS_MAX : (size_t)b->limit / open;
     records += RECORDS_MIN;
     b->scan.records = records < SCAN_RECORDS_MAX ? (int32_t)records : SCAN_RECORDS_MAX;
     scan_round(j, &b->scan, b->chosen, b->chosen_count, take_round);
 }
 
-static void take_round(struct job *j)
+static void take_spans(struct job *j)
 {
     struct browse *b = j->state;
     size_t replies_bytes = job_arena(j)->total;
@@ -196,8 +220,17 @@ static void take_round(struct job *j)
     for (size_t i = 0; i < b->chosen_count; i++)
         if (!take_span(j, b, b->chosen[i], replies_bytes)) break;
     page_close(b);
+}
+
+static void end_round(struct job *j)
+{
     job_forget(j);
     begin_round(j);
+}
+
+static void take_round(struct job *j)
+{
+    job_compute(j, take_spans, end_round);
 }
 
 /* --- where each queue starts --- */
@@ -230,7 +263,8 @@ static void take_starts(struct job *j)
         }
     }
     int64_t time_ms = admin_options(j->admin)->timeout_ms / 3;
-    b->stop_mono_ms = job_mono_ms(j) + (time_ms < TIME_MAX_MS ? time_ms : TIME_MAX_MS);
+    if (time_ms > TIME_MAX_MS) time_ms = TIME_MAX_MS;
+    b->stop_mono_ms = job_mono_ms(j) + (b->seconds ? (int64_t)b->seconds * 1000 : time_ms);
     /* No queue starves when limits end every call of a live tail. */
     b->first_span = (size_t)j->now_ms;
     job_keep(j);
