@@ -59,7 +59,7 @@ static err_t on_page(void *ctx, struct sweep *s, const struct master *m, struct 
     struct open_transactions_header next = l->header;
     next.from_offset = *from = page.next_offset;
     header_set(&next, open_transactions, from_offset);
-    struct request r = {REQUEST_GET_OPEN_TRANSACTIONS, &open_transactions_kind, &next};
+    struct request r = {REQUEST_GET_OPEN_TRANSACTIONS, &open_transactions_kind, &next, VISIBLE_ROWS_ONLY};
     sweep_ask_again(s, m, &r);
     return NULL;
 }
@@ -86,7 +86,7 @@ static void list_open(struct admin *a, const struct masters *m, struct slice top
         header_set(&l->header, open_transactions, descending);
     }
     l->from = admin_take(a, m->list.count * sizeof *l->from);
-    struct request r = {REQUEST_GET_OPEN_TRANSACTIONS, &open_transactions_kind, &l->header};
+    struct request r = {REQUEST_GET_OPEN_TRANSACTIONS, &open_transactions_kind, &l->header, VISIBLE_ROWS_ONLY};
     sweep_begin(a, m, &r, &out->failures, on_page, on_all_pages, l);
 }
 

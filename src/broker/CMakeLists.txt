@@ -319,6 +319,7 @@ room(broker
     summary/topics.c
     summary/trend_table.c
     summary/trends.c
+    summary/user_traffic.c
     transaction/check.c
     transaction/commit_search.c
     transaction/end.c

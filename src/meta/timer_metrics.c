@@ -22,18 +22,19 @@ struct timer_metrics {
     bool changed;
 };
 
-void timer_metrics_encode(const struct timer_metrics *m, struct buf *out)
+void timer_metrics_encode(const struct timer_metrics *m, bool (*shows)(void *ctx, struct slice topic), void *ctx, struct buf *out)
 {
     struct json_out w;
     struct map_entry *e;
     json_out_init(&w, out, JSON_RAW);
     json_put_object(&w);
     json_put_key(&w, SLICE("dataVersion"));
-    bean_write(&w, &data_version_bean, &m->version);
+    bean_write(&w, &data_version_bean, shows ? &(struct data_version){0} : &m->version);
     json_put_key(&w, SLICE("timingCount"));
     json_put_object(&w);
     for (size_t at = 0; (e = map_next(&m->topics, &at));) {
         const struct waiting *row = e->value;
+        if (shows && !shows(ctx, e->key)) continue;
         json_put_key(&w, e->key);
         json_put_object(&w);
         json_member_i64(&w, "count", row->count);
@@ -53,7 +54,7 @@ bool timer_metrics_next(const struct timer_metrics *m, size_t *at, struct slice 
     return true;
 }
 
-static void encode_file(void *ctx, struct buf *out) { timer_metrics_encode(ctx, out); }
+static void encode_file(void *ctx, struct buf *out) { timer_metrics_encode(ctx, NULL, NULL, out); }
 
 static struct waiting *row_of(struct timer_metrics *m, struct slice topic)
 {

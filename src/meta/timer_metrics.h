@@ -22,7 +22,7 @@ int64_t timer_metrics_get(const struct timer_metrics *m, struct slice topic);
  * go on in a later turn. */
 bool timer_metrics_next(const struct timer_metrics *m, size_t *at, struct slice *topic, int64_t *count);
 void timer_metrics_save(struct timer_metrics *m);
-/* The file's text, as of now. */
-void timer_metrics_encode(const struct timer_metrics *m, struct buf *out);
+/* The file's text, as of now. With `shows`, it has only the topics that this accepts, and no version. */
+void timer_metrics_encode(const struct timer_metrics *m, bool (*shows)(void *ctx, struct slice topic), void *ctx, struct buf *out);
 
 #endif

@@ -1,4 +1,5 @@
 /* Routes: who serves a topic, which topics and brokers there are. */
+#include "auth/guard.h"
 #include "namesrv/state.h"
 #include "rpc/large_reply.h"
 
@@ -136,6 +137,10 @@ static void reply_topics(struct namesrv *ns, struct call *call, bool allowed, en
     struct large_reply reply = {.arena = ARENA_EMPTY, .bean = &topic_list_bean};
     struct topic_list *list = arena_take(&reply.arena, sizeof *list);
     route_table_topics(ns->routes, choice, cluster, &reply.arena, list);
+    size_t kept = 0;
+    for (size_t i = 0; i < list->topics.count; i++)
+        if (guard_shows_name(ns->guard, &call->principal, RESOURCE_TOPIC, list->topics.items[i])) list->topics.items[kept++] = list->topics.items[i];
+    list->topics.count = kept;
     reply.value = list;
     large_reply_send(call, &reply);
 }

@@ -62,7 +62,8 @@ void bridge_survey_ask(struct job *j, struct slice kind, struct slice name, int6
     struct request r = {.code = REQUEST_GET_BRIDGES,
                         .kind = &get_bridges_kind,
                         .header = h,
-                        .timeout_ms = timeout_ms};
+                        .timeout_ms = timeout_ms,
+                        VISIBLE_ROWS_ONLY};
     for (size_t i = 0; i < j->brokers.list.count; i++)
         if (j->brokers.list.items[i].id == 0) job_ask(j, &j->brokers.list.items[i].broker, &r, h);
     job_wait(j, next);

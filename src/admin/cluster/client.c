@@ -83,7 +83,7 @@ static void on_producers(struct job *j)
 
 static void ask_clients(struct job *j)
 {
-    struct request producers = {.code = REQUEST_GET_ALL_PRODUCER_INFO, .timeout_ms = job_probe_timeout_ms(j)};
+    struct request producers = {.code = REQUEST_GET_ALL_PRODUCER_INFO, VISIBLE_ROWS_ONLY, .timeout_ms = job_probe_timeout_ms(j)};
     job_ask_all(j, &producers, on_producers);
 }
 

@@ -37,9 +37,18 @@ bool doctor_has_answer(struct job *j, const struct reply *r, const char *subject
     return !r->code;
 }
 
+void doctor_put_refusals(struct job *j)
+{
+    const struct examination *x = j->state;
+    if (x->refused)
+        doctor_put(j, VERDICT_LOOK, "rights", SLICE("this user"),
+                   job_text(j, "refused requests: %zu, so the checks are incomplete", x->refused), "run doctor as a Super user");
+}
+
 void doctor_end(struct job *j)
 {
     const struct examination *x = j->state;
+    if (x->is_own) doctor_put_refusals(j);
     if (j->failures.list.count)
         doctor_put(j, VERDICT_WRONG, "not checked", j->failures.list.items[0].broker.address,
                    j->failures.list.items[0].text, "read that server's log");
@@ -91,12 +100,31 @@ static void check_broker(struct job *j, const struct reply *r, struct slice *ver
     check_disk(j, name, &kv);
 }
 
+/* Limits the checks to the caller's own resources if each broker that answers denies Get on the cluster. */
+static bool limit_to_own(struct job *j)
+{
+    struct examination *x = j->state;
+    size_t denied = 0, silent = 0;
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        const struct reply *r = j->replies.list.items[i];
+        silent += r->silent;
+        denied += r->code && admin_classify_refusal(r->text) == ADMIN_REFUSAL_RIGHTS;
+    }
+    x->is_own = denied && denied + silent == j->replies.list.count;
+    if (!x->is_own) return false;
+    x->refused = 0;
+    fine(j, "scope", SLICE("this user"),
+         SLICE("only its own topics, groups and rules are checked; the servers' checks need Get on the cluster"));
+    return true;
+}
+
 static void on_brokers(struct job *j)
 {
+    bool is_own = limit_to_own(j);
     struct slice version = {NULL, 0};
     size_t kept = 0;
     for (size_t i = 0; i < j->replies.list.count; i++) {
-        check_broker(j, j->replies.list.items[i], &version);
+        if (!is_own || j->replies.list.items[i]->silent) check_broker(j, j->replies.list.items[i], &version);
         /* A silent broker would hold up each further check. */
         if (!j->replies.list.items[i]->silent) j->brokers.list.items[kept++] = j->brokers.list.items[i];
     }

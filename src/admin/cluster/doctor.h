@@ -11,6 +11,7 @@ struct examination {
     struct table *checks;
     struct replies topic_lists; /* of the name servers */
     size_t refused;             /* requests that the caller has no right to */
+    bool is_own;                /* the caller lacks Get on the cluster, so only its own resources are checked */
     bool is_incomplete;         /* a request of some check has failed */
     int64_t asked_ms;           /* wall_ms before the brokers were asked for their clocks */
     bool has_absent_groups;     /* that a name server remembers */
@@ -51,6 +52,8 @@ void doctor_security(struct job *j);
 /* Returns whether the request has succeeded. If not, reports that `subject` was not checked, unless
  * the server is of a kind that does not have it. */
 bool doctor_has_answer(struct job *j, const struct reply *r, const char *subject);
+/* Adds a warning if requests were refused. */
+void doctor_put_refusals(struct job *j);
 /* Adds the overall verdict, and ends the job. */
 void doctor_end(struct job *j);
 

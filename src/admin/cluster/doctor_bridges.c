@@ -47,7 +47,10 @@ static void check_bridges(struct job *j)
     if (healthy && !((const struct examination *)j->state)->is_incomplete)
         doctor_put(j, VERDICT_FINE, "bridges", SLICE("all masters"),
                    job_text(j, "running mirrors, rules and webhooks: %zu", healthy), NULL);
-    doctor_mqtt(j);
+    if (((const struct examination *)j->state)->is_own)
+        doctor_end(j);
+    else
+        doctor_mqtt(j);
 }
 
 void doctor_bridges(struct job *j)

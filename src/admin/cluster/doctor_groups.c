@@ -92,5 +92,9 @@ void doctor_causes(struct job *job)
                             incomplete, note),
                    NULL);
     }
-    doctor_hosts(job);
+    if (((const struct examination *)job->state)->is_own) {
+        doctor_bridges(job);
+    } else {
+        doctor_hosts(job);
+    }
 }

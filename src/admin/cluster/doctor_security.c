@@ -143,17 +143,13 @@ static void on_accounts(struct job *j)
 
 static void on_configurations(struct job *j)
 {
-    const struct examination *x = j->state;
     bool is_locked = false;
     for (size_t i = 0; i < j->replies.list.count; i++) {
         const struct reply *r = j->replies.list.items[i];
         if (doctor_has_answer(j, r, "security settings") && check_server(j, r) && r->tag)
             is_locked = true;
     }
-    if (x->refused)
-        doctor_put(j, VERDICT_LOOK, "rights", SLICE("this user"),
-                   job_text(j, "refused requests: %zu, so the checks are incomplete", x->refused),
-                   "run doctor as a Super user");
+    doctor_put_refusals(j);
     for (size_t i = 0; is_locked && j->brokers.list.count > 1 && i < j->brokers.list.count; i++) {
         import_ask_accounts(j, &j->brokers.list.items[i].broker, NULL);
     }

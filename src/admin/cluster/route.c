@@ -136,7 +136,7 @@ static void on_lists(struct job *j)
 static void diff_routes(struct job *j)
 {
     struct slice topic = job_param(j, "topic"), rest = admin_options(j->admin)->namesrv, one;
-    struct request r = {.code = REQUEST_GET_ALL_TOPIC_LIST_FROM_NAMESERVER};
+    struct request r = {.code = REQUEST_GET_ALL_TOPIC_LIST_FROM_NAMESERVER, VISIBLE_ROWS_ONLY};
     if (!topic.p) {
         job_ask_names(j, &r);
         job_wait(j, on_lists);

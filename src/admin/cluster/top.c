@@ -279,6 +279,7 @@ static void ask_traffic(struct job *job)
     struct request request = {.code = REQUEST_GET_TRAFFIC,
                               .kind = &traffic_kind,
                               .header = header,
+                              VISIBLE_ROWS_ONLY,
                               .timeout_ms = job_probe_timeout_ms(job)};
     job_ask_all(job, &request, take_traffic);
 }

@@ -69,7 +69,7 @@ static void on_topics(struct job *j)
 
 void group_all_progress(struct job *j)
 {
-    struct request r = {.code = REQUEST_GET_ALL_TOPIC_LIST_FROM_NAMESERVER};
+    struct request r = {.code = REQUEST_GET_ALL_TOPIC_LIST_FROM_NAMESERVER, VISIBLE_ROWS_ONLY};
     job_ask_a_name(j, &r, ERR_NONE, on_topics);
 }
 

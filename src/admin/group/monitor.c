@@ -319,7 +319,7 @@ static void on_topics(struct job *j)
 
 static void watch_groups(struct job *j)
 {
-    struct request r = {.code = REQUEST_GET_ALL_TOPIC_LIST_FROM_NAMESERVER};
+    struct request r = {.code = REQUEST_GET_ALL_TOPIC_LIST_FROM_NAMESERVER, VISIBLE_ROWS_ONLY};
     job_ask_a_name(j, &r, ERR_NONE, on_topics);
 }
 

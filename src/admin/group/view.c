@@ -177,7 +177,7 @@ static void ask_producers(struct job *j)
 {
     struct producer_connections_header *h = job_take(j, sizeof *h);
     *h = (struct producer_connections_header){.producer_group = slice_trim(job_param(j, "producerGroup"))};
-    struct request r = {.code = REQUEST_GET_PRODUCER_CONNECTION_LIST, .kind = &producer_connections_kind, .header = h};
+    struct request r = {.code = REQUEST_GET_PRODUCER_CONNECTION_LIST, .kind = &producer_connections_kind, .header = h, VISIBLE_ROWS_ONLY};
     job_ask_all(j, &r, on_producers);
 }
 
@@ -217,7 +217,7 @@ static void on_all_producers(struct job *j)
 
 static void ask_all_producers(struct job *j)
 {
-    struct request r = {.code = REQUEST_GET_ALL_PRODUCER_INFO};
+    struct request r = {.code = REQUEST_GET_ALL_PRODUCER_INFO, VISIBLE_ROWS_ONLY};
     job_ask_all(j, &r, on_all_producers);
 }
 

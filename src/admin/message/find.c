@@ -191,7 +191,7 @@ static void report_first(struct job *j)
     if (do_with(j, f)) return;
     message_outcome(j, f, !param_has(j->params, "no-body"));
     *h = (struct topic_consume_by_who_header){.topic = f->message.topic};
-    struct request r = {.code = REQUEST_QUERY_TOPIC_CONSUME_BY_WHO, .kind = &topic_consume_by_who_kind, .header = h};
+    struct request r = {.code = REQUEST_QUERY_TOPIC_CONSUME_BY_WHO, VISIBLE_ROWS_ONLY, .kind = &topic_consume_by_who_kind, .header = h};
     job_ask(j, &f->broker, &r, NULL);
     job_wait(j, on_groups);
 }

@@ -145,7 +145,7 @@ static void on_timers(struct job *j)
 
 static void ask_timers(struct job *j)
 {
-    struct request r = {.code = REQUEST_GET_TIMER_METRICS};
+    struct request r = {.code = REQUEST_GET_TIMER_METRICS, VISIBLE_ROWS_ONLY};
     job_ask_all(j, &r, on_timers);
 }
 

@@ -53,8 +53,10 @@ static void report_waiting(struct job *j)
 
 static void ask_waiting(struct job *j)
 {
-    struct request r = {
-        .code = REQUEST_GET_WAITING_MESSAGES, .kind = &waiting_messages_kind, .header = j->state};
+    struct request r = {.code = REQUEST_GET_WAITING_MESSAGES,
+                        .kind = &waiting_messages_kind,
+                        .header = j->state,
+                        VISIBLE_ROWS_ONLY};
     job_ask_all(j, &r, report_waiting);
 }
 

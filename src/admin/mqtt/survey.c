@@ -5,7 +5,8 @@
 
 void mqtt_survey_ask(struct job *j, job_phase *next)
 {
-    struct request r = {.code = REQUEST_GET_MQTT_STATE, .timeout_ms = job_probe_timeout_ms(j)};
+    struct request r = {
+        .code = REQUEST_GET_MQTT_STATE, .timeout_ms = job_probe_timeout_ms(j), VISIBLE_ROWS_ONLY};
     for (size_t i = 0; i < j->brokers.list.count; i++)
         if (j->brokers.list.items[i].id == 0)
             job_ask(j, &j->brokers.list.items[i].broker, &r, NULL);
@@ -137,7 +138,10 @@ void mqtt_find_broker(struct job *j, job_phase *next)
 
 void mqtt_ask_state(struct job *j, const struct get_mqtt_state_header *h, job_phase *next)
 {
-    struct request r = {.code = REQUEST_GET_MQTT_STATE, .kind = &get_mqtt_state_kind, .header = h};
+    struct request r = {.code = REQUEST_GET_MQTT_STATE,
+                        .kind = &get_mqtt_state_kind,
+                        .header = h,
+                        VISIBLE_ROWS_ONLY};
     job_ask_all(j, &r, next);
 }
 

@@ -117,7 +117,8 @@ void listings_of_groups(struct job *job, struct group_summaries_header wanted, s
     struct listing_kind kind = {
         .summaries = {.code = REQUEST_GET_GROUP_SUMMARIES,
                       .kind = &group_summaries_kind,
-                      .header = header},
+                      .header = header,
+                      VISIBLE_ROWS_ONLY},
         .read_summaries = read_groups,
         .names = names_request,
         .read_names = read_names,
@@ -168,7 +169,7 @@ static bool take_consumers(struct job *job, struct listing *listing, size_t row,
 void listings_of_consumers(struct job *job, struct listings *out, job_phase *next)
 {
     struct listing_kind kind = {
-        .summaries = {.code = REQUEST_GET_ALL_CONSUMERS},
+        .summaries = {.code = REQUEST_GET_ALL_CONSUMERS, VISIBLE_ROWS_ONLY},
         .read_summaries = read_consumers,
         .names = names_request,
         .read_names = read_names,

@@ -68,7 +68,8 @@ void listings_of_topics(struct job *job, struct topic_summaries_header wanted, s
     struct listing_kind kind = {
         .summaries = {.code = REQUEST_GET_TOPIC_SUMMARIES,
                       .kind = &topic_summaries_kind,
-                      .header = header},
+                      .header = header,
+                      VISIBLE_ROWS_ONLY},
         .read_summaries = read_summaries,
         .names = {.code = REQUEST_GET_ALL_TOPIC_CONFIG},
         .read_names = read_names,

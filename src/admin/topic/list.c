@@ -48,7 +48,7 @@ static void on_routes(struct job *j)
         struct topic_consume_by_who_header *who = job_take(j, sizeof *who);
         h->topic = *(const struct slice *)all.list.items[i]->tag;
         *who = (struct topic_consume_by_who_header){.topic = h->topic};
-        struct request r = {.code = REQUEST_QUERY_TOPIC_CONSUME_BY_WHO, .kind = &topic_consume_by_who_kind, .header = who};
+        struct request r = {.code = REQUEST_QUERY_TOPIC_CONSUME_BY_WHO, VISIBLE_ROWS_ONLY, .kind = &topic_consume_by_who_kind, .header = who};
         if (all.list.items[i]->code || topic_route_decode(all.list.items[i]->body, job_arena(j), &j->route) || !j->route.brokers.count)
             continue;
         h->cluster = j->route.brokers.items[0].cluster;
@@ -86,7 +86,7 @@ static void on_topics(struct job *j)
 
 static void topic_list(struct job *j)
 {
-    struct request r = {.code = REQUEST_GET_ALL_TOPIC_LIST_FROM_NAMESERVER};
+    struct request r = {.code = REQUEST_GET_ALL_TOPIC_LIST_FROM_NAMESERVER, VISIBLE_ROWS_ONLY};
     job_ask_a_name(j, &r, ERR_NONE, on_topics);
 }
 

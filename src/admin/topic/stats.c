@@ -136,7 +136,7 @@ static void ask_topic(struct job *j, struct traffic *t)
 {
     struct topic_consume_by_who_header *h = job_take(j, sizeof *h);
     *h = (struct topic_consume_by_who_header){.topic = t->topic};
-    struct request r = {.code = REQUEST_QUERY_TOPIC_CONSUME_BY_WHO, .kind = &topic_consume_by_who_kind, .header = h};
+    struct request r = {.code = REQUEST_QUERY_TOPIC_CONSUME_BY_WHO, VISIBLE_ROWS_ONLY, .kind = &topic_consume_by_who_kind, .header = h};
     for (size_t i = 0; i < j->brokers.list.count; i++) {
         ask_count(j, &j->brokers.list.items[i].broker, "TOPIC_PUT_NUMS", t->topic, t);
         job_ask(j, &j->brokers.list.items[i].broker, &r, t);

@@ -152,7 +152,7 @@ static void on_described_status(struct job *j)
     outcome_known_number(&j->outcome, "bytes", total_of_numbers(size.local, size.tier));
     outcome_known_number(&j->outcome, "tierBytes", size.tier);
     *h = (struct topic_consume_by_who_header){.topic = job_param(j, "topic")};
-    struct request r = {.code = REQUEST_QUERY_TOPIC_CONSUME_BY_WHO, .kind = &topic_consume_by_who_kind, .header = h};
+    struct request r = {.code = REQUEST_QUERY_TOPIC_CONSUME_BY_WHO, VISIBLE_ROWS_ONLY, .kind = &topic_consume_by_who_kind, .header = h};
     job_ask_all(j, &r, on_groups);
 }
 

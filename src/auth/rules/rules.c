@@ -49,7 +49,7 @@ enum row_id {
 #define RIGHTS_ALL_TOPICS(want) NEEDS(want), .whole = RESOURCE_TOPIC
 #define RIGHTS_ALL_GROUPS(want) NEEDS(want), .whole = RESOURCE_GROUP
 #define RIGHTS_READER(name) .rule.access = ACCESS_NEEDS, .reader = needs_of_##name
-#define RIGHTS_FILTERS(rights) RIGHTS_##rights
+#define RIGHTS_FILTERS(rights) .rule.filters = true, RIGHTS_##rights
 #define RIGHTS_TOKEN .rule.access = ACCESS_TOKEN, .reader = needs_of_nothing
 #define RIGHTS_OPEN_AT_NAMESRV(name)                                                               \
     .rule.access = ACCESS_OPEN_AT_NAMESRV, .reader = needs_of_##name

@@ -3,6 +3,7 @@
 
 #include "auth/guard.h"
 #include "base/log.h"
+#include "broker/accounts/access.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/replicated/replicated.h"
@@ -243,19 +244,30 @@ static void put_entry(struct broker *b, const struct bridge_definition *d, bool 
     json_put_object_end(w);
 }
 
-static void put_kind(struct broker *b, enum bridge_kind kind, const struct get_bridges_header *h,
-                     struct json_out *w)
+static bool is_shown(const struct broker *b, const struct call *call,
+                     const struct bridge_definition *d)
+{
+    struct need cluster = {.type = RESOURCE_CLUSTER, .actions = ACTION_GET};
+    return call->principal.list_scope == LIST_WHOLE || access_allows(b, call, &cluster) ||
+           slice_eq(d->owner, guard_user_name(b->guard, &call->principal));
+}
+
+static void put_kind(struct broker *b, const struct call *call, enum bridge_kind kind,
+                     const struct get_bridges_header *h, struct json_out *w)
 {
     const struct bridge_definition *d;
     for (size_t at = 0; (d = bridges_next(b, kind, &at));)
-        if (!h->name.n || slice_eq(h->name, d->name)) put_entry(b, d, h->with_status, w);
+        if ((!h->name.n || slice_eq(h->name, d->name)) && is_shown(b, call, d))
+            put_entry(b, d, h->with_status, w);
 }
 
 /* That a name is free is no secret: `create` would say so too. */
 static err_t require_read(struct broker *b, const struct call *call,
                           const struct get_bridges_header *h, enum bridge_kind kind)
 {
-    if (!h->kind.n || !h->name.n) return bridges_require_read(b, call, NULL);
+    if (!h->kind.n || !h->name.n)
+        return call->principal.list_scope == LIST_WHOLE ? bridges_require_read(b, call, NULL)
+                                                        : NULL;
     const struct bridge_definition *d = bridges_find(b, kind, h->name);
     return d ? bridges_require_read(b, call, d) : NULL;
 }
@@ -273,7 +285,7 @@ static err_t write_list(struct broker *b, const struct call *call,
     json_put_key(&w, SLICE("bridges"));
     json_put_array(&w);
     for (int kind = 0; kind < BRIDGE_KINDS; kind++)
-        if (!h->kind.n || kind == (int)only) put_kind(b, (enum bridge_kind)kind, h, &w);
+        if (!h->kind.n || kind == (int)only) put_kind(b, call, (enum bridge_kind)kind, h, &w);
     json_put_array_end(&w);
     json_put_object_end(&w);
     return NULL;

@@ -1,4 +1,5 @@
 /* What others want to know of messages that wait. Facts: docs/internals/protocol/remoting-codes.tsv (45, 60, 61) */
+#include "broker/accounts/access.h"
 #include "broker/delay/wheel.h"
 #include "broker/handlers.h"
 #include "meta/delay_offsets.h"
@@ -28,6 +29,17 @@ void handle_timer_check(struct broker *b, struct call *call)
     call_reply(call, RESPONSE_SUCCESS, NULL, NULL, NULL, slice_of(bytes, TIMER_CHECK_SHORT_BYTES));
 }
 
+struct asker {
+    const struct broker *broker;
+    const struct call *call;
+};
+
+static bool shows_topic(void *ctx, struct slice topic)
+{
+    const struct asker *asker = ctx;
+    return access_shows_topic_row(asker->broker, asker->call, topic);
+}
+
 /* 61: the text of timermetrics, as of now. */
 void handle_timer_metrics(struct broker *b, struct call *call)
 {
@@ -36,6 +48,7 @@ void handle_timer_metrics(struct broker *b, struct call *call)
         return;
     }
     buf_clear(&b->scratch);
-    timer_metrics_encode(feature_wheel(b)->metrics, &b->scratch);
+    bool is_whole = call->principal.list_scope == LIST_WHOLE;
+    timer_metrics_encode(feature_wheel(b)->metrics, is_whole ? NULL : shows_topic, &(struct asker){b, call}, &b->scratch);
     call_reply(call, RESPONSE_SUCCESS, NULL, NULL, NULL, buf_slice(&b->scratch));
 }

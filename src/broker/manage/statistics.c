@@ -1,3 +1,5 @@
+#include "auth/guard.h"
+#include "broker/accounts/access.h"
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
@@ -319,12 +321,27 @@ void handle_consumer_connections(struct broker *b, struct call *call)
     arena_done(&arena);
 }
 
+/* Producer groups have no rights, so a user's own list has the producers of that user. */
+static bool shows_producer(const struct broker *b, const struct call *call, const struct client *c)
+{
+    struct slice user = access_listed_user(b, call);
+    return !user.p || slice_eq(user, guard_user_name(b->guard, &c->principal));
+}
+
+static bool shows_producer_group(const struct broker *b, const struct call *call, const struct member_group *g)
+{
+    MEMBERS_EACH(g, node)
+        if (shows_producer(b, call, MEMBER_OF(node)->client)) return true;
+    return false;
+}
+
 void handle_producer_connections(struct broker *b, struct call *call)
 {
     struct producer_connections_header h;
     err_t e = header_decode(&producer_connections_kind, call->frame, &h);
     struct member_group *g = e ? NULL : members_producers(&b->members, h.producer_group);
-    if (!e && !g) e = err_new(ERR_REFUSED, "the producer group[%.*s] not exist", SLICE_ARG(h.producer_group));
+    if (!e && (!g || !shows_producer_group(b, call, g)))
+        e = err_new(ERR_REFUSED, "the producer group[%.*s] not exist", SLICE_ARG(h.producer_group));
     if (e) {
         call_fail(call, e);
         return;
@@ -333,17 +350,19 @@ void handle_producer_connections(struct broker *b, struct call *call)
     struct producer_connections reply = {.connections = {NULL, 0}};
     MEMBERS_EACH(g, node) {
         const struct member *one = MEMBER_OF(node);
-        if (!members_is_alias(one)) put_connection(one->client, &arena, &reply);
+        if (!members_is_alias(one) && shows_producer(b, call, one->client)) put_connection(one->client, &arena, &reply);
     }
     reply_bean(call, NULL, NULL, &producer_connections_bean, &reply);
     arena_done(&arena);
 }
 
-static void put_producers(const struct member_group *g, struct arena *arena, struct producer_group *out)
+static void put_producers(const struct broker *b, const struct call *call, const struct member_group *g, struct arena *arena,
+                          struct producer_group *out)
 {
     out->group = arena_copy(arena, slice_text(g->name));
     MEMBERS_EACH(g, node) {
         const struct client *c = MEMBER_OF(node)->client;
+        if (!shows_producer(b, call, c)) continue;
         struct producer_row *row = arena_list_add(arena, (void **)&out->producers.items, &out->producers.count, sizeof *row);
         char address[ADDR_TEXT_MAX + 1] = "/";   /* as Java writes an address */
         if (!row) return;
@@ -361,8 +380,9 @@ void handle_all_producers(struct broker *b, struct call *call)
     struct producer_table *table = arena_take(&arena, sizeof *table);
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&b->members.producers, &at));) {
+        if (!shows_producer_group(b, call, e->value)) continue;
         struct producer_group *g = arena_list_add(&arena, (void **)&table->groups.items, &table->groups.count, sizeof *g);
-        if (g) put_producers(e->value, &arena, g);
+        if (g) put_producers(b, call, e->value, &arena, g);
     }
     large_reply_send(call, &(struct large_reply){arena, .bean = &producer_table_bean, .value = table});
 }
@@ -374,6 +394,18 @@ static void add_name(struct arena *arena, struct slice name, struct map *seen, s
     if (map_put(seen, name, list)) return;
     struct slice *item = arena_list_add(arena, (void **)&list->groups.items, &list->groups.count, sizeof *item);
     if (item) *item = name;
+}
+
+/* A right on the topic does not show the groups of other users. */
+static void keep_shown_groups(const struct broker *b, const struct call *call, struct group_list *list)
+{
+    struct principal viewer = call->principal;
+    struct need cluster = {.type = RESOURCE_CLUSTER, .actions = ACTION_GET};
+    size_t kept = 0;
+    if (viewer.list_scope != LIST_WHOLE && !access_allows(b, call, &cluster)) viewer.list_scope = LIST_OWN;
+    for (size_t i = 0; i < list->groups.count; i++)
+        if (guard_shows_name(b->guard, &viewer, RESOURCE_GROUP, list->groups.items[i])) list->groups.items[kept++] = list->groups.items[i];
+    list->groups.count = kept;
 }
 
 void handle_topic_consumers(struct broker *b, struct call *call)
@@ -396,6 +428,7 @@ void handle_topic_consumers(struct broker *b, struct call *call)
         struct slice group = classes_listed_group(b, known);
         if (group.p) add_name(&arena, group, &seen, &list);
     }
+    keep_shown_groups(b, call, &list);
     reply_bean(call, NULL, NULL, &group_list_bean, &list);
     map_done(&seen);
     arena_done(&arena);

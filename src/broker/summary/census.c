@@ -1,6 +1,7 @@
 /* Finds the groups, their consumers, and the topics that they consume. */
 #include "broker/summary/census.h"
 
+#include "auth/guard.h"
 #include "base/clamped.h"
 #include "broker/accounts/access.h"
 #include "broker/bridges/bridges.h"
@@ -41,6 +42,9 @@ static void add_group(struct census *census, const struct group *known)
     const struct walk *walk = &census->walk;
     struct slice name = known->config.name;
     if (map_get(&census->groups, name)) return;
+    if (walk->call &&
+        !guard_shows_name(walk->broker->guard, &walk->call->principal, RESOURCE_GROUP, name))
+        return;
     struct census_group *group = arena_take(&census->arena, sizeof *group);
     group->row = group_summary_blank;
     group->row.name = arena_copy(&census->arena, name);

@@ -1,4 +1,5 @@
 /* Answers GET_ALL_CONSUMERS. */
+#include "auth/guard.h"
 #include "broker/accounts/access.h"
 #include "broker/handlers.h"
 #include "broker/summary/summaries.h"
@@ -22,6 +23,8 @@ static struct consumer_walk *consumers_of(struct walk *walk)
 static void write_consumer(struct walk *walk, const struct consumer_summary *row)
 {
     walk->budget -= COST_OF_ROW;
+    if (!guard_shows_name(walk->broker->guard, &walk->call->principal, RESOURCE_GROUP, row->group))
+        return;
     if (access_allows_group(walk->broker, walk->call, row->group, ACTION_GET)) {
         bean_write(&walk->json, &consumer_summary_bean, row);
     } else {

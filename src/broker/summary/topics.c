@@ -1,4 +1,5 @@
 /* Answers GET_TOPIC_SUMMARIES. */
+#include "auth/guard.h"
 #include "broker/accounts/access.h"
 #include "broker/handlers.h"
 #include "broker/intake/dead_letter_marks.h"
@@ -76,6 +77,8 @@ static enum walk_result write_topics(struct walk *walk)
         const struct topic *topic = topics_next(table, &next);
         if (!topic) return WALK_DONE;
         bool is_wanted = !topics->dead_letters || topic_name_is_dead_letter(topic->config.name);
+        is_wanted = is_wanted && guard_shows_name(walk->broker->guard, &walk->call->principal,
+                                                  RESOURCE_TOPIC, topic->config.name);
         if (is_wanted && !write_topic(topics, topic)) return WALK_COLD;
         walk->at = next;
     }

@@ -64,8 +64,10 @@ struct half *halves_see(struct halves *h, const struct half *copy)
         half->log_offset = copy->log_offset;
         half->checks = copy->checks;
     } else {
-        half = must_alloc(sizeof *half);
+        half = must_alloc(sizeof *half + copy->topic.n);
         *half = *copy;
+        half->topic.p = (uint8_t *)(half + 1);
+        slice_move((uint8_t *)(half + 1), copy->topic);
         list_init(&half->late);
         map_put(&h->by_name, name_of(&half->first_offset), half);
         h->count++;

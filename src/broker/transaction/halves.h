@@ -19,7 +19,7 @@ struct half {
     int64_t born_ms;
     int64_t first_store_ms;  /* its age counts from then */
     int64_t immunity_ms;     /* that its producer asked for; -1: nothing */
-    uint64_t topic_hash;     /* map_hash() of its real topic, so that a list reads only its rows */
+    struct slice topic;      /* its real topic, so that a list reads only its rows; halves_see() copies it */
     uint64_t group_hash;     /* map_hash() of its producer group */
     int32_t checks;          /* how often its producer was asked */
     bool sure;               /* an earlier run of a server cannot have ended it unnoticed */

@@ -52,16 +52,28 @@ static bool show(struct broker *b, const struct half *half, const struct open_tr
     return true;
 }
 
-static void list_open(struct broker *b, const struct open_transactions_header *h, struct arena *arena, struct open_transactions *list)
+/* A request that names a topic needs no right on the cluster, but the count covers all topics. */
+static struct principal viewer_of(const struct broker *b, const struct call *call, const struct open_transactions_header *h)
+{
+    struct principal viewer = call->principal;
+    struct need cluster = {.type = RESOURCE_CLUSTER, .actions = ACTION_GET};
+    struct need topic = {.type = RESOURCE_TOPIC, .name = h->topic, .actions = ACTION_GET};
+    if (h->topic.n && !access_allows(b, call, &cluster) && access_allows(b, call, &topic)) viewer.list_scope = LIST_OWN;
+    return viewer;
+}
+
+static void list_open(struct broker *b, const struct call *call, const struct open_transactions_header *h,
+                      struct arena *arena, struct open_transactions *list)
 {
     int32_t most = header_has(h, open_transactions, max_num) && h->max_num > 0 && h->max_num < LIST_MAX ? h->max_num : LIST_MAX;
     int32_t looked = 0;
     struct halves *halves = &feature_transactions(b)->halves;
-    struct half_selection selection = half_selection_of(halves, h);
+    struct principal viewer = viewer_of(b, call, h);
+    struct half_selection selection = half_selection_of(halves, h, b->guard, &viewer);
     const struct half *resumed = halves_find(halves, halves->next_listed);
     const struct list_node *end = &halves->open.head;
     const struct list_node *node = resumed && resumed->queue_offset <= h->from_offset ? &resumed->node : end->next;
-    list->open = (int64_t)halves->count;
+    if (!h->from_offset || viewer.list_scope == LIST_WHOLE) list->open = half_selection_count_open(&selection, halves);
     list->omitted = selection.omitted;
     list->next_offset = -1;
     for (; node != end; node = node->next) {
@@ -89,7 +101,7 @@ void handle_open_transactions(struct broker *b, struct call *call)
         transactions_later(feature_transactions(b), NULL, call);
         return;
     }
-    list_open(b, &h, &arena, &list);
+    list_open(b, call, &h, &arena, &list);
     if (!disk_again(b, call)) reply_bean(call, NULL, NULL, &open_transactions_bean, &list);
     arena_done(&arena);
 }

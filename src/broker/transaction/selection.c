@@ -19,16 +19,33 @@ static int compare_ranks(const void *a, const void *b)
     return (x->queue_offset > y->queue_offset) - (x->queue_offset < y->queue_offset);
 }
 
+static bool is_visible(const struct half_selection *selection, const struct half *half)
+{
+    struct need need = {.type = RESOURCE_TOPIC, .name = half->topic, .actions = ACTION_GET};
+    return guard_shows_row(selection->guard, selection->viewer, &need);
+}
+
+int64_t half_selection_count_open(const struct half_selection *selection,
+                                  const struct halves *halves)
+{
+    int64_t count = 0;
+    if (selection->viewer->list_scope == LIST_WHOLE) return (int64_t)halves->count;
+    LIST_EACH(&halves->open, node)
+        count += is_visible(selection, LIST_OWNER(node, struct half, node));
+    return count;
+}
+
 static bool matches(const struct half_selection *selection, const struct half *half)
 {
-    return (!selection->request->topic.n || half->topic_hash == selection->topic_hash) &&
-           (!selection->request->producer_group.n || half->group_hash == selection->group_hash);
+    return (!selection->request->topic.n || slice_eq(half->topic, selection->request->topic)) &&
+           (!selection->request->producer_group.n || half->group_hash == selection->group_hash) &&
+           is_visible(selection, half);
 }
 
 bool half_selection_has(const struct half_selection *selection, const struct half *half)
 {
     struct half_rank rank = rank_of(selection, half);
-    return matches(selection, half) && compare_ranks(&rank, &selection->last) <= 0;
+    return compare_ranks(&rank, &selection->last) <= 0 && matches(selection, half);
 }
 
 /* Keeps the best `wanted` of `count` ranks, and returns how many remain. */
@@ -67,11 +84,14 @@ static void select_first(struct half_selection *selection, const struct halves *
 }
 
 struct half_selection half_selection_of(const struct halves *halves,
-                                        const struct open_transactions_header *request)
+                                        const struct open_transactions_header *request,
+                                        const struct guard *guard, const struct principal *viewer)
 {
-    struct half_selection selection = {
-        .request = request, .last = {INT64_MAX, INT64_MAX}, .last_queue_offset = INT64_MAX};
-    if (request->topic.n) selection.topic_hash = map_hash(request->topic);
+    struct half_selection selection = {.request = request,
+                                       .guard = guard,
+                                       .viewer = viewer,
+                                       .last = {INT64_MAX, INT64_MAX},
+                                       .last_queue_offset = INT64_MAX};
     if (request->producer_group.n) selection.group_hash = map_hash(request->producer_group);
     if (slice_eq(request->sort, SLICE("bornTimestamp"))) selection.order = HALF_BY_BIRTH;
     if (slice_eq(request->sort, SLICE("checkTimes"))) selection.order = HALF_BY_CHECKS;

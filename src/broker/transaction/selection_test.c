@@ -10,7 +10,7 @@ static int32_t count_before(const struct halves *halves, const struct half *half
     int32_t count = 0;
     for (int64_t i = 0; i < COUNT; i++) {
         const struct half *other = halves_find(halves, i);
-        if (other->topic_hash != half->topic_hash) continue;
+        if (!slice_eq(other->topic, half->topic)) continue;
         count += other->born_ms == half->born_ms ? i < half->queue_offset
                                                  : (other->born_ms > half->born_ms) == descends;
     }
@@ -22,18 +22,18 @@ TEST(half_selection, has_the_first_rows_of_the_filtered_and_sorted_list)
     struct halves halves;
     halves_init(&halves);
     for (int64_t i = 0; i < COUNT; i++) {
-        halves_see(&halves,
-                   &(struct half){.first_offset = i,
-                                  .queue_offset = i,
-                                  .born_ms = i * 37 % 23,
-                                  .topic_hash = map_hash(i % 2 ? SLICE("T") : SLICE("U"))});
+        halves_see(&halves, &(struct half){.first_offset = i,
+                                           .queue_offset = i,
+                                           .born_ms = i * 37 % 23,
+                                           .topic = i % 2 ? SLICE("T") : SLICE("U")});
     }
     for (int32_t rows = 1; rows < COUNT; rows += 11) {
         struct open_transactions_header request = {.topic = SLICE("T"),
                                                    .sort = SLICE("bornTimestamp"),
                                                    .first_rows = rows,
                                                    .descending = rows % 2};
-        struct half_selection selection = half_selection_of(&halves, &request);
+        struct half_selection selection =
+            half_selection_of(&halves, &request, NULL, &(struct principal){0});
         EXPECT_EQ(selection.omitted, rows < COUNT / 2 ? COUNT / 2 - rows : 0);
         for (int64_t i = 0; i < COUNT; i++) {
             const struct half *half = halves_find(&halves, i);

@@ -68,7 +68,7 @@ static void take_half(struct transactions *t, const struct message *m)
         .first_offset = facts.first_offset, .queue_offset = m->queue_offset, .log_offset = m->log_offset, .born_ms = m->born_ms,
         .immunity_ms = half_immunity_ms(&facts), .checks = facts.checks,
         .first_store_ms = facts.first_store_ms,
-        .topic_hash = map_hash(facts.topic), .group_hash = map_hash(facts.group),
+        .topic = facts.topic, .group_hash = map_hash(facts.group),
         .sure = m->queue_offset >= t->inherited_end || !facts.unique_key.n || !t->broker->cfg->store.index,
     };
     if (halves_see(&t->halves, &copy)) checks_arm(t);

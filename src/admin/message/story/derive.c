@@ -201,6 +201,7 @@ void story_derive(struct job *j)
     struct inquiry *groups = new_inquiry(j, (struct inquiry){ASKS_GROUPS});
     struct topic_consume_by_who_header *h = job_take(j, sizeof *h);
     struct request r = {.code = REQUEST_QUERY_TOPIC_CONSUME_BY_WHO,
+                        VISIBLE_ROWS_ONLY,
                         .kind = &topic_consume_by_who_kind,
                         .header = h};
     h->topic = s->topic;

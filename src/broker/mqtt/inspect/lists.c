@@ -70,9 +70,13 @@ static struct mqtt_retained_row retained_row(const struct mqtt_retained_info *in
     return row;
 }
 
-static bool may_read(const struct inspection *in, struct slice topic)
+static bool may_read(const void *ctx, struct slice store_topic, struct slice topic)
 {
-    struct need need = {.type = RESOURCE_TOPIC, .name = topic, .actions = ACTION_SUB | ACTION_GET};
+    const struct inspection *in = ctx;
+    struct need need = {.type = RESOURCE_TOPIC,
+                        .name = store_topic,
+                        .actions = ACTION_SUB | ACTION_GET,
+                        .mqtt = &(struct mqtt_need){.topic = topic}};
     return access_allows(in->broker, in->call, &need);
 }
 
@@ -83,8 +87,7 @@ static struct slice fill_retained(struct inspection *in, const struct mqtt_query
     struct mqtt_retained_row *rows = out->rows.items;
     mqtt_engine_list_retained(in->engine, query, &in->arena, &page);
     for (size_t i = 0; i < page.count; i++)
-        if (may_read(in, page.items[i].store_topic))
-            rows[out->rows.count++] = retained_row(&page.items[i], &in->arena);
+        rows[out->rows.count++] = retained_row(&page.items[i], &in->arena);
     return page.next;
 }
 
@@ -92,7 +95,11 @@ static err_t write_page(struct inspection *in, page_filler *fill, const struct b
                         bool is_position_secret)
 {
     const struct get_mqtt_state_header *h = &in->header;
-    struct mqtt_query query = {.match = h->match, .connected_only = h->connected_only};
+    struct mqtt_query query = {.match = h->match,
+                               .connected_only = h->connected_only,
+                               .user = access_listed_user(in->broker, in->call),
+                               .shows_retained = may_read,
+                               .ctx = in};
     query.limit = header_has(h, get_mqtt_state, limit) ? h->limit : MQTT_PAGE_ROWS_MAX;
     if (query.limit < 1 || query.limit > MQTT_PAGE_ROWS_MAX)
         return err_new(ERR_INVALID, "the limit must be from 1 to %d", MQTT_PAGE_ROWS_MAX);

@@ -2,6 +2,7 @@
 #include "broker/mqtt/inspect/inspect.h"
 
 #include "auth/guard.h"
+#include "broker/accounts/access.h"
 #include "broker/mqtt/access/access.h"
 #include "broker/mqtt/inspect/explain.h"
 #include "codec/mqtt/topic.h"
@@ -92,7 +93,9 @@ err_t inspect_session(struct inspection *in)
         return err_new(ERR_BUSY, "the broker is looking up the RocketMQ topic; ask again");
     struct mqtt_subscription_row *filters =
         arena_take(&in->arena, MQTT_PAGE_ROWS_MAX * sizeof *filters);
-    if (mqtt_engine_describe_session(in->engine, facts.client_id, &in->arena, &detail))
+    struct slice user = access_listed_user(in->broker, in->call);
+    if (mqtt_engine_describe_session(in->engine, facts.client_id, &in->arena, &detail) &&
+        (!user.p || slice_eq(user, detail.info.user)))
         facts.session = &detail;
     if (facts.session && facts.topic.n) facts.permission = judge_permission(in, &facts);
     write_report(in, &facts, filters);

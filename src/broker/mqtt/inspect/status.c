@@ -1,6 +1,7 @@
 /* status.c: this broker's part in MQTT, as a reply and as metrics. */
 #include "broker/mqtt/inspect/inspect.h"
 
+#include "broker/accounts/access.h"
 #include "broker/mqtt/cluster/cluster.h"
 #include "broker/mqtt/link/link.h"
 
@@ -89,18 +90,34 @@ static struct mqtt_service_report *report_service(struct inspection *in, struct 
     return service;
 }
 
-static void report_cluster(const struct broker *b, struct mqtt_broker_report *report)
+static void report_cluster(const struct broker *b, bool with_transfers,
+                           struct mqtt_broker_report *report)
 {
     struct mqtt_cluster_status status = mqtt_cluster_status(b);
     const char *error = status.feed.error ? status.feed.error : status.outbox.error;
     if (status.session_broker.n) report->session_broker = status.session_broker;
     report->conflict = optional_text(status.conflict);
+    if (!with_transfers) return;
     report->feed_backlog_bytes = status.feed.backlog;
     report->outbox_backlog = status.outbox.backlog;
     report->oldest_waiting_ms =
         status.feed.oldest_ms ? status.feed.oldest_ms : status.outbox.oldest_ms;
     report->transfers_dropped = status.feed.dropped + status.outbox.dropped;
     report->transfer_error = optional_text(error ? error : status.lookup_error);
+}
+
+/* The counters that are not kept for each user are unknown, which is -1. */
+static struct mqtt_service_report *report_user(struct inspection *in,
+                                               const struct mqtt_engine *engine, struct slice user)
+{
+    struct mqtt_service_report *service = arena_take(&in->arena, sizeof *service);
+    struct mqtt_totals *t = &service->totals;
+    mqtt_engine_user_totals(engine, user, t);
+    t->retained = t->retained_bytes = t->state_bytes = t->unmatched = t->wills = -1;
+    t->connects = t->refused_connects = t->refused_publishes = t->protocol_errors = -1;
+    service->received = service->sent = service->gateways = -1;
+    service->recoveries = service->checkpoints = service->replay_bytes = -1;
+    return service;
 }
 
 void inspect_status(struct inspection *in)
@@ -116,11 +133,12 @@ void inspect_status(struct inspection *in)
     struct mqtt_engine *engine = mqtt_host_engine(b);
     struct mqtt_broker_report report = {.broker_name = slice_text(b->cfg->broker.name),
                                         .state = (int32_t)states[host.state]};
+    struct slice user = access_listed_user(b, in->call);
     if (engine)
-        report.service = report_service(in, engine, &host);
+        report.service = user.p ? report_user(in, engine, user) : report_service(in, engine, &host);
     else if (host.state != MQTT_HOST_DORMANT)
         report.reason = slice_text(mqtt_host_unready_reason(b));
-    report_cluster(b, &report);
+    report_cluster(b, !user.p, &report);
     bean_encode(&mqtt_broker_report_bean, &report, JSON_RAW, &in->reply);
 }
 
