@@ -2,6 +2,7 @@
 
 #include "broker/handlers.h"
 #include "broker/summary/trends.h"
+#include "broker/summary/user_traffic.h"
 #include "meta/names.h"
 #include "rpc/reply.h"
 
@@ -116,6 +117,10 @@ void handle_traffic(struct broker *broker, struct call *call)
     err_t error = header_decode(&traffic_kind, call->frame, &header);
     if (error) {
         call_fail(call, error);
+        return;
+    }
+    if (call->principal.list_scope == LIST_OWN) {
+        user_traffic_reply(broker, call, header.history);
         return;
     }
     const struct history *history = history_of(broker);
