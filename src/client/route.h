@@ -32,7 +32,7 @@ struct topic_state {
     struct sky_queue *queues;      /* to send to; brokers' names lie in the arena */
     size_t count;
     int64_t layout_version;        /* 0: the queues are not those of a layout */
-    bool *is_closed;               /* with a layout, for each queue: its group is absent or read-only */
+    bool *is_closed;               /* with a layout or dedup.window, for each queue: its group is absent or read-only */
     struct send_order *send_order; /* of keyed sends; NULL before the first one by a layout */
     uint32_t next;                 /* whose turn it is */
     int32_t new_queues;            /* > 0: a sender would have the server make the topic with so many */

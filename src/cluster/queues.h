@@ -23,6 +23,7 @@ struct write_queue {
 struct topic_queues {
     size_t references;
     struct arena arena;
+    struct topic_route route;
     BEAN_LIST(struct topic_broker) brokers;
     /* In the gRPC proxy's order, so both put a message group into the same queue. A queue of a
      * layout or static topic stays while its group is absent; its broker then has no address. */
@@ -43,6 +44,14 @@ void topic_queues_unref(struct topic_queues *queues);
 
 /* Returns the queue of a message group, or NULL if the topic has no writable queue. */
 const struct write_queue *topic_queues_for_key(const struct topic_queues *queues, struct slice key);
+
+/* Returns the queue of a DEDUP_ID. The route has `dedup` and a writable queue. */
+struct write_queue topic_queues_for_id(const struct topic_queues *queues, struct slice id);
+
+/* Returns a queue of an earlier route with its present broker, also if it is no longer writable.
+ * The result borrows `owner`. */
+struct write_queue topic_queues_find_again(const struct topic_queues *queues, struct slice owner,
+                                           int32_t id);
 
 /* Returns the layout version that a send states; 0: none. */
 int64_t topic_queues_version(const struct topic_queues *queues, bool is_keyed);

@@ -1,7 +1,8 @@
 /* sender.h: takes one send to a queue of its topic, with further tries where they can help.
  *
  * A send that a broker did not take, or did not answer, goes to another broker if it may, and else
- * waits a few seconds for a new master. Thread: loop.
+ * waits a few seconds for a new master. On a topic with dedup.window, it stays with a group that
+ * may have stored it. Thread: loop.
  */
 #ifndef SKYLARK_CLUSTER_SENDER_H
 #define SKYLARK_CLUSTER_SENDER_H
@@ -31,6 +32,7 @@ struct sender {
     struct slice broker_name;   /* Empty: any broker. */
     int32_t queue_id;           /* -1: any queue. */
     struct slice message_group; /* Empty: none. */
+    struct slice dedup_id;      /* DEDUP_ID of the first message; empty: none. */
     /* Makes the request for a queue, and passes it to sender_transmit(). */
     void (*transmit)(struct sender *sender, const struct write_queue *queue);
     /* Runs once, and takes `e`. `stored` is NULL with an error. */
@@ -42,6 +44,8 @@ struct sender {
     struct topic_queues *queues;
     struct write_queue queue; /* Of the last try. It is valid until `done` returns. */
     struct slice failed_at;   /* The address of the last try that failed. */
+    struct slice kept_owner;  /* If not empty, all further tries go to `queue.id` there. */
+    bool deduplicates;        /* The route of the last try has dedup.window. */
     err_t failure;
     int64_t begun_ms;
     int try_count;
@@ -52,6 +56,8 @@ void sender_start(struct sender *sender);
 /* Returns the layout version that the request of `transmit` states. */
 int64_t sender_layout_version(const struct sender *sender);
 void sender_transmit(struct sender *sender, struct rpc_request message);
+/* Ends the send from `transmit`, in place of sender_transmit(). Takes `e`. */
+void sender_refuse(struct sender *sender, err_t e);
 /* Ends a send that is pausing between two tries. */
 void sender_stop(struct sender *sender);
 

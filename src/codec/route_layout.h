@@ -48,8 +48,8 @@ struct write_ranges {
 };
 
 /* Lists the queues that take sends, in the order in which keys count them: the layout, or without
- * one the writable groups that have a master, by name. A group may occur more than once. Not for
- * static topics. Errors: BODY, OUT_OF_MEMORY. */
+ * one the writable groups that have a master or are awaited, by name. A group may occur more than
+ * once. Not for static topics. Errors: BODY, OUT_OF_MEMORY. */
 err_t write_ranges_build(const struct topic_route *route, struct arena *arena,
                          struct write_ranges *out) MUST_CHECK;
 

@@ -21,6 +21,10 @@ err_t namesrv_new(struct config *config, struct fs *fs, struct loop *loop, struc
 void namesrv_set_client_tls(struct namesrv *ns, const struct tls *tls);
 /* Takes the users from this broker of the process, and not from one that has registered. */
 void namesrv_use_local_broker(struct namesrv *ns, struct local_port *broker);
+/* Keeps the sends of topics with dedup.window for a group of this process until it has registered. */
+void namesrv_await_group(struct namesrv *ns, struct slice cluster, struct slice group);
+/* Lets other groups take those sends, unless a broker of the group is registered. */
+void namesrv_give_up_group(struct namesrv *ns, struct slice group);
 /* Stops copying the users, before that broker stops. The known ones stay. NULL is fine. */
 void namesrv_stop_account_sync(struct namesrv *ns);
 /* For rpc_listen(). */

@@ -64,6 +64,7 @@ struct entry {
     int32_t write_queues;
     int32_t perm;
     int32_t sys_flag;
+    int32_t dedup_window_s;
     uint32_t list_number;                       /* That of its group when it was last registered. */
 };
 
@@ -79,6 +80,8 @@ struct route_table {
     struct map topics;                          /* name -> struct topic */
     struct map by_conn;                         /* connection id -> struct list of brokers, never empty */
     struct list shrunk;                         /* groups that lost a broker since route_table_note_losses() */
+    struct map awaited;                         /* by group name; see route_awaited.h */
+    size_t awaited_topic_count;
     size_t entry_count;
     size_t master_count;
     uint64_t generation;

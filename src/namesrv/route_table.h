@@ -65,6 +65,11 @@ size_t route_table_brokers(const struct route_table *t);
 size_t route_table_expire(struct route_table *t, int64_t now_ms);
 /* Notes the time for the groups whose master has just unregistered or disconnected. */
 void route_table_note_losses(struct route_table *t, int64_t now_ms);
+/* Awaits a group whose topics are unknown, for all topics of its cluster that have dedup.window.
+ * It may have stored messages until `age_ms` ago. */
+void route_table_await(struct route_table *t, struct slice cluster, struct slice group, int64_t age_ms);
+/* Lets other groups take the sends that wait for this one. */
+void route_table_stop_awaiting(struct route_table *t, struct slice group);
 /* A sign of life. */
 void route_table_touch(struct route_table *t, struct slice group, struct slice address, int64_t now_ms);
 /* What the broker registered last; NULL: it is not here. */

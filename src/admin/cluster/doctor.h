@@ -33,6 +33,10 @@ void doctor_replicas(struct job *j);
 void doctor_brokers(struct job *j);
 /* Checks the topics and groups of the masters among them; doctor_causes() follows. */
 void doctor_lists(struct job *j);
+/* Names the producers that dedup.window does not cover, from the listings of all topics. */
+void doctor_dedup(struct job *job);
+/* The part of doctor_lists() that follows doctor_dedup(). */
+void doctor_dead_letters(struct job *job);
 /* Asks a broker for the diagnosis of a group that has consumers there. */
 void doctor_ask_causes(struct job *j, const struct admin_broker *broker, struct slice group);
 /* The phase after those requests: adds a row for each warning, then calls doctor_hosts(). */

@@ -91,6 +91,7 @@ struct sending {
     int64_t waited_ms;           /* for room, before it came to the loop */
     int64_t deadline_ms;         /* mono_ms */
     int64_t begun_ms;            /* this try */
+    int64_t born_ms;             /* over gRPC: wall_ms of the first try, from which a delay counts */
     int32_t tries;
     const char *broker;          /* of this try, and the last one before it; NULL: none yet */
     struct buf broker_text;      /* what `broker` points to */
@@ -133,6 +134,8 @@ void sending_tried(struct sending *s, struct sky_error *e, struct sky_receipt *r
 void sending_finish(struct sending *s);
 /* Walks its messages, one or those of a batch: flag, body and properties. *rest begins as its body. */
 bool sending_next_message(const struct sending *s, struct slice *rest, struct message *out);
+/* Returns DEDUP_ID of its first message; empty if that has none. */
+struct slice sending_dedup_id(const struct sending *s);
 
 /* --- auto_batch.c; thread: loop --- */
 
@@ -166,6 +169,7 @@ struct send_result {
     struct slice broker, offset_id, recall_handle, transaction_id;
     int32_t queue_id;
     int64_t queue_offset;
+    struct slice first_keys; /* See dedup_next_id(). */
 };
 struct sky_receipt *receipt_new(const struct sending *s, const struct send_result *result);
 

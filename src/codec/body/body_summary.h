@@ -40,7 +40,7 @@ struct topic_summary {
     int32_t read_queues;
     int32_t write_queues;
     int32_t perm;
-    int32_t dedup_window_s; /* 0 also if the broker has the attribute and cannot deduplicate. */
+    int64_t dedup_window_s; /* Unknown unless the broker deduplicates the topic. */
     bool order;
     bool hidden; /* The caller may list the topic, but not read its statistics. */
     int64_t messages;

@@ -11,6 +11,7 @@ struct outgoing_message {
     struct slice body;
     struct slice event_id; /* p is NULL if it is no CloudEvent. */
     struct slice id;       /* For the caller to set. */
+    struct slice dedup_id; /* For the caller to set, from Idempotency-Key. */
 };
 
 struct outgoing {
