@@ -103,6 +103,7 @@ room(admin
     lookup.c
     backup/commands.c
     backup/survey.c
+    quota/commands.c
     cluster/doctor_backup.c
     members/can_stop.c
     members/census.c

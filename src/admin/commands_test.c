@@ -131,6 +131,9 @@ static const struct row rows[] = {
     {"mqtt retained t/+ --limit 7", BROKER, REQUEST_GET_MQTT_STATE, "limit", "7", "t/1"},
     {"mqtt kick c --discard --yes", BROKER, REQUEST_MQTT_KICK, "discard", "true", "session discarded"},
     {"why mqtt c t/1", BROKER, REQUEST_GET_MQTT_STATE, "mqttTopic", "t/1", "Client c sleeps."},
+    {"quota set --user alice --bytes-in 1M", BROKER, REQUEST_PUT_QUOTA, NULL, NULL, "no such user"},
+    {"quota list", BROKER, REQUEST_GET_QUOTAS, NULL, NULL, "4711"},
+    {"quota delete --default-topic", BROKER, REQUEST_DELETE_QUOTA, NULL, NULL, "quota deleted"},
     /* mirrors, rules and webhooks */
     {"mirror list", BROKER, REQUEST_GET_BRIDGES, "kind", "mirror", "running"},
     {"mirror status r", BROKER, REQUEST_GET_BRIDGES, "name", "r", "running"},

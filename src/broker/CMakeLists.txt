@@ -250,6 +250,7 @@ room(broker
     quota/tenant.c
     quota/usage.c
     quota/usage_report.c
+    quota/creation.c
     quota/creators.c
     quota/holdings.c
     quota/quota_kind.c

@@ -10,6 +10,7 @@
 #include "broker/master_slave/master_slave.h"
 #include "broker/metrics/collect.h"
 #include "broker/mqtt/host.h"
+#include "broker/quota/creators.h"
 #include "broker/registration.h"
 #include "broker/replicated/replicated.h"
 #include "broker/shortened_log.h"
@@ -57,6 +58,7 @@ static void on_topic_changed(void *ctx, const struct topic *topic)
     if (!topic) return;   /* store_delete_topic() is told by name */
     layout_follow_topic(b, topic);
     later_queues_topic_changed(b, topic);
+    creators_topic_changed(b, topic->config.name);
     topic_publish_if_new(b, topic);
     err_t e = store_set_compacted(b->store, topic->config.name, topic->compacted, true);
     err_drop(e,

@@ -262,7 +262,7 @@ static const struct param params[] = {
     {"dry-run", NULL, PARAM_SWITCH, NULL, "List the differences without changing anything."},
     {"prefer", NULL, PARAM_VALUE, "NAME", "Where definitions conflict, take this broker group's."},
     {"copy-missing", NULL, PARAM_SWITCH, NULL,
-     "Give all groups the users, mirrors, rules and webhooks that only some have."},
+     "Give all groups the users, quotas, mirrors, rules and webhooks that only some have."},
     {"cluster", NULL, PARAM_VALUE, "CLUSTER", "The cluster; needed if there are several."},
     {.name = NULL},
 };

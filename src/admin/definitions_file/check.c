@@ -51,11 +51,26 @@ static err_t check_user(const struct decl *decl, struct arena *arena)
     return e;
 }
 
+static err_t check_quota(const struct decl *decl)
+{
+    struct quota_entry entry = decl_quota(decl);
+    struct quota_subject subject;
+    err_t e = quota_key_parse(entry.key, &subject);
+    if (!e && subject.type == QUOTA_TOPIC && subject.name.n)
+        e = check_name(DECL_TOPIC, subject.name);
+    if (e) return e;
+    for (enum quota_limit limit = 0; limit < QUOTA_LIMITS; limit++) {
+        if (decl->values[limit].p) return quota_entry_check(&entry);
+    }
+    return err_new(ERR_CONFIG, "it has no limit; add one, or remove the quota");
+}
+
 err_t decl_check(struct decl *decl, struct arena *arena)
 {
     if (decl->kind >= DECL_MIRROR)
         return bridge_check_name((enum bridge_kind)(decl->kind - DECL_MIRROR), decl->name);
     if (decl->kind == DECL_USER) return check_user(decl, arena);
+    if (decl->kind == DECL_QUOTA) return check_quota(decl);
     if (decl->kind == DECL_MODE) {
         err_t e = check_name(DECL_GROUP, decl_text(decl, "group", arena));
         return e ? e : check_name(DECL_TOPIC, decl_text(decl, "topic", arena));

@@ -15,6 +15,7 @@ enum decl_kind {
     DECL_GROUP,
     DECL_MODE,
     DECL_USER,
+    DECL_QUOTA,
     DECL_MIRROR,
     DECL_RULE,
     DECL_WEBHOOK,
@@ -40,6 +41,7 @@ enum decl_type {
     VALUE_ATTRIBUTES,
     VALUE_RETRY_POLICY,
     VALUE_ACL,
+    VALUE_LIMIT, /* Of a quota: a number or "unlimited". */
     /* The rest are secrets. */
     VALUE_SECRET,
     VALUE_SECRET_OBJECT,

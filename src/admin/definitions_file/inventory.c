@@ -142,6 +142,21 @@ static err_t read_users(const struct reading *r)
     return e;
 }
 
+static err_t read_quotas(const struct reading *r)
+{
+    struct quota_list list;
+    err_t e = bean_decode(&quota_list_bean, r->replies[0]->body, r->arena, "quotas", &list);
+    if (!e && list.is_partial)
+        e = err_new(ERR_NO_PERMISSION, "reading all quotas needs Get on the cluster");
+    for (size_t i = 0; !e && i < list.quotas.count; i++) {
+        const struct quota_entry *entry = &list.quotas.items[i];
+        struct decl *quota = add(r, DECL_QUOTA, entry->key);
+        for (enum quota_limit limit = 0; limit < QUOTA_LIMITS; limit++)
+            quota->values[limit] = decl_encode_limit(entry->values.of[limit], r->arena);
+    }
+    return e;
+}
+
 /* The second reply has the secrets, if the caller may see them. */
 static err_t read_bridges(const struct reading *r)
 {
@@ -174,6 +189,7 @@ static const struct broker_table {
     {1 << DECL_GROUP, 1 << DECL_MODE, read_groups, REQUEST_GET_ALL_SUBSCRIPTIONGROUP_CONFIG},
     {1 << DECL_MODE, 0, read_modes, REQUEST_GET_ALL_MESSAGE_REQUEST_MODE},
     {1 << DECL_USER, 0, read_users, REQUEST_AUTH_LIST_USER, REQUEST_AUTH_LIST_ACL},
+    {1 << DECL_QUOTA, 0, read_quotas, REQUEST_GET_QUOTAS},
     {DECL_BRIDGES, 0, read_bridges, REQUEST_GET_BRIDGES, REQUEST_GET_BRIDGES},
     {0},
 };
@@ -210,7 +226,7 @@ static bool is_unsupported(const struct holder *h, const struct broker_table *ta
 {
     if (failed->code == ERR_NOT_SUPPORTED) return true;
     if (h->is_skylark || failed->silent) return false;
-    return table->kinds == DECL_BRIDGES ||
+    return table->kinds == DECL_BRIDGES || table->kinds == 1 << DECL_QUOTA ||
            (table->kinds == 1 << DECL_USER && failed->heard.code == RESPONSE_SYSTEM_ERROR);
 }
 

@@ -232,6 +232,13 @@ static void put_bridge(struct builder *b, const struct file_change *c)
     add(b, STAGE_BRIDGES, r);
 }
 
+/* --- quotas --- */
+
+static struct request quota_request(const struct builder *b, int32_t code, struct quota_entry entry)
+{
+    return (struct request){code, .body = job_encode(b->job, &quota_change_bean, &entry)};
+}
+
 /* --- deletions, and the name servers --- */
 
 static void delete_definition(struct builder *b, enum decl_kind kind, struct slice name)
@@ -246,6 +253,8 @@ static void delete_definition(struct builder *b, enum decl_kind kind, struct sli
             (struct request){REQUEST_DELETE_SUBSCRIPTIONGROUP, &delete_group_kind, h});
     } else if (kind == DECL_USER) {
         add(b, STAGE_DELETE, REQUEST(b, AUTH_DELETE_USER, delete_user, .username = name));
+    } else if (kind == DECL_QUOTA) {
+        add(b, STAGE_DELETE, quota_request(b, REQUEST_DELETE_QUOTA, (struct quota_entry){name}));
     } else {
         add(b, STAGE_DELETE_BRIDGES,
             REQUEST(b, DELETE_BRIDGE, delete_bridge, .name = name,
@@ -357,6 +366,9 @@ static void add_change(struct builder *b, const struct file_item *item, const st
     case DECL_GROUP: put_group(b, c); break;
     case DECL_MODE: put_mode(b, c); break;
     case DECL_USER: put_user(b, c); break;
+    case DECL_QUOTA:
+        add(b, STAGE_QUOTAS, quota_request(b, REQUEST_PUT_QUOTA, decl_quota(c->after)));
+        break;
     default: put_bridge(b, c); break;
     }
 }

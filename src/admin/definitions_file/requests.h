@@ -12,6 +12,7 @@ enum file_stage {
     STAGE_ORDER,
     STAGE_GROUPS,
     STAGE_MODES,
+    STAGE_QUOTAS, /* A new user is limited from the first request. */
     STAGE_USERS,
     STAGE_BRIDGES,
     STAGE_DELETE_BRIDGES,

@@ -3,6 +3,7 @@
 
 #include "codec/body/body_assignment.h"
 #include "codec/body/body_classes.h"
+#include "codec/body/body_quota.h"
 #include "meta/topics.h"
 
 #define ANY_I32 .min = INT32_MIN, .max = INT32_MAX
@@ -49,6 +50,18 @@ static const struct decl_field user_fields[] = {
     {"userType", VALUE_CHOICE, "\"Normal\"", .choices = "Normal, Super"},
     {"userStatus", VALUE_CHOICE, "\"enable\"", .choices = "enable, disable"},
     {"acl", VALUE_ACL},
+};
+
+static const struct decl_field quota_fields[QUOTA_LIMITS] = {
+    [QUOTA_MESSAGES_IN] = {"messagesIn", VALUE_LIMIT},
+    [QUOTA_BYTES_IN] = {"bytesIn", VALUE_LIMIT},
+    [QUOTA_MESSAGES_OUT] = {"messagesOut", VALUE_LIMIT},
+    [QUOTA_BYTES_OUT] = {"bytesOut", VALUE_LIMIT},
+    [QUOTA_CONNECTIONS] = {"connections", VALUE_LIMIT},
+    [QUOTA_WAITING] = {"waiting", VALUE_LIMIT},
+    [QUOTA_TOPICS] = {"topics", VALUE_LIMIT},
+    [QUOTA_GROUPS] = {"groups", VALUE_LIMIT},
+    [QUOTA_RETAINED_BYTES] = {"retainedBytes", VALUE_LIMIT},
 };
 
 /* The brokers check the values of the last three kinds, in a dry run. */
@@ -107,6 +120,7 @@ const struct decl_schema decl_schemas[DECL_KINDS] = {
     [DECL_GROUP] = {"group", "groups", FIELDS(group_fields)},
     [DECL_MODE] = {"consume mode", "consumeModes", FIELDS(mode_fields)},
     [DECL_USER] = {"user", "users", FIELDS(user_fields)},
+    [DECL_QUOTA] = {"quota", "quotas", FIELDS(quota_fields)},
     [DECL_MIRROR] = {"mirror", "mirrors", FIELDS(mirror_fields)},
     [DECL_RULE] = {"rule", "rules", FIELDS(rule_fields)},
     [DECL_WEBHOOK] = {"webhook", "webhooks", FIELDS(webhook_fields)},

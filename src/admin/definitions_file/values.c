@@ -63,6 +63,16 @@ static err_t read_text(struct input in, struct slice *out)
     return e;
 }
 
+static err_t read_limit(struct input in, struct slice *out)
+{
+    enum quota_limit limit = (enum quota_limit)(in.field - decl_schemas[DECL_QUOTA].fields);
+    int64_t value;
+    if (!quota_value_parse(limit, in.node->text, &value))
+        return expect(in, quota_value_syntax(limit));
+    *out = decl_encode_limit(value, in.file->arena);
+    return NULL;
+}
+
 /* Versions of YAML disagree on whether 010 is eight or ten. */
 static err_t read_number(struct input in, struct slice *out)
 {
@@ -313,6 +323,7 @@ err_t decl_read_field(struct decl_file *file, const struct decl_field *field,
     case VALUE_TEXT:
     case VALUE_CHOICE: return read_text(in, out);
     case VALUE_NUMBER: return read_number(in, out);
+    case VALUE_LIMIT: return read_limit(in, out);
     case VALUE_FLAG: return read_flag(in, out);
     case VALUE_PERM: return read_perm(in, out);
     case VALUE_LIST: return read_list(in, out);

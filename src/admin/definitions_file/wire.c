@@ -76,6 +76,27 @@ void decl_name_mode(struct decl *mode, struct arena *arena)
     mode->name = decl_take(&name, arena);
 }
 
+/* --- quotas --- */
+
+struct slice decl_encode_limit(int64_t limit, struct arena *arena)
+{
+    struct buf json = BUF_EMPTY;
+    if (limit == QUOTA_UNSET) return (struct slice){0};
+    if (limit == QUOTA_UNLIMITED) return SLICE("\"unlimited\"");
+    buf_printf(&json, "%lld", (long long)limit);
+    return decl_take(&json, arena);
+}
+
+struct quota_entry decl_quota(const struct decl *quota)
+{
+    struct quota_entry entry = {quota->name};
+    for (enum quota_limit limit = 0; limit < QUOTA_LIMITS; limit++) {
+        if (quota->values[limit].p && !slice_to_i64(quota->values[limit], &entry.values.of[limit]))
+            entry.values.of[limit] = QUOTA_UNLIMITED;
+    }
+    return entry;
+}
+
 /* --- attributes --- */
 
 static struct slice *find_attribute_field(const struct decl *decl, struct slice key)

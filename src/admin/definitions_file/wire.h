@@ -4,6 +4,7 @@
 
 #include "admin/definitions_file/decl.h"
 #include "codec/body/body_accounts.h"
+#include "codec/body/body_quota.h"
 #include "meta/attributes.h"
 
 /* Sets the fields that are members of a JSON object, which must stay. */
@@ -29,6 +30,11 @@ struct attributes decl_attribute_edits(const struct decl *before, const struct d
 /* Checks those edits as a broker does. Errors: REFUSED. */
 err_t decl_check_attributes(const struct decl *before, const struct decl *after,
                             struct arena *arena) MUST_CHECK;
+
+/* Returns the value of a quota's field, with p NULL for QUOTA_UNSET. */
+struct slice decl_encode_limit(int64_t limit, struct arena *arena);
+/* Returns a quota, in which the limits that it lacks are QUOTA_UNSET. */
+struct quota_entry decl_quota(const struct decl *quota);
 
 /* Names a consume mode after its group and its topic. */
 void decl_name_mode(struct decl *mode, struct arena *arena);

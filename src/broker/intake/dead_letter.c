@@ -4,6 +4,7 @@
 #include "broker/intake/traffic.h"
 
 #include "base/log.h"
+#include "broker/quota/creation.h"
 #include "codec/lite_topic.h"
 #include "codec/stored/properties.h"
 #include "meta/names.h"
@@ -105,8 +106,9 @@ err_t intake_retried(struct broker *b, const struct call *call, struct send_head
 {
     struct slice name = topic_name_group(h->topic);
     err_t e = classes_check_name(b, name);
+    const struct group *group;
+    if (!e) e = creation_find_group(b, call, name, &group);
     if (e) return e;
-    const struct group *group = groups_find_or_create(b->groups, name);
     if (!group) return err_new(ERR_GROUP_NOT_FOUND, "subscription group not exist, %.*s" SEE_FAQ, SLICE_ARG(name));
     enum dead_letter_reason why = why_dead(b, call, h, group);
     if (why == DEAD_NOT) {

@@ -4,6 +4,7 @@
 
 #include "broker/classes/classes.h"
 #include "broker/intake/intake_state.h"
+#include "broker/quota/creation.h"
 #include "codec/bytes/java_hash.h"
 #include "codec/lmq.h"
 #include "codec/handle/message_id.h"
@@ -19,12 +20,23 @@ static err_t topic_missing(struct slice name)
     return err_new(ERR_TOPIC_NOT_FOUND, "topic[%.*s] not exist, apply first please!" SEE_FAQ, SLICE_ARG(name));
 }
 
-static err_t create_topic(struct broker *b, const struct send_header *h, const struct topic **out)
+static err_t check_retry_group(struct broker *b, const struct call *call, struct slice topic)
+{
+    struct slice name = topic_name_group(topic);
+    const struct group *group;
+    err_t e = classes_check_name(b, name);
+    if (!e) e = creation_find_group(b, call, name, &group);
+    if (e || group) return e;
+    return err_new(ERR_GROUP_NOT_FOUND, "subscription group not exist, %.*s" SEE_FAQ, SLICE_ARG(name));
+}
+
+static err_t create_topic(struct broker *b, const struct call *call, const struct send_header *h, const struct topic **out)
 {
     err_t e = topic_name_check(h->topic);
     if (e) return e;
-    if (!topic_name_is_retry(h->topic))
-        return topics_create_on_send(b->topics, h->topic, h->default_topic, h->default_topic_queue_nums, 0, out);
+    if (!topic_name_is_retry(h->topic)) return creation_add_topic(b, call, h, out);
+    e = check_retry_group(b, call, h->topic);
+    if (e) return e;
     *out = topics_ensure(b->topics, h->topic, 1, PERM_READ | PERM_WRITE, false, h->unit_mode ? TOPIC_SYS_UNIT_SUB : 0);
     return *out ? NULL : topic_missing(h->topic);
 }
@@ -40,14 +52,6 @@ static err_t check_queue(const struct call *call, const struct send_header *h, c
                       addr_format(rpc_conn_remote(call->conn), remote));
     buf_done(&topic);
     return e;
-}
-
-static err_t check_retry_group(struct broker *b, struct slice topic)
-{
-    struct slice group = topic_name_group(topic);
-    err_t e = classes_check_name(b, group);
-    if (e || groups_find_or_create(b->groups, group)) return e;
-    return err_new(ERR_GROUP_NOT_FOUND, "subscription group not exist, %.*s" SEE_FAQ, SLICE_ARG(group));
 }
 
 static err_t check_begun(struct broker *b)
@@ -70,14 +74,14 @@ err_t intake_topic(struct broker *b, const struct call *call, struct send_header
     if ((t && t->closed) || (!t && topic_name_is_closed(h->topic)))
         return err_new(ERR_NO_PERMISSION, "Sending message to topic[%.*s] is forbidden.", SLICE_ARG(h->topic));
     if (rarely(b->guard)) e = access_check_append(b, call, h->topic);
-    if (!e && !t) e = create_topic(b, h, &t);
+    if (!e && !t) e = create_topic(b, call, h, &t);
     if (e) return e;
     if (t->config.order && !(b->cfg->broker.permission & PERM_WRITE)) {
         char text[ADDR_TEXT_MAX];
         return err_new(ERR_NO_PERMISSION, "the broker[%s] sending message is forbidden", addr_format_ip(&b->advertised, text));
     }
     e = check_queue(call, h, &t->config);
-    if (!e && topic_name_is_retry(h->topic)) e = check_retry_group(b, h->topic);
+    if (!e && topic_name_is_retry(h->topic)) e = check_retry_group(b, call, h->topic);
     if (e) return e;
     if (h->queue_id < 0) h->queue_id = (int32_t)random_below(&b->random, t->config.write_queues > 0 ? (uint32_t)t->config.write_queues : 1);
     *out = t;

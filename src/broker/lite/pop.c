@@ -7,6 +7,7 @@
 #include "broker/handlers.h"
 #include "broker/intake/dead_letter.h"
 #include "broker/lite/lite_state.h"
+#include "broker/quota/creation.h"
 #include "broker/replicated/replicated.h"
 #include "broker/retention/retention.h"
 #include "broker/start/later_queues.h"
@@ -49,9 +50,11 @@ static err_t check_topic(struct broker *b, const struct pop_lite_header *h)
     return NULL;
 }
 
-static err_t check_group(struct broker *b, const struct pop_lite_header *h)
+static err_t check_group(struct broker *b, const struct call *call, const struct pop_lite_header *h)
 {
-    const struct group *group = groups_find_or_create(b->groups, h->consumer_group);
+    const struct group *group;
+    err_t e = creation_find_group(b, call, h->consumer_group, &group);
+    if (e) return e;
     if (!group) return err_new(ERR_GROUP_NOT_FOUND, "subscription group [%.*s] not exist, " SEE_FAQ, SLICE_ARG(h->consumer_group));
     if (!group->config.consume_enable)
         return err_new(ERR_NO_PERMISSION, "subscription group no permission, %.*s", SLICE_ARG(h->consumer_group));
@@ -60,12 +63,12 @@ static err_t check_group(struct broker *b, const struct pop_lite_header *h)
 }
 
 /* Once more when it is woken: only what may have changed. */
-static err_t check(struct broker *b, const struct pop_lite_header *h, bool again)
+static err_t check(struct broker *b, const struct call *call, const struct pop_lite_header *h, bool again)
 {
     char text[ADDR_TEXT_MAX];
     err_t e = again ? NULL : check_first(b, h, text);
     if (!e) e = check_topic(b, h);
-    if (!e) e = check_group(b, h);
+    if (!e) e = check_group(b, call, h);
     return e;
 }
 
@@ -443,7 +446,7 @@ void lite_poll_run(struct lite_poll *p, enum wake_reason reason)
         return;
     }
     err_t e = access_check_waiting(b, p->call, p->header->consumer_group, p->header->topic);
-    if (!e) e = check(b, p->header, true);
+    if (!e) e = check(b, p->call, p->header, true);
     if (e) {
         give_up(p, e);
         return;
@@ -485,7 +488,7 @@ void handle_pop_lite(struct broker *b, struct call *call)
         return;
     }
     if (!h.born_time) h.born_time = tasks_wall_ms(b->tasks);
-    e = check(b, &h, false);
+    e = check(b, call, &h, false);
     if (e) {
         refuse(call, e);
         return;

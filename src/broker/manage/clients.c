@@ -1,6 +1,7 @@
 #include "broker/classes/classes.h"
 #include "broker/filters/filters.h"
 #include "broker/handlers.h"
+#include "broker/quota/creation.h"
 #include "rpc/reply.h"
 
 #include "codec/body/body_check_client.h"
@@ -29,13 +30,14 @@ static void ensure_retry_topic(struct broker *b, const struct heartbeat_consumer
 }
 
 /* *must_tell: the client must send its subscriptions again. */
-static err_t take_consumer(struct broker *b, struct client *c, const struct heartbeat *hb, const struct heartbeat_consumer *h,
-                           bool *must_tell)
+static err_t take_consumer(struct broker *b, const struct call *call, struct client *c, const struct heartbeat *hb,
+                           const struct heartbeat_consumer *h, bool *must_tell)
 {
     if (b->cfg->broker.reject_pull_consumer && h->type == CONSUME_ACTIVELY) return NULL;
     err_t e = classes_check_name(b, h->group);
     if (e) return e;
-    const struct group *group = groups_find_or_create(b->groups, h->group);
+    const struct group *group = NULL;
+    err_drop(creation_find_group(b, call, h->group, &group), "a quota never fails a heartbeat");
     if (!group) return NULL;
     ensure_retry_topic(b, h, group);
     bool tells_little = false;
@@ -46,11 +48,11 @@ static err_t take_consumer(struct broker *b, struct client *c, const struct hear
 }
 
 /* All groups of a heartbeat, also behind one that is refused; the first error counts. */
-static err_t take_consumers(struct broker *b, struct client *c, const struct heartbeat *hb, bool *must_tell)
+static err_t take_consumers(struct broker *b, const struct call *call, struct client *c, const struct heartbeat *hb, bool *must_tell)
 {
     err_t first = NULL;
     for (size_t i = 0; i < hb->consumers.count; i++) {
-        err_t e = take_consumer(b, c, hb, &hb->consumers.items[i], must_tell);
+        err_t e = take_consumer(b, call, c, hb, &hb->consumers.items[i], must_tell);
         if (first) err_drop(e, "only the first error is reported");
         else first = e;
     }
@@ -114,7 +116,7 @@ void handle_heartbeat(struct broker *b, struct call *call)
     struct client *c = members_client(&b->members, call, hb.client_id);
     c->principal = call->principal;
     bool must_tell = hb.fingerprint == 0;   /* a heartbeat of the first kind always gets "true" */
-    e = take_consumers(b, c, &hb, &must_tell);
+    e = take_consumers(b, call, c, &hb, &must_tell);
     for (size_t i = 0; i < hb.producers.count; i++)
         if (hb.producers.items[i].group.n) members_producer(&b->members, c, hb.producers.items[i].group);
     if (e) call_fail(call, e);

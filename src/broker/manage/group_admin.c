@@ -5,6 +5,7 @@
 #include "broker/manage/deletion.h"
 #include "broker/manage/kinds/kinds.h"
 #include "broker/manage/list_request.h"
+#include "broker/quota/creation.h"
 #include "broker/replicated/replicated.h"
 #include "rpc/large_reply.h"
 
@@ -26,6 +27,11 @@ static const struct group_config *wanted_group(const struct list_request *r, siz
     return (const struct group_config *)r->entries + index;
 }
 
+static struct slice name_created(const struct list_request *r, size_t index)
+{
+    return wanted_group(r, index)->name;
+}
+
 static struct slice name_wanted(const struct list_request *r, size_t index)
 {
     return if_shared(r, wanted_group(r, index)->name);
@@ -43,7 +49,8 @@ static err_t set_group(struct list_request *r, size_t index)
 static err_t edit_group(const struct list_request *r, size_t index, struct spec_edit *edit,
                         struct arena *arena)
 {
-    return group_edit_update(r->broker, wanted_group(r, index), edit, arena);
+    struct slice creator = creation_user(r->broker, r->call, CREATED_GROUP);
+    return group_edit_update(r->broker, wanted_group(r, index), creator, edit, arena);
 }
 
 static void reply_groups_set(struct list_request *r)
@@ -61,7 +68,8 @@ static err_t decode_group(struct list_request *r)
 void handle_create_group(struct broker *b, struct call *call)
 {
     static const struct list_request_kind kind = {
-        &group_definitions, decode_group, name_wanted, set_group, edit_group, reply_groups_set};
+        &group_definitions, decode_group, name_wanted, set_group, edit_group, reply_groups_set,
+        .created_name = name_created};
     list_request_run(b, call, &kind);
 }
 
@@ -78,7 +86,8 @@ static err_t decode_groups(struct list_request *r)
 void handle_create_groups(struct broker *b, struct call *call)
 {
     static const struct list_request_kind kind = {
-        &group_definitions, decode_groups, name_wanted, set_group, edit_group, reply_groups_set};
+        &group_definitions, decode_groups, name_wanted, set_group, edit_group, reply_groups_set,
+        .created_name = name_created};
     list_request_run(b, call, &kind);
 }
 
@@ -189,8 +198,10 @@ static err_t decode_readable(struct list_request *r)
     struct group_readable *wanted = list_request_take_single(r, sizeof *wanted);
     struct group_forbidden_header h;
     err_t e = header_decode(&group_forbidden_kind, r->frame, &h);
+    const struct group *group;
+    if (!e) e = creation_find_group(r->broker, r->call, h.group, &group);
     if (e) return e;
-    if (!groups_find_or_create(r->broker->groups, h.group)) return err_new(ERR_GROUP_NOT_FOUND, "No group in this broker");
+    if (!group) return err_new(ERR_GROUP_NOT_FOUND, "No group in this broker");
     if (!knows_topic(r->broker, h.topic)) return err_new(ERR_TOPIC_NOT_FOUND, "No topic in this broker. topic: %.*s", SLICE_ARG(h.topic));
     *wanted = (struct group_readable){h.group, h.topic, h.readable};
     if (!header_has(&h, group_forbidden, readable)) r->count = 0;
@@ -283,7 +294,7 @@ void handle_get_group(struct broker *b, struct call *call)
     const struct group *g = e ? NULL : groups_find(b->groups, h.group);
     /* Asking creates the group, as in Apache RocketMQ, if the caller could create it otherwise. */
     if (!e && !g && access_allows_group(b, call, h.group, ACTION_CREATE | ACTION_SUB))
-        g = groups_find_or_create(b->groups, h.group);
+        e = creation_find_group_for(b, call, h.creator, h.group, &g);
     if (!e && !g) e = err_new(ERR_GROUP_NOT_FOUND, "No group in this broker");
     if (e) {
         call_fail(call, e);

@@ -3,6 +3,7 @@
 #include "base/memory_budget.h"
 #include "broker/feature_table.h"
 #include "broker/layout/layout.h"
+#include "broker/quota/creation.h"
 #include "broker/replicated/replicated.h"
 #include "broker/walk.h"
 #include "codec/body/body_definitions.h"
@@ -26,13 +27,20 @@ struct progress {
     int64_t counted_bytes;
     struct walk walk;
     bool is_sliced;
+    bool has_creator; /* Its entries count against a user's quota. */
+    struct saver_waiter saved;
 };
 
-static void finish(struct broker *broker, void *ctx, err_t e, bool changed)
+static enum created_type created_type(const struct progress *progress)
 {
-    struct progress *progress = ctx;
+    return progress->kind->definitions == &topic_definitions ? CREATED_TOPIC : CREATED_GROUP;
+}
+
+static void answer(struct saver_waiter *waiter, err_t e)
+{
+    struct progress *progress = LIST_OWNER(waiter, struct progress, saved);
     struct list_request *request = &progress->request;
-    (void)changed;
+    const struct broker *broker = request->broker;
     e = keep_first_error(e, progress->error);
     /* A commit may end after the features have stopped. `stopping` is also set during a drain. */
     if (!e && !feature_registration(broker))
@@ -48,6 +56,27 @@ static void finish(struct broker *broker, void *ctx, err_t e, bool changed)
     free(progress->shared_names);
     free(progress->frame);
     free(progress);
+}
+
+static void refresh_creator(const struct progress *progress, struct slice name)
+{
+    if (progress->has_creator)
+        creators_refresh(progress->request.broker, created_type(progress), name);
+}
+
+static void finish(struct broker *broker, void *ctx, err_t e, bool changed)
+{
+    struct progress *progress = ctx;
+    (void)changed;
+    if (!feature_registration(broker)) progress->has_creator = false;
+    for (size_t i = 0; i < progress->request.shared_count; i++)
+        refresh_creator(progress, progress->shared_names[i]);
+    progress->saved.done = answer;
+    if (e || !progress->has_creator) {
+        answer(&progress->saved, e);
+    } else {
+        creators_when_saved(broker, &progress->saved);
+    }
 }
 
 static err_t edit_entry(struct broker *broker, void *ctx, struct spec_edit *edit)
@@ -113,6 +142,22 @@ static err_t take_entry(struct progress *progress, size_t index)
     return NULL;
 }
 
+/* A shared entry keeps its reservation until the commit has ended. */
+static err_t take_counted_entry(struct progress *progress, size_t index)
+{
+    struct list_request *request = &progress->request;
+    if (!progress->has_creator) return take_entry(progress, index);
+    struct slice name = progress->kind->created_name(request, index);
+    size_t bytes = request->frame->body.n + frame_get(request->frame, SLICE("attributes")).n;
+    size_t shared_before = request->shared_count;
+    err_t e = creation_reserve(request->broker, request->call, created_type(progress), name,
+                               bytes / request->count);
+    if (e) return e;
+    e = take_entry(progress, index);
+    if (request->shared_count == shared_before) refresh_creator(progress, name);
+    return e;
+}
+
 static int64_t cost_of_entry(const struct progress *progress, bool is_shared)
 {
     const struct broker *broker = progress->request.broker;
@@ -131,7 +176,7 @@ static enum walk_result take_entries(struct walk *walk)
     struct progress *progress = LIST_OWNER(walk, struct progress, walk);
     while (has_entries(progress) && (walk->budget > 0 || !progress->is_sliced)) {
         size_t shared_before = progress->request.shared_count;
-        progress->error = take_entry(progress, progress->next++);
+        progress->error = take_counted_entry(progress, progress->next++);
         walk->budget -= cost_of_entry(progress, progress->request.shared_count > shared_before);
     }
     if (!has_entries(progress)) return WALK_DONE;
@@ -180,6 +225,8 @@ void list_request_run(struct broker *broker, struct call *call,
     struct list_request *request = &progress->request;
     bool may_wait = replicated_is_on(broker) || definitions_are_managed(broker);
     progress->is_sliced = may_slice(broker, call->body.n);
+    progress->has_creator =
+        kind->created_name && creation_user(broker, call, created_type(progress)).n;
     request->frame = progress->frame = frame_copy(call->frame);
     request->is_for_cluster = slice_eq(frame_get(call->frame, SCOPE_FIELD), SCOPE_CLUSTER);
     err_t e = kind->decode(request);

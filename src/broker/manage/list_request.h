@@ -36,6 +36,8 @@ struct list_request_kind {
     /* Takes the call when all entries are applied, and the shared ones are durable. */
     void (*reply)(struct list_request *request);
     bool deletes;
+    /* Only for a request that may create topics or groups: returns the entry's name. */
+    struct slice (*created_name)(const struct list_request *request, size_t index);
 };
 
 /* Makes a zeroed entry of this size the request's only one, and returns it. Call it first. */

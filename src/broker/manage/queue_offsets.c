@@ -3,6 +3,7 @@
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
 #include "broker/intake/half.h"
+#include "broker/quota/creation.h"
 #include "broker/replicated/replicated.h"
 #include "broker/shortened_log.h"
 #include "broker/start/later_queues.h"
@@ -99,9 +100,12 @@ static err_t check_queue_exists(struct broker *b, const struct update_offset_hea
                    SLICE_ARG(h->topic), h->queue_id, topic->read_queues);
 }
 
-static err_t check_update(struct broker *b, const struct update_offset_header *h)
+static err_t check_update(struct broker *b, const struct call *call, const struct update_offset_header *h)
 {
-    if (!groups_find_or_create(b->groups, h->consumer_group))
+    const struct group *group;
+    err_t e = creation_find_group(b, call, h->consumer_group, &group);
+    if (e) return e;
+    if (!group)
         return err_new(ERR_GROUP_NOT_FOUND, "Group %.*s not exist!", SLICE_ARG(h->consumer_group));
     if (!topics_find(b->topics, h->topic)) return err_new(ERR_TOPIC_NOT_FOUND, "Topic %.*s not exist!", SLICE_ARG(h->topic));
     if (h->queue_id < 0 || h->queue_id >= TOPIC_QUEUES_MAX)
@@ -168,7 +172,7 @@ void handle_update_offset(struct broker *b, struct call *call)
 {
     struct update_offset_header h;
     err_t e = header_decode(&update_offset_kind, call->frame, &h);
-    if (!e) e = check_update(b, &h);
+    if (!e) e = check_update(b, call, &h);
     if (e) {
         call_fail(call, e);
         return;

@@ -5,6 +5,7 @@
 #include "broker/manage/deletion.h"
 #include "broker/manage/kinds/kinds.h"
 #include "broker/manage/list_request.h"
+#include "broker/quota/creation.h"
 #include "broker/registration.h"
 #include "broker/replicated/replicated.h"
 #include "rpc/large_reply.h"
@@ -81,6 +82,11 @@ static struct slice if_shared(const struct list_request *r, struct slice name)
     return topic_is_shared(r->broker, name) ? name : SLICE("");
 }
 
+static struct slice name_created(const struct list_request *r, size_t index)
+{
+    return wanted_topic(r, index)->name;
+}
+
 static struct slice name_wanted(const struct list_request *r, size_t index)
 {
     return if_shared(r, wanted_topic(r, index)->name);
@@ -103,6 +109,7 @@ static err_t edit_topic(const struct list_request *r, size_t index, struct spec_
         .is_for_cluster = r->is_for_cluster && !is_static,
         .keep = frame_get(r->frame, KEEP_FIELD),
         .is_static = is_static,
+        .creator = creation_user(r->broker, r->call, CREATED_TOPIC),
     };
     return topic_edit_update(r->broker, &update, edit, arena);
 }
@@ -134,7 +141,8 @@ static err_t decode_topic(struct list_request *r)
 void handle_create_topic(struct broker *b, struct call *call)
 {
     static const struct list_request_kind kind = {
-        &topic_definitions, decode_topic, name_wanted, set_topic, edit_topic, reply_topics_set};
+        &topic_definitions, decode_topic, name_wanted, set_topic, edit_topic, reply_topics_set,
+        .created_name = name_created};
     list_request_run(b, call, &kind);
 }
 
@@ -187,7 +195,8 @@ static void set_mapping(struct list_request *r)
 void handle_create_static_topic(struct broker *b, struct call *call)
 {
     static const struct list_request_kind kind = {
-        &topic_definitions, decode_static_topic, name_wanted, set_topic, edit_topic, set_mapping};
+        &topic_definitions, decode_static_topic, name_wanted, set_topic, edit_topic, set_mapping,
+        .created_name = name_created};
     list_request_run(b, call, &kind);
 }
 
@@ -205,7 +214,8 @@ static err_t decode_topics(struct list_request *r)
 void handle_create_topics(struct broker *b, struct call *call)
 {
     static const struct list_request_kind kind = {
-        &topic_definitions, decode_topics, name_wanted, set_topic, edit_topic, reply_topics_set};
+        &topic_definitions, decode_topics, name_wanted, set_topic, edit_topic, reply_topics_set,
+        .created_name = name_created};
     list_request_run(b, call, &kind);
 }
 

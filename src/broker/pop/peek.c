@@ -23,7 +23,7 @@ static err_t check(struct broker *b, const struct call *call, const struct peek_
     if (!(b->cfg->broker.permission & PERM_READ)) return err_new(ERR_NO_PERMISSION, "the broker[%s] peeking message is forbidden", host);
     if (h->max_msg_nums < 0)
         return err_new(ERR_INVALID, "the broker[%s] cannot peek: maxMsgNums is negative", host);
-    return pop_check_names(b, call, h->topic, h->queue_id, h->consumer_group);
+    return pop_check_names(b, call, h->topic, h->queue_id, h->consumer_group, SLICE(""));
 }
 
 /* --- looking --- */

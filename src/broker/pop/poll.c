@@ -6,6 +6,7 @@
 #include "broker/lite/lite.h"
 #include "broker/pop/poll_memory.h"
 #include "broker/pop/pop_state.h"
+#include "broker/quota/creation.h"
 #include "broker/replicated/replicated.h"
 #include "broker/start/later_queues.h"
 
@@ -58,7 +59,8 @@ static err_t check_first(struct broker *b, const struct pop_header *h, char *tex
     return NULL;
 }
 
-err_t pop_check_names(struct broker *b, const struct call *call, struct slice topic_name, int32_t queue_id, struct slice group_name)
+err_t pop_check_names(struct broker *b, const struct call *call, struct slice topic_name, int32_t queue_id, struct slice group_name,
+                      struct slice creator)
 {
     char text[ADDR_TEXT_MAX];
     const struct topic *topic = topics_find(b->topics, topic_name);
@@ -68,7 +70,9 @@ err_t pop_check_names(struct broker *b, const struct call *call, struct slice to
     if (queue_id >= topic->config.read_queues)
         return err_new(ERR_INVALID, "queueId[%d] is illegal, topic:[%.*s] topicConfig.readQueueNums:[%d] consumer:[/%s]", queue_id,
                        SLICE_ARG(topic_name), topic->config.read_queues, addr_format(rpc_conn_remote(call->conn), text));
-    const struct group *group = groups_find_or_create(b->groups, group_name);
+    const struct group *group;
+    err_t e = creation_find_group_for(b, call, creator, group_name, &group);
+    if (e) return e;
     if (!group) return err_new(ERR_GROUP_NOT_FOUND, "subscription group [%.*s] does not exist, " SEE_FAQ, SLICE_ARG(group_name));
     if (!group->config.consume_enable) return err_new(ERR_NO_PERMISSION, "subscription group no permission, %.*s", SLICE_ARG(group_name));
     return NULL;
@@ -77,7 +81,7 @@ err_t pop_check_names(struct broker *b, const struct call *call, struct slice to
 static err_t check_names(struct broker *b, const struct call *call, const struct pop_header *h)
 {
     return pop_check_names(b, call, h->topic, h->queue_id,
-                           classes_group_name(b, h->consumer_group));
+                           classes_group_name(b, h->consumer_group), h->creator);
 }
 
 static err_t check_pop(struct broker *b, const struct call *call, const struct pop_header *h)
@@ -418,7 +422,7 @@ void handle_notification(struct broker *b, struct call *call)
     struct pop_header h = {
         .topic = n.topic, .consumer_group = n.consumer_group, .queue_id = n.queue_id, .poll_time = n.poll_time, .born_time = n.born_time,
         .order = n.order, .group_order = n.group_order, .attempt_id = n.attempt_id, .exp_type = n.exp_type, .exp = n.exp, .max_msg_nums = 1,
-        .client_id = n.client_id, .subscription_id = n.subscription_id,
+        .client_id = n.client_id, .subscription_id = n.subscription_id, .creator = n.creator,
     };
     if (!n.is_lite) begin(b, call, &h, true);
     else if ((e = check_notification(b, call, &h))) refuse(call, true, e);

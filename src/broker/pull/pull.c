@@ -9,6 +9,7 @@
 #include "broker/intake/traffic.h"
 #include "broker/master_slave/master_slave.h"
 #include "broker/pull/pull_filter.h"
+#include "broker/quota/creation.h"
 #include "broker/retention/retention.h"
 #include "broker/shortened_log.h"
 #include "broker/start/later_queues.h"
@@ -89,8 +90,9 @@ static err_t check_pull(struct broker *b, const struct call *call, const struct 
         return err_new(ERR_NO_PERMISSION, "the broker[%s] pulling message is forbidden", addr_format_ip(&b->advertised, text));
     if (call->code == REQUEST_LITE_PULL_MESSAGE && !b->cfg->broker.lite_pull)
         return err_new(ERR_NO_PERMISSION, "the broker[%s] for lite pull consumer is forbidden", addr_format_ip(&b->advertised, text));
-    *group = groups_find_or_create(b->groups, h->consumer_group);
     *forbidden = 0;
+    err_t e = creation_find_group(b, call, h->consumer_group, group);
+    if (e) return e;
     if (!*group)
         return err_new(ERR_GROUP_NOT_FOUND, "subscription group [%.*s] does not exist, " SEE_FAQ, SLICE_ARG(h->consumer_group));
     *forbidden = FORBIDDEN_GROUP;

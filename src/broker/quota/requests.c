@@ -12,6 +12,7 @@
 struct quota_request {
     struct call *call;
     struct quota_values change;
+    struct quota_reply reply;
 };
 
 static err_t edit_quota(struct broker *b, void *ctx, struct spec_edit *edit)
@@ -48,15 +49,36 @@ static err_t delete_quota(struct broker *b, void *ctx, struct spec_edit *edit)
 static void on_changed(struct broker *b, void *ctx, err_t e, bool changed)
 {
     struct quota_request *request = ctx;
-    definitions_reply(b, request->call, e, changed);
+    if (!e && request->reply.warning.n) {
+        reply_bean(request->call, NULL, NULL, &quota_reply_bean, &request->reply);
+    } else {
+        definitions_reply(b, request->call, e, changed);
+    }
     free(request);
 }
 
-static err_t check_subject(const struct broker *b, struct slice key)
+/* A quota may be set before its subject exists, but the name may also be misspelt. */
+static const char *find_warning(const struct broker *b, struct quota_subject subject,
+                                const struct quota_values *values)
 {
-    struct quota_subject subject;
-    err_t e = quota_key_parse(key, &subject);
-    if (e || subject.type != QUOTA_TOPIC || !subject.name.n) return e;
+    if (subject.type == QUOTA_TOPIC) {
+        bool exists = !subject.name.n || topics_find(b->topics, subject.name) ||
+                      definitions_get(b, &topic_definitions, subject.name).n;
+        return exists ? NULL : "a broker has no such topic; the quota applies once it does";
+    }
+    bool needs_users =
+        subject.name.n || values->of[QUOTA_TOPICS] > 0 || values->of[QUOTA_GROUPS] > 0;
+    if (needs_users && !b->cfg->security.authentication) {
+        return "authentication is off, so the quotas of named users and the limits on topics and "
+               "groups have no effect";
+    }
+    bool exists = !subject.name.n || auth_find(feature_accounts(b), subject.name);
+    return exists ? NULL : "a broker has no such user; the quota applies once it does";
+}
+
+static err_t check_subject(const struct broker *b, struct quota_subject subject)
+{
+    if (subject.type != QUOTA_TOPIC || !subject.name.n) return NULL;
     if (topic_name_is_local(subject.name) || topics_is_system(b->topics, subject.name)) {
         return err_new(ERR_INVALID, "system, retry, dead-letter and light topics cannot have a "
                                     "quota; set one for the user instead");
@@ -68,13 +90,16 @@ static void change_quota(struct broker *b, struct call *call, bool deletes)
 {
     struct arena arena = ARENA_EMPTY;
     struct quota_entry change;
+    struct quota_subject subject;
     err_t e = quota_change_decode(call->body, &arena, &change);
-    if (!e && !deletes) e = check_subject(b, change.key);
+    if (!e) e = quota_key_parse(change.key, &subject);
+    if (!e && !deletes) e = check_subject(b, subject);
     if (e) {
         call_fail(call, e);
     } else {
         struct quota_request *request = must_alloc(sizeof *request);
         *request = (struct quota_request){call, change.values};
+        if (!deletes) request->reply.warning = slice_text(find_warning(b, subject, &change.values));
         definitions_change(b, &(struct spec_change){&quota_definitions, &change.key, 1,
                                                     deletes ? delete_quota : edit_quota, on_changed,
                                                     request});

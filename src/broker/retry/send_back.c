@@ -4,6 +4,7 @@
 #include "broker/handlers.h"
 #include "broker/intake/dead_letter.h"
 #include "broker/intake/intake.h"
+#include "broker/quota/creation.h"
 #include "broker/retry/replay.h"
 #include "broker/intake/late.h"
 #include "broker/intake/put.h"
@@ -266,7 +267,7 @@ void handle_send_back(struct broker *b, struct call *call)
         err_free(e);
         return;
     }
-    if (!e) group = groups_find_or_create(b->groups, h.group);
+    if (!e) e = creation_find_group(b, call, h.group, &group);
     if (!e && !group) e = err_new(ERR_GROUP_NOT_FOUND, "subscription group not exist, %.*s " SEE_FAQ, SLICE_ARG(h.group));
     if (!e && group->config.retry_queues <= 0) {
         call_reply_ok(call);   /* the group wants nothing tried again */

@@ -52,6 +52,36 @@ err_t quota_key_parse(struct slice key, struct quota_subject *out)
                    QUOTA_NAME_MAX_BYTES);
 }
 
+static bool is_in_bytes(enum quota_limit limit)
+{
+    return limit == QUOTA_BYTES_IN || limit == QUOTA_BYTES_OUT || limit == QUOTA_RETAINED_BYTES;
+}
+
+bool quota_value_parse(enum quota_limit limit, struct slice text, int64_t *out)
+{
+    static const char units[] = {'K', 'M', 'G'};
+    bool is_unlimited = slice_eq(text, SLICE("unlimited"));
+    if (is_unlimited || slice_eq(text, SLICE("default"))) {
+        *out = is_unlimited ? QUOTA_UNLIMITED : QUOTA_UNSET;
+        return true;
+    }
+    if (!text.n) return false;
+    const char *unit = is_in_bytes(limit) ? memchr(units, text.p[text.n - 1], sizeof units) : NULL;
+    int shift = unit ? 10 * (int)(unit - units + 1) : 0;
+    int64_t number;
+    if (unit) text.n--;
+    if (!slice_to_i64(text, &number) || number < 1 || number > QUOTA_VALUE_MAX >> shift)
+        return false;
+    *out = number << shift;
+    return true;
+}
+
+const char *quota_value_syntax(enum quota_limit limit)
+{
+    return is_in_bytes(limit) ? "a size from 1 to 1024G, such as 10M, or 'unlimited' or 'default'"
+                              : "a whole number from 1 to 2^40, or 'unlimited' or 'default'";
+}
+
 static enum quota_limit find_limit(struct slice field)
 {
     enum quota_limit limit = 0;
@@ -114,13 +144,30 @@ static const struct bean_field change_rows[] = {
     {"subject", offsetof(struct quota_entry, key), &bean_text},
 };
 static const struct quota_entry no_change = {.values.of = {[0 ... QUOTA_LIMITS - 1] = QUOTA_KEEP}};
-static const struct bean change_bean = BEAN(struct quota_entry, change_rows, &no_change);
+const struct bean quota_change_bean = BEAN(struct quota_entry, change_rows, &no_change);
 
 static const struct bean_field list_rows[] = {
     {"partial", offsetof(struct quota_list, is_partial), &bean_bool},
     {"quotas", offsetof(struct quota_list, quotas), &bean_list, &entry_bean},
 };
 const struct bean quota_list_bean = BEAN(struct quota_list, list_rows, NULL);
+
+static const struct bean_field reply_rows[] = {
+    {"warning", offsetof(struct quota_reply, warning), &bean_text},
+};
+const struct bean quota_reply_bean = BEAN(struct quota_reply, reply_rows, NULL);
+
+static const struct bean_field creator_rows[] = {
+    {"name", offsetof(struct creator_entry, name), &bean_text},
+    {"type", offsetof(struct creator_entry, type), &bean_text},
+    {"user", offsetof(struct creator_entry, user), &bean_text},
+};
+const struct bean creator_entry_bean = BEAN(struct creator_entry, creator_rows, NULL);
+
+static const struct bean_field creator_list_rows[] = {
+    {"creators", offsetof(struct creator_list, creators), &bean_list, &creator_entry_bean},
+};
+const struct bean creator_list_bean = BEAN(struct creator_list, creator_list_rows, NULL);
 
 void quota_spec_encode(const struct quota_values *values, struct buf *out)
 {
@@ -147,15 +194,10 @@ struct quota_values quota_no_change(void)
     return no_change.values;
 }
 
-void quota_change_encode(const struct quota_entry *change, struct buf *out)
-{
-    bean_encode(&change_bean, change, JSON_RAW, out);
-}
-
 err_t quota_change_decode(struct slice body, struct arena *arena, struct quota_entry *out)
 {
     struct quota_entry change;
-    err_t e = bean_decode(&change_bean, body, arena, "quota", &change);
+    err_t e = bean_decode(&quota_change_bean, body, arena, "quota", &change);
     if (!e) e = quota_entry_check(&change);
     if (!e) *out = change;
     return e;

@@ -55,7 +55,28 @@ struct quota_list {
 
 enum { QUOTA_NAME_MAX_BYTES = 255, QUOTA_KEY_BYTES = QUOTA_NAME_MAX_BYTES + 16 };
 
-extern const struct bean quota_list_bean;
+/* The reply to PUT_QUOTA. */
+struct quota_reply {
+    struct slice warning; /* Why the quota has no effect for now; may be absent. */
+};
+
+/* A row of config/creators.json. */
+struct creator_entry {
+    struct slice name, type, user;
+};
+
+struct creator_list {
+    BEAN_LIST(struct creator_entry) creators;
+};
+
+extern const struct bean quota_list_bean, quota_reply_bean, creator_entry_bean, creator_list_bean;
+/* The body of PUT_QUOTA and DELETE_QUOTA: a struct quota_entry, which may use QUOTA_KEEP. */
+extern const struct bean quota_change_bean;
+
+/* Reads a value as a user writes it. */
+bool quota_value_parse(enum quota_limit limit, struct slice text, int64_t *out);
+/* Describes those texts, for an error message. */
+const char *quota_value_syntax(enum quota_limit limit);
 
 /* Writes the subject's key, and returns it. The key of a name that is too long does not parse. */
 struct slice quota_key_format(struct quota_subject subject, char out[static QUOTA_KEY_BYTES]);
@@ -69,9 +90,7 @@ err_t quota_spec_decode(struct slice spec, struct quota_values *out) MUST_CHECK;
 
 /* Returns values that are all QUOTA_KEEP. */
 struct quota_values quota_no_change(void);
-/* Appends the body of PUT_QUOTA or DELETE_QUOTA. */
-void quota_change_encode(const struct quota_entry *change, struct buf *out);
-/* Reads such a body, and refuses an unknown limit. Errors: BODY, and as quota_entry_check(). */
+/* Reads a change, and refuses an unknown limit. Errors: BODY, and as quota_entry_check(). */
 err_t quota_change_decode(struct slice body, struct arena *arena,
                           struct quota_entry *out) MUST_CHECK;
 /* Checks the key, and that each limit applies to the subject. Errors: INVALID. */

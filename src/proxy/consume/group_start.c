@@ -1,6 +1,7 @@
 #include "proxy/consume/group_start.h"
 
 #include "codec/remoting/requests.h"
+#include "proxy/access/creator.h"
 #include "proxy/checks.h"
 #include "proxy/consume/subscription.h"
 
@@ -16,6 +17,7 @@ struct registration {
     struct timer deadline;
     char *group;
     char *client_id;
+    struct principal principal;
     uint64_t hash;
     size_t pending;
     bool failed;
@@ -69,6 +71,7 @@ static void pop_nothing(struct registration *reg, struct broker_peer *broker, st
         .init_mode = FROM_END,
         .bname = slice_text(broker->name),
         .client_id = client.client_id,
+        .creator = creator_name(reg->proxy, &reg->principal),
         .subscription_id = client.subscription_id,
         .subscription = client.subscription,
     };
@@ -142,6 +145,7 @@ void group_start_register(struct request *r, const struct v2_subscription *subsc
         .next = next,
         .group = must_dup(resource_name(subscription->group)),
         .client_id = must_dup(r->client_id),
+        .principal = r->principal,
         .hash = hash,
         .pending = 1,
     };

@@ -2,6 +2,7 @@
 #include "proxy/consume/offsets.h"
 
 #include "codec/remoting/requests.h"
+#include "proxy/access/inner.h"
 
 enum { OFFSET_MS = 2000 };
 
@@ -46,7 +47,8 @@ static void ask(struct request *r, const struct v2_message_queue *queue, struct 
     if (!b) return;
     q->timeout_ms = OFFSET_MS;
     q->ctx = r;
-    broker_request(b, q);
+    if (q->code == REQUEST_UPDATE_CONSUMER_OFFSET) inner_request_for(r, b, q);   /* It may create the group. */
+    else broker_request(b, q);
 }
 
 /* --- places --- */

@@ -4,6 +4,7 @@
 #include "base/backoff.h"
 #include "base/log.h"
 #include "codec/remoting/requests.h"
+#include "proxy/access/creator.h"
 #include "proxy/consume/subscription.h"
 
 #include <stdlib.h>
@@ -164,6 +165,7 @@ static void ask(struct watch *w, struct poll *p)
     struct subscriber_fields client =
         subscription_fields(w->proxy, p->request->client_id, q->group);
     h.client_id = client.client_id;
+    h.creator = creator_name(w->proxy, &p->request->principal);
     h.subscription_id = client.subscription_id;
     header_set(&h, notification, order);
     if (h.group_order) header_set(&h, notification, group_order);

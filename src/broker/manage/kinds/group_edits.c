@@ -19,13 +19,14 @@ static err_t update_config(const struct broker *b, struct group_config wanted, b
 }
 
 err_t group_edit_update(const struct broker *b, const struct group_config *wanted,
-                        struct spec_edit *edit, struct arena *arena)
+                        struct slice creator, struct spec_edit *edit, struct arena *arena)
 {
     struct group_spec spec;
     err_t e = spec_decode(&group_spec_bean, edit->current, arena, &spec);
     if (!e) e = classes_check_group(b, wanted);
     if (!e) e = update_config(b, *wanted, edit->current.n, &spec.config, arena);
     if (e) return e;
+    if (!edit->current.n) spec.creator = creator;
     spec.deleted_on.count = 0;
     spec.disabled_on.count = 0;
     spec_encode(&group_spec_bean, &spec, edit->current, edit->spec);

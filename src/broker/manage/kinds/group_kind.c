@@ -7,6 +7,7 @@
 #include "broker/classes/listing.h"
 #include "broker/feature.h"
 #include "broker/manage/deletion.h"
+#include "broker/quota/creators.h"
 #include "meta/names.h"
 #include "meta/request_modes.h"
 
@@ -136,6 +137,7 @@ static void follow_spec(struct broker *b, struct slice name, const struct group_
     spec->config.name = name;
     if (name_set_has(&spec->disabled_on, own_broker_name(b))) spec->config.consume_enable = false;
     groups_put(b->groups, &spec->config);
+    creators_set(b, CREATED_GROUP, name, spec->creator);
     put_forbidden(b, name, &spec->forbidden, arena);
     put_modes(b, name, spec);
     classes_apply_mode(b, name);
@@ -181,7 +183,8 @@ static bool describe_group(struct broker *b, struct slice name, struct buf *out)
     if (!group) return false;
     struct arena arena = SPEC_ARENA;
     struct group_spec spec = {.config = group->config,
-                              .forbidden = list_forbidden(b, name, &arena)};
+                              .forbidden = list_forbidden(b, name, &arena),
+                              .creator = creators_find(b, CREATED_GROUP, name)};
     const struct request_mode *mode;
     for (size_t at = 0; (mode = request_modes_next(feature_request_modes(b), name, &at));)
         *SPEC_LIST_ADD(&arena, spec.modes) = *mode;
@@ -196,6 +199,7 @@ static const char *add_own_part(struct slice broker, struct group_spec *spec,
                                 struct group_spec *own, struct arena *arena)
 {
     const char *conflict = NULL;
+    if (!spec->creator.n) spec->creator = own->creator;
     name_set_put(&spec->deleted_on, broker, false, arena);
     if (spec->config.consume_enable && !own->config.consume_enable) {
         name_set_put(&spec->disabled_on, broker, true, arena);

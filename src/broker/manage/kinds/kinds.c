@@ -1,6 +1,7 @@
 #include "broker/manage/kinds/kinds.h"
 
 #include "broker/feature_table.h"
+#include "broker/quota/creators.h"
 #include "meta/request_modes.h"
 
 #include <stdlib.h>
@@ -65,6 +66,7 @@ void wait_for_saved_tables(struct broker *b, struct saver_waiter *waiter)
     saver_wait(&b->mappings.saver, add_step(all));
     groups_when_saved(b->groups, add_step(all));
     request_modes_when_saved(feature_request_modes(b), add_step(all));
+    creators_when_saved(b, add_step(all));
     offsets_when_saved(b->offsets, add_step(all));
     end_step(all);
 }

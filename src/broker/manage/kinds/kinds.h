@@ -30,6 +30,7 @@ struct topic_update {
     bool is_for_cluster;               /* Otherwise only this broker group's part is set. */
     struct slice keep;                 /* See KEEP_FIELD. */
     bool is_static;
+    struct slice creator; /* It is recorded if the topic is new. */
 };
 
 /* Creates or changes a topic. Errors: those of topics_set(), and TOPIC_NOT_FOUND with `keep`. */
@@ -56,7 +57,8 @@ void group_set_local_mode(struct broker *b, const struct request_mode *mode);
 
 /* Creates or changes a group on all broker groups. Errors: those of groups_set(). */
 err_t group_edit_update(const struct broker *b, const struct group_config *wanted,
-                        struct spec_edit *edit, struct arena *arena) MUST_CHECK;
+                        struct slice creator, struct spec_edit *edit,
+                        struct arena *arena) MUST_CHECK;
 
 /* Allows or forbids a topic. Errors: GROUP_NOT_FOUND. */
 err_t group_edit_readable(const struct group_readable *wanted, struct spec_edit *edit,

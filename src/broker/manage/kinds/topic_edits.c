@@ -95,6 +95,7 @@ err_t topic_edit_update(const struct broker *b, const struct topic_update *updat
         topic_spec_set_all_parts(&spec, part, arena);
     }
     if (update->is_for_cluster) drain_spare_members(b, edit->current, &spec, arena);
+    if (!exists) spec.creator = update->creator;
     spec.is_pinned |= update->is_static;
     spec.is_static |= update->is_static;
     topic_spec_settle(&spec, cluster_member_names(b, arena), arena);

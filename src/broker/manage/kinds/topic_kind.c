@@ -5,6 +5,7 @@
 #include "broker/barrier/retired_queues.h"
 #include "broker/layout/layout.h"
 #include "broker/manage/deletion.h"
+#include "broker/quota/creators.h"
 #include "meta/names.h"
 
 static bool can_be_shared(const struct broker *b, struct slice name)
@@ -109,6 +110,7 @@ static void follow_spec(struct broker *b, struct slice name, const struct topic_
     if (part) put_part(b, spec->config, part, old_part, arena);
     layout_follow_spec(b, name, spec, changes != topics_version(b->topics).counter);
     const struct topic *topic = topics_find(b->topics, name);
+    if (topic) creators_set(b, CREATED_TOPIC, name, spec->creator);
     if (topic && (!part || retired_queues_wanted(b, &topic->config) > part->read_queues)) {
         definitions_publish(b, &topic_definitions, name);
     }
@@ -159,6 +161,7 @@ static bool describe_topic(struct broker *b, struct slice name, struct buf *out)
         .config = topic->config,
         .places = {&(struct topic_place){own_broker_name(b), &part}, 1},
         .is_static = mappings_find(&b->mappings, name) != NULL,
+        .creator = creators_find(b, CREATED_TOPIC, name),
     };
     spec.is_pinned =
         spec.is_static || (layout_find(b, name) && !topic_config_is_keyed(&topic->config));
@@ -175,6 +178,7 @@ static void add_own_part(const struct broker *b, struct topic_spec *spec,
     if (part && !topic_parts_are_equal(part, known) && !(known && spec->layout)) {
         topic_spec_set_part(spec, own_broker_name(b), *part, arena);
     }
+    if (!spec->creator.n) spec->creator = own->creator;
     spec->is_pinned |= own->is_pinned;
     spec->is_static |= own->is_static;
     if (spec->is_pinned) topic_spec_settle(spec, cluster_member_names(b, arena), arena);
