@@ -69,6 +69,14 @@ room(broker
     classes/subscribers.c
     classes/table.c
     dedup/feature.c
+    dedup/first_copy.c
+    dedup/index.c
+    dedup/key.c
+    dedup/receipt.c
+    dedup/scan.c
+    dedup/sends.c
+    dedup/table.c
+    dedup/waiting.c
     definitions/cipher.c
     definitions/cluster_keys.c
     definitions/secrets.c

@@ -1,6 +1,8 @@
 #include "broker/broker.h"
 
 #include "broker/classes/classes.h"
+#include "broker/dedup/dedup.h"
+#include "broker/dedup/index.h"
 #include "broker/definitions/definitions.h"
 #include "broker/definitions/home.h"
 #include "broker/feature_table.h"
@@ -57,6 +59,7 @@ static void on_topic_changed(void *ctx, const struct topic *topic)
     registration_topic_changed(feature_registration(b), topic ? &topic->config : NULL);
     if (!topic) return;   /* store_delete_topic() is told by name */
     layout_follow_topic(b, topic);
+    dedup_follow_topic(b, topic);
     later_queues_topic_changed(b, topic);
     creators_topic_changed(b, topic->config.name);
     topic_publish_if_new(b, topic);
@@ -230,6 +233,7 @@ static struct broker_role first_role(const struct broker_options *o)
 static err_t close_store(const struct broker_options *o, struct store *store)
 {
     if (!store) return NULL;
+    dedup_index_free(o->dedup_index);   /* unless its feature has taken it */
     if (o->closing_store) o->closing_store(o->replication_ctx);
     return store_close(store);
 }

@@ -2,6 +2,7 @@
  * its files. Thread: the store's loop. */
 
 #include "base/log.h"
+#include "broker/dedup/index.h"
 #include "broker/group_settings.h"
 #include "broker/manage/configuration.h"
 #include "broker/replica.h"
@@ -26,6 +27,7 @@ struct state_mirror {
     struct store *store;
     struct batch_reader reader;
     struct state_files *files;
+    struct dedup_index *dedup;
     struct buf policies; /* as the store has them */
     bool has_policies;
     bool has_files;
@@ -34,6 +36,14 @@ struct state_mirror {
     int64_t opened_at;    /* the end of the log when the mirror started */
 };
 
+static void update_dedup_windows(struct state_mirror *mirror, struct slice policies)
+{
+    struct map windows = MAP_EMPTY;
+    topic_policies_list_windows(policies, &windows);
+    dedup_index_set_windows(mirror->dedup, &windows);
+    map_done_with(&windows, free);
+}
+
 static void update_policies(struct state_mirror *mirror)
 {
     const struct batch_reader *reader = &mirror->reader;
@@ -41,6 +51,7 @@ static void update_policies(struct state_mirror *mirror)
     struct slice policies = buf_slice(&reader->image.items[TABLE_POLICIES]);
     topic_policies_apply(mirror->store, buf_slice(&mirror->policies), policies,
                          !mirror->has_policies);
+    update_dedup_windows(mirror, policies);
     buf_clear(&mirror->policies);
     buf_put_slice(&mirror->policies, policies);
     mirror->has_policies = true;
@@ -115,6 +126,7 @@ static void delete_topic(void *ctx, struct slice topic, int64_t log_offset)
     struct state_mirror *mirror = ctx;
     (void)log_offset;
     store_delete_topic(mirror->store, topic);
+    dedup_index_set_window(mirror->dedup, topic, 0);
     map_put(&mirror->deleted, topic, mirror);
 }
 
@@ -152,6 +164,7 @@ struct state_mirror *state_mirror_new(const struct broker_options *options, stru
     mirror->continued_at = -1;
     mirror->options = *options;
     mirror->settings = group_settings_open(&mirror->options);
+    mirror->dedup = dedup_index_new(options, replica);
     reconfigure_store(mirror);
     saver_init_config(&mirror->config_file, options->fs, rpc_tasks(options->loop), options->config,
                       CONFIG_BROKER);
@@ -168,11 +181,19 @@ struct state_mirror *state_mirror_new(const struct broker_options *options, stru
     return mirror;
 }
 
+struct dedup_index *state_mirror_take_dedup_index(struct state_mirror *mirror)
+{
+    struct dedup_index *index = mirror->dedup;
+    mirror->dedup = NULL;
+    return index;
+}
+
 void state_mirror_free(struct state_mirror *mirror)
 {
     if (!mirror) return;
     store_on_record(mirror->store, SLICE(STATE_TOPIC), NULL, NULL);
     store_pause_expiry(mirror->store, false);
+    dedup_index_free(mirror->dedup);
     state_files_free(mirror->files);
     err_drop(saver_done(&mirror->config_file), "the request that waits gets the error");
     err_drop(group_settings_close(mirror->settings), "the commit log has the settings too");

@@ -149,6 +149,7 @@ static void start_broker(struct failover *node)
     node->cluster.home.is_takeover = node_now(node) < node->takeover_until_ms;
     options.closing_store = stop_sender;
     options.seed = random_u64(&node->random);
+    options.dedup_index = state_mirror_take_dedup_index(node->mirror);
     state_mirror_free(node->mirror);
     node->mirror = NULL;
     err_t e = broker_new(&options, &node->broker);

@@ -139,7 +139,7 @@ static err_t check_retry_name(struct broker *b, const struct call *call)
 /* A producer can put bytes that look like a record into a message. Their lengths can reach into
  * the messages that follow, and their properties can name another party's transaction. Only a real
  * record has an entry in its queue. */
-static bool has_queue_entry(struct store *store, const struct message *m)
+bool access_record_is_real(struct store *store, const struct message *m)
 {
     struct store_entry entry;
     if (store_entries(store, m->topic, m->queue_id, m->queue_offset, 1, &entry))
@@ -225,7 +225,7 @@ err_t access_check_record(struct broker *b, const struct call *call, const struc
                           struct slice group, uint32_t actions)
 {
     if (!b->cfg->security.authentication || guard_is_super(b->guard, &call->principal)) return NULL;
-    bool is_real = has_queue_entry(b->store, record);
+    bool is_real = access_record_is_real(b->store, record);
     if (store_is_cold(b->store)) return err_new(ERR_NOT_IN_MEMORY, "the queue is not in memory");
     if (!is_real) return guard_require_super(b->guard, &call->principal, request_name(call));
     return check_real_topic(b, call, record, group, actions);

@@ -33,6 +33,9 @@ struct slice access_listed_user(const struct broker *b, const struct call *call)
 /* Requires Pub on the cluster's reply topic: a reply is pushed whatever topic it names. */
 err_t access_check_reply(struct broker *b, const struct call *call) MUST_CHECK;
 
+/* Returns whether the record's queue has an entry for it. May leave the store cold. */
+bool access_record_is_real(struct store *store, const struct message *m);
+
 /* Judges a record that was found by an offset from the client. It must be a stored message, not
  * bytes inside one, and the caller needs one of `actions` on its real topic or on one of its light
  * queues. `group` is the request's consumer group, if any. Also NOT_IN_MEMORY: the store is then

@@ -1,7 +1,9 @@
 #include "broker/intake/delay.h"
 
 #include "broker/delay/wheel.h"
+#include "codec/handle/recall_handle.h"
 #include "codec/stored/properties.h"
+#include "meta/names.h"
 #include "timer/timer.h"
 
 #include <inttypes.h>
@@ -146,4 +148,16 @@ err_t intake_delay(struct broker *b, struct message *m, const struct known_prope
     m->batch_topic = false;
     m->properties = buf_slice(text);
     return NULL;
+}
+
+void intake_recall_handle(struct broker *b, const struct message *m, struct slice topic, struct slice unique_key, struct buf *out)
+{
+    struct buf time = BUF_EMPTY;
+    int64_t slot_ms;
+    bool waits = slice_eq(m->topic, SLICE(TIMER_TOPIC)) && slice_to_i64(properties_get(m->properties, SLICE("TIMER_OUT_MS")), &slot_ms);
+    if (!waits || topic_name_is_retry(topic)) return;
+    buf_put_i64_text(&time, slot_ms + 1);   /* it is in the tick that comes after it */
+    struct recall_handle handle = {topic, slice_text(b->cfg->broker.name), buf_slice(&time), unique_key};
+    recall_handle_encode(&handle, out);
+    buf_done(&time);
 }

@@ -18,4 +18,7 @@ err_t intake_delay(struct broker *b, struct message *m, const struct known_prope
  * Errors: REFUSED without a timer wheel. */
 err_t intake_delay_until(struct broker *b, struct message *m, int64_t due_ms, struct buf *text) MUST_CHECK;
 
+/* If m is a record of the timer topic, appends the handle with which it can be recalled until it is due. */
+void intake_recall_handle(struct broker *b, const struct message *m, struct slice topic, struct slice unique_key, struct buf *out);
+
 #endif

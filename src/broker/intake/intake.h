@@ -8,6 +8,8 @@
 #include "broker/state.h"
 #include "codec/handle/message_id.h"
 
+enum { BATCH_MESSAGES_MAX = 65536 };
+
 /* Finds the topic that h names, making it where that is allowed, and settles h->queue_id. *out is valid within the turn.
  * Errors: INVALID, NO_PERMISSION, TOPIC_NOT_FOUND, GROUP_NOT_FOUND, with the wording clients know. */
 err_t intake_topic(struct broker *b, const struct call *call, struct send_header *h, const struct topic **out) MUST_CHECK;

@@ -1,5 +1,7 @@
-/* The size of each topic that has messages. */
+/* The size of each topic that has messages, and what deduplication keeps of it. */
 #include "broker/classes/classes.h"
+#include "broker/dedup/dedup.h"
+#include "broker/dedup/index.h"
 #include "broker/metrics/collect.h"
 #include "store/topic_retention.h"
 
@@ -17,6 +19,18 @@ static bool copy_names(struct collector *c)
     return false;
 }
 
+static void put_dedup(struct collector *c, struct slice name)
+{
+    const struct dedup_topic *topic = dedup_find_topic(c->broker, name);
+    if (!topic) return;
+    int64_t now_ms = tasks_wall_ms(c->broker->tasks);
+    collect_put(c, METRIC_DEDUP_BYTES, &name, (int64_t)topic->table.bytes);
+    collect_put(c, METRIC_DEDUP_DUPLICATES, &name, topic->duplicates);
+    collect_put(c, METRIC_DEDUP_EVICTIONS, &name, topic->evictions);
+    collect_put(c, METRIC_DEDUP_MESSAGES, &name, (int64_t)topic->table.count);
+    collect_put(c, METRIC_DEDUP_WINDOW, &name, dedup_topic_effective_s(topic, now_ms));
+}
+
 enum step_result collect_topic_sizes(struct collector *c)
 {
     struct slice topic, unused;
@@ -27,6 +41,7 @@ enum step_result collect_topic_sizes(struct collector *c)
     }
     while (c->budget-- > 0) {
         if (!collect_next_names(c, &c->at, &topic, &unused)) return STEP_OVER;
+        put_dedup(c, topic);
         struct topic_size size = store_topic_size(c->broker->store, topic);
         if (size.local_bytes > 0)
             collect_put(c, METRIC_TOPIC_SIZE, LABELS(topic, SLICE("local")), size.local_bytes);

@@ -1,6 +1,6 @@
 /* topic_policies.h: the attributes of topics that a follower's store has to obey.
  *
- * Only topics with a retention rule of their own or with compaction are listed, so a follower need
+ * Only topics with a retention rule, compaction or a dedup window are listed, so a follower need
  * not parse topics.json. Thread: the store's loop.
  */
 #ifndef SKYLARK_BROKER_REPLICATED_TOPIC_POLICIES_H
@@ -20,5 +20,8 @@ void topic_policies_apply(struct store *store, struct slice before, struct slice
 
 /* Adds the names of the compacted topics to the keys of a map. */
 void topic_policies_list_compacted(struct slice text, struct map *out);
+
+/* Maps the topics with dedup.window to their seconds, each an int32_t that the caller frees. */
+void topic_policies_list_windows(struct slice text, struct map *out);
 
 #endif

@@ -1,3 +1,4 @@
+#include "broker/dedup/dedup.h"
 #include "broker/disk/catch_up.h"
 #include "broker/disk/disk.h"
 #include "broker/drain/drain.h"
@@ -17,13 +18,12 @@
 #include "codec/bytes/java_hash.h"
 #include "codec/handle/message_id.h"
 #include "codec/stored/properties.h"
-#include "codec/handle/recall_handle.h"
 #include "codec/stored/record.h"
 #include "meta/names.h"
 
 #include <stdlib.h>
 
-enum { UNIQUE_KEY_MAX = 64, BATCH_MESSAGES_USUAL = 64, BATCH_MESSAGES_MAX = 65536 };
+enum { UNIQUE_KEY_MAX = 64, BATCH_MESSAGES_USUAL = 64 };
 
 /* A message that waits to be as durable as asked. */
 struct pending_send {
@@ -37,6 +37,8 @@ struct pending_send {
     struct buf batch_ids;               /* of a batch: all ids, with commas; else empty */
     struct buf recall_handle;           /* of a message that waits for a time; else empty */
     bool one_record;                    /* a batch that has one id */
+    bool is_deduplicated;               /* Its topic has dedup.window. */
+    struct dedup_receipt *receipt;      /* NULL unless it has duplicates, or is a deduplicated half message */
     size_t unique_key_bytes;
     uint8_t unique_key[UNIQUE_KEY_MAX];
 };
@@ -67,6 +69,7 @@ HOT_PATH static void send_reply(struct pending_send *p, int32_t code, const char
         .msg_id = ids, .queue_id = p->queue_id, .queue_offset = p->appended.queue_offset, .transaction_id = unique_key,
         .batch_uniq_id = p->one_record ? unique_key : (struct slice){NULL, 0}, .recall_handle = buf_slice(&p->recall_handle),
     };
+    if (rarely(p->is_deduplicated)) dedup_complete_reply(p->receipt, &reply);
     call_reply_more(p->call, code, remark, &send_reply_kind, &reply, intake_trace_fields, p->broker, (struct slice){NULL, 0});
 }
 
@@ -75,6 +78,7 @@ static void pending_free(struct pending_send *p)
     if (!p) return;
     buf_done(&p->batch_ids);
     buf_done(&p->recall_handle);
+    if (rarely(p->receipt)) dedup_receipt_free(p->receipt);
     free(p);
 }
 
@@ -92,6 +96,7 @@ static void send_done(void *ctx, err_t e)
     if (rarely(p->weight))
         latency_add(&p->broker->stats.send_latency, read_clock_us(p->broker) - p->begun_us,
                     p->weight);
+    if (e && p->receipt) dedup_note_failure(p->broker, p->receipt);
     if (!e) send_reply(p, RESPONSE_SUCCESS, NULL);
     else if (intake_timed_out(e)) send_reply(p, err_response(e), err_text(e)), err_free(e);
     else send_failed(p->broker, p->call, e);
@@ -108,23 +113,20 @@ static struct pending_send *pending_new(struct broker *b, struct call *call, con
     if (rarely(p->weight)) p->begun_us = read_clock_us(b);
     p->queue_id = h->queue_id;
     p->batch_ids = p->recall_handle = BUF_EMPTY;
-    p->one_record = false;
+    p->one_record = p->is_deduplicated = false;
+    p->receipt = NULL;
     p->unique_key_bytes = unique_key.n < UNIQUE_KEY_MAX ? unique_key.n : 0;
     slice_move(p->unique_key, slice_of(unique_key.p, p->unique_key_bytes));
     return p;
 }
 
-/* With it the message can be taken back until it is due. */
-static void put_recall_handle(struct broker *b, const struct message *m, struct slice topic, struct slice unique_key, struct buf *out)
+/* `dedup` is NULL for a topic without dedup.window, here and below. */
+static void remember(struct pending_send *p, struct dedup_send *dedup, const struct message *m, const struct appended *appended)
 {
-    struct buf time = BUF_EMPTY;
-    int64_t slot_ms;
-    bool waits = slice_eq(m->topic, SLICE(TIMER_TOPIC)) && slice_to_i64(properties_get(m->properties, SLICE("TIMER_OUT_MS")), &slot_ms);
-    if (!waits || topic_name_is_retry(topic)) return;
-    buf_put_i64_text(&time, slot_ms + 1);   /* it is in the tick that comes after it */
-    struct recall_handle handle = {topic, slice_text(b->cfg->broker.name), buf_slice(&time), unique_key};
-    recall_handle_encode(&handle, out);
-    buf_done(&time);
+    if (usually(!dedup)) return;
+    dedup_note_stored(p->broker, dedup, m, appended);
+    p->is_deduplicated = true;
+    p->receipt = dedup_receipt_new(dedup);
 }
 
 /* What the topic took, for tools. */
@@ -133,7 +135,8 @@ HOT_PATH static void count_put(struct broker *b, struct slice topic, const struc
     traffic_put(b, topic, traffic_type(known), messages, bytes);
 }
 
-static err_t send_one(struct broker *b, struct call *call, const struct send_header *h, const struct topic *topic)
+static err_t send_one(struct broker *b, struct call *call, const struct send_header *h, const struct topic *topic,
+                      struct dedup_send *dedup)
 {
     struct known_properties known;
     struct message m;
@@ -154,8 +157,9 @@ static err_t send_one(struct broker *b, struct call *call, const struct send_hea
     intake_message(b, call, h, topic, &known, &m, &unique_key);
     e = intake_is_half(h, &known) ? intake_half(b, h, &known, &m, &text) : intake_delay(b, &m, &known, &text);
     struct pending_send *p = e ? NULL : pending_new(b, call, h, unique_key);
-    if (!e) put_recall_handle(b, &m, h->topic, unique_key, &p->recall_handle);
+    if (!e) intake_recall_handle(b, &m, h->topic, unique_key, &p->recall_handle);
     if (!e) e = write_gate_append(b, &m, 1, intake_wait(b, &known), send_done, p, &p->appended);
+    if (!e) remember(p, dedup, &m, &p->appended);
     if (e) pending_free(p);   /* refused: send_done will not run */
     else count_put(b, topic->config.name, &known, 1, p->appended.size);
     buf_done(&text);
@@ -223,13 +227,14 @@ HOT_PATH static void put_batch_ids(struct pending_send *p, const struct appended
 }
 
 static err_t append_batch(struct broker *b, struct call *call, const struct send_header *h, const struct known_properties *known,
-                          struct buf *messages)
+                          struct buf *messages, struct dedup_send *dedup)
 {
     size_t count = messages->n / sizeof(struct message);
     struct appended *appended = must_alloc(count * sizeof *appended);
     struct pending_send *p = pending_new(b, call, h, known->unique_key);
     err_t e = write_gate_append(b, (const struct message *)(const void *)messages->p, count,
                                 intake_wait(b, known), send_done, p, appended);
+    if (!e) remember(p, dedup, (const void *)messages->p, appended);
     int64_t bytes = 0;
     for (size_t i = 0; !e && i < count; i++) bytes += appended[i].size;
     if (e) pending_free(p);
@@ -240,7 +245,7 @@ static err_t append_batch(struct broker *b, struct call *call, const struct send
 
 /* In a topic of batches the whole body is one record, and has one id. */
 static err_t append_as_one(struct broker *b, struct call *call, const struct send_header *h, const struct topic *topic,
-                           const struct known_properties *known, size_t count)
+                           const struct known_properties *known, size_t count, struct dedup_send *dedup)
 {
     struct message m;
     err_t e = intake_check(h, known, call->body);
@@ -251,12 +256,14 @@ static err_t append_as_one(struct broker *b, struct call *call, const struct sen
     struct pending_send *p = pending_new(b, call, h, known->unique_key);
     p->one_record = true;
     e = write_gate_append(b, &m, 1, intake_wait(b, known), send_done, p, &p->appended);
+    if (!e) remember(p, dedup, &m, &p->appended);
     if (e) pending_free(p);
     else count_put(b, topic->config.name, known, (int64_t)count, p->appended.size);
     return e;
 }
 
-static err_t send_batch(struct broker *b, struct call *call, const struct send_header *h, const struct topic *topic)
+static err_t send_batch(struct broker *b, struct call *call, const struct send_header *h, const struct topic *topic,
+                        struct dedup_send *dedup)
 {
     if (h->topic.n > RECORD_TOPIC_MAX_V1)
         return err_new(ERR_MESSAGE_ILLEGAL, "message topic length too long %zu", h->topic.n);
@@ -272,8 +279,8 @@ static err_t send_batch(struct broker *b, struct call *call, const struct send_h
         : read_batch(b, call, h, topic, &messages);
     if (!e) e = quota_take(b, call, h->topic, messages.n / sizeof(struct message), call->body.n);
     bool is_one_record = topic->batches && known.unique_key.n && !mqtt_producers_split(b, call->body);
-    if (!e && is_one_record) e = append_as_one(b, call, h, topic, &known, messages.n / sizeof(struct message));
-    else if (!e) e = append_batch(b, call, h, &known, &messages);
+    if (!e && is_one_record) e = append_as_one(b, call, h, topic, &known, messages.n / sizeof(struct message), dedup);
+    else if (!e) e = append_batch(b, call, h, &known, &messages, dedup);
     buf_done(&messages);
     return e;
 }
@@ -283,6 +290,25 @@ static void reply_kept(struct broker *b, struct call *call, const struct send_he
 {
     struct pending_send kept = {.broker = b, .call = call, .queue_id = h->queue_id};
     send_reply(&kept, RESPONSE_SUCCESS, NULL);
+}
+
+/* Returns false if the call has been answered, or waits. Otherwise its body holds only new messages. This comes before the checks of
+ * layout and drain, whose refusal would send the retry of a stored message to another group. */
+static bool remove_duplicates(struct broker *b, struct call *call, const struct send_header *h, struct dedup_topic *topic,
+                              struct dedup_send *out)
+{
+    if (!dedup_check_send(b, topic, call, h, out)) return false;
+    if (!out->duplicates) return true;
+    call->body = buf_slice(&out->new_messages);
+    if (call->body.n) return true;
+    struct pending_send *p = pending_new(b, call, h, properties_get(h->properties, SLICE("UNIQ_KEY")));
+    p->appended = (struct appended){0};
+    p->one_record = out->is_one_record;
+    p->is_deduplicated = true;
+    p->receipt = dedup_receipt_new(out);
+    send_reply(p, RESPONSE_SUCCESS, NULL);
+    pending_free(p);
+    return false;
 }
 
 /* --- the handlers --- */
@@ -296,6 +322,9 @@ static void send(struct broker *b, struct call *call, const struct header_kind *
     catch_up_note_send(b, call);
     err_t e = header_decode(kind, call->frame, &h);
     if (!e && b->cfg->store.min_in_sync_replicas > 1) e = pair_check_send(b);
+    struct dedup_topic *remembered = e ? NULL : dedup_find_topic(b, h.topic);
+    struct dedup_send checked, *dedup = remembered ? &checked : NULL;
+    if (rarely(dedup) && !remove_duplicates(b, call, &h, remembered, dedup)) goto done;
     if (!e) e = layout_check_send(b, h.topic, h.queue_id, h.layout_version);
     if (!e) e = drain_check_send(b, h.topic);
     if (!e) e = intake_topic(b, call, &h, &topic);
@@ -308,10 +337,11 @@ static void send(struct broker *b, struct call *call, const struct header_kind *
     if (!e && disk_unsaved(b, call, topic)) goto done;
     if (!e && rarely(mqtt_producers_are_served(b)) && mqtt_producers_check(b, call, &h, is_batch, &e))
         goto done;
-    if (!e) e = is_batch ? send_batch(b, call, &h, topic) : send_one(b, call, &h, topic);
+    if (!e) e = is_batch ? send_batch(b, call, &h, topic, dedup) : send_one(b, call, &h, topic, dedup);
     if (err_code(e) == ERR_FIELD || err_code(e) == ERR_BODY) call_fail(call, e);   /* not looked at as a message: no trace fields */
     else if (e) note_refused(b, call, h.topic, e), send_failed(b, call, e);
 done:
+    if (rarely(dedup)) dedup_send_done(dedup);
     buf_done(&retried);
 }
 

@@ -80,10 +80,11 @@ static void conclude(void *ctx, err_t e)
 
 /* --- sending --- */
 
-/* These would make the other broker hold the message back again, or name this one's queues. */
+/* These would make the other broker hold the message back again, or name this one's queues.
+ * REAL_TOPIC stays, as in any message that has come due: it exempts the copy from dedup.window. */
 static bool is_left_out(struct slice name)
 {
-    static const char *const names[] = {"DELAY", "TRAN_MSG", "REAL_TOPIC", "REAL_QID", "WAIT"};
+    static const char *const names[] = {"DELAY", "TRAN_MSG", "REAL_QID", "WAIT"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         if (slice_eq(name, slice_text(names[i]))) return true;
     }

@@ -1,5 +1,6 @@
 /* A producer says how a transaction ended. Facts: docs/internals/protocol/remoting.md A11 */
 #include "broker/accounts/access.h"
+#include "broker/dedup/dedup.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/intake/put.h"
@@ -114,6 +115,18 @@ static void roll_back_soon(struct transactions *t, struct call *call, struct hal
     call_reply_ok(call);
 }
 
+/* Takes the call unless the message is new to its topic. The earlier commit is durable, so this one need not wait for its op record. */
+static bool skip_repeated_commit(struct transactions *t, struct call *call, struct half *half, const struct message *m,
+                                 const struct half_facts *facts)
+{
+    enum dedup_commit verdict = dedup_check_commit(t->broker, call, facts->topic, m);
+    if (verdict != DEDUP_COMMIT_REPEATED) return verdict == DEDUP_COMMIT_TAKEN;
+    transactions_ended(t, half, OUTCOME_COMMITTED);
+    ops_flush(t);
+    call_reply_ok(call);
+    return true;
+}
+
 static void end_it(struct transactions *t, struct call *call, const struct end_transaction_header *h, struct half *half, const struct message *m,
                    const struct half_facts *facts)
 {
@@ -122,6 +135,7 @@ static void end_it(struct transactions *t, struct call *call, const struct end_t
         roll_back_soon(t, call, half, facts);
         return;
     }
+    if (commits && skip_repeated_commit(t, call, half, m, facts)) return;
     struct ending *end = must_zero(sizeof *end + facts->topic.n);
     end->first_store_ms = half->first_store_ms;
     end->topic_bytes = facts->topic.n;

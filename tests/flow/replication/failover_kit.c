@@ -106,6 +106,7 @@ static void start_leader(void *ctx)
 {
     struct replicas *replicas = ctx;
     struct broker_options o = options_for(replicas, replicas->flow->disk);
+    o.dedup_index = state_mirror_take_dedup_index(replicas->mirror);
     state_mirror_free(replicas->mirror);
     o.store = replicas->leader = replicas->follower;
     replicas->follower = NULL;

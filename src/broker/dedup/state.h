@@ -1,0 +1,50 @@
+/* state.h: what the files of a leader's deduplication share. Thread: broker loop. */
+#ifndef SKYLARK_BROKER_DEDUP_STATE_H
+#define SKYLARK_BROKER_DEDUP_STATE_H
+
+#include "broker/dedup/dedup.h"
+#include "broker/dedup/index.h"
+#include "broker/feature.h"
+
+struct dedup {
+    struct dedup_index *index; /* NULL after the stop */
+    struct dedup_hasher hasher;
+    struct list held; /* in the order of arrival */
+    size_t held_count;
+    bool holds_for_load; /* Sends that waited for the index have not been dispatched again. */
+    struct timer poll;
+    int64_t resumed_due_ms; /* The deadline of the request that is dispatched again now, or 0. */
+};
+
+/* The result of a search for first copies. */
+struct dedup_search {
+    enum { SEARCH_DONE, SEARCH_WAITS, SEARCH_COLD, SEARCH_TOO_LARGE } state;
+    int64_t awaited_end; /* With SEARCH_WAITS: the log must be durable below it. */
+    size_t read_bytes;
+};
+
+enum { DEDUP_READ_BYTES_MAX = 64 << 20 };
+
+/* --- first_copy.c --- */
+
+/* Returns whether the log below an offset is as durable as an append with `wait` must be. */
+bool dedup_is_durable(struct broker *b, int64_t log_end, enum store_wait wait);
+/* Returns the slot of `by_key` that names this key, or else the empty one for it. */
+uint32_t *dedup_item_slot(const struct dedup_send *send, const struct dedup_key *key);
+/* Marks the items whose first copies the log holds. */
+struct dedup_search dedup_find_first_copies(struct broker *b, struct dedup_send *send);
+
+/* --- sends.c --- */
+
+/* Keeps the unique key of an item's first copy, unless it does not fit into the reply's list. */
+void dedup_keep_unique_key(struct dedup_send *send, struct dedup_item *item, struct slice key);
+
+/* --- waiting.c --- */
+
+/* Takes the call, and dispatches it again when the index is loaded and the log is durable below
+ * `log_end`. The call fails if that takes too long. */
+void dedup_hold(struct broker *b, struct call *call, int64_t log_end, enum store_wait wait);
+/* Resumes the calls that need wait no longer; at the broker's stop, it fails them all. */
+void dedup_resume(void *broker);
+
+#endif

@@ -1,0 +1,41 @@
+/* table.h: maps the hashes of one topic's recent messages to their log offsets.
+ *
+ * A large table is split into parts that grow and shrink on their own, so that no call moves more
+ * than some ten thousand entries. Times are seconds since 1970. No I/O. Thread: its owner.
+ */
+#ifndef SKYLARK_BROKER_DEDUP_TABLE_H
+#define SKYLARK_BROKER_DEDUP_TABLE_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+enum { DEDUP_NO_OFFSET = -1 };
+
+struct dedup_entry {
+    uint64_t hash;
+    int64_t log_offset;
+    uint32_t time_s;
+} __attribute__((packed, aligned(4)));
+
+/* Zero-initialized, it is empty. */
+struct dedup_table {
+    struct dedup_part *parts;
+    uint32_t part_count;
+    uint32_t next_expired, next_evicted; /* The parts whose turn it is. */
+    uint32_t forgotten_s;                /* No entry with a later time has been removed. */
+    size_t count;
+    size_t bytes; /* At most 48 for each entry, from the second one on (invariant DD5). */
+};
+
+void dedup_table_done(struct dedup_table *table);
+/* Returns the offset that was added last with this hash, or DEDUP_NO_OFFSET. */
+int64_t dedup_table_find(const struct dedup_table *table, uint64_t hash);
+/* Entries leave in the order in which they were added. */
+void dedup_table_add(struct dedup_table *table, struct dedup_entry entry);
+/* Removes the entries before a time from the next part. A pass over all parts has ended when
+ * `next_expired` is 0. Returns the work done, in entries. */
+size_t dedup_table_expire(struct dedup_table *table, uint32_t before_s);
+/* Removes the oldest sixth of the next part. The table must not be empty. */
+void dedup_table_evict(struct dedup_table *table);
+
+#endif
