@@ -28,11 +28,13 @@ room(admin
     broker/controller.c
     broker/engine.c
     broker/rocksdb.c
+    broker/resources.c
     broker/status.c
     cluster.c
     cluster/adopt.c
     cluster/adopt_common.c
     cluster/client.c
+    cluster/connections.c
     cluster/doctor.c
     cluster/doctor_bridges.c
     cluster/doctor_differences.c

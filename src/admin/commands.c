@@ -21,6 +21,7 @@
     X(replica_status_commands) X(replica_change_commands) X(replica_replace_commands) X(controller_commands) \
     X(container_commands) X(user_commands) X(acl_commands) X(acl_test_commands) \
     X(acl_import_commands) X(account_copy_commands) X(audit_commands) X(client_commands) \
+    X(connection_commands) X(broker_resource_commands) \
     X(route_commands) X(group_status_commands) X(monitor_commands) X(why_commands) \
     X(why_bridge_commands) X(why_mqtt_commands) X(doctor_commands) X(top_commands) \
     X(export_commands) X(export_metrics_commands) X(mirror_commands) X(rule_commands) \

@@ -3,6 +3,7 @@
 #include "broker/accounts/access.h"
 #include "broker/broker.h"
 #include "broker/classes/classes.h"
+#include "broker/connections/connections.h"
 #include "broker/definitions/gate.h"
 #include "broker/feature_table.h"
 #include "broker/handlers.h"
@@ -53,6 +54,7 @@ static void on_call(void *ctx, struct call *call)
     if (b->options.definitions && definitions_hold(b, call, on_call)) return;
     err_t e = b->guard ? access_admit(b, call) : NULL;
     if (!e) tenant_admit(b, call);
+    if (!e) connections_note_request(b, call);
     if (e)
         call_fail(call, e);
     else if (!call->principal.user_id || holdings_admit_call(b, call))

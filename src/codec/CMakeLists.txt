@@ -22,6 +22,7 @@ room(codec
     body/body_definitions.c
     body/body_group_config.c
     body/body_guests.c
+    body/body_open_connections.c
     body/body_resources.c
     body/body_ha.c
     body/body_heartbeat.c

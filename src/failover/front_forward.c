@@ -13,6 +13,7 @@
 #include "codec/remoting/requests.h"
 #include "cluster/signing.h"
 #include "rpc/reply_parts.h"
+#include "rpc/conn_facts.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -38,6 +39,7 @@ struct upstream {
     bool is_declaring; /* Nothing else is sent until the leader knows the client. */
     struct list unsent;
     struct addr source;
+    bool is_tls;
     char *certificate_name;
 };
 
@@ -166,11 +168,12 @@ static void sign_declaration(const struct upstream *upstream, struct frame_write
     char source[ADDR_TEXT_MAX];
     const struct frame_field fields[] = {
         {SLICE("source"), slice_text(addr_format(&upstream->source, source))},
+        {ORIGIN_TLS_FIELD, slice_text(upstream->is_tls ? "true" : "false")},
         {SLICE("certificateName"), slice_text(upstream->certificate_name)},
     };
     struct signer_request request = {
         .extra = fields,
-        .extra_count = upstream->certificate_name ? 2 : 1,
+        .extra_count = upstream->certificate_name ? 3 : 2,
     };
     signer_sign(upstream->front->signer, &request, w);
 }
@@ -272,6 +275,7 @@ static void declare_origin(struct upstream *upstream)
         .ctx = upstream,
     };
     upstream->source = origin.source;
+    upstream->is_tls = origin.is_tls;
     if (origin.certificate_name) upstream->certificate_name = must_strdup(origin.certificate_name);
     rpc_peer_request(upstream->peer, &request);
 }

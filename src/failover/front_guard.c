@@ -5,6 +5,7 @@
 #include "auth/signer.h"
 #include "base/log.h"
 #include "os/saved_table.h"
+#include "rpc/conn_facts.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -201,6 +202,7 @@ bool front_guard_declare_origin(struct front_guard *guard, struct call *call)
     }
     char *certificate_name = name.n ? must_dup(name) : NULL;
     rpc_conn_set_origin(call->conn, &source, certificate_name);
+    rpc_conn_declare_tls(call->conn, frame_get(call->frame, ORIGIN_TLS_FIELD));
     free(certificate_name);
     call_reply_ok(call);
     return true;

@@ -233,5 +233,5 @@ struct origin grpc_call_origin(const struct grpc_call *k)
     const struct stream *s = conn_stream(k->conn->conn);
     return (struct origin){.source = k->conn->remote, .certificate_name = s->certificate_name,
                            .connection_id = k->conn->id | UINT64_C(1) << 63,
-                           .is_own_process = s->is_own_process};
+                           .is_own_process = s->is_own_process, .is_tls = s->is_tls};
 }

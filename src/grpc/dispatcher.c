@@ -219,6 +219,21 @@ static void count_connections(struct grpc_dispatcher *d, int64_t change)
     if (d->options.metrics) metric_add(d->options.metrics, METRIC_CONNECTIONS, change);
 }
 
+static void close_connection(void *ctx, uint64_t conn_id)
+{
+    struct grpc_dispatcher *d = ctx;
+    struct forward_head head = {.call_id = conn_id, .kind = FORWARD_CLOSE};
+    forward_write(d->conn, head, SLICE(""));
+}
+
+static void note_report(struct grpc_dispatcher *d, struct slice body)
+{
+    struct grpc_conn_report report;
+    memcpy(&report, body.p, sizeof report);
+    grpc_roster_note(d->options.roster, &report, slice_skip(body, sizeof report),
+                     (struct grpc_roster_owner){close_connection, d});
+}
+
 static void on_record(void *ctx, uint8_t *p, size_t n)
 {
     struct grpc_dispatcher *d = ctx;
@@ -228,6 +243,8 @@ static void on_record(void *ctx, uint8_t *p, size_t n)
         begin_call(d, head.call_id, body);
     } else if (head.kind == FORWARD_CONNECTIONS) {
         count_connections(d, head.value);
+    } else if (head.kind == FORWARD_REPORT) {
+        note_report(d, body);
     } else if (head.kind == FORWARD_REFUSALS) {
         if (d->options.metrics) metric_add(d->options.metrics, METRIC_FRAMES_REFUSED, head.value);
     } else {
@@ -263,6 +280,7 @@ static void disconnect(struct grpc_dispatcher *d)
         abandon_call(LIST_OWNER(list_first(&d->open), struct dispatched_call, call.node));
     }
     count_connections(d, -d->connections);
+    if (d->options.roster) grpc_roster_forget(d->options.roster, d);
     conn_close(d->conn);
     d->conn = NULL;
 }

@@ -26,7 +26,8 @@ struct grpc_dispatcher;
 struct grpc_dispatcher_options {
     const struct grpc_service *const *services; /* They must outlive the dispatcher. */
     size_t service_count;
-    struct metrics *metrics; /* Of the dispatcher's loop; may be NULL. */
+    struct metrics *metrics;    /* Of the dispatcher's loop; may be NULL. */
+    struct grpc_roster *roster; /* The one in the server's options, which only this loop uses. */
     /* Runs once, after the server has been closed and all of its calls are gone. It must not free
      * the dispatcher. May be NULL. */
     void (*server_closed)(void *ctx);

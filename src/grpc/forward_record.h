@@ -17,7 +17,9 @@ enum forward_kind {
     FORWARD_GONE,        /* The value is the status that the server gave, or GRPC_OK if none. */
     FORWARD_CONNECTIONS, /* The value is the change in the number of connections. */
     FORWARD_REFUSALS,    /* The value is a number of refused connections or requests. */
+    FORWARD_REPORT,      /* The body is a struct grpc_conn_report, and the certificate name. */
     /* To the server. */
+    FORWARD_CLOSE,    /* The call id is that of a connection, which the server closes. */
     FORWARD_RESPONSE, /* The body is a message. */
     FORWARD_CONFIRM,  /* The service has handled the call's last message. */
     FORWARD_FINISH,   /* The value is the status, and the body its text. */

@@ -18,6 +18,7 @@ _Static_assert((int)GRPC_FORWARD_REQUEST_BYTES > (int)LOCAL_WINDOW, "see resume_
 
 struct grpc_forwarder {
     struct grpc_service service;
+    struct grpc_server *server;
     struct conn_group group;
     struct conn *conn; /* NULL once the dispatcher is gone. */
     struct map calls;  /* By call id. */
@@ -150,6 +151,16 @@ void grpc_forwarder_count(struct grpc_forwarder *f, enum metric which, int32_t n
     if (f->conn) forward_write(f->conn, (struct forward_head){.kind = kind, .value = n}, SLICE(""));
 }
 
+void grpc_forwarder_report(struct grpc_forwarder *f, const struct grpc_conn_report *report,
+                           struct slice certificate_name)
+{
+    if (!f->conn || (report->event == GRPC_CONN_SAMPLED && is_full(f))) return;
+    buf_clear(&f->scratch);
+    buf_put(&f->scratch, report, sizeof *report);
+    buf_put_slice(&f->scratch, certificate_name);
+    forward_write(f->conn, (struct forward_head){.kind = FORWARD_REPORT}, buf_slice(&f->scratch));
+}
+
 /* --- records from the dispatcher --- */
 
 static void on_record(void *ctx, uint8_t *p, size_t n)
@@ -157,6 +168,10 @@ static void on_record(void *ctx, uint8_t *p, size_t n)
     struct grpc_forwarder *f = ctx;
     struct forward_head head = forward_read_head(p);
     struct slice body = slice_of(p + sizeof head, n - sizeof head);
+    if (head.kind == FORWARD_CLOSE) {
+        grpc_server_close_conn(f->server, head.call_id);
+        return;
+    }
     struct grpc_call *k = map_get(&f->calls, forward_key(&head.call_id));
     if (!k) return;
     if (head.kind == FORWARD_RESPONSE) {
@@ -202,6 +217,7 @@ struct grpc_server *grpc_server_new_forwarding(struct stream *to_dispatcher,
     struct grpc_server *server = grpc_server_new(to_dispatcher->loop, NULL, 0, options);
     struct grpc_forwarder *f = must_zero(sizeof *f);
     f->service = (struct grpc_service){"", on_begin, on_message, on_half_closed, on_gone, f};
+    f->server = server;
     f->calls = MAP_EMPTY;
     list_init(&f->unannounced);
     list_init(&f->paused);

@@ -6,6 +6,7 @@
 #include "base/metrics/metrics.h"
 #include "grpc/grpc.h"
 #include "grpc/headers.h"
+#include "grpc/roster.h"
 #include "net/conn.h"
 #include "net/input_budget.h"
 #include "net/sniff.h"
@@ -145,6 +146,11 @@ struct grpc_call {
 /* Adds to METRIC_CONNECTIONS or METRIC_FRAMES_REFUSED, on the loop of the services. */
 void grpc_server_count(struct grpc_server *s, enum metric which, int32_t n);
 
+/* Reports to the roster, if there is one. */
+void grpc_server_report(struct grpc_conn *c, enum grpc_conn_event event);
+/* Closes the connection with this id, if it is still open. */
+void grpc_server_close_conn(void *server, uint64_t conn_id);
+
 /* --- session.c: a connection --- */
 void grpc_session_new(struct grpc_server *s, const struct sniffed *what);
 /* Logs why the client is refused. */
@@ -219,6 +225,7 @@ bool grpc_forwarder_blocks(const struct grpc_forwarder *f, const struct grpc_cal
 /* Stops reading the connection if the dispatcher is behind, until it has caught up. */
 void grpc_forwarder_throttle(struct grpc_forwarder *f, struct grpc_conn *c);
 void grpc_forwarder_count(struct grpc_forwarder *f, enum metric which, int32_t n);
+void grpc_forwarder_report(struct grpc_forwarder *f, const struct grpc_conn_report *report, struct slice certificate_name);
 /* Call it after all connections have been closed. Accepts NULL. */
 void grpc_forwarder_free(struct grpc_forwarder *f);
 

@@ -30,6 +30,31 @@ void grpc_server_count(struct grpc_server *s, enum metric which, int32_t n)
     else if (s->options.metrics) metric_add(s->options.metrics, which, n);
 }
 
+void grpc_server_close_conn(void *server, uint64_t conn_id)
+{
+    struct grpc_server *s = server;
+    LIST_EACH(&s->conns, node) {
+        struct grpc_conn *c = LIST_OWNER(node, struct grpc_conn, node);
+        if (c->id != conn_id) continue;
+        grpc_session_close(c, "closed by request");
+        return;
+    }
+}
+
+void grpc_server_report(struct grpc_conn *c, enum grpc_conn_event event)
+{
+    struct grpc_server *s = c->server;
+    if (!s->options.roster) return;
+    const struct stream *stream = conn_stream(c->conn);
+    struct slice name = slice_text(event == GRPC_CONN_OPENED ? stream->certificate_name : NULL);
+    struct grpc_conn_report report = {
+        event, {c->remote, .connection_id = c->id, .is_tls = stream->is_tls},
+        conn_received_bytes(c->conn), conn_written_bytes(c->conn)};
+    struct grpc_roster_owner owner = {grpc_server_close_conn, s};
+    if (s->forwarder) grpc_forwarder_report(s->forwarder, &report, name);
+    else grpc_roster_note(s->options.roster, &report, name, owner);
+}
+
 /* --- newcomers --- */
 
 static void tell_refused(struct grpc_server *s, const struct addr *remote, const char *why)
@@ -95,6 +120,9 @@ static void scan(void *ctx)
     LIST_EACH(&s->conns, node)
         if (grpc_session_look_after(LIST_OWNER(node, struct grpc_conn, node)) && !--left) break;
     timer_start(&s->loop->tasks, &s->scan, left ? SCAN_MS : 0);
+    if (!left) return;
+    LIST_EACH(&s->conns, node)
+        grpc_server_report(LIST_OWNER(node, struct grpc_conn, node), GRPC_CONN_SAMPLED);
 }
 
 /* A message that can never get a reservation is refused by its size, at once. */

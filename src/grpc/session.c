@@ -330,6 +330,7 @@ void grpc_session_new(struct grpc_server *s, const struct sniffed *what)
     if (nghttp2_session_server_new2(&c->session, s->callbacks, c, s->http_options)) abort();   /* memory is short */
     count(c, METRIC_CONNECTIONS, 1);
     c->conn = conn_new(&s->group, what->stream, &events, &limits, c);
+    grpc_server_report(c, GRPC_CONN_OPENED);
     begin(c);
 }
 
@@ -339,6 +340,7 @@ void grpc_session_close(struct grpc_conn *c, const char *why)
     log_debug("grpc.closed conn=%llu remote=%s why=\"%s\"", (unsigned long long)c->id, addr_format(&c->remote, remote), why);
     while (!list_empty(&c->calls)) grpc_call_free(LIST_OWNER(list_first(&c->calls), struct grpc_call, node));
     count(c, METRIC_CONNECTIONS, -1);
+    grpc_server_report(c, GRPC_CONN_CLOSED);
     timer_stop(tasks_of(c), &c->again);
     list_remove(&c->dirty);
     list_remove(&c->paused);

@@ -50,7 +50,7 @@ struct conn {
     bool closed;
     struct timer timer;         /* paused: ends what is stalled; else: goes on with `in` in a turn of its own */
     int64_t active_ms;
-    uint64_t received_bytes;
+    uint64_t received_bytes, written_bytes;
     struct input_claim claim;   /* for `in` */
     struct output_claim memory; /* for `out`, `writing` and `owner_bytes` */
     size_t owner_bytes;         /* See conn_count_output(). */
@@ -178,6 +178,7 @@ size_t conn_unsent_bytes(const struct conn *c)
 bool conn_is_behind(const struct conn *c) { return c->is_writing; }
 int64_t conn_active_ms(const struct conn *c) { return c->active_ms; }
 uint64_t conn_received_bytes(const struct conn *c) { return c->received_bytes; }
+uint64_t conn_written_bytes(const struct conn *c) { return c->written_bytes; }
 
 /* Memory for replies is bounded: who does not read them is not read from, and in the end closed. Units that have come already
  * wait in `in`. */
@@ -254,6 +255,7 @@ static void flush(struct conn *c)
         return;
     }
     c->active_ms = tasks_mono_ms(&c->group->loop->tasks);
+    c->written_bytes += c->out.total;
     c->writing = c->out;
     c->out = (struct output){.bytes = BUF_EMPTY, .parts = BUF_EMPTY};
     if (write_output(c, &c->writing) == WRITE_DONE) output_done(c->group, &c->writing);

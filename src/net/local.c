@@ -309,6 +309,7 @@ static void set_origin(struct local_pair *pair, const struct origin *client)
         pair->certificate_name = must_strdup(client->certificate_name);
     pair->end[1].stream.certificate_name = pair->certificate_name;
     pair->end[1].stream.is_own_process = !client;
+    pair->end[1].stream.is_tls = client && client->is_tls;
 }
 
 /* The letter is posted under the lock: after local_port_close() the loop may be gone. */

@@ -102,7 +102,7 @@ struct stream *replay_stream_new(struct stream *below, struct slice first)
                                           .delivered_bytes = op_delivered_bytes};
     struct replay *r = must_zero(sizeof *r);
     r->stream = (struct stream){below->loop, &ops, below->budget, below->certificate_name,
-                                below->is_own_process};
+                                below->is_own_process, below->is_tls};
     r->below = below;
     buf_put_slice(&r->first, first);
     timer_init(&r->again, give_first, r);

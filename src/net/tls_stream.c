@@ -360,7 +360,8 @@ struct stream *tls_stream_of(SSL *ssl, err_t failed, struct stream *below)
                                           .delivered_bytes = op_delivered_bytes};
     struct tls_stream *t = must_zero(sizeof *t);
     static const struct input_claim_events claim_events = {on_end, NULL, is_paused};
-    t->stream = (struct stream){below->loop, &ops, below->budget, NULL, below->is_own_process};
+    t->stream = (struct stream){below->loop, &ops, below->budget, NULL, below->is_own_process,
+                                .is_tls = true};
     input_claim_init(&t->claim, below->budget, tasks_of(t), &claim_events, t);
     t->below = below;
     t->failed = failed;

@@ -41,6 +41,7 @@ room(proxy
     routing/query_route.c
     routing/route.c
     session/clients.c
+    session/connections.c
     session/heartbeat.c
     session/questions.c
     session/settings.c

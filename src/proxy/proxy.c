@@ -6,6 +6,7 @@
 #include "proxy/access/client_key.h"
 #include "proxy/access/rpc_rules.h"
 #include "proxy/routing/announcer.h"
+#include "proxy/session/connections.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -71,6 +72,7 @@ static void admit_request(struct request *r, struct slice bytes)
         access_refuse(r, e);
         return;
     }
+    proxy_connections_note_call(r->proxy, c, &principal);
     e = check_memory(row, bytes.n);
     if (e) {
         request_refuse(r, V2_CODE_TOO_MANY_REQUESTS, "%s", err_text(e));
@@ -143,6 +145,7 @@ static void scan(void *ctx)
     if (p->scans % CLIENTS_SCAN == 0) clients_scan(&p->clients);
     facts_scan(&p->facts);
     brokers_scan(&p->brokers);
+    proxy_connections_scan(p);
     timer_start(p->tasks, &p->scan, SCAN_MS);
 }
 
@@ -165,6 +168,7 @@ err_t proxy_new(const struct proxy_options *o, struct proxy **out)
     p->polls = p->early = MAP_EMPTY;
     list_init(&p->requests);
     p->out = PB_OUT_EMPTY;
+    proxy_connections_init(p);
     brokers_init(&p->brokers, p);
     facts_init(&p->facts, p);
     clients_init(&p->clients, p);
@@ -182,6 +186,7 @@ const struct grpc_service *proxy_service(struct proxy *p) { return &p->service; 
 
 void proxy_announce(struct proxy *p, const char *name, const char *address)
 {
+    proxy_connections_set_name(p, name);
     p->announcer = announcer_new(p, name, address);
 }
 
@@ -242,6 +247,7 @@ void proxy_free(struct proxy *p)
     transactions_done(&p->transactions);
     facts_done(&p->facts);
     brokers_done(&p->brokers);
+    proxy_connections_done(p);
     proxy_access_done(p);
     pb_out_done(&p->out);
     save_config(p);

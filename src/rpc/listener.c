@@ -3,6 +3,7 @@
 #include "base/metrics/metrics.h"
 #include "net/local.h"
 #include "net/tls.h"
+#include "rpc/conn_facts.h"
 
 #include <stdlib.h>
 
@@ -18,7 +19,8 @@ static void on_accepted(void *ctx, struct stream *s, const struct addr *remote)
     struct rpc_listener *l = ctx;
     const struct rpc_options *o = &l->hub.options;
     if (!l->port) s = tls_stream_accept(o->server_tls, o->tls_mode, s);
-    rpc_conn_new(&l->hub, s, remote);
+    bool is_relayed = l->port && !s->is_own_process;
+    rpc_conn_new(&l->hub, s, remote)->is_relayed = is_relayed;
 }
 
 err_t rpc_listen(struct loop *loop, const struct addr *at, int tag, const struct rpc_service *service, const struct rpc_options *options,
@@ -55,6 +57,15 @@ struct addr rpc_listener_addr(const struct rpc_listener *l)
 }
 
 struct local_port *rpc_listener_port(const struct rpc_listener *l) { return l->port; }
+
+struct rpc_conn *rpc_listener_next(const struct rpc_listener *listener,
+                                   const struct rpc_conn *after)
+{
+    if (!listener) return NULL;
+    const struct list_node *head = &listener->hub.conns.head;
+    struct list_node *node = after ? after->node.next : head->next;
+    return node == head ? NULL : LIST_OWNER(node, struct rpc_conn, node);
+}
 
 void rpc_listener_quiesce(struct rpc_listener *l)
 {

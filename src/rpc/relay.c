@@ -232,7 +232,8 @@ static const struct conn_limits client_limits = {.max_unsent_bytes = UNSENT_MAX,
 static struct origin origin_of(const struct relayed *x)
 {
     return (struct origin){.source = x->remote, .connection_id = x->id,
-                           .certificate_name = conn_stream(x->client.conn)->certificate_name};
+                           .certificate_name = conn_stream(x->client.conn)->certificate_name,
+                           .is_tls = conn_stream(x->client.conn)->is_tls};
 }
 
 static void introduce_client(struct end *e)

@@ -79,6 +79,8 @@ void rpc_conn_unref(struct rpc_conn *c)
     if (--c->refs) return;
     assert(list_empty(&c->waiting));   /* R4 */
     LIST_EACH(&c->spares, node) free(LIST_OWNER(node, struct rpc_pending, node));
+    activity_done(&c->activity);
+    free(c->proxy_name);
     free(c->pending);
     free((char *)c->origin.certificate_name);
     free(c);
@@ -348,7 +350,10 @@ static void on_unit(void *ctx, uint8_t *p, size_t n)
         refuse(c, e);
         return;
     }
-    if (!c->has_origin) keep_certificate_name(c, conn_stream(c->conn)->certificate_name);
+    if (!c->has_origin) {
+        c->origin.is_tls = conn_stream(c->conn)->is_tls;
+        keep_certificate_name(c, conn_stream(c->conn)->certificate_name);
+    }
     rpc_conn_ref(c);
     if (!(f->flag & FRAME_FLAG_RESPONSE)) take_request(c, f);
     else if (is_part(c, f)) take_part(c, f);
@@ -385,6 +390,7 @@ struct rpc_conn *rpc_conn_new(struct rpc_hub *h, struct stream *s, const struct 
     c->tag = h->tag;
     c->id = atomic_fetch_add(&ids, 1) + 1;
     c->origin = (struct origin){*remote, NULL, c->id, s->is_own_process};
+    activity_init(&c->activity, &h->loop->tasks);
     count(h, METRIC_CONNECTIONS, 1);
     list_init(&c->waiting);
     list_init(&c->in_order);

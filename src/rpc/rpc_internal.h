@@ -3,6 +3,7 @@
 #define SKYLARK_RPC_RPC_INTERNAL_H
 
 #include "base/log.h"
+#include "net/activity.h"
 #include "net/conn.h"
 #include "rpc/reply_parts.h"
 
@@ -35,6 +36,9 @@ struct rpc_conn {
     struct addr remote;
     struct origin origin;        /* Owns its certificate name. */
     bool has_origin;             /* The certificate name is final. */
+    bool is_relayed, is_tls_unknown;
+    struct activity activity;
+    char *proxy_name;
     int tag;
     uint64_t id;
     struct rpc_pending **pending;   /* by slot: the low 16 bits of the opaque */

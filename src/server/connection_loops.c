@@ -254,6 +254,7 @@ static err_t open_member(struct connection_loops *loops, struct member *member)
     struct grpc_dispatcher_options dispatching = {.services = o->services,
                                                   .service_count = o->service_count,
                                                   .metrics = o->grpc.metrics,
+                                                  .roster = o->grpc.roster,
                                                   .server_closed = on_server_closed,
                                                   .ctx = loops};
     member->dispatcher = grpc_dispatcher_new(to_server, &dispatching);

@@ -17,6 +17,7 @@
 #include "os/random.h"
 #include "os/scrape.h"
 #include "proxy/proxy.h"
+#include "proxy/session/connections.h"
 #include "rpc/relay.h"
 #include "rpc/rpc.h"
 
@@ -206,6 +207,7 @@ static err_t start_grpc(struct edge *e)
     o.idle_close_ms = e->config->edge.idle_close_ms;
     o.max_streams = (uint32_t)e->config->netty.grpc_max_calls;
     o.metrics = &e->metrics;
+    o.roster = proxy_connections_roster(e->proxy);
     o.tls = certificate_tls(edge_grpc_certificate(e));
     o.security = &e->config->security;
     o.tls_only = e->config->netty.tls == TLS_ENFORCING;

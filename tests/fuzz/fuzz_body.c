@@ -9,6 +9,8 @@
 #include "codec/subscription_set.h"
 #include "codec/body/body_group_config.h"
 #include "codec/body/body_guests.h"
+#include "codec/body/body_open_connections.h"
+#include "codec/body/body_resources.h"
 #include "codec/body/body_heartbeat.h"
 #include "codec/body/body_host.h"
 #include "codec/body/body_lists.h"
@@ -51,7 +53,7 @@ static const struct bean *const beans[] = {
     &quota_list_bean, &quota_change_bean, &quota_reply_bean, &creator_list_bean,
     &cluster_members_bean, &stranded_definitions_bean, &drain_report_bean, &member_spec_bean,
     &class_list_bean, &sticky_file_bean, &sticky_table_bean, &replication_status_bean,
-    &client_running_bean, &guest_list_bean, &running_info_bean, &consume_result_bean, &lite_subscriptions_bean, &lite_overview_bean, &lite_parent_bean, &lite_topic_info_bean, &lite_client_info_bean, &lite_group_info_bean,
+    &client_running_bean, &guest_list_bean, &open_connections_bean, &resource_use_bean, &running_info_bean, &consume_result_bean, &lite_subscriptions_bean, &lite_overview_bean, &lite_parent_bean, &lite_topic_info_bean, &lite_client_info_bean, &lite_group_info_bean,
     &mqtt_broker_report_bean, &mqtt_session_rows_bean, &mqtt_retained_rows_bean,
     &mqtt_session_report_bean, &mqtt_kick_report_bean,
 };

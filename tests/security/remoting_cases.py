@@ -283,6 +283,10 @@ def skylark_cases():
     yield Case(90013, [topic("Pub|Sub|Get")], T)
     yield Case(90014, [group("Sub|Get")], G)
     yield Case(90015, READ_CLUSTER)
+    yield Case(90205, [])  # tests/system/operations/connections checks whose they reach.
+    yield Case(90206, CHANGE_CLUSTER, {"id": "0", "address": "a"}, answers=(NOT_FOUND,))
+    yield Case(90207, SUPER, {"name": "proxy"})
+    yield Case(90208, READ_CLUSTER)
     yield Case(90021, SUPER, {}, {"consumers": []})
     yield Case(90041, [group("Get")], G)
     yield Case(90042, [group("Update")], G | {"classId": "absent"}, answers=(22,))

@@ -1,9 +1,12 @@
 /* commands.c: `cluster export`, `cluster diff` and `cluster apply`. */
 #include "admin/command.h"
 #include "admin/definitions_file/plan.h"
+#include "base/hex.h"
 #include "rpc/rpc.h"
 
-enum { STEP_TIMEOUT_MS = 30000 };
+#include <openssl/sha.h>
+
+enum { STEP_TIMEOUT_MS = 30000, PLAN_ID_BYTES = 8 };
 
 static void end_apply(struct job *j)
 {
@@ -61,19 +64,41 @@ static err_t confirm(struct job *j, size_t deletions)
     return e;
 }
 
+/* Returns a digest of the plan, which is all that the outcome holds so far. */
+static struct slice digest_plan(struct job *j)
+{
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    struct buf text = BUF_EMPTY;
+    outcome_print(&j->outcome, &(struct outcome_style){0}, &text);
+    SHA256(text.p, text.n, hash);
+    buf_done(&text);
+    return hex_encode(slice_of(hash, PLAN_ID_BYTES), HEX_LOWER,
+                      job_take(j, (size_t)2 * PLAN_ID_BYTES));
+}
+
+static err_t check_previewed(struct job *j)
+{
+    struct slice expected = job_param(j, "plan");
+    if (!expected.p || slice_eq(expected, digest_plan(j))) return NULL;
+    return err_new(
+        ERR_REFUSED,
+        "the plan is not the one that was previewed, so nothing was changed; preview it again");
+}
+
 static void show_plan(struct job *j)
 {
     struct file_plan *plan = j->state;
     struct file_counts n = plan->counts = file_plan_report(plan, &j->outcome);
     bool differs = n.created || n.updated || n.deleted;
     if (differs && !plan->is_dry_run) {
-        err_t e = confirm(j, n.deleted);
+        err_t e = check_previewed(j) ?: confirm(j, n.deleted);
         if (e)
             job_fail(j, e);
         else
             file_send_changes(j, read_result);
         return;
     }
+    if (param_has(j->params, "text")) outcome_text(&j->outcome, SLICE("plan"), digest_plan(j));
     outcome_line(&j->outcome, "%zu to create, %zu to update, %zu to delete; nothing was changed",
                  n.created, n.updated, n.deleted);
     j->bad = differs && !param_has(j->params, "dry-run");
@@ -97,16 +122,22 @@ static void make_plan(struct job *j)
 static void read_file(struct job *j, bool is_dry_run)
 {
     struct file_plan *plan = j->state = job_take(j, sizeof *plan);
+    struct slice text = job_param(j, "text");
+    const char *path = text.p ? "text" : (const char *)job_copy(j, job_param(j, "file")).p;
     *plan = (struct file_plan){
         .arena = job_arena(j),
-        .file = {(const char *)job_copy(j, job_param(j, "file")).p, j->call, job_arena(j)},
+        .file = {path, j->call, job_arena(j)},
         .caller = slice_text(admin_options(j->admin)->credentials.access_key),
         .is_dry_run = is_dry_run,
         .prunes = param_has(j->params, "prune"),
         .resizes = param_has(j->params, "resize"),
     };
     plan->arena->limit = SIZE_MAX;
-    err_t e = decl_file_load(&plan->file);
+    err_t e = NULL;
+    if (param_has(j->params, "file") == param_has(j->params, "text"))
+        e = err_new(ERR_USAGE, "give either FILE or --text");
+    else
+        e = text.p ? decl_file_parse(&plan->file, text) : decl_file_load(&plan->file);
     if (e)
         job_fail(j, e);
     else
@@ -127,11 +158,15 @@ static void apply_file(struct job *j)
 #define CLUSTER_PARAM \
     {"cluster", NULL, PARAM_VALUE, "CLUSTER", "The cluster, if the name servers know several."}
 #define FILE_PARAMS \
-    {"file", NULL, PARAM_WORD, "FILE", NULL}, \
+    {"file", NULL, PARAM_MORE, "FILE", NULL}, \
+    {"text", NULL, PARAM_VALUE, "YAML", "The definitions themselves, instead of a file."}, \
     {"prune", NULL, PARAM_SWITCH, NULL, "Include the deletion of what a section does not list."}, \
     {"resize", NULL, PARAM_SWITCH, NULL, \
      "Allow fewer queues, and other queues or brokers for an ordered topic."}, \
     CLUSTER_PARAM
+#define API_FILE \
+    {"text", API_TEXT, .is_required = true, .max = API_JSON_MAX_BYTES, .shown_as = "FILE"}, \
+    {"prune", API_BOOLEAN}, {"resize", API_BOOLEAN}, API_CLUSTER
 /* clang-format on */
 
 static const struct param export_params[] = {CLUSTER_PARAM, {.name = NULL}};
@@ -139,10 +174,12 @@ static const struct param diff_params[] = {FILE_PARAMS, {.name = NULL}};
 static const struct param apply_params[] = {
     FILE_PARAMS,
     {"dry-run", NULL, PARAM_SWITCH, NULL, "Show the plan without changing anything."},
+    {"plan", NULL, PARAM_VALUE, "ID",
+     "Refuse any plan but the one that 'cluster diff --text' has named."},
     {.name = NULL},
 };
 
-#define SHAPE_PLAN "message! warning? changes:[action! kind! name! brokers! details!]!"
+#define SHAPE_PLAN "message! plan? warning? changes:[action! kind! name! brokers! details!]!"
 
 const struct command definitions_file_commands[] = {
     {.name = "cluster export",
@@ -154,13 +191,17 @@ const struct command definitions_file_commands[] = {
              "a cluster as a file for 'cluster apply'. Each secret is written as \"keep\".\n\n"
              "Example:\n"
              "  skylark admin cluster export > cluster.yaml\n",
-     .result = "yaml! warnings:texts!"},
+     .result = "yaml! warnings:texts!",
+     .routes = API_ROUTES({"GET", "/definitions", "exportDefinitions", API_PARAMS(API_CLUSTER)})},
     {.name = "cluster diff",
      .params = diff_params,
      .start = diff_file,
      .timeout_ms = STEP_TIMEOUT_MS,
      .summary = "Show what 'cluster apply' would change; exit status 1 if anything.",
-     .result = SHAPE_PLAN},
+     .result = SHAPE_PLAN,
+     .routes =
+         API_ROUTES({"POST", "/definitions/preview", "previewDefinitions", API_PARAMS(API_FILE),
+                     .summary = "Show what an import of definitions would change."})},
     {.name = "cluster apply",
      .params = apply_params,
      .start = apply_file,
@@ -172,6 +213,10 @@ const struct command definitions_file_commands[] = {
              "Examples:\n"
              "  skylark admin cluster apply cluster.yaml\n"
              "  skylark admin cluster apply cluster.yaml --prune --dry-run\n",
-     .result = SHAPE_PLAN " " SHAPE_BEHIND},
+     .result = SHAPE_PLAN " " SHAPE_BEHIND,
+     .routes = API_ROUTES(
+         {"POST", "/definitions/apply", "applyDefinitions",
+          API_PARAMS(API_FILE, {"plan", .max = 64,
+                                .help = "The plan of a preview. Any other plan is refused."})})},
     {.name = NULL},
 };

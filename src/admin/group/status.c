@@ -1,5 +1,6 @@
-/* What members of a group say of themselves: consumerStatus, subscription check. */
+/* What members of a group say of themselves: consumerStatus, group consumer, subscription check. */
 #include "admin/group/group.h"
+#include "base/map.h"
 #include "codec/body/body_running.h"
 
 #include <stdlib.h>
@@ -159,11 +160,49 @@ static void put_rates(struct table *t, const struct client_running *info)
     table_sort(t, 1);
 }
 
+static void put_popped(struct job *j, const struct client_running *info)
+{
+    static const struct column columns[] = {
+        {"topic", CELL_TEXT},          {"brokerName", CELL_TEXT},       {"queueId", CELL_NUMBER},
+        {"waitAckCount", CELL_NUMBER}, {"lastPopTimestamp", CELL_TIME},
+    };
+    struct table *t = OUTCOME_TABLE(&j->outcome, "popQueues", columns);
+    for (size_t i = 0; i < info->popped.count; i++) {
+        const struct client_queue *q = &info->popped.items[i];
+        row_text(t, q->queue.topic);
+        row_text(t, q->queue.broker);
+        row_number(t, q->queue.queue_id);
+        row_number(t, q->state.cached);
+        row_time(t, q->state.last_pull_ms);
+    }
+    table_sort(t, 3);
+}
+
+/* As rows, so that a client cannot choose the names of an API reply's members. */
+static void put_properties(struct job *j, const struct client_running *info)
+{
+    static const struct column columns[] = {{"key", CELL_TEXT}, {"value", CELL_TEXT}};
+    struct table *t = OUTCOME_TABLE(&j->outcome, "properties", columns);
+    for (size_t i = 0; i < info->properties.count; i++) {
+        row_text(t, info->properties.items[i].key);
+        row_text(t, info->properties.items[i].value);
+    }
+    table_sort(t, 1);
+}
+
+static bool is_short_form(const struct job *j) { return param_has(j->params, "client-id"); }
+
+static struct slice wanted_client(const struct job *j)
+{
+    return is_short_form(j) ? job_param(j, "client-id") : slice_trim(job_param(j, "clientId"));
+}
+
 static void report_one(struct job *j, const struct told *one)
 {
     const struct client_running *info = &one->info;
     outcome_text(&j->outcome, SLICE("clientId"), one->client);
-    for (size_t i = 0; i < info->properties.count; i++)
+    if (is_short_form(j)) put_properties(j, info);
+    for (size_t i = 0; !is_short_form(j) && i < info->properties.count; i++)
         outcome_text(&j->outcome, info->properties.items[i].key, info->properties.items[i].value);
     struct table *t = OUTCOME_TABLE(&j->outcome, "subscriptions", expression_columns);
     for (size_t i = 0; i < info->subscriptions.count; i++) {
@@ -172,6 +211,7 @@ static void report_one(struct job *j, const struct told *one)
     }
     table_sort(t, 1);
     put_queues(OUTCOME_TABLE(&j->outcome, "queues", queue_columns), info);
+    if (is_short_form(j)) put_popped(j, info);
     put_rates(OUTCOME_TABLE(&j->outcome, "rates", rate_columns), info);
     if (!info->stacks.p) return;
     struct table *stacks = outcome_texts(&j->outcome, "jstack");
@@ -184,25 +224,44 @@ static void on_told(struct job *j)
     struct state *s = j->state;
     struct replies all = j->replies;
     take_told(j, s);
-    if (param_has(j->params, "clientId") && s->count) report_one(j, &s->told[0]);
+    if ((is_short_form(j) || param_has(j->params, "clientId")) && s->count) report_one(j, &s->told[0]);
     else if (s->count) report_all(j, s);
     job_end_with(j, &all);
+}
+
+/* Maps each client id to the reply of the first broker that lists it. */
+static void find_brokers_of_clients(struct job *j, struct map *out)
+{
+    for (size_t i = j->replies.list.count; i-- > 0;) {
+        struct reply *r = j->replies.list.items[i];
+        struct consumer_connections one;
+        if (r->code) continue;
+        err_t e = bean_decode(&consumer_connections_bean, r->body, job_arena(j), "answer", &one);
+        for (size_t k = 0; !e && k < one.connections.count; k++)
+            map_put(out, one.connections.items[k].client_id, r);
+        err_drop(e, "group_merge_connections() has reported it");
+    }
 }
 
 static void on_members(struct job *j)
 {
     struct state *s = job_take(j, sizeof *s);
-    struct slice only = slice_trim(job_param(j, "clientId"));
+    struct slice only = wanted_client(j);
+    struct map brokers = MAP_EMPTY;
     struct replies all = j->replies;
     size_t asked = 0;
     s->members = group_merge_connections(j);
     j->state = s;
+    find_brokers_of_clients(j, &brokers);
+    admin_restart_deadline(j->admin); /* A silent broker has used up the time. */
     for (size_t i = 0; i < s->members.connections.count; i++) {
         struct slice client = s->members.connections.items[i].client_id;
-        if (only.n && !slice_eq(only, client)) continue;
-        ask_member(j, &j->brokers.list.items[0].broker, client, param_has(j->params, "jstack"));
+        const struct reply *at = map_get(&brokers, client);
+        if (!at || ((only.n || is_short_form(j)) && !slice_eq(only, client))) continue;
+        ask_member(j, &at->broker, client, param_has(j->params, "jstack"));
         asked++;
     }
+    map_done(&brokers);
     if (asked) job_wait(j, on_told);
     else if (s->members.connections.count)
         job_fail(j, err_new(ERR_NOT_FOUND,
@@ -224,13 +283,38 @@ static const struct param status_params[] = {
     {.name = NULL},
 };
 
+static const struct param consumer_params[] = {
+    {"group", NULL, PARAM_WORD, "GROUP", NULL},
+    {"client-id", NULL, PARAM_WORD, "CLIENT_ID", NULL},
+    {"jstack", NULL, PARAM_SWITCH, NULL, "Include the client's thread dump."},
+    {.name = NULL},
+};
+
 static const struct param check_params[] = {{"group", NULL, PARAM_WORD, "GROUP", NULL}, {.name = NULL}};
 
 #define SHAPE_AGREEMENT                                                                            \
     "disagreements:[topic clientId subExpression otherClientId otherSubExpression] "               \
     "subscriptionsAgree:bool members:[clientId version consumeType queues:int cachedMsgCount:int]"
 
+#define SHAPE_RUNNING(mark)                                                                        \
+    " subscriptions:[topic subExpression]" mark " queues:[topic brokerName queueId:int "           \
+    "commitOffset:int cachedMsgCount:int lastPullTimestamp:time lastConsumeTimestamp:time "        \
+    "locked:bool droped:bool]" mark " rates:[topic pullRT:number pullTPS:number consumeRT:number " \
+    "consumeOKTPS:number consumeFailedTPS:number consumeFailedMsgs:int]" mark " jstack:texts?"
+
 const struct command group_status_commands[] = {
+    {.name = "group consumer", .params = consumer_params, .start = consumer_status, .timeout_ms = 10000,
+     .summary = "Show a consumer's running info: settings, queues, rates and threads.",
+     .help = "Ask one consumer for its running info. 'group describe' lists the client ids.\n"
+             "A gRPC client reports only its threads.\n\n"
+             "Example:\n"
+             "  skylark admin group consumer billing 10.0.0.7@4711 --jstack\n",
+     .result = "clientId properties:[key! value] popQueues:[topic brokerName queueId:int "
+               "waitAckCount:int lastPopTimestamp:time]" SHAPE_RUNNING(""),
+     .routes = API_ROUTES(
+         {"GET", "/groups/{group}/consumer", "getConsumerRunningInfo",
+          API_PARAMS(API_GROUP, {"clientId", .is_required = true, .help = "The consumer's client id."},
+                     {"jstack", API_BOOLEAN})})},
     {.name = "subscription check", .params = check_params, .start = consumer_status,
      .summary = "Check a group for inconsistent subscriptions; exit status 1 if found.",
      .help = "Ask each consumer of a group for its subscriptions, and list those that\n"
@@ -241,10 +325,6 @@ const struct command group_status_commands[] = {
      .result = SHAPE_AGREEMENT},
     {.name = "consumerStatus", .params = status_params, .start = consumer_status, .timeout_ms = 10000,
      .summary = "Show the runtime state of a group's consumers, and check their subscriptions.",
-     .result = SHAPE_AGREEMENT
-     " clientId? subscriptions:[topic subExpression]? queues:[topic brokerName queueId:int "
-     "commitOffset:int cachedMsgCount:int lastPullTimestamp:time lastConsumeTimestamp:time "
-     "locked:bool droped:bool]? rates:[topic pullRT:number pullTPS:number consumeRT:number "
-     "consumeOKTPS:number consumeFailedTPS:number consumeFailedMsgs:int]? jstack:texts? *"},
+     .result = SHAPE_AGREEMENT " clientId?" SHAPE_RUNNING("?") " *"},
     {.name = NULL},
 };

@@ -2,6 +2,7 @@
 #include "auth/guard.h"
 #include "broker/handlers.h"
 #include "rpc/reply.h"
+#include "rpc/conn_facts.h"
 
 #include <stdlib.h>
 
@@ -24,6 +25,7 @@ static err_t declare_origin(struct broker *b, const struct call *call)
                        CERTIFICATE_NAME_BYTES_MAX);
     char *text = name.n ? must_dup(name) : NULL;
     rpc_conn_set_origin(call->conn, &source, text);
+    rpc_conn_declare_tls(call->conn, frame_get(call->frame, ORIGIN_TLS_FIELD));
     free(text);
     return NULL;
 }

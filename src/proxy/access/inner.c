@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "codec/remoting/requests.h"
 #include "proxy/status.h"
+#include "rpc/conn_facts.h"
 
 enum { DELEGATION_FIELDS = 2 };
 
@@ -113,11 +114,12 @@ void inner_write_origin(const struct signer *signer, const struct origin *client
     char source[ADDR_TEXT_MAX];
     const struct frame_field fields[] = {
         {SLICE("source"), slice_text(addr_format(&client->source, source))},
+        {ORIGIN_TLS_FIELD, slice_text(client->is_tls ? "true" : "false")},
         {SLICE("certificateName"), slice_text(client->certificate_name)},
     };
     struct signer_request request = {
         .extra = fields,
-        .extra_count = client->certificate_name ? 2 : 1,
+        .extra_count = client->certificate_name ? 3 : 2,
     };
     struct frame_head head = {
         .form = FRAME_JSON,

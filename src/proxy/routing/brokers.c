@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "codec/remoting/requests.h"
 #include "proxy/access/inner.h"
+#include "proxy/session/connections.h"
 
 #include <stdlib.h>
 
@@ -88,6 +89,8 @@ static void handle(void *ctx, struct call *call)
     else if (call->oneway) call_drop(call);
     else if (call->code == REQUEST_GET_CONSUMER_RUNNING_INFO) questions_ask_stack(b, call);
     else if (call->code == REQUEST_CONSUME_MESSAGE_DIRECTLY) questions_ask_verify(b, call);
+    else if (call->code == REQUEST_GET_CONNECTIONS) proxy_connections_list(b->proxy, call);
+    else if (call->code == REQUEST_CLOSE_CONNECTION) proxy_connections_close(b->proxy, call);
     else call_fail(call, err_new(ERR_NOT_SUPPORTED, " request type %d not supported", call->code));
 }
 
@@ -147,7 +150,7 @@ static void use_address(struct broker_peer *b, struct slice address)
     b->address = must_dup(address);
     b->peer = brokers_connect(b->proxy, address, &service, rpc_options_default());
     rpc_peer_watch(b->peer, on_suspect, b);
-    b->knows_no_guests = false;
+    b->knows_no_guests = b->is_attaching = b->refuses_attach = false;
     questions_changed(&b->proxy->questions);
 }
 
@@ -186,6 +189,7 @@ struct broker_peer *brokers_find(const struct brokers *all, struct slice name) {
 void broker_request(struct broker_peer *b, const struct rpc_request *r)
 {
     if (b->is_replicated && b->peer && r->done && !r->prompt) probe_during(b, r->timeout_ms);
+    proxy_connections_attach(b);
     if (b->peer) rpc_peer_request(b->peer, r);
     else if (r->done) r->done(r->ctx, err_new(ERR_CLOSED, NULL), NULL);
 }

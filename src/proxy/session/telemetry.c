@@ -10,6 +10,7 @@
 #include "proxy/status.h"
 
 #include "base/log.h"
+#include "proxy/session/connections.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -31,6 +32,7 @@ void telemetry_begin(struct proxy *p, struct grpc_call *call)
     list_add(&p->clients.streams, &s->node);
     grpc_call_set_data(call, s);
     err_t e = access_authenticate(p, call, &telemetry_row, &s->principal);
+    if (!e) proxy_connections_note_call(p, call, &s->principal);
     if (e) refuse_access(p, s, e);
 }
 

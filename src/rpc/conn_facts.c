@@ -1,0 +1,41 @@
+#include "rpc/conn_facts.h"
+
+#include "rpc/rpc_internal.h"
+
+#include <stdlib.h>
+
+struct activity *rpc_conn_activity(struct rpc_conn *conn)
+{
+    return &conn->activity;
+}
+
+struct connection_facts rpc_conn_facts(const struct rpc_conn *conn)
+{
+    return (struct connection_facts){
+        .activity = &conn->activity,
+        .totals = {tasks_mono_ms(&conn->hub->loop->tasks), conn->activity.requests,
+                   conn_received_bytes(conn->conn), conn_written_bytes(conn->conn)},
+        .origin = conn->origin,
+        .protocol = SLICE("remoting"),
+        .is_relayed = conn->is_relayed,
+        .is_tls_unknown = !conn->has_origin || conn->is_tls_unknown,
+    };
+}
+
+void rpc_conn_declare_tls(struct rpc_conn *conn, struct slice value)
+{
+    conn->is_relayed = true;
+    conn->is_tls_unknown = !value.n;
+    conn->origin.is_tls = slice_eq(value, SLICE("true"));
+}
+
+const char *rpc_conn_proxy_name(const struct rpc_conn *conn)
+{
+    return conn->proxy_name;
+}
+
+void rpc_conn_set_proxy_name(struct rpc_conn *conn, struct slice name)
+{
+    free(conn->proxy_name);
+    conn->proxy_name = must_dup(name);
+}
