@@ -279,7 +279,7 @@ TEST(managed_accounts, a_new_group_serves_nobody_until_a_member_gives_it_the_key
 
 TEST(managed_accounts, a_group_that_cannot_replicate_its_own_key_still_gets_its_users)
 {
-    static const char *const settings[] = {"authenticationEnabled=true", ROOT_USER, INNER_USER,
+    static const char *const settings[] = {"authenticationEnabled=true", ROOT_USER, (INNER_USER),
                                            "minInSyncReplicas=2", NULL};
     struct managed *m = managed_new(1, 3, settings);
     m->user = "root";
