@@ -23,12 +23,21 @@ int64_t pool_held(const struct pool *pool, struct slice user)
     return share ? share->held : 0;
 }
 
+static bool is_within_share(int64_t held, int64_t amount, int64_t available)
+{
+    if (amount > available) return false;
+    return !held || (held + amount + HELD_PER_FREE - 1) / HELD_PER_FREE <= available - amount;
+}
+
 bool pool_admits(const struct pool *pool, struct slice user, int64_t amount, int64_t available)
 {
-    if (amount <= 0) return true;
-    if (amount > available) return false;
-    int64_t held = pool_held(pool, user);
-    return !held || (held + amount + HELD_PER_FREE - 1) / HELD_PER_FREE <= available - amount;
+    return amount <= 0 || is_within_share(pool_held(pool, user), amount, available);
+}
+
+bool pool_admits_claim(const struct pool *pool, struct slice user, int64_t available)
+{
+    const struct pool_share *share = user.n ? map_get(&pool->shares, user) : NULL;
+    return is_within_share(share ? (int64_t)share->claim_count : 0, 1, available);
 }
 
 /* Waiting requests are refused from MEMORY_TIGHT on, so the pool ends there. */

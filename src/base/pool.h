@@ -33,6 +33,8 @@ void pool_done(struct pool *pool);
 int64_t pool_held(const struct pool *pool, struct slice user);
 /* Returns whether the user may take `amount` more of a pool that has `available` left. */
 bool pool_admits(const struct pool *pool, struct slice user, int64_t amount, int64_t available);
+/* The same for one more claim, in a pool whose number of claims is limited too. */
+bool pool_admits_claim(const struct pool *pool, struct slice user, int64_t available);
 /* The same for the memory that the budget has for waiting requests. It admits a user who holds
  * nothing, so the caller also checks the budget. */
 bool pool_admits_request(const struct pool *pool, struct slice user, size_t bytes);

@@ -6,6 +6,7 @@
 #include "mqtt/protocol/client.h"
 #include "mqtt/protocol/lifetime.h"
 #include "mqtt/run.h"
+#include "mqtt/state/retain.h"
 #include "mqtt/state/session.h"
 #include "mqtt/state/subscription.h"
 
@@ -48,6 +49,7 @@ void mqtt_engine_start(struct mqtt_engine *engine)
         struct group *group = slots_get(&engine->group_slots, i);
         if (group) mqtt_shared_review(engine, group);
     }
+    mqtt_retain_report_all(engine);
     mqtt_sweep_arm(engine);
 }
 
@@ -96,6 +98,9 @@ void mqtt_engine_free(struct mqtt_engine *engine)
     mqtt_cache_free(engine);
     filter_tree_free(engine->filters);
     retained_set_free(engine->retained);
+    pool_done(&engine->retained_pool);
+    pool_done(&engine->session_pool);
+    pool_done(&engine->state_pool);
     map_done(&engine->retained_by_offset);
     map_done(&engine->sessions);
     map_done(&engine->groups);

@@ -164,13 +164,17 @@ void gateway_stop(struct gateway *g, void (*stopped)(void *ctx), void *ctx)
 
 /* --- life --- */
 
+int64_t gateway_max_connections(const struct gateway *g)
+{
+    int64_t configured = g->options.config->edge.mqtt_max_connections;
+    int64_t by_files = client_limits_sockets_max();
+    return configured < by_files ? configured : by_files;
+}
+
 static void log_port(const struct gateway *g)
 {
     char text[ADDR_TEXT_MAX];
-    int64_t configured = g->options.config->edge.mqtt_max_connections;
-    int64_t by_files = client_limits_sockets_max();
-    log_info("mqtt.listening address=%s max_connections=%lld", addr_format(&g->at, text),
-             (long long)(configured < by_files ? configured : by_files));
+    log_info("mqtt.listening address=%s max_connections=%lld", addr_format(&g->at, text), (long long)gateway_max_connections(g));
 }
 
 err_t gateway_new(const struct gateway_options *options, struct gateway **out)

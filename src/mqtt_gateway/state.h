@@ -124,6 +124,8 @@ struct gateway {
 
 /* --- gateway.c --- */
 
+/* Returns mqttMaxConnections, or what the open files allow if that is less. */
+int64_t gateway_max_connections(const struct gateway *g);
 /* Counts and logs a connection that the gateway refuses or closes. */
 void gateway_note_fault(struct gateway *g, enum fault fault, const struct addr *remote,
                         const char *why);

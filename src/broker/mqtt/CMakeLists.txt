@@ -10,6 +10,7 @@ room_part(broker
     read.c
     record.c
     recovery.c
+  retained_quota.c
     store_topic.c
   TESTS
     record_test.c)

@@ -4,6 +4,7 @@
 #include "base/config/config_rules.h"
 #include "base/log.h"
 #include "broker/mqtt/producers.h"
+#include "broker/mqtt/retained_quota.h"
 #include "broker/write_gate.h"
 #include "store/hold.h"
 #include "store/replica.h"
@@ -68,6 +69,7 @@ static void free_engine(struct mqtt_state *host)
     if (!host->engine) return;
     if (host->link) host->link->engine_stopping(host->broker);
     mqtt_engine_free(host->engine);
+    retained_quota_clear(host->broker);
     host->engine = NULL;
     free(host->config);
     host->config = NULL;
@@ -119,6 +121,7 @@ static void end_turn(void *ctx)
     if (host->recovery) mqtt_recovery_step(host->recovery);
     if (mqtt_is_running(host)) mqtt_confirm(host);
     if (mqtt_is_running(host)) mqtt_checkpoint_if_due(host);
+    host->sender_body.n = 0;
     pin_release(&host->last_read);
 }
 
@@ -257,6 +260,7 @@ void mqtt_host_set_link(struct broker *b, const struct mqtt_link_ops *ops)
     host->operations.can_write = ops->can_write;
     host->operations.consumed = ops->consumed;
     host->operations.close = ops->close;
+    host->operations.admit_connection = ops->admit_connection;
 }
 
 void mqtt_host_set_cluster(struct broker *b, const struct mqtt_cluster_ops *ops)

@@ -1,12 +1,13 @@
 #include "broker/mqtt/producers.h"
 
 #include "broker/intake/intake.h"
-#include "broker/mqtt/state.h"
+#include "broker/mqtt/retained_quota.h"
 #include "broker/write_gate.h"
 #include "codec/bytes/compress.h"
 #include "codec/lmq.h"
 #include "codec/mqtt/mapping.h"
 #include "codec/mqtt/topic.h"
+#include "codec/remoting/quota_refusal.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 
@@ -40,6 +41,16 @@ bool mqtt_producers_are_served(const struct broker *b)
            (host->cluster && host->cluster->is_feeding(b));
 }
 
+/* As for a device, a message that would not be retained is refused, unless its QoS is 0. */
+static err_t check_retained(struct mqtt_state *host, const struct message *record, const struct mqtt_message *message)
+{
+    if (!message->retain || !message->qos || !host->sender.user_id || !mqtt_is_running(host)) return NULL;
+    char text[RETAINED_OWNER_BYTES];
+    struct slice owner = retained_quota_owner(host, record->body, record->topic, text);
+    if (!mqtt_record_is_addressed(record, host->default_topic) || mqtt_engine_may_retain(host->engine, message, owner)) return NULL;
+    return err_new(ERR_BUSY, QUOTA_REMARK_PREFIX " user %.*s has reached its quota --retained-bytes, or its share of the retained messages", SLICE_ARG(owner));
+}
+
 static err_t check_message(struct mqtt_state *host, const struct message *record, bool *is_pending)
 {
     struct mqtt_message message;
@@ -58,7 +69,7 @@ static err_t check_message(struct mqtt_state *host, const struct message *record
     }
     enum mqtt_place place = find_owner(host, record->topic, message.topic);
     if (place == MQTT_PLACE_PENDING || host->holds_producers) *is_pending = true;
-    if (place == MQTT_PLACE_PENDING || place == MQTT_PLACE_DEFAULT) return NULL;
+    if (place == MQTT_PLACE_PENDING || place == MQTT_PLACE_DEFAULT) return check_retained(host, record, &message);
     struct slice level = mqtt_first_level(message.topic);
     return err_new(ERR_MESSAGE_ILLEGAL,
                    "the first level of the message's MQTT topic is the topic %.*s; send it there, "
@@ -103,6 +114,8 @@ bool mqtt_producers_check(struct broker *b, struct call *call, const struct send
         .body = call->body,
     };
     bool is_pending = false, is_broken;
+    host->sender = call->principal;
+    host->sender_body = call->body;
     err_t e = is_batch ? NULL : check_message(host, &record, &is_pending);
     for (struct slice rest = call->body;
          is_batch && !e && batch_next(&rest, &record, &is_broken);) {
@@ -144,7 +157,9 @@ static void route(struct mqtt_state *host, const struct message *record,
     if (host->recovery) {
         mqtt_recovery_note(host->recovery, &message, ref);
     } else {
-        mqtt_engine_route(host->engine, &message, ref);
+        char text[RETAINED_OWNER_BYTES];
+        struct slice owner = message.retain ? retained_quota_owner(host, record->body, message.store_topic, text) : SLICE("");
+        mqtt_engine_route_owned(host->engine, &message, ref, owner);
     }
 }
 
@@ -211,6 +226,7 @@ err_t mqtt_host_append_fed(struct broker *b, const struct message *record, appen
     if (!mqtt_host_is_active(b) || host->has_stopped || host->is_frozen) {
         return err_new(ERR_NOT_AVAILABLE, "%s", mqtt_host_unready_reason(b));
     }
+    host->sender_body.n = 0;
     struct buf properties = BUF_EMPTY;
     properties_put(&properties, SLICE(MQTT_REAL_TOPIC), record->topic);
     /* With these offsets, a rebuild would add the copy to light queues. */

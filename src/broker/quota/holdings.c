@@ -5,6 +5,7 @@
 #include "broker/handlers.h"
 #include "broker/quota/limits.h"
 #include "broker/quota/usage.h"
+#include "codec/remoting/quota_refusal.h"
 #include "rpc/connection_shares.h"
 
 #include <stdlib.h>
@@ -108,7 +109,7 @@ static err_t check_one_more(struct broker *b, struct quota_usage *usage, enum qu
     int64_t most = find_limit(b, usage, limit);
     if (!most || held < most) return NULL;
     usage_note_refusal(b, usage, quota_limit_names[limit].option);
-    return err_new(ERR_BUSY, "[QUOTA] user %.*s has reached its quota: --%s %lld",
+    return err_new(ERR_BUSY, QUOTA_REMARK_PREFIX " user %.*s has reached its quota: --%s %lld",
                    SLICE_ARG(usage->name), quota_limit_names[limit].option, (long long)most);
 }
 
@@ -176,7 +177,7 @@ static err_t check_shares(struct holdings *all, struct slice user, struct wait_d
     if (pool_admits(&all->slots[demand.kind], user, 1, demand.free_slots) &&
         pool_admits_request(&all->memory, user, demand.bytes))
         return NULL;
-    return err_new(ERR_BUSY, "user %.*s has reached its share of the requests that may wait",
+    return err_new(ERR_BUSY, QUOTA_REMARK_PREFIX " user %.*s has reached its share of the requests that may wait",
                    SLICE_ARG(user));
 }
 

@@ -159,17 +159,18 @@ static void route_to_session(struct routing *routing, const struct match *match)
 /* Beyond the limits the topic's older message goes, because it is out of date. A replay knows no
  * limits, and follows the journal instead (M3). */
 static void retain(struct mqtt_engine *engine, const struct mqtt_message *message,
-                   struct mqtt_ref ref)
+                   struct mqtt_ref ref, struct slice owner)
 {
-    if (engine->replaying || mqtt_retain_admits(engine, message, true)) {
+    if (engine->replaying || mqtt_retain_admits(engine, message, owner, true)) {
         mqtt_retain_apply(engine, message, ref);
+        if (!engine->replaying) mqtt_retain_set_owner(engine, message->topic, owner);
     } else {
         mqtt_retain_remove(engine, message->topic);
         mqtt_note_retained_end(engine, message->topic, ref.log_offset);
     }
 }
 
-void mqtt_route(struct mqtt_engine *engine, const struct mqtt_message *message, struct mqtt_ref ref)
+void mqtt_route(struct mqtt_engine *engine, const struct mqtt_message *message, struct mqtt_ref ref, struct slice owner)
 {
     struct routing routing = {.engine = engine, .message = message, .ref = ref};
     buf_clear(&engine->matches);
@@ -180,7 +181,7 @@ void mqtt_route(struct mqtt_engine *engine, const struct mqtt_message *message, 
     engine->input_budget -= routing.fan_out;
     for (uint32_t i = 0; i < routing.match_count; i++)
         route_to_session(&routing, (const struct match *)engine->matches.p + i);
-    if (message->retain) retain(engine, message, ref);
+    if (message->retain) retain(engine, message, ref, owner);
     if (ref.log_offset >= engine->routed_end) engine->routed_end = ref.log_offset + 1;
     if (engine->replaying) return;
     mqtt_journal_track(engine, ref, routing.fan_out);
@@ -196,12 +197,17 @@ int mqtt_route_append(struct mqtt_engine *engine, const struct session *publishe
     if (rarely(engine->failed)) return MQTT_PUBLISH_LATER;
     struct mqtt_ref ref;
     int result = engine->host->publish(engine->ctx, &publisher->identity, message, seal, &ref);
-    if (result == MQTT_SUCCESS) mqtt_route(engine, message, ref);
+    if (result == MQTT_SUCCESS) mqtt_route(engine, message, ref, publisher->identity.user);
     return result;
 }
 
-void mqtt_engine_route(struct mqtt_engine *engine, const struct mqtt_message *message,
-                       struct mqtt_ref ref)
+void mqtt_engine_route_owned(struct mqtt_engine *engine, const struct mqtt_message *message,
+                       struct mqtt_ref ref, struct slice owner)
 {
-    if (!engine->failed) mqtt_route(engine, message, ref);
+    if (!engine->failed) mqtt_route(engine, message, ref, owner);
+}
+
+void mqtt_engine_route(struct mqtt_engine *engine, const struct mqtt_message *message, struct mqtt_ref ref)
+{
+    mqtt_engine_route_owned(engine, message, ref, SLICE(""));
 }

@@ -12,7 +12,7 @@
 
 /* After so many steps other groups and clients are served. */
 enum { GROUP_STEPS = 1024 };
-enum { OFFERS_PER_STEP = 16 };
+enum { OFFERS_PER_STEP = 16, MOVES_PER_STEP = 64 };
 
 static void wake_group(struct mqtt_engine *engine, struct group *group)
 {
@@ -58,11 +58,11 @@ static bool has_available_member(struct group *group)
     return false;
 }
 
-static struct delivery delivery_for(const struct subscription *member,
+static struct delivery delivery_for(const struct subscription *member, uint32_t index,
                                     const struct mqtt_message *message)
 {
     const struct subscription_options *options = &member->options;
-    const struct delivery *queued = queue_first(&member->group->queue);
+    const struct delivery *queued = queue_at(&member->group->queue, index);
     return (struct delivery){
         .log_offset = queued->log_offset,
         .size = queued->size,
@@ -73,20 +73,43 @@ static struct delivery delivery_for(const struct subscription *member,
     };
 }
 
-static bool accepts(struct mqtt_engine *engine, struct subscription *member,
+static bool accepts(struct mqtt_engine *engine, struct subscription *member, uint32_t index,
                     const struct mqtt_message *message, enum mqtt_drop *out_why)
 {
-    struct delivery delivery = delivery_for(member, message);
+    struct delivery delivery = delivery_for(member, index, message);
     return mqtt_send_prepare(engine, member->session, &delivery, message, out_why);
 }
 
-/* Removes the first queued delivery, and returns its QoS. */
-static int dequeue(struct mqtt_engine *engine, struct group *group)
+/* Removes a queued delivery, and returns its QoS. */
+static int dequeue(struct mqtt_engine *engine, struct group *group, uint32_t index)
 {
-    struct delivery delivery = mqtt_queue_pop(engine, &group->queue);
-    if (delivery.qos) mqtt_note_dequeue(engine, group->id, delivery.log_offset);
-    delivery_done(&delivery);
-    return delivery.qos;
+    const struct delivery *delivery = queue_at(&group->queue, index);
+    int qos = delivery->qos;
+    if (qos && index) mqtt_note_overtaken(engine, group->id, delivery->log_offset);
+    if (qos && !index) mqtt_note_dequeue(engine, group->id, delivery->log_offset);
+    engine->budget -= mqtt_queue_remove(engine, &group->queue, index) / MOVES_PER_STEP;
+    return qos;
+}
+
+static void drop(struct mqtt_engine *engine, struct group *group, uint32_t index, enum mqtt_drop why)
+{
+    engine->budget--;
+    mqtt_count_drop(engine, NULL, why);
+    dequeue(engine, group, index);
+}
+
+/* Returns false if the member, which is available, does not accept the message. */
+static bool give(struct mqtt_engine *engine, struct subscription *member, uint32_t index, const struct mqtt_message *message)
+{
+    struct group *group = member->group;
+    enum mqtt_drop why;
+    if (!accepts(engine, member, index, message, &why)) return false;
+    list_move_to_end(&group->available, &member->available_node);
+    struct delivery delivery = delivery_for(member, index, message);
+    /* A QoS 2 message that is lowered to QoS 0 must not come again after a replay. */
+    bool after_journal = dequeue(engine, group, index) == 2 && !delivery.qos;
+    mqtt_send_start(member->session->client, delivery, message, group->id, after_journal);
+    return true;
 }
 
 static bool give_to_member(struct mqtt_engine *engine, struct group *group,
@@ -94,14 +117,7 @@ static bool give_to_member(struct mqtt_engine *engine, struct group *group,
 {
     LIST_EACH(&group->available, node) {
         struct subscription *member = LIST_OWNER(node, struct subscription, available_node);
-        enum mqtt_drop why;
-        if (!check_available(member) || !accepts(engine, member, message, &why)) continue;
-        list_move_to_end(&group->available, node);
-        struct delivery delivery = delivery_for(member, message);
-        /* A QoS 2 message that is lowered to QoS 0 must not come again after a replay. */
-        bool after_journal = dequeue(engine, group) == 2 && !delivery.qos;
-        mqtt_send_start(member->session->client, delivery, message, group->id, after_journal);
-        return true;
+        if (check_available(member) && give(engine, member, 0, message)) return true;
     }
     return false;
 }
@@ -119,7 +135,7 @@ static struct demand find_demand(struct mqtt_engine *engine, struct group *group
     LIST_EACH(&group->members, node) {
         struct subscription *member = LIST_OWNER(node, struct subscription, member_node);
         enum mqtt_drop why;
-        if (!accepts(engine, member, message, &why)) {
+        if (!accepts(engine, member, 0, message, &why)) {
             demand.is_too_large |= why == MQTT_DROP_TOO_LARGE;
         } else if (member->session->client) {
             return (struct demand){.is_wanted_online = true};
@@ -130,49 +146,115 @@ static struct demand find_demand(struct mqtt_engine *engine, struct group *group
     return demand;
 }
 
-/* Moves the first delivery to an absent member's own queue. Returns false if that cannot take it.
+/* Moves the first delivery to a durable member's own queue. Returns false if that cannot take it.
  */
 static bool set_aside(struct mqtt_engine *engine, struct subscription *member,
                       const struct mqtt_message *message)
 {
     struct session *session = member->session;
-    struct delivery delivery = delivery_for(member, message);
+    struct delivery delivery = delivery_for(member, 0, message);
     if (!delivery.qos || session->queue.full) return false;
-    dequeue(engine, member->group);
+    dequeue(engine, member->group, 0);
     mqtt_note_enqueue(engine, session->id, &delivery);
     mqtt_queue_add(engine, &session->queue, delivery);
     mqtt_queue_review_session(engine, session);
     return true;
 }
 
-/* Returns false if the group has to wait. */
-static bool dispatch_first(struct mqtt_engine *engine, struct group *group)
+/* Returns false if the group has to wait for it. A deleted or expired message is dropped, and `*out`
+ * is NULL. */
+static bool load(struct mqtt_engine *engine, struct group *group, uint32_t index, const struct mqtt_message **out)
 {
-    const struct delivery *first = queue_first(&group->queue);
-    if (!first) return false;
-    if (!delivery_is_confirmed(engine, first)) {
-        list_add_once(&engine->waiting_groups, &group->run_node);
-        return false;
-    }
-    if (!has_available_member(group)) return false;
-    const struct mqtt_message *message = NULL;
-    if (mqtt_cache_load(engine, first, &message) == MQTT_READ_LATER) {
+    *out = NULL;
+    if (mqtt_cache_load(engine, queue_at(&group->queue, index), out) == MQTT_READ_LATER) {
         list_add_once(&engine->deferred_groups, &group->deferred_node);
         return false;
     }
-    enum mqtt_drop why = message ? MQTT_DROP_EXPIRED : MQTT_DROP_DELETED;
-    if (message && !message_is_expired(engine, message)) {
-        if (give_to_member(engine, group, message)) return true;
-        /* A member without the right to a message cannot take it from one that is only busy or
-         * absent. One that is too large for all connected members must not hold up the rest. */
-        struct demand demand = find_demand(engine, group, message);
-        if (demand.is_wanted_online || (demand.absent && !demand.is_too_large)) return false;
-        if (demand.absent && set_aside(engine, demand.absent, message)) return true;
-        why = demand.is_too_large ? MQTT_DROP_TOO_LARGE : MQTT_DROP_NOT_AUTHORIZED;
+    if (*out && !message_is_expired(engine, *out)) return true;
+    drop(engine, group, index, *out ? MQTT_DROP_EXPIRED : MQTT_DROP_DELETED);
+    *out = NULL;
+    return true;
+}
+
+static bool is_ready(struct mqtt_engine *engine, struct group *group, uint32_t index)
+{
+    if (index == group->queue.deliveries.count) return false;
+    if (delivery_is_confirmed(engine, queue_at(&group->queue, index))) return true;
+    list_add_once(&engine->waiting_groups, &group->run_node);
+    return false;
+}
+
+/* Returns whether messages that an available member has refused take more than their share of the
+ * queue, so that its own would soon be dropped. */
+static bool is_crowded(const struct mqtt_engine *engine, struct group *group)
+{
+    struct list_node *node = list_first(&group->available);
+    if (!node) return false;
+    int64_t refused = mqtt_queue_seek(&group->queue, LIST_OWNER(node, struct subscription, available_node)->refused_end);
+    return refused > engine->config->max_queued - engine->config->max_queued / 4;
+}
+
+static void make_room(struct mqtt_engine *engine, struct group *group, const struct mqtt_message *first)
+{
+    LIST_EACH(&group->members, node) {
+        struct subscription *member = LIST_OWNER(node, struct subscription, member_node);
+        enum mqtt_drop why;
+        if (session_is_durable(member->session) && accepts(engine, member, 0, first, &why) && set_aside(engine, member, first)) return;
     }
-    engine->budget--;
-    mqtt_count_drop(engine, NULL, why);
-    dequeue(engine, group);
+    mqtt_limit_reached(engine, MQTT_LIMIT_QUEUED, group->filter);
+    drop(engine, group, 0, MQTT_DROP_QUEUE_FULL);
+}
+
+enum first_result {
+    FIRST_REMOVED,
+    FIRST_WAITS,
+    FIRST_REFUSED, /* It waits for other members than those that are available. */
+};
+
+static enum first_result dispatch_first(struct mqtt_engine *engine, struct group *group)
+{
+    const struct mqtt_message *message;
+    if (!is_ready(engine, group, 0) || !has_available_member(group) || !load(engine, group, 0, &message)) return FIRST_WAITS;
+    if (!message || give_to_member(engine, group, message)) return FIRST_REMOVED;
+    /* A member without the right to a message cannot take it from one that is only busy or
+     * absent. One that is too large for all connected members must not hold up the rest. */
+    struct demand demand = find_demand(engine, group, message);
+    if (demand.is_wanted_online || (demand.absent && !demand.is_too_large)) {
+        if (!is_crowded(engine, group)) return FIRST_REFUSED;
+        make_room(engine, group, message);
+    } else if (!demand.absent || !set_aside(engine, demand.absent, message)) {
+        drop(engine, group, 0, demand.is_too_large ? MQTT_DROP_TOO_LARGE : MQTT_DROP_NOT_AUTHORIZED);
+    }
+    return FIRST_REMOVED;
+}
+
+/* Offers each available member the next message that it has not refused. Returns false if there was
+ * none. */
+static bool overtake(struct mqtt_engine *engine, struct group *group)
+{
+    bool has_offered = false;
+    LIST_EACH(&group->available, node) {
+        struct subscription *member = LIST_OWNER(node, struct subscription, available_node);
+        uint32_t index = mqtt_queue_seek(&group->queue, member->refused_end);
+        const struct mqtt_message *message;
+        if (!check_available(member) || !is_ready(engine, group, index) || !load(engine, group, index, &message)) continue;
+        if (!message || give(engine, member, index, message)) return true;
+        member->refused_end = queue_at(&group->queue, index)->log_offset + 1;
+        if (member->refused_end > group->refused_end) group->refused_end = member->refused_end;
+        has_offered = true;
+    }
+    return has_offered;
+}
+
+/* Returns false if the group has to wait. */
+static bool dispatch_next(struct mqtt_engine *engine, struct group *group)
+{
+    enum first_result result = dispatch_first(engine, group);
+    if (result != FIRST_REFUSED) return result == FIRST_REMOVED;
+    int64_t budget_end = engine->budget - GROUP_STEPS;
+    if (!overtake(engine, group)) return false;
+    while (engine->budget > budget_end && overtake(engine, group)) {
+    }
     return true;
 }
 
@@ -181,7 +263,7 @@ void mqtt_shared_dispatch(struct mqtt_engine *engine, struct group *group)
     int64_t budget_end = engine->budget > GROUP_STEPS ? engine->budget - GROUP_STEPS : 0;
     bool may_go_on = true;
     while (may_go_on && engine->budget > budget_end)
-        may_go_on = dispatch_first(engine, group);
+        may_go_on = dispatch_next(engine, group);
     if (may_go_on) wake_group(engine, group);
     if (group->queue.full) mqtt_queue_review_group(engine, group);
 }
@@ -191,6 +273,7 @@ void mqtt_shared_set_online(struct mqtt_engine *engine, struct session *session,
     LIST_EACH(&session->shared, node) {
         struct subscription *member = LIST_OWNER(node, struct subscription, shared_node);
         member->group->online_count += online ? 1 : -1;
+        member->refused_end = 0;
         list_remove(&member->available_node);
         wake_group(engine, member->group);
     }
@@ -215,6 +298,14 @@ void mqtt_shared_review(struct mqtt_engine *engine, struct group *group)
     mqtt_group_free(engine, group);
 }
 
+static void offer_again(struct group *group, int64_t log_offset)
+{
+    if (log_offset >= group->refused_end) return;
+    group->refused_end = 0;
+    LIST_EACH(&group->members, node)
+        LIST_OWNER(node, struct subscription, member_node)->refused_end = 0;
+}
+
 /* A QoS 2 message that the member may have got goes to no other [MQTT-4.8.2-5]. The newest flight
  * is returned first, so that each finds its place at the front of the queue. */
 void mqtt_shared_give_back(struct mqtt_engine *engine, struct session *session)
@@ -228,6 +319,7 @@ void mqtt_shared_give_back(struct mqtt_engine *engine, struct session *session)
         struct delivery delivery = {started->log_offset, started->size, started->qos};
         mqtt_note_enqueue(engine, group->id, &delivery);
         mqtt_queue_add(engine, &group->queue, delivery);
+        offer_again(group, delivery.log_offset);
         wake_group(engine, group);
     }
 }

@@ -48,7 +48,9 @@ void retained_unref(struct retained *retained)
 {
     if (!retained) return;
     struct item *item = item_of(retained);
-    if (--item->refs == 0) free(item);
+    if (--item->refs) return;
+    pool_claim_release(&retained->owner);
+    free(item);
 }
 
 size_t retained_size(const struct mqtt_message *message)

@@ -7,6 +7,7 @@
 #define SKYLARK_MQTT_INDEX_RETAINED_H
 
 #include "base/buf.h"
+#include "base/pool.h"
 #include "codec/mqtt/message.h"
 
 struct retained_set;
@@ -16,6 +17,7 @@ struct retained {
     struct mqtt_message message;
     int64_t log_offset;  /* As given to retained_set_put(). */
     int32_t record_size; /* The caller's; 0 at first. */
+    struct pool_claim owner; /* The caller's; empty at first, and released with the message. */
 };
 
 /* Takes a reference, which may outlive the message's place in the set, and the set itself. */

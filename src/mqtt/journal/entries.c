@@ -158,6 +158,31 @@ void mqtt_note_packet_id(struct mqtt_engine *engine, enum entry_type type,
     put_number(begin_lazy(engine, type, session->id), packet_id);
 }
 
+/* Takes `extension`. */
+static void note_extension(struct mqtt_engine *engine, struct buf *extension)
+{
+    put_bytes(begin_lazy(engine, ENTRY_UNSUBSCRIBE, 0), buf_slice(extension));
+    buf_done(extension);
+}
+
+void mqtt_note_overtaken(struct mqtt_engine *engine, uint64_t group_id, int64_t log_offset)
+{
+    struct buf extension = BUF_EMPTY;
+    put_number(&extension, EXTENSION_OVERTAKEN);
+    put_number(&extension, group_id);
+    put_number(&extension, (uint64_t)log_offset);
+    note_extension(engine, &extension);
+}
+
+void mqtt_note_retained_owner(struct mqtt_engine *engine, const struct retained *retained)
+{
+    struct buf extension = BUF_EMPTY;
+    put_number(&extension, EXTENSION_RETAINED_OWNER);
+    put_bytes(&extension, retained->message.topic);
+    put_bytes(&extension, pool_claim_user(&retained->owner));
+    note_extension(engine, &extension);
+}
+
 void mqtt_note_retained(struct mqtt_engine *engine, const struct retained *retained)
 {
     const struct mqtt_message *message = &retained->message;
@@ -168,6 +193,7 @@ void mqtt_note_retained(struct mqtt_engine *engine, const struct retained *retai
     put_bytes(out, message->client_id);
     put_bytes(out, message->store_topic);
     put_content(out, message);
+    if (retained->owner.share) mqtt_note_retained_owner(engine, retained);
 }
 
 void mqtt_note_retained_end(struct mqtt_engine *engine, struct slice topic, int64_t log_offset)

@@ -37,4 +37,8 @@ void mqtt_note_flight(struct mqtt_engine *engine, const struct session *session,
 void mqtt_note_packet_id(struct mqtt_engine *engine, enum entry_type type,
                          const struct session *session, uint16_t packet_id);
 
+/* Both are lazy. The second removes one delivery from the middle of a group's queue. */
+void mqtt_note_retained_owner(struct mqtt_engine *engine, const struct retained *retained);
+void mqtt_note_overtaken(struct mqtt_engine *engine, uint64_t group_id, int64_t log_offset);
+
 #endif

@@ -40,6 +40,10 @@ enum entry_type {
     ENTRY_TYPE_END
 };
 
+/* Every release skips an UNSUBSCRIBE with the id 0, so its bytes can carry an extension: one of these
+ * types, and its fields. An unknown one is skipped. */
+enum extension_type { EXTENSION_RETAINED_OWNER = 1, EXTENSION_OVERTAKEN = 2 };
+
 /* The flags of a delivery, message or subscription. */
 enum {
     FLAG_QOS = 3,

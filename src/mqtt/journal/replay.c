@@ -85,7 +85,7 @@ static void replay_connected(struct entry *entry)
     session->since_ms = since_ms;
     session->version = version;
     session->keep_alive_s = keep_alive_s;
-    mqtt_session_set_identity(session, &identity);
+    mqtt_session_set_identity(entry->engine, session, &identity);
     mqtt_session_set_will(entry->engine, session, NULL);
 }
 
@@ -151,9 +151,38 @@ static void replay_subscribe(struct entry *entry)
     };
 }
 
+static void replay_retained_owner(struct mqtt_engine *engine, struct reader *in)
+{
+    struct slice topic = read_bytes(in);
+    struct slice owner = read_bytes(in);
+    if (!in->failed) mqtt_retain_set_owner(engine, topic, owner);
+}
+
+static void replay_overtaken(struct mqtt_engine *engine, struct reader *in)
+{
+    uint64_t id = read_id(engine, in);
+    int64_t log_offset = read_i64(in);
+    struct group *group = map_get(&engine->groups_by_id, number_key(&id));
+    if (in->failed || !group) return;
+    struct queue *queue = &group->queue;
+    uint32_t index = mqtt_queue_seek(queue, log_offset);
+    if (index < queue->deliveries.count && queue_at(queue, index)->log_offset == log_offset)
+        mqtt_queue_remove(engine, queue, index);
+}
+
+static void replay_extension(struct entry *entry, struct slice bytes)
+{
+    struct reader in = {.rest = bytes};
+    uint64_t type = read_number(&in, JOURNAL_NUMBER_MAX);
+    if (type == EXTENSION_RETAINED_OWNER) replay_retained_owner(entry->engine, &in);
+    if (type == EXTENSION_OVERTAKEN) replay_overtaken(entry->engine, &in);
+    require(entry->in, !in.failed);
+}
+
 static void replay_unsubscribe(struct entry *entry)
 {
     struct slice filter = read_bytes(entry->in);
+    if (!entry->id) replay_extension(entry, filter);
     if (!applies(entry)) return;
     struct subscription *subscription = mqtt_subscription_find(entry->session, filter);
     if (subscription) mqtt_subscription_free(entry->engine, subscription);
@@ -391,5 +420,5 @@ void mqtt_engine_replay_message(struct mqtt_engine *engine, const struct mqtt_me
     struct session *session = names_session ? map_get(&engine->sessions, message->client_id) : NULL;
     if (session && seal.is_will) mqtt_session_set_will(engine, session, NULL);
     if (session && seal.packet_id) mqtt_received_add(engine, session, seal.packet_id);
-    mqtt_route(engine, message, ref);
+    mqtt_route(engine, message, ref, SLICE(""));
 }

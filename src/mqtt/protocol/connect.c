@@ -127,21 +127,43 @@ static bool may_use(const struct attempt *attempt, const struct session *session
     return slice_eq(session->identity.user, attempt->identity.user);
 }
 
+/* 3.1.1 has no return code for a quota, and its clients retry after "server unavailable". */
+static int quota_reason(const struct attempt *attempt)
+{
+    return attempt->client->version == MQTT_V5 ? MQTT_QUOTA_EXCEEDED : MQTT_SERVER_UNAVAILABLE;
+}
+
+/* A device that returns before its old connection has timed out needs no further one. */
+static struct mqtt_verdict check_connections(struct attempt *attempt)
+{
+    const struct mqtt_host *host = attempt->engine->host;
+    const struct session *old = find_session(attempt);
+    bool replaces = old && old->client && old->client->conn;
+    if (!host->admit_connection || !attempt->identity.user.n || host->admit_connection(attempt->client->conn, &attempt->identity, replaces))
+        return MQTT_ACCEPTED;
+    return mqtt_refuse(quota_reason(attempt), "the user has reached its quota of connections, or its share of mqttMaxConnections");
+}
+
 static struct mqtt_verdict check_session(struct attempt *attempt)
 {
     struct mqtt_engine *engine = attempt->engine;
     const struct session *old = find_session(attempt);
     if (old && !may_use(attempt, old))
         return mqtt_refuse(MQTT_NOT_AUTHORIZED, "the client id has a session of another user");
-    /* 3.1.1 has no return code for a quota, and its clients retry after "server unavailable". */
-    int quota = attempt->client->version == MQTT_V5 ? MQTT_QUOTA_EXCEEDED : MQTT_SERVER_UNAVAILABLE;
-    if (!old && (int64_t)engine->sessions.count >= engine->config->max_sessions) {
+    int quota = quota_reason(attempt);
+    struct slice user = attempt->identity.user;
+    int64_t available = engine->config->max_sessions - (int64_t)engine->sessions.count;
+    if (!old && available <= 0) {
         mqtt_limit_reached(engine, MQTT_LIMIT_SESSIONS, attempt->client_id);
         return mqtt_refuse(quota, "the broker has reached mqttMaxSessions");
     }
+    if (!old && !pool_admits(&engine->session_pool, user, 1, available)) {
+        mqtt_share_reached(engine, MQTT_LIMIT_SESSIONS, user);
+        return mqtt_refuse(quota, "the user has reached its share of mqttMaxSessions");
+    }
     int64_t bytes = mqtt_will_cost(will_of(attempt));
     bytes += old ? -mqtt_will_cost(old->will) : mqtt_session_cost(attempt->client_id);
-    const char *refusal = mqtt_limit_check_bytes(engine, bytes, attempt->client_id);
+    const char *refusal = mqtt_limit_check_bytes(engine, bytes, user, attempt->client_id);
     return refusal ? mqtt_refuse(quota, refusal) : MQTT_ACCEPTED;
 }
 
@@ -200,7 +222,7 @@ static void accept_client(struct attempt *attempt)
     session->expiry_s = attempt->expiry_s;
     session->version = (uint8_t)client->version;
     session->keep_alive_s = attempt->packet->connect.keep_alive_s;
-    mqtt_session_set_identity(session, &attempt->identity);
+    mqtt_session_set_identity(engine, session, &attempt->identity);
     mqtt_session_set_will(engine, session, will_of(attempt)); /* [MQTT-3.1.3-9] */
     mqtt_lifetime_attach(client, session);
     if (session->journaled) {
@@ -218,7 +240,7 @@ struct mqtt_verdict mqtt_handle_connect(struct mqtt_client *client,
                                         const struct mqtt_packet *packet)
 {
     static struct mqtt_verdict (*const checks[])(struct attempt *) = {
-        read_request, log_in, read_will, check_session, check_connack_size};
+        read_request, log_in, read_will, check_session, check_connack_size, check_connections};
     struct attempt attempt = {.engine = client->engine, .client = client, .packet = packet};
     for (size_t i = 0; i < sizeof checks / sizeof *checks; i++) {
         struct mqtt_verdict verdict = checks[i](&attempt);

@@ -10,7 +10,6 @@
 #include "mqtt/run.h"
 #include "mqtt/state/flights.h"
 #include "mqtt/state/limits.h"
-#include "mqtt/state/retain.h"
 
 enum { ALIAS_TABLE_BYTES = TOPIC_ALIAS_MAX * sizeof(struct slice) };
 /* Waiting input takes from a window that all clients of a gateway share, and must not fill it. */
@@ -30,10 +29,10 @@ void mqtt_aliases_free(struct mqtt_client *client)
 {
     if (!client->aliases) return;
     for (size_t i = 0; i < TOPIC_ALIAS_MAX; i++) {
-        client->engine->session_bytes -= (int64_t)client->aliases[i].n;
         free((void *)client->aliases[i].p);
     }
-    client->engine->session_bytes -= ALIAS_TABLE_BYTES;
+    client->engine->session_bytes -= client->alias_claim.amount;
+    pool_claim_release(&client->alias_claim);
     free(client->aliases);
     client->aliases = NULL;
 }
@@ -43,12 +42,16 @@ static struct mqtt_verdict set_alias(struct mqtt_client *client, size_t index, s
     struct slice old = client->aliases ? client->aliases[index] : (struct slice){NULL, 0};
     if (slice_eq(old, topic)) return MQTT_ACCEPTED;
     int64_t bytes = (int64_t)topic.n - (int64_t)old.n + (client->aliases ? 0 : ALIAS_TABLE_BYTES);
-    const char *refusal = mqtt_limit_check_bytes(client->engine, bytes, client->session->client_id);
+    struct slice user = client->session->identity.user;
+    const char *refusal = mqtt_limit_check_bytes(client->engine, bytes, user, client->session->client_id);
     if (refusal) return mqtt_refuse(MQTT_QUOTA_EXCEEDED, refusal);
-    if (!client->aliases) client->aliases = must_zero(ALIAS_TABLE_BYTES);
+    if (!client->aliases) {
+client->aliases = must_zero(ALIAS_TABLE_BYTES);
+pool_claim_set(&client->alias_claim, &client->engine->state_pool, user, 0);
+}
     free((void *)old.p);
     client->aliases[index] = slice_of(must_dup(topic), topic.n);
-    client->engine->session_bytes += bytes;
+    count_state_bytes(client->engine, &client->alias_claim, bytes);
     return MQTT_ACCEPTED;
 }
 
@@ -84,10 +87,10 @@ static int check_message(struct mqtt_client *client, const struct mqtt_message *
     struct mqtt_engine *engine = client->engine;
     const struct session *session = client->session;
     if (mqtt_topic_is_reserved(message->topic)) return MQTT_NOT_AUTHORIZED;
-    if (message->retain && message->qos && !mqtt_retain_admits(engine, message, false))
+    if (message->retain && message->qos && !mqtt_engine_may_retain(engine, message, session->identity.user))
         return MQTT_QUOTA_EXCEEDED;
     if (message->qos == 2 && received_count(session) >= (size_t)engine->config->max_in_flight &&
-        mqtt_limit_check_bytes(engine, sizeof(uint16_t), session->client_id))
+        mqtt_limit_check_bytes(engine, sizeof(uint16_t), session->identity.user, session->client_id))
         return MQTT_QUOTA_EXCEEDED;
     return MQTT_SUCCESS;
 }

@@ -110,7 +110,7 @@ void mqtt_received_add(struct mqtt_engine *engine, struct session *session, uint
     uint16_t *place = received_ids(session) + index;
     memmove(place + 1, place, (count - index) * sizeof packet_id);
     *place = packet_id;
-    engine->session_bytes += sizeof packet_id;
+    count_state_bytes(engine, &session->claim, sizeof packet_id);
 }
 
 bool mqtt_received_remove(struct mqtt_engine *engine, struct session *session, uint16_t packet_id)
@@ -120,12 +120,12 @@ bool mqtt_received_remove(struct mqtt_engine *engine, struct session *session, u
     session->received.n -= sizeof packet_id;
     uint16_t *place = received_ids(session) + index;
     memmove(place, place + 1, (received_count(session) - index) * sizeof packet_id);
-    engine->session_bytes -= sizeof packet_id;
+    count_state_bytes(engine, &session->claim, -(int64_t)sizeof packet_id);
     return true;
 }
 
 void mqtt_received_clear(struct mqtt_engine *engine, struct session *session)
 {
-    engine->session_bytes -= (int64_t)session->received.n;
+    count_state_bytes(engine, &session->claim, -(int64_t)session->received.n);
     buf_done(&session->received);
 }

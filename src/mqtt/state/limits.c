@@ -55,6 +55,14 @@ void mqtt_limit_reached(struct mqtt_engine *engine, enum mqtt_limit limit, struc
     note_limit(engine, limit, limits[limit].keys, subject);
 }
 
+void mqtt_share_reached(struct mqtt_engine *engine, enum mqtt_limit limit, struct slice user)
+{
+    struct buf subject = BUF_EMPTY;
+    buf_printf(&subject, "the share or quota of %.*s", SLICE_ARG(user));
+    mqtt_limit_reached(engine, limit, buf_slice(&subject));
+    buf_done(&subject);
+}
+
 void mqtt_count_memory(struct mqtt_engine *engine)
 {
     size_t queued = memory_budget_cap((size_t)engine->queued_weight * MQTT_QUEUED_BYTES,
@@ -77,11 +85,16 @@ void mqtt_budget_reached(struct mqtt_engine *engine, enum mqtt_limit limit, stru
 }
 
 const char *mqtt_limit_check_bytes(struct mqtt_engine *engine, int64_t bytes,
-                                   struct slice client_id)
+                                   struct slice user, struct slice client_id)
 {
     if (bytes > 0 && engine->session_bytes + bytes > engine->config->max_session_bytes) {
         mqtt_limit_reached(engine, MQTT_LIMIT_STATE_BYTES, client_id);
         return "the broker has reached mqttMaxSessionStateBytes";
+    }
+    int64_t available = engine->config->max_session_bytes - engine->session_bytes;
+    if (!pool_admits(&engine->state_pool, user, bytes, available)) {
+        mqtt_share_reached(engine, MQTT_LIMIT_STATE_BYTES, user);
+        return "the user has reached its share of mqttMaxSessionStateBytes";
     }
     /* The budget never refuses the packet id of a QoS 2 publish. */
     if (bytes <= (int64_t)sizeof(uint16_t) || mqtt_has_memory(engine, MEMORY_FULL)) return NULL;

@@ -25,13 +25,24 @@ static void account(struct mqtt_engine *engine, struct queue *queue,
     engine->totals.queued += sign;
 }
 
-/* Returns NULL if the message is queued. A delivery that a member gives back belongs near the
- * front, so the search starts there. */
+uint32_t mqtt_queue_seek(const struct queue *queue, int64_t log_offset)
+{
+    uint32_t low = 0, high = queue->deliveries.count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (queue_at(queue, middle)->log_offset < log_offset) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+/* Returns NULL if the message is queued. */
 static struct delivery *insert_in_order(struct queue *queue, int64_t log_offset)
 {
-    uint32_t index = 0;
-    while (queue_at(queue, index)->log_offset < log_offset)
-        index++;
+    uint32_t index = mqtt_queue_seek(queue, log_offset);
     if (queue_at(queue, index)->log_offset == log_offset) return NULL;
     return ring_insert(&queue->deliveries, index, sizeof(struct delivery));
 }
@@ -56,6 +67,19 @@ struct delivery mqtt_queue_pop(struct mqtt_engine *engine, struct queue *queue)
     ring_remove(&queue->deliveries, 0, sizeof delivery);
     account(engine, queue, &delivery, -1);
     return delivery;
+}
+
+uint32_t mqtt_queue_remove(struct mqtt_engine *engine, struct queue *queue, uint32_t index)
+{
+    uint32_t later = queue->deliveries.count - 1 - index;
+    account(engine, queue, queue_at(queue, index), -1);
+    delivery_done(queue_at(queue, index));
+    if (later < index) {
+        ring_remove_late(&queue->deliveries, index, sizeof(struct delivery));
+        return later;
+    }
+    ring_remove(&queue->deliveries, index, sizeof(struct delivery));
+    return index;
 }
 
 void mqtt_queue_discard(struct mqtt_engine *engine, struct queue *queue, int64_t log_offset)

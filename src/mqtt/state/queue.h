@@ -46,6 +46,10 @@ static inline struct delivery *queue_first(const struct queue *queue)
 void mqtt_queue_add(struct mqtt_engine *engine, struct queue *queue, struct delivery delivery);
 /* Removes the first delivery, which the caller then owns. */
 struct delivery mqtt_queue_pop(struct mqtt_engine *engine, struct queue *queue);
+/* Returns the index of the first delivery at or after the offset, or else their number. */
+uint32_t mqtt_queue_seek(const struct queue *queue, int64_t log_offset);
+/* Discards one delivery. Returns how many others it had to move. */
+uint32_t mqtt_queue_remove(struct mqtt_engine *engine, struct queue *queue, uint32_t index);
 /* Discards the deliveries up to and including that offset. */
 void mqtt_queue_discard(struct mqtt_engine *engine, struct queue *queue, int64_t log_offset);
 void mqtt_queue_clear(struct mqtt_engine *engine, struct queue *queue);

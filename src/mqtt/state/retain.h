@@ -12,10 +12,14 @@ static inline bool message_is_expired(const struct mqtt_engine *engine,
 
 /* Returns whether the limits allow a message to be retained, and counts a refusal. */
 bool mqtt_retain_admits(struct mqtt_engine *engine, const struct mqtt_message *message,
-                        bool is_stored);
-/* Stores a message that has the retain flag, whatever the limits; an empty one deletes. */
+                        struct slice owner, bool is_stored);
+/* Stores a message that has the retain flag, whatever the limits; an empty one deletes. It has the owner of the message that it replaces. */
 void mqtt_retain_apply(struct mqtt_engine *engine, const struct mqtt_message *message,
                        struct mqtt_ref ref);
+/* Makes the topic's message, if there is one, count against a user or against nobody. */
+void mqtt_retain_set_owner(struct mqtt_engine *engine, struct slice topic, struct slice owner);
+/* Tells the host what each user retains. */
+void mqtt_retain_report_all(struct mqtt_engine *engine);
 void mqtt_retain_remove(struct mqtt_engine *engine, struct slice topic);
 /* Removes at most `max_count` expired messages. */
 void mqtt_retain_expire(struct mqtt_engine *engine, int max_count);

@@ -53,6 +53,14 @@ static inline void *ring_insert(struct ring *ring, uint32_t index, size_t item_s
     return ring_at(ring, index, item_size);
 }
 
+/* The time is proportional to the number of items after `index`. */
+static inline void ring_remove_late(struct ring *ring, uint32_t index, size_t item_size)
+{
+    ring->count--;
+    for (uint32_t i = index; i < ring->count; i++)
+        memcpy(ring_at(ring, i, item_size), ring_at(ring, i + 1, item_size), item_size);
+}
+
 /* The time is proportional to `index`. */
 static inline void ring_remove(struct ring *ring, uint32_t index, size_t item_size)
 {

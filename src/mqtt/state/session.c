@@ -31,7 +31,7 @@ struct session *mqtt_session_new(struct mqtt_engine *engine, uint64_t id, struct
     list_init(&session->shared);
     list_init(&session->subscriptions);
     map_put(&engine->sessions, client_id, session);
-    engine->session_bytes += mqtt_session_cost(client_id);
+    count_state_bytes(engine, &session->claim, mqtt_session_cost(client_id));
     return session;
 }
 
@@ -48,23 +48,27 @@ void mqtt_session_free(struct mqtt_engine *engine, struct session *session)
     slots_remove(&engine->session_slots, session->slot);
     map_remove(&engine->sessions, session->client_id);
     engine->session_bytes -= mqtt_session_cost(session->client_id);
+    pool_claim_release(&session->claim);
+    pool_claim_release(&session->slot_claim);
     free((void *)session->identity.user.p);
     free(session);
 }
 
-void mqtt_session_set_identity(struct session *session, const struct mqtt_identity *identity)
+void mqtt_session_set_identity(struct mqtt_engine *engine, struct session *session, const struct mqtt_identity *identity)
 {
     char *user = identity->user.n ? must_dup(identity->user) : NULL;
     free((void *)session->identity.user.p);
     session->identity = *identity;
     session->identity.user = slice_of(user, identity->user.n);
+    pool_claim_set(&session->claim, &engine->state_pool, session->identity.user, session->claim.amount);
+    pool_claim_set(&session->slot_claim, &engine->session_pool, session->identity.user, 1);
     session->identity.client_id = session->client_id;
 }
 
 void mqtt_session_set_will(struct mqtt_engine *engine, struct session *session,
                            const struct will *will)
 {
-    engine->session_bytes += mqtt_will_cost(will) - mqtt_will_cost(session->will);
+    count_state_bytes(engine, &session->claim, mqtt_will_cost(will) - mqtt_will_cost(session->will));
     free(session->will);
     session->will = NULL;
     if (!will) return;

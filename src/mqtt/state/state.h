@@ -60,6 +60,7 @@ struct group {
     struct list available; /* The members that may be able to take a message, next one first. */
     struct list_node run_node, deferred_node;
     struct queue queue;
+    int64_t refused_end; /* No member has a higher one. */
     struct slice filter; /* With "$share/NAME/". */
 };
 
@@ -87,6 +88,7 @@ struct subscription {
         struct {
             struct list_node member_node, available_node, shared_node;
             uint64_t ticket; /* Of its SUBACK. */
+            int64_t refused_end; /* It has refused the queued messages below this log offset. */
         };
     };
     struct pending_retained *pending;
@@ -129,6 +131,8 @@ struct session {
     struct mqtt_identity identity;
     int64_t since_ms;
     struct will *will;
+    struct pool_claim claim; /* Its part of engine->session_bytes, in state_pool. */
+    struct pool_claim slot_claim; /* In session_pool. */
 
     int64_t due_ms;      /* Monotonic. */
     uint32_t heap_place; /* Index in engine->deadlines plus 1; 0: no deadline. */
@@ -172,6 +176,7 @@ struct mqtt_client {
     size_t lost_bytes; /* The size of `input` when the connection was lost. */
     int64_t last_input_ms;
     struct slice *aliases; /* NULL, or TOPIC_ALIAS_MAX topics. */
+    struct pool_claim alias_claim; /* Their part of engine->session_bytes, in state_pool. */
     struct list_node throttled_node, deferred_node, node;
     struct addr remote;
 };
@@ -245,6 +250,7 @@ struct mqtt_engine {
 
     struct mqtt_totals totals;
     int64_t queued_weight, flight_weight, session_bytes;
+    struct pool session_pool, state_pool, retained_pool;
     size_t counted_bytes;  /* Against the memory budget. */
     int64_t excess_weight; /* The part of queued_weight above the queues' reserves. */
     size_t held_bytes;     /* The input that waits in all clients. */
@@ -259,6 +265,14 @@ struct mqtt_engine {
 static inline bool session_is_durable(const struct session *session)
 {
     return session->expiry_s > 0;
+}
+
+/* Adds to the bytes that mqttMaxSessionStateBytes limits; a negative number gives bytes back. */
+static inline void count_state_bytes(struct mqtt_engine *engine, struct pool_claim *claim,
+                                     int64_t bytes)
+{
+    engine->session_bytes += bytes;
+    pool_claim_add(claim, bytes);
 }
 
 static inline bool ticket_is_confirmed(const struct mqtt_engine *engine, uint64_t ticket)

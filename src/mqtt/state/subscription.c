@@ -83,7 +83,7 @@ struct subscription *mqtt_subscription_new(struct mqtt_engine *engine, struct se
         filter_tree_add(engine->filters, filter, &subscription->target.entry);
     }
     engine->totals.subscriptions++;
-    engine->session_bytes += mqtt_subscription_cost(filter);
+    count_state_bytes(engine, &session->claim, mqtt_subscription_cost(filter));
     return subscription;
 }
 
@@ -97,7 +97,7 @@ void mqtt_subscription_free(struct mqtt_engine *engine, struct subscription *sub
     }
     remove_from_session(subscription->session, subscription);
     engine->totals.subscriptions--;
-    engine->session_bytes -= mqtt_subscription_cost(subscription->filter);
+    count_state_bytes(engine, &subscription->session->claim, -mqtt_subscription_cost(subscription->filter));
     free(subscription);
 }
 

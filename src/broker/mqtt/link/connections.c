@@ -3,6 +3,8 @@
 #include "broker/mqtt/link/state.h"
 
 #include "broker/mqtt/access/access.h"
+#include "broker/quota/holdings.h"
+#include "broker/quota/usage.h"
 #include "codec/mqtt/packet.h"
 #include "codec/mqtt/reason.h"
 
@@ -28,6 +30,8 @@ struct link_conn {
     struct list_node blocked_node;
     struct origin origin; /* Owns its certificate name. */
     struct principal principal;
+    struct quota_usage *usage; /* Of its user, once it is admitted. */
+    struct pool_claim claim;
     size_t input_bytes;  /* Given to the engine, and not consumed. */
     size_t credit_bytes; /* Consumed, and not yet reported. */
     size_t output_bytes; /* Sent, and without credit. */
@@ -159,6 +163,33 @@ struct principal *link_conn_principal(void *ctx)
     return &((struct link_conn *)ctx)->principal;
 }
 
+static bool has_room(struct gateway_link *link, struct quota_usage *usage)
+{
+    int64_t available = link->max_conns - ((int64_t)link->conn_count - 1);
+    if (!pool_admits(&link->conn_pool, usage->name, 1, available)) {
+        usage_note_refusal(link->broker, usage, "share");
+        return false;
+    }
+    err_t e = holdings_check_connection(link->broker, usage);
+    bool fits = !e;
+    err_drop(e, "the client gets a reason code");
+    return fits;
+}
+
+bool link_conn_admit(void *ctx, const struct mqtt_identity *who, bool replaces)
+{
+    struct link_conn *conn = ctx;
+    struct gateway_link *link = conn->link;
+    struct tenant tenant = tenant_of_names(link->broker, who->user, SLICE(""));
+    if (conn->usage || tenant.kind != TENANT_USER) return true;
+    struct quota_usage *usage = usage_of_tenant(link->broker, &tenant);
+    if (!replaces && !has_room(link, usage)) return false;
+    conn->usage = usage;
+    usage->held[HELD_CONNECTIONS]++;
+    pool_claim_set(&conn->claim, &link->conn_pool, who->user, 1);
+    return true;
+}
+
 static void add_id(struct gateway_link *link)
 {
     if (link->id_count == link->id_capacity) {
@@ -200,6 +231,8 @@ void link_conn_close(void *ctx)
     list_remove(&conn->blocked_node);
     link->conns[conn->id] = NULL;
     link->conn_count--;
+    if (conn->usage) conn->usage->held[HELD_CONNECTIONS]--;
+    pool_claim_release(&conn->claim);
     free((char *)conn->origin.certificate_name);
     free(conn);
 }
@@ -217,6 +250,7 @@ void link_drop_conns(struct gateway_link *link)
         if (link->conns[id]) lose_conn(link->conns[id]);
     }
     free(link->conns);
+    pool_done(&link->conn_pool);
 }
 
 void link_review_users(struct gateway_link *link)

@@ -159,12 +159,23 @@ static err_t check_attach(struct broker *b, const struct call *call)
     return err_new(ERR_NOT_AVAILABLE, "%s", mqtt_host_unready_reason(b));
 }
 
-static void open_link(struct broker *b, struct rpc_conn *rpc)
+/* A gateway of release 0.2.0 does not tell its limit. */
+static int64_t read_max_conns(const struct frame *frame)
+{
+    struct mqtt_attach_header header;
+    err_t e = header_decode(&mqtt_attach_kind, frame, &header);
+    int64_t count = e || header.max_connections <= 0 ? INT32_MAX : header.max_connections;
+    err_drop(e, "its users get no shares");
+    return count;
+}
+
+static void open_link(struct broker *b, struct rpc_conn *rpc, int64_t max_conns)
 {
     struct mqtt_links *all = feature_mqtt_links(b);
     struct gateway_link *link = must_zero(sizeof *link);
     char remote[ADDR_TEXT_MAX];
     link->broker = b;
+    link->max_conns = max_conns;
     link->engine = mqtt_host_engine(b);
     link->rpc = rpc_conn_ref(rpc);
     link->writer = (struct mqtt_link_writer){.send = send_batch, .ctx = rpc};
@@ -185,7 +196,7 @@ void handle_mqtt_attach(struct broker *b, struct call *call)
         return;
     }
     struct mqtt_link_reply reply = {MQTT_LINK_VERSION, (uint32_t)b->cfg->mqtt.max_packet_bytes};
-    open_link(b, call->conn);
+    open_link(b, call->conn, read_max_conns(call->frame));
     buf_clear(&b->scratch);
     mqtt_link_reply_encode(&reply, &b->scratch);
     call_reply(call, RESPONSE_SUCCESS, NULL, NULL, NULL, buf_slice(&b->scratch));
@@ -235,6 +246,7 @@ static err_t open_links(struct broker *b)
         .can_write = link_conn_can_write,
         .consumed = link_conn_consumed,
         .close = link_conn_close,
+        .admit_connection = link_conn_admit,
         .origin = link_conn_origin,
         .principal = link_conn_principal,
         .engine_started = on_engine_started,

@@ -2,6 +2,7 @@
 #ifndef SKYLARK_BROKER_MQTT_LINK_STATE_H
 #define SKYLARK_BROKER_MQTT_LINK_STATE_H
 
+#include "base/pool.h"
 #include "broker/mqtt/host.h"
 #include "codec/mqtt/link/link.h"
 
@@ -24,6 +25,8 @@ struct gateway_link {
     uint32_t id_count, id_capacity;
     uint32_t review_id; /* The next connection whose user is checked. */
     size_t conn_count;
+    int64_t max_conns; /* Of the gateway. */
+    struct pool conn_pool;
 
     size_t input_bytes;   /* Given to the engine, and not consumed. */
     size_t transit_bytes; /* Output for which the link has no credit yet. */
@@ -39,11 +42,12 @@ static inline void link_schedule_flush(struct gateway_link *link)
 
 /* --- connections.c --- */
 
-/* These six are the operations of struct mqtt_link_ops. */
+/* These seven are the operations of struct mqtt_link_ops. */
 void link_conn_write(void *ctx, struct slice head, struct slice payload);
 bool link_conn_can_write(void *ctx);
 void link_conn_consumed(void *ctx, size_t bytes);
 void link_conn_close(void *ctx);
+bool link_conn_admit(void *ctx, const struct mqtt_identity *who, bool replaces);
 const struct origin *link_conn_origin(void *ctx);
 struct principal *link_conn_principal(void *ctx);
 
