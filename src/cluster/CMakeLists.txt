@@ -8,6 +8,7 @@ room(cluster
     route_cache.c
     sender.c
     signing.c
+    user_loads.c
     view.c
   TESTS cluster_test.c
   USES auth rpc

@@ -5,6 +5,7 @@
 #include "console/path_prefix.h"
 #include "console/same_site.h"
 #include "console/visit.h"
+#include "http/capacity.h"
 #include "os/network.h"
 
 #include <stdlib.h>
@@ -128,6 +129,7 @@ err_t console_new(const struct console_options *options, struct console **out)
         free(console);
         return e;
     }
+    http_allow_extra_conns(console->http);
     http_use_tls(console->http, options->port_tls);
     keep_options(console, options);
     const struct console_cluster *cluster = &console->cluster;

@@ -263,6 +263,8 @@ static void call_api(void *ctx, int status, const char *why, struct slice body)
                                   .content_type = http_field(&visit->request, "Content-Type"),
                                   .body = body,
                                   .credentials = &visit->attempt.credentials};
+    if (is_admitted(visit) && !visit->attempt.is_open)
+        request.user = slice_text(visit->attempt.credentials.access_key);
     api_serve(visit->context->api, visit->call, &request);
     if (inflated.n) explicit_bzero(inflated.p, inflated.n); /* It may hold a password. */
     buf_done(&inflated);

@@ -20,6 +20,7 @@ struct grpc_roster_entry *grpc_roster_find(const struct grpc_roster *roster, uin
 static void remove_entry(struct grpc_roster *roster, struct grpc_roster_entry *entry)
 {
     map_remove(&roster->entries, key_of(entry));
+    if (roster->closed) roster->closed(roster->ctx, entry->origin.connection_id);
     activity_done(&entry->activity);
     free((char *)entry->origin.certificate_name);
     free(entry->client_id);

@@ -1,6 +1,9 @@
 #include "http/server_state.h"
 
 #include "base/log.h"
+#include "base/memory_budget.h"
+#include "http/capacity.h"
+#include "net/client_limits.h"
 #include "net/tls.h"
 
 #include <assert.h>
@@ -8,7 +11,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-enum { LINGER_MS = 2000, SCAN_MS = 5000, UNSENT_MAX_BYTES = 64 << 20 };
+enum { LINGER_MS = 2000, SCAN_MS = 5000, UNSENT_MAX_BYTES = 64 << 20, BUDGET_PER_CONN_BYTES = 64 << 10 };
 
 /* --- connections --- */
 
@@ -30,7 +33,7 @@ static void conn_end(struct http_conn *c)
     input_claim_close(&c->claim);
     conn_close(c->conn);
     list_remove(&c->node);
-    c->server->count--;
+    if (c->server->count-- > HTTP_SERVE_CONNS_MAX) client_limits_return_socket();
     buf_done(&c->in);
     free(c);
 }
@@ -372,11 +375,32 @@ static void end_oldest_idle(struct http_server *s)
     }
 }
 
+void http_allow_extra_conns(struct http_server *server)
+{
+    server->extra_max = memory_budget_cap((size_t)HTTP_EXTRA_CONNS_MAX * BUDGET_PER_CONN_BYTES, 1) / BUDGET_PER_CONN_BYTES;
+}
+
+int64_t http_extra_capacity(const struct http_call *call)
+{
+    const struct http_server *s = call->server;
+    int64_t by_files = client_limits_sockets_left();
+    if (s->count > HTTP_SERVE_CONNS_MAX) by_files += (int64_t)s->count - HTTP_SERVE_CONNS_MAX;
+    return by_files < (int64_t)s->extra_max ? by_files : (int64_t)s->extra_max;
+}
+
+static bool take_slot(const struct http_server *s)
+{
+    if (!s->service.serve) return s->count < HTTP_CONNS_MAX;
+    if (s->count < HTTP_SERVE_CONNS_MAX) return true;
+    return s->count < HTTP_SERVE_CONNS_MAX + s->extra_max && client_limits_take_socket();
+}
+
 static void on_accepted(void *ctx, struct stream *stream, const struct addr *remote)
 {
     struct http_server *s = ctx;
-    if (s->count == HTTP_SERVE_CONNS_MAX) end_oldest_idle(s);
-    if (s->count == (s->service.serve ? HTTP_SERVE_CONNS_MAX : HTTP_CONNS_MAX)) {
+    bool fits = take_slot(s);
+    if (!fits && s->service.serve) end_oldest_idle(s);
+    if (!fits && !take_slot(s)) {
         log_refusal(remote, s->service.serve ? "too many requests at once" : "too many connections to the metrics port");
         stream_close(stream);
         return;

@@ -15,6 +15,7 @@ struct http_server {
     struct conn_group group;
     struct list conns; /* Oldest first. */
     size_t count;
+    size_t extra_max; /* See capacity.h. */
     struct timer scan;
     struct list calls;    /* Not answered yet. */
     struct list answered; /* Their requests stay valid until `sweep` frees them. */

@@ -10,6 +10,7 @@ room(proxy
     access/inner.c
     access/review.c
     access/rpc_rules.c
+    access/user_limits.c
     consume/ack_message.c
     consume/change_invisible.c
     consume/consumption.c

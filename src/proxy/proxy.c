@@ -5,6 +5,7 @@
 #include "base/config/properties_file.h"
 #include "proxy/access/client_key.h"
 #include "proxy/access/rpc_rules.h"
+#include "proxy/access/user_limits.h"
 #include "proxy/routing/announcer.h"
 #include "proxy/session/connections.h"
 
@@ -48,7 +49,7 @@ static void authorize_and_serve(struct request *r, const struct principal *princ
     client_key_bind(r, principal);
     err_t e = access_authorize(r);
     if (e) access_refuse(r, e);
-    else if (has_id) r->rpc->handle(r);
+    else if (has_id) user_limits_serve(r);
     else request_refuse_bare(r, V2_CODE_CLIENT_ID_REQUIRED, SLICE("client id cannot be empty"));
 }
 
@@ -171,6 +172,7 @@ err_t proxy_new(const struct proxy_options *o, struct proxy **out)
     proxy_connections_init(p);
     brokers_init(&p->brokers, p);
     facts_init(&p->facts, p);
+    user_limits_init(p);
     clients_init(&p->clients, p);
     handles_init(&p->handles, p);
     transactions_init(&p->transactions, p);
@@ -237,6 +239,7 @@ void proxy_free(struct proxy *p)
     p->ending = true;
     timer_stop(p->tasks, &p->scan);
     end_requests(p);
+    user_limits_done(p);
     announcer_free(p->announcer);
     assert(!p->polls.count && !p->early.count);
     map_done(&p->early);

@@ -9,6 +9,7 @@
 #include "codec/body/body_route.h"
 #include "codec/remoting/requests.h"
 #include "proxy/access/inner.h"
+#include "proxy/access/user_limits.h"
 #include "rpc/relay.h"
 #include "rpc/unknown_request.h"
 
@@ -237,7 +238,8 @@ static bool admit(const struct proxy_remoting *m, const struct frame *f, struct 
 {
     if (!m->guard || is_checked_by_broker(m, out)) return true;
     err_t e = guard_admit_frame(m->guard, f, body, out->origin, &out->principal);
-    if (!e) return true;
+    if (!e) out->closes = !user_limits_admit_connection(m->options.proxy, out->origin->connection_id, &out->principal);
+    if (!e) return !out->closes;
     *out = (struct relay_choice){.code = err_response(e), .body = BUF_EMPTY};
     snprintf(out->remark, sizeof out->remark, "%s", err_text(e));
     err_free(e);
@@ -282,6 +284,7 @@ static void on_closed(void *ctx, uint64_t connection_id)
 {
     const struct proxy_remoting *m = ctx;
     guard_note_closed(m->guard, connection_id);
+    user_limits_note_closed(m->options.proxy, connection_id);
 }
 
 static void guard_relay(struct proxy_remoting *m, struct rpc_relay_options *relay)

@@ -76,6 +76,7 @@ void request_free(struct request *r)
     facts_release(r);
     arena_done(&r->arena);
     memory_recount(MEMORY_REQUESTS, &r->counted_bytes, 0);
+    pool_claim_release(&r->memory_claim);
     free(r->bytes);
     free(r);
 }

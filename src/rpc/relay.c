@@ -432,6 +432,10 @@ static void take_request(struct relayed *x, const struct frame *f, struct slice 
     *c = (struct relay_choice){.origin = &origin, .body = BUF_EMPTY};
     r->options.choose(r->options.ctx, f, body, c);
     c->origin = NULL;
+    if (c->closes) {
+        close_all(x, "its user has too many connections");
+        return;
+    }
     if (c->principal.user_id) x->principal = c->principal;
     if (c->count && c->watch && !watch(x, f->opaque)) {
         answer(x, f, RESPONSE_SYSTEM_BUSY,

@@ -28,6 +28,7 @@ struct relay_choice {
     int32_t code;
     char remark[RELAY_REFUSAL_MAX];
     struct buf body;                     /* of that answer; the relay frees it */
+    bool closes;                         /* The client is disconnected instead. */
     bool watch;                          /* `reply` sees the reply */
     bool only_one;                       /* those others are not asked */
     bool may_move;                       /* The relay notes the request, to fail it after a move. */

@@ -1,6 +1,7 @@
 #include "console/api/api.h"
 
 #include "base/memory_budget.h"
+#include "base/pool.h"
 #include "console/api/invocation.h"
 #include "console/api/openapi.h"
 #include "console/api/operations.h"
@@ -17,6 +18,7 @@ struct api {
     struct api_options options;
     struct list calls;
     size_t call_count, download_count;
+    struct pool call_pool;
     struct api_operations operations;
     struct messaging *messaging;
 };
@@ -31,6 +33,7 @@ struct api_call {
     struct buf command; /* The shown line. */
     struct admin_run *run;
     struct api_rows rows;
+    struct pool_claim claim;
 };
 
 static void release_call(void *ctx)
@@ -47,6 +50,7 @@ static void free_call(struct api_call *call)
 {
     list_remove(&call->node);
     call->api->call_count--;
+    pool_claim_release(&call->claim);
     call->api->download_count -= call->input.route->kind == API_DOWNLOAD;
     admin_run_free_then(call->run, release_call, call);
 }
@@ -69,6 +73,7 @@ void api_free(struct api *api)
     }
     api_operations_done(&api->operations);
     messaging_free(api->messaging);
+    pool_done(&api->call_pool);
     free(api);
 }
 
@@ -141,13 +146,14 @@ static void on_probed(void *ctx, struct admin_run *run)
 
 /* Takes `input`. */
 static void start_call(struct api *api, struct http_call *http, struct api_input *input,
-                       const struct admin_credentials *credentials)
+                       const struct api_request *request)
 {
     struct api_call *call = must_zero(sizeof *call);
     *call =
-        (struct api_call){.api = api, .http = http, .input = *input, .credentials = *credentials};
+        (struct api_call){.api = api, .http = http, .input = *input, .credentials = *request->credentials};
     list_add(&api->calls, &call->node);
     api->call_count++;
+    pool_claim_set(&call->claim, &api->call_pool, request->user, 1);
     api->download_count += input->route->kind == API_DOWNLOAD;
     api_invocation_print(&call->input, &api->options, &call->command);
     const char *probe = input->route->probe.command;
@@ -207,12 +213,12 @@ void api_serve(struct api *api, struct http_call *call, const struct api_request
         return;
     } else if (!input.route->command) {
         api_operations_serve(&api->operations, call, &input, request->credentials->access_key);
-    } else if (api->call_count >= API_CALLS_MAX ||
+    } else if (!pool_admits(&api->call_pool, request->user, 1, API_CALLS_MAX - (int64_t)api->call_count) ||
                (input.route->kind == API_DOWNLOAD && !admit_download(api))) {
         http_add_header(call, "Retry-After", SLICE("1"));
         api_reply_error(call, 429, "TOO_MANY_REQUESTS", "too many calls are under way; try again");
     } else {
-        start_call(api, call, &input, request->credentials);
+        start_call(api, call, &input, request);
         return;
     }
     api_input_done(&input);

@@ -36,6 +36,7 @@ struct api_request {
     struct slice content_type;
     struct slice body;
     const struct admin_credentials *credentials; /* An empty access key: requests are unsigned. */
+    struct slice user; /* Whom the brokers have confirmed; empty without authentication. */
 };
 
 struct api *api_new(const struct api_options *o);

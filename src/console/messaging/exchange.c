@@ -1,9 +1,13 @@
 #include "console/messaging/exchange.h"
 
 #include "auth/signer.h"
+#include "base/memory_budget.h"
 #include "console/api/reply.h"
 
 #include <assert.h>
+
+/* About what a waiting receive and its connection keep beside the request. */
+enum { RECEIVE_BYTES = 6 << 10 };
 
 struct signer *exchange_signer_of(const struct admin_credentials *credentials)
 {
@@ -18,14 +22,34 @@ struct sender_context exchange_sender_context(struct exchange *exchange)
                                    exchange->signer, &exchange->input.arena, exchange_error_of};
 }
 
+enum exchange_kind exchange_kind_of(const struct api_input *input)
+{
+    switch (input->route->kind) {
+    case API_PUBLISH: return EXCHANGE_PUBLISH;
+    case API_WEBHOOK: return EXCHANGE_WEBHOOK;
+    case API_RECEIVE: return EXCHANGE_RECEIVE;
+    default: return EXCHANGE_SETTLE;
+    }
+}
+
+int64_t exchange_bytes_of(const struct exchange_start *start)
+{
+    const struct api_request *request = start->request;
+    if (exchange_kind_of(start->input) != EXCHANGE_RECEIVE) return (int64_t)request->body.n;
+    /* Its watches and its parsed tags copy the filter. */
+    return (int64_t)(RECEIVE_BYTES + request->fields.n + request->query.n + 2 * start->input->arena.total);
+}
+
 static void count(struct exchange *exchange, int step)
 {
     struct messaging *messaging = exchange->messaging;
-    enum api_kind kind = exchange->input.route->kind;
-    messaging->exchange_count += (size_t)step;
-    messaging->body_bytes += (size_t)step * exchange->body_bytes;
-    if (kind == API_RECEIVE) messaging->receive_count += (size_t)step;
-    if (kind == API_WEBHOOK) messaging->webhook_count += (size_t)step;
+    enum exchange_kind kind = exchange_kind_of(&exchange->input);
+    messaging->exchange_count += step;
+    messaging->counts[kind] += step;
+    if (kind == EXCHANGE_RECEIVE)
+        memory_count(MEMORY_REQUESTS, step * exchange->claim.amount);
+    else
+        messaging->body_bytes += step * exchange->claim.amount;
 }
 
 void exchange_init(struct exchange *exchange, const struct exchange_start *start,
@@ -35,9 +59,10 @@ void exchange_init(struct exchange *exchange, const struct exchange_start *start
                                   .http = start->http,
                                   .input = *start->input,
                                   .signer = exchange_signer_of(start->request->credentials),
-                                  .body_bytes = start->request->body.n,
                                   .stop = stop};
     list_add(&start->messaging->exchanges, &exchange->node);
+    pool_claim_set(&exchange->claim, &start->messaging->pools[exchange_kind_of(start->input)], start->request->user, exchange_bytes_of(start));
+    if (start->load) load_claim_take(&exchange->connection, start->load, LOAD_CONNECTIONS);
     count(exchange, 1);
 }
 
@@ -45,6 +70,8 @@ void exchange_done(struct exchange *exchange)
 {
     assert(!exchange->http);
     count(exchange, -1);
+    pool_claim_release(&exchange->claim);
+    load_claim_release(&exchange->connection);
     list_remove(&exchange->node);
     signer_free(exchange->signer);
     buf_done(&exchange->command);

@@ -3,9 +3,13 @@
 #ifndef SKYLARK_CONSOLE_MESSAGING_EXCHANGE_H
 #define SKYLARK_CONSOLE_MESSAGING_EXCHANGE_H
 
+#include "base/pool.h"
+#include "cluster/user_loads.h"
 #include "codec/handle/message_id.h"
 #include "console/messaging/messaging.h"
 #include "cluster/sender.h"
+
+enum exchange_kind { EXCHANGE_PUBLISH, EXCHANGE_WEBHOOK, EXCHANGE_RECEIVE, EXCHANGE_SETTLE, EXCHANGE_KINDS };
 
 struct messaging {
     const struct api_options *options;
@@ -15,7 +19,11 @@ struct messaging {
     struct route_cache routes;
     struct map watches; /* See watch.h. */
     struct list exchanges;
-    size_t exchange_count, receive_count, webhook_count, body_bytes;
+    int64_t exchange_count, counts[EXCHANGE_KINDS], body_bytes;
+    /* A claim for each call, with the bytes of its body, or for a receive with its memory. */
+    struct pool pools[EXCHANGE_KINDS];
+    struct pool watch_pool;
+    struct user_loads *loads;
     struct unique_id next_id;
 };
 
@@ -26,7 +34,8 @@ struct exchange {
     struct http_call *http; /* NULL: it has been answered. */
     struct api_input input;
     struct signer *signer; /* NULL: requests are unsigned. */
-    size_t body_bytes;
+    struct pool_claim claim;
+    struct load_claim connection;
     struct buf command; /* The shown line; empty if no command does the same. */
     /* Ends a call that still waits, for a timer, after all connections have closed. NULL if it
      * only ever waits for replies. */
@@ -39,7 +48,12 @@ struct exchange_start {
     struct http_call *http;
     struct api_input *input;
     const struct api_request *request;
+    struct user_load *load; /* NULL: no quota applies. Else it admits one more connection. */
 };
+
+enum exchange_kind exchange_kind_of(const struct api_input *input);
+/* Returns the amount of the call's claim. */
+int64_t exchange_bytes_of(const struct exchange_start *start);
 
 /* Takes the input. */
 void exchange_init(struct exchange *exchange, const struct exchange_start *start,

@@ -65,6 +65,8 @@ struct receive {
     struct timer step;
     int64_t ends_ms;
     size_t pending_count; /* Of callbacks that are still to come; watches are not among them. */
+    struct load_claim waiting;
+    const char *quota_refusal; /* If set, it may not wait, and gets 429 instead of no messages. */
     bool is_late;
     bool is_abandoned; /* The client has gone. */
 };
@@ -89,6 +91,7 @@ static void receive_free(struct receive *receive)
         err_free(receive->sources.items[i].failure);
     }
     delivery_done(&receive->delivery);
+    load_claim_release(&receive->waiting);
     exchange_done(&receive->exchange);
     explicit_bzero(&receive->credentials, sizeof receive->credentials);
     free(receive);
@@ -131,6 +134,34 @@ static void send_messages(struct receive *receive)
     put_failures(receive, w);
     api_document_send(&document, receive->exchange.http, 200);
     receive->exchange.http = NULL;
+}
+
+/* --- quotas --- */
+
+static void cut_short(struct receive *receive, enum load_kind kind)
+{
+    int64_t ends_ms = tasks_mono_ms(tasks_of(receive)) + LOAD_REFUSAL_PAUSE_MS;
+    receive->quota_refusal = load_refusal_text(kind);
+    if (ends_ms < receive->ends_ms) receive->ends_ms = ends_ms;
+    if (receive->sources.count) wake(receive);
+}
+
+static void on_wait_revoked(struct load_claim *claim)
+{
+    cut_short(LIST_OWNER(claim, struct receive, waiting), LOAD_WAITING);
+}
+
+static void on_connection_revoked(struct load_claim *claim)
+{
+    cut_short(LIST_OWNER(claim, struct receive, exchange.connection), LOAD_CONNECTIONS);
+}
+
+static bool may_wait(struct receive *receive)
+{
+    struct user_load *load = receive->exchange.connection.load;
+    if (load && !receive->quota_refusal && !load_claim_take(&receive->waiting, load, LOAD_WAITING))
+        cut_short(receive, LOAD_WAITING);
+    return !receive->quota_refusal;
 }
 
 /* --- one source --- */
@@ -229,8 +260,12 @@ static void watch(struct source *source)
 {
     struct receive *receive = source->receive;
     struct pop_header header = pop_header_of(source);
+    if (!may_wait(receive)) {
+        pause_source(source, SOURCE_UNWATCHED, LOAD_REFUSAL_PAUSE_MS);
+        return;
+    }
     source->state = SOURCE_WATCHED;
-    watch_join(receive->exchange.messaging, source->address, &header, &receive->credentials,
+    watch_join(&receive->exchange, source->address, &header, &receive->credentials,
                &source->watcher);
 }
 
@@ -373,6 +408,9 @@ static void end_without_messages(struct receive *receive)
     } else if (find_source(receive, SOURCE_READY)) {
         exchange_fail(&receive->exchange,
                       err_new(ERR_TIMEOUT, "the brokers are still searching; receive again"));
+    } else if (receive->quota_refusal) {
+        http_add_header(receive->exchange.http, "Retry-After", SLICE("1"));
+        exchange_refuse(&receive->exchange, 429, "TOO_MANY_REQUESTS", err_new(ERR_BUSY, "%s", receive->quota_refusal));
     } else {
         send_messages(receive);
     }
@@ -440,6 +478,7 @@ static void on_route(struct route_waiter *waiter, err_t e, struct topic_queues *
     if (e) exchange_fail(&receive->exchange, e);
     receive->ends_ms =
         tasks_mono_ms(tasks_of(receive)) + exchange_number(&receive->exchange, "waitMs", 0);
+    if (receive->quota_refusal) cut_short(receive, LOAD_CONNECTIONS);
     wake(receive);
 }
 
@@ -498,6 +537,8 @@ void receive_start(const struct exchange_start *start)
     };
     receive->credentials = *start->request->credentials;
     receive->waiter.done = on_route;
+    receive->waiting.revoked = on_wait_revoked;
+    exchange->connection.revoked = on_connection_revoked;
     http_watch_client(exchange->http, on_client_gone, receive);
     route_cache_find(&exchange->messaging->routes, receive->pop.topic, &receive->waiter);
 }

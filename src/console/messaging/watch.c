@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 /* Brokers notice late that the time of a waiting request is over. */
-enum { SLACK_MS = 5000 };
+enum { SLACK_MS = 5000, WAKE_MAX = 64 };
 
 struct watch {
     struct link_request request;
@@ -14,36 +14,63 @@ struct watch {
     struct signer *signer;
     struct buf key;
     struct list watchers;
+    char *address;
+    struct notification_header *header;
+    struct pool_claim claim;
+    size_t wake_count; /* For the next "yes". */
 };
 
-static bool is_failure(const struct frame *reply)
+enum answer { ANSWER_NO, ANSWER_YES, ANSWER_FAILED };
+
+static enum answer read_answer(const struct frame *reply)
 {
     struct notification_reply_header header;
-    if (!reply || reply->code) return true;
+    if (!reply || reply->code) return ANSWER_FAILED;
     err_t e = header_decode(&notification_reply_kind, reply, &header);
-    bool has_failed = e || header.polling_full;
+    enum answer answer = e || header.polling_full ? ANSWER_FAILED : header.has_msg ? ANSWER_YES : ANSWER_NO;
     err_drop(e, "the receive pops at intervals instead");
-    return has_failed;
+    return answer;
 }
 
-static void on_reply(struct link_request *request, err_t e, const struct frame *reply)
+static void free_watch(struct watch *watch)
 {
-    struct watch *watch = LIST_OWNER(request, struct watch, request);
-    bool has_failed = is_failure(reply);
-    err_drop(e, "the receive pops at intervals instead");
     map_remove(&watch->messaging->watches, buf_slice(&watch->key));
-    for (struct list_node *node; (node = list_first(&watch->watchers));) {
-        struct watcher *watcher = LIST_OWNER(node, struct watcher, node);
-        list_remove(node);
-        watcher->wake(watcher, has_failed);
-    }
+    pool_claim_release(&watch->claim);
     signer_free(watch->signer);
     buf_done(&watch->key);
+    free(watch->address);
+    free(watch->header);
     free(watch);
 }
 
+static void ask(struct watch *watch)
+{
+    links_send(&watch->messaging->links, slice_text(watch->address), &watch->request,
+               (struct rpc_request){REQUEST_NOTIFICATION, &notification_kind, watch->header,
+                                    .timeout_ms = WATCH_MS + SLACK_MS});
+}
+
+/* Even "no" wakes one receive, whose pop finds what a notification may have missed. */
+static void on_reply(struct link_request *request, err_t e, const struct frame *reply)
+{
+    struct watch *watch = LIST_OWNER(request, struct watch, request);
+    enum answer answer = read_answer(reply);
+    err_drop(e, "the receive pops at intervals instead");
+    size_t count = answer == ANSWER_FAILED ? SIZE_MAX : answer == ANSWER_YES ? watch->wake_count : 1;
+    for (struct list_node *node; count && (node = list_first(&watch->watchers)); count--) {
+        struct watcher *watcher = LIST_OWNER(node, struct watcher, node);
+        list_remove(node);
+        watcher->wake(watcher, answer == ANSWER_FAILED);
+    }
+    if (answer == ANSWER_YES && watch->wake_count < WAKE_MAX) watch->wake_count *= 2;
+    if (list_empty(&watch->watchers))
+        free_watch(watch);
+    else
+        ask(watch);
+}
+
 /* A born time of 0 lets the broker use its own clock. */
-static void ask(struct watch *watch, struct slice address, const struct pop_header *pop)
+static struct notification_header *new_header(const struct pop_header *pop)
 {
     struct notification_header header = {.consumer_group = pop->consumer_group,
                                          .topic = pop->topic,
@@ -55,9 +82,7 @@ static void ask(struct watch *watch, struct slice address, const struct pop_head
                                          .group_order = pop->group_order};
     header_set(&header, notification, order);
     if (header.group_order) header_set(&header, notification, group_order);
-    links_send(&watch->messaging->links, address, &watch->request,
-               (struct rpc_request){REQUEST_NOTIFICATION, &notification_kind, &header,
-                                    .timeout_ms = WATCH_MS + SLACK_MS});
+    return header_copy(&notification_kind, &header);
 }
 
 static struct buf make_key(struct slice address, const struct pop_header *pop, const char *user)
@@ -72,12 +97,15 @@ static struct buf make_key(struct slice address, const struct pop_header *pop, c
     return key;
 }
 
-void watch_join(struct messaging *messaging, struct slice address, const struct pop_header *pop,
+void watch_join(struct exchange *exchange, struct slice address, const struct pop_header *pop,
                 const struct admin_credentials *credentials, struct watcher *watcher)
 {
+    struct messaging *messaging = exchange->messaging;
+    struct slice user = pool_claim_user(&exchange->claim);
     struct buf key = make_key(address, pop, credentials->access_key);
     struct watch *watch = map_get(&messaging->watches, buf_slice(&key));
-    if (watch || messaging->watches.count >= WATCHES_MAX) {
+    if (watch) watch->wake_count = 1; /* The receive has just found nothing. */
+    if (watch || !pool_admits(&messaging->watch_pool, user, 1, WATCHES_MAX - (int64_t)messaging->watches.count)) {
         buf_done(&key);
         if (watch)
             list_add(&watch->watchers, &watcher->node);
@@ -87,9 +115,10 @@ void watch_join(struct messaging *messaging, struct slice address, const struct 
     }
     struct signer *signer = exchange_signer_of(credentials);
     watch = must_alloc(sizeof *watch);
-    *watch = (struct watch){{signer, on_reply}, messaging, signer, key};
+    *watch = (struct watch){{signer, on_reply}, messaging, signer, key, .address = must_dup(address), .header = new_header(pop), .wake_count = 1};
+    pool_claim_set(&watch->claim, &messaging->watch_pool, user, 1);
     list_init(&watch->watchers);
     list_add(&watch->watchers, &watcher->node);
     map_put(&messaging->watches, buf_slice(&key), watch);
-    ask(watch, address, pop);
+    ask(watch);
 }

@@ -1,6 +1,7 @@
 /* ReceiveMessage of a lite consumer: one broker is asked, which knows what came to the client's lite topics, and keeps the question until
  * something does. A client asks each of its brokers; one that names none of them has each asked in turn. Facts: docs/internals/protocol/lite.md */
 #include "proxy/access/inner.h"
+#include "proxy/access/user_limits.h"
 #include "proxy/consume/poll.h"
 #include "proxy/status.h"
 
@@ -32,7 +33,8 @@ static void end(struct lite_poll *p, int32_t code, struct slice text)
     struct request *r = p->request;
     r->proxy->poll_count--;
     proxy_count(r->proxy, METRIC_POLLS_WAITING, -1);
-    receive_refuse(r, code, text);
+    if (code == V2_CODE_TOO_MANY_REQUESTS) request_refuse_slowly(r, text);
+    else receive_refuse(r, code, text);
 }
 
 static void on_dropped(void *ctx)

@@ -39,6 +39,7 @@ static struct request *let_go(struct poll *p)
     timer_stop(r->proxy->tasks, &p->end);
     for (size_t i = 0; i < p->count; i++) watch_leave(&p->branches[i]);
     err_free(p->failure);
+    load_claim_release(&p->waiting);
     r->proxy->poll_count--;
     proxy_count(r->proxy, METRIC_POLLS_WAITING, -1);
     return r;
@@ -52,8 +53,10 @@ static void end_empty(struct poll *p)
     struct request *r = p->request;
     if (p->gone) {
         poll_free(p);
+    } else if (p->over_quota) {
+        request_refuse_slowly(let_go(p), slice_text(load_refusal_text(LOAD_WAITING)));
     } else if (p->answered_once) {
-        if (poll_is_full(p)) refuse(p, V2_CODE_TOO_MANY_REQUESTS, SLICE("polling full"));
+        if (poll_is_full(p)) request_refuse_slowly(let_go(p), SLICE("polling full"));
         else refuse(p, V2_CODE_MESSAGE_NOT_FOUND, SLICE("no new message"));
     } else if (p->failure_code) {
         refuse(p, p->failure_code, p->failure_text);
@@ -160,7 +163,7 @@ static void on_popped(void *ctx, err_t e, const struct rpc_reply *reply)
         return;
     }
     if (!e && reply->frame->code == RESPONSE_POLLING_FULL && p->plain && !p->gone) {
-        refuse(p, V2_CODE_TOO_MANY_REQUESTS, SLICE("polling full"));
+        request_refuse_slowly(let_go(p), SLICE("polling full"));
         return;
     }
     if (!e && is_empty_reply(reply->frame->code)) p->answered_once = true;
@@ -202,8 +205,21 @@ static struct branch *ready_branch(struct poll *p)
     return NULL;
 }
 
+static void on_wait_refused(struct load_claim *claim)
+{
+    struct poll *p = LIST_OWNER(claim, struct poll, waiting);
+    p->over_quota = true;
+    p->ends_ms = tasks_mono_ms(p->request->proxy->tasks);
+    timer_start(p->request->proxy->tasks, &p->end, 0);
+}
+
 static void wait_everywhere(struct poll *p)
 {
+    p->waiting.revoked = on_wait_refused;
+    if (!user_limits_begin_wait(p->request, &p->waiting)) {
+        on_wait_refused(&p->waiting);
+        return;
+    }
     for (size_t i = 0; i < p->count; i++)
         if (!p->branches[i].watch) watch_wait(&p->branches[i]);
     for (size_t i = 0; i < p->count && !p->popping; i++)   /* an answer may come at once */

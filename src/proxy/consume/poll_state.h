@@ -3,6 +3,7 @@
 #ifndef SKYLARK_PROXY_POLL_STATE_H
 #define SKYLARK_PROXY_POLL_STATE_H
 
+#include "proxy/access/user_limits.h"
 #include "proxy/consume/poll.h"
 
 enum { ALL_QUEUES = -1 };
@@ -45,6 +46,8 @@ struct poll {
     bool plain;                      /* waits at one broker */
     bool answered_once;              /* some broker did answer */
     bool late, gone;
+    struct load_claim waiting;
+    bool over_quota;                 /* its user may have no more waiting receives */
     bool sends_subscription;         /* a broker did not know the client's */
     err_t failure;                   /* the first broker's that failed */
     int32_t failure_code;            /* a status code; 0: see failure */

@@ -1,5 +1,6 @@
 /* PullMessage: messages of one queue from an offset on. The original does not serve it. */
 #include "proxy/access/inner.h"
+#include "proxy/access/user_limits.h"
 #include "proxy/consume/expression.h"
 #include "proxy/consume/message_out.h"
 #include "proxy/consume/offsets.h"
@@ -8,6 +9,7 @@
 #include "base/clamped.h"
 #include "base/log.h"
 #include "codec/stored/record.h"
+#include "codec/remoting/quota_refusal.h"
 #include "codec/remoting/requests.h"
 
 /* SLACK_MS: the original looks every 5 s whether a pull has waited long enough. */
@@ -63,6 +65,10 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct request *r = ctx;
     struct pull_reply_header h;
+    if (!e && reply->frame->code == RESPONSE_SYSTEM_BUSY && reply_is_quota_refusal(reply->frame)) {
+        request_refuse_slowly(r, reply->frame->remark);
+        return;
+    }
     if (!e && reply->frame->code != RESPONSE_SUCCESS && reply->frame->code != RESPONSE_PULL_NOT_FOUND &&
         reply->frame->code != RESPONSE_PULL_RETRY_IMMEDIATELY && reply->frame->code != RESPONSE_PULL_OFFSET_MOVED) {
         queue_fail_reply(r, ((const struct v2_pull_message_request *)r->in)->message_queue, reply->frame, pull);

@@ -4,7 +4,7 @@
 #include "base/utf8.h"
 #include "codec/remoting/requests.h"
 #include "grpc/roster.h"
-#include "proxy/state.h"
+#include "proxy/access/user_limits.h"
 #include "rpc/connection_list.h"
 
 #include <inttypes.h>
@@ -52,6 +52,7 @@ void proxy_connections_note_call(struct proxy *proxy, const struct grpc_call *ca
         grpc_roster_find(&proxy->connections->roster, grpc_call_conn_id(call));
     if (!entry) return;
     entry->activity.requests++;
+    if (principal->user_id != entry->activity.last_user_id) user_limits_note_call(proxy, call, principal);
     if (principal->user_id && principal->user_id != entry->activity.last_user_id)
         activity_note_user(&entry->activity, principal->user_id,
                            guard_user_name(proxy->access.guard, principal));
