@@ -187,8 +187,9 @@ const struct command definitions_file_commands[] = {
      .start = file_export,
      .timeout_ms = STEP_TIMEOUT_MS,
      .summary = "Print the cluster's definitions as YAML, without secrets.",
-     .help = "Print the settings, topics, groups, users, ACLs, mirrors, rules and webhooks of\n"
-             "a cluster as a file for 'cluster apply'. Each secret is written as \"keep\".\n\n"
+     .help = "Print the settings, topics, groups, users, ACLs, quotas, mirrors, rules and\n"
+             "webhooks of a cluster as a file for 'cluster apply'.\n"
+             "Each secret is written as \"keep\".\n\n"
              "Example:\n"
              "  skylark admin cluster export > cluster.yaml\n",
      .result = "yaml! warnings:texts!",
