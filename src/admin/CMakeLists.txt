@@ -106,6 +106,7 @@ room(admin
     backup/commands.c
     backup/survey.c
     quota/commands.c
+    quota/usage.c
     cluster/doctor_backup.c
     members/can_stop.c
     members/census.c

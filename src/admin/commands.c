@@ -25,7 +25,8 @@
     X(route_commands) X(group_status_commands) X(monitor_commands) X(why_commands) \
     X(why_bridge_commands) X(why_mqtt_commands) X(doctor_commands) X(top_commands) \
     X(export_commands) X(export_metrics_commands) X(mirror_commands) X(rule_commands) \
-    X(webhook_commands) X(mqtt_commands) X(backup_commands) X(quota_commands)
+    X(webhook_commands) X(mqtt_commands) X(backup_commands) X(quota_commands) \
+    X(quota_usage_commands)
 
 #define DECLARE(list) extern const struct command list[];
 #define ELEMENT(list) list,

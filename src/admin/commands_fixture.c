@@ -164,6 +164,7 @@ const struct line world_broker[] = {
     {REQUEST_MQTT_KICK, 0, "{'wasConnected':true}"},
     {REQUEST_GET_QUOTAS, 0, "{'quotas':[{'subject':'user/alice','limits':{'topics':4711}}]}"},
     {REQUEST_PUT_QUOTA, 0, "{'warning':'no such user'}"},
+    {REQUEST_GET_QUOTA_USAGE, 0, "{'rows':[{'kind':'user','name':'a','used':{'bytesIn':4712}}]}"},
     {REQUEST_DELETE_QUOTA, 0, ""},
     {REQUEST_PUT_BRIDGE, 0, ""},
     {REQUEST_DELETE_BRIDGE, 0, ""},

@@ -132,6 +132,7 @@ static const struct row rows[] = {
     {"mqtt kick c --discard --yes", BROKER, REQUEST_MQTT_KICK, "discard", "true", "session discarded"},
     {"why mqtt c t/1", BROKER, REQUEST_GET_MQTT_STATE, "mqttTopic", "t/1", "Client c sleeps."},
     {"quota set --user alice --bytes-in 1M", BROKER, REQUEST_PUT_QUOTA, NULL, NULL, "no such user"},
+    {"quota usage", BROKER, REQUEST_GET_QUOTA_USAGE, NULL, NULL, "4712"},
     {"quota list", BROKER, REQUEST_GET_QUOTAS, NULL, NULL, "4711"},
     {"quota delete --default-topic", BROKER, REQUEST_DELETE_QUOTA, NULL, NULL, "quota deleted"},
     /* mirrors, rules and webhooks */

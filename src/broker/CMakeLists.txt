@@ -132,7 +132,6 @@ room(broker
     intake/known_properties.c
     intake/late.c
     intake/put.c
-    intake/quota.c
     intake/refusals.c
     intake/traffic.c
     layout/cuts.c
@@ -255,7 +254,12 @@ room(broker
     pop/wait.c
     pull/pull.c
     pull/pull_filter.c
+    quota/delay.c
+    quota/meter.c
+    quota/rates.c
+    quota/readers.c
     quota/tenant.c
+    quota/throttling.c
     quota/usage.c
     quota/usage_report.c
     quota/creation.c
@@ -373,6 +377,7 @@ room(broker
     mirrors/spec_test.c
     order/group_starts_test.c
     pop/leases_test.c
+    quota/bucket_test.c
     replicated/batch_test.c
     rules/backoff_test.c
     rules/output_test.c

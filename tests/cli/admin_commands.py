@@ -293,6 +293,7 @@ LINES = [
     ("webhook update {webhook} --new-token", "token=skw_"), ("webhook list", "running"),
     ("webhook status {webhook}", "Orders"), ("webhook revoke {webhook} --yes", "webhook revoked"),
     ("quota set --topic Orders --bytes-in 100G", "quota set"), ("quota list", "107374182400"),
+    ("quota usage --topic Orders", "107374182400"),
     ("quota delete --topic Orders", "quota deleted"),
     ("mqtt status", "running on broker b-1"), ("mqtt clients", "meter"), ("mqtt sessions --prefix a", "asleep"),
     ("mqtt session meter", "rooms/+/set"), ("mqtt retained rooms/#", "warm"),

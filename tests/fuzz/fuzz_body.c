@@ -5,6 +5,7 @@
 #include "codec/body/body_batch_ack.h"
 #include "codec/body/body_classes.h"
 #include "codec/body/body_connection.h"
+#include "codec/body/body_quota_usage.h"
 #include "codec/route_layout.h"
 #include "codec/subscription_set.h"
 #include "codec/body/body_group_config.h"
@@ -50,6 +51,7 @@ static const struct bean *const beans[] = {
     &audit_list_bean, &story_facts_bean, &waiting_list_bean,
     &traffic_bean, &topic_summaries_bean, &group_summaries_bean, &group_queues_bean,
     &consumer_summaries_bean,
+    &usage_report_bean,
     &quota_list_bean, &quota_change_bean, &quota_reply_bean, &creator_list_bean,
     &cluster_members_bean, &stranded_definitions_bean, &drain_report_bean, &member_spec_bean,
     &class_list_bean, &sticky_file_bean, &sticky_table_bean, &replication_status_bean,

@@ -295,19 +295,12 @@ err_t intake_check_size(const struct broker *b, struct slice body)
 static err_t open_intake(struct broker *b)
 {
     feature_intake(b)->process = (uint16_t)process_id();
-    feature_intake(b)->quotas = QUOTAS_EMPTY;
     return NULL;
-}
-
-static void expire_quotas(struct broker *b)
-{
-    quotas_expire(&feature_intake(b)->quotas, tasks_mono_ms(b->tasks));
 }
 
 static err_t close_intake(struct broker *b, bool offsets_saved)
 {
     (void)offsets_saved;
-    quotas_done(&feature_intake(b)->quotas);
     refusals_done(&feature_intake(b)->refusals);
     map_done(&feature_intake(b)->settlements);
     return NULL;
@@ -316,6 +309,5 @@ static err_t close_intake(struct broker *b, bool offsets_saved)
 const struct feature intake_feature = {
     .state_bytes = sizeof(struct intake),
     .open = open_intake,
-    .tick = expire_quotas,
     .close = close_intake,
 };

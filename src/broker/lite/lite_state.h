@@ -7,6 +7,7 @@
 #include "broker/disk/disk.h"
 #include "broker/lite/lite.h"
 #include "broker/order/order.h"
+#include "broker/quota/readers.h"
 #include "codec/lite_topic.h"
 #include "broker/quota/holdings.h"
 #include "rpc/call_memory.h"
@@ -108,6 +109,9 @@ struct lite_poll {
     struct buf counts;
     size_t messages;
     bool cold;
+    bool is_repeat;                  /* It has the attempt id of its client's last pop. */
+    bool lacks_quota;                /* It has found a message that its quota does not allow yet. */
+    struct quota_reader quota;
     bool unfinished;                 /* it has looked at as much as it may at once */
 };
 

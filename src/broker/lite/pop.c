@@ -191,8 +191,8 @@ static bool read_queue(struct lite_poll *p, struct slice queue, int64_t at)
     for (int tries = 0; tries < READS_AT_ONCE; tries++) {
         struct read_result r;
         struct read_request q = {
-            .topic = queue, .offset = at, .max_messages = p->header->max_msg_num - (int32_t)p->messages,
-            .max_bytes = b->cfg->store.transfer_memory_bytes, .max_scan = SCAN_ENTRIES,
+            .topic = queue, .offset = at, .max_messages = p->quota.max_messages - (int32_t)p->messages,
+            .max_bytes = p->quota.max_bytes, .max_scan = SCAN_ENTRIES,
         };
         barrier_read(b, p->header->consumer_group, &q, &r);
         p->cold = store_is_cold(b->store);
@@ -209,7 +209,7 @@ static bool read_queue(struct lite_poll *p, struct slice queue, int64_t at)
     return true;
 }
 
-/* False: the queue stays in the list, as what it needs is not in memory, or a notification has found it. */
+/* False: the queue stays in the list, as what it needs is not in memory or not within the quota, or a notification has found it. */
 static bool look_at(struct lite_poll *p, struct lite_client *c, struct lite_share *s)
 {
     struct lite *l = p->lite;
@@ -223,6 +223,8 @@ static bool look_at(struct lite_poll *p, struct lite_client *c, struct lite_shar
         p->messages = lite_has_messages(l, queue, p->header->consumer_group);
         return !p->messages;
     }
+    p->lacks_quota = p->quota.must_wait && lite_has_messages(l, queue, p->header->consumer_group);
+    if (p->lacks_quota) return false;
     p->cold = !find_offset(p, queue, &at);
     size_t before = p->messages;
     if (p->cold || !read_queue(p, queue, at)) return !p->cold;
@@ -235,7 +237,7 @@ static bool look_at(struct lite_poll *p, struct lite_client *c, struct lite_shar
 
 static bool is_full(const struct lite_poll *p)
 {
-    return (int64_t)p->messages >= p->header->max_msg_num || (int64_t)p->body.n >= p->lite->broker->cfg->store.transfer_memory_bytes;
+    return (int64_t)p->messages >= p->quota.max_messages || (int64_t)p->body.n >= p->quota.max_bytes;
 }
 
 static bool is_of(const struct lite_client *c, const struct pop_lite_header *h)
@@ -395,6 +397,28 @@ static void on_saved(struct saver_waiter *w, err_t e)
     answer(p, RESPONSE_SUCCESS);
 }
 
+static void on_quota_turn(void *p, enum wake_reason reason) { lite_poll_run(p, reason); }
+
+static void wait_for_quota(struct lite_poll *p)
+{
+    struct quota_resume resume = {on_quota_turn, p, sizeof *p + memory_block_bytes(p->header), quota_reader_deadline_ms(&p->quota, p->expired_ms)};
+    err_t e = quota_reader_wait(&p->quota, p->last_look ? NULL : &resume);
+    if (!e) return;
+    call_reply(p->call, RESPONSE_POLLING_FULL, err_text(e), &pop_lite_reply_kind, &(struct pop_lite_reply_header){0}, SLICE(""));
+    err_free(e);
+    wake_next(p->lite, p->header->client_id);
+    poll_free(p);
+}
+
+/* A pop whose reply was lost gets its whole batch again, whatever is left of its quota. */
+static void limit_batch(struct lite_poll *p)
+{
+    int32_t max_bytes = p->lite->broker->cfg->store.transfer_memory_bytes;
+    quota_reader_allow(&p->quota);
+    if (p->is_repeat || p->quota.max_messages > p->header->max_msg_num) p->quota.max_messages = p->header->max_msg_num;
+    if (p->is_repeat || p->quota.max_bytes > max_bytes) p->quota.max_bytes = max_bytes;
+}
+
 static void look(struct lite_poll *p)
 {
     struct lite *l = p->lite;
@@ -404,12 +428,18 @@ static void look(struct lite_poll *p)
         return;
     }
     p->pop_ms = tasks_wall_ms(l->broker->tasks);
-    p->cold = p->unfinished = false;
+    p->cold = p->unfinished = p->lacks_quota = false;
     if (memory_level(MEMORY_OUTPUT, 0) >= MEMORY_TIGHT) {
         give_up(p, memory_refuse(MEMORY_OUTPUT, "a pop of lite topics is refused"));
         return;
     }
+    limit_batch(p);
     look_at_all(p);
+    quota_reader_charge(&p->quota, &(struct pinned){buf_slice(&p->body)}, p->body.n > 0);
+    if (p->lacks_quota && !p->messages) {
+        wait_for_quota(p);
+        return;
+    }
     if (p->cold && !p->messages) {
         p->disk.tier_timeout_ms = TIER_WAIT_REQUEST_MS;
         if (tier_read_gives_up(l->broker)) give_up(p, tier_read_error(l->broker));
@@ -417,6 +447,7 @@ static void look(struct lite_poll *p)
         return;
     }
     if (p->cold) store_forget_cold(l->broker->store);
+    quota_reader_give_up_turn(&p->quota);
     int32_t code = p->messages ? RESPONSE_SUCCESS : park(p);
     if (code == PARKED) {
         if (p->unfinished) wake_next(l, p->header->client_id);
@@ -455,16 +486,17 @@ void lite_poll_run(struct lite_poll *p, enum wake_reason reason)
     look(p);
 }
 
-/* The answer to its last pop was lost: what that took it gets again. */
-static void note_attempt(struct lite *l, const struct pop_lite_header *h)
+/* The answer to its last pop was lost: what that took it gets again. Returns whether that is so. */
+static bool note_attempt(struct lite *l, const struct pop_lite_header *h)
 {
     struct lite_client *c = lite_client_find(l, h->client_id);
-    if (!is_of(c, h) || !h->attempt_id.n) return;
+    if (!is_of(c, h) || !h->attempt_id.n) return false;
     bool again = c->attempt_id && slice_eq(slice_text(c->attempt_id), h->attempt_id);
     free(c->attempt_id);
     c->attempt_id = must_dup(h->attempt_id);
     if (again && c->group->wildcard.p) lite_dispatch_group(l, c->group);
     else if (again) lite_dispatch_client(l, c);
+    return again;
 }
 
 static struct lite_poll *poll_new(struct lite *l, struct call *call, const struct pop_lite_header *h)
@@ -475,6 +507,7 @@ static struct lite_poll *poll_new(struct lite *l, struct call *call, const struc
     p->header = header_copy(&pop_lite_kind, h);
     p->waiter = (struct waiter){.wake = on_wake, .principal = &call->principal};
     p->disk.go_on = on_fetched;
+    p->quota = (struct quota_reader){l->broker, call, p->header->topic, p->header->consumer_group};
     if (__builtin_add_overflow(h->born_time, h->poll_time, &p->expired_ms)) p->expired_ms = INT64_MAX;
     return p;
 }
@@ -493,8 +526,9 @@ void handle_pop_lite(struct broker *b, struct call *call)
         refuse(call, e);
         return;
     }
-    note_attempt(feature_lite(b), &h);
-    look(poll_new(feature_lite(b), call, &h));
+    struct lite_poll *p = poll_new(feature_lite(b), call, &h);
+    p->is_repeat = note_attempt(feature_lite(b), &h);
+    look(p);
 }
 
 void lite_notify(struct lite *l, struct call *call, const struct notification_header *n)

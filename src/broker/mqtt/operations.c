@@ -3,6 +3,7 @@
 
 #include "broker/mqtt/access/access.h"
 #include "broker/mqtt/producers.h"
+#include "broker/quota/rates.h"
 #include "codec/mqtt/topic.h"
 #include "store/replica.h"
 
@@ -55,6 +56,17 @@ static bool may_receive(void *ctx, const struct mqtt_identity *who, struct slice
     return !b->guard || mqtt_access_may_receive(b, who, store_topic, topic);
 }
 
+static bool charge_delivery(void *ctx, const struct mqtt_identity *who, struct slice client_id,
+                            const struct mqtt_message *message)
+{
+    struct mqtt_state *host = ctx;
+    struct quota_mqtt_message charged = {who->user, client_id, message->store_topic,
+                                         message->payload.n};
+    if (usually(quota_try_mqtt(host->broker, QUOTA_OUT, &charged))) return true;
+    mqtt_resume_after(host, QUOTA_RETRY_MS);
+    return false;
+}
+
 static int64_t journal_record_limit(const struct broker *b)
 {
     int64_t limit = store_log_file_bytes(b->store) / 4;
@@ -79,6 +91,7 @@ struct mqtt_engine *mqtt_create_engine(struct mqtt_state *host, const struct con
     operations->check_will = check_will;
     operations->check_subscribe = check_subscribe;
     operations->may_receive = may_receive;
+    operations->charge_delivery = charge_delivery;
     operations->publish = mqtt_publish;
     operations->append_journal = mqtt_journal_append;
     operations->read = mqtt_read_message;

@@ -3,15 +3,15 @@
 
 #include "base/log.h"
 #include "broker/intake/intake.h"
-#include "broker/intake/quota.h"
 #include "broker/intake/traffic.h"
 #include "broker/master_slave/master_slave.h"
 #include "broker/mqtt/access/access.h"
+#include "broker/quota/rates.h"
 #include "codec/mqtt/mapping.h"
 #include "codec/mqtt/topic.h"
 #include "codec/stored/properties.h"
 
-enum { QUOTA_RETRY_MS = 10, LAYOUT_RETRY_MS = 10, TOPIC_RETRY_MS = 1000 };
+enum { LAYOUT_RETRY_MS = 10, TOPIC_RETRY_MS = 1000 };
 
 /* Takes e. The topic is a valid RocketMQ name, and e holds no text of the client. */
 RARE_PATH static int refuse(struct mqtt_state *host, struct slice topic, int reason, err_t e)
@@ -167,8 +167,10 @@ HOT_PATH int mqtt_publish(void *ctx, const struct mqtt_identity *who, struct mqt
         return MQTT_PUBLISH_LATER;
     }
     if (rarely(remote == MQTT_REMOTE_YES)) topic = NULL;
-    /* MQTT 3.1.1 has no "busy", so a topic's quota slows its publishers down. */
-    if (rarely(!quota_take_of_topic(b, message->store_topic, message->payload.n))) {
+    /* MQTT 3.1.1 has no "busy", so a quota slows its publishers down. */
+    struct quota_mqtt_message charged = {who->user, message->client_id, message->store_topic,
+                                         message->payload.n, .cannot_wait = seal.is_will};
+    if (rarely(!quota_try_mqtt(b, QUOTA_IN, &charged))) {
         mqtt_resume_after(host, QUOTA_RETRY_MS);
         return MQTT_PUBLISH_OVER_QUOTA;
     }

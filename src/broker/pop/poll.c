@@ -154,6 +154,7 @@ static struct poll *poll_new(struct pop *p, struct call *call, const struct pop_
     poll->group = poll->header->consumer_group;
     poll->filter = POP_FILTER_EMPTY;
     poll->notification = notification;
+    poll->quota = (struct quota_reader){p->broker, call, poll->header->topic, poll->group, INT32_MAX, INT32_MAX};
     poll->waiter = (struct waiter){.wake = on_wake, .principal = &call->principal};
     poll->disk.go_on = on_fetched;
     list_node_init(&poll->in_scanning);
@@ -219,6 +220,7 @@ void poll_stored(struct poll *poll)
 
 static void nothing(struct poll *poll)
 {
+    quota_reader_give_up_turn(&poll->quota);
     enum park_result result = poll->last_look ? PARK_TOO_LATE : wait_park(poll);
     if (result == PARKED) return;
     if (poll->notification) {
@@ -236,6 +238,7 @@ static void begin_look(struct poll *poll)
 {
     struct pop *p = poll->pop;
     poll->scans = 0;
+    poll->lacks_quota = false;
     poll->rest = 0;
     poll->unfinished = poll->cold = poll->lacks_memory = poll->lacks_tier = poll->held_back = poll->awaits_peers = false;
     poll->pop_ms = classes_pop_time(p->broker, poll->header->consumer_group,
@@ -272,6 +275,21 @@ static void wait_for_memory(struct poll *poll)
     timer_start(p->broker->tasks, &poll->more, MEMORY_RETRY_MS);
 }
 
+static void on_quota_turn(void *poll, enum wake_reason reason) { poll_run(poll, reason == WAKE_ARRIVED ? reason : WAKE_TIMEOUT); }
+
+/* Meanwhile a pop of another user may be able to take the messages. */
+static void wait_for_quota(struct poll *poll)
+{
+    struct quota_resume resume = {on_quota_turn, poll, .until_ms = quota_reader_deadline_ms(&poll->quota, poll->expired_ms)};
+    poll->has_lacked_quota = true;
+    wait_wake(poll->pop, poll->header->topic, poll->header->consumer_group, poll->header->queue_id);
+    err_t e = quota_reader_wait(&poll->quota, poll->last_look ? NULL : &resume);
+    if (!e) return;
+    call_reply(poll->call, RESPONSE_POLLING_FULL, err_text(e), &pop_reply_kind, &(struct pop_reply_header){0}, SLICE(""));
+    err_free(e);
+    poll_free(poll);
+}
+
 static void resume_poll(struct saver_waiter *w, err_t e)
 {
     err_drop(e, "consumers are served even if their classes cannot be saved");
@@ -300,7 +318,8 @@ static void look(struct poll *poll)
     switch (result) {
     case SCAN_COLD:
         poll->disk.tier_timeout_ms = TIER_WAIT_REQUEST_MS;   /* Messages must not go to a client that has timed out. */
-        if (poll->lacks_memory) wait_for_memory(poll);
+        if (poll->lacks_quota) wait_for_quota(poll);
+        else if (poll->lacks_memory) wait_for_memory(poll);
         else disk_wait(poll->pop->broker, &poll->disk);
         return;
     case SCAN_MORE:
@@ -346,8 +365,8 @@ void poll_run(struct poll *poll, enum wake_reason reason)
         else give_up(poll, err_new(ERR_POLLING_TIMEOUT, "the subscription class has changed"));
         return;
     }
-    err_t e = reason == WAKE_TIMEOUT || poll->last_look ? check_names(b, poll->call, poll->header)
-                                                        : check(b, poll->call, poll->header, poll->notification);
+    bool may_be_late = reason == WAKE_TIMEOUT || poll->last_look || poll->has_lacked_quota;
+    err_t e = may_be_late ? check_names(b, poll->call, poll->header) : check(b, poll->call, poll->header, poll->notification);
     if (e) {
         give_up(poll, e);
         return;

@@ -9,6 +9,7 @@
 #include "broker/pop/pop.h"
 #include "broker/pop/pop_filter.h"
 #include "broker/pop/postponed.h"
+#include "broker/quota/readers.h"
 #include "codec/handle/pop_info.h"
 #include "broker/quota/holdings.h"
 #include "rpc/call_memory.h"
@@ -147,6 +148,9 @@ struct poll {
     bool lacks_tier;                 /* The scan has left out a queue, because the tier failed. */
     bool lacks_memory;               /* With `cold`: it is the memory budget that stops the scan. */
     bool has_lacked_memory;
+    bool lacks_quota;                /* With `cold`: it has found a message that its quota does not allow yet. */
+    bool has_lacked_quota;
+    struct quota_reader quota;
     bool awaits_peers;               /* a queue was left out: later_queues_must_wait() */
     err_t failed;                    /* the first check point that could not be stored */
     struct buf start_info, offset_info, count_info;

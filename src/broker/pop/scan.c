@@ -42,7 +42,19 @@ struct seen_queue {
     int64_t next;
 };
 
-static bool is_full(const struct poll *poll) { return (int64_t)poll->messages >= poll->header->max_msg_nums || poll_memory_is_reply_full(poll->body.n); }
+static int64_t batch_max(const struct poll *poll)
+{
+    return poll->quota.max_messages < poll->header->max_msg_nums ? poll->quota.max_messages : poll->header->max_msg_nums;
+}
+
+static bool is_full_with(const struct poll *poll, size_t more_messages, size_t more_bytes)
+{
+    size_t bytes = poll->body.n + more_bytes;
+    return (int64_t)(poll->messages + more_messages) >= batch_max(poll) || bytes >= (size_t)poll->quota.max_bytes ||
+           poll_memory_is_reply_full(bytes);
+}
+
+static bool is_full(const struct poll *poll) { return is_full_with(poll, 0, 0); }
 static bool must_stop(const struct poll *poll) { return poll->cold || poll->unfinished || (poll->notification && poll->messages); }
 
 /* --- what goes into the answer --- */
@@ -266,12 +278,15 @@ static void read_some(struct poll *poll, const struct scanned *t, int32_t queue_
         .topic = t->topic->config.name, .queue_id = queue_id, .offset = offset, .max_messages = (int32_t)messages,
         .max_bytes = poll_memory_read_bytes(poll), .max_scan = SCAN_ENTRIES, .filter = pop_filter_begin(&poll->filter),
     };
+    if (r.max_bytes > poll->quota.max_bytes) r.max_bytes = poll->quota.max_bytes;
     if (poll->header->order) barrier_read(b, poll->header->consumer_group, &r, out);
     else store_read(b->store, &r, out);
     retention_note_read(b, &(struct group_queue){poll->header->consumer_group, r.topic, queue_id}, offset, out);
     if (!store_is_cold(b->store)) {
-        if (out->status != READ_FOUND || poll->notification || poll_memory_may_take(poll, out->bytes)) return;
-        poll->lacks_memory = true;
+        if (out->status != READ_FOUND || poll->notification) return;
+        if (poll->quota.must_wait) poll->lacks_quota = true;
+        else if (poll_memory_may_take(poll, out->bytes)) return;
+        else poll->lacks_memory = true;
     }
     read_result_release(out);
     poll->cold = true;
@@ -351,9 +366,9 @@ static void read_queue(struct poll *poll, const struct scanned *t, struct lease_
     bool corrected = false;
     for (;;) {
         int64_t at = q->next;
-        read_some(poll, t, q->queue_id, at, poll->header->max_msg_nums - (int64_t)poll->messages, &r);
+        read_some(poll, t, q->queue_id, at, batch_max(poll) - (int64_t)poll->messages, &r);
         struct catch_up_reader reader = {poll->header->consumer_group, t->topic->config.name, q->queue_id, .pops = true};
-        catch_up_note_read(poll->pop->broker, poll->call, &reader, &r);
+        if (!quota_reader_is_throttled(&poll->quota)) catch_up_note_read(poll->pop->broker, poll->call, &reader, &r);
         if (poll->cold) return;
         if (r.status == READ_FOUND) {
             take(poll, t, q, at, &r);
@@ -432,7 +447,7 @@ static bool look_at(struct group_scan *s, struct slice record)
     s->froms[s->count] = from;
     s->groups[s->count++] = group;
     buf_put_slice(&s->records, record);
-    return poll->messages + s->count < (size_t)poll->header->max_msg_nums && !poll_memory_is_reply_full(poll->body.n + s->records.n);
+    return !is_full_with(poll, s->count, s->records.n);
 }
 
 /* The records of a backlog are not in the processor's cache, so their lengths and properties are
@@ -564,6 +579,16 @@ static bool is_over_limit(const struct poll *poll, const struct lease_queue *q)
     return (cfg->pop_in_flight_limited && (int64_t)q->out > cfg->pop_in_flight) || poll_memory_holds_back(q);
 }
 
+/* A pop whose reply was lost gets its whole batch again. What it left out would expire, and use up an attempt. */
+static void allow_repeat(struct poll *poll, const struct lease_queue *q)
+{
+    if (!poll->header->order || !poll->header->attempt_id.n) return;
+    if (poll->quota.max_messages == INT32_MAX && poll->quota.max_bytes == INT32_MAX) return;
+    const struct order_queue *order = order_find(&poll->pop->order, q->topic, q->group, q->queue_id);
+    if (order && slice_eq(slice_text(order->attempt_id), poll->header->attempt_id))
+        poll->quota.max_messages = poll->quota.max_bytes = INT32_MAX;
+}
+
 static void scan_queue(struct poll *poll, const struct scanned *t, int32_t queue_id)
 {
     struct lease_queue *q = pop_queue(poll->pop, t->topic->config.name, poll->header->consumer_group, queue_id);
@@ -571,6 +596,7 @@ static void scan_queue(struct poll *poll, const struct scanned *t, int32_t queue
     q->popped_ms = q->used_ms;
     q->popped_by = rpc_conn_id(poll->call->conn);
     if (!find_begin(poll, t, q)) return;
+    allow_repeat(poll, q);
     if (is_over_limit(poll, q) || is_full(poll)) {
         if (is_full(poll) && (!poll->header->order || may_take(poll, q))) poll->rest += left_in(poll, q);
         if (!is_full(poll) && left_in(poll, q)) poll->held_back = true;
@@ -756,10 +782,12 @@ enum scan_result poll_scan(struct poll *poll)
     bool first = ordered || (!poll->notification && drawn < (uint32_t)(priority ? cfg->pop_from_retry_priority : cfg->pop_from_retry));
     bool older = cfg->pop_retry_v2 && cfg->pop_retry_v1 && drawn % 2 == 0;
     uint32_t shift = priority ? 0 : drawn;
+    if (!poll->notification) quota_reader_allow(&poll->quota);
     if (first) scan_retries(poll, older, shift);
     if (ordered && poll->messages) poll->unfinished = true;
     else scan_normal(poll, topic, shift);
     if (!first && !is_full(poll)) scan_retries(poll, older, shift);
+    quota_reader_charge(&poll->quota, &(struct pinned){buf_slice(&poll->body)}, poll->body.n > 0);
     if (poll->messages && poll->header->order && !poll->notification) wait_saved(poll);
     if (poll->messages) {
         if (poll->cold) store_forget_cold(b->store);

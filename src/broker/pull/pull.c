@@ -10,6 +10,7 @@
 #include "broker/master_slave/master_slave.h"
 #include "broker/pull/pull_filter.h"
 #include "broker/quota/creation.h"
+#include "broker/quota/readers.h"
 #include "broker/retention/retention.h"
 #include "broker/shortened_log.h"
 #include "broker/start/later_queues.h"
@@ -36,6 +37,7 @@ struct held_pull {
     struct pull_header *header;
     struct call_memory memory;
     struct wait_claim wait_claim;
+    struct quota_reader quota;
     uint64_t class_id;               /* its sender's subscription class when it came */
     struct pull_filter filter;       /* what the pull brought along; what its group says is looked up anew each time */
 };
@@ -158,11 +160,15 @@ static bool returns_to_master(const struct broker *b, const struct read_result *
 
 /* Returns the time, on the monotonic clock, beyond which the pull must not wait. */
 static int64_t read_for(struct broker *b, const struct pull_header *h, struct slice name,
-                        int64_t offset, struct pull_filter *filter, struct read_result *out)
+                        int64_t offset, struct pull_filter *filter, struct quota_reader *quota,
+                        struct read_result *out)
 {
+    quota_reader_allow(quota);
     if (topic_name_is_retry(h->topic)) filter->retries_of = classes_retry_reader(b, name, h->topic);
     int32_t most = b->cfg->store.transfer_memory_count;
     int32_t bytes = b->cfg->store.transfer_memory_bytes;
+    if (most > quota->max_messages) most = quota->max_messages;
+    if (bytes > quota->max_bytes) bytes = quota->max_bytes;
     struct read_request r = {
         .topic = h->topic, .queue_id = h->queue_id, .offset = offset,
         .max_messages = h->max_msg_nums < most ? h->max_msg_nums : most,
@@ -280,6 +286,7 @@ static void answer(struct broker *b, struct call *call, const struct pull_header
     note(b, call, h, name, r->next_offset, code_of(r->status, h->queue_offset), r->messages);
     if (r->status == READ_FOUND) stop_if_slow(b, h, r->behind_bytes);
     count_get(b, h, r);
+    quota_reader_charge(&(struct quota_reader){b, call, h->topic}, r->slice, r->slices);
     int64_t took_ms = call->held ? 0 : tasks_mono_ms(b->tasks) - call->begun_ms;
     if (took_ms > b->stats.get_longest_ms) b->stats.get_longest_ms = took_ms;
     reply_pull(b, call, h, code_of(r->status, h->queue_offset), status_names[r->status], r);
@@ -297,6 +304,28 @@ static void refuse(struct broker *b, struct call *call, const struct pull_header
 }
 
 static void on_fetched(struct disk_wait *w, bool stopping);
+static void go_on(struct held_pull *held, enum wake_reason reason);
+
+static void on_quota_turn(void *held, enum wake_reason reason) { go_on(held, reason); }
+
+/* There is a message that its quota does not allow yet. Returns whether it waits. When its time is
+ * over it is told to ask again, since the queue is not empty. */
+static bool wait_for_quota(struct held_pull *held, enum wake_reason reason, struct read_result *r)
+{
+    read_result_release(r);
+    struct quota_resume resume = {on_quota_turn, held, .until_ms = held->waiter.deadline_ms};
+    err_t e = quota_reader_wait(&held->quota, reason == WAKE_ARRIVED ? &resume : NULL);
+    if (!e) return true;
+    if (tasks_mono_ms(held->broker->tasks) == held->call->begun_ms) {
+        refuse(held->broker, held->call, held->header, 0, e);   /* Only an error makes the client pause. */
+        return false;
+    }
+    r->slices = 0;
+    r->next_offset = held->waiter.past;
+    reply_pull(held->broker, held->call, held->header, RESPONSE_PULL_RETRY_IMMEDIATELY, err_text(e), r);
+    err_free(e);
+    return false;
+}
 
 /* Looks again, by what the group subscribes to now. What arrived and does not match is passed over without a word to the
  * client, which goes on waiting behind it. Returns whether it waits again. */
@@ -306,10 +335,10 @@ static bool look_again(struct held_pull *held, struct slice name, struct pull_fi
     struct broker *b = held->broker;
     struct waiter *w = &held->waiter;
     struct read_result r;
-    int64_t latest_ms = read_for(b, held->header, name, w->past, filter, &r);
+    int64_t latest_ms = read_for(b, held->header, name, w->past, filter, &held->quota, &r);
     while (reason == WAKE_ARRIVED && r.status == READ_NO_MATCH && !store_is_cold(b->store) && !filter->enough) {
         w->past = r.next_offset;
-        latest_ms = read_for(b, held->header, name, w->past, filter, &r);
+        latest_ms = read_for(b, held->header, name, w->past, filter, &held->quota, &r);
     }
     if (w->deadline_ms > latest_ms) w->deadline_ms = latest_ms;
     if (store_is_cold(b->store)) {
@@ -322,6 +351,8 @@ static bool look_again(struct held_pull *held, struct slice name, struct pull_fi
         disk_wait(b, &held->disk);
         return true;
     }
+    if (r.status == READ_FOUND && held->quota.must_wait) return wait_for_quota(held, reason, &r);
+    quota_reader_give_up_turn(&held->quota);
     if (reason == WAKE_ARRIVED && r.status == READ_OFFSET_AT_END && w->deadline_ms > tasks_mono_ms(b->tasks)) {
         list_add(rpc_conn_waiting(held->call->conn), &w->in_conn);
         hold_wait(&b->hold, w, held->header->topic, held->header->queue_id, r.next_offset, w->deadline_ms);
@@ -410,19 +441,18 @@ static void on_fetched(struct disk_wait *w, bool stopping)
     held_pull_free(held);
 }
 
-/* Takes a filter that came with the pull. */
+/* Takes a filter that came with the pull. If `r` has a message, the pull waits for its quota. */
 static void hold_pull(struct broker *b, struct call *call, const struct pull_header *h,
-                      struct slice name, struct pull_filter *filter, int64_t past, int64_t latest_ms)
+                      struct slice name, struct pull_filter *filter, struct read_result *r, int64_t latest_ms)
 {
     int64_t wait_ms = b->cfg->broker.long_polling ? h->suspend_timeout_millis : b->cfg->broker.short_polling_ms;
     if (wait_ms > HOLD_MAX_MS) wait_ms = HOLD_MAX_MS;
     if (wait_ms > latest_ms - tasks_mono_ms(b->tasks)) wait_ms = latest_ms - tasks_mono_ms(b->tasks);
-    struct held_pull *held = must_alloc(sizeof *held);
+    struct held_pull *held = must_zero(sizeof *held);
     held->broker = b;
     held->call = call;
     held->header = header_copy(&pull_kind, h);
-    held->memory = (struct call_memory){0};
-    held->wait_claim = (struct wait_claim){0};
+    held->quota = (struct quota_reader){b, call, held->header->topic, held->header->consumer_group};
     held->class_id = class_of(b, call, h);
     held->filter = PULL_FILTER_EMPTY;
     size_t filter_bytes = memory_block_bytes(filter->own) + filter->arena.total;
@@ -432,6 +462,7 @@ static void hold_pull(struct broker *b, struct call *call, const struct pull_hea
     if (e) {
         refuse(b, call, h, 0, e);
         held_pull_free(held);
+        read_result_release(r);
         return;
     }
     call->held = true;
@@ -442,8 +473,14 @@ static void hold_pull(struct broker *b, struct call *call, const struct pull_hea
     }
     note(b, call, h, name, -1, PULL_WAITS, 0);
     held->waiter = (struct waiter){.wake = on_wake, .principal = &call->principal};
+    if (r->status == READ_FOUND) {
+        held->waiter.past = h->queue_offset;
+        held->waiter.deadline_ms = tasks_mono_ms(b->tasks) + wait_ms;
+        if (!wait_for_quota(held, WAKE_ARRIVED, r)) held_pull_free(held);
+        return;
+    }
     list_add(rpc_conn_waiting(call->conn), &held->waiter.in_conn);
-    hold_wait(&b->hold, &held->waiter, held->header->topic, h->queue_id, past, tasks_mono_ms(b->tasks) + wait_ms);
+    hold_wait(&b->hold, &held->waiter, held->header->topic, h->queue_id, r->next_offset, tasks_mono_ms(b->tasks) + wait_ms);
 }
 
 /* --- the handler --- */
@@ -536,21 +573,24 @@ static void pull(struct broker *b, struct call *call, const struct pull_header *
     struct read_result r;
     commit_offset(b, call, h, name);
     cold_control_note(b, h->consumer_group, feature_disk(b)->fetched_bytes);
-    int64_t latest_ms = read_for(b, h, name, h->queue_offset, filter, &r);
+    struct quota_reader quota = {b, call, h->topic, h->consumer_group};
+    int64_t latest_ms = read_for(b, h, name, h->queue_offset, filter, &quota, &r);
     if (hold_back(b, call, h)) return;
     struct catch_up_reader reader = {h->consumer_group, h->topic, h->queue_id};
-    catch_up_note_read(b, call, &reader, &r);
+    if (!quota_reader_is_throttled(&quota)) catch_up_note_read(b, call, &reader, &r);
     if (disk_again(b, call)) return;
     bool may_wait = h->sys_flag & PULL_MAY_WAIT && h->suspend_timeout_millis > 0 && !call->oneway;
     if (returns_to_master(b, &r)) may_wait = false;
-    if (!may_wait || code_of(r.status, h->queue_offset) != RESPONSE_PULL_NOT_FOUND) {
+    if (r.status == READ_FOUND && quota.must_wait) {
+        hold_pull(b, call, h, name, filter, &r, may_wait ? latest_ms : tasks_mono_ms(b->tasks));
+    } else if (!may_wait || code_of(r.status, h->queue_offset) != RESPONSE_PULL_NOT_FOUND) {
         answer(b, call, h, name, &r);
     } else if (b->hold.waiting >= (size_t)b->cfg->netty.max_held_pulls) {
         refuse(b, call, h, 0, err_new(ERR_BUSY,
                                       "too many pull requests are in long polling; retry later, or "
                                       "raise maxPullPollingSize"));
     } else {
-        hold_pull(b, call, h, name, filter, r.next_offset, latest_ms);
+        hold_pull(b, call, h, name, filter, &r, latest_ms);
     }
 }
 

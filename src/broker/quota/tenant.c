@@ -5,8 +5,15 @@
 #include "broker/feature.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 enum { HASH_TEXT_BYTES = sizeof "~0123456789abcdef" };
+
+/* What call->client points to. */
+struct named_client {
+    char id[TENANT_CLIENT_BYTES_MAX];
+    uint64_t user_id; /* 0: none, or the principal's. */
+};
 
 static struct slice shorten(struct slice id, char text[static TENANT_CLIENT_BYTES_MAX])
 {
@@ -20,6 +27,20 @@ static struct slice shorten(struct slice id, char text[static TENANT_CLIENT_BYTE
     return slice_text(text);
 }
 
+void tenant_assign(const struct broker *b, struct call *call, struct slice user, struct slice client)
+{
+    char text[TENANT_CLIENT_BYTES_MAX];
+    const struct account *account = user.n && b->guard ? auth_find(feature_accounts(b), user) : NULL;
+    struct named_client *named = must_alloc(sizeof *named);
+    named->user_id = account ? account->id : 0;
+    *slice_move((uint8_t *)named->id, shorten(client, text)) = 0;
+    for (char *at = named->id; *at; at++) {
+        if (*at < ' ' || *at > '~') *at = '?'; /* The id appears in remarks and tables. */
+    }
+    free(call->client);
+    call->client = (char *)named;
+}
+
 void tenant_admit(const struct broker *b, struct call *call)
 {
     struct slice id = frame_get(call->frame, ON_BEHALF_CLIENT_FIELD);
@@ -27,8 +48,7 @@ void tenant_admit(const struct broker *b, struct call *call)
     bool is_trusted = !b->guard || call->principal.kind == PRINCIPAL_DELEGATED ||
                       rpc_conn_origin(call->conn).is_own_process ||
                       guard_is_super(b->guard, &call->principal);
-    char text[TENANT_CLIENT_BYTES_MAX];
-    if (is_trusted) call->client = must_dup(shorten(id, text));
+    if (is_trusted) tenant_assign(b, call, frame_get(call->frame, ON_BEHALF_TENANT_FIELD), id);
 }
 
 static void set_account(struct tenant *tenant, const struct account *account)
@@ -48,8 +68,11 @@ struct tenant tenant_of_call(const struct broker *b, const struct call *call)
         .client = slice_text(call->client),
         .source = origin.source,
     };
-    if (principal->user_id)
-        set_account(&tenant, auth_find_by_id(feature_accounts(b), principal->user_id));
+    uint64_t user_id = principal->user_id;
+    if (call->client && principal->kind != PRINCIPAL_DELEGATED)
+        user_id = ((const struct named_client *)(const void *)call->client)->user_id;
+    if (user_id)
+        set_account(&tenant, auth_find_by_id(feature_accounts(b), user_id));
     else if (origin.is_own_process && !call->client)
         tenant.kind = TENANT_SERVER;
     return tenant;

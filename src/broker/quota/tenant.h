@@ -10,7 +10,7 @@ struct call;
 enum { TENANT_CLIENT_BYTES_MAX = 96 };
 
 enum tenant_kind {
-    TENANT_SERVER, /* A server acts for itself. No quota binds it. */
+    TENANT_SERVER, /* A server acts for itself. Only a topic's own send quota binds it. */
     TENANT_USER,   /* An authenticated user, or one whom a proxy has named. */
     TENANT_CLIENT, /* There is no user. The default user's limits apply to each such client. */
 };
@@ -26,10 +26,12 @@ struct tenant {
 
 /* Keeps the client that the request names, if its sender may name one. Runs after the guard. */
 void tenant_admit(const struct broker *b, struct call *call);
+/* Makes the request count against that client, and against the user if there is such a user. */
+void tenant_assign(const struct broker *b, struct call *call, struct slice user, struct slice client);
 
 /* Also works for a request that has waited, and for a nested one. */
 struct tenant tenant_of_call(const struct broker *b, const struct call *call);
-/* For MQTT clients and webhooks. `user` may be empty. */
+/* For MQTT clients. `user` may be empty. */
 struct tenant tenant_of_names(const struct broker *b, struct slice user, struct slice client);
 
 /* Returns the client's id or address. The end of a long id is replaced with a hash of the id. */

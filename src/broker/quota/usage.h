@@ -7,6 +7,7 @@
 #define SKYLARK_BROKER_QUOTA_USAGE_H
 
 #include "base/map.h"
+#include "base/metrics/metrics.h"
 #include "broker/quota/tenant.h"
 
 /* Further clients share one record. */
@@ -40,6 +41,12 @@ struct quota_usage {
 /* The state that feature_quota_usage() returns. */
 struct quota_usages {
     struct map records[USAGE_KINDS]; /* name -> struct quota_usage */
+    /* Requests come in runs, so the last lookups are kept. */
+    struct quota_usage *last[USAGE_KINDS];
+    struct quota_usage *last_by_source;
+    struct addr last_source;
+    struct map notes;     /* See throttling.h. */
+    size_t delayed_bytes; /* See delay.h. */
 };
 
 struct quota_usage *usage_of(struct broker *b, enum usage_kind kind, struct slice name);
@@ -54,5 +61,8 @@ const char *usage_kind_name(enum usage_kind kind);
 /* Counts a refusal for `quota usage`, `why` and the metrics. `limit` is a static text: the name of
  * the limit's option, such as "retained-bytes". */
 void usage_note_refusal(struct broker *b, struct quota_usage *usage, const char *limit);
+/* Marks the record as throttled by `limit`, and adds to a metric that has its labels. */
+void usage_note_limited(struct broker *b, struct quota_usage *usage, const char *limit,
+                        enum metric metric, int64_t amount);
 
 #endif

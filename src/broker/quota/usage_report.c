@@ -2,12 +2,12 @@
 #include "broker/accounts/access.h"
 #include "broker/handlers.h"
 #include "broker/quota/creators.h"
-#include "broker/quota/limits.h"
-#include "broker/quota/usage.h"
+#include "broker/quota/meter.h"
+#include "broker/quota/throttling.h"
 #include "codec/body/body_quota_usage.h"
 #include "rpc/reply.h"
 
-enum { ROWS_MAX = 5000, THROTTLED_LATELY_MS = 10000 };
+enum { ROWS_MAX = 5000, SECOND_MS = 1000 };
 
 struct listing {
     struct broker *broker;
@@ -31,6 +31,22 @@ static bool is_throttled(const struct broker *b, const struct quota_usage *usage
     return usage->limited_by && tasks_wall_ms(b->tasks) - usage->limited_ms < THROTTLED_LATELY_MS;
 }
 
+static void read_rates(struct broker *b, struct quota_usage *usage, struct usage_row *row)
+{
+    const struct usage_rates *rates = meter_rates_of(b, usage);
+    int64_t span_ms = tasks_mono_ms(b->tasks) - rates->older.at_ms;
+    if (span_ms < SECOND_MS) span_ms = SECOND_MS;
+    for (size_t i = 0; i < QUOTA_RATES; i++) {
+        int64_t added = rates->totals[i] - rates->older.totals[i];
+        row->used.of[i] = (added * SECOND_MS + span_ms - 1) / span_ms;
+    }
+    for (enum quota_limit limit = QUOTA_MESSAGES_IN; limit < QUOTA_LIMITS; limit++) {
+        row->limits.of[limit] = meter_limit_of(b, usage, limit);
+    }
+    row->throttled_ms = rates->throttled_ms;
+    row->dropped = rates->dropped;
+}
+
 static void add_row(struct listing *listing, struct quota_usage *usage)
 {
     struct broker *b = listing->broker;
@@ -48,6 +64,7 @@ static void add_row(struct listing *listing, struct quota_usage *usage)
         .limited_by = slice_text(usage->limited_by),
         .refused = usage->refused,
     };
+    read_rates(b, usage, &row);
     if (usage->kind == USAGE_USER) {
         row.used.of[QUOTA_TOPICS] = (int64_t)creators_count(b, CREATED_TOPIC, usage->name);
         row.used.of[QUOTA_GROUPS] = (int64_t)creators_count(b, CREATED_GROUP, usage->name);

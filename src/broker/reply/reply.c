@@ -2,6 +2,7 @@
 #include "broker/accounts/access.h"
 #include "broker/handlers.h"
 #include "broker/intake/intake.h"
+#include "broker/quota/rates.h"
 #include "broker/write_gate.h"
 
 #include "base/log.h"
@@ -42,6 +43,12 @@ static void end(struct pending_reply *p)
 static void one_is_over(struct pending_reply *p)
 {
     if (!--p->waits) end(p);
+}
+
+static void end_delay(void *ctx, enum wake_reason reason)
+{
+    (void)reason;
+    one_is_over(ctx);
 }
 
 /* --- keeping --- */
@@ -150,6 +157,12 @@ static void send_reply(struct broker *b, struct call *call, const struct header_
         err_free(e);
         return;
     }
+    int64_t reply_at_ms = 0;
+    e = quota_charge_send(b, call, &h, (struct quota_cost){1, (int64_t)call->body.n}, &reply_at_ms);
+    if (e) {
+        quota_refuse_send(b, call, e, reply_at_ms);
+        return;
+    }
     struct pending_reply *p = must_zero(sizeof *p);
     p->broker = b;
     p->call = call;
@@ -157,7 +170,7 @@ static void send_reply(struct broker *b, struct call *call, const struct header_
     p->waits = 1;   /* this function */
     push_if_there(p, &h);
     keep(p, &h, topic);
-    one_is_over(p);
+    if (!quota_delay(b, call, &(struct quota_resume){end_delay, p, sizeof *p, reply_at_ms})) one_is_over(p);
 }
 
 void handle_send_reply(struct broker *b, struct call *call) { send_reply(b, call, &send_kind); }

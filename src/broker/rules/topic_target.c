@@ -4,12 +4,13 @@
 #include "broker/cluster_client.h"
 #include "broker/drain/drain.h"
 #include "broker/intake/intake.h"
-#include "broker/intake/quota.h"
 #include "broker/intake/traffic.h"
 #include "broker/layout/layout.h"
+#include "broker/quota/rates.h"
 #include "broker/write_gate.h"
 #include "codec/bytes/java_hash.h"
 #include "codec/bytes/jump_hash.h"
+#include "codec/remoting/quota_refusal.h"
 #include "codec/remoting/requests.h"
 
 enum { ROUTE_FRESH_MS = 30000, ROUTE_SUSPECT_MS = 500, ROUTE_REFUSED_MS = 40 };
@@ -88,7 +89,7 @@ static void append_copy(struct rule_delivery *delivery, const struct topic *topi
     enum { RUN_LENGTH = 8 };
     struct broker *b = delivery->runner->broker;
     if (!topics_is_saved(b->topics, topic) || !layout_is_accepting(b, topic->config.name) ||
-        !quota_take_of_topic(b, topic->config.name, copy->body.n)) {
+        !quota_try_copy(b, topic->config.name, copy->body.n)) {
         rule_delivery_defer(delivery);
         return;
     }
@@ -119,6 +120,10 @@ static void finish_send(struct link_request *request, err_t e, const struct fram
     delivery->runner->routed_count--;
     if (code == RESPONSE_NOT_LEADER_FOR_QUEUE) {
         rule_route_refresh(delivery->runner, ROUTE_REFUSED_MS);
+        rule_delivery_defer(delivery);
+        return;
+    }
+    if (!e && reply_is_quota_refusal(reply)) {
         rule_delivery_defer(delivery);
         return;
     }

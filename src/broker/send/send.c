@@ -12,6 +12,7 @@
 #include "broker/layout/layout.h"
 #include "broker/master_slave/master_slave.h"
 #include "broker/mqtt/producers.h"
+#include "broker/quota/rates.h"
 #include "broker/write_gate.h"
 
 #include "base/log.h"
@@ -31,6 +32,7 @@ struct pending_send {
     struct call *call;
     int64_t begun_ms;                   /* mono_ms */
     int64_t begun_us;                   /* set only if it has a weight */
+    int64_t reply_at_ms;                /* A quota delays the reply until then; 0 if none does. */
     uint32_t weight;                    /* see latency_begin() */
     int32_t queue_id;
     struct appended appended;
@@ -87,6 +89,29 @@ static int64_t read_clock_us(const struct broker *b)
     return b->options.mono_us ? b->options.mono_us() : tasks_mono_ms(b->tasks) * 1000;
 }
 
+static void reply_late(void *ctx, enum wake_reason reason)
+{
+    (void)reason;
+    send_reply(ctx, RESPONSE_SUCCESS, NULL);
+    pending_free(ctx);
+}
+
+RARE_PATH static bool delay_reply(struct pending_send *p)
+{
+    struct quota_resume resume = {reply_late, p, sizeof *p + p->batch_ids.cap + p->recall_handle.cap, p->reply_at_ms};
+    return quota_delay(p->broker, p->call, &resume);
+}
+
+/* Returns false if the send is over its quota. The call is then no longer the caller's. */
+static bool charge(struct broker *b, struct call *call, const struct send_header *h, struct quota_cost cost, int64_t *reply_at_ms)
+{
+    err_t e = quota_charge_send(b, call, h, cost, reply_at_ms);
+    if (usually(!e)) return true;
+    note_refused(b, call, h->topic, e);
+    quota_refuse_send(b, call, e, *reply_at_ms);
+    return false;
+}
+
 /* The message is stored, or not. Stored but not known to be on disk in time counts as stored: the client gets the code that
  * says so, and the message's place. */
 static void send_done(void *ctx, err_t e)
@@ -97,17 +122,20 @@ static void send_done(void *ctx, err_t e)
         latency_add(&p->broker->stats.send_latency, read_clock_us(p->broker) - p->begun_us,
                     p->weight);
     if (e && p->receipt) dedup_note_failure(p->broker, p->receipt);
+    if (!e && rarely(p->reply_at_ms) && delay_reply(p)) return;
     if (!e) send_reply(p, RESPONSE_SUCCESS, NULL);
     else if (intake_timed_out(e)) send_reply(p, err_response(e), err_text(e)), err_free(e);
     else send_failed(p->broker, p->call, e);
     pending_free(p);
 }
 
-static struct pending_send *pending_new(struct broker *b, struct call *call, const struct send_header *h, struct slice unique_key)
+static struct pending_send *pending_new(struct broker *b, struct call *call, const struct send_header *h, struct slice unique_key,
+                                        int64_t reply_at_ms)
 {
     struct pending_send *p = must_alloc(sizeof *p);
     p->broker = b;
     p->call = call;
+    p->reply_at_ms = reply_at_ms;
     p->begun_ms = tasks_mono_ms(b->tasks);
     p->weight = latency_begin(&b->stats.send_latency);
     if (rarely(p->weight)) p->begun_us = read_clock_us(b);
@@ -152,11 +180,11 @@ static err_t send_one(struct broker *b, struct call *call, const struct send_hea
     err_t e = intake_check(h, &known, call->body);
     if (!e) e = intake_check_key(topic, &known);
     if (!e) e = intake_check_size(b, call->body);
-    if (!e) e = quota_take(b, call, h->topic, 1, call->body.n);
-    if (e) return e;
+    int64_t reply_at_ms = 0;
+    if (e || !charge(b, call, h, (struct quota_cost){1, (int64_t)call->body.n}, &reply_at_ms)) return e;
     intake_message(b, call, h, topic, &known, &m, &unique_key);
     e = intake_is_half(h, &known) ? intake_half(b, h, &known, &m, &text) : intake_delay(b, &m, &known, &text);
-    struct pending_send *p = e ? NULL : pending_new(b, call, h, unique_key);
+    struct pending_send *p = e ? NULL : pending_new(b, call, h, unique_key, reply_at_ms);
     if (!e) intake_recall_handle(b, &m, h->topic, unique_key, &p->recall_handle);
     if (!e) e = write_gate_append(b, &m, 1, intake_wait(b, &known), send_done, p, &p->appended);
     if (!e) remember(p, dedup, &m, &p->appended);
@@ -227,11 +255,11 @@ HOT_PATH static void put_batch_ids(struct pending_send *p, const struct appended
 }
 
 static err_t append_batch(struct broker *b, struct call *call, const struct send_header *h, const struct known_properties *known,
-                          struct buf *messages, struct dedup_send *dedup)
+                          struct buf *messages, struct dedup_send *dedup, int64_t reply_at_ms)
 {
     size_t count = messages->n / sizeof(struct message);
     struct appended *appended = must_alloc(count * sizeof *appended);
-    struct pending_send *p = pending_new(b, call, h, known->unique_key);
+    struct pending_send *p = pending_new(b, call, h, known->unique_key, reply_at_ms);
     err_t e = write_gate_append(b, (const struct message *)(const void *)messages->p, count,
                                 intake_wait(b, known), send_done, p, appended);
     if (!e) remember(p, dedup, (const void *)messages->p, appended);
@@ -245,7 +273,7 @@ static err_t append_batch(struct broker *b, struct call *call, const struct send
 
 /* In a topic of batches the whole body is one record, and has one id. */
 static err_t append_as_one(struct broker *b, struct call *call, const struct send_header *h, const struct topic *topic,
-                           const struct known_properties *known, size_t count, struct dedup_send *dedup)
+                           const struct known_properties *known, size_t count, struct dedup_send *dedup, int64_t reply_at_ms)
 {
     struct message m;
     err_t e = intake_check(h, known, call->body);
@@ -253,13 +281,21 @@ static err_t append_as_one(struct broker *b, struct call *call, const struct sen
     if (!e) e = intake_check_size(b, call->body);
     if (e) return e;
     intake_batch(b, call, h, topic, known, count, &m);
-    struct pending_send *p = pending_new(b, call, h, known->unique_key);
+    struct pending_send *p = pending_new(b, call, h, known->unique_key, reply_at_ms);
     p->one_record = true;
     e = write_gate_append(b, &m, 1, intake_wait(b, known), send_done, p, &p->appended);
     if (!e) remember(p, dedup, &m, &p->appended);
     if (e) pending_free(p);
     else count_put(b, topic->config.name, known, (int64_t)count, p->appended.size);
     return e;
+}
+
+static struct quota_cost cost_of(const struct buf *messages)
+{
+    const struct message *all = (const struct message *)(const void *)messages->p;
+    struct quota_cost cost = {(int64_t)(messages->n / sizeof *all), 0};
+    for (int64_t i = 0; i < cost.messages; i++) cost.bytes += (int64_t)all[i].body.n;
+    return cost;
 }
 
 static err_t send_batch(struct broker *b, struct call *call, const struct send_header *h, const struct topic *topic,
@@ -277,10 +313,14 @@ static err_t send_batch(struct broker *b, struct call *call, const struct send_h
         ? err_new(ERR_MESSAGE_ILLEGAL,
                   "transactional messages cannot be sent in a batch; send them one at a time")
         : read_batch(b, call, h, topic, &messages);
-    if (!e) e = quota_take(b, call, h->topic, messages.n / sizeof(struct message), call->body.n);
+    int64_t reply_at_ms = 0;
+    if (e || !charge(b, call, h, cost_of(&messages), &reply_at_ms)) {
+        buf_done(&messages);
+        return e;
+    }
     bool is_one_record = topic->batches && known.unique_key.n && !mqtt_producers_split(b, call->body);
-    if (!e && is_one_record) e = append_as_one(b, call, h, topic, &known, messages.n / sizeof(struct message), dedup);
-    else if (!e) e = append_batch(b, call, h, &known, &messages, dedup);
+    if (is_one_record) e = append_as_one(b, call, h, topic, &known, messages.n / sizeof(struct message), dedup, reply_at_ms);
+    else e = append_batch(b, call, h, &known, &messages, dedup, reply_at_ms);
     buf_done(&messages);
     return e;
 }
@@ -301,7 +341,7 @@ static bool remove_duplicates(struct broker *b, struct call *call, const struct 
     if (!out->duplicates) return true;
     call->body = buf_slice(&out->new_messages);
     if (call->body.n) return true;
-    struct pending_send *p = pending_new(b, call, h, properties_get(h->properties, SLICE("UNIQ_KEY")));
+    struct pending_send *p = pending_new(b, call, h, properties_get(h->properties, SLICE("UNIQ_KEY")), 0);
     p->appended = (struct appended){0};
     p->one_record = out->is_one_record;
     p->is_deduplicated = true;

@@ -77,6 +77,10 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
          .remedy_name = "finish_older_messages",
          .remedy = "It opens when the older messages are consumed and their broker answers. If "
                    "this lasts, see the other findings of 'skylark admin why group {group}'"},
+    [CAUSE_QUOTA] = {.name = "quota_reached",
+                     .remedy_name = "raise_quota",
+                     .remedy = "See 'skylark admin quota usage', and "
+                               "raise the limit with 'skylark admin quota set'"},
     [CAUSE_PULL_REFUSED] = {.name = "pull_refused",
                             .remedy_name = "read_client_log",
                             .remedy = "The client's log has the error text"},

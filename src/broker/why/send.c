@@ -4,6 +4,7 @@
 #include "broker/drain/drain.h"
 #include "broker/handlers.h"
 #include "broker/intake/intake_state.h"
+#include "broker/quota/throttling.h"
 #include "broker/replica_admin/status.h"
 #include "broker/why/answer.h"
 #include "meta/names.h"
@@ -83,9 +84,11 @@ static void may_the_topic(struct broker *b, struct slice name, struct answer_tex
     if (!topics_is_saved(b->topics, t))
         answer_say(a, "topic %.*s was just created and is not persisted yet. If this lasts, check "
                    "whether the disk is full or failing", SLICE_ARG(name));
-    if (quota_topic_is_over(b, name))
-        answer_say(a, "topic %.*s is over its send quota. Send more slowly, or raise "
-                   "sendQuotaMessagesPerTopic or sendQuotaBytesPerTopic", SLICE_ARG(name));
+    const char *quota = throttling_explain(b, &(struct throttled){THROTTLED_SENDS, name});
+    if (!quota) return;
+    answer_fact(a, "quota", "%s", quota);
+    answer_say(a, "sends were slowed or refused in the last 10 s: %s. Send more slowly, or see "
+               "'skylark admin quota usage' and raise the quota", quota);
 }
 
 static void what_was_refused(struct broker *b, struct slice topic, struct answer_text *a)

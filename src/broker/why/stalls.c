@@ -5,6 +5,7 @@
 #include "broker/barrier/barrier.h"
 #include "broker/disk/catch_up.h"
 #include "broker/disk/tier_reads.h"
+#include "broker/quota/throttling.h"
 #include "codec/stored/properties.h"
 #include "meta/names.h"
 
@@ -385,8 +386,18 @@ static void check_throttle(struct diagnosis *diagnosis, const struct examined_to
                       SLICE_ARG(diagnosis->topic), divisor, divisor);
 }
 
+static void check_quota(struct diagnosis *diagnosis, const struct examined_topic *topic)
+{
+    struct throttled group = {THROTTLED_GROUP, diagnosis->topic, diagnosis->group};
+    const char *quota = topic->lag ? throttling_explain(diagnosis->broker, &group) : NULL;
+    if (!quota || !findings_add(diagnosis, CAUSE_QUOTA, 1)) return;
+    findings_describe(diagnosis, "messages of topic %.*s are held back: %s",
+                      SLICE_ARG(diagnosis->topic), quota);
+}
+
 void stalls_check_topic(struct diagnosis *diagnosis, const struct examined_topic *topic)
 {
+    check_quota(diagnosis, topic);
     check_throttle(diagnosis, topic);
     struct owners *owners = find_owners(diagnosis, topic);
     for (int32_t id = 0; id < topic->topic->config.read_queues; id++) {

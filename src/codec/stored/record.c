@@ -1,6 +1,7 @@
 #include "codec/stored/record.h"
 
 #include "codec/bytes/crc.h"
+#include "codec/stored/record_body.h"
 
 #include <assert.h>
 
@@ -206,14 +207,26 @@ enum record_kind record_read(struct slice bytes, struct message *out)
     return RECORD_WHOLE;
 }
 
+/* Returns the record from the length of its body on. */
+static struct slice skip_head(struct slice record)
+{
+    enum { BODY_LENGTH_AT = RECORD_HEAD_BYTES - 4, MORE_V6 = 12 };
+    uint32_t sys_flag = record_sys_flag(record.p);
+    size_t at = BODY_LENGTH_AT + (sys_flag & SYS_FLAG_BORN_HOST_V6 ? MORE_V6 : 0) + (sys_flag & SYS_FLAG_STORE_HOST_V6 ? MORE_V6 : 0);
+    return slice_skip(record, at);
+}
+
+struct slice record_body(struct slice record)
+{
+    struct slice rest = skip_head(record), body;
+    return take_counted(&rest, 4, INT32_MAX, &body) ? body : (struct slice){NULL, 0};
+}
+
 struct slice record_properties(struct slice record)
 {
-    enum { SYS_FLAG_AT = 36, BODY_LENGTH_AT = RECORD_HEAD_BYTES - 4, MORE_V6 = 12 };
     struct slice none = {NULL, 0}, part;
     if (record.n < RECORD_SMALLEST) return none;
-    uint32_t sys_flag = get_be32(record.p + SYS_FLAG_AT);
-    size_t at = BODY_LENGTH_AT + (sys_flag & SYS_FLAG_BORN_HOST_V6 ? MORE_V6 : 0) + (sys_flag & SYS_FLAG_STORE_HOST_V6 ? MORE_V6 : 0);
-    struct slice rest = slice_skip(record, at);
+    struct slice rest = skip_head(record);
     bool v2 = record_magic(record.p) == RECORD_MAGIC_V2;
     bool good = take_counted(&rest, 4, INT32_MAX, &part) && take_topic(&rest, v2, &part) &&
                 take_counted(&rest, 2, RECORD_PROPERTIES_MAX, &part);

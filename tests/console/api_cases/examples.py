@@ -56,6 +56,7 @@ READS = [
     "/rules/red-orders/status",
     "/rules/red-orders/why",
     "/quotas",
+    "/quota-usage",
     "/webhooks",
     "/webhooks/pushes",
     "/mqtt",

@@ -1,0 +1,141 @@
+#include "broker/quota/rates.h"
+
+#include "broker/quota/meter.h"
+#include "broker/quota/throttling.h"
+#include "codec/body/body_bridges.h"
+#include "meta/names.h"
+
+#include <stdlib.h>
+
+/* Remoting producers retry a refusal at once, and gRPC producers after 10 ms. */
+enum { REFUSAL_DELAY_MIN_MS = 100 };
+enum { ONEWAY_PAUSE_MAX_MS = 100 };
+
+static int64_t at_most(int64_t value, int64_t max)
+{
+    return value < max ? value : max;
+}
+
+/* Without authentication, only the producer group shows that another broker sends. */
+static bool is_from_broker(const struct broker *b, const struct send_header *header)
+{
+    return !b->cfg->security.authentication &&
+           (slice_eq(header->producer_group, SLICE("CLIENT_INNER_PRODUCER")) ||
+            slice_starts(header->producer_group, SLICE(BRIDGE_RULE_GROUP_PREFIX)));
+}
+
+/* Returns when to reply. A one-way send has no reply, so its connection pauses, unless that also
+ * carries other clients. */
+RARE_PATH static int64_t slow_down(struct broker *b, const struct call *call, struct slice topic,
+                                   const struct gauge *gauge, int64_t wait_ms)
+{
+    wait_ms = at_most(wait_ms, call->oneway ? ONEWAY_PAUSE_MAX_MS : QUOTA_DELAY_MAX_MS);
+    throttling_note(b, &(struct throttled){THROTTLED_SENDS, topic}, gauge, wait_ms);
+    gauge->usage->rates->senders_until_ms = tasks_mono_ms(b->tasks) + wait_ms;
+    if (call->oneway && !call->client) rpc_conn_pause_input(call->conn, wait_ms);
+    return call->begun_ms + wait_ms;
+}
+
+RARE_PATH static err_t refuse(struct broker *b, const struct call *call, const struct gauge *gauge,
+                              int64_t messages)
+{
+    metric_add(&b->metrics, METRIC_SENDS_OVER_QUOTA, 1);
+    if (call->oneway) {
+        gauge->usage->rates->dropped += messages;
+        usage_note_limited(b, gauge->usage, quota_limit_names[gauge->limit].option,
+                           METRIC_QUOTA_DROPPED, messages);
+    }
+    return throttling_refuse(b, gauge);
+}
+
+err_t quota_charge_send(struct broker *b, const struct call *call, const struct send_header *header,
+                        struct quota_cost cost, int64_t *reply_at_ms)
+{
+    if (!meter_is_needed(b, b->guard)) return NULL;
+    if (topic_name_is_retry(header->topic) || topic_name_is_dead_letter(header->topic)) return NULL;
+    struct tenant tenant = tenant_of_call(b, call);
+    if (is_from_broker(b, header)) tenant.kind = TENANT_SERVER;
+    struct meter meter;
+    meter_init(&meter, b, QUOTA_IN, &tenant, header->topic);
+    int64_t debt_ms;
+    const struct gauge *gauge = meter_slowest(&meter, 0, &debt_ms);
+    if (rarely(debt_ms > QUOTA_DELAY_MAX_MS)) {
+        /* If possible, the refusal comes when a retry would be accepted. */
+        int64_t wait_ms = debt_ms - QUOTA_DELAY_MAX_MS + REFUSAL_DELAY_MIN_MS;
+        *reply_at_ms = slow_down(b, call, header->topic, gauge, wait_ms);
+        return refuse(b, call, gauge, cost.messages);
+    }
+    meter_charge(&meter, cost);
+    gauge = meter_slowest(&meter, 0, &debt_ms);
+    if (rarely(gauge)) *reply_at_ms = slow_down(b, call, header->topic, gauge, debt_ms);
+    return NULL;
+}
+
+struct late_refusal {
+    struct call *call;
+    err_t error;
+};
+
+static void send_refusal(void *ctx, enum wake_reason reason)
+{
+    (void)reason;
+    struct late_refusal *refusal = ctx;
+    call_fail(refusal->call, refusal->error);
+    free(refusal);
+}
+
+void quota_refuse_send(struct broker *b, struct call *call, err_t e, int64_t reply_at_ms)
+{
+    struct late_refusal *refusal = must_alloc(sizeof *refusal);
+    *refusal = (struct late_refusal){call, e};
+    metric_add(&b->metrics, METRIC_SENDS_REFUSED, 1);
+    struct quota_resume resume = {send_refusal, refusal, sizeof *refusal + strlen(err_text(e)),
+                                  reply_at_ms};
+    if (!quota_delay(b, call, &resume)) send_refusal(refusal, WAKE_TIMEOUT);
+}
+
+/* Slowed senders keep a bucket in debt, so a message that waited for tokens would starve. Beside
+ * them it may add to the debt, but not so much that they are refused. */
+static const struct gauge *find_obstacle(const struct meter *meter)
+{
+    for (size_t i = 0; i < meter->gauge_count; i++) {
+        const struct gauge *gauge = &meter->gauges[i];
+        if (!bucket_wait_ms(gauge->bucket, 1)) continue;
+        bool has_senders = gauge->usage->rates->senders_until_ms > gauge->bucket->at_ms;
+        if (meter->direction == QUOTA_OUT || !has_senders ||
+            bucket_wait_ms(gauge->bucket, 0) > QUOTA_DELAY_MAX_MS / 2)
+            return gauge;
+    }
+    return NULL;
+}
+
+bool quota_try_copy(struct broker *b, struct slice topic, size_t bytes)
+{
+    struct meter meter;
+    meter_init(&meter, b, QUOTA_IN, &(struct tenant){.kind = TENANT_SERVER}, topic);
+    const struct gauge *gauge = find_obstacle(&meter);
+    if (gauge)
+        throttling_note(b, &(struct throttled){THROTTLED_SENDS, topic}, gauge, QUOTA_RETRY_MS);
+    else
+        meter_charge(&meter, (struct quota_cost){1, (int64_t)bytes});
+    return !gauge;
+}
+
+bool quota_try_mqtt(struct broker *b, enum quota_direction direction,
+                    const struct quota_mqtt_message *message)
+{
+    if (!meter_is_needed(b, message->user.n)) return true;
+    struct tenant tenant = tenant_of_names(b, message->user, message->client_id);
+    struct meter meter;
+    meter_init(&meter, b, direction, &tenant, message->topic);
+    const struct gauge *gauge = message->cannot_wait ? NULL : find_obstacle(&meter);
+    if (usually(!gauge)) {
+        meter_charge(&meter, (struct quota_cost){1, (int64_t)message->bytes});
+        return true;
+    }
+    struct throttled client = {THROTTLED_MQTT_CLIENT, .name = message->client_id};
+    throttling_note(b, &client, gauge, QUOTA_RETRY_MS);
+    if (direction == QUOTA_IN)
+        throttling_note(b, &(struct throttled){THROTTLED_SENDS, message->topic}, gauge, 0);
+    return false;
+}
