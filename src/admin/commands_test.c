@@ -88,6 +88,9 @@ static const struct row rows[] = {
     {"message find T --key k1", BROKER, REQUEST_QUERY_MESSAGE, "key", "k1", "KEY1   a           0        9            red   k1    2026-11-30T12:40:45.070Z  5"},
     {"message send T hello --tags red", BROKER, REQUEST_SEND_MESSAGE_V2, "b", "T", "a           2        SEND_OK"},
     {"message browse T", BROKER, REQUEST_QUERY_CONSUME_QUEUE, "index", "8", "hello"},
+    {"message browse T --contains ELL --ignore-case", BROKER, REQUEST_QUERY_CONSUME_QUEUE, "index", "8", "hello"},
+    {"topic history T", BROKER, REQUEST_GET_TOPIC_HISTORY, "topic", "T", "2.50"},
+    {"group history G", BROKER, REQUEST_GET_GROUP_HISTORY, "consumerGroup", "G", "4711"},
     {"message body T KEY1", BROKER, REQUEST_QUERY_MESSAGE, "key", "KEY1", "hello"},
     {"message story T KEY1", BROKER, REQUEST_GET_CONSUME_STATS, "consumerGroup", "G", "messages before it: 5"},
     {"timer show --topic T", BROKER, REQUEST_GET_WAITING_MESSAGES, "topic", "T", "T      LATER"},
@@ -318,7 +321,7 @@ static bool is_tested_elsewhere(const char *name)
                                          "replica add", "replica remove", "replica elect",
                                          "replica replace", "cluster can-stop",
                                          "cluster adopt", "cluster repair", "broker config unset",
-                                         "acl test", "acl import", "dlq dismiss", "dlq export",
+                                         "acl test", "acl import", "dlq dismiss", "dlq edit", "dlq export",
                                          "broker drain", "broker remove", "topic resize",
                                          "cluster export", "cluster diff", "cluster apply",
                                          "dlq resend", "message tail", "updateStaticTopic", "remappingStaticTopic"};

@@ -367,6 +367,7 @@ room(broker
     definitions/cipher_test.c
     disk/send_pacer_test.c
     filters/filters_test.c
+    summary/trend_table_test.c
     hold/hold_test.c
     locks/locks_test.c
     members/members_test.c

@@ -37,6 +37,7 @@ room(console
   TESTS
     console_test.c
     login_test.c
+    path_prefix_test.c
     same_site_test.c
     sessions_test.c
     ${API_TESTS}

@@ -3,6 +3,8 @@
 
 #include "codec/stored/letter_marks.h"
 #include "codec/stored/checkpoint.h"
+#include "codec/stored/message_edit.h"
+#include "codec/stored/properties.h"
 #include "codec/stored/queue_entry.h"
 #include "codec/stored/record.h"
 
@@ -46,12 +48,25 @@ static void try_letter_marks(struct slice bytes)
     buf_done(&marks);
 }
 
+static void try_edit(struct slice bytes)
+{
+    struct message_edit edit;
+    struct message m = {.properties = SLICE("UNIQ_KEY\001id\002a\001b")};
+    struct buf text = BUF_EMPTY;
+    err_t e = message_edit_decode(bytes, &edit);
+    if (!e) e = message_edit_apply(&edit, &m, &text);
+    FUZZ_EXPECT(slice_eq(properties_get(m.properties, SLICE("UNIQ_KEY")), SLICE("id")));
+    err_free(e);
+    buf_done(&text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     uint8_t *copy = fuzz_copy(p, n);
     struct slice bytes = slice_of(copy, n), rest = bytes;
     try_record(bytes);
     try_letter_marks(bytes);
+    try_edit(bytes);
     struct message m = {.flag = 0};
     bool broken = false;
     while (batch_next(&rest, &m, &broken)) FUZZ_EXPECT(rest.n < n && m.body.n <= n && m.properties.n <= n);

@@ -156,6 +156,34 @@ def story_copies(site, count):
     return not site.admin("message", "story", "T", f"{count:032}")["complete"] and "incomplete"
 
 
+@scenario()
+def browse_seconds(site):
+    for _ in range(21):
+        site.fill(1000)
+    search = "message", "browse", "T", "--contains", "absent"
+    assert site.admin(*search)["remaining"] == 1000
+    assert site.admin(*search, "--seconds", 3600)["scanned"] == 21000
+    assert "3600" in site.admin_refusal(*search, "--seconds", 3601)
+
+
+@boundary(4096, "--contains")
+def searched_text(site, size):
+    return site.admin_refusal("message", "browse", "T", "--contains", "x" * size)
+
+
+@boundary(32 * MIB, "unreadable")
+def searched_body(site, size):
+    site.send(zlib.compress(b"x" * size), f=COMPRESSED)
+    page = site.admin("message", "browse", "T", "--contains", "x", "--limit", 1)
+    return page["unreadable"] and "unreadable"
+
+
+@boundary(66, "at most 66")
+def edited_properties(site, count):
+    changes = [f"--property=p{n}=v" for n in range(count)]
+    return site.admin_refusal("message", "resend", "T", site.send().fields["msgId"], *changes)
+
+
 @scenario(heavy=True)
 def browse_bytes(site):
     for _ in range(40):

@@ -4,6 +4,8 @@ import { errorNotice } from "./components/error";
 import { toastRegion } from "./components/toast";
 import { h } from "./lib/dom";
 import { language } from "./lib/i18n";
+import { currentPath } from "./lib/prefix";
+import { loadRights } from "./lib/rights";
 import { startRouter } from "./lib/router";
 import { loadSession, needsLogin } from "./lib/session";
 import { startTheme } from "./lib/theme";
@@ -13,7 +15,7 @@ import { mountShell, notFoundPage } from "./shell";
 
 async function start(): Promise<void> {
   await loadSession();
-  const atLogin = location.pathname === "/login";
+  const atLogin = currentPath() === "/login";
   if (needsLogin()) {
     if (!atLogin) history.replaceState(null, "", loginUrl());
     loginPage();
@@ -21,6 +23,7 @@ async function start(): Promise<void> {
   }
   if (atLogin) history.replaceState(null, "", urlAfterLogin());
   addEventListener("unauthorized", () => void leaveIfLoggedOut());
+  await loadRights();
   startRouter({ outlet: mountShell(), routes, notFound: notFoundPage });
 }
 

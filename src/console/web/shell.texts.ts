@@ -34,6 +34,7 @@ export const t = texts(
     notFound: "Page not found",
     notFoundTitle: "No page has this address",
     notFoundHint: "Check the address, or start from the overview.",
+ownRights: "Your rights",
   },
   {
     skip: "跳到正文",
@@ -68,5 +69,6 @@ export const t = texts(
     notFound: "页面不存在",
     notFoundTitle: "此地址没有对应的页面",
     notFoundHint: "请检查地址，或从概览页开始。",
+ownRights: "我的权限",
   },
 );

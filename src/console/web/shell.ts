@@ -10,15 +10,18 @@ import { badge } from "./components/values";
 import { api } from "./lib/api";
 import { h } from "./lib/dom";
 import { chooseLanguage, language } from "./lib/i18n";
+import { currentPath, withPrefix } from "./lib/prefix";
+import { isSuper, mayOpen } from "./lib/rights";
 import type { Page } from "./lib/router";
 import { session } from "./lib/session";
 import { chooseTheme, chosenTheme } from "./lib/theme";
 import { t } from "./shell.texts";
 
-function navigationLink(href: string, label: string, symbol: IconName): HTMLElement {
+function navigationLink(href: string, label: string, symbol: IconName): HTMLElement | null {
+  if (!mayOpen(href)) return null;
   const link = h("a", { href }, icon(symbol), label);
   addEventListener("pagechange", () => {
-    if (href === `/${location.pathname.split("/")[1] ?? ""}`) {
+    if (href === `/${currentPath().split("/")[1] ?? ""}`) {
       link.setAttribute("aria-current", "page");
     } else {
       link.removeAttribute("aria-current");
@@ -47,7 +50,7 @@ function navigation(): HTMLElement {
     h("p", null, t.cluster),
     navigationLink("/clients", t.clients, "client"),
     navigationLink("/brokers", t.brokers, "broker"),
-    navigationLink("/users", t.users, "user"),
+    navigationLink("/users", isSuper() ? t.users : t.ownRights, "user"),
     navigationLink("/audit", t.audit, "audit"),
   );
 }
@@ -85,7 +88,7 @@ export function preferenceFields(): HTMLElement {
 }
 
 function logOut(): void {
-  api.delete("/session").then(() => location.assign("/login"), toastError);
+  api.delete("/session").then(() => location.assign(withPrefix("/login")), toastError);
 }
 
 function account(): HTMLElement {

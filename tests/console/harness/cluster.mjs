@@ -18,6 +18,8 @@ const SERVER_SETTINGS = [
 
 /** Has `url` (the console), `namesrv`, `broker`, and `superUser` ({name, password} or null). */
 export class Cluster {
+  /** Further programs, whose stop() is called before the servers stop. */
+  clients = [];
   #child;
   #exit;
   #grpc;
@@ -94,6 +96,7 @@ export class Cluster {
 
   /** Returns false if the server did not stop cleanly; its directory is then kept. */
   async stop() {
+    for (const client of this.clients) client.stop();
     this.#grpc?.stop();
     this.#remoting?.stop();
     this.#child.stdin.end();

@@ -7,6 +7,7 @@ import { Cluster } from "./cluster.mjs";
 import { populate } from "./scenario.mjs";
 import { findChromium, HERE, prepare, WORK } from "./setup.mjs";
 import { tests } from "./suite.mjs";
+import { addTeams } from "./tenant.mjs";
 
 const FAILURES = path.join(WORK, "failures");
 const [binary, ...options] = process.argv.slice(2);
@@ -25,9 +26,10 @@ async function stopClusters(clusters) {
 }
 
 async function startShared(kind) {
-  const cluster = await Cluster.start(binary, kind);
+  const cluster = await Cluster.start(binary, kind === "teams" ? "secure" : kind);
   sharedClusters.push(cluster);
-  if (kind !== "failover") await populate(cluster);
+  if (kind === "teams") await addTeams(cluster);
+  else if (kind !== "failover") await populate(cluster);
   return cluster;
 }
 
@@ -42,8 +44,9 @@ class Context {
   }
 
   /**
-   * Returns a cluster that all tests share: "open" or "secure", each with the scenario, or
-   * "failover": three replicas on etcd with the topic Orders, behind `skylark console`.
+   * Returns a cluster that all tests share: "open" or "secure", each with the scenario,
+   * "failover": three replicas on etcd with the topic Orders, behind `skylark console`, or
+   * "teams" (tenant.mjs).
    */
   cluster(kind = "open") {
     if (!shared.has(kind)) shared.set(kind, startShared(kind));

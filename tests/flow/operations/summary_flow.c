@@ -289,6 +289,41 @@ TEST(summary, the_ring_keeps_an_hour_of_rates_and_lags)
     flow_stop(flow);
 }
 
+TEST(summary, each_topic_and_group_has_its_own_history)
+{
+    struct flow *flow = flow_start(keeps_connections);
+    flow_make_topic(flow, "T", 2);
+    flow_make_topic(flow, "Other", 1);
+    make_group(flow, NULL, "G");
+    make_group(flow, NULL, "H");
+    commit(flow, "G", "T", 0, 0);
+    commit(flow, "H", "T", 0, 0);
+    sim_run_for(flow->sim, PERIOD_MS + 1000);
+    for (int i = 0; i < 30; i++) {
+        flow_send(flow, i < 20 ? "T" : "Other", 0, "TAGS=red", "x");
+    }
+    sim_run_for(flow->sim, 2 * PERIOD_MS);
+    commit(flow, "G", "T", 0, 15);
+    sim_run_for(flow->sim, 3 * PERIOD_MS);
+    struct traffic topic, group;
+    ask_as(flow, NULL, REQUEST_GET_TOPIC_HISTORY, "topic=T", &traffic_bean, &topic);
+    ask_as(flow, NULL, REQUEST_GET_GROUP_HISTORY, "consumerGroup=G", &traffic_bean, &group);
+    static const int64_t lags[] = {0, 20, 20, 5, 5, 5};
+    EXPECT(topic.history.count == 6 && group.history.count == 6);
+    for (size_t i = 0; i < 6; i++) {
+        double tps = i == 1 ? 2 : 0;
+        EXPECT_EQ(group.history.items[i].lag, lags[i]);
+        EXPECT_EQ(topic.history.items[i].lag, lags[i] + (i ? 20 : 0));
+        expect_between(group.history.items[i].in_tps, tps - 0.01, tps + 0.01);
+        expect_between(topic.history.items[i].in_tps, tps - 0.01, tps + 0.01);
+    }
+    EXPECT_EQ(access_ask(flow, NULL, REQUEST_DELETE_TOPIC_IN_BROKER, NULL, "topic=T")->code, 0);
+    flow_make_topic(flow, "T", 1);
+    ask_as(flow, NULL, REQUEST_GET_TOPIC_HISTORY, "topic=T", &traffic_bean, &topic);
+    EXPECT_EQ(topic.history.items[1].lag, 0);
+    flow_stop(flow);
+}
+
 TEST(summary, a_large_broker_serves_other_requests_meanwhile)
 {
     enum { GROUPS = 40, QUEUES = 4096 };

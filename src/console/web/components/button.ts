@@ -1,6 +1,7 @@
 // Buttons, and links that look like them.
 
 import { type Attributes, h } from "../lib/dom";
+import { mayOpen } from "../lib/rights";
 import { icon, type IconName } from "./icon";
 
 export interface ButtonOptions {
@@ -37,5 +38,6 @@ export function submitButton(label: string, options: ButtonOptions = { kind: "pr
 }
 
 export function linkButton(label: string, href: string, options: ButtonOptions = {}) {
-  return h("a", { href, ...attributesOf(label, options) }, contentOf(label, options));
+  const attributes = { href, hidden: !mayOpen(href), ...attributesOf(label, options) };
+  return h("a", attributes, contentOf(label, options));
 }

@@ -3,6 +3,7 @@
 import { type Answer, api, apiUrl } from "../lib/api";
 import { common } from "../lib/common.texts";
 import { type Child, h } from "../lib/dom";
+import { withPrefix } from "../lib/prefix";
 import type { Page } from "../lib/router";
 import type { Query } from "../lib/url";
 import { button, linkButton } from "./button";
@@ -52,7 +53,7 @@ export function pagedTable<Row>(page: Page, options: PagedTableOptions<Row>): Vi
   }
 
   async function fetchRows(signal: AbortSignal): Promise<ListAnswer & Answer> {
-    csv.href = apiUrl(path, { ...filter(), format: "csv" });
+    csv.href = withPrefix(apiUrl(path, { ...filter(), format: "csv" }));
     const get = (number: number) => {
       const query = { ...filter(), page: number, pageSize: pageSize() ?? DEFAULT_PAGE_SIZE };
       return api.get<ListAnswer>(path, { query, signal });

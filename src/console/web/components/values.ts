@@ -4,6 +4,7 @@ import { common } from "../lib/common.texts";
 import { type Child, h } from "../lib/dom";
 import * as format from "../lib/format";
 import type { Maybe } from "../lib/format";
+import { mayOpen } from "../lib/rights";
 import { path } from "../lib/url";
 
 export type Tone = "neutral" | "info" | "ok" | "warning" | "error";
@@ -60,15 +61,18 @@ export function badge(label: string, tone: Tone = "neutral"): HTMLElement {
   return h("span", { class: `badge ${tone}` }, label);
 }
 
+/** Only the content remains if the user may not open the page. */
 export function link(href: string, ...content: Child[]): HTMLElement {
-  return h("a", { href }, content);
+  return mayOpen(href) ? h("a", { href }, content) : h("span", null, content);
 }
 
 /** A longer name may break anywhere, so that it does not push other columns out of sight. */
 const UNBROKEN_NAME_LENGTH = 20;
 
 function nameLink(href: string, name: string): HTMLElement {
-  return h("a", { href, class: name.length > UNBROKEN_NAME_LENGTH ? "long-name" : null }, name);
+  const element = link(href, name);
+  if (name.length > UNBROKEN_NAME_LENGTH) element.className = "long-name";
+  return element;
 }
 
 export function topicLink(topic: string): HTMLElement {

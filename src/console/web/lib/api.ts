@@ -1,5 +1,6 @@
 // The client of /api/v1. Every failure is an ApiError, except a cancelled request's AbortError.
 
+import { withPrefix } from "./prefix";
 import type { Results } from "./results";
 import { type Query, withQuery } from "./url";
 
@@ -80,7 +81,8 @@ async function send(method: string, path: string, options: RequestOptions): Prom
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
   const signal = options.signal ? AbortSignal.any([options.signal, timeout]) : timeout;
   const init = { method, signal, ...encodeBody(options.body) };
-  const response = await fetch(apiUrl(path, options.query), init).catch((error: unknown) => {
+  const url = withPrefix(apiUrl(path, options.query));
+  const response = await fetch(url, init).catch((error: unknown) => {
     options.signal?.throwIfAborted();
     throw new ApiError(0, error instanceof Error ? error.message : String(error));
   });

@@ -1,5 +1,7 @@
 // Builds DOM nodes. A string always becomes a text node or an attribute value, never markup.
 
+import { withPrefix } from "./prefix";
+
 export type Child = Node | string | number | false | null | undefined | readonly Child[];
 
 type Handlers = {
@@ -27,6 +29,8 @@ export function h<K extends keyof HTMLElementTagNameMap>(
     if (value === null || value === undefined) continue;
     if (typeof value === "function") {
       element.addEventListener(name.slice(2), value as EventListener);
+    } else if (typeof value === "string" && (name === "href" || name === "src")) {
+      element.setAttribute(name, withPrefix(value));
     } else if (typeof value !== "boolean" || name.startsWith("aria-")) {
       element.setAttribute(name, String(value));
     } else {

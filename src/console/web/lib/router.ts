@@ -2,6 +2,7 @@
 // without loading the document again.
 
 import { h, replace } from "./dom";
+import { currentPath, withoutPrefix, withPrefix } from "./prefix";
 
 /** One visit of a page. */
 export interface Page {
@@ -34,7 +35,7 @@ let visit = new AbortController();
 
 function matchPath(pattern: string): Map<string, string> | null {
   const wanted = pattern.split("/").filter(Boolean);
-  const given = location.pathname.split("/").filter(Boolean);
+  const given = currentPath().split("/").filter(Boolean);
   if (wanted.length !== given.length) return null;
   const params = new Map<string, string>();
   for (const [i, part] of wanted.entries()) {
@@ -90,7 +91,7 @@ export function reloadPage(): void {
 }
 
 export function navigate(url: string): void {
-  if (url !== location.pathname + location.search) history.pushState(null, "", url);
+  if (url !== currentPath() + location.search) history.pushState(null, "", withPrefix(url));
   reloadPage();
   scrollTo(0, 0);
 }
@@ -100,9 +101,10 @@ function followLink(event: MouseEvent): void {
   if (event.defaultPrevented || event.button !== 0 || modified) return;
   const link = event.target instanceof Element ? event.target.closest("a") : null;
   if (link?.origin !== location.origin || link.target || link.hasAttribute("download")) return;
-  if (link.protocol !== location.protocol || link.pathname.startsWith("/api/")) return;
+  const target = withoutPrefix(link.pathname);
+  if (link.protocol !== location.protocol || target.startsWith("/api/")) return;
   event.preventDefault();
-  navigate(link.pathname + link.search);
+  navigate(target + link.search);
 }
 
 /** Shows the first page. The window gets a "pagechange" event before each page is rendered. */

@@ -9,6 +9,8 @@ interface Session {
   username: string | null;
   userType: "Super" | "Normal" | null;
   readOnly: boolean;
+  /** The user's ACL applies; see rights.ts. */
+  restricted: boolean;
   version: string;
   namesrv: string;
 }

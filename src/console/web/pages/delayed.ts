@@ -15,8 +15,9 @@ import { api, type Result, type RowOf } from "../lib/api";
 import { common } from "../lib/common.texts";
 import { type Child, h } from "../lib/dom";
 import { formatAge, formatNumber } from "../lib/format";
+import { may } from "../lib/rights";
 import type { Page } from "../lib/router";
-import { ifWritable, session } from "../lib/session";
+import { session } from "../lib/session";
 import { path, withQuery } from "../lib/url";
 import { t } from "./delayed.texts";
 import { expanderColumn, idLink, labelColumns, messageUrl, topicCell } from "./message/preview";
@@ -62,7 +63,7 @@ function delayedColumns(page: Page, refresh: () => void): Column<Delayed>[] {
     time(ms),
     h("p", { class: "hint nowrap" }, formatAge(ms)),
   ];
-  const cancel = (row: Delayed) => row.cancellable && ifWritable(cancelButton(row, refresh));
+  const cancel = (row: Delayed) => row.cancellable && may("Pub", "Topic", row.topic) && cancelButton(row, refresh);
   return [
     expanderColumn<Delayed>(page, (row) => [row.topic, row.msgId]),
     { label: names.id, cell: (row) => idLink(messageUrl(row.topic, row.msgId), row.msgId) },

@@ -6,20 +6,22 @@ import { form, type Values } from "../components/form";
 import { card } from "../components/layout";
 import { api, ApiError } from "../lib/api";
 import { h } from "../lib/dom";
+import { currentPath, withPrefix } from "../lib/prefix";
 import { withQuery } from "../lib/url";
 import { brand, preferenceFields } from "../shell";
 import { t } from "./login.texts";
 
 /** The login page's URL, which leads back to the current page. */
 export function loginUrl(): string {
-  const here = location.pathname + location.search;
-  return withQuery("/login", { next: here === "/" ? null : here });
+  const here = currentPath() + location.search;
+  return withQuery(withPrefix("/login"), { next: here === "/" ? null : here });
 }
 
 /** Only a page of this console is accepted, so that a link cannot lead the user elsewhere. */
 export function urlAfterLogin(): string {
   const next = new URLSearchParams(location.search).get("next") ?? "";
-  return /^\/(?!login|api\/|assets\/)[a-z]/.test(next) ? location.origin + next : "/";
+  const isPage = /^\/(?!login|api\/|assets\/)[a-z]/.test(next);
+  return location.origin + withPrefix(isPage ? next : "/");
 }
 
 async function logIn(values: Values): Promise<void> {

@@ -11,8 +11,8 @@ import { whyButton } from "../components/why";
 import { api, type RowOf } from "../lib/api";
 import { common } from "../lib/common.texts";
 import { h } from "../lib/dom";
+import { ifAllowed } from "../lib/rights";
 import type { Page } from "../lib/router";
-import { ifWritable } from "../lib/session";
 import { path, withQuery } from "../lib/url";
 import { idLink, messageUrl, topicCell } from "./message/preview";
 import { t as names } from "./message/texts";
@@ -43,7 +43,7 @@ export function transactionsPage(page: Page): void {
     const resume = () => confirmResume(open.topic, open.msgId, list.refresh);
     return row(
       whyButton({ about: "message", topic: open.topic, id: idOf(open) }),
-      ifWritable(button(t.resume, resume, { small: true, name: `${t.resume} ${idOf(open)}` })),
+      ifAllowed(["Update", "Topic", open.topic], button(t.resume, resume, { small: true, name: `${t.resume} ${idOf(open)}` })),
     );
   }
   const producer = (open: Transaction) => excerpt(open.producerGroup);

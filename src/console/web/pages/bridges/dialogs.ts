@@ -12,8 +12,9 @@ import { toast } from "../../components/toast";
 import { type Answer, api, type Result } from "../../lib/api";
 import { common } from "../../lib/common.texts";
 import { type Child, h } from "../../lib/dom";
+import { withPrefix } from "../../lib/prefix";
+import { isSuper, may } from "../../lib/rights";
 import { navigate } from "../../lib/router";
-import { ifWritable } from "../../lib/session";
 import { type Kind, pathOf, type Status } from "./bridge";
 import { readChanges, readSettings, type Settings, type Spec } from "./settings";
 import { t } from "./texts";
@@ -46,7 +47,7 @@ function switchesOf(values: Values): Spec {
 
 /** The dialog is the only place that ever shows a new secret. */
 function showIssued({ secret, path }: Issued): void {
-  const value = path ? location.origin + path : secret;
+  const value = path ? location.origin + withPrefix(path) : secret;
   if (!value) return;
   openDialog({ title: path ? t.urlTitle : t.secretTitle }, (dialog) => [
     h(
@@ -84,7 +85,9 @@ function openCreate({ kind, settings, fields, texts }: Definition): void {
 
 export function createButton(definition: Definition): Child {
   const look = { kind: "primary", icon: "plus" } as const;
-  return ifWritable(button(definition.texts.create, () => openCreate(definition), look));
+  const mayCreate = { mirror: isSuper(), rule: may("Create", "Group"), webhook: may("Pub", "Topic") };
+  const open = () => openCreate(definition);
+  return mayCreate[definition.kind] && button(definition.texts.create, open, look);
 }
 
 export function openEdit(definition: Definition, status: Status, onChanged: () => void): void {

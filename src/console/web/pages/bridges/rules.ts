@@ -8,6 +8,7 @@ import { age, groupLink, number, topicLink } from "../../components/values";
 import type { Result, RowOf } from "../../lib/api";
 import { common } from "../../lib/common.texts";
 import type { Child } from "../../lib/dom";
+import { may } from "../../lib/rights";
 import type { Page } from "../../lib/router";
 import { ifWritable } from "../../lib/session";
 import { path } from "../../lib/url";
@@ -85,7 +86,7 @@ export function rulePage(page: Page): void {
     content: progress,
     actions: (rule) => [
       linkButton(t.deadLetters, path`/dead-letters/${groupOf(rule)}`, { icon: "inbox" }),
-      ifWritable(button(t.test, () => openTest(rule.name), { icon: "check" })),
+      may("Get", "Cluster") && ifWritable(button(t.test, () => openTest(rule.name), { icon: "check" })),
     ],
   });
 }

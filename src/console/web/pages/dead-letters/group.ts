@@ -15,12 +15,13 @@ import { api, apiUrl, type Result, type RowOf } from "../../lib/api";
 import { common } from "../../lib/common.texts";
 import { type Child, h } from "../../lib/dom";
 import { formatNumber } from "../../lib/format";
+import { may } from "../../lib/rights";
 import type { Page } from "../../lib/router";
-import { ifWritable, session } from "../../lib/session";
 import { path, withQuery } from "../../lib/url";
+import { openEditor } from "../message/edit";
 import * as preview from "../message/preview";
 import { t as names } from "../message/texts";
-import { DLQ_PREFIX, dismissDialog, resendDialog, resendsView } from "./resend";
+import { DLQ_PREFIX, dismissDialog, maySettle, resendDialog, resendsView } from "./resend";
 import { t } from "./texts";
 
 const MAX_SELECTED = 1000;
@@ -72,13 +73,17 @@ class Selection {
   }
 }
 
-function letterColumns(page: Page, group: string, letters: Letter[]): Column<Letter>[] {
+function letterColumns(page: Page, group: string, letters: Letter[], refresh: () => void): Column<Letter>[] {
   const topic = DLQ_PREFIX + group;
   const id = (row: Letter) => preview.idLink(preview.messageUrl(topic, row.offsetId), row.msgId);
   const origin = ({ originTopic }: Letter) =>
     originTopic ? preview.topicCell(originTopic) : unknown();
   const why = ({ originTopic, msgId }: Letter) =>
     whyButton({ about: "message", topic: originTopic ?? topic, id: msgId, group });
+  const edit = ({ originTopic, offsetId, msgId }: Letter) =>
+    may("Pub", "Topic", originTopic ?? undefined) &&
+    button(names.edit, () => openEditor(topic, offsetId, refresh), {
+      icon: "edit", iconOnly: true, small: true, name: `${names.edit} ${msgId}` });
   const reason = { label: t.reason, optional: true, cell: (row: Letter) => excerpt(row.reason) };
   return [
     preview.expanderColumn<Letter>(page, (row) => [topic, row.offsetId]),
@@ -93,7 +98,7 @@ function letterColumns(page: Page, group: string, letters: Letter[]): Column<Let
     ...preview.labelColumns,
     ...(letters.some((letter) => letter.reason) ? [reason] : []),
     { label: names.retries, numeric: true, optional: true, cell: (r) => number(r.reconsumeTimes) },
-    { label: common.actions, actions: true, cell: why },
+    { label: common.actions, actions: true, cell: (letter) => row(edit(letter), why(letter)) },
   ];
 }
 
@@ -176,10 +181,10 @@ export function groupDeadLettersPage(page: Page): void {
       );
     }
     for (const { originTopic } of rows) if (originTopic) origins.add(originTopic);
-    const columns = letterColumns(page, group, rows);
-    if (!session.readOnly) columns.unshift(selection.column(rows));
+    const columns = letterColumns(page, group, rows, refresh);
+    if (maySettle(group)) columns.unshift(selection.column(rows));
     const table = grid({ label: t.title, columns, rows }, null, () => null);
-    return h("div", { class: "table" }, ifWritable(toolbar), table, pagerOf(stepper, answer));
+    return h("div", { class: "table" }, maySettle(group) && toolbar, table, pagerOf(stepper, answer));
   }
 
   function fetch(signal: AbortSignal) {

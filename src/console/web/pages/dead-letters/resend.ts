@@ -15,6 +15,7 @@ import { common } from "../../lib/common.texts";
 import type { Child } from "../../lib/dom";
 import { formatNumber } from "../../lib/format";
 import { type Operation, OPERATION_TONES } from "../../lib/operations";
+import { may } from "../../lib/rights";
 import type { Page } from "../../lib/router";
 import { ifWritable } from "../../lib/session";
 import { path } from "../../lib/url";
@@ -27,6 +28,11 @@ const MAX_RATE = 100_000;
 const POLL_MS = 1000;
 
 type Resend = Operation & { group: string; rate?: number };
+
+/** Pub on their topic is enough to resend the letters there. */
+export function maySettle(group: string): boolean {
+  return may("Sub", "Group", group) || may("Update", "Group", group) || may("Pub", "Topic");
+}
 
 /** Without ids, all pending dead letters of the group are resent. */
 export function resendDialog(group: string, ids: string[] | null, onStarted: () => void): void {

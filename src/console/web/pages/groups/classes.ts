@@ -13,7 +13,7 @@ import { api, ApiError, type Result, type RowOf } from "../../lib/api";
 import { common } from "../../lib/common.texts";
 import { type Child, h } from "../../lib/dom";
 import { formatDuration, formatNumber } from "../../lib/format";
-import { ifWritable } from "../../lib/session";
+import { ifAllowed } from "../../lib/rights";
 import { path } from "../../lib/url";
 import { filterOf } from "./filter";
 import { isRetryTopic } from "./group";
@@ -80,7 +80,7 @@ export function classesCard(group: string, all: Classes, refresh: () => void): H
     return [
       one.lag ? whyButton({ about: "group", group }) : null,
       one.emptySeconds !== null &&
-        ifWritable(button(t.drop, () => openDrop(group, one, refresh), look)),
+        ifAllowed(["Update", "Group", group], button(t.drop, () => openDrop(group, one, refresh), look)),
     ];
   }
   return card(

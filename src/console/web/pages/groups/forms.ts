@@ -18,8 +18,8 @@ import { api } from "../../lib/api";
 import { changesBetween } from "../../lib/changes";
 import { common } from "../../lib/common.texts";
 import type { Child } from "../../lib/dom";
+import { ifAllowed } from "../../lib/rights";
 import { navigate } from "../../lib/router";
-import { ifWritable } from "../../lib/session";
 import { path } from "../../lib/url";
 import { CONSISTENCIES, type Group, type Settings, settingsOf } from "./group";
 import { t } from "./texts";
@@ -106,7 +106,7 @@ function openCreate(): void {
 }
 
 export function createGroupButton(): Child {
-  return ifWritable(button(t.create, openCreate, { kind: "primary", icon: "plus" }));
+  return ifAllowed(["Create", "Group"], button(t.create, openCreate, { kind: "primary", icon: "plus" }));
 }
 
 export function openEdit(group: Group, onSaved: () => void): void {

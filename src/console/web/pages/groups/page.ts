@@ -12,9 +12,10 @@ import { whyButton } from "../../components/why";
 import { api } from "../../lib/api";
 import { common } from "../../lib/common.texts";
 import { type Child, h, replace } from "../../lib/dom";
+import { may } from "../../lib/rights";
 import type { Page } from "../../lib/router";
-import { ifWritable } from "../../lib/session";
 import { path } from "../../lib/url";
+import { historyCharts } from "../overview/history";
 import { classesCard, fetchClasses } from "./classes";
 import { openDelete, openEdit } from "./forms";
 import {
@@ -78,12 +79,10 @@ function actionsFor(current: () => Group, refresh: () => void): Child {
   return [
     whyButton({ about: "group", group }, false),
     linkButton(t.deadLetters, path`/dead-letters/${group}`, { icon: "inbox" }),
-    ifWritable(
-      button(t.reset, () => openReset(current(), refresh), { icon: "rewind" }),
-      current().consumeEnable &&
+may("Update", "Group", group) &&      button(t.reset, () => openReset(current(), refresh), { icon: "rewind" }),
+may("Create", "Group", group) && current().consumeEnable &&
         button(common.edit, () => openEdit(current(), refresh), { icon: "edit" }),
-      button(common.delete, () => openDelete(current()), { icon: "trash" }),
-    ),
+may("Delete", "Group", group) && button(common.delete, () => openDelete(current()), { icon: "trash" }),
   ];
 }
 
@@ -92,6 +91,7 @@ export function groupPage(page: Page): void {
   const states = { topics: tableState(), members: tableState(), queues: tableState() };
   const actions = row();
   let latest: Group;
+  let charts: HTMLElement | undefined;
   const view = load(page, {
     everyMs: REFRESH_MS,
     async fetch(signal) {
@@ -111,6 +111,7 @@ export function groupPage(page: Page): void {
         group.subscriptionDifference &&
           notice("warning", t.inconsistent, h("p", null, printable(group.subscriptionDifference))),
         headline(group),
+(charts ??= historyCharts(page, "groups", name)),
         group.classes?.classes.length
           ? classesCard(name, group.classes, view.refresh)
           : subscriptionsCard(group, states.topics),

@@ -13,13 +13,14 @@ import { whyButton } from "../../components/why";
 import { type Answer, api, ApiError, type Result } from "../../lib/api";
 import { common } from "../../lib/common.texts";
 import { type Child, h, replace } from "../../lib/dom";
+import { may } from "../../lib/rights";
 import { navigate, type Page } from "../../lib/router";
-import { ifWritable } from "../../lib/session";
 import { path, withQuery } from "../../lib/url";
-import { DLQ_PREFIX, resendDialog } from "../dead-letters/resend";
+import { DLQ_PREFIX, maySettle, resendDialog } from "../dead-letters/resend";
 import { confirmResume, EXHAUSTED_TOPIC } from "../transactions";
 import { t as transactions } from "../transactions.texts";
 import { bodyView } from "./body";
+import { openEditor } from "./edit";
 import { propertiesCard } from "./properties";
 import { fetchStory, storyCard } from "./story";
 import { t } from "./texts";
@@ -88,13 +89,19 @@ function actionFor(message: Message): Child {
   const { topic, offsetId } = message;
   if (isHeld(message)) return null;
   if (topic === EXHAUSTED_TOPIC) {
-    return button(transactions.resume, () => confirmResume(realTopic(message), offsetId));
+    const resume = () => confirmResume(realTopic(message), offsetId);
+    return may("Update", "Topic", realTopic(message)) && button(transactions.resume, resume);
   }
   const group = topic.startsWith(DLQ_PREFIX) && topic.slice(DLQ_PREFIX.length);
+  if (!(group ? maySettle(group) : may("Pub", "Topic", topic))) return null;
+  const onSent = () => group && navigate(path`/dead-letters/${group}`);
   const confirm = group
-    ? () => resendDialog(group, [offsetId], () => navigate(path`/dead-letters/${group}`))
+    ? () => resendDialog(group, [offsetId], onSent)
     : () => confirmSendAgain(topic, offsetId);
-  return button(t.sendAgain, confirm, { icon: "send" });
+  return row(
+    button(t.sendAgain, confirm, { icon: "send" }),
+    may("Pub", "Topic") && button(t.edit, () => openEditor(topic, offsetId, onSent), { icon: "edit" }),
+  );
 }
 
 function detailsCard(message: Message): HTMLElement {
@@ -123,11 +130,11 @@ function detailsCard(message: Message): HTMLElement {
 
 export function messagePage(page: Page): void {
   const [topic, id] = [page.param("topic"), page.param("id")];
-  const actions = h("span");
+  const actions = h("div");
 
   function render({ message }: Found): Child {
     const hidden = { icon: "clock", title: t.notInTopic, hint: t.notInTopicHint } as const;
-    replace(actions, message && ifWritable(actionFor(message)));
+    replace(actions, message && actionFor(message));
     const main = message
       ? [card({ title: t.body }, bodyView(page, topic, id)), detailsCard(message)]
       : card({}, emptyState(hidden));

@@ -10,14 +10,14 @@ import { t } from "./texts";
 
 export type Property = RowOf<"message show", "properties">;
 
-const SYSTEM_PREFIXES = ["__", "TIMER_", "TRANSACTION_", "INNER_", "DLQ_", "POP_"];
+const SYSTEM_PREFIXES = ["__", "TIMER_", "TRANSACTION_", "INNER_", "DLQ_", "POP_", "SKYLARK_"];
 const SYSTEM_NAMES = new Set(
   `1ST_POP_TIME BORN_TIMESTAMP CLUSTER CONSUME_START_TIME DELAY KEYS MAX_OFFSET MAX_RECONSUME_TIMES
    MIN_OFFSET MSG_REGION ORIGIN_MESSAGE_ID PGROUP REAL_QID REAL_TOPIC RECONSUME_TIME RETRY_TOPIC
-   TAGS TRACE_ON TRAN_MSG UNIQ_KEY WAIT`.split(/\s+/),
+   TAGS TRACE_ON TRAN_MSG UNIQ_KEY WAIT DEDUP_ID ORIGIN_GROUP`.split(/\s+/),
 );
 
-function isSystem({ name }: Property): boolean {
+export function isSystem({ name }: Property): boolean {
   return SYSTEM_NAMES.has(name) || SYSTEM_PREFIXES.some((prefix) => name.startsWith(prefix));
 }
 

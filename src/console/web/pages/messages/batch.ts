@@ -23,6 +23,9 @@ export interface Batch extends Required<Result<"message browse", "more">>, Answe
   messages: Row[];
 }
 
+/** These go with each request, also with a cursor. */
+export const FILTERS = ["queue", "brokerName", "tags", "sql", "contains", "ignoreCase"];
+
 export function fetchBatch(topic: string, query: Query, signal: AbortSignal): Promise<Batch> {
   return api.get<Batch>(path`/topics/${topic}/messages`, { query, signal });
 }

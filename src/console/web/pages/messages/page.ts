@@ -9,6 +9,7 @@ import { common } from "../../lib/common.texts";
 import type { Page } from "../../lib/router";
 import { path, withQuery } from "../../lib/url";
 import { typeBadge } from "../topics/topic";
+import { bodySearch } from "./body-search";
 import { searchResults } from "./results";
 import { searchCard } from "./search";
 import { liveTail } from "./tail";
@@ -39,10 +40,11 @@ export function messagesPage(page: Page): void {
     page.root.append(header, topicChooser(page));
     return;
   }
+  const results = page.query("contains") ? bodySearch : searchResults;
   const actions = linkButton(t.openTopic, path`/topics/${topic}`);
   page.root.append(
     pageHeader(page, { title: t.title, description: t.description, actions }),
     searchCard(page),
-    page.query("live") ? liveTail(page, topic) : searchResults(page, topic),
+    page.query("live") ? liveTail(page, topic) : results(page, topic),
   );
 }

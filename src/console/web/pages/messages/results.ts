@@ -11,12 +11,11 @@ import { formatNumber } from "../../lib/format";
 import type { Page } from "../../lib/router";
 import { EXHAUSTED_TOPIC } from "../transactions";
 import { t as transactions } from "../transactions.texts";
-import { type Batch, fetchBatch, messageColumns, parameters } from "./batch";
+import { type Batch, fetchBatch, FILTERS, messageColumns, parameters } from "./batch";
 import { t } from "./texts";
 
 /** A cursor replaces the parameters that say where to start; the filters go with each request. */
-const START = ["from", "offset", "queue", "brokerName", "key", "id"];
-const FILTERS = ["to", "tags", "sql"];
+const START = ["from", "offset", "key", "id"];
 const NO_MESSAGES = { messages: [], cursor: null, more: false, olderCursor: null, scanned: 0 };
 
 export function searchResults(page: Page, topic: string): HTMLElement {
@@ -30,7 +29,7 @@ export function searchResults(page: Page, topic: string): HTMLElement {
       const title = t.noMatchYet(formatNumber(batch.scanned));
       return { icon: "search", title, hint: t.noMatchYetHint, action };
     }
-    if (has("cursor", ...START, ...FILTERS)) {
+    if (has("cursor", ...START, "to", ...FILTERS)) {
       return { icon: "search", title: t.noMatch, hint: t.noMatchHint };
     }
     if (topic === EXHAUSTED_TOPIC) {
@@ -63,12 +62,12 @@ export function searchResults(page: Page, topic: string): HTMLElement {
   async function fetch(signal: AbortSignal): Promise<Batch> {
     const position = has("cursor") ? ["cursor"] : START;
     try {
-      return await fetchBatch(topic, parameters(page, ...position, ...FILTERS), signal);
+      return await fetchBatch(topic, parameters(page, ...position, "to", ...FILTERS), signal);
     } catch (error) {
       // A broker creates this topic with its first message.
       const isMissing = error instanceof ApiError && error.status === 404;
       if (!isMissing || topic !== EXHAUSTED_TOPIC) throw error;
-      return { ...NO_MESSAGES, command: error.command };
+      return { ...NO_MESSAGES, remaining: 0, unreadable: 0, command: error.command };
     }
   }
 

@@ -2,7 +2,7 @@
 
 import { button } from "../../components/button";
 import { InputError } from "../../components/error";
-import { numberField, selectField, textField } from "../../components/fields";
+import { checkField, numberField, selectField, textField } from "../../components/fields";
 import { form, Values } from "../../components/form";
 import { card } from "../../components/layout";
 import { suggestField } from "../../components/suggest";
@@ -55,7 +55,9 @@ function fieldsOf(page: Page, mode: string): Child {
 }
 
 function queryOf(values: Values, wanted: readonly string[]): Query {
-  return Object.fromEntries(wanted.map((name) => [name, values.text(name)?.trim()]));
+  const trimmed = Object.fromEntries(wanted.map((name) => [name, values.text(name)?.trim()]));
+  const contains = values.text("contains");
+  return { ...trimmed, contains, ignoreCase: (contains && values.checked("ignoreCase")) ? true : null };
 }
 
 const FILTERS = ["topic", "queue", "brokerName", "tags", "sql"];
@@ -63,6 +65,8 @@ const FILTERS = ["topic", "queue", "brokerName", "tags", "sql"];
 function search(values: Values): void {
   const [from, to] = ["from", "to"].map((name) => values.text(name)).map((v) => v && Date.parse(v));
   if (from && to && to < from) throw new InputError(t.endsTooEarly);
+  const isByIndex = values.text("key") ?? values.text("id");
+  if (isByIndex && values.text("contains")) throw new InputError(t.notByIndex);
   // The field has whole seconds, and its last second belongs to the range.
   const range = { from, to: to && to + 999 };
   const query = { ...queryOf(values, [...FILTERS, "offset", "key", "id"]), ...range };
@@ -97,6 +101,8 @@ export function searchCard(page: Page): HTMLElement {
         }),
         modeFields,
       ),
+      h("div", { class: "search-fields" }, filter("contains", t.contains, "A-4711"),
+      checkField({ name: "ignoreCase", label: t.ignoreCase, checked: page.query("ignoreCase") === "true" })),
       filter("tags", t.tags, "paid || shipped"),
       filter("sql", t.sql, "amount > 100 AND region = 'eu'"),
     ],

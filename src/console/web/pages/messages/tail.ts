@@ -12,7 +12,7 @@ import { formatNumber } from "../../lib/format";
 import { poll } from "../../lib/poll";
 import { type Page, reloadPage } from "../../lib/router";
 import { withQuery } from "../../lib/url";
-import { type Batch, fetchBatch, messageColumns, parameters, type Row } from "./batch";
+import { type Batch, fetchBatch, FILTERS, messageColumns, parameters, type Row } from "./batch";
 import { t } from "./texts";
 
 const POLL_MS = 1000;
@@ -75,7 +75,7 @@ function follow(page: Page, topic: string, first: Batch): Child {
 
   async function fetchNewer(): Promise<void> {
     if (isPaused) return;
-    const query = { ...parameters(page, "tags", "sql"), cursor, limit: MAX_ROWS };
+    const query = { ...parameters(page, ...FILTERS), cursor, limit: MAX_ROWS };
     try {
       accept(await fetchBatch(topic, query, page.signal));
     } catch (error) {
@@ -87,7 +87,7 @@ function follow(page: Page, topic: string, first: Batch): Child {
   setPaused(false);
   show(first.messages, false);
   poll(page.signal, POLL_MS, fetchNewer);
-  const stopped = parameters(page, "topic", "queue", "brokerName", "tags", "sql");
+  const stopped = parameters(page, "topic", ...FILTERS);
   const controls = row(
     toggle,
     button(t.clear, () => table.clear(), { small: true }),
@@ -98,7 +98,7 @@ function follow(page: Page, topic: string, first: Batch): Child {
 }
 
 export function liveTail(page: Page, topic: string): HTMLElement {
-  const query = { ...parameters(page, "queue", "brokerName", "tags", "sql"), limit: FIRST_ROWS };
+  const query = { ...parameters(page, ...FILTERS), limit: FIRST_ROWS };
   return load(page, {
     fetch: (signal) => fetchBatch(topic, query, signal),
     render: (first: Batch) => follow(page, topic, first),

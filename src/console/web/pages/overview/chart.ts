@@ -2,8 +2,9 @@
 
 import Chart from "chart.js";
 import { card } from "../../components/layout";
+import { common } from "../../lib/common.texts";
 import { h } from "../../lib/dom";
-import { formatTime, isKnown, type Maybe } from "../../lib/format";
+import { formatCompact, formatNumber, formatRate, formatTime, isKnown, type Maybe } from "../../lib/format";
 import { type Figures, GAP_MS, type Sample } from "./samples";
 import { t } from "./texts";
 
@@ -17,6 +18,7 @@ interface Series {
 
 export interface ChartOptions {
   title: string;
+  description?: HTMLElement;
   series: readonly Series[];
   format: (value: Maybe<number>) => string;
   formatTick?: (value: number) => string;
@@ -26,6 +28,26 @@ export interface ChartOptions {
   /** Is shown while no value is known. */
   emptyText?: string;
 }
+
+export const RATES_CHART: ChartOptions = {
+    title: t.rates,
+    series: [
+      { key: "inTps", label: t.in, colour: "chart-1" },
+      { key: "outTps", label: t.out, colour: "chart-2", dashed: true },
+    ],
+    format: formatRate,
+    formatTick: formatCompact,
+    top: 1,
+  };
+
+export const LAG_CHART: ChartOptions = {
+    title: common.lag,
+    series: [{ key: "lag", label: t.unconsumed, colour: "chart-3" }],
+    format: formatNumber,
+    formatTick: formatCompact,
+    top: 4,
+    wholeTicks: true,
+  };
 
 type LineChart = Chart<"line", { x: number; y: number | null }[]>;
 
@@ -146,7 +168,7 @@ export function timeChart(signal: AbortSignal, options: ChartOptions) {
     h("span", { class: `legend ${colour} ${dashed ? "dashed" : ""}` }, label),
   );
   const element = card(
-    { title: options.title, actions: legend },
+    { title: options.title, description: options.description, actions: legend },
     h("div", { class: "chart" }, canvas, note),
   );
   let chart: LineChart | undefined;

@@ -1,16 +1,18 @@
 // The overview: the cluster's figures now and over the last hour, and the doctor's findings.
 
 import { lagTone } from "../../components/lag";
-import { card, columns, pageHeader, stack, stats } from "../../components/layout";
+import { card, columns, pageHeader, stack, type Stat, stats } from "../../components/layout";
 import { isInUse, load } from "../../components/load";
 import { emptyState } from "../../components/notice";
 import { duration, link, number, percent, rate } from "../../components/values";
 import { common } from "../../lib/common.texts";
 import { type Child, h, rerender } from "../../lib/dom";
 import * as format from "../../lib/format";
+import { may } from "../../lib/rights";
 import type { Page } from "../../lib/router";
+import { session } from "../../lib/session";
 import { createTopicButton } from "../topics/forms";
-import { type ChartOptions, timeChart } from "./chart";
+import { type ChartOptions, LAG_CHART, RATES_CHART, timeChart } from "./chart";
 import { doctorCard } from "./doctor";
 import { type Overview, overviewFetcher, type Sample } from "./samples";
 import { overviewTables } from "./tables";
@@ -20,25 +22,7 @@ const REFRESH_MS = 5000;
 const RANGES_MINUTES = [60, 15, 5];
 const FULL_DISK_RATIO = 0.85;
 
-const CHARTS: readonly ChartOptions[] = [
-  {
-    title: t.rates,
-    series: [
-      { key: "inTps", label: t.in, colour: "chart-1" },
-      { key: "outTps", label: t.out, colour: "chart-2", dashed: true },
-    ],
-    format: format.formatRate,
-    formatTick: format.formatCompact,
-    top: 1,
-  },
-  {
-    title: common.lag,
-    series: [{ key: "lag", label: t.unconsumed, colour: "chart-3" }],
-    format: format.formatNumber,
-    formatTick: format.formatCompact,
-    top: 4,
-    wholeTicks: true,
-  },
+const BROKER_CHARTS: readonly ChartOptions[] = [
   {
     title: t.latency,
     series: [{ key: "sendLatencyP99Ms", label: t.p99, colour: "chart-4" }],
@@ -58,10 +42,7 @@ function headline(now: Overview): HTMLElement {
   const oldest = now.lag && now.lagMs ? t.oldest(format.formatDuration(now.lagMs)) : t.messages;
   const diskTone = (now.diskRatio ?? 0) >= FULL_DISK_RATIO ? "warning" : undefined;
   const latencyNote = now.inTps === 0 && now.sendLatencyP99Ms === null ? t.idle : t.p99;
-  return stats([
-    { label: t.in, value: rate(now.inTps), note: t.stored },
-    { label: t.out, value: rate(now.outTps), note: t.delivered },
-    { label: common.lag, value: number(now.lag), note: oldest, tone: lagTone(now) },
+  const ofBrokers: Stat[] = [
     { label: t.latency, value: duration(now.sendLatencyP99Ms), note: latencyNote },
     {
       label: t.disk,
@@ -69,6 +50,12 @@ function headline(now: Overview): HTMLElement {
       note: t.brokerCount(now.brokers.length),
       tone: diskTone,
     },
+];
+  return stats([
+    { label: t.in, value: rate(now.inTps), note: t.stored },
+    { label: t.out, value: rate(now.outTps), note: t.delivered },
+    { label: common.lag, value: number(now.lag), note: oldest, tone: lagTone(now) },
+...(may("Get", "Cluster") ? ofBrokers : []),
     {
       label: t.topics,
       value: link("/topics", number(now.topicCount)),
@@ -81,11 +68,14 @@ function headline(now: Overview): HTMLElement {
 
 function welcome(): Child {
   const action = createTopicButton();
-  return card({}, emptyState({ icon: "topics", title: t.welcome, hint: t.welcomeHint, action }));
+  const [title, hint] = session.restricted ? [t.noOwn, t.noOwnHint] : [t.welcome, t.welcomeHint];
+  return card({}, emptyState({ icon: "topics", title, hint, action }));
 }
 
 export function overviewPage(page: Page): void {
-  const charts = CHARTS.map((options) => timeChart(page.signal, options));
+  const isOfCluster = may("Get", "Cluster");
+  const shown = [RATES_CHART, LAG_CHART, ...(isOfCluster ? BROKER_CHARTS : [])];
+  const charts = shown.map((options) => timeChart(page.signal, options));
   const minutes = () => RANGES_MINUTES.find((one) => String(one) === page.query("minutes")) ?? 60;
   let history: readonly Sample[] = [];
 
@@ -119,6 +109,7 @@ export function overviewPage(page: Page): void {
     },
   });
   const doctor = doctorCard(page);
-  const header = pageHeader(page, { title: t.title, actions: [doctor.summary, range] });
+  const description = !isOfCluster && t.onlyOwn;
+  const header = pageHeader(page, { title: t.title, description, actions: [doctor.summary, range] });
   page.root.append(header, view.element, details, doctor.element);
 }

@@ -6,6 +6,7 @@ import { table, tableState } from "../../components/table";
 import { duration, groupLink, link, percent, rate, topicLink } from "../../components/values";
 import { common } from "../../lib/common.texts";
 import type { Child } from "../../lib/dom";
+import { may } from "../../lib/rights";
 import { path } from "../../lib/url";
 import type { BrokerRow, GroupRow, Overview, TopicRow } from "./samples";
 import { t } from "./texts";
@@ -76,6 +77,6 @@ export function overviewTables(): (answer: Overview) => Child {
 
   return ({ topics, groups, brokers }) => [
     columns(topicsCard(topics), groupsCard(groups)),
-    brokers.length > 1 && brokersCard(brokers),
+    brokers.length > 1 && may("Get", "Cluster") && brokersCard(brokers),
   ];
 }

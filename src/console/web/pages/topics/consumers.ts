@@ -6,6 +6,7 @@ import { table, type TableState } from "../../components/table";
 import { groupLink } from "../../components/values";
 import { api } from "../../lib/api";
 import { common } from "../../lib/common.texts";
+import { may } from "../../lib/rights";
 import { path } from "../../lib/url";
 import type { Group } from "../groups/group";
 import { t } from "./texts";
@@ -26,6 +27,7 @@ export async function fetchConsumers(topic: Topic, signal: AbortSignal): Promise
     lagMs: null,
   }));
   async function measure(row: Consumer): Promise<void> {
+    if (!may("Get", "Group", row.group)) return;
     const group = await api.get<Group>(path`/groups/${row.group}`, { signal }).catch(() => null);
     if (!group) return;
     const lag = totalLag((group.queues ?? []).filter((queue) => queue.topic === topic.topic));

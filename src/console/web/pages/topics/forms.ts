@@ -18,9 +18,10 @@ import { changesBetween } from "../../lib/changes";
 import { common } from "../../lib/common.texts";
 import { type Child, h } from "../../lib/dom";
 import { formatNumber } from "../../lib/format";
+import { ifAllowed } from "../../lib/rights";
 import { navigate } from "../../lib/router";
-import { ifWritable } from "../../lib/session";
 import { path } from "../../lib/url";
+import { safeguardChanges, safeguardFields } from "./safeguards";
 import { t } from "./texts";
 import { ACCESSES, accessOf, countMessages, type Topic, TYPES } from "./topic";
 
@@ -43,9 +44,10 @@ function advancedFields(order: boolean): Child {
   ];
 }
 
-function sharedSettings(values: Values) {
+function sharedSettings(topic: Topic | null, values: Values) {
+  const changes = safeguardChanges(topic, values).concat(values.text("attributes") ?? []);
   const order = values.checked("order");
-  return { perm: values.text("perm"), order, attributes: values.text("attributes") };
+  return { perm: values.text("perm"), order, attributes: changes.join(",") || undefined };
 }
 
 /** The name servers learn of a new topic a moment after the brokers have confirmed it. */
@@ -70,6 +72,7 @@ function openCreate(): void {
         selectField({ name: "type", label: t.type, hint: t.typeHint, choices: types }),
         numberField({ name: "queues", ...queues, ...QUEUE_COUNT }),
       ),
+safeguardFields(null),
       disclosure(
         common.advanced,
         fieldRow(accessField("RW"), textField({ name: "cluster", ...cluster })),
@@ -83,7 +86,7 @@ function openCreate(): void {
         type: values.text("type"),
         queues: values.number("queues"),
         cluster: values.text("cluster"),
-        ...changesBetween({ perm: "RW", order: false }, sharedSettings(values)),
+        ...changesBetween({ perm: "RW", order: false }, sharedSettings(null, values)),
       };
       const answer = await api.post("/topics", { body });
       await waitForRoute(topic);
@@ -94,7 +97,7 @@ function openCreate(): void {
 }
 
 export function createTopicButton(): Child {
-  return ifWritable(button(t.create, openCreate, { kind: "primary", icon: "plus" }));
+  return ifAllowed(["Create", "Topic"], button(t.create, openCreate, { kind: "primary", icon: "plus" }));
 }
 
 export function openEdit(topic: Topic, onSaved: () => void): void {
@@ -127,6 +130,7 @@ export function openEdit(topic: Topic, onSaved: () => void): void {
       ),
       h("p", { class: "hint" }, t.shrinkHint),
       accessField(before.perm),
+safeguardFields(topic),
       disclosure(common.advanced, advancedFields(topic.order)),
       consent,
     ],
@@ -135,7 +139,7 @@ export function openEdit(topic: Topic, onSaved: () => void): void {
         readQueueNums: values.number("read"),
         writeQueueNums: values.number("write"),
       };
-      const body = changesBetween(before, { ...counts, ...sharedSettings(values) });
+      const body = changesBetween(before, { ...counts, ...sharedSettings(topic, values) });
       if (Object.keys(body).length === 0) throw new InputError(common.unchanged);
       askBeforeHiding(body.readQueueNums, values);
       toast(t.saved(topic.topic), await api.patch(path`/topics/${topic.topic}`, { body }));

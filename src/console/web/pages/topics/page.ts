@@ -20,14 +20,16 @@ import { whyButton } from "../../components/why";
 import { api } from "../../lib/api";
 import { common } from "../../lib/common.texts";
 import { type Child, replace } from "../../lib/dom";
+import { ifAllowed } from "../../lib/rights";
 import type { Page } from "../../lib/router";
-import { ifWritable } from "../../lib/session";
 import { path, withQuery } from "../../lib/url";
+import { historyCharts } from "../overview/history";
 import { consumersCard, fetchConsumers } from "./consumers";
 import { openDelete, openEdit } from "./forms";
 import { newestCard, newestFetcher } from "./newest";
 import { resizeButton } from "./resize";
 import { RETENTION_ATTRIBUTES, retentionButton, retentionFacts } from "./retention";
+import { SAFEGUARD_ATTRIBUTES, safeguardFacts } from "./safeguards";
 import { openSend } from "./send";
 import { t } from "./texts";
 import { accessLabel, countMessages, type Queue, type Topic, typeBadge } from "./topic";
@@ -36,7 +38,7 @@ const REFRESH_MS = 5000;
 /** The answer's other text fields are the attributes without a row of their own. */
 const NOT_ATTRIBUTES = ["topic", "type", "message.type", "perm", "command", "message"].concat(
   RETENTION_ATTRIBUTES,
-);
+SAFEGUARD_ATTRIBUTES,);
 
 function lastMessage(queues: readonly Queue[]): Child {
   if (countMessages(queues) === 0) return muted(common.none);
@@ -109,6 +111,7 @@ function settingsCard(topic: Topic): HTMLElement {
       [t.access, accessLabel(topic.perm)],
       [t.ordered, flag(topic.order)],
       ...retentionFacts(topic),
+...safeguardFacts(topic),
       ...placements,
       ...attributes,
     ]),
@@ -116,17 +119,18 @@ function settingsCard(topic: Topic): HTMLElement {
 }
 
 function actionsFor(current: () => Topic, refresh: () => void): Child {
-  const browse = withQuery("/messages", { topic: current().topic });
+  const { topic } = current();
+  const browse = withQuery("/messages", { topic });
   return [
-    ifWritable(
+    ifAllowed(["Pub", "Topic", topic],
       button(t.sendMessage, () => openSend(current(), refresh), { kind: "primary", icon: "send" }),
     ),
     linkButton(t.browseMessages, browse, { icon: "message" }),
-    ifWritable(
+    ifAllowed(["Create", "Topic", topic],
       button(common.edit, () => openEdit(current(), refresh), { icon: "edit" }),
       retentionButton(current, refresh),
       resizeButton(current, refresh),
-      button(common.delete, () => openDelete(current()), { icon: "trash" }),
+),ifAllowed(["Delete", "Topic", topic], button(common.delete, () => openDelete(current()), { icon: "trash" }),
     ),
   ];
 }
@@ -137,6 +141,7 @@ export function topicPage(page: Page): void {
   const actions = row();
   const fetchNewest = newestFetcher();
   let latest: Topic;
+  let charts: HTMLElement | undefined;
   const view = load(page, {
     everyMs: REFRESH_MS,
     async fetch(signal) {
@@ -158,6 +163,7 @@ export function topicPage(page: Page): void {
         !topic.perm.includes("W") &&
           notice("warning", t.refusesSends, row(whyButton({ about: "send", topic: name }))),
         headline(topic),
+(charts ??= historyCharts(page, "topics", name)),
         columns(consumersCard(topic.consumers, states.consumers), settingsCard(topic)),
         newestCard(page, name, topic.newest),
         queuesCard(topic, states.queues),

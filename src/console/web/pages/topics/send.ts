@@ -16,7 +16,7 @@ import { path, type Query } from "../../lib/url";
 import { t } from "./texts";
 import type { Topic } from "./topic";
 
-const MAX_BODY_BYTES = 16 * 1024 * 1024;
+export const MAX_BODY_BYTES = 16 * 1024 * 1024;
 
 function fieldsFor(type: string): Child {
   const [isFifo, isDelayed] = [type === "FIFO", type === "DELAY"];
@@ -64,10 +64,14 @@ function bodyOf(values: Values): Blob {
   return body;
 }
 
-function queryOf(values: Values): Query {
+export function propertyLines(values: Values): string[] {
   const property = (values.text("properties") ?? "").split(/\r?\n/).filter((line) => line.trim());
   const malformed = property.find((line) => line.indexOf("=") < 1);
   if (malformed) throw new InputError(t.badProperty(malformed));
+  return property;
+}
+
+function queryOf(values: Values): Query {
   const delay = values.number("delay");
   const plain = ["tag", "keys", "messageGroup", "brokerName"].map(
     (name) => [name, values.text(name)] as const,
@@ -76,7 +80,7 @@ function queryOf(values: Values): Query {
     ...Object.fromEntries(plain),
     queue: values.number("queue"),
     delayMs: delay && delay * 1000,
-    property,
+    property: propertyLines(values),
   };
 }
 

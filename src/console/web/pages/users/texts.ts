@@ -70,6 +70,7 @@ export const t = texts(
     answers: "Answers of the brokers",
     entry: "Deciding entry",
     reason: "Reason",
+ownRights: "Your rights",
   },
   {
     title: "用户与权限",
@@ -137,6 +138,7 @@ export const t = texts(
     answers: "各 Broker 的结果",
     entry: "生效条目",
     reason: "原因",
+ownRights: "我的权限",
   },
 );
 
