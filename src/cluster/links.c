@@ -1,5 +1,6 @@
 #include "cluster/links.h"
 
+#include "auth/guard.h"
 #include "auth/signer.h"
 
 #include <stdlib.h>
@@ -54,6 +55,11 @@ static void sign(void *ctx, const struct rpc_request *message, struct frame_writ
     const struct link_request *request = message->ctx;
     struct signer_request signed_part = {message->kind, message->header, message->body,
                                          request->fields, request->field_count};
+    struct frame_field client = {ON_BEHALF_CLIENT_FIELD, request->client};
+    if (client.value.n && !request->signer && !request->fields) {
+        signed_part.extra = &client;
+        signed_part.extra_count = 1;
+    }
     signer_sign(request->signer, &signed_part, out);
 }
 

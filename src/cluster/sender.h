@@ -23,6 +23,7 @@ struct sender_context {
     struct arena *arena;         /* Gets an address for each try that fails. */
     /* Returns NULL if the reply means that the message is stored. */
     err_t (*error_of)(const struct frame *reply);
+    struct slice client; /* As in struct link_request. */
 };
 
 /* Its owner embeds it, and sets the fields before `waiter` for each send. */

@@ -260,6 +260,7 @@ static void call_api(void *ctx, int status, const char *why, struct slice body)
                                   .path = visit->request.path,
                                   .query = visit->request.query,
                                   .fields = visit->request.fields,
+                                  .remote = visit->request.remote,
                                   .content_type = http_field(&visit->request, "Content-Type"),
                                   .body = body,
                                   .credentials = &visit->attempt.credentials};

@@ -78,12 +78,23 @@ void mqtt_engine_confirm(struct mqtt_engine *engine, int64_t log_offset)
     mqtt_run(engine);
 }
 
+static void resume_client(struct mqtt_client *client)
+{
+    list_remove(&client->deferred_node);
+    client->input_deferred = client->output_deferred = false;
+    client->is_over_quota = client->has_had_turn = false;
+    client_wake(client);
+}
+
+/* Those that got nothing last time come first, so that clients with one quota take turns. */
 void mqtt_wake_deferred(struct mqtt_engine *engine)
 {
-    for (struct list_node *node; (node = take_first(&engine->deferred));) {
+    LIST_EACH(&engine->deferred, node) {
         struct mqtt_client *client = LIST_OWNER(node, struct mqtt_client, deferred_node);
-        client->input_deferred = false;
-        client_wake(client);
+        if (!client->has_had_turn) resume_client(client);
+    }
+    LIST_EACH(&engine->deferred, node) {
+        resume_client(LIST_OWNER(node, struct mqtt_client, deferred_node));
     }
     for (struct list_node *node; (node = take_first(&engine->deferred_groups));) {
         struct group *group = LIST_OWNER(node, struct group, deferred_node);

@@ -1,6 +1,7 @@
 /* Queues are read: printMsg, printMsgByQueue, consumeMessage, message tail. Nothing is committed. */
 #include "admin/message/message.h"
 #include "admin/mqadmin/mqadmin.h"
+#include "codec/remoting/quota_refusal.h"
 
 #include <stdlib.h>
 
@@ -142,6 +143,7 @@ static void take_pulled(struct job *j, const struct reply *r)
         q->failed = true;
         return;
     }
+    if (r->code && slice_starts(r->text, SLICE(QUOTA_REMARK_PREFIX))) return;   /* The queue has more; the broker sets the pace. */
     int64_t before = q->next;
     q->next = h->next_begin_offset;
     if (!r->code) keep_wanted(j, j->state, q, r->body);

@@ -8,6 +8,7 @@
 #define SKYLARK_CONSOLE_API_API_H
 
 #include "admin/admin.h"
+#include "base/addr.h"
 #include "http/http.h"
 
 #define API_PREFIX "/api/v1"
@@ -37,6 +38,7 @@ struct api_request {
     struct slice body;
     const struct admin_credentials *credentials; /* An empty access key: requests are unsigned. */
     struct slice user; /* Whom the brokers have confirmed; empty without authentication. */
+    struct addr remote;
 };
 
 struct api *api_new(const struct api_options *o);

@@ -2,6 +2,7 @@
 
 #include "auth/signer.h"
 #include "base/memory_budget.h"
+#include "codec/remoting/quota_refusal.h"
 #include "console/api/reply.h"
 
 #include <assert.h>
@@ -19,7 +20,7 @@ struct signer *exchange_signer_of(const struct admin_credentials *credentials)
 struct sender_context exchange_sender_context(struct exchange *exchange)
 {
     return (struct sender_context){&exchange->messaging->routes, &exchange->messaging->links,
-                                   exchange->signer, &exchange->input.arena, exchange_error_of};
+                                   exchange->signer, &exchange->input.arena, exchange_error_of, slice_text(exchange->client)};
 }
 
 enum exchange_kind exchange_kind_of(const struct api_input *input)
@@ -60,6 +61,7 @@ void exchange_init(struct exchange *exchange, const struct exchange_start *start
                                   .input = *start->input,
                                   .signer = exchange_signer_of(start->request->credentials),
                                   .stop = stop};
+    addr_format_ip(&start->request->remote, exchange->client);
     list_add(&start->messaging->exchanges, &exchange->node);
     pool_claim_set(&exchange->claim, &start->messaging->pools[exchange_kind_of(start->input)], start->request->user, exchange_bytes_of(start));
     if (start->load) load_claim_take(&exchange->connection, start->load, LOAD_CONNECTIONS);
@@ -97,6 +99,7 @@ struct slice exchange_new_message_id(struct exchange *exchange)
 
 static void send_error(struct exchange *exchange, const struct api_error *error)
 {
+    if (error->status == 429) http_add_header(exchange->http, "Retry-After", SLICE("1"));
     api_send_error(exchange->http, error, buf_slice(&exchange->command));
     exchange->http = NULL;
 }
@@ -105,6 +108,8 @@ void exchange_fail(struct exchange *exchange, err_t e)
 {
     struct admin_error classified = admin_classify_error(err_code(e), slice_text(err_text(e)));
     struct api_error error = api_error_of(&classified);
+    if (err_code(e) == ERR_BUSY)
+        error = (struct api_error){429, "TOO_MANY_REQUESTS", slice_text(err_text(e))};
     send_error(exchange, &error);
     err_free(e);
 }
@@ -129,6 +134,7 @@ static bool is_too_large(const struct frame *reply)
 err_t exchange_error_of(const struct frame *reply)
 {
     if (is_too_large(reply)) return err_new(ERR_MESSAGE_ILLEGAL, "%.*s", SLICE_ARG(reply->remark));
+    if (reply_is_quota_refusal(reply)) return err_new(ERR_BUSY, "%.*s", SLICE_ARG(reply->remark));
     const char *shortfall = NULL;
     if (reply->code == RESPONSE_NO_PERMISSION && slice_starts(reply->remark, SLICE("webhook: ")))
         return err_new(ERR_NO_PERMISSION, "%.*s", SLICE_ARG(reply->remark));

@@ -36,6 +36,7 @@ struct exchange {
     struct signer *signer; /* NULL: requests are unsigned. */
     struct pool_claim claim;
     struct load_claim connection;
+    char client[ADDR_TEXT_MAX]; /* Its IP address, whose quota an unsigned request uses. */
     struct buf command; /* The shown line; empty if no command does the same. */
     /* Ends a call that still waits, for a timer, after all connections have closed. NULL if it
      * only ever waits for replies. */

@@ -6,6 +6,7 @@
  */
 #include "base/json_member.h"
 #include "codec/body/body_group_config.h"
+#include "codec/remoting/quota_refusal.h"
 #include "codec/remoting/requests.h"
 #include "console/api/reply.h"
 #include "console/messaging/delivery.h"
@@ -51,6 +52,7 @@ struct source {
     int32_t wake_count; /* Its watches that have ended. */
     int64_t rest_count; /* Of the last empty pop: messages that it has not looked at. */
     err_t failure;      /* NULL since its last answer to a pop. */
+    err_t over_quota;   /* Why its last pop held messages back, or NULL. */
 };
 
 struct receive {
@@ -89,6 +91,7 @@ static void receive_free(struct receive *receive)
     for (size_t i = 0; i < receive->sources.count; i++) {
         list_remove(&receive->sources.items[i].watcher.node);
         err_free(receive->sources.items[i].failure);
+        err_free(receive->sources.items[i].over_quota);
     }
     delivery_done(&receive->delivery);
     load_claim_release(&receive->waiting);
@@ -188,7 +191,7 @@ static void send_request(struct source *source, struct rpc_request message,
 {
     struct exchange *exchange = &source->receive->exchange;
     source->receive->pending_count++;
-    source->request = (struct link_request){exchange->signer, done};
+    source->request = (struct link_request){exchange->signer, done, .client = slice_text(exchange->client)};
     message.timeout_ms = REQUEST_TIMEOUT_MS;
     links_send(&exchange->messaging->links, source->address, &source->request, message);
 }
@@ -325,12 +328,14 @@ static void on_popped(struct link_request *request, err_t e, const struct frame 
     struct source *source = take_reply(request);
     err_free(source->failure);
     source->failure = NULL;
+    err_free(source->over_quota);
+    source->over_quota = !e && reply_is_quota_refusal(reply) ? exchange_error_of(reply) : NULL;
     if (!e && reply->code == RESPONSE_SUCCESS && reply->body.n) {
         deliver(source, reply);
         return;
     }
     source->receive->popping = NULL;
-    if (!e && reply->code != RESPONSE_POLLING_TIMEOUT && reply->code != RESPONSE_PULL_NOT_FOUND)
+    if (!e && !source->over_quota && reply->code != RESPONSE_POLLING_TIMEOUT && reply->code != RESPONSE_PULL_NOT_FOUND)
         e = exchange_error_of(reply);
     if (e)
         fail_source(source, e);
@@ -402,6 +407,13 @@ static int64_t resume_sources(struct receive *receive, int64_t now_ms)
  */
 static void end_without_messages(struct receive *receive)
 {
+    for (size_t i = 0; i < receive->sources.count; i++) {
+        struct source *source = &receive->sources.items[i];
+        if (!source->over_quota) continue;
+        exchange_fail(&receive->exchange, source->over_quota);
+        source->over_quota = NULL;
+        return;
+    }
     if (have_all_failed(receive)) {
         exchange_fail(&receive->exchange, receive->sources.items[0].failure);
         receive->sources.items[0].failure = NULL;

@@ -15,7 +15,7 @@ enum { DUP_FLAG = 0x08, FLIGHTS_PER_STEP = 16 };
 bool mqtt_send_is_possible(struct mqtt_client *client)
 {
     struct mqtt_engine *engine = client->engine;
-    if (!client->conn || client->blocked) return false;
+    if (!client->conn || client->blocked || client->output_deferred) return false;
     if (rarely(!ticket_is_confirmed(engine, client->connack_ticket))) {
         client_await_confirmation(client);
         return false;
@@ -83,6 +83,21 @@ bool mqtt_send_prepare(struct mqtt_engine *engine, struct session *session,
     return true;
 }
 
+/* Returns false if the delivery has to wait, as a flight that is not sent yet. */
+static bool charge(struct mqtt_client *client, const struct mqtt_message *message)
+{
+    struct mqtt_engine *engine = client->engine;
+    const struct session *session = client->session;
+    if (!engine->host->charge_delivery ||
+        engine->host->charge_delivery(engine->ctx, &session->identity, session->client_id, message)) {
+        client->has_had_turn = true;
+        return true;
+    }
+    client->output_deferred = true;
+    list_add_once(&engine->deferred, &client->deferred_node);
+    return false;
+}
+
 static void write_prepared(struct mqtt_client *client, const struct mqtt_message *message, int qos)
 {
     struct mqtt_engine *engine = client->engine;
@@ -117,7 +132,7 @@ void mqtt_send_start(struct mqtt_client *client, struct delivery delivery,
     struct mqtt_engine *engine = client->engine;
     struct session *session = client->session;
     bool is_next = client->sent_count == session->flights.count;
-    if (!delivery.qos && is_next && !after_journal) {
+    if (!delivery.qos && is_next && !after_journal && charge(client, message)) {
         write_prepared(client, message, 0);
         delivery_done(&delivery);
         return;
@@ -132,7 +147,7 @@ void mqtt_send_start(struct mqtt_client *client, struct delivery delivery,
     if (after_journal) {
         flight->ticket = mqtt_journal_hurry(engine);
         client_await_confirmation(client);
-    } else if (is_next) {
+    } else if (is_next && !client->output_deferred && charge(client, message)) {
         write_flight(client, flight, message);
     }
 }
@@ -188,6 +203,7 @@ static bool send_publish(struct mqtt_client *client, struct flight *flight)
     enum mqtt_drop why = MQTT_DROP_DELETED;
     if (read == MQTT_READ_READY &&
         mqtt_send_prepare(engine, client->session, &flight->delivery, message, &why)) {
+        if (!charge(client, message)) return false;
         write_flight(client, flight, message);
     } else {
         abandon_flight(client, flight, why);

@@ -186,7 +186,9 @@ static void handle_waiting_input(struct mqtt_client *client)
 {
     if (list_linked(&client->throttled_node) || client->input_deferred) return;
     struct slice rest = handle_packets(client, buf_slice(&client->input));
-    client->engine->held_bytes -= client->input.n - rest.n;
+    size_t handled_bytes = client->input.n - rest.n;
+    client->engine->held_bytes -= handled_bytes;
+    client->passed_bytes -= handled_bytes < client->passed_bytes ? handled_bytes : client->passed_bytes;
     if (rest.n) {
         memmove(client->input.p, rest.p, rest.n);
         client->input.n = rest.n;
@@ -195,10 +197,40 @@ static void handle_waiting_input(struct mqtt_client *client)
     }
 }
 
+static bool may_overtake(struct slice packet)
+{
+    int type = mqtt_frame_type(packet);
+    return type == MQTT_PINGREQ || type == MQTT_PUBACK || type == MQTT_PUBREC || type == MQTT_PUBCOMP;
+}
+
+/* A quota never delays pings and acknowledgements, so they pass the publishes that wait. */
+static void handle_overtaking_input(struct mqtt_client *client)
+{
+    struct buf *input = &client->input;
+    struct slice rest = slice_skip(buf_slice(input), client->passed_bytes), after = rest, packet;
+    while (client->state == CLIENT_CONNECTED && client->replies.n < REPLIES_MAX_BYTES &&
+           mqtt_frame_next(&after, &packet) && mqtt_frame_type(packet) != MQTT_DISCONNECT) {
+        rest = after;
+        if (may_overtake(packet)) {
+            handle_packet(client, packet);
+            continue;
+        }
+        memmove(input->p + client->passed_bytes, packet.p, packet.n);
+        client->passed_bytes += packet.n;
+    }
+    size_t handled_bytes = input->n - client->passed_bytes - rest.n;
+    if (!handled_bytes) return;
+    if (rest.n) memmove(input->p + client->passed_bytes, rest.p, rest.n);
+    input->n -= handled_bytes;
+    client->engine->held_bytes -= handled_bytes;
+    client->engine->host->consumed(client->conn, handled_bytes);
+}
+
 void mqtt_client_serve(struct mqtt_client *client)
 {
     mqtt_replies_flush(client);
     if (client->input.n) handle_waiting_input(client);
+    if (rarely(client->is_over_quota) && client->conn) handle_overtaking_input(client);
     if (!client->conn && !client->input.n)
         mqtt_client_end(client, client->was_taken_over ? taken_over : "the connection was lost");
     if (client->state == CLIENT_CLOSING) {

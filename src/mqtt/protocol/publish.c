@@ -143,10 +143,12 @@ static struct mqtt_verdict store_message(struct mqtt_client *client, struct mqtt
     if (rarely(result == MQTT_PUBLISH_OVER_QUOTA) && engine->held_bytes > QUOTA_HELD_MAX_BYTES)
         result = MQTT_QUOTA_EXCEEDED;
     if (rarely(result < 0)) {
+        client->is_over_quota = result == MQTT_PUBLISH_OVER_QUOTA;
         client_defer_input(client);
         return HANDLE_LATER;
     }
     if (rarely(result)) return refuse_message(client, message, packet_id, result);
+    client->has_had_turn = true;
     engine->totals.received[message->qos]++;
     if (!message->qos) return MQTT_ACCEPTED;
     if (message->qos == 2) mqtt_received_add(engine, session, packet_id);

@@ -4,15 +4,18 @@
 #include "auth/signer.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "base/utf8.h"
+#include "codec/remoting/quota_refusal.h"
 #include "codec/remoting/requests.h"
 #include "proxy/status.h"
 #include "rpc/conn_facts.h"
 
-enum { DELEGATION_FIELDS = 2 };
+enum { DELEGATION_FIELDS_MAX = 3 };
 
 /* It lies in the request's arena, and is the `ctx` of the request to the broker. */
 struct delegation {
-    struct frame_field fields[DELEGATION_FIELDS];
+    struct frame_field fields[DELEGATION_FIELDS_MAX];
+    size_t field_count;
     rpc_done *done;
     void *ctx;
 };
@@ -28,7 +31,7 @@ static void amend_request(void *signer, const struct rpc_request *r, struct fram
     struct signer_request request = {.kind = r->kind, .header = r->header, .body = r->body};
     if (r->done == on_delegated_reply) {
         request.extra = ((const struct delegation *)r->ctx)->fields;
-        request.extra_count = DELEGATION_FIELDS;
+        request.extra_count = ((const struct delegation *)r->ctx)->field_count;
     }
     signer_sign(signer, &request, out);
 }
@@ -39,39 +42,42 @@ void inner_prepare_peer(const struct proxy *proxy, struct slice address,
     const struct proxy_options *o = &proxy->options;
     bool is_here = o->is_in_process && o->is_in_process(o->connect_ctx, address);
     struct signer *signer = is_here ? NULL : proxy->access.signer;
-    if (!signer && !proxy->access.is_enforced) return;
     options->amend = amend_request;
     options->amend_ctx = signer;
 }
 
-/* Returns an empty name if the request is not judged, or has no user. */
-static struct slice judged_user(const struct request *r)
+static void add_field(struct delegation *delegation, struct slice name, struct slice value)
 {
-    if (!r->proxy->access.is_enforced || !access_authorizes(r->proxy, r->rpc)) return SLICE("");
-    return guard_user_name(r->proxy->access.guard, &r->principal);
+    delegation->fields[delegation->field_count++] = (struct frame_field){name, value};
+}
+
+/* A user whose rights the proxy has not judged is named only for its quota. */
+static void name_user(struct request *r, struct delegation *delegation)
+{
+    const struct proxy_access *access = &r->proxy->access;
+    struct slice user = access->guard ? guard_user_name(access->guard, &r->principal) : SLICE("");
+    if (!user.n) return;
+    user = arena_copy(&r->arena, user);
+    r->is_delegated = access->is_enforced && access_authorizes(r->proxy, r->rpc);
+    add_field(delegation, r->is_delegated ? ON_BEHALF_USER_FIELD : ON_BEHALF_TENANT_FIELD, user);
+    if (!r->is_delegated) return;
+    char text[ADDR_TEXT_MAX];
+    struct slice source = slice_text(addr_format(&r->principal.source, text));
+    add_field(delegation, ON_BEHALF_SOURCE_FIELD, arena_copy(&r->arena, source));
 }
 
 void inner_request_for(struct request *r, struct broker_peer *broker,
                        const struct rpc_request *request)
 {
-    struct slice user = judged_user(r);
-    if (!user.n) {
-        broker_request(broker, request);
-        return;
-    }
-    char text[ADDR_TEXT_MAX];
-    struct slice source = slice_text(addr_format(&r->principal.source, text));
     struct delegation *delegation = request_take(r, sizeof *delegation);
-    *delegation = (struct delegation){
-        .fields = {{ON_BEHALF_USER_FIELD, arena_copy(&r->arena, user)},
-                   {ON_BEHALF_SOURCE_FIELD, arena_copy(&r->arena, source)}},
-        .done = request->done,
-        .ctx = request->ctx,
-    };
+    *delegation = (struct delegation){.done = request->done, .ctx = request->ctx};
+    /* A Java broker would read other bytes differently, and then refuse the signature. */
+    bool has_id = r->client_id.n && utf8_is_valid(r->client_id);
+    add_field(delegation, ON_BEHALF_CLIENT_FIELD, has_id ? r->client_id : SLICE("(no id)"));
+    name_user(r, delegation);
     struct rpc_request delegated = *request;
     delegated.done = on_delegated_reply;
     delegated.ctx = delegation;
-    r->is_delegated = true;
     broker_request(broker, &delegated);
 }
 
@@ -103,6 +109,7 @@ err_t inner_name_server_error(const struct frame *reply)
 
 int32_t inner_status_code(const struct request *r, const struct frame *reply)
 {
+    if (reply_is_quota_refusal(reply)) return V2_CODE_TOO_MANY_REQUESTS;
     if (r->is_delegated && inner_is_refusal(reply)) return V2_CODE_UNAUTHORIZED;
     inner_log_refusal("a broker", reply);
     return code_of_response(reply->code);

@@ -8,12 +8,12 @@
 
 #include "proxy/state.h"
 
-/* Sets the `amend` hook of a peer to the address, if its requests need further fields. */
+/* Sets the `amend` hook of a peer to the address. */
 void inner_prepare_peer(const struct proxy *proxy, struct slice address,
                         struct rpc_options *options);
 
-/* Sends `request`, which has a `done`, and names the user of `r` in it, so that a Skylark broker
- * judges the record that it reaches and ends its wait. `r` must live until `done` runs. */
+/* Sends `request`, which has a `done`, and names the client and user of `r` in it, so that a Skylark
+ * broker charges their quota, judges the record that it reaches and ends its wait. `r` must live until `done` runs. */
 void inner_request_for(struct request *r, struct broker_peer *broker,
                        const struct rpc_request *request);
 

@@ -1,5 +1,6 @@
 /* ReceiveMessage of a lite consumer: one broker is asked, which knows what came to the client's lite topics, and keeps the question until
  * something does. A client asks each of its brokers; one that names none of them has each asked in turn. Facts: docs/internals/protocol/lite.md */
+#include "codec/remoting/quota_refusal.h"
 #include "proxy/access/inner.h"
 #include "proxy/access/user_limits.h"
 #include "proxy/consume/poll.h"
@@ -84,6 +85,10 @@ static void on_popped(void *ctx, err_t e, const struct rpc_reply *reply)
     const struct frame *frame = e ? NULL : reply->frame;
     if (e) {
         on_failed(p, e, NULL);
+        return;
+    }
+    if (reply_is_quota_refusal(frame)) {
+        on_failed(p, NULL, frame);
         return;
     }
     switch (frame->code) {

@@ -1,6 +1,7 @@
 #include "proxy/consume/poll_state.h"
 
 #include "base/log.h"
+#include "codec/remoting/quota_refusal.h"
 #include "codec/remoting/requests.h"
 #include "proxy/access/inner.h"
 #include "proxy/status.h"
@@ -48,6 +49,14 @@ static struct request *let_go(struct poll *p)
 static void poll_free(struct poll *p) { request_free(let_go(p)); }
 static void refuse(struct poll *p, int32_t code, struct slice text) { receive_refuse(let_go(p), code, text); }
 
+/* Returns why a broker holds messages back, or nothing. */
+static struct slice quota_refusal_of(const struct poll *p)
+{
+    for (size_t i = 0; i < p->count; i++)
+        if (p->branches[i].is_over_quota) return p->quota_text;
+    return SLICE("");
+}
+
 static void end_empty(struct poll *p)
 {
     struct request *r = p->request;
@@ -55,6 +64,8 @@ static void end_empty(struct poll *p)
         poll_free(p);
     } else if (p->over_quota) {
         request_refuse_slowly(let_go(p), slice_text(load_refusal_text(LOAD_WAITING)));
+    } else if (quota_refusal_of(p).n) {
+        refuse(p, V2_CODE_TOO_MANY_REQUESTS, quota_refusal_of(p));
     } else if (p->answered_once) {
         if (poll_is_full(p)) request_refuse_slowly(let_go(p), SLICE("polling full"));
         else refuse(p, V2_CODE_MESSAGE_NOT_FOUND, SLICE("no new message"));
@@ -151,6 +162,9 @@ static void on_popped(void *ctx, err_t e, const struct rpc_reply *reply)
     struct branch *b = ctx;
     struct poll *p = b->poll;
     p->popping = NULL;
+    b->is_over_quota = !e && reply_is_quota_refusal(reply->frame);
+    if (b->is_over_quota && !p->quota_text.n)
+        p->quota_text = utf8_valid(reply->frame->remark) ? arena_copy(&p->request->arena, reply->frame->remark) : SLICE(QUOTA_REMARK_PREFIX);
     if (!e && reply->frame->code == RESPONSE_SUCCESS) {
         p->answered_once = true;
         on_found(p, b, reply->frame);
@@ -162,11 +176,11 @@ static void on_popped(void *ctx, err_t e, const struct rpc_reply *reply)
         pop(p, b, p->plain ? poll_left_ms(p) : 0);
         return;
     }
-    if (!e && reply->frame->code == RESPONSE_POLLING_FULL && p->plain && !p->gone) {
+    if (!e && reply->frame->code == RESPONSE_POLLING_FULL && p->plain && !p->gone && !b->is_over_quota) {
         request_refuse_slowly(let_go(p), SLICE("polling full"));
         return;
     }
-    if (!e && is_empty_reply(reply->frame->code)) p->answered_once = true;
+    if (!e && (b->is_over_quota || is_empty_reply(reply->frame->code))) p->answered_once = true;
     else note_failure(p, b, e, e ? NULL : reply->frame);
     watch_in_vain(b);
     go_on(p);
@@ -192,8 +206,7 @@ static void pop(struct poll *p, struct branch *b, int64_t wait_ms)
         .done = on_popped, .ctx = b,
     };
     p->popping = b;
-    if (wait_ms) inner_request_for(p->request, b->broker, &request);
-    else broker_request(b->broker, &request);
+    inner_request_for(p->request, b->broker, &request);
 }
 
 /* --- what comes next --- */

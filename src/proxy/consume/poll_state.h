@@ -30,6 +30,7 @@ struct branch {
     struct broker_peer *broker;
     struct watch *watch;             /* NULL: it does not wait there */
     bool ready;                      /* the broker said yes: the poll's to look */
+    bool is_over_quota;              /* The last pop found a message that the client's quota did not allow. */
 };
 
 struct poll {
@@ -52,6 +53,7 @@ struct poll {
     err_t failure;                   /* the first broker's that failed */
     int32_t failure_code;            /* a status code; 0: see failure */
     struct slice failure_text;
+    struct slice quota_text;
 };
 
 /* --- watch.c --- */

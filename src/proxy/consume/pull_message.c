@@ -82,6 +82,8 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     if (reply->frame->code == RESPONSE_SUCCESS) {
         send_status(r, V2_CODE_OK, SLICE("OK"));
         send_messages(r, reply->frame->body, h.offset_delta);
+    } else if (reply_is_quota_refusal(reply->frame)) {
+        send_status(r, V2_CODE_TOO_MANY_REQUESTS, SLICE(QUOTA_REMARK_PREFIX "a receive quota is reached; pull again"));
     } else if (reply->frame->code == RESPONSE_PULL_OFFSET_MOVED) {
         send_status(
             r, V2_CODE_ILLEGAL_OFFSET,

@@ -14,6 +14,7 @@ struct explain_facts {
     struct slice store_topic;                  /* The topic's RocketMQ topic. */
     enum explain_permission permission;        /* Of the session's user, to receive the topic. */
     bool has_p2p;                              /* mqttP2pEnable */
+    const char *quota;                         /* What has throttled it lately, or NULL. */
 };
 
 /* Appends the explanation, and returns the name of its main cause. */

@@ -5,6 +5,7 @@
 #include "broker/accounts/access.h"
 #include "broker/mqtt/access/access.h"
 #include "broker/mqtt/inspect/explain.h"
+#include "broker/quota/throttling.h"
 #include "codec/mqtt/topic.h"
 
 /* JSON may need six bytes for one. */
@@ -67,6 +68,7 @@ static void write_report(struct inspection *in, const struct explain_facts *fact
         report.session = &row;
         if (row.is_connected) report.in_flight_max = detail->in_flight_max;
         report.waits_for = slice_text(wait_names[detail->wait]);
+        if (facts->quota && detail->wait == MQTT_WAIT_CONFIRMATION) report.waits_for = SLICE("quota");
         if (detail->will_topic.n) report.will_topic = detail->will_topic;
         if (detail->last_disconnect.n) report.last_disconnect = detail->last_disconnect;
         report.filters.items = filters;
@@ -98,6 +100,8 @@ err_t inspect_session(struct inspection *in)
         (!user.p || slice_eq(user, detail.info.user)))
         facts.session = &detail;
     if (facts.session && facts.topic.n) facts.permission = judge_permission(in, &facts);
+    struct throttled client = {THROTTLED_MQTT_CLIENT, .name = facts.client_id};
+    facts.quota = throttling_explain(in->broker, &client);
     write_report(in, &facts, filters);
     return NULL;
 }
