@@ -342,6 +342,7 @@ room(broker
     transaction/selection.c
     transaction/ops.c
     transaction/outcomes.c
+    transaction/owner.c
     transaction/transaction.c
     why/access.c
     why/allocation.c

@@ -1,6 +1,7 @@
 #include "meta/attributes.h"
 
 #include "codec/dedup.h"
+#include "codec/transaction_owner.h"
 
 #include <strings.h>
 
@@ -27,6 +28,7 @@ static const struct rule topic_rules[] = {
     {"reserve.bytes", true, LIMIT, NULL, 0, 0},
     {"reserve.time", true, NUMBER, NULL, -1, INT64_MAX},
     {"reserve.until.consumed", true, ONE_OF, "true, false", 0, 0},
+    {ATTRIBUTE_OWNER_ONLY, true, ONE_OF, "true, false", 0, 0},
 };
 
 static const struct rule group_rules[] = {

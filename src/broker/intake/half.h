@@ -24,7 +24,8 @@
 /* Whether the sender means to commit or roll back later. One that is sent back by an old client with a delay is a message like others. */
 bool intake_is_half(const struct send_header *h, const struct known_properties *p);
 /* Makes m the half message of itself; its properties then lie in `text` (empty, the caller's). Errors: NO_PERMISSION, MESSAGE_ILLEGAL. */
-err_t intake_half(struct broker *b, const struct send_header *h, const struct known_properties *p, struct message *m, struct buf *text) MUST_CHECK;
+err_t intake_half(struct broker *b, const struct call *call, const struct send_header *h, const struct known_properties *p,
+                  struct message *m, struct buf *text) MUST_CHECK;
 
 /* Returns the topic that a half or delayed message is bound for, and of any other its own. */
 struct slice half_real_topic(const struct message *m);

@@ -183,7 +183,7 @@ static err_t send_one(struct broker *b, struct call *call, const struct send_hea
     int64_t reply_at_ms = 0;
     if (e || !charge(b, call, h, (struct quota_cost){1, (int64_t)call->body.n}, &reply_at_ms)) return e;
     intake_message(b, call, h, topic, &known, &m, &unique_key);
-    e = intake_is_half(h, &known) ? intake_half(b, h, &known, &m, &text) : intake_delay(b, &m, &known, &text);
+    e = intake_is_half(h, &known) ? intake_half(b, call, h, &known, &m, &text) : intake_delay(b, &m, &known, &text);
     struct pending_send *p = e ? NULL : pending_new(b, call, h, unique_key, reply_at_ms);
     if (!e) intake_recall_handle(b, &m, h->topic, unique_key, &p->recall_handle);
     if (!e) e = write_gate_append(b, &m, 1, intake_wait(b, &known), send_done, p, &p->appended);

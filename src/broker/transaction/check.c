@@ -2,6 +2,7 @@
 #include "broker/accounts/access.h"
 #include "broker/disk/tier_reads.h"
 #include "broker/handlers.h"
+#include "broker/transaction/owner.h"
 #include "broker/transaction/transaction.h"
 
 #include "base/clamped.h"
@@ -31,6 +32,7 @@ struct putting {
     struct buf question;      /* ASK: the record that the producer is shown */
     struct buf group;         /* and whom to ask */
     struct buf topic;
+    struct buf owner;
     char key[80];
     size_t key_bytes;
 };
@@ -40,9 +42,8 @@ static void go_on(struct transactions *t);
 /* --- asking --- */
 
 /* Any user can join a producer group, and a check carries the message. */
-static struct client *next_producer(struct transactions *t, struct slice name, struct slice topic)
+static struct client *next_producer(struct transactions *t, const struct member_group *g, struct slice topic, struct slice owner)
 {
-    struct member_group *g = members_producers(&t->broker->members, name);
     if (!g || !g->count) return NULL;
     size_t skip = t->turn++ % g->count;
     struct client *first = NULL;
@@ -51,23 +52,18 @@ static struct client *next_producer(struct transactions *t, struct slice name, s
         bool is_skipped = skip > 0;
         skip -= is_skipped;
         if ((is_skipped && first) || !access_client_may_send(t->broker, c, topic)) continue;
+        if (!transaction_owner_is(t->broker, &c->principal, owner)) continue;
         if (!is_skipped) return c;
         first = c;
     }
     return first;
 }
 
-static void send_question(struct putting *p)
+static void ask_client(struct putting *p, const struct client *c)
 {
     struct transactions *t = p->t;
     struct broker *b = t->broker;
-    struct client *c = next_producer(t, buf_slice(&p->group), buf_slice(&p->topic));
     char id[MESSAGE_ID_TEXT];
-    if (!c) {
-        log_debug("transaction.nobody_to_ask group=\"%.*s\" queue_offset=%lld", (int)p->group.n, (const char *)p->group.p,
-                  (long long)p->at.queue_offset);
-        return;
-    }
     struct slice key = slice_of(p->key, p->key_bytes);
     struct check_transaction_header h = {
         .bname = slice_text(b->cfg->broker.name), .commit_log_offset = p->at.log_offset, .msg_id = key, .topic = HALF_TOPIC,
@@ -76,7 +72,34 @@ static void send_question(struct putting *p)
     };
     struct rpc_request r = {.code = REQUEST_CHECK_TRANSACTION_STATE, .kind = &check_transaction_kind, .header = &h, .body = buf_slice(&p->question)};
     rpc_conn_request(c->conn, &r);
-    metric_add(&b->metrics, METRIC_CHECKS, 1);
+}
+
+/* Any proxy may have the owner's producer, and one that has none stays silent. */
+static bool ask_proxies(struct putting *p, const struct member_group *g)
+{
+    bool has_asked = false;
+    MEMBERS_EACH(g, node) {
+        const struct client *c = MEMBER_OF(node)->client;
+        if (!transaction_owner_may_be_behind(p->t->broker, c)) continue;
+        ask_client(p, c);
+        has_asked = true;
+    }
+    return has_asked;
+}
+
+static void send_question(struct putting *p)
+{
+    struct transactions *t = p->t;
+    const struct member_group *g = members_producers(&t->broker->members, buf_slice(&p->group));
+    const struct client *c = next_producer(t, g, buf_slice(&p->topic), buf_slice(&p->owner));
+    if (c && !(p->owner.n && transaction_owner_may_be_behind(t->broker, c))) {
+        ask_client(p, c);
+    } else if (!g || !p->owner.n || !ask_proxies(p, g)) {
+        log_debug("transaction.nobody_to_ask group=\"%.*s\" queue_offset=%lld", (int)p->group.n, (const char *)p->group.p,
+                  (long long)p->at.queue_offset);
+        return;
+    }
+    metric_add(&t->broker->metrics, METRIC_CHECKS, 1);
     t->round_asked++;
 }
 
@@ -95,6 +118,7 @@ static void note_names(struct putting *p, const struct half_facts *facts)
 {
     buf_put_slice(&p->group, facts->group);
     buf_put_slice(&p->topic, facts->topic);
+    buf_put_slice(&p->owner, facts->owner);
     p->key_bytes = facts->unique_key.n < sizeof p->key ? facts->unique_key.n : 0;
     if (p->key_bytes) memcpy(p->key, facts->unique_key.p, p->key_bytes);
 }
@@ -118,6 +142,7 @@ static void putting_free(struct putting *p)
     buf_done(&p->question);
     buf_done(&p->group);
     buf_done(&p->topic);
+    buf_done(&p->owner);
     free(p);
     checks_resume(t);
 }

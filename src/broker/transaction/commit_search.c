@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "codec/stored/properties.h"
+#include "codec/transaction_owner.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -19,7 +20,7 @@ struct commit_search {
     struct transactions *owner; /* NULL after commit_search_cancel(). */
     atomic_bool is_cancelled;
     struct map by_log_offset; /* of the half message -> struct suspect, which it owns */
-    struct map by_key;        /* birth time and unique key -> struct suspect */
+    struct map by_key;        /* birth time, unique key and owner -> struct suspect */
     struct buf key;
 };
 
@@ -32,6 +33,8 @@ static struct slice key_of(struct commit_search *search, const struct message *r
     buf_put_be64(&search->key, (uint64_t)record->born_ms);
     buf_put_be32(&search->key, (uint32_t)record->body_crc);
     buf_put_slice(&search->key, unique_key);
+    buf_put_u8(&search->key, PROPERTY_END);
+    buf_put_slice(&search->key, properties_get(record->properties, PROPERTY_TRANSACTION_OWNER));
     return buf_slice(&search->key);
 }
 

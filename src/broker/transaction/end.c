@@ -5,6 +5,7 @@
 #include "broker/handlers.h"
 #include "broker/intake/put.h"
 #include "broker/replicated/replicated.h"
+#include "broker/transaction/owner.h"
 #include "broker/transaction/transaction.h"
 
 #include "base/clamped.h"
@@ -173,6 +174,8 @@ static void end_when_known(struct transactions *t, struct call *call, const stru
         transactions_later(t, NULL, call);
     } else if ((e = access_check_record(t->broker, call, m, (struct slice){NULL, 0}, ACTION_PUB))) {
         refuse_end(t, call, e);
+    } else if ((e = transaction_owner_require(t->broker, call, facts->owner))) {
+        call_fail(call, e);
     } else if (half && half->busy) {
         transactions_later(t, half, call);
     } else if (!half) {

@@ -3,6 +3,7 @@
 #include "broker/intake/half.h"
 #include "codec/stored/property_marks.h"
 #include "codec/stored/record.h"
+#include "codec/transaction_owner.h"
 #include "meta/topics.h"
 
 static int64_t number(struct slice text, int64_t otherwise)
@@ -12,7 +13,7 @@ static int64_t number(struct slice text, int64_t otherwise)
 }
 
 struct half_properties {
-    struct slice topic, queue, group, unique_key, immunity, checks, first_offset, first_store_ms;
+    struct slice topic, queue, group, unique_key, owner, immunity, checks, first_offset, first_store_ms;
 };
 
 static inline void take_property(void *ctx, struct slice name, struct slice value)
@@ -22,6 +23,7 @@ static inline void take_property(void *ctx, struct slice name, struct slice valu
     if (slice_eq(name, HALF_REAL_QUEUE)) p->queue = value;
     if (slice_eq(name, HALF_PRODUCER_GROUP)) p->group = value;
     if (slice_eq(name, SLICE("UNIQ_KEY"))) p->unique_key = value;
+    if (slice_eq(name, PROPERTY_TRANSACTION_OWNER)) p->owner = value;
     if (slice_eq(name, HALF_IMMUNITY)) p->immunity = value;
     if (slice_eq(name, HALF_CHECKS)) p->checks = value;
     if (slice_eq(name, HALF_FIRST_OFFSET)) p->first_offset = value;
@@ -53,7 +55,7 @@ bool half_facts_read(const struct message *m, struct half_facts *out)
     int64_t checks = number(p.checks, 0);
     *out = (struct half_facts){
         .topic = p.topic, .queue_id = (int32_t)queue_id,
-        .group = p.group, .unique_key = p.unique_key,
+        .group = p.group, .unique_key = p.unique_key, .owner = p.owner,
         .first_offset = first >= 0 && first < m->queue_offset ? first : m->queue_offset,
         .immunity = p.immunity, .checks = checks < 0 || checks > INT32_MAX ? 0 : (int32_t)checks,
         .first_store_ms = first_store_ms(m, &p),

@@ -13,6 +13,7 @@ struct half_facts {
     int32_t queue_id;
     struct slice group;         /* of its producer */
     struct slice unique_key;
+    struct slice owner;         /* the user who alone may end it; empty: any producer may */
     int64_t first_offset;       /* of its first copy in the half queue: its own, if it was never put back */
     int64_t first_store_ms;     /* when its first copy was stored; its age counts from then */
     struct slice immunity;      /* as its producer wrote it; p NULL: nothing */

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
+#include "codec/transaction_owner.h"
 #include "store/hold.h"
 #include "store/replica.h"
 
@@ -295,8 +296,8 @@ struct lookup {
     struct transactions *t;     /* NULL: the broker is going */
     int64_t name;
     int64_t born_ms;
-    struct buf texts;           /* topic, then key */
-    struct slice topic, key;
+    struct buf texts;           /* topic, key and owner */
+    struct slice topic, key, owner;
     int place;
     unsigned places;            /* still to be looked at: a bit for each */
     bool ask;
@@ -311,6 +312,8 @@ static bool has_ended(const struct lookup *l, const struct store_found *found)
     for (size_t i = 0; i < found->count; i++) {
         struct message m;
         if (record_read(found->record[i].bytes, &m) != RECORD_WHOLE || m.born_ms != l->born_ms) continue;
+        /* Another user can commit a message of its own with the same key and time. */
+        if (l->owner.n && !slice_eq(properties_get(m.properties, PROPERTY_TRANSACTION_OWNER), l->owner)) continue;
         if (l->place == GIVEN_UP || (m.sys_flag & SYS_FLAG_TRANSACTION_MASK) == SYS_FLAG_TRANSACTION_COMMIT) return true;
     }
     return false;
@@ -411,6 +414,8 @@ static struct lookup *lookup_new(struct transactions *t, const struct message *m
     l->born_ms = m->born_ms;
     buf_put_slice(&l->texts, facts->topic);
     buf_put_slice(&l->texts, facts->unique_key);
+    buf_put_slice(&l->texts, facts->owner);
+    l->owner = slice_of(l->texts.p + l->texts.n - facts->owner.n, facts->owner.n);
     l->topic = slice_of(l->texts.p, facts->topic.n);
     l->key = slice_of(l->texts.p + facts->topic.n, facts->unique_key.n);
     l->places = 1 << IN_ITS_TOPIC;

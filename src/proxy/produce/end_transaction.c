@@ -38,7 +38,7 @@ static void send(struct request *r, struct open_ends *transaction)
 {
     const struct v2_end_transaction_request *q = r->in;
     struct ending *ending = request_take(r, sizeof *ending);
-    *ending = (struct ending){transaction, transactions_begin_end(transaction)};
+    *ending = (struct ending){transaction, transactions_begin_end(transaction, r->principal.user_id)};
     const struct transaction_end *end = &ending->end;
     r->state = ending;
     struct end_transaction_header h = {

@@ -6,6 +6,7 @@
 #include "codec/body/body_heartbeat.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
+#include "codec/transaction_owner.h"
 #include "codec/remoting/requests.h"
 
 #include <stdio.h>
@@ -136,9 +137,11 @@ bool transactions_wait(struct open_ends *o, struct request *r, void (*again)(str
 
 int32_t transactions_outcome(const struct open_ends *o) { return o->count ? 0 : o->outcome; }
 
-struct transaction_end transactions_begin_end(struct open_ends *o)
+struct transaction_end transactions_begin_end(struct open_ends *o, uint64_t user_id)
 {
     o->busy = true;
+    for (size_t i = o->count; i--;)
+        if (o->items[i].end.user_id == user_id) return o->items[i].end;
     return o->items[o->count - 1].end;
 }
 
@@ -190,7 +193,7 @@ static void forget_old_ends(struct transactions *t)
 static void send_heartbeat(struct transactions *t, struct broker_peer *b, struct heartbeat_producer *groups, size_t count)
 {
     char id[64];
-    snprintf(id, sizeof id, "rmq-proxy-producer-client@%016llx", (unsigned long long)t->proxy->options.seed);
+    snprintf(id, sizeof id, PROXY_PRODUCER_ID "@%016llx", (unsigned long long)t->proxy->options.seed);
     struct heartbeat body = {.client_id = slice_text(id)};
     body.producers.items = groups;
     body.producers.count = count;
@@ -305,12 +308,13 @@ static void check(struct broker_peer *from, const struct check_transaction_heade
     struct slice id = h->transaction_id.n ? h->transaction_id : properties_get(m->properties, PROPERTY_UNIQUE_KEY);
     /* A remoting producer can give its group the name of a topic. Its message is not for the producers of that topic. */
     bool is_foreign = p->access.is_enforced && !slice_eq(m->topic, topic);
-    struct client *c = is_foreign ? NULL : clients_producer(&p->clients, topic);
+    struct slice owner = p->access.is_enforced ? properties_get(m->properties, PROPERTY_TRANSACTION_OWNER) : SLICE("");
+    struct client *c = is_foreign ? NULL : clients_producer(&p->clients, topic, owner);
     if (!c || !is_question(m, id, topic)) {
         log_debug("transaction.nobody_to_ask topic=\"%.*s\" broker=\"%s\"", SLICE_ARG(topic), from->name);
         return;
     }
-    struct transaction_end end = {from, h->tran_state_table_offset, h->commit_log_offset};
+    struct transaction_end end = {from, h->tran_state_table_offset, h->commit_log_offset, c->principal.user_id};
     transactions_add(&p->transactions, topic, id, &end);
     ask_client(p, c, m, id);
 }

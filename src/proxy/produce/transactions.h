@@ -21,6 +21,7 @@ struct transaction_end {
     struct broker_peer *broker;
     int64_t queue_offset;            /* in the half topic */
     int64_t log_offset;
+    uint64_t user_id;                /* of the producer that sent it, or was asked about it */
 };
 
 struct transactions {
@@ -40,9 +41,9 @@ struct open_ends *transactions_find(struct transactions *t, struct slice topic, 
 bool transactions_wait(struct open_ends *o, struct request *r, void (*again)(struct request *r));
 /* The resolution (V2_TRANSACTION_RESOLUTION_…) that the broker confirmed; 0 while it is open. */
 int32_t transactions_outcome(const struct open_ends *o);
-/* Returns the newest half message of an open transaction. `o` stays valid, and other ends wait,
+/* Returns the newest half message of an open transaction, preferring those of that user. `o` stays valid, and other ends wait,
  * until transactions_finish_end(). */
-struct transaction_end transactions_begin_end(struct open_ends *o);
+struct transaction_end transactions_begin_end(struct open_ends *o, uint64_t user_id);
 /* `resolution` is what the broker confirmed for `end`; 0 if it refused or did not answer. */
 void transactions_finish_end(struct transactions *t, struct open_ends *o,
                              const struct transaction_end *end, int32_t resolution);

@@ -1,4 +1,5 @@
 #include "proxy/consume/early.h"
+#include "auth/guard.h"
 #include "base/memory_budget.h"
 #include "proxy/consume/lite_subscription.h"
 
@@ -137,11 +138,12 @@ void clients_remove(struct clients *all, struct client *c)
     client_free(all, c);
 }
 
-struct client *clients_producer(struct clients *all, struct slice topic)
+struct client *clients_producer(struct clients *all, struct slice topic, struct slice user)
 {
     struct producers *p = map_get(&all->producers, topic);
     for (size_t i = 0; p && i < p->count; i++) {
         struct client *c = p->items[p->turn++ % p->count];
+        if (user.n && !slice_eq(user, guard_user_name(all->proxy->access.guard, &c->principal))) continue;
         if (c->stream && access_may_see(all->proxy, &c->principal, topic, ACTION_PUB, SLICE(""))) return c;
     }
     return NULL;

@@ -69,8 +69,8 @@ struct client *clients_put(struct clients *c, struct slice id);
 void client_produces(struct clients *all, struct client *c, struct slice topic);
 /* Its messages are given back. */
 void clients_remove(struct clients *all, struct client *c);
-/* One that listens and may still publish to the topic, in turn; NULL: there is none. */
-struct client *clients_producer(struct clients *all, struct slice topic);
+/* One that listens and may still publish to the topic, in turn; NULL: there is none. Unless `user` is empty, it is one of that user. */
+struct client *clients_producer(struct clients *all, struct slice topic, struct slice user);
 bool clients_produce(const struct clients *all, struct slice topic);
 /* Remembered until the scan after the next, unless there are very many. */
 void clients_note_goodbye(struct clients *c, struct slice id);
