@@ -36,12 +36,17 @@ async function visitEveryPage(tab, base) {
     assert.equal(tab.page.url(), await link.evaluate(({ href }) => href));
     assert.equal(await link.getAttribute("aria-current"), "page");
     assert.deepEqual(await alerts(tab), []);
-    const urls = await tab.page.locator("a[href^='/']").evaluateAll((all) => all.map((a) => a.href));
+    const urls = await tab.page
+      .locator("a[href^='/']")
+      .evaluateAll((all) => all.map((a) => a.href));
     for (const url of urls) assert.equal(url.lastIndexOf(PREFIX), base.indexOf(PREFIX), url);
   }
 }
 
-for (const [manner, slash] of [["passes_it_on", ""], ["removes_it", "/"]]) {
+for (const [manner, slash] of [
+  ["passes_it_on", ""],
+  ["removes_it", "/"],
+]) {
   test(`works_behind_a_proxy_that_${manner}`, async (t) => {
     const cluster = await t.emptyCluster("secure", [`consolePathPrefix=${PREFIX}${slash}`]);
     await cluster.createTopic("Orders");
@@ -50,7 +55,8 @@ for (const [manner, slash] of [["passes_it_on", ""], ["removes_it", "/"]]) {
     const base = origin + PREFIX;
     const tab = await t.tab({ url: origin });
     tab.page.on("request", (request) => {
-      if (!/^data:/.test(request.url()) && !request.url().startsWith(base)) tab.faults.push(`outside the prefix: ${request.url()}`);
+      if (!/^data:/.test(request.url()) && !request.url().startsWith(base))
+        tab.faults.push(`outside the prefix: ${request.url()}`);
     });
     await logInAtDeepLink(tab, cluster.superUser);
     await callNewWebhook(tab, base);

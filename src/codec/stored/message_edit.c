@@ -25,7 +25,7 @@ err_t message_edit_put(struct buf *changes, struct slice name, struct slice valu
 
 static bool is_editable(struct slice name)
 {
-    static const char *const own_starts[] = {"__", "DLQ_", "INNER_", "SKYLARK_"};
+    static const char *const own_starts[] = {"__", "DLQ_", "INNER_", "SKYLARK_", "TRAN_"};
     for (size_t i = 0; i < sizeof own_starts / sizeof *own_starts; i++) {
         if (slice_starts(name, slice_text(own_starts[i]))) return false;
     }

@@ -34,7 +34,7 @@ export const t = texts(
     notFound: "Page not found",
     notFoundTitle: "No page has this address",
     notFoundHint: "Check the address, or start from the overview.",
-ownRights: "Your rights",
+    ownRights: "Your rights",
   },
   {
     skip: "跳到正文",
@@ -69,6 +69,6 @@ ownRights: "Your rights",
     notFound: "页面不存在",
     notFoundTitle: "此地址没有对应的页面",
     notFoundHint: "请检查地址，或从概览页开始。",
-ownRights: "我的权限",
+    ownRights: "我的权限",
   },
 );

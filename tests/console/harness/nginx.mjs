@@ -33,7 +33,9 @@ export async function startNginx(cluster, prefix, target) {
       }
     }`;
   fs.writeFileSync(path.join(home, "nginx.conf"), configuration);
-  const child = spawn(program, ["-e", "stderr", "-p", home, "-c", "nginx.conf"], { stdio: "inherit" });
+  const child = spawn(program, ["-e", "stderr", "-p", home, "-c", "nginx.conf"], {
+    stdio: "inherit",
+  });
   cluster.clients.push({ stop: () => child.kill() });
   await waitFor("nginx", () => fetch(`http://${address}/`).catch(() => null));
   return `http://${address}`;

@@ -5,7 +5,8 @@ import { BINARY_BODY, range } from "./scenario.mjs";
 import { waitForEqual } from "./wait.mjs";
 
 export const ALPHA = { name: "alpha", password: "alpha-secret" };
-export const BETA = { name: "beta", password: "beta-secret" };
+export const RIGHTS = "Pub,Sub,Get,List,Update";
+const BETA = { name: "beta", password: "beta-secret" };
 export const BINARY_LETTER = Buffer.concat([Buffer.from("poison"), BINARY_BODY.subarray(0, 90)]);
 
 export function grant(cluster, { name }, actions, resources = `Topic:${name},Group:${name}-g`) {
@@ -21,7 +22,7 @@ async function addTeam(cluster, user) {
   // The client would find a retry topic that its own heartbeat creates only after 30 s.
   await cluster.createTopic(`%RETRY%${group}`);
   await cluster.admin("user", "create", name, "--password", password);
-  await grant(cluster, user, "Pub,Sub,Get,List,Update");
+  await grant(cluster, user, RIGHTS);
   const env = { ...cluster.env, SKYLARK_ACCESS_KEY: name, SKYLARK_SECRET_KEY: password };
   const client = new RemotingClient(cluster.namesrv, cluster.directory, env);
   cluster.clients.push(client);

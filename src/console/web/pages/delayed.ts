@@ -63,7 +63,8 @@ function delayedColumns(page: Page, refresh: () => void): Column<Delayed>[] {
     time(ms),
     h("p", { class: "hint nowrap" }, formatAge(ms)),
   ];
-  const cancel = (row: Delayed) => row.cancellable && may("Pub", "Topic", row.topic) && cancelButton(row, refresh);
+  const cancel = (row: Delayed) =>
+    row.cancellable && may("Pub", "Topic", row.topic) && cancelButton(row, refresh);
   return [
     expanderColumn<Delayed>(page, (row) => [row.topic, row.msgId]),
     { label: names.id, cell: (row) => idLink(messageUrl(row.topic, row.msgId), row.msgId) },

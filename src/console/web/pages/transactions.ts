@@ -43,7 +43,10 @@ export function transactionsPage(page: Page): void {
     const resume = () => confirmResume(open.topic, open.msgId, list.refresh);
     return row(
       whyButton({ about: "message", topic: open.topic, id: idOf(open) }),
-      ifAllowed(["Update", "Topic", open.topic], button(t.resume, resume, { small: true, name: `${t.resume} ${idOf(open)}` })),
+      ifAllowed(
+        ["Update", "Topic", open.topic],
+        button(t.resume, resume, { small: true, name: `${t.resume} ${idOf(open)}` }),
+      ),
     );
   }
   const producer = (open: Transaction) => excerpt(open.producerGroup);

@@ -85,7 +85,11 @@ function openCreate({ kind, settings, fields, texts }: Definition): void {
 
 export function createButton(definition: Definition): Child {
   const look = { kind: "primary", icon: "plus" } as const;
-  const mayCreate = { mirror: isSuper(), rule: may("Create", "Group"), webhook: may("Pub", "Topic") };
+  const mayCreate = {
+    mirror: isSuper(),
+    rule: may("Create", "Group"),
+    webhook: may("Pub", "Topic"),
+  };
   const open = () => openCreate(definition);
   return mayCreate[definition.kind] && button(definition.texts.create, open, look);
 }

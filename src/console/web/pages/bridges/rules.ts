@@ -86,7 +86,8 @@ export function rulePage(page: Page): void {
     content: progress,
     actions: (rule) => [
       linkButton(t.deadLetters, path`/dead-letters/${groupOf(rule)}`, { icon: "inbox" }),
-      may("Get", "Cluster") && ifWritable(button(t.test, () => openTest(rule.name), { icon: "check" })),
+      may("Get", "Cluster") &&
+        ifWritable(button(t.test, () => openTest(rule.name), { icon: "check" })),
     ],
   });
 }

@@ -73,7 +73,12 @@ class Selection {
   }
 }
 
-function letterColumns(page: Page, group: string, letters: Letter[], refresh: () => void): Column<Letter>[] {
+function letterColumns(
+  page: Page,
+  group: string,
+  letters: Letter[],
+  refresh: () => void,
+): Column<Letter>[] {
   const topic = DLQ_PREFIX + group;
   const id = (row: Letter) => preview.idLink(preview.messageUrl(topic, row.offsetId), row.msgId);
   const origin = ({ originTopic }: Letter) =>
@@ -83,7 +88,11 @@ function letterColumns(page: Page, group: string, letters: Letter[], refresh: ()
   const edit = ({ originTopic, offsetId, msgId }: Letter) =>
     may("Pub", "Topic", originTopic ?? undefined) &&
     button(names.edit, () => openEditor(topic, offsetId, refresh), {
-      icon: "edit", iconOnly: true, small: true, name: `${names.edit} ${msgId}` });
+      icon: "edit",
+      iconOnly: true,
+      small: true,
+      name: `${names.edit} ${msgId}`,
+    });
   const reason = { label: t.reason, optional: true, cell: (row: Letter) => excerpt(row.reason) };
   return [
     preview.expanderColumn<Letter>(page, (row) => [topic, row.offsetId]),
@@ -184,7 +193,13 @@ export function groupDeadLettersPage(page: Page): void {
     const columns = letterColumns(page, group, rows, refresh);
     if (maySettle(group)) columns.unshift(selection.column(rows));
     const table = grid({ label: t.title, columns, rows }, null, () => null);
-    return h("div", { class: "table" }, maySettle(group) && toolbar, table, pagerOf(stepper, answer));
+    return h(
+      "div",
+      { class: "table" },
+      maySettle(group) && toolbar,
+      table,
+      pagerOf(stepper, answer),
+    );
   }
 
   function fetch(signal: AbortSignal) {

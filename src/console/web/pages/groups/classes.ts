@@ -80,7 +80,10 @@ export function classesCard(group: string, all: Classes, refresh: () => void): H
     return [
       one.lag ? whyButton({ about: "group", group }) : null,
       one.emptySeconds !== null &&
-        ifAllowed(["Update", "Group", group], button(t.drop, () => openDrop(group, one, refresh), look)),
+        ifAllowed(
+          ["Update", "Group", group],
+          button(t.drop, () => openDrop(group, one, refresh), look),
+        ),
     ];
   }
   return card(

@@ -106,7 +106,10 @@ function openCreate(): void {
 }
 
 export function createGroupButton(): Child {
-  return ifAllowed(["Create", "Group"], button(t.create, openCreate, { kind: "primary", icon: "plus" }));
+  return ifAllowed(
+    ["Create", "Group"],
+    button(t.create, openCreate, { kind: "primary", icon: "plus" }),
+  );
 }
 
 export function openEdit(group: Group, onSaved: () => void): void {

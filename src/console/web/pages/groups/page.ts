@@ -79,10 +79,13 @@ function actionsFor(current: () => Group, refresh: () => void): Child {
   return [
     whyButton({ about: "group", group }, false),
     linkButton(t.deadLetters, path`/dead-letters/${group}`, { icon: "inbox" }),
-may("Update", "Group", group) &&      button(t.reset, () => openReset(current(), refresh), { icon: "rewind" }),
-may("Create", "Group", group) && current().consumeEnable &&
-        button(common.edit, () => openEdit(current(), refresh), { icon: "edit" }),
-may("Delete", "Group", group) && button(common.delete, () => openDelete(current()), { icon: "trash" }),
+    may("Update", "Group", group) &&
+      button(t.reset, () => openReset(current(), refresh), { icon: "rewind" }),
+    may("Create", "Group", group) &&
+      current().consumeEnable &&
+      button(common.edit, () => openEdit(current(), refresh), { icon: "edit" }),
+    may("Delete", "Group", group) &&
+      button(common.delete, () => openDelete(current()), { icon: "trash" }),
   ];
 }
 
@@ -111,7 +114,7 @@ export function groupPage(page: Page): void {
         group.subscriptionDifference &&
           notice("warning", t.inconsistent, h("p", null, printable(group.subscriptionDifference))),
         headline(group),
-(charts ??= historyCharts(page, "groups", name)),
+        (charts ??= historyCharts(page, "groups", name)),
         group.classes?.classes.length
           ? classesCard(name, group.classes, view.refresh)
           : subscriptionsCard(group, states.topics),

@@ -63,12 +63,14 @@ function fieldsOf(original: Original, group: string | null): Child {
 
 function changedBody({ editable }: Original, values: Values): Blob | undefined {
   const text = (values.text("body") ?? "").replaceAll("\r\n", "\n");
-  const content = values.file("file") ?? (text === editable?.text ? undefined : editable?.encode(text));
+  const content =
+    values.file("file") ?? (text === editable?.text ? undefined : editable?.encode(text));
   if (content === undefined) return undefined;
   if (content === null) throw new InputError(t.badHex);
   const body = new Blob([content]);
   if (body.size === 0) throw new InputError(t.needsBody);
-  if (body.size > MAX_BODY_BYTES) throw new InputError(sending.tooLarge(formatBytes(MAX_BODY_BYTES)));
+  if (body.size > MAX_BODY_BYTES)
+    throw new InputError(sending.tooLarge(formatBytes(MAX_BODY_BYTES)));
   return body;
 }
 
@@ -115,6 +117,7 @@ export function openEditor(topic: string, id: string, onSent?: () => void): void
 
   openDialog({ title: t.edit, wide: true }, (dialog) => {
     const fetch = (signal: AbortSignal) => fetchOriginal(url, signal);
-    return load(dialog, { fetch, render: (original: Original) => editor(dialog, original) }).element;
+    return load(dialog, { fetch, render: (original: Original) => editor(dialog, original) })
+      .element;
   });
 }

@@ -100,7 +100,8 @@ function actionFor(message: Message): Child {
     : () => confirmSendAgain(topic, offsetId);
   return row(
     button(t.sendAgain, confirm, { icon: "send" }),
-    may("Pub", "Topic") && button(t.edit, () => openEditor(topic, offsetId, onSent), { icon: "edit" }),
+    may("Pub", "Topic") &&
+      button(t.edit, () => openEditor(topic, offsetId, onSent), { icon: "edit" }),
   );
 }
 

@@ -57,7 +57,11 @@ function fieldsOf(page: Page, mode: string): Child {
 function queryOf(values: Values, wanted: readonly string[]): Query {
   const trimmed = Object.fromEntries(wanted.map((name) => [name, values.text(name)?.trim()]));
   const contains = values.text("contains");
-  return { ...trimmed, contains, ignoreCase: (contains && values.checked("ignoreCase")) ? true : null };
+  return {
+    ...trimmed,
+    contains,
+    ignoreCase: contains && values.checked("ignoreCase") ? true : null,
+  };
 }
 
 const FILTERS = ["topic", "queue", "brokerName", "tags", "sql"];
@@ -101,8 +105,16 @@ export function searchCard(page: Page): HTMLElement {
         }),
         modeFields,
       ),
-      h("div", { class: "search-fields" }, filter("contains", t.contains, "A-4711"),
-      checkField({ name: "ignoreCase", label: t.ignoreCase, checked: page.query("ignoreCase") === "true" })),
+      h(
+        "div",
+        { class: "search-fields" },
+        filter("contains", t.contains, "A-4711"),
+        checkField({
+          name: "ignoreCase",
+          label: t.ignoreCase,
+          checked: page.query("ignoreCase") === "true",
+        }),
+      ),
       filter("tags", t.tags, "paid || shipped"),
       filter("sql", t.sql, "amount > 100 AND region = 'eu'"),
     ],

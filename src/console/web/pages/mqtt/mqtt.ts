@@ -9,8 +9,8 @@ import { toast } from "../../components/toast";
 import { badge } from "../../components/values";
 import { api, type Result, type RowOf } from "../../lib/api";
 import type { Child } from "../../lib/dom";
+import { ifAllowed } from "../../lib/rights";
 import type { Page } from "../../lib/router";
-import { ifWritable } from "../../lib/session";
 import { withQuery } from "../../lib/url";
 import { t } from "./texts";
 
@@ -70,5 +70,8 @@ export function kickButton(page: Page, session: Session, done: () => void, small
       },
     });
   const icon = connected ? "logout" : "trash";
-  return ifWritable(button(label, open, { icon, small, name: `${label} ${shown}` }));
+  return ifAllowed(
+    ["Update", "Cluster"],
+    button(label, open, { icon, small, name: `${label} ${shown}` }),
+  );
 }

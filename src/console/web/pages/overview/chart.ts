@@ -4,7 +4,14 @@ import Chart from "chart.js";
 import { card } from "../../components/layout";
 import { common } from "../../lib/common.texts";
 import { h } from "../../lib/dom";
-import { formatCompact, formatNumber, formatRate, formatTime, isKnown, type Maybe } from "../../lib/format";
+import {
+  formatCompact,
+  formatNumber,
+  formatRate,
+  formatTime,
+  isKnown,
+  type Maybe,
+} from "../../lib/format";
 import { type Figures, GAP_MS, type Sample } from "./samples";
 import { t } from "./texts";
 
@@ -30,24 +37,24 @@ export interface ChartOptions {
 }
 
 export const RATES_CHART: ChartOptions = {
-    title: t.rates,
-    series: [
-      { key: "inTps", label: t.in, colour: "chart-1" },
-      { key: "outTps", label: t.out, colour: "chart-2", dashed: true },
-    ],
-    format: formatRate,
-    formatTick: formatCompact,
-    top: 1,
-  };
+  title: t.rates,
+  series: [
+    { key: "inTps", label: t.in, colour: "chart-1" },
+    { key: "outTps", label: t.out, colour: "chart-2", dashed: true },
+  ],
+  format: formatRate,
+  formatTick: formatCompact,
+  top: 1,
+};
 
 export const LAG_CHART: ChartOptions = {
-    title: common.lag,
-    series: [{ key: "lag", label: t.unconsumed, colour: "chart-3" }],
-    format: formatNumber,
-    formatTick: formatCompact,
-    top: 4,
-    wholeTicks: true,
-  };
+  title: common.lag,
+  series: [{ key: "lag", label: t.unconsumed, colour: "chart-3" }],
+  format: formatNumber,
+  formatTick: formatCompact,
+  top: 4,
+  wholeTicks: true,
+};
 
 type LineChart = Chart<"line", { x: number; y: number | null }[]>;
 

@@ -18,7 +18,8 @@ type History = Result<"topic history">["history"];
 
 function describeLag(history: History): string {
   const last = history.at(-1);
-  const first = last && history.find(({ time, lag }) => lag !== null && time >= last.time - TREND_MS);
+  const first =
+    last && history.find(({ time, lag }) => lag !== null && time >= last.time - TREND_MS);
   if (!last || !first || first === last || last.lag === null) return t.noTrend;
   const change = last.lag - (first.lag ?? 0);
   const span = formatDuration(Math.round((last.time - first.time) / REFRESH_MS) * REFRESH_MS);
@@ -54,7 +55,9 @@ export function historyCharts(page: Page, list: "topics" | "groups", name: strin
   function render({ history }: { history?: History }): HTMLElement | null {
     if (!history) return null;
     const last = history.at(-1);
-    rates.textContent = last ? t.lately(formatRate(last.inTps), formatRate(last.outTps)) : t.noTrend;
+    rates.textContent = last
+      ? t.lately(formatRate(last.inTps), formatRate(last.outTps))
+      : t.noTrend;
     trend.textContent = describeLag(history);
     const samples = history.map((one) => ({ ...one, sendLatencyP99Ms: null, diskRatio: null }));
     // A chart takes its size from the document, which has the cards only after this function.

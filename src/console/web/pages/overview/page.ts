@@ -50,12 +50,12 @@ function headline(now: Overview): HTMLElement {
       note: t.brokerCount(now.brokers.length),
       tone: diskTone,
     },
-];
+  ];
   return stats([
     { label: t.in, value: rate(now.inTps), note: t.stored },
     { label: t.out, value: rate(now.outTps), note: t.delivered },
     { label: common.lag, value: number(now.lag), note: oldest, tone: lagTone(now) },
-...(may("Get", "Cluster") ? ofBrokers : []),
+    ...(may("Get", "Cluster") ? ofBrokers : []),
     {
       label: t.topics,
       value: link("/topics", number(now.topicCount)),
@@ -110,6 +110,10 @@ export function overviewPage(page: Page): void {
   });
   const doctor = doctorCard(page);
   const description = !isOfCluster && t.onlyOwn;
-  const header = pageHeader(page, { title: t.title, description, actions: [doctor.summary, range] });
+  const header = pageHeader(page, {
+    title: t.title,
+    description,
+    actions: [doctor.summary, range],
+  });
   page.root.append(header, view.element, details, doctor.element);
 }

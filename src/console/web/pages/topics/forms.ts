@@ -72,7 +72,7 @@ function openCreate(): void {
         selectField({ name: "type", label: t.type, hint: t.typeHint, choices: types }),
         numberField({ name: "queues", ...queues, ...QUEUE_COUNT }),
       ),
-safeguardFields(null),
+      safeguardFields(null),
       disclosure(
         common.advanced,
         fieldRow(accessField("RW"), textField({ name: "cluster", ...cluster })),
@@ -97,7 +97,10 @@ safeguardFields(null),
 }
 
 export function createTopicButton(): Child {
-  return ifAllowed(["Create", "Topic"], button(t.create, openCreate, { kind: "primary", icon: "plus" }));
+  return ifAllowed(
+    ["Create", "Topic"],
+    button(t.create, openCreate, { kind: "primary", icon: "plus" }),
+  );
 }
 
 export function openEdit(topic: Topic, onSaved: () => void): void {
@@ -130,7 +133,7 @@ export function openEdit(topic: Topic, onSaved: () => void): void {
       ),
       h("p", { class: "hint" }, t.shrinkHint),
       accessField(before.perm),
-safeguardFields(topic),
+      safeguardFields(topic),
       disclosure(common.advanced, advancedFields(topic.order)),
       consent,
     ],

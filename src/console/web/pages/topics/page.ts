@@ -38,7 +38,8 @@ const REFRESH_MS = 5000;
 /** The answer's other text fields are the attributes without a row of their own. */
 const NOT_ATTRIBUTES = ["topic", "type", "message.type", "perm", "command", "message"].concat(
   RETENTION_ATTRIBUTES,
-SAFEGUARD_ATTRIBUTES,);
+  SAFEGUARD_ATTRIBUTES,
+);
 
 function lastMessage(queues: readonly Queue[]): Child {
   if (countMessages(queues) === 0) return muted(common.none);
@@ -111,7 +112,7 @@ function settingsCard(topic: Topic): HTMLElement {
       [t.access, accessLabel(topic.perm)],
       [t.ordered, flag(topic.order)],
       ...retentionFacts(topic),
-...safeguardFacts(topic),
+      ...safeguardFacts(topic),
       ...placements,
       ...attributes,
     ]),
@@ -122,15 +123,20 @@ function actionsFor(current: () => Topic, refresh: () => void): Child {
   const { topic } = current();
   const browse = withQuery("/messages", { topic });
   return [
-    ifAllowed(["Pub", "Topic", topic],
+    ifAllowed(
+      ["Pub", "Topic", topic],
       button(t.sendMessage, () => openSend(current(), refresh), { kind: "primary", icon: "send" }),
     ),
     linkButton(t.browseMessages, browse, { icon: "message" }),
-    ifAllowed(["Create", "Topic", topic],
+    ifAllowed(
+      ["Create", "Topic", topic],
       button(common.edit, () => openEdit(current(), refresh), { icon: "edit" }),
       retentionButton(current, refresh),
       resizeButton(current, refresh),
-),ifAllowed(["Delete", "Topic", topic], button(common.delete, () => openDelete(current()), { icon: "trash" }),
+    ),
+    ifAllowed(
+      ["Delete", "Topic", topic],
+      button(common.delete, () => openDelete(current()), { icon: "trash" }),
     ),
   ];
 }
@@ -163,7 +169,7 @@ export function topicPage(page: Page): void {
         !topic.perm.includes("W") &&
           notice("warning", t.refusesSends, row(whyButton({ about: "send", topic: name }))),
         headline(topic),
-(charts ??= historyCharts(page, "topics", name)),
+        (charts ??= historyCharts(page, "topics", name)),
         columns(consumersCard(topic.consumers, states.consumers), settingsCard(topic)),
         newestCard(page, name, topic.newest),
         queuesCard(topic, states.queues),

@@ -18,7 +18,9 @@ import { t } from "./texts";
 /** Each broker reports the entries, so equal ones are shown once. */
 function ownRights(): Child {
   if (!ownEntries?.length) return null;
-  const distinct = new Map(ownEntries.map((one) => [[one.resource, one.actions, one.decision].join(), one]));
+  const distinct = new Map(
+    ownEntries.map((one) => [[one.resource, one.actions, one.decision].join(), one]),
+  );
   const decision = (allows: boolean) => (allows ? badge(t.Allow, "ok") : badge(t.Deny, "error"));
   return card(
     { title: t.permissions },
@@ -36,7 +38,11 @@ function ownRights(): Child {
 
 export function usersPage(page: Page): void {
   if (session.userType === "Normal") {
-    const content = stack(notice("info", t.onlySuper, t.onlySuperHint), ownRights(), checkTab(page));
+    const content = stack(
+      notice("info", t.onlySuper, t.onlySuperHint),
+      ownRights(),
+      checkTab(page),
+    );
     replace(page.root, pageHeader(page, { title: t.ownRights }), content);
     return;
   }

@@ -70,7 +70,7 @@ export const t = texts(
     answers: "Answers of the brokers",
     entry: "Deciding entry",
     reason: "Reason",
-ownRights: "Your rights",
+    ownRights: "Your rights",
   },
   {
     title: "用户与权限",
@@ -138,7 +138,7 @@ ownRights: "Your rights",
     answers: "各 Broker 的结果",
     entry: "生效条目",
     reason: "原因",
-ownRights: "我的权限",
+    ownRights: "我的权限",
   },
 );
 
