@@ -51,6 +51,7 @@ nav:
       - Definitions as a file: operate/definitions-file.md
       - Security: operate/security.md
       - TLS: operate/tls.md
+      - Quotas: operate/quotas.md
       - Members and their health: operate/members.md
       - Console: operate/console.md
       - Scaling: operate/scaling.md
