@@ -43,4 +43,5 @@ room(base
     json_test.c
     keyed_hash_test.c
     metrics/metrics_test.c
+    pool_test.c
   LIBS Threads::Threads)

@@ -1,11 +1,10 @@
 #include "base/pool.h"
 
 #include "base/buf.h"
-#include "base/memory_budget.h"
 
 #include <stdlib.h>
 
-enum { HELD_PER_FREE = 3 };
+enum { HELD_PER_FREE = 3, LITTLE_BYTES = 256 << 10 };
 
 static void detach_share(void *share)
 {
@@ -40,11 +39,12 @@ bool pool_admits_claim(const struct pool *pool, struct slice user, int64_t avail
     return is_within_share(share ? (int64_t)share->claim_count : 0, 1, available);
 }
 
-/* Waiting requests are refused from MEMORY_TIGHT on, so the pool ends there. */
-bool pool_admits_request(const struct pool *pool, struct slice user, size_t bytes)
+/* The budget refuses most growth from MEMORY_TIGHT on, so the pool ends there. */
+bool pool_admits_memory(const struct pool *pool, struct slice user, enum memory_use use,
+                        size_t bytes)
 {
-    if (memory_level(MEMORY_REQUESTS, 0) == MEMORY_LOW || !pool_held(pool, user)) return true;
-    int64_t available = memory_allowance(MEMORY_REQUESTS) / 4 * 3 - memory_used(MEMORY_REQUESTS);
+    if (memory_level(use, 0) == MEMORY_LOW || pool_held(pool, user) < LITTLE_BYTES) return true;
+    int64_t available = memory_allowance(use) / 4 * 3 - memory_used(use);
     return pool_admits(pool, user, (int64_t)bytes, available);
 }
 

@@ -1,8 +1,8 @@
 /* pool.h: what each user holds of something that users share, and the rule for their shares.
  *
  * The rule: a user may hold at most three times what stays free. Alone, a user gets three quarters
- * of a pool, and the next one three quarters of the rest. A user who holds nothing may take whatever
- * fits. An empty name is no user: it is not counted, and may fill the pool.
+ * of a pool, and the next one three quarters of the rest. A user who holds nothing may take
+ * whatever fits. An empty name is no user: it is not counted, and may fill the pool.
  *
  * The owner knows the pool's size and its total. A zeroed pool or claim is empty. Thread: owner's.
  */
@@ -10,6 +10,7 @@
 #define SKYLARK_BASE_POOL_H
 
 #include "base/map.h"
+#include "base/memory_budget.h"
 
 struct pool {
     struct map shares; /* name -> struct pool_share, while it has a claim */
@@ -35,9 +36,10 @@ int64_t pool_held(const struct pool *pool, struct slice user);
 bool pool_admits(const struct pool *pool, struct slice user, int64_t amount, int64_t available);
 /* The same for one more claim, in a pool whose number of claims is limited too. */
 bool pool_admits_claim(const struct pool *pool, struct slice user, int64_t available);
-/* The same for the memory that the budget has for waiting requests. It admits a user who holds
- * nothing, so the caller also checks the budget. */
-bool pool_admits_request(const struct pool *pool, struct slice user, size_t bytes);
+/* The same for a use of the memory budget. It admits a user who holds little, so the caller also
+ * checks the budget. */
+bool pool_admits_memory(const struct pool *pool, struct slice user, enum memory_use use,
+                        size_t bytes);
 
 /* Counts `amount` for the user, whatever the rule says, in place of what the claim counted. */
 void pool_claim_set(struct pool_claim *claim, struct pool *pool, struct slice user, int64_t amount);

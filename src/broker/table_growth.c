@@ -2,7 +2,9 @@
 
 #include "base/memory_budget.h"
 #include "broker/classes/classes.h"
+#include "broker/feature.h"
 #include "broker/handlers.h"
+#include "broker/transaction/transaction.h"
 #include "codec/lite_topic.h"
 #include "codec/lmq.h"
 #include "codec/stored/properties.h"
@@ -68,9 +70,26 @@ static err_t check_send(struct broker *broker, const struct frame *frame)
     return memory_check_tables(MEMORY_FULL, "the first message of a queue is refused");
 }
 
+/* Open transactions would otherwise fill the tables for all users. */
+static err_t check_transaction_share(struct broker *broker, const struct frame *frame)
+{
+    const struct transactions *transactions = feature_transactions(broker);
+    if (frame->code != REQUEST_SEND_MESSAGE && frame->code != REQUEST_SEND_MESSAGE_V2) return NULL;
+    if (!transactions ||
+        pool_admits_memory(&transactions->halves.by_topic, read_send_field(frame, "topic", "b"),
+                           MEMORY_TABLES, sizeof(struct half)))
+        return NULL;
+    if (!properties_get(read_send_field(frame, "properties", "i"), SLICE("TRAN_MSG")).n)
+        return NULL;
+    return memory_refuse(MEMORY_TABLES, "a transaction beyond its topic's share is refused");
+}
+
 err_t table_growth_check(struct broker *broker, const struct call *call)
 {
-    if (usually(memory_level(MEMORY_TABLES, 0) < MEMORY_TIGHT)) return NULL;
+    enum memory_level level = memory_level(MEMORY_TABLES, 0);
+    if (usually(level == MEMORY_LOW)) return NULL;
+    err_t e = call->principal.user_id ? check_transaction_share(broker, call->frame) : NULL;
+    if (e || level < MEMORY_TIGHT) return e;
     switch (call->code) {
     case REQUEST_SEND_MESSAGE:
     case REQUEST_SEND_MESSAGE_V2:

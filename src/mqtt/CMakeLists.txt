@@ -34,6 +34,7 @@ room(mqtt
     test/fairness_test.c
     test/journal_test.c
     test/session_test.c
+    test/users_test.c
   USES os codec
   TEST_LIBS mqtt_rig)
 add_subdirectory(index)

@@ -45,6 +45,7 @@ struct lite_sub {
     struct lite_share *share;
     struct list_node in_share, in_client;
     struct list_node in_ready;       /* of the client: there is something, or was a moment ago */
+    struct pool_claim claim;
     bool stays;                      /* while all of a client's are told anew */
 };
 
@@ -78,6 +79,7 @@ struct lite {
     struct map groups;               /* name -> struct lite_group */
     struct list wildcards;           /* struct lite_group in_wildcards */
     size_t subscriptions;            /* lite topics of all clients */
+    struct pool subscription_pool;
     size_t polls;                    /* that wait */
     struct list woken;               /* struct lite_client in_woken: one of its polls is to look */
     bool waking;

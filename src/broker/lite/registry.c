@@ -232,6 +232,7 @@ void lite_unsubscribe(struct lite *l, struct lite_sub *sub)
     list_remove(&sub->in_client);
     sub->client->sub_count--;
     l->subscriptions--;
+    pool_claim_release(&sub->claim);
     free(sub);
     lite_share_tidy(l, s);
 }
@@ -294,6 +295,7 @@ void lite_registry_done(struct lite *l)
         c->poll_count = 0;
         lite_client_leave(l, c);
     }
+    pool_done(&l->subscription_pool);
     map_done(&l->clients);
     map_done(&l->topics);
     map_done(&l->groups);

@@ -8,6 +8,7 @@
 #include "broker/lite/lite_state.h"
 
 #include "base/log.h"
+#include "broker/quota/tenant.h"
 #include "codec/body/body_lite.h"
 #include "codec/bytes/java_hash.h"
 #include "codec/bytes/jump_hash.h"
@@ -104,14 +105,27 @@ static struct lite_client *speaker(struct lite_asking *a, const struct lite_subs
     return c;
 }
 
-static err_t subscribe(struct lite *l, struct lite_client *c, struct slice queue)
+/* A proxy subscribes in its own name, so its clients have one share for each group. */
+static struct slice find_owner(const struct lite_asking *a, const struct lite_client *c)
 {
+    const struct broker *b = a->lite->broker;
+    if (!b->cfg->security.authentication) return SLICE("");
+    struct tenant tenant = tenant_of_call(b, a->call);
+    return tenant.kind == TENANT_USER && !tenant.is_super ? tenant.user : c->group->name;
+}
+
+static err_t subscribe(const struct lite_asking *a, struct lite_client *c, struct slice queue)
+{
+    struct lite *l = a->lite;
+    struct slice owner = find_owner(a, c);
     int64_t max = l->broker->cfg->broker.max_lite_subscriptions;
     if (lite_sub_find(l, c, queue)) return NULL;
-    if ((int64_t)l->subscriptions >= max) return err_new(ERR_LITE_QUOTA, "lite subscription quota exceeded %lld", (long long)max);
+    if (!pool_admits(&l->subscription_pool, owner, 1, max - (int64_t)l->subscriptions))
+        return err_new(ERR_LITE_QUOTA, "lite subscription quota exceeded %lld", (long long)max);
     err_t e = memory_check_tables(MEMORY_TIGHT, "a new lite subscription is refused");
     if (e) return e;
     lite_subscribe(l, c, queue);
+    pool_claim_set(&lite_sub_find(l, c, queue)->claim, &l->subscription_pool, owner, 1);
     lite_ready(l, lite_share_find(l, queue, c->group->name));
     return NULL;
 }
@@ -131,7 +145,7 @@ static err_t add_some(struct lite_asking *a, const struct lite_subscription *s, 
         lite_evictions_remove(l, c->id, buf_slice(&queue));
         if (exclusive && lite_take_over(l, s->group, buf_slice(&queue), c) && resets) lite_move(l, buf_slice(&queue), s->group, 0);
         move_as_asked(l, buf_slice(&queue), s->group, s->offset);
-        e = subscribe(l, c, buf_slice(&queue));
+        e = subscribe(a, c, buf_slice(&queue));
     }
     buf_done(&queue);
     return e;
@@ -193,7 +207,7 @@ static err_t add_all(struct lite_asking *a, const struct lite_subscription *s, c
         if (exclusive && lite_evictions_has(l, c->id, buf_slice(&queue))) {
             if (!map_put(&lost, buf_slice(&queue), c)) lite_notify_loss(c, s->lite_topics.items[i]);
         } else if (!e) {
-            e = subscribe(l, c, buf_slice(&queue));
+            e = subscribe(a, c, buf_slice(&queue));
         }
     }
     lite_evictions_replace(l, c->id, &lost);

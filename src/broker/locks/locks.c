@@ -10,6 +10,7 @@ void locks_init(struct locks *l, struct tasks *tasks) { *l = (struct locks){.tas
 static void free_lock(void *lock)
 {
     free(((struct queue_lock *)lock)->client_id);
+    pool_claim_release(&((struct queue_lock *)lock)->claim);
     free(lock);
 }
 
@@ -27,13 +28,13 @@ static void remove_lock(struct locks *l, struct slice key)
     free_lock(lock);
 }
 
-static bool has_space(const struct locks *l, size_t bytes, struct slice group)
+static bool has_space(const struct locks *l, size_t bytes, struct slice group, const struct lock_holder *holder)
 {
     size_t limit_bytes = memory_budget_cap(LOCKS_MAX_BYTES, 16);
-    if (l->bytes + bytes <= limit_bytes) return true;
+    if (pool_admits(holder->pool, holder->user, (int64_t)bytes, (int64_t)limit_bytes - (int64_t)l->bytes)) return true;
     if (limit_bytes < LOCKS_MAX_BYTES) memory_note_refusal(MEMORY_TABLES, "a new queue lock is refused");
     log_warn("lock.table_full group=\"%.*s\" limit_bytes=%zu text=\"queue lock refused: the lock "
-             "table is at its memory limit; reduce the number of orderly consumer groups or "
+             "table, or the user's share of it, is at its memory limit; reduce the number of orderly consumer groups or "
              "queues\"", SLICE_ARG(group), limit_bytes);
     return false;
 }
@@ -66,9 +67,16 @@ static void give_to(struct queue_lock *lock, struct slice group, const struct me
 
 bool locks_take(struct locks *l, struct slice group, const struct message_queue *q, struct slice client_id)
 {
+    return locks_take_as(l, group, q, &(struct lock_holder){client_id});
+}
+
+bool locks_take_as(struct locks *l, struct slice group, const struct message_queue *q, const struct lock_holder *holder)
+{
+    struct slice client_id = holder->client_id;
     struct buf key = make_key(group, q);
     struct queue_lock *lock = map_get(&l->queues, buf_slice(&key));
-    if (!lock && has_space(l, LOCK_ENTRY_BYTES + key.n + client_id.n, group)) {
+    size_t bytes = LOCK_ENTRY_BYTES + key.n + client_id.n;
+    if (!lock && has_space(l, bytes, group, holder)) {
         lock = must_zero(sizeof *lock);
         map_put(&l->queues, buf_slice(&key), lock);
         l->bytes += LOCK_ENTRY_BYTES + key.n;
@@ -83,6 +91,7 @@ bool locks_take(struct locks *l, struct slice group, const struct message_queue 
         l->bytes += strlen(lock->client_id);
         l->changes++;
     }
+    pool_claim_set(&lock->claim, holder->pool, holder->user, (int64_t)bytes);
     lock->taken_ms = tasks_mono_ms(l->tasks);
     return true;
 }

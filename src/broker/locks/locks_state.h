@@ -2,11 +2,12 @@
 #ifndef SKYLARK_BROKER_LOCKS_STATE_H
 #define SKYLARK_BROKER_LOCKS_STATE_H
 
-#include "broker/locks/locks.h"
+#include "broker/locks/lock_shares.h"
 
 struct queue_lock {
     char *client_id;
     int64_t taken_ms;    /* mono_ms of the last time it was asked for */
+    struct pool_claim claim; /* A lock that was loaded or moved gets its user with the next renewal. */
 };
 
 /* The owner has said nothing for so long. */

@@ -1,6 +1,9 @@
 #include "broker/classes/classes.h"
 #include "broker/handlers.h"
+#include "broker/locks/lock_shares.h"
 #include "broker/manage/kinds/kinds.h"
+#include "broker/quota/holdings.h"
+#include "broker/quota/tenant.h"
 #include "broker/replicated/replicated.h"
 #include "rpc/reply.h"
 
@@ -34,8 +37,10 @@ void handle_lock(struct broker *b, struct call *call)
     struct lock_reply reply = {.queues = {NULL, 0}};
     struct class_request sender = {.conn = call->conn, .group = r.group, .client_id = r.client_id};
     struct slice stored_as = classes_resolve(b, &sender);
+    struct tenant tenant = tenant_of_call(b, call);
+    struct lock_holder holder = {r.client_id, tenant.is_super ? SLICE("") : tenant.user, holdings_lock_pool(b)};
     for (size_t i = 0; stored_as.p && i < r.queues.count; i++) {
-        if (!locks_take(&b->locks, stored_as, &r.queues.items[i], r.client_id)) continue;
+        if (!locks_take_as(&b->locks, stored_as, &r.queues.items[i], &holder)) continue;
         struct message_queue *q = arena_list_add(&arena, (void **)&reply.queues.items, &reply.queues.count, sizeof *q);
         if (q) *q = r.queues.items[i];
     }

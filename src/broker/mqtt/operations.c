@@ -4,6 +4,7 @@
 #include "broker/mqtt/access/access.h"
 #include "broker/mqtt/producers.h"
 #include "broker/quota/rates.h"
+#include "broker/mqtt/retained_quota.h"
 #include "codec/mqtt/topic.h"
 #include "store/replica.h"
 
@@ -96,6 +97,8 @@ struct mqtt_engine *mqtt_create_engine(struct mqtt_state *host, const struct con
     operations->append_journal = mqtt_journal_append;
     operations->read = mqtt_read_message;
     operations->checkpoint_written = mqtt_checkpoint_written;
+    operations->admit_retained = retained_quota_admit;
+    operations->count_retained = retained_quota_count;
     return mqtt_engine_new(&(struct mqtt_engine_options){
         .host = operations,
         .ctx = host,

@@ -4,8 +4,10 @@
 #include "auth/rules/rules.h"
 #include "broker/handlers.h"
 #include "broker/quota/limits.h"
+#include "broker/quota/rates.h"
 #include "broker/quota/usage.h"
 #include "codec/remoting/quota_refusal.h"
+#include "codec/remoting/request_facts.h"
 #include "rpc/connection_shares.h"
 
 #include <stdlib.h>
@@ -27,7 +29,7 @@ struct holdings {
     struct map holders;  /* connection id -> its most recently used struct holder */
     struct list reports; /* Holders, by reported_ms. */
     struct connection_shares connections;
-    struct pool slots[WAIT_KINDS], memory;
+    struct pool slots[WAIT_KINDS], memory, locks;
 };
 
 /* --- holders --- */
@@ -150,6 +152,16 @@ static bool admit_connection(struct holdings *all, struct call *call, const stru
     return false;
 }
 
+/* Consumers pause after an error, but no reply makes a producer do so. Takes the call and `e`. */
+static void refuse_call(struct broker *b, struct call *call, err_t e)
+{
+    if (request_facts(call->code)->effect == EFFECT_FETCHES ||
+        call->code == REQUEST_POP_LITE_MESSAGE)
+        call_fail(call, e);
+    else
+        quota_refuse_send(b, call, e, tasks_mono_ms(b->tasks) + QUOTA_DELAY_MAX_MS);
+}
+
 bool holdings_admit_call(struct broker *b, struct call *call)
 {
     if (call->principal.kind == PRINCIPAL_DELEGATED || !rpc_conn_open(call->conn)) return true;
@@ -163,7 +175,7 @@ bool holdings_admit_call(struct broker *b, struct call *call)
     struct quota_usage *usage = usage_of_tenant(b, &tenant);
     err_t e = holdings_check_connection(b, usage);
     if (e) {
-        call_fail(call, e);
+        refuse_call(b, call, e);
         return false;
     }
     set_connections(holder ? holder : add_holder(all, rpc_conn_id(call->conn), usage), 1);
@@ -175,9 +187,11 @@ bool holdings_admit_call(struct broker *b, struct call *call)
 static err_t check_shares(struct holdings *all, struct slice user, struct wait_demand demand)
 {
     if (pool_admits(&all->slots[demand.kind], user, 1, demand.free_slots) &&
-        pool_admits_request(&all->memory, user, demand.bytes))
+        pool_admits_memory(&all->memory, user, MEMORY_REQUESTS, demand.bytes))
         return NULL;
-    return err_new(ERR_BUSY, QUOTA_REMARK_PREFIX " user %.*s has reached its share of the requests that may wait",
+    return err_new(ERR_BUSY,
+                   QUOTA_REMARK_PREFIX
+                   " user %.*s has reached its share of the requests that may wait",
                    SLICE_ARG(user));
 }
 
@@ -321,6 +335,11 @@ void handle_report_user_load(struct broker *b, struct call *call)
 
 /* --- the feature --- */
 
+struct pool *holdings_lock_pool(struct broker *b)
+{
+    return &feature_holdings(b)->locks;
+}
+
 static void expire_reports(struct broker *b)
 {
     LIST_EACH(&feature_holdings(b)->reports, node) {
@@ -359,6 +378,7 @@ static err_t close_holdings(struct broker *b, bool offsets_saved)
         pool_done(&all->slots[kind]);
     }
     pool_done(&all->memory);
+    pool_done(&all->locks);
     return NULL;
 }
 

@@ -41,4 +41,7 @@ err_t holdings_begin_wait(struct broker *b, const struct call *call, struct wait
 /* Leaves the claim zero, which it may be already. It must run before the features close. */
 void holdings_end_wait(struct broker *b, struct wait_claim *claim);
 
+/* Returns what each user holds of the table of queue locks. */
+struct pool *holdings_lock_pool(struct broker *b);
+
 #endif

@@ -10,9 +10,16 @@ void halves_init(struct halves *h)
     h->walk = &h->open.head;
 }
 
+static void free_half(void *half)
+{
+    pool_claim_release(&((struct half *)half)->claim);
+    free(half);
+}
+
 void halves_done(struct halves *h)
 {
-    map_done_with(&h->by_name, free);
+    map_done_with(&h->by_name, free_half);
+    pool_done(&h->by_topic);
     buf_done(&h->ended);
     buf_done(&h->notes);
 }
@@ -69,6 +76,8 @@ struct half *halves_see(struct halves *h, const struct half *copy)
         half->topic.p = (uint8_t *)(half + 1);
         slice_move((uint8_t *)(half + 1), copy->topic);
         list_init(&half->late);
+        half->claim = (struct pool_claim){0};
+        pool_claim_set(&half->claim, &h->by_topic, half->topic, sizeof *half);
         map_put(&h->by_name, name_of(&half->first_offset), half);
         h->count++;
     }
@@ -82,7 +91,7 @@ void halves_remove(struct halves *h, struct half *half)
     leave(h, half);
     map_remove(&h->by_name, name_of(&half->first_offset));
     h->count--;
-    free(half);
+    free_half(half);
 }
 
 static struct half *half_of(const struct list_node *node) { return LIST_OWNER(node, struct half, node); }

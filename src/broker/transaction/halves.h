@@ -9,7 +9,7 @@
 
 #include "base/buf.h"
 #include "base/list.h"
-#include "base/map.h"
+#include "base/pool.h"
 
 struct half {
     struct list_node node;
@@ -24,6 +24,7 @@ struct half {
     int32_t checks;          /* how often its producer was asked */
     bool sure;               /* an earlier run of a server cannot have ended it unnoticed */
     bool busy;               /* something is under way with it */
+    struct pool_claim claim;
     struct list late;        /* the owner's: who waits until it is not */
 };
 
@@ -37,6 +38,7 @@ struct halves {
     struct list open;        /* by queue_offset */
     struct map by_name;
     size_t count;
+    struct pool by_topic;    /* their memory; a half message does not name its user */
     int64_t next;            /* the first offset not seen yet */
     struct buf ended;        /* int64_t, sorted: what ops name, while halves of an earlier run are being read */
     struct buf notes;        /* struct op_note, by op_offset */

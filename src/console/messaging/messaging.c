@@ -10,7 +10,8 @@
 static const struct route_policy route_policy = {
     .renew_ms = 500, .fresh_ms = 1000, .unused_ms = 60000, .timeout_ms = 2000, .topics_max = 4096};
 
-static void send_report(void *links, struct slice broker, struct slice address, struct link_request *request, struct rpc_request message)
+static void send_report(void *links, struct slice broker, struct slice address,
+                        struct link_request *request, struct rpc_request message)
 {
     (void)broker;
     links_send(links, address, request, message);
@@ -31,7 +32,8 @@ struct messaging *messaging_new(const struct api_options *options)
     links_init(&messaging->links, options->loop, options->tls);
     route_cache_init(&messaging->routes, &messaging->name_servers, route_policy);
     list_init(&messaging->exchanges);
-    messaging->loads = user_loads_new(&(struct user_loads_options){messaging->tasks, &messaging->name_servers, send_report, &messaging->links});
+    messaging->loads = user_loads_new(&(struct user_loads_options){
+        messaging->tasks, &messaging->name_servers, send_report, &messaging->links});
     return messaging;
 }
 
@@ -60,7 +62,8 @@ static const char *find_excess_calls(const struct exchange_start *start, enum ex
     const struct pool *pool = &messaging->pools[kind];
     struct slice user = start->request->user;
     int64_t extra = http_extra_capacity(start->http), count = messaging->counts[kind];
-    if (kind == EXCHANGE_RECEIVE && !pool_admits_claim(pool, user, MESSAGING_RECEIVES_MAX + extra - count))
+    if (kind == EXCHANGE_RECEIVE &&
+        !pool_admits_claim(pool, user, MESSAGING_RECEIVES_MAX + extra - count))
         return "too many receives are waiting; try again";
     if (kind == EXCHANGE_WEBHOOK && count >= MESSAGING_WEBHOOKS_MAX)
         return "too many webhook calls are under way; try again";
@@ -77,9 +80,13 @@ static const char *find_excess_bytes(const struct exchange_start *start, enum ex
     int64_t bytes = exchange_bytes_of(start);
     if (kind != EXCHANGE_RECEIVE) {
         int64_t available = MESSAGING_BODY_BYTES_MAX - start->messaging->body_bytes;
-        return pool_admits(pool, user, bytes, available) ? NULL : "too many bytes are being published; try again";
+        return pool_admits(pool, user, bytes, available)
+                   ? NULL
+                   : "too many bytes are being published; try again";
     }
-    if (memory_level(MEMORY_REQUESTS, 0) < MEMORY_TIGHT && pool_admits_request(pool, user, (size_t)bytes)) return NULL;
+    if (memory_level(MEMORY_REQUESTS, 0) < MEMORY_TIGHT &&
+        pool_admits_memory(pool, user, MEMORY_REQUESTS, (size_t)bytes))
+        return NULL;
     memory_note_refusal(MEMORY_REQUESTS, "an HTTP receive is refused");
     return "waiting requests hold too much memory (memoryBudgetBytes); try again";
 }
@@ -93,7 +100,8 @@ static const char *find_excess(struct exchange_start *start)
     if (excess || kind == EXCHANGE_SETTLE || !start->request->user.n) return excess;
     start->load = user_loads_find(start->messaging->loads, start->request->user);
     user_load_sign_with(start->load, slice_text(start->request->credentials->secret_key));
-    return user_load_admits(start->load, LOAD_CONNECTIONS) ? NULL : load_refusal_text(LOAD_CONNECTIONS);
+    return user_load_admits(start->load, LOAD_CONNECTIONS) ? NULL
+                                                           : load_refusal_text(LOAD_CONNECTIONS);
 }
 
 void messaging_serve(struct messaging *messaging, struct http_call *http, struct api_input *input,

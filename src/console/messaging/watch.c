@@ -2,6 +2,7 @@
 
 #include "auth/signer.h"
 #include "codec/remoting/requests.h"
+#include "http/capacity.h"
 
 #include <stdlib.h>
 
@@ -27,7 +28,9 @@ static enum answer read_answer(const struct frame *reply)
     struct notification_reply_header header;
     if (!reply || reply->code) return ANSWER_FAILED;
     err_t e = header_decode(&notification_reply_kind, reply, &header);
-    enum answer answer = e || header.polling_full ? ANSWER_FAILED : header.has_msg ? ANSWER_YES : ANSWER_NO;
+    enum answer answer = e || header.polling_full ? ANSWER_FAILED
+                         : header.has_msg         ? ANSWER_YES
+                                                  : ANSWER_NO;
     err_drop(e, "the receive pops at intervals instead");
     return answer;
 }
@@ -56,7 +59,9 @@ static void on_reply(struct link_request *request, err_t e, const struct frame *
     struct watch *watch = LIST_OWNER(request, struct watch, request);
     enum answer answer = read_answer(reply);
     err_drop(e, "the receive pops at intervals instead");
-    size_t count = answer == ANSWER_FAILED ? SIZE_MAX : answer == ANSWER_YES ? watch->wake_count : 1;
+    size_t count = answer == ANSWER_FAILED ? SIZE_MAX
+                   : answer == ANSWER_YES  ? watch->wake_count
+                                           : 1;
     for (struct list_node *node; count && (node = list_first(&watch->watchers)); count--) {
         struct watcher *watcher = LIST_OWNER(node, struct watcher, node);
         list_remove(node);
@@ -102,10 +107,12 @@ void watch_join(struct exchange *exchange, struct slice address, const struct po
 {
     struct messaging *messaging = exchange->messaging;
     struct slice user = pool_claim_user(&exchange->claim);
+    int64_t most = WATCHES_MAX + 2 * http_extra_capacity(exchange->http);
     struct buf key = make_key(address, pop, credentials->access_key);
     struct watch *watch = map_get(&messaging->watches, buf_slice(&key));
     if (watch) watch->wake_count = 1; /* The receive has just found nothing. */
-    if (watch || !pool_admits(&messaging->watch_pool, user, 1, WATCHES_MAX - (int64_t)messaging->watches.count)) {
+    if (watch ||
+        !pool_admits(&messaging->watch_pool, user, 1, most - (int64_t)messaging->watches.count)) {
         buf_done(&key);
         if (watch)
             list_add(&watch->watchers, &watcher->node);
@@ -115,7 +122,9 @@ void watch_join(struct exchange *exchange, struct slice address, const struct po
     }
     struct signer *signer = exchange_signer_of(credentials);
     watch = must_alloc(sizeof *watch);
-    *watch = (struct watch){{signer, on_reply}, messaging, signer, key, .address = must_dup(address), .header = new_header(pop), .wake_count = 1};
+    *watch = (struct watch){
+        {signer, on_reply},        messaging,      signer, key, .address = must_dup(address),
+        .header = new_header(pop), .wake_count = 1};
     pool_claim_set(&watch->claim, &messaging->watch_pool, user, 1);
     list_init(&watch->watchers);
     list_add(&watch->watchers, &watcher->node);

@@ -58,7 +58,8 @@ void request_refuse_slowly(struct request *r, struct slice text)
     if (half_ms <= 0 || r->proxy->leaving)
         refuse_now(r);
     else
-        timer_start(tasks, &refusal->pause, half_ms < LOAD_REFUSAL_PAUSE_MS ? half_ms : LOAD_REFUSAL_PAUSE_MS);
+        timer_start(tasks, &refusal->pause,
+                    half_ms < LOAD_REFUSAL_PAUSE_MS ? half_ms : LOAD_REFUSAL_PAUSE_MS);
 }
 
 /* --- connections --- */
@@ -76,7 +77,8 @@ static void close_connections(void *ctx)
     struct proxy *proxy = ctx;
     struct buf *closing = &proxy->user_limits->closing;
     for (size_t i = 0; i < closing->n / sizeof(uint64_t); i++) {
-        struct grpc_roster_entry *entry = grpc_roster_find(proxy_connections_roster(proxy), ((uint64_t *)closing->p)[i]);
+        struct grpc_roster_entry *entry =
+            grpc_roster_find(proxy_connections_roster(proxy), ((uint64_t *)closing->p)[i]);
         if (entry) grpc_roster_close(proxy_connections_roster(proxy), entry);
     }
     buf_done(closing);
@@ -142,8 +144,10 @@ void user_limits_serve(struct request *r)
         r->rpc->handle(r);
         return;
     }
-    if (!pool_admits_request(&limits->memory, user, r->counted_bytes)) {
-        request_refuse(r, V2_CODE_TOO_MANY_REQUESTS, "the user has reached its share of the memory for requests (memoryBudgetBytes)");
+    if (!pool_admits_memory(&limits->memory, user, MEMORY_REQUESTS, r->counted_bytes)) {
+        request_refuse(
+            r, V2_CODE_TOO_MANY_REQUESTS,
+            "the user has reached its share of the memory for requests (memoryBudgetBytes)");
         return;
     }
     pool_claim_set(&r->memory_claim, &limits->memory, user, (int64_t)r->counted_bytes);
@@ -156,7 +160,8 @@ void user_limits_serve(struct request *r)
 bool user_limits_begin_wait(struct request *r, struct load_claim *claim)
 {
     struct slice user = user_of(r->proxy, &r->principal);
-    return !user.n || load_claim_take(claim, user_loads_find(r->proxy->user_limits->loads, user), LOAD_WAITING);
+    return !user.n || load_claim_take(claim, user_loads_find(r->proxy->user_limits->loads, user),
+                                      LOAD_WAITING);
 }
 
 /* --- reports --- */
@@ -185,7 +190,8 @@ void user_limits_init(struct proxy *proxy)
 {
     if (!proxy->access.account_sync) return;
     struct user_limits *limits = proxy->user_limits = must_zero(sizeof *limits);
-    limits->loads = user_loads_new(&(struct user_loads_options){proxy->tasks, &proxy->facts.name_servers, send_report, proxy});
+    limits->loads = user_loads_new(
+        &(struct user_loads_options){proxy->tasks, &proxy->facts.name_servers, send_report, proxy});
     timer_init(&limits->close, close_connections, proxy);
     proxy_connections_roster(proxy)->closed = user_limits_note_closed;
     proxy_connections_roster(proxy)->ctx = proxy;
