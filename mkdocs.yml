@@ -58,6 +58,7 @@ nav:
       - Add, drain and resize: operate/resizing.md
       - Object storage: operate/object-storage.md
       - Memory: operate/memory.md
+      - Limits that users share: operate/shared-limits.md
       - Benchmarking: operate/bench.md
       - Troubleshooting: operate/troubleshooting.md
       - Diagnosing a consumer group: operate/group-diagnosis.md

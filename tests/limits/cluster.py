@@ -221,9 +221,9 @@ def webhook_calls_at_once(site):
     publish_until_full(site, source, add_webhook(source, 1, "M"), 48, b"held", b"webhook calls")
 
 
-@scenario(heavy=True)
+@scenario(f"memoryBudgetBytes={64 * MIB}", heavy=True)
 def http_waits(site):
-    """128 filters on 33 brokers would be 4,224 waits."""
+    """192 filters on 33 brokers would be 6,336 waits. The budget allows 1,024 more connections."""
 
     def respond(request):
         if request.code == POP:
@@ -232,12 +232,12 @@ def http_waits(site):
             request.forward(site)
 
     brokers = [MockBroker(site, respond).register(site.names, name) for name in names(33)]
-    polls = [json.dumps({"topic": "M", "waitMs": 8000, "tags": tag}) for tag in names(128)]
+    polls = [json.dumps({"topic": "M", "waitMs": 8000, "tags": tag}) for tag in names(192)]
     for call in [begin_post(site, "/groups/G/receive", poll) for poll in polls]:
         answer = json.load(call.getresponse())
         assert answer.get("messages") == [], answer
     waits = sum(len(broker.received(NOTIFICATION)) for broker in brokers)
-    assert waits == 4096, waits
+    assert waits == 4096 + 2 * 1024, waits
 
 
 # --- Rules, mirrors and tools ---

@@ -1,9 +1,10 @@
 """The console's port, and messages over HTTP."""
 
 import hashlib
+import select
 import zlib
 
-from kit import console_visitor, security
+from kit import console_visitor, security, skylark
 from limits.harness import (
     COMMIT,
     COMPRESSED,
@@ -115,6 +116,20 @@ def http_receive_bytes(site):
     request = {"topic": "T", "maxMessages": 32, "waitMs": 20000}
     for count in 8, 1:
         assert len(site.web.api("POST", "/groups/G/receive", request).json["messages"]) == count
+
+
+@scenario(f"memoryBudgetBytes={64 * MIB}", heavy=True)
+def http_receives_at_once(site):
+    """The budget allows 1,024 more connections."""
+    poll, poller = compact({"topic": "T", "waitMs": 30000}), select.poll()
+    assert not post(site, "/groups/G/receive", compact({"topic": "T"}))
+    calls = [begin_post(site, "/groups/G/receive", poll) for _ in range(128 + 1024 + 72)]
+    for call in calls:
+        poller.register(call.sock, select.POLLIN)
+    skylark.wait_for("the refusals", lambda: len(poller.poll(0)) >= 72)
+    assert site.web.api("GET", "/topics").status == 200
+    ready = dict(poller.poll(0))
+    assert [c.getresponse().status for c in calls if c.sock.fileno() in ready] == [429] * 72
 
 
 @boundary(16 * MIB, "16")

@@ -401,15 +401,13 @@ def large_messages_are_spread_over_several_answers(binary, directory):
 def waiting_receives_leave_room_for_pages_and_end_with_their_client(binary, directory):
     cluster = start(binary, directory)
     api, poll = cluster.api, {"topic": "Orders", "waitMs": 30000}
-    waiting = [begin(api, RECEIVE, poll) for _ in range(200)]
+    waiting = [begin(api, RECEIVE, poll) for _ in range(300)]
 
     def answered():
         return select.select([connection.sock for connection in waiting], [], [], 0)[0]
 
-    skylark.wait_for("the refusals", lambda: len(answered()) == 200 - 128)
-    refused = answered()
-    assert {finish(c)[0] for c in waiting if c.sock in refused} == {429}
-    assert api.get("/topics")["topics"]
+    assert receive(api, waitMs=100) == []
+    assert api.get("/topics")["topics"] and not answered()
     for connection in waiting:
         connection.close()
     skylark.wait_for(
