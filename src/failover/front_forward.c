@@ -78,6 +78,11 @@ static void on_leader_request(void *ctx, struct call *call)
         return;
     }
     bool is_oneway = call->oneway;
+    if (is_oneway && call->code == REQUEST_CLOSE_CONNECTION) {
+        call_drop(call);
+        rpc_conn_close(upstream->client->conn, "closed by request");
+        return;
+    }
     struct rpc_request request = {
         .code = call->code,
         .original = call->frame,

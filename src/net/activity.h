@@ -22,6 +22,7 @@ struct activity {
     uint64_t last_user_id; /* Lets the owner skip activity_note_user(). */
     char *user;            /* The first user who was proved on it, or NULL. */
     bool is_shared;        /* It carries the requests of several users or clients. */
+    bool is_forwarded;     /* A follower has opened it for one client. */
     struct activity_sample older, newer;
 };
 

@@ -11,14 +11,15 @@ struct activity *rpc_conn_activity(struct rpc_conn *conn)
 
 struct connection_facts rpc_conn_facts(const struct rpc_conn *conn)
 {
+    bool is_undeclared = conn->activity.is_forwarded && !conn->is_relayed;
     return (struct connection_facts){
         .activity = &conn->activity,
         .totals = {tasks_mono_ms(&conn->hub->loop->tasks), conn->activity.requests,
                    conn_received_bytes(conn->conn), conn_written_bytes(conn->conn)},
         .origin = conn->origin,
         .protocol = SLICE("remoting"),
-        .is_relayed = conn->is_relayed,
-        .is_tls_unknown = !conn->has_origin || conn->is_tls_unknown,
+        .is_relayed = conn->is_relayed || is_undeclared,
+        .is_tls_unknown = !conn->has_origin || conn->is_tls_unknown || is_undeclared,
     };
 }
 

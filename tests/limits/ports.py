@@ -1,6 +1,7 @@
 """Connections, frames and files."""
 
 import contextlib
+import json
 import resource
 import socket
 import struct
@@ -227,3 +228,18 @@ def names_in_messages(site):
         popped = site.must(POP, pop_fields(queueId=-1, invisibleTime=100, pollTime=30000))
         assert b"r" * 255 in popped.body and b"c" * 108 in popped.body
         site.restart()
+
+
+@scenario()
+def listed_connections(site):
+    def listed(**fields):
+        return json.loads(remoting.call(site.process.broker_port, 90205, fields, expect=(0,))[1])
+
+    if resource.getrlimit(resource.RLIMIT_NOFILE)[0] < 6000:
+        raise suite.Skip("the limit of open files is too low")
+    for _ in range(5001):
+        last = site.cleanup.enter_context(remoting.connect(site.process.broker_port))
+        assert exchange(last, PROBE)
+    answer = listed()
+    assert len(answer["connections"]) == 5000 and answer["omitted"] > 0, answer["omitted"]
+    assert len(listed(search=f":{last.getsockname()[1]}")["connections"]) == 1

@@ -252,10 +252,7 @@ static void close_found(struct job *job)
 
 static void close_connection(struct job *job)
 {
-    if (job_param(job, "id").n)
-        start_survey(job, close_found);
-    else
-        job_fail(job, err_new(ERR_USAGE, "ID is empty; 'skylark admin connection list' shows it"));
+    start_survey(job, close_found);
 }
 
 static const struct param list_params[] = {

@@ -253,11 +253,11 @@ static void on_members(struct job *j)
     s->members = group_merge_connections(j);
     j->state = s;
     find_brokers_of_clients(j, &brokers);
-    admin_restart_deadline(j->admin); /* A silent broker has used up the time. */
+    admin_renew_deadline(j->admin); /* A silent broker has used up the time. */
     for (size_t i = 0; i < s->members.connections.count; i++) {
         struct slice client = s->members.connections.items[i].client_id;
         const struct reply *at = map_get(&brokers, client);
-        if (!at || ((only.n || is_short_form(j)) && !slice_eq(only, client))) continue;
+        if (!at || (only.n && !slice_eq(only, client))) continue;
         ask_member(j, &at->broker, client, param_has(j->params, "jstack"));
         asked++;
     }

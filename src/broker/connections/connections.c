@@ -66,6 +66,7 @@ void connections_note_request(struct broker *b, const struct call *call)
     struct activity *activity = rpc_conn_activity(call->conn);
     const struct principal *principal = &call->principal;
     activity->requests++;
+    if (call->frame->flag & FRAME_FLAG_FORWARDED) activity->is_forwarded = true;
     activity->is_shared |= is_from_server(call);
     if (usually(!principal->user_id || principal->user_id == activity->last_user_id)) return;
     /* A relay signs DECLARE_ORIGIN in its own name, on a connection that is one client's. */
@@ -163,6 +164,14 @@ void handle_get_connections(struct broker *b, struct call *call)
         send_list(b, call, &header);
 }
 
+/* A proxy's relay closes its client's connection too, but a follower would only connect again. */
+static void disconnect(struct rpc_conn *conn)
+{
+    if (rpc_conn_activity(conn)->is_forwarded)
+        rpc_conn_request(conn, &(struct rpc_request){REQUEST_CLOSE_CONNECTION});
+    rpc_conn_close(conn, "closed by request");
+}
+
 static err_t close_named(struct broker *b, const struct call *call,
                          const struct close_connection_header *header)
 {
@@ -170,7 +179,7 @@ static err_t close_named(struct broker *b, const struct call *call,
         struct connection_facts facts = facts_of(b, at.conn);
         if (!is_listed(at.conn, call) || !connection_is_named(&facts, header)) continue;
         err_t e = connection_admit_close(&facts, header);
-        if (!e) rpc_conn_close(at.conn, "closed by request");
+        if (!e) disconnect(at.conn);
         return e;
     }
     return connection_admit_close(NULL, header);

@@ -55,7 +55,7 @@ void handle_resource_use(struct broker *b, struct call *call)
     use->budget_bytes = budget_bytes == SIZE_MAX ? 0 : (int64_t)budget_bytes;
     for (enum memory_use kind = 0; kind < MEMORY_USES; kind++)
         use->budget_used_bytes += memory_used(kind);
-    use->message_bytes_in = metric_get(&b->metrics, METRIC_THROUGHPUT_IN);
+    use->message_bytes_in = (int64_t)store_counts(b->store).bytes;
     use->message_bytes_out = metric_get(&b->metrics, METRIC_THROUGHPUT_OUT);
     tasks_work(b->tasks, &reading->work);
 }
