@@ -53,6 +53,7 @@ nav:
       - TLS: operate/tls.md
       - Quotas: operate/quotas.md
       - Members and their health: operate/members.md
+      - Connections: operate/connections.md
       - Console: operate/console.md
       - Scaling: operate/scaling.md
       - Add, drain and resize: operate/resizing.md

@@ -9,8 +9,10 @@ import { brokerPage } from "./pages/brokers/configuration";
 import { drainPage } from "./pages/brokers/drain";
 import { brokersPage } from "./pages/brokers/list";
 import { clientsPage } from "./pages/clients";
+import { connectionsPage } from "./pages/connections";
 import { groupDeadLettersPage } from "./pages/dead-letters/group";
 import { deadLettersPage } from "./pages/dead-letters/list";
+import { definitionsPage } from "./pages/definitions";
 import { delayedPage } from "./pages/delayed";
 import { groupsPage } from "./pages/groups/list";
 import { groupPage } from "./pages/groups/page";
@@ -19,6 +21,7 @@ import { messagesPage } from "./pages/messages/page";
 import { mqttPage } from "./pages/mqtt/page";
 import { mqttSessionPage } from "./pages/mqtt/session";
 import { overviewPage } from "./pages/overview/page";
+import { quotasPage } from "./pages/quotas/page";
 import { topicsPage } from "./pages/topics/list";
 import { topicPage } from "./pages/topics/page";
 import { transactionsPage } from "./pages/transactions";
@@ -45,6 +48,9 @@ export const routes: readonly Route[] = [
   { path: "/webhooks", render: webhooksPage },
   { path: "/webhooks/:name", render: webhookPage },
   { path: "/clients", render: clientsPage },
+  { path: "/connections", render: connectionsPage },
+  { path: "/quotas", render: quotasPage },
+  { path: "/definitions", render: definitionsPage },
   { path: "/brokers", render: brokersPage },
   { path: "/brokers/:address", render: brokerPage },
   { path: "/brokers/:name/drain", render: drainPage },

@@ -49,8 +49,11 @@ function navigation(): HTMLElement {
     navigationLink("/webhooks", t.webhooks, "link"),
     h("p", null, t.cluster),
     navigationLink("/clients", t.clients, "client"),
+    navigationLink("/connections", t.connections, "plug"),
     navigationLink("/brokers", t.brokers, "broker"),
     navigationLink("/users", isSuper() ? t.users : t.ownRights, "user"),
+    navigationLink("/quotas", t.quotas, "gauge"),
+    navigationLink("/definitions", t.definitions, "download"),
     navigationLink("/audit", t.audit, "audit"),
   );
 }

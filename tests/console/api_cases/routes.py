@@ -7,7 +7,7 @@ import re
 from kit import replica_group, skylark, suite
 from kit.managed_cluster import ManagedCluster
 
-from api_cases import examples, messaging, site
+from api_cases import examples, messaging, operating, site
 from api_cases.client import Client, quote
 
 # Members that differ between two runs of a command, or that only the API adds.
@@ -64,6 +64,7 @@ def expect_reads_to_change_nothing(cluster, api):
                 statuses[target] = status
     described = {o["operationId"] for method, _, o in cluster.api.operations() if method == "GET"}
     tried = {cluster.api.find_operation("GET", t)["operationId"] for t in examples.READS}
+    tried |= operating.READS
     assert described - tried == {"getOpenApi", "getOperation"}, described - tried
     return statuses
 
@@ -86,6 +87,7 @@ def every_route_answers_as_documented(binary, directory):
     api.expect(200, "POST", "/session", {"username": "anyone", "password": "anything"})
     api.expect(200, "DELETE", "/session")
     messaging.call_each_route(cluster)
+    operating.call_each_route(cluster)
     untried = {operation["operationId"] for *_, operation in api.operations()} - api.succeeded
     untried -= {"startDrain", "cancelDrain", "removeBrokerGroup"}  # See the next case.
     assert untried == {"getOpenApi", "transferLeadership", "replaceReplicas"}, untried

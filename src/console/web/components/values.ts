@@ -35,6 +35,7 @@ function marked(toText: (value: number) => string): (value: Maybe<number>) => Ch
 export const number = marked(format.formatNumber);
 export const rate = marked(format.formatRate);
 export const bytes = marked(format.formatBytes);
+export const byteRate = marked((value) => format.formatBytes(Math.round(value)) + common.perSecond);
 export const percent = marked(format.formatPercent);
 export const duration = marked(format.formatDuration);
 

@@ -4,14 +4,16 @@ import { api, type Result, type RowOf } from "../lib/api";
 import { common } from "../lib/common.texts";
 import { type Child, h } from "../lib/dom";
 import type { Maybe } from "../lib/format";
+import { may } from "../lib/rights";
 import { button } from "./button";
 import { commandLine } from "./copy";
 import { openDialog } from "./dialog";
 import { disclosure } from "./fields";
-import { facts, stack } from "./layout";
+import { facts, row, stack } from "./layout";
 import { load } from "./load";
 import { notice } from "./notice";
 import { prose } from "./prose";
+import { groupRunningInfoButton } from "./running-info";
 import { text } from "./values";
 
 export type Question =
@@ -62,11 +64,13 @@ function explain(explanation: Explanation): Child {
 
 function openWhy(question: Question, title: string): void {
   const { about, ...query } = question;
+  const group = "group" in question && question.group;
   openDialog({ title, wide: true }, (dialog) => {
     const view = load<Explanation & { brokers?: Explanation[] }>(dialog, {
       fetch: (signal) => api.get(`/why/${about}`, { query, signal }),
       render: (answer) => [
         (answer.brokers ?? [answer]).map(explain),
+        group && may("Get", "Group", group) && row(groupRunningInfoButton(group)),
         answer.command && commandLine(answer.command),
       ],
     });

@@ -104,6 +104,7 @@ function jsonMethod(method: string) {
 export const api = {
   get: jsonMethod("GET"),
   post: jsonMethod("POST"),
+  put: jsonMethod("PUT"),
   patch: jsonMethod("PATCH"),
   delete: jsonMethod("DELETE"),
   async bytes(path: string, options: RequestOptions = {}): Promise<Uint8Array<ArrayBuffer>> {

@@ -77,6 +77,7 @@ export function mayOpen(url: string): boolean {
     case "mirrors":
     case "brokers":
       return may("Get", "Cluster");
+    case "definitions":
     case "audit":
       return isSuper();
     default:

@@ -11,6 +11,7 @@ import type { Page } from "../../lib/router";
 import { replacementsView } from "./machines";
 import { membersCard } from "./members";
 import { brokerLink, replicasView } from "./replicas";
+import { resourcesView } from "./resources";
 import { t } from "./texts";
 
 const REFRESH_MS = 5000;
@@ -57,5 +58,6 @@ export function brokersPage(page: Page): void {
     list.element,
     members,
     replicasView(page, list.refresh),
+    resourcesView(page),
   );
 }

@@ -3,6 +3,7 @@
 import { excerpt } from "../../components/excerpt";
 import { type Lag, lagColumns, totalLag } from "../../components/lag";
 import { card } from "../../components/layout";
+import { runningInfoButton } from "../../components/running-info";
 import { table, type TableState } from "../../components/table";
 import { badge, muted, text, topicLink, unknown } from "../../components/values";
 import { common } from "../../lib/common.texts";
@@ -44,7 +45,7 @@ function activityOf({ idle }: Member): Child {
   return idle ? badge(t.idle, "warning") : badge(t.active, "ok");
 }
 
-export function membersCard({ members = [] }: Group, state: TableState): HTMLElement {
+export function membersCard({ groupName, members = [] }: Group, state: TableState): HTMLElement {
   const library = ({ language, version }: Member) => excerpt([language, version].join(" ").trim());
   const protocol = ({ kind }: Member) => text(kind && PROTOCOLS[kind]);
   return card(
@@ -69,6 +70,11 @@ export function membersCard({ members = [] }: Group, state: TableState): HTMLEle
         { label: t.library, key: "language", optional: true, cell: library },
         { label: t.queues, key: "queues", numeric: true },
         { label: t.state, key: "idle", cell: activityOf },
+        {
+          label: common.actions,
+          actions: true,
+          cell: ({ clientId }) => clientId && runningInfoButton(groupName, clientId),
+        },
       ],
       empty: { icon: "client", title: t.noMembers, hint: t.noMembersHint },
     }),
