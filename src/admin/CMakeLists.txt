@@ -37,6 +37,7 @@ room(admin
     cluster/connections.c
     cluster/doctor.c
     cluster/doctor_bridges.c
+    cluster/doctor_dedup.c
     cluster/doctor_differences.c
     cluster/doctor_groups.c
     cluster/doctor_host.c

@@ -107,6 +107,8 @@ static void on_shard_registered(void *ctx)
 {
     struct host *h = ctx;
     if (++h->registered_count != h->shard_count || h->stopping) return;
+    /* A shard that was removed from its cluster never registers. */
+    for (size_t i = 0; h->namesrv && i < h->shard_count; i++) namesrv_give_up_group(h->namesrv, slice_text(h->shard_configs[i]->broker.name));
     if (h->start_file) start_file_apply(h->start_file);
     else host_print_registered(h);
 }
@@ -152,6 +154,7 @@ static err_t open_next_shard(struct host *h)
     if (e) return e;
     struct shard *shard = &h->shards[h->shard_count++];
     e = shard_open(shard, &o);
+    if (!e && h->namesrv) namesrv_await_group(h->namesrv, slice_text(o.config->broker.cluster), slice_text(o.config->broker.name));
     note_certificate(shard, shard->tls.certificate);
     return advise(e, h->namesrv ? "broker.listenPort" : "listenPort");
 }

@@ -5,6 +5,7 @@
 #include "broker/layout/layout.h"
 #include "broker/state.h"
 #include "codec/body/body_register.h"
+#include "codec/dedup_route.h"
 
 enum {
     WHOLE_MAX_BYTES = FRAME_MAX_BYTES - (64 << 10),
@@ -174,8 +175,9 @@ void registration_encode_part(struct broker *broker, const struct map *names,
     list_topics(broker, names, &arena, &body.table);
     for (size_t i = 0; i < body.table.topics.count; i++) {
         struct topic_config *topic = &body.table.topics.items[i];
-        /* Name servers use only those of ordered topics. */
-        if (!layout_find(broker, topic->name)) topic->attributes.count = 0;
+        /* Name servers use only those of ordered and deduplicated topics. */
+        if (!layout_find(broker, topic->name) && !dedup_window_of(topic))
+            topic->attributes.count = 0;
     }
     if (!body.table.mappings.count) {
         body.table.mappings.items = &marker;

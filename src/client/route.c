@@ -258,11 +258,6 @@ bool routes_lack_master(const struct topic_state *t)
     return false;
 }
 
-static bool can_send_to(const struct topic_route *r, const struct route_queues *q)
-{
-    return q->perm & PERM_WRITE && q->write_queues > 0 && has_master(r, q->broker);
-}
-
 /* "b0:4;b1:4": the queues of an ordered topic, which stay the same while a broker is away, so that no key moves. Errors: BODY. */
 static err_t make_ordered_queues(struct topic_state *t)
 {
@@ -283,6 +278,16 @@ static err_t make_ordered_queues(struct topic_state *t)
     return NULL;
 }
 
+static err_t note_closed(struct topic_state *t, const struct write_ranges *ranges)
+{
+    assert(ranges->queue_count == t->count);
+    bool *next = t->is_closed = arena_take(&t->arena, t->count + 1);
+    if (!next) return err_new(ERR_OUT_OF_MEMORY, NULL);
+    for (size_t i = 0; i < ranges->count; i++)
+        for (int32_t id = 0; id < ranges->items[i].count; id++) *next++ = !ranges->items[i].master.p;
+    return NULL;
+}
+
 /* An operator's ORDER_TOPIC_CONFIG takes precedence, as in the official clients. */
 static err_t note_layout(struct topic_state *t)
 {
@@ -290,13 +295,8 @@ static err_t note_layout(struct topic_state *t)
     if (!t->route.layout || !slice_eq(t->route.layout->queues, t->route.order)) return NULL;
     err_t e = write_ranges_build(&t->route, &t->arena, &ranges);
     if (e) return e;
-    assert(ranges.queue_count == t->count);
-    bool *next = t->is_closed = arena_take(&t->arena, t->count + 1);
-    if (!next) return err_new(ERR_OUT_OF_MEMORY, NULL);
-    for (size_t i = 0; i < ranges.count; i++)
-        for (int32_t id = 0; id < ranges.items[i].count; id++) *next++ = !ranges.items[i].master.p;
     t->layout_version = t->route.layout->version;
-    return NULL;
+    return note_closed(t, &ranges);
 }
 
 /* All of them, also while a broker is away, so that no key moves. */
@@ -309,33 +309,39 @@ static err_t make_logical_queues(struct topic_state *t)
     return NULL;
 }
 
+/* Those of the writable groups that have a master or are awaited. A layout counts only as `order`. */
+static err_t make_ranged_queues(struct topic_state *t)
+{
+    struct topic_route route = t->route;
+    struct write_ranges ranges;
+    route.layout = NULL;
+    err_t e = write_ranges_build(&route, &t->arena, &ranges);
+    if (e) return e;
+    if (ranges.queue_count > QUEUES_MAX) return err_new(ERR_BODY, "the route has more than %d queues", QUEUES_MAX);
+    t->queues = arena_take(&t->arena, (ranges.queue_count + 1) * sizeof *t->queues);
+    if (!t->queues) return err_new(ERR_OUT_OF_MEMORY, NULL);
+    for (size_t i = 0; i < ranges.count; i++) {
+        char *room = arena_take(&t->arena, ranges.items[i].broker.n + 1);
+        if (!room) return err_new(ERR_OUT_OF_MEMORY, NULL);
+        const char *broker = slice_place(&room, ranges.items[i].broker);
+        for (int32_t id = 0; id < ranges.items[i].count; id++) t->queues[t->count++] = (struct sky_queue){broker, id};
+    }
+    return route.dedup ? note_closed(t, &ranges) : NULL;
+}
+
 static err_t make_queues(struct topic_state *t)
 {
-    size_t count = 0, to_read = 0;
+    size_t to_read = 0;
     for (size_t i = 0; i < t->route.queues.count; i++) {
         const struct route_queues *q = &t->route.queues.items[i];
-        if (can_send_to(&t->route, q)) count += (size_t)q->write_queues;
         if (q->read_queues > 0) to_read += (size_t)q->read_queues;
-        if (count > QUEUES_MAX || to_read > QUEUES_MAX)
+        if (to_read > QUEUES_MAX)
             return err_new(ERR_BODY, "the route has more than %d queues", QUEUES_MAX);
     }
     err_t e = logical_route_build(&t->route, &t->arena, &t->logical);
     if (e || t->logical.count) return e ? e : make_logical_queues(t);
     if (t->route.order.n) return make_ordered_queues(t) ?: note_layout(t);
-    t->queues = arena_take(&t->arena, (count + 1) * sizeof *t->queues);
-    if (!t->queues) return err_new(ERR_OUT_OF_MEMORY, NULL);
-    for (size_t i = 0; i < t->route.queues.count; i++) {
-        const struct route_queues *q = &t->route.queues.items[i];
-        if (!can_send_to(&t->route, q)) continue;
-        struct buf name = BUF_EMPTY;
-        buf_put_slice(&name, q->broker);
-        buf_put_u8(&name, 0);
-        const char *broker = (const char *)arena_copy(&t->arena, buf_slice(&name)).p;
-        buf_done(&name);
-        if (!broker) return err_new(ERR_OUT_OF_MEMORY, NULL);
-        for (int32_t id = 0; id < q->write_queues; id++) t->queues[t->count++] = (struct sky_queue){broker, id};
-    }
-    return NULL;
+    return make_ranged_queues(t);
 }
 
 /* A topic that is made will have the queues of the default topic, but no more than its sender wants. */

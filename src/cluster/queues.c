@@ -3,6 +3,7 @@
 #include "cluster/view.h"
 #include "codec/bytes/java_hash.h"
 #include "codec/bytes/jump_hash.h"
+#include "codec/dedup_route.h"
 #include "codec/logical_route.h"
 
 #include <stdlib.h>
@@ -37,6 +38,23 @@ const struct write_queue *topic_queues_for_key(const struct topic_queues *queues
 {
     size_t count = queues->writable.count;
     return count ? &queues->writable.items[jump_hash(java_hash(key), count)] : NULL;
+}
+
+struct write_queue topic_queues_find_again(const struct topic_queues *queues, struct slice owner,
+                                           int32_t id)
+{
+    if (queues->logical.count && (size_t)id < queues->writable.count)
+        return queues->writable.items[id];
+    return (struct write_queue){topic_queues_find_broker(queues, owner) ?: &absent, owner, id};
+}
+
+struct write_queue topic_queues_for_id(const struct topic_queues *queues, struct slice id)
+{
+    if (queues->logical.count)
+        return queues->writable.items[dedup_route_choose_logical(id, queues->writable.count)];
+    struct dedup_target target = dedup_route_choose(&queues->route, id);
+    if (target.is_awaited) return (struct write_queue){&absent, target.broker, target.queue_id};
+    return topic_queues_find_again(queues, target.broker, target.queue_id);
 }
 
 int64_t topic_queues_version(const struct topic_queues *queues, bool is_keyed)
@@ -154,6 +172,7 @@ err_t topic_queues_new(struct slice topic, const struct topic_route *route,
         topic_queues_unref(queues);
         return e;
     }
+    queues->route = copy;
     queues->layout_version = route_layout_version(&copy, true);
     *out = queues;
     return NULL;

@@ -2,6 +2,8 @@
 
 #include "codec/bytes/java_hash.h"
 #include "codec/bytes/jump_hash.h"
+#include "codec/dedup_route.h"
+#include "codec/remoting/quota_refusal.h"
 
 enum { PAUSE_MS = 200 };
 
@@ -20,6 +22,11 @@ static void give_up(struct sender *sender)
 {
     err_t e = sender->failure;
     sender->failure = NULL;
+    finish(sender, e, NULL);
+}
+
+void sender_refuse(struct sender *sender, err_t e)
+{
     finish(sender, e, NULL);
 }
 
@@ -119,14 +126,23 @@ static err_t explain_lack_of_queues(const struct sender *sender)
 
 static err_t choose_queue(struct sender *sender)
 {
+    if (sender->kept_owner.n) {
+        sender->queue =
+            topic_queues_find_again(sender->queues, sender->kept_owner, sender->queue.id);
+        return NULL;
+    }
     const struct write_queue *queues;
     size_t count = find_candidates(sender, &queues);
     if (sender->broker_name.n && (sender->queue_id >= 0 || !count))
         return choose_named_queue(sender, queues, count);
     if (!count) return explain_lack_of_queues(sender);
-    sender->queue = sender->message_group.n
-                        ? queues[jump_hash(java_hash(sender->message_group), count)]
-                        : rotate(sender, queues, count);
+    bool spans_groups = !sender->broker_name.n || sender->queues->logical.count;
+    if (sender->message_group.n)
+        sender->queue = queues[jump_hash(java_hash(sender->message_group), count)];
+    else if (sender->deduplicates && sender->dedup_id.n && spans_groups)
+        sender->queue = topic_queues_for_id(sender->queues, sender->dedup_id);
+    else
+        sender->queue = rotate(sender, queues, count);
     return NULL;
 }
 
@@ -146,7 +162,7 @@ static void miss_route(struct sender *sender, err_t e)
     try_again(sender, e);
 }
 
-/* A broker that has let a send time out does not get it again. */
+/* A broker that has let a send time out does not get it again, unless it recognizes repeats. */
 static void send_to_queue(struct sender *sender)
 {
     struct slice address = sender->queue.broker->address;
@@ -154,7 +170,8 @@ static void send_to_queue(struct sender *sender)
         try_again(sender,
                   err_new(ERR_NOT_AVAILABLE, "the queue of %.*s has no master that takes sends",
                           SLICE_ARG(sender->queue.owner)));
-    else if (err_code(sender->failure) == ERR_TIMEOUT && slice_eq(address, sender->failed_at))
+    else if (err_code(sender->failure) == ERR_TIMEOUT && slice_eq(address, sender->failed_at) &&
+             !sender->deduplicates)
         give_up(sender);
     else
         sender->transmit(sender, &sender->queue);
@@ -170,6 +187,7 @@ static void on_route(struct route_waiter *waiter, err_t e, struct topic_queues *
     }
     topic_queues_unref(sender->queues);
     sender->queues = topic_queues_ref(queues);
+    sender->deduplicates = queues->route.dedup;
     e = choose_queue(sender);
     if (!e)
         send_to_queue(sender);
@@ -182,8 +200,10 @@ static void on_route(struct route_waiter *waiter, err_t e, struct topic_queues *
 /* --- the reply --- */
 
 /* Another broker, or the same one under a new route, may take the send. */
-static bool is_passing(const struct sender *sender, int32_t code)
+static bool is_passing(const struct sender *sender, const struct frame *reply)
 {
+    int32_t code = reply->code;
+    if (reply_is_quota_refusal(reply)) return false;
     if (code == RESPONSE_SERVICE_NOT_AVAILABLE || code == RESPONSE_NOT_LEADER_FOR_QUEUE)
         return true;
     bool may_be_local = code == RESPONSE_SYSTEM_BUSY || code == RESPONSE_TOPIC_NOT_EXIST ||
@@ -191,13 +211,21 @@ static bool is_passing(const struct sender *sender, int32_t code)
     return may_be_local && !sender->try_count;
 }
 
+/* A key must follow a change of its layout, or it would lose its order. */
+static void keep_queue(struct sender *sender)
+{
+    if (sender->deduplicates && !sender->message_group.n && !sender->kept_owner.n)
+        sender->kept_owner = arena_copy(sender->context.arena, sender->queue.owner);
+}
+
 static void on_reply(struct link_request *request, err_t e, const struct frame *reply)
 {
     struct sender *sender = LIST_OWNER(request, struct sender, request);
     struct send_reply_header stored;
     if (!e) e = sender->context.error_of(reply);
-    if (e && (reply ? is_passing(sender, reply->code) : err_code(e) != ERR_MESSAGE_ILLEGAL)) {
+    if (e && (reply ? is_passing(sender, reply) : err_code(e) != ERR_MESSAGE_ILLEGAL)) {
         sender->failed_at = arena_copy(sender->context.arena, sender->queue.broker->address);
+        if (dedup_may_be_stored(reply, err_code(e))) keep_queue(sender);
         try_again(sender, e);
         return;
     }
@@ -221,7 +249,7 @@ void sender_transmit(struct sender *sender, struct rpc_request message)
 void sender_start(struct sender *sender)
 {
     sender->waiter.done = on_route;
-    sender->failed_at = SLICE("");
+    sender->failed_at = sender->kept_owner = SLICE("");
     sender->try_count = 0;
     sender->begun_ms = tasks_mono_ms(rpc_tasks(sender->context.links->loop));
     timer_init(&sender->pause, find_route, sender);

@@ -98,6 +98,32 @@ static void add_route(struct cluster_view *all, const struct map *groups,
     }
 }
 
+/* A group is awaited while any name server awaits it. One that has restarted since the loss does
+ * not know the number of its queues. */
+static void merge_dedup(const struct cluster_view *views, size_t count, struct arena *arena,
+                        struct topic_route *out)
+{
+    struct route_dedup all = {0};
+    struct map awaited = MAP_EMPTY;
+    struct map_entry *entry;
+    for (size_t i = 0; i < count; i++) {
+        const struct route_dedup *dedup = views[i].route.dedup;
+        if (dedup && dedup->window_s > all.window_s) all.window_s = dedup->window_s;
+        for (size_t k = 0; dedup && k < dedup->awaited.count; k++) {
+            struct route_queues *part = &dedup->awaited.items[k];
+            if (part->write_queues || !map_get(&awaited, part->broker))
+                map_put(&awaited, part->broker, part);
+        }
+    }
+    for (size_t at = 0; (entry = map_next(&awaited, &at));) {
+        const struct route_queues *part = entry->value;
+        APPEND(arena, all.awaited, *part);
+    }
+    map_done(&awaited);
+    if (all.window_s) out->dedup = arena_take(arena, sizeof all);
+    if (out->dedup) *out->dedup = all;
+}
+
 err_t cluster_view_merge(const struct cluster_view *views, size_t count, struct arena *arena,
                          struct cluster_view *out)
 {
@@ -118,6 +144,7 @@ err_t cluster_view_merge(const struct cluster_view *views, size_t count, struct 
             if (!map_put(&topics, topic, arena)) APPEND(arena, all.list.topics, topic);
         }
     }
+    merge_dedup(views, count, arena, &all.route);
     map_done_with(&groups, free);
     map_done(&topics);
     if (arena->has_refused) return err_new(ERR_BODY, "the name servers' answers are too large");

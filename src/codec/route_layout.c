@@ -72,6 +72,19 @@ static void list_live(const struct topic_route *route, struct write_ranges *live
     qsort(live->items, live->count, sizeof *live->items, compare_ranges);
 }
 
+/* An awaited group keeps its place, so that a repeat with a key finds its first copy. */
+static void list_awaited(const struct route_dedup *dedup, struct write_ranges *ranges)
+{
+    size_t live_count = ranges->count;
+    for (size_t i = 0; i < dedup->awaited.count; i++) {
+        const struct route_queues *part = &dedup->awaited.items[i];
+        struct write_range range = {part->broker, part->write_queues};
+        if (!bsearch(&range, ranges->items, live_count, sizeof range, compare_ranges))
+            add_range(ranges, range);
+    }
+    qsort(ranges->items, ranges->count, sizeof *ranges->items, compare_ranges);
+}
+
 static void list_layout(struct slice list, const struct write_ranges *live,
                         struct write_ranges *ranges)
 {
@@ -87,7 +100,7 @@ static void list_layout(struct slice list, const struct write_ranges *live,
 err_t write_ranges_build(const struct topic_route *route, struct arena *arena,
                          struct write_ranges *out)
 {
-    size_t count = 0;
+    size_t count = route->dedup ? route->dedup->awaited.count : 0;
     if (route->layout && !count_ranges(route->layout->queues, &count))
         return err_new(ERR_BODY,
                        "a route's layout must be BROKER:COUNT;BROKER:COUNT, with at most %d queues",
@@ -97,6 +110,7 @@ err_t write_ranges_build(const struct topic_route *route, struct arena *arena,
     struct write_ranges live = {room}, layout = {room + route->queues.count};
     list_live(route, &live);
     if (route->layout) list_layout(route->layout->queues, &live, &layout);
+    if (!route->layout && route->dedup) list_awaited(route->dedup, &live);
     *out = route->layout ? layout : live;
     return NULL;
 }

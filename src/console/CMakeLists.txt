@@ -16,6 +16,7 @@ room(console
     messaging/delivery.c
     messaging/exchange.c
     messaging/handle.c
+    messaging/idempotency.c
     messaging/lease.c
     messaging/message_json.c
     messaging/messaging.c

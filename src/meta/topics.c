@@ -3,7 +3,7 @@
 #include "base/map.h"
 #include "base/memory_budget.h"
 #include "codec/lmq.h"
-#include "codec/dedup.h"
+#include "codec/dedup_route.h"
 #include "meta/attributes.h"
 #include "meta/names.h"
 #include "meta/topics_file.h"
@@ -92,13 +92,6 @@ bool topics_may_have_retries(const struct topics *t, struct slice topic)
 }
 
 /* A file may hold any text in this attribute. */
-static int32_t dedup_window_of(const struct topic_config *config)
-{
-    int64_t seconds;
-    if (!slice_to_i64(attribute(config, SLICE(ATTRIBUTE_DEDUP_WINDOW)), &seconds) || seconds < 0) return 0;
-    return seconds < DEDUP_WINDOW_MAX_S ? (int32_t)seconds : DEDUP_WINDOW_MAX_S;
-}
-
 static bool takes_copies(struct slice name)
 {
     return topic_name_is_retry(name) || topic_name_is_dead_letter(name);

@@ -10,6 +10,7 @@ room(namesrv
     namesrv.c
     notify.c
     reply_cache.c
+    route_awaited.c
     route_entries.c
     route_layouts.c
     route_query.c
@@ -20,6 +21,7 @@ room(namesrv
     kv_test.c
     namesrv_test.c
     reply_cache_test.c
+    route_awaited_test.c
     route_layouts_test.c
     route_scale_test.c
     route_table_test.c

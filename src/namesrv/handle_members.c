@@ -44,14 +44,26 @@ void handle_get_members(struct namesrv *ns, struct call *call)
     arena_done(&arena);
 }
 
+void namesrv_await_group(struct namesrv *ns, struct slice cluster, struct slice group)
+{
+    route_table_await(ns->routes, cluster, group, 0);
+}
+
+void namesrv_give_up_group(struct namesrv *ns, struct slice group)
+{
+    if (!route_table_has_group(ns->routes, group)) route_table_stop_awaiting(ns->routes, group);
+}
+
 void handle_forget_member(struct namesrv *ns, struct call *call)
 {
     struct forget_member_header header;
     err_t e = header_decode(&forget_member_kind, call->frame, &header);
-    if (e)
+    if (e) {
         call_fail(call, e);
-    else
-        known_members_forget(ns->members, header.name, call);
+        return;
+    }
+    namesrv_give_up_group(ns, header.name);
+    known_members_forget(ns->members, header.name, call);
 }
 
 void namesrv_list_absent(const struct namesrv *ns, struct arena *arena, struct cluster_info *info)

@@ -119,14 +119,32 @@ static void reroute(const struct write_ranges *ranges, struct arena *arena, stru
     buf_done(&text);
 }
 
+static bool is_of_separate_master(const struct shared_layout *layout,
+                                  const struct topic_route *route)
+{
+    for (size_t i = 0; i < route->queues.count; i++) {
+        if (slice_eq(route->queues.items[i].broker, layout->id)) return true;
+    }
+    return false;
+}
+
+/* The layout of the last separate master would take over the keys of the awaited ones. */
+static bool omits_awaited(const struct shared_layout *layout, const struct topic_route *route)
+{
+    for (size_t i = 0; route->dedup && i < route->dedup->awaited.count; i++) {
+        const struct route_queues *part = &route->dedup->awaited.items[i];
+        if (part->write_queues && !slice_eq(part->broker, layout->id))
+            return is_of_separate_master(layout, route);
+    }
+    return false;
+}
+
 /* A resize or drain does not update the operator's list. But a separate master, whose layout has
  * its name as the id, cannot speak for the others in that list while they are down. */
 static bool replaces_order(const struct shared_layout *newest, const struct topic_route *route)
 {
     if (newest->layout.version <= FIRST_VERSION_MAX) return !route->order.n;
-    bool is_separate = false;
-    for (size_t i = 0; i < route->queues.count; i++)
-        is_separate |= slice_eq(route->queues.items[i].broker, newest->id);
+    bool is_separate = is_of_separate_master(newest, route);
     struct slice rest = route->order, range, broker;
     while (is_separate && rest.n && slice_split(&rest, ';', &range)) {
         if (slice_split(&range, ':', &broker) && !slice_eq(broker, newest->id)) return false;
@@ -138,7 +156,7 @@ void route_add_layout(const struct topic *topic, struct arena *arena, struct top
 {
     const struct shared_layout *newest = find_newest(topic);
     struct write_ranges ranges;
-    if (!newest || route->mappings.count) return;
+    if (!newest || route->mappings.count || omits_awaited(newest, route)) return;
     route->layout = arena_take(arena, sizeof *route->layout);
     *route->layout = newest->layout;
     err_t e = write_ranges_build(route, arena, &ranges);

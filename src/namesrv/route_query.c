@@ -1,3 +1,4 @@
+#include "namesrv/route_awaited.h"
 #include "namesrv/route_layouts.h"
 
 #include <strings.h>
@@ -82,6 +83,7 @@ bool route_table_route(const struct route_table *t, const struct route_question 
         *m = e->mapping->mapping;
         m->broker = slice_text(e->group->name);
     }
+    route_add_dedup(t, topic, arena, out);
     if (is_whole) route_add_layout(topic, arena, out);
     return true;
 }

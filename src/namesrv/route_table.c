@@ -1,3 +1,5 @@
+#include "codec/dedup_route.h"
+#include "namesrv/route_awaited.h"
 #include "namesrv/route_entries.h"
 #include "namesrv/route_layouts.h"
 #include "base/log.h"
@@ -43,6 +45,7 @@ void route_table_free(struct route_table *t)
     struct map_entry *e;
     if (!t) return;
     for (size_t at = 0; (e = map_next(&t->groups, &at));) remove_group(t, e->value);
+    awaited_done(t);
     map_done(&t->topics);
     map_done(&t->groups);
     map_done_with(&t->by_conn, free);
@@ -139,6 +142,7 @@ static struct broker *find_id(const struct group *g, int64_t id)
 static void take_out(struct route_table *t, struct group *g, struct broker *b)
 {
     size_t at = 0;
+    if (b->id == 0) awaited_add_group(t, g);
     while (g->brokers[at] != b) at++;
     memmove(g->brokers + at, g->brokers + at + 1, (g->count - at - 1) * sizeof *g->brokers);
     g->count--;
@@ -311,6 +315,12 @@ static void drop_unlisted(struct route_table *t, const struct group *g)
         if (e->list_number != g->list.number) drop_entry(t, e);
 }
 
+static void set_window(struct route_table *t, struct entry *e, int32_t window_s)
+{
+    t->generation += e->dedup_window_s != window_s;
+    e->dedup_window_s = window_s;
+}
+
 /* all: also those the table has already. */
 static void take_topics(struct route_table *t, struct group *g, const struct registration *r, bool all, bool read_only)
 {
@@ -325,6 +335,7 @@ static void take_topics(struct route_table *t, struct group *g, const struct reg
                                  .perm = read_only ? c->perm & ~PERM_WRITE : c->perm, .sys_flag = c->sys_flag};
         if (!e || all) e = put_entry(t, c->name, g, &q);
         e->list_number = g->list.number;
+        if (r->id == 0) set_window(t, e, dedup_window_of(c));
         if (r->id == 0 && entry_set_layout(e, c)) t->generation++;
     }
     for (size_t i = 0; i < table->mappings.count; i++) put_mapping(t, g, &table->mappings.items[i], all);
@@ -393,6 +404,7 @@ enum registered route_table_register(struct route_table *t, const struct registr
     struct broker *b = seat(t, g, r, now_ms, &changed);
     bool prime_slave = r->knows_acting_master && b->id != 0 && g->brokers[0] == b;
     if (b->id == 0 || prime_slave) take_topics(t, g, r, changed, prime_slave && g->enable_acting_master);
+    if (b->id == 0 && r->is_last_part) route_table_stop_awaiting(t, r->group);
     if (b->id == 0) g->elects = b->version.state_version > 0;
     note_loss(g, now_ms);
     tell_master(g, b, out_master);
@@ -445,6 +457,7 @@ size_t route_table_expire(struct route_table *t, int64_t now_ms)
     size_t count = 0;
     for (size_t at = 0; (e = map_next(&t->groups, &at));) count += sweep(t, e->value, is_silent, &now_ms, "silent");
     route_table_note_losses(t, now_ms);
+    awaited_expire(t, now_ms);
     return count;
 }
 
@@ -473,6 +486,7 @@ int32_t route_table_set_writable(struct route_table *t, struct slice group, bool
 void route_table_delete_topic(struct route_table *t, struct slice name, struct slice cluster)
 {
     struct topic *topic = map_get(&t->topics, name);
+    awaited_remove_topic(t, name, cluster);
     if (!topic) return;
     struct list_node *next = topic->entries.head.next;
     for (bool last = false; !last;) {   /* the topic may be freed with its last entry */

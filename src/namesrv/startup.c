@@ -198,6 +198,15 @@ void startup_note_registration(struct startup *startup, const struct register_br
         startup->expected_masters = 0;
 }
 
+/* A group that is saved as down may have run until its next registration was due. */
+static int64_t time_down_ms(const struct namesrv *ns, const struct cluster_member *group)
+{
+    enum { REGISTRATION_PERIOD_MAX_MS = 60000 };
+    int64_t recent_ms = tasks_wall_ms(ns->tasks) - REGISTRATION_PERIOD_MAX_MS;
+    bool is_dated = group->state == MEMBER_DOWN && group->last_seen_ms > 0;
+    return is_dated && group->last_seen_ms < recent_ms ? recent_ms - group->last_seen_ms : 0;
+}
+
 struct startup *startup_new(struct namesrv *ns, bool has_saved_list)
 {
     struct startup *startup = must_alloc(sizeof *startup);
@@ -207,8 +216,9 @@ struct startup *startup_new(struct namesrv *ns, bool has_saved_list)
     struct cluster_members saved = known_members_list(ns->members, &arena);
     for (size_t i = 0; i < saved.list.count; i++) {
         const struct cluster_member *member = &saved.list.items[i];
-        if (member->kind == MEMBER_BROKER && member->state == MEMBER_UNKNOWN)
-            await_group(startup, member->name, member->address);
+        if (member->kind != MEMBER_BROKER) continue;
+        if (member->state == MEMBER_UNKNOWN) await_group(startup, member->name, member->address);
+        route_table_await(ns->routes, member->cluster, member->name, time_down_ms(ns, member));
     }
     arena_done(&arena);
     timer_init(&startup->check, on_check, startup);

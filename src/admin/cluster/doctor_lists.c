@@ -165,6 +165,13 @@ static void check_dead_letters(struct job *job)
                        check_groups);
 }
 
+void doctor_dead_letters(struct job *job)
+{
+    struct examination *examination = job->state;
+    listings_of_topics(job, (struct topic_summaries_header){.dead_letters = true}, SIZE_MAX,
+                       &examination->listings, check_dead_letters);
+}
+
 /* --- routes --- */
 
 /* A name server must know each topic of a broker, except the pop retry topics of classes. */
@@ -207,8 +214,7 @@ static void check_routes(struct job *job)
             if (!lists->list.items[k]->code) check_route(job, listing, lists->list.items[k]);
         }
     }
-    listings_of_topics(job, (struct topic_summaries_header){.dead_letters = true}, SIZE_MAX,
-                       &examination->listings, check_dead_letters);
+    doctor_dedup(job);
 }
 
 void doctor_lists(struct job *job)

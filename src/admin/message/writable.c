@@ -53,7 +53,7 @@ err_t writable_choose(const struct topic_route *route, struct slice topic,
     struct writable_queue chosen =
         e ? *queue : choose(route, &ranges, &logical, message_group, *queue);
     arena_done(&arena);
-    if (!e && !chosen.broker.address.p && chosen.broker.name.n && route->layout)
+    if (!e && !chosen.broker.address.p && chosen.broker.name.n && (route->layout || route->dedup))
         e = err_new(ERR_NOT_AVAILABLE,
                     "the message group belongs to broker %.*s, which is down or read-only",
                     SLICE_ARG(chosen.broker.name));

@@ -61,6 +61,7 @@ static bool write_topic(struct topic_walk *topics, const struct topic *topic)
             row.out_tps = history_live_rate(walk->broker, STATS_TOPIC_OUT, row.name);
         }
     }
+    if (topic->dedup_window_s) row.dedup_window_s = topic->dedup_window_s;
     bean_write(&walk->json, &topic_summary_bean, &row);
     walk->budget -= COST_OF_ROW;
     return true;

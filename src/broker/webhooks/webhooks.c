@@ -4,7 +4,9 @@
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/webhooks/hook.h"
+#include "codec/dedup.h"
 #include "codec/route_layout.h"
+#include "codec/stored/properties.h"
 
 #include <stdlib.h>
 
@@ -140,6 +142,15 @@ static void on_stored(void *ctx, err_t e, const struct rpc_reply *reply)
     }
 }
 
+/* Each webhook has its own keys, so that its caller cannot suppress the messages of others. */
+static void put_dedup_id(const struct hook *hook, struct slice key, struct buf *properties)
+{
+    struct buf id = BUF_EMPTY;
+    buf_printf(&id, "webhook %.*s %.*s", SLICE_ARG(hook->name), SLICE_ARG(key));
+    properties_put(properties, SLICE(PROPERTY_DEDUP_ID), buf_slice(&id));
+    buf_done(&id);
+}
+
 /* The topic is its own default topic, so a webhook never creates it. */
 static err_t store(struct broker *b, struct call *call, struct hook *hook,
                    const struct send_by_token_header *asked)
@@ -147,6 +158,7 @@ static err_t store(struct broker *b, struct call *call, struct hook *hook,
     struct buf properties = BUF_EMPTY, body = BUF_EMPTY;
     err_t e = hook_make_message(&hook->spec, asked, call->body, &properties, &body);
     if (e) return e;
+    if (asked->dedup_id.n) put_dedup_id(hook, asked->dedup_id, &properties);
     struct send_header header = {.producer_group = SLICE("skylark_webhook"),
                                  .topic = asked->topic,
                                  .default_topic = asked->topic,

@@ -89,11 +89,19 @@ static struct auto_batch *open_batch(const struct sending *first, const struct b
     return b;
 }
 
+/* A resend would travel in another batch, and so to another group. A proxy's route does not say
+ * whether the topic has dedup.window. */
+static bool is_routed_by_id(const struct sending *s)
+{
+    bool may_deduplicate = s->topic->route.dedup || !s->topic->known || s->topic->client->v2;
+    return may_deduplicate && sending_dedup_id(s).n;
+}
+
 /* sys_flag is set for compressed and half messages. */
 static bool must_go_alone(const struct sending *s)
 {
     return s->batch || s->sys_flag || s->delayed || s->oneway || s->is_request || s->is_reply || sending_is_bound(s) ||
-           s->properties.n > RECORD_PROPERTIES_MAX / 2 || topic_name_is_retry(slice_text(s->topic_name));
+           s->properties.n > RECORD_PROPERTIES_MAX / 2 || topic_name_is_retry(slice_text(s->topic_name)) || is_routed_by_id(s);
 }
 
 bool auto_batch_take(struct sending *s)

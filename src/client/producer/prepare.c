@@ -1,6 +1,7 @@
 #include "client/producer/prepare.h"
 
 #include "codec/bytes/compress.h"
+#include "codec/dedup.h"
 #include "codec/message.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
@@ -123,6 +124,13 @@ bool sending_next_message(const struct sending *s, struct slice *rest, struct me
     *out = (struct message){.flag = s->flag, .body = *rest, .properties = buf_slice(&s->properties)};
     rest->n = 0;
     return true;
+}
+
+struct slice sending_dedup_id(const struct sending *s)
+{
+    struct message first;
+    struct slice rest = buf_slice(&s->body);
+    return sending_next_message(s, &rest, &first) ? properties_get(first.properties, SLICE(PROPERTY_DEDUP_ID)) : SLICE("");
 }
 
 static void add_to_batch(struct sending *s, const struct sky_message *m, size_t number)

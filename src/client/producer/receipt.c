@@ -1,5 +1,7 @@
 #include "client/producer/producer.h"
 
+#include "codec/dedup_route.h"
+
 #include <stdlib.h>
 
 struct sky_receipt {
@@ -43,9 +45,22 @@ static bool stored_as(int32_t code, enum sky_stored *out)
     }
 }
 
+/* A resend with a DEDUP_ID has new ids, under which nothing is stored. */
+static struct slice list_stored_ids(struct slice own, struct slice first_keys, struct buf *out)
+{
+    if (!first_keys.n) return own;
+    for (struct slice id; slice_split(&own, ',', &id);) {
+        if (out->n) buf_put_u8(out, ',');
+        buf_put_slice(out, dedup_next_id(&first_keys, id));
+    }
+    return buf_slice(out);
+}
+
 struct sky_receipt *receipt_new(const struct sending *s, const struct send_result *result)
 {
-    struct sky_receipt *r = must_alloc(sizeof *r + s->ids.n + 1 + result->offset_id.n + 1 + result->broker.n + 1);
+    struct buf text = BUF_EMPTY;
+    struct slice ids = list_stored_ids(buf_slice(&s->ids), result->first_keys, &text);
+    struct sky_receipt *r = must_alloc(sizeof *r + ids.n + 1 + result->offset_id.n + 1 + result->broker.n + 1);
     char *room = (char *)(r + 1);
     *r = (struct sky_receipt){
         .stored = result->stored,
@@ -54,7 +69,8 @@ struct sky_receipt *receipt_new(const struct sending *s, const struct send_resul
         .queue_offset = result->queue_offset,
         .tries = s->tries,
     };
-    r->message_id = slice_place(&room, buf_slice(&s->ids));
+    r->message_id = slice_place(&room, ids);
+    buf_done(&text);
     r->offset_id = slice_place(&room, result->offset_id);
     r->broker = slice_place(&room, result->broker);
     if (s->half) {
@@ -74,7 +90,7 @@ struct sky_error *receipt_read(const struct sending *s, const struct frame *f, s
     err_t e = header_decode(&send_reply_kind, f, &h);
     if (e) return sky_error_from(err_in(e, "invalid send response"));
     struct send_result result = {stored,     slice_text(s->broker), h.msg_id, h.recall_handle, h.transaction_id,
-                                 h.queue_id, h.queue_offset};
+                                 h.queue_id, h.queue_offset, h.first_keys};
     if (s->is_logical && s->topic->logical.count) result.broker = s->topic->logical.name;
     *out = receipt_new(s, &result);
     return NULL;

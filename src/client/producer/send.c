@@ -6,7 +6,9 @@
 #include "client/trace.h"
 #include "client/v2/v2.h"
 #include "codec/bytes/java_hash.h"
+#include "codec/dedup_route.h"
 #include "codec/proto/rocketmq_v2.h"
+#include "codec/remoting/quota_refusal.h"
 #include "codec/remoting/requests.h"
 
 #include <stdlib.h>
@@ -215,6 +217,24 @@ static void set_broker(struct sending *s, struct slice name)
 
 static bool is_keyed(const struct sending *s) { return !s->how.broker && sending_is_bound(s); }
 
+static bool is_routed_by_id(const struct sending *s)
+{
+    return s->topic->route.dedup && !sending_is_bound(s) && sending_dedup_id(s).n;
+}
+
+/* As the proxy and the HTTP API choose, so that a resend may come by any of them. */
+static void choose_by_id(struct sending *s)
+{
+    const struct topic_state *t = s->topic;
+    struct dedup_target target = {t->logical.name};
+    s->is_logical = t->logical.count;
+    if (s->is_logical) target.queue_id = (int32_t)dedup_route_choose_logical(sending_dedup_id(s), t->logical.count);
+    else target = dedup_route_choose(&t->route, sending_dedup_id(s));
+    set_broker(s, target.broker);
+    s->queue_id = target.queue_id;
+    s->layout_version = t->layout_version ? LAYOUT_UNKEYED : 0;
+}
+
 /* Sets broker and queue of this try. */
 static struct sky_error *choose(struct sending *s)
 {
@@ -222,6 +242,10 @@ static struct sky_error *choose(struct sending *s)
     const struct sky_queue *q = NULL;
     struct sky_queue wanted = {s->how.broker, s->how.queue_id};
     if (s->keeps_queue) return NULL;
+    if (t->count && is_routed_by_id(s)) {
+        choose_by_id(s);
+        return NULL;
+    }
     if (s->how.broker) q = &wanted;
     else if (!t->count)
         return error_new(
@@ -324,12 +348,13 @@ static bool awaits_new_master(struct sending *s)
     struct sky_client *c = client_of(s);
     bool is_bound = sending_is_bound(s);
     if (c->v2 || c->ending) return false;
-    if (s->broker ? !routes_is_replicated(c, slice_text(s->broker)) : !routes_lack_master(s->topic))
-        return false;
+    bool may_elect = s->broker ? routes_is_replicated(c, slice_text(s->broker)) : routes_lack_master(s->topic);
+    /* With dedup.window, no other group stands in, so a restart is worth the wait too. */
+    if (!may_elect && !(s->broker && s->topic->route.dedup)) return false;
     routes_ask(s->topic);
     if (s->oneway || s->reply || !s->producer->options.retries) return false;
     if (is_bound && !s->waited_for) return false;
-    s->keeps_queue = is_bound && s->broker;
+    s->keeps_queue |= is_bound && s->broker;
     return try_after_pause(s);
 }
 
@@ -380,6 +405,16 @@ static void on_refused(struct sending *s, struct sky_error *e)
     else if (code != RESPONSE_SERVICE_NOT_AVAILABLE || !awaits_new_master(s)) sending_finish(s);
 }
 
+/* The broker is healthy, and a try at another one would evade the quota. */
+static void on_over_quota(struct sending *s, struct sky_error *e)
+{
+    if (s->lane) lanes_leave(s);
+    send_order_leave(&s->in_order, false);
+    set_error(s, e);
+    s->keeps_queue = true;
+    if (!may_try_again(s) || !try_after_pause(s)) sending_finish(s);
+}
+
 static void on_stored(struct sending *s, struct sky_receipt *r)
 {
     if (s->lane) lanes_leave(s);
@@ -405,7 +440,10 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     struct sky_receipt *r = NULL;
     struct sky_error *refused = e ? NULL : receipt_read(s, reply->frame, &r);
     if (r) trace_sent(client_of(s)->trace, s, reply->frame);
+    if (s->topic->route.dedup && !sending_is_bound(s))
+        s->keeps_queue |= dedup_may_be_stored(e ? NULL : reply->frame, err_code(e));
     if (e) on_no_answer(s, sky_error_from(e));
+    else if (refused && reply_is_quota_refusal(reply->frame)) on_over_quota(s, refused);
     else if (refused) on_refused(s, refused);
     else on_stored(s, r);
 }

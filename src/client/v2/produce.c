@@ -47,7 +47,14 @@ static void on_sent(void *ctx, struct sky_error *e, const void *response)
     result.transaction_id = r->entries.items->transaction_id;
     result.recall_handle = r->entries.items->recall_handle;
     sky_error_free(e);
+    struct buf ids = BUF_EMPTY;
+    for (size_t i = 0, count = sending_dedup_id(ctx).n ? r->entries.count : 0; i < count; i++) {
+        buf_put_slice(&ids, r->entries.items[i].message_id);
+        buf_put_u8(&ids, ',');
+    }
+    result.first_keys = buf_slice(&ids);
     sending_tried(ctx, NULL, receipt_new(ctx, &result));
+    buf_done(&ids);
 }
 
 static bool write_messages(const struct sending *s, struct v2_resource *topic, struct arena *arena,
@@ -56,7 +63,7 @@ static bool write_messages(const struct sending *s, struct v2_resource *topic, s
     struct message m;
     for (struct slice rest = buf_slice(&s->body); sending_next_message(s, &rest, &m);) {
         struct v2_message *item = arena_list_add(arena, (void **)&out->messages.items, &out->messages.count, sizeof *item);
-        m.born_ms = tasks_wall_ms(s->producer->member.client->tasks);
+        m.born_ms = s->born_ms;
         m.sys_flag = s->sys_flag;
         if (!item || !v2_message_write(&m, arena, item)) return false;
         item->topic = topic;
@@ -72,6 +79,7 @@ void v2_send(struct sending *s, struct slice address, int64_t timeout_ms)
     struct v2_send_message_request request = {{NULL, 0}};
     struct exchange_plan plan = {
         V2_METHOD("SendMessage", send_message), m, address, timeout_ms ? timeout_ms : 1, .done = on_sent, .ctx = s};
+    if (!s->born_ms) s->born_ms = tasks_wall_ms(m->client->tasks);
     v2_publishes(m, s->topic);
     if (write_messages(s, &topic, &arena, &request)) exchange_begin(m->client, plan, &request);
     else sending_tried(s, error_new(SKY_MEMORY, 0, "out of memory"), NULL);

@@ -104,6 +104,7 @@ const struct bean traffic_bean = BEAN(struct traffic, traffic_rows, NULL);
 /* --- GET_TOPIC_SUMMARIES --- */
 
 static const struct topic_summary topic_blank = {
+    .dedup_window_s = SUMMARY_UNKNOWN,
     .settled = SUMMARY_UNKNOWN,
     .local_bytes = SUMMARY_UNKNOWN,
     .tier_bytes = SUMMARY_UNKNOWN,
@@ -126,6 +127,7 @@ struct topic_summary topic_summary_of(const struct topic_config *config)
 }
 
 static const struct bean_field topic_rows[] = {
+    ROW(topic_summary, dedup_window_s, "dedupWindowSeconds", count, NULL),
     FLAG(topic_summary, hidden, "hidden"),
     ROW(topic_summary, in_tps, "inTps", decimal, NULL),
     ROW(topic_summary, last_store_ms, "lastStoreTime", count, NULL),

@@ -50,6 +50,21 @@ static void put_parameter(const struct api_route *route, const struct api_param 
     json_put_object_end(w);
 }
 
+/* The schema has no limits, because a topic without the attribute accepts any value. */
+static void put_idempotency_key(struct json_out *w)
+{
+    json_put_object(w);
+    api_put_members(w, "\"name\":\"Idempotency-Key\",\"in\":\"header\","
+                       "\"schema\":{\"type\":\"string\"}");
+    json_member_text(
+        w, "description",
+        SLICE("On a topic with the attribute dedup.window, a second call with this key within the "
+              "window stores nothing, and gets the first call's message ids. There it must have 1 "
+              "to 255 ASCII characters, without spaces. The response's `idempotency` is `new`, "
+              "`duplicate`, or `ignored` if the key had no effect."));
+    json_put_object_end(w);
+}
+
 static void put_parameters(const struct api_route *route, struct json_out *w)
 {
     json_put_key(w, SLICE("parameters"));
@@ -60,6 +75,7 @@ static void put_parameters(const struct api_route *route, struct json_out *w)
     for (const struct api_param *p = api_list_params; route->list && p->name; p++) {
         put_parameter(route, p, w);
     }
+    if (route->kind == API_PUBLISH || route->kind == API_WEBHOOK) put_idempotency_key(w);
     json_put_array_end(w);
 }
 

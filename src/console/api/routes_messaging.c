@@ -22,8 +22,8 @@ const struct api_route api_messaging_routes[] = {
             {"brokerName", .option = "broker", .max = 255},
             {"queue", API_QUEUE_RULE, .option = "qid"}),
         .command = "message send",
-        .response = "sent:[brokerName queueId:int queueOffset:int sendResult! msgId! eventId]! "
-                    "failures:[brokerName brokerAddr error!] command",
+        .response = "sent:[brokerName queueId:int queueOffset:int sendResult! msgId! eventId "
+                    "idempotency]! failures:[brokerName brokerAddr error!] command",
         .summary = "Publish a message, or CloudEvents. The answer comes when all are stored.",
         .kind = API_PUBLISH,
     },
@@ -37,7 +37,7 @@ const struct api_route api_messaging_routes[] = {
                         .help = "The webhook's token. It may also come as access_token, or as "
                                 "Authorization: Bearer."},
                        {"body", API_BYTES, .help = "Any bytes, with any Content-Type."}),
-        .response = "msgId!",
+        .response = "msgId! idempotency",
         .summary = "Publish a message with a webhook's token instead of a login.",
         .kind = API_WEBHOOK,
     },

@@ -1,11 +1,13 @@
 /* publish.c: POST /topics/{topic}/messages. The messages of a request are sent in runs that a
  * broker can store as one batch, and each run is stored before the next is sent. */
 #include "base/json_member.h"
+#include "codec/dedup.h"
 #include "codec/remoting/requests.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 #include "console/api/invocation.h"
 #include "console/api/reply.h"
+#include "console/messaging/idempotency.h"
 #include "console/messaging/outgoing.h"
 #include "console/messaging/exchange.h"
 
@@ -18,6 +20,7 @@ struct publish {
     struct exchange exchange;
     struct sender sender;
     struct outgoing outgoing;
+    struct idempotency idempotency;
     size_t begin, end; /* The run that is being sent. */
     struct api_document document;
 };
@@ -36,6 +39,11 @@ static struct slice message_group_of(const struct outgoing_message *message)
     return properties_get(message->properties, SLICE("__SHARDINGKEY"));
 }
 
+static struct slice dedup_property_of(const struct outgoing_message *message)
+{
+    return properties_get(message->properties, SLICE(PROPERTY_DEDUP_ID));
+}
+
 /* Options apply to all messages of a request. Brokers honour a delay, and what a property may ask
  * for, only in a message that comes alone. */
 static size_t find_run_end(const struct publish *publish)
@@ -47,7 +55,7 @@ static size_t find_run_end(const struct publish *publish)
         api_input_value(input, "property").p)
         return end;
     for (; end < publish->outgoing.messages.count; end++) {
-        bytes += messages[end].body.n + messages[end].properties.n;
+        bytes += messages[end].body.n + messages[end].properties.n + messages[end].dedup_id.n;
         if (bytes > RUN_MAX_BYTES ||
             !slice_eq(message_group_of(&messages[end]), publish->sender.message_group))
             break;
@@ -55,11 +63,13 @@ static size_t find_run_end(const struct publish *publish)
     return end;
 }
 
-static void put_properties(const struct outgoing_message *message, struct buf *out)
+static void put_properties(const struct publish *publish, const struct outgoing_message *message, struct buf *out)
 {
     buf_clear(out);
     buf_put_slice(out, message->properties);
     properties_put(out, SLICE("UNIQ_KEY"), message->id);
+    if (publish->sender.deduplicates)
+        properties_put(out, SLICE(PROPERTY_DEDUP_ID), message->dedup_id);
 }
 
 static void put_batch(const struct publish *publish, struct buf *out)
@@ -67,7 +77,7 @@ static void put_batch(const struct publish *publish, struct buf *out)
     struct buf properties = BUF_EMPTY;
     for (size_t i = publish->begin; i < publish->end; i++) {
         const struct outgoing_message *message = &publish->outgoing.messages.items[i];
-        put_properties(message, &properties);
+        put_properties(publish, message, &properties);
         batch_put(out, 0, message->body, buf_slice(&properties));
     }
     buf_done(&properties);
@@ -77,6 +87,7 @@ static void put_batch(const struct publish *publish, struct buf *out)
 static void transmit(struct sender *sender, const struct write_queue *queue)
 {
     struct publish *publish = LIST_OWNER(sender, struct publish, sender);
+    if (!idempotency_admit(&publish->idempotency, sender)) return;
     const struct outgoing_message *first = &publish->outgoing.messages.items[publish->begin];
     struct buf properties = BUF_EMPTY, batch = BUF_EMPTY;
     bool is_batch = publish->end - publish->begin > 1;
@@ -84,7 +95,7 @@ static void transmit(struct sender *sender, const struct write_queue *queue)
         put_batch(publish, &batch);
         properties_put(&properties, SLICE("WAIT"), SLICE("true"));
     } else {
-        put_properties(first, &properties);
+        put_properties(publish, first, &properties);
     }
     struct send_header header = {
         .producer_group = SLICE("skylark_http"),
@@ -113,8 +124,9 @@ static void send_next_run(struct publish *publish)
     struct exchange *exchange = &publish->exchange;
     publish->begin = publish->end;
     if (publish->begin < publish->outgoing.messages.count) {
-        publish->sender.message_group =
-            message_group_of(&publish->outgoing.messages.items[publish->begin]);
+        const struct outgoing_message *first = &publish->outgoing.messages.items[publish->begin];
+        publish->sender.message_group = message_group_of(first);
+        publish->sender.dedup_id = first->dedup_id.n ? first->dedup_id : dedup_property_of(first);
         publish->end = find_run_end(publish);
         sender_start(&publish->sender);
         return;
@@ -129,14 +141,19 @@ static void send_next_run(struct publish *publish)
 static void put_run(struct publish *publish, const struct send_reply_header *stored)
 {
     struct json_out *w = &publish->document.w;
+    struct send_reply_header rest = *stored;
+    /* The reply has only the first message's place, and a partly known batch lies in several. */
+    int64_t known;
+    bool is_scattered = slice_to_i64(stored->duplicates, &known) && known && (size_t)known < publish->end - publish->begin;
     for (size_t i = publish->begin; i < publish->end; i++) {
         const struct outgoing_message *message = &publish->outgoing.messages.items[i];
         json_put_object(w);
         json_member_text(w, "brokerName", publish->sender.queue.broker->name);
-        json_member_i64(w, "queueId", stored->queue_id);
+        bool has_place = i == publish->begin || !is_scattered;
+        if (has_place) json_member_i64(w, "queueId", stored->queue_id);
         json_member_text(w, "sendResult", SLICE("SEND_OK"));
-        json_member_text(w, "msgId", message->id);
-        json_member_i64(w, "queueOffset", stored->queue_offset + (int64_t)(i - publish->begin));
+        idempotency_put_result(&publish->idempotency, &publish->sender, &rest, message->id, w);
+        if (has_place) json_member_i64(w, "queueOffset", stored->queue_offset + (int64_t)(i - publish->begin));
         if (message->event_id.p) json_member_text(w, "eventId", message->event_id);
         json_put_object_end(w);
     }
@@ -155,6 +172,8 @@ static void on_sent(struct sender *sender, err_t e, const struct send_reply_head
                    publish->outgoing.messages.count);
     if (err_code(e) == ERR_MESSAGE_ILLEGAL)
         exchange_refuse(&publish->exchange, 413, api_error_code(413), e);
+    else if (err_code(e) == ERR_USAGE)
+        exchange_refuse(&publish->exchange, 400, api_error_code(400), e);
     else
         exchange_fail(&publish->exchange, e);
     publish_free(publish);
@@ -176,6 +195,22 @@ static void refuse(struct publish *publish, err_t e)
     else
         exchange_fail(&publish->exchange, e);
     publish_free(publish);
+}
+
+/* A property applies to all events of a batch, so as their DEDUP_ID it would drop all but one. */
+static void assign_ids(struct publish *publish, struct slice fields)
+{
+    struct arena *arena = &publish->exchange.input.arena;
+    struct idempotency *idempotency = &publish->idempotency;
+    *idempotency = idempotency_read(fields, arena);
+    for (size_t i = 0; i < publish->outgoing.messages.count; i++) {
+        struct outgoing_message *message = &publish->outgoing.messages.items[i];
+        message->id = exchange_new_message_id(&publish->exchange);
+        message->dedup_id = idempotency_id(idempotency, i, arena);
+        if ((i || idempotency->is_given) && dedup_property_of(message).n)
+            idempotency->fault = "the property DEDUP_ID cannot go with Idempotency-Key or with "
+                                 "several events; send only Idempotency-Key";
+    }
 }
 
 void publish_start(const struct exchange_start *start)
@@ -200,9 +235,7 @@ void publish_start(const struct exchange_start *start)
     }
     if (!publish->outgoing.is_cloudevents)
         api_invocation_print(&exchange->input, start->messaging->options, &exchange->command);
-    for (size_t i = 0; i < publish->outgoing.messages.count; i++) {
-        publish->outgoing.messages.items[i].id = exchange_new_message_id(exchange);
-    }
+    assign_ids(publish, start->request->fields);
     struct json_out *w = api_document_begin(&publish->document);
     json_put_key(w, SLICE("sent"));
     json_put_array(w);

@@ -5,6 +5,7 @@
 #include "base/map.h"
 #include "codec/remoting/requests.h"
 #include "console/api/reply.h"
+#include "console/messaging/idempotency.h"
 #include "console/messaging/outgoing.h"
 #include "console/messaging/exchange.h"
 
@@ -15,6 +16,7 @@ struct webhook_send {
     struct exchange exchange;
     struct sender sender;
     struct send_by_token_header header;
+    struct idempotency idempotency;
     struct slice body;
 };
 
@@ -85,6 +87,8 @@ static struct slice describe_request(struct api_input *input, const struct api_r
 static void transmit(struct sender *sender, const struct write_queue *queue)
 {
     struct webhook_send *send = LIST_OWNER(sender, struct webhook_send, sender);
+    if (!idempotency_admit(&send->idempotency, sender)) return;
+    if (sender->deduplicates) send->header.dedup_id = sender->dedup_id;
     send->header.queue_id = queue->id;
     header_state_layout(&send->header, send_by_token, sender_layout_version(sender));
     sender_transmit(sender, (struct rpc_request){REQUEST_SEND_BY_TOKEN, &send_by_token_kind,
@@ -117,13 +121,15 @@ static void refuse(struct exchange *exchange, err_t e)
 
 static void on_sent(struct sender *sender, err_t e, const struct send_reply_header *stored)
 {
-    (void)stored;
     struct webhook_send *send = LIST_OWNER(sender, struct webhook_send, sender);
-    if (e) {
+    if (err_code(e) == ERR_USAGE) {
+        exchange_refuse(&send->exchange, 400, api_error_code(400), e);
+    } else if (e) {
         refuse(&send->exchange, e);
     } else {
         struct api_document document;
-        json_member_text(api_document_begin(&document), "msgId", send->header.message_id);
+        struct send_reply_header rest = *stored;
+        idempotency_put_result(&send->idempotency, sender, &rest, send->header.message_id, api_document_begin(&document));
         api_document_send(&document, send->exchange.http, 200);
         send->exchange.http = NULL;
     }
@@ -151,9 +157,11 @@ void webhook_send_start(const struct exchange_start *start)
     };
     if (outgoing_keeps_content_type(content_type))
         send->header.content_type = arena_copy(&input->arena, content_type);
+    send->idempotency = idempotency_read(start->request->fields, &input->arena);
     send->sender = (struct sender){.context = exchange_sender_context(&send->exchange),
                                    .topic = send->header.topic,
                                    .queue_id = -1,
+.dedup_id = send->idempotency.key,
                                    .transmit = transmit,
                                    .done = on_sent};
     sender_start(&send->sender);

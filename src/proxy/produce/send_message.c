@@ -8,6 +8,7 @@
 #include "proxy/status.h"
 
 #include "codec/bytes/java_hash.h"
+#include "codec/dedup_route.h"
 #include "codec/message.h"
 #include "codec/handle/message_id.h"
 #include "codec/stored/properties.h"
@@ -27,7 +28,9 @@ struct sending {
     struct v2_send_result_entry *entries;
     size_t begin, end;               /* the run that is being sent */
     struct slice key;                /* of that run; empty: none */
-    const struct write_queue *queue; /* in the request's route */
+    const struct write_queue *queue; /* in the request's route, or `hashed` */
+    struct write_queue hashed;       /* of the run's id, on a topic with dedup.window */
+    bool keeps_queue;                /* `hashed` may have stored the run, whatever a new route says */
     const struct route_part *part;
     const struct broker_peer *avoided; /* it has refused a run without a key */
     struct ordered_send in_order;
@@ -48,10 +51,32 @@ static struct slice key_of(struct slice properties)
     return is_blank(group) ? properties_get(properties, SLICE("__LITE_TOPIC")) : group;
 }
 
+/* An SDK's retry is a new call, perhaps to another proxy, so only the id can lead it back. */
+static const struct write_queue *choose_by_id(struct sending *s, const struct route *route)
+{
+    struct slice id = properties_get(s->properties[s->begin], SLICE(PROPERTY_DEDUP_ID));
+    if (!id.n) id = unique_key(&s->asked->messages.items[s->begin]);
+    if (route->logical.count) return &route->writable[dedup_route_choose_logical(id, route->writable_count)];
+    struct dedup_target target = {s->hashed.broker, s->hashed.queue_id};
+    if (!s->keeps_queue) target = dedup_route_choose(&route->data, id);
+    const struct route_part *part = route_find_part(route, target.broker);
+    bool is_open = !target.is_awaited && part && part->has_master && part->broker;
+    s->hashed = (struct write_queue){is_open ? part : NULL, target.queue_id, target.broker};
+    return &s->hashed;
+}
+
+static void keep_queue(struct sending *s)
+{
+    if (s->queue != &s->hashed || s->keeps_queue) return;
+    s->hashed.broker = arena_copy(&s->request->arena, s->hashed.broker);
+    s->keeps_queue = true;
+}
+
 static const struct write_queue *choose_queue(struct sending *s)
 {
     struct route *route = s->request->wanted.route;
     if (s->key.n) return &route->writable[jump_hash(java_hash(s->key), route->writable_count)];
+    if (route->data.dedup) return choose_by_id(s, route);
     const struct write_queue *best = NULL;
     for (size_t tried = 0; tried < route->writable_count; tried++) {
         const struct write_queue *queue = &route->writable[route->next_write++ % route->writable_count];
@@ -112,6 +137,7 @@ static void finish_run(struct sending *s)
 {
     send_order_leave(&s->in_order, true);
     s->begin = s->end;
+    s->keeps_queue = false;
     if (s->begin == s->asked->messages.count) answer(s);
     else if (s->request->call) send_run(s);
     else request_free(s->request);
@@ -179,14 +205,14 @@ static void note_transaction(struct sending *s, const struct send_reply_header *
 static void answer_stored(struct sending *s, const struct send_reply_header *h)
 {
     struct request *r = s->request;
+    struct slice first_keys = h->first_keys.n ? arena_copy(&r->arena, h->first_keys) : h->first_keys;
     for (size_t i = s->begin; i < s->end; i++) {
         const struct v2_message *m = &s->asked->messages.items[i];
         int64_t offset = h->queue_offset + (int64_t)(i - s->begin);
-        s->entries[i] = (struct v2_send_result_entry){
-            status_ok(r), unique_key(m), unique_key(m), offset, {NULL, 0},
-        };
+        struct slice id = dedup_next_id(&first_keys, unique_key(m));
+        s->entries[i] = (struct v2_send_result_entry){status_ok(r), id, id, offset, {NULL, 0}};
         bool is_half = message_sys_flag(m) & SYS_FLAG_TRANSACTION_PREPARED;
-        if (is_half) note_transaction(s, h, unique_key(m));
+        if (is_half) note_transaction(s, h, id);
     }
     if (h->recall_handle.n && utf8_valid(h->recall_handle)) {
         s->entries[s->begin].recall_handle = arena_copy(&r->arena, h->recall_handle);
@@ -293,13 +319,17 @@ static bool repeats_refused(struct sending *s, const struct frame *reply)
         return retries_in_order(s, reply->remark) || follows_queue(s, s->part->broker);
     if (reply->code != RESPONSE_SERVICE_NOT_AVAILABLE) return false;
     facts_renew_route(&s->request->proxy->facts, s->topic, BROKER_RETRY_PAUSE_MS);
-    return tries_other_broker(s) || awaits_new_master(s, reply->remark);
+    if (!s->request->wanted.route->data.dedup) return tries_other_broker(s) || awaits_new_master(s, reply->remark);
+    /* Only a new route, as after a drain, may take an id to another group. */
+    if (awaits_new_master(s, reply->remark)) return true;
+    return !s->key.n && !s->request->is_rerouted && follows_queue(s, s->part->broker);
 }
 
 static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct sending *s = ctx;
     struct send_reply_header h;
+    if (e && dedup_may_be_stored(NULL, err_code(e))) keep_queue(s);
     if (e ? awaits_new_master(s, slice_text(err_text(e))) : repeats_refused(s, reply->frame)) {
         err_drop(e, "the send is repeated");
         return;
@@ -365,7 +395,7 @@ static void transmit_run(struct sending *s)
         .body = batch ? buf_slice(&body) : first->body, .timeout_ms = SEND_MS, .done = on_reply, .ctx = s,
         .prompt = true,
     };
-    broker_request(queue->part->broker, &q);
+    inner_request_for(s->request, queue->part->broker, &q);
     buf_done(&body);
 }
 

@@ -315,6 +315,13 @@ static struct fact *fact_of(struct facts *all, int kind, struct slice name)
     return f;
 }
 
+/* By a route that has lain unused, an id could reach another group than through other proxies. */
+static bool is_too_old_to_serve(const struct fact *f)
+{
+    return f->kind == ROUTE && ((const struct route *)f->value)->data.dedup &&
+           f->used_ms - f->fetched_ms >= f->facts->proxy->cfg->route_refresh_s * 1500;
+}
+
 /* The waiter is told, at once when the fact is known. */
 static void want(struct facts *all, int kind, struct slice name, struct waiter *w)
 {
@@ -325,7 +332,7 @@ static void want(struct facts *all, int kind, struct slice name, struct waiter *
         return;
     }
     list_add(&f->waiters, &w->node);
-    if (f->value && !f->doubted) {   /* good enough until the new one is there */
+    if (f->value && !f->doubted && !is_too_old_to_serve(f)) {   /* good enough until the new one is there */
         list_remove(&w->node);
         w->ready(w, f);
     }

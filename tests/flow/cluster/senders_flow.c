@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #define FIFO "attributes=+message.type=FIFO"
+#define DEDUP FOR_CLUSTER ";attributes=+dedup.window=60"
 #define PROXY_IP "10.0.8.9"
 
 enum { KEYS = 12, MESSAGES_MAX = 4096, PAUSE_MAX_MS = 2000, LIMIT_MS = 60000 };
@@ -24,6 +25,8 @@ static struct run {
     struct sky_producer *producer;
     struct sky_push_consumer *consumer;
     bool is_unkeyed, selects_one_way;
+    bool has_dedup_id; /* Its key is then also its DEDUP_ID. */
+    int64_t delay_ms;
     int begun, stored, failed, consumed;
     int64_t begun_ms[MESSAGES_MAX], slowest_ms;
     bool is_consumed[MESSAGES_MAX];
@@ -152,6 +155,9 @@ static void send_pipelined(int count)
         snprintf(body, sizeof body, "%d", run.begun);
         struct sky_message *message = sky_message_new("T", body, strlen(body));
         struct sky_send_options *options = sky_send_options_new();
+        char id[] = {(char)('a' + run.begun % KEYS), 0};
+        if (run.has_dedup_id) expect_sky(sky_message_set_property(message, "DEDUP_ID", id));
+        if (run.delay_ms) expect_sky(sky_message_set_delay_ms(message, run.delay_ms));
         send_message(message, options);
         sky_send_options_free(options);
         sky_message_free(message);
@@ -390,4 +396,129 @@ TEST(senders, a_rule_keeps_the_order_while_its_source_and_target_change)
     expect_consumed_promptly();
     EXPECT(!managed_has_logged(run.cluster, "rule.attempt_failed"));
     stop();
+}
+
+/* --- topics with dedup.window --- */
+
+static int64_t count_group(int group)
+{
+    int64_t sum = 0;
+    for (int id = 0; id < 4; id++)
+        sum += flow_pull(&run.cluster->replicas[group][0].flow, "T", id, 0, "*").max;
+    return sum;
+}
+
+static bool has_sender_ended(void *unused)
+{
+    (void)unused;
+    return client_is_over(run.sender);
+}
+
+/* The new producer knows no route, batches automatically, and retries after half a second. */
+static void restart_sender(enum transport transport)
+{
+    client_shutdown_begin(run.sender, NULL, NULL);
+    EXPECT(sim_run_until(run.cluster->sim, has_sender_ended, NULL, LIMIT_MS));
+    sky_producer_free(run.producer);
+    sky_client_free(run.sender);
+    run.sender = open_client("10.0.8.1", transport);
+    struct sky_producer_options *options = sky_producer_options_new("P");
+    expect_sky(sky_producer_options_set_auto_batch(options, 5, 4096));
+    expect_sky(sky_producer_options_set_try_timeout_ms(options, 500));
+    expect_sky(sky_producer_open(run.sender, options, &run.producer));
+    sky_producer_options_free(options);
+}
+
+TEST(senders, a_resend_finds_its_group_by_either_transport_and_waits_for_it)
+{
+    for (enum transport transport = 0; transport < TRANSPORTS; transport++) {
+        start(managed_new(2, 1, NULL), transport, DEDUP);
+        run.is_unkeyed = run.has_dedup_id = true;
+        send_and_wait(KEYS);
+        int64_t on_a = count_group(A);
+        EXPECT(on_a > 0 && on_a < KEYS);
+        managed_kill(run.cluster, A);
+        restart_sender(transport == GRPC ? REMOTING : GRPC);
+        sim_run_for(run.cluster->sim, 40000);
+        send_and_wait(KEYS);
+        EXPECT_EQ(run.failed, on_a);
+        managed_start(run.cluster, A);
+        send_and_wait(KEYS);
+        EXPECT_EQ(run.failed, on_a);
+        EXPECT_EQ(count_group(A) + count_group(B), KEYS);
+
+        managed_kill(run.cluster, A);
+        sim_run_for(run.cluster->sim, 120000);
+        send_and_wait(KEYS);
+        EXPECT_EQ(run.failed, on_a);
+        stop();
+    }
+}
+
+TEST(senders, a_key_without_a_layout_keeps_its_group_within_the_window)
+{
+    for (enum transport transport = 0; transport < TRANSPORTS; transport++) {
+        start(kinds_start_alone(), transport, FIFO ",+dedup.window=60");
+        kinds_put_topic(run.cluster, B, "T", 4, FIFO ",+dedup.window=60");
+        run.has_dedup_id = true;
+        send_and_wait(KEYS);
+        int64_t on_a = count_group(A);
+        managed_kill(run.cluster, A);
+        sim_run_for(run.cluster->sim, 40000);
+        send_and_wait(KEYS);
+        EXPECT(on_a > 0);
+        EXPECT_EQ(run.failed, on_a);
+        EXPECT_EQ(count_group(B), KEYS - on_a);
+        stop();
+    }
+}
+
+/* Over gRPC, a delay travels as a time, which must be the same in each try. */
+TEST(senders, a_retry_after_a_late_reply_is_stored_once)
+{
+    for (enum transport transport = 0; transport < TRANSPORTS; transport++) {
+        start(managed_new(2, 1, NULL), transport, DEDUP ",+message.type=DELAY");
+        restart_sender(transport);
+        run.is_unkeyed = true;
+        run.delay_ms = 5000;
+        send_and_wait(KEYS);
+        const char *server = transport == GRPC ? PROXY_IP : run.cluster->replicas[A][0].ip;
+        sim_partition_one_way(run.cluster->sim, server, "10.0.8.1", 800);
+        send_and_wait(KEYS);
+        sim_run_for(run.cluster->sim, 10000);
+        EXPECT(managed_has_logged(run.cluster, "send.failed"));
+        EXPECT_EQ(run.failed, 0);
+        EXPECT_EQ(count_group(A) + count_group(B), 2 * KEYS);
+        stop();
+    }
+}
+
+TEST(senders, a_first_try_without_an_id_avoids_an_awaited_group)
+{
+    start(managed_new(2, 1, NULL), REMOTING, DEDUP);
+    run.is_unkeyed = true;
+    send_and_wait(KEYS);
+    managed_kill(run.cluster, A);
+    for (int round = 0; round < 2; round++) {
+        sim_run_for(run.cluster->sim, 20000);
+        send_and_wait(KEYS);
+    }
+    EXPECT_EQ(run.failed, 0);
+    stop();
+}
+
+TEST(senders, a_drain_moves_only_the_ids_of_its_group)
+{
+    for (enum transport transport = 0; transport < TRANSPORTS; transport++) {
+        start(managed_new(3, 1, NULL), transport, DEDUP);
+        run.is_unkeyed = run.has_dedup_id = true;
+        send_and_wait(KEYS);
+        EXPECT(count_group(A));
+        kinds_change(run.cluster, A, REQUEST_DRAIN_BROKER_GROUP, "name=broker-a;routePollMillis=35000", "");
+        sim_run_for(run.cluster->sim, 40000);
+        send_and_wait(KEYS);
+        EXPECT_EQ(run.failed, 0);
+        EXPECT_EQ(count_group(B) + count_group(C), KEYS);
+        stop();
+    }
 }
