@@ -5,6 +5,7 @@
 #include "base/map.h"
 #include "codec/lmq.h"
 #include "meta/flat_rows.h"
+#include "meta/offsets_accounts.h"
 #include "meta/offsets_adoption.h"
 #include "meta/offsets_snapshot.h"
 #include "os/saved_table.h"
@@ -34,6 +35,8 @@ struct offsets {
     int64_t log_offset;             /* the end of the commit log at the last flush; -1: unknown */
     int64_t (*log_end)(void *ctx);
     void *log_ctx;
+    offsets_account_fn *find_account;   /* May be NULL. */
+    void *account_ctx;
     bool changed;
     bool lmq;
     bool tracks;                    /* see offsets_track_changes() */
@@ -49,6 +52,7 @@ struct entry {
     struct flat_row row;
     struct queue_offsets *block;    /* holds offsets.queues, with free slots before and after them */
     size_t free_before, free_after;
+    size_t *account;                /* NULL: its memory is not charged. */
     struct list_node in_changed, in_topic, in_group;
     bool since_changed;             /* since offsets_take_changes() */
     char names[];                   /* topic@group */
@@ -78,9 +82,26 @@ static struct entry *find(const struct offsets *o, struct slice topic, struct sl
     return topic.n && make_key(topic, group, &key) ? map_get(&o->map, key.text) : NULL;
 }
 
+static size_t charged_bytes(const struct entry *e) { return OFFSETS_ENTRY_BYTES + memory_block_bytes(e->block); }
+
+static void open_account(const struct offsets *o, struct entry *e)
+{
+    e->account = o->find_account ? o->find_account(o->account_ctx, e->offsets.group) : NULL;
+    if (e->account) *e->account += charged_bytes(e);
+}
+
+void offsets_use_accounts(struct offsets *o, offsets_account_fn *find_account, void *ctx, bool has_accounts)
+{
+    const struct map_entry *entry;
+    o->find_account = find_account;
+    o->account_ctx = ctx;
+    for (size_t at = 0; has_accounts && (entry = map_next(&o->map, &at));) open_account(o, entry->value);
+}
+
 static void entry_free(void *p)
 {
     struct entry *e = p;
+    if (e->account) *e->account -= charged_bytes(e);
     flat_row_remove(&e->row);
     list_remove(&e->in_changed);
     list_remove(&e->in_topic);
@@ -106,6 +127,7 @@ static struct entry *find_or_add(struct offsets *o, struct slice topic, struct s
     flat_rows_add(&o->rows, &e->row);
     list_add(bucket_of(o->by_topic, topic), &e->in_topic);
     list_add(bucket_of(o->by_group, group), &e->in_group);
+    open_account(o, e);
     return e;
 }
 
@@ -146,6 +168,7 @@ static void open_slot(struct entry *e, size_t at)
         size_t slots = e->free_before + g->count + e->free_after;
         struct queue_offsets *block = memory_table_add(must_alloc(slots * sizeof *block));
         if (g->count) memcpy(block + e->free_before, g->queues, g->count * sizeof *block);
+        if (e->account) *e->account += memory_block_bytes(block) - memory_block_bytes(e->block);
         memory_table_free(e->block);
         e->block = block;
         g->queues = block + e->free_before;

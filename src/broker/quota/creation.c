@@ -32,6 +32,11 @@ static struct allowance allowance_of(const struct broker *b, struct tenant tenan
     return a;
 }
 
+static bool is_unlimited(const struct allowance *a)
+{
+    return a->has_quota && !a->max_count;
+}
+
 struct slice creation_user(const struct broker *b, const struct call *call, enum created_type type)
 {
     struct allowance a = allowance_of(b, tenant_of_call(b, call), type);
@@ -72,8 +77,7 @@ static err_t check_growth(struct broker *b, const struct allowance *a, struct sl
     struct slice user = a->tenant.user;
     size_t count = creators_count(b, CREATED_TOPIC, user) + creators_count(b, CREATED_GROUP, user);
     size_t base = count * CREATED_BYTES > share_bytes() ? count * CREATED_BYTES : share_bytes();
-    bool is_unlimited = a->has_quota && !a->max_count;
-    if (is_unlimited || creators_bytes(b, user) + more_bytes <= 2 * base) return NULL;
+    if (is_unlimited(a) || creators_bytes(b, user) + more_bytes <= 2 * base) return NULL;
     return refuse_for_share(b, a, name);
 }
 
@@ -117,6 +121,19 @@ err_t creation_reserve(struct broker *b, const struct call *call, enum created_t
     if (!slice_eq(reserved_by, a.tenant.user)) e = check_new(b, &a, name);
     if (!e && !reserved_by.n) creators_set(b, type, name, a.tenant.user);
     return e;
+}
+
+err_t creation_check_offsets(struct broker *b, struct slice group)
+{
+    struct slice user = creators_find(b, CREATED_GROUP, group);
+    if (!user.n || creators_offset_bytes(b, user) <= share_bytes()) return NULL;
+    struct allowance a = allowance_of(b, tenant_of_names(b, user, SLICE("")), CREATED_GROUP);
+    if (!a.is_counted || is_unlimited(&a)) return NULL;
+    return refuse(b, &a, group,
+                  err_new(ERR_BUSY,
+                          "the groups of user %.*s have used up one user's share of the memory for "
+                          "consumer offsets; delete some with their offsets",
+                          SLICE_ARG(user)));
 }
 
 /* With automatic creation off, the client hears that the name is unknown, and not of its quota. */

@@ -21,6 +21,10 @@ struct slice creation_user(const struct broker *b, const struct call *call, enum
 err_t creation_reserve(struct broker *b, const struct call *call, enum created_type type,
                        struct slice name, size_t settings_bytes) MUST_CHECK;
 
+/* Refuses a group's offsets in a further topic, if those of its creator's groups exceed a share.
+ * Call it only while the tables are more than half full. Errors: BUSY. */
+err_t creation_check_offsets(struct broker *b, struct slice group) MUST_CHECK;
+
 /* Does topics_create_on_send() for the request's user. */
 err_t creation_add_topic(struct broker *b, const struct call *call, const struct send_header *h,
                          const struct topic **out) MUST_CHECK;

@@ -1,10 +1,12 @@
 #include "broker/quota/creators.h"
 
 #include "base/log.h"
+#include "broker/classes/classes.h"
 #include "broker/handlers.h"
 #include "broker/replicated/replicated.h"
 #include "codec/body/body_quota.h"
 #include "meta/names.h"
+#include "meta/offsets_accounts.h"
 #include "rpc/large_reply.h"
 
 #include <stdlib.h>
@@ -29,6 +31,7 @@ struct creators {
     struct broker *broker;
     struct map users;          /* name -> struct creator */
     struct map topics, groups; /* name -> struct created */
+    struct map offset_bytes;   /* user -> size_t; offsets may outlive their group */
     struct flat_rows rows;
     struct saver saver;
 };
@@ -63,6 +66,34 @@ struct slice creators_find(const struct broker *b, enum created_type type, struc
 {
     const struct created *created = map_get(names_of(feature_creators(b), type), name);
     return created ? created->creator->name : (struct slice){0};
+}
+
+/* --- consumer offsets --- */
+
+size_t creators_offset_bytes(const struct broker *b, struct slice user)
+{
+    const size_t *bytes = map_get(&feature_creators(b)->offset_bytes, user);
+    return bytes ? *bytes : 0;
+}
+
+static size_t *find_offset_account(void *broker, struct slice stored_as)
+{
+    struct creators *table = feature_creators(broker);
+    if (!table->groups.count) return NULL;
+    struct slice user = creators_find(broker, CREATED_GROUP, classes_group_name(broker, stored_as));
+    if (!user.n) return NULL;
+    size_t *bytes = map_get(&table->offset_bytes, user);
+    if (!bytes) map_put(&table->offset_bytes, user, bytes = must_zero(sizeof *bytes));
+    return bytes;
+}
+
+static void drop_empty_accounts(struct broker *b)
+{
+    struct map *accounts = &feature_creators(b)->offset_bytes;
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(accounts, &at));) {
+        if (!*(const size_t *)entry->value) free(map_remove(accounts, entry->key));
+    }
 }
 
 /* --- changes --- */
@@ -288,13 +319,19 @@ static err_t open_creators(struct broker *b)
 }
 
 /* After a crash, or a run of another release, the file may name what no longer exists. */
-static err_t forget_missing(struct broker *b)
+static void forget_missing(struct broker *b)
 {
     const struct map_entry *entry;
     for (enum created_type type = CREATED_TOPIC; type <= CREATED_GROUP; type++) {
         for (size_t at = 0; (entry = map_next(names_of(feature_creators(b), type), &at));)
             creators_refresh(b, type, ((const struct created *)entry->value)->name);
     }
+}
+
+static err_t start_creators(struct broker *b)
+{
+    forget_missing(b);
+    offsets_use_accounts(b->offsets, find_offset_account, b, feature_creators(b)->groups.count > 0);
     return NULL;
 }
 
@@ -303,14 +340,16 @@ static err_t close_creators(struct broker *b, bool offsets_saved)
     (void)offsets_saved;
     err_t e = saver_done(&feature_creators(b)->saver);
     clear_creators(feature_creators(b));
+    map_done_with(&feature_creators(b)->offset_bytes, free);
     return e;
 }
 
 const struct feature creators_feature = {
     .state_bytes = sizeof(struct creators),
     .open = open_creators,
-    .start = forget_missing,
+    .start = start_creators,
     .close = close_creators,
+    .tick = drop_empty_accounts,
     .topic_deleted = on_topic_deleted,
     .group_deleted = on_group_deleted,
 };

@@ -19,6 +19,8 @@ enum { CREATED_BYTES = 4096 };
 size_t creators_count(const struct broker *b, enum created_type type, struct slice user);
 /* Returns the memory that is charged for all that the user has created. */
 size_t creators_bytes(const struct broker *b, struct slice user);
+/* Returns the memory that is charged for the consumer offsets of the user's groups. */
+size_t creators_offset_bytes(const struct broker *b, struct slice user);
 /* Walks the users who have created something. `*at` starts as 0. */
 bool creators_next_user(const struct broker *b, size_t *at, struct slice *out_user);
 /* Returns the creator, valid until the next change, or a slice with p NULL. */
