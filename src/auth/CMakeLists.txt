@@ -8,6 +8,7 @@ room(auth
     guard_login.c
     password.c
     login_limit.c
+    mqtt_filter.c
     permissions.c
     rotation.c
     rules/describe.c
@@ -28,6 +29,7 @@ room(auth
     decide_test.c
     guard_test.c
     login_limit_test.c
+    mqtt_filter_test.c
     rotation_test.c
     signer_test.c
     table_test.c

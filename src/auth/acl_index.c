@@ -5,6 +5,7 @@
  * of them can be in the table. Only super users choose the keys, so the hash needs no secret seed.
  */
 #include "auth/internal.h"
+#include "auth/mqtt_filter.h"
 
 #include "base/ip_network.h"
 
@@ -36,6 +37,7 @@ struct acl_index {
     struct compiled_entry *entries;
     const struct compiled_entry *any_resource; /* "*" */
     const struct compiled_entry *any_name[RESOURCE_GROUP + 1];
+    const struct compiled_entry *mqtt_filters;
     uint32_t filter[];
 };
 
@@ -81,6 +83,11 @@ static const struct compiled_entry *slot_entries(const struct acl_index *index,
 static void link_entry(struct acl_index *index, struct compiled_entry *entry)
 {
     const struct resource *resource = &entry->resource;
+    if (acl_filter_is_meant(resource) && !acl_filter_problem(resource)) {
+        entry->next = index->mqtt_filters;
+        index->mqtt_filters = entry;
+        return;
+    }
     if (resource->pattern == PATTERN_ANY) {
         const struct compiled_entry **first = resource->type == RESOURCE_ANY
                                                   ? &index->any_resource
@@ -159,11 +166,16 @@ struct search {
     uint32_t actions;
     const struct addr *source;
     const struct compiled_entry *custom, *fallback; /* The best of Custom and of Default so far. */
+    const struct mqtt_need *mqtt;                   /* Set if the entries are MQTT topic filters. */
+    struct slice user;
 };
 
 static bool applies(const struct compiled_entry *entry, const struct search *search)
 {
     if (!(search->actions & ACTION_ANY) && !(entry->actions & (search->actions | ACTION_ALL)))
+        return false;
+    if (rarely(search->mqtt) &&
+        !acl_filter_covers(entry->resource.name, !entry->match.allows, search->user, search->mqtt))
         return false;
     for (uint32_t i = 0; search->source && i < entry->network_count; i++)
         if (ip_network_contains(&entry->networks[i], search->source)) return true;
@@ -207,6 +219,12 @@ static void search_names(const struct acl_index *index, const struct need *need,
     }
 }
 
+static struct acl_match best_match(const struct search *search)
+{
+    const struct compiled_entry *found = search->custom ? search->custom : search->fallback;
+    return found ? found->match : (struct acl_match){.entry = NULL};
+}
+
 HOT_PATH struct acl_match acl_index_find(const struct acl_index *index, const struct need *need,
                                          const struct addr *source)
 {
@@ -220,6 +238,13 @@ HOT_PATH struct acl_match acl_index_find(const struct acl_index *index, const st
         if (!search.custom) consider(&search, index->any_name[need->type]);
     }
     if (!search.custom) consider(&search, index->any_resource);
-    const struct compiled_entry *found = search.custom ? search.custom : search.fallback;
-    return found ? found->match : (struct acl_match){.entry = NULL};
+    return best_match(&search);
+}
+
+struct acl_match acl_index_find_filter(const struct acl_index *index, const struct need *need,
+                                       struct slice user, const struct addr *source)
+{
+    struct search search = {need->actions, source, .mqtt = need->mqtt, .user = user};
+    if (index) consider(&search, index->mqtt_filters);
+    return best_match(&search);
 }

@@ -1,5 +1,8 @@
 /* decide.c: which resource a need is judged by, and the verdict. acl_index.c finds the entry. */
 #include "auth/internal.h"
+#include "auth/mqtt_filter.h"
+
+#include "base/utf8.h"
 
 #define RETRY_PREFIX SLICE("%RETRY%")
 #define DLQ_PREFIX SLICE("%DLQ%")
@@ -21,11 +24,24 @@ static size_t spelled_bytes(const struct acl_entry_info *entry)
     return entry && resource_parse(entry->resource, &resource) ? resource.name.n : 0;
 }
 
+/* A filter goes before the entry for the RocketMQ topic, unless that is a Deny which names it. */
+static struct acl_match weigh_filter(struct acl_match of_filter, struct acl_match of_topic)
+{
+    if (!of_filter.entry) return of_topic;
+    if (of_topic.entry && of_topic.is_default != of_filter.is_default)
+        return of_topic.is_default ? of_filter : of_topic;
+    return !of_topic.allows && spelled_bytes(of_topic.entry) ? of_topic : of_filter;
+}
+
 /* Judges the resource as it is named. */
 static void judge(const struct account *account, const struct need *need, const struct addr *source,
                   struct verdict *out)
 {
     struct acl_match match = acl_index_find(stored(account)->index, need, source);
+    if (need->mqtt) {
+        struct slice user = account->user.username;
+        match = weigh_filter(acl_index_find_filter(stored(account)->index, need, user, source), match);
+    }
     *out = (struct verdict){.cause = VERDICT_NO_ENTRY, .judged = *need};
     if (!match.allows && (need->is_implied ? !spelled_bytes(match.entry)
                                            : !match.is_literal && is_needed_by_every_client(need))) {
@@ -138,6 +154,7 @@ static void describe_need(const struct need *need, struct buf *out)
     for (uint32_t rest = need->actions; rest; rest &= rest - 1)
         buf_printf(out, "%s%s", rest == need->actions ? "" : " or ", action_name(rest));
     buf_printf(out, " on %s:%.*s", resource_type_name(need->type), SLICE_ARG(shown(need->name)));
+    if (need->mqtt) buf_printf(out, " for the MQTT topic %.*s", SLICE_ARG(utf8_cut(need->mqtt->topic, SHOWN_NAME_BYTES)));
 }
 
 void verdict_describe(const struct verdict *verdict, struct slice user, struct buf *out)
@@ -171,6 +188,8 @@ err_t need_parse(struct slice resource, struct slice actions, struct need *out)
     if (!resource_parse(resource, &parsed) || parsed.pattern != PATTERN_LITERAL || !parsed.name.n)
         return err_new(ERR_INVALID,
                        "the resource must be Topic:NAME, Group:NAME or Cluster:NAME, without '*'");
+    if (acl_filter_is_meant(&parsed))
+        return err_new(ERR_INVALID, "the resource must name a RocketMQ topic; give the MQTT topic as mqttTopic");
     while (slice_split(&actions, ',', &word)) {
         uint32_t bit = action_parse(slice_trim(word));
         if (bit < ACTION_PUB) {

@@ -2,8 +2,11 @@
 #include "auth/guard_state.h"
 #include "auth/rotation.h"
 #include "auth/rules/rules.h"
+#include "base/utf8.h"
 
 #include <stdlib.h>
+
+enum { AUDITED_MQTT_TOPIC_BYTES = 256 };
 
 struct guard *guard_new(const struct guard_options *options)
 {
@@ -127,6 +130,9 @@ static err_t judge_need(void *ctx, const struct need *need)
     buf_clear(&judge->refused);
     buf_printf(&judge->refused, "%s:", resource_type_name(verdict.judged.type));
     buf_put_slice(&judge->refused, verdict.judged.name);
+    if (need->mqtt)
+        buf_printf(&judge->refused, " MQTT:%.*s",
+                   SLICE_ARG(utf8_cut(need->mqtt->topic, AUDITED_MQTT_TOPIC_BYTES)));
     if (!judge->account) return lack_user(judge->principal);
     return verdict_error(&verdict, judge->account->user.username, &judge->principal->source);
 }

@@ -119,6 +119,10 @@ struct acl_match {
 struct acl_match acl_index_find(const struct acl_index *index, const struct need *need,
                                 const struct addr *source);
 
+/* Finds the entry with an MQTT topic filter that decides about need->mqtt (AU10). */
+struct acl_match acl_index_find_filter(const struct acl_index *index, const struct need *need,
+                                       struct slice user, const struct addr *source);
+
 /* --- signature.c --- */
 /* Reads the headers of a gRPC call. The outputs borrow. Errors: NO_PERMISSION. */
 err_t signature_read_metadata(struct slice authorization, struct slice date_time,

@@ -1,5 +1,6 @@
 /* What users may do: entries for resources, in two policies. */
 #include "auth/internal.h"
+#include "auth/mqtt_filter.h"
 
 enum { ENTRIES_MAX = 4096 };                    /* of one policy; each change compiles all of them */
 enum { SAME_RESOURCE_MAX = 64 };                /* of one policy; a decision may look at all of them */
@@ -87,6 +88,33 @@ err_t acl_check(const struct acl_info *acl)
         }
     }
     return NULL;
+}
+
+static err_t check_filter(const struct acl_entry_info *entry, const struct resource *r)
+{
+    const char *problem = acl_filter_problem(r);
+    for (size_t i = 0; !problem && i < entry->actions.count; i++)
+        if (action_parse(entry->actions.items[i]) > ACTION_SUB) problem = "its actions can be Pub, Sub or All";
+    if (!problem) return NULL;
+    return err_new(ERR_NO_PERMISSION, "%.*s is not valid as an MQTT topic filter: %s", SLICE_ARG(entry->resource), problem);
+}
+
+/* Stored entries are only counted: an earlier release accepted any name, and its file must load. */
+static err_t check_filters(const struct acl_info *acl, bool is_new)
+{
+    size_t count = 0;
+    for (size_t p = 0; p < acl->policies.count; p++) {
+        for (size_t i = 0; i < acl->policies.items[p].entries.count; i++) {
+            const struct acl_entry_info *entry = &acl->policies.items[p].entries.items[i];
+            struct resource r;
+            if (!resource_parse(entry->resource, &r) || !acl_filter_is_meant(&r)) continue;
+            err_t e = is_new ? check_filter(entry, &r) : NULL;
+            if (e) return e;
+            count++;
+        }
+    }
+    if (count <= ACL_FILTERS_MAX) return NULL;
+    return err_new(ERR_NO_PERMISSION, "a user can have at most %d entries with MQTT topic filters", ACL_FILTERS_MAX);
 }
 
 /* --- merging --- */
@@ -236,6 +264,7 @@ err_t auth_set_acl(struct auth *a, struct slice subject, const struct acl_info *
     struct stored_account *account;
     struct acl_info added, acl = {.subject = subject};
     err_t e = acl_check(wanted);
+    if (!e) e = check_filters(wanted, true);
     if (!e) e = find_user(a, subject, &account, NULL);
     if (e) return e;
     e = acl_normalize(wanted, &arena, &added);
@@ -244,6 +273,7 @@ err_t auth_set_acl(struct auth *a, struct slice subject, const struct acl_info *
         if (account->account.acl) merge(&acl, account->account.acl, &groups, &arena);
         merge(&acl, &added, &groups, &arena);
         e = check_size(&acl);
+        if (!e) e = check_filters(&acl, false);
     }
     if (!e && table_set_acl(account, &acl)) table_commit(a, account);
     map_done(&groups);

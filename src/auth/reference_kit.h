@@ -2,14 +2,14 @@
 #ifndef SKYLARK_AUTH_REFERENCE_KIT_H
 #define SKYLARK_AUTH_REFERENCE_KIT_H
 
-#include "auth/internal.h"
+#include "auth/mqtt_filter.h"
 
 /* Returns how exact the entry is, from 1 up, or 0 if it does not cover the resource. */
 static inline size_t reference_exactness(const struct acl_entry_info *entry,
                                          const struct need *need)
 {
     struct resource resource;
-    if (!resource_parse(entry->resource, &resource)) return 0;
+    if (!resource_parse(entry->resource, &resource) || acl_filter_is_meant(&resource)) return 0;
     if (resource.type == RESOURCE_ANY) return 1;
     if (resource.type != need->type) return 0;
     if (resource.pattern == PATTERN_LITERAL)

@@ -7,6 +7,7 @@
 
 #include "auth/reference_kit.h"
 #include "base/log.h"
+#include "codec/mqtt/topic.h"
 
 static void set_acl(struct auth *accounts, struct slice body)
 {
@@ -32,10 +33,22 @@ static void compare(const struct account *account, const struct account *copy,
     buf_done(&reason);
 }
 
+/* Without placeholders, an entry's filter matches the names that a subscription's would. */
+static void compare_filter(struct slice filter, const struct mqtt_need *need)
+{
+    struct resource resource = {RESOURCE_TOPIC, PATTERN_LITERAL, filter};
+    if (!acl_filter_is_meant(&resource) || acl_filter_problem(&resource)) return;
+    bool covers = acl_filter_covers(filter, false, SLICE("u"), need);
+    if (!mqtt_topic_check(need->topic).reason && !memchr(filter.p, '{', filter.n))
+        FUZZ_EXPECT(covers == mqtt_filter_matches(filter, need->topic));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     struct slice rest = slice_of(p, n), name = fuzz_take(&rest);
     if (!name.p) return 0;
+    struct mqtt_need mqtt = {name, SLICE("c")};
+    compare_filter(rest, &mqtt);
     log_set_level(LOG_SILENT);
     struct auth *accounts = auth_new_in_memory(), *mirror = auth_new_in_memory();
     struct user_info user = {.username = SLICE("u"), .password = SLICE("secret")};
@@ -49,6 +62,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
         struct need need = {.type = type, .name = name, .actions = ACTION_PUB, .group = SLICE("g")};
         compare(account, copy, &need, SLICE("10.0.0.1"));
         need.actions = ACTION_SUB | ACTION_GET;
+        if (type == RESOURCE_TOPIC) need.mqtt = &mqtt;
         compare(account, copy, &need, SLICE("fd00::1"));
     }
     FUZZ_EXPECT(!auth_close(accounts) && !auth_close(mirror));

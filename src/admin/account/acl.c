@@ -192,6 +192,10 @@ const struct command acl_commands[] = {
      .summary = "Create an ACL that allows or denies actions for a user.",
      .help = "Create an ACL. A user of type Normal may do what an ACL allows and none denies.\n"
              "  skylark admin acl create alice --resources Topic:orders,Group:billing --actions "
+             "Pub,Sub --decision Allow\n\n"
+             "A topic with /, + or # is an MQTT topic filter, and counts only for MQTT clients.\n"
+             "A level can be ${username} or ${clientId}.\n"
+             "  skylark admin acl create m7 --resources 'Topic:meters/${username}/#' --actions "
              "Pub,Sub --decision Allow",
      .result = SHAPE_CHANGED,
      .routes = API_ROUTES({"POST", "/permissions", "createPermission",

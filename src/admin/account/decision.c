@@ -78,10 +78,16 @@ static void ask_brokers(struct job *j)
         {SLICE("resource"), slice_trim(job_param(j, "resource"))},
         {SLICE("subject"), account_subject(j, job_param(j, "subject"))},
         {SLICE("sourceIp"), job_param(j, "sourceIp")},
+        {SLICE("mqttTopic"), job_param(j, "mqttTopic")},
+        {SLICE("clientId"), job_param(j, "clientId")},
     };
+    size_t count = 0;
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        if (fields[i].value.p) fields[count++] = fields[i];
+    }
     struct request r = {.code = REQUEST_TEST_ACL,
                         .extra = memcpy(job_take(j, sizeof fields), fields, sizeof fields),
-                        .extra_count = param_has(j->params, "sourceIp") ? 4 : 3};
+                        .extra_count = count};
     job_ask_all(j, &r, on_decisions);
 }
 
@@ -104,6 +110,9 @@ static const struct param params[] = {
     {"resource", NULL, PARAM_WORD, "RESOURCE", NULL},
     {"action", NULL, PARAM_WORD, "ACTION", NULL},
     {"sourceIp", NULL, PARAM_VALUE, "IP", "The address that the client connects from."},
+    {"mqttTopic", NULL, PARAM_VALUE, "TOPIC",
+     "An MQTT topic or filter; RESOURCE is its RocketMQ topic."},
+    {"clientId", NULL, PARAM_VALUE, "ID", "The MQTT client's id."},
     ACCOUNT_CLUSTER,
     {.name = NULL},
 };
@@ -117,8 +126,9 @@ const struct command acl_test_commands[] = {
                 "the entry that decides. RESOURCE is Topic:NAME, Group:NAME or Cluster:NAME;\n"
                 "ACTION is Pub, Sub, Create, Update, Delete, Get or List. The exit status is 1\n"
                 "unless all brokers allow it. Only a Super user may ask about other users.\n\n"
-                "Example:\n"
-                "  skylark admin acl test alice Topic:orders Pub --sourceIp 10.0.0.7\n",
+                "Examples:\n"
+                "  skylark admin acl test alice Topic:orders Pub --sourceIp 10.0.0.7\n"
+                "  skylark admin acl test m7 Topic:meters Pub --mqttTopic meters/m7/power\n",
         .start = start_test,
         .result = "message allowed:bool brokersAgree:bool brokers:[brokerName brokerAddr "
                   "allowed:bool reason policyType resource actions sourceIps decision]",
@@ -129,7 +139,8 @@ const struct command acl_test_commands[] = {
                                     .help = "Topic:NAME, Group:NAME or Cluster:NAME."},
                                    {"action", .choices = "Pub|Sub|Create|Update|Delete|Get|List",
                                     .is_required = true, .help = "The action to test."},
-                                   {"sourceIp", .max = 64}, API_CLUSTER)}),
+                                   {"sourceIp", .max = 64}, {"mqttTopic", .max = 4096},
+                                   {"clientId", .max = 1024}, API_CLUSTER)}),
     },
     {.name = NULL},
 };

@@ -4,6 +4,7 @@
 #include "broker/accounts/access.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
+#include "codec/mqtt/topic.h"
 
 /* The needs of one question. The first that is refused decides, or else the first of all. */
 struct trial {
@@ -11,6 +12,7 @@ struct trial {
     const struct account *account;
     struct addr source;
     bool has_source;
+    struct mqtt_need mqtt;
     struct verdict verdict;
     bool has_verdict;
 };
@@ -84,12 +86,31 @@ static void reply_trial(struct call *call, const struct trial *t, struct slice u
     buf_done(&reason);
 }
 
+static err_t try_mqtt(struct trial *t, struct need need)
+{
+    struct mqtt_filter filter;
+    if (need.type != RESOURCE_TOPIC || (need.actions != ACTION_PUB && need.actions != ACTION_SUB))
+        return err_new(
+            ERR_INVALID,
+            "mqttTopic needs its RocketMQ topic as the resource, and the action Pub or Sub");
+    struct mqtt_verdict verdict = mqtt_filter_parse(t->mqtt.topic, &filter);
+    if (!verdict.reason && need.actions == ACTION_PUB) verdict = mqtt_topic_check(t->mqtt.topic);
+    if (verdict.reason) return err_new(ERR_INVALID, "mqttTopic is not valid: %s", verdict.text);
+    if (need.actions == ACTION_SUB) t->mqtt.topic = filter.pattern;
+    need.mqtt = &t->mqtt;
+    return try_need(t, &need);
+}
+
 static err_t run_trial(struct trial *t, const struct frame *frame)
 {
     struct need need;
     err_t e =
         need_parse(frame_get(frame, SLICE("resource")), frame_get(frame, SLICE("action")), &need);
     if (e) return e;
+    t->mqtt = (struct mqtt_need){frame_get(frame, SLICE("mqttTopic")),
+                                 frame_get(frame, SLICE("clientId"))};
+    if (t->mqtt.topic.n) return try_mqtt(t, need);
+    if (t->mqtt.client_id.n) return err_new(ERR_INVALID, "clientId needs mqttTopic");
     if (need.type != RESOURCE_TOPIC) return try_need(t, &need);
     return rule_visit_names((struct slice){0}, need.name, need.actions, try_need, t);
 }

@@ -46,7 +46,7 @@ static const char *owner_problem(const struct broker *b, const struct call *call
     if (!b->cfg->security.authentication) return "the broker has authenticationEnabled=false";
     if (call->principal.kind != PRINCIPAL_DELEGATED && guard_is_super(b->guard, &call->principal) &&
         properties_get(m->properties, SLICE("__BORNHOST")).n)
-        return "the proxy does not name its client; use a current Skylark proxy with security on";
+        return "the proxy does not name its client; use a current Skylark proxy with authorizationEnabled=true";
     if (!user.n) return "the sender has not logged in";
     if (memchr(user.p, PROPERTY_NAME_END, user.n) || memchr(user.p, PROPERTY_END, user.n)) return "the sender's name has a control character";
     return NULL;

@@ -187,7 +187,9 @@ static const char *say_main_cause(const struct explain_facts *f, struct buf *out
     const struct mqtt_session_info *info = &f->session->info;
     if (f->permission == EXPLAIN_DENIED) {
         buf_printf(out,
-                   "may not receive \"%.*s\": user \"%.*s\" lacks Sub on the RocketMQ topic %.*s.",
+                   "may not receive \"%.*s\": user \"%.*s\" lacks Sub on the RocketMQ topic %.*s."
+                   " No MQTT topic filter of its ACL grants it, or a Deny decides; see skylark "
+                   "admin acl test --mqttTopic.",
                    QUOTED(f->topic), QUOTED(info->user), QUOTED(f->store_topic));
         return "no_permission";
     }

@@ -77,13 +77,14 @@ function summary(status: Status): Child {
     const title = named("state", status.state);
     return [notice(tone, title, prose(status.message)), brokersCard(status)];
   }
-  const dropped = (status.drops ?? []).reduce((sum, drop) => sum + drop.count, 0);
+  const drops = status.drops ?? [];
+  const dropped = drops.length > 0 ? drops.reduce((sum, drop) => sum + drop.count, 0) : null;
   return stats([
     { label: t.clients, value: number(status.clients), note: t.on(status.sessionBroker ?? "") },
     { label: t.sessions, value: number(status.sessions) },
     { label: t.subscriptions, value: number(status.subscriptions) },
     { label: t.queued, value: number(status.queued) },
-    { label: t.dropped, value: number(dropped), tone: dropped > 0 ? "warning" : "neutral" },
+    { label: t.dropped, value: number(dropped), tone: dropped ? "warning" : "neutral" },
     { label: t.retained, value: number(status.retained), note: bytes(status.retainedBytes) },
   ]);
 }

@@ -23,7 +23,7 @@ interface Verdict extends Result<"acl test", "allowed" | "brokersAgree"> {
   brokers: Decision[];
 }
 
-const FIELDS = ["user", "action", "resource", "sourceIp"];
+const FIELDS = ["user", "action", "resource", "sourceIp", "mqttTopic", "clientId"];
 
 const COLUMNS: Column<Decision>[] = [
   { label: common.broker, cell: (row) => text(row.brokerName) },
@@ -55,9 +55,11 @@ export function checkTab(page: Page): Child {
   const choices = Object.entries(actionNames).filter(([action]) => action !== "All");
 
   function ask(): void {
-    const [name, action, resource, sourceIp] = FIELDS.map((field) => page.query(field));
+    const [name, action, resource, sourceIp, mqttTopic, clientId] = FIELDS.map((field) =>
+      page.query(field),
+    );
     if (!name || !action || !resource) return;
-    const query = { subject: subjectOf(name), action, resource, sourceIp };
+    const query = { subject: subjectOf(name), action, resource, sourceIp, mqttTopic, clientId };
     const fetch = (signal: AbortSignal) => api.get<Verdict>("/permissions/test", { query, signal });
     replace(result, load(page, { fetch, render: renderVerdict }).element);
   }
@@ -74,6 +76,8 @@ export function checkTab(page: Page): Child {
         attributes: { placeholder: "Topic:Orders" },
       }),
       textField({ ...bound("sourceIp", t.source), attributes: { placeholder: t.optional } }),
+      textField({ ...bound("mqttTopic", t.mqttTopic), attributes: { placeholder: t.optional } }),
+      textField({ ...bound("clientId", t.clientId), attributes: { placeholder: t.optional } }),
     ),
     submitLabel: t.runCheck,
     submit(values) {

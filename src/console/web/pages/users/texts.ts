@@ -1,5 +1,8 @@
 import { texts } from "../../lib/i18n";
 
+const MQTT_FILTER = `Topic:meters/\${username}/#`;
+const CLIENT_ID = `\${clientId}`;
+
 export const t = texts(
   {
     title: "Users and permissions",
@@ -40,6 +43,7 @@ export const t = texts(
     resources: "Resources",
     resourcesHint:
       "Such as Topic:Orders, Group:billing* or Cluster:*, separated by commas. " +
+      `For MQTT, a topic filter such as ${MQTT_FILTER}; a level can also be ${CLIENT_ID}. ` +
       "This replaces the user's entries for the same resources.",
     actions: "Actions",
     chooseAction: "Choose at least one action.",
@@ -62,6 +66,8 @@ export const t = texts(
     checkHint: "Each broker says how it would decide, and by which entry.",
     action: "Action",
     source: "Source address",
+    mqttTopic: "MQTT topic",
+    clientId: "MQTT client id",
     optional: "optional",
     runCheck: "Check",
     allowed: "Allowed",
@@ -109,7 +115,9 @@ export const t = texts(
     resource: "资源",
     resources: "资源",
     resourcesHint:
-      "例如 Topic:Orders、Group:billing* 或 Cluster:*，以英文逗号分隔。会替换该用户对相同资源的已有条目。",
+      "例如 Topic:Orders、Group:billing* 或 Cluster:*，以英文逗号分隔。" +
+      `MQTT 可使用主题过滤器，例如 ${MQTT_FILTER}，层级也可以是 ${CLIENT_ID}。` +
+      "会替换该用户对相同资源的已有条目。",
     actions: "操作类型",
     chooseAction: "请至少选择一种操作。",
     decision: "决策",
@@ -130,6 +138,8 @@ export const t = texts(
     checkHint: "各 Broker 会给出鉴权结果，以及起决定作用的权限条目。",
     action: "操作类型",
     source: "来源地址",
+    mqttTopic: "MQTT 主题",
+    clientId: "MQTT 客户端 ID",
     optional: "可选",
     runCheck: "检查",
     allowed: "允许",
