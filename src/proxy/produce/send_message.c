@@ -197,7 +197,7 @@ static void note_transaction(struct sending *s, const struct send_reply_header *
         err_drop(e, "the transaction can be ended after its check");
         return;
     }
-    struct transaction_end end = {s->part->broker, h->queue_offset, log_offset};
+    struct transaction_end end = {s->part->broker, h->queue_offset, log_offset, s->request->principal.user_id};
     transactions_add(&s->request->proxy->transactions, s->topic, id, &end);
     transactions_watch(&s->request->proxy->transactions, s->topic);
 }
