@@ -22,7 +22,7 @@ int64_t pool_held(const struct pool *pool, struct slice user)
     return share ? share->held : 0;
 }
 
-static bool is_within_share(int64_t held, int64_t amount, int64_t available)
+bool pool_rule_admits(int64_t held, int64_t amount, int64_t available)
 {
     if (amount > available) return false;
     return !held || (held + amount + HELD_PER_FREE - 1) / HELD_PER_FREE <= available - amount;
@@ -30,13 +30,13 @@ static bool is_within_share(int64_t held, int64_t amount, int64_t available)
 
 bool pool_admits(const struct pool *pool, struct slice user, int64_t amount, int64_t available)
 {
-    return amount <= 0 || is_within_share(pool_held(pool, user), amount, available);
+    return amount <= 0 || pool_rule_admits(pool_held(pool, user), amount, available);
 }
 
 bool pool_admits_claim(const struct pool *pool, struct slice user, int64_t available)
 {
     const struct pool_share *share = user.n ? map_get(&pool->shares, user) : NULL;
-    return is_within_share(share ? (int64_t)share->claim_count : 0, 1, available);
+    return pool_rule_admits(share ? (int64_t)share->claim_count : 0, 1, available);
 }
 
 /* The budget refuses most growth from MEMORY_TIGHT on, so the pool ends there. */

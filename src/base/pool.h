@@ -31,6 +31,9 @@ struct pool_claim {
 
 void pool_done(struct pool *pool);
 
+/* The rule alone, for an owner that counts by itself. */
+bool pool_rule_admits(int64_t held, int64_t amount, int64_t available);
+
 int64_t pool_held(const struct pool *pool, struct slice user);
 /* Returns whether the user may take `amount` more of a pool that has `available` left. */
 bool pool_admits(const struct pool *pool, struct slice user, int64_t amount, int64_t available);

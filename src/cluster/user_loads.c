@@ -1,6 +1,7 @@
 #include "cluster/user_loads.h"
 
 #include "auth/signer.h"
+#include "base/keyed_hash.h"
 #include "codec/remoting/requests.h"
 #include "rpc/unknown_request.h"
 
@@ -13,7 +14,7 @@ enum {
     TICK_MS = 250,
     LIMITED_REPORT_MS = 500, /* For a user who has one of the quotas, or whose counts change. */
     STEADY_REPORT_MS = 3000,
-    UNHEARD_REPORT_MS = 60000, /* All brokers refuse the request, as those of other releases do. */
+    REFUSER_PAUSE_MS = 60000,
     TIMEOUT_MS = 2000,
     MASTERS_FRESH_MS = 3000,
     FORGET_MS = 10000,
@@ -32,10 +33,14 @@ struct user_load {
     struct user_loads *loads;
     struct buf subject;
     struct signer *signer;
+    uint64_t password_hash;
     struct load_count counts[LOAD_KINDS];
     int64_t used_ms, reported_ms; /* reported_ms is 0 before the first report. */
     size_t pending_count;
-    bool is_answered, is_unheard, has_failed; /* Of the last report. */
+    bool is_answered, has_failed; /* Of the last report. */
+    /* The names of brokers that refuse the request. Those of other releases also audit that. */
+    struct map refusers;
+    int64_t refusers_until_ms;
 };
 
 struct user_loads {
@@ -51,6 +56,7 @@ struct report {
     struct link_request request;
     struct user_load *load;
     struct user_load_header header;
+    char *broker;
 };
 
 static int64_t now_ms(const struct user_loads *loads)
@@ -115,9 +121,7 @@ static void take_offer(struct load_count *count, int32_t offer)
 /* While no broker answers, as in a failover, the allowances stay. */
 static void end_request(struct user_load *load)
 {
-    if (--load->pending_count) return;
-    if (load->is_answered || load->has_failed) load->is_unheard = false;
-    if (!load->is_answered && !load->is_unheard) return;
+    if (--load->pending_count || (load->has_failed && !load->is_answered)) return;
     for (enum load_kind kind = 0; kind < LOAD_KINDS; kind++) {
         load->counts[kind].allowed = load->counts[kind].offered;
     }
@@ -128,8 +132,9 @@ static void on_reported(struct link_request *request, err_t e, const struct fram
     struct report *report = LIST_OWNER(request, struct report, request);
     struct user_load *load = report->load;
     struct user_load_reply_header allowed;
-    bool is_refused = reply && (reply_is_unknown_request(reply) || reply->code == RESPONSE_NO_PERMISSION);
-    load->is_unheard |= is_refused;
+    bool is_refused =
+        reply && (reply_is_unknown_request(reply) || reply->code == RESPONSE_NO_PERMISSION);
+    if (is_refused) map_put(&load->refusers, slice_text(report->broker), load);
     load->has_failed |= e || (reply && reply->code && !is_refused);
     if (reply && !reply->code && !(e = header_decode(&user_load_reply_kind, reply, &allowed))) {
         load->is_answered = true;
@@ -137,6 +142,7 @@ static void on_reported(struct link_request *request, err_t e, const struct fram
         take_offer(&load->counts[LOAD_WAITING], allowed.waiting);
     }
     err_drop(e, "the next report follows soon");
+    free(report->broker);
     free(report);
     end_request(load);
 }
@@ -157,7 +163,7 @@ static struct user_load_header begin_report(struct user_load *load)
         count->offered = UNLIMITED;
     }
     load->reported_ms = now_ms(load->loads);
-    load->is_answered = load->is_unheard = load->has_failed = false;
+    load->is_answered = load->has_failed = false;
     return header;
 }
 
@@ -166,10 +172,16 @@ static void send_report(struct user_load *load)
     const struct user_loads *loads = load->loads;
     struct user_load_header header = begin_report(load);
     struct map_entry *master;
+    if (load->reported_ms >= load->refusers_until_ms) {
+        map_done(&load->refusers);
+        load->refusers = MAP_EMPTY;
+        load->refusers_until_ms = load->reported_ms + REFUSER_PAUSE_MS;
+    }
     load->pending_count = 1;
     for (size_t at = 0; (master = map_next(&loads->masters, &at));) {
+        if (map_get(&load->refusers, master->key)) continue;
         struct report *report = must_alloc(sizeof *report);
-        *report = (struct report){{load->signer, on_reported}, load, header};
+        *report = (struct report){{load->signer, on_reported}, load, header, must_dup(master->key)};
         load->pending_count++;
         loads->options.send(loads->options.ctx, master->key, slice_text(master->value),
                             &report->request,
@@ -187,7 +199,6 @@ static bool is_due(const struct user_load *load)
         if (count->allowed != UNLIMITED || count->held != count->reported)
             period_ms = LIMITED_REPORT_MS;
     }
-    if (load->is_unheard) period_ms = UNHEARD_REPORT_MS;
     return !load->reported_ms || now_ms(load->loads) - load->reported_ms >= period_ms;
 }
 
@@ -226,6 +237,7 @@ static void free_load(void *ctx)
     struct user_load *load = ctx;
     assert(!load->pending_count && holds_nothing(load));
     signer_free(load->signer);
+    map_done(&load->refusers);
     buf_done(&load->subject);
     free(load);
 }
@@ -268,10 +280,13 @@ struct user_load *user_loads_find(struct user_loads *loads, struct slice user)
     return load;
 }
 
-/* A report under way borrows the signer, and a new password shows as a refusal. */
+/* A report under way borrows the signer. */
 void user_load_sign_with(struct user_load *load, struct slice password)
 {
-    if (load->pending_count || (load->signer && !load->is_unheard)) return;
+    uint64_t hash = keyed_hash(password);
+    if (load->pending_count || (load->signer && hash == load->password_hash)) return;
+    load->password_hash = hash;
+    load->refusers_until_ms = 0;
     signer_free(load->signer);
     struct slice user = slice_skip(buf_slice(&load->subject), strlen(SUBJECT_PREFIX));
     load->signer = signer_new_with_keys(user, password);

@@ -31,7 +31,8 @@ struct load_claim {
 struct user_loads_options {
     struct tasks *tasks;
     struct name_servers *name_servers;
-    /* Sends a report to a master, with the contract of links_send(). To skip a broker, it calls `done` with neither an error nor a reply. */
+    /* Sends a report to a master, with the contract of links_send(). To skip a broker, it calls
+     * `done` with neither an error nor a reply. */
     void (*send)(void *ctx, struct slice broker, struct slice address, struct link_request *request,
                  struct rpc_request message);
     void *ctx;

@@ -24,7 +24,7 @@ struct grpc_roster_entry {
 
 struct grpc_roster {
     struct tasks *tasks;
-    struct map entries; /* By connection id. */
+    struct map entries;                          /* By connection id. */
     void (*closed)(void *ctx, uint64_t conn_id); /* May be NULL. */
     void *ctx;
 };

@@ -174,7 +174,8 @@ int64_t gateway_max_connections(const struct gateway *g)
 static void log_port(const struct gateway *g)
 {
     char text[ADDR_TEXT_MAX];
-    log_info("mqtt.listening address=%s max_connections=%lld", addr_format(&g->at, text), (long long)gateway_max_connections(g));
+    log_info("mqtt.listening address=%s max_connections=%lld", addr_format(&g->at, text),
+             (long long)gateway_max_connections(g));
 }
 
 err_t gateway_new(const struct gateway_options *options, struct gateway **out)

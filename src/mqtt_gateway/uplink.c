@@ -335,8 +335,8 @@ static void send_attach(struct gateway *g)
     struct mqtt_attach_header header = {.max_connections = gateway_max_connections(g)};
     rpc_peer_request(link->peer, &(struct rpc_request){
                                      .code = REQUEST_MQTT_ATTACH,
-.kind = &mqtt_attach_kind,
-.header = &header,
+                                     .kind = &mqtt_attach_kind,
+                                     .header = &header,
                                      .body = buf_slice(&body),
                                      .timeout_ms = ATTACH_TIMEOUT_MS,
                                      .done = on_attached,

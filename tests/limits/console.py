@@ -175,3 +175,7 @@ def background_operations(site):
         run_and_cancel()
     assert count_kept() == 64
     assert resend(site.user).status == 202 and count_kept() == 63
+    for _ in range(70):
+        number = resend(site.user).json["operation"]["id"]
+        assert call(site.user, "POST", f"/operations/{number}/cancel").status == 200
+    assert count_kept() == 16

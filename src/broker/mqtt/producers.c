@@ -42,13 +42,21 @@ bool mqtt_producers_are_served(const struct broker *b)
 }
 
 /* As for a device, a message that would not be retained is refused, unless its QoS is 0. */
-static err_t check_retained(struct mqtt_state *host, const struct message *record, const struct mqtt_message *message)
+static err_t check_retained(struct mqtt_state *host, const struct message *record,
+                            const struct mqtt_message *message)
 {
-    if (!message->retain || !message->qos || !host->sender.user_id || !mqtt_is_running(host)) return NULL;
+    if (!message->retain || !message->qos || !host->sender.user_id || !mqtt_is_running(host))
+        return NULL;
     char text[RETAINED_OWNER_BYTES];
     struct slice owner = retained_quota_owner(host, record->body, record->topic, text);
-    if (!mqtt_record_is_addressed(record, host->default_topic) || mqtt_engine_may_retain(host->engine, message, owner)) return NULL;
-    return err_new(ERR_BUSY, QUOTA_REMARK_PREFIX " user %.*s has reached its quota --retained-bytes, or its share of the retained messages", SLICE_ARG(owner));
+    if (!mqtt_record_is_addressed(record, host->default_topic) ||
+        mqtt_engine_may_retain(host->engine, message, owner))
+        return NULL;
+    return err_new(
+        ERR_BUSY,
+        QUOTA_REMARK_PREFIX
+        " user %.*s has reached its quota --retained-bytes, or its share of the retained messages",
+        SLICE_ARG(owner));
 }
 
 static err_t check_message(struct mqtt_state *host, const struct message *record, bool *is_pending)
@@ -69,7 +77,8 @@ static err_t check_message(struct mqtt_state *host, const struct message *record
     }
     enum mqtt_place place = find_owner(host, record->topic, message.topic);
     if (place == MQTT_PLACE_PENDING || host->holds_producers) *is_pending = true;
-    if (place == MQTT_PLACE_PENDING || place == MQTT_PLACE_DEFAULT) return check_retained(host, record, &message);
+    if (place == MQTT_PLACE_PENDING || place == MQTT_PLACE_DEFAULT)
+        return check_retained(host, record, &message);
     struct slice level = mqtt_first_level(message.topic);
     return err_new(ERR_MESSAGE_ILLEGAL,
                    "the first level of the message's MQTT topic is the topic %.*s; send it there, "
@@ -158,7 +167,9 @@ static void route(struct mqtt_state *host, const struct message *record,
         mqtt_recovery_note(host->recovery, &message, ref);
     } else {
         char text[RETAINED_OWNER_BYTES];
-        struct slice owner = message.retain ? retained_quota_owner(host, record->body, message.store_topic, text) : SLICE("");
+        struct slice owner =
+            message.retain ? retained_quota_owner(host, record->body, message.store_topic, text)
+                           : SLICE("");
         mqtt_engine_route_owned(host->engine, &message, ref, owner);
     }
 }

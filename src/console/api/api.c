@@ -149,8 +149,8 @@ static void start_call(struct api *api, struct http_call *http, struct api_input
                        const struct api_request *request)
 {
     struct api_call *call = must_zero(sizeof *call);
-    *call =
-        (struct api_call){.api = api, .http = http, .input = *input, .credentials = *request->credentials};
+    *call = (struct api_call){
+        .api = api, .http = http, .input = *input, .credentials = *request->credentials};
     list_add(&api->calls, &call->node);
     api->call_count++;
     pool_claim_set(&call->claim, &api->call_pool, request->user, 1);
@@ -213,7 +213,8 @@ void api_serve(struct api *api, struct http_call *call, const struct api_request
         return;
     } else if (!input.route->command) {
         api_operations_serve(&api->operations, call, &input, request->credentials->access_key);
-    } else if (!pool_admits(&api->call_pool, request->user, 1, API_CALLS_MAX - (int64_t)api->call_count) ||
+    } else if (!pool_admits(&api->call_pool, request->user, 1,
+                            API_CALLS_MAX - (int64_t)api->call_count) ||
                (input.route->kind == API_DOWNLOAD && !admit_download(api))) {
         http_add_header(call, "Retry-After", SLICE("1"));
         api_reply_error(call, 429, "TOO_MANY_REQUESTS", "too many calls are under way; try again");

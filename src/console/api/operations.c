@@ -1,6 +1,7 @@
 #include "console/api/operations.h"
 
 #include "base/json_member.h"
+#include "base/pool.h"
 #include "console/api/reply.h"
 #include "os/random.h"
 #include "os/tasks.h"
@@ -187,16 +188,23 @@ static void on_done(void *ctx, struct admin_run *run)
 /* Returns false if too many operations are running. */
 static bool make_room(struct api_operations *operations, const char *user)
 {
-    struct operation *oldest_ended = NULL;
+    struct operation *oldest_ended = NULL, *oldest_own = NULL;
     size_t count = 0, running = 0, own = 0;
+    int64_t own_kept = 0;
     LIST_EACH(&operations->all, node) {
         struct operation *op = LIST_OWNER(node, struct operation, node);
         count++;
         running += op->state == RUNNING;
         own += op->state == RUNNING && !strcmp(op->user, user);
         if (!oldest_ended && op->state != RUNNING) oldest_ended = op;
+        if (strcmp(op->user, user)) continue;
+        own_kept++;
+        if (!oldest_own && op->state != RUNNING) oldest_own = op;
     }
     if (running >= API_OPERATIONS_RUNNING_MAX || own >= API_OPERATIONS_PER_USER_MAX) return false;
+    /* Beyond its share, a user no longer displaces the results of others. */
+    if (!pool_rule_admits(own_kept, 1, API_OPERATIONS_KEPT_MAX - own_kept))
+        oldest_ended = oldest_own;
     if (count >= API_OPERATIONS_KEPT_MAX && oldest_ended) free_operation(oldest_ended);
     return true;
 }

@@ -19,8 +19,9 @@ struct signer *exchange_signer_of(const struct admin_credentials *credentials)
 
 struct sender_context exchange_sender_context(struct exchange *exchange)
 {
-    return (struct sender_context){&exchange->messaging->routes, &exchange->messaging->links,
-                                   exchange->signer, &exchange->input.arena, exchange_error_of, slice_text(exchange->client)};
+    return (struct sender_context){
+        &exchange->messaging->routes, &exchange->messaging->links, exchange->signer,
+        &exchange->input.arena,       exchange_error_of,           slice_text(exchange->client)};
 }
 
 enum exchange_kind exchange_kind_of(const struct api_input *input)
@@ -38,7 +39,8 @@ int64_t exchange_bytes_of(const struct exchange_start *start)
     const struct api_request *request = start->request;
     if (exchange_kind_of(start->input) != EXCHANGE_RECEIVE) return (int64_t)request->body.n;
     /* Its watches and its parsed tags copy the filter. */
-    return (int64_t)(RECEIVE_BYTES + request->fields.n + request->query.n + 2 * start->input->arena.total);
+    return (int64_t)(RECEIVE_BYTES + request->fields.n + request->query.n +
+                     2 * start->input->arena.total);
 }
 
 static void count(struct exchange *exchange, int step)
@@ -63,7 +65,8 @@ void exchange_init(struct exchange *exchange, const struct exchange_start *start
                                   .stop = stop};
     addr_format_ip(&start->request->remote, exchange->client);
     list_add(&start->messaging->exchanges, &exchange->node);
-    pool_claim_set(&exchange->claim, &start->messaging->pools[exchange_kind_of(start->input)], start->request->user, exchange_bytes_of(start));
+    pool_claim_set(&exchange->claim, &start->messaging->pools[exchange_kind_of(start->input)],
+                   start->request->user, exchange_bytes_of(start));
     if (start->load) load_claim_take(&exchange->connection, start->load, LOAD_CONNECTIONS);
     count(exchange, 1);
 }

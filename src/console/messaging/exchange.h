@@ -9,7 +9,13 @@
 #include "console/messaging/messaging.h"
 #include "cluster/sender.h"
 
-enum exchange_kind { EXCHANGE_PUBLISH, EXCHANGE_WEBHOOK, EXCHANGE_RECEIVE, EXCHANGE_SETTLE, EXCHANGE_KINDS };
+enum exchange_kind {
+    EXCHANGE_PUBLISH,
+    EXCHANGE_WEBHOOK,
+    EXCHANGE_RECEIVE,
+    EXCHANGE_SETTLE,
+    EXCHANGE_KINDS
+};
 
 struct messaging {
     const struct api_options *options;
@@ -37,7 +43,7 @@ struct exchange {
     struct pool_claim claim;
     struct load_claim connection;
     char client[ADDR_TEXT_MAX]; /* Its IP address, whose quota an unsigned request uses. */
-    struct buf command; /* The shown line; empty if no command does the same. */
+    struct buf command;         /* The shown line; empty if no command does the same. */
     /* Ends a call that still waits, for a timer, after all connections have closed. NULL if it
      * only ever waits for replies. */
     void (*stop)(struct exchange *exchange);

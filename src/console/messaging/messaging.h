@@ -9,7 +9,8 @@
 #include "console/api/request.h"
 
 /* Past one of these limits a call gets 429. Each call occupies a connection of the console, and
- * the first limit leaves 64 of them to the pages. With http_extra_capacity(), that many more calls and receives fit, but no more publishes. */
+ * the first limit leaves 64 of them to the pages. With http_extra_capacity(), that many more calls
+ * and receives fit, but no more publishes. */
 enum {
     MESSAGING_CALLS_MAX = HTTP_SERVE_CONNS_MAX * 3 / 4,
     MESSAGING_RECEIVES_MAX = 128,

@@ -191,7 +191,8 @@ static void send_request(struct source *source, struct rpc_request message,
 {
     struct exchange *exchange = &source->receive->exchange;
     source->receive->pending_count++;
-    source->request = (struct link_request){exchange->signer, done, .client = slice_text(exchange->client)};
+    source->request =
+        (struct link_request){exchange->signer, done, .client = slice_text(exchange->client)};
     message.timeout_ms = REQUEST_TIMEOUT_MS;
     links_send(&exchange->messaging->links, source->address, &source->request, message);
 }
@@ -335,7 +336,8 @@ static void on_popped(struct link_request *request, err_t e, const struct frame 
         return;
     }
     source->receive->popping = NULL;
-    if (!e && !source->over_quota && reply->code != RESPONSE_POLLING_TIMEOUT && reply->code != RESPONSE_PULL_NOT_FOUND)
+    if (!e && !source->over_quota && reply->code != RESPONSE_POLLING_TIMEOUT &&
+        reply->code != RESPONSE_PULL_NOT_FOUND)
         e = exchange_error_of(reply);
     if (e)
         fail_source(source, e);
@@ -421,8 +423,8 @@ static void end_without_messages(struct receive *receive)
         exchange_fail(&receive->exchange,
                       err_new(ERR_TIMEOUT, "the brokers are still searching; receive again"));
     } else if (receive->quota_refusal) {
-        http_add_header(receive->exchange.http, "Retry-After", SLICE("1"));
-        exchange_refuse(&receive->exchange, 429, "TOO_MANY_REQUESTS", err_new(ERR_BUSY, "%s", receive->quota_refusal));
+        exchange_refuse(&receive->exchange, 429, "TOO_MANY_REQUESTS",
+                        err_new(ERR_BUSY, "%s", receive->quota_refusal));
     } else {
         send_messages(receive);
     }

@@ -170,7 +170,8 @@ static void retain(struct mqtt_engine *engine, const struct mqtt_message *messag
     }
 }
 
-void mqtt_route(struct mqtt_engine *engine, const struct mqtt_message *message, struct mqtt_ref ref, struct slice owner)
+void mqtt_route(struct mqtt_engine *engine, const struct mqtt_message *message, struct mqtt_ref ref,
+                struct slice owner)
 {
     struct routing routing = {.engine = engine, .message = message, .ref = ref};
     buf_clear(&engine->matches);
@@ -202,12 +203,13 @@ int mqtt_route_append(struct mqtt_engine *engine, const struct session *publishe
 }
 
 void mqtt_engine_route_owned(struct mqtt_engine *engine, const struct mqtt_message *message,
-                       struct mqtt_ref ref, struct slice owner)
+                             struct mqtt_ref ref, struct slice owner)
 {
     if (!engine->failed) mqtt_route(engine, message, ref, owner);
 }
 
-void mqtt_engine_route(struct mqtt_engine *engine, const struct mqtt_message *message, struct mqtt_ref ref)
+void mqtt_engine_route(struct mqtt_engine *engine, const struct mqtt_message *message,
+                       struct mqtt_ref ref)
 {
     mqtt_engine_route_owned(engine, message, ref, SLICE(""));
 }

@@ -91,7 +91,8 @@ static int dequeue(struct mqtt_engine *engine, struct group *group, uint32_t ind
     return qos;
 }
 
-static void drop(struct mqtt_engine *engine, struct group *group, uint32_t index, enum mqtt_drop why)
+static void drop(struct mqtt_engine *engine, struct group *group, uint32_t index,
+                 enum mqtt_drop why)
 {
     engine->budget--;
     mqtt_count_drop(engine, NULL, why);
@@ -99,7 +100,8 @@ static void drop(struct mqtt_engine *engine, struct group *group, uint32_t index
 }
 
 /* Returns false if the member, which is available, does not accept the message. */
-static bool give(struct mqtt_engine *engine, struct subscription *member, uint32_t index, const struct mqtt_message *message)
+static bool give(struct mqtt_engine *engine, struct subscription *member, uint32_t index,
+                 const struct mqtt_message *message)
 {
     struct group *group = member->group;
     enum mqtt_drop why;
@@ -161,9 +163,10 @@ static bool set_aside(struct mqtt_engine *engine, struct subscription *member,
     return true;
 }
 
-/* Returns false if the group has to wait for it. A deleted or expired message is dropped, and `*out`
- * is NULL. */
-static bool load(struct mqtt_engine *engine, struct group *group, uint32_t index, const struct mqtt_message **out)
+/* Returns false if the group has to wait for it. A deleted or expired message is dropped, and
+ * `*out` is NULL. */
+static bool load(struct mqtt_engine *engine, struct group *group, uint32_t index,
+                 const struct mqtt_message **out)
 {
     *out = NULL;
     if (mqtt_cache_load(engine, queue_at(&group->queue, index), out) == MQTT_READ_LATER) {
@@ -190,16 +193,20 @@ static bool is_crowded(const struct mqtt_engine *engine, struct group *group)
 {
     struct list_node *node = list_first(&group->available);
     if (!node) return false;
-    int64_t refused = mqtt_queue_seek(&group->queue, LIST_OWNER(node, struct subscription, available_node)->refused_end);
+    int64_t refused = mqtt_queue_seek(
+        &group->queue, LIST_OWNER(node, struct subscription, available_node)->refused_end);
     return refused > engine->config->max_queued - engine->config->max_queued / 4;
 }
 
-static void make_room(struct mqtt_engine *engine, struct group *group, const struct mqtt_message *first)
+static void make_room(struct mqtt_engine *engine, struct group *group,
+                      const struct mqtt_message *first)
 {
     LIST_EACH(&group->members, node) {
         struct subscription *member = LIST_OWNER(node, struct subscription, member_node);
         enum mqtt_drop why;
-        if (session_is_durable(member->session) && accepts(engine, member, 0, first, &why) && set_aside(engine, member, first)) return;
+        if (session_is_durable(member->session) && accepts(engine, member, 0, first, &why) &&
+            set_aside(engine, member, first))
+            return;
     }
     mqtt_limit_reached(engine, MQTT_LIMIT_QUEUED, group->filter);
     drop(engine, group, 0, MQTT_DROP_QUEUE_FULL);
@@ -214,7 +221,9 @@ enum first_result {
 static enum first_result dispatch_first(struct mqtt_engine *engine, struct group *group)
 {
     const struct mqtt_message *message;
-    if (!is_ready(engine, group, 0) || !has_available_member(group) || !load(engine, group, 0, &message)) return FIRST_WAITS;
+    if (!is_ready(engine, group, 0) || !has_available_member(group) ||
+        !load(engine, group, 0, &message))
+        return FIRST_WAITS;
     if (!message || give_to_member(engine, group, message)) return FIRST_REMOVED;
     /* A member without the right to a message cannot take it from one that is only busy or
      * absent. One that is too large for all connected members must not hold up the rest. */
@@ -223,7 +232,8 @@ static enum first_result dispatch_first(struct mqtt_engine *engine, struct group
         if (!is_crowded(engine, group)) return FIRST_REFUSED;
         make_room(engine, group, message);
     } else if (!demand.absent || !set_aside(engine, demand.absent, message)) {
-        drop(engine, group, 0, demand.is_too_large ? MQTT_DROP_TOO_LARGE : MQTT_DROP_NOT_AUTHORIZED);
+        drop(engine, group, 0,
+             demand.is_too_large ? MQTT_DROP_TOO_LARGE : MQTT_DROP_NOT_AUTHORIZED);
     }
     return FIRST_REMOVED;
 }
@@ -237,7 +247,9 @@ static bool overtake(struct mqtt_engine *engine, struct group *group)
         struct subscription *member = LIST_OWNER(node, struct subscription, available_node);
         uint32_t index = mqtt_queue_seek(&group->queue, member->refused_end);
         const struct mqtt_message *message;
-        if (!check_available(member) || !is_ready(engine, group, index) || !load(engine, group, index, &message)) continue;
+        if (!check_available(member) || !is_ready(engine, group, index) ||
+            !load(engine, group, index, &message))
+            continue;
         if (!message || give(engine, member, index, message)) return true;
         member->refused_end = queue_at(&group->queue, index)->log_offset + 1;
         if (member->refused_end > group->refused_end) group->refused_end = member->refused_end;

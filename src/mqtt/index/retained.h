@@ -15,8 +15,8 @@ struct retained_set;
 /* An immutable copy of a message. It lives until the set changes, or while a reference is held. */
 struct retained {
     struct mqtt_message message;
-    int64_t log_offset;  /* As given to retained_set_put(). */
-    int32_t record_size; /* The caller's; 0 at first. */
+    int64_t log_offset;      /* As given to retained_set_put(). */
+    int32_t record_size;     /* The caller's; 0 at first. */
     struct pool_claim owner; /* The caller's; empty at first, and released with the message. */
 };
 

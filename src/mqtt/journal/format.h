@@ -40,8 +40,8 @@ enum entry_type {
     ENTRY_TYPE_END
 };
 
-/* Every release skips an UNSUBSCRIBE with the id 0, so its bytes can carry an extension: one of these
- * types, and its fields. An unknown one is skipped. */
+/* Every release skips an UNSUBSCRIBE with the id 0, so its bytes can carry an extension: one of
+ * these types, and its fields. An unknown one is skipped. */
 enum extension_type { EXTENSION_RETAINED_OWNER = 1, EXTENSION_OVERTAKEN = 2 };
 
 /* The flags of a delivery, message or subscription. */

@@ -139,9 +139,12 @@ static struct mqtt_verdict check_connections(struct attempt *attempt)
     const struct mqtt_host *host = attempt->engine->host;
     const struct session *old = find_session(attempt);
     bool replaces = old && old->client && old->client->conn;
-    if (!host->admit_connection || !attempt->identity.user.n || host->admit_connection(attempt->client->conn, &attempt->identity, replaces))
+    if (!host->admit_connection || !attempt->identity.user.n ||
+        host->admit_connection(attempt->client->conn, &attempt->identity, replaces))
         return MQTT_ACCEPTED;
-    return mqtt_refuse(quota_reason(attempt), "the user has reached its quota of connections, or its share of mqttMaxConnections");
+    return mqtt_refuse(
+        quota_reason(attempt),
+        "the user has reached its quota of connections, or its share of mqttMaxConnections");
 }
 
 static struct mqtt_verdict check_session(struct attempt *attempt)

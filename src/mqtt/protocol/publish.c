@@ -43,12 +43,13 @@ static struct mqtt_verdict set_alias(struct mqtt_client *client, size_t index, s
     if (slice_eq(old, topic)) return MQTT_ACCEPTED;
     int64_t bytes = (int64_t)topic.n - (int64_t)old.n + (client->aliases ? 0 : ALIAS_TABLE_BYTES);
     struct slice user = client->session->identity.user;
-    const char *refusal = mqtt_limit_check_bytes(client->engine, bytes, user, client->session->client_id);
+    const char *refusal =
+        mqtt_limit_check_bytes(client->engine, bytes, user, client->session->client_id);
     if (refusal) return mqtt_refuse(MQTT_QUOTA_EXCEEDED, refusal);
     if (!client->aliases) {
-client->aliases = must_zero(ALIAS_TABLE_BYTES);
-pool_claim_set(&client->alias_claim, &client->engine->state_pool, user, 0);
-}
+        client->aliases = must_zero(ALIAS_TABLE_BYTES);
+        pool_claim_set(&client->alias_claim, &client->engine->state_pool, user, 0);
+    }
     free((void *)old.p);
     client->aliases[index] = slice_of(must_dup(topic), topic.n);
     count_state_bytes(client->engine, &client->alias_claim, bytes);
@@ -87,10 +88,12 @@ static int check_message(struct mqtt_client *client, const struct mqtt_message *
     struct mqtt_engine *engine = client->engine;
     const struct session *session = client->session;
     if (mqtt_topic_is_reserved(message->topic)) return MQTT_NOT_AUTHORIZED;
-    if (message->retain && message->qos && !mqtt_engine_may_retain(engine, message, session->identity.user))
+    if (message->retain && message->qos &&
+        !mqtt_engine_may_retain(engine, message, session->identity.user))
         return MQTT_QUOTA_EXCEEDED;
     if (message->qos == 2 && received_count(session) >= (size_t)engine->config->max_in_flight &&
-        mqtt_limit_check_bytes(engine, sizeof(uint16_t), session->identity.user, session->client_id))
+        mqtt_limit_check_bytes(engine, sizeof(uint16_t), session->identity.user,
+                               session->client_id))
         return MQTT_QUOTA_EXCEEDED;
     return MQTT_SUCCESS;
 }

@@ -42,7 +42,8 @@ static bool admits_subscription(struct mqtt_engine *engine, const struct session
         return false;
     }
     if ((int64_t)session->subscription_count < engine->config->max_subscriptions)
-        return !mqtt_limit_check_bytes(engine, mqtt_subscription_cost(filter), session->identity.user, session->client_id);
+        return !mqtt_limit_check_bytes(engine, mqtt_subscription_cost(filter),
+                                       session->identity.user, session->client_id);
     mqtt_limit_reached(engine, MQTT_LIMIT_SUBSCRIPTIONS, session->client_id);
     return false;
 }

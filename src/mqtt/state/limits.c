@@ -84,8 +84,8 @@ void mqtt_budget_reached(struct mqtt_engine *engine, enum mqtt_limit limit, stru
     note_limit(engine, limit, "memoryBudgetBytes", subject);
 }
 
-const char *mqtt_limit_check_bytes(struct mqtt_engine *engine, int64_t bytes,
-                                   struct slice user, struct slice client_id)
+const char *mqtt_limit_check_bytes(struct mqtt_engine *engine, int64_t bytes, struct slice user,
+                                   struct slice client_id)
 {
     if (bytes > 0 && engine->session_bytes + bytes > engine->config->max_session_bytes) {
         mqtt_limit_reached(engine, MQTT_LIMIT_STATE_BYTES, client_id);

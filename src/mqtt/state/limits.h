@@ -28,10 +28,10 @@ void mqtt_share_reached(struct mqtt_engine *engine, enum mqtt_limit limit, struc
 /* Counts and logs a refusal whose cause is the memory budget, and not the key of `limit`. */
 void mqtt_budget_reached(struct mqtt_engine *engine, enum mqtt_limit limit, struct slice subject);
 
-/* Returns NULL if the user's sessions may take so many more bytes. Otherwise it counts a refusal, and returns
- * a static text that names the key. */
-const char *mqtt_limit_check_bytes(struct mqtt_engine *engine, int64_t bytes,
-                                   struct slice user, struct slice client_id);
+/* Returns NULL if the user's sessions may take so many more bytes. Otherwise it counts a refusal,
+ * and returns a static text that names the key. */
+const char *mqtt_limit_check_bytes(struct mqtt_engine *engine, int64_t bytes, struct slice user,
+                                   struct slice client_id);
 
 /* Counts a message that a session does not get. `session` is NULL for a group. */
 void mqtt_count_drop(struct mqtt_engine *engine, struct session *session, enum mqtt_drop why);

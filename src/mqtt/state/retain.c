@@ -13,18 +13,21 @@ static int64_t owned_bytes(const struct mqtt_message *message)
     return (int64_t)(retained_size(message) - message->store_topic.n);
 }
 
-static int64_t owner_growth(const struct mqtt_engine *engine, const struct mqtt_message *message, struct slice owner)
+static int64_t owner_growth(const struct mqtt_engine *engine, const struct mqtt_message *message,
+                            struct slice owner)
 {
     const struct retained *old = retained_set_find(engine->retained, message->topic);
     bool is_own = old && slice_eq(pool_claim_user(&old->owner), owner);
     return owned_bytes(message) - (is_own ? old->owner.amount : 0);
 }
 
-static bool fits_quota(struct mqtt_engine *engine, const struct mqtt_message *message, struct slice owner)
+static bool fits_quota(struct mqtt_engine *engine, const struct mqtt_message *message,
+                       struct slice owner)
 {
     if (!owner.n || !engine->host->admit_retained) return true;
     int64_t more = owner_growth(engine, message, owner);
-    return more <= 0 || engine->host->admit_retained(engine->ctx, owner, pool_held(&engine->retained_pool, owner) + more);
+    return more <= 0 || engine->host->admit_retained(
+                            engine->ctx, owner, pool_held(&engine->retained_pool, owner) + more);
 }
 
 /* A replacement that needs no more room passes even above a limit that has been lowered. */
@@ -32,15 +35,18 @@ static enum fit check_fit(struct mqtt_engine *engine, const struct mqtt_message 
                           struct slice owner, bool is_stored)
 {
     const struct retained *old = retained_set_find(engine->retained, message->topic);
-    int64_t free_count = engine->config->max_retained - (int64_t)retained_set_count(engine->retained);
+    int64_t free_count =
+        engine->config->max_retained - (int64_t)retained_set_count(engine->retained);
     if (!old && free_count <= 0) return OVER_LIMIT;
     if (!old && !pool_admits_claim(&engine->retained_pool, owner, free_count)) return OVER_SHARE;
     int64_t more = (int64_t)retained_size(message);
     if (old) more -= (int64_t)retained_size(&old->message);
-    int64_t free_bytes = engine->config->max_retained_bytes - (int64_t)retained_set_bytes(engine->retained);
+    int64_t free_bytes =
+        engine->config->max_retained_bytes - (int64_t)retained_set_bytes(engine->retained);
     int64_t more_owned = owned_bytes(message) - (old ? owned_bytes(&old->message) : 0);
     if (more > 0 && more > free_bytes) return OVER_LIMIT;
-    if (owner.n && !pool_admits(&engine->retained_pool, owner, more_owned, free_bytes)) return OVER_SHARE;
+    if (owner.n && !pool_admits(&engine->retained_pool, owner, more_owned, free_bytes))
+        return OVER_SHARE;
     if (more <= 0) return FITS;
     /* Its publisher can no longer be refused, and mqttMaxRetainedBytes bounds the excess. */
     if (is_stored && message->qos) return FITS;
@@ -63,7 +69,8 @@ bool mqtt_retain_admits(struct mqtt_engine *engine, const struct mqtt_message *m
     return fit == FITS;
 }
 
-bool mqtt_engine_may_retain(struct mqtt_engine *engine, const struct mqtt_message *message, struct slice owner)
+bool mqtt_engine_may_retain(struct mqtt_engine *engine, const struct mqtt_message *message,
+                            struct slice owner)
 {
     return mqtt_retain_admits(engine, message, owner, false);
 }
@@ -93,7 +100,8 @@ void mqtt_retain_set_owner(struct mqtt_engine *engine, struct slice topic, struc
     struct retained *retained = retained_set_find(engine->retained, topic);
     if (!retained || slice_eq(pool_claim_user(&retained->owner), owner)) return;
     resize_claim(engine, &retained->owner, 0);
-    pool_claim_set(&retained->owner, &engine->retained_pool, owner, owned_bytes(&retained->message));
+    pool_claim_set(&retained->owner, &engine->retained_pool, owner,
+                   owned_bytes(&retained->message));
     report_share(engine, retained->owner.share);
     if (!engine->replaying) mqtt_note_retained_owner(engine, retained);
 }

@@ -13,7 +13,8 @@ static inline bool message_is_expired(const struct mqtt_engine *engine,
 /* Returns whether the limits allow a message to be retained, and counts a refusal. */
 bool mqtt_retain_admits(struct mqtt_engine *engine, const struct mqtt_message *message,
                         struct slice owner, bool is_stored);
-/* Stores a message that has the retain flag, whatever the limits; an empty one deletes. It has the owner of the message that it replaces. */
+/* Stores a message that has the retain flag, whatever the limits; an empty one deletes. It has the
+ * owner of the message that it replaces. */
 void mqtt_retain_apply(struct mqtt_engine *engine, const struct mqtt_message *message,
                        struct mqtt_ref ref);
 /* Makes the topic's message, if there is one, count against a user or against nobody. */

@@ -54,13 +54,15 @@ void mqtt_session_free(struct mqtt_engine *engine, struct session *session)
     free(session);
 }
 
-void mqtt_session_set_identity(struct mqtt_engine *engine, struct session *session, const struct mqtt_identity *identity)
+void mqtt_session_set_identity(struct mqtt_engine *engine, struct session *session,
+                               const struct mqtt_identity *identity)
 {
     char *user = identity->user.n ? must_dup(identity->user) : NULL;
     free((void *)session->identity.user.p);
     session->identity = *identity;
     session->identity.user = slice_of(user, identity->user.n);
-    pool_claim_set(&session->claim, &engine->state_pool, session->identity.user, session->claim.amount);
+    pool_claim_set(&session->claim, &engine->state_pool, session->identity.user,
+                   session->claim.amount);
     pool_claim_set(&session->slot_claim, &engine->session_pool, session->identity.user, 1);
     session->identity.client_id = session->client_id;
 }
@@ -68,7 +70,8 @@ void mqtt_session_set_identity(struct mqtt_engine *engine, struct session *sessi
 void mqtt_session_set_will(struct mqtt_engine *engine, struct session *session,
                            const struct will *will)
 {
-    count_state_bytes(engine, &session->claim, mqtt_will_cost(will) - mqtt_will_cost(session->will));
+    count_state_bytes(engine, &session->claim,
+                      mqtt_will_cost(will) - mqtt_will_cost(session->will));
     free(session->will);
     session->will = NULL;
     if (!will) return;

@@ -9,7 +9,8 @@ struct session *mqtt_session_new(struct mqtt_engine *engine, uint64_t id, struct
 /* The session must have no client. Its groups remain, even without members. */
 void mqtt_session_free(struct mqtt_engine *engine, struct session *session);
 /* Copies the identity. */
-void mqtt_session_set_identity(struct mqtt_engine *engine, struct session *session, const struct mqtt_identity *identity);
+void mqtt_session_set_identity(struct mqtt_engine *engine, struct session *session,
+                               const struct mqtt_identity *identity);
 /* Replaces the will by a copy, or removes it if `will` is NULL. */
 void mqtt_session_set_will(struct mqtt_engine *engine, struct session *session,
                            const struct will *will);

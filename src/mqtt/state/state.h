@@ -87,7 +87,7 @@ struct subscription {
         struct route_target target;
         struct {
             struct list_node member_node, available_node, shared_node;
-            uint64_t ticket; /* Of its SUBACK. */
+            uint64_t ticket;     /* Of its SUBACK. */
             int64_t refused_end; /* It has refused the queued messages below this log offset. */
         };
     };
@@ -131,7 +131,7 @@ struct session {
     struct mqtt_identity identity;
     int64_t since_ms;
     struct will *will;
-    struct pool_claim claim; /* Its part of engine->session_bytes, in state_pool. */
+    struct pool_claim claim;      /* Its part of engine->session_bytes, in state_pool. */
     struct pool_claim slot_claim; /* In session_pool. */
 
     int64_t due_ms;      /* Monotonic. */
@@ -158,15 +158,15 @@ struct mqtt_client {
     uint32_t sent_count; /* So many of the oldest flights have been sent on this connection. */
     uint32_t unanswered; /* QoS 1 and 2 publishes that count against our Receive Maximum. */
     uint64_t connack_ticket;
-    bool blocked;        /* can_write has returned false. */
-    bool groups_first;   /* Alternates, so that neither groups nor the own queue starve. */
-    bool releases_due;   /* Flights of an earlier connection may still need their PUBREL. */
-    bool reading;        /* A read has been put off. */
-    bool input_deferred; /* Its next packet waits for mqtt_engine_resume(). */
-    bool may_set_expiry; /* CONNECT has asked for a session expiry. */
-    bool is_bridge;      /* It gets no echo of its messages, and gets the retain flag. */
-    bool was_taken_over; /* A takeover has closed its connection. */
-    bool has_successor;  /* A CONNECT with its client id waits for its end. */
+    bool blocked;         /* can_write has returned false. */
+    bool groups_first;    /* Alternates, so that neither groups nor the own queue starve. */
+    bool releases_due;    /* Flights of an earlier connection may still need their PUBREL. */
+    bool reading;         /* A read has been put off. */
+    bool input_deferred;  /* Its next packet waits for mqtt_engine_resume(). */
+    bool may_set_expiry;  /* CONNECT has asked for a session expiry. */
+    bool is_bridge;       /* It gets no echo of its messages, and gets the retain flag. */
+    bool was_taken_over;  /* A takeover has closed its connection. */
+    bool has_successor;   /* A CONNECT with its client id waits for its end. */
     bool output_deferred; /* Its next delivery waits for mqtt_engine_resume(). */
     bool is_over_quota;   /* The deferred packet is a publish that waits for its quota. */
     bool has_had_turn;    /* It has published or received since it was last resumed. */
@@ -175,7 +175,7 @@ struct mqtt_client {
     struct buf input;  /* Packets that had to wait. */
     size_t lost_bytes; /* The size of `input` when the connection was lost. */
     int64_t last_input_ms;
-    struct slice *aliases; /* NULL, or TOPIC_ALIAS_MAX topics. */
+    struct slice *aliases;         /* NULL, or TOPIC_ALIAS_MAX topics. */
     struct pool_claim alias_claim; /* Their part of engine->session_bytes, in state_pool. */
     struct list_node throttled_node, deferred_node, node;
     struct addr remote;

@@ -97,7 +97,8 @@ void mqtt_subscription_free(struct mqtt_engine *engine, struct subscription *sub
     }
     remove_from_session(subscription->session, subscription);
     engine->totals.subscriptions--;
-    count_state_bytes(engine, &subscription->session->claim, -mqtt_subscription_cost(subscription->filter));
+    count_state_bytes(engine, &subscription->session->claim,
+                      -mqtt_subscription_cost(subscription->filter));
     free(subscription);
 }
 
