@@ -40,3 +40,8 @@ void rpc_conn_set_proxy_name(struct rpc_conn *conn, struct slice name)
     free(conn->proxy_name);
     conn->proxy_name = must_dup(name);
 }
+
+uint32_t *rpc_conn_proxy_requests(struct rpc_conn *conn)
+{
+    return &conn->proxy_requests;
+}

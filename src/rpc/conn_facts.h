@@ -23,5 +23,7 @@ void rpc_conn_declare_tls(struct rpc_conn *conn, struct slice value);
 const char *rpc_conn_proxy_name(const struct rpc_conn *conn);
 /* Copies the name. */
 void rpc_conn_set_proxy_name(struct rpc_conn *conn, struct slice name);
+/* Returns the service's own count of the requests that this proxy has yet to answer. */
+uint32_t *rpc_conn_proxy_requests(struct rpc_conn *conn);
 
 #endif

@@ -39,6 +39,7 @@ struct rpc_conn {
     bool is_relayed, is_tls_unknown;
     struct activity activity;
     char *proxy_name;
+    uint32_t proxy_requests;
     int tag;
     uint64_t id;
     struct rpc_pending **pending;   /* by slot: the low 16 bits of the opaque */

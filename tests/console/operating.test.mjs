@@ -132,7 +132,7 @@ test("an_operator_edits_quotas_and_a_tenant_sees_that_it_is_throttled", (t) =>
     await addQuota(operator, "default-user", { Connections: "100", Groups: "10" });
     assert.deepEqual(await stored(), [[2048, null, 5]]);
     await operator.goto("/quotas");
-    await operator.button("Edit User alpha").click();
+    await operator.button("Edit quota: User alpha").click();
     assert.equal(await operator.field("Bytes in per second").inputValue(), "2K");
     await operator.field("Topics").fill("");
     await operator.field("Connections").fill("unlimited");
@@ -160,7 +160,7 @@ test("an_operator_edits_quotas_and_a_tenant_sees_that_it_is_throttled", (t) =>
     assert.equal(await tab.row(/beta|administrator/).count(), 0);
     assert.ok(await operator.row("beta").count());
 
-    await operator.button("Delete User alpha").click();
+    await operator.button("Delete quota: User alpha").click();
     await operator.button("Delete").click();
     await waitForEqual(stored, []);
   }));

@@ -243,3 +243,4 @@ def listed_connections(site):
     answer = listed()
     assert len(answer["connections"]) == 5000 and answer["omitted"] > 0, answer["omitted"]
     assert len(listed(search=f":{last.getsockname()[1]}")["connections"]) == 1
+    assert site.web.api("GET", "/connections").json["page"]["total"] == 5000

@@ -1,6 +1,7 @@
 /* What members of a group say of themselves: consumerStatus, group consumer, subscription check. */
 #include "admin/group/group.h"
 #include "base/map.h"
+#include "base/text.h"
 #include "codec/body/body_running.h"
 
 #include <stdlib.h>
@@ -178,14 +179,22 @@ static void put_popped(struct job *j, const struct client_running *info)
     table_sort(t, 3);
 }
 
+/* The Java client reports all of its fields, and socksProxyConfig can hold a password. */
+static bool is_secret(struct slice key)
+{
+    return text_contains_nocase(key, "socksProxy") || text_contains_nocase(key, "password") ||
+           text_contains_nocase(key, "secret");
+}
+
 /* As rows, so that a client cannot choose the names of an API reply's members. */
 static void put_properties(struct job *j, const struct client_running *info)
 {
     static const struct column columns[] = {{"key", CELL_TEXT}, {"value", CELL_TEXT}};
     struct table *t = OUTCOME_TABLE(&j->outcome, "properties", columns);
     for (size_t i = 0; i < info->properties.count; i++) {
-        row_text(t, info->properties.items[i].key);
-        row_text(t, info->properties.items[i].value);
+        struct pair pair = info->properties.items[i];
+        row_text(t, pair.key);
+        row_text(t, is_secret(pair.key) ? SLICE("***") : pair.value);
     }
     table_sort(t, 1);
 }

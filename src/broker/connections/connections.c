@@ -9,6 +9,9 @@
 #include <stdlib.h>
 
 enum { PROXY_TIMEOUT_MS = 3000, PROXY_NAME_BYTES_MAX = 512 };
+/* The replies share a connection with the messages of all the proxy's clients. Users without a
+ * right on the cluster get only half of these requests in flight. */
+enum { PROXY_REQUESTS_MAX = 16 };
 
 /* --- all connections of all ports --- */
 
@@ -53,6 +56,7 @@ static bool is_from_server(const struct call *call)
     switch (call->code) {
     case REQUEST_ATTACH_PROXY:
     case REQUEST_PROXY_CONSUMERS:
+    case REQUEST_REPORT_USER_LOAD:
     case REQUEST_WATCH_ACCOUNTS:
     case REQUEST_MQTT_ATTACH:
     case REQUEST_MQTT_FEED:
@@ -102,8 +106,17 @@ void handle_attach_proxy(struct broker *b, struct call *call)
     reply_outcome(call, e);
 }
 
-static void on_proxy_reply(void *call, err_t e, const struct rpc_reply *reply)
+struct passed_request {
+    struct call *call;
+    struct rpc_conn *proxy;
+};
+
+static void on_proxy_reply(void *ctx, err_t e, const struct rpc_reply *reply)
 {
+    struct passed_request *passed = ctx;
+    struct call *call = passed->call;
+    --*rpc_conn_proxy_requests(passed->proxy);
+    free(passed);
     if (e) {
         call_fail(call, err_in(e, "the proxy did not answer"));
         return;
@@ -114,20 +127,34 @@ static void on_proxy_reply(void *call, err_t e, const struct rpc_reply *reply)
 }
 
 /* Of several connections of one proxy, the last is the newest; the others may be dead. */
-static void pass_to_proxy(struct broker *b, struct call *call, struct slice name,
-                          const struct header_kind *kind, const void *header)
+static struct rpc_conn *find_proxy(const struct broker *b, struct slice name)
 {
     struct rpc_conn *proxy = NULL;
     for (struct cursor at = {0}; next_connection(b, &at);) {
         if (slice_eq(name, slice_text(rpc_conn_proxy_name(at.conn)))) proxy = at.conn;
     }
-    struct rpc_request request = {
-        call->code, kind, header, .timeout_ms = PROXY_TIMEOUT_MS, .done = on_proxy_reply,
-        .ctx = call};
-    if (proxy)
-        rpc_conn_request(proxy, &request);
-    else
+    return proxy;
+}
+
+static void pass_to_proxy(struct rpc_conn *proxy, struct call *call, struct slice owner,
+                          const struct header_kind *kind, const void *header)
+{
+    if (!proxy) {
         call_fail(call, err_new(ERR_NOT_FOUND, "the proxy is not connected to this broker"));
+        return;
+    }
+    uint32_t *in_flight = rpc_conn_proxy_requests(proxy);
+    if (*in_flight >= (owner.n ? PROXY_REQUESTS_MAX / 2 : PROXY_REQUESTS_MAX)) {
+        call_fail(call, err_new(ERR_BUSY, "too many requests wait for the proxy; retry later"));
+        return;
+    }
+    struct passed_request *passed = must_alloc(sizeof *passed);
+    *passed = (struct passed_request){call, proxy};
+    ++*in_flight;
+    struct rpc_request request = {
+        call->code,   kind, header, .timeout_ms = PROXY_TIMEOUT_MS, .done = on_proxy_reply,
+        .ctx = passed};
+    rpc_conn_request(proxy, &request);
 }
 
 /* --- requests --- */
@@ -159,7 +186,8 @@ void handle_get_connections(struct broker *b, struct call *call)
     if (e)
         call_fail(call, e);
     else if (header.proxy.n)
-        pass_to_proxy(b, call, header.proxy, &get_connections_kind, &header);
+        pass_to_proxy(find_proxy(b, header.proxy), call, header.owner, &get_connections_kind,
+                      &header);
     else
         send_list(b, call, &header);
 }
@@ -201,7 +229,8 @@ void handle_close_connection(struct broker *b, struct call *call)
     if (!e) e = find_owner(b, call, ACTION_UPDATE, &header.owner);
     if (!e) e = check_claim(b, call, &header);
     if (!e && header.proxy.n)
-        pass_to_proxy(b, call, header.proxy, &close_connection_kind, &header);
+        pass_to_proxy(find_proxy(b, header.proxy), call, header.owner, &close_connection_kind,
+                      &header);
     else
         reply_outcome(call, e ?: close_named(b, call, &header));
 }

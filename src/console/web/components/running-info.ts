@@ -129,8 +129,8 @@ export function runningInfoButton(group: string, clientId: string): HTMLElement 
   return button(t.title, open, { small: true, name });
 }
 
-/** Opens the running info with a choice of the group's consumers, first those that hold lag. */
-export function groupRunningInfoButton(group: string): HTMLElement {
+/** Replaces the dialog with the running info, first of the consumer that holds the most lag. */
+export function groupRunningInfoButton(group: string, parent: Dialog): HTMLElement {
   function render(dialog: Dialog, { members = [], queues = [] }: Result<"group describe">): Child {
     const lags = new Map<string | null, number>();
     for (const { holder, lag } of queues) lags.set(holder, (lags.get(holder) ?? 0) + (lag ?? 0));
@@ -146,6 +146,9 @@ export function groupRunningInfoButton(group: string): HTMLElement {
       fetch: (signal) => api.get(path`/groups/${group}`, { signal }),
       render: (answer) => render(dialog, answer),
     }).element;
-  const open = () => openDialog({ title: t.titleOf(group), wide: true }, content);
+  function open(): void {
+    parent.close();
+    openDialog({ title: t.titleOf(group), wide: true }, content);
+  }
   return button(t.title, open, { icon: "client", small: true });
 }

@@ -70,7 +70,7 @@ function openWhy(question: Question, title: string): void {
       fetch: (signal) => api.get(`/why/${about}`, { query, signal }),
       render: (answer) => [
         (answer.brokers ?? [answer]).map(explain),
-        group && may("Get", "Group", group) && row(groupRunningInfoButton(group)),
+        group && may("Get", "Group", group) && row(groupRunningInfoButton(group, dialog)),
         answer.command && commandLine(answer.command),
       ],
     });
