@@ -16,8 +16,9 @@ static void enter(struct route_table *table, const char *group)
         {SLICE("T"), 4, 4, PERM_READ | PERM_WRITE, .attributes = {&window, 1}},
         {SLICE("U"), 4, 4, PERM_READ | PERM_WRITE}};
     struct register_body body = {.table = {&(struct data_version){0}, .topics = {topics, 2}}};
-    struct registration registration = {SLICE("c"), slice_text(group), slice_text(group),
-        .timeout_ms = INT32_MAX, .body = &body, .is_last_part = true};
+    struct registration registration = {SLICE("c"),        slice_text(group),
+                                        slice_text(group), .timeout_ms = INT32_MAX,
+                                        .body = &body,     .is_last_part = true};
     struct master master;
     EXPECT_EQ(route_table_register(table, &registration, 0, &master), REGISTERED);
 }

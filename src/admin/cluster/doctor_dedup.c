@@ -4,7 +4,8 @@
 #include "base/map.h"
 
 #define CHECK "deduplication"
-#define NEVER_COVERED "MQTT, one-way sends, and without DEDUP_ID Go remoting batches and delays with useDelayLevel"
+#define NEVER_COVERED                                                                              \
+    "MQTT, one-way sends, and without DEDUP_ID Go remoting batches and delays with useDelayLevel"
 
 struct coverage {
     struct slice topic;
@@ -60,8 +61,7 @@ static void report_topic(struct job *job, const struct coverage *coverage)
                    "or keep the topic on one group");
     else
         doctor_put(job, VERDICT_FINE, CHECK, coverage->topic,
-                   SLICE("on one broker group; not covered: " NEVER_COVERED),
-                   NULL);
+                   SLICE("on one broker group; not covered: " NEVER_COVERED), NULL);
 }
 
 static void ask_for_route(struct job *job, struct slice topic)

@@ -152,7 +152,8 @@ static err_t check_call(const struct send_by_token_header *call, struct slice bo
     err_t wrong = unique_id_parse(call->message_id, &id);
     bool is_valid = !wrong && is_line(call->content_type) && is_line(call->dedup_id);
     err_free(wrong);
-    if (!is_valid) return err_new(ERR_MESSAGE_ILLEGAL, "messageId, dedupId or contentType is malformed");
+    if (!is_valid)
+        return err_new(ERR_MESSAGE_ILLEGAL, "messageId, dedupId or contentType is malformed");
     if (body.n <= HOOK_BODY_MAX_BYTES && call->request.n <= REQUEST_MAX_BYTES) return NULL;
     return err_new(ERR_MESSAGE_ILLEGAL,
                    "a webhook takes a body of at most %d bytes, and a request of at most %d",

@@ -66,11 +66,12 @@ bool idempotency_admit(const struct idempotency *idempotency, struct sender *sen
 
 /* Java and older brokers keep the topic's attribute and ignore it, so the route proves nothing. */
 void idempotency_put_result(const struct idempotency *idempotency, const struct sender *sender,
-                            struct send_reply_header *stored, struct slice own_id, struct json_out *w)
+                            struct send_reply_header *stored, struct slice own_id,
+                            struct json_out *w)
 {
     struct slice id = dedup_next_id(&stored->first_keys, own_id);
     const char *result = slice_eq(id, own_id) ? "new" : "duplicate";
-    if (!sender->deduplicates || !stored->duplicates.n) result = "ignored";
+    if (idempotency->fault || !sender->deduplicates || !stored->duplicates.n) result = "ignored";
     json_member_text(w, "msgId", id);
     if (idempotency->is_given) json_member_text(w, "idempotency", slice_text(result));
 }

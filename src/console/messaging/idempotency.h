@@ -25,9 +25,10 @@ struct slice idempotency_id(const struct idempotency *idempotency, size_t index,
 /* For the sender's `transmit`. Returns false after it has ended the send with the error USAGE. */
 bool idempotency_admit(const struct idempotency *idempotency, struct sender *sender);
 
-/* For the sender's `done`. Writes the members "msgId" and, if the field was given, "idempotency" for
- * the next message of the send. `stored` is a copy of the reply, whose `first_keys` advance. */
+/* For the sender's `done`. Writes the members "msgId" and, if the field was given, "idempotency"
+ * for the next message of the send. `stored` is a copy of the reply, whose `first_keys` advance. */
 void idempotency_put_result(const struct idempotency *idempotency, const struct sender *sender,
-                            struct send_reply_header *stored, struct slice own_id, struct json_out *w);
+                            struct send_reply_header *stored, struct slice own_id,
+                            struct json_out *w);
 
 #endif

@@ -63,7 +63,8 @@ static size_t find_run_end(const struct publish *publish)
     return end;
 }
 
-static void put_properties(const struct publish *publish, const struct outgoing_message *message, struct buf *out)
+static void put_properties(const struct publish *publish, const struct outgoing_message *message,
+                           struct buf *out)
 {
     buf_clear(out);
     buf_put_slice(out, message->properties);
@@ -144,7 +145,8 @@ static void put_run(struct publish *publish, const struct send_reply_header *sto
     struct send_reply_header rest = *stored;
     /* The reply has only the first message's place, and a partly known batch lies in several. */
     int64_t known;
-    bool is_scattered = slice_to_i64(stored->duplicates, &known) && known && (size_t)known < publish->end - publish->begin;
+    bool is_scattered = slice_to_i64(stored->duplicates, &known) && known &&
+                        (size_t)known < publish->end - publish->begin;
     for (size_t i = publish->begin; i < publish->end; i++) {
         const struct outgoing_message *message = &publish->outgoing.messages.items[i];
         json_put_object(w);
@@ -153,7 +155,8 @@ static void put_run(struct publish *publish, const struct send_reply_header *sto
         if (has_place) json_member_i64(w, "queueId", stored->queue_id);
         json_member_text(w, "sendResult", SLICE("SEND_OK"));
         idempotency_put_result(&publish->idempotency, &publish->sender, &rest, message->id, w);
-        if (has_place) json_member_i64(w, "queueOffset", stored->queue_offset + (int64_t)(i - publish->begin));
+        if (has_place)
+            json_member_i64(w, "queueOffset", stored->queue_offset + (int64_t)(i - publish->begin));
         if (message->event_id.p) json_member_text(w, "eventId", message->event_id);
         json_put_object_end(w);
     }

@@ -87,7 +87,7 @@ static struct slice describe_request(struct api_input *input, const struct api_r
 static void transmit(struct sender *sender, const struct write_queue *queue)
 {
     struct webhook_send *send = LIST_OWNER(sender, struct webhook_send, sender);
-    if (!idempotency_admit(&send->idempotency, sender)) return;
+    /* A malformed key is ignored: its refusal would tell a stranger about the topic. */
     if (sender->deduplicates) send->header.dedup_id = sender->dedup_id;
     send->header.queue_id = queue->id;
     header_state_layout(&send->header, send_by_token, sender_layout_version(sender));
@@ -122,14 +122,13 @@ static void refuse(struct exchange *exchange, err_t e)
 static void on_sent(struct sender *sender, err_t e, const struct send_reply_header *stored)
 {
     struct webhook_send *send = LIST_OWNER(sender, struct webhook_send, sender);
-    if (err_code(e) == ERR_USAGE) {
-        exchange_refuse(&send->exchange, 400, api_error_code(400), e);
-    } else if (e) {
+    if (e) {
         refuse(&send->exchange, e);
     } else {
         struct api_document document;
         struct send_reply_header rest = *stored;
-        idempotency_put_result(&send->idempotency, sender, &rest, send->header.message_id, api_document_begin(&document));
+        idempotency_put_result(&send->idempotency, sender, &rest, send->header.message_id,
+                               api_document_begin(&document));
         api_document_send(&document, send->exchange.http, 200);
         send->exchange.http = NULL;
     }
@@ -161,7 +160,7 @@ void webhook_send_start(const struct exchange_start *start)
     send->sender = (struct sender){.context = exchange_sender_context(&send->exchange),
                                    .topic = send->header.topic,
                                    .queue_id = -1,
-.dedup_id = send->idempotency.key,
+                                   .dedup_id = send->idempotency.key,
                                    .transmit = transmit,
                                    .done = on_sent};
     sender_start(&send->sender);

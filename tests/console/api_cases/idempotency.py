@@ -54,7 +54,9 @@ def an_idempotency_key_counts_only_on_a_topic_with_a_window(binary: Path, direct
     malformed = [key("k" * 256), key(""), key("b 1"), key("é"), key("a") | {"idempotency-key": "b"}]
     for fields in malformed:
         api.expect(400, "POST", TARGET, b"x", fields)
-        api.expect(400, "POST", hook, b"x", fields)
+        api.expect(403, "POST", hook + "0", b"x", fields)
+        sent.append(api.expect(200, "POST", hook, b"x", fields))
+        assert sent[-1]["idempotency"] == "ignored"
     api.expect(400, "POST", TARGET + "?property=DEDUP_ID%3Dx", b"x", key("y"))
     api.expect(400, "POST", TARGET + "?property=DEDUP_ID%3Dx", events(2), BATCH)
     assert sorted(m["msgId"] for m in drain(api, topic="Once")) == sorted(r["msgId"] for r in sent)
@@ -119,3 +121,18 @@ def an_idempotency_key_awaits_its_group_until_that_is_forgotten(
     assert send_keys(api) == expected
     admin("cluster", "forget", "b")
     assert {row["brokerName"] for row in send_keys(api)} == {"a"}
+
+
+@suite.case
+def an_idempotency_key_keeps_its_logical_queue(binary: Path, directory: Path) -> None:
+    cluster, port = Cluster(binary, directory), skylark.free_ports(1)[0]
+    cluster.add_namesrv()
+    for name in "ab":
+        cluster.add("broker", f"brokerName={name}")
+    cluster.add("console", f"consoleListenPort={port}")
+    cluster.admin.text("updateStaticTopic", "-t", "Once", "-qn", 6, "-c", "DefaultCluster")
+    cluster.client.wait_for_route("Once", 2)
+    cluster.admin("topic", "update", "Once", *WINDOW)
+    first = send_keys(Client(port))
+    assert len({row["brokerName"] for row in first}) == 2
+    assert send_keys(Client(port)) == as_duplicates(first)

@@ -26,6 +26,8 @@ static struct run {
     struct sky_push_consumer *consumer;
     bool is_unkeyed, selects_one_way;
     bool has_dedup_id; /* Its key is then also its DEDUP_ID. */
+    char first_ids[KEYS][64];
+    int changed_ids; /* Receipts whose message id is not that of the first one with their key. */
     int64_t delay_ms;
     int begun, stored, failed, consumed;
     int64_t begun_ms[MESSAGES_MAX], slowest_ms;
@@ -117,7 +119,10 @@ static void stop(void)
 
 static void on_sent(void *begun_ms, const struct sky_error *e, const struct sky_receipt *receipt)
 {
-    (void)receipt;
+    char *first_id = run.first_ids[((const int64_t *)begun_ms - run.begun_ms) % KEYS];
+    if (!e && !*first_id)
+        snprintf(first_id, sizeof *run.first_ids, "%s", sky_receipt_message_id(receipt));
+    run.changed_ids += !e && strcmp(first_id, sky_receipt_message_id(receipt)) != 0;
     int64_t took_ms = sim_now_ms(run.cluster->sim) - *(const int64_t *)begun_ms;
     if (!e && took_ms > run.slowest_ms) run.slowest_ms = took_ms;
     *(e ? &run.failed : &run.stored) += 1;
@@ -446,6 +451,7 @@ TEST(senders, a_resend_finds_its_group_by_either_transport_and_waits_for_it)
         send_and_wait(KEYS);
         EXPECT_EQ(run.failed, on_a);
         EXPECT_EQ(count_group(A) + count_group(B), KEYS);
+        EXPECT_EQ(run.changed_ids, 0);
 
         managed_kill(run.cluster, A);
         sim_run_for(run.cluster->sim, 120000);
@@ -514,7 +520,8 @@ TEST(senders, a_drain_moves_only_the_ids_of_its_group)
         run.is_unkeyed = run.has_dedup_id = true;
         send_and_wait(KEYS);
         EXPECT(count_group(A));
-        kinds_change(run.cluster, A, REQUEST_DRAIN_BROKER_GROUP, "name=broker-a;routePollMillis=35000", "");
+        kinds_change(run.cluster, A, REQUEST_DRAIN_BROKER_GROUP,
+                     "name=broker-a;routePollMillis=35000", "");
         sim_run_for(run.cluster->sim, 40000);
         send_and_wait(KEYS);
         EXPECT_EQ(run.failed, 0);
