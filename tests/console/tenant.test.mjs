@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import * as checks from "./harness/checks.mjs";
-import { range } from "./harness/scenario.mjs";
+import { range, sum } from "./harness/scenario.mjs";
 import { test } from "./harness/suite.mjs";
 import { ALPHA, BINARY_LETTER, grant, RIGHTS } from "./harness/tenant.mjs";
 import { checkPages } from "./harness/tour.mjs";
@@ -44,8 +44,8 @@ async function newest(tab, topic) {
   return { ...(await tab.cluster.admin("message", "show", topic, offsetId)), bytes };
 }
 
-test("every_link_and_button_leads_somewhere", async (t) => {
-  const tab = await open(t, "/");
+/** Follows one link of each kind from the overview on, and returns the kinds. */
+async function crawl(tab) {
   const kinds = new Set();
   const urls = ["/"];
   async function collectLinks({ page }) {
@@ -54,13 +54,19 @@ test("every_link_and_button_leads_somewhere", async (t) => {
     return [];
   }
   for (const url of urls) {
-    const kind = url.replace(/[0-9A-F]{32,}|=\d+/g, "");
+    const kind = url.replace(/[0-9A-F]{32,}|=\d+/gi, "");
     if (kinds.has(kind)) continue;
     kinds.add(kind);
     tab.cluster.morePages = { [url]: url };
     const pages = [alerts, placeholders, collectLinks];
     await checkPages(tab, { names: [url], pages, dialogs: [alerts] });
   }
+  return kinds;
+}
+
+test("every_link_and_button_leads_somewhere", async (t) => {
+  const tab = await open(t, "/");
+  const kinds = await crawl(tab);
   for (const url of ["/topics/alpha", `/groups/${GROUP}`, `/dead-letters/${GROUP}`, "/quotas"]) {
     assert.ok(kinds.has(url), url);
   }
@@ -75,6 +81,14 @@ test("every_link_and_button_leads_somewhere", async (t) => {
   await tab.follow("/users");
   await tab.row(`Group:${GROUP}`).waitFor();
   await look(tab, "rights");
+});
+
+test("a_user_with_only_pub_and_sub_is_refused_nothing_either", async (t) => {
+  const cluster = await t.cluster("teams");
+  const user = { name: "service", password: "service-secret" };
+  await cluster.admin("user", "create", user.name, "--password", user.password);
+  await grant(cluster, user, "Pub,Sub", `Topic:alpha,Group:${GROUP}`);
+  assert.ok((await crawl(await open(t, "/", { user }))).has("/topics"));
 });
 
 test("sends_a_message_and_an_edited_copy", async (t) => {
@@ -104,7 +118,10 @@ test("sends_a_message_and_an_edited_copy", async (t) => {
 test("repairs_exports_resends_and_dismisses_dead_letters", async (t) => {
   const tab = await open(t, `/dead-letters/${GROUP}`);
   const { client, ids } = tab.cluster.alpha;
-  await tab.button(`Edit and send ${ids.binaryLetter}`).click();
+  await tab.row(ids.binaryLetter).getByRole("button", { name: "Show body" }).click();
+  await tab.button("Edit and send").waitFor();
+  await look(tab, "dead-letters");
+  await tab.button("Edit and send").click();
   const hex = await tab.field("Body").inputValue();
   await look(tab, "edit-binary-dead-letter");
   await tab.field("Body").fill(`${hex} 0`);
@@ -118,7 +135,6 @@ test("repairs_exports_resends_and_dismisses_dead_letters", async (t) => {
   await waitFor("the repaired letter", async () =>
     (await client.consumed("alpha-worker")).includes(ids.binaryLetter),
   );
-  await look(tab, "dead-letters");
 
   const file = await tab.page.getByRole("link", { name: "Export JSON" }).getAttribute("href");
   const exported = await (await tab.page.request.get(file)).text();
@@ -153,16 +169,21 @@ test("searches_bodies_stops_and_continues", async (t) => {
   await waitFor("the request", () => requests);
   await tab.button("Stop").click();
   await tab.button("Keep searching").click();
-  await tab.sees(/^Finished60 found in/);
+  const count = sum((await tab.cluster.admin("topic", "describe", "alpha")).queues, "maxOffset");
+  await tab.sees(`Finished60 found in ${count} of ${count} messages`);
   const rows = await tab.row("A-4711").allInnerTexts();
   assert.deepEqual([rows.length, new Set(rows).size], [60, 60]);
 });
 
-test("cancels_a_delayed_message_and_uses_a_webhook", async (t) => {
+test("cancels_a_delay_resumes_a_transaction_and_uses_a_webhook", async (t) => {
   const tab = await open(t, "/delayed");
   await tab.button(/^Cancel delivery/).click();
   await tab.button("Cancel delivery").click();
   await tab.sees("The delivery is cancelled.");
+  await tab.follow("/transactions");
+  await tab.button(/^Resume checks/).click();
+  await tab.button("Resume checks").click();
+  await tab.sees("The transaction checks start again.");
   await tab.follow("/webhooks");
   await tab.button("Create webhook").first().click();
   await tab.field("Name").fill("pushes");
@@ -260,6 +281,7 @@ test("works_on_a_dark_phone_in_chinese", async (t) => {
     await tab.follow(url);
     await look(tab, `phone-${name}`, [untranslated]);
   }
-  await tab.button(`编辑后发送 ${tab.cluster.alpha.ids.binaryLetter}`).click();
+  await tab.row(tab.cluster.alpha.ids.binaryLetter).locator("[aria-expanded]").click();
+  await tab.button("编辑后发送").click();
   await look(tab, "phone-edit", [untranslated]);
 });

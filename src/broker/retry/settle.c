@@ -132,7 +132,9 @@ static err_t require_pub(struct settlement *s, struct slice topic, const char *w
 {
     struct need need = {.type = RESOURCE_TOPIC, .name = topic, .actions = ACTION_PUB};
     if (access_allows(s->broker, s->call, &need)) return NULL;
-    return err_new(ERR_NO_PERMISSION, "%s needs Pub on %.*s", what, SLICE_ARG(topic));
+    return err_new(ERR_NO_PERMISSION,
+                   "the user has no permission to access the topic: %s needs Pub on %.*s", what,
+                   SLICE_ARG(topic));
 }
 
 /* Rights on the group are not enough for a copy in a queue of a lite topic's parent, nor for new

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import fs from "node:fs";
 import net from "node:net";
 import path from "node:path";
+import { ROOT } from "./setup.mjs";
 import { waitFor } from "./wait.mjs";
 
 async function freePort() {
@@ -16,9 +17,9 @@ async function freePort() {
 
 /** Sends `prefix` to `target`, and returns the proxy's origin. It stops with the cluster. */
 export async function startNginx(cluster, prefix, target) {
-  const names = [process.env.NGINX ?? "nginx", "/usr/sbin/nginx"];
+  const names = [path.join(ROOT, "build/nginx/nginx"), "nginx"];
   const program = names.find((name) => spawnSync(name, ["-v"]).status === 0);
-  if (!program) throw new Error("nginx is missing: run tools/install test, or set NGINX");
+  if (!program) throw new Error("nginx is missing: run tools/install nginx");
   const home = fs.mkdtempSync(path.join(cluster.directory, "nginx-"));
   const address = `127.0.0.1:${await freePort()}`;
   const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];

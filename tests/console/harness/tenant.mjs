@@ -1,5 +1,5 @@
 // A secure cluster of two teams. Each has a user, a topic and a group, with dead letters, a delayed
-// message, and clients that sign as that user.
+// message, an open transaction, and clients that sign as that user.
 import { RemotingClient } from "./clients.mjs";
 import { BINARY_BODY, range } from "./scenario.mjs";
 import { waitForEqual } from "./wait.mjs";
@@ -35,6 +35,8 @@ async function addTeam(cluster, user) {
     letters: await Promise.all(range(3).map((n) => send(`poison: order ${n} has no address`))),
   };
   await cluster.admin("message", "send", name, "Your cart is waiting", "--delay-ms", 3600_000);
+  const half = ["--property", "TRAN_MSG=true", "--property", `PGROUP=${name}`];
+  await cluster.admin("message", "send", name, "payment", ...half);
   await waitForEqual(async () => (await cluster.admin("dlq", "show", group)).deadLetters.length, 4);
   return { client, ids };
 }

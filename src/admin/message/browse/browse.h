@@ -47,7 +47,8 @@ struct browse {
     struct page_row **rows; /* Sorted by rank. There is room for `limit`. */
     size_t row_count;
     bool is_cut; /* A matching message did not fit. */
-    int64_t scanned, remaining;
+    int64_t scanned;
+    int64_t passed, remaining; /* The offsets that the cursor has moved over, and those ahead. */
     struct opening opening;
     struct founds keyed; /* What the index has found. */
 

@@ -159,7 +159,8 @@ void page_report(struct job *j, const struct browse *b, struct slice cursor,
     struct table *t = OUTCOME_TABLE(&j->outcome, "messages", columns);
     for (size_t i = 0; i < b->row_count; i++)
         put_row(t, b->rows[i]);
-    outcome_number(&j->outcome, "scanned", b->scanned);
+    /* The counts of a search add up, so they leave out what the next call reads again. */
+    outcome_number(&j->outcome, "scanned", b->search.text.p ? b->passed : b->scanned);
     if (b->search.text.p) {
         outcome_number(&j->outcome, "remaining", b->remaining);
         outcome_number(&j->outcome, "unreadable", b->search.unreadable);

@@ -173,11 +173,15 @@ static size_t choose_spans(struct browse *b)
     return open;
 }
 
-static void count_remaining(struct browse *b)
+static void count_progress(struct browse *b)
 {
-    b->remaining = 0;
+    b->passed = b->remaining = 0;
     for (size_t i = 0; i < b->scan.spans.count; i++) {
         const struct span *span = &b->scan.spans.items[i];
+        int64_t start = lane_of(b, span)->start;
+        if (start >= 0)
+            b->passed = clamped_plus(b->passed,
+                                     b->scan.is_backward ? start - span->end : span->begin - start);
         if (span->begin < span->end)
             b->remaining = clamped_plus(b->remaining, span->end - span->begin);
     }
@@ -189,7 +193,7 @@ static void renew_limits(struct job *j, struct browse *b)
     opening_begin(&b->opening);
     b->scan.received_bytes = 0;
     admin_restart_deadline(j->admin);
-    job_progress(j, b->scanned, clamped_plus(b->scanned, b->remaining));
+    job_progress(j, b->passed, clamped_plus(b->passed, b->remaining));
 }
 
 static void take_round(struct job *j);
@@ -198,7 +202,7 @@ static void begin_round(struct job *j)
 {
     struct browse *b = j->state;
     size_t open = choose_spans(b);
-    count_remaining(b);
+    count_progress(b);
     if (b->seconds) renew_limits(j, b);
     if (!open || is_spent(b) || b->scan.received_bytes >= BYTES_MAX ||
         job_mono_ms(j) > b->stop_mono_ms) {

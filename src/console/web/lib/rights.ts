@@ -45,10 +45,8 @@ export function may(action: Action, kind: Kind, name?: string): boolean {
   if (ownEntries === null) return true;
   const entries = ownEntries.filter((entry) => covers(entry, action, kind, name));
   if (name === undefined) return entries.some(({ decision }) => decision === "Allow");
-  const [, special, group] = (kind === "Topic" ? /^%(RETRY|DLQ)%(.+)/.exec(name) : null) ?? [];
-  // The name of a pop consumer's retry topic does not show where the group's name ends.
-  if (special === "RETRY") return may(action, "Group");
-  if (special && entries.length === 0) return may(action, "Group", group);
+  const [, special, group] = (kind === "Topic" ? /^%(RETRY|DLQ)%([^+]+)/.exec(name) : null) ?? [];
+  if (special === "RETRY" || (special && entries.length === 0)) return may(action, "Group", group);
   return entries.sort(byPrecedence)[0]?.decision === "Allow";
 }
 

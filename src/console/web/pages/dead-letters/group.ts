@@ -85,17 +85,15 @@ function letterColumns(
     originTopic ? preview.topicCell(originTopic) : unknown();
   const why = ({ originTopic, msgId }: Letter) =>
     whyButton({ about: "message", topic: originTopic ?? topic, id: msgId, group });
-  const edit = ({ originTopic, offsetId, msgId }: Letter) =>
+  const edit = ({ originTopic, offsetId }: Letter) =>
     may("Pub", "Topic", originTopic ?? undefined) &&
     button(names.edit, () => openEditor(topic, offsetId, refresh), {
       icon: "edit",
-      iconOnly: true,
       small: true,
-      name: `${names.edit} ${msgId}`,
     });
   const reason = { label: t.reason, optional: true, cell: (row: Letter) => excerpt(row.reason) };
   return [
-    preview.expanderColumn<Letter>(page, (row) => [topic, row.offsetId]),
+    preview.expanderColumn<Letter>(page, (row) => [topic, row.offsetId], undefined, edit),
     { label: names.id, cell: id },
     {
       label: t.state,
@@ -107,7 +105,7 @@ function letterColumns(
     ...preview.labelColumns,
     ...(letters.some((letter) => letter.reason) ? [reason] : []),
     { label: names.retries, numeric: true, optional: true, cell: (r) => number(r.reconsumeTimes) },
-    { label: common.actions, actions: true, cell: (letter) => row(edit(letter), why(letter)) },
+    { label: common.actions, actions: true, cell: why },
   ];
 }
 

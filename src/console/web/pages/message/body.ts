@@ -64,8 +64,12 @@ function textView(bytes: Uint8Array): Child {
   ];
 }
 
+export function hexRowBytes(): number {
+  return matchMedia("(max-width: 640px)").matches ? 8 : 16;
+}
+
 function hexView(bytes: Uint8Array): Child {
-  const width = matchMedia("(max-width: 640px)").matches ? 8 : 16;
+  const width = hexRowBytes();
   const line = ({ offset, hex, ascii }: parts.HexRow) =>
     h("div", { class: "hex-row" }, muted(offset), `  ${hex}  `, muted(ascii));
   const part = (index: number) => frame(t.hex, parts.hexPart(bytes, index, width).map(line));

@@ -2,7 +2,7 @@
 // user has changed; the rest is copied from the stored message.
 
 import { button } from "../../components/button";
-import { type Dialog, openDialog } from "../../components/dialog";
+import { openDialog } from "../../components/dialog";
 import { InputError } from "../../components/error";
 import { checkField, fieldRow, textArea, textField } from "../../components/fields";
 import { form, type Values } from "../../components/form";
@@ -19,6 +19,7 @@ import { DLQ_PREFIX } from "../dead-letters/resend";
 import { t as letters } from "../dead-letters/texts";
 import { MAX_BODY_BYTES, propertyLines } from "../topics/send";
 import { t as sending } from "../topics/texts";
+import { hexRowBytes } from "./body";
 import { type Editable, editableOf } from "./editable";
 import { isSystem } from "./properties";
 import { t } from "./texts";
@@ -31,7 +32,10 @@ type Original = Result<"message show", "properties" | "bodySize"> & { editable: 
 async function fetchOriginal(url: string, signal: AbortSignal): Promise<Original> {
   const message = await api.get<Original>(url, { signal });
   if (message.bodySize > MAX_EDITED_BYTES) return { ...message, editable: null };
-  return { ...message, editable: editableOf(await api.bytes(`${url}/body`, { signal })) };
+  return {
+    ...message,
+    editable: editableOf(await api.bytes(`${url}/body`, { signal }), hexRowBytes()),
+  };
 }
 
 /** A property that does not fit a line of NAME=VALUE is not offered, and so stays. */
@@ -103,21 +107,22 @@ export function openEditor(topic: string, id: string, onSent?: () => void): void
     }
   }
 
-  const editor = (dialog: Dialog, original: Original) =>
-    form({
-      fields: fieldsOf(original, group),
+  openDialog({ title: t.edit, wide: true }, (dialog) => {
+    let original: Original | undefined;
+    const view = load<Original>(dialog, {
+      fetch: (signal) => fetchOriginal(url, signal),
+      render: (answer) => fieldsOf((original = answer), group),
+    });
+    return form({
+      fields: view.element,
       submitLabel: t.sendCopy,
       buttons: button(common.cancel, dialog.close),
       async submit(values) {
+        if (!original) return;
         await send(original, values);
         dialog.close();
         onSent?.();
       },
     });
-
-  openDialog({ title: t.edit, wide: true }, (dialog) => {
-    const fetch = (signal: AbortSignal) => fetchOriginal(url, signal);
-    return load(dialog, { fetch, render: (original: Original) => editor(dialog, original) })
-      .element;
   });
 }

@@ -39,13 +39,14 @@ export function expanderColumn<Row extends Listed>(
   page: Page,
   locate: (row: Row) => [topic: string, id: string],
   onOpen?: () => void,
+  actionsOf?: (row: Row) => Child,
 ): Column<Row> {
   function panel(owner: Page, row: Row): Child {
     onOpen?.();
     const [topic, id] = locate(row);
     const open = linkButton(t.open, messageUrl(topic, id), { small: true });
     // Several panels can be open, so their views stay out of the URL.
-    return bodyView({ ...owner, setQuery: () => undefined }, topic, id, open);
+    return bodyView({ ...owner, setQuery: () => undefined }, topic, id, [open, actionsOf?.(row)]);
   }
   const cell = (row: Row) => expander(page, t.expand(row.msgId), (owner) => panel(owner, row));
   return { label: t.details, actions: true, cell };

@@ -27,7 +27,7 @@ export function bodySearch(page: Page, topic: string): HTMLElement {
   const build = (rows: Row[]) => grid({ label: t.title, columns, rows }, null, () => null);
   const table = build([]);
   const none = emptyState({ icon: "search", title: t.noMatch, hint: t.noMatchHint });
-  const status = h("span", { class: "row", role: "status" });
+  const status = h("span", { class: "row search-status", role: "status" });
   const bar = h("div", { class: "search-progress" });
   const problem = h("div", { class: "view-problem" });
   const toggle = button(t.stop, () => (running ? running.abort() : void run()), { small: true });
@@ -90,6 +90,6 @@ export function bodySearch(page: Page, topic: string): HTMLElement {
   }
 
   void run();
-  const toolbar = h("div", { class: "toolbar table-toolbar" }, status, row(toggle), bar);
+  const toolbar = h("div", { class: "toolbar table-toolbar" }, status, toggle, bar);
   return stack(problem, h("div", { class: "table" }, toolbar, table, none));
 }

@@ -16,6 +16,11 @@ const TREND_MS = 5 * 60_000;
 
 type History = Result<"topic history">["history"];
 
+interface Samples {
+  history?: History;
+  missing?: string | undefined;
+}
+
 function describeLag(history: History): string {
   const last = history.at(-1);
   const first =
@@ -39,11 +44,14 @@ export function historyCharts(page: Page, list: "topics" | "groups", name: strin
   const cards = columns(charts.map((chart) => chart.element));
   let isKept = true;
 
-  async function fetch(signal: AbortSignal): Promise<{ history?: History } & Answer> {
+  async function fetch(signal: AbortSignal): Promise<Samples & Answer> {
     try {
-      const answer = isKept ? await api.get(path`/${list}/${name}/history`, { signal }) : {};
-      // The page names the brokers that failed already.
-      return { ...answer, failures: [] };
+      const answer: Answer = isKept
+        ? await api.get(path`/${list}/${name}/history`, { signal })
+        : {};
+      // The page has a notice of its own, so the chart only names the brokers that it lacks.
+      const missing = answer.failures?.map((one) => one.brokerName ?? one.brokerAddr).join(", ");
+      return { ...answer, missing, failures: [] };
     } catch (error) {
       // With security on, an older broker refuses the request that it does not know.
       if (!(error instanceof ApiError && [403, 404, 501].includes(error.status))) throw error;
@@ -52,13 +60,13 @@ export function historyCharts(page: Page, list: "topics" | "groups", name: strin
     }
   }
 
-  function render({ history }: { history?: History }): HTMLElement | null {
+  function render({ history, missing }: Samples): HTMLElement | null {
     if (!history) return null;
     const last = history.at(-1);
     rates.textContent = last
       ? t.lately(formatRate(last.inTps), formatRate(last.outTps))
       : t.noTrend;
-    trend.textContent = describeLag(history);
+    trend.textContent = missing ? t.without(missing) : describeLag(history);
     const samples = history.map((one) => ({ ...one, sendLatencyP99Ms: null, diskRatio: null }));
     // A chart takes its size from the document, which has the cards only after this function.
     queueMicrotask(() => charts.forEach((chart) => chart.show(samples, HISTORY_MS)));

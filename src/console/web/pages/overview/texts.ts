@@ -60,6 +60,7 @@ export const t = texts(
     lagSteady: (span: string) => `The same as ${span} ago`,
     lagGrew: (count: string, span: string) => `Grew by ${count} in the last ${span}`,
     lagFell: (count: string, span: string) => `Fell by ${count} in the last ${span}`,
+    without: (brokers: string) => `Incomplete: no figures from ${brokers}`,
   },
   {
     title: "概览",
@@ -119,5 +120,6 @@ export const t = texts(
     lagSteady: (span) => `与 ${span}前持平`,
     lagGrew: (count, span) => `最近 ${span}增加了 ${count} 条`,
     lagFell: (count, span) => `最近 ${span}减少了 ${count} 条`,
+    without: (brokers) => `数据不完整：缺少 ${brokers}`,
   },
 );
