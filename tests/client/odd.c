@@ -87,7 +87,7 @@ static void answer_send(void *ctx)
     struct late *l = ctx;
     struct send_reply_header h = {.msg_id = SLICE("0A00000100002A9F0000000000000000"), .queue_id = l->broker->sends[l->offset].h.queue_id, .queue_offset = l->offset};
     if (l->code == 0 || (l->code >= 10 && l->code <= 12)) call_reply(l->call, l->code, NULL, &send_reply_kind, &h, (struct slice){NULL, 0});
-    else call_reply(l->call, l->code, "as the test says", NULL, NULL, (struct slice){NULL, 0});
+    else call_reply(l->call, l->code, l->broker->remark ?: "as the test says", NULL, NULL, (struct slice){NULL, 0});
     free(l);
 }
 

@@ -45,6 +45,7 @@ struct odd_broker {
     struct loop *loop;
     struct rpc_listener *listener;
     int script[ODD_SCRIPT_MAX];  /* for the next sends; then all are stored */
+    const char *remark;          /* of their refusals; NULL: the usual one */
     size_t script_count, script_at;
     struct odd_send sends[ODD_SENDS_MAX];
     size_t count;

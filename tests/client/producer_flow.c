@@ -264,6 +264,19 @@ TEST(producer, a_broker_that_says_busy_once_costs_a_try_and_another_broker_gets_
     odd_stop(o);
 }
 
+TEST(producer, a_send_over_a_quota_stays_with_its_broker)
+{
+    struct odd *o = odd_start(2);
+    odd_producer(o);
+    for (int i = 0; i < 2; i++) {
+        o->broker[i].remark = "[QUOTA] too fast";
+        odd_script(&o->broker[i], RESPONSE_SYSTEM_BUSY, -1000);
+    }
+    EXPECT_EQ(odd_send(o).error, SKY_OK);
+    EXPECT_EQ(odd_sends(o), 2);
+    odd_stop(o);
+}
+
 TEST(producer, the_tries_end_and_the_last_error_tells_where_and_why)
 {
     struct odd *o = odd_start(1);
