@@ -27,6 +27,7 @@ room_test(flow_test
     sending/came_flow.c
     consuming/retry_flow.c
     operations/quota_flow.c
+    operations/rates_flow.c
     operations/diagnosis_flow.c
     operations/why_flow.c
     operations/why_kit.c

@@ -19,6 +19,7 @@ struct usage_rates {
     uint64_t generation; /* Of the quotas, when `limits` was copied. */
     struct quota_limits limits;
     struct bucket buckets[QUOTA_RATES];
+    struct bucket reserves[QUOTA_BYTES_IN + 1]; /* For MQTT publishes and rules. */
     int64_t totals[QUOTA_RATES];
     struct usage_sample older, newer; /* Of the last two ticks. */
     int64_t throttled_ms, throttled_until_ms, dropped;

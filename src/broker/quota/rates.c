@@ -9,7 +9,7 @@
 
 /* Remoting producers retry a refusal at once, and gRPC producers after 10 ms. */
 enum { REFUSAL_DELAY_MIN_MS = 100 };
-enum { ONEWAY_PAUSE_MAX_MS = 100 };
+enum { ONEWAY_PAUSE_MAX_MS = 100, RESERVE_PARTS = 4 };
 
 static int64_t at_most(int64_t value, int64_t max)
 {
@@ -94,18 +94,32 @@ void quota_refuse_send(struct broker *b, struct call *call, err_t e, int64_t rep
     if (!quota_delay(b, call, &resume)) send_refusal(refusal, WAKE_TIMEOUT);
 }
 
-/* Slowed senders keep a bucket in debt, so a message that waited for tokens would starve. Beside
- * them it may add to the debt, but not so much that they are refused. */
-static const struct gauge *find_obstacle(const struct meter *meter)
+/* Slowed senders keep a bucket in debt, so messages that wait for tokens would starve. Beside such
+ * senders they have a part of the rate reserved. Returns NULL if there are none. */
+static struct bucket *reserve_of(const struct gauge *gauge)
 {
-    for (size_t i = 0; i < meter->gauge_count; i++) {
-        const struct gauge *gauge = &meter->gauges[i];
-        if (!bucket_wait_ms(gauge->bucket, 1)) continue;
-        bool has_senders = gauge->usage->rates->senders_until_ms > gauge->bucket->at_ms;
-        if (meter->direction == QUOTA_OUT || !has_senders ||
-            bucket_wait_ms(gauge->bucket, 0) > QUOTA_DELAY_MAX_MS / 2)
-            return gauge;
+    struct usage_rates *rates = gauge->usage->rates;
+    const struct bucket *whole = gauge->bucket;
+    if (gauge->limit > QUOTA_BYTES_IN || rates->senders_until_ms <= whole->at_ms) return NULL;
+    struct bucket *reserve = &rates->reserves[gauge->limit];
+    bucket_refill(reserve, (whole->rate + RESERVE_PARTS - 1) / RESERVE_PARTS, whole->at_ms);
+    return reserve;
+}
+
+/* Charges one message and returns NULL, or returns the gauge that it must wait for. */
+static const struct gauge *try_charge(const struct meter *meter, int64_t bytes)
+{
+    const struct gauge *end = meter->gauges + meter->gauge_count;
+    for (const struct gauge *gauge = meter->gauges; gauge < end; gauge++) {
+        if (usually(bucket_available(gauge->bucket))) continue;
+        const struct bucket *reserve = reserve_of(gauge);
+        if (!reserve || !bucket_available(reserve)) return gauge;
     }
+    for (const struct gauge *gauge = meter->gauges; gauge < end; gauge++) {
+        struct bucket *reserve = bucket_available(gauge->bucket) ? NULL : reserve_of(gauge);
+        if (reserve) bucket_take(reserve, gauge_counts_bytes(gauge) ? bytes : 1);
+    }
+    meter_charge(meter, (struct quota_cost){1, bytes});
     return NULL;
 }
 
@@ -113,11 +127,9 @@ bool quota_try_copy(struct broker *b, struct slice topic, size_t bytes)
 {
     struct meter meter;
     meter_init(&meter, b, QUOTA_IN, &(struct tenant){.kind = TENANT_SERVER}, topic);
-    const struct gauge *gauge = find_obstacle(&meter);
+    const struct gauge *gauge = try_charge(&meter, (int64_t)bytes);
     if (gauge)
         throttling_note(b, &(struct throttled){THROTTLED_SENDS, topic}, gauge, QUOTA_RETRY_MS);
-    else
-        meter_charge(&meter, (struct quota_cost){1, (int64_t)bytes});
     return !gauge;
 }
 
@@ -128,8 +140,9 @@ bool quota_try_mqtt(struct broker *b, enum quota_direction direction,
     struct tenant tenant = tenant_of_names(b, message->user, message->client_id);
     struct meter meter;
     meter_init(&meter, b, direction, &tenant, message->topic);
-    const struct gauge *gauge = message->cannot_wait ? NULL : find_obstacle(&meter);
-    if (usually(!gauge)) {
+    const struct gauge *gauge = try_charge(&meter, (int64_t)message->bytes);
+    if (usually(!gauge)) return true;
+    if (message->cannot_wait) {
         meter_charge(&meter, (struct quota_cost){1, (int64_t)message->bytes});
         return true;
     }

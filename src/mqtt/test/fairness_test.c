@@ -130,6 +130,47 @@ TEST(mqtt_fairness, a_quota_holds_back_only_so_much_input)
     rig_free(rig);
 }
 
+TEST(mqtt_fairness, pings_and_acknowledgements_pass_publishes_that_are_over_quota)
+{
+    struct rig *rig = rig_new();
+    struct peer *a = listen_to(join(rig, 0, "a", (struct hello){.receive_max = 1}), "in", 1);
+    struct peer *b = listen_to(join(rig, 1, "b", TRANSIENT), "out", 0);
+    produce(rig, "in", "1", 1);
+    produce(rig, "in", "2", 1);
+    EXPECT_GOT(a, "in=1 q1");
+    rig->is_over_quota = true;
+    peer_publish(a, "out", "x", 0, 0, false);
+    peer_send(a, (struct mqtt_packet){.type = MQTT_PINGREQ});
+    peer_publish(a, "out", "y", 0, 0, false);
+    peer_ack(a, MQTT_PUBACK, a->last_id);
+    EXPECT_GOT(a, "PINGRESP; in=2 q1");
+    EXPECT_GOT(b, "");
+    rig->is_over_quota = false;
+    mqtt_engine_resume(rig->engine);
+    EXPECT_GOT(b, "out=x q0; out=y q0");
+    EXPECT_EQ(a->unconsumed, 0);
+    rig_free(rig);
+}
+
+TEST(mqtt_fairness, subscribers_with_one_quota_take_turns_and_keep_their_order)
+{
+    static const char *const expected[] = {"t=1 q0", "t=1 q1", "t=2 q0", "t=2 q1"};
+    struct rig *rig = rig_new();
+    listen_to(join(rig, 0, "a", TRANSIENT), "t", 0);
+    listen_to(join(rig, 1, "b", DURABLE), "$share/g/t", 1);
+    rig->limits_deliveries = true;
+    produce(rig, "t", "1", 1);
+    produce(rig, "t", "2", 1);
+    rig_settle(rig);
+    for (size_t i = 0; i < 4; i++) {
+        rig->deliveries_left = 1;
+        mqtt_engine_resume(rig->engine);
+        EXPECT_GOT(&rig->peers[i % 2], expected[i]);
+        EXPECT_GOT(&rig->peers[1 - i % 2], "");
+    }
+    rig_free(rig);
+}
+
 TEST(mqtt_fairness, lost_connections_keep_only_so_much_input)
 {
     struct rig *rig = rig_new();

@@ -108,6 +108,17 @@ static void checkpoint_written(void *ctx)
     rig->checkpoint_end = rig_log_count(rig);
 }
 
+static bool charge_delivery(void *ctx, const struct mqtt_identity *who, struct slice client_id,
+                            const struct mqtt_message *message)
+{
+    (void)who, (void)client_id, (void)message;
+    struct rig *rig = ctx;
+    if (!rig->limits_deliveries) return true;
+    if (!rig->deliveries_left) return false;
+    rig->deliveries_left--;
+    return true;
+}
+
 static const struct mqtt_host host = {
     .write = peer_on_write,
     .can_write = peer_on_can_write,
@@ -116,6 +127,7 @@ static const struct mqtt_host host = {
     .login = login,
     .check_will = check_topic,
     .check_subscribe = check_topic,
+    .charge_delivery = charge_delivery,
     .may_receive = may_receive,
     .publish = publish,
     .append_journal = append_journal,

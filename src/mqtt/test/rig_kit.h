@@ -49,6 +49,8 @@ struct rig {
 
     bool holds_confirmations; /* Only rig_confirm() confirms. */
     bool is_over_quota;
+    bool limits_deliveries;
+    size_t deliveries_left;
     bool defers_publishes, defers_reads, refuses_journal;
 };
 

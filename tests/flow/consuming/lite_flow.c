@@ -157,6 +157,25 @@ static void change(struct flow *f, const char *lite, struct lite_popped *p, size
 
 /* --- delivery --- */
 
+TEST(lite, pops_keep_to_the_quota_of_the_parent_topic)
+{
+    struct flow *f = start();
+    subscribe(f, "PARTIAL_ADD", "c", "a,b,c");
+    send(f, "a", "1");
+    send(f, "b", "2");
+    send(f, "c", "3");
+    EXPECT_EQ(flow_code(f, REQUEST_PUT_QUOTA, NULL, NULL, "{\"subject\":\"topic/P\",\"limits\":{\"messagesOut\":1}}", NULL), RESPONSE_SUCCESS);
+    EXPECT_EQ(pop(f, "c").count, 1);
+    EXPECT_EQ(pop(f, "c").code, RESPONSE_POLLING_FULL);
+    for (int i = 0; i < 2; i++) {
+        int32_t opaque = pop_waiting(f, f->caller, "c", 5000);
+        EXPECT(!caller_reply(f->caller, opaque, 400));
+        EXPECT_EQ(taken(f, caller_reply(f->caller, opaque, 700)).count, 1);
+    }
+    EXPECT_EQ(pop(f, "c").code, RESPONSE_POLLING_TIMEOUT);
+    flow_stop(f);
+}
+
 TEST(lite, a_client_gets_what_comes_to_its_lite_topics_and_nothing_else)
 {
     struct flow *f = start();

@@ -1,0 +1,285 @@
+/* Rate quotas of users and topics, for sends, pulls and pops. All times are simulated. */
+#include "broker/quota/rates.h"
+#include "codec/body/body_quota_usage.h"
+#include "flow/consuming/pop_kit.h"
+#include "flow/security/access_kit.h"
+
+#include <stdio.h>
+
+static int64_t now_ms(struct flow *f)
+{
+    return tasks_mono_ms(rpc_tasks(f->loop));
+}
+
+static void set_quota(struct flow *f, const char *subject, const char *limit, int value)
+{
+    char body[200];
+    snprintf(body, sizeof body, "{\"subject\":\"%s\",\"limits\":{\"%s\":%d}}", subject, limit, value);
+    EXPECT_EQ(access_ask(f, "root", REQUEST_PUT_QUOTA, body, "x=1")->code, RESPONSE_SUCCESS);
+}
+
+static struct usage_report usage(struct flow *f, const char *user, const char *subject)
+{
+    struct usage_report report;
+    const struct frame *reply = access_ask(f, user, REQUEST_GET_QUOTA_USAGE, subject, "x=1");
+    EXPECT_OK(bean_decode(&usage_report_bean, reply->body, &f->arena, "usage", &report));
+    return report;
+}
+
+/* Topic T gets so many messages of ten bytes. */
+static struct flow *start(int messages)
+{
+    struct flow *f = flow_start(NULL);
+    flow_make_topic(f, "T", 1);
+    for (int i = 0; i < messages; i++) {
+        EXPECT_EQ(flow_send(f, "T", 0, "__SHARDINGKEY=k", "0123456789").code, RESPONSE_SUCCESS);
+    }
+    return f;
+}
+
+/* Sends 50 messages at once, and returns how many were stored. A rate of 10 lets 16 through. */
+static int burst(struct flow *f, const char *user, const char *fields)
+{
+    int32_t opaques[50];
+    int stored = 0;
+    for (int i = 0; i < 50; i++) {
+        opaques[i] = access_begin(f->caller, user, REQUEST_SEND_MESSAGE_V2, fields, SLICE("x"));
+    }
+    for (int i = 0; i < 50; i++) {
+        stored += access_reply(f, opaques[i], RPC_SILENCE_MS)->code == RESPONSE_SUCCESS;
+    }
+    sim_run_for(f->sim, 2000);
+    return stored;
+}
+
+TEST(rates, a_sender_that_awaits_its_replies_is_slowed_and_never_refused)
+{
+    struct flow *f = start(0);
+    set_quota(f, "topic/T", "messagesIn", 20);
+    int64_t begun_ms = now_ms(f);
+    for (int i = 0; i < 120; i++) {
+        EXPECT_EQ(flow_send(f, "T", 0, "", "x").code, RESPONSE_SUCCESS);
+    }
+    EXPECT_EQ((now_ms(f) - begun_ms) / 100, 50);
+    struct usage_row row = usage(f, NULL, "topic/T").rows.items[0];
+    EXPECT(row.is_throttled && row.throttled_ms > 4500 && row.throttled_ms <= 5000);
+    EXPECT_TEXT(row.limited_by, "messages-in");
+    EXPECT_EQ(row.limits.of[QUOTA_MESSAGES_IN], 20);
+    flow_stop(f);
+}
+
+TEST(rates, replies_wait_in_bounded_number_while_the_connection_is_served)
+{
+    struct flow *f = start(1);
+    set_quota(f, "default-user", "bytesIn", 1);
+    for (int i = 0; i < QUOTA_DELAYED_PER_TENANT_MAX + 7; i++) {
+        flow_send_begin(f, f->caller, "T", "0123456789");
+    }
+    sim_run_for(f->sim, 50);
+    EXPECT_EQ(flow_pull(f, "T", 0, 0, "*").count, 2);
+    EXPECT_EQ(caller_unread(f->caller), 7);
+    sim_run_for(f->sim, QUOTA_DELAY_MAX_MS);
+    EXPECT_EQ(caller_unread(f->caller), QUOTA_DELAYED_PER_TENANT_MAX + 7);
+    flow_stop(f);
+}
+
+TEST(rates, a_batch_costs_only_its_bodies_and_retries_cost_nothing)
+{
+    struct flow *f = start(0);
+    set_quota(f, "default-user", "bytesIn", 10);
+    struct buf batch = BUF_EMPTY;
+    for (int i = 0; i < 5; i++) {
+        flow_batch_add(&batch, flow_properties("KEYS=key"), "x");
+    }
+    flow_make_topic(f, "%RETRY%G", 1);
+    EXPECT_EQ(burst(f, NULL, SEND_FIELDS "b=%RETRY%G"), 50);
+    struct send_header header = flow_send_fields("T", 0);
+    EXPECT_EQ(flow_send_header(f, REQUEST_SEND_BATCH_MESSAGE, &header, buf_slice(&batch)).code, 0);
+    EXPECT_EQ(burst(f, NULL, SEND_FIELDS "b=T"), 11);
+    buf_done(&batch);
+    flow_stop(f);
+}
+
+TEST(rates, one_way_sends_pause_their_connection_and_drops_are_counted)
+{
+    struct flow *f = start(0);
+    set_quota(f, "topic/T", "messagesIn", 10);
+    struct send_header header = flow_send_fields("T", 0);
+    for (int i = 0; i < 50; i++) {
+        caller_oneway(f->caller, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &header, SLICE("x"));
+    }
+    int64_t begun_ms = now_ms(f);
+    sim_run_for(f->sim, 10);
+    int64_t dropped = usage(f, NULL, "topic/T").rows.items[0].dropped;
+    EXPECT(dropped > 0 && now_ms(f) - begun_ms >= 100);
+    EXPECT_EQ(flow_pull(f, "T", 0, 0, "*").max + dropped, 50);
+    flow_stop(f);
+}
+
+TEST(rates, a_flood_of_sends_leaves_mqtt_a_part_of_a_shared_quota)
+{
+    struct flow *f = start(0);
+    set_quota(f, "topic/T", "messagesIn", 40);
+    struct quota_mqtt_message message = {.client_id = SLICE("device"), .topic = SLICE("T")};
+    int published = 0;
+    for (int step = 0; step < 2000; step++) {
+        flow_send_begin(f, f->caller, "T", "x");
+        sim_run_for(f->sim, 5);
+        if (step >= 200) published += quota_try_mqtt(f->broker, QUOTA_IN, &message);
+    }
+    EXPECT(published >= 90 && published <= 100);
+    EXPECT(published + flow_pull(f, "T", 0, 0, "*").max <= 462);
+    flow_stop(f);
+}
+
+TEST(rates, defaults_bind_users_and_named_clients_but_no_super_user)
+{
+    struct flow *f = access_start(NULL);
+    set_quota(f, "default-user", "messagesIn", 10);
+    EXPECT_EQ(burst(f, "root", SEND_FIELDS "b=mine"), 50);
+    EXPECT_EQ(burst(f, "root", SEND_FIELDS "b=mine&skylarkClient=c"), 16);
+    EXPECT_EQ(burst(f, "writer", SEND_FIELDS "b=mine&skylarkClient=c&skylarkTenant=root"), 16);
+    EXPECT_EQ(burst(f, "root", SEND_FIELDS "b=mine&skylarkClient=c&skylarkUser=writer"), 16);
+    EXPECT_EQ(burst(f, "root", SEND_FIELDS "b=mine&skylarkClient=c&skylarkTenant=writer"), 16);
+    EXPECT_EQ(usage(f, "writer", "user/writer").rows.items[0].refused, 3 * 34);
+    set_quota(f, "user/writer", "messagesIn", QUOTA_UNLIMITED);
+    EXPECT_EQ(burst(f, "writer", SEND_FIELDS "b=mine"), 50);
+    set_quota(f, "topic/mine", "messagesIn", 10);
+    EXPECT_EQ(burst(f, "root", SEND_FIELDS "b=mine"), 16);
+    flow_stop(f);
+}
+
+TEST(rates, the_key_limits_each_client_of_a_user_until_a_quota_replaces_it)
+{
+    struct flow *f = access_start((const char *[]){"sendQuotaMessagesPerClient=10", NULL});
+    EXPECT_EQ(burst(f, "writer", SEND_FIELDS "b=mine"), 16);
+    set_quota(f, "user/writer", "messagesIn", 20);
+    EXPECT_EQ(burst(f, "writer", SEND_FIELDS "b=mine"), 31);
+    flow_stop(f);
+}
+
+TEST(rates, a_user_sees_only_its_own_usage_and_that_of_its_topics)
+{
+    struct flow *f = access_start(NULL);
+    set_quota(f, "default-topic", "bytesIn", 1000);
+    access_send(f, "writer", "mine", "");
+    access_send(f, "root", "theirs", "");
+    struct usage_report own = usage(f, "writer", "");
+    EXPECT_EQ(own.rows.count, 2);
+    EXPECT_TEXT(own.rows.items[0].name, "writer");
+    EXPECT_TEXT(own.rows.items[1].name, "mine");
+    EXPECT_EQ(usage(f, "root", "").rows.count, 4);
+    EXPECT_EQ(access_ask(f, "writer", REQUEST_GET_QUOTA_USAGE, "user/root", "x=1")->code, REFUSED);
+    flow_stop(f);
+}
+
+TEST(rates, pulls_keep_to_the_rate_and_are_never_empty)
+{
+    for (int by_bytes = 0; by_bytes < 2; by_bytes++) {
+        struct flow *f = start(60);
+        set_quota(f, "topic/T", by_bytes ? "bytesOut" : "messagesOut", by_bytes ? 100 : 10);
+        int64_t begun_ms = now_ms(f);
+        for (int64_t offset = 0; offset < 60;) {
+            struct pulled got = flow_pull(f, "T", 0, offset, "*");
+            EXPECT(got.count >= 1 && got.count <= 10);
+            EXPECT_EQ(got.messages[0].queue_offset, offset);
+            offset = got.next;
+        }
+        EXPECT(now_ms(f) - begun_ms >= 4900 && now_ms(f) - begun_ms < 5100);
+        EXPECT_EQ(flow_pull(f, "T", 0, 60, "*").code, RESPONSE_PULL_NOT_FOUND);
+        flow_stop(f);
+    }
+}
+
+TEST(rates, a_reader_whose_time_runs_out_is_told_of_the_quota_and_loses_nothing)
+{
+    struct flow *f = start(3);
+    set_quota(f, "default-user", "bytesOut", 1);
+    struct popped first = pop_once(f);
+    EXPECT_EQ(first.count, 1);
+    EXPECT_EQ(pop_ack(f, "G", &first.messages[0]), RESPONSE_SUCCESS);
+    struct popped second = pop_once(f);
+    EXPECT_EQ(second.code, RESPONSE_POLLING_FULL);
+    EXPECT(strstr(second.remark, "exceeds the receive quota of 1 bytes per second"));
+    struct pulled pulled = flow_pull(f, "T", 0, 1, "*");
+    EXPECT_EQ(pulled.code, RESPONSE_PULL_RETRY_IMMEDIATELY);
+    EXPECT_EQ(pulled.next, 1);
+    const struct frame *why = access_ask(f, NULL, REQUEST_WHY_GROUP, "", "consumerGroup=G");
+    EXPECT(access_contains(why->body, "quota_reached"));
+
+    int32_t waiting = flow_pull_waiting(f, "T", 0, 3, "*", 20000);
+    EXPECT_EQ(flow_send(f, "T", 0, "", "late").code, RESPONSE_SUCCESS);
+    EXPECT_EQ(flow_pulled(f, waiting, 1000).code, -1);
+    set_quota(f, "default-user", "bytesOut", QUOTA_UNLIMITED);
+    EXPECT_EQ(flow_pulled(f, waiting, 300).count, 1);
+    EXPECT_EQ(pop_once(f).count, 3);
+    flow_stop(f);
+}
+
+TEST(rates, a_pop_waits_before_its_invisible_time_starts_and_keeps_the_order)
+{
+    for (int mode = 0; mode < 3; mode++) {
+        struct flow *f = start(12);
+        set_quota(f, "default-user", "messagesOut", 2);
+        int64_t begun_ms = now_ms(f);
+        for (int64_t offset = 0; offset < 12;) {
+            struct pop_header header = pop_fields(f);
+            header.poll_time = 10000;
+            header.invisible_time = 300;
+            header.order = mode > 0;
+            header.group_order = mode > 1;
+            header_set(&header, pop, order);
+            header_set(&header, pop, group_order);
+            struct popped got = pop_with(f, &header);
+            EXPECT(got.count >= 1 && got.count <= 2);
+            for (size_t i = 0; i < got.count; i++, offset++) {
+                EXPECT_EQ(got.messages[i].m.queue_offset, offset);
+                EXPECT_EQ(got.messages[i].m.reconsume_times + got.messages[i].count, 0);
+                EXPECT_EQ(pop_ack(f, "G", &got.messages[i]), RESPONSE_SUCCESS);
+            }
+        }
+        EXPECT_EQ((now_ms(f) - begun_ms) / 100, 50);
+        flow_stop(f);
+    }
+}
+
+TEST(rates, a_repeated_ordered_pop_gets_its_whole_batch_again)
+{
+    struct flow *f = start(5);
+    set_quota(f, "topic/T", "messagesOut", 5);
+    struct pop_header header = pop_fields(f);
+    header.order = true;
+    header.attempt_id = SLICE("attempt");
+    header_set(&header, pop, order);
+    EXPECT_EQ(pop_with(f, &header).count, 5);
+    EXPECT_EQ(pop_with(f, &header).count, 5);
+    flow_stop(f);
+}
+
+TEST(rates, readers_take_turns_and_may_leave_while_they_wait)
+{
+    struct flow *f = start(10);
+    set_quota(f, "topic/T", "messagesOut", 1);
+    set_quota(f, "default-user", "messagesOut", 1);
+    EXPECT_EQ(flow_pull(f, "T", 0, 0, "*").count, 1);
+    struct caller *leaver = flow_caller(f);
+    struct pop_header header = pop_fields(f);
+    header.poll_time = 20000;
+    pop_begin_by(f, leaver, &header);
+    int32_t waiting[4];
+    for (int i = 0; i < 4; i++) {
+        waiting[i] = flow_pull_waiting(f, "T", 0, 0, "*", 20000);
+        sim_run_for(f->sim, 20);
+    }
+    caller_close(leaver);
+    f->stays_warm = true;
+    EXPECT_EQ(flow_pull(f, "T", 0, 0, "*").count, 0);
+    for (int i = 0; i < 3; i++) {
+        EXPECT_EQ(flow_pulled(f, waiting[i], 1100).count, 1);
+    }
+    pop_begin_by(f, f->caller, &header);
+    sim_run_for(f->sim, 20);
+    flow_restart(f);
+    EXPECT_EQ(pop_once(f).count, 1);
+    flow_stop(f);
+}
