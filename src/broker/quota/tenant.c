@@ -51,38 +51,26 @@ void tenant_admit(const struct broker *b, struct call *call)
     if (is_trusted) tenant_assign(b, call, frame_get(call->frame, ON_BEHALF_TENANT_FIELD), id);
 }
 
-static void set_account(struct tenant *tenant, const struct account *account)
-{
-    if (!account) return;
-    tenant->kind = TENANT_USER;
-    tenant->user = account->user.username;
-    tenant->is_super = account->super;
-}
-
 struct tenant tenant_of_call(const struct broker *b, const struct call *call)
 {
     const struct principal *principal = &call->principal;
-    struct origin origin = rpc_conn_origin(call->conn);
-    struct tenant tenant = {
-        .kind = TENANT_CLIENT,
-        .client = slice_text(call->client),
-        .source = origin.source,
-    };
+    struct slice client = slice_text(call->client);
     uint64_t user_id = principal->user_id;
     if (call->client && principal->kind != PRINCIPAL_DELEGATED)
         user_id = ((const struct named_client *)(const void *)call->client)->user_id;
-    if (user_id)
-        set_account(&tenant, auth_find_by_id(feature_accounts(b), user_id));
-    else if (origin.is_own_process && !call->client)
-        tenant.kind = TENANT_SERVER;
-    return tenant;
+    const struct account *account = user_id ? auth_find_by_id(feature_accounts(b), user_id) : NULL;
+    if (account)
+        return (struct tenant){TENANT_USER, account->super, account->user.username, client, principal->source};
+    struct origin origin = rpc_conn_origin(call->conn);
+    bool is_server = origin.is_own_process && !call->client && !user_id;
+    return (struct tenant){is_server ? TENANT_SERVER : TENANT_CLIENT, .client = client, .source = origin.source};
 }
 
 struct tenant tenant_of_names(const struct broker *b, struct slice user, struct slice client)
 {
-    struct tenant tenant = {.kind = TENANT_CLIENT, .client = client};
-    if (user.n && b->guard) set_account(&tenant, auth_find(feature_accounts(b), user));
-    return tenant;
+    const struct account *account = user.n && b->guard ? auth_find(feature_accounts(b), user) : NULL;
+    if (!account) return (struct tenant){TENANT_CLIENT, .client = client};
+    return (struct tenant){TENANT_USER, account->super, account->user.username, client};
 }
 
 struct slice tenant_client_name(const struct tenant *tenant,

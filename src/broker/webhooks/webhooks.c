@@ -3,6 +3,7 @@
 #include "broker/bridges/bridges.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
+#include "broker/quota/tenant.h"
 #include "broker/webhooks/hook.h"
 #include "codec/dedup.h"
 #include "codec/route_layout.h"
@@ -151,6 +152,15 @@ static void put_dedup_id(const struct hook *hook, struct slice key, struct buf *
     buf_done(&id);
 }
 
+/* The caller has no login, so the webhook's owner pays. */
+static void assign_tenant(struct broker *b, struct call *call, const struct hook *hook)
+{
+    struct buf client = BUF_EMPTY;
+    buf_printf(&client, "webhook:%.*s", SLICE_ARG(hook->name));
+    tenant_assign(b, call, bridges_find(b, BRIDGE_WEBHOOK, hook->name)->owner, buf_slice(&client));
+    buf_done(&client);
+}
+
 /* The topic is its own default topic, so a webhook never creates it. */
 static err_t store(struct broker *b, struct call *call, struct hook *hook,
                    const struct send_by_token_header *asked)
@@ -171,6 +181,7 @@ static err_t store(struct broker *b, struct call *call, struct hook *hook,
                                buf_slice(&body),        .done = on_stored, .ctx = call};
     hook->accepted_count++;
     hook->last_accepted_ms = header.born_timestamp;
+    assign_tenant(b, call, hook);
     call_nest(call, &send, broker_serve_admitted, b);
     buf_done(&properties);
     buf_done(&body);

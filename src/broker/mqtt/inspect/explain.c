@@ -194,6 +194,10 @@ static const char *say_main_cause(const struct explain_facts *f, struct buf *out
         return "no_permission";
     }
     struct reach reach = find_reach(f);
+    if (f->quota && info->conn && (reach.count || !f->topic.n)) {
+        buf_printf(out, "is slowed down: %s. See 'skylark admin quota usage'.", f->quota);
+        return "quota_reached";
+    }
     if (!reach.count) return say_unsubscribed(f, &reach, out);
     if (!info->conn) return say_offline(info, out);
     const char *cause = say_waiting(f->session, out);
