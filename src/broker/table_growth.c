@@ -4,6 +4,7 @@
 #include "broker/classes/classes.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
+#include "broker/quota/creation.h"
 #include "broker/transaction/transaction.h"
 #include "codec/lite_topic.h"
 #include "codec/lmq.h"
@@ -31,6 +32,8 @@ static err_t check_consumer(struct broker *broker, const struct frame *frame)
         if (offsets_find(broker->offsets, name, stored_as)) consumes_topic = true;
     }
     bool is_needed = consumes_topic && queue_id >= 0 && queue_id < topic->config.read_queues;
+    err_t e = is_needed ? NULL : creation_check_offsets(broker, group);
+    if (e) return e;
     return memory_check_tables(is_needed ? MEMORY_FULL : MEMORY_TIGHT,
                                "a new consumer offset is refused");
 }
@@ -88,12 +91,16 @@ err_t table_growth_check(struct broker *broker, const struct call *call)
 {
     enum memory_level level = memory_level(MEMORY_TABLES, 0);
     if (usually(level == MEMORY_LOW)) return NULL;
+    /* A group may get a retry topic for each topic in which it has offsets. */
+    bool is_half_full =
+        level >= MEMORY_HALF || topics_count(broker->topics) > BROKER_TOPICS_MAX / 2;
     err_t e = call->principal.user_id ? check_transaction_share(broker, call->frame) : NULL;
-    if (e || level < MEMORY_TIGHT) return e;
+    if (e || !is_half_full) return e;
     switch (call->code) {
     case REQUEST_SEND_MESSAGE:
     case REQUEST_SEND_MESSAGE_V2:
-    case REQUEST_SEND_BATCH_MESSAGE: return check_send(broker, call->frame);
+    case REQUEST_SEND_BATCH_MESSAGE:
+        return level < MEMORY_TIGHT ? NULL : check_send(broker, call->frame);
     case REQUEST_PULL_MESSAGE:
     case REQUEST_LITE_PULL_MESSAGE:
     case REQUEST_POP_MESSAGE:

@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "codec/remoting/requests.h"
+#include "proxy/access/creator.h"
 #include "proxy/access/inner.h"
 
 #include <stdlib.h>
@@ -19,6 +20,7 @@ struct fact {
     struct facts *facts;
     int kind;
     char *name;
+    struct principal asker;   /* The last user who wanted this group; a lookup may create it. */
     void *value;              /* struct route, const enum topic_type, struct group_facts; NULL: not known, or not there */
     err_t error;              /* why there is none; while waiters are told */
     int64_t fetched_ms, used_ms;
@@ -224,7 +226,7 @@ static void on_broker_reply(void *ctx, err_t e, const struct rpc_reply *reply)
 static void send_question(struct fact *f, struct broker_peer *broker)
 {
     struct get_topic_config_header topic = {.topic = slice_text(f->name)};
-    struct get_group_config_header group = {.group = slice_text(f->name)};
+    struct get_group_config_header group = {.group = slice_text(f->name), .creator = creator_name(f->facts->proxy, &f->asker)};
     struct rpc_request q = {.timeout_ms = ASK_MS, .done = on_broker_reply, .ctx = f};
     q.prompt = true;
     q.code = f->kind == TYPE ? REQUEST_GET_TOPIC_CONFIG : REQUEST_GET_SUBSCRIPTIONGROUP_CONFIG;
@@ -462,6 +464,7 @@ void facts_want(struct request *r, unsigned what, struct slice topic, struct sli
         list_node_init(&w->waiters[i].node);
         w->waits += what >> i & 1;
     }
+    if (what & WANT_GROUP && r->principal.user_id) fact_of(&r->proxy->facts, GROUP, group)->asker = r->principal;
     for (int i = 0; i < WANTS; i++)
         if (what >> i & 1) want(&r->proxy->facts, i, i == GROUP ? group : topic, &w->waiters[i]);
     w->asking = false;
