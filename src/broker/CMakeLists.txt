@@ -365,6 +365,7 @@ room(broker
     why/survey.c
     why/verdict.c
   TESTS
+    dedup/table_test.c
     definitions/cipher_test.c
     disk/send_pacer_test.c
     filters/filters_test.c

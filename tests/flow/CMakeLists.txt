@@ -229,6 +229,16 @@ room_test(layout_flow_test
   SOURCES definitions/kinds_kit.c layout/cluster_flow.c layout/layout_kit.c layout/single_flow.c
   USES managed_kit)
 
+# Deduplication. A killed process leaks what its workers were busy with.
+room_test(dedup_flow_test
+  SOURCES sending/dedup_flow.c sending/dedup_kit.c definitions/kinds_kit.c drain/drain_kit.c
+    layout/layout_kit.c replication/failover_kit.c replication/pair_kit.c
+  USES managed_kit)
+room_test(dedup_model
+  SOURCES sending/dedup_model.c sending/dedup_kit.c replication/failover_kit.c
+  USES flow_kit)
+set_tests_properties(dedup_flow_test dedup_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
+
 room_test(barrier_flow_test
   SOURCES consuming/barrier_flow.c consuming/classes_kit.c definitions/kinds_kit.c
   USES managed_kit)

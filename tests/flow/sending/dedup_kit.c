@@ -1,0 +1,46 @@
+#include "flow/sending/dedup_kit.h"
+
+#include "codec/handle/message_id.h"
+
+struct flow *start_with_window(const char *setting)
+{
+    struct flow *f = flow_start((const char *[]){"recallMessageEnable=true", "enableLmq=true",
+                                                 "enableMultiDispatch=true", "maxHashSlotNum=1000", "maxIndexNum=100000", setting, NULL});
+    flow_make_topic_with(f, "T", 2, WINDOW);
+    return f;
+}
+
+void recreate_topic(struct flow *f)
+{
+    struct delete_topic_header h = {.topic = SLICE("T")};
+    EXPECT_EQ(flow_code(f, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &h, NULL, NULL), 0);
+    flow_make_topic_with(f, "T", 2, WINDOW);
+}
+
+int32_t begin_send(struct flow *f, int32_t queue_id, const char *properties, const char *body)
+{
+    struct send_header h = flow_send_fields("T", queue_id);
+    h.properties = flow_properties(properties);
+    return caller_request(f->caller, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &h, slice_text(body));
+}
+
+int32_t reply_code(struct flow *f, int32_t opaque, int64_t limit_ms)
+{
+    struct answer *answer = caller_reply(f->caller, opaque, limit_ms);
+    if (!answer) return -1;
+    int32_t code = answer->frame.code;
+    answer_free(answer);
+    return code;
+}
+
+int32_t end_transaction(struct flow *f, struct sent half, int32_t outcome)
+{
+    struct addr host;
+    struct end_transaction_header h = {.producer_group = SLICE("P"),
+                                       .tran_state_table_offset = half.queue_offset,
+                                       .commit_or_rollback = outcome,
+                                       .msg_id = slice_text(half.transaction_id),
+                                       .transaction_id = slice_text(half.transaction_id)};
+    EXPECT_OK(offset_id_parse(slice_text(half.msg_id), &host, &h.commit_log_offset));
+    return flow_code(f, REQUEST_END_TRANSACTION, &end_transaction_kind, &h, NULL, NULL);
+}

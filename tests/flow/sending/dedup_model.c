@@ -1,0 +1,216 @@
+/* Producers repeat their sends through kills, power cuts, failed writes and failovers. The topic
+ * must have each acknowledged message, and none twice. */
+#include "flow/replication/failover_kit.h"
+#include "flow/sending/dedup_kit.h"
+#include "os/random.h"
+
+#include <stdio.h>
+
+enum { ROUNDS = 16, NEW_PER_ROUND = 6, RECENT = 18, MESSAGES = ROUNDS * NEW_PER_ROUND + RECENT };
+enum { BURST = 12 };
+enum kind { PLAIN, SHARED_ID, OWN_ID, DELAYED, TRANSACTION, OWN_TRANSACTION, KINDS };
+enum setup { SYNC_ALONE, ASYNC_ALONE, GROUP };
+
+struct attempt {
+    int32_t opaque;
+    int first, count;
+};
+
+struct model {
+    uint64_t seed;
+    struct random random;
+    enum setup setup;
+    bool deletes; /* It then delays nothing, because a timer outlives its topic. */
+    struct flow *flow;
+    struct replicas *replicas;
+    int round, attempts, repeats;
+    bool is_acknowledged[MESSAGES];
+    char properties[100], body[16];
+};
+
+static int draw(struct model *m, int limit)
+{
+    return (int)random_below(&m->random, (uint32_t)limit);
+}
+
+/* Returns a recent message of that kind. */
+static int choose(struct model *m, int kind)
+{
+    return m->round * NEW_PER_ROUND + draw(m, RECENT / KINDS) * KINDS + kind;
+}
+
+static void describe(struct model *m, int number)
+{
+    enum kind kind = number % KINDS;
+    const char *more = kind >= TRANSACTION ? HALF : "";
+    if (kind == DELAYED && !m->deletes) more = "DELAY=1;";
+    snprintf(m->body, sizeof m->body, "%d", number);
+    if (kind == OWN_ID || kind == OWN_TRANSACTION) {
+        snprintf(m->properties, sizeof m->properties, "%sDEDUP_ID=%d;UNIQ_KEY=try%d", more, number,
+                 m->attempts++);
+    } else {
+        snprintf(m->properties, sizeof m->properties, "%sUNIQ_KEY=%d", more,
+                 kind == SHARED_ID ? -1 : number);
+    }
+}
+
+static void acknowledge(struct model *m, int number)
+{
+    m->repeats += m->is_acknowledged[number];
+    m->is_acknowledged[number] = true;
+}
+
+static struct attempt begin_attempt(struct model *m)
+{
+    if (draw(m, 4)) {
+        int number = choose(m, draw(m, TRANSACTION));
+        describe(m, number);
+        return (struct attempt){begin_send(m->flow, draw(m, 2), m->properties, m->body), number, 1};
+    }
+    struct attempt attempt = {.first = choose(m, PLAIN), .count = DELAYED};
+    struct send_header h = flow_send_fields("T", draw(m, 2));
+    struct buf batch = BUF_EMPTY;
+    for (int i = 0; i < attempt.count; i++) {
+        describe(m, attempt.first + i);
+        flow_batch_add(&batch, flow_properties(m->properties), m->body);
+    }
+    attempt.opaque = caller_request(m->flow->caller, REQUEST_SEND_BATCH_MESSAGE, &send_v2_kind, &h,
+                                    buf_slice(&batch));
+    buf_done(&batch);
+    return attempt;
+}
+
+/* Some sends are still in flight when it returns. */
+static void send_burst(struct model *m)
+{
+    struct attempt attempts[BURST];
+    for (int i = 0; i < BURST; i++) {
+        attempts[i] = begin_attempt(m);
+        sim_run_for(m->flow->sim, draw(m, 3));
+    }
+    if (!draw(m, 3)) sim_run_for(m->flow->sim, draw(m, 600));
+    for (int i = 0; i < BURST; i++) {
+        if (reply_code(m->flow, attempts[i].opaque, 0) != 0) continue;
+        for (int k = 0; k < attempts[i].count; k++) acknowledge(m, attempts[i].first + k);
+    }
+}
+
+/* Producers do not read the reply to a commit, so one that is refused loses its message. */
+static void run_transactions(struct model *m)
+{
+    int number = choose(m, TRANSACTION + draw(m, 2));
+    int count = number % KINDS == OWN_TRANSACTION ? 2 : 1;
+    struct sent halves[2];
+    for (int i = 0; i < count; i++) {
+        describe(m, number);
+        halves[i] = flow_send(m->flow, "T", 0, m->properties, m->body);
+    }
+    for (int i = 0; i < count; i++) {
+        if (halves[i].code || !draw(m, 4)) continue;
+        int32_t outcome = draw(m, 2) ? COMMIT : ROLLBACK;
+        int32_t code = end_transaction(m->flow, halves[i], outcome);
+        if (outcome == COMMIT && code != RESPONSE_SERVICE_NOT_AVAILABLE) acknowledge(m, number);
+    }
+}
+
+static void verify(struct model *m, bool is_all_due)
+{
+    int copies[MESSAGES] = {0};
+    for (int32_t queue = 0; queue < 2; queue++) {
+        struct pulled pulled = {.max = 1};
+        for (int pulls = 0; pulled.next < pulled.max; pulls++) { /* A power cut leaves holes. */
+            EXPECT(pulls < MESSAGES);
+            pulled = flow_pull(m->flow, "T", queue, pulled.next, "*");
+            for (size_t i = 0; i < pulled.count; i++) {
+                int32_t number;
+                EXPECT(slice_to_i32(pulled.messages[i].body, &number));
+                copies[number]++;
+            }
+        }
+    }
+    for (int i = 0; i < MESSAGES; i++) {
+        bool is_owed = m->is_acknowledged[i] && (is_all_due || i % KINDS != DELAYED);
+        if (copies[i] > 1 || (is_owed && !copies[i]))
+            fail_msg("SEED=%d round %d: %d copies of %d", (int)m->seed, m->round, copies[i], i);
+    }
+}
+
+static void disturb_alone(struct model *m)
+{
+    struct flow *f = m->flow;
+    if (!draw(m, 4)) sim_fs_fail(f->disk, SIM_WRITE, 1 + draw(m, 4), false, ERR_DISK_FULL);
+    send_burst(m);
+    if (draw(m, 2)) {
+        flow_crash(f);
+        return;
+    }
+    flow_cut_power(f);
+    if (m->setup == ASYNC_ALONE) memset(m->is_acknowledged, 0, sizeof m->is_acknowledged);
+}
+
+static void disturb_group(struct model *m)
+{
+    if (!draw(m, 4)) replicas_cut_followers_power(m->replicas);
+    if (draw(m, 2)) {
+        replicas_cut(m->replicas);
+        m->replicas->copy_limit += draw(m, 600); /* This may split a batch. */
+    }
+    send_burst(m);
+    if (draw(m, 4)) {
+        replicas_fail_over(m->replicas);
+    } else {
+        replicas_heal(m->replicas);
+    }
+}
+
+static void run_round(struct model *m)
+{
+    run_transactions(m);
+    if (m->deletes && !draw(m, 5)) {
+        recreate_topic(m->flow);
+        memset(m->is_acknowledged, 0, sizeof m->is_acknowledged);
+    }
+    if (m->setup == GROUP) {
+        disturb_group(m);
+    } else {
+        disturb_alone(m);
+    }
+    if (draw(m, 2)) send_burst(m);
+    run_transactions(m);
+    verify(m, false);
+}
+
+static void run_seeds(enum setup setup)
+{
+    struct seeds seeds = flow_seeds(4);
+    for (uint64_t seed = seeds.first; seed < seeds.end; seed++) {
+        struct model m = {.seed = seed, .setup = setup, .deletes = seed % 2};
+        random_init(&m.random, seed);
+        m.flow = start_with_window(setup == ASYNC_ALONE ? NULL : "flushDiskType=SYNC_FLUSH");
+        if (setup == GROUP) m.replicas = replicas_found(m.flow);
+        for (; m.round < ROUNDS; m.round++) run_round(&m);
+        sim_run_for(m.flow->sim, 3000);
+        verify(&m, true);
+        EXPECT(m.repeats > ROUNDS);
+        if (m.replicas) {
+            replicas_stop(m.replicas);
+        } else {
+            flow_stop(m.flow);
+        }
+    }
+}
+
+TEST(dedup_model, with_sync_flush)
+{
+    run_seeds(SYNC_ALONE);
+}
+
+TEST(dedup_model, with_a_log_that_loses_its_end)
+{
+    run_seeds(ASYNC_ALONE);
+}
+
+TEST(dedup_model, with_failovers)
+{
+    run_seeds(GROUP);
+}
