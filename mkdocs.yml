@@ -17,6 +17,7 @@ nav:
       - Overview: how-to/README.md
       - Normal and batch messages: how-to/normal.md
       - FIFO messages: how-to/fifo.md
+      - Deduplicate retries: how-to/deduplicate.md
       - Deduplication coverage: how-to/deduplicate-coverage.md
       - Delayed messages: how-to/delayed.md
       - Transactions: how-to/transactions.md

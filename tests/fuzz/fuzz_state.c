@@ -9,6 +9,7 @@
 #include "codec/bytes/delta.h"
 #include "broker/replicated/offset_changes.h"
 #include "broker/replicated/timer_progress.h"
+#include "broker/replicated/topic_policies.h"
 #include "kit/fake_tasks.h"
 #include "kit/sim_fs.h"
 
@@ -103,6 +104,14 @@ static void try_moved_items(struct slice body)
         FUZZ_EXPECT(rest.n + item.group.n + item.message.body.n < body.n);
 }
 
+static void try_dedup_windows(struct slice policies)
+{
+    struct map windows = MAP_EMPTY;
+    topic_policies_list_windows(policies, &windows);
+    FUZZ_EXPECT(windows.count <= policies.n / 9);
+    map_done_with(&windows, free);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     static void (*const decoders[])(struct slice) = {try_records, try_delta, try_timer_progress,
@@ -110,6 +119,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     if (!n) return 0;
     uint8_t *copy = fuzz_copy(p + 1, n - 1);
     decoders[p[0] % (sizeof decoders / sizeof *decoders)](slice_of(copy, n - 1));
+    try_dedup_windows(slice_of(copy, n - 1));
     try_moved_items(slice_of(copy, n - 1));
     free(copy);
     return 0;

@@ -27,6 +27,7 @@ struct dedup_item {
 struct dedup_send {
     struct dedup_topic *topic;
     struct slice topic_name;
+    struct slice user; /* The sender of a half message. */
     enum store_wait wait;
     bool is_half;
     bool is_one_record; /* The first copy of the first message lies in a record of a whole batch. */
@@ -55,6 +56,8 @@ void dedup_send_done(struct dedup_send *send);
 /* Counts the duplicates, and returns what the end of the send needs: mostly nothing, so NULL. */
 struct dedup_receipt *dedup_receipt_new(struct dedup_send *send);
 void dedup_receipt_free(struct dedup_receipt *receipt);
+/* Returns its memory; 0 for NULL. */
+size_t dedup_receipt_bytes(const struct dedup_receipt *receipt);
 /* Makes the reply name the first copies. It borrows from the receipt, which may be NULL. */
 void dedup_complete_reply(const struct dedup_receipt *receipt, struct send_reply_header *reply);
 /* Call it if the reply is no success. A producer then rolls its half message back. */

@@ -6,6 +6,7 @@
 #include "broker/transaction/transaction.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
+#include "codec/transaction_owner.h"
 #include "store/replica.h"
 #include "timer/timer.h"
 
@@ -133,13 +134,19 @@ static void find_message(struct finder *f, const struct dedup_item *wanted)
 
 /* --- transactions (invariant DD4) --- */
 
+static bool sender_may_end(const struct finder *f, const struct message *half)
+{
+    struct slice owner = properties_get(half->properties, PROPERTY_TRANSACTION_OWNER);
+    return slice_eq(half->topic, HALF_TOPIC) && (!owner.n || slice_eq(owner, f->send->user));
+}
+
 static void find_committed(struct finder *f, struct dedup_item *item)
 {
     struct message commit, half;
     if (!read_candidate(f, item, DEDUP_MESSAGE, &commit) || !match(f, &commit, DEDUP_MESSAGE))
         return;
     if ((commit.sys_flag & SYS_FLAG_TRANSACTION_MASK) != SYS_FLAG_TRANSACTION_COMMIT) return;
-    if (read_record(f, commit.prepared_offset, &half) && slice_eq(half.topic, HALF_TOPIC))
+    if (read_record(f, commit.prepared_offset, &half) && sender_may_end(f, &half))
         mark_duplicate(f, item, &half);
 }
 
@@ -151,6 +158,7 @@ static void find_open(struct finder *f, struct dedup_item *item)
     if (!slice_eq(properties_get(record.properties, SLICE("UNIQ_KEY")),
                   properties_get(item->properties, SLICE("UNIQ_KEY"))))
         return;
+    if (!sender_may_end(f, &record)) return;
     struct half *half = halves_find(&t->halves, record.queue_offset);
     bool may_be_ending = !list_empty(&t->due) || !list_empty(&t->late) || (half && half->busy);
     if (!t->ready || t->reading || record.queue_offset >= t->halves.next || may_be_ending) {

@@ -61,6 +61,11 @@ void dedup_receipt_free(struct dedup_receipt *receipt)
     free(receipt);
 }
 
+size_t dedup_receipt_bytes(const struct dedup_receipt *receipt)
+{
+    return receipt ? sizeof *receipt + receipt->ids.cap + receipt->first_keys.cap : 0;
+}
+
 void dedup_complete_reply(const struct dedup_receipt *receipt, struct send_reply_header *reply)
 {
     reply->duplicates = SLICE("0");

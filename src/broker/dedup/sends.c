@@ -1,4 +1,5 @@
 /* Takes a send apart, decides what becomes of it, and remembers what was stored. */
+#include "auth/guard.h"
 #include "broker/dedup/state.h"
 #include "broker/disk/disk.h"
 #include "broker/intake/half.h"
@@ -12,17 +13,18 @@
 
 enum { UNIQUE_KEY_MAX = 128 };
 
-static void read_item(struct broker *b, const struct message *m, struct dedup_item *out)
+static void read_item(struct broker *b, const struct dedup_send *send, const struct message *m, struct dedup_item *out)
 {
-    *out = (struct dedup_item){.body = m->body, .properties = m->properties, .flag = m->flag};
-    out->key = dedup_key_of(&feature_dedup(b)->hasher, m);
+    struct dedup_key key = dedup_key_of(&feature_dedup(b)->hasher, m);
+    dedup_table_prefetch(&send->topic->table, dedup_key_hash(&key, DEDUP_MESSAGE));
+    *out = (struct dedup_item){key, m->body, m->properties, m->flag};
 }
 
 static void read_single(struct broker *b, struct dedup_send *send, const struct message *m)
 {
     send->items = &send->single;
     send->count = 1;
-    read_item(b, m, send->items);
+    read_item(b, send, m, send->items);
 }
 
 void dedup_keep_unique_key(struct dedup_send *send, struct dedup_item *item, struct slice key)
@@ -60,7 +62,7 @@ static void read_batch(struct broker *b, struct dedup_send *send, struct message
     send->items = must_alloc(count * sizeof *send->items);
     send->by_key = must_zero(2 * count * sizeof *send->by_key);
     for (struct dedup_item *item = send->items; batch_next(&body, m, &is_broken); item++) {
-        read_item(b, m, item);
+        read_item(b, send, m, item);
         if (item->key.kind != DEDUP_EXEMPT) find_twin(send, item);
     }
 }
@@ -110,15 +112,16 @@ bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *
                         .sys_flag = h->sys_flag,
                         .body = call->body,
                         .properties = h->properties};
-    known_properties_read(h->properties, &known);
     *out = (struct dedup_send){.topic = topic, .topic_name = h->topic};
-    out->wait = intake_wait(b, &known);
-    out->is_half = intake_is_half(h, &known);
     if (!h->batch && call->code != REQUEST_SEND_BATCH_MESSAGE) {
         read_single(b, out, &m);
-    } else if (!out->is_half) {
+    } else {
         read_batch(b, out, &m);
     }
+    known_properties_read(h->properties, &known);
+    out->wait = intake_wait(b, &known);
+    out->is_half = !out->by_key && intake_is_half(h, &known);
+    if (out->is_half && b->guard) out->user = guard_user_name(b->guard, &call->principal);
     struct dedup_search search = dedup_find_first_copies(b, out);
     /* Nobody repeats a one-way send whose wait fails, so it is stored when in doubt. */
     if (call->oneway) {

@@ -1,6 +1,7 @@
 #include "broker/dedup/table.h"
 
 #include "base/buf.h"
+#include "base/prefetch.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -40,11 +41,16 @@ static struct dedup_entry *entry_of(const struct dedup_part *part, uint32_t slot
     return &part->entries[(slot & POSITION_MASK) - 1];
 }
 
+static size_t home_slot(const struct dedup_part *part, uint64_t hash)
+{
+    return (hash >> 32) * slot_count(part->capacity) >> 32;
+}
+
 /* Returns the slot of the hash, or the empty one in which it belongs. */
 static inline uint32_t *find_slot(const struct dedup_part *part, uint64_t hash)
 {
     uint32_t *slots = (void *)(part->entries + part->capacity);
-    size_t count = slot_count(part->capacity), at = (hash >> 32) * count >> 32;
+    size_t count = slot_count(part->capacity), at = home_slot(part, hash);
     while (slots[at]) {
         if (tag_of(slots[at]) == tag_of(hash) && entry_of(part, slots[at])->hash == hash) break;
         if (++at == count) at = 0;
@@ -119,6 +125,16 @@ static void repartition(struct dedup_table *table, uint32_t part_count)
     table->parts = must_zero(table->bytes);
     for (size_t i = 0; i < count; i++) insert(table, all[i]);
     free(all);
+}
+
+void dedup_table_prefetch(const struct dedup_table *table, uint64_t hash)
+{
+    if (!table->count) return;
+    const struct dedup_part *part = part_of(table, hash);
+    size_t slots_at = part->capacity * sizeof *part->entries;
+    prefetch(part->entries, slots_at + home_slot(part, hash) * sizeof(uint32_t),
+             CACHE_LINE_BYTES + 1);
+    prefetch(part->entries, (part->end + 1) * sizeof *part->entries - 1, 1);
 }
 
 int64_t dedup_table_find(const struct dedup_table *table, uint64_t hash)

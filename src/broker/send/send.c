@@ -98,7 +98,8 @@ static void reply_late(void *ctx, enum wake_reason reason)
 
 RARE_PATH static bool delay_reply(struct pending_send *p)
 {
-    struct quota_resume resume = {reply_late, p, sizeof *p + p->batch_ids.cap + p->recall_handle.cap, p->reply_at_ms};
+    size_t bytes = sizeof *p + p->batch_ids.cap + p->recall_handle.cap + dedup_receipt_bytes(p->receipt);
+    struct quota_resume resume = {reply_late, p, bytes, p->reply_at_ms};
     return quota_delay(p->broker, p->call, &resume);
 }
 

@@ -370,6 +370,7 @@ TEST(static_pop, a_sender_cannot_choose_where_a_late_message_goes)
     struct message stored;
     EXPECT(!world_pull(world, BROKER_B, "T", 0, 0, &stored));
     EXPECT(world_pull(world, BROKER_B, "S", 0, 10000, &stored));
+    EXPECT_TEXT(properties_get(stored.properties, SLICE("REAL_TOPIC")), "S");
     EXPECT_TEXT(properties_get(stored.properties, SLICE("v")), "\377\\\"");
     team_stop(team);
 }

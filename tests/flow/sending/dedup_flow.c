@@ -5,6 +5,7 @@
 #include "flow/layout/layout_kit.h"
 #include "flow/replication/failover_kit.h"
 #include "flow/replication/pair_kit.h"
+#include "flow/security/access_kit.h"
 #include "flow/sending/dedup_kit.h"
 
 #include <stdio.h>
@@ -281,6 +282,18 @@ TEST(dedup, a_half_message_that_may_be_rolled_back_soon_takes_no_retry)
     sim_run_for(f->sim, 70000); /* It is checked. */
     send_new(f, HALF "UNIQ_KEY=a", "x");
     replicas_stop(replicas);
+}
+
+TEST(dedup, a_user_does_not_get_the_transaction_of_another)
+{
+    const char *half = "TRAN_MSG\001true\002UNIQ_KEY\001a";
+    struct flow *f = access_start(NULL);
+    access_make_topic(f, "mine", WINDOW ",+transaction.owner.only=true");
+    long long theirs = access_send(f, "root", "mine", half);
+    long long own = access_send(f, "writer", "mine", half);
+    EXPECT(own != theirs);
+    EXPECT_EQ(access_send(f, "writer", "mine", half), own);
+    flow_stop(f);
 }
 
 TEST(dedup, a_topic_that_is_created_again_knows_nothing)
