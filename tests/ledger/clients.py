@@ -192,7 +192,7 @@ class Mqtt:
     def send(self, kind, message):
         if kind not in self.publishers:
             self.publishers[kind] = self.connect(f"to-{message.topic}", kind)
-        client, qos = self.publishers[kind], int(kind.removeprefix("qos"))
+        client, qos = self.publishers[kind], int(kind.partition("qos")[2])
         skylark.wait_for("the MQTT connection", client.is_connected, every=0.2)
         sent = client.publish(f"{message.topic}/{kind}", message.body(), qos)
         try:

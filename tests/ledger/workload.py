@@ -179,6 +179,19 @@ class Workload:
 
         self.cluster.wait_for("sends", have_sent)
 
+    def wait_for_progress(self) -> None:
+        """Every producer sends, and every consumer but those of dead letters gets a new message."""
+        readers = [reader for reader in READERS if not reader.only_fate]
+        before = {reader: len(self.ledger.received(reader)) for reader in readers}
+
+        def have_received() -> bool:
+            late = [r.name for r in readers if len(self.ledger.received(r)) == before[r]]
+            assert not late, late
+            return True
+
+        self.wait_for_sends()
+        self.cluster.wait_for("deliveries", have_received)
+
     def stop_sending(self):
         self.stopping.set()
         for sender in self.senders:
