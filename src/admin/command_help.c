@@ -2,6 +2,7 @@
 #include "admin/command.h"
 
 #include "admin/shape.h"
+#include "base/map.h"
 #include "base/printable.h"
 
 #include <string.h>
@@ -152,13 +153,13 @@ static size_t common_letters(const char *a, const char *b)
 static void put_nouns(struct buf *out)
 {
     const struct command *c;
-    struct slice before = {NULL, 0};
+    struct map seen = MAP_EMPTY;
     for (size_t i = 0, n = 0; (c = command_at(i)); i++) {
         struct slice rest = slice_text(c->name), noun;
-        if (command_is_mqadmin(c) || !slice_split(&rest, ' ', &noun) || slice_eq(noun, before)) continue;
+        if (command_is_mqadmin(c) || !slice_split(&rest, ' ', &noun) || map_put(&seen, noun, out)) continue;
         buf_printf(out, "%s%.*s", n++ ? ", " : "", SLICE_ARG(noun));
-        before = noun;
     }
+    map_done(&seen);
 }
 
 /* Commands that begin alike; false: there are none. */

@@ -151,8 +151,8 @@ TEST(command, wrong_usage_is_one_line_and_asks_nobody)
         {"why send T -n ;", "why send: --namesrv contains no address"},
         {"why send T -b h:1;h:2", "why send: --broker must be HOST:PORT, not \"h:1;h:2\""},
         {"why sned T", "there is no command \"why sned\"; available: why queue, why group, why message, why send, why mirror, why rule, why mqtt (see 'skylark admin --help')"},
-        {"wyh send", "there is no command \"wyh\"; available: topic, group, message, dlq, timer, transaction, cluster, broker, replica, user, acl, audit, client, route, subscription, why, doctor, top, "
-                     "bundle, mirror, rule, webhook, mqtt, backup (see 'skylark admin --help')"},
+        {"wyh send", "there is no command \"wyh\"; available: topic, group, message, dlq, timer, transaction, cluster, broker, replica, user, acl, audit, client, connection, route, subscription, why, doctor, top, "
+                     "bundle, mirror, rule, webhook, mqtt, backup, quota (see 'skylark admin --help')"},
         {"updateTopik", "there is no command \"updateTopik\"; available: updateTopic, updateTopicList, updateTopicPerm (see 'skylark admin --help')"},
     };
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {

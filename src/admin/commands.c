@@ -9,6 +9,7 @@
     X(topic_resize_commands) \
     X(topic_delete_commands) X(topic_perm_commands) X(topic_stats_commands) X(lite_commands) \
     X(static_commands) X(group_list_commands) X(group_view_commands) X(group_change_commands) \
+    X(group_consumer_commands) \
     X(group_reset_commands) X(group_class_commands) X(scale_commands) X(message_find_commands) \
     X(message_read_commands) X(message_send_commands) X(message_trace_commands) \
     X(message_rt_commands) X(message_browse_commands) X(message_body_commands) \
@@ -16,12 +17,12 @@
     X(message_dump_commands) X(transaction_commands) X(broker_status_commands) \
     X(history_commands) X(member_can_stop_commands) \
     X(member_forget_commands) X(cluster_adopt_commands) X(cluster_repair_commands) \
-    X(definitions_file_commands) X(retire_commands) \
+    X(definitions_file_commands) X(retire_commands) X(broker_resource_commands) \
     X(broker_config_commands) X(broker_care_commands) X(broker_engine_commands) \
     X(replica_status_commands) X(replica_change_commands) X(replica_replace_commands) X(controller_commands) \
     X(container_commands) X(user_commands) X(acl_commands) X(acl_test_commands) \
     X(acl_import_commands) X(account_copy_commands) X(audit_commands) X(client_commands) \
-    X(connection_commands) X(broker_resource_commands) \
+    X(connection_commands) \
     X(route_commands) X(group_status_commands) X(monitor_commands) X(why_commands) \
     X(why_bridge_commands) X(why_mqtt_commands) X(doctor_commands) X(top_commands) \
     X(export_commands) X(export_metrics_commands) X(mirror_commands) X(rule_commands) \

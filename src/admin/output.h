@@ -6,7 +6,7 @@
 
 #include "base/buf.h"
 
-enum { GRID_COLUMNS_MAX = 24 };
+enum { GRID_COLUMNS_MAX = 32 };
 
 /* Rows of cells, kept as they are to be printed. */
 struct grid {

@@ -40,6 +40,8 @@ bool proxy_is_ready(const struct proxy *p, const char **out_why);
 void proxy_announce(struct proxy *p, const char *name, const char *address);
 /* For grpc_listen(); as long as the proxy. */
 const struct grpc_service *proxy_service(struct proxy *p);
+/* Returns the roster for the options of the proxy's gRPC servers. */
+struct grpc_roster *proxy_connections_roster(struct proxy *proxy);
 /* Keys that may change while running, as a properties text: all of them, or none. They are on disk soon after.
  * Errors: CONFIG, NO_PERMISSION. */
 err_t proxy_configure(struct proxy *p, struct slice text) MUST_CHECK;

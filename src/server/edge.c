@@ -17,7 +17,6 @@
 #include "os/random.h"
 #include "os/scrape.h"
 #include "proxy/proxy.h"
-#include "proxy/session/connections.h"
 #include "rpc/relay.h"
 #include "rpc/rpc.h"
 

@@ -311,7 +311,7 @@ static const struct param check_params[] = {{"group", NULL, PARAM_WORD, "GROUP",
     "locked:bool droped:bool]" mark " rates:[topic pullRT:number pullTPS:number consumeRT:number " \
     "consumeOKTPS:number consumeFailedTPS:number consumeFailedMsgs:int]" mark " jstack:texts?"
 
-const struct command group_status_commands[] = {
+const struct command group_consumer_commands[] = {
     {.name = "group consumer", .params = consumer_params, .start = consumer_status, .timeout_ms = 10000,
      .summary = "Show a consumer's running info: settings, queues, rates and threads.",
      .help = "Ask one consumer for its running info. 'group describe' lists the client ids.\n"
@@ -324,6 +324,10 @@ const struct command group_status_commands[] = {
          {"GET", "/groups/{group}/consumer", "getConsumerRunningInfo",
           API_PARAMS(API_GROUP, {"clientId", .is_required = true, .help = "The consumer's client id."},
                      {"jstack", API_BOOLEAN})})},
+    {.name = NULL},
+};
+
+const struct command group_status_commands[] = {
     {.name = "subscription check", .params = check_params, .start = consumer_status,
      .summary = "Check a group for inconsistent subscriptions; exit status 1 if found.",
      .help = "Ask each consumer of a group for its subscriptions, and list those that\n"

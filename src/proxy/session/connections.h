@@ -14,8 +14,6 @@ struct broker_peer;
 void proxy_connections_init(struct proxy *proxy);
 /* The gRPC servers must have ended. */
 void proxy_connections_done(struct proxy *proxy);
-/* Returns the roster for the options of the proxy's gRPC servers. */
-struct grpc_roster *proxy_connections_roster(struct proxy *proxy);
 /* Copies the proxy's name. Without one, the proxy attaches to no broker. */
 void proxy_connections_set_name(struct proxy *proxy, const char *name);
 
