@@ -173,7 +173,7 @@ static void on_current_configs(struct job *j)
     else group_fail_unknown(j);
 }
 
-static void ask_current_configs(struct job *j) { group_ask_all_configs(j, on_current_configs); }
+static void ask_current_configs(struct job *j) { group_ask_config(j, on_current_configs); }
 
 static void edit_group(struct job *j, bool replaces)
 {

@@ -29,6 +29,8 @@ void group_outcome_progress(struct job *j);
 
 /* lookup.c: asks each of j->brokers for the configurations of all its groups. */
 void group_ask_all_configs(struct job *j, job_phase *next);
+/* The same, but Get on the job's group is enough at a Skylark broker. A table may then lack all other groups. */
+void group_ask_config(struct job *j, job_phase *next);
 /* Returns the given group from one such reply; NULL if it is not there or the reply failed. */
 const struct group_config *group_find_config(struct job *j, const struct reply *r);
 /* Fails the job because none of j->replies has the group, or with their error if all failed. */
