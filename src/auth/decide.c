@@ -178,6 +178,8 @@ void verdict_describe(const struct verdict *verdict, struct slice user, struct b
     }
     describe_need(&verdict->judged, out);
     buf_put_u8(out, '.');
+    if (acl_filter_is_meant(&(struct resource){verdict->judged.type, .name = verdict->judged.name}))
+        buf_put_text(out, " To ask about an MQTT topic, name its RocketMQ topic and give mqttTopic.");
 }
 
 err_t need_parse(struct slice resource, struct slice actions, struct need *out)
@@ -188,8 +190,6 @@ err_t need_parse(struct slice resource, struct slice actions, struct need *out)
     if (!resource_parse(resource, &parsed) || parsed.pattern != PATTERN_LITERAL || !parsed.name.n)
         return err_new(ERR_INVALID,
                        "the resource must be Topic:NAME, Group:NAME or Cluster:NAME, without '*'");
-    if (acl_filter_is_meant(&parsed))
-        return err_new(ERR_INVALID, "the resource must name a RocketMQ topic; give the MQTT topic as mqttTopic");
     while (slice_split(&actions, ',', &word)) {
         uint32_t bit = action_parse(slice_trim(word));
         if (bit < ACTION_PUB) {

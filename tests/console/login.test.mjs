@@ -108,11 +108,11 @@ test("the_read_only_user_cannot_change_anything_past_the_pages", async (t) => {
 test("a_refusal_names_the_missing_right", async (t) => {
   const user = { name: "shop", password: "shop-secret" };
   const tab = await t.tab(await t.cluster("secure"), { user });
-  await tab.goto("/topics");
+  await tab.goto("/topics/Orders");
   assert.match((await alerts(tab)).join(), /Permission denied/);
-  await tab.button("Why?").click();
+  await tab.page.getByRole("alert").getByRole("button", { name: "Why?" }).first().click();
   assert.match(
     await tab.page.getByRole("dialog").innerText(),
-    /shop has no permission to access Topic:\*[^]*What to do/,
+    /shop has no permission to access Topic:Orders[^]*What to do/,
   );
 });

@@ -119,6 +119,25 @@ test("says_whether_a_user_may", async (t) => {
   assert.equal(await verdict(own, "Pub", "Topic:Orders"), "Denied");
 });
 
+test("says_whether_a_device_may", async (t) => {
+  const cluster = await t.cluster("secure");
+  const filter = `Topic:meters/\${clientId}/#`;
+  const entry = ["shop", "--resources", filter];
+  await cluster.admin("acl", "create", ...entry, "--actions", "Pub", "--decision", "Allow");
+  const tab = await t.tab(cluster);
+  await tab.goto("/users?tab=check");
+  await tab.field("User").fill("shop");
+  await tab.field("MQTT topic").fill("meters/m1/power");
+  await tab.field("MQTT client id").fill("m2");
+  assert.equal(await verdict(tab, "Pub", "Topic:meters"), "Denied");
+  await tab.field("MQTT client id").fill("m1");
+  assert.equal(await verdict(tab, "Pub", "Topic:meters"), "Allowed");
+  await tab.row(filter).waitFor();
+  const query = new URLSearchParams({ subject: "shop", resources: filter });
+  assert.equal((await tab.page.request.delete(`/api/v1/permissions?${query}`)).status(), 200);
+  assert.equal(await verdict(tab, "Pub", "Topic:meters"), "Denied");
+});
+
 test("the_audit_log_has_changes_and_explains_refusals", async (t) => {
   const cluster = await t.cluster("secure");
   await cluster.createTopic("Audited");

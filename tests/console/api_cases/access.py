@@ -10,6 +10,9 @@ from api_cases.routes import change, expect_reads_to_change_nothing
 EVERYTHING = "Topic:*", "Group:*", "Cluster:*"
 FOR_SUPER_USERS = "/users", "/permissions", "/audit"
 FOR_ALL_USERS = "/doctor", "/replicas", "/operations", "/session"  # Two report the refusal.
+FILTERED_LISTS = ["/overview", "/topics", "/groups", "/dead-letters", "/timers", "/transactions"]
+FILTERED_LISTS += ["/clients", "/mirrors", "/rules", "/webhooks", "/mqtt", "/mqtt/clients"]
+FILTERED_LISTS += ["/mqtt/sessions", "/mqtt/retained", "/why/mqtt", "/quotas", "/quota-usage"]
 
 
 def start_secure(binary, directory):
@@ -100,7 +103,14 @@ def a_user_without_rights_sees_no_message_and_no_setting(binary, directory):
     stranger = add_user(cluster, "stranger")
     for target in examples.READS:
         answer = stranger.call("GET", target.format_map(cluster.names))
-        assert answer.status == (200 if target in FOR_ALL_USERS else 403), (target, answer)
+        path = target.partition("?")[0]
+        if path in FILTERED_LISTS:
+            assert answer.status == 200, (target, answer)
+            for name in "Orders", "billing", "old-site", "red-orders", "pushes", "meter", "rooms/1":
+                assert name in target or name not in str(answer.body), (target, answer)
+        else:
+            refusal = 404 if path == "/mqtt/session" else 403
+            assert answer.status == (200 if target in FOR_ALL_USERS else refusal), (target, answer)
         for private in "order 0", "order 1", "dead 1", "fileReservedTime":
             assert private not in str(answer.body), (target, answer)
     cluster.stop()
