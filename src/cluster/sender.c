@@ -242,7 +242,8 @@ void sender_transmit(struct sender *sender, struct rpc_request message)
 {
     message.timeout_ms = SEND_TIMEOUT_MS;
     message.prompt = true;
-    sender->request = (struct link_request){sender->context.signer, on_reply, .client = sender->context.client};
+    sender->request =
+        (struct link_request){sender->context.signer, on_reply, .client = sender->context.client};
     links_send(sender->context.links, sender->queue.broker->address, &sender->request, message);
 }
 

@@ -13,8 +13,9 @@ struct usage_rates *meter_rates_of(struct broker *b, struct quota_usage *usage)
     }
     if (rarely(rates->generation != quota_generation(b))) {
         rates->generation = quota_generation(b);
-        rates->limits = quota_limits_of(b, usage->kind == USAGE_TOPIC ? QUOTA_TOPIC : QUOTA_USER,
-                                        usage->kind == USAGE_CLIENT ? SLICE("") : usage->name, true);
+        rates->limits =
+            quota_limits_of(b, usage->kind == USAGE_TOPIC ? QUOTA_TOPIC : QUOTA_USER,
+                            usage->kind == USAGE_CLIENT ? SLICE("") : usage->name, true);
     }
     return rates;
 }
@@ -75,7 +76,8 @@ static void add_record(struct meter *meter, struct broker *b, struct quota_usage
     enum quota_limit first = messages_limit(meter);
     meter->records[meter->record_count++] = usage;
     for (enum quota_limit limit = first; limit <= first + 1; limit++) {
-        add_gauge(meter, usage, limit, find_rate(rates, usage->kind, limit, skips_defaults), now_ms);
+        add_gauge(meter, usage, limit, find_rate(rates, usage->kind, limit, skips_defaults),
+                  now_ms);
     }
 }
 

@@ -57,7 +57,8 @@ static inline bool meter_has_limits(const struct broker *b, enum quota_direction
             cfg->client_bytes_quota);
 }
 
-/* A user's traffic is always counted, and that of clients and topics only while a rate is limited. */
+/* A user's traffic is always counted, and that of clients and topics only while a rate is limited.
+ */
 static inline bool meter_is_needed(const struct broker *b, bool may_have_user)
 {
     return may_have_user || meter_has_limits(b, QUOTA_IN) || meter_has_limits(b, QUOTA_OUT);

@@ -72,7 +72,8 @@ static void add_cost(struct slice record, struct quota_cost *cost)
     }
 }
 
-void quota_reader_charge(const struct quota_reader *reader, const struct pinned *parts, size_t count)
+void quota_reader_charge(const struct quota_reader *reader, const struct pinned *parts,
+                         size_t count)
 {
     if (!count || !meter_is_needed(reader->broker, reader->broker->guard)) return;
     struct meter meter;

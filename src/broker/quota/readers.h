@@ -24,7 +24,8 @@ struct quota_reader {
 /* Sets the allowance for a read that follows at once. */
 void quota_reader_allow(struct quota_reader *reader);
 /* Charges whole records that go into the reply. */
-void quota_reader_charge(const struct quota_reader *reader, const struct pinned *parts, size_t count);
+void quota_reader_charge(const struct quota_reader *reader, const struct pinned *parts,
+                         size_t count);
 
 /* Waits after `must_wait`, in the same loop iteration. A request that has asked for less, or for no
  * wait, gets QUOTA_DELAY_MAX_MS from its arrival. With `resume` NULL, it only returns the error.

@@ -27,10 +27,12 @@ static struct slice shorten(struct slice id, char text[static TENANT_CLIENT_BYTE
     return slice_text(text);
 }
 
-void tenant_assign(const struct broker *b, struct call *call, struct slice user, struct slice client)
+void tenant_assign(const struct broker *b, struct call *call, struct slice user,
+                   struct slice client)
 {
     char text[TENANT_CLIENT_BYTES_MAX];
-    const struct account *account = user.n && b->guard ? auth_find(feature_accounts(b), user) : NULL;
+    const struct account *account =
+        user.n && b->guard ? auth_find(feature_accounts(b), user) : NULL;
     struct named_client *named = must_alloc(sizeof *named);
     named->user_id = account ? account->id : 0;
     *slice_move((uint8_t *)named->id, shorten(client, text)) = 0;
@@ -60,15 +62,18 @@ struct tenant tenant_of_call(const struct broker *b, const struct call *call)
         user_id = ((const struct named_client *)(const void *)call->client)->user_id;
     const struct account *account = user_id ? auth_find_by_id(feature_accounts(b), user_id) : NULL;
     if (account)
-        return (struct tenant){TENANT_USER, account->super, account->user.username, client, principal->source};
+        return (struct tenant){TENANT_USER, account->super, account->user.username, client,
+                               principal->source};
     struct origin origin = rpc_conn_origin(call->conn);
     bool is_server = origin.is_own_process && !call->client && !user_id;
-    return (struct tenant){is_server ? TENANT_SERVER : TENANT_CLIENT, .client = client, .source = origin.source};
+    return (struct tenant){is_server ? TENANT_SERVER : TENANT_CLIENT, .client = client,
+                           .source = origin.source};
 }
 
 struct tenant tenant_of_names(const struct broker *b, struct slice user, struct slice client)
 {
-    const struct account *account = user.n && b->guard ? auth_find(feature_accounts(b), user) : NULL;
+    const struct account *account =
+        user.n && b->guard ? auth_find(feature_accounts(b), user) : NULL;
     if (!account) return (struct tenant){TENANT_CLIENT, .client = client};
     return (struct tenant){TENANT_USER, account->super, account->user.username, client};
 }

@@ -27,7 +27,8 @@ struct tenant {
 /* Keeps the client that the request names, if its sender may name one. Runs after the guard. */
 void tenant_admit(const struct broker *b, struct call *call);
 /* Makes the request count against that client, and against the user if there is such a user. */
-void tenant_assign(const struct broker *b, struct call *call, struct slice user, struct slice client);
+void tenant_assign(const struct broker *b, struct call *call, struct slice user,
+                   struct slice client);
 
 /* Also works for a request that has waited, and for a nested one. */
 struct tenant tenant_of_call(const struct broker *b, const struct call *call);

@@ -67,7 +67,7 @@ struct quota_usage *usage_of_tenant(struct broker *b, const struct tenant *tenan
 
 /* Clients come and go, so their names are not labels. */
 void usage_note_limited(struct broker *b, struct quota_usage *usage, const char *limit,
-                         enum metric metric, int64_t amount)
+                        enum metric metric, int64_t amount)
 {
     usage->limited_ms = tasks_wall_ms(b->tasks);
     usage->limited_by = limit;

@@ -1,6 +1,9 @@
 #include "codec/body/body_quota_usage.h"
 
-#define VALUE(wire, limit) {wire, offsetof(struct quota_values, of[limit]), &bean_i64}
+#define VALUE(wire, limit)                                                                         \
+    {                                                                                              \
+        wire, offsetof(struct quota_values, of[limit]), &bean_i64                                  \
+    }
 
 static const struct bean_field value_fields[] = {
     VALUE("messagesIn", QUOTA_MESSAGES_IN),

@@ -1,4 +1,5 @@
-/* record_body.h: finds the body of a stored record, and reads nothing behind its head. Thread: any. */
+/* record_body.h: finds the body of a stored record, and reads nothing behind its head. Thread: any.
+ */
 #ifndef SKYLARK_CODEC_STORED_RECORD_BODY_H
 #define SKYLARK_CODEC_STORED_RECORD_BODY_H
 

@@ -105,7 +105,7 @@ static void refuse(struct exchange *exchange, err_t e)
         error = (struct api_error){429, "TOO_MANY_REQUESTS"};
         text = "the webhook is called too often; try again later";
     } else if (cause.kind == ADMIN_ERROR_NOT_FOUND || cause.kind == ADMIN_ERROR_RIGHTS ||
-        cause.kind == ADMIN_ERROR_LOGIN) {
+               cause.kind == ADMIN_ERROR_LOGIN) {
         error = (struct api_error){403, "FORBIDDEN"};
         text = "the token is wrong, revoked or suspended";
     } else if (err_code(e) == ERR_MESSAGE_ILLEGAL) {

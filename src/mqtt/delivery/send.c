@@ -89,7 +89,8 @@ static bool charge(struct mqtt_client *client, const struct mqtt_message *messag
     struct mqtt_engine *engine = client->engine;
     const struct session *session = client->session;
     if (!engine->host->charge_delivery ||
-        engine->host->charge_delivery(engine->ctx, &session->identity, session->client_id, message)) {
+        engine->host->charge_delivery(engine->ctx, &session->identity, session->client_id,
+                                      message)) {
         client->has_had_turn = true;
         return true;
     }

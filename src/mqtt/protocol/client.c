@@ -188,7 +188,8 @@ static void handle_waiting_input(struct mqtt_client *client)
     struct slice rest = handle_packets(client, buf_slice(&client->input));
     size_t handled_bytes = client->input.n - rest.n;
     client->engine->held_bytes -= handled_bytes;
-    client->passed_bytes -= handled_bytes < client->passed_bytes ? handled_bytes : client->passed_bytes;
+    client->passed_bytes -=
+        handled_bytes < client->passed_bytes ? handled_bytes : client->passed_bytes;
     if (rest.n) {
         memmove(client->input.p, rest.p, rest.n);
         client->input.n = rest.n;
@@ -200,13 +201,15 @@ static void handle_waiting_input(struct mqtt_client *client)
 static bool may_overtake(struct slice packet)
 {
     int type = mqtt_frame_type(packet);
-    return type == MQTT_PINGREQ || type == MQTT_PUBACK || type == MQTT_PUBREC || type == MQTT_PUBCOMP;
+    return type == MQTT_PINGREQ || type == MQTT_PUBACK || type == MQTT_PUBREC ||
+           type == MQTT_PUBCOMP;
 }
 
 /* A quota never delays pings and acknowledgements, so they pass the publishes that wait. */
 static void handle_overtaking_input(struct mqtt_client *client)
 {
     struct buf *input = &client->input;
+    assert(input->p && client->passed_bytes <= input->n);
     struct slice rest = slice_skip(buf_slice(input), client->passed_bytes), after = rest, packet;
     while (client->state == CLIENT_CONNECTED && client->replies.n < REPLIES_MAX_BYTES &&
            mqtt_frame_next(&after, &packet) && mqtt_frame_type(packet) != MQTT_DISCONNECT) {
@@ -230,7 +233,8 @@ void mqtt_client_serve(struct mqtt_client *client)
 {
     mqtt_replies_flush(client);
     if (client->input.n) handle_waiting_input(client);
-    if (rarely(client->is_over_quota) && client->conn) handle_overtaking_input(client);
+    if (rarely(client->is_over_quota) && client->conn && client->input.n)
+        handle_overtaking_input(client);
     if (!client->conn && !client->input.n)
         mqtt_client_end(client, client->was_taken_over ? taken_over : "the connection was lost");
     if (client->state == CLIENT_CLOSING) {

@@ -12,8 +12,9 @@
 void inner_prepare_peer(const struct proxy *proxy, struct slice address,
                         struct rpc_options *options);
 
-/* Sends `request`, which has a `done`, and names the client and user of `r` in it, so that a Skylark
- * broker charges their quota, judges the record that it reaches and ends its wait. `r` must live until `done` runs. */
+/* Sends `request`, which has a `done`, and names the client and user of `r` in it, so that a
+ * Skylark broker charges their quota, judges the record that it reaches and ends its wait. `r` must
+ * live until `done` runs. */
 void inner_request_for(struct request *r, struct broker_peer *broker,
                        const struct rpc_request *request);
 

@@ -14,7 +14,8 @@ static int64_t now_ms(struct flow *f)
 static void set_quota(struct flow *f, const char *subject, const char *limit, int value)
 {
     char body[200];
-    snprintf(body, sizeof body, "{\"subject\":\"%s\",\"limits\":{\"%s\":%d}}", subject, limit, value);
+    snprintf(body, sizeof body, "{\"subject\":\"%s\",\"limits\":{\"%s\":%d}}", subject, limit,
+             value);
     EXPECT_EQ(access_ask(f, "root", REQUEST_PUT_QUOTA, body, "x=1")->code, RESPONSE_SUCCESS);
 }
 

@@ -68,7 +68,8 @@ static void write_report(struct inspection *in, const struct explain_facts *fact
         report.session = &row;
         if (row.is_connected) report.in_flight_max = detail->in_flight_max;
         report.waits_for = slice_text(wait_names[detail->wait]);
-        if (facts->quota && detail->wait == MQTT_WAIT_CONFIRMATION) report.waits_for = SLICE("quota");
+        if (facts->quota && detail->wait == MQTT_WAIT_CONFIRMATION)
+            report.waits_for = SLICE("quota");
         if (detail->will_topic.n) report.will_topic = detail->will_topic;
         if (detail->last_disconnect.n) report.last_disconnect = detail->last_disconnect;
         report.filters.items = filters;
