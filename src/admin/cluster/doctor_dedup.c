@@ -54,10 +54,11 @@ static void report_topic(struct job *job, const struct coverage *coverage)
         doctor_put(job, VERDICT_LOOK, CHECK, coverage->topic,
                    job_text(job,
                             "on %zu broker groups; not covered: Apache RocketMQ's remoting "
-                            "producers that do not choose the queue, its Java proxy, "
+                            "producers (unless they name the queue, or select it by key on an "
+                            "ordered topic), its Java proxy, "
                             "libskylark or proxies up to 0.2.0, " NEVER_COVERED,
                             coverage->writable_groups),
-                   "they retry at another group; use gRPC, HTTP, libskylark or a queue selector, "
+                   "they retry at another group; use gRPC, HTTP or libskylark, "
                    "or keep the topic on one group");
     else
         doctor_put(job, VERDICT_FINE, CHECK, coverage->topic,
