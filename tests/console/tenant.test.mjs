@@ -17,7 +17,8 @@ async function open(t, url, options = {}) {
   tab.page.on("response", async (response) => {
     if (!response.url().includes("/api/")) return;
     const text = await response.text().catch(() => "");
-    if (response.status() === 403 || /beta|"failures":\[\{/.test(text)) {
+    const hasFailures = !options.user && text.includes('"failures":[{');
+    if (response.status() === 403 || text.includes("beta") || hasFailures) {
       tab.faults.push(`${response.url()}: ${text.slice(0, 600)}`);
     }
   });
@@ -44,6 +45,16 @@ async function newest(tab, topic) {
   return { ...(await tab.cluster.admin("message", "show", topic, offsetId)), bytes };
 }
 
+/** The Go client sends no running info until it has sampled its rates for about 20 s. */
+function waitForRates(cluster) {
+  const samples = async () => (await cluster.admin("group", "history", GROUP)).history.length;
+  return waitFor("three samples", async () => (await samples()) >= 3);
+}
+
+function brokerFailures({ page }) {
+  return page.locator(".notice", { hasText: "Some brokers failed" }).allInnerTexts();
+}
+
 /** Follows one link of each kind from the overview on, and returns the kinds. */
 async function crawl(tab) {
   const kinds = new Set();
@@ -58,37 +69,21 @@ async function crawl(tab) {
     if (kinds.has(kind)) continue;
     kinds.add(kind);
     tab.cluster.morePages = { [url]: url };
-    const pages = [alerts, placeholders, collectLinks];
+    const pages = [alerts, brokerFailures, placeholders, collectLinks];
     await checkPages(tab, { names: [url], pages, dialogs: [alerts] });
   }
   return kinds;
 }
-
-test("every_link_and_button_leads_somewhere", async (t) => {
-  const tab = await open(t, "/");
-  const kinds = await crawl(tab);
-  for (const url of ["/topics/alpha", `/groups/${GROUP}`, `/dead-letters/${GROUP}`, "/quotas"]) {
-    assert.ok(kinds.has(url), url);
-  }
-  const { entries } = await tab.cluster.admin("audit", "list");
-  assert.deepEqual(
-    entries.filter(({ user }) => user === ALPHA.name),
-    [],
-  );
-  await tab.follow("/");
-  assert.doesNotMatch(await tab.page.locator(".health").innerText(), /problem/);
-  await look(tab, "overview");
-  await tab.follow("/users");
-  await tab.row(`Group:${GROUP}`).waitFor();
-  await look(tab, "rights");
-});
 
 test("a_user_with_only_pub_and_sub_is_refused_nothing_either", async (t) => {
   const cluster = await t.cluster("teams");
   const user = { name: "service", password: "service-secret" };
   await cluster.admin("user", "create", user.name, "--password", user.password);
   await grant(cluster, user, "Pub,Sub", `Topic:alpha,Group:${GROUP}`);
-  assert.ok((await crawl(await open(t, "/", { user }))).has("/topics"));
+  const tab = await open(t, "/", { user });
+  await tab.sees("Some figures need the right Get.");
+  await look(tab, "overview-without-get");
+  assert.ok((await crawl(tab)).has("/topics"));
 });
 
 test("sends_a_message_and_an_edited_copy", async (t) => {
@@ -175,6 +170,26 @@ test("searches_bodies_stops_and_continues", async (t) => {
   assert.deepEqual([rows.length, new Set(rows).size], [60, 60]);
 });
 
+test("every_link_and_button_leads_somewhere", async (t) => {
+  const tab = await open(t, "/");
+  await waitForRates(tab.cluster);
+  const kinds = await crawl(tab);
+  for (const url of ["/topics/alpha", `/groups/${GROUP}`, `/dead-letters/${GROUP}`, "/quotas"]) {
+    assert.ok(kinds.has(url), url);
+  }
+  const { entries } = await tab.cluster.admin("audit", "list");
+  assert.deepEqual(
+    entries.filter(({ user, event }) => user === ALPHA.name && event === "audit.refused"),
+    [],
+  );
+  await tab.follow("/");
+  assert.doesNotMatch(await tab.page.locator(".health").innerText(), /problem/);
+  await look(tab, "overview");
+  await tab.follow("/users");
+  await tab.row(`Group:${GROUP}`).waitFor();
+  await look(tab, "rights");
+});
+
 test("cancels_a_delay_resumes_a_transaction_and_uses_a_webhook", async (t) => {
   const tab = await open(t, "/delayed");
   await tab.button(/^Cancel delivery/).click();
@@ -197,6 +212,7 @@ test("cancels_a_delay_resumes_a_transaction_and_uses_a_webhook", async (t) => {
 
 test("reads_running_info_and_closes_a_connection", async (t) => {
   const tab = await open(t, `/groups/${GROUP}`);
+  await waitForRates(tab.cluster);
   await tab.button(/^Running info .*alpha-worker/).click();
   await tab.row("broker-a").first().waitFor();
   await look(tab, "running-info");

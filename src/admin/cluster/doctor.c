@@ -100,21 +100,34 @@ static void check_broker(struct job *j, const struct reply *r, struct slice *ver
     check_disk(j, name, &kv);
 }
 
+static void set_own_scope(struct job *j)
+{
+    struct examination *x = j->state;
+    x->is_own = true;
+    x->refused = 0;
+    fine(j, "scope", SLICE("this user"),
+         SLICE("only its own topics, groups and rules are checked; the servers' checks need Get on the cluster"));
+}
+
+/* Unlike limit_to_own(), this leaves no refusals in the audit log. */
+static void check_only_own(struct job *j)
+{
+    set_own_scope(j);
+    job_report_absent(j);
+    doctor_lists(j);
+}
+
 /* Limits the checks to the caller's own resources if each broker that answers denies Get on the cluster. */
 static bool limit_to_own(struct job *j)
 {
-    struct examination *x = j->state;
     size_t denied = 0, silent = 0;
     for (size_t i = 0; i < j->replies.list.count; i++) {
         const struct reply *r = j->replies.list.items[i];
         silent += r->silent;
         denied += r->code && admin_classify_refusal(r->text) == ADMIN_REFUSAL_RIGHTS;
     }
-    x->is_own = denied && denied + silent == j->replies.list.count;
-    if (!x->is_own) return false;
-    x->refused = 0;
-    fine(j, "scope", SLICE("this user"),
-         SLICE("only its own topics, groups and rules are checked; the servers' checks need Get on the cluster"));
+    if (!denied || denied + silent < j->replies.list.count) return false;
+    set_own_scope(j);
     return true;
 }
 
@@ -188,6 +201,10 @@ static void on_names(struct job *j)
         else fine(j, "name server", r->broker.address, job_text(j, "registered brokers: %zu", n));
         well |= n > 0;
     }
+    if (well && param_has(j->params, "own")) {
+        job_brokers(j, check_only_own);
+        return;
+    }
     if (well || x->has_absent_groups) {
         job_ask_names(j, &(struct request){.code = REQUEST_GET_ALL_TOPIC_LIST_FROM_NAMESERVER,
                                            .timeout_ms = job_probe_timeout_ms(j)});
@@ -220,6 +237,7 @@ static const struct param params[] = {
     {"limit", NULL, PARAM_VALUE, "N",
      "Diagnose this many online groups, and list this many with unattended lag or with dead "
      "letters, the largest first (default: all). A group counts once for each broker."},
+    {"own", NULL, PARAM_SWITCH, NULL, "Skip the checks that need Get on the cluster."},
     {.name = NULL},
 };
 
@@ -245,6 +263,7 @@ const struct command doctor_commands[] = {
          {"GET", "/doctor", "runDoctor",
           API_PARAMS(
               {"limit", API_RANGE(1, 1000000), .unless_given = "200",
-               .help = "How many groups each check covers, the largest first (default 200)."})})},
+               .help = "How many groups each check covers, the largest first (default 200)."},
+              {"own", API_BOOLEAN})})},
     {.name = NULL},
 };

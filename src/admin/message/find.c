@@ -5,6 +5,7 @@
 
 #include "codec/body/body_connection.h"
 #include "codec/handle/message_id.h"
+#include "codec/stored/copy_place.h"
 
 #include <stdlib.h>
 
@@ -190,6 +191,12 @@ static void report_first(struct job *j)
     }
     if (do_with(j, f)) return;
     message_outcome(j, f, !param_has(j->params, "no-body"));
+    /* No group of the topic can have a message that is still delayed, or not committed. */
+    if (!j->has_layout && copy_place_of(f->message.topic, job_param(j, "topic")) < COPY_TOPIC) {
+        OUTCOME_TABLE(&j->outcome, "tracks", track_columns);
+        end_one(j);
+        return;
+    }
     *h = (struct topic_consume_by_who_header){.topic = f->message.topic};
     struct request r = {.code = REQUEST_QUERY_TOPIC_CONSUME_BY_WHO, VISIBLE_ROWS_ONLY, .kind = &topic_consume_by_who_kind, .header = h};
     job_ask(j, &f->broker, &r, NULL);

@@ -21,6 +21,9 @@ export function failuresNotice(answer: Answer): Child {
   const lines = (answer.failures ?? []).map(({ brokerName, brokerAddr, error }) =>
     h("p", null, h("code", null, brokerName ?? brokerAddr), " ", error),
   );
+  // A broker that leaves out what the user may not see has not failed.
+  const isWithheld = answer.failures?.every(({ error }) => error.includes("lacks the right Get"));
+  if (lines.length > 0 && isWithheld) return notice("info", common.withheld, lines);
   return lines.length > 0 && notice("warning", common.partial, lines);
 }
 

@@ -46,7 +46,9 @@ export function may(action: Action, kind: Kind, name?: string): boolean {
   const entries = ownEntries.filter((entry) => covers(entry, action, kind, name));
   if (name === undefined) return entries.some(({ decision }) => decision === "Allow");
   const [, special, group] = (kind === "Topic" ? /^%(RETRY|DLQ)%([^+]+)/.exec(name) : null) ?? [];
-  if (special === "RETRY" || (special && entries.length === 0)) return may(action, "Group", group);
+  if (special === "RETRY" || (special && entries.length === 0)) {
+    return may(action === "Pub" ? "Sub" : action, "Group", group);
+  }
   return entries.sort(byPrecedence)[0]?.decision === "Allow";
 }
 

@@ -13,6 +13,7 @@ import { whyButton } from "../../components/why";
 import { api, type RowOf } from "../../lib/api";
 import { common } from "../../lib/common.texts";
 import { type Child, h, replace } from "../../lib/dom";
+import { may } from "../../lib/rights";
 import type { Page } from "../../lib/router";
 import { path } from "../../lib/url";
 import { t } from "./texts";
@@ -84,11 +85,12 @@ export function doctorCard(page: Page): { element: HTMLElement; summary: HTMLEle
     return passedList;
   }
 
+  const query = { own: !may("Get", "Cluster") || null };
   const view = load<{ checks: Check[] }>(page, {
     secondary: true,
     everyMs: REFRESH_MS,
     fetch: (signal) =>
-      api.get<{ checks: Check[] }>("/doctor", { signal }).catch((error: unknown) => {
+      api.get<{ checks: Check[] }>("/doctor", { query, signal }).catch((error: unknown) => {
         summary.hidden = true;
         throw error;
       }),
