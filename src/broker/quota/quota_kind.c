@@ -52,18 +52,6 @@ static bool describe_quota(struct broker *b, struct slice name, struct buf *out)
     return values != NULL;
 }
 
-static void apply_again(void *broker, struct slice name)
-{
-    struct slice spec = definitions_get(broker, &quota_definitions, name);
-    err_drop(apply_quota(broker, name, spec, spec), "the group already reports this definition");
-}
-
-/* A leader of release 0.2.0 passes the definitions on to its successor, but not the table. */
-static void restore_table(struct broker *b)
-{
-    definitions_each(b, &quota_definitions, apply_again, b);
-}
-
 const struct definition_kind quota_definitions = {
     .name = "quota",
     .apply = apply_quota,
@@ -71,5 +59,4 @@ const struct definition_kind quota_definitions = {
     .wait_saved = wait_until_saved,
     .list = list_quotas,
     .describe = describe_quota,
-    .caught_up = restore_table,
 };
