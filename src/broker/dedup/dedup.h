@@ -69,6 +69,7 @@ enum dedup_commit { DEDUP_COMMIT_NEW, DEDUP_COMMIT_REPEATED, DEDUP_COMMIT_TAKEN 
 enum dedup_commit dedup_check_commit(struct broker *b, struct call *call, struct slice topic,
                                      const struct message *half);
 /* Remembers a commit or a recall that the store has accepted. It ignores exempt records. */
-void dedup_note_record(struct broker *b, struct slice topic_name, const struct message *m, const struct appended *appended);
+void dedup_note_record(struct broker *b, struct slice topic_name, const struct message *m,
+                       const struct appended *appended);
 
 #endif

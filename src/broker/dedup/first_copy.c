@@ -68,7 +68,8 @@ static bool read_record(struct finder *f, int64_t log_offset, struct message *ou
     err_drop(e, "the record is fetched, or the message counts as new");
     if (is_found) f->result.read_bytes += out->record_bytes;
     is_found = is_found && belongs_to_topic(f, out);
-    if (!store_is_cold(store)) return is_found && require_durable(f, log_offset + out->record_bytes);
+    if (!store_is_cold(store))
+        return is_found && require_durable(f, log_offset + out->record_bytes);
     f->result.state = SEARCH_COLD;
     return false;
 }
@@ -174,7 +175,8 @@ struct dedup_search dedup_find_first_copies(struct broker *b, struct dedup_send 
 {
     struct dedup *dedup = feature_dedup(b);
     struct finder f = {.broker = b, .hasher = &dedup->hasher, .send = send};
-    if (dedup->holds_for_load || !dedup_index_is_loaded(dedup->index)) f.result.state = SEARCH_WAITS;
+    if (dedup->holds_for_load || !dedup_index_is_loaded(dedup->index))
+        f.result.state = SEARCH_WAITS;
     for (size_t i = 0; i < send->count && f.result.state == SEARCH_DONE; i++) {
         struct dedup_item *item = &send->items[i];
         if (item->key.kind == DEDUP_EXEMPT || item->is_duplicate) continue;

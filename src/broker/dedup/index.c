@@ -60,7 +60,8 @@ static void evict_from_largest(struct dedup_index *index, struct dedup_topic *la
     struct dedup_table *table = &largest->table;
     size_t count = table->count, share = table->bytes / 16;
     size_t goal_bytes = table->bytes - (share < EVICT_BYTES ? share : EVICT_BYTES);
-    while (table->bytes > goal_bytes) dedup_table_evict(table);
+    while (table->bytes > goal_bytes)
+        dedup_table_evict(table);
     largest->evictions += (int64_t)(count - table->count);
     recount(index, largest);
 }
@@ -71,7 +72,8 @@ void dedup_index_add(struct dedup_index *index, struct dedup_topic *topic, struc
     if (usually(topic->table.bytes == topic->counted_bytes)) return;
     recount(index, topic);
     size_t limit = memory_budget_cap(INDEX_BYTES_MAX, BUDGET_PARTS * index->shards);
-    while (index->bytes > limit) evict_from_largest(index, topic);
+    while (index->bytes > limit)
+        evict_from_largest(index, topic);
     if (!index->sweep.armed) timer_start(index->tasks, &index->sweep, SWEEP_MS);
 }
 

@@ -13,7 +13,8 @@
 
 enum { UNIQUE_KEY_MAX = 128 };
 
-static void read_item(struct broker *b, const struct dedup_send *send, const struct message *m, struct dedup_item *out)
+static void read_item(struct broker *b, const struct dedup_send *send, const struct message *m,
+                      struct dedup_item *out)
 {
     struct dedup_key key = dedup_key_of(&feature_dedup(b)->hasher, m);
     dedup_table_prefetch(&send->topic->table, dedup_key_hash(&key, DEDUP_MESSAGE));
@@ -56,7 +57,8 @@ static void read_batch(struct broker *b, struct dedup_send *send, struct message
     struct slice body = m->body;
     size_t count = 0;
     bool is_broken = false;
-    for (struct slice rest = body; batch_next(&rest, m, &is_broken);) count++;
+    for (struct slice rest = body; batch_next(&rest, m, &is_broken);)
+        count++;
     if (is_broken || !count || count > BATCH_MESSAGES_MAX) return;
     send->count = count;
     send->items = must_alloc(count * sizeof *send->items);
@@ -156,7 +158,8 @@ void dedup_note_stored(struct broker *b, struct dedup_send *send, const struct m
         if (item->key.kind != DEDUP_EXEMPT) {
             remember(b, send->topic, dedup_key_hash(&item->key, kind), at);
         } else if (!slice_eq(m->topic, send->topic_name)) {
-            dedup_note_record(b, send->topic_name, m, at); /* A client may send a recall as a message. */
+            dedup_note_record(b, send->topic_name, m,
+                              at); /* A client may send a recall as a message. */
         }
     }
     send->is_one_record = is_one_record;
@@ -196,7 +199,8 @@ enum dedup_commit dedup_check_commit(struct broker *b, struct call *call, struct
     return send.duplicates ? DEDUP_COMMIT_REPEATED : DEDUP_COMMIT_NEW;
 }
 
-void dedup_note_record(struct broker *b, struct slice topic_name, const struct message *m, const struct appended *appended)
+void dedup_note_record(struct broker *b, struct slice topic_name, const struct message *m,
+                       const struct appended *appended)
 {
     struct dedup_topic *topic = dedup_find_topic(b, topic_name);
     if (!topic) return;

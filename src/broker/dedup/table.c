@@ -73,7 +73,8 @@ static void resize(struct dedup_table *table, struct dedup_part *part, uint32_t 
     if (count) {
         part->entries = must_alloc(block_bytes(part->capacity));
         memset(part->entries + part->capacity, 0, slot_count(part->capacity) * sizeof(uint32_t));
-        for (uint32_t i = old.first; i < old.end; i++) append(part, old.entries[i]);
+        for (uint32_t i = old.first; i < old.end; i++)
+            append(part, old.entries[i]);
     }
     table->bytes += block_bytes(part->capacity);
     table->bytes -= block_bytes(old.capacity);
@@ -95,7 +96,8 @@ static void insert(struct dedup_table *table, struct dedup_entry entry)
 
 void dedup_table_done(struct dedup_table *table)
 {
-    for (uint32_t i = 0; i < table->part_count; i++) free(table->parts[i].entries);
+    for (uint32_t i = 0; i < table->part_count; i++)
+        free(table->parts[i].entries);
     free(table->parts);
     *table = (struct dedup_table){.forgotten_s = table->forgotten_s};
 }
@@ -123,7 +125,8 @@ static void repartition(struct dedup_table *table, uint32_t part_count)
     table->part_count = part_count;
     table->bytes = part_count * sizeof *table->parts;
     table->parts = must_zero(table->bytes);
-    for (size_t i = 0; i < count; i++) insert(table, all[i]);
+    for (size_t i = 0; i < count; i++)
+        insert(table, all[i]);
     free(all);
 }
 
@@ -180,7 +183,8 @@ size_t dedup_table_expire(struct dedup_table *table, uint32_t before_s)
     struct dedup_part *part = &table->parts[table->next_expired];
     table->next_expired = (table->next_expired + 1) % table->part_count;
     uint32_t end = part->first;
-    while (end < part->end && part->entries[end].time_s < before_s) end++;
+    while (end < part->end && part->entries[end].time_s < before_s)
+        end++;
     return end > part->first ? remove_oldest(table, part, end - part->first) : 0;
 }
 

@@ -49,7 +49,8 @@ TEST(dedup_table, an_eviction_keeps_all_that_is_later_than_the_forgotten_time)
 {
     struct dedup_table table = {0};
     fill(&table);
-    while (table.count > ENTRIES / 2) dedup_table_evict(&table);
+    while (table.count > ENTRIES / 2)
+        dedup_table_evict(&table);
     EXPECT(table.forgotten_s < ENTRIES / PER_SECOND * 3 / 4);
     for (int i = (int)table.forgotten_s * PER_SECOND; i < ENTRIES; i++)
         EXPECT_EQ(dedup_table_find(&table, hash_of(i)), i);

@@ -124,7 +124,8 @@ void topic_policies_list_windows(struct slice text, struct map *out)
 {
     struct policy_reader reader = {{text}};
     struct policy policy;
-    while (read_policy(&reader, &policy)) continue;
+    while (read_policy(&reader, &policy))
+        continue;
     for (;;) {
         struct slice topic = cursor_counted(&reader.cursor);
         int32_t window_s = (int32_t)cursor_u32(&reader.cursor);

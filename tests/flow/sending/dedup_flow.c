@@ -113,10 +113,12 @@ TEST(dedup, every_kind_of_message_is_known_before_and_after_a_kill)
     enum { KINDS = sizeof kinds / sizeof *kinds };
     struct sent first[KINDS];
     struct flow *f = start_with_window(NULL);
-    for (int i = 0; i < KINDS; i++) first[i] = send_new(f, kinds[i], "x");
+    for (int i = 0; i < KINDS; i++)
+        first[i] = send_new(f, kinds[i], "x");
     for (int round = 0; round < 3; round++) {
         int64_t log_end = store_log_max(f->broker->store);
-        for (int i = 0; i < KINDS; i++) expect_repeated(f, kinds[i], first[i]);
+        for (int i = 0; i < KINDS; i++)
+            expect_repeated(f, kinds[i], first[i]);
         EXPECT_EQ(store_log_max(f->broker->store), log_end);
         sim_run_for(f->sim, 4000);
         flow_crash(f);
@@ -146,14 +148,19 @@ TEST(dedup, only_id_and_content_make_the_same_message)
 
 TEST(dedup, copies_are_neither_dropped_nor_remembered)
 {
-    static const char *const copies[] = {
-        "", "DEDUP_ID=1;SKYLARK_RULE_HOPS=1", "DEDUP_ID=1;SKYLARK_MIRROR=m",
-        "DEDUP_ID=1;REAL_TOPIC=T", "DEDUP_ID=1;RETRY_TOPIC=T", "DEDUP_ID=1;SKYLARK_DLQ_RECEIVER=G"};
+    static const char *const copies[] = {"",
+                                         "DEDUP_ID=1;SKYLARK_RULE_HOPS=1",
+                                         "DEDUP_ID=1;SKYLARK_MIRROR=m",
+                                         "DEDUP_ID=1;REAL_TOPIC=T",
+                                         "DEDUP_ID=1;RETRY_TOPIC=T",
+                                         "DEDUP_ID=1;SKYLARK_DLQ_RECEIVER=G"};
     struct flow *f = start_with_window(NULL);
-    for (size_t i = 0; i < sizeof copies / sizeof *copies; i++) send_new(f, copies[i], "x");
+    for (size_t i = 0; i < sizeof copies / sizeof *copies; i++)
+        send_new(f, copies[i], "x");
     flow_crash(f);
     send_new(f, "DEDUP_ID=1", "x");
-    for (size_t i = 0; i < sizeof copies / sizeof *copies; i++) send_new(f, copies[i], "x");
+    for (size_t i = 0; i < sizeof copies / sizeof *copies; i++)
+        send_new(f, copies[i], "x");
     flow_stop(f);
 }
 
@@ -315,7 +322,8 @@ TEST(dedup, a_send_whose_write_failed_is_stored_by_its_retry)
     send_new(f, "UNIQ_KEY=0", "x");
     sim_run_for(f->sim, 3000);
     sim_fs_fail(f->disk, SIM_WRITE, 1, true, ERR_DISK_FULL);
-    int32_t first = begin_send(f, 0, "UNIQ_KEY=a", "x"), retry = begin_send(f, 0, "UNIQ_KEY=a", "x");
+    int32_t first = begin_send(f, 0, "UNIQ_KEY=a", "x"),
+            retry = begin_send(f, 0, "UNIQ_KEY=a", "x");
     EXPECT(reply_code(f, first, 1000) > 0);
     EXPECT(reply_code(f, retry, 1000) > 0);
     sim_fs_heal(f->disk);
@@ -334,7 +342,8 @@ TEST(dedup, a_retry_waits_until_the_first_copy_is_confirmed)
     int32_t retry = begin_send(f, 0, "UNIQ_KEY=a", "x");
     EXPECT_EQ(reply_code(f, retry, 2400), -1);
     EXPECT_EQ(reply_code(f, retry, 200), RESPONSE_SERVICE_NOT_AVAILABLE);
-    for (int i = 0; i < 16384; i++) retry = begin_send(f, 0, "UNIQ_KEY=a", "x");
+    for (int i = 0; i < 16384; i++)
+        retry = begin_send(f, 0, "UNIQ_KEY=a", "x");
     int32_t refused = begin_send(f, 0, "UNIQ_KEY=a", "x");
     EXPECT_EQ(reply_code(f, refused, 2000), RESPONSE_SYSTEM_BUSY);
     replicas_heal(replicas);
@@ -368,7 +377,8 @@ TEST(dedup, a_new_leader_has_its_table_at_once_and_without_what_was_truncated)
     struct replicas *replicas = replicas_found(start_with_window(NULL));
     struct flow *f = replicas->flow;
     struct sent first = send_new(f, "UNIQ_KEY=a", "x");
-    for (int i = 0; i < 3; i++) EXPECT_EQ(send_numbered(f, "T", i * 4000, 4000), 0);
+    for (int i = 0; i < 3; i++)
+        EXPECT_EQ(send_numbered(f, "T", i * 4000, 4000), 0);
     expect_repeated(f, "UNIQ_KEY=a", first);
     sim_run_for(f->sim, 1000);
     replicas_cut(replicas);

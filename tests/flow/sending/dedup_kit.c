@@ -5,7 +5,8 @@
 struct flow *start_with_window(const char *setting)
 {
     struct flow *f = flow_start((const char *[]){"recallMessageEnable=true", "enableLmq=true",
-                                                 "enableMultiDispatch=true", "maxHashSlotNum=1000", "maxIndexNum=100000", setting, NULL});
+                                                 "enableMultiDispatch=true", "maxHashSlotNum=1000",
+                                                 "maxIndexNum=100000", setting, NULL});
     flow_make_topic_with(f, "T", 2, WINDOW);
     return f;
 }

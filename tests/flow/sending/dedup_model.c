@@ -91,7 +91,8 @@ static void send_burst(struct model *m)
     if (!draw(m, 3)) sim_run_for(m->flow->sim, draw(m, 600));
     for (int i = 0; i < BURST; i++) {
         if (reply_code(m->flow, attempts[i].opaque, 0) != 0) continue;
-        for (int k = 0; k < attempts[i].count; k++) acknowledge(m, attempts[i].first + k);
+        for (int k = 0; k < attempts[i].count; k++)
+            acknowledge(m, attempts[i].first + k);
     }
 }
 
@@ -188,7 +189,8 @@ static void run_seeds(enum setup setup)
         random_init(&m.random, seed);
         m.flow = start_with_window(setup == ASYNC_ALONE ? NULL : "flushDiskType=SYNC_FLUSH");
         if (setup == GROUP) m.replicas = replicas_found(m.flow);
-        for (; m.round < ROUNDS; m.round++) run_round(&m);
+        for (; m.round < ROUNDS; m.round++)
+            run_round(&m);
         sim_run_for(m.flow->sim, 3000);
         verify(&m, true);
         EXPECT(m.repeats > ROUNDS);
