@@ -296,6 +296,7 @@ struct lookup {
     struct transactions *t;     /* NULL: the broker is going */
     int64_t name;
     int64_t born_ms;
+    int64_t log_offset;         /* of the half message */
     struct buf texts;           /* topic, key and owner */
     struct slice topic, key, owner;
     int place;
@@ -312,6 +313,8 @@ static bool has_ended(const struct lookup *l, const struct store_found *found)
     for (size_t i = 0; i < found->count; i++) {
         struct message m;
         if (record_read(found->record[i].bytes, &m) != RECORD_WHOLE || m.born_ms != l->born_ms) continue;
+        /* This is an earlier send of the message, which went with its topic. */
+        if (m.log_offset < l->log_offset && store_was_deleted(l->t->broker->store, l->topic, m.log_offset)) continue;
         /* Another user can commit a message of its own with the same key and time. */
         if (l->owner.n && !slice_eq(properties_get(m.properties, PROPERTY_TRANSACTION_OWNER), l->owner)) continue;
         if (l->place == GIVEN_UP || (m.sys_flag & SYS_FLAG_TRANSACTION_MASK) == SYS_FLAG_TRANSACTION_COMMIT) return true;
@@ -412,6 +415,7 @@ static struct lookup *lookup_new(struct transactions *t, const struct message *m
     l->t = t;
     l->name = facts->first_offset;
     l->born_ms = m->born_ms;
+    l->log_offset = m->log_offset;
     buf_put_slice(&l->texts, facts->topic);
     buf_put_slice(&l->texts, facts->unique_key);
     buf_put_slice(&l->texts, facts->owner);

@@ -316,6 +316,18 @@ TEST(dedup, a_topic_that_is_created_again_knows_nothing)
     flow_stop(f);
 }
 
+TEST(dedup, a_commit_to_a_deleted_topic_does_not_end_a_later_transaction)
+{
+    struct flow *f = start_with_window(NULL);
+    EXPECT_EQ(end_transaction(f, send_new(f, HALF "UNIQ_KEY=a", "x"), COMMIT), 0);
+    recreate_topic(f);
+    struct sent again = send_new(f, HALF "UNIQ_KEY=a", "x");
+    flow_crash(f);
+    EXPECT_EQ(end_transaction(f, again, COMMIT), 0);
+    EXPECT_EQ(count_stored(f), 1);
+    flow_stop(f);
+}
+
 TEST(dedup, a_send_whose_write_failed_is_stored_by_its_retry)
 {
     struct flow *f = start_with_window(NULL);
