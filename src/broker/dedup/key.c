@@ -124,12 +124,10 @@ static inline void take_property(void *ctx, struct slice name, struct slice valu
 
 /* GHASH, the universal hash of AES-GCM, gets its key from a block cipher. No result leaves the
  * process, so a secret block can stand in for the cipher. */
-static void give_secret(const unsigned char in[16], unsigned char out[16], const void *unused)
+static void give_secret(const unsigned char in[16], unsigned char out[16], const void *secret)
 {
     (void)in;
-    (void)unused;
-    uint64_t secret[] = {keyed_hash(SLICE("dedup 1")), keyed_hash(SLICE("dedup 2"))};
-    memcpy(out, secret, sizeof secret);
+    memcpy(out, secret, 16);
 }
 
 /* Hashes the hasher's text, and clears it. */
@@ -138,7 +136,9 @@ static struct dedup_key finish_key(struct dedup_hasher *hasher, enum dedup_kind 
     static const uint8_t nonce[12];
     struct dedup_key key = {.kind = kind, .has_body = has_body};
     for (int tries = 0; !hasher->ghash;) {
-        hasher->ghash = CRYPTO_gcm128_new(NULL, give_secret);
+        hasher->secret[0] = keyed_hash(SLICE("dedup 1"));
+        hasher->secret[1] = keyed_hash(SLICE("dedup 2"));
+        hasher->ghash = CRYPTO_gcm128_new(hasher->secret, give_secret);
         if (!hasher->ghash) memory_wait(&tries);
     }
     CRYPTO_gcm128_setiv(hasher->ghash, nonce, sizeof nonce);

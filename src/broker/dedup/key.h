@@ -9,10 +9,11 @@
 #include "base/buf.h"
 #include "codec/message.h"
 
-/* Zero-initialized, it lacks only `delay_levels`. */
+/* Zero-initialized, it lacks only `delay_levels`. It must not be moved. */
 struct dedup_hasher {
     int32_t delay_levels; /* A higher level is stored as this one. */
     struct gcm128_context *ghash;
+    uint64_t secret[2];
     struct buf properties, text;
 };
 

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 enum {
-    PARTS = 512,
+    PARTS = 64, /* The ends of so few stay in the processor's cache. */
     SPLIT_ENTRIES = 16384,
     JOIN_ENTRIES = 8192,
     PART_BYTES_PER_ENTRY = 42, /* This leaves room for the allocator's rounding. */
@@ -135,9 +135,7 @@ void dedup_table_prefetch(const struct dedup_table *table, uint64_t hash)
     if (!table->count) return;
     const struct dedup_part *part = part_of(table, hash);
     size_t slots_at = part->capacity * sizeof *part->entries;
-    prefetch(part->entries, slots_at + home_slot(part, hash) * sizeof(uint32_t),
-             CACHE_LINE_BYTES + 1);
-    prefetch(part->entries, (part->end + 1) * sizeof *part->entries - 1, 1);
+    prefetch(part->entries, slots_at + home_slot(part, hash) * sizeof(uint32_t), 1);
 }
 
 int64_t dedup_table_find(const struct dedup_table *table, uint64_t hash)

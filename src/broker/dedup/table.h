@@ -1,7 +1,7 @@
 /* table.h: maps the hashes of one topic's recent messages to their log offsets.
  *
  * A large table is split into parts that grow and shrink on their own, so that no call moves more
- * than some ten thousand entries. Times are seconds since 1970. No I/O. Thread: its owner.
+ * than a 64th of it. Times are seconds since 1970. No I/O. Thread: its owner.
  */
 #ifndef SKYLARK_BROKER_DEDUP_TABLE_H
 #define SKYLARK_BROKER_DEDUP_TABLE_H
@@ -28,7 +28,7 @@ struct dedup_table {
 };
 
 void dedup_table_done(struct dedup_table *table);
-/* Starts to fetch the memory that the next two functions need for this hash. */
+/* Starts to fetch the memory that a search needs for this hash. */
 void dedup_table_prefetch(const struct dedup_table *table, uint64_t hash);
 /* Returns the offset that was added last with this hash, or DEDUP_NO_OFFSET. */
 int64_t dedup_table_find(const struct dedup_table *table, uint64_t hash);
