@@ -15,8 +15,10 @@ int64_t proc_number(const char *path, const char *label)
     FILE *f = fopen(path, "re");
     if (!f) return 0;
     while (fgets(line, sizeof line, f)) {
-        if (!label) number++;
-        else if (!strncmp(line, label, strlen(label))) number = strtoll(line + strlen(label), NULL, 10);
+        if (!label)
+            number++;
+        else if (!strncmp(line, label, strlen(label)))
+            number = strtoll(line + strlen(label), NULL, 10);
     }
     fclose(f);
     return number;

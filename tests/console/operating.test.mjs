@@ -82,25 +82,29 @@ test("a_tenant_sees_and_closes_only_its_own_connections", (t) =>
     assert.equal(await operator.row("CLOSE_CONNECTION").filter({ hasText: "alpha" }).count(), 2);
   }));
 
+/** A young Go consumer sends empty answers for some seconds. */
+function clickUntil(tab, label, wanted) {
+  return waitFor(String(wanted), async () => {
+    await tab.button(label).click();
+    await tab.settle();
+    return wanted.count();
+  });
+}
+
 test("a_tenant_opens_running_info_from_its_group_and_from_why", (t) =>
   withTenant(t, async (cluster) => {
     const [{ clientId }] = (await cluster.admin("group", "describe", "alpha-g")).members;
-    await waitFor("the stalled message", async () => {
-      const { queues } = await cluster.admin("group", "consumer", "alpha-g", clientId);
-      return queues.some((queue) => queue.cachedMsgCount === 1);
-    });
     const tab = await t.tab(cluster, { user: TENANT, height: 1000 });
     await tab.goto("/groups/alpha-g");
     await tab.button(`Running info ${clientId}`).click();
-    await tab.row(/^alphabroker-a · [01]1/).waitFor();
+    await clickUntil(tab, "Refresh", tab.row(/^alphabroker-a · [01]1/));
     await expectSound(tab, "running-info");
     await tab.page.keyboard.press("Escape");
     await tab.button("Why? alpha-g").first().click();
     await expectSound(tab, "running-info-in-why");
     await tab.button("Running info").click();
     assert.equal(await tab.field("Consumer").inputValue(), clientId);
-    await tab.button("Show threads").click();
-    await tab.sees(/goroutine \d+/);
+    await clickUntil(tab, "Show threads", tab.page.getByText(/goroutine \d+/));
     await expectSound(tab, "running-info-threads");
 
     const phone = await t.tab(cluster, { width: 360, theme: "dark", locale: "zh-CN" });

@@ -232,6 +232,12 @@ static void on_told(struct job *j)
 {
     struct state *s = j->state;
     struct replies all = j->replies;
+    if (is_short_form(j) && !all.list.items[0]->code && !all.list.items[0]->body.n) {
+        /* The Go client does this until it has two samples of its rates. */
+        outcome_line(&j->outcome, "the consumer sent an empty answer; try again in a few seconds");
+        job_end(j);
+        return;
+    }
     take_told(j, s);
     if ((is_short_form(j) || param_has(j->params, "clientId")) && s->count) report_one(j, &s->told[0]);
     else if (s->count) report_all(j, s);
@@ -318,7 +324,7 @@ const struct command group_consumer_commands[] = {
              "A gRPC client reports only its threads.\n\n"
              "Example:\n"
              "  skylark admin group consumer billing 10.0.0.7@4711 --jstack\n",
-     .result = "clientId properties:[key! value] popQueues:[topic brokerName queueId:int "
+     .result = "message? clientId properties:[key! value] popQueues:[topic brokerName queueId:int "
                "waitAckCount:int lastPopTimestamp:time]" SHAPE_RUNNING(""),
      .routes = API_ROUTES(
          {"GET", "/groups/{group}/consumer", "getConsumerRunningInfo",

@@ -94,9 +94,9 @@ function infoView(dialog: Dialog, group: string, clientId: string): Child {
     fetch: (signal) =>
       api.get(path`/groups/${group}/consumer`, { query: { clientId, jstack }, signal }),
     render: (info) => [
-      jstack && threadsOf(info),
-      tablesOf(info),
-      settingsOf(info),
+      info.clientId
+        ? [jstack && threadsOf(info), tablesOf(info), settingsOf(info)]
+        : notice("info", t.notYet),
       info.command && commandLine(info.command),
     ],
   });
