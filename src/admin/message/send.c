@@ -73,7 +73,7 @@ static void on_sent(struct job *j)
     if (h) row_number(t, h->queue_id);
     else row_none(t);
     row_text(t, SLICE("SEND_OK"));
-    row_text(t, ((const struct single_send *)j->state)->key);
+    row_text(t, h && h->first_keys.n ? job_copy(j, h->first_keys) : ((const struct single_send *)j->state)->key);
     if (h) row_number(t, h->queue_offset);
     else row_none(t);
     job_end(j);
