@@ -1,5 +1,6 @@
 #include "broker/quota/throttling.h"
 
+#include "broker/accounts/access.h"
 #include "broker/quota/meter.h"
 #include "codec/remoting/quota_refusal.h"
 
@@ -42,6 +43,17 @@ static void describe(const struct gauge *gauge, struct buf *out)
                gauge->limit <= QUOTA_BYTES_IN ? "send" : "receive", (long long)gauge->bucket->rate,
                gauge_counts_bytes(gauge) ? "bytes" : "messages");
     if (gauge->key) buf_printf(out, " set by %s", gauge->key);
+}
+
+const char *throttling_redact(const struct broker *b, const struct call *call, const char *text)
+{
+    struct need cluster = {.type = RESOURCE_CLUSTER, .actions = ACTION_GET};
+    struct slice clause = slice_text(text), prefix = SLICE(QUOTA_REMARK_PREFIX);
+    if (slice_starts(clause, prefix)) clause = slice_skip(clause, prefix.n);
+    if (!slice_starts(clause, SLICE("user ")) || access_allows(b, call, &cluster)) return text;
+    struct slice rest = slice_skip(clause, strlen("user ")), own = tenant_of_call(b, call).user;
+    bool is_own = own.n && rest.n > own.n && slice_starts(rest, own) && rest.p[own.n] == ' ';
+    return is_own ? text : "another user has reached a limit";
 }
 
 static void keep_note(struct broker *b, const struct throttled *who, const struct gauge *gauge)

@@ -6,6 +6,7 @@
 #include "base/slice.h"
 
 struct broker;
+struct call;
 struct gauge;
 
 enum { THROTTLED_LATELY_MS = 10000 };
@@ -22,6 +23,9 @@ struct throttled {
 /* Returns a clause such as "user a exceeds the send quota of 5 messages per second", valid in this
  * loop iteration, or NULL if it was not throttled in the last THROTTLED_LATELY_MS. */
 const char *throttling_explain(const struct broker *b, const struct throttled *who);
+/* Returns such a clause, or the text of any refusal, as the caller may see it: without the name and
+ * the limit of another user. */
+const char *throttling_redact(const struct broker *b, const struct call *call, const char *text);
 
 /* --- for this directory --- */
 

@@ -58,7 +58,7 @@ static void check_replication(struct broker *b, struct answer_text *a)
     }
 }
 
-static void may_the_topic(struct broker *b, struct slice name, struct answer_text *a)
+static void may_the_topic(struct broker *b, const struct call *call, struct slice name, struct answer_text *a)
 {
     const struct topic *t = topics_find(b->topics, name);
     err_t e = topic_name_check(name);
@@ -86,22 +86,24 @@ static void may_the_topic(struct broker *b, struct slice name, struct answer_tex
                    "whether the disk is full or failing", SLICE_ARG(name));
     const char *quota = throttling_explain(b, &(struct throttled){THROTTLED_SENDS, name});
     if (!quota) return;
+    quota = throttling_redact(b, call, quota);
     answer_fact(a, "quota", "%s", quota);
     answer_say(a, "sends were slowed or refused in the last 10 s: %s. Send more slowly, or see "
                "'skylark admin quota usage' and raise the quota", quota);
 }
 
-static void what_was_refused(struct broker *b, struct slice topic, struct answer_text *a)
+static void what_was_refused(struct broker *b, const struct call *call, struct slice topic, struct answer_text *a)
 {
     const struct refusal *r = refusals_find(&feature_intake(b)->refusals, topic);
     if (!r) return;
+    const char *text = throttling_redact(b, call, r->text);
     long long ago = (tasks_wall_ms(b->tasks) - r->at_ms) / SECOND_MS;
     answer_fact(a, "lastRefusalSecondsAgo", "%lld", ago);
     answer_fact(a, "lastRefusalClient", "%s", r->client);
     answer_fact(a, "lastRefusalCode", "%d", r->code);
-    answer_fact(a, "lastRefusalText", "%s", r->text);
+    answer_fact(a, "lastRefusalText", "%s", text);
     answer_say(a, "a valid message would be accepted now. The last rejected send, %lld s ago, came "
-               "from %s: %s", ago, r->client, r->text);
+               "from %s: %s", ago, r->client, text);
 }
 
 static void check_pacing(struct broker *b, struct answer_text *a)
@@ -132,8 +134,8 @@ void handle_why_send(struct broker *b, struct call *call)
     buf_done(&permission.reason);
     may_the_broker(b, &a);
     check_replication(b, &a);
-    may_the_topic(b, h.topic, &a);
-    what_was_refused(b, h.topic, &a);
+    may_the_topic(b, call, h.topic, &a);
+    what_was_refused(b, call, h.topic, &a);
     check_pacing(b, &a);
     answer_say(&a, "a valid message would be accepted, and no recent send to this topic was "
                "rejected. If sends fail, check the producer's log and server address");
