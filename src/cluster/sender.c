@@ -1,5 +1,6 @@
 #include "cluster/sender.h"
 
+#include "codec/batch_places.h"
 #include "codec/bytes/java_hash.h"
 #include "codec/bytes/jump_hash.h"
 #include "codec/dedup_route.h"
@@ -230,6 +231,7 @@ static void on_reply(struct link_request *request, err_t e, const struct frame *
         return;
     }
     if (!e) e = header_decode(&send_reply_kind, reply, &stored);
+    if (!e) sender->places = frame_get(reply, BATCH_PLACES_FIELD);
     finish(sender, e, e ? NULL : &stored);
 }
 

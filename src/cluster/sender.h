@@ -44,6 +44,7 @@ struct sender {
     struct timer pause;
     struct topic_queues *queues;
     struct write_queue queue; /* Of the last try. It is valid until `done` returns. */
+    struct slice places;      /* See codec/batch_places.h. It is valid as long as `stored`. */
     struct slice failed_at;   /* The address of the last try that failed. */
     struct slice kept_owner;  /* If not empty, all further tries go to `queue.id` there. */
     bool deduplicates;        /* The route of the last try has dedup.window. */

@@ -5,6 +5,7 @@ target_link_libraries(compress PUBLIC base PkgConfig::DEFLATE PkgConfig::LZ4 Pkg
 
 room(codec
   SOURCES
+    batch_places.c
     dedup_route.c
     delay_levels.c
     logical_queue.c

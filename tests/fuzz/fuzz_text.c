@@ -1,6 +1,7 @@
 /* Short texts from outside: properties, subscription expressions, message ids, addresses, numbers. */
 #include "fuzz/fuzz.h"
 
+#include "codec/batch_places.h"
 #include "codec/body/body_batch_ack.h"
 #include "codec/body/body_subscription.h"
 #include "codec/handle/message_id.h"
@@ -52,6 +53,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
     struct slice text = slice_of(copy, n);
     try_properties(text);
     try_pop(text);
+    for (struct slice rest = text; rest.p;) batch_places_next(&rest, (struct batch_place){1, 1}, 1);
     struct arena arena = ARENA_EMPTY;
     struct subscription s;
     err_free(subscription_parse(SLICE("topic"), text, &arena, &s));

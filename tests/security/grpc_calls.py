@@ -43,16 +43,21 @@ def take_varint(data):
     raise ValueError("truncated varint")
 
 
-def decode(data):
-    """Returns the last value of each field: an int, or bytes."""
-    fields = {}
+def decode_all(data: bytes) -> list[tuple[int, int | bytes]]:
+    """Returns the number and value of each field, also of repeated ones."""
+    fields = []
     while data:
         key, data = take_varint(data)
         value, data = take_varint(data)
         if key & 7 == 2:
             value, data = data[:value], data[value:]
-        fields[key >> 3] = value
+        fields.append((key >> 3, value))
     return fields
+
+
+def decode(data):
+    """Returns the last value of each field: an int, or bytes."""
+    return dict(decode_all(data))
 
 
 class HeaderDecoder:

@@ -27,7 +27,7 @@ struct dedup_item {
 struct dedup_send {
     struct dedup_topic *topic;
     struct slice topic_name;
-    struct slice user; /* The sender of a half message. */
+    struct slice user, group; /* The sender of a half message, and its producer group. */
     enum store_wait wait;
     bool is_half;
     bool is_one_record; /* The first copy of the first message lies in a record of a whole batch. */
@@ -60,6 +60,8 @@ void dedup_receipt_free(struct dedup_receipt *receipt);
 size_t dedup_receipt_bytes(const struct dedup_receipt *receipt);
 /* Makes the reply name the first copies. It borrows from the receipt, which may be NULL. */
 void dedup_complete_reply(const struct dedup_receipt *receipt, struct send_reply_header *reply);
+/* Adds the places of a batch with duplicates to its reply. */
+void dedup_put_places(const struct dedup_receipt *receipt, struct frame_writer *w);
 /* Call it if the reply is no success. A producer then rolls its half message back. */
 void dedup_note_failure(struct broker *b, const struct dedup_receipt *receipt);
 

@@ -138,7 +138,8 @@ static void find_message(struct finder *f, const struct dedup_item *wanted)
 static bool sender_may_end(const struct finder *f, const struct message *half)
 {
     struct slice owner = properties_get(half->properties, PROPERTY_TRANSACTION_OWNER);
-    return slice_eq(half->topic, HALF_TOPIC) && (!owner.n || slice_eq(owner, f->send->user));
+    return slice_eq(half->topic, HALF_TOPIC) && (!owner.n || slice_eq(owner, f->send->user)) &&
+           slice_eq(properties_get(half->properties, HALF_PRODUCER_GROUP), f->send->group);
 }
 
 static void find_committed(struct finder *f, struct dedup_item *item)

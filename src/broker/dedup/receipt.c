@@ -1,5 +1,6 @@
 /* What a deduplicated send keeps until it is answered. */
 #include "broker/dedup/state.h"
+#include "codec/batch_places.h"
 #include "codec/handle/message_id.h"
 
 #include <stdlib.h>
@@ -9,11 +10,16 @@ struct dedup_receipt {
     struct buf topic;
     uint64_t half_hash;
     /* Of a send with duplicates. */
-    struct buf duplicates, ids, first_keys, recall_handle;
+    struct buf duplicates, ids, first_keys, places, recall_handle;
     int32_t queue_id;
     int64_t queue_offset;
     bool is_batch;
 };
+
+static struct batch_place place_of(const struct dedup_item *item)
+{
+    return (struct batch_place){item->queue_id, item->queue_offset};
+}
 
 static void list_first_copies(const struct dedup_send *send, struct dedup_receipt *receipt)
 {
@@ -21,6 +27,7 @@ static void list_first_copies(const struct dedup_send *send, struct dedup_receip
     for (size_t i = 0; i < send->count; i++) {
         const struct dedup_item *item = &send->items[i], *first = item->twin ? item->twin : item;
         const struct dedup_item *named = first->is_duplicate ? first : item;
+        batch_places_put(&receipt->places, place_of(send->items), place_of(first));
         if (i) buf_put_u8(&receipt->first_keys, ',');
         if (named->unique_key_bytes) {
             buf_put(&receipt->first_keys, send->unique_keys.p + named->unique_key_at,
@@ -57,13 +64,15 @@ void dedup_receipt_free(struct dedup_receipt *receipt)
     buf_done(&receipt->duplicates);
     buf_done(&receipt->ids);
     buf_done(&receipt->first_keys);
+    buf_done(&receipt->places);
     buf_done(&receipt->recall_handle);
     free(receipt);
 }
 
 size_t dedup_receipt_bytes(const struct dedup_receipt *receipt)
 {
-    return receipt ? sizeof *receipt + receipt->ids.cap + receipt->first_keys.cap : 0;
+    if (!receipt) return 0;
+    return sizeof *receipt + receipt->ids.cap + receipt->first_keys.cap + receipt->places.cap;
 }
 
 void dedup_complete_reply(const struct dedup_receipt *receipt, struct send_reply_header *reply)
@@ -79,6 +88,11 @@ void dedup_complete_reply(const struct dedup_receipt *receipt, struct send_reply
     reply->batch_uniq_id = (struct slice){NULL, 0};
     reply->transaction_id = reply->first_keys;
     reply->recall_handle = buf_slice(&receipt->recall_handle);
+}
+
+void dedup_put_places(const struct dedup_receipt *receipt, struct frame_writer *w)
+{
+    if (receipt->is_batch) frame_put(w, BATCH_PLACES_FIELD, buf_slice(&receipt->places));
 }
 
 void dedup_note_failure(struct broker *b, const struct dedup_receipt *receipt)

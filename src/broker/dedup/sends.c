@@ -124,6 +124,8 @@ bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *
     out->wait = intake_wait(b, &known);
     out->is_half = !out->by_key && intake_is_half(h, &known);
     if (out->is_half && b->guard) out->user = guard_user_name(b->guard, &call->principal);
+    if (out->is_half) out->group = properties_get(h->properties, HALF_PRODUCER_GROUP);
+    if (!out->group.n) out->group = h->producer_group;
     struct dedup_search search = dedup_find_first_copies(b, out);
     /* Nobody repeats a one-way send whose wait fails, so it is stored when in doubt. */
     if (call->oneway) {

@@ -61,6 +61,13 @@ static void note_refused(struct broker *b, const struct call *call, struct slice
                  addr_format(rpc_conn_remote(call->conn), client), err_response(e), err_text(e));
 }
 
+HOT_PATH static void put_more_fields(void *ctx, struct frame_writer *w)
+{
+    const struct pending_send *p = ctx;
+    if (rarely(p->receipt)) dedup_put_places(p->receipt, w);
+    intake_trace_fields(p->broker, w);
+}
+
 HOT_PATH static void send_reply(struct pending_send *p, int32_t code, const char *remark)
 {
     char id[MESSAGE_ID_TEXT];
@@ -72,7 +79,7 @@ HOT_PATH static void send_reply(struct pending_send *p, int32_t code, const char
         .batch_uniq_id = p->one_record ? unique_key : (struct slice){NULL, 0}, .recall_handle = buf_slice(&p->recall_handle),
     };
     if (rarely(p->is_deduplicated)) dedup_complete_reply(p->receipt, &reply);
-    call_reply_more(p->call, code, remark, &send_reply_kind, &reply, intake_trace_fields, p->broker, (struct slice){NULL, 0});
+    call_reply_more(p->call, code, remark, &send_reply_kind, &reply, put_more_fields, p, (struct slice){NULL, 0});
 }
 
 static void pending_free(struct pending_send *p)

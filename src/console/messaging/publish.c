@@ -1,6 +1,7 @@
 /* publish.c: POST /topics/{topic}/messages. The messages of a request are sent in runs that a
  * broker can store as one batch, and each run is stored before the next is sent. */
 #include "base/json_member.h"
+#include "codec/batch_places.h"
 #include "codec/dedup.h"
 #include "codec/remoting/requests.h"
 #include "codec/stored/properties.h"
@@ -143,20 +144,17 @@ static void put_run(struct publish *publish, const struct send_reply_header *sto
 {
     struct json_out *w = &publish->document.w;
     struct send_reply_header rest = *stored;
-    /* The reply has only the first message's place, and a partly known batch lies in several. */
-    int64_t known;
-    bool is_scattered = slice_to_i64(stored->duplicates, &known) && known &&
-                        (size_t)known < publish->end - publish->begin;
+    struct slice places = publish->sender.places;
+    struct batch_place first = {stored->queue_id, stored->queue_offset};
     for (size_t i = publish->begin; i < publish->end; i++) {
         const struct outgoing_message *message = &publish->outgoing.messages.items[i];
         json_put_object(w);
         json_member_text(w, "brokerName", publish->sender.queue.broker->name);
-        bool has_place = i == publish->begin || !is_scattered;
-        if (has_place) json_member_i64(w, "queueId", stored->queue_id);
+        struct batch_place place = batch_places_next(&places, first, i - publish->begin);
+        json_member_i64(w, "queueId", place.queue_id);
         json_member_text(w, "sendResult", SLICE("SEND_OK"));
         idempotency_put_result(&publish->idempotency, &publish->sender, &rest, message->id, w);
-        if (has_place)
-            json_member_i64(w, "queueOffset", stored->queue_offset + (int64_t)(i - publish->begin));
+        json_member_i64(w, "queueOffset", place.queue_offset);
         if (message->event_id.p) json_member_text(w, "eventId", message->event_id);
         json_put_object_end(w);
     }

@@ -7,6 +7,7 @@
 #include "proxy/produce/message_in.h"
 #include "proxy/status.h"
 
+#include "codec/batch_places.h"
 #include "codec/bytes/java_hash.h"
 #include "codec/dedup_route.h"
 #include "codec/message.h"
@@ -202,13 +203,13 @@ static void note_transaction(struct sending *s, const struct send_reply_header *
     transactions_watch(&s->request->proxy->transactions, s->topic);
 }
 
-static void answer_stored(struct sending *s, const struct send_reply_header *h)
+static void answer_stored(struct sending *s, const struct send_reply_header *h, struct slice places)
 {
     struct request *r = s->request;
     struct slice first_keys = h->first_keys.n ? arena_copy(&r->arena, h->first_keys) : h->first_keys;
     for (size_t i = s->begin; i < s->end; i++) {
         const struct v2_message *m = &s->asked->messages.items[i];
-        int64_t offset = h->queue_offset + (int64_t)(i - s->begin);
+        int64_t offset = batch_places_next(&places, (struct batch_place){h->queue_id, h->queue_offset}, i - s->begin).queue_offset;
         struct slice id = dedup_next_id(&first_keys, unique_key(m));
         s->entries[i] = (struct v2_send_result_entry){status_ok(r), id, id, offset, {NULL, 0}};
         bool is_half = message_sys_flag(m) & SYS_FLAG_TRANSACTION_PREPARED;
@@ -343,7 +344,7 @@ static void on_reply(void *ctx, err_t e, const struct rpc_reply *reply)
     case RESPONSE_SUCCESS:
         e = header_decode(&send_reply_kind, reply->frame, &h);
         if (e) fail_run_with(s, e);
-        else answer_stored(s, &h);
+        else answer_stored(s, &h, frame_get(reply->frame, BATCH_PLACES_FIELD));
         break;
     case RESPONSE_FLUSH_DISK_TIMEOUT: answer_half(s, V2_CODE_MASTER_PERSISTENCE_TIMEOUT, "FLUSH_DISK_TIMEOUT"); break;
     case RESPONSE_FLUSH_SLAVE_TIMEOUT: answer_half(s, V2_CODE_SLAVE_PERSISTENCE_TIMEOUT, "FLUSH_SLAVE_TIMEOUT"); break;

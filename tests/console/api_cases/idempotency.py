@@ -36,15 +36,18 @@ def as_duplicates(rows: list[Any]) -> list[Any]:
 def an_idempotency_key_counts_only_on_a_topic_with_a_window(binary: Path, directory: Path) -> None:
     cluster = start(binary, directory, secure=True)
     api, admin = cluster.api, Operator(binary, cluster.namesrv, cluster.user)
-    admin("topic", "create", "Once", *WINDOW)
+    admin("topic", "create", "Once", "--queues", 1, *WINDOW)
     wait_for_brokers(cluster, "Once", 1)
     sent = publish(api, b"first", "Once", key("k" * 255))
     assert publish(api, b"other", "Once", key(f'"{"k" * 255}"')) == as_duplicates(sent)
     batch = publish(api, events(3), "Once", BATCH | key("b"))
     assert publish(api, events(3), "Once", BATCH | key("b")) == as_duplicates(batch)
+    sent += publish(api, b"between", "Once")
     longer = publish(api, events(4), "Once", BATCH | key("b"))
     assert [row["idempotency"] for row in longer] == ["duplicate"] * 3 + ["new"]
-    assert "queueOffset" not in longer[3]
+    assert longer[:3] == as_duplicates(batch)
+    assert longer[3]["queueOffset"] == sent[-1]["queueOffset"] + 1
+    assert publish(api, events(4), "Once", BATCH | key("b"))[3:] == as_duplicates(longer[3:])
     sent += longer
     for name in "shop", "bank":
         hook = add_webhook(cluster, name, topic="Once")
