@@ -12,10 +12,22 @@
 
 enum { DUP_FLAG = 0x08, FLIGHTS_PER_STEP = 16 };
 
+/* A quota must not fill a queue, because that drops messages. */
+RARE_PATH static bool must_pass_quota(const struct mqtt_client *client)
+{
+    if (mqtt_queue_must_drain(client->engine, &client->session->queue)) return true;
+    LIST_EACH(&client->session->shared, node) {
+        const struct group *group = LIST_OWNER(node, struct subscription, shared_node)->group;
+        if (mqtt_queue_must_drain(client->engine, &group->queue)) return true;
+    }
+    return false;
+}
+
 bool mqtt_send_is_possible(struct mqtt_client *client)
 {
     struct mqtt_engine *engine = client->engine;
-    if (!client->conn || client->blocked || client->output_deferred) return false;
+    if (!client->conn || client->blocked) return false;
+    if (rarely(client->output_deferred) && !must_pass_quota(client)) return false;
     if (rarely(!ticket_is_confirmed(engine, client->connack_ticket))) {
         client_await_confirmation(client);
         return false;
@@ -83,11 +95,13 @@ bool mqtt_send_prepare(struct mqtt_engine *engine, struct session *session,
     return true;
 }
 
-/* Returns false if the delivery has to wait, as a flight that is not sent yet. */
+/* Returns false if the delivery has to wait, as a flight that is not sent yet. One that must pass
+ * makes no debt, which would grow without bound and stop all other readers of that quota. */
 static bool charge(struct mqtt_client *client, const struct mqtt_message *message)
 {
     struct mqtt_engine *engine = client->engine;
     const struct session *session = client->session;
+    if (rarely(client->output_deferred)) return must_pass_quota(client);
     if (!engine->host->charge_delivery ||
         engine->host->charge_delivery(engine->ctx, &session->identity, session->client_id,
                                       message)) {
@@ -96,7 +110,7 @@ static bool charge(struct mqtt_client *client, const struct mqtt_message *messag
     }
     client->output_deferred = true;
     list_add_once(&engine->deferred, &client->deferred_node);
-    return false;
+    return must_pass_quota(client);
 }
 
 static void write_prepared(struct mqtt_client *client, const struct mqtt_message *message, int qos)
@@ -148,7 +162,7 @@ void mqtt_send_start(struct mqtt_client *client, struct delivery delivery,
     if (after_journal) {
         flight->ticket = mqtt_journal_hurry(engine);
         client_await_confirmation(client);
-    } else if (is_next && !client->output_deferred && charge(client, message)) {
+    } else if (is_next && charge(client, message)) {
         write_flight(client, flight, message);
     }
 }
@@ -212,7 +226,7 @@ static bool send_publish(struct mqtt_client *client, struct flight *flight)
     return true;
 }
 
-/* A full window must not delay a PUBREL [MQTT-3.3.4-10]. */
+/* A full window or a quota must not delay a PUBREL [MQTT-3.3.4-10]. */
 static void send_due_releases(struct mqtt_client *client)
 {
     client->releases_due = false;
@@ -234,7 +248,8 @@ void mqtt_send_flights(struct mqtt_client *client)
             break;
         }
     }
-    if (rarely(client->releases_due) && client->sent_count >= client->window)
+    if (rarely(client->releases_due) &&
+        (client->sent_count >= client->window || client->output_deferred))
         send_due_releases(client);
 }
 

@@ -18,6 +18,7 @@ enum { REPLIES_MAX_BYTES = 64 << 10 };
 enum { LOST_INPUT_MAX_BYTES = 64 << 20 };
 /* The end of a client and its session costs about as much as this many deliveries. */
 enum { CLOSE_STEPS = 16 };
+enum { QOS_2_FLAG = 0x04, SEARCHED_BYTES_PER_STEP = 128 };
 
 static const char taken_over[] = "another connection took over the session";
 
@@ -198,9 +199,31 @@ static void handle_waiting_input(struct mqtt_client *client)
     }
 }
 
-static bool may_overtake(struct slice packet)
+/* Returns 0 for an invalid packet. */
+static uint16_t packet_id_of(const struct mqtt_client *client, struct slice bytes)
+{
+    struct mqtt_packet packet;
+    struct mqtt_verdict verdict =
+        mqtt_packet_decode(bytes, client->version, MQTT_FROM_CLIENT, &packet);
+    return verdict.reason ? 0 : packet.packet_id;
+}
+
+/* A repeated PUBLISH that came after its PUBREL would be stored again. */
+static bool has_waiting_publish(struct mqtt_client *client, uint16_t packet_id)
+{
+    struct slice rest = slice_of(client->input.p, client->passed_bytes), packet;
+    client->engine->input_budget -= (int64_t)(rest.n / SEARCHED_BYTES_PER_STEP);
+    while (mqtt_frame_next(&rest, &packet)) {
+        bool is_qos_2 = mqtt_frame_type(packet) == MQTT_PUBLISH && packet.p[0] & QOS_2_FLAG;
+        if (is_qos_2 && packet_id_of(client, packet) == packet_id) return true;
+    }
+    return false;
+}
+
+static bool may_overtake(struct mqtt_client *client, struct slice packet)
 {
     int type = mqtt_frame_type(packet);
+    if (type == MQTT_PUBREL) return !has_waiting_publish(client, packet_id_of(client, packet));
     return type == MQTT_PINGREQ || type == MQTT_PUBACK || type == MQTT_PUBREC ||
            type == MQTT_PUBCOMP;
 }
@@ -213,8 +236,10 @@ static void handle_overtaking_input(struct mqtt_client *client)
     struct slice rest = slice_skip(buf_slice(input), client->passed_bytes), after = rest, packet;
     while (client->state == CLIENT_CONNECTED && client->replies.n < REPLIES_MAX_BYTES &&
            mqtt_frame_next(&after, &packet) && mqtt_frame_type(packet) != MQTT_DISCONNECT) {
+        /* The next mqtt_engine_resume() continues here (M10). */
+        if (mqtt_frame_type(packet) == MQTT_PUBREL && client->engine->input_budget <= 0) break;
         rest = after;
-        if (may_overtake(packet)) {
+        if (may_overtake(client, packet)) {
             handle_packet(client, packet);
             continue;
         }

@@ -107,6 +107,14 @@ static bool is_full(const struct mqtt_engine *engine, const struct queue *queue,
     return !is_online || queue->weight >= total + total / HEADROOM_DIVISOR - engine->excess_weight;
 }
 
+/* Unconfirmed messages may take another half of a queue (M9). */
+bool mqtt_queue_must_drain(const struct mqtt_engine *engine, const struct queue *queue)
+{
+    if (queue->weight > engine->config->max_queued / 4) return true;
+    return engine->queued_weight > engine->config->max_queued_total / 2 &&
+           queue->weight > QUEUE_RESERVE / 4;
+}
+
 /* `owner_id` is 0 if the queue is not journaled. */
 static void review(struct mqtt_engine *engine, struct queue *queue, uint64_t owner_id,
                    bool is_online)

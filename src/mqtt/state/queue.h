@@ -53,6 +53,8 @@ uint32_t mqtt_queue_remove(struct mqtt_engine *engine, struct queue *queue, uint
 /* Discards the deliveries up to and including that offset. */
 void mqtt_queue_discard(struct mqtt_engine *engine, struct queue *queue, int64_t log_offset);
 void mqtt_queue_clear(struct mqtt_engine *engine, struct queue *queue);
+/* Returns whether the queue is too long to wait for a quota. */
+bool mqtt_queue_must_drain(const struct mqtt_engine *engine, const struct queue *queue);
 /* Both set the queue's `full` from the limits, and journal a change. */
 void mqtt_queue_review_session(struct mqtt_engine *engine, struct session *session);
 void mqtt_queue_review_group(struct mqtt_engine *engine, struct group *group);

@@ -152,6 +152,95 @@ TEST(mqtt_fairness, pings_and_acknowledgements_pass_publishes_that_are_over_quot
     rig_free(rig);
 }
 
+TEST(mqtt_fairness, a_release_passes_publishes_that_are_over_quota_but_not_its_own)
+{
+    struct rig *rig = rig_new();
+    struct peer *a = join(rig, 0, "a", DURABLE);
+    struct peer *b = listen_to(join(rig, 1, "b", TRANSIENT), "t", 0);
+    peer_publish(a, "t", "1", 2, 1, false);
+    peer_publish(a, "t", "2", 2, 2, false);
+    EXPECT_GOT(a, "PUBREC; PUBREC");
+    rig->is_over_quota = true;
+    peer_publish(a, "t", "3", 2, 3, false);
+    peer_publish(a, "t", "2", 2, 2, false);
+    for (uint16_t id = 1; id <= 3; id++)
+        peer_ack(a, MQTT_PUBREL, id);
+    EXPECT_GOT(a, "PUBCOMP");
+    rig->is_over_quota = false;
+    mqtt_engine_resume(rig->engine);
+    EXPECT_GOT(a, "PUBREC; PUBREC; PUBCOMP; PUBCOMP");
+    EXPECT_GOT(b, "t=1 q0; t=2 q0; t=3 q0");
+    EXPECT_EQ(a->unconsumed, 0);
+    rig_free(rig);
+}
+
+TEST(mqtt_fairness, a_release_is_resent_past_a_delivery_that_is_over_quota)
+{
+    struct rig *rig = rig_new();
+    struct peer *a = listen_to(join(rig, 0, "a", DURABLE), "t", 2);
+    produce(rig, "t", "1", 1);
+    produce(rig, "t", "2", 2);
+    EXPECT_GOT(a, "t=1 q1; t=2 q2");
+    peer_ack(a, MQTT_PUBREC, a->last_id);
+    EXPECT_GOT(a, "PUBREL");
+    uint16_t released = a->release_id;
+    peer_lose(a);
+    rig->limits_deliveries = true;
+    a->release_id = 0;
+    peer_connect(a, "a", DURABLE);
+    rig_settle(rig);
+    EXPECT_EQ(a->release_id, released);
+    rig_free(rig);
+}
+
+/* The subscriber gets one message at a time. Its payload is its number. */
+static void acknowledge_in_order(struct peer *peer, int qos, int *count)
+{
+    for (struct slice got; (got = peer_got(peer)).n; ++*count) {
+        char expected[32];
+        snprintf(expected, sizeof expected, "t=%d q%d", *count, qos);
+        EXPECT(slice_eq(got, slice_text(expected)));
+        peer_ack(peer, qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, peer->last_id);
+        if (qos == 1) continue;
+        EXPECT_GOT(peer, "PUBREL");
+        peer_ack(peer, MQTT_PUBCOMP, peer->release_id);
+    }
+}
+
+static void outrun_quota(const char *filter, int qos, int max_queued, int max_total, int kept)
+{
+    enum { MESSAGES = 400 };
+    struct rig *rig = rig_new();
+    rig->config.mqtt.max_queued = max_queued;
+    rig->config.mqtt.max_queued_total = max_total;
+    struct hello hello = {.expiry_s = 60, .receive_max = 1};
+    struct peer *a = listen_to(join(rig, 0, "a", hello), filter, 2);
+    int count = 0;
+    rig->limits_deliveries = true;
+    for (int i = 0; i < MESSAGES; i++) {
+        char payload[16];
+        snprintf(payload, sizeof payload, "%d", i);
+        produce(rig, "t", payload, qos);
+        acknowledge_in_order(a, qos, &count);
+    }
+    EXPECT_EQ(rig_totals(rig).queued, kept);
+    rig->limits_deliveries = false;
+    mqtt_engine_resume(rig->engine);
+    acknowledge_in_order(a, qos, &count);
+    EXPECT_EQ(count, MESSAGES);
+    rig_free(rig);
+}
+
+TEST(mqtt_fairness, a_quota_does_not_fill_a_queue)
+{
+    for (int qos = 1; qos <= 2; qos++) {
+        outrun_quota("t", qos, 40, 10000, 10);
+        outrun_quota("t", qos, 10000, 200, 100);
+        outrun_quota("$share/g/t", qos, 40, 10000, 10);
+        outrun_quota("$share/g/t", qos, 10000, 200, 100);
+    }
+}
+
 TEST(mqtt_fairness, subscribers_with_one_quota_take_turns_and_keep_their_order)
 {
     static const char *const expected[] = {"t=1 q0", "t=1 q1", "t=2 q0", "t=2 q1"};
