@@ -277,6 +277,17 @@ TEST(producer, a_send_over_a_quota_stays_with_its_broker)
     odd_stop(o);
 }
 
+TEST(producer, a_send_over_a_quota_leaves_a_broker_that_then_fails)
+{
+    struct odd *o = odd_start(2);
+    odd_producer(o);
+    o->broker[0].remark = "[QUOTA] too fast";
+    odd_script(&o->broker[0], RESPONSE_SYSTEM_BUSY, ODD_CLOSE, ODD_CLOSE, -1000);
+    for (int i = 0; i < 16 && !o->broker[0].count; i++) EXPECT_EQ(odd_send(o).error, SKY_OK);
+    EXPECT_EQ(o->broker[0].count, 2);
+    odd_stop(o);
+}
+
 TEST(producer, the_tries_end_and_the_last_error_tells_where_and_why)
 {
     struct odd *o = odd_start(1);

@@ -104,6 +104,7 @@ struct sending {
     int64_t layout_version;      /* that this try states; 0: none */
     bool is_closed;              /* the layout's queue has no master that takes sends */
     bool keeps_queue;            /* further tries go to the same queue, at its new master */
+    bool was_over_quota;         /* Only the next try goes to the same queue. */
 
     struct hooked *hooked; /* NULL: the producer has no hooks */
     /* Of a send that the library makes for itself: told on the loop, just before it is freed. It is not counted. */

@@ -241,7 +241,9 @@ static struct sky_error *choose(struct sending *s)
     struct topic_state *t = s->topic;
     const struct sky_queue *q = NULL;
     struct sky_queue wanted = {s->how.broker, s->how.queue_id};
-    if (s->keeps_queue) return NULL;
+    bool stays = s->keeps_queue || s->was_over_quota;
+    s->was_over_quota = false;
+    if (stays) return NULL;
     if (t->count && is_routed_by_id(s)) {
         choose_by_id(s);
         return NULL;
@@ -411,7 +413,7 @@ static void on_over_quota(struct sending *s, struct sky_error *e)
     if (s->lane) lanes_leave(s);
     send_order_leave(&s->in_order, false);
     set_error(s, e);
-    s->keeps_queue = true;
+    s->was_over_quota = true;
     if (!may_try_again(s) || !try_after_pause(s)) sending_finish(s);
 }
 
