@@ -107,11 +107,16 @@ static void send_error(struct exchange *exchange, const struct api_error *error)
     exchange->http = NULL;
 }
 
+bool exchange_is_over_quota(err_t e)
+{
+    return err_code(e) == ERR_BUSY && strstr(err_text(e), QUOTA_REMARK_PREFIX);
+}
+
 void exchange_fail(struct exchange *exchange, err_t e)
 {
     struct admin_error classified = admin_classify_error(err_code(e), slice_text(err_text(e)));
     struct api_error error = api_error_of(&classified);
-    if (err_code(e) == ERR_BUSY)
+    if (exchange_is_over_quota(e))
         error = (struct api_error){429, "TOO_MANY_REQUESTS", slice_text(err_text(e))};
     send_error(exchange, &error);
     err_free(e);

@@ -81,6 +81,8 @@ void exchange_refuse(struct exchange *exchange, int status, const char *code, er
 /* Returns NULL for SUCCESS, and else the refusal in the form that exchange_fail() classifies.
  * MESSAGE_ILLEGAL stands only for a message that is too large. */
 err_t exchange_error_of(const struct frame *reply) MUST_CHECK;
+/* A connection to a broker can be BUSY too, even after a message was stored. */
+bool exchange_is_over_quota(err_t e);
 /* Returns what the sends of this call work with. */
 struct sender_context exchange_sender_context(struct exchange *exchange);
 /* Returns NULL for no credentials. */

@@ -101,7 +101,7 @@ static void refuse(struct exchange *exchange, err_t e)
     struct admin_error cause = admin_classify_error(err_code(e), slice_text(err_text(e)));
     struct api_error error = api_error_of(&cause);
     const char *text = "the cluster cannot store the message at present; try again";
-    if (err_code(e) == ERR_BUSY) {
+    if (exchange_is_over_quota(e)) {
         error = (struct api_error){429, "TOO_MANY_REQUESTS"};
         text = "the webhook is called too often; try again later";
     } else if (cause.kind == ADMIN_ERROR_NOT_FOUND || cause.kind == ADMIN_ERROR_RIGHTS ||
