@@ -4,7 +4,6 @@
 #include "app/host.h"
 #include "base/log.h"
 #include "console/console.h"
-#include "console/path_prefix.h"
 #include "net/loop.h"
 #include "net/loop_meter.h"
 #include "os/network.h"
@@ -22,7 +21,7 @@ struct hosted_console {
     struct console *console; /* Belongs to the loop. */
     struct mail stop;
     struct addr bound;
-    char prefix[PATH_PREFIX_MAX_BYTES + 1];
+    char *prefix;
     struct certificate *certificate; /* NULL: the port has no TLS. */
     struct certificate *outgoing;    /* NULL: the cluster is called in plaintext. */
     struct tls_endpoint tls;
@@ -100,14 +99,12 @@ static char *list_hosts(const struct config *c)
 static err_t open_console(struct hosted_console *h, const struct hosted_console_options *o)
 {
     const struct config *c = o->config;
-    snprintf(h->prefix, sizeof h->prefix, "%.*s",
-             SLICE_ARG(path_prefix_of(c->skylark.console_prefix)));
     char *hosts = list_hosts(c);
     struct console_options options = {
         .loop = h->loop,
         .port_tls = &h->tls,
         .hosts = hosts,
-        .path_prefix = h->prefix,
+        .path_prefix = c->skylark.console_prefix,
         .version = SKYLARK_VERSION,
         .cluster = {.namesrv = o->is_alone ? c->edge.namesrv_addr : c->broker.namesrv_addr,
                     .tls = certificate_tls(h->outgoing),
@@ -118,6 +115,7 @@ static err_t open_console(struct hosted_console *h, const struct hosted_console_
     err_t e = choose_address(o, &options.at);
     if (!e) e = console_new(&options, &h->console);
     if (!e) h->bound = console_addr(h->console);
+    if (!e) h->prefix = must_strdup(console_prefix(h->console));
     free(hosts);
     return e;
 }
@@ -175,6 +173,7 @@ void hosted_console_free(struct hosted_console *h)
     certificate_free(h->certificate);
     certificate_free(h->outgoing);
     real_loop_free(h->loop);
+    free(h->prefix);
     free(h);
 }
 

@@ -41,7 +41,7 @@ static void reply_with_prefix(struct http_call *call, const char *type, struct s
         size_t before = (size_t)(at - rest.p) + 1;
         buf_put(&text, rest.p, before);
         buf_put_text(&text, prefix);
-        rest = slice_skip(rest, before);
+        rest = slice_of(at + 1, rest.n - before);
     }
     buf_put_slice(&text, rest);
     http_reply(call, 200, type, buf_slice(&text));

@@ -151,6 +151,11 @@ struct addr console_addr(const struct console *console)
     return http_addr(console->http);
 }
 
+const char *console_prefix(const struct console *console)
+{
+    return console->prefix;
+}
+
 void console_free(struct console *console)
 {
     if (!console) return;

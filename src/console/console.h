@@ -42,6 +42,8 @@ err_t console_check_prefix(const char *setting) MUST_CHECK;
 /* Listens. Errors: NETWORK, ADDRESS. */
 err_t console_new(const struct console_options *options, struct console **out) MUST_CHECK;
 struct addr console_addr(const struct console *console);
+/* Returns the path prefix without a final slash; it may be empty. */
+const char *console_prefix(const struct console *console);
 /* Closes all connections and ends all sessions. NULL is fine. */
 void console_free(struct console *console);
 

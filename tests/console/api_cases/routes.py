@@ -205,7 +205,7 @@ def status_on_java(target, usual):
         return 404
     lacking = r"/(users|permissions|audit|why|timers/|transactions|groups/\w+/classes)"
     is_lacking = re.match(lacking, target) or re.match(r"/(mirrors|rules|webhooks|mqtt)", target)
-    return 501 if is_lacking or re.search(r"/(dismiss|resize|drain)\b", target) else usual
+    return 501 if is_lacking or re.search(r"/(dismiss|history|resize|drain)\b", target) else usual
 
 
 @suite.case

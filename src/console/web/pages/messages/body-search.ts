@@ -2,7 +2,7 @@
 
 import { button } from "../../components/button";
 import { errorNotice } from "../../components/error";
-import { progressBar, row, showCommand, stack } from "../../components/layout";
+import { progressBar, showCommand, stack } from "../../components/layout";
 import { emptyState, failuresNotice, notice } from "../../components/notice";
 import { grid } from "../../components/table";
 import { badge, muted } from "../../components/values";
