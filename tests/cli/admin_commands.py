@@ -237,7 +237,7 @@ LINES = [
     ("queryMsgTraceById -i KEY1 -t Traces", "Pub   P              127.0.0.1   2026-11-30T12:40:45.070Z  7          success"),
     ("checkMsgSendRT -t Orders -a 3", "avgRT"), ("sendMsgStatus -b b-1 -c 2", "SEND_OK"), ("clusterRT -a 3", "b-1"), ("queryCq -t Orders -q 0 -i 0 -c 2", "physicOffset"),
     ("decodeMessageId -i {id}", "commitLogOffset"), ("timer list", "no timers"), ("timer cancel Orders {handle}", "message recalled; it will not be delivered"),
-    ("dlq list", "billing"), ("dlq show billing", "DEAD1"), ("dlq edit billing DEAD1 --body new --to-topic", "1 of 1 sent"), ("dlq resend billing DEAD1", "1 of 1 sent"), ("dlq resend billing --all --again --yes", "1 of 1 sent"),
+    ("dlq list", "billing"), ("dlq show billing", "DEAD1"), ("dlq edit billing DEAD1 --body new --to-topic --again", "1 of 1 sent"), ("dlq resend billing DEAD1", "1 of 1 sent"), ("dlq resend billing --all --again --yes", "1 of 1 sent"),
     ("dlq dismiss billing DEAD1", "1 of 1 dismissed"), ("dlq export billing --format csv", "dismissed"),
     ("topic history Orders", ""), ("group history billing", ""),
     ("message browse Orders --tags red --limit 2 --from beginning", "KEY1"),

@@ -80,7 +80,10 @@ test("shows_who_holds_which_queue_and_who_is_idle", async (t) => {
     await holders.allTextContents(),
     queues.filter(({ topic }) => topic === "Emails").map(({ holder }) => holder),
   );
-  const idle = tableOf(tab, "Members").getByRole("row", { name: /Idle$/ }).locator("code").first();
+  const idle = tableOf(tab, "Members")
+    .getByRole("row", { name: /Idle Running info/ })
+    .locator("code")
+    .first();
   assert.equal(await idle.textContent(), members.find((member) => member.idle).clientId);
   await tab.sees(`mailer-2${HOSTILE}`);
 

@@ -51,6 +51,7 @@ static const struct param edit_params[] = {
     {"group", NULL, PARAM_WORD, "GROUP", NULL},
     {"id", NULL, PARAM_WORD, "ID", NULL},
     EDIT_PARAMS,
+    {"again", NULL, PARAM_SWITCH, NULL, "Also take a letter that was resent or dismissed."},
     {"to-topic", NULL, PARAM_SWITCH, NULL, "Send to the original topic, for all of its groups."},
     {.name = NULL},
 };
@@ -117,7 +118,8 @@ const struct command dlq_commands[] = {
              "    --body-file order.json\n",
      .result = "message sent:int marked:int resent:[msgId topic queueOffset:int]",
      .routes = API_ROUTES({"POST", "/dead-letters/{group}/{id}/edit", "editDeadLetter",
-                           API_PARAMS(API_GROUP, API_MESSAGE_ID, API_EDIT, {"toTopic", API_BOOLEAN})})},
+                           API_PARAMS(API_GROUP, API_MESSAGE_ID, API_EDIT, {"toTopic", API_BOOLEAN},
+                                      {"again", API_BOOLEAN})})},
     {.name = "dlq dismiss", .params = dismiss_params, .start = letters_dismiss, .timeout_ms = 600000,
      .is_harmless = is_not_of_all,
      .asks = "dismisses all pending dead letters of this group:",

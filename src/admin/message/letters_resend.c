@@ -47,7 +47,7 @@ static void fail_edit(struct job *j)
         message_fail_as_first_failure(j);
     } else {
         job_fail(j, err_new(ERR_REFUSED, "the dead letter was resent or dismissed already; name it "
-                                         "by its offsetId to send it again"));
+                                         "by its offsetId, or add --again"));
     }
 }
 

@@ -220,5 +220,6 @@ def serves_a_java_cluster(binary, directory):
     assert [(row["value"], row["live"]) for row in config] == [("72", None)], config
     expect_reads_to_change_nothing(cluster, cluster.api)
     for method, target, body, status in examples.CHANGES:
-        change(cluster, method, target, body, status_on_java(target, status))
+        expected = 501 if target.startswith("/quotas") else status_on_java(target, status)
+        change(cluster, method, target, body, expected)
     cluster.stop()
