@@ -98,7 +98,7 @@ static void listen_forwarding(struct grpc_fixture *f, const struct addr *at)
     f->service_loop = sim_loop_new(f->service_process);
     local_open_pair(f->loop, f->service_loop, &to_dispatcher, &to_server);
     f->server = grpc_server_new_forwarding(to_dispatcher, &f->options);
-    f->dispatcher = grpc_dispatcher_new(to_server, &(struct grpc_dispatcher_options){f->services, 3, &f->metrics, on_server_closed, f});
+    f->dispatcher = grpc_dispatcher_new(to_server, &(struct grpc_dispatcher_options){f->services, 3, &f->metrics, NULL, on_server_closed, f});
     EXPECT_OK(loop_listen(f->loop, at, &(struct listener_events){.accepted = on_accepted, .ctx = f->server}, &f->listener));
 }
 
