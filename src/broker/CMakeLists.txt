@@ -268,6 +268,7 @@ room(broker
     quota/quota_kind.c
     quota/requests.c
     quota/table.c
+    quota/table_shares.c
     relay/relay.c
     connections/connections.c
     replica_admin/controller.c

@@ -244,6 +244,12 @@ void gate_admit(struct gate *gate, struct gate_attempt *attempt)
     }
 }
 
+bool gate_is_locked(struct gate *gate)
+{
+    if (gate->state == LOCK_UNKNOWN) probe_ahead(gate);
+    return gate->state == LOCK_LOCKED;
+}
+
 /* --- lifetime --- */
 
 /* With authenticationByCertificate, an unsigned request would be made as the certificate's user. A

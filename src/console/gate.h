@@ -48,5 +48,7 @@ void gate_free(struct gate *gate);
 
 /* The attempt's `done` runs once, maybe before this returns. */
 void gate_admit(struct gate *gate, struct gate_attempt *attempt);
+/* Returns whether a login was needed at the last probe. Before the first, it starts one. */
+bool gate_is_locked(struct gate *gate);
 
 #endif

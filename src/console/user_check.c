@@ -98,8 +98,12 @@ static void note_entry(struct user_check *check, const struct survey_broker *bro
     check->has_entries = true;
     if (entry->source_ips.count) map_put(&check->bound_at, broker->name, check);
     if (!text_eq_nocase(entry->decision, "Allow")) return;
+    bool covers_cluster = !slice_starts(entry->resource, SLICE("Topic:")) &&
+                          !slice_starts(entry->resource, SLICE("Group:"));
     for (size_t i = 0; i < entry->actions.count; i++) {
         struct slice action = entry->actions.items[i];
+        if (covers_cluster && (text_eq_nocase(action, "Get") || text_eq_nocase(action, "All")))
+            check->result.facts.may_get_cluster = true;
         if (!text_eq_nocase(action, "Get") && !text_eq_nocase(action, "List"))
             check->may_change = true;
     }

@@ -23,7 +23,8 @@ enum user_verdict {
 struct user_facts {
     const char *type; /* "Super" or "Normal", as a literal; NULL: unknown. */
     bool is_read_only;
-    bool is_restricted; /* Every broker applies the user's ACL. */
+    bool is_restricted;   /* Every broker applies the user's ACL. */
+    bool may_get_cluster; /* An entry allows Get on some cluster. Another may deny it. */
 };
 
 struct user_check_result {

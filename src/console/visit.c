@@ -15,6 +15,7 @@ struct visit {
     struct http_request request;
     struct gate_attempt attempt;
     size_t body_max_bytes;
+    enum api_access access;
     void (*proceed)(struct visit *visit); /* After the gate's decision; it ends the visit. */
 };
 
@@ -266,6 +267,8 @@ static void call_api(void *ctx, int status, const char *why, struct slice body)
                                   .credentials = &visit->attempt.credentials};
     if (is_admitted(visit) && !visit->attempt.is_open)
         request.user = slice_text(visit->attempt.credentials.access_key);
+    if (visit->access == API_ACCESS_TOKEN)
+        request.has_authentication = gate_is_locked(visit->context->gate);
     api_serve(visit->context->api, visit->call, &request);
     if (inflated.n) explicit_bzero(inflated.p, inflated.n); /* It may hold a password. */
     buf_done(&inflated);
@@ -289,13 +292,28 @@ static size_t body_limit(struct slice path)
     return is_send ? VISIT_MESSAGE_MAX_BYTES : VISIT_JSON_MAX_BYTES;
 }
 
+static bool is_import(const struct visit *visit)
+{
+    return has_method(visit, "POST") &&
+           slice_starts(visit->request.path, SLICE(API_PREFIX "/definitions/"));
+}
+
+/* Every import reads the brokers' settings, but only after its costly parsing. */
+static bool may_import(const struct gate_attempt *attempt)
+{
+    const struct user_facts *facts = &attempt->result.facts;
+    return attempt->is_open || !facts->is_restricted || facts->may_get_cluster;
+}
+
 /* The body is read only now, so a visitor who has not logged in gets no memory for one. */
 static void read_body_if_admitted(struct visit *visit)
 {
-    if (is_admitted(visit))
-        read_body(visit, body_limit(visit->request.path));
-    else
+    if (!is_admitted(visit))
         refuse_attempt(visit);
+    else if (is_import(visit) && !may_import(&visit->attempt))
+        refuse(visit, 403, "FORBIDDEN", "an import of definitions needs Get on the cluster");
+    else
+        read_body(visit, body_limit(visit->request.path));
 }
 
 void visit_refuse_input(struct http_call *call, int status, const char *why)
@@ -314,15 +332,16 @@ void visit_start(struct visit_context *context, struct http_call *call,
 {
     struct visit *visit = must_alloc(sizeof *visit);
     *visit = (struct visit){.context = context, .call = call, .request = *request};
-    enum api_access access = api_access_of(request->method, request->path);
+    visit->access = api_access_of(request->method, request->path);
     if (slice_eq(request->path, SLICE(API_PREFIX "/session"))) {
         serve_session(visit);
     } else if (slice_eq(request->path, SLICE(API_PREFIX "/openapi.json"))) {
         call_api(visit, 0, NULL, SLICE(""));
-    } else if (access == API_ACCESS_TOKEN) {
+    } else if (visit->access == API_ACCESS_TOKEN) {
         read_body(visit, VISIT_WEBHOOK_MAX_BYTES);
     } else {
-        visit->attempt.is_frequent = access == API_ACCESS_MESSAGING;
+        visit->attempt.is_frequent = visit->access == API_ACCESS_MESSAGING;
+        visit->attempt.wants_facts = is_import(visit);
         find_credentials(visit);
         ask_gate(visit, read_body_if_admitted);
     }

@@ -1,7 +1,9 @@
 #include "broker/classes/classes.h"
 #include "broker/filters/filters.h"
 #include "broker/handlers.h"
+#include "broker/members/growth.h"
 #include "broker/quota/creation.h"
+#include "broker/quota/table_shares.h"
 #include "rpc/reply.h"
 
 #include "codec/body/body_check_client.h"
@@ -35,6 +37,7 @@ static err_t take_consumer(struct broker *b, const struct call *call, struct cli
 {
     if (b->cfg->broker.reject_pull_consumer && h->type == CONSUME_ACTIVELY) return NULL;
     err_t e = classes_check_name(b, h->group);
+    if (!e && call->principal.user_id) e = table_shares_check_client(b, call, members_consumer_growth(&b->members, c, h));
     if (e) return e;
     const struct group *group = NULL;
     err_drop(creation_find_group(b, call, h->group, &group), "a quota never fails a heartbeat");
@@ -47,12 +50,21 @@ static err_t take_consumer(struct broker *b, const struct call *call, struct cli
     return e ? e : classes_admit_member(b, c->conn, h->group);
 }
 
+static err_t take_producer(struct broker *b, const struct call *call, struct client *c, struct slice group)
+{
+    if (!group.n) return NULL;
+    err_t e = call->principal.user_id ? table_shares_check_client(b, call, members_producer_growth(&b->members, c, group)) : NULL;
+    if (!e) members_producer(&b->members, c, group);
+    return e;
+}
+
 /* All groups of a heartbeat, also behind one that is refused; the first error counts. */
-static err_t take_consumers(struct broker *b, const struct call *call, struct client *c, const struct heartbeat *hb, bool *must_tell)
+static err_t take_groups(struct broker *b, const struct call *call, struct client *c, const struct heartbeat *hb, bool *must_tell)
 {
     err_t first = NULL;
-    for (size_t i = 0; i < hb->consumers.count; i++) {
-        err_t e = take_consumer(b, call, c, hb, &hb->consumers.items[i], must_tell);
+    for (size_t i = 0; i < hb->consumers.count + hb->producers.count; i++) {
+        err_t e = i < hb->consumers.count ? take_consumer(b, call, c, hb, &hb->consumers.items[i], must_tell)
+                                          : take_producer(b, call, c, hb->producers.items[i - hb->consumers.count].group);
         if (first) err_drop(e, "only the first error is reported");
         else first = e;
     }
@@ -116,9 +128,8 @@ void handle_heartbeat(struct broker *b, struct call *call)
     struct client *c = members_client(&b->members, call, hb.client_id);
     c->principal = call->principal;
     bool must_tell = hb.fingerprint == 0;   /* a heartbeat of the first kind always gets "true" */
-    e = take_consumers(b, call, c, &hb, &must_tell);
-    for (size_t i = 0; i < hb.producers.count; i++)
-        if (hb.producers.items[i].group.n) members_producer(&b->members, c, hb.producers.items[i].group);
+    e = take_groups(b, call, c, &hb, &must_tell);
+    table_shares_count_client(b, call);
     if (e) call_fail(call, e);
     else reply_when_classes_saved(b, call, &hb, must_tell);
     arena_done(&arena);
@@ -133,6 +144,7 @@ void handle_unregister_client(struct broker *b, struct call *call)
         return;
     }
     members_leave(&b->members, call->conn, h.producer_group, h.consumer_group);
+    table_shares_count_client(b, call);
     call_reply_ok(call);
 }
 

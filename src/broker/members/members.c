@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "broker/members/agreement.h"
+#include "broker/members/growth.h"
 #include "broker/members/tally.h"
 #include "broker/members/view.h"
 
@@ -153,20 +154,26 @@ static void free_group_if_empty(struct members *m, struct member_group *g)
     free(g);
 }
 
-/* Walks over the client's groups and the group's clients in step: one of them is nearly always short. Heartbeats name their
- * groups in the same order each time, so what was found goes to the end and the next one is at the front. */
-static struct member *find_member(struct list *of_client, struct member_group *g, const struct client *c)
+/* Walks over the client's groups and the group's clients in step: one of them is nearly always short. */
+static struct member *peek_member(struct list *of_client, struct member_group *g, const struct client *c)
 {
     struct list_node *mine = of_client->head.next, *theirs = g->members.head.next;
     for (; mine != &of_client->head && theirs != &g->members.head; mine = mine->next, theirs = theirs->next) {
         struct member *one = LIST_OWNER(mine, struct member, in_client);
         if (one->group != g) one = MEMBER_OF(theirs);
-        if (one->client != c) continue;
-        list_remove(&one->in_client);
-        list_add(of_client, &one->in_client);
-        return one;
+        if (one->client == c) return one;
     }
     return NULL;
+}
+
+/* Heartbeats name their groups in the same order each time, so what was found goes to the end and the next one is at the front. */
+static struct member *find_member(struct list *of_client, struct member_group *g, const struct client *c)
+{
+    struct member *one = peek_member(of_client, g, c);
+    if (!one) return NULL;
+    list_remove(&one->in_client);
+    list_add(of_client, &one->in_client);
+    return one;
 }
 
 /* --- the memory budget --- */
@@ -192,11 +199,29 @@ static void count_member(struct member *one, size_t bytes)
     memory_recount(MEMORY_TABLES, &one->counted_bytes, bytes);
 }
 
-static err_t check_growth(const struct client *c, size_t from_bytes, size_t to_bytes)
+static size_t limited_growth(const struct client *c, size_t from_bytes, size_t to_bytes)
 {
     size_t more = to_bytes > from_bytes ? to_bytes - from_bytes : 0;
-    if (!more || (c ? c->counted_bytes : 0) + more <= SMALL_CLIENT_BYTES) return NULL;
-    if (memory_level(MEMORY_TABLES, more) < MEMORY_TIGHT) return NULL;
+    return (c ? c->counted_bytes : 0) + more <= SMALL_CLIENT_BYTES ? 0 : more;
+}
+
+size_t members_consumer_growth(struct members *m, struct client *c, const struct heartbeat_consumer *h)
+{
+    struct member_group *g = map_get(&m->consumers, h->group);
+    const struct member *one = g ? peek_member(&c->consumers, g, c) : NULL;
+    return limited_growth(c, one ? one->counted_bytes : 0, estimate_consumer(h));
+}
+
+size_t members_producer_growth(struct members *m, struct client *c, struct slice group)
+{
+    struct member_group *g = map_get(&m->producers, group);
+    return g && peek_member(&c->producers, g, c) ? 0 : limited_growth(c, 0, MEMBER_BYTES);
+}
+
+static err_t check_growth(const struct client *c, size_t from_bytes, size_t to_bytes)
+{
+    size_t more = limited_growth(c, from_bytes, to_bytes);
+    if (!more || memory_level(MEMORY_TABLES, more) < MEMORY_TIGHT) return NULL;
     return memory_refuse(MEMORY_TABLES, "further groups or subscriptions of a client are refused");
 }
 

@@ -5,6 +5,7 @@
 #include "broker/handlers.h"
 #include "broker/quota/limits.h"
 #include "broker/quota/rates.h"
+#include "broker/quota/table_shares.h"
 #include "broker/quota/usage.h"
 #include "codec/remoting/quota_refusal.h"
 #include "codec/remoting/request_facts.h"
@@ -30,6 +31,7 @@ struct holdings {
     struct list reports; /* Holders, by reported_ms. */
     struct connection_shares connections;
     struct pool slots[WAIT_KINDS], memory, locks;
+    struct table_shares tables;
 };
 
 /* --- holders --- */
@@ -340,6 +342,11 @@ struct pool *holdings_lock_pool(struct broker *b)
     return &feature_holdings(b)->locks;
 }
 
+struct table_shares *holdings_table_shares(struct broker *b)
+{
+    return &feature_holdings(b)->tables;
+}
+
 static void expire_reports(struct broker *b)
 {
     LIST_EACH(&feature_holdings(b)->reports, node) {
@@ -347,6 +354,12 @@ static void expire_reports(struct broker *b)
         if (tasks_mono_ms(b->tasks) - holder->reported_ms < REPORT_LIFETIME_MS) return;
         clear_holder(holder);
     }
+}
+
+static void on_tick(struct broker *b)
+{
+    expire_reports(b);
+    table_shares_sweep(b);
 }
 
 static void forget_connection(struct broker *b, struct rpc_conn *conn)
@@ -360,6 +373,7 @@ static void forget_connection(struct broker *b, struct rpc_conn *conn)
     }
     free_holders(first);
     connection_shares_forget(&all->connections, id);
+    table_shares_forget_client(&all->tables, id);
 }
 
 static err_t open_holdings(struct broker *b)
@@ -379,6 +393,7 @@ static err_t close_holdings(struct broker *b, bool offsets_saved)
     }
     pool_done(&all->memory);
     pool_done(&all->locks);
+    table_shares_done(&all->tables);
     return NULL;
 }
 
@@ -386,6 +401,6 @@ const struct feature holdings_feature = {
     .state_bytes = sizeof(struct holdings),
     .open = open_holdings,
     .close = close_holdings,
-    .tick = expire_reports,
+    .tick = on_tick,
     .conn_closed = forget_connection,
 };

@@ -43,5 +43,6 @@ void holdings_end_wait(struct broker *b, struct wait_claim *claim);
 
 /* Returns what each user holds of the table of queue locks. */
 struct pool *holdings_lock_pool(struct broker *b);
+struct table_shares *holdings_table_shares(struct broker *b);
 
 #endif

@@ -13,6 +13,7 @@
 #include "broker/master_slave/master_slave.h"
 #include "broker/mqtt/producers.h"
 #include "broker/quota/rates.h"
+#include "broker/quota/table_shares.h"
 #include "broker/write_gate.h"
 
 #include "base/log.h"
@@ -191,7 +192,8 @@ static err_t send_one(struct broker *b, struct call *call, const struct send_hea
     int64_t reply_at_ms = 0;
     if (e || !charge(b, call, h, (struct quota_cost){1, (int64_t)call->body.n}, &reply_at_ms)) return e;
     intake_message(b, call, h, topic, &known, &m, &unique_key);
-    e = intake_is_half(h, &known) ? intake_half(b, call, h, &known, &m, &text) : intake_delay(b, &m, &known, &text);
+    if (call->principal.user_id) e = table_shares_claim_queues(b, call, h, m.further_queues);
+    if (!e) e = intake_is_half(h, &known) ? intake_half(b, call, h, &known, &m, &text) : intake_delay(b, &m, &known, &text);
     struct pending_send *p = e ? NULL : pending_new(b, call, h, unique_key, reply_at_ms);
     if (!e) intake_recall_handle(b, &m, h->topic, unique_key, &p->recall_handle);
     if (!e) e = write_gate_append(b, &m, 1, intake_wait(b, &known), send_done, p, &p->appended);
@@ -321,6 +323,7 @@ static err_t send_batch(struct broker *b, struct call *call, const struct send_h
         ? err_new(ERR_MESSAGE_ILLEGAL,
                   "transactional messages cannot be sent in a batch; send them one at a time")
         : read_batch(b, call, h, topic, &messages);
+    if (!e && call->principal.user_id) e = table_shares_claim_queues(b, call, h, SLICE(""));
     int64_t reply_at_ms = 0;
     if (e || !charge(b, call, h, cost_of(&messages), &reply_at_ms)) {
         buf_done(&messages);

@@ -18,7 +18,7 @@ struct api {
     struct api_options options;
     struct list calls;
     size_t call_count, download_count;
-    struct pool call_pool;
+    struct pool call_pool, download_pool;
     struct api_operations operations;
     struct messaging *messaging;
 };
@@ -33,7 +33,7 @@ struct api_call {
     struct buf command; /* The shown line. */
     struct admin_run *run;
     struct api_rows rows;
-    struct pool_claim claim;
+    struct pool_claim claim, download_claim;
 };
 
 static void release_call(void *ctx)
@@ -51,6 +51,7 @@ static void free_call(struct api_call *call)
     list_remove(&call->node);
     call->api->call_count--;
     pool_claim_release(&call->claim);
+    pool_claim_release(&call->download_claim);
     call->api->download_count -= call->input.route->kind == API_DOWNLOAD;
     admin_run_free_then(call->run, release_call, call);
 }
@@ -74,6 +75,7 @@ void api_free(struct api *api)
     api_operations_done(&api->operations);
     messaging_free(api->messaging);
     pool_done(&api->call_pool);
+    pool_done(&api->download_pool);
     free(api);
 }
 
@@ -154,7 +156,10 @@ static void start_call(struct api *api, struct http_call *http, struct api_input
     list_add(&api->calls, &call->node);
     api->call_count++;
     pool_claim_set(&call->claim, &api->call_pool, request->user, 1);
-    api->download_count += input->route->kind == API_DOWNLOAD;
+    if (input->route->kind == API_DOWNLOAD) {
+        api->download_count++;
+        pool_claim_set(&call->download_claim, &api->download_pool, request->user, 1);
+    }
     api_invocation_print(&call->input, &api->options, &call->command);
     const char *probe = input->route->probe.command;
     if (!probe) {
@@ -191,9 +196,10 @@ enum api_access api_access_of(struct slice method, struct slice path)
     return route->kind == API_WEBHOOK ? API_ACCESS_TOKEN : API_ACCESS_MESSAGING;
 }
 
-static bool admit_download(const struct api *api)
+static bool admit_download(const struct api *api, struct slice user)
 {
-    if (api->download_count * DOWNLOAD_BYTES < memory_budget_cap(SIZE_MAX, 4) &&
+    size_t most = (memory_budget_cap(SIZE_MAX, 4) - 1) / DOWNLOAD_BYTES + 1;
+    if (pool_admits(&api->download_pool, user, 1, (int64_t)(most - api->download_count)) &&
         memory_level(MEMORY_OUTPUT, 0) < MEMORY_HALF)
         return true;
     memory_note_refusal(MEMORY_OUTPUT, "a download is refused");
@@ -215,7 +221,7 @@ void api_serve(struct api *api, struct http_call *call, const struct api_request
         api_operations_serve(&api->operations, call, &input, request->credentials->access_key);
     } else if (!pool_admits(&api->call_pool, request->user, 1,
                             API_CALLS_MAX - (int64_t)api->call_count) ||
-               (input.route->kind == API_DOWNLOAD && !admit_download(api))) {
+               (input.route->kind == API_DOWNLOAD && !admit_download(api, request->user))) {
         http_add_header(call, "Retry-After", SLICE("1"));
         api_reply_error(call, 429, "TOO_MANY_REQUESTS", "too many calls are under way; try again");
     } else {

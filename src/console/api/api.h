@@ -37,7 +37,8 @@ struct api_request {
     struct slice content_type;
     struct slice body;
     const struct admin_credentials *credentials; /* An empty access key: requests are unsigned. */
-    struct slice user; /* Whom the brokers have confirmed; empty without authentication. */
+    struct slice user;       /* Whom the brokers have confirmed; empty without authentication. */
+    bool has_authentication; /* Of a webhook call: whether the cluster has users. */
     struct addr remote;
 };
 

@@ -34,6 +34,13 @@ enum exchange_kind exchange_kind_of(const struct api_input *input)
     }
 }
 
+struct slice exchange_holder_of(const struct exchange_start *start)
+{
+    if (exchange_kind_of(start->input) == EXCHANGE_WEBHOOK && start->request->has_authentication)
+        return api_input_value(start->input, "topic");
+    return start->request->user;
+}
+
 int64_t exchange_bytes_of(const struct exchange_start *start)
 {
     const struct api_request *request = start->request;
@@ -66,7 +73,7 @@ void exchange_init(struct exchange *exchange, const struct exchange_start *start
     addr_format_ip(&start->request->remote, exchange->client);
     list_add(&start->messaging->exchanges, &exchange->node);
     pool_claim_set(&exchange->claim, &start->messaging->pools[exchange_kind_of(start->input)],
-                   start->request->user, exchange_bytes_of(start));
+                   exchange_holder_of(start), exchange_bytes_of(start));
     if (start->load) load_claim_take(&exchange->connection, start->load, LOAD_CONNECTIONS);
     count(exchange, 1);
 }

@@ -59,6 +59,8 @@ struct exchange_start {
 };
 
 enum exchange_kind exchange_kind_of(const struct api_input *input);
+/* Returns whose share the call uses: the user's, or for a webhook the topic's. May be empty. */
+struct slice exchange_holder_of(const struct exchange_start *start);
 /* Returns the amount of the call's claim. */
 int64_t exchange_bytes_of(const struct exchange_start *start);
 

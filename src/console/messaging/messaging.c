@@ -60,12 +60,12 @@ static const char *find_excess_calls(const struct exchange_start *start, enum ex
 {
     const struct messaging *messaging = start->messaging;
     const struct pool *pool = &messaging->pools[kind];
-    struct slice user = start->request->user;
+    struct slice user = exchange_holder_of(start);
     int64_t extra = http_extra_capacity(start->http), count = messaging->counts[kind];
     if (kind == EXCHANGE_RECEIVE &&
         !pool_admits_claim(pool, user, MESSAGING_RECEIVES_MAX + extra - count))
         return "too many receives are waiting; try again";
-    if (kind == EXCHANGE_WEBHOOK && count >= MESSAGING_WEBHOOKS_MAX)
+    if (kind == EXCHANGE_WEBHOOK && !pool_admits_claim(pool, user, MESSAGING_WEBHOOKS_MAX - count))
         return "too many webhook calls are under way; try again";
     if ((kind == EXCHANGE_PUBLISH && !pool_admits_claim(pool, user, MESSAGING_CALLS_MAX - count)) ||
         !pool_admits_claim(pool, user, MESSAGING_CALLS_MAX + extra - messaging->exchange_count))
@@ -76,7 +76,7 @@ static const char *find_excess_calls(const struct exchange_start *start, enum ex
 static const char *find_excess_bytes(const struct exchange_start *start, enum exchange_kind kind)
 {
     const struct pool *pool = &start->messaging->pools[kind];
-    struct slice user = start->request->user;
+    struct slice user = exchange_holder_of(start);
     int64_t bytes = exchange_bytes_of(start);
     if (kind != EXCHANGE_RECEIVE) {
         int64_t available = MESSAGING_BODY_BYTES_MAX - start->messaging->body_bytes;

@@ -18,7 +18,8 @@ struct user_limits {
     struct map users; /* connection id -> struct connection_user */
     struct connection_shares connections;
     struct pool memory;
-    struct buf closing; /* The ids of gRPC connections, as uint64_t. */
+    struct pool refused; /* The memory of calls beyond that share, until they are answered. */
+    struct buf closing;  /* The ids of gRPC connections, as uint64_t. */
     struct timer close;
 };
 
@@ -136,6 +137,26 @@ static bool moves_messages(const struct rpc_row *rpc)
            rpc->handle == serve_pull_message;
 }
 
+/* A paused call gives up its body, but still takes memory from other users. So only some pause. */
+static void refuse_for_memory(struct request *r, struct slice user)
+{
+    enum { PAUSED_CALL_BYTES = 2 << 10, PAUSED_MAX_BYTES = 4 << 20, BUDGET_PARTS = 128 };
+    static const char text[] =
+        "the user has reached its share of the memory for requests (memoryBudgetBytes)";
+    struct pool *refused = &r->proxy->user_limits->refused;
+    size_t bytes = PAUSED_CALL_BYTES + r->arena.total;
+    if ((size_t)pool_held(refused, user) + bytes >
+        memory_budget_cap(PAUSED_MAX_BYTES, BUDGET_PARTS)) {
+        request_refuse(r, V2_CODE_TOO_MANY_REQUESTS, "%s", text);
+        return;
+    }
+    free(r->bytes);
+    r->bytes = NULL;
+    memory_recount(MEMORY_REQUESTS, &r->counted_bytes, bytes);
+    pool_claim_set(&r->memory_claim, refused, user, (int64_t)bytes);
+    request_refuse_slowly(r, slice_text(text));
+}
+
 void user_limits_serve(struct request *r)
 {
     struct user_limits *limits = r->proxy->user_limits;
@@ -145,9 +166,7 @@ void user_limits_serve(struct request *r)
         return;
     }
     if (!pool_admits_memory(&limits->memory, user, MEMORY_REQUESTS, r->counted_bytes)) {
-        request_refuse(
-            r, V2_CODE_TOO_MANY_REQUESTS,
-            "the user has reached its share of the memory for requests (memoryBudgetBytes)");
+        refuse_for_memory(r, user);
         return;
     }
     pool_claim_set(&r->memory_claim, &limits->memory, user, (int64_t)r->counted_bytes);
@@ -206,6 +225,7 @@ void user_limits_done(struct proxy *proxy)
     user_loads_free(limits->loads);
     connection_shares_done(&limits->connections);
     pool_done(&limits->memory);
+    pool_done(&limits->refused);
     buf_done(&limits->closing);
     free(limits);
     proxy->user_limits = NULL;
