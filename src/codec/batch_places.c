@@ -2,7 +2,6 @@
 
 #include "base/clamped.h"
 
-/* A distance stays right when a static topic translates the first offset. */
 void batch_places_put(struct buf *field, struct batch_place first, struct batch_place place)
 {
     if (field->n) buf_put_u8(field, ',');

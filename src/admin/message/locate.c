@@ -26,6 +26,7 @@ struct locating {
     int64_t log_offset;
     enum step step;
     int64_t held_end; /* A recall marker has its message's key; the message is before it. */
+    bool is_recalled; /* A rolled recall does not prove it: a resend may precede that. */
     const struct reply *failure;
     message_located *done;
 };
@@ -169,11 +170,12 @@ static void take_replies(struct job *j)
     if (l->step == STEP_VIEW_COPY && copy_is_recall(&f->message) &&
         f->message.log_offset < l->held_end) {
         l->held_end = f->message.log_offset;
+        l->is_recalled |= !copy_number(&f->message, "TIMER_ROLL_TIMES");
         l->step = STEP_HELD_COPY;
         ask_next(j, l);
         return;
     }
-    f->is_recalled = l->held_end < INT64_MAX;
+    f->is_recalled = l->is_recalled;
     if (l->failure) job_good(j, l->failure);
     l->done(j, l->inner_number ? choose_inner(j, f, l->inner_number) : f);
 }

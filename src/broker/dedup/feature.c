@@ -59,6 +59,7 @@ static void stop_dedup(struct broker *b)
     timer_stop(b->tasks, &dedup->poll);
     dedup_index_free(dedup->index);
     dedup->index = NULL;
+    map_done(&dedup->lines);
     dedup_hasher_done(&dedup->hasher);
 }
 

@@ -6,6 +6,7 @@
 #include "broker/transaction/transaction.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
+#include "codec/stored/timer_order.h"
 #include "codec/transaction_owner.h"
 #include "store/replica.h"
 #include "timer/timer.h"
@@ -81,7 +82,7 @@ static bool may_be_recalled(struct finder *f, const struct message *record)
     if (!slice_eq(record->topic, SLICE(TIMER_TOPIC))) return false;
     struct dedup_key key = dedup_key_of_recall(f->hasher, record);
     return record->store_ms / 1000 <= table->forgotten_s ||
-           dedup_table_find(table, dedup_key_hash(&key, DEDUP_RECALL)) != DEDUP_NO_OFFSET;
+           dedup_table_find(table, dedup_key_hash(&key, DEDUP_RECALL)) >= timer_order(record);
 }
 
 static bool read_candidate(struct finder *f, const struct dedup_item *item, enum dedup_kind kind,

@@ -2,6 +2,7 @@
 
 #include "broker/dedup/key.h"
 #include "broker/intake/half.h"
+#include "codec/stored/copy_place.h"
 
 #include <stdlib.h>
 
@@ -125,6 +126,9 @@ static bool take_record(struct store_tail *tail, const struct message *record)
     struct message m;
     for (struct slice rest = record->body; topic && dedup_next_message(record, &rest, &m);) {
         struct dedup_key key = dedup_key_of(&scan->hasher, &m);
+        /* A recall counts from its first record, if its rolled copy names that (timer_order.h). */
+        if (key.kind == DEDUP_RECALL && m.prepared_offset && copy_number(&m, "TIMER_ROLL_TIMES"))
+            continue;
         struct found found = {
             topic, {dedup_key_hash(&key, key.kind), m.log_offset, (uint32_t)(m.store_ms / 1000)}};
         if (key.kind != DEDUP_EXEMPT) buf_put(&scan->found, &found, sizeof found);

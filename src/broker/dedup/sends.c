@@ -1,7 +1,6 @@
 /* Takes a send apart, decides what becomes of it, and remembers what was stored. */
 #include "auth/guard.h"
 #include "broker/dedup/state.h"
-#include "broker/disk/disk.h"
 #include "broker/intake/half.h"
 #include "broker/intake/intake.h"
 #include "broker/write_gate.h"
@@ -80,12 +79,12 @@ static err_t check_gate(struct broker *b, const struct dedup_send *send)
 
 /* Returns false if it has taken the call. */
 static bool conclude(struct broker *b, struct call *call, const struct dedup_send *send,
-                     struct dedup_search search)
+                     const struct dedup_line *line, struct dedup_search search)
 {
     err_t e = NULL;
     switch (search.state) {
-    case SEARCH_WAITS: dedup_hold(b, call, search.awaited_end, send->wait); return false;
-    case SEARCH_COLD: return !disk_again(b, call);
+    case SEARCH_WAITS:
+    case SEARCH_COLD: dedup_hold(b, call, line, search, send->wait); return false;
     case SEARCH_TOO_LARGE:
         e = err_new(ERR_MESSAGE_ILLEGAL,
                     "the batch repeats stored messages of more than %d MiB; split it",
@@ -103,6 +102,16 @@ static void collect_new_messages(struct dedup_send *send)
         if (item->is_duplicate) continue;
         batch_put(&send->new_messages, item->flag, item->body, item->properties);
     }
+}
+
+/* Returns false if it has taken the call. Transactions get their order from their commits. */
+static bool search_in_order(struct broker *b, struct call *call, int32_t queue_id,
+                            struct dedup_send *send)
+{
+    struct dedup_line line = {rpc_conn_id(call->conn), (uintptr_t)send->topic, queue_id};
+    struct dedup_search search = {.state = SEARCH_WAITS};
+    if (send->is_half || !dedup_is_behind(b, &line)) search = dedup_find_first_copies(b, send);
+    return conclude(b, call, send, send->is_half ? NULL : &line, search);
 }
 
 bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *call,
@@ -126,11 +135,10 @@ bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *
     if (out->is_half && b->guard) out->user = guard_user_name(b->guard, &call->principal);
     if (out->is_half) out->group = properties_get(h->properties, HALF_PRODUCER_GROUP);
     if (!out->group.n) out->group = h->producer_group;
-    struct dedup_search search = dedup_find_first_copies(b, out);
     /* Nobody repeats a one-way send whose wait fails, so it is stored when in doubt. */
     if (call->oneway) {
-        if (search.state == SEARCH_COLD) store_forget_cold(b->store);
-    } else if (!conclude(b, call, out, search)) {
+        if (dedup_find_first_copies(b, out).state == SEARCH_COLD) store_forget_cold(b->store);
+    } else if (!search_in_order(b, call, h->queue_id, out)) {
         return false;
     }
     if (out->duplicates) collect_new_messages(out);
@@ -193,7 +201,7 @@ enum dedup_commit dedup_check_commit(struct broker *b, struct call *call, struct
     m.properties = buf_slice(&properties);
     m.topic = topic;
     read_single(b, &send, &m);
-    bool is_decided = conclude(b, call, &send, dedup_find_first_copies(b, &send));
+    bool is_decided = conclude(b, call, &send, NULL, dedup_find_first_copies(b, &send));
     dedup_send_done(&send);
     buf_done(&properties);
     if (!is_decided) return DEDUP_COMMIT_TAKEN;

@@ -11,9 +11,17 @@ struct dedup {
     struct dedup_hasher hasher;
     struct list held; /* in the order of arrival */
     size_t held_count;
+    struct map lines;    /* struct dedup_line -> struct list of its held sends, never empty */
     bool holds_for_load; /* Sends that waited for the index have not been dispatched again. */
     struct timer poll;
-    int64_t resumed_due_ms; /* The deadline of the request that is dispatched again now, or 0. */
+    struct held_call *resumed; /* The request that is dispatched again now, or NULL. */
+};
+
+/* Names the sends that keep their order (invariant DD6). It has no padding. */
+struct dedup_line {
+    uint64_t conn_id;
+    uint64_t topic; /* the address of its struct dedup_topic */
+    int64_t queue_id;
 };
 
 /* The result of a search for first copies. */
@@ -41,9 +49,13 @@ void dedup_keep_unique_key(struct dedup_send *send, struct dedup_item *item, str
 
 /* --- waiting.c --- */
 
-/* Takes the call, and dispatches it again when the index is loaded and the log is durable below
- * `log_end`. The call fails if that takes too long. */
-void dedup_hold(struct broker *b, struct call *call, int64_t log_end, enum store_wait wait);
+/* Returns whether an earlier send of the line is held. */
+bool dedup_is_behind(const struct broker *b, const struct dedup_line *line);
+/* Takes the call, and dispatches it again when it is the first of its line, the index is loaded,
+ * and the log is as durable or in memory as the search needs. The call fails if that takes too
+ * long. `line` may be NULL. */
+void dedup_hold(struct broker *b, struct call *call, const struct dedup_line *line,
+                struct dedup_search search, enum store_wait wait);
 /* Resumes the calls that need wait no longer; at the broker's stop, it fails them all. */
 void dedup_resume(void *broker);
 

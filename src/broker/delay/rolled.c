@@ -3,12 +3,13 @@
 #include "base/buf.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
+#include "codec/stored/timer_order.h"
 
 #include <stdlib.h>
 
 struct roll_digest {
     uint64_t properties, body;
-    int64_t born_ms, rolls;
+    int64_t born_ms, rolls, order;
 };
 
 /* A Java broker reorders the properties of a copy, so only those that identify it are used. */
@@ -24,7 +25,9 @@ static bool read_digest(struct slice record, struct roll_digest *out)
         buf_put_counted(&values, properties_get(m.properties, slice_text(names[i])));
     }
     slice_to_i32(properties_get(m.properties, SLICE("TIMER_ROLL_TIMES")), &rolls);
-    *out = (struct roll_digest){map_hash(buf_slice(&values)), map_hash(m.body), m.born_ms, rolls};
+    *out = (struct roll_digest){map_hash(buf_slice(&values)), map_hash(m.body), m.born_ms, rolls,
+                                timer_order(&m)};
+    if (copy_is_recall(&m)) out->order = TIMER_ORDER_UNKNOWN; /* A Java roll changes it. */
     buf_done(&values);
     return true;
 }
@@ -47,6 +50,10 @@ bool rolled_take(struct rolled *rolled, struct slice record)
     struct roll_digest digest;
     if (!rolled->copies.count || !read_digest(record, &digest)) return false;
     size_t *count = map_get(&rolled->copies, slice_of(&digest, sizeof digest));
+    if (!count) {
+        digest.order = TIMER_ORDER_UNKNOWN;
+        count = map_get(&rolled->copies, slice_of(&digest, sizeof digest));
+    }
     if (!count) return false;
     if (!--*count) free(map_remove(&rolled->copies, slice_of(&digest, sizeof digest)));
     return true;

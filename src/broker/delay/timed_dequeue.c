@@ -9,6 +9,7 @@
 #include "broker/write_gate.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
+#include "codec/stored/timer_order.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -150,6 +151,8 @@ static const char *make_message(struct timed *t, const struct timer_unit *u, str
     if (why) return why;
     out->properties = with_times(t, out->properties, u);
     if (u->flags & TIMER_ROLLS) {
+        struct message stored;
+        if (record_read(record, &stored) == RECORD_WHOLE) out->prepared_offset = timer_order(&stored);
         out->topic = SLICE(TIMER_TOPIC);
         out->queue_id = 0;
         out->batch_topic = false;
@@ -283,6 +286,7 @@ void timed_retry(struct timed *t)
 
 /* What one of the messages that take others back says. */
 struct deletion {
+    int64_t order;   /* the highest timer_order() of the recalls with this key */
     bool used;
     char topic[];
 };
@@ -304,6 +308,19 @@ static struct buf deletion_key(struct slice topic, struct slice key)
     return text;
 }
 
+static void note_recall(struct timed_slot *s, const struct message *m)
+{
+    struct slice topic = properties_get(m->properties, SLICE("REAL_TOPIC"));
+    struct buf key = deletion_key(topic, properties_get(m->properties, SLICE("TIMER_DEL_UNIQKEY")));
+    struct deletion *d = map_get(&s->deleted, buf_slice(&key));
+    if (!d) {
+        d = deletion_new(topic);
+        map_put(&s->deleted, buf_slice(&key), d);
+    }
+    if (timer_order(m) > d->order) d->order = timer_order(m);
+    buf_done(&key);
+}
+
 /* Messages that take others back. False: one is not in memory. */
 static bool collect_deletes(struct timed *t, struct timed_slot *s)
 {
@@ -313,28 +330,20 @@ static bool collect_deletes(struct timed *t, struct timed_slot *s)
         struct message m;
         if (!(u.flags & TIMER_DELETES) || u.flags & TIMER_ROLLS) continue;
         if (!get_record(t, &u, &record)) return false;
-        struct slice key = {NULL, 0}, topic = {NULL, 0};
-        if (record.bytes.n && record_read(record.bytes, &m) == RECORD_WHOLE && slice_eq(m.topic, SLICE(TIMER_TOPIC))) {
-            key = properties_get(m.properties, SLICE("TIMER_DEL_UNIQKEY"));
-            topic = properties_get(m.properties, SLICE("REAL_TOPIC"));
-        }
-        if (key.n) {
-            struct buf of_topic = deletion_key(topic, key);
-            free(map_put(&s->deleted, buf_slice(&of_topic), deletion_new(topic)));
-            buf_done(&of_topic);
-        }
+        bool is_read = record.bytes.n && record_read(record.bytes, &m) == RECORD_WHOLE;
+        if (is_read && slice_eq(m.topic, SLICE(TIMER_TOPIC)) && copy_is_recall(&m)) note_recall(s, &m);
         if (record.bytes.n) pin_release(&record);
     }
     return true;
 }
 
-/* A key that takes back messages of this topic; it has done so then. */
-static bool takes_back(struct timed_slot *s, struct slice key, struct slice topic)
+/* Returns whether a later recall has this key, and marks it as used. */
+static bool takes_back(struct timed_slot *s, struct slice key, struct slice topic, const struct message *m)
 {
     struct buf of_topic = deletion_key(topic, key);
     struct deletion *d = map_get(&s->deleted, buf_slice(&of_topic));
     buf_done(&of_topic);
-    if (!d) return false;
+    if (!d || d->order <= timer_order(m)) return false;
     d->used = true;
     return true;
 }
@@ -350,7 +359,7 @@ static bool is_deleted(struct timed_slot *s, struct slice record)
     buf_put_slice(&key, topic);
     buf_put_u8(&key, '+');
     buf_put_slice(&key, unique);
-    bool deleted = takes_back(s, unique, topic) || takes_back(s, buf_slice(&key), topic);
+    bool deleted = takes_back(s, unique, topic, &m) || takes_back(s, buf_slice(&key), topic, &m);
     buf_done(&key);
     return deleted;
 }

@@ -18,6 +18,7 @@
 #include "codec/stored/copy_place.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
+#include "codec/stored/timer_order.h"
 #include "meta/delay_offsets.h"
 #include "rpc/reply.h"
 
@@ -52,7 +53,7 @@ struct listing {
     int64_t level_offset; /* The level's next entry; 0 before its first batch. */
     int32_t source_rows;  /* The rows of this source, except those that roll. */
     int64_t deadline_ms;
-    struct map recalled; /* The set of "TOPIC+KEY". */
+    struct map recalled; /* "TOPIC+KEY" -> int64_t, the highest timer_order() of its recalls */
     struct disk_wait disk;
     struct mail next_turn;
     struct arena arena;
@@ -68,7 +69,7 @@ static void free_listing(struct listing *l)
     free(l->header);
     buf_done(&l->peek.units);
     buf_done(&l->candidates);
-    map_done(&l->recalled);
+    map_done_with(&l->recalled, free);
     arena_done(&l->arena);
     free(l);
 }
@@ -207,9 +208,14 @@ static void take_message(struct listing *l, const struct candidate *c, const str
     struct slice name =
         c->kind == CANDIDATE_RECALL ? SLICE("TIMER_DEL_UNIQKEY") : SLICE("UNIQ_KEY");
     struct slice key = recall_key(topic, properties_get(m->properties, name), &l->broker->scratch);
+    int64_t *recall = map_get(&l->recalled, key), order = timer_order(m);
     if (c->kind == CANDIDATE_RECALL) {
-        map_put(&l->recalled, key, l);
-    } else if (c->kind == CANDIDATE_LEVEL || !map_get(&l->recalled, key)) {
+        if (!recall) {
+            recall = must_zero(sizeof *recall);
+            map_put(&l->recalled, key, recall);
+        }
+        if (order > *recall) *recall = order;
+    } else if (c->kind == CANDIDATE_LEVEL || !recall || *recall <= order) {
         add_row(l, c, m);
     }
 }

@@ -12,12 +12,13 @@
 #include "broker/move/read.h"
 #include "codec/stored/copy_place.h"
 #include "codec/stored/properties.h"
+#include "codec/stored/timer_order.h"
 
 struct timer_move {
     struct move_batch *batch;
-    struct digest_table recalls;
-    struct digest_table rolls; /* int64_t: the queue offset of a message's last copy */
-    int64_t noted;             /* queue offsets of the timer topic */
+    struct digest_table recalls; /* int64_t: the highest timer_order() */
+    struct digest_table rolls;   /* int64_t: the queue offset of a message's last copy */
+    int64_t noted;               /* queue offsets of the timer topic */
     int64_t batch_end;
 };
 
@@ -39,10 +40,10 @@ static struct slice recall_key(struct broker *b, const struct message *m, struct
     return buf_slice(text);
 }
 
-static struct slice roll_key(struct broker *b, const struct message *m)
+static struct slice roll_key(struct broker *b, const struct message *m, int64_t order)
 {
     const int64_t numbers[] = {m->born_ms, m->body_crc, m->reconsume_times,
-                               copy_number(m, "REAL_QID")};
+                               copy_number(m, "REAL_QID"), order};
     recall_key(b, m, SLICE("UNIQ_KEY"));
     buf_put(&b->scratch, numbers, sizeof numbers);
     buf_put_slice(&b->scratch, properties_get(m->properties, CLASS_PROPERTY));
@@ -57,9 +58,12 @@ static bool note_replacement(void *ctx, struct slice record, const struct messag
     (void)record;
     if (!timed_is_pending(b, m)) return true;
     if (copy_is_recall(m)) {
-        fits = digest_table_add(&move->recalls, recall_key(b, m, SLICE("TIMER_DEL_UNIQKEY")));
+        int64_t *order =
+            digest_table_add(&move->recalls, recall_key(b, m, SLICE("TIMER_DEL_UNIQKEY")));
+        if (order && timer_order(m) > *order) *order = timer_order(m);
+        fits = order;
     } else if (copy_number(m, "TIMER_ROLL_TIMES")) {
-        int64_t *last = digest_table_add(&move->rolls, roll_key(b, m));
+        int64_t *last = digest_table_add(&move->rolls, roll_key(b, m, timer_order(m)));
         if (last) *last = m->queue_offset;
         fits = last;
     }
@@ -71,14 +75,21 @@ static bool note_replacement(void *ctx, struct slice record, const struct messag
     return false;
 }
 
+static bool has_later_copy(const struct timer_move *move, const struct message *m, int64_t order)
+{
+    if (!move->rolls.count) return false;
+    const int64_t *last = digest_table_find(&move->rolls, roll_key(move->batch->broker, m, order));
+    return last && *last > m->queue_offset;
+}
+
 static bool is_replaced(const struct timer_move *move, const struct message *m)
 {
-    struct broker *b = move->batch->broker;
-    const int64_t *last =
-        move->rolls.count ? digest_table_find(&move->rolls, roll_key(b, m)) : NULL;
-    if (last && *last > m->queue_offset) return true;
-    return move->recalls.count &&
-           digest_table_find(&move->recalls, recall_key(b, m, SLICE("UNIQ_KEY")));
+    int64_t order = timer_order(m);
+    if (has_later_copy(move, m, order) || has_later_copy(move, m, TIMER_ORDER_UNKNOWN)) return true;
+    if (!move->recalls.count) return false;
+    const int64_t *recall =
+        digest_table_find(&move->recalls, recall_key(move->batch->broker, m, SLICE("UNIQ_KEY")));
+    return recall && *recall > order;
 }
 
 /* The wheel delivers at the end of a tick. */
@@ -111,7 +122,7 @@ static enum collected collect(struct move_batch *batch, void *state)
     int64_t moved = timed_moved(b), read = move->noted;
     if (moved >= topic_end(b) || !timed_is_idle(b)) return COLLECTED_NOTHING;
     move->batch = batch;
-    move->rolls.value_bytes = sizeof(int64_t);
+    move->recalls.value_bytes = move->rolls.value_bytes = sizeof(int64_t);
     move->noted = read_from(move, read, note_replacement);
     if (move->noted < topic_end(b)) return move->noted > read ? COLLECTED_LATER : COLLECTED_NOTHING;
     move->batch_end = read_from(move, moved, add_timer);

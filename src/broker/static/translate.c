@@ -7,6 +7,7 @@
 #include "broker/intake/late.h"
 #include "broker/static/segments.h"
 #include "broker/cluster_client.h"
+#include "codec/batch_places.h"
 #include "codec/message.h"
 #include "codec/remoting/requests.h"
 #include "codec/stored/properties.h"
@@ -26,6 +27,7 @@ struct translation {
     struct segment *at;         /* the one being asked */
     step *next;
     bool may_start_at_zero; /* of a query for a group's offset, as the client asked */
+    struct buf places;      /* of a batch with duplicates: the reply's BATCH_PLACES_FIELD */
 };
 
 /* Points any header at the physical queue that is being asked. */
@@ -36,6 +38,7 @@ static void translation_free(struct translation *t)
 {
     for (size_t i = 0; i < t->queue.segments.count; i++) free((void *)t->queue.segments.items[i].broker.p);
     free(t->queue.segments.items);
+    buf_done(&t->places);
     free(t->header);
     free(t);
 }
@@ -100,6 +103,7 @@ static void finish_earlier_segments(const struct translation *t, struct slice to
 struct other_fields {
     const struct frame *answer;
     const struct header_kind *rewritten; /* NULL: none are */
+    struct slice places;
 };
 
 static void put_other_fields(void *ctx, struct frame_writer *w)
@@ -110,7 +114,8 @@ static void put_other_fields(void *ctx, struct frame_writer *w)
         bool written = false;
         for (size_t k = 0; o->rewritten && k < o->rewritten->count; k++)
             written |= slice_eq(o->rewritten->rows[k].wire, field->name);
-        if (!written) frame_put(w, field->name, field->value);
+        bool is_places = o->places.n && slice_eq(field->name, BATCH_PLACES_FIELD);
+        if (!written) frame_put(w, field->name, is_places ? o->places : field->value);
     }
 }
 
@@ -118,7 +123,7 @@ static void put_other_fields(void *ctx, struct frame_writer *w)
 static void reply(struct translation *t, const struct frame *answer, int32_t code, const struct header_kind *kind,
                   const void *header)
 {
-    struct other_fields others = {answer, kind};
+    struct other_fields others = {answer, kind, buf_slice(&t->places)};
     char *remark = answer->remark.p ? must_dup(answer->remark) : NULL;
     call_reply_more(t->call, code, remark, kind, header, put_other_fields, &others, answer->body);
     free(remark);
@@ -139,14 +144,29 @@ static bool read_answer(struct translation *t, const struct frame *answer, bool 
 
 /* --- send --- */
 
+/* A duplicate's first copy may lie in any segment of this broker. If that has been dropped, the
+ * offset is -1. */
+static struct batch_place logical_place(const struct translation *t, struct batch_place physical)
+{
+    const struct send_header *h = t->header;
+    struct segment_place in = {&t->queue, t->at};
+    if (physical.queue_id != t->at->queue_id) in = segments_find(t->broker, h->topic, physical.queue_id);
+    if (!in.segment) return (struct batch_place){t->queue.id, -1};
+    return (struct batch_place){in.queue->id, segment_to_logical(in.segment, physical.queue_offset)};
+}
+
 static void on_sent(struct translation *t, const struct frame *answer)
 {
     struct send_reply_header h;
     if (!read_answer(t, answer, frame_get(answer, SLICE("msgId")).p, &send_reply_kind, &h)) return;
-    h.queue_id = t->queue.id;
+    struct batch_place physical = {h.queue_id, h.queue_offset}, first = logical_place(t, physical);
+    struct slice rest = frame_get(answer, BATCH_PLACES_FIELD);
+    for (size_t i = 0; rest.n; i++)
+        batch_places_put(&t->places, first, logical_place(t, batch_places_next(&rest, physical, i)));
+    h.queue_id = first.queue_id;
     /* A half message's offset is one of the half topic, and END_TRANSACTION must repeat it. */
     bool is_half = ((const struct send_header *)t->header)->sys_flag & SYS_FLAG_TRANSACTION_PREPARED;
-    if (!is_half) h.queue_offset = segment_to_logical(t->at, h.queue_offset);
+    if (!is_half) h.queue_offset = first.queue_offset;
     reply(t, answer, answer->code, &send_reply_kind, &h);
 }
 

@@ -189,6 +189,26 @@ TEST(moves, a_timer_that_has_rolled_moves_once_and_can_move_again)
     managed_free(m);
 }
 
+TEST(moves, a_timer_that_was_sent_again_after_its_recall_moves)
+{
+    static const char *const settings[] = {USUAL, "timerRollWindowSlot=6", NULL};
+    struct managed *m = start(2, 1, settings);
+    struct flow *a = managed_flow(m, A);
+    char time[64];
+    for (int i = 0; i < 8; i++) {
+        snprintf(time, sizeof time, "TIMER_DELIVER_MS=%" PRId64, wall_ms(a) + DELAY_MS + 3000);
+        struct sent recalled = send_delayed(a, "T", i, time);
+        EXPECT_EQ(recall(a, &recalled), RESPONSE_SUCCESS);
+        sim_run_for(m->sim, 2000);
+        send_delayed(a, "T", i, time);
+    }
+    retire(m, A);
+    pass_delay(m);
+    count_deliveries(m, B, "T");
+    expect_each_once(8);
+    managed_free(m);
+}
+
 TEST(moves, timers_that_are_due_during_the_move_arrive_once)
 {
     struct managed *m = start(2, 1, usual);

@@ -63,6 +63,27 @@ TEST(waiting, a_cancelled_message_is_not_delivered_although_its_timer_rolls)
     team_stop(t);
 }
 
+TEST(waiting, a_resend_after_a_recall_is_listed_and_can_be_cancelled)
+{
+    static const char *const settings[] = {"timerRollWindowSlot=20", NULL};
+    struct team *t = inspect_start(1, 1, settings);
+    struct sim *sim = t->world->sim;
+    char timer[64];
+    snprintf(timer, sizeof timer, "UNIQ_KEY=a;TIMER_DELIVER_MS=%lld",
+             (long long)(sim_tune(sim)->start_wall_ms + sim_now_ms(sim)) + 100000);
+    delay(t, A, "T", timer);
+    inspect_run(t, "timer cancel T a");
+    sim_run_for(sim, 10000);
+    delay(t, A, "T", timer);
+    sim_run_for(sim, 10000); /* The rolled recall becomes the newest record. */
+    expect_waiting(t, "timer show", "a", "false");
+    inspect_run(t, "message story T a");
+    EXPECT_TEXT(slice_text(inspect_values(t, "event")), "sent delayed cancelled delayed waiting");
+    inspect_run(t, "timer cancel T a");
+    expect_waiting(t, "timer show", "", "false");
+    team_stop(t);
+}
+
 TEST(waiting, cancelling_says_which_setting_it_needs)
 {
     static const char *const settings[] = {"recallMessageEnable=false", NULL};

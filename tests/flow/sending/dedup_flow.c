@@ -1,6 +1,7 @@
 /* Topics with dedup.window. */
 #include "base/memory_budget.h"
 #include "broker/dedup/state.h"
+#include "codec/batch_places.h"
 #include "flow/drain/drain_kit.h"
 #include "flow/layout/layout_kit.h"
 #include "flow/replication/failover_kit.h"
@@ -43,12 +44,28 @@ static int64_t count_stored(struct flow *f)
 }
 
 /* Each letter is a message's body and unique key; a dash has no key. */
-static struct sent send_letters(struct flow *f, const char *topic, const char *letters)
+static struct buf batch_of(const char *letters)
 {
-    struct send_header h = flow_send_fields(topic, 0);
     struct buf batch = BUF_EMPTY;
     for (char text[] = "UNIQ_KEY=?"; (text[9] = *letters); letters++)
         flow_batch_add(&batch, flow_properties(*letters == '-' ? "" : text), text + 9);
+    return batch;
+}
+
+static int32_t begin_letters(struct flow *f, const char *letters)
+{
+    struct send_header h = flow_send_fields("T", 0);
+    struct buf batch = batch_of(letters);
+    int32_t opaque =
+        caller_request(f->caller, REQUEST_SEND_BATCH_MESSAGE, &send_v2_kind, &h, buf_slice(&batch));
+    buf_done(&batch);
+    return opaque;
+}
+
+static struct sent send_letters(struct flow *f, const char *topic, const char *letters)
+{
+    struct send_header h = flow_send_fields(topic, 0);
+    struct buf batch = batch_of(letters);
     h.properties = flow_properties("UNIQ_KEY=batch");
     struct sent sent = flow_send_header(f, REQUEST_SEND_BATCH_MESSAGE, &h, buf_slice(&batch));
     EXPECT_EQ(sent.code, 0);
@@ -244,6 +261,25 @@ TEST(dedup, a_recalled_message_can_be_sent_again)
     flow_stop(f);
 }
 
+TEST(dedup, a_resend_with_the_recalled_id_and_time_is_stored_and_delivered_once)
+{
+    struct flow *f = start_with_window("timerRollWindowSlot=6");
+    char timer[64];
+    snprintf(timer, sizeof timer, "UNIQ_KEY=a;TIMER_DELIVER_MS=%lld",
+             (long long)tasks_wall_ms(f->broker->tasks) + 30000);
+    struct sent sent = send_new(f, timer, "x");
+    struct recall_header h = {.topic = SLICE("T"), .recall_handle = slice_text(sent.recall_handle)};
+    EXPECT_EQ(flow_code(f, REQUEST_RECALL_MESSAGE, &recall_kind, &h, NULL, NULL), 0);
+    sent = send_new(f, timer, "x");
+    expect_repeated(f, timer, sent);
+    sim_run_for(f->sim, 10000);
+    flow_crash(f);
+    expect_repeated(f, timer, sent);
+    sim_run_for(f->sim, 25000);
+    EXPECT_EQ(count_stored(f), 1);
+    flow_stop(f);
+}
+
 TEST(dedup, a_half_message_is_a_duplicate_while_it_is_open_or_committed)
 {
     for (int variant = 0; variant < 4; variant++) {
@@ -364,6 +400,66 @@ TEST(dedup, a_retry_waits_until_the_first_copy_is_confirmed)
     replicas->role.refusal = "too few replicas";
     EXPECT_EQ(flow_send(f, "T", 0, "UNIQ_KEY=a", "x").code, RESPONSE_SERVICE_NOT_AVAILABLE);
     replicas_stop(replicas);
+}
+
+TEST(dedup, no_send_overtakes_a_batch_that_waits_for_confirmation)
+{
+    struct replicas *replicas = replicas_found(start_with_window(NULL));
+    struct flow *f = replicas->flow;
+    replicas_cut(replicas);
+    begin_letters(f, "a");
+    begin_letters(f, "ab");
+    begin_letters(f, "c");
+    begin_letters(f, "cd"); /* It waits a second time. */
+    int32_t last = begin_send(f, 0, "", "e");
+    begin_send(f, 1, "UNIQ_KEY=other", "x");
+    EXPECT_EQ(reply_code(f, last, 500), -1);
+    size_t held = feature_dedup(f->broker)->held_count;
+    replicas_heal(replicas);
+    EXPECT_EQ(reply_code(f, last, 2000), 0);
+    EXPECT_TEXT(pair_bodies(f, "T"), "a b c d e");
+    EXPECT_EQ(held, 4);
+    replicas_stop(replicas);
+}
+
+TEST(dedup, no_send_overtakes_a_batch_that_waits_for_a_disk_read)
+{
+    struct flow *f = start_with_window(NULL);
+    send_letters(f, "T", "a");
+    flow_crash(f);
+    sim_run_for(f->sim, 3000);
+    flow_evict(f);
+    int32_t batch = begin_letters(f, "ab"), last = begin_letters(f, "c");
+    EXPECT_EQ(reply_code(f, batch, 2000), 0);
+    EXPECT_EQ(reply_code(f, last, 2000), 0);
+    EXPECT_TEXT(pair_bodies(f, "T"), "a b c");
+    flow_stop(f);
+}
+
+TEST(dedup, a_static_topic_names_the_logical_place_of_each_first_copy)
+{
+    struct flow *f = start_with_window(NULL);
+    struct create_topic_header h = {.topic = SLICE("T"),
+                                    .default_topic = SLICE("TBW102"),
+                                    .topic_filter_type = SLICE("SINGLE_TAG"),
+                                    .read_queue_nums = 2,
+                                    .write_queue_nums = 2,
+                                    .perm = PERM_READ | PERM_WRITE};
+    const char *mapping =
+        "{'bname':'broker-a','topic':'T','totalQueues':2,'epoch':1,'hostedQueues':{"
+        "0:[{'bname':'broker-a','gen':1,'queueId':1,'logicOffset':100}],"
+        "1:[{'bname':'broker-a','gen':1,'queueId':0,'logicOffset':500}]}}";
+    EXPECT_EQ(
+        flow_code(f, REQUEST_UPDATE_AND_CREATE_STATIC_TOPIC, &create_topic_kind, &h, mapping, NULL),
+        0);
+    struct sent first = send_new(f, "UNIQ_KEY=a", "a");
+    EXPECT_EQ(first.queue_offset, 500);
+    expect_same(flow_send(f, "T", 0, "UNIQ_KEY=a", "a"), first);
+    struct answer *answer = caller_reply(f->caller, begin_letters(f, "bac"), 2000);
+    EXPECT_TEXT(frame_get(&answer->frame, SLICE("queueOffset")), "100");
+    EXPECT_TEXT(frame_get(&answer->frame, BATCH_PLACES_FIELD), "0,400:1,1");
+    answer_free(answer);
+    flow_stop(f);
 }
 
 TEST(dedup, a_synchronous_master_acknowledges_no_retry_that_its_slave_lacks)

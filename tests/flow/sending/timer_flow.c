@@ -451,6 +451,52 @@ TEST(timer, a_recall_meets_its_message_also_when_both_came_by_again_after_a_stan
     }
 }
 
+/* The pause decides in which order the rolled copies reach the last slot. */
+static void check_resend(const char *window, int64_t pause_ms)
+{
+    struct flow *f = flow_start((const char *[]){"recallMessageEnable=true", window, NULL});
+    flow_make_topic(f, "T", 1);
+    int64_t due = wall_ms(f) + 40000;
+    for (int i = 0; i < 2; i++) {
+        struct sent stop = send_at(f, "T", "UNIQ_KEY=U;", due, "stop");
+        sim_run_for(f->sim, pause_ms);
+        EXPECT_EQ(recall(f, "T", slice_text(stop.recall_handle), NULL, NULL), RESPONSE_SUCCESS);
+        sim_run_for(f->sim, pause_ms);
+    }
+    send_at(f, "T", "UNIQ_KEY=U;", due, "go");
+    sim_run_for(f->sim, 11000);
+    flow_crash(f);
+    sim_run_for(f->sim, 35000);
+    struct pulled p = flow_pull(f, "T", 0, 0, "*");
+    EXPECT_EQ(p.count, 1);
+    EXPECT_TEXT(p.messages[0].body, "go");
+    EXPECT_EQ(p.messages[0].prepared_offset, 0);
+    flow_stop(f);
+}
+
+TEST(timer, a_recall_cancels_only_what_was_stored_before_it)
+{
+    check_resend(NULL, 0);
+    for (int64_t pause_ms = 0; pause_ms <= 6000; pause_ms += 1500)
+        check_resend("timerRollWindowSlot=10", pause_ms);
+}
+
+TEST(timer, a_recall_cancels_a_later_copy_in_the_form_that_java_rolls)
+{
+    struct flow *f = flow_start((const char *[]){"recallMessageEnable=true", "timerRollWindowSlot=10", NULL});
+    flow_make_topic(f, "T", 1);
+    int64_t due = wall_ms(f) + 25000;
+    struct sent stop = send_at(f, "T", "UNIQ_KEY=U;", due, "stop");
+    EXPECT_EQ(recall(f, "T", slice_text(stop.recall_handle), NULL, NULL), RESPONSE_SUCCESS);
+    send_at(f, "T", "UNIQ_KEY=U;TIMER_ROLL_TIMES=1;", due, "stop");
+    send_at(f, "T", "UNIQ_KEY=U;", due, "go");
+    sim_run_for(f->sim, 30000);
+    struct pulled p = flow_pull(f, "T", 0, 0, "*");
+    EXPECT_EQ(p.count, 1);
+    EXPECT_TEXT(p.messages[0].body, "go");
+    flow_stop(f);
+}
+
 static void handle_of(const char *topic, const char *broker, int64_t time_ms, struct buf *out)
 {
     char time[24];

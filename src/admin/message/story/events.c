@@ -9,6 +9,7 @@
 #include "base/printable.h"
 #include "base/utf8.h"
 #include "codec/stored/copy_place.h"
+#include "codec/stored/timer_order.h"
 
 #include <stdlib.h>
 
@@ -31,6 +32,7 @@ struct timeline {
     int64_t now_ms; /* The store time of the copy in hand. */
     /* The stage that the message is in, after the copies so far. */
     bool is_half, is_committed, is_delayed, is_cancelled;
+    int64_t recall_order; /* the highest timer_order() of a recall */
 };
 
 static struct event *add_event(struct timeline *t, const char *name, int64_t time_ms,
@@ -101,10 +103,14 @@ static void tell_own_copy(struct timeline *t, const struct copy *copy, enum copy
     const struct message *m = &copy->found.message;
     bool has_mark = (m->sys_flag & SYS_FLAG_TRANSACTION_MASK) == SYS_FLAG_TRANSACTION_COMMIT;
     if (place == COPY_WHEEL && copy_is_recall(m)) {
+        if (timer_order(m) <= t->recall_order) return;
+        t->recall_order = timer_order(m);
         if (!t->is_cancelled) add_step(t, "cancelled", copy, SLICE("recalled before it was due"));
         t->is_cancelled = true;
         return;
     }
+    if (place == COPY_WHEEL && t->is_cancelled && timer_order(m) > t->recall_order)
+        t->is_cancelled = t->is_delayed = false; /* It was sent again. */
     if (!t->is_committed && (t->is_half || has_mark)) {
         add_step(t, "committed", copy, SLICE("the producer committed the transaction"));
         t->is_committed = true;
