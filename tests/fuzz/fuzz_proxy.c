@@ -30,6 +30,7 @@ void grpc_call_forget_headers(struct grpc_call *c) { (void)c; }
 int64_t grpc_call_deadline_ms(const struct grpc_call *c) { return (void)c, INT64_MAX; }
 const struct addr *grpc_call_remote(const struct grpc_call *c) { return &c->address; }
 struct origin grpc_call_origin(const struct grpc_call *c) { return (struct origin){.source = c->address}; }
+uint64_t grpc_call_conn_id(const struct grpc_call *c) { return (void)c, 1; }
 
 static void check_answer(struct grpc_call *c, struct slice bytes)
 {
