@@ -18,6 +18,7 @@ __typeof__(mqtt_engine_replay_message) __real_mqtt_engine_replay_message,
     __wrap_mqtt_engine_replay_message;
 
 __typeof__(mqtt_engine_route) __real_mqtt_engine_route, __wrap_mqtt_engine_route;
+__typeof__(mqtt_engine_route_owned) __real_mqtt_engine_route_owned, __wrap_mqtt_engine_route_owned;
 __typeof__(mqtt_engine_free) __real_mqtt_engine_free, __wrap_mqtt_engine_free;
 
 /* --- full queues --- */
@@ -68,6 +69,13 @@ void __wrap_mqtt_engine_route(struct mqtt_engine *engine, const struct mqtt_mess
 {
     watch_routing(message);
     __real_mqtt_engine_route(engine, message, ref);
+}
+
+void __wrap_mqtt_engine_route_owned(struct mqtt_engine *engine, const struct mqtt_message *message,
+                                    struct mqtt_ref ref, struct slice owner)
+{
+    watch_routing(message);
+    __real_mqtt_engine_route_owned(engine, message, ref, owner);
 }
 
 void __wrap_mqtt_engine_free(struct mqtt_engine *engine)
