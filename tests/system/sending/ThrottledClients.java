@@ -54,6 +54,7 @@ public class ThrottledClients {
         var producer = new DefaultMQProducer("producers");
         producer.setNamesrvAddr(namesrv);
         producer.setSendMsgTimeout(30000);
+        producer.setMqClientApiTimeout(30000);
         producer.start();
         expectRefusal(() -> producer.send(new Message("Tight", BODY)), "CODE: 2 ");
         producer.setRetryTimesWhenSendFailed(0);
