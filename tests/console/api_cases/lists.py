@@ -45,6 +45,8 @@ def lists_are_paged_sorted_and_searched(binary, directory):
 def every_list_sorts_by_each_documented_column(binary, directory):
     cluster = site.start_server(binary, directory).fill().fill_skylark()
     cluster.join("shipping", "127.0.0.1@9")
+    cluster.api.call("PUT", "/quotas", {"defaultUser": True, "messagesIn": "1000"})
+    cluster.send("Orders", b"counted")
     for _, path, operation in cluster.api.operations():
         sort = next((p for p in operation["parameters"] if p["name"] == "sort"), None)
         if not sort:
