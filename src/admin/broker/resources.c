@@ -20,7 +20,7 @@ static const struct column columns[] = {
     {"outRate", CELL_RATE},
 };
 
-/* The result is negative, which means unknown, if the broker has started anew in between. */
+/* The result is negative, which means unknown, if the broker has restarted in between. */
 static double rate_of(int64_t before, int64_t after, double seconds)
 {
     return seconds > 0 ? ((double)after - (double)before) / seconds : -1;
