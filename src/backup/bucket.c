@@ -1,6 +1,7 @@
 #include "backup/bucket.h"
 
 #include "base/backoff.h"
+#include "base/map.h"
 #include "base/memory_budget.h"
 
 #include <stdio.h>
@@ -9,7 +10,7 @@
 enum {
     RETRY_FIRST_MS = 100,
     RETRY_MAX_MS = 5000,
-    CORRUPT_READS_MAX = 3, /* The bytes may have been corrupted on the way. */
+    CORRUPT_READS_MAX = 3, /* So many equal reads that fail their check show a corrupt object. */
     SPARES_MAX = 4,
 };
 
@@ -38,6 +39,7 @@ struct transfer {
     err_t work_error; /* The worker sets it. */
     err_t error;
     int failures, corrupt_reads;
+    uint64_t read_hash, corrupt_hash; /* Of this read and the previous one; 0 for a first read. */
     size_t counted_bytes;
 };
 
@@ -124,6 +126,7 @@ static void run_cipher(struct work *work)
     struct transfer *t = LIST_OWNER(work, struct transfer, work);
     struct sealer *sealer = sealer_new(&t->bucket->keys, t->call.key);
     struct buf *result = &t->call.result;
+    if (t->error) t->read_hash = map_hash(buf_slice(result));
     if (t->call.method == OBJECT_PUT) {
         /* Without the fetch, a failing disk would raise a signal. */
         struct slice body = t->request.body.bytes;
@@ -151,10 +154,22 @@ static void on_sealed(struct work *work)
     }
 }
 
+/* Bytes that differ from one read to the next were corrupted on the way, not in the bucket. */
+static err_t classify_bad_read(struct transfer *t, err_t e)
+{
+    uint64_t previous = t->corrupt_hash;
+    t->corrupt_hash = t->read_hash;
+    if (previous == t->read_hash) return e;
+    t->corrupt_reads = 0;
+    if (!previous) return e;
+    err_free(e);
+    return err_new(ERR_NOT_AVAILABLE, "reads of the object %s return different bytes", t->call.key);
+}
+
 static void on_opened(struct work *work)
 {
     struct transfer *t = LIST_OWNER(work, struct transfer, work);
-    end_attempt(t, t->work_error);
+    end_attempt(t, t->work_error ? classify_bad_read(t, t->work_error) : NULL);
 }
 
 static void on_answered(struct object_call *call, err_t e)

@@ -162,6 +162,34 @@ TEST(writer, a_promoted_slave_finds_the_lineage_by_its_log)
     world_end();
 }
 
+TEST(writer, keeps_its_lineage_while_reads_are_corrupted_on_the_way)
+{
+    struct machine *m = begin_with(200);
+    int64_t lineage = m->identity.lineage;
+    machine_stop_writer(m);
+    m->link.corrupt_percent = 100;
+    machine_start(m);
+    world_run(60000);
+    m->link.corrupt_percent = 0;
+    machine_send(m, "T", 1);
+    world_run(5000 + POINT_MS);
+    EXPECT(m->identity.lineage == lineage);
+    machine_expect(restored(newest), "T", 0, 201);
+    world_end();
+}
+
+TEST(writer, starts_a_new_lineage_if_the_stored_point_is_corrupt)
+{
+    struct machine *m = begin_with(200);
+    int64_t lineage = m->identity.lineage;
+    machine_stop_writer(m);
+    fake_bucket_find(test_bucket, machine_key(m, BACKUP_POINTS, 0))->p[100] ^= 1;
+    machine_start(m);
+    world_run(POINT_MS);
+    EXPECT(m->identity.lineage != lineage);
+    world_end();
+}
+
 TEST(writer, the_promoted_slave_of_a_copy_leaves_an_idle_original_alone)
 {
     struct machine *original = begin_with(10), *copy = restored(newest);
