@@ -6,7 +6,7 @@
 #include <assert.h>
 #include <isa-l/crc.h>
 
-uint32_t crc_of(struct slice bytes) { return crc32_gzip_refl(0, bytes.p, bytes.n); }
+static uint32_t crc_by_library(struct slice bytes) { return crc32_gzip_refl(0, bytes.p, bytes.n); }
 
 #ifdef __x86_64__
 #include <immintrin.h>
@@ -26,14 +26,14 @@ NARROW static inline __m128i load_16(const uint8_t *from) { return _mm_loadu_si1
 NARROW static inline __m128i copy_16(const uint8_t *from, uint8_t *to, size_t at)
 {
     __m128i bytes = load_16(from + at);
-    _mm_storeu_si128((void *)(to + at), bytes);
+    if (to) _mm_storeu_si128((void *)(to + at), bytes);
     return bytes;
 }
 
 NARROW static inline __m256i copy_32(const uint8_t *from, uint8_t *to, size_t at)
 {
     __m256i bytes = _mm256_loadu_si256((const void *)(from + at));
-    _mm256_storeu_si256((void *)(to + at), bytes);
+    if (to) _mm256_storeu_si256((void *)(to + at), bytes);
     return bytes;
 }
 
@@ -80,7 +80,7 @@ WIDE static inline __m256i fold_wide_blocks(__m256i a, const uint8_t *from, uint
 {
     __m256i b = copy_32(from, to, 32), c = copy_32(from, to, 64), d = copy_32(from, to, 96);
     for (size_t at = 128; at < n; at += 128) {
-        fetch_behind(to + at);
+        if (to) fetch_behind(to + at);
         a = fold_32(a, BY_128_BYTES) ^ copy_32(from, to, at);
         b = fold_32(b, BY_128_BYTES) ^ copy_32(from, to, at + 32);
         c = fold_32(c, BY_128_BYTES) ^ copy_32(from, to, at + 64);
@@ -117,7 +117,7 @@ NARROW static inline uint32_t copy_rest(__m128i sum, const uint8_t *from, uint8_
 }
 
 /* Here and in the next one n is at least 32. */
-NARROW static uint32_t copy_narrow(const uint8_t *from, uint8_t *to, size_t n)
+NARROW __attribute__((flatten, nonnull)) static uint32_t copy_narrow(const uint8_t *from, uint8_t *to, size_t n)
 {
     __m128i sum = copy_16(from, to, 0) ^ _mm_cvtsi32_si128(-1);
     size_t at = n < 128 ? 16 : n - n % 128;
@@ -125,7 +125,8 @@ NARROW static uint32_t copy_narrow(const uint8_t *from, uint8_t *to, size_t n)
     return copy_rest(sum, from, to, at, n);
 }
 
-WIDE static uint32_t copy_wide(const uint8_t *from, uint8_t *to, size_t n)
+/* Copies nothing if `to` is NULL. */
+WIDE static inline uint32_t fold_wide(const uint8_t *from, uint8_t *to, size_t n)
 {
     __m256i wide = copy_32(from, to, 0) ^ _mm256_setr_epi32(-1, 0, 0, 0, 0, 0, 0, 0);
     size_t at = n < 128 ? 32 : n - n % 128;
@@ -133,6 +134,9 @@ WIDE static uint32_t copy_wide(const uint8_t *from, uint8_t *to, size_t n)
     for (; n - at >= 32; at += 32) wide = fold_32(wide, BY_32_BYTES) ^ copy_32(from, to, at);
     return copy_rest(fold_16(_mm256_castsi256_si128(wide), BY_16_BYTES) ^ _mm256_extracti128_si256(wide, 1), from, to, at, n);
 }
+
+WIDE __attribute__((flatten, nonnull)) static uint32_t copy_wide(const uint8_t *from, uint8_t *to, size_t n) { return fold_wide(from, to, n); }
+WIDE __attribute__((flatten)) static uint32_t sum_wide(const uint8_t *from, size_t n) { return fold_wide(from, NULL, n); }
 
 enum crc_way crc_widest_way(size_t n)
 {
@@ -156,6 +160,14 @@ enum crc_way crc_widest_way(size_t n)
 static enum crc_way fastest_way(size_t n) { return crc_widest_way(n); }
 #endif
 
+uint32_t crc_of(struct slice bytes)
+{
+#ifdef __x86_64__
+    if (fastest_way(bytes.n) == CRC_WIDE) return sum_wide(bytes.p, bytes.n);
+#endif
+    return crc_by_library(bytes);
+}
+
 uint32_t crc_copy_by(enum crc_way way, struct slice bytes, uint8_t *out)
 {
     assert(way == CRC_BY_LIBRARY || bytes.n >= 32);
@@ -164,7 +176,7 @@ uint32_t crc_copy_by(enum crc_way way, struct slice bytes, uint8_t *out)
     if (way == CRC_NARROW) return copy_narrow(bytes.p, out, bytes.n);
 #endif
     if (bytes.n) memcpy(out, bytes.p, bytes.n);
-    return crc_of(bytes);
+    return crc_by_library(bytes);
 }
 
 uint32_t crc_copy(struct slice bytes, uint8_t *out) { return crc_copy_by(fastest_way(bytes.n), bytes, out); }
