@@ -72,6 +72,7 @@ room(broker
     dedup/first_copy.c
     dedup/index.c
     dedup/key.c
+    dedup/progress.c
     dedup/receipt.c
     dedup/scan.c
     dedup/sends.c

@@ -238,6 +238,8 @@ room_test(dedup_model
   SOURCES sending/dedup_model.c sending/dedup_kit.c replication/failover_kit.c
   USES flow_kit)
 set_tests_properties(dedup_flow_test dedup_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
+add_test(NAME dedup_flow_test_evicted COMMAND dedup_flow_test)
+set_tests_properties(dedup_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0;FLOW_EVICTS=1")
 
 room_test(barrier_flow_test
   SOURCES consuming/barrier_flow.c consuming/classes_kit.c definitions/kinds_kit.c

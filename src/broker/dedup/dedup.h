@@ -4,6 +4,7 @@
 #define SKYLARK_BROKER_DEDUP_DEDUP_H
 
 #include "broker/dedup/key.h"
+#include "broker/intake/known_properties.h"
 #include "broker/state.h"
 
 struct dedup_receipt;
@@ -12,9 +13,10 @@ struct dedup_topic;
 /* One message of a send. */
 struct dedup_item {
     struct dedup_key key;
-    struct slice body, properties;
-    int32_t flag;
+    struct dedup_content content;
     bool is_duplicate;
+    bool is_settled; /* A duplicate whose first copy cannot be recalled. */
+    uint32_t read_bytes; /* Of the record that was read for it. */
     const struct dedup_item *twin; /* The same message earlier in this batch, or NULL. */
     /* Where its first copy is. Of a new message this is known after dedup_note_stored(). */
     struct addr store_host;
@@ -45,9 +47,10 @@ struct dedup_topic *dedup_find_topic(const struct broker *b, struct slice name);
 void dedup_follow_topic(struct broker *b, const struct topic *topic);
 
 /* Looks for the first copies of a send's messages. Returns false if it has taken the call, which
- * then waits or has failed. In any case, `out` needs dedup_send_done(). */
+ * then waits or has failed. In any case, `out` needs dedup_send_done(). `out_known` gets the
+ * properties of `h`, which are read while the table's memory is fetched. */
 bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *call,
-                      const struct send_header *h, struct dedup_send *out);
+                      const struct send_header *h, struct known_properties *out_known, struct dedup_send *out);
 /* Remembers the new messages, which the store has accepted. `m` is the first record. */
 void dedup_note_stored(struct broker *b, struct dedup_send *send, const struct message *m,
                        const struct appended *appended);

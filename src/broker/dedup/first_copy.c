@@ -29,7 +29,7 @@ uint32_t *dedup_item_slot(const struct dedup_send *send, const struct dedup_key 
 {
     size_t slots = 2 * send->count, at = (dedup_key_hash(key, DEDUP_MESSAGE) >> 32) * slots >> 32;
     while (send->by_key[at]) {
-        if (!memcmp(send->items[send->by_key[at] - 1].key.words, key->words, sizeof key->words))
+        if (send->items[send->by_key[at] - 1].key.hash == key->hash)
             break;
         if (++at == slots) at = 0;
     }
@@ -102,7 +102,7 @@ static struct dedup_item *match(struct finder *f, const struct message *m, enum 
     uint32_t number = f->send->by_key ? *dedup_item_slot(f->send, &key) : 1;
     if (key.kind != kind || !number) return NULL;
     struct dedup_item *item = &f->send->items[number - 1];
-    return dedup_key_matches(&key, m->body, &item->key, item->body) ? item : NULL;
+    return dedup_is_same(f->hasher, dedup_content_of(m), item->content) ? item : NULL;
 }
 
 static void mark_duplicate(struct finder *f, struct dedup_item *item, const struct message *first)
@@ -110,10 +110,11 @@ static void mark_duplicate(struct finder *f, struct dedup_item *item, const stru
     struct dedup_send *send = f->send;
     struct slice unique_key = properties_get(first->properties, SLICE("UNIQ_KEY"));
     item->is_duplicate = true;
+    item->is_settled = slice_eq(first->topic, send->topic_name);
     item->store_host = first->store_host;
     item->log_offset = first->log_offset;
     item->queue_offset = first->queue_offset;
-    if (slice_eq(first->topic, send->topic_name) ||
+    if (item->is_settled ||
         !slice_to_i32(properties_get(first->properties, HALF_REAL_QUEUE), &item->queue_id))
         item->queue_id = first->queue_id;
     dedup_keep_unique_key(send, item, unique_key);
@@ -124,10 +125,11 @@ static void mark_duplicate(struct finder *f, struct dedup_item *item, const stru
 }
 
 /* One record of a whole batch settles all items that it holds. */
-static void find_message(struct finder *f, const struct dedup_item *wanted)
+static void find_message(struct finder *f, struct dedup_item *wanted)
 {
     struct message record, m;
     if (!read_candidate(f, wanted, DEDUP_MESSAGE, &record)) return;
+    wanted->read_bytes = record.record_bytes;
     for (struct slice rest = record.body; dedup_next_message(&record, &rest, &m);) {
         struct dedup_item *item = match(f, &m, DEDUP_MESSAGE);
         if (item && !item->is_duplicate) mark_duplicate(f, item, &m);
@@ -159,7 +161,7 @@ static void find_open(struct finder *f, struct dedup_item *item)
     struct message record;
     if (!read_candidate(f, item, DEDUP_HALF, &record) || !match(f, &record, DEDUP_HALF)) return;
     if (!slice_eq(properties_get(record.properties, SLICE("UNIQ_KEY")),
-                  properties_get(item->properties, SLICE("UNIQ_KEY"))))
+                  properties_get(item->content.properties, SLICE("UNIQ_KEY"))))
         return;
     if (!sender_may_end(f, &record)) return;
     struct half *half = halves_find(&t->halves, record.queue_offset);
@@ -179,6 +181,8 @@ struct dedup_search dedup_find_first_copies(struct broker *b, struct dedup_send 
     struct finder f = {.broker = b, .hasher = &dedup->hasher, .send = send};
     if (dedup->holds_for_load || !dedup_index_is_loaded(dedup->index))
         f.result.state = SEARCH_WAITS;
+    if (rarely(dedup->resumed))
+        f.result.read_bytes = dedup_progress_apply(b, dedup_resumed_progress(dedup), send);
     for (size_t i = 0; i < send->count && f.result.state == SEARCH_DONE; i++) {
         struct dedup_item *item = &send->items[i];
         if (item->key.kind == DEDUP_EXEMPT || item->is_duplicate) continue;

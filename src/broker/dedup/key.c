@@ -8,7 +8,6 @@
 #include "codec/stored/record.h"
 #include "timer/timer.h"
 
-#include <openssl/modes.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -120,52 +119,28 @@ static inline void take_property(void *ctx, struct slice name, struct slice valu
     *kept = (struct property){name, value, role};
 }
 
-/* --- hashing --- */
-
-/* GHASH, the universal hash of AES-GCM, gets its key from a block cipher. No result leaves the
- * process, so a secret block can stand in for the cipher. */
-static void give_secret(const unsigned char in[16], unsigned char out[16], const void *secret)
+static void read_properties(struct dedup_hasher *hasher, struct slice text, struct reading *out)
 {
-    (void)in;
-    memcpy(out, secret, 16);
+#pragma GCC unroll 16 /* A block clear of this size is slow to start. */
+    for (size_t i = 0; i < ROLES; i++)
+        out->values[i] = SLICE("");
+    out->content = &hasher->properties;
+    buf_clear(out->content);
+    properties_each(text, take_property, out);
 }
 
 /* Hashes the hasher's text, and clears it. */
-static struct dedup_key finish_key(struct dedup_hasher *hasher, enum dedup_kind kind, bool has_body)
+static struct dedup_key finish_key(struct dedup_hasher *hasher, enum dedup_kind kind)
 {
-    static const uint8_t nonce[12];
-    struct dedup_key key = {.kind = kind, .has_body = has_body};
-    for (int tries = 0; !hasher->ghash;) {
-        hasher->secret[0] = keyed_hash(SLICE("dedup 1"));
-        hasher->secret[1] = keyed_hash(SLICE("dedup 2"));
-        hasher->ghash = CRYPTO_gcm128_new(hasher->secret, give_secret);
-        if (!hasher->ghash) memory_wait(&tries);
-    }
-    CRYPTO_gcm128_setiv(hasher->ghash, nonce, sizeof nonce);
-    CRYPTO_gcm128_aad(hasher->ghash, hasher->text.p, hasher->text.n);
-    CRYPTO_gcm128_tag(hasher->ghash, (uint8_t *)key.words, sizeof key.words);
+    struct dedup_key key = {keyed_hash(buf_slice(&hasher->text)), kind};
     buf_clear(&hasher->text);
     return key;
 }
 
 void dedup_hasher_done(struct dedup_hasher *hasher)
 {
-    if (hasher->ghash) CRYPTO_gcm128_release(hasher->ghash);
     buf_done(&hasher->properties);
     buf_done(&hasher->text);
-}
-
-uint64_t dedup_key_hash(const struct dedup_key *key, enum dedup_kind kind)
-{
-    __uint128_t product = (__uint128_t)(key->words[0] + kind) * key->words[1];
-    return (uint64_t)product ^ (uint64_t)(product >> 64);
-}
-
-bool dedup_key_matches(const struct dedup_key *a, struct slice a_body, const struct dedup_key *b,
-                       struct slice b_body)
-{
-    return a->words[0] == b->words[0] && a->words[1] == b->words[1] &&
-           (!a->has_body || slice_eq(a_body, b_body));
 }
 
 /* --- the text of a key --- */
@@ -198,7 +173,7 @@ static void put_sorted_properties(struct dedup_hasher *hasher, bool has_level)
 }
 
 /* This leaves out what intake/ removes from a message because another property overrules it. */
-static void put_content(struct dedup_hasher *hasher, const struct message *m,
+static void put_content(struct dedup_hasher *hasher, const struct dedup_content *m,
                         const struct slice values[ROLES])
 {
     struct buf *text = &hasher->text;
@@ -207,7 +182,6 @@ static void put_content(struct dedup_hasher *hasher, const struct message *m,
     int32_t level = 0;
     if (!values[LEVEL].n || !slice_to_i32(values[LEVEL], &level) || level < 0) level = 0;
     put_value(text, UNIQUE_KEY, values[UNIQUE_KEY]);
-    buf_put_be32(text, m->record_bytes ? m->body_crc : record_crc(m->body));
     buf_put_be32(text, (uint32_t)m->flag);
     buf_put_be16(text, m->sys_flag & (SYS_FLAG_COMPRESSED | SYS_FLAG_COMPRESSION_MASK));
     buf_put_be16(text, (uint16_t)(level < hasher->delay_levels ? level : hasher->delay_levels));
@@ -219,6 +193,16 @@ static void put_content(struct dedup_hasher *hasher, const struct message *m,
     put_sorted_properties(hasher, level > 0);
 }
 
+/* Appends all that identifies a message but its body. Returns whether the body counts too. */
+static bool put_identity(struct dedup_hasher *hasher, struct dedup_content content,
+                         const struct slice values[ROLES])
+{
+    put_value(&hasher->text, LITE_TOPIC, values[LITE_TOPIC]);
+    put_value(&hasher->text, OWN_ID, values[OWN_ID]);
+    if (!values[OWN_ID].n) put_content(hasher, &content, values);
+    return !values[OWN_ID].n;
+}
+
 /* A recall names a unique key, perhaps after its topic and a plus sign, in one timer slot. */
 static struct dedup_key recall_key(struct dedup_hasher *hasher, struct slice name,
                                    struct slice slot)
@@ -227,7 +211,7 @@ static struct dedup_key recall_key(struct dedup_hasher *hasher, struct slice nam
     if (plus) name = slice_skip(name, (size_t)(plus + 1 - name.p));
     put_value(&hasher->text, SLOT, slot);
     put_value(&hasher->text, RECALLED_KEY, name);
-    return finish_key(hasher, DEDUP_RECALL, false);
+    return finish_key(hasher, DEDUP_RECALL);
 }
 
 struct dedup_key dedup_key_of_recall(struct dedup_hasher *hasher, const struct message *timer)
@@ -248,19 +232,31 @@ static enum dedup_kind kind_of(const struct message *m, const struct slice value
     return slice_eq(m->topic, GIVEN_UP_TOPIC) ? DEDUP_EXEMPT : DEDUP_MESSAGE;
 }
 
-struct dedup_key dedup_key_of(struct dedup_hasher *hasher, const struct message *m)
+HOT_PATH struct dedup_key dedup_key_of(struct dedup_hasher *hasher, const struct message *m)
 {
-    struct reading reading = {.content = &hasher->properties};
+    struct reading reading;
     const struct slice *values = reading.values;
-    buf_clear(reading.content);
-    properties_each(m->properties, take_property, &reading);
+    read_properties(hasher, m->properties, &reading);
     enum dedup_kind kind = kind_of(m, values);
     if (kind == DEDUP_EXEMPT) return (struct dedup_key){.kind = kind};
     if (kind == DEDUP_RECALL) return recall_key(hasher, values[RECALLED_KEY], values[SLOT]);
-    put_value(&hasher->text, LITE_TOPIC, values[LITE_TOPIC]);
-    put_value(&hasher->text, OWN_ID, values[OWN_ID]);
-    if (!values[OWN_ID].n) put_content(hasher, m, values);
-    return finish_key(hasher, kind, !values[OWN_ID].n);
+    if (put_identity(hasher, dedup_content_of(m), values))
+        buf_put_be64(&hasher->text, m->record_bytes ? m->body_crc : record_crc(m->body));
+    return finish_key(hasher, kind);
+}
+
+bool dedup_is_same(struct dedup_hasher *hasher, struct dedup_content a, struct dedup_content b)
+{
+    struct reading reading;
+    struct buf *text = &hasher->text;
+    read_properties(hasher, a.properties, &reading);
+    bool has_body = put_identity(hasher, a, reading.values);
+    size_t a_bytes = text->n;
+    read_properties(hasher, b.properties, &reading);
+    put_identity(hasher, b, reading.values);
+    bool is_same = slice_eq(slice_of(text->p, a_bytes), slice_skip(buf_slice(text), a_bytes));
+    buf_clear(text);
+    return is_same && (!has_body || slice_eq(a.body, b.body));
 }
 
 bool dedup_next_message(const struct message *record, struct slice *rest, struct message *m)

@@ -9,11 +9,9 @@
 #include "base/buf.h"
 #include "codec/message.h"
 
-/* Zero-initialized, it lacks only `delay_levels`. It must not be moved. */
+/* Zero-initialized, it lacks only `delay_levels`. */
 struct dedup_hasher {
     int32_t delay_levels; /* A higher level is stored as this one. */
-    struct gcm128_context *ghash;
-    uint64_t secret[2];
     struct buf properties, text;
 };
 
@@ -24,10 +22,15 @@ enum dedup_kind {
     DEDUP_RECALL,
 };
 
+/* What a message's identity depends on. */
+struct dedup_content {
+    struct slice body, properties;
+    int32_t flag, sys_flag;
+};
+
 struct dedup_key {
-    uint64_t words[2];
+    uint64_t hash;
     enum dedup_kind kind;
-    bool has_body; /* The body's checksum is a part of it; false with DEDUP_ID. */
 };
 
 void dedup_hasher_done(struct dedup_hasher *hasher);
@@ -36,11 +39,19 @@ void dedup_hasher_done(struct dedup_hasher *hasher);
 struct dedup_key dedup_key_of(struct dedup_hasher *hasher, const struct message *m);
 /* Returns the key that a recall of this record of the timer topic has. */
 struct dedup_key dedup_key_of_recall(struct dedup_hasher *hasher, const struct message *timer);
+/* Returns whether two messages are the same, whatever their kinds. It relies on no hash. */
+bool dedup_is_same(struct dedup_hasher *hasher, struct dedup_content a, struct dedup_content b);
+
+static inline struct dedup_content dedup_content_of(const struct message *m)
+{
+    return (struct dedup_content){m->body, m->properties, m->flag, m->sys_flag};
+}
+
 /* Returns the hash under which a table has the key's record of that kind. */
-uint64_t dedup_key_hash(const struct dedup_key *key, enum dedup_kind kind);
-/* Returns whether two messages are the same, whatever their kinds. Bodies are compared in full. */
-bool dedup_key_matches(const struct dedup_key *a, struct slice a_body, const struct dedup_key *b,
-                       struct slice b_body);
+static inline uint64_t dedup_key_hash(const struct dedup_key *key, enum dedup_kind kind)
+{
+    return key->hash + kind * UINT64_C(0x9E3779B97F4A7C15);
+}
 
 /* Walks the messages of a record: itself, or those of a batch that was stored as one. `*rest`
  * begins as the record's body, and `*m` keeps the previous message. */

@@ -12,12 +12,13 @@
 
 enum { UNIQUE_KEY_MAX = 128 };
 
+/* `out` is zeroed. */
 static void read_item(struct broker *b, const struct dedup_send *send, const struct message *m,
                       struct dedup_item *out)
 {
-    struct dedup_key key = dedup_key_of(&feature_dedup(b)->hasher, m);
-    dedup_table_prefetch(&send->topic->table, dedup_key_hash(&key, DEDUP_MESSAGE));
-    *out = (struct dedup_item){key, m->body, m->properties, m->flag};
+    out->key = dedup_key_of(&feature_dedup(b)->hasher, m);
+    dedup_table_prefetch(&send->topic->table, dedup_key_hash(&out->key, DEDUP_MESSAGE));
+    out->content = dedup_content_of(m);
 }
 
 static void read_single(struct broker *b, struct dedup_send *send, const struct message *m)
@@ -35,7 +36,7 @@ void dedup_keep_unique_key(struct dedup_send *send, struct dedup_item *item, str
     buf_put_slice(&send->unique_keys, key);
 }
 
-static void find_twin(struct dedup_send *send, struct dedup_item *item)
+static void find_twin(struct broker *b, struct dedup_send *send, struct dedup_item *item)
 {
     uint32_t *slot = dedup_item_slot(send, &item->key);
     if (!*slot) {
@@ -43,10 +44,10 @@ static void find_twin(struct dedup_send *send, struct dedup_item *item)
         return;
     }
     const struct dedup_item *first = &send->items[*slot - 1];
-    if (!dedup_key_matches(&first->key, first->body, &item->key, item->body)) return;
+    if (!dedup_is_same(&feature_dedup(b)->hasher, first->content, item->content)) return;
     item->twin = first;
     item->is_duplicate = true;
-    dedup_keep_unique_key(send, item, properties_get(first->properties, SLICE("UNIQ_KEY")));
+    dedup_keep_unique_key(send, item, properties_get(first->content.properties, SLICE("UNIQ_KEY")));
     send->duplicates++;
 }
 
@@ -60,11 +61,11 @@ static void read_batch(struct broker *b, struct dedup_send *send, struct message
         count++;
     if (is_broken || !count || count > BATCH_MESSAGES_MAX) return;
     send->count = count;
-    send->items = must_alloc(count * sizeof *send->items);
+    send->items = must_zero(count * sizeof *send->items);
     send->by_key = must_zero(2 * count * sizeof *send->by_key);
     for (struct dedup_item *item = send->items; batch_next(&body, m, &is_broken); item++) {
         read_item(b, send, m, item);
-        if (item->key.kind != DEDUP_EXEMPT) find_twin(send, item);
+        if (item->key.kind != DEDUP_EXEMPT) find_twin(b, send, item);
     }
 }
 
@@ -84,7 +85,7 @@ static bool conclude(struct broker *b, struct call *call, const struct dedup_sen
     err_t e = NULL;
     switch (search.state) {
     case SEARCH_WAITS:
-    case SEARCH_COLD: dedup_hold(b, call, line, search, send->wait); return false;
+    case SEARCH_COLD: dedup_hold(b, call, line, search, send); return false;
     case SEARCH_TOO_LARGE:
         e = err_new(ERR_MESSAGE_ILLEGAL,
                     "the batch repeats stored messages of more than %d MiB; split it",
@@ -100,7 +101,7 @@ static void collect_new_messages(struct dedup_send *send)
 {
     for (const struct dedup_item *item = send->items; item < send->items + send->count; item++) {
         if (item->is_duplicate) continue;
-        batch_put(&send->new_messages, item->flag, item->body, item->properties);
+        batch_put(&send->new_messages, item->content.flag, item->content.body, item->content.properties);
     }
 }
 
@@ -115,9 +116,8 @@ static bool search_in_order(struct broker *b, struct call *call, int32_t queue_i
 }
 
 bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *call,
-                      const struct send_header *h, struct dedup_send *out)
+                      const struct send_header *h, struct known_properties *out_known, struct dedup_send *out)
 {
-    struct known_properties known;
     struct message m = {.topic = h->topic,
                         .flag = h->flag,
                         .sys_flag = h->sys_flag,
@@ -129,9 +129,9 @@ bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *
     } else {
         read_batch(b, out, &m);
     }
-    known_properties_read(h->properties, &known);
-    out->wait = intake_wait(b, &known);
-    out->is_half = !out->by_key && intake_is_half(h, &known);
+    known_properties_read(h->properties, out_known);
+    out->wait = intake_wait(b, out_known);
+    out->is_half = !out->by_key && intake_is_half(h, out_known);
     if (out->is_half && b->guard) out->user = guard_user_name(b->guard, &call->principal);
     if (out->is_half) out->group = properties_get(h->properties, HALF_PRODUCER_GROUP);
     if (!out->group.n) out->group = h->producer_group;

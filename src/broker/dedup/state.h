@@ -42,6 +42,16 @@ uint32_t *dedup_item_slot(const struct dedup_send *send, const struct dedup_key 
 /* Marks the items whose first copies the log holds. */
 struct dedup_search dedup_find_first_copies(struct broker *b, struct dedup_send *send);
 
+/* --- progress.c --- */
+
+/* Copies what a batch has found so far. Returns NULL if that is nothing, or memory is short. */
+struct dedup_progress *dedup_progress_new(struct call *call, const struct dedup_send *send);
+/* Marks the items of the same request whose first copies still count, and returns the bytes that
+ * were read for them. `progress` may be NULL, here and below. */
+size_t dedup_progress_apply(struct broker *b, const struct dedup_progress *progress,
+                            struct dedup_send *send);
+void dedup_progress_free(struct dedup_progress *progress);
+
 /* --- sends.c --- */
 
 /* Keeps the unique key of an item's first copy, unless it does not fit into the reply's list. */
@@ -55,7 +65,9 @@ bool dedup_is_behind(const struct broker *b, const struct dedup_line *line);
  * and the log is as durable or in memory as the search needs. The call fails if that takes too
  * long. `line` may be NULL. */
 void dedup_hold(struct broker *b, struct call *call, const struct dedup_line *line,
-                struct dedup_search search, enum store_wait wait);
+                struct dedup_search search, const struct dedup_send *send);
+/* Returns what the call that is dispatched again has found before, or NULL. */
+const struct dedup_progress *dedup_resumed_progress(const struct dedup *dedup);
 /* Resumes the calls that need wait no longer; at the broker's stop, it fails them all. */
 void dedup_resume(void *broker);
 

@@ -1,6 +1,7 @@
 #include "broker/dedup/table.h"
 
 #include "base/buf.h"
+#include "base/err.h"
 #include "base/prefetch.h"
 
 #include <assert.h>
@@ -65,7 +66,7 @@ static inline void append(struct dedup_part *part, struct dedup_entry entry)
     *slot = tag_of(entry.hash) | part->end;
 }
 
-static void resize(struct dedup_table *table, struct dedup_part *part, uint32_t count)
+__attribute__((noinline)) static void resize(struct dedup_table *table, struct dedup_part *part, uint32_t count)
 {
     struct dedup_part old = *part;
     *part = (struct dedup_part){.capacity = count + count * 2 / 5};
@@ -109,7 +110,7 @@ static int compare_times(const void *a, const void *b)
 }
 
 /* Entries with one hash all get its newest offset, because the sort may swap them. */
-static void repartition(struct dedup_table *table, uint32_t part_count)
+__attribute__((noinline)) static void repartition(struct dedup_table *table, uint32_t part_count)
 {
     struct dedup_entry *all = must_alloc((table->count + 1) * sizeof *all);
     size_t count = 0;
@@ -136,6 +137,7 @@ void dedup_table_prefetch(const struct dedup_table *table, uint64_t hash)
     const struct dedup_part *part = part_of(table, hash);
     size_t slots_at = part->capacity * sizeof *part->entries;
     prefetch(part->entries, slots_at + home_slot(part, hash) * sizeof(uint32_t), 1);
+    prefetch(part->entries, (part->end + 1) * sizeof *part->entries, 1);
 }
 
 int64_t dedup_table_find(const struct dedup_table *table, uint64_t hash)
@@ -147,7 +149,7 @@ int64_t dedup_table_find(const struct dedup_table *table, uint64_t hash)
     return is_there ? entry_of(part, slot)->log_offset : DEDUP_NO_OFFSET;
 }
 
-void dedup_table_add(struct dedup_table *table, struct dedup_entry entry)
+HOT_PATH void dedup_table_add(struct dedup_table *table, struct dedup_entry entry)
 {
     if (!table->part_count) repartition(table, 1);
     if (table->part_count == 1 && table->count >= SPLIT_ENTRIES) repartition(table, PARTS);

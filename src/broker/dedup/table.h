@@ -28,7 +28,7 @@ struct dedup_table {
 };
 
 void dedup_table_done(struct dedup_table *table);
-/* Starts to fetch the memory that a search needs for this hash. */
+/* Starts to fetch the memory that a search and an addition need for this hash. */
 void dedup_table_prefetch(const struct dedup_table *table, uint64_t hash);
 /* Returns the offset that was added last with this hash, or DEDUP_NO_OFFSET. */
 int64_t dedup_table_find(const struct dedup_table *table, uint64_t hash);

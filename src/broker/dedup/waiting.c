@@ -21,6 +21,7 @@ struct held_call {
     struct disk_wait fetch;
     bool is_fetching;
     struct saver_waiter *repeat; /* NULL while it is dispatched */
+    struct dedup_progress *progress;
     int64_t log_end;
     enum store_wait wait;
     int64_t due_ms;
@@ -83,6 +84,7 @@ static struct held_call *remove_held(struct dedup *dedup, struct held_call *held
         if (!next)
             free(map_remove(&dedup->lines, slice_of(&held->line_key, sizeof held->line_key)));
     }
+    dedup_progress_free(held->progress);
     free(held);
     return next;
 }
@@ -124,7 +126,7 @@ static void on_fetched(struct disk_wait *w, bool is_stopping)
 }
 
 void dedup_hold(struct broker *b, struct call *call, const struct dedup_line *line,
-                struct dedup_search search, enum store_wait wait)
+                struct dedup_search search, const struct dedup_send *send)
 {
     struct dedup *dedup = feature_dedup(b);
     struct held_call *held = dedup->resumed;
@@ -142,12 +144,19 @@ void dedup_hold(struct broker *b, struct call *call, const struct dedup_line *li
     if (!held) held = add_held(dedup, line, now_ms + HOLD_MS);
     held->repeat = repeat;
     held->log_end = search.awaited_end;
-    held->wait = wait;
+    held->wait = send->wait;
+    dedup_progress_free(held->progress);
+    held->progress = dedup_progress_new(call, send);
     held->is_fetching = is_cold;
     held->fetch = (struct disk_wait){.go_on = on_fetched, .tier_timeout_ms = TIER_WAIT_REQUEST_MS};
     if (is_cold) disk_wait(b, &held->fetch);
     dedup->holds_for_load |= !dedup_index_is_loaded(dedup->index);
     if (!dedup->poll.armed) timer_start(b->tasks, &dedup->poll, POLL_MS);
+}
+
+const struct dedup_progress *dedup_resumed_progress(const struct dedup *dedup)
+{
+    return dedup->resumed->progress;
 }
 
 void dedup_resume(void *broker)

@@ -173,33 +173,31 @@ HOT_PATH static void count_put(struct broker *b, struct slice topic, const struc
 }
 
 static err_t send_one(struct broker *b, struct call *call, const struct send_header *h, const struct topic *topic,
-                      struct dedup_send *dedup)
+                      const struct known_properties *known, struct dedup_send *dedup)
 {
-    struct known_properties known;
     struct message m;
     struct slice unique_key;
     struct buf text = BUF_EMPTY;   /* of properties that say more than the client said */
     struct send_header moved;
-    known_properties_read(h->properties, &known);
-    if (known.priority.n) {
+    if (known->priority.n) {
         moved = *h;
-        moved.queue_id = intake_priority_queue(&known, topic, h->queue_id);
+        moved.queue_id = intake_priority_queue(known, topic, h->queue_id);
         h = &moved;
     }
-    err_t e = intake_check(h, &known, call->body);
-    if (!e) e = intake_check_key(topic, &known);
+    err_t e = intake_check(h, known, call->body);
+    if (!e) e = intake_check_key(topic, known);
     if (!e) e = intake_check_size(b, call->body);
     int64_t reply_at_ms = 0;
     if (e || !charge(b, call, h, (struct quota_cost){1, (int64_t)call->body.n}, &reply_at_ms)) return e;
-    intake_message(b, call, h, topic, &known, &m, &unique_key);
+    intake_message(b, call, h, topic, known, &m, &unique_key);
     if (call->principal.user_id) e = table_shares_claim_queues(b, call, h, m.further_queues);
-    if (!e) e = intake_is_half(h, &known) ? intake_half(b, call, h, &known, &m, &text) : intake_delay(b, &m, &known, &text);
+    if (!e) e = intake_is_half(h, known) ? intake_half(b, call, h, known, &m, &text) : intake_delay(b, &m, known, &text);
     struct pending_send *p = e ? NULL : pending_new(b, call, h, unique_key, reply_at_ms);
     if (!e) intake_recall_handle(b, &m, h->topic, unique_key, &p->recall_handle);
-    if (!e) e = write_gate_append(b, &m, 1, intake_wait(b, &known), send_done, p, &p->appended);
+    if (!e) e = write_gate_append(b, &m, 1, intake_wait(b, known), send_done, p, &p->appended);
     if (!e) remember(p, dedup, &m, &p->appended);
     if (e) pending_free(p);   /* refused: send_done will not run */
-    else count_put(b, topic->config.name, &known, 1, p->appended.size);
+    else count_put(b, topic->config.name, known, 1, p->appended.size);
     buf_done(&text);
     return e;
 }
@@ -309,7 +307,7 @@ static struct quota_cost cost_of(const struct buf *messages)
 }
 
 static err_t send_batch(struct broker *b, struct call *call, const struct send_header *h, const struct topic *topic,
-                        struct dedup_send *dedup)
+                        const struct known_properties *known, struct dedup_send *dedup)
 {
     if (h->topic.n > RECORD_TOPIC_MAX_V1)
         return err_new(ERR_MESSAGE_ILLEGAL, "message topic length too long %zu", h->topic.n);
@@ -317,9 +315,7 @@ static err_t send_batch(struct broker *b, struct call *call, const struct send_h
         return err_new(ERR_MESSAGE_ILLEGAL, "batch request does not support retry group %.*s", SLICE_ARG(h->topic));
     struct buf messages = BUF_EMPTY;
     buf_reserve(&messages, BATCH_MESSAGES_USUAL * sizeof(struct message));
-    struct known_properties known;
-    known_properties_read(h->properties, &known);
-    err_t e = intake_is_half(h, &known)
+    err_t e = intake_is_half(h, known)
         ? err_new(ERR_MESSAGE_ILLEGAL,
                   "transactional messages cannot be sent in a batch; send them one at a time")
         : read_batch(b, call, h, topic, &messages);
@@ -329,9 +325,9 @@ static err_t send_batch(struct broker *b, struct call *call, const struct send_h
         buf_done(&messages);
         return e;
     }
-    bool is_one_record = topic->batches && known.unique_key.n && !mqtt_producers_split(b, call->body);
-    if (is_one_record) e = append_as_one(b, call, h, topic, &known, messages.n / sizeof(struct message), dedup, reply_at_ms);
-    else e = append_batch(b, call, h, &known, &messages, dedup, reply_at_ms);
+    bool is_one_record = topic->batches && known->unique_key.n && !mqtt_producers_split(b, call->body);
+    if (is_one_record) e = append_as_one(b, call, h, topic, known, messages.n / sizeof(struct message), dedup, reply_at_ms);
+    else e = append_batch(b, call, h, known, &messages, dedup, reply_at_ms);
     buf_done(&messages);
     return e;
 }
@@ -346,9 +342,9 @@ static void reply_kept(struct broker *b, struct call *call, const struct send_he
 /* Returns false if the call has been answered, or waits. Otherwise its body holds only new messages. This comes before the checks of
  * layout and drain, whose refusal would send the retry of a stored message to another group. */
 static bool remove_duplicates(struct broker *b, struct call *call, const struct send_header *h, struct dedup_topic *topic,
-                              struct dedup_send *out)
+                              struct known_properties *out_known, struct dedup_send *out)
 {
-    if (!dedup_check_send(b, topic, call, h, out)) return false;
+    if (!dedup_check_send(b, topic, call, h, out_known, out)) return false;
     if (!out->duplicates) return true;
     call->body = buf_slice(&out->new_messages);
     if (call->body.n) return true;
@@ -369,18 +365,20 @@ static void send(struct broker *b, struct call *call, const struct header_kind *
 {
     struct send_header h;
     const struct topic *topic;
+    struct known_properties known;
     struct buf retried = BUF_EMPTY;
     catch_up_note_send(b, call);
     err_t e = header_decode(kind, call->frame, &h);
     if (!e && b->cfg->store.min_in_sync_replicas > 1) e = pair_check_send(b);
     struct dedup_topic *remembered = e ? NULL : dedup_find_topic(b, h.topic);
     struct dedup_send checked, *dedup = remembered ? &checked : NULL;
-    if (rarely(dedup) && !remove_duplicates(b, call, &h, remembered, dedup)) goto done;
+    if (rarely(dedup) && !remove_duplicates(b, call, &h, remembered, &known, dedup)) goto done;
     if (!e) e = layout_check_send(b, h.topic, h.queue_id, h.layout_version);
     if (!e) e = drain_check_send(b, h.topic);
     if (!e) e = intake_topic(b, call, &h, &topic);
     bool is_batch = !e && (h.batch || call->code == REQUEST_SEND_BATCH_MESSAGE);
-    if (!e && !is_batch && topic_name_is_retry(h.topic)) e = intake_retried(b, call, &h, &topic, &retried);
+    bool is_retried = !e && !is_batch && topic_name_is_retry(h.topic);
+    if (is_retried) e = intake_retried(b, call, &h, &topic, &retried);
     if (!e && rarely(!topic)) {
         reply_kept(b, call, &h);
         goto done;
@@ -388,7 +386,8 @@ static void send(struct broker *b, struct call *call, const struct header_kind *
     if (!e && disk_unsaved(b, call, topic)) goto done;
     if (!e && rarely(mqtt_producers_are_served(b)) && mqtt_producers_check(b, call, &h, is_batch, &e))
         goto done;
-    if (!e) e = is_batch ? send_batch(b, call, &h, topic, dedup) : send_one(b, call, &h, topic, dedup);
+    if (!e && (!dedup || is_retried)) known_properties_read(h.properties, &known);
+    if (!e) e = is_batch ? send_batch(b, call, &h, topic, &known, dedup) : send_one(b, call, &h, topic, &known, dedup);
     if (err_code(e) == ERR_FIELD || err_code(e) == ERR_BODY) call_fail(call, e);   /* not looked at as a message: no trace fields */
     else if (e) note_refused(b, call, h.topic, e), send_failed(b, call, e);
 done:
