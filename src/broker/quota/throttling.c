@@ -45,14 +45,31 @@ static void describe(const struct gauge *gauge, struct buf *out)
     if (gauge->key) buf_printf(out, " set by %s", gauge->key);
 }
 
+/* Returns the user whose name begins the text and is followed by `end`; empty if there is none.
+ * A name may contain that character, so the longest one counts. */
+static struct slice find_leading_user(const struct broker *b, struct slice text, uint8_t end)
+{
+    for (size_t n = text.n; n--;) {
+        if (text.p[n] != end) continue;
+        struct tenant tenant = tenant_of_names(b, slice_of(text.p, n), SLICE(""));
+        if (tenant.kind == TENANT_USER) return tenant.user;
+    }
+    return SLICE("");
+}
+
 const char *throttling_redact(const struct broker *b, const struct call *call, const char *text)
 {
     struct need cluster = {.type = RESOURCE_CLUSTER, .actions = ACTION_GET};
-    struct slice clause = slice_text(text), prefix = SLICE(QUOTA_REMARK_PREFIX);
-    if (slice_starts(clause, prefix)) clause = slice_skip(clause, prefix.n);
-    if (!slice_starts(clause, SLICE("user ")) || access_allows(b, call, &cluster)) return text;
-    struct slice rest = slice_skip(clause, strlen("user ")), own = tenant_of_call(b, call).user;
-    bool is_own = own.n && rest.n > own.n && slice_starts(rest, own) && rest.p[own.n] == ' ';
+    if (access_allows(b, call, &cluster)) return text;
+    const char *tag_end = text[0] == '[' ? strchr(text, ']') : NULL; /* As in "[QUOTA]". */
+    struct slice clause = slice_trim(slice_text(tag_end ? tag_end + 1 : text)), user;
+    if (slice_starts(clause, SLICE("user ")))
+        user = find_leading_user(b, slice_skip(clause, strlen("user ")), ' ');
+    else if (slice_starts(clause, SLICE("client "))) /* A user's client is named USER@CLIENT. */
+        user = find_leading_user(b, slice_skip(clause, strlen("client ")), '@');
+    else
+        return text;
+    bool is_own = user.n && slice_eq(user, tenant_of_call(b, call).user);
     return is_own ? text : "another user has reached a limit";
 }
 

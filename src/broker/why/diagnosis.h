@@ -58,6 +58,7 @@ struct diagnosis {
     /* Set by the caller. */
     struct broker *broker;
     struct slice group;
+    const struct call *call;          /* whose caller reads the texts; NULL with counts_only */
     struct answer_text *answer;       /* owns all results */
     bool counts_only;                 /* no texts are needed, and no messages are read */
     bool skips_messages;              /* no messages are read, because the disk is too slow */

@@ -53,6 +53,7 @@ static void answer_inquiry(struct inquiry *inquiry, bool stopping)
     struct diagnosis diagnosis = {
         .broker = inquiry->broker,
         .group = inquiry->subject.group,
+        .call = inquiry->call,
         .answer = &answer,
         .skips_messages = inquiry->disk_waits >= DISK_WAITS_MAX,
     };

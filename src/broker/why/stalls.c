@@ -391,6 +391,7 @@ static void check_quota(struct diagnosis *diagnosis, const struct examined_topic
     struct throttled group = {THROTTLED_GROUP, diagnosis->topic, diagnosis->group};
     const char *quota = topic->lag ? throttling_explain(diagnosis->broker, &group) : NULL;
     if (!quota || !findings_add(diagnosis, CAUSE_QUOTA, 1)) return;
+    quota = throttling_redact(diagnosis->broker, diagnosis->call, quota);
     findings_describe(diagnosis, "messages of topic %.*s are held back: %s",
                       SLICE_ARG(diagnosis->topic), quota);
 }

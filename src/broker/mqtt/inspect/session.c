@@ -103,6 +103,7 @@ err_t inspect_session(struct inspection *in)
     if (facts.session && facts.topic.n) facts.permission = judge_permission(in, &facts);
     struct throttled client = {THROTTLED_MQTT_CLIENT, .name = facts.client_id};
     facts.quota = throttling_explain(in->broker, &client);
+    if (facts.quota) facts.quota = throttling_redact(in->broker, in->call, facts.quota);
     write_report(in, &facts, filters);
     return NULL;
 }
