@@ -1,5 +1,6 @@
 room(admin
   SOURCES
+    absent.c
     account/account.c
     account/acl.c
     account/audit.c

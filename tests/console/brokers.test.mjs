@@ -90,3 +90,25 @@ test("lists_the_members_and_a_group_that_is_down", async (t) => {
   await tab.row("all of broker group").getByText("Down", { exact: true }).waitFor();
   assert.deepEqual([await placeholders(tab), await accessibilityFindings(tab)], [[], []]);
 });
+
+test("charts_search_and_quotas_name_a_group_that_is_down", async (t) => {
+  const cluster = await t.emptyCluster("managed");
+  await cluster.createTopic("Orders");
+  await cluster.admin("group", "create", "billing");
+  process.kill(cluster.leaderPids.b, "SIGKILL");
+  await waitFor("a route without b", async () => {
+    return (await cluster.tryAdmin("topic", "describe", "Orders"))?.queues.length === 1;
+  });
+  await cluster.admin("message", "send", "Orders", "needle");
+  const tab = await t.tab(cluster);
+  for (const url of ["/topics/Orders", "/groups/billing"]) {
+    await tab.goto(url);
+    await waitForEqual(() => tab.page.getByText("Incomplete: no figures from b").count(), 2);
+  }
+  for (const url of ["/quotas", "/messages?topic=Orders&contains=needle"]) {
+    await tab.goto(url);
+    await tab.sees(/this result is incomplete/);
+    await tab.sees(/cluster forget b/);
+  }
+  await tab.sees(/^Paused1 found in 1 of 1/);
+});

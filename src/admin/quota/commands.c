@@ -182,6 +182,7 @@ static void report_quotas(struct job *job)
         }
     }
     put_rows(job, &rows);
+    job_report_absent(job);
     job_end_with(job, &job->replies);
 }
 

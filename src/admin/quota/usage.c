@@ -60,6 +60,7 @@ static void report_usage(struct job *job)
     }
     table_sort(table, KEY_COLUMNS);
     if (is_truncated) outcome_flag(&job->outcome, "truncated", true);
+    job_report_absent(job);
     job_end_with(job, &job->replies);
 }
 

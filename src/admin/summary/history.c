@@ -1,4 +1,5 @@
 /* `topic history` and `group history`: the last hour's rates and lag, added up over the brokers. */
+#include "admin/absent.h"
 #include "admin/cluster/top_history.h"
 #include "admin/command.h"
 
@@ -22,6 +23,12 @@ static void report(struct job *job)
         }
         if (!lacks_name(reply)) count += job_read(job, reply, &traffic_bean, &brokers[count]);
     }
+    if (!count && !job->failures.list.count && job->absent.list.count) {
+        const struct reply *lack = job->replies.list.items[0];
+        job_fail(job, absent_add_to_error(job, err_new(lack->code, "%.*s", SLICE_ARG(lack->text))));
+        return;
+    }
+    job_report_absent(job);
     top_put_common_history(job, brokers, count);
     job_end_with(job, &job->replies);
 }
@@ -41,13 +48,12 @@ static void ask_group(struct job *job)
     header->consumer_group = job_param(job, "group");
     struct request request = {
         .code = REQUEST_GET_GROUP_HISTORY, .kind = &group_queues_kind, .header = header};
-    job_report_absent(job);
     job_ask_all(job, &request, report);
 }
 
 static void start_topic(struct job *job)
 {
-    job_topic_masters(job, job_param(job, "topic"), ask_topic);
+    absent_find_with_masters(job, job_param(job, "topic"), ask_topic);
 }
 
 static void start_group(struct job *job)

@@ -45,7 +45,9 @@ def start_two_groups(binary, directory, port, settings):
     cluster = ManagedCluster(binary, directory, "autoCreateTopicEnable=true", *settings)
     cluster.start("a", "b")
     process = start_console(binary, directory, port, cluster.namesrv)
-    return process, {"namesrv": cluster.namesrv, "broker": cluster.leader("a").address}
+    pids = {name: cluster.leader(name).process.child.pid for name in "ab"}
+    broker = cluster.leader("a").address
+    return process, {"namesrv": cluster.namesrv, "broker": broker, "leaderPids": pids}
 
 
 def start_failover_group(binary, directory, port, settings):

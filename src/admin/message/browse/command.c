@@ -1,6 +1,7 @@
 /* command.c: the options of `message browse`. */
 #include "admin/message/browse/browse.h"
 
+#include "admin/absent.h"
 #include "base/utf8.h"
 
 enum { LIMIT_DEFAULT = 50, TIME_END = -1, SECONDS_MAX = 3600, SEARCH_BYTES_MAX = 4096 };
@@ -112,7 +113,10 @@ static void choose_brokers(struct job *j)
         if (!b->broker_name.p || slice_eq(j->brokers.list.items[i].broker.name, b->broker_name))
             j->brokers.list.items[kept++] = j->brokers.list.items[i];
     j->brokers.list.count = kept;
-    if (!kept) {
+    if (!kept && b->broker_name.n && j->absent.list.count) {
+        job_fail(j, err_new(ERR_NOT_FOUND, "all of broker group %.*s is down",
+                            SLICE_ARG(b->broker_name)));
+    } else if (!kept) {
         job_fail(j, err_new(ERR_NOT_FOUND,
                             "topic \"%.*s\" has no broker \"%.*s\"; 'skylark admin topic "
                             "describe' lists its brokers",
@@ -136,7 +140,10 @@ static void browse_topic(struct job *j)
         return;
     }
     page_init(j, b);
-    job_topic_masters(j, b->scan.topic, choose_brokers);
+    if (b->search.text.p)
+        absent_find_with_masters(j, b->scan.topic, choose_brokers);
+    else
+        job_topic_masters(j, b->scan.topic, choose_brokers);
 }
 
 static const struct param browse_params[] = {

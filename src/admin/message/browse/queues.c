@@ -85,8 +85,9 @@ static void report(struct job *j)
         message_fail_as_first_failure(j);
         return;
     }
-    /* A search is not over while a broker has failed, and the cursor has kept its place. */
-    has_older |= b->search.text.p && j->failures.list.count;
+    job_report_absent(j);
+    /* A search is not over while a broker is missing, and the cursor has kept its place. */
+    has_older |= b->search.text.p && (j->failures.list.count || j->masterless.list.count);
     page_report(j, b, make_cursor(j, b, false),
                 has_older ? make_cursor(j, b, true) : (struct slice){0}, has_newer);
     job_end(j);

@@ -49,7 +49,7 @@ export function historyCharts(page: Page, list: "topics" | "groups", name: strin
       const answer: Answer = isKept
         ? await api.get(path`/${list}/${name}/history`, { signal })
         : {};
-      // The page has a notice of its own, so the chart only names the brokers that it lacks.
+      // The page may have a notice of its own, so each chart only names the brokers that it lacks.
       const missing = answer.failures?.map((one) => one.brokerName ?? one.brokerAddr).join(", ");
       return { ...answer, missing, failures: [] };
     } catch (error) {
@@ -63,9 +63,8 @@ export function historyCharts(page: Page, list: "topics" | "groups", name: strin
   function render({ history, missing }: Samples): HTMLElement | null {
     if (!history) return null;
     const last = history.at(-1);
-    rates.textContent = last
-      ? t.lately(formatRate(last.inTps), formatRate(last.outTps))
-      : t.noTrend;
+    const lately = last ? t.lately(formatRate(last.inTps), formatRate(last.outTps)) : t.noTrend;
+    rates.textContent = missing ? t.without(missing) : lately;
     trend.textContent = missing ? t.without(missing) : describeLag(history);
     const samples = history.map((one) => ({ ...one, sendLatencyP99Ms: null, diskRatio: null }));
     // A chart takes its size from the document, which has the cards only after this function.

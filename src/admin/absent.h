@@ -1,0 +1,18 @@
+/* absent.h: the broker groups that are down and may hold a part of a topic.
+ *
+ * A group that is wholly down is in no route, and the name servers do not remember its topics. So
+ * each such group of the topic's clusters counts. Thread: loop.
+ */
+#ifndef SKYLARK_ADMIN_ABSENT_H
+#define SKYLARK_ADMIN_ABSENT_H
+
+#include "admin/job.h"
+
+/* As job_topic_masters(), and leaves those groups in job->absent, for job_report_absent(). The
+ * option --broker-name limits them to that group. */
+void absent_find_with_masters(struct job *job, struct slice topic, job_phase *next);
+
+/* Takes an error that says "not found", and adds the first of job->absent to it, if any. */
+err_t absent_add_to_error(const struct job *job, err_t e) MUST_CHECK;
+
+#endif
