@@ -3,6 +3,7 @@ room(mqtt
     delivery/addresses.c
     delivery/cache.c
     delivery/deliver.c
+    delivery/paging.c
     delivery/route.c
     delivery/send.c
     delivery/shared.c
@@ -33,6 +34,7 @@ room(mqtt
     test/delivery_test.c
     test/fairness_test.c
     test/journal_test.c
+    test/paging_test.c
     test/session_test.c
     test/users_test.c
   USES os codec

@@ -107,6 +107,7 @@ void mqtt_engine_free(struct mqtt_engine *engine)
     map_done(&engine->groups_by_id);
     slots_done(&engine->session_slots);
     slots_done(&engine->group_slots);
+    ring_done(&engine->long_queues);
     ring_done(&engine->deadlines);
     buf_done(&engine->matches);
     buf_done(&engine->match_ids);

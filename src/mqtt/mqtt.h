@@ -92,6 +92,8 @@ struct mqtt_host {
      * nothing more, and the host frees it from a timer and recovers. */
     int64_t (*append_journal)(void *ctx, struct slice record);
     enum mqtt_read (*read)(void *ctx, struct mqtt_ref ref, struct mqtt_message *out);
+    /* Reads a confirmed journal record again. */
+    enum mqtt_read (*read_journal)(void *ctx, int64_t log_offset, struct slice *out);
     /* The last journal record of a checkpoint has been appended. */
     void (*checkpoint_written)(void *ctx);
 
@@ -156,6 +158,9 @@ int64_t mqtt_engine_oldest_needed(const struct mqtt_engine *engine);
 
 /* --- moving the state to another log --- */
 
+/* Returns the client id of a stored session, or the filter of a shared subscription, that has part
+ * of its queue in the log; empty if none has. The state cannot move until then. */
+struct slice mqtt_engine_find_paged(const struct mqtt_engine *engine);
 /* Appends to `out`, as ascending int64_t, the lowest log offsets in [from, end) that a checkpoint
  * would refer to. Returns their number. It visits every session and retained message. */
 size_t mqtt_engine_list_references(const struct mqtt_engine *engine, int64_t from, int64_t end,

@@ -39,7 +39,7 @@ void mqtt_engine_user_totals(const struct mqtt_engine *engine, struct slice user
         out->sessions++;
         out->clients += session->client && session->client->conn;
         out->subscriptions += session->subscription_count;
-        out->queued += session->queue.deliveries.count;
+        out->queued += queue_length(&session->queue);
         out->in_flight += session->flights.count;
     }
 }
@@ -71,7 +71,7 @@ static struct mqtt_session_info describe(const struct session *session, struct a
         .since_ms = session->since_ms,
         .expires_ms = session->connected || never_ends ? 0 : session_end_ms(session),
         .subscriptions = session->subscription_count,
-        .queued = session->queue.deliveries.count,
+        .queued = queue_length(&session->queue),
         .in_flight = session->flights.count,
         .has_will = session->will != NULL,
     };
@@ -173,7 +173,7 @@ static void describe_subscriptions(struct session *session, struct arena *arena,
             .filter = copy(arena, subscription->filter),
             .qos = subscription->options.qos,
             .no_local = subscription->options.no_local,
-            .shared_queued = group ? group->queue.deliveries.count : 0,
+            .shared_queued = group ? queue_length(&group->queue) : 0,
             .shared_members = group ? group->member_count : 0,
         };
     }

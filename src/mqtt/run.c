@@ -1,5 +1,6 @@
 #include "mqtt/run.h"
 
+#include "mqtt/delivery/paging.h"
 #include "mqtt/delivery/shared.h"
 #include "mqtt/journal/journal.h"
 #include "mqtt/protocol/client.h"
@@ -49,6 +50,7 @@ static void on_next_turn(void *ctx)
         mqtt_client_serve(LIST_OWNER(node, struct mqtt_client, throttled_node));
     while (serve_throttled(engine)) {
     }
+    mqtt_page_out(engine);
     mqtt_count_memory(engine);
     mqtt_run(engine);
 }

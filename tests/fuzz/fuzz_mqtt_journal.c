@@ -4,7 +4,17 @@
 #include "fuzz/fuzz.h"
 
 #include "base/log.h"
+#include "mqtt/journal/reader.h"
 #include "mqtt/test/rig_kit.h"
+
+static void read_as_page(struct slice record)
+{
+    for (struct reader in = read_page_record(record); in.rest.n && !in.failed;) {
+        struct delivery entry = read_page_entry(&in);
+        FUZZ_EXPECT(in.failed || (entry.qos && delivery_count(&entry) > 0));
+        delivery_done(&entry);
+    }
+}
 
 static void replay(struct mqtt_engine *engine, struct slice records)
 {
@@ -14,6 +24,7 @@ static void replay(struct mqtt_engine *engine, struct slice records)
         err_t e = mqtt_engine_replay_journal(engine, slice_of(copy, record.n));
         FUZZ_EXPECT(!e || err_code(e) == ERR_CORRUPT);
         err_free(e);
+        read_as_page(slice_of(copy, record.n));
         free(copy);
     }
 }

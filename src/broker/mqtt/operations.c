@@ -96,6 +96,7 @@ struct mqtt_engine *mqtt_create_engine(struct mqtt_state *host, const struct con
     operations->publish = mqtt_publish;
     operations->append_journal = mqtt_journal_append;
     operations->read = mqtt_read_message;
+    operations->read_journal = mqtt_read_journal;
     operations->checkpoint_written = mqtt_checkpoint_written;
     operations->admit_retained = retained_quota_admit;
     operations->count_retained = retained_quota_count;

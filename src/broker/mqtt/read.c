@@ -32,22 +32,38 @@ static void fetch_record(struct mqtt_state *host, int64_t log_offset)
     store_fetch(store, &unused->fetch);
 }
 
-enum mqtt_read mqtt_read_message(void *ctx, struct mqtt_ref ref, struct mqtt_message *out)
+static enum mqtt_read read_record(struct mqtt_state *host, int64_t log_offset, struct message *out)
 {
-    struct mqtt_state *host = ctx;
     struct store *store = host->broker->store;
     pin_release(&host->last_read);
-    err_t e = store_record_at(store, ref.log_offset, &host->last_read);
+    err_t e = store_record_at(store, log_offset, &host->last_read);
     if (e) {
         bool is_cold = err_code(e) == ERR_NOT_IN_MEMORY;
         err_free(e);
-        if (is_cold) fetch_record(host, ref.log_offset);
+        if (is_cold) fetch_record(host, log_offset);
         return is_cold ? MQTT_READ_LATER : MQTT_READ_GONE;
     }
+    record_read(host->last_read.bytes, out);
+    return store_was_deleted(store, out->topic, log_offset) ? MQTT_READ_GONE : MQTT_READ_READY;
+}
+
+enum mqtt_read mqtt_read_journal(void *ctx, int64_t log_offset, struct slice *out)
+{
+    struct message record;
+    enum mqtt_read result = read_record(ctx, log_offset, &record);
+    if (result != MQTT_READ_READY) return result;
+    if (!slice_eq(record.topic, SLICE(MQTT_JOURNAL_TOPIC))) return MQTT_READ_GONE;
+    *out = record.body;
+    return result;
+}
+
+enum mqtt_read mqtt_read_message(void *ctx, struct mqtt_ref ref, struct mqtt_message *out)
+{
+    struct mqtt_state *host = ctx;
     struct message record;
     struct mqtt_seal seal;
-    record_read(host->last_read.bytes, &record);
-    if (store_was_deleted(store, record.topic, ref.log_offset)) return MQTT_READ_GONE;
+    enum mqtt_read result = read_record(host, ref.log_offset, &record);
+    if (result != MQTT_READ_READY) return result;
     /* The record was routed, perhaps while the default topic was another one. */
     host->reads.default_topic = record.topic;
     return mqtt_record_decode(&host->reads, &record, out, &seal) ? MQTT_READ_READY : MQTT_READ_GONE;

@@ -178,6 +178,7 @@ int32_t mqtt_choose_queue(const struct broker *b, const struct topic *topic, str
 int mqtt_publish(void *ctx, const struct mqtt_identity *who, struct mqtt_message *message,
                  struct mqtt_seal seal, struct mqtt_ref *out);
 enum mqtt_read mqtt_read_message(void *ctx, struct mqtt_ref ref, struct mqtt_message *out);
+enum mqtt_read mqtt_read_journal(void *ctx, int64_t log_offset, struct slice *out);
 /* Cancels the fetches, and releases the last record. */
 void mqtt_reads_end(struct mqtt_state *host);
 /* Returns an empty engine that uses `config`. */

@@ -1,6 +1,7 @@
 #include "mqtt/delivery/deliver.h"
 
 #include "mqtt/delivery/cache.h"
+#include "mqtt/delivery/paging.h"
 #include "mqtt/delivery/send.h"
 #include "mqtt/delivery/shared.h"
 #include "mqtt/journal/entries.h"
@@ -45,6 +46,11 @@ static bool take_queued(struct mqtt_client *client, int64_t *out_stored_offset)
     bool needs_window = first->qos || client->sent_count < session->flights.count;
     if ((needs_window && !client_has_window(client)) || !mqtt_send_is_possible(client))
         return false;
+    if (rarely(first->is_page)) {
+        bool is_read = mqtt_page_in(engine, (struct queue_owner){.session = session}, 0);
+        if (!is_read) client_await_read(client);
+        return is_read;
+    }
     const struct mqtt_message *message = NULL;
     if (mqtt_cache_load(engine, first, &message) == MQTT_READ_LATER) {
         client_await_read(client);

@@ -59,16 +59,6 @@ static void add_match(struct routing *routing, struct session *session,
     buf_put(ids, &id, sizeof id);
 }
 
-RARE_PATH static void wake_throttled_members(struct mqtt_engine *engine, struct group *group)
-{
-    engine->input_budget -= group->member_count;
-    LIST_EACH(&group->members, node) {
-        struct session *session = LIST_OWNER(node, struct subscription, member_node)->session;
-        if (session->client && session->client->output_deferred)
-            client_await_confirmation(session->client);
-    }
-}
-
 static void route_to_group(struct routing *routing, struct group *group)
 {
     struct mqtt_engine *engine = routing->engine;
@@ -79,11 +69,7 @@ static void route_to_group(struct routing *routing, struct group *group)
         return;
     }
     struct delivery delivery = {routing->ref.log_offset, routing->ref.size, routing->message->qos};
-    bool may_be_throttled =
-        !list_empty(&engine->deferred) && !mqtt_queue_must_drain(engine, &group->queue);
     mqtt_queue_add(engine, &group->queue, delivery);
-    if (rarely(may_be_throttled) && mqtt_queue_must_drain(engine, &group->queue))
-        wake_throttled_members(engine, group);
     mqtt_queue_review_group(engine, group);
     if (!group->online_count) return;
     list_add_once(&engine->waiting_groups, &group->run_node);

@@ -12,22 +12,11 @@
 
 enum { DUP_FLAG = 0x08, FLIGHTS_PER_STEP = 16 };
 
-/* A quota must not fill a queue, because that drops messages. */
-RARE_PATH static bool must_pass_quota(const struct mqtt_client *client)
-{
-    if (mqtt_queue_must_drain(client->engine, &client->session->queue)) return true;
-    LIST_EACH(&client->session->shared, node) {
-        const struct group *group = LIST_OWNER(node, struct subscription, shared_node)->group;
-        if (mqtt_queue_must_drain(client->engine, &group->queue)) return true;
-    }
-    return false;
-}
-
 bool mqtt_send_is_possible(struct mqtt_client *client)
 {
     struct mqtt_engine *engine = client->engine;
     if (!client->conn || client->blocked) return false;
-    if (rarely(client->output_deferred) && !must_pass_quota(client)) return false;
+    if (rarely(client->output_deferred)) return false;
     if (rarely(!ticket_is_confirmed(engine, client->connack_ticket))) {
         client_await_confirmation(client);
         return false;
@@ -95,22 +84,32 @@ bool mqtt_send_prepare(struct mqtt_engine *engine, struct session *session,
     return true;
 }
 
-/* Returns false if the delivery has to wait, as a flight that is not sent yet. One that must pass
- * makes no debt, which would grow without bound and stop all other readers of that quota. */
+RARE_PATH static void wait_for_quota(struct mqtt_client *client)
+{
+    struct mqtt_engine *engine = client->engine;
+    client->output_deferred = true;
+    list_add_once(&engine->deferred, &client->deferred_node);
+    mqtt_queue_hold(engine, (struct queue_owner){.session = client->session});
+    LIST_EACH(&client->session->shared, node) {
+        struct group *group = LIST_OWNER(node, struct subscription, shared_node)->group;
+        mqtt_queue_hold(engine, (struct queue_owner){.group = group});
+    }
+}
+
+/* Returns false if the delivery has to wait, as a flight that is not sent yet. */
 static bool charge(struct mqtt_client *client, const struct mqtt_message *message)
 {
     struct mqtt_engine *engine = client->engine;
     const struct session *session = client->session;
-    if (rarely(client->output_deferred)) return must_pass_quota(client);
+    if (rarely(client->output_deferred)) return false;
     if (!engine->host->charge_delivery ||
         engine->host->charge_delivery(engine->ctx, &session->identity, session->client_id,
                                       message)) {
         client->has_had_turn = true;
         return true;
     }
-    client->output_deferred = true;
-    list_add_once(&engine->deferred, &client->deferred_node);
-    return must_pass_quota(client);
+    wait_for_quota(client);
+    return false;
 }
 
 static void write_prepared(struct mqtt_client *client, const struct mqtt_message *message, int qos)

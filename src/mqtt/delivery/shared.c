@@ -1,6 +1,7 @@
 #include "mqtt/delivery/shared.h"
 
 #include "mqtt/delivery/cache.h"
+#include "mqtt/delivery/paging.h"
 #include "mqtt/delivery/send.h"
 #include "mqtt/journal/entries.h"
 #include "mqtt/run.h"
@@ -149,13 +150,13 @@ static struct demand find_demand(struct mqtt_engine *engine, struct group *group
 }
 
 /* Moves the first delivery to a durable member's own queue. Returns false if that cannot take it.
- */
+ * A page might hold the same message (M4). */
 static bool set_aside(struct mqtt_engine *engine, struct subscription *member,
                       const struct mqtt_message *message)
 {
     struct session *session = member->session;
     struct delivery delivery = delivery_for(member, 0, message);
-    if (!delivery.qos || session->queue.full) return false;
+    if (!delivery.qos || session->queue.full || session->queue.page_count) return false;
     dequeue(engine, member->group, 0);
     mqtt_note_enqueue(engine, session->id, &delivery);
     mqtt_queue_add(engine, &session->queue, delivery);
@@ -163,13 +164,17 @@ static bool set_aside(struct mqtt_engine *engine, struct subscription *member,
     return true;
 }
 
-/* Returns false if the group has to wait for it. A deleted or expired message is dropped, and
- * `*out` is NULL. */
+/* Returns false if the group has to wait for it. A deleted or expired message is dropped, and a
+ * page is read back; `*out` is then NULL. */
 static bool load(struct mqtt_engine *engine, struct group *group, uint32_t index,
                  const struct mqtt_message **out)
 {
     *out = NULL;
-    if (mqtt_cache_load(engine, queue_at(&group->queue, index), out) == MQTT_READ_LATER) {
+    const struct delivery *entry = queue_at(&group->queue, index);
+    bool is_page = entry->is_page;
+    if (rarely(is_page) && mqtt_page_in(engine, (struct queue_owner){.group = group}, index))
+        return true;
+    if (is_page || mqtt_cache_load(engine, entry, out) == MQTT_READ_LATER) {
         list_add_once(&engine->deferred_groups, &group->deferred_node);
         return false;
     }
@@ -192,13 +197,14 @@ static bool is_ready(struct mqtt_engine *engine, struct group *group, uint32_t i
 static bool is_crowded(const struct mqtt_engine *engine, struct group *group)
 {
     struct list_node *node = list_first(&group->available);
-    if (!node) return false;
+    if (!node || group->queue.is_held) return false;
     int64_t refused = mqtt_queue_seek(
         &group->queue, LIST_OWNER(node, struct subscription, available_node)->refused_end);
     return refused > engine->config->max_queued - engine->config->max_queued / 4;
 }
 
-static void make_room(struct mqtt_engine *engine, struct group *group,
+/* Returns false if the first message stays. Paging then makes the room. */
+static bool make_room(struct mqtt_engine *engine, struct group *group,
                       const struct mqtt_message *first)
 {
     LIST_EACH(&group->members, node) {
@@ -206,10 +212,10 @@ static void make_room(struct mqtt_engine *engine, struct group *group,
         enum mqtt_drop why;
         if (session_is_durable(member->session) && accepts(engine, member, 0, first, &why) &&
             set_aside(engine, member, first))
-            return;
+            return true;
     }
-    mqtt_limit_reached(engine, MQTT_LIMIT_QUEUED, group->filter);
-    drop(engine, group, 0, MQTT_DROP_QUEUE_FULL);
+    mqtt_queue_hold(engine, (struct queue_owner){.group = group});
+    return false;
 }
 
 enum first_result {
@@ -228,9 +234,10 @@ static enum first_result dispatch_first(struct mqtt_engine *engine, struct group
     /* A member without the right to a message cannot take it from one that is only busy or
      * absent. One that is too large for all connected members must not hold up the rest. */
     struct demand demand = find_demand(engine, group, message);
-    if (demand.is_wanted_online || (demand.absent && !demand.is_too_large)) {
-        if (!is_crowded(engine, group)) return FIRST_REFUSED;
-        make_room(engine, group, message);
+    bool waits_for_absent =
+        demand.absent && (!demand.is_too_large || demand.absent->session->queue.page_count);
+    if (demand.is_wanted_online || waits_for_absent) {
+        if (!is_crowded(engine, group) || !make_room(engine, group, message)) return FIRST_REFUSED;
     } else if (!demand.absent || !set_aside(engine, demand.absent, message)) {
         drop(engine, group, 0,
              demand.is_too_large ? MQTT_DROP_TOO_LARGE : MQTT_DROP_NOT_AUTHORIZED);

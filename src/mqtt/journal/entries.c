@@ -4,6 +4,8 @@
 #include "mqtt/state/flights.h"
 #include "mqtt/state/queue.h"
 
+#include <assert.h>
+
 static void put_number(struct buf *out, uint64_t number)
 {
     if (number > JOURNAL_NUMBER_MAX) number = JOURNAL_NUMBER_MAX;
@@ -134,7 +136,11 @@ void mqtt_note_full(struct mqtt_engine *engine, uint64_t owner_id, bool full)
 void mqtt_note_enqueue(struct mqtt_engine *engine, uint64_t owner_id,
                        const struct delivery *delivery)
 {
-    put_delivery(engine, begin_lazy(engine, ENTRY_ENQUEUE, owner_id), delivery);
+    if (rarely(delivery->is_page)) {
+        mqtt_note_paged(engine, owner_id, delivery, delivery->log_offset);
+    } else {
+        put_delivery(engine, begin_lazy(engine, ENTRY_ENQUEUE, owner_id), delivery);
+    }
 }
 
 void mqtt_note_dequeue(struct mqtt_engine *engine, uint64_t owner_id, int64_t log_offset)
@@ -165,13 +171,63 @@ static void note_extension(struct mqtt_engine *engine, struct buf *extension)
     buf_done(extension);
 }
 
-void mqtt_note_overtaken(struct mqtt_engine *engine, uint64_t group_id, int64_t log_offset)
+void mqtt_note_overtaken(struct mqtt_engine *engine, uint64_t owner_id, int64_t log_offset)
 {
     struct buf extension = BUF_EMPTY;
     put_number(&extension, EXTENSION_OVERTAKEN);
-    put_number(&extension, group_id);
+    put_number(&extension, owner_id);
     put_number(&extension, (uint64_t)log_offset);
     note_extension(engine, &extension);
+}
+
+static void put_page(struct buf *out, const struct delivery *entry)
+{
+    put_number(out, (uint64_t)entry->log_offset);
+    put_number(out, (uint64_t)entry->page->log_offset);
+    put_number(out, (uint64_t)entry->page->count);
+    put_number(out, entry->page->level);
+}
+
+void mqtt_note_paged(struct mqtt_engine *engine, uint64_t owner_id, const struct delivery *page,
+                     int64_t last_offset)
+{
+    assert(!engine->journal.export);
+    struct buf extension = BUF_EMPTY;
+    put_number(&extension, EXTENSION_PAGED);
+    put_number(&extension, owner_id);
+    put_number(&extension, (uint64_t)last_offset);
+    put_page(&extension, page);
+    note_extension(engine, &extension);
+}
+
+/* A page is one record, so a delivery keeps only the subscription identifiers that fit its part. */
+static void put_page_entry(const struct mqtt_engine *engine, struct buf *out, struct delivery entry)
+{
+    enum { FIXED_MAX_BYTES = 32, ID_MAX_BYTES = 4 };
+    put_number(out, entry.is_page);
+    if (entry.is_page) {
+        put_page(out, &entry);
+        return;
+    }
+    size_t room = engine->journal_record_max_bytes / PAGE_MAX_ENTRIES - FIXED_MAX_BYTES;
+    if (entry.id_count > room / ID_MAX_BYTES) entry.id_count = (uint32_t)(room / ID_MAX_BYTES);
+    put_delivery(engine, out, &entry);
+}
+
+int64_t mqtt_append_page(struct mqtt_engine *engine, const struct queue *queue, uint32_t first,
+                         uint32_t end)
+{
+    struct buf extension = BUF_EMPTY, batch = BUF_EMPTY;
+    put_number(&extension, EXTENSION_PAGE);
+    for (uint32_t i = first; i < end; i++)
+        put_page_entry(engine, &extension, *queue_at(queue, i));
+    put_number(&batch, ENTRY_UNSUBSCRIBE);
+    put_number(&batch, 0);
+    put_bytes(&batch, buf_slice(&extension));
+    int64_t log_offset = mqtt_journal_append_alone(engine, buf_slice(&batch));
+    buf_done(&extension);
+    buf_done(&batch);
+    return log_offset;
 }
 
 void mqtt_note_retained_owner(struct mqtt_engine *engine, const struct retained *retained)

@@ -37,8 +37,16 @@ void mqtt_note_flight(struct mqtt_engine *engine, const struct session *session,
 void mqtt_note_packet_id(struct mqtt_engine *engine, enum entry_type type,
                          const struct session *session, uint16_t packet_id);
 
-/* Both are lazy. The second removes one delivery from the middle of a group's queue. */
+/* Both are lazy. The second removes one entry from anywhere in a queue. */
 void mqtt_note_retained_owner(struct mqtt_engine *engine, const struct retained *retained);
-void mqtt_note_overtaken(struct mqtt_engine *engine, uint64_t group_id, int64_t log_offset);
+void mqtt_note_overtaken(struct mqtt_engine *engine, uint64_t owner_id, int64_t log_offset);
+/* The lazy entry for mqtt_queue_replace(). */
+void mqtt_note_paged(struct mqtt_engine *engine, uint64_t owner_id, const struct delivery *page,
+                     int64_t last_offset);
+
+/* Appends the queue's entries in [first, end) as a record of their own, between operations.
+ * Returns its log offset, or -1 if the engine has failed. */
+int64_t mqtt_append_page(struct mqtt_engine *engine, const struct queue *queue, uint32_t first,
+                         uint32_t end);
 
 #endif

@@ -42,7 +42,12 @@ enum entry_type {
 
 /* Every release skips an UNSUBSCRIBE with the id 0, so its bytes can carry an extension: one of
  * these types, and its fields. An unknown one is skipped. */
-enum extension_type { EXTENSION_RETAINED_OWNER = 1, EXTENSION_OVERTAKEN = 2 };
+enum extension_type {
+    EXTENSION_RETAINED_OWNER = 1,
+    EXTENSION_OVERTAKEN = 2,
+    EXTENSION_PAGE = 3,
+    EXTENSION_PAGED = 4,
+};
 
 /* The flags of a delivery, message or subscription. */
 enum {

@@ -120,6 +120,14 @@ void mqtt_engine_order_journal(struct mqtt_engine *engine)
     if (engine->journal.urgent) mqtt_journal_flush(engine);
 }
 
+/* Urgent entries go first, because they have been promised the next ticket. */
+int64_t mqtt_journal_append_alone(struct mqtt_engine *engine, struct slice batch)
+{
+    assert(JOURNAL_HEADER_BYTES + batch.n <= engine->journal_record_max_bytes);
+    mqtt_engine_order_journal(engine);
+    return engine->failed ? -1 : append_batch(engine, batch);
+}
+
 void mqtt_journal_track(struct mqtt_engine *engine, struct mqtt_ref ref, uint32_t fan_out)
 {
     struct journal *journal = &engine->journal;

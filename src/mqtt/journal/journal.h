@@ -17,6 +17,8 @@ void mqtt_journal_schedule(struct mqtt_engine *engine);
 uint64_t mqtt_journal_hurry(struct mqtt_engine *engine);
 /* Appends the pending entries. Returns the first record's log offset, or -1 if there is none. */
 int64_t mqtt_journal_flush(struct mqtt_engine *engine);
+/* Appends a batch that fits one record and changes no state. Returns its log offset, or -1. */
+int64_t mqtt_journal_append_alone(struct mqtt_engine *engine, struct slice batch);
 
 /* Gives the next ticket to a message that has been appended and has matched so many subscriptions.
  */

@@ -90,4 +90,29 @@ static inline void read_content(struct reader *reader, struct mqtt_message *mess
     require(reader, !mqtt_topic_check(message->topic).reason);
 }
 
+/* The caller owns the result, also after a failure. */
+static inline struct delivery read_page(struct reader *in)
+{
+    int64_t first_offset = read_i64(in);
+    struct page page = {.log_offset = read_i64(in)};
+    page.count = (int64_t)read_number(in, UINT64_C(1) << 40);
+    page.level = (uint32_t)read_number(in, INT32_MAX);
+    require(in, page.count && page.level && first_offset < page.log_offset);
+    return delivery_of_page(first_offset, page);
+}
+
+/* Returns a reader of a page's entries. It is empty if the record is no page. */
+static inline struct reader read_page_record(struct slice record)
+{
+    struct reader batch = {.rest = slice_skip(record, JOURNAL_HEADER_BYTES)};
+    if (read_i64(&batch) != ENTRY_UNSUBSCRIBE || read_i64(&batch)) return (struct reader){0};
+    struct reader in = {.rest = read_bytes(&batch)};
+    return read_i64(&in) == EXTENSION_PAGE ? in : (struct reader){0};
+}
+
+static inline struct delivery read_page_entry(struct reader *in)
+{
+    return read_number(in, 1) ? read_page(in) : read_delivery(in);
+}
+
 #endif

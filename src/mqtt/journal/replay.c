@@ -158,13 +158,33 @@ static void replay_retained_owner(struct mqtt_engine *engine, struct reader *in)
     if (!in->failed) mqtt_retain_set_owner(engine, topic, owner);
 }
 
-static void replay_overtaken(struct mqtt_engine *engine, struct reader *in)
+/* Returns NULL if no known session or group has the id that comes next. */
+static struct queue *read_queue(struct mqtt_engine *engine, struct reader *in)
 {
     uint64_t id = read_id(engine, in);
+    struct queue_owner owner = {map_get(&engine->journal.sessions_by_id, number_key(&id)),
+                                map_get(&engine->groups_by_id, number_key(&id))};
+    return owner.session || owner.group ? owner_queue(owner) : NULL;
+}
+
+static void replay_paged(struct mqtt_engine *engine, struct reader *in)
+{
+    struct queue *queue = read_queue(engine, in);
+    int64_t last_offset = read_i64(in);
+    struct delivery entry = read_page(in);
+    if (in->failed || !queue) {
+        delivery_done(&entry);
+        return;
+    }
+    cover_offset(engine, entry.page->log_offset);
+    mqtt_queue_replace(engine, queue, entry, last_offset);
+}
+
+static void replay_overtaken(struct mqtt_engine *engine, struct reader *in)
+{
+    struct queue *queue = read_queue(engine, in);
     int64_t log_offset = read_i64(in);
-    struct group *group = map_get(&engine->groups_by_id, number_key(&id));
-    if (in->failed || !group) return;
-    struct queue *queue = &group->queue;
+    if (in->failed || !queue) return;
     uint32_t index = mqtt_queue_seek(queue, log_offset);
     if (index < queue->deliveries.count && queue_at(queue, index)->log_offset == log_offset)
         mqtt_queue_remove(engine, queue, index);
@@ -176,6 +196,7 @@ static void replay_extension(struct entry *entry, struct slice bytes)
     uint64_t type = read_number(&in, JOURNAL_NUMBER_MAX);
     if (type == EXTENSION_RETAINED_OWNER) replay_retained_owner(entry->engine, &in);
     if (type == EXTENSION_OVERTAKEN) replay_overtaken(entry->engine, &in);
+    if (type == EXTENSION_PAGED) replay_paged(entry->engine, &in);
     require(entry->in, !in.failed);
 }
 

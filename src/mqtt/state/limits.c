@@ -67,6 +67,7 @@ void mqtt_count_memory(struct mqtt_engine *engine)
 {
     size_t queued = memory_budget_cap((size_t)engine->queued_weight * MQTT_QUEUED_BYTES,
                                       MQTT_QUEUE_BUDGET_PARTS);
+    queued += engine->page_count * (MQTT_QUEUED_BYTES + sizeof(struct page));
     memory_recount(MEMORY_TABLES, &engine->counted_bytes,
                    (size_t)engine->session_bytes + queued + retained_set_bytes(engine->retained));
 }

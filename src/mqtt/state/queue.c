@@ -7,6 +7,7 @@ enum {
     QUEUE_RESERVE = 100,
     /* Queues with a connected client may exceed that total by this fraction of it. */
     HEADROOM_DIVISOR = 4,
+    PAGE_MIN_ENTRIES = 4,
 };
 
 static int64_t excess_of(const struct queue *queue)
@@ -17,12 +18,19 @@ static int64_t excess_of(const struct queue *queue)
 static void account(struct mqtt_engine *engine, struct queue *queue,
                     const struct delivery *delivery, int sign)
 {
+    engine->totals.queued += sign * delivery_count(delivery);
+    if (rarely(delivery->is_page)) {
+        queue->paged_extra += sign * (delivery->page->count - 1);
+        queue->page_count += sign;
+        engine->page_count += sign;
+        return;
+    }
     int64_t weight = sign * delivery_weight(delivery);
     engine->excess_weight -= excess_of(queue);
     queue->weight += weight;
     engine->excess_weight += excess_of(queue);
     engine->queued_weight += weight;
-    engine->totals.queued += sign;
+    if (!queue->weight && !queue->page_count) queue->is_held = false;
 }
 
 uint32_t mqtt_queue_seek(const struct queue *queue, int64_t log_offset)
@@ -90,6 +98,15 @@ void mqtt_queue_discard(struct mqtt_engine *engine, struct queue *queue, int64_t
     }
 }
 
+void mqtt_queue_replace(struct mqtt_engine *engine, struct queue *queue, struct delivery page,
+                        int64_t last_offset)
+{
+    uint32_t index = mqtt_queue_seek(queue, page.log_offset);
+    while (index < queue->deliveries.count && queue_at(queue, index)->log_offset <= last_offset)
+        mqtt_queue_remove(engine, queue, index);
+    mqtt_queue_add(engine, queue, page);
+}
+
 void mqtt_queue_clear(struct mqtt_engine *engine, struct queue *queue)
 {
     mqtt_queue_discard(engine, queue, INT64_MAX);
@@ -107,31 +124,57 @@ static bool is_full(const struct mqtt_engine *engine, const struct queue *queue,
     return !is_online || queue->weight >= total + total / HEADROOM_DIVISOR - engine->excess_weight;
 }
 
-/* Unconfirmed messages may take another half of a queue (M9). */
-bool mqtt_queue_must_drain(const struct mqtt_engine *engine, const struct queue *queue)
+uint32_t mqtt_queue_page_length(const struct mqtt_engine *engine)
+{
+    int32_t length = engine->config->max_queued / 8;
+    if (length < PAGE_MIN_ENTRIES) return PAGE_MIN_ENTRIES;
+    return length < PAGE_MAX_ENTRIES ? (uint32_t)length : PAGE_MAX_ENTRIES;
+}
+
+/* The rest of the queue is for a time without a connection, and the rest of the total for others.
+ */
+bool mqtt_queue_is_long(const struct mqtt_engine *engine, const struct queue *queue)
 {
     if (queue->weight > engine->config->max_queued / 4) return true;
     return engine->queued_weight > engine->config->max_queued_total / 2 &&
-           queue->weight > QUEUE_RESERVE / 4;
+           queue->weight > 2 * PAGE_MAX_ENTRIES;
 }
 
-/* `owner_id` is 0 if the queue is not journaled. */
-static void review(struct mqtt_engine *engine, struct queue *queue, uint64_t owner_id,
-                   bool is_online)
+RARE_PATH static void schedule_paging(struct mqtt_engine *engine, struct queue_owner owner)
 {
-    bool full = is_full(engine, queue, is_online);
+    struct queue *queue = owner_queue(owner);
+    if (!mqtt_queue_is_long(engine, queue) || queue->growth++) return;
+    struct long_queue *listed = ring_push(&engine->long_queues, sizeof *listed);
+    listed->is_group = owner.group != NULL;
+    listed->slot = owner.group ? owner.group->slot : owner.session->slot;
+    if (!engine->run_timer.armed) timer_start(engine->tasks, &engine->run_timer, 0);
+}
+
+static inline void review(struct mqtt_engine *engine, struct queue_owner owner)
+{
+    struct queue *queue = owner_queue(owner);
+    bool is_online = owner.group ? owner.group->online_count > 0 : owner.session->client != NULL;
+    bool may_page = rarely(queue->is_held || queue->page_count) && is_online;
+    if (may_page) schedule_paging(engine, owner);
+    bool full = !may_page && is_full(engine, queue, is_online);
     if (usually(full == queue->full) || engine->replaying) return;
     queue->full = full;
-    if (owner_id) mqtt_note_full(engine, owner_id, full);
+    uint64_t id = owner_journal_id(owner);
+    if (id) mqtt_note_full(engine, id, full);
+}
+
+void mqtt_queue_hold(struct mqtt_engine *engine, struct queue_owner owner)
+{
+    owner_queue(owner)->is_held = true;
+    review(engine, owner);
 }
 
 void mqtt_queue_review_session(struct mqtt_engine *engine, struct session *session)
 {
-    review(engine, &session->queue, session_is_durable(session) ? session->id : 0,
-           session->client != NULL);
+    review(engine, (struct queue_owner){.session = session});
 }
 
 void mqtt_queue_review_group(struct mqtt_engine *engine, struct group *group)
 {
-    review(engine, &group->queue, group->id, group->online_count > 0);
+    review(engine, (struct queue_owner){.group = group});
 }

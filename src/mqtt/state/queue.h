@@ -4,6 +4,50 @@
 
 #include "mqtt/state/state.h"
 
+#include <assert.h>
+
+enum { PAGE_MAX_ENTRIES = 32 };
+
+/* One of the two is set. */
+struct queue_owner {
+    struct session *session;
+    struct group *group;
+};
+
+static inline struct queue *owner_queue(struct queue_owner owner)
+{
+    assert(owner.group || owner.session);
+    return owner.group ? &owner.group->queue : &owner.session->queue;
+}
+
+/* Returns 0 if the queue is not journaled. */
+static inline uint64_t owner_journal_id(struct queue_owner owner)
+{
+    if (owner.group) return owner.group->id;
+    return session_is_durable(owner.session) ? owner.session->id : 0;
+}
+
+/* Its QoS is 1, because only entries with a QoS are stored. */
+static inline struct delivery delivery_of_page(int64_t first_offset, struct page page)
+{
+    struct delivery entry = {.log_offset = first_offset, .qos = 1, .is_page = true};
+    entry.page = must_alloc(sizeof page);
+    *entry.page = page;
+    return entry;
+}
+
+/* Returns how many messages an entry of a queue stands for. */
+static inline int64_t delivery_count(const struct delivery *entry)
+{
+    return entry->is_page ? entry->page->count : 1;
+}
+
+/* Returns the number of messages, with those in pages. */
+static inline int64_t queue_length(const struct queue *queue)
+{
+    return queue->deliveries.count + queue->paged_extra;
+}
+
 static inline const uint32_t *delivery_ids(const struct delivery *delivery)
 {
     return delivery->id_count > 1 ? delivery->ids : &delivery->id;
@@ -28,7 +72,11 @@ static inline int64_t delivery_weight(const struct delivery *delivery)
 
 static inline void delivery_done(struct delivery *delivery)
 {
-    if (rarely(delivery->id_count > 1)) free(delivery->ids);
+    if (rarely(delivery->is_page)) {
+        free(delivery->page);
+    } else if (rarely(delivery->id_count > 1)) {
+        free(delivery->ids);
+    }
 }
 
 static inline struct delivery *queue_at(const struct queue *queue, uint32_t index)
@@ -53,8 +101,15 @@ uint32_t mqtt_queue_remove(struct mqtt_engine *engine, struct queue *queue, uint
 /* Discards the deliveries up to and including that offset. */
 void mqtt_queue_discard(struct mqtt_engine *engine, struct queue *queue, int64_t log_offset);
 void mqtt_queue_clear(struct mqtt_engine *engine, struct queue *queue);
-/* Returns whether the queue is too long to wait for a quota. */
-bool mqtt_queue_must_drain(const struct mqtt_engine *engine, const struct queue *queue);
+/* Takes a page, in place of the entries from its log offset up to and including `last_offset`. */
+void mqtt_queue_replace(struct mqtt_engine *engine, struct queue *queue, struct delivery page,
+                        int64_t last_offset);
+/* Returns how many entries fill a page. */
+uint32_t mqtt_queue_page_length(const struct mqtt_engine *engine);
+/* Returns whether a queue that is held up takes too much memory. */
+bool mqtt_queue_is_long(const struct mqtt_engine *engine, const struct queue *queue);
+/* Marks the queue as held up: while it has a connection, it is paged instead of getting full. */
+void mqtt_queue_hold(struct mqtt_engine *engine, struct queue_owner owner);
 /* Both set the queue's `full` from the limits, and journal a change. */
 void mqtt_queue_review_session(struct mqtt_engine *engine, struct session *session);
 void mqtt_queue_review_group(struct mqtt_engine *engine, struct group *group);

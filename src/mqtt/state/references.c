@@ -74,6 +74,20 @@ static void add_retained(struct listing *listing, const struct retained_set *set
     retained_scan_done(&scan);
 }
 
+struct slice mqtt_engine_find_paged(const struct mqtt_engine *engine)
+{
+    for (uint32_t i = 0; engine->page_count && i < slots_end(&engine->session_slots); i++) {
+        const struct session *session = slots_get(&engine->session_slots, i);
+        if (session && session->queue.page_count && session_is_durable(session))
+            return session->client_id;
+    }
+    for (uint32_t i = 0; engine->page_count && i < slots_end(&engine->group_slots); i++) {
+        const struct group *group = slots_get(&engine->group_slots, i);
+        if (group && group->queue.page_count) return group->filter;
+    }
+    return SLICE("");
+}
+
 size_t mqtt_engine_list_references(const struct mqtt_engine *engine, int64_t from, int64_t end,
                                    size_t max_count, struct buf *out)
 {

@@ -13,15 +13,24 @@
 /* A session expiry that means "never". */
 #define EXPIRY_NEVER UINT32_MAX
 
-/* One message for one session or group. */
+/* A journal record that holds entries of a queue (M12). */
+struct page {
+    int64_t log_offset;
+    int64_t count;  /* Of messages, with those of the pages in it. */
+    uint32_t level; /* 1 if it holds deliveries; else 1 more than that of its pages. */
+};
+
+/* One message for one session or group. In a queue it may stand for a page instead, and then has
+ * the log offset of the page's first message. */
 struct delivery {
     int64_t log_offset;
     int32_t size;
-    uint32_t qos : 2, retain : 1;
-    uint32_t id_count : 29; /* Of subscription identifiers. */
+    uint32_t qos : 2, retain : 1, is_page : 1;
+    uint32_t id_count : 28; /* Of subscription identifiers. */
     union {
-        uint32_t id;   /* If there is one. */
-        uint32_t *ids; /* If there are more; owned. */
+        uint32_t id;       /* If there is one. */
+        uint32_t *ids;     /* If there are more; owned. */
+        struct page *page; /* Owned. */
     };
 };
 
@@ -30,6 +39,16 @@ struct queue {
     struct ring deliveries;
     int64_t weight; /* What counts against the limits: deliveries, and long lists of identifiers. */
     bool full;      /* Routing drops messages. It is state, so that a replay drops the same (M3). */
+    bool is_held;   /* A quota or missing rights have held it up since it was last empty. */
+    uint32_t growth; /* About how many entries it has got since it joined engine->long_queues. */
+    int64_t paged_extra; /* The messages in its pages, less one for each page. */
+    uint32_t page_count;
+};
+
+/* The slot may have been freed or reused since. */
+struct long_queue {
+    uint32_t slot;
+    bool is_group;
 };
 
 /* A delivery that has been started. One of QoS 0 is here only while it waits to be sent. */
@@ -238,6 +257,7 @@ struct mqtt_engine {
     struct list paused;                    /* By throttled_node; until `input_budget` is renewed. */
     int64_t input_budget; /* The same for input and routing, so that neither starves deliveries. */
     struct timer run_timer;
+    struct ring long_queues; /* struct long_queue; they are paged in the next turn. */
 
     struct ring deadlines; /* struct session *: a binary heap by due_ms. */
     struct timer deadline_timer;
@@ -253,6 +273,7 @@ struct mqtt_engine {
     struct pool session_pool, state_pool, retained_pool;
     size_t counted_bytes;  /* Against the memory budget. */
     int64_t excess_weight; /* The part of queued_weight above the queues' reserves. */
+    size_t page_count;     /* Of all queues. */
     size_t held_bytes;     /* The input that waits in all clients. */
     size_t lost_bytes;     /* The sum of the clients' lost_bytes. */
     int64_t limit_logged_ms[MQTT_LIMIT_COUNT];
@@ -283,7 +304,8 @@ static inline bool ticket_is_confirmed(const struct mqtt_engine *engine, uint64_
 static inline bool delivery_is_confirmed(const struct mqtt_engine *engine,
                                          const struct delivery *delivery)
 {
-    return delivery->log_offset < engine->journal.confirmed_offset;
+    int64_t last = rarely(delivery->is_page) ? delivery->page->log_offset : delivery->log_offset;
+    return last < engine->journal.confirmed_offset;
 }
 
 /* Makes a map key of a number. */

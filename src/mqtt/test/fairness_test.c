@@ -193,54 +193,6 @@ TEST(mqtt_fairness, a_release_is_resent_past_a_delivery_that_is_over_quota)
     rig_free(rig);
 }
 
-/* The subscriber gets one message at a time. Its payload is its number. */
-static void acknowledge_in_order(struct peer *peer, int qos, int *count)
-{
-    for (struct slice got; (got = peer_got(peer)).n; ++*count) {
-        char expected[32];
-        snprintf(expected, sizeof expected, "t=%d q%d", *count, qos);
-        EXPECT(slice_eq(got, slice_text(expected)));
-        peer_ack(peer, qos == 1 ? MQTT_PUBACK : MQTT_PUBREC, peer->last_id);
-        if (qos == 1) continue;
-        EXPECT_GOT(peer, "PUBREL");
-        peer_ack(peer, MQTT_PUBCOMP, peer->release_id);
-    }
-}
-
-static void outrun_quota(const char *filter, int qos, int max_queued, int max_total, int kept)
-{
-    enum { MESSAGES = 400 };
-    struct rig *rig = rig_new();
-    rig->config.mqtt.max_queued = max_queued;
-    rig->config.mqtt.max_queued_total = max_total;
-    struct hello hello = {.expiry_s = 60, .receive_max = 1};
-    struct peer *a = listen_to(join(rig, 0, "a", hello), filter, 2);
-    int count = 0;
-    rig->limits_deliveries = true;
-    for (int i = 0; i < MESSAGES; i++) {
-        char payload[16];
-        snprintf(payload, sizeof payload, "%d", i);
-        produce(rig, "t", payload, qos);
-        acknowledge_in_order(a, qos, &count);
-    }
-    EXPECT_EQ(rig_totals(rig).queued, kept);
-    rig->limits_deliveries = false;
-    mqtt_engine_resume(rig->engine);
-    acknowledge_in_order(a, qos, &count);
-    EXPECT_EQ(count, MESSAGES);
-    rig_free(rig);
-}
-
-TEST(mqtt_fairness, a_quota_does_not_fill_a_queue)
-{
-    for (int qos = 1; qos <= 2; qos++) {
-        outrun_quota("t", qos, 40, 10000, 10);
-        outrun_quota("t", qos, 10000, 200, 100);
-        outrun_quota("$share/g/t", qos, 40, 10000, 10);
-        outrun_quota("$share/g/t", qos, 10000, 200, 100);
-    }
-}
-
 TEST(mqtt_fairness, subscribers_with_one_quota_take_turns_and_keep_their_order)
 {
     static const char *const expected[] = {"t=1 q0", "t=1 q1", "t=2 q0", "t=2 q1"};

@@ -102,6 +102,17 @@ static enum mqtt_read read_message(void *ctx, struct mqtt_ref ref, struct mqtt_m
     return MQTT_READ_READY;
 }
 
+static enum mqtt_read read_journal(void *ctx, int64_t log_offset, struct slice *out)
+{
+    struct rig *rig = ctx;
+    size_t index = (size_t)log_offset / RECORD_SPACING;
+    if (rig->defers_reads) return MQTT_READ_LATER;
+    if (log_offset < rig->deleted_below) return MQTT_READ_GONE;
+    assert(index < rig->confirmed && !rig_log_at(rig, index)->is_message);
+    *out = buf_slice(&rig_log_at(rig, index)->bytes);
+    return MQTT_READ_READY;
+}
+
 static void checkpoint_written(void *ctx)
 {
     struct rig *rig = ctx;
@@ -132,6 +143,7 @@ static const struct mqtt_host host = {
     .publish = publish,
     .append_journal = append_journal,
     .read = read_message,
+    .read_journal = read_journal,
     .checkpoint_written = checkpoint_written,
 };
 

@@ -12,6 +12,9 @@ static void show_delivery(struct buf *out, const struct delivery *delivery)
 {
     buf_printf(out, " [%lld q%d r%d", (long long)delivery->log_offset, delivery->qos,
                delivery->retain);
+    if (delivery->is_page)
+        buf_printf(out, " page %lld of %lld", (long long)delivery->page->log_offset,
+                   (long long)delivery->page->count);
     for (uint32_t i = 0; i < delivery->id_count; i++)
         buf_printf(out, " %u", delivery_ids(delivery)[i]);
     buf_put_text(out, "]");
@@ -214,6 +217,7 @@ static void play_rare(struct peer *peer, struct slice *script)
     default:
         rig->defers_publishes = !draw(script, 4);
         rig->defers_reads = !draw(script, 4);
+        rig->limits_deliveries = draw(script, 2);
         mqtt_engine_resume(rig->engine);
     }
 }
@@ -269,7 +273,7 @@ void script_play(struct rig *rig, struct slice script)
     config->recovery_grace_ms = 2000;
     while (script.n)
         play_event(rig, &script);
-    rig->defers_publishes = rig->defers_reads = false;
+    rig->defers_publishes = rig->defers_reads = rig->limits_deliveries = false;
     mqtt_engine_resume(rig->engine);
     for (size_t i = 0; i < RIG_PEERS; i++)
         if (rig->peers[i].is_blocked) peer_unblock(&rig->peers[i]);

@@ -7,6 +7,6 @@ room_test(mqtt_model
   USES mqtt_devices flow_kit)
 target_link_options(mqtt_model PRIVATE
   -Wl,--wrap=mqtt_engine_new,--wrap=mqtt_engine_start,--wrap=mqtt_engine_begin_checkpoint
-  -Wl,--wrap=mqtt_engine_confirm,--wrap=mqtt_engine_replay_message
+  -Wl,--wrap=mqtt_engine_confirm,--wrap=mqtt_engine_replay_message,--wrap=quota_try_mqtt
   -Wl,--wrap=mqtt_engine_route,--wrap=mqtt_engine_route_owned,--wrap=mqtt_engine_free)
 set_tests_properties(mqtt_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")

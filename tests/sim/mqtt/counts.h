@@ -21,6 +21,7 @@
     X(TAKEOVERS, "takeovers")                                                                      \
     X(UNSUBSCRIBED, "subscriptions removed")                                                       \
     X(DROPPED, "messages that met a full queue")                                                   \
+    X(PAGES, "pages of queues read back")                                                          \
     X(BROKER_STARTS, "broker starts")                                                              \
     X(GATEWAY_KILLS, "gateway kills")                                                              \
     X(RECOVERIES, "recoveries completed")                                                          \

@@ -1,5 +1,6 @@
 #include "sim/mqtt/engine_hooks.h"
 
+#include "broker/quota/rates.h"
 #include "mqtt/mqtt.h"
 #include "sim/mqtt/counts.h"
 
@@ -20,12 +21,13 @@ __typeof__(mqtt_engine_replay_message) __real_mqtt_engine_replay_message,
 __typeof__(mqtt_engine_route) __real_mqtt_engine_route, __wrap_mqtt_engine_route;
 __typeof__(mqtt_engine_route_owned) __real_mqtt_engine_route_owned, __wrap_mqtt_engine_route_owned;
 __typeof__(mqtt_engine_free) __real_mqtt_engine_free, __wrap_mqtt_engine_free;
+__typeof__(quota_try_mqtt) __real_quota_try_mqtt, __wrap_quota_try_mqtt;
 
 /* --- full queues --- */
 
 /* A host's running engine routes a publish after the hook has returned, so the drops that it counts
  * until the next hook belong to that message. */
-static struct watch {
+static struct drop_watch {
     struct mqtt_engine *engine;
     int64_t drops;
     struct note *last_routed;
@@ -38,7 +40,7 @@ static int64_t count_drops(const struct mqtt_engine *engine)
     return totals.dropped[MQTT_DROP_QUEUE_FULL];
 }
 
-static void report_drops(struct watch *watch)
+static void report_drops(struct drop_watch *watch)
 {
     int64_t drops = count_drops(watch->engine);
     if (drops > watch->drops && watch->last_routed && engine_hooks.has_small_queues) {
@@ -50,7 +52,7 @@ static void report_drops(struct watch *watch)
 
 static void watch_routing(const struct mqtt_message *message)
 {
-    struct watch *watch = &watches[host_running()->index];
+    struct drop_watch *watch = &watches[host_running()->index];
     report_drops(watch);
     watch->last_routed = oracle_identify(engine_hooks.oracle, message->topic, message->payload);
     if (watch->last_routed) watch->last_routed->was_routed = true;
@@ -80,10 +82,10 @@ void __wrap_mqtt_engine_route_owned(struct mqtt_engine *engine, const struct mqt
 
 void __wrap_mqtt_engine_free(struct mqtt_engine *engine)
 {
-    for (struct watch *watch = watches; engine && watch < watches + GROUP_HOSTS_MAX; watch++) {
+    for (struct drop_watch *watch = watches; engine && watch < watches + GROUP_HOSTS_MAX; watch++) {
         if (watch->engine != engine) continue;
         report_drops(watch);
-        *watch = (struct watch){.engine = NULL};
+        *watch = (struct drop_watch){.engine = NULL};
     }
     __real_mqtt_engine_free(engine);
 }
@@ -95,6 +97,24 @@ static void watch_replay(const struct mqtt_message *message)
     if (!engine_hooks.has_small_queues) return;
     struct note *note = oracle_identify(engine_hooks.oracle, message->topic, message->payload);
     if (note && !note->was_routed) oracle_dropped(note);
+}
+
+/* --- quotas --- */
+
+bool __wrap_quota_try_mqtt(struct broker *b, enum quota_direction direction,
+                           const struct quota_mqtt_message *message)
+{
+    enum { PERIOD_MS = 500, REFUSING_MS = 350 };
+    bool is_refusing = sim_now_ms(host_running()->group->sim) % PERIOD_MS < REFUSING_MS;
+    if (engine_hooks.has_quota && direction == QUOTA_OUT && is_refusing) return false;
+    return __real_quota_try_mqtt(b, direction, message);
+}
+
+static enum mqtt_read read_journal(void *ctx, int64_t log_offset, struct slice *out)
+{
+    enum mqtt_read result = broker_host.read_journal(ctx, log_offset, out);
+    model_counts[COUNT_PAGES] += result == MQTT_READ_READY;
+    return result;
 }
 
 /* --- recoveries and checkpoints --- */
@@ -121,6 +141,7 @@ struct mqtt_engine *__wrap_mqtt_engine_new(const struct mqtt_engine_options *opt
     struct mqtt_engine_options changed = *options;
     watched_host = broker_host = *options->host;
     watched_host.publish = publish;
+    watched_host.read_journal = read_journal;
     watched_host.checkpoint_written = checkpoint_written;
     changed.host = &watched_host;
     changed.journal_record_max_bytes = LEAST_JOURNAL_RECORD_BYTES;
@@ -132,7 +153,7 @@ void __wrap_mqtt_engine_start(struct mqtt_engine *engine)
 {
     model_counts[COUNT_BROKEN_RECOVERIES]--;
     model_counts[COUNT_RECOVERIES]++;
-    watches[host_running()->index] = (struct watch){engine, count_drops(engine), NULL};
+    watches[host_running()->index] = (struct drop_watch){engine, count_drops(engine), NULL};
     __real_mqtt_engine_start(engine);
 }
 

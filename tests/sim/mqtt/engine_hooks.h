@@ -21,6 +21,7 @@ struct engine_hooks {
     enum mqtt_bug bug;
     struct oracle *oracle;
     bool has_small_queues; /* Otherwise no drop is excused. */
+    bool has_quota;        /* Deliveries are refused for most of the time. */
     /* Runs inside a turn of the host, when a recovery or a checkpoint begins. May be NULL. */
     void (*on_delicate_moment)(void *ctx, struct host *host);
     void *ctx;

@@ -1,6 +1,7 @@
 #include "sim/mqtt/run.h"
 
 #include "sim/mqtt/counts.h"
+#include "sim/mqtt/engine_hooks.h"
 #include "sim/mqtt/schedule.h"
 
 #include <stdio.h>
@@ -74,6 +75,7 @@ static void start_clients(struct site *site)
 
 static void recover_from_faults(struct site *site)
 {
+    engine_hooks.has_quota = false;
     set_moods(site, DEVICE_CALM);
     if (site_wait_for_servers(site)) settle_fully(site);
     if (site_wait_for_servers(site)) settle_fully(site);

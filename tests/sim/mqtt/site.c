@@ -227,7 +227,8 @@ static struct replica_group_options choose_servers(struct site *site, bool with_
     *setting++ = "fileReservedTime=0";
     *setting++ = "deleteWhen="; /* So files are deleted only while the disk is nearly full. */
     if (site_one_in(site, 2)) *setting++ = "mqttMaxInFlightMessages=4";
-    engine_hooks.has_small_queues = site_one_in(site, 5);
+    engine_hooks.has_quota = site_one_in(site, 5);
+    engine_hooks.has_small_queues = site_one_in(site, 5) || engine_hooks.has_quota;
     if (engine_hooks.has_small_queues) *setting++ = "mqttMaxQueuedMessages=12";
     if (with_failover) {
         options.hosts = (int)site_draw(site, 2, 3);

@@ -1,6 +1,8 @@
 /* move_out.c: moves the sessions of a fenced session broker to another group, stage by stage. */
 #include "base/backoff.h"
 #include "base/log.h"
+#include "base/printable.h"
+#include "base/utf8.h"
 #include "broker/cluster_client.h"
 #include "broker/definitions/definitions.h"
 #include "broker/drain/drain.h"
@@ -132,12 +134,33 @@ static void freeze(struct session_move *move)
     feed_start_at(cluster_of(move), store_replicate_position(b->store));
 }
 
+/* The pages of a queue refer to this broker's log, and are not copied. */
+static err_t check_backlogs(const struct mqtt_engine *engine)
+{
+    enum { NAME_MAX_BYTES = 128 };
+    struct slice name = mqtt_engine_find_paged(engine);
+    if (!name.n) return NULL;
+    struct buf shown = BUF_EMPTY;
+    put_printable(&shown, utf8_cut(name, NAME_MAX_BYTES));
+    for (size_t i = 0; i < shown.n; i++)
+        if (shown.p[i] == '"') shown.p[i] = '\''; /* The log quotes the error. */
+    err_t e = err_new(ERR_NOT_AVAILABLE,
+                      "the subscriber %.*s must first receive its backlog; raise its quota, or "
+                      "discard its session",
+                      SLICE_ARG(shown));
+    buf_done(&shown);
+    return e;
+}
+
 static err_t check_host(struct mqtt_cluster *cluster)
 {
     err_t e = mqtt_host_activate(cluster->broker);
     if (e) return e;
-    if (mqtt_host_engine(cluster->broker) && !cluster->feed.until) return check_outbox(cluster);
-    return err_new(ERR_NOT_AVAILABLE, "%s", mqtt_host_unready_reason(cluster->broker));
+    const struct mqtt_engine *engine = mqtt_host_engine(cluster->broker);
+    if (!engine || cluster->feed.until)
+        return err_new(ERR_NOT_AVAILABLE, "%s", mqtt_host_unready_reason(cluster->broker));
+    e = check_backlogs(engine);
+    return e ? e : check_outbox(cluster);
 }
 
 static void copy_ahead(struct session_move *move)
