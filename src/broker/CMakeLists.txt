@@ -266,6 +266,7 @@ room(broker
     quota/creation.c
     quota/creators.c
     quota/holdings.c
+    quota/queue_shares.c
     quota/quota_kind.c
     quota/requests.c
     quota/table.c

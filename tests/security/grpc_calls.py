@@ -145,6 +145,7 @@ class Channel:
         self.socket.settimeout(30)
         self.input, self.decoder = self.socket.makefile("rb"), HeaderDecoder()
         self.calls = {}
+        self.id_suffix = ""
         self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
         self.write(SETTINGS, 0, 0, b"")
         self.write(WINDOW_UPDATE, 0, 0, struct.pack(">I", 1 << 30))
@@ -163,7 +164,7 @@ class Channel:
             ":authority": f"127.0.0.1:{self.port}",
             "content-type": "application/grpc",
             "te": "trailers",
-            "x-mq-client-id": f"{user.name if user else 'anonymous'}@{self.port}",
+            "x-mq-client-id": f"{user.name if user else 'anonymous'}@{self.port}{self.id_suffix}",
             **credentials(user),
         }
         block = b"".join(b"\0" + header_text(k) + header_text(v) for k, v in headers.items())

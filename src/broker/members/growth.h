@@ -1,5 +1,5 @@
-/* growth.h: the bytes that a heartbeat would add to the table of members. They are 0 for a client
- * that stays small, which is never refused. Thread: broker loop. */
+/* growth.h: the bytes that a heartbeat would add to the table of members.
+ * Thread: broker loop. */
 #ifndef SKYLARK_BROKER_MEMBERS_GROWTH_H
 #define SKYLARK_BROKER_MEMBERS_GROWTH_H
 

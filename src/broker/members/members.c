@@ -209,13 +209,14 @@ size_t members_consumer_growth(struct members *m, struct client *c, const struct
 {
     struct member_group *g = map_get(&m->consumers, h->group);
     const struct member *one = g ? peek_member(&c->consumers, g, c) : NULL;
-    return limited_growth(c, one ? one->counted_bytes : 0, estimate_consumer(h));
+    size_t from_bytes = one ? one->counted_bytes : 0, to_bytes = estimate_consumer(h);
+    return to_bytes > from_bytes ? to_bytes - from_bytes : 0;
 }
 
 size_t members_producer_growth(struct members *m, struct client *c, struct slice group)
 {
     struct member_group *g = map_get(&m->producers, group);
-    return g && peek_member(&c->producers, g, c) ? 0 : limited_growth(c, 0, MEMBER_BYTES);
+    return g && peek_member(&c->producers, g, c) ? 0 : MEMBER_BYTES + group.n;
 }
 
 static err_t check_growth(const struct client *c, size_t from_bytes, size_t to_bytes)
@@ -236,7 +237,7 @@ static struct member *add_member(struct member_group *g, struct client *c)
     list_add(g->producer ? &c->producers : &c->consumers, &one->in_client);
     c->producer_count += g->producer;
     g->count++;
-    count_member(one, MEMBER_BYTES);
+    count_member(one, MEMBER_BYTES + (g->producer ? strlen(g->name) : 0));
     tally_add_member(one);
     return one;
 }

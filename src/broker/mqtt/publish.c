@@ -6,6 +6,7 @@
 #include "broker/intake/traffic.h"
 #include "broker/master_slave/master_slave.h"
 #include "broker/mqtt/access/access.h"
+#include "broker/quota/queue_shares.h"
 #include "broker/quota/rates.h"
 #include "codec/mqtt/mapping.h"
 #include "codec/mqtt/topic.h"
@@ -112,10 +113,27 @@ static err_t check_broker(struct broker *b, int64_t now_ms)
     return rarely(b->cfg->store.min_in_sync_replicas > 1) ? pair_check_send(b) : NULL;
 }
 
+struct publisher {
+    struct slice user;
+    bool is_will;
+};
+
+/* A will cannot be refused, so it goes to the one queue that an empty name chooses. */
+static int claim_queue(struct mqtt_state *host, const struct topic *topic,
+                       const struct publisher *publisher, struct message *record)
+{
+    err_t e = queue_shares_claim(host->broker, publisher->user, record);
+    if (usually(!e)) return MQTT_SUCCESS;
+    if (!publisher->is_will) return refuse(host, record->topic, MQTT_QUOTA_EXCEEDED, e);
+    err_drop(e, "the will is stored in another queue");
+    record->queue_id = mqtt_choose_queue(host->broker, topic, SLICE(""));
+    return MQTT_SUCCESS;
+}
+
 /* `topic` is NULL for a message of the outbox. */
 static int append_message(struct mqtt_state *host, const struct topic *topic,
-                          const struct mqtt_message *message, struct message *record,
-                          struct mqtt_ref *out)
+                          const struct publisher *publisher, const struct mqtt_message *message,
+                          struct message *record, struct mqtt_ref *out)
 {
     struct broker *b = host->broker;
     struct slice name = message->store_topic;
@@ -127,6 +145,7 @@ static int append_message(struct mqtt_state *host, const struct topic *topic,
     }
     if (usually(topic)) {
         int reason = address_locally(host, topic, message->topic, record);
+        if (!reason && b->guard) reason = claim_queue(host, topic, publisher, record);
         if (rarely(reason)) return reason;
     } else {
         record->topic = SLICE(MQTT_OUTBOX_TOPIC);
@@ -179,10 +198,12 @@ HOT_PATH int mqtt_publish(void *ctx, const struct mqtt_identity *who, struct mqt
         .born_host = who->source,
         .prepared_offset = mqtt_record_seal(seal),
     };
-    if (usually(!seal.is_will)) return append_message(host, topic, message, &record, out);
+    struct publisher publisher = {who->user, seal.is_will};
+    if (usually(!seal.is_will))
+        return append_message(host, topic, &publisher, message, &record, out);
     /* A will was accepted with its connection, and no client can send it again. */
     store_use_reserve(b->store, true);
-    reason = append_message(host, topic, message, &record, out);
+    reason = append_message(host, topic, &publisher, message, &record, out);
     store_use_reserve(b->store, false);
     return reason;
 }

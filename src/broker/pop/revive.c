@@ -6,6 +6,7 @@
 #include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/intake/intake.h"
+#include "broker/quota/queue_shares.h"
 #include "broker/retention/retention.h"
 #include "broker/write_gate.h"
 
@@ -78,7 +79,8 @@ static void make_retry(const struct pop *p, const struct check_point *point, con
         .reconsume_times = attempts_of(m), .body = m->body, .body_crc = m->body_crc, .properties = out->properties,
     };
     if (!point->suspend && out->reconsume_times < INT32_MAX) out->reconsume_times++;
-    if (p->broker->cfg->broker.separate_retry_queues && m->queue_id < topic->config.write_queues) out->queue_id = m->queue_id;
+    if (p->broker->cfg->broker.separate_retry_queues && m->queue_id < topic->config.write_queues)
+        out->queue_id = queue_shares_place_retry(p->broker, NULL, topic->config.name, m->queue_id);
     known_properties_read(out->properties, &known);
     intake_keys(&known, out);
     out->further_queues = (struct slice){NULL, 0};   /* it is in its light queues already */

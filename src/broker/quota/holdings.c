@@ -4,6 +4,7 @@
 #include "auth/rules/rules.h"
 #include "broker/handlers.h"
 #include "broker/quota/limits.h"
+#include "broker/quota/queue_shares.h"
 #include "broker/quota/rates.h"
 #include "broker/quota/table_shares.h"
 #include "broker/quota/usage.h"
@@ -359,7 +360,7 @@ static void expire_reports(struct broker *b)
 static void on_tick(struct broker *b)
 {
     expire_reports(b);
-    table_shares_sweep(b);
+    queue_shares_sweep(b);
 }
 
 static void forget_connection(struct broker *b, struct rpc_conn *conn)
@@ -393,6 +394,7 @@ static err_t close_holdings(struct broker *b, bool offsets_saved)
     }
     pool_done(&all->memory);
     pool_done(&all->locks);
+    queue_shares_done(&all->tables);
     table_shares_done(&all->tables);
     return NULL;
 }

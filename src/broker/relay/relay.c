@@ -5,6 +5,7 @@
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
+#include "broker/quota/table_shares.h"
 #include "broker/replicated/replicated.h"
 #include "rpc/reply.h"
 
@@ -140,6 +141,7 @@ void handle_proxy_consumers(struct broker *b, struct call *call)
     struct arena arena = ARENA_EMPTY;
     struct guest_list list;
     err_t e = bean_decode(&guest_list_bean, call->body, &arena, "consumers of a proxy", &list);
+    if (!e) table_shares_admit_guests(b, call, &list);
     if (!e) guests_told(&b->guests, call->conn, &list);
     if (!e) classes_guests_changed(b, call->conn);
     arena_done(&arena);

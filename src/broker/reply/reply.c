@@ -2,6 +2,7 @@
 #include "broker/accounts/access.h"
 #include "broker/handlers.h"
 #include "broker/intake/intake.h"
+#include "broker/quota/queue_shares.h"
 #include "broker/quota/rates.h"
 #include "broker/write_gate.h"
 
@@ -63,6 +64,13 @@ static void on_stored(void *ctx, err_t e)
     if (!p->stored) log_warn("reply.not_kept requester=\"%s\" why=\"%s\"", p->requester ? p->requester : "", err_text(e));
     err_free(e);
     one_is_over(p);
+}
+
+static err_t claim_queues(struct broker *b, const struct call *call, const struct send_header *h)
+{
+    struct known_properties known;
+    known_properties_read(h->properties, &known);
+    return queue_shares_claim_send(b, call, h, known.further_queues);
 }
 
 static void keep(struct pending_reply *p, const struct send_header *h, const struct topic *topic)
@@ -152,6 +160,7 @@ static void send_reply(struct broker *b, struct call *call, const struct header_
         return;
     }
     e = intake_topic(b, call, &h, &topic);
+    if (!e && b->cfg->broker.store_replies) e = claim_queues(b, call, &h);
     if (e) {
         call_reply_more(call, err_response(e), err_text(e), NULL, NULL, intake_trace_fields, b, (struct slice){NULL, 0});
         err_free(e);

@@ -8,6 +8,7 @@
 #include "broker/retry/replay.h"
 #include "broker/intake/late.h"
 #include "broker/intake/put.h"
+#include "broker/quota/queue_shares.h"
 #include "broker/replicated/replicated.h"
 
 #include "codec/handle/message_id.h"
@@ -179,6 +180,7 @@ static err_t try_again(struct broker *b, struct call *call, const struct send_ba
     struct message again = *m;
     again.topic = topic->config.name;
     again.queue_id = why ? 0 : (int32_t)random_below(&b->random, (uint32_t)group->config.retry_queues);
+    again.queue_id = queue_shares_place_retry(b, call, again.topic, again.queue_id);
     again.reconsume_times = m->reconsume_times < INT32_MAX ? m->reconsume_times + 1 : INT32_MAX;
     again.prepared_offset = 0;
     again.batch_topic = false;

@@ -6,6 +6,7 @@
 #include "broker/intake/intake.h"
 #include "broker/intake/traffic.h"
 #include "broker/layout/layout.h"
+#include "broker/quota/queue_shares.h"
 #include "broker/quota/rates.h"
 #include "broker/write_gate.h"
 #include "codec/bytes/java_hash.h"
@@ -83,6 +84,17 @@ static void count_copy(struct broker *b, struct slice topic, const struct known_
     stats_add(&b->stats, BROKER_PUT_NUMS, b->cluster, 1);
 }
 
+static bool claim_queue(const struct rule_runner *runner, const struct message *copy)
+{
+    struct broker *b = runner->broker;
+    const struct bridge_definition *rule =
+        b->guard ? bridges_find(b, BRIDGE_RULE, runner->name) : NULL;
+    err_t e = rule ? queue_shares_claim(b, rule->owner, copy) : NULL;
+    bool is_claimed = !e;
+    err_drop(e, "the copy waits");
+    return is_claimed;
+}
+
 static void append_copy(struct rule_delivery *delivery, const struct topic *topic,
                         const struct message *copy, const struct known_properties *known)
 {
@@ -97,6 +109,10 @@ static void append_copy(struct rule_delivery *delivery, const struct topic *topi
     size_t queue = choose_queue(delivery, known, (size_t)topic->config.write_queues, RUN_LENGTH);
     message.topic = topic->config.name;
     message.queue_id = intake_priority_queue(known, topic, (int32_t)queue);
+    if (!claim_queue(delivery->runner, &message)) {
+        rule_delivery_defer(delivery);
+        return;
+    }
     message.batch_topic = topic->batches;
     if (topic->config.filter == TOPIC_FILTER_MULTI_TAG) message.sys_flag |= SYS_FLAG_MULTI_TAGS;
     intake_keys(known, &message);

@@ -12,8 +12,8 @@
 #include "broker/layout/layout.h"
 #include "broker/master_slave/master_slave.h"
 #include "broker/mqtt/producers.h"
+#include "broker/quota/queue_shares.h"
 #include "broker/quota/rates.h"
-#include "broker/quota/table_shares.h"
 #include "broker/write_gate.h"
 
 #include "base/log.h"
@@ -172,6 +172,14 @@ HOT_PATH static void count_put(struct broker *b, struct slice topic, const struc
     traffic_put(b, topic, traffic_type(known), messages, bytes);
 }
 
+/* The names are read again, because those in `waiting` may lie in the broker's scratch buffer. */
+static void reserve_queues(struct broker *b, const struct call *call, const struct send_header *h, const struct message *waiting)
+{
+    struct known_properties known = {0};
+    if (waiting->further_queues.n) known_properties_read(waiting->properties, &known);
+    queue_shares_reserve(b, call, h, waiting, known.further_queues);
+}
+
 static err_t send_one(struct broker *b, struct call *call, const struct send_header *h, const struct topic *topic,
                       const struct known_properties *known, struct dedup_send *dedup)
 {
@@ -184,18 +192,24 @@ static err_t send_one(struct broker *b, struct call *call, const struct send_hea
         moved.queue_id = intake_priority_queue(known, topic, h->queue_id);
         h = &moved;
     }
+    if (b->guard && rarely(topic_name_is_retry(h->topic))) {
+        moved = *h;
+        moved.queue_id = queue_shares_place_retry(b, call, h->topic, h->queue_id);
+        h = &moved;
+    }
     err_t e = intake_check(h, known, call->body);
     if (!e) e = intake_check_key(topic, known);
     if (!e) e = intake_check_size(b, call->body);
     int64_t reply_at_ms = 0;
     if (e || !charge(b, call, h, (struct quota_cost){1, (int64_t)call->body.n}, &reply_at_ms)) return e;
     intake_message(b, call, h, topic, known, &m, &unique_key);
-    if (call->principal.user_id) e = table_shares_claim_queues(b, call, h, m.further_queues);
+    if (b->guard || b->cfg->store.lmq_quota) e = queue_shares_claim_send(b, call, h, m.further_queues);
     if (!e) e = intake_is_half(h, known) ? intake_half(b, call, h, known, &m, &text) : intake_delay(b, &m, known, &text);
     struct pending_send *p = e ? NULL : pending_new(b, call, h, unique_key, reply_at_ms);
     if (!e) intake_recall_handle(b, &m, h->topic, unique_key, &p->recall_handle);
     if (!e) e = write_gate_append(b, &m, 1, intake_wait(b, known), send_done, p, &p->appended);
     if (!e) remember(p, dedup, &m, &p->appended);
+    if (!e && text.n) reserve_queues(b, call, h, &m);
     if (e) pending_free(p);   /* refused: send_done will not run */
     else count_put(b, topic->config.name, known, 1, p->appended.size);
     buf_done(&text);
@@ -319,7 +333,7 @@ static err_t send_batch(struct broker *b, struct call *call, const struct send_h
         ? err_new(ERR_MESSAGE_ILLEGAL,
                   "transactional messages cannot be sent in a batch; send them one at a time")
         : read_batch(b, call, h, topic, &messages);
-    if (!e && call->principal.user_id) e = table_shares_claim_queues(b, call, h, SLICE(""));
+    if (!e) e = queue_shares_claim_send(b, call, h, SLICE(""));
     int64_t reply_at_ms = 0;
     if (e || !charge(b, call, h, cost_of(&messages), &reply_at_ms)) {
         buf_done(&messages);

@@ -1,4 +1,5 @@
 /* ReceiveMessage: what a consumer asks for, before it is polled for. Facts: docs/internals/protocol/grpc.md 8 */
+#include "proxy/access/user_limits.h"
 #include "proxy/checks.h"
 #include "proxy/consume/early.h"
 #include "proxy/consume/poll.h"
@@ -108,7 +109,10 @@ static void with_client(struct request *r, int64_t waited_ms)
     struct class_filter filter = {
         v->question.topic, v->question.filter.type, v->question.filter.text,
     };
-    if (!v->question.lite) subscription_note_receive(r->client, v->question.group, &filter);
+    if (!v->question.lite && !subscription_note_receive(r->client, v->question.group, &filter)) {
+        request_refuse_slowly(r, SLICE("the user has reached its share of the memory for subscriptions (memoryBudgetBytes)"));
+        return;
+    }
     r->state = v;
     request_want(r, WANT_ROUTE | WANT_GROUP, v->question.topic, v->question.group, with_facts);
 }

@@ -1,5 +1,6 @@
 #include "proxy/consume/subscription.h"
 
+#include "base/client_share.h"
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "proxy/access/client_key.h"
@@ -46,16 +47,31 @@ static bool is_known(const struct client *client, struct slice group)
     return client && client->subscription && slice_eq(slice_text(client->group), group);
 }
 
-void subscription_note_receive(struct client *client, struct slice group,
+static int64_t estimate_set(const struct subscription_set *set)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; set && i < set->count; i++) {
+        bytes += client_topic_bytes(set->filters[i].topic, set->filters[i].expression);
+    }
+    return (int64_t)bytes;
+}
+
+bool subscription_note_receive(struct client *client, struct slice group,
                                const struct class_filter *filter)
 {
-    if (!is_known(client, group) || subscription_set_has(client->subscription, filter)) return;
+    if (!is_known(client, group) || subscription_set_has(client->subscription, filter)) return true;
+    const struct pool_share *share = client->memory.share;
+    size_t bytes = client_topic_bytes(filter->topic, filter->expression);
+    if (share && !client_share_admits(share->pool, share->user, bytes)) return false;
+    int64_t before = estimate_set(client->subscription);
     size_t count = client->subscription->count;
     struct class_filter *filters = must_alloc((count + 1) * sizeof *filters);
     memcpy(filters, client->subscription->filters, count * sizeof *filters);
     filters[count] = *filter;
     replace(client, filters, count + 1);
     free(filters);
+    pool_claim_add(&client->memory, estimate_set(client->subscription) - before);
+    return true;
 }
 
 struct subscriber_fields subscription_fields(const struct proxy *proxy, struct slice client_id,

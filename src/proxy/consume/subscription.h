@@ -22,8 +22,9 @@ struct subscriber_fields {
 void subscription_from_settings(struct client *client, const struct v2_subscription *settings);
 
 /* Adds the filter of a receive to the client's subscription. SDKs receive by a new subscription at
- * once, but send their settings only every few minutes. */
-void subscription_note_receive(struct client *client, struct slice group,
+ * once, but send their settings only every few minutes. Returns false if the filter exceeds
+ * the user's share of the tables. */
+bool subscription_note_receive(struct client *client, struct slice group,
                                const struct class_filter *filter);
 
 /* Returns the fields for a request on behalf of this client of the group. */

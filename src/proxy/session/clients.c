@@ -1,5 +1,6 @@
 #include "proxy/consume/early.h"
 #include "auth/guard.h"
+#include "base/client_share.h"
 #include "base/memory_budget.h"
 #include "proxy/consume/lite_subscription.h"
 
@@ -10,6 +11,7 @@
 
 enum { GOODBYES_MAX = 4096 };   /* between two scans; the streams of further ones are ended when they have been silent for long */
 enum { EXPIRED_PER_TURN = 64 };
+enum { CLIENT_BYTES = 512, TOPIC_BYTES = 128 };
 
 static void expire_some(void *ctx);
 
@@ -17,6 +19,7 @@ void clients_init(struct clients *c, struct proxy *p)
 {
     c->proxy = p;
     c->by_id = c->producers = c->goodbyes[0] = c->goodbyes[1] = MAP_EMPTY;
+    c->memory = (struct pool){0};
     list_init(&c->streams);
     timer_init(&c->expire_more, expire_some, c);
 }
@@ -60,6 +63,7 @@ static void client_free(struct clients *all, struct client *c)
 {
     forget_settings(all, c);
     if (c->stream) c->stream->client = NULL;
+    pool_claim_release(&c->memory);
     free(c->id);
     memory_table_free(c);
 }
@@ -76,6 +80,7 @@ void clients_done(struct clients *all)
         list_remove(node);
         free(LIST_OWNER(node, struct stream_of_client, node));
     }
+    pool_done(&all->memory);
     map_done(&all->by_id);
     map_done_with(&all->producers, producers_free);
     map_done(&all->goodbyes[0]);
@@ -84,9 +89,20 @@ void clients_done(struct clients *all)
 
 struct client *clients_find(const struct clients *all, struct slice id) { return map_get(&all->by_id, id); }
 
-struct client *clients_put(struct clients *all, struct slice id)
+size_t client_topic_bytes(struct slice topic, struct slice expression) { return TOPIC_BYTES + 2 * topic.n + expression.n; }
+
+static struct slice find_counted_user(const struct proxy *p, const struct principal *principal)
+{
+    if (!principal->user_id || guard_is_super(p->access.guard, principal)) return SLICE("");
+    return guard_user_name(p->access.guard, principal);
+}
+
+struct client *clients_put(struct clients *all, struct slice id, const struct principal *principal, size_t settings_bytes)
 {
     struct client *c = map_get(&all->by_id, id);
+    struct slice user = find_counted_user(all->proxy, principal);
+    size_t bytes = CLIENT_BYTES + id.n + settings_bytes, held = c && c->memory.amount > 0 ? (size_t)c->memory.amount : 0;
+    if (bytes > held && !client_share_admits(&all->memory, user, bytes - held)) return NULL;
     if (c) {
         forget_settings(all, c);
     } else {
@@ -97,6 +113,8 @@ struct client *clients_put(struct clients *all, struct slice id)
         proxy_count(all->proxy, METRIC_PROXY_CLIENTS, 1);
         early_wake(all->proxy, id);
     }
+    c->principal = *principal;
+    pool_claim_set(&c->memory, &all->memory, user, (int64_t)bytes);
     c->seen_ms = tasks_mono_ms(all->proxy->tasks);
     return c;
 }

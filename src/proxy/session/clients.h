@@ -8,6 +8,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
+#include "base/pool.h"
 #include "base/principal.h"
 #include "codec/subscription_set.h"
 #include "os/tasks.h"
@@ -41,6 +42,7 @@ struct client {
     size_t topic_count, topic_cap;
     struct stream_of_client *stream;  /* NULL: it does not listen */
     int64_t seen_ms;                  /* mono */
+    struct pool_claim memory;         /* in its user's share of the tables */
     struct list handles;              /* of messages that are renewed for it (handles.h) */
 };
 
@@ -55,6 +57,7 @@ struct clients {
     struct proxy *proxy;
     struct map by_id;
     struct map producers;             /* topic -> struct producers */
+    struct pool memory;
     struct list streams;
     struct map goodbyes[2];           /* ids of those who terminated since the last scan, and between the two before */
     struct timer expire_more;
@@ -63,8 +66,11 @@ struct clients {
 void clients_init(struct clients *c, struct proxy *p);
 void clients_done(struct clients *c);
 struct client *clients_find(const struct clients *c, struct slice id);
-/* With that id, made when there is none; its former settings are gone. */
-struct client *clients_put(struct clients *c, struct slice id);
+/* With that id, made when there is none; its former settings are gone. Returns NULL, and changes nothing, if the client would grow
+ * beyond its user's share. `settings_bytes` is the sum of client_topic_bytes(). */
+struct client *clients_put(struct clients *c, struct slice id, const struct principal *principal, size_t settings_bytes);
+/* Estimates the memory for one topic of a client. */
+size_t client_topic_bytes(struct slice topic, struct slice expression);
 /* All topics of its settings, one call after the other. */
 void client_produces(struct clients *all, struct client *c, struct slice topic);
 /* Its messages are given back. */

@@ -19,8 +19,8 @@ static void remember_untold(struct request *r, const struct v2_heartbeat_request
 {
     if (r->client || !client_type_is_consumer(q->client_type) || !is_group(resource_name(q->group))) return;
     if (memory_level(MEMORY_TABLES, 0) >= MEMORY_TIGHT) return;
-    struct client *c = clients_put(&r->proxy->clients, r->client_id);
-    c->principal = r->principal;
+    struct client *c = clients_put(&r->proxy->clients, r->client_id, &r->principal, 0);
+    if (!c) return;
     c->type = q->client_type;
     c->group = must_dup(q->group->name);
     c->untold = true;

@@ -164,16 +164,40 @@ static struct slice first_topic(const struct v2_subscription *s)
     return s->subscriptions.count ? resource_name(s->subscriptions.items[0].topic) : (struct slice){NULL, 0};
 }
 
-/* The client is known from now on, and this is its stream. */
-static void keep(struct proxy *p, struct stream_of_client *s, struct slice id, const struct v2_settings *settings)
+static size_t estimate_settings(const struct v2_settings *settings)
 {
-    struct client *c = clients_put(&p->clients, id);
+    size_t bytes = 0;
+    if (settings->pub_sub_case == V2_SETTINGS_PUBLISHING) {
+        for (size_t i = 0; i < settings->publishing->topics.count; i++)
+            bytes += client_topic_bytes(settings->publishing->topics.items[i].name, SLICE(""));
+        return bytes;
+    }
+    for (size_t i = 0; i < settings->subscription->subscriptions.count; i++) {
+        const struct v2_subscription_entry *entry = &settings->subscription->subscriptions.items[i];
+        bytes += client_topic_bytes(resource_name(entry->topic), entry->expression ? entry->expression->expression : SLICE("*"));
+    }
+    return bytes;
+}
+
+/* NULL: the stream was ended. */
+static struct client *admit_client(struct request *r, struct stream_of_client *s, const struct v2_settings *settings)
+{
+    struct client *c = clients_put(&r->proxy->clients, r->client_id, &s->principal, estimate_settings(settings));
+    if (c) return c;
+    err_t e = memory_refuse(MEMORY_TABLES, "gRPC settings beyond their user's share are refused");
+    end(s, GRPC_RESOURCE_EXHAUSTED, "%s", err_text(e));
+    err_free(e);
+    return NULL;
+}
+
+/* The client is known from now on, and this is its stream. */
+static void keep(struct proxy *p, struct stream_of_client *s, struct client *c, const struct v2_settings *settings)
+{
     int64_t timeout_ms;
     if (c->stream && c->stream != s) c->stream->client = NULL;
     if (s->client && s->client != c) s->client->stream = NULL;
     c->stream = s;
     s->client = c;
-    c->principal = s->principal;
     c->type = settings->client_type;
     c->request_timeout_ms = duration_ms(settings->request_timeout, &timeout_ms) ? timeout_ms : 0;
     c->attempts = settings->backoff_policy ? settings->backoff_policy->max_attempts : 0;
@@ -233,11 +257,12 @@ static void with_group(struct request *r)
 static void take_settings(struct request *r, struct stream_of_client *s, const struct v2_settings *settings)
 {
     struct telling *t = request_take(r, sizeof *t);
-    if (!check_settings(s, settings)) {
+    struct client *c = check_settings(s, settings) ? admit_client(r, s, settings) : NULL;
+    if (!c) {
         request_free(r);
         return;
     }
-    keep(r->proxy, s, r->client_id, settings);
+    keep(r->proxy, s, c, settings);
     t->settings = request_take(r, sizeof *t->settings);
     *t->settings = *settings;
     r->state = t;

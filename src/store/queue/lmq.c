@@ -23,6 +23,7 @@ static err_t illegal(struct slice name)
 
 static err_t check_count(const struct store *s, size_t more)
 {
+    if (s->cleaning.reserve_users) return NULL;   /* The message was accepted earlier, and others wait behind it. */
     if (s->queues.light + more <= (size_t)s->options.lmq_max) return NULL;
     return err_new(ERR_LMQ_QUOTA, "[LMQ_CONSUME_QUEUE_NUM_EXCEEDED]lmq consume queue num exceeded.");
 }
