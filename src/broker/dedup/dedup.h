@@ -15,8 +15,8 @@ struct dedup_item {
     struct dedup_key key;
     struct dedup_content content;
     bool is_duplicate;
-    bool is_settled; /* A duplicate whose first copy cannot be recalled. */
-    uint32_t read_bytes; /* Of the record that was read for it. */
+    bool is_settled;               /* A duplicate whose first copy cannot be recalled. */
+    uint32_t read_bytes;           /* Of the record that was read for it. */
     const struct dedup_item *twin; /* The same message earlier in this batch, or NULL. */
     /* Where its first copy is. Of a new message this is known after dedup_note_stored(). */
     struct addr store_host;
@@ -50,7 +50,8 @@ void dedup_follow_topic(struct broker *b, const struct topic *topic);
  * then waits or has failed. In any case, `out` needs dedup_send_done(). `out_known` gets the
  * properties of `h`, which are read while the table's memory is fetched. */
 bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *call,
-                      const struct send_header *h, struct known_properties *out_known, struct dedup_send *out);
+                      const struct send_header *h, struct known_properties *out_known,
+                      struct dedup_send *out);
 /* Remembers the new messages, which the store has accepted. `m` is the first record. */
 void dedup_note_stored(struct broker *b, struct dedup_send *send, const struct message *m,
                        const struct appended *appended);

@@ -29,8 +29,7 @@ uint32_t *dedup_item_slot(const struct dedup_send *send, const struct dedup_key 
 {
     size_t slots = 2 * send->count, at = (dedup_key_hash(key, DEDUP_MESSAGE) >> 32) * slots >> 32;
     while (send->by_key[at]) {
-        if (send->items[send->by_key[at] - 1].key.hash == key->hash)
-            break;
+        if (send->items[send->by_key[at] - 1].key.hash == key->hash) break;
         if (++at == slots) at = 0;
     }
     return &send->by_key[at];

@@ -66,9 +66,10 @@ static void evict_from_largest(struct dedup_index *index, struct dedup_topic *la
     recount(index, largest);
 }
 
-void dedup_index_add(struct dedup_index *index, struct dedup_topic *topic, struct dedup_entry entry)
+void dedup_index_add(struct dedup_index *index, struct dedup_topic *topic, uint64_t hash,
+                     int64_t log_offset, uint32_t time_s)
 {
-    dedup_table_add(&topic->table, entry);
+    dedup_table_add(&topic->table, hash, log_offset, time_s);
     if (usually(topic->table.bytes == topic->counted_bytes)) return;
     recount(index, topic);
     size_t limit = memory_budget_cap(INDEX_BYTES_MAX, BUDGET_PARTS * index->shards);
@@ -119,7 +120,8 @@ static void add_found(void *ctx, struct slice name, struct dedup_entry entry)
 {
     struct dedup_index *index = ctx;
     struct dedup_topic *topic = map_get(&index->topics, name);
-    if (topic && entry.time_s >= window_start_s(index, topic)) dedup_index_add(index, topic, entry);
+    if (topic && entry.time_s >= window_start_s(index, topic))
+        dedup_index_add(index, topic, entry.hash, entry.log_offset, entry.time_s);
 }
 
 static void note_unreadable(struct dedup_index *index, err_t e)

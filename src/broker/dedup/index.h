@@ -34,8 +34,8 @@ void dedup_index_set_windows(struct dedup_index *index, const struct map *window
 const struct map *dedup_index_topics(const struct dedup_index *index);
 
 /* Adds an entry. Over the memory limit, the largest topic loses its oldest ones. */
-void dedup_index_add(struct dedup_index *index, struct dedup_topic *topic,
-                     struct dedup_entry entry);
+void dedup_index_add(struct dedup_index *index, struct dedup_topic *topic, uint64_t hash,
+                     int64_t log_offset, uint32_t time_s);
 /* Returns for how many seconds back the topic's table is complete, at most its window. */
 int64_t dedup_topic_effective_s(const struct dedup_topic *topic, int64_t now_ms);
 

@@ -50,7 +50,8 @@ size_t dedup_progress_apply(struct broker *b, const struct dedup_progress *progr
         if (!still_counts(b, send, found.log_offset)) continue;
         found.content = item->content;
         *item = found;
-        dedup_keep_unique_key(send, item, slice_of(keys + found.unique_key_at, found.unique_key_bytes));
+        dedup_keep_unique_key(send, item,
+                              slice_of(keys + found.unique_key_at, found.unique_key_bytes));
         send->duplicates++;
         if (!i) send->is_one_record = progress->is_one_record;
         read_bytes += found.read_bytes;

@@ -99,7 +99,7 @@ void dedup_note_failure(struct broker *b, const struct dedup_receipt *receipt)
 {
     if (!receipt->topic.n) return;
     struct dedup_topic *topic = dedup_find_topic(b, buf_slice(&receipt->topic));
-    struct dedup_entry nowhere = {receipt->half_hash, DEDUP_NO_OFFSET,
-                                  (uint32_t)(tasks_wall_ms(b->tasks) / 1000)};
-    if (topic) dedup_index_add(feature_dedup(b)->index, topic, nowhere);
+    if (!topic) return;
+    dedup_index_add(feature_dedup(b)->index, topic, receipt->half_hash, DEDUP_NO_OFFSET,
+                    (uint32_t)(tasks_wall_ms(b->tasks) / 1000));
 }

@@ -101,7 +101,8 @@ static void collect_new_messages(struct dedup_send *send)
 {
     for (const struct dedup_item *item = send->items; item < send->items + send->count; item++) {
         if (item->is_duplicate) continue;
-        batch_put(&send->new_messages, item->content.flag, item->content.body, item->content.properties);
+        batch_put(&send->new_messages, item->content.flag, item->content.body,
+                  item->content.properties);
     }
 }
 
@@ -116,7 +117,8 @@ static bool search_in_order(struct broker *b, struct call *call, int32_t queue_i
 }
 
 bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *call,
-                      const struct send_header *h, struct known_properties *out_known, struct dedup_send *out)
+                      const struct send_header *h, struct known_properties *out_known,
+                      struct dedup_send *out)
 {
     struct message m = {.topic = h->topic,
                         .flag = h->flag,
@@ -148,8 +150,8 @@ bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *
 static void remember(struct broker *b, struct dedup_topic *topic, uint64_t hash,
                      const struct appended *at)
 {
-    struct dedup_entry entry = {hash, at->log_offset, (uint32_t)(at->store_ms / 1000)};
-    dedup_index_add(feature_dedup(b)->index, topic, entry);
+    dedup_index_add(feature_dedup(b)->index, topic, hash, at->log_offset,
+                    (uint32_t)(at->store_ms / 1000));
 }
 
 void dedup_note_stored(struct broker *b, struct dedup_send *send, const struct message *m,

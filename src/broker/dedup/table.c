@@ -66,7 +66,8 @@ static inline void append(struct dedup_part *part, struct dedup_entry entry)
     *slot = tag_of(entry.hash) | part->end;
 }
 
-__attribute__((noinline)) static void resize(struct dedup_table *table, struct dedup_part *part, uint32_t count)
+__attribute__((noinline)) static void resize(struct dedup_table *table, struct dedup_part *part,
+                                             uint32_t count)
 {
     struct dedup_part old = *part;
     *part = (struct dedup_part){.capacity = count + count * 2 / 5};
@@ -149,11 +150,12 @@ int64_t dedup_table_find(const struct dedup_table *table, uint64_t hash)
     return is_there ? entry_of(part, slot)->log_offset : DEDUP_NO_OFFSET;
 }
 
-HOT_PATH void dedup_table_add(struct dedup_table *table, struct dedup_entry entry)
+HOT_PATH void dedup_table_add(struct dedup_table *table, uint64_t hash, int64_t log_offset,
+                              uint32_t time_s)
 {
     if (!table->part_count) repartition(table, 1);
     if (table->part_count == 1 && table->count >= SPLIT_ENTRIES) repartition(table, PARTS);
-    insert(table, entry);
+    insert(table, (struct dedup_entry){hash, log_offset, time_s});
 }
 
 /* Removes the oldest entries of a part, and returns the work done. */

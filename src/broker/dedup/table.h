@@ -32,8 +32,9 @@ void dedup_table_done(struct dedup_table *table);
 void dedup_table_prefetch(const struct dedup_table *table, uint64_t hash);
 /* Returns the offset that was added last with this hash, or DEDUP_NO_OFFSET. */
 int64_t dedup_table_find(const struct dedup_table *table, uint64_t hash);
-/* Entries leave in the order in which they were added. */
-void dedup_table_add(struct dedup_table *table, struct dedup_entry entry);
+/* Entries leave in the order in which they were added. The fields come in registers, because
+ * copying a struct that was just written stalls the processor. */
+void dedup_table_add(struct dedup_table *table, uint64_t hash, int64_t log_offset, uint32_t time_s);
 /* Removes the entries before a time from the next part. A pass over all parts has ended when
  * `next_expired` is 0. Returns the work done, in entries. */
 size_t dedup_table_expire(struct dedup_table *table, uint32_t before_s);

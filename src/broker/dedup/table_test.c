@@ -20,7 +20,7 @@ static void expect_small(const struct dedup_table *table)
 static void fill(struct dedup_table *table)
 {
     for (int i = 0; i < ENTRIES; i++) {
-        dedup_table_add(table, (struct dedup_entry){hash_of(i), i, 1 + i / PER_SECOND});
+        dedup_table_add(table, hash_of(i), i, 1 + i / PER_SECOND);
         expect_small(table);
     }
 }
@@ -64,8 +64,8 @@ TEST(dedup_table, the_last_offset_of_a_hash_counts_whatever_its_time)
 {
     struct dedup_table table = {0};
     fill(&table);
-    dedup_table_add(&table, (struct dedup_entry){hash_of(-1), 1, 9001});
-    dedup_table_add(&table, (struct dedup_entry){hash_of(-1), 2, 9000});
+    dedup_table_add(&table, hash_of(-1), 1, 9001);
+    dedup_table_add(&table, hash_of(-1), 2, 9000);
     expire(&table, 9000);
     EXPECT_EQ(dedup_table_find(&table, hash_of(-1)), 2);
     dedup_table_done(&table);

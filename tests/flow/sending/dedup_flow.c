@@ -436,6 +436,28 @@ TEST(dedup, no_send_overtakes_a_batch_that_waits_for_a_disk_read)
     flow_stop(f);
 }
 
+TEST(dedup, what_a_waiting_batch_has_found_ends_with_its_topic)
+{
+    static char filler[1 << 20];
+    struct flow *f = start_with_window("mappedFileSizeCommitLog=16777216");
+    f->stays_warm = true;
+    send_letters(f, "T", "b");
+    send_new(f, "", memset(filler, 'x', sizeof filler - 1));
+    send_letters(f, "T", "a");
+    flow_crash(f);
+    sim_run_for(f->sim, 3000);
+    flow_evict(f);
+    send_letters(f, "T", "a"); /* Only "b" stays cold. */
+    sim_process_delay_work(f->process, 2000);
+    int32_t batch = begin_letters(f, "ab");
+    EXPECT_EQ(reply_code(f, batch, 20), -1);
+    sim_process_delay_work(f->process, 0);
+    recreate_topic(f);
+    EXPECT_EQ(reply_code(f, batch, 3000), 0);
+    EXPECT_TEXT(pair_bodies(f, "T"), "a b");
+    flow_stop(f);
+}
+
 TEST(dedup, a_static_topic_names_the_logical_place_of_each_first_copy)
 {
     struct flow *f = start_with_window(NULL);
