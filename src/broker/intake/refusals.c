@@ -2,7 +2,6 @@
 
 #include "base/buf.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 void refusals_done(struct refusals *r)
@@ -11,15 +10,20 @@ void refusals_done(struct refusals *r)
     *r = (struct refusals){NULL, 0};
 }
 
+static void copy_text(char *to, size_t size, struct slice text)
+{
+    *slice_move((uint8_t *)to, slice_of(text.p, text.n < size ? text.n : size - 1)) = 0;
+}
+
 void refusals_add(struct refusals *r, int64_t at_ms, struct slice topic, const char *client, int32_t code, const char *text)
 {
     if (!r->ring) r->ring = must_zero(REFUSALS_MAX * sizeof *r->ring);
     struct refusal *one = &r->ring[r->next++ % REFUSALS_MAX];
     one->at_ms = at_ms;
     one->code = code;
-    snprintf(one->topic, sizeof one->topic, "%.*s", SLICE_ARG(topic));
-    snprintf(one->client, sizeof one->client, "%s", client);
-    snprintf(one->text, sizeof one->text, "%s", text);
+    copy_text(one->topic, sizeof one->topic, topic);
+    copy_text(one->client, sizeof one->client, slice_text(client));
+    copy_text(one->text, sizeof one->text, slice_text(text));
 }
 
 const struct refusal *refusals_find(const struct refusals *r, struct slice topic)

@@ -5,6 +5,7 @@
 #ifndef SKYLARK_BROKER_QUOTA_BUCKET_H
 #define SKYLARK_BROKER_QUOTA_BUCKET_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 enum { BUCKET_PARTS = 1000 };
@@ -19,6 +20,7 @@ struct bucket {
 /* Adds the tokens up to now. `rate` is above 0. A new rate cancels the debt. */
 static inline void bucket_refill(struct bucket *bucket, int64_t rate, int64_t now_ms)
 {
+    if (now_ms == bucket->at_ms && rate == bucket->rate) return;
     int64_t earned;
     if (__builtin_mul_overflow(now_ms - bucket->at_ms, bucket->rate, &earned)) earned = INT64_MAX;
     bucket->spent = earned < bucket->spent ? bucket->spent - earned : 0;
@@ -31,6 +33,11 @@ static inline void bucket_refill(struct bucket *bucket, int64_t rate, int64_t no
 static inline void bucket_take(struct bucket *bucket, int64_t units)
 {
     bucket->spent += units * BUCKET_PARTS;
+}
+
+static inline bool bucket_has_debt(const struct bucket *bucket)
+{
+    return bucket->spent > bucket->rate * BUCKET_PARTS;
 }
 
 /* Returns the whole units that can be taken without debt. */

@@ -2,22 +2,24 @@
 
 #include "codec/lmq.h"
 
-struct usage_rates *meter_rates_of(struct broker *b, struct quota_usage *usage)
+RARE_PATH static void load_limits(struct broker *b, struct quota_usage *usage)
 {
     struct usage_rates *rates = usage->rates;
-    if (rarely(!rates)) {
+    if (!rates) {
         rates = usage->rates = must_zero(sizeof *rates);
         rates->broker = b;
         rates->older.at_ms = rates->newer.at_ms = tasks_mono_ms(b->tasks);
         list_init(&rates->readers);
     }
-    if (rarely(rates->generation != quota_generation(b))) {
-        rates->generation = quota_generation(b);
-        rates->limits =
-            quota_limits_of(b, usage->kind == USAGE_TOPIC ? QUOTA_TOPIC : QUOTA_USER,
-                            usage->kind == USAGE_CLIENT ? SLICE("") : usage->name, true);
-    }
-    return rates;
+    rates->generation = quota_generation(b);
+    rates->limits = quota_limits_of(b, usage->kind == USAGE_TOPIC ? QUOTA_TOPIC : QUOTA_USER,
+                                    usage->kind == USAGE_CLIENT ? SLICE("") : usage->name, true);
+}
+
+struct usage_rates *meter_rates_of(struct broker *b, struct quota_usage *usage)
+{
+    if (!usage->rates || usage->rates->generation != quota_generation(b)) load_limits(b, usage);
+    return usage->rates;
 }
 
 struct rate {
@@ -65,24 +67,23 @@ static inline void add_gauge(struct meter *meter, struct quota_usage *usage, enu
     if (!rate.per_second) return;
     struct bucket *bucket = &usage->rates->buckets[limit];
     bucket_refill(bucket, rate.per_second, now_ms);
+    if (rarely(bucket_has_debt(bucket))) meter->had_debt = true;
     meter->gauges[meter->gauge_count++] = (struct gauge){usage, limit, bucket, rate.key};
 }
 
 static void add_record(struct meter *meter, struct broker *b, struct quota_usage *usage,
-                       bool skips_defaults)
+                       bool skips_defaults, int64_t now_ms)
 {
     const struct usage_rates *rates = meter_rates_of(b, usage);
-    int64_t now_ms = tasks_mono_ms(b->tasks);
-    enum quota_limit first = messages_limit(meter);
+    enum quota_limit first = messages_limit(meter), bytes = first + 1;
     meter->records[meter->record_count++] = usage;
-    for (enum quota_limit limit = first; limit <= first + 1; limit++) {
-        add_gauge(meter, usage, limit, find_rate(rates, usage->kind, limit, skips_defaults),
-                  now_ms);
-    }
+    add_gauge(meter, usage, first, find_rate(rates, usage->kind, first, skips_defaults), now_ms);
+    add_gauge(meter, usage, bytes, find_rate(rates, usage->kind, bytes, skips_defaults), now_ms);
 }
 
 /* The keys limit each client of a user, unless a quota sets that limit for the user. */
-static void add_client_of_user(struct meter *meter, struct broker *b, const struct tenant *tenant)
+__attribute__((noinline)) static void add_client_of_user(struct meter *meter, struct broker *b,
+                                                         const struct tenant *tenant)
 {
     const struct quota_limits *of_user = &meter->records[0]->rates->limits;
     char text[TENANT_CLIENT_BYTES_MAX];
@@ -101,33 +102,37 @@ static void add_client_of_user(struct meter *meter, struct broker *b, const stru
     }
 }
 
-void meter_init(struct meter *meter, struct broker *b, enum quota_direction direction,
-                const struct tenant *tenant, struct slice topic)
+HOT_PATH void meter_init(struct meter *meter, struct broker *b, enum quota_direction direction,
+                         const struct tenant *tenant, struct slice topic)
 {
     const struct config_broker *cfg = &b->cfg->broker;
     bool has_limits = meter_is_needed(b, false);
     bool is_user = tenant->kind == TENANT_USER, is_server = tenant->kind == TENANT_SERVER;
+    int64_t now_ms = tasks_mono_ms(b->tasks);
     meter->direction = direction;
+    meter->had_debt = false;
     meter->record_count = meter->gauge_count = 0;
     if (is_user || (has_limits && !is_server))
-        add_record(meter, b, usage_of_tenant(b, tenant), tenant->is_super);
+        add_record(meter, b, usage_of_tenant(b, tenant), tenant->is_super, now_ms);
     if (!has_limits || (is_server && direction == QUOTA_OUT)) return;
     if (is_user && direction == QUOTA_IN && (cfg->client_messages_quota | cfg->client_bytes_quota))
         add_client_of_user(meter, b, tenant);
     /* Any name of a light queue exists, so their records would have no bound. */
     if (!name_is_lmq(topic))
-        add_record(meter, b, usage_of(b, USAGE_TOPIC, topic), is_server || tenant->is_super);
+        add_record(meter, b, usage_of(b, USAGE_TOPIC, topic), is_server || tenant->is_super,
+                   now_ms);
 }
 
 void meter_init_record(struct meter *meter, struct broker *b, enum quota_direction direction,
                        struct quota_usage *usage)
 {
     *meter = (struct meter){.direction = direction};
-    add_record(meter, b, usage, usage->is_super);
+    add_record(meter, b, usage, usage->is_super, tasks_mono_ms(b->tasks));
 }
 
-void meter_charge(const struct meter *meter, struct quota_cost cost)
+bool meter_charge(const struct meter *meter, struct quota_cost cost)
 {
+    bool has_debt = false;
     for (size_t i = 0; i < meter->record_count; i++) {
         int64_t *totals = &meter->records[i]->rates->totals[messages_limit(meter)];
         totals[0] += cost.messages;
@@ -136,7 +141,9 @@ void meter_charge(const struct meter *meter, struct quota_cost cost)
     for (size_t i = 0; i < meter->gauge_count; i++) {
         const struct gauge *gauge = &meter->gauges[i];
         bucket_take(gauge->bucket, gauge_counts_bytes(gauge) ? cost.bytes : cost.messages);
+        has_debt |= bucket_has_debt(gauge->bucket);
     }
+    return has_debt;
 }
 
 const struct gauge *meter_slowest(const struct meter *meter, int64_t units, int64_t *out_wait_ms)

@@ -41,6 +41,7 @@ struct gauge {
 /* Valid until the handler returns to the loop. */
 struct meter {
     enum quota_direction direction;
+    bool had_debt; /* A bucket was in debt before this request. */
     size_t record_count, gauge_count;
     struct quota_usage *records[USAGE_KINDS];
     struct gauge gauges[2 * USAGE_KINDS];
@@ -74,7 +75,8 @@ void meter_init(struct meter *meter, struct broker *b, enum quota_direction dire
 /* Takes only the limits of one record. */
 void meter_init_record(struct meter *meter, struct broker *b, enum quota_direction direction,
                        struct quota_usage *usage);
-void meter_charge(const struct meter *meter, struct quota_cost cost);
+/* Returns whether a bucket is in debt afterwards. */
+bool meter_charge(const struct meter *meter, struct quota_cost cost);
 /* Returns the gauge that needs the longest to have `units`, or NULL if all have them. */
 const struct gauge *meter_slowest(const struct meter *meter, int64_t units, int64_t *out_wait_ms);
 

@@ -24,6 +24,15 @@ static bool is_from_broker(const struct broker *b, const struct send_header *hea
             slice_starts(header->producer_group, SLICE(BRIDGE_RULE_GROUP_PREFIX)));
 }
 
+/* Long waits end at common times, so that one write carries many replies. */
+static int64_t reply_time(int64_t begun_ms, int64_t wait_ms)
+{
+    enum { STEP_MS = 10 };
+    if (wait_ms <= REFUSAL_DELAY_MIN_MS) return begun_ms + wait_ms;
+    int64_t latest_ms = begun_ms + at_most(wait_ms + STEP_MS - 1, QUOTA_DELAY_MAX_MS);
+    return latest_ms - latest_ms % STEP_MS;
+}
+
 /* Returns when to reply. A one-way send has no reply, so its connection pauses, unless that also
  * carries other clients. */
 RARE_PATH static int64_t slow_down(struct broker *b, const struct call *call, struct slice topic,
@@ -31,9 +40,9 @@ RARE_PATH static int64_t slow_down(struct broker *b, const struct call *call, st
 {
     wait_ms = at_most(wait_ms, call->oneway ? ONEWAY_PAUSE_MAX_MS : QUOTA_DELAY_MAX_MS);
     throttling_note(b, &(struct throttled){THROTTLED_SENDS, topic}, gauge, wait_ms);
-    gauge->usage->rates->senders_until_ms = tasks_mono_ms(b->tasks) + wait_ms;
+    gauge->usage->rates->senders_until_ms = reply_time(tasks_mono_ms(b->tasks), wait_ms);
     if (call->oneway && !call->client) rpc_conn_pause_input(call->conn, wait_ms);
-    return call->begun_ms + wait_ms;
+    return reply_time(call->begun_ms, wait_ms);
 }
 
 RARE_PATH static err_t refuse(struct broker *b, const struct call *call, const struct gauge *gauge,
@@ -57,17 +66,17 @@ err_t quota_charge_send(struct broker *b, const struct call *call, const struct 
     if (is_from_broker(b, header)) tenant.kind = TENANT_SERVER;
     struct meter meter;
     meter_init(&meter, b, QUOTA_IN, &tenant, header->topic);
-    int64_t debt_ms;
-    const struct gauge *gauge = meter_slowest(&meter, 0, &debt_ms);
+    int64_t debt_ms = 0;
+    const struct gauge *gauge = rarely(meter.had_debt) ? meter_slowest(&meter, 0, &debt_ms) : NULL;
     if (rarely(debt_ms > QUOTA_DELAY_MAX_MS)) {
         /* If possible, the refusal comes when a retry would be accepted. */
         int64_t wait_ms = debt_ms - QUOTA_DELAY_MAX_MS + REFUSAL_DELAY_MIN_MS;
         *reply_at_ms = slow_down(b, call, header->topic, gauge, wait_ms);
         return refuse(b, call, gauge, cost.messages);
     }
-    meter_charge(&meter, cost);
+    if (usually(!meter_charge(&meter, cost))) return NULL;
     gauge = meter_slowest(&meter, 0, &debt_ms);
-    if (rarely(gauge)) *reply_at_ms = slow_down(b, call, header->topic, gauge, debt_ms);
+    *reply_at_ms = slow_down(b, call, header->topic, gauge, debt_ms);
     return NULL;
 }
 

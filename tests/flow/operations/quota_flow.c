@@ -26,6 +26,7 @@ static struct flow *start(const char *setting)
 {
     const char *settings[] = {setting, NULL};
     struct flow *f = flow_start(settings);
+    sim_tune(f->sim)->spike_permille = 0;   /* A burst must arrive before it earns another token. */
     flow_make_topic(f, "T", 1);
     flow_make_topic(f, "U", 1);
     return f;

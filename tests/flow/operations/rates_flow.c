@@ -84,6 +84,21 @@ TEST(rates, replies_wait_in_bounded_number_while_the_connection_is_served)
     flow_stop(f);
 }
 
+TEST(rates, the_replies_to_a_flood_leave_together)
+{
+    struct flow *f = start(0);
+    set_quota(f, "topic/T", "messagesIn", 100);
+    int arrivals = 0;
+    for (int step = 0; step < 2000; step++) {
+        size_t before = caller_unread(f->caller);
+        flow_send_begin(f, f->caller, "T", "x");
+        sim_run_for(f->sim, 1);
+        if (step >= 1000) arrivals += caller_unread(f->caller) > before;
+    }
+    EXPECT(arrivals >= 50 && arrivals <= 200);
+    flow_stop(f);
+}
+
 TEST(rates, a_batch_costs_only_its_bodies_and_retries_cost_nothing)
 {
     struct flow *f = start(0);
