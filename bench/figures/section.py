@@ -23,7 +23,8 @@ from kit import skylark, unit_sandbox  # type: ignore[import-not-found]
 
 # The order of the run and of the page. Sections that are not listed follow.
 ORDER = """everyday production security message_types loop_delay peers sync_flush queues grpc
-    replication object_storage name_server definitions mqtt client_library features""".split()
+    replication object_storage name_server definitions mqtt client_library features
+    quotas""".split()
 TIMEOUT_S = 900
 SECCOMP_RET_ERRNO = 0x50000
 # The calls for memory and I/O that a container's default filter refuses.
