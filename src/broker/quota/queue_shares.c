@@ -27,6 +27,7 @@ struct arrival {
 struct queue_claim {
     struct pool_claim memory, light_queue;
     struct arrival arrival; /* Of the last message that waits for the queue. */
+    int64_t message_count;  /* Of those that `arrival` stands for. */
     bool is_reserved;       /* The queue does not exist, but counts as if it did. */
 };
 
@@ -127,7 +128,19 @@ static void reserve_queue(const struct queue_demand *demand, struct slice topic,
         claim->arrival.earliest_ms = demand->arrival.earliest_ms;
     if (claim->arrival.latest_ms < demand->arrival.latest_ms)
         claim->arrival.latest_ms = demand->arrival.latest_ms;
+    claim->message_count++;
     set_reserved(shares, claim, !exists);
+}
+
+static void cancel_reservation(struct broker *b, struct slice topic, int32_t queue_id)
+{
+    struct table_shares *shares = holdings_table_shares(b);
+    struct slice key = make_key(shares, topic, queue_id);
+    struct queue_claim *claim = map_get(&shares->queues, key);
+    if (!claim || !claim->message_count || --claim->message_count) return;
+    claim->arrival = (struct arrival){0};
+    if (!store_next_offset(b->store, topic, queue_id))
+        free_claim(shares, map_remove(&shares->queues, key));
 }
 
 void queue_shares_sweep(struct broker *b)
@@ -144,8 +157,10 @@ void queue_shares_sweep(struct broker *b)
         int32_t id;
         memcpy(&id, entry->key.p, sizeof id);
         bool exists = store_next_offset(b->store, slice_skip(entry->key, sizeof id), id) > 0;
-        if (now_ms > (exists ? claim->arrival.earliest_ms : claim->arrival.latest_ms))
+        if (now_ms > (exists ? claim->arrival.earliest_ms : claim->arrival.latest_ms)) {
             claim->arrival = (struct arrival){0};
+            claim->message_count = 0;
+        }
         if (claim->arrival.latest_ms || (exists && claim->memory.share))
             set_reserved(shares, claim, !exists);
         else
@@ -246,6 +261,7 @@ static struct arrival find_arrival(const struct broker *b, const struct message 
 void queue_shares_reserve(struct broker *b, const struct call *call, const struct send_header *h,
                           const struct message *waiting, struct slice light_queues)
 {
+    if (!b->guard && !b->cfg->store.lmq_quota) return;
     bool has_light_queue = light_queues.n || name_is_lmq(h->topic);
     if (is_of_group(h->topic)) return;
     if (!has_light_queue && store_next_offset(b->store, h->topic, h->queue_id) > 0) return;
@@ -254,6 +270,17 @@ void queue_shares_reserve(struct broker *b, const struct call *call, const struc
     reserve_queue(&demand, h->topic, h->queue_id);
     for (struct slice name; next_light_queue(b, &light_queues, &name);) {
         reserve_queue(&demand, name, 0);
+    }
+}
+
+void queue_shares_roll_back(struct broker *b, const struct message *half, struct slice topic,
+                            int32_t queue_id)
+{
+    if (!holdings_table_shares(b)->queues.count || is_of_group(topic)) return;
+    cancel_reservation(b, topic, queue_id);
+    struct slice light_queues = properties_get(half->properties, LMQ_NAMES);
+    for (struct slice name; next_light_queue(b, &light_queues, &name);) {
+        cancel_reservation(b, name, 0);
     }
 }
 

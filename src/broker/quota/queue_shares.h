@@ -17,6 +17,9 @@ err_t queue_shares_claim(struct broker *b, struct slice user, const struct messa
 /* Reserves the queues of a send that was stored as `waiting`, a delayed or half message. */
 void queue_shares_reserve(struct broker *b, const struct call *call, const struct send_header *h,
                           const struct message *waiting, struct slice light_queues);
+/* Releases the queues that only this half message has reserved. It was sent to `topic`. */
+void queue_shares_roll_back(struct broker *b, const struct message *half, struct slice topic,
+                            int32_t queue_id);
 /* Reserves a queue of a retry or dead-letter topic and returns its id, or returns 0 if the share is
  * used up. Queue 0 is charged with its topic (creators.h). Without a call, the group pays. */
 int32_t queue_shares_place_retry(struct broker *b, const struct call *call, struct slice topic,

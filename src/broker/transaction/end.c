@@ -4,6 +4,7 @@
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/intake/put.h"
+#include "broker/quota/queue_shares.h"
 #include "broker/replicated/replicated.h"
 #include "broker/transaction/owner.h"
 #include "broker/transaction/transaction.h"
@@ -133,6 +134,7 @@ static void end_it(struct transactions *t, struct call *call, const struct end_t
 {
     bool commits = h->commit_or_rollback == SYS_FLAG_TRANSACTION_COMMIT;
     if (!commits && call->oneway) {
+        queue_shares_roll_back(t->broker, m, facts->topic, facts->queue_id);
         roll_back_soon(t, call, half, facts);
         return;
     }
@@ -147,6 +149,7 @@ static void end_it(struct transactions *t, struct call *call, const struct end_t
     end->commits = commits;
     half->busy = true;
     err_t e = commits ? commit(end, h, m, facts) : ops_write(t, half, on_stored, end);
+    if (!e && !commits) queue_shares_roll_back(t->broker, m, facts->topic, facts->queue_id);
     if (!e) return;
     transactions_release(t, half);
     free(end);
