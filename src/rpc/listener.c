@@ -7,6 +7,8 @@
 
 #include <stdlib.h>
 
+enum { GO_AWAY_QUIET_MS = 100 };
+
 /* One of the two. */
 struct rpc_listener {
     struct rpc_hub hub;
@@ -75,12 +77,30 @@ void rpc_listener_quiesce(struct rpc_listener *l)
     LIST_EACH(&l->hub.conns, node) conn_hold(LIST_OWNER(node, struct rpc_conn, node)->conn, true);
 }
 
+/* Ends a connection that is owed nothing. The Java client can miss a close, and then lets its
+ * requests time out, so it gets GO_AWAY until it is quiet. Not earlier: it may close on GO_AWAY
+ * and repeat sends that are being stored. Not through a relay: it would abandon a connection that
+ * serves other brokers too. */
+static void end_connection(struct rpc_conn *c)
+{
+    int64_t now_ms = tasks_mono_ms(&c->hub->loop->tasks);
+    if (c->is_going_away) {
+        if (now_ms - c->quiet_since_ms >= GO_AWAY_QUIET_MS) conn_finish(c->conn);
+    } else if (c->knows_go_away && !rpc_conn_facts(c).is_relayed) {
+        c->is_going_away = true;
+        c->quiet_since_ms = now_ms;
+        conn_hold(c->conn, false);
+    } else {
+        conn_finish(c->conn);
+    }
+}
+
 bool rpc_listener_settle(struct rpc_listener *l)
 {
     if (!l) return true;
     LIST_EACH(&l->hub.conns, node) {
         struct rpc_conn *c = LIST_OWNER(node, struct rpc_conn, node);
-        if (!c->unanswered && !conn_unsent_bytes(c->conn)) conn_finish(c->conn);
+        if (!c->unanswered && !conn_unsent_bytes(c->conn)) end_connection(c);
     }
     return list_empty(&l->hub.conns);
 }

@@ -499,6 +499,11 @@ static void on_server_frame(void *ctx, uint8_t *p, size_t n)
         refuse(x, e);
         return;
     }
+    /* It is about the server's connection. The client would take it to be about its own. */
+    if (f->flag & FRAME_FLAG_RESPONSE && f->code == RESPONSE_GO_AWAY) {
+        on_end(end, NULL);
+        return;
+    }
     if (end->is_introducing && f->flag & FRAME_FLAG_RESPONSE && f->opaque == INTRODUCTION_OPAQUE) {
         finish_introduction(end, f);
         return;

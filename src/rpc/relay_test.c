@@ -294,6 +294,27 @@ static void answer_kept(void *ctx)
     call_reply_ok(call);
 }
 
+static void send_kept_away(void *ctx)
+{
+    struct server *s = ctx;
+    EXPECT_EQ(s->kept.n, sizeof(struct call *));
+    call_reply(*(struct call **)(void *)s->kept.p, RESPONSE_GO_AWAY, NULL, NULL, NULL, SLICE(""));
+    buf_clear(&s->kept);
+}
+
+TEST(relay, go_away_from_a_server_counts_as_its_close)
+{
+    struct scene *s = start(7);
+    struct caller *c = caller_open(s->sim, s->client, "10.0.0.1", PORT);
+    int32_t held = caller_request(c, HOLD, NULL, NULL, SLICE(""));
+    sim_run_for(s->sim, 100);
+    sim_call(s->servers[0].loop, send_kept_away, &s->servers[0]);
+    EXPECT(caller_ended(c, 100));
+    EXPECT(!caller_reply(c, held, 0));
+    caller_close(c);
+    stop(s);
+}
+
 TEST(relay, at_the_end_what_came_in_is_answered_and_who_is_owed_nothing_is_told_at_once)
 {
     struct scene *s = start(7);

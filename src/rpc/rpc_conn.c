@@ -285,6 +285,14 @@ static inline struct call *call_new(struct rpc_conn *c, const struct frame *f)
 
 static void take_request(struct rpc_conn *c, const struct frame *f)
 {
+    enum { VERSION_5_3_1 = 475 };
+    if (c->is_going_away) {
+        c->quiet_since_ms = tasks_mono_ms(&c->hub->loop->tasks);
+        call_reply(call_new(c, f), RESPONSE_GO_AWAY, "the broker is stopping", NULL, NULL,
+                   SLICE(""));
+        return;
+    }
+    c->knows_go_away = f->language == LANGUAGE_JAVA && f->version > VERSION_5_3_1;
     if (f->flag & FRAME_FLAG_ACCEPTS_PARTS) c->sends_parts = true;
     c->hub->service.handle(c->hub->service.ctx, call_new(c, f));
 }
@@ -418,7 +426,7 @@ static void call_free(struct call *call)
 
 static void tell_answered(const struct call *call, int32_t code)
 {
-    if (!call->conn->conn) return;
+    if (!call->conn->conn || call->conn->is_going_away) return;
     const struct rpc_service *service = &call->conn->hub->service;
     if (service->answered) service->answered(service->ctx, call, code);
 }

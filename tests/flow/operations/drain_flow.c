@@ -122,6 +122,70 @@ TEST(drain, who_sends_while_the_broker_stops_learns_at_once_that_nobody_takes_it
     flow_stop(f);
 }
 
+enum { JAVA_5_3_1 = 475, JAVA_5_3_2 = 477, NO_REPLY = -1 };
+
+static int32_t send_as_java(struct flow *f, int32_t version)
+{
+    struct send_header h = flow_send_fields("T", 0);
+    static int32_t opaque = 1000;
+    struct frame_head head = {
+        .code = REQUEST_SEND_MESSAGE_V2,
+        .language = LANGUAGE_JAVA,
+        .version = version,
+        .opaque = ++opaque,
+    };
+    struct buf bytes = BUF_EMPTY;
+    struct frame_writer writer;
+    frame_begin(&writer, &bytes, &head);
+    header_write(&send_v2_kind, &h, &writer);
+    frame_end(&writer, 1);
+    buf_put_slice(&bytes, SLICE("x"));
+    caller_send(f->caller, buf_slice(&bytes));
+    buf_done(&bytes);
+    return head.opaque;
+}
+
+static int32_t reply_code(struct flow *f, int32_t request, int64_t wait_ms)
+{
+    struct answer *a = caller_reply(f->caller, request, wait_ms);
+    int32_t code = a ? a->frame.code : NO_REPLY;
+    answer_free(a);
+    return code;
+}
+
+static void stop_amid_java_sends(int32_t version, int32_t late_code)
+{
+    struct flow *f = flow_start((const char *const[]){"flushDiskType=SYNC_FLUSH", NULL});
+    struct stop s = {.flow = f};
+    flow_make_topic(f, "T", 1);
+    sim_tune(f->sim)->work_max_us = 500000;
+    int32_t accepted = send_as_java(f, version);
+    sim_run_for(f->sim, 5);
+    sim_call(f->loop, begin_stop, &s);
+    sim_run_for(f->sim, 5);
+    EXPECT_EQ(reply_code(f, send_as_java(f, version), 3000), late_code);
+    EXPECT_EQ(reply_code(f, accepted, 0), RESPONSE_SUCCESS);
+    for (int i = 0; i < 2; i++) { /* Each request restarts the quiet period. */
+        sim_run_for(f->sim, 60);
+        EXPECT_EQ(reply_code(f, send_as_java(f, version), 100), late_code);
+    }
+    EXPECT(caller_ended(f->caller, 200));
+    EXPECT(sim_run_until(f->sim, is_done, &s, 3000));
+    flow_restart(f);
+    EXPECT_EQ(flow_pull(f, "T", 0, 0, "*").count, 1);
+    flow_stop(f);
+}
+
+TEST(drain, a_java_client_gets_go_away_after_the_answers_that_it_is_owed)
+{
+    stop_amid_java_sends(JAVA_5_3_2, RESPONSE_GO_AWAY);
+}
+
+TEST(drain, an_older_java_client_gets_no_go_away)
+{
+    stop_amid_java_sends(JAVA_5_3_1, NO_REPLY);
+}
+
 /* Bytes that are unread when a connection closes make the kernel throw away what the other end has not got yet. */
 static void stop_amid_requests(int ms)
 {
