@@ -116,14 +116,15 @@ static int find_creation(struct history *h, const struct send *s)
     return created;
 }
 
-/* Deleting a deleted topic changes nothing, so of several deletions in a row the first counts. */
+/* Deleting a deleted topic changes nothing, so of several deletions in a row the first counts.
+ * A creation that overlaps the last deletion may take effect after it. */
 static int find_first_deletion(struct history *h, int thing, int last)
 {
     int first = 0;
     EACH_CHANGE(h, c)
     {
         if (c->thing != thing || !c->acknowledged || c->sent > last) continue;
-        if (c->action == CREATE) first = 0;
+        if (c->action == CREATE && c->ended < last) first = 0;
         if (c->action == DELETE && !first) first = c->sent;
     }
     return first;
