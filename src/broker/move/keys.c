@@ -18,8 +18,9 @@
 
 struct key_move {
     struct move_batch *batch;
-    struct map copied; /* topic -> struct buf: an int64_t offset for each of its first queues */
-    size_t at;         /* in the walk over the topics */
+    struct map copied;  /* topic -> struct buf: an int64_t offset for each of its first queues */
+    size_t at;          /* in the walk over the topics */
+    bool has_caught_up; /* A count has found nothing left to copy. */
 
     struct buf topic; /* of the batch; empty if there is none, or it was given up */
     int32_t queue_id;
@@ -197,9 +198,12 @@ static void finish(struct move_batch *batch, void *state, bool is_stored)
     buf_clear(&move->topic);
 }
 
-/* The count includes the values that newer ones have replaced. */
+/* The count includes the values that newer ones have replaced. A drained group has copied them
+ * all, so a new leader's check of them is no blocker: the operator may be switching it off. */
 static void count(struct broker *b, void *state, struct drain_tally *tally, const char *remedy)
 {
+    struct key_move *move = state;
+    bool is_repeat = drain_state(b) == DRAIN_DRAINED && !move->has_caught_up, has_values = false;
     const struct topic *topic;
     for (size_t at = 0; (topic = topics_next(b->topics, &at));) {
         if (!topic->compacted) continue;
@@ -207,8 +211,11 @@ static void count(struct broker *b, void *state, struct drain_tally *tally, cons
         int64_t values = 0;
         for (int32_t id = 0; id < move_count_queues(topic); id++)
             values += store_max_offset(b->store, name, id) - *find_copied(state, name, id);
-        drain_tally_add(tally, move_blocker(&key_source, name, values), "%s", remedy);
+        has_values |= values > 0;
+        if (!is_repeat)
+            drain_tally_add(tally, move_blocker(&key_source, name, values), "%s", remedy);
     }
+    move->has_caught_up |= !has_values;
 }
 
 static void free_offsets(void *offsets)

@@ -581,6 +581,19 @@ static void expect_values(struct managed *m, int group, const char *expected)
 }
 
 /* Of the two remaining queues, B has the keys b and d, and C has a and c. */
+TEST(moves, a_drained_group_stays_drained_while_a_new_leader_checks_its_values)
+{
+    struct managed *m = start(2, 1, usual);
+    kinds_put_topic(m, A, "K", 1, COMPACTED);
+    put_value(m, A, "a", "a1");
+    retire(m, A);
+    managed_kill(m, B); /* So the check cannot end. */
+    managed_start(m, A);
+    sim_run_for(m->sim, LATE_MS);
+    EXPECT_EQ(blockers(m, A, "compacted_values"), 0);
+    managed_free(m);
+}
+
 TEST(moves, only_the_newest_value_of_a_key_moves_also_with_a_clock_that_is_ahead)
 {
     struct managed *m = start(3, 1, usual);
