@@ -104,7 +104,7 @@ static void release_range(struct node *n)
 {
     if (!n->bytes) return;
     if (n->capacity != SMALLEST_FILE || n->cold || spare_range_count == SPARE_RANGES_MAX) {
-        munmap(n->bytes, (size_t)n->capacity);
+        munmap(n->bytes, (size_t)n->capacity + BLOCK);
         return;
     }
     for (int64_t b = 0; b < blocks_of(n->capacity); b++)
@@ -140,7 +140,8 @@ static struct node *ref(struct node *n)
 static uint8_t *reserve(int64_t bytes)
 {
     if (bytes == SMALLEST_FILE && spare_range_count) return spare_ranges[--spare_range_count];
-    void *p = mmap(NULL, (size_t)bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    /* The extra block keeps files apart. Reads of adjacent files are merged, so a run would depend on addresses. */
+    void *p = mmap(NULL, (size_t)bytes + BLOCK, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     assert(p != MAP_FAILED);
     return p;
 }
