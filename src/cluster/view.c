@@ -2,6 +2,7 @@
 
 #include "base/map.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* A full arena remembers its refusal, so it is checked once, at the end. */
@@ -44,6 +45,7 @@ static void add_replicas(struct route_broker *to, const struct route_broker *fro
                          struct arena *arena)
 {
     enum { REPLICAS_MAX = 256 }; /* Bounds the quadratic search. */
+    assert(to);
     for (size_t i = 0; i < from->addresses.count && to->addresses.count < REPLICAS_MAX; i++) {
         struct id_text replica = from->addresses.items[i];
         bool is_known = false;

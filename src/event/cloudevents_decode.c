@@ -303,8 +303,9 @@ err_t cloudevents_decode(const struct cloudevents_request *request, struct arena
     struct cloudevents_messages messages = {0};
     err_t e = form == CLOUDEVENTS_BATCH ? decode_batch(request, arena, &messages)
                                         : reserve_messages(arena, 1, &messages);
+    struct slice body = request->body;
     if (!e && form != CLOUDEVENTS_BATCH)
-        e = decode_event(request, is_json ? &request->body : NULL, arena, messages.items);
+        e = decode_event(request, is_json ? &body : NULL, arena, messages.items);
     if (e) return err_in(e, "invalid CloudEvent");
     *out = messages;
     return NULL;

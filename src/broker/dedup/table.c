@@ -92,6 +92,7 @@ static void insert(struct dedup_table *table, struct dedup_entry entry)
 {
     struct dedup_part *part = part_of(table, entry.hash);
     if (part->end == part->capacity) resize(table, part, part->end - part->first + 1);
+    assert(part->entries);
     append(part, entry);
     table->count++;
 }

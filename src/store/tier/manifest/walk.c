@@ -79,8 +79,11 @@ static void check_download(struct work *work)
 static void on_checked(struct work *work)
 {
     struct walker *w = LIST_OWNER(work, struct walker, work);
-    if (!w->e && !w->walk->objects) w->e = err_new(ERR_CLOSED, "the object store was closed");
-    bool visits = !w->e && (w->walk->each || w->walk->verifies);
+    if (w->e || !w->walk->objects) {
+        finish(w, w->e ? w->e : err_new(ERR_CLOSED, "the object store was closed"));
+        return;
+    }
+    bool visits = w->walk->each || w->walk->verifies;
     for (; visits && find_object(w); w->object++) {
         report_key(w);
         if (!w->walk->verifies) continue;
