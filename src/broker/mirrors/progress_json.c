@@ -5,6 +5,8 @@
  */
 #include "broker/mirrors/progress.h"
 
+#include "base/utf8.h"
+
 static const size_t position_numbers[] = {
     offsetof(struct position, first),       offsetof(struct position, next),
     offsetof(struct position, last_offset), offsetof(struct position, last_store_ms),
@@ -88,7 +90,7 @@ static struct slice first_name(struct json *j)
 {
     expect(j, json_array(j) && json_next(j));
     struct slice name = json_text(j);
-    expect(j, name.n && !memchr(name.p, 0, name.n));
+    expect(j, name.n && !memchr(name.p, 0, name.n) && utf8_is_valid(name));
     return name;
 }
 
