@@ -2,11 +2,12 @@
 #                make test   builds and runs every kind of test; the last line is 'N passed, N failed, N skipped'
 #                make cluster    etcd, two name servers and three replicas on loopback
 #                make test-full  the whole matrix: all arrangements, all SDKs, valgrind, more seeds
+#                make test-platforms [PARTS=...]  systemd, Docker, Kubernetes, arm64 and the tarball; needs root
 #                make install / make deb    the program and what belongs to it below PREFIX; a Debian package
 #                make night  the random ones for hours: power cuts, kills, simulated clusters, broken input, clients of all kinds
 #                make lint   formatters, linters and type checkers
 #                make generate   writes all generated files that are committed
-.PHONY: generate run cluster test test-full lint night release configure-release install deb api
+.PHONY: generate run cluster test test-full test-platforms lint night release configure-release install deb api
 DATA ?= ./data
 PORT_SHIFT ?= 0
 BUILD ?= build/plain
@@ -30,6 +31,10 @@ test:
 test-full:
 	tools/install build test lint
 	tests/run --full
+
+test-platforms:
+	tools/install trees
+	tests/platforms/run $(PARTS)
 
 lint:
 	tools/install build lint
