@@ -33,9 +33,13 @@ class Certificates:
         directory.mkdir()
         self.directory = directory
         self.ca, ca_key = self.create("ca")
-        signed = ["-CA", self.ca, "-CAkey", ca_key, "-addext", "basicConstraints=CA:FALSE"]
-        self.server = self.create("server", *signed, "-addext", f"subjectAltName=IP:{host}")
-        self.client = self.create("client", *signed)
+        self.signed = ["-CA", self.ca, "-CAkey", ca_key, "-addext", "basicConstraints=CA:FALSE"]
+        self.server = self.issue("server", [f"IP:{host}"])
+        self.client = self.create("client", *self.signed)
+
+    def issue(self, name: str, hosts: list[str]) -> tuple[pathlib.Path, pathlib.Path]:
+        """Returns a certificate and its key. A host is IP:ADDRESS or DNS:NAME."""
+        return self.create(name, *self.signed, "-addext", f"subjectAltName={','.join(hosts)}")
 
     def create(self, name, *options):
         certificate, key = self.directory / f"{name}.pem", self.directory / f"{name}.key"
