@@ -41,6 +41,7 @@ nav:
   - Operate:
       - Deploying: operate/deploying.md
       - Production checklist: operate/production.md
+      - Alerts: operate/alerts.md
       - Retention: operate/retention.md
       - Tiered storage: operate/tiered-storage.md
       - Choosing a replication mode: operate/replication.md
