@@ -80,6 +80,7 @@ nav:
       - Limits: reference/limits.md
       - Differences from RocketMQ: reference/differences.md
       - Compatibility: reference/compatibility.md
+      - Platforms: reference/platforms.md
       - Performance: reference/performance.md
   - Internals:
       - Architecture: internals/architecture.md
