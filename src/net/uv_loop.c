@@ -339,6 +339,9 @@ void real_loop_stop(struct loop *loop)
 {
     struct uv_loop *l = uv_of(loop);
     atomic_store(&l->stopping, true);
+    /* uv_async_send() returns at once if a plain load finds a wake-up pending, and arm64 may run that load before the store above.
+     * This pairs with the exchange in deliver_all(): the loop sees `stopping`, or we see that it has taken its wake-up. */
+    atomic_fetch_add(&l->mail, 0);
     uv_async_send(&l->wake);
 }
 
