@@ -12,6 +12,13 @@ set(CPACK_PACKAGING_INSTALL_PREFIX /usr)
 set(CPACK_STRIP_FILES ON)
 set(CPACK_DEB_COMPONENT_INSTALL ON)
 set(CPACK_COMPONENTS_ALL server runtime development)
+set(CPACK_PRE_BUILD_SCRIPTS ${CMAKE_CURRENT_LIST_DIR}/debian_files.cmake)
+
+# Debian 12 has only mimalloc 2, and Debian 13 only mimalloc 3, so the package has a private copy.
+set(CPACK_SKYLARK_PRIVATE_LIBDIR /usr/lib/skylark)
+get_directory_property(CPACK_SKYLARK_MIMALLOC DIRECTORY src/app DEFINITION MIMALLOC_FILE)
+set_target_properties(skylark PROPERTIES BUILD_WITH_INSTALL_RPATH ON)
+set_property(TARGET skylark APPEND PROPERTY INSTALL_RPATH ${CPACK_SKYLARK_PRIVATE_LIBDIR})
 
 set(CPACK_DEBIAN_SERVER_PACKAGE_NAME skylark)
 set(CPACK_DEBIAN_SERVER_PACKAGE_SECTION net)
@@ -29,8 +36,9 @@ endforeach()
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_NAME libskylark0)
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_SECTION libs)
 set(CPACK_DEBIAN_RUNTIME_DESCRIPTION "The shared C client library for RocketMQ and Skylark.")
-set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
-set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
+# CPack's own shlibs files would also announce the server's private library.
+file(WRITE ${PROJECT_BINARY_DIR}/shlibs "libskylark 0 libskylark0 (>= ${CPACK_PACKAGE_VERSION})\n")
+set(CPACK_DEBIAN_RUNTIME_PACKAGE_CONTROL_EXTRA ${PROJECT_BINARY_DIR}/shlibs)
 
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_NAME libskylark-dev)
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_SECTION libdevel)

@@ -5,6 +5,7 @@ target_sources(skylark PRIVATE private_files.c host_banner.c hosted_console.c sh
 target_link_libraries(skylark PRIVATE broker failover namesrv proxy server store_tools backup admin console loadgen ${CMAKE_DL_LIBS})
 if(SKYLARK_MIMALLOC AND NOT SKYLARK_SANITIZE AND NOT SKYLARK_THREAD_SANITIZE)
   find_package(mimalloc REQUIRED CONFIG)
+  get_target_property(MIMALLOC_FILE mimalloc LOCATION) # for cmake/debian.cmake
   set_property(SOURCE host.c APPEND PROPERTY COMPILE_DEFINITIONS SKYLARK_MIMALLOC)
   target_link_libraries(skylark PRIVATE "-Wl,--push-state,--no-as-needed" mimalloc "-Wl,--pop-state")   # its malloc is asked for after the linker looked
 endif()

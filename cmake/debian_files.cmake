@@ -1,0 +1,21 @@
+# CPack runs this on the staged packages. It adds the licences and the private copy of mimalloc.
+set(source ${CMAKE_CURRENT_LIST_DIR}/..)
+file(READ ${source}/NOTICE notice)
+file(READ ${source}/LICENSE licence)
+foreach(component ${CPACK_COMPONENTS_ALL})
+  string(TOUPPER ${component} name)
+  set(docs ${CPACK_TEMPORARY_DIRECTORY}/${component}/usr/share/doc)
+  file(WRITE ${docs}/${CPACK_DEBIAN_${name}_PACKAGE_NAME}/copyright "${notice}\n${licence}")
+endforeach()
+
+set(server ${CPACK_TEMPORARY_DIRECTORY}/server)
+if(NOT EXISTS ${server}/usr/bin/skylark)
+  return()
+endif()
+if(CPACK_SKYLARK_MIMALLOC)
+  string(REGEX MATCH "libmimalloc[^/]*\\.so\\.[0-9]+" soname ${CPACK_SKYLARK_MIMALLOC})
+  file(MAKE_DIRECTORY ${server}${CPACK_SKYLARK_PRIVATE_LIBDIR})
+  file(COPY_FILE ${CPACK_SKYLARK_MIMALLOC} ${server}${CPACK_SKYLARK_PRIVATE_LIBDIR}/${soname})
+endif()
+execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND
+  ${source}/deploy/licences ${server}/usr/share/doc/skylark/licences ${CPACK_SKYLARK_MIMALLOC})
