@@ -4,10 +4,11 @@
 #                make test-full  the whole matrix: all arrangements, all SDKs, valgrind, more seeds
 #                make test-platforms [PARTS=...]  systemd, Docker, Kubernetes, arm64 and the tarball; needs root
 #                make install / make deb    the program and what belongs to it below PREFIX; a Debian package
+#                make dist   the Debian packages, the tarball and the chart in build/dist, with checksums
 #                make night  the random ones for hours: power cuts, kills, simulated clusters, broken input, clients of all kinds
 #                make lint   formatters, linters and type checkers
 #                make generate   writes all generated files that are committed
-.PHONY: generate run cluster test test-full test-platforms lint night release configure-release install deb api
+.PHONY: generate run cluster test test-full test-platforms lint night release configure-release install deb dist api
 DATA ?= ./data
 PORT_SHIFT ?= 0
 BUILD ?= build/plain
@@ -66,11 +67,15 @@ install: release
 	cmake --install build/release --prefix $(PREFIX)
 
 # build/skylark_*.deb, to be installed with apt-get install ./build/skylark_*.deb
-deb:
-	tools/install build package
-	cmake -S . -B build/deb -G Ninja -DCMAKE_BUILD_TYPE=Release -DSKYLARK_TESTS=OFF
-	cmake --build build/deb --target package
-	mv build/deb/skylark_*.deb build/deb/libskylark*.deb build/
+deb: release
+	tools/install package
+	cmake --build build/release --target package
+	rm -f build/skylark_*.deb build/libskylark*.deb
+	mv build/release/*.deb build/
+
+dist: release
+	tools/install package
+	tools/dist build/release build/dist
 
 # The API reference of libskylark, build/api/index.html.
 api:

@@ -4,6 +4,7 @@
 
 #include <openssl/err.h>
 #include <openssl/x509.h>
+#include <stdlib.h>
 
 enum { CA_CACHE_S = 300 };
 
@@ -43,6 +44,9 @@ static bool set_restrictions(struct easy *easy, int64_t timeout_ms)
 
 static bool set_tls(struct easy *easy, const char *trust_path)
 {
+    /* OpenSSL reads this variable for our other connections; libcurl does not. */
+    const char *system_path = getenv("SSL_CERT_FILE");
+    if (!trust_path && system_path && *system_path) trust_path = system_path;
     char *bundle = NULL;
     easy->curl->easy_getinfo(easy->handle, CURLINFO_CAINFO, &bundle);
     /* With a CA directory, libcurl parses the whole bundle again for every connection. */
