@@ -1,6 +1,7 @@
 apiVersion: v2
 name: skylark
-description: One replicated Skylark broker group with automatic failover, name servers and proxies
+description: Replicated Skylark broker groups with automatic failover, name servers and proxies
 type: application
 version: 0.3.0
+appVersion: 0.3.0
 kubeVersion: ">=1.21.0-0"

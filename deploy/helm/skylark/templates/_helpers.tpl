@@ -1,13 +1,23 @@
-{{/* Templates that take a list expect the root context and then a component's name. */}}
+{{/* Names and addresses. Templates that take a list expect the root context and then a component:
+namesrv, proxy, console, etcd, `broker` for the first group, or broker-b to broker-z. */}}
+
+{{- define "skylark.role" -}}
+{{ index . 1 | splitList "-" | first }}
+{{- end }}
 
 {{/* Kubernetes allows a StatefulSet's name 52 characters. */}}
 {{- define "skylark.name" -}}
 {{ (first .).Release.Name | trunc 44 | trimSuffix "-" }}-{{ index . 1 }}
 {{- end }}
 
-{{- define "skylark.labels" -}}
+{{- define "skylark.releaseLabels" -}}
 app.kubernetes.io/name: skylark
-app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* These are also the selectors, which cannot change in a running release. */}}
+{{- define "skylark.labels" -}}
+{{ include "skylark.releaseLabels" (first .) }}
 app.kubernetes.io/component: {{ index . 1 }}
 {{- end }}
 
@@ -16,8 +26,46 @@ name: {{ include "skylark.name" . }}
 labels: {{- include "skylark.labels" . | nindent 2 }}
 {{- end }}
 
+{{/* The component of a group. Arguments: root, and the group's number from 0. */}}
+{{- define "skylark.groupComponent" -}}
+broker{{ with index . 1 | int }}-{{ printf "%c" (add 97 .) }}{{ end }}
+{{- end }}
+
+{{- define "skylark.brokerName" -}}
+{{- $broker := (first .).Values.broker }}
+{{- $first := get $broker.settings "brokerName" | default $broker.name }}
+{{- with index . 1 | trimPrefix "broker" }}{{ trimSuffix "-a" $first }}{{ . }}{{ else }}{{ $first }}{{ end }}
+{{- end }}
+
+{{/* The groups as a JSON list of {name, component}. */}}
+{{- define "skylark.groups" -}}
+{{- $groups := list }}
+{{- range $number := until (int .Values.broker.groups) }}
+{{- $component := include "skylark.groupComponent" (list $ $number) }}
+{{- $groups = append $groups (dict "name" (include "skylark.brokerName" (list $ $component)) "component" $component) }}
+{{- end }}
+{{- toJson $groups }}
+{{- end }}
+
+{{- define "skylark.clusterName" -}}
+{{ coalesce .Values.broker.settings.brokerClusterName .Values.settings.brokerClusterName "DefaultCluster" }}
+{{- end }}
+
+{{/* All groups but the first share a Service, so that one wildcard name covers later groups. */}}
+{{- define "skylark.serviceName" -}}
+{{ include "skylark.name" (list (first .) (hasPrefix "broker-" (index . 1) | ternary "brokers" (index . 1))) }}
+{{- end }}
+
 {{- define "skylark.domain" -}}
-{{ include "skylark.name" . }}.{{ (first .).Release.Namespace }}.svc.{{ (first .).Values.clusterDomain }}
+{{ include "skylark.serviceName" . }}.{{ (first .).Release.Namespace }}.svc.{{ (first .).Values.clusterDomain }}
+{{- end }}
+
+{{/* The names by which pods reach a component's Service, and its external host, with commas. */}}
+{{- define "skylark.serviceHosts" -}}
+{{- $name := include "skylark.serviceName" . }}
+{{- $namespace := (first .).Release.Namespace }}
+{{- $name }},{{ $name }}.{{ $namespace }},{{ $name }}.{{ $namespace }}.svc,{{ include "skylark.domain" . }}
+{{- with (index (first .).Values (index . 1)).externalHost }},{{ . }}{{ end }}
 {{- end }}
 
 {{/* Lists HOST:PORT of each pod. More arguments: count, port, separator. */}}
@@ -27,116 +75,21 @@ labels: {{- include "skylark.labels" . | nindent 2 }}
 {{- end -}}
 {{- end }}
 
+{{/* A component's object in the cluster as JSON, or {}. More arguments: API version, kind. */}}
+{{- define "skylark.live" -}}
+{{ lookup (index . 2) (index . 3) (first .).Release.Namespace (include "skylark.name" .) | toJson }}
+{{- end }}
+
+{{/* The name servers for clients. One that this upgrade adds is left out, because it lacks routes
+until all brokers have restarted. */}}
 {{- define "skylark.namesrvAddr" -}}
-{{ include "skylark.addresses" (list . "namesrv" .Values.namesrv.replicas 9876 ";") }}
+{{- $wanted := .Values.namesrv.replicas }}
+{{- $live := include "skylark.live" (list . "namesrv" "apps/v1" "StatefulSet") | fromJson | dig "spec" "replicas" 0 }}
+{{- include "skylark.addresses" (list . "namesrv" (min $wanted ($live | default $wanted)) 9876 ";") }}
 {{- end }}
 
-{{- define "skylark.brokerConf" -}}
-brokerName={{ .Values.broker.name }}
-namesrvAddr={{ include "skylark.namesrvAddr" . }}
-etcdEndpoints={{ join "," .Values.etcd.endpoints | default (include "skylark.addresses" (list . "etcd" 3 2379 ",")) }}
-metricsExporterType=PROM
-{{- if .Values.etcd.tlsSecret }}
-{{- if not .Values.etcd.endpoints }}{{ fail "etcd.tlsSecret needs etcd.endpoints: the chart's own etcd has no TLS" }}{{ end }}
-etcdCaFile=/etcd-tls/ca.crt
-{{- if .Values.etcd.clientCertificate }}
-etcdCertFile=/etcd-tls/tls.crt
-etcdKeyFile=/etcd-tls/tls.key
-{{- end }}
-{{- else if .Values.etcd.clientCertificate }}{{ fail "etcd.clientCertificate needs etcd.tlsSecret" }}
-{{- end }}
-{{- range $key, $value := .Values.broker.settings }}
-{{- if not (kindIs "string" $value) }}{{ fail (printf "broker.settings.%s must be a string: quote it, or use --set-string" $key) }}{{ end }}
-{{ $key }}={{ $value }}
-{{- end }}
-{{- end }}
-
-{{/* The part of a pod's specification that all components share. */}}
-{{- define "skylark.pod" -}}
-automountServiceAccountToken: false
-enableServiceLinks: false
-terminationGracePeriodSeconds: 60
-imagePullSecrets: {{ toJson (first .).Values.imagePullSecrets }}
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 10001
-  runAsGroup: 10001
-  fsGroup: 10001
-  fsGroupChangePolicy: OnRootMismatch
-{{- if and (first .).Values.spreadOverNodes (ne (index . 1) "proxy") }}
-affinity:
-  podAntiAffinity:
-    requiredDuringSchedulingIgnoredDuringExecution:
-      - topologyKey: kubernetes.io/hostname
-        labelSelector:
-          matchLabels: {{- include "skylark.labels" . | nindent 12 }}
-{{- else if (first .).Values.spreadOverNodes }}
-topologySpreadConstraints:
-  - maxSkew: 1
-    topologyKey: kubernetes.io/hostname
-    whenUnsatisfiable: ScheduleAnyway
-    labelSelector:
-      matchLabels: {{- include "skylark.labels" . | nindent 8 }}
-{{- end }}
-{{- end }}
-
-{{/* The startup probe allows ten minutes for the recovery of a store. */}}
-{{- define "skylark.container" -}}
-name: {{ index . 1 }}
-image: {{ required "image is required: build deploy/container/Containerfile, and push it" (first .).Values.image | quote }}
-resources: {{ toJson (index (first .).Values (index . 1)).resources }}
-startupProbe:
-  httpGet: {path: /healthz, port: 5557}
-  periodSeconds: 2
-  failureThreshold: 300
-livenessProbe:
-  httpGet: {path: /healthz, port: 5557}
-  timeoutSeconds: 5
-  failureThreshold: 6
-readinessProbe:
-  httpGet: {path: /readyz, port: 5557}
-  periodSeconds: 2
-  timeoutSeconds: 5
-{{- end }}
-
-{{/* The pods start together and get their names before they are ready, because they need each
-other to become ready. */}}
-{{- define "skylark.statefulSet" -}}
-apiVersion: v1
-kind: Service
-metadata: {{- include "skylark.metadata" . | nindent 2 }}
-spec:
-  clusterIP: None
-  publishNotReadyAddresses: true
-  selector: {{- include "skylark.labels" . | nindent 4 }}
-  ports:
-    - {name: clients, port: {{ index . 3 }}}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata: {{- include "skylark.metadata" . | nindent 2 }}
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: {{- include "skylark.labels" . | nindent 6 }}
----
-apiVersion: apps/v1
-kind: StatefulSet
-metadata: {{- include "skylark.metadata" . | nindent 2 }}
-spec:
-  serviceName: {{ include "skylark.name" . }}
-  replicas: {{ index . 2 }}
-  podManagementPolicy: Parallel
-  selector:
-    matchLabels: {{- include "skylark.labels" . | nindent 6 }}
-  volumeClaimTemplates:
-    - metadata: {name: data}
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with (first .).Values.storageClass }}
-        storageClassName: {{ quote . }}
-        {{- end }}
-        resources:
-          requests:
-            storage: {{ (index (first .).Values (index . 1)).storage }}
+{{/* Routes name the port on which the proxy listens, so that must be the node port. */}}
+{{- define "skylark.remotingPort" -}}
+{{- $service := .Values.proxy.service }}
+{{- eq $service.type "NodePort" | ternary $service.nodePorts.remoting 0 | default 8080 }}
 {{- end }}
