@@ -51,6 +51,7 @@ night:
 	PATIENCE=0 CUTS=200000 SEEDS=50000 FAILOVER_SEEDS=50000 DEFINITION_SEEDS=20000 RESIZING_SEEDS=10000 STORAGE_SEEDS=20000 CRASHES=2000 FUZZ_SECONDS=600 MIXED=3600 tests/run --full crash sim fuzz interop
 	PATIENCE=0 THOROUGH=1 FAILOVERS=200 tests/run --full java
 	PATIENCE=0 HEAVY=1 tests/run --full limits
+	SOAK_MINUTES=60 tests/ledger/run build/plain/src/app/skylark stay_level
 	tests/system/consuming/light_queues build/plain/src/app/skylark
 	THOROUGH=1 tests/client/soak build/plain build/sanitized build/threads eachAllocationFailsOnceOverGrpc
 	GRPC_SEEDS=20000 build/plain/tests/client/client_flow_test 'grpc.*'

@@ -35,7 +35,7 @@ class LedgerCluster(Cluster):
         self.mqtt_port, self.http_port = skylark.free_ports(2)
         mqtt = "mqttEnable=true", f"mqttListenPort={self.mqtt_port}"
         self.proxy = self.add("proxy", *mqtt)
-        self.add("console", f"consoleListenPort={self.http_port}")
+        self.console = self.add("console", f"consoleListenPort={self.http_port}")
 
     def launch(self, role, settings):
         certificate, key = self.certificates.server

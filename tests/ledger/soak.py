@@ -1,0 +1,121 @@
+"""A long run, in which memory and open files must be level after the warm-up.
+
+A restart would hide a leak. So only the second group and the second name server are killed; the
+other processes are measured, and get freezes, leader changes and stalled or paused clients.
+"""
+
+import itertools
+import os
+import statistics
+import threading
+import time
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from kit import proc
+
+from ledger import clients
+from ledger.cluster import GROUPS
+from ledger.schedule import Schedule
+
+WINDOWS = 6  # The first is the warm-up.
+SAMPLE_EVERY_S, STEP_PAUSE_S = 5, 20
+MAX_GROWTH = 1.1
+
+
+class Usage(NamedTuple):
+    memory_mib: float
+    open_files: float
+
+
+NOISE = Usage(memory_mib=2, open_files=4)
+
+
+def measure(pids: list[int]) -> Usage:
+    return Usage(
+        sum(proc.resident_mib(pid, "RssAnon") for pid in pids),
+        sum(len(os.listdir(f"/proc/{pid}/fd")) for pid in pids),
+    )
+
+
+def window_medians(samples: list[Usage]) -> list[Usage]:
+    bounds = [len(samples) * i // WINDOWS for i in range(WINDOWS + 1)]
+    return [
+        Usage(*map(statistics.median, zip(*samples[start:end], strict=True)))
+        for start, end in itertools.pairwise(bounds)
+    ]
+
+
+def growth(samples: list[Usage]) -> Iterator[str]:
+    _, first, *later = window_medians(samples)
+    for i, name in enumerate(Usage._fields):
+        highest = max(window[i] for window in later)
+        if highest > first[i] * MAX_GROWTH + NOISE[i]:
+            yield f"{name} grew from {first[i]:.0f} to {highest:.0f}"
+
+
+class Soak:
+    def __init__(self, steps: Schedule) -> None:
+        self.steps, self.cluster = steps, steps.cluster
+        # The replicas count together, because the leader's share moves between them.
+        watched = {
+            GROUPS[0]: self.cluster.groups[GROUPS[0]],
+            "name server": self.cluster.name_servers[:1],
+            "proxy": [self.cluster.proxy],
+            "console": [self.cluster.console],
+        }
+        self.pids = {name: [p.child.pid for p in each] for name, each in watched.items()}
+        self.samples: dict[str, list[Usage]] = {name: [] for name in watched}
+        self.stopping = threading.Event()
+
+    def run(self, minutes: int) -> None:
+        end = time.monotonic() + minutes * 60
+        sampler = clients.spawn(self.sample)
+        steps = self.steps
+        faults = [self.move_leader, steps.stall_consumers, self.kill_leader, steps.pause_clients]
+        faults += [self.move_leader, self.kill_name_server, steps.freeze_leader, steps.freeze_etcd]
+        try:
+            for fault in itertools.cycle(faults):
+                if time.monotonic() >= end:
+                    break
+                print(f"  {time.strftime('%X')} {fault.__name__}", flush=True)
+                fault()
+                self.cluster.wait_until_whole()
+                steps.watch()
+                time.sleep(STEP_PAUSE_S)
+            assert sampler.is_alive(), "the measurement ended early"
+        finally:
+            self.stopping.set()
+            sampler.join()
+        for name, samples in self.samples.items():
+            cells = (f"{w.memory_mib:.1f}/{w.open_files:.0f}" for w in window_medians(samples))
+            print(f"  ledger, MiB/open files of {name}:", *cells, flush=True)
+
+    def findings(self) -> list[str]:
+        return [f"{name}: {text}" for name, each in self.samples.items() for text in growth(each)]
+
+    def sample(self) -> None:
+        with (self.cluster.directory / "usage.log").open("w", buffering=1) as log:
+            while not self.stopping.wait(SAMPLE_EVERY_S):
+                for name, pids in self.pids.items():
+                    self.samples[name].append(measure(pids))
+                print(time.strftime("%X"), *(s[-1] for s in self.samples.values()), file=log)
+
+    def move_leader(self) -> None:
+        cluster, replicas = self.cluster, self.cluster.groups[GROUPS[0]]
+        target = replicas[replicas.index(cluster.leader(GROUPS[0])) - 1]
+
+        def has_moved() -> bool:
+            leader = cluster.leader(GROUPS[0])
+            if leader is not target:
+                target_id = cluster.status(target)["id"]
+                cluster.admin("replica", "transfer", target_id, "--broker", leader.address)
+            return leader is target
+
+        cluster.wait_for("the transfer", has_moved)
+
+    def kill_leader(self) -> None:
+        self.steps.restart(self.cluster.leader(GROUPS[1]))
+
+    def kill_name_server(self) -> None:
+        self.steps.restart(self.cluster.name_servers[1])
