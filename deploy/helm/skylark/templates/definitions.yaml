@@ -1,0 +1,52 @@
+{{- if .Values.definitions.file }}
+{{- $definitions := list . "definitions" }}
+apiVersion: v1
+kind: ConfigMap
+metadata: {{- include "skylark.metadata" $definitions | nindent 2 }}
+data:
+  cluster.yaml: {{ printf "%+q" .Values.definitions.file }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata: {{- include "skylark.metadata" $definitions | nindent 2 }}
+  annotations:
+    helm.sh/hook: post-install,post-upgrade,post-rollback
+    helm.sh/hook-weight: "10"
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 2
+  activeDeadlineSeconds: {{ .Values.definitions.timeoutSeconds }}
+  ttlSecondsAfterFinished: 86400
+  template:
+    metadata:
+      labels: {{- include "skylark.labels" $definitions | nindent 8 }}
+    spec:
+      restartPolicy: Never
+      automountServiceAccountToken: false
+      {{- include "skylark.podBasics" . | nindent 6 }}
+      {{- include "skylark.nodes" .Values.proxy | nindent 6 }}
+      containers:
+        - name: apply
+          image: {{ .Values.rollout.image | default .Values.image | quote }}
+          resources: {{ toJson .Values.rollout.resources }}
+          {{- include "skylark.containerSecurity" . | nindent 10 }}
+          env: {{- include "skylark.adminEnv" . | nindent 12 }}
+          command:
+            - sh
+            - -c
+            - | {{- .Files.Get "files/apply-definitions" | trim | nindent 14 }}
+            - apply-definitions
+            {{- range include "skylark.groups" . | fromJsonArray }}
+            - {{ quote .name }}
+            {{- end }}
+          volumeMounts: {{- include "skylark.adminMounts" . | nindent 12 }}
+            - {name: file, mountPath: /definitions/cluster.yaml, subPath: cluster.yaml}
+            {{- if .Values.definitions.secret }}
+            - {name: secrets, mountPath: /definitions/secrets}
+            {{- end }}
+      volumes: {{- include "skylark.adminVolumes" . | nindent 8 }}
+        - {name: file, configMap: {name: {{ include "skylark.name" $definitions }}}}
+        {{- with .Values.definitions.secret }}
+        - {name: secrets, secret: {secretName: {{ quote . }}}}
+        {{- end }}
+{{- end }}
