@@ -172,13 +172,17 @@ bool check_properties(struct request *r, const struct v2_message *m)
     return false;
 }
 
+bool check_proxy_is_admitted(struct request *r)
+{
+    if (!r->wanted.is_refused) return true;
+    request_refuse(r, V2_CODE_INTERNAL_SERVER_ERROR, "the brokers refuse the proxy's credentials; see the proxy's log");
+    return false;
+}
+
 bool check_type(struct request *r, enum topic_type of_topic, enum topic_type of_message)
 {
     if (of_message == of_topic || of_topic == TOPIC_MIXED) return true;
-    if (r->wanted.is_refused) {
-        request_refuse(r, V2_CODE_INTERNAL_SERVER_ERROR, "the brokers refuse the proxy's credentials; see the proxy's log");
-        return false;
-    }
+    if (!check_proxy_is_admitted(r)) return false;
     request_refuse(r, V2_CODE_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "TopicMessageType validate failed, the expected type is %s, but actual type is %s",
                    topic_type_names[of_topic], topic_type_names[of_message]);
     return false;

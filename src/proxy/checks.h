@@ -23,6 +23,8 @@ bool check_properties(struct request *r, const struct v2_message *m) MUST_CHECK;
 bool check_invisible_ms(struct request *r, int64_t ms, int64_t least_ms) MUST_CHECK;
 bool check_delivery_ms(struct request *r, int64_t ms) MUST_CHECK;
 bool check_recovery_s(struct request *r, int64_t seconds) MUST_CHECK;
+/* Fails if the topic's type is unknown because its brokers refuse the proxy's credentials. */
+bool check_proxy_is_admitted(struct request *r) MUST_CHECK;
 /* A message of one type to a topic of another. */
 bool check_type(struct request *r, enum topic_type of_topic, enum topic_type of_message) MUST_CHECK;
 

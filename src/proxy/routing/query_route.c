@@ -104,7 +104,7 @@ static bool add_all(struct listing *l, const struct route *route, struct v2_endp
 static void answer(struct request *r)
 {
     const struct v2_query_route_request *q = r->in;
-    if (!request_has_route(r)) return;
+    if (!request_has_route(r) || !check_proxy_is_admitted(r)) return;
     struct v2_query_route_response *out = request_take(r, sizeof *out);
     struct types types = accepted(r->wanted.type);
     struct listing l = {.request = r, .out = out, .template = {.topic = q->topic}};

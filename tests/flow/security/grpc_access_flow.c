@@ -266,6 +266,8 @@ TEST(grpc_access, a_proxy_without_authentication_still_signs_its_requests)
     struct grpc_world *w = access_world_start(BROKER_LOCKED, inner);
     EXPECT_EQ(send_as(w, NULL, world_message(w, "T", "x")), V2_CODE_OK);
     world_restart_proxy(w); /* It has no credentials now. */
+    struct v2_query_route_request route = {.topic = world_name(w, "T")};
+    EXPECT_EQ(call_status(w, RPC_QueryRoute, &route), V2_CODE_INTERNAL_SERVER_ERROR);
     EXPECT_EQ(send_as(w, NULL, world_message(w, "T", "x")), V2_CODE_INTERNAL_SERVER_ERROR);
     grpc_world_stop(w);
 }
