@@ -31,7 +31,8 @@ const struct param common_params[COMMON_PARAMS + 1] = {
         "SKYLARK_SECRET_KEY)."},
     [COMMON_TLS] = {"tls", NULL, PARAM_SWITCH, NULL, "Connect with TLS."},
     [COMMON_TLS_CONFIG] = {"tls-config", NULL, PARAM_VALUE, "FILE",
-                           "Connect with TLS, using the tls.client.* keys of this file."},
+                           "Connect with TLS, using the tls.client.* keys of this file "
+                           "(default: SKYLARK_TLS_CONFIG)."},
     [COMMON_YES] = {"yes", NULL, PARAM_SWITCH, NULL, "Skip the confirmation prompt."},
     [COMMON_HELP] = {"help", "h", PARAM_SWITCH, NULL, "Print this help."},
     [COMMON_PARAMS] = {.name = NULL},

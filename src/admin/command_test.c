@@ -208,7 +208,8 @@ TEST(command, each_level_explains_itself)
            "profile's, else SKYLARK_ACCESS_KEY and SKYLARK_SECRET_KEY).\n"
            "      --tls                     Connect with TLS.\n"
            "      --tls-config FILE         "
-           "Connect with TLS, using the tls.client.* keys of this file.\n"
+           "Connect with TLS, using the tls.client.* keys of this file "
+           "(default: SKYLARK_TLS_CONFIG).\n"
            "  -h, --help                    Print this help.\n\n"
            "Exit status: 0 success, 1 error response (or one of several brokers did not respond),\n"
            "2 usage error, 3 no server responded.\n", "");

@@ -192,12 +192,14 @@ static bool is_mqadmin;
 
 static err_t open_tls(bool wanted, struct slice path, const struct tls **out)
 {
+    struct slice variable = slice_text(getenv("SKYLARK_TLS_CONFIG"));
+    if (!path.p && variable.n) path = variable;
     struct config c;
     config_init(&c, CONFIG_BROKER);
     char *file = path.p ? must_dup(path) : NULL;
     err_t e = is_mqadmin ? mqadmin_configure_tls(&c) : NULL;
     if (!e && file) e = options_load(&c, file);
-    if (!e && wanted) e = config_set(&c, SLICE("useTLS"), SLICE("true"));
+    if (!e && (wanted || file)) e = config_set(&c, SLICE("useTLS"), SLICE("true"));
     if (!e) e = tls_settings_open_client(&c, &client_tls);
     if (!e) *out = client_tls;
     free(file);
