@@ -220,9 +220,18 @@ int32_t in_sync_set_count_healthy(const struct in_sync_set *set)
     return count;
 }
 
-static bool is_better(const struct peer *peer, const struct peer *than)
+/* A replica that has just started may have a new address, which DNS caches hide from the others. */
+static bool is_newcomer(const struct in_sync_set *set, const struct peer *peer)
+{
+    enum { DNS_CACHE_MS = 35000 };
+    return set->facts.now_ms - peer->changed_ms < DNS_CACHE_MS;
+}
+
+static bool is_better(const struct in_sync_set *set, const struct peer *peer,
+                      const struct peer *than)
 {
     if (peer->lacks_space != than->lacks_space) return than->lacks_space;
+    if (is_newcomer(set, peer) != is_newcomer(set, than)) return is_newcomer(set, than);
     return peer->offset > than->offset;
 }
 
@@ -230,7 +239,7 @@ const struct peer *in_sync_set_successor(const struct in_sync_set *set)
 {
     const struct peer *best = NULL;
     for (const struct peer *peer = set->peers; peer < set->peers + set->count; peer++) {
-        if (in_sync_set_is_healthy(set, peer) && (!best || is_better(peer, best))) best = peer;
+        if (in_sync_set_is_healthy(set, peer) && (!best || is_better(set, peer, best))) best = peer;
     }
     return best;
 }

@@ -172,6 +172,18 @@ TEST(in_sync_set, the_successor_has_disk_space_and_then_the_longest_log)
     EXPECT(in_sync_set_successor(&set) == in_sync_set_find(&set, 2));
 }
 
+TEST(in_sync_set, a_replica_that_has_just_connected_is_the_last_choice_as_successor)
+{
+    begin(2, "123");
+    report(3, 200);
+    set.facts.now_ms += 40000;
+    report(2, 200);
+    report(3, 200);
+    EXPECT(in_sync_set_successor(&set) == in_sync_set_find(&set, 3));
+    report(3, GONE);
+    EXPECT(in_sync_set_successor(&set) == in_sync_set_find(&set, 2));
+}
+
 /* Swaps reach etcd late, out of order or never, and the leader reads the outcome later still. */
 TEST(in_sync_set, every_member_in_etcd_has_all_that_is_confirmed)
 {
