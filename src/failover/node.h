@@ -54,6 +54,7 @@ struct record_view {
     bool was_behind_log;           /* A record has had an older epoch than the log. */
     int64_t answered_ms;           /* When the last operation ended. */
     char trouble[NODE_TEXT];       /* Why etcd is unreachable or stale. */
+    char removal[NODE_TEXT];       /* With `is_removed`: the text for operators. */
     bool is_checking;              /* A check of writes is in flight, beside the other operation. */
     int64_t check_ms;              /* The next one is due. */
     char write_trouble[NODE_TEXT]; /* Why the last one failed, or empty. */
@@ -276,6 +277,8 @@ bool cluster_source_is_managed(struct failover *node);
 
 /* Returns whether the value of a group's key says that the group was removed. */
 bool retirement_is_mark(struct slice value);
+/* Describes a mark. The Helm chart reads the group's id from this text. */
+void retirement_describe(struct slice mark, char out[static NODE_TEXT]);
 
 /* The hooks `retire_group` and `cancel_retirement` of the definitions' home. */
 void retirement_begin(void *owner, struct slice name, struct slice group_id,

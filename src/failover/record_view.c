@@ -90,6 +90,7 @@ static void take_mark(struct failover *node)
     view->stale = false;
     view->is_removed = *node->identity.group_id || view->has_record;
     if (!view->is_removed) return;
+    retirement_describe(buf_slice(&view->value), view->removal);
     log_warn("failover.group_removed key=\"%s\" text=\"this broker group was removed from the "
              "cluster, and serves nobody; stop it\"",
              view->key);

@@ -2,6 +2,8 @@
  * A deleted key would look like a wiped etcd, whose repair would bring the group back. */
 #include "failover/node.h"
 
+#include <stdio.h>
+
 /* The id of the group follows, so that no value of the key occurs twice. */
 #define MARK_PREFIX "{\"removed\":"
 
@@ -10,6 +12,15 @@ enum { LOGIN_MS = 10000 }; /* The connection is new, and a login at etcd is slow
 bool retirement_is_mark(struct slice value)
 {
     return slice_starts(value, SLICE(MARK_PREFIX));
+}
+
+void retirement_describe(struct slice mark, char out[static NODE_TEXT])
+{
+    struct slice rest = slice_skip(mark, strlen(MARK_PREFIX)), id = SLICE("");
+    if (slice_split(&rest, '"', &id)) slice_split(&rest, '"', &id);
+    snprintf(out, NODE_TEXT,
+             "the broker group was removed from the cluster; stop it (group id %.*s)",
+             SLICE_ARG(id));
 }
 
 static void end_retirement(struct retirement *retirement, err_t e)

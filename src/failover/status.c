@@ -12,7 +12,7 @@ const char *status_problem(struct failover *node)
 {
     const struct record_view *view = &node->view;
     const struct group_member *self = node_self(node);
-    if (view->is_removed) return "the broker group was removed from the cluster; stop it";
+    if (view->is_removed) return view->removal;
     if (*node->trouble) return node->trouble;
     if (node->phase == PHASE_LEADING) {
         const char *why = node->role.refusal;
