@@ -161,11 +161,17 @@ etcd:
 
 # The Job that restarts pods and drains groups: docs/operate/kubernetes-upgrades.md.
 rollout:
+  # Empty: the servers' image. Set it if that is older than 0.3.0, or built without libcurl.
   image: ""
+  # Lets a group of two replicas, or a single name server, restart although clients then wait.
   acceptPause: false
+  # A pod is not ready before this time. Keep it above the time for which your DNS caches names.
   dnsCacheSeconds: 35
+  # How long a lower broker.groups waits for the drain. Keep Helm's --timeout above it.
   drainSeconds: 240
+  # How long stock producers can use an old route.
   routePollSeconds: 35
+  # The time for replacing all pods.
   timeoutSeconds: 3600
   pollSeconds: 2
   resources: {}

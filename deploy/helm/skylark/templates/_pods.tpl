@@ -59,6 +59,9 @@ livenessProbe:
   failureThreshold: 6
 readinessProbe:
   httpGet: {path: /readyz, port: 5557}
+  {{- if has (include "skylark.role" .) (list "broker" "namesrv") }}
+  {{- include "skylark.readinessDelay" (first .) | nindent 2 }}
+  {{- end }}
   periodSeconds: 2
   timeoutSeconds: 5
 {{- end }}
@@ -81,6 +84,13 @@ readinessProbe:
 {{- end }}
 {{- if and $root.Values.bucket.credentialsSecret (eq $role "broker") }}
 - {name: AWS_SHARED_CREDENTIALS_FILE, value: /bucket/credentials}
+{{- end }}
+{{- if eq $role "broker" }}
+- name: REMOVED_GROUPS
+  valueFrom:
+    configMapKeyRef: {name: {{ include "skylark.name" (list $root "rollout") }}, key: removed, optional: true}
+{{- else if eq $role "namesrv" }}
+- {name: DNS_CACHE_SECONDS, value: {{ quote $root.Values.rollout.dnsCacheSeconds }}}
 {{- end }}
 {{- range $name, $value := $root.Values.env }}
 - {name: {{ quote $name }}, value: {{ quote $value }}}

@@ -57,6 +57,8 @@ spec:
   serviceName: {{ include "skylark.serviceName" . }}
   replicas: {{ index . 2 }}
   podManagementPolicy: Parallel
+  # The rollout Job replaces the pods. A rolling update would stop one while another is down.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   selector:
     matchLabels: {{- include "skylark.labels" . | nindent 6 }}
   volumeClaimTemplates:

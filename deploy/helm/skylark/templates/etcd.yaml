@@ -70,6 +70,7 @@ data:
             - {name: metrics, containerPort: 2381}
           readinessProbe:
             httpGet: {path: /health, port: 2381}
+            {{- include "skylark.readinessDelay" . | nindent 12 }}
             timeoutSeconds: 5
           volumeMounts:
             - {name: data, mountPath: /var/lib/etcd}
