@@ -20,11 +20,17 @@ add_library(Skylark::skylark ALIAS libskylark)
 set(STATIC_LIBRARY ${PROJECT_BINARY_DIR}/lib/libskylark.a)
 add_library(client_quiet OBJECT ${PROJECT_SOURCE_DIR}/src/client/library.c)
 target_include_directories(client_quiet PRIVATE ${PROJECT_SOURCE_DIR}/src)
+set_target_properties(client_quiet PROPERTIES POSITION_INDEPENDENT_CODE ON)
+if(SKYLARK_LTO)
+  # The modules hold the compiler's intermediate code, which no other compiler can link.
+  set(TO_MACHINE_CODE -O2 -g -fPIC ${CMAKE_C_COMPILE_OPTIONS_IPO} $<$<C_COMPILER_ID:GNU>:-flinker-output=nolto-rel>)
+endif()
 add_custom_command(OUTPUT ${STATIC_LIBRARY}
   COMMAND ${CMAKE_COMMAND} -E make_directory ${PROJECT_BINARY_DIR}/lib
-  COMMAND ${CMAKE_LINKER} -r -o skylark.o $<TARGET_OBJECTS:client_quiet> --whole-archive $<TARGET_FILE:client> --no-whole-archive
-    --start-group $<TARGET_FILE:base> $<TARGET_FILE:os> $<TARGET_FILE:codec> $<TARGET_FILE:compress> $<TARGET_FILE:allocate> $<TARGET_FILE:net> $<TARGET_FILE:rpc>
-    $<TARGET_FILE:grpc> $<TARGET_FILE:http> $<TARGET_FILE:auth> $<TARGET_FILE:meta> --end-group
+  COMMAND ${CMAKE_C_COMPILER} -r -nostdlib ${TO_MACHINE_CODE} -o skylark.o $<TARGET_OBJECTS:client_quiet>
+    -Wl,--whole-archive $<TARGET_FILE:client> -Wl,--no-whole-archive
+    -Wl,--start-group $<TARGET_FILE:base> $<TARGET_FILE:os> $<TARGET_FILE:codec> $<TARGET_FILE:compress> $<TARGET_FILE:allocate> $<TARGET_FILE:net> $<TARGET_FILE:rpc>
+    $<TARGET_FILE:grpc> $<TARGET_FILE:http> $<TARGET_FILE:auth> $<TARGET_FILE:meta> -Wl,--end-group
   COMMAND ${CMAKE_OBJCOPY} --localize-hidden skylark.o
   COMMAND ${CMAKE_COMMAND} -E rm -f ${STATIC_LIBRARY}
   COMMAND ${CMAKE_AR} rcs ${STATIC_LIBRARY} skylark.o
