@@ -38,12 +38,13 @@ def program(name: str, part: str) -> str:
 
 
 class Endpoint:
+    host = skylark.HOST
     port: int
     certificates: Certificates | None = None
 
     @property
     def endpoint(self) -> str:
-        return f"{'https' if self.certificates else 'http'}://{skylark.HOST}:{self.port}"
+        return f"{'https' if self.certificates else 'http'}://{self.host}:{self.port}"
 
     def broker_settings(self) -> list[str]:
         return [
@@ -114,17 +115,22 @@ class Minio(Server):
     """Also serves the bucket in host style, as BUCKET.localhost."""
 
     def __init__(
-        self, directory: pathlib.Path, *, tls: bool = False, region: str = Server.region
+        self,
+        directory: pathlib.Path,
+        *,
+        tls: bool = False,
+        region: str = Server.region,
+        host: str = Server.host,
     ) -> None:
-        (self.port,), self.region = skylark.free_ports(1), region
+        (self.port,), self.region, self.host = skylark.free_ports(1), region, host
         home = directory / f"minio-{self.port}"
         (home / "certs").mkdir(parents=True)
         if tls:
-            self.certificates = Certificates(home / "ca")
+            self.certificates = Certificates(home / "ca", host)
             shutil.copy(self.certificates.server[0], home / "certs/public.crt")
             shutil.copy(self.certificates.server[1], home / "certs/private.key")
         command = [program("minio", "minio"), "server", "--quiet", "--certs-dir", home / "certs"]
-        command += ["--address", f"{skylark.HOST}:{self.port}", home / "data"]
+        command += ["--address", f"{host}:{self.port}", home / "data"]
         environment = {
             "HOME": str(home),
             "MINIO_UPDATE": "off",
@@ -136,7 +142,8 @@ class Minio(Server):
             "MINIO_ROOT_USER": ACCESS_KEY,
             "MINIO_ROOT_PASSWORD": SECRET_KEY,
         }
-        self.process = skylark.Process(command, [self.port], home / "log", environment)
+        loopback_ports = [self.port] if host == skylark.HOST else []
+        self.process = skylark.Process(command, loopback_ports, home / "log", environment)
         self.start()
 
 

@@ -40,11 +40,15 @@ class Program:
         self.command, self.cluster = command, cluster
         self.launch()
 
+    def endpoints(self) -> list[str]:
+        """Returns the name servers and the gRPC endpoint."""
+        return [self.cluster.namesrv, f"{skylark.HOST}:{self.cluster.proxy.grpc_port}"]
+
     def launch(self) -> None:
         cluster = self.cluster
         with self.log.open("a") as log:
             self.child = subprocess.Popen(
-                [*self.command, cluster.namesrv, f"{skylark.HOST}:{cluster.proxy.grpc_port}"],
+                [*self.command, *self.endpoints()],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.PIPE,
                 stderr=log,
