@@ -40,6 +40,7 @@ nav:
       - Managing mirrors, rules and webhooks: how-to/bridges.md
   - Operate:
       - Deploying: operate/deploying.md
+      - Kubernetes: operate/kubernetes.md
       - Upgrades on Kubernetes: operate/kubernetes-upgrades.md
       - Production checklist: operate/production.md
       - Alerts: operate/alerts.md
