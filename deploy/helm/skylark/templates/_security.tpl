@@ -48,7 +48,8 @@ tls.client.keyPath=/tls/tls.key
 objects that the previous step has created, so a pre-upgrade hook can use them. */}}
 {{- define "skylark.adminEnv" -}}
 - {name: NAMESRV_ADDR, value: {{ include "skylark.namesrvAddr" . | quote }}}
-{{- if eq (include "skylark.authStep" .) "2" }}
+{{- $hasSecret := or .Values.auth.secret (include "skylark.live" (list . "auth" "v1" "Secret") | fromJson) }}
+{{- if and .Values.auth.enabled (or $hasSecret (not .Values.auth.reportOnly)) }}
 - {name: SKYLARK_ACCESS_KEY, value: skylark}
 {{ include "skylark.passwordEnv" (list . "SKYLARK_SECRET_KEY" "inner-password") }}
 {{- end }}
