@@ -21,6 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from kit import container, control_plane, isolation, skylark
+from kit.node import run
 
 GATEWAY = "198.18.0.1"
 CONTROLLERS = "statefulset,disruption,job,garbagecollector,serviceaccount,root-ca-cert-publisher"
@@ -73,7 +74,12 @@ class NativeNode:
     `on_stop` is called before a deleted pod gets SIGTERM.
     """
 
-    def __init__(self, plane: control_plane.ControlPlane, images: dict[str, Path]) -> None:
+    def __init__(
+        self,
+        plane: control_plane.ControlPlane,
+        images: dict[str, Path],
+        controllers: str = CONTROLLERS,
+    ) -> None:
         self.plane, self.images, self.directory = plane, images, plane.directory.parent / "node"
         self.api = f"/api/v1/namespaces/{plane.namespace}"
         self.pods: dict[str, Pod] = {}
@@ -92,7 +98,7 @@ class NativeNode:
         plane.launch(
             "kube-controller-manager",
             *(f"--kubeconfig={plane.kubeconfig}", "--leader-elect=false", "--secure-port=0"),
-            *(f"--root-ca-file={plane.ca}", f"--controllers={CONTROLLERS}"),
+            *(f"--root-ca-file={plane.ca}", f"--controllers={controllers}"),
         )
         self.thread = threading.Thread(target=self.work, daemon=True)
         self.thread.start()
@@ -192,9 +198,11 @@ class NativeNode:
     def start(self, pod: Pod) -> None:
         root, env = self.images[pod.container["image"]], self.environment(pod)
         volumes = {v["name"]: self.prepare_volume(pod, v) for v in pod.spec["volumes"]}
-        mounts = {m["mountPath"]: volumes[m["name"]] for m in pod.container["volumeMounts"]}
-        files = "/etc/hosts", "/dev/null", "/dev/urandom"
-        mounts |= {path: Path(path) for path in ("/proc", *files)}
+        mounts = {
+            mount["mountPath"]: volumes[mount["name"]] / mount.get("subPath", "")
+            for mount in pod.container["volumeMounts"]
+        }
+        mounts |= {path: Path(path) for path in ("/proc", "/etc/hosts", "/dev/null", "/dev/urandom")}
         link = f"pod{next(self.numbers)}"
         mac = f"02:00:00:01:{pod.number // 256:02x}:{pod.number % 256:02x}"
         script = [
@@ -205,7 +213,7 @@ class NativeNode:
         ]
         for path, source in mounts.items():
             target = root / path[1:]
-            (target.parent if path in files else target).mkdir(parents=True, exist_ok=True)
+            (target if source.is_dir() else target.parent).mkdir(parents=True, exist_ok=True)
             target.touch()
             script.append(f"mount --bind {source} {target}")
         words = shlex.join(expand(word, env) for word in pod.container["command"])
@@ -215,6 +223,12 @@ class NativeNode:
             command = ["setsid", "unshare", "--net", "--mount", "sh", "-ec", "\n".join(script)]
             pod.child = subprocess.Popen(command, env=env, stdout=log, stderr=log)
         pod.started = time.monotonic()
+
+    def execute(self, pod: Pod, *words: str) -> str:
+        """Like `kubectl exec`."""
+        assert pod.child
+        enter = "nsenter", f"--target={pod.child.pid}", "--net", "--mount", "--root"
+        return run(*enter, *words, env=self.environment(pod))
 
     def wait_until_ready(self, count: int) -> None:
         """Waits for that many pods of StatefulSets, all of them ready."""
