@@ -191,6 +191,6 @@ spec:
     {{- include "skylark.configVolume" . | nindent 4 }}
     {{- include "skylark.adminVolumes" $root | nindent 4 }}
     {{- range $name, $secret := $secrets }}{{ if $secret }}
-    - {name: {{ $name }}, secret: {secretName: {{ quote $secret }}}}
+    - {name: {{ $name }}, secret: {secretName: {{ quote $secret }}, defaultMode: 0440}}
     {{- end }}{{ end }}
 {{- end }}
