@@ -1,5 +1,6 @@
 """A Debian machine under qemu's software emulation, connected only to the test's namespace."""
 
+import contextlib
 import hashlib
 import shlex
 import socket
@@ -84,7 +85,11 @@ class Guest:
             raise
         return self
 
-    def __exit__(self, *_: object) -> None:
+    def __exit__(self, failure: object = None, *_: object) -> None:
+        if failure:
+            with contextlib.suppress(OSError):
+                journal = self.attempt("journalctl --lines 3000", seconds=60).stdout
+                self.console_log.with_name("journal.log").write_bytes(journal)
         self.qemu.kill()
         self.qemu.wait()
         host.run("ip", "link", "delete", TAP)
@@ -123,6 +128,11 @@ class Guest:
     def copy(self, source: Path, path: str) -> None:
         self.write(path, source.read_bytes(), source.stat().st_mode & 0o777)
 
+    def reboot(self) -> None:
+        previous_id = self.boot_id()
+        self.run("systemd-run --on-active=1 --timer-property=AccuracySec=1 systemctl reboot")
+        self.wait_for_boot(previous_id)
+
     def boot_id(self) -> str:
         return self.run("cat /proc/sys/kernel/random/boot_id", seconds=20)
 
@@ -133,7 +143,7 @@ class Guest:
             assert self.qemu.poll() is None and not is_stuck, console[-3000:]
             try:
                 return self.boot_id() != previous_id
-            except OSError:
+            except (OSError, AssertionError):  # A shutdown can kill the command.
                 return False
 
         wait_for(f"the guest boots (see {self.console_log})", has_booted, 900, every=1)

@@ -50,7 +50,11 @@ def minbase(version: int) -> Path:
 
 
 def derive(
-    base: Path, name: str, packages: str = "", files: dict[str, Path] | None = None, script: str = ""
+    base: Path,
+    name: str,
+    packages: str = "",
+    files: dict[str, Path] | None = None,
+    script: str = "",
 ) -> Path:
     """Returns a copy of `base` with the packages and files added, in which the script has run.
 
@@ -73,5 +77,5 @@ def derive(
 
 
 def bootable(version: int) -> Path:
-    """Returns a tree with a kernel and systemd. A guest boots from it, or from one derived from it."""
+    """Returns a tree with a kernel and systemd. A guest needs it, or one derived from it."""
     return derive(minbase(version), f"bootable-{version}", BOOT_PACKAGES)
