@@ -15,22 +15,35 @@ from kit import isolation, skylark
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 DEFAULT_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+PRIVATE_FILES = ".git/config", "build/plain/log", "data/users.json", "deploy/compose/.env", "my.key"
+
+
+def write_used_checkout(target: pathlib.Path) -> None:
+    """Copies the project with its modification times, and adds files that no build may get."""
+    target.mkdir()
+    sources = "--exclude=./.git --exclude=./build --exclude=./data --exclude=./tests/fixtures ."
+    isolation.shell(f"tar -c {sources} | tar -xC {target}", cwd=ROOT)
+    for name in PRIVATE_FILES:
+        (target / name).parent.mkdir(parents=True, exist_ok=True)
+        (target / name).write_text("PASSWORD=secret\n")
+
+
+def buildah(directory: pathlib.Path) -> str:
+    return f"buildah --root {directory}/images --runroot {directory}/run --storage-driver vfs"
 
 
 class Image:
     """A target of the Containerfile. `binary` replaces its first stage, which needs a registry."""
 
     def __init__(self, binary, directory, target=None, with_libcurl=True):
-        buildah = (
-            f"buildah --root {directory}/images --runroot {directory}/run --storage-driver vfs"
-        )
+        tool = buildah(directory)
         output = isolation.shell(
             f"""export WITH_LIBCURL={"" if with_libcurl else "false"}
             deploy/container/image-root {binary} {directory}/build/image
-            {buildah} bud --isolation chroot --build-context build={directory}/build \
+            {tool} bud --isolation chroot --build-context build={directory}/build \
                 {f"--target {target}" if target else ""} -t skylark deploy/container >&2
-            {buildah} mount $({buildah} from localhost/skylark)
-            {buildah} inspect --type image skylark""",
+            {tool} mount $({tool} from localhost/skylark)
+            {tool} inspect --type image skylark""",
             cwd=ROOT,
         )
         root, description = output.split("\n", 1)
