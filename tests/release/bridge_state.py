@@ -6,7 +6,7 @@ import time
 import urllib.request
 
 from kit import skylark
-from kit.node import Node, run
+from kit.node import Node
 
 from release import contents
 
@@ -69,8 +69,7 @@ def write(binary, directory):
 
 def check(binary, fixture, directory):
     """Returns the expected definitions and those found."""
-    run("tar", "--zstd", "--no-same-owner", "-xf", fixture / "data.tar.zst", "-C", directory)
-    expected = json.loads((fixture / "expected.json").read_text())
+    expected = contents.unpack(fixture, directory)
     node = Node(binary, directory, expected["settings"], console=True)
     found = definitions(node)
     assert (consume(node, "a"), consume(node, "b")) == (["a2"], ["b1", "b2"])

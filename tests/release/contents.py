@@ -19,17 +19,48 @@ GET_KV, ALL_TOPICS, ALL_GROUPS = 101, 21, 201
 GROUP_KEY = "/skylark/DefaultCluster/fixture"
 
 
+def expect_subset(expected, found, path):
+    """Later versions may add members to an object, but not remove or change one."""
+    if isinstance(expected, dict):
+        for name, value in expected.items():
+            assert name in found, f"{path}: {name} is missing"
+            expect_subset(value, found[name], f"{path}.{name}")
+    elif isinstance(expected, list):
+        assert len(expected) == len(found), f"{path}: {len(found)} items, not {len(expected)}"
+        for i, value in enumerate(expected):
+            expect_subset(value, found[i], f"{path}[{i}]")
+    else:
+        assert expected == found, f"{path}: {found!r}, not {expected!r}"
+
+
+def unpack(fixture: pathlib.Path, directory: pathlib.Path) -> dict:
+    """Returns the contents of expected.json."""
+    run("tar", "--zstd", "--no-same-owner", "-xf", fixture / "data.tar.zst", "-C", directory)
+    return json.loads((fixture / "expected.json").read_text())
+
+
+def read_etcd(etcd: Etcd) -> dict[str, str]:
+    lines = etcd.control("get", "--prefix", "/").splitlines()
+    return dict(zip(lines[::2], lines[1::2], strict=True))
+
+
+def start_etcd(directory: pathlib.Path, values: dict[str, str]) -> Etcd:
+    etcd = Etcd(directory)
+    for key, value in values.items():
+        etcd.control("put", key, value)
+    return etcd
+
+
 def open_fixture(binary, fixture, directory, settings=()):
     """Unpacks a fixture into `directory` and starts a server on it.
 
     A replica's store gets an etcd with its group's record, and "settings" then names that etcd.
     """
-    run("tar", "--zstd", "--no-same-owner", "-xf", fixture / "data.tar.zst", "-C", directory)
-    expected = json.loads((fixture / "expected.json").read_text())
+    expected = unpack(fixture, directory)
     if "group_record" in expected:
-        etcd = Etcd(directory)
-        etcd.control("put", GROUP_KEY, expected["group_record"])
-        expected["settings"] += etcd.broker_settings()
+        expected["etcd"] = {GROUP_KEY: expected["group_record"]}
+    if "etcd" in expected:
+        expected["settings"] += start_etcd(directory, expected["etcd"]).broker_settings()
     return Node(binary, directory, [*expected["settings"], *settings]), expected
 
 
