@@ -260,7 +260,7 @@ static void add_queues(struct job *j, struct letters *l, const struct reply *r)
 }
 
 #define NEEDS_SKYLARK                                                                              \
-    "only Skylark brokers after 0.2.0 can resend dead letters to one group, or dismiss them"
+    "only Skylark brokers since 0.3.0 can resend dead letters to one group, or dismiss them"
 
 /* An older broker may refuse the request that it does not know. A real lack of rights shows when
  * the letters are read. */

@@ -56,7 +56,7 @@ static void report_change(struct job *job)
     for (size_t i = 0; i < job->replies.list.count; i++) {
         struct reply *r = job->replies.list.items[i];
         if (r->code == ERR_NOT_SUPPORTED)
-            r->text = SLICE("this broker has no quotas; they need a Skylark release after 0.2.0");
+            r->text = SLICE("this broker has no quotas; they need Skylark 0.3.0 or later");
         if (!r->code && r->body.n && !reply.warning.n) job_read(job, r, &quota_reply_bean, &reply);
     }
     if (reply.warning.n) outcome_text(&job->outcome, SLICE("warning"), reply.warning);

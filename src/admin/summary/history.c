@@ -17,7 +17,7 @@ static void report(struct job *job)
         if (reply->code == ERR_NOT_SUPPORTED) {
             job_fail(job, err_new(ERR_NOT_SUPPORTED,
                                   "broker %.*s keeps no history of topics and groups; that needs "
-                                  "Skylark after 0.2.0",
+                                  "Skylark 0.3.0 or later",
                                   SLICE_ARG(reply->broker.address)));
             return;
         }
