@@ -18,6 +18,10 @@ install(TARGETS skylark RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES ${PROJECT_SOURCE_DIR}/deploy/man/skylark.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES ${PROJECT_SOURCE_DIR}/deploy/man/skylark.conf.5 DESTINATION ${CMAKE_INSTALL_MANDIR}/man5)
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE ${PROJECT_SOURCE_DIR}/NOTICE ${PROJECT_SOURCE_DIR}/deploy/grafana/skylark.json DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES ${PROJECT_SOURCE_DIR}/deploy/helm/skylark/files/alerts.yaml DESTINATION share/skylark)
+# The alert rules link to their remedies in the manual.
+install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES ${PROJECT_SOURCE_DIR}/CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
 
 # RocketMQ's command names, and share/skylark/rocketmq with the bin and conf of its distribution.
 set(ROCKETMQ_COMMANDS mqadmin mqbroker mqnamesrv mqproxy mqshutdown)

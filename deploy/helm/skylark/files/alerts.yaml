@@ -263,9 +263,6 @@ groups:
         expr: |
           increase(skylark_dedup_evictions_total[10m]) > 0
           or skylark_dedup_evictions_total > 0
-            and count_over_time(skylark_dedup_evictions_total[10m])
-              < on (job, instance) group_left sum_over_time(up[10m])
-          or skylark_dedup_evictions_total > 0
             and on (job, instance, node_id) skylark_uptime_seconds < 600
         labels: {severity: warning}
         annotations:
@@ -349,9 +346,6 @@ groups:
         expr: |
           increase(skylark_mqtt_limit_reached_total[10m]) > 0
           or skylark_mqtt_limit_reached_total > 0
-            and count_over_time(skylark_mqtt_limit_reached_total[10m])
-              < on (job, instance) group_left sum_over_time(up[10m])
-          or skylark_mqtt_limit_reached_total > 0
             and on (job, instance, node_id) skylark_uptime_seconds < 600
         labels: {severity: warning}
         annotations:
@@ -360,9 +354,6 @@ groups:
       - alert: SkylarkMqttMessagesDropped
         expr: |
           increase(skylark_mqtt_dropped_messages_total{reason!="expired"}[10m]) > 0
-          or skylark_mqtt_dropped_messages_total{reason!="expired"} > 0
-            and count_over_time(skylark_mqtt_dropped_messages_total{reason!="expired"}[10m])
-              < on (job, instance) group_left sum_over_time(up[10m])
           or skylark_mqtt_dropped_messages_total{reason!="expired"} > 0
             and on (job, instance, node_id) skylark_uptime_seconds < 600
         labels: {severity: warning}
@@ -379,9 +370,6 @@ groups:
       - alert: SkylarkMqttTransferDropped
         expr: |
           increase(skylark_mqtt_transfer_dropped_messages_total[10m]) > 0
-          or skylark_mqtt_transfer_dropped_messages_total > 0
-            and count_over_time(skylark_mqtt_transfer_dropped_messages_total[10m])
-              < on (job, instance) group_left sum_over_time(up[10m])
           or skylark_mqtt_transfer_dropped_messages_total > 0
             and on (job, instance, node_id) skylark_uptime_seconds < 600
         labels: {severity: critical}
