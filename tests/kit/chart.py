@@ -1,6 +1,5 @@
 """Renders the Helm chart without a cluster."""
 
-import base64
 import functools
 import json
 import os
@@ -48,8 +47,8 @@ def parse(manifests: str) -> Objects:
     return {(o["kind"], o["metadata"]["name"]): o for o in objects}
 
 
-def render(*values: str, chart: Path = CHART) -> Objects:
-    return parse(run(program(), "template", "mq", chart, *options(*values)))
+def render(*values: str) -> Objects:
+    return parse(run(program(), "template", "mq", CHART, *options(*values)))
 
 
 def refusal(*values: str, release: str = "mq") -> str:
@@ -57,14 +56,3 @@ def refusal(*values: str, release: str = "mq") -> str:
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode, f"{values} are accepted"
     return done.stderr
-
-
-def secret(name: str, entries: dict[str, str]) -> Objects:
-    data = {key: base64.b64encode(text.encode()).decode() for key, text in entries.items()}
-    return {("Secret", name): {"metadata": {"name": name}, "data": data}}
-
-
-def entries(objects: Objects, kind: str, name: str) -> dict[str, str]:
-    """Returns the entries of a Secret or ConfigMap."""
-    data = objects[kind, name]["data"]
-    return {k: base64.b64decode(v).decode() for k, v in data.items()} if kind == "Secret" else data

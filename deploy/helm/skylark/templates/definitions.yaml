@@ -1,4 +1,5 @@
 {{- if .Values.definitions.file }}
+{{- if regexMatch `\x{fffd}` .Values.definitions.file }}{{ fail "definitions.file must be UTF-8" }}{{ end }}
 {{- $definitions := list . "definitions" }}
 apiVersion: v1
 kind: ConfigMap

@@ -49,6 +49,27 @@
 {{- include "skylark.refuse" (list "replace-etcd" "etcd.endpoints and clusterDomain cannot lead running brokers to another etcd: delete the brokers' StatefulSets, upgrade with --no-hooks, and run `skylark admin cluster repair`") }}
 {{- end }}
 
+{{- /* Each row has a value, the variable or volume that uses its Secret, that Secret, and the entry
+on which old and new pods must agree. */}}
+{{- $pod := $sets.broker.spec.template.spec }}
+{{- $used := dict }}
+{{- range $pod.volumes }}{{ $_ := set $used .name (dig "secret" "secretName" "" .) }}{{ end }}
+{{- range (first $pod.containers).env }}{{ $_ := set $used .name (dig "valueFrom" "secretKeyRef" "name" "" .) }}{{ end }}
+{{- range $row := list
+  (list "auth.secret" "INNER_PASSWORD" (and .Values.auth.enabled (include "skylark.authSecret" .)) "inner-password")
+  (list "tls.secret" "server-tls" (and .Values.tls.enabled (include "skylark.tlsSecret" .)) "ca.crt")
+  (list "etcd.tlsSecret" "etcd-tls" (and (not .Values.etcd.endpoints) (include "skylark.etcdTlsSecret" .)) "ca.crt")
+}}
+{{- $was := get $used (index . 1) }}
+{{- if and $was (index . 2) }}
+{{- $entries := list }}
+{{- range list $was (index . 2) }}{{ $entries = append $entries (lookup "v1" "Secret" $.Release.Namespace . | dig "data" (last $row) "") }}{{ end }}
+{{- if and (first $entries) (ne (first $entries) (last $entries)) }}
+{{- include "skylark.refuse" (list "users-and-certificates" (printf "%s cannot change, because old and new pods would refuse each other: first give %s and %s the same %s" (first .) $was (index . 2) (last .))) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- $bucket := regexFind "objectStoreBucket=[^\"]+" (toJson $sets.broker.spec.template) | default (regexFind "(?m)^objectStoreBucket=.+" $old) }}
 {{- if and $bucket (not (has $bucket (print $new (include "skylark.options" (list . "broker")) | splitList "\n"))) }}
 {{- include "skylark.refuse" (list "a-bucket" "bucket.name cannot change while the brokers run, because the bucket holds their messages: delete their StatefulSets, copy the objects, and upgrade with --no-hooks") }}

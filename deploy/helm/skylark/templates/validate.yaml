@@ -2,6 +2,11 @@
 renders the files in reverse order of their names, so this one comes first. */}}
 {{- $values := .Values }}
 {{- if not $values.auth }}{{ fail "--reuse-values drops the defaults of a newer chart: use --reset-then-reuse-values, or your values file" }}{{ end }}
+{{- /* A key without a value, such as `settings:` above a comment, removes the default. */}}
+{{- range list $values $values.broker }}{{ $_ := set . "settings" (.settings | default dict) }}{{ end }}
+{{- range list $values.proxy.service $values.console.service }}{{ $_ := set . "nodePorts" (.nodePorts | default dict) }}{{ end }}
+{{- $_ := set $values.tls "extraNames" ($values.tls.extraNames | default list) }}
+{{- $_ = set $values "storageClass" ($values.storageClass | default "") }}
 {{- if not $values.image }}{{ fail "image is required: build deploy/container/Containerfile, and push it" }}{{ end }}
 {{- if not (regexMatch "^[a-z][-a-z0-9]*$" .Release.Name) }}
 {{- fail (printf "the release name %s cannot name a Service: begin with a letter, and use no dot" .Release.Name) }}
