@@ -98,6 +98,8 @@ class ControlPlane:
             f"--service-cluster-ip-range={SERVICE_NETWORK}",
             "--kubelet-preferred-address-types=InternalIP",
             "--enable-priority-and-fairness=false",
+            "--feature-gates=MutatingAdmissionPolicy=true",
+            "--runtime-config=admissionregistration.k8s.io/v1beta1=true",
         )
 
         def is_ready() -> bool:

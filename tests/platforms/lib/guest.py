@@ -59,6 +59,7 @@ class Guest:
     ) -> None:
         self.console_log = directory / "console.log"
         self.command = [
+            *("env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1"),  # for qemu's large hash table
             *("qemu-system-x86_64", "-accel", "tcg", "-nodefaults", "-display", "none"),
             *("-cpu", "Westmere,+rdrand", "-m", str(memory_mib), "-serial", "stdio"),
             *("-kernel", max(tree.glob("boot/vmlinuz-*")), "-append", " ".join(KERNEL_OPTIONS)),
