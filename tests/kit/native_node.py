@@ -24,7 +24,9 @@ from kit import container, control_plane, isolation, skylark
 from kit.node import run
 
 GATEWAY = "198.18.0.1"
-CONTROLLERS = "statefulset,disruption,job,garbagecollector,serviceaccount,root-ca-cert-publisher"
+CONTROLLERS = (
+    "statefulset,disruption,job,garbagecollector,serviceaccount,root-ca-cert-publisher"
+)
 Json = dict[str, Any]
 
 
@@ -32,7 +34,10 @@ class Pod:
     def __init__(self, manifest: Json, number: int) -> None:
         self.metadata, self.spec = manifest["metadata"], manifest["spec"]
         self.name, self.container = self.metadata["name"], self.spec["containers"][0]
-        self.number, self.address = number, f"198.18.{1 + number // 250}.{1 + number % 250}"
+        self.number, self.address = (
+            number,
+            f"198.18.{1 + number // 250}.{1 + number % 250}",
+        )
         self.child: subprocess.Popen[bytes] | None = None
         self.started = self.kill_at = 0.0
         self.is_ready, self.since = False, time.gmtime()
@@ -48,10 +53,17 @@ class Pod:
 
     def passes_probe(self) -> bool:
         probe = self.container.get("readinessProbe")
-        if not probe or time.monotonic() < self.started + probe.get("initialDelaySeconds", 0):
+        if not probe or time.monotonic() < self.started + probe.get(
+            "initialDelaySeconds", 0
+        ):
             return not probe
-        connection = http.client.HTTPConnection(self.address, probe["httpGet"]["port"], timeout=1)
-        with contextlib.suppress(OSError, http.client.HTTPException), contextlib.closing(connection):
+        connection = http.client.HTTPConnection(
+            self.address, probe["httpGet"]["port"], timeout=1
+        )
+        with (
+            contextlib.suppress(OSError, http.client.HTTPException),
+            contextlib.closing(connection),
+        ):
             connection.request("GET", probe["httpGet"]["path"])
             return connection.getresponse().status == 200
         return False
@@ -63,8 +75,15 @@ class Pod:
         if self.child and not self.runs() and self.spec["restartPolicy"] == "Never":
             phase = "Failed" if self.child.returncode else "Succeeded"
         since = time.strftime("%FT%TZ", self.since)
-        ready = {"type": "Ready", "status": str(self.is_ready), "lastTransitionTime": since}
-        state = {"name": self.container["name"], "state": {"running": {}} if self.runs() else {}}
+        ready = {
+            "type": "Ready",
+            "status": str(self.is_ready),
+            "lastTransitionTime": since,
+        }
+        state = {
+            "name": self.container["name"],
+            "state": {"running": {}} if self.runs() else {},
+        }
         return {"phase": phase, "conditions": [ready], "containerStatuses": [state]}
 
 
@@ -80,7 +99,11 @@ class NativeNode:
         images: dict[str, Path],
         controllers: str = CONTROLLERS,
     ) -> None:
-        self.plane, self.images, self.directory = plane, images, plane.directory.parent / "node"
+        self.plane, self.images, self.directory = (
+            plane,
+            images,
+            plane.directory.parent / "node",
+        )
         self.api = f"/api/v1/namespaces/{plane.namespace}"
         self.pods: dict[str, Pod] = {}
         self.down: set[str] = set()
@@ -97,7 +120,11 @@ class NativeNode:
             mount --bind {self.hosts} /etc/hosts""")
         plane.launch(
             "kube-controller-manager",
-            *(f"--kubeconfig={plane.kubeconfig}", "--leader-elect=false", "--secure-port=0"),
+            *(
+                f"--kubeconfig={plane.kubeconfig}",
+                "--leader-elect=false",
+                "--secure-port=0",
+            ),
             *(f"--root-ca-file={plane.ca}", f"--controllers={controllers}"),
         )
         self.thread = threading.Thread(target=self.work, daemon=True)
@@ -124,7 +151,9 @@ class NativeNode:
                 if manifest["metadata"]["name"] not in self.pods:
                     self.admit(Pod(manifest, next(self.numbers)))
             for manifest in listed:
-                self.reconcile(self.pods[manifest["metadata"]["name"]], manifest["metadata"])
+                self.reconcile(
+                    self.pods[manifest["metadata"]["name"]], manifest["metadata"]
+                )
 
     def admit(self, pod: Pod) -> None:
         self.pods[pod.name] = pod
@@ -154,26 +183,43 @@ class NativeNode:
                 self.start(pod)
         identity = {"uid": metadata["uid"]}
         if (status := pod.read_status()) != pod.reported:
-            self.plane.request("PATCH", f"{path}/status", {"metadata": identity, "status": status})
+            self.plane.request(
+                "PATCH", f"{path}/status", {"metadata": identity, "status": status}
+            )
             pod.reported = status
         if pod.kill_at and not pod.runs():
-            self.plane.request("DELETE", path, {"gracePeriodSeconds": 0, "preconditions": identity})
+            self.plane.request(
+                "DELETE", path, {"gracePeriodSeconds": 0, "preconditions": identity}
+            )
 
     def read_entries(self, kind: str, reference: Json) -> dict[str, str]:
         path = f"{self.api}/{kind.lower()}s/{reference.get('secretName') or reference['name']}"
         status, reply = self.plane.request("GET", path)
-        entries = json.loads(reply)["data"] if status == 200 or not reference.get("optional") else {}
+        entries = (
+            json.loads(reply)["data"]
+            if status == 200 or not reference.get("optional")
+            else {}
+        )
         if kind == "secret":
-            entries = {key: base64.b64decode(text).decode() for key, text in entries.items()}
-        return {item["path"]: entries[item["key"]] for item in reference.get("items", [])} or entries
+            entries = {
+                key: base64.b64decode(text).decode() for key, text in entries.items()
+            }
+        return {
+            item["path"]: entries[item["key"]] for item in reference.get("items", [])
+        } or entries
 
     def environment(self, pod: Pod) -> dict[str, str]:
-        env = {"PATH": container.DEFAULT_PATH, "KUBERNETES_SERVICE_HOST": self.plane.host}
+        env = {
+            "PATH": container.DEFAULT_PATH,
+            "KUBERNETES_SERVICE_HOST": self.plane.host,
+        }
         env["KUBERNETES_SERVICE_PORT"] = str(control_plane.PORT)
         for item in pod.container.get("env", []):
             kind, source = next(iter(item.get("valueFrom", {"": {}}).items()))
             if not kind.endswith("KeyRef"):
-                env[item["name"]] = pod.name if kind else expand(item.get("value", ""), env)
+                env[item["name"]] = (
+                    pod.name if kind else expand(item.get("value", ""), env)
+                )
                 continue
             entries = self.read_entries(kind.removesuffix("KeyRef"), source)
             if source["key"] in entries or not source.get("optional"):
@@ -187,9 +233,13 @@ class NativeNode:
         directory.chmod(0o777)
         for source in volume.get("projected", {}).get("sources", [volume]):
             if "serviceAccountToken" in source:
-                path = f"{self.api}/serviceaccounts/{pod.spec['serviceAccountName']}/token"
+                path = (
+                    f"{self.api}/serviceaccounts/{pod.spec['serviceAccountName']}/token"
+                )
                 reply = json.loads(self.plane.request("POST", path, {"spec": {}})[1])
-                (directory / "token").write_text(reply["spec"] and reply["status"]["token"])
+                (directory / "token").write_text(
+                    reply["spec"] and reply["status"]["token"]
+                )
             for kind in source.keys() & {"configMap", "secret"}:
                 for name, text in self.read_entries(kind, source[kind]).items():
                     (directory / name).write_text(text)
@@ -202,7 +252,10 @@ class NativeNode:
             mount["mountPath"]: volumes[mount["name"]] / mount.get("subPath", "")
             for mount in pod.container["volumeMounts"]
         }
-        mounts |= {path: Path(path) for path in ("/proc", "/etc/hosts", "/dev/null", "/dev/urandom")}
+        mounts |= {
+            path: Path(path)
+            for path in ("/proc", "/etc/hosts", "/dev/null", "/dev/urandom")
+        }
         link = f"pod{next(self.numbers)}"
         mac = f"02:00:00:01:{pod.number // 256:02x}:{pod.number % 256:02x}"
         script = [
@@ -213,14 +266,26 @@ class NativeNode:
         ]
         for path, source in mounts.items():
             target = root / path[1:]
-            (target if source.is_dir() else target.parent).mkdir(parents=True, exist_ok=True)
+            (target if source.is_dir() else target.parent).mkdir(
+                parents=True, exist_ok=True
+            )
             target.touch()
             script.append(f"mount --bind {source} {target}")
         words = shlex.join(expand(word, env) for word in pod.container["command"])
         user = pod.spec["securityContext"]["runAsUser"]
         script.append(f"exec chroot --userspec={user}:{user} {root} {words}")
-        with self.log(pod.metadata["labels"].get("job-name", pod.name)).open("ab") as log:
-            command = ["setsid", "unshare", "--net", "--mount", "sh", "-ec", "\n".join(script)]
+        with self.log(pod.metadata["labels"].get("job-name", pod.name)).open(
+            "ab"
+        ) as log:
+            command = [
+                "setsid",
+                "unshare",
+                "--net",
+                "--mount",
+                "sh",
+                "-ec",
+                "\n".join(script),
+            ]
             pod.child = subprocess.Popen(command, env=env, stdout=log, stderr=log)
         pod.started = time.monotonic()
 
@@ -234,9 +299,13 @@ class NativeNode:
         """Waits for that many pods of StatefulSets, all of them ready."""
 
         def readiness() -> list[bool]:
-            return [p.is_ready for p in list(self.pods.values()) if "subdomain" in p.spec]
+            return [
+                p.is_ready for p in list(self.pods.values()) if "subdomain" in p.spec
+            ]
 
-        skylark.wait_for(f"{count} ready pods", lambda: readiness() == [True] * count, 120, 0.2)
+        skylark.wait_for(
+            f"{count} ready pods", lambda: readiness() == [True] * count, 120, 0.2
+        )
 
 
 def expand(text: str, env: dict[str, str]) -> str:

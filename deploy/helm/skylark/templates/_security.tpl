@@ -44,14 +44,15 @@ tls.client.certPath=/tls/tls.crt
 tls.client.keyPath=/tls/tls.key
 {{- end }}
 
-{{/* The next three are the list items with which a container runs `skylark admin`. They name only
+{{/* The next three are the list items with which a container runs `skylark admin`. They need only
 objects that the previous step has created, so a pre-upgrade hook can use them. */}}
 {{- define "skylark.adminEnv" -}}
 - {name: NAMESRV_ADDR, value: {{ include "skylark.namesrvAddr" . | quote }}}
-{{- $hasSecret := or .Values.auth.secret (include "skylark.live" (list . "auth" "v1" "Secret") | fromJson) }}
-{{- if and .Values.auth.enabled (or $hasSecret (not .Values.auth.reportOnly)) }}
+{{- if .Values.auth.enabled }}
 - {name: SKYLARK_ACCESS_KEY, value: skylark}
-{{ include "skylark.passwordEnv" (list . "SKYLARK_SECRET_KEY" "inner-password") }}
+- name: SKYLARK_SECRET_KEY
+  valueFrom:
+    secretKeyRef: {name: {{ include "skylark.authSecret" . | quote }}, key: inner-password, optional: {{ .Values.auth.reportOnly }}}
 {{- end }}
 {{- if include "skylark.callsUseTls" . }}
 - {name: SKYLARK_TLS_CONFIG, value: /tls/client.conf}
