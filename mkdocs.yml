@@ -69,6 +69,7 @@ nav:
       - Troubleshooting: operate/troubleshooting.md
       - Diagnosing a consumer group: operate/group-diagnosis.md
       - Migrating from RocketMQ: operate/migration.md
+      - Converting a RocksDB store: operate/rocksdb.md
   - C and C++:
       - Tutorial: c/tutorial.md
       - Guide: c/guide.md

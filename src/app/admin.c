@@ -207,13 +207,15 @@ static err_t open_tls(bool wanted, struct slice path, const struct tls **out)
     return e;
 }
 
-int cmd_admin(int argc, char **argv)
+int cmd_admin(int argc, char **argv) { return admin_run_command_line(argc, argv, stdout); }
+
+int admin_run_command_line(int argc, char **argv, FILE *out)
 {
     struct errand r = {.over = false};
     log_set_level(LOG_ERROR);   /* what happens is told by the command */
     err_t e = real_loop_new(&r.loop);
     if (e) return command_failed("admin", e);
-    struct admin_call call = {.loop = r.loop, .namesrv = getenv("NAMESRV_ADDR"), .out = stdout, .err = stderr, .done = on_done, .ctx = &r};
+    struct admin_call call = {.loop = r.loop, .namesrv = getenv("NAMESRV_ADDR"), .out = out, .err = stderr, .done = on_done, .ctx = &r};
     if (call.namesrv && !*call.namesrv) call.namesrv = NULL;
     call.profile = getenv("SKYLARK_PROFILE");
     if (call.profile && !*call.profile) call.profile = NULL;

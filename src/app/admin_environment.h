@@ -9,6 +9,10 @@ void admin_use_environment(struct admin_call *call);
 /* Frees the texts of all files that such calls have read. */
 void admin_release_files(void);
 
+/* Runs `skylark admin` with its results going to `out`, and returns the exit status. It sets the
+ * log level to errors. */
+int admin_run_command_line(int argc, char **argv, FILE *out);
+
 /* Returns the path of conf/tools.yml in RocketMQ's home directory, which the caller frees, or NULL
  * if there is no such file. */
 char *mqadmin_find_tools_file(void);

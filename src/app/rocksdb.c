@@ -9,6 +9,8 @@
 #define FUNCTIONS(F)                                                                                                             \
     F(void *, options_create, void)                                                                                              \
     F(void, options_destroy, void *)                                                                                             \
+    F(void, options_set_max_open_files, void *, int)                                                                             \
+    F(void, options_set_wal_recovery_mode, void *, int)                                                                          \
     F(void *, readoptions_create, void)                                                                                          \
     F(void, readoptions_destroy, void *)                                                                                         \
     F(char **, list_column_families, void *, const char *, size_t *, char **)                                                    \
@@ -26,6 +28,9 @@
     F(void, iter_get_error, void *, char **)                                                                                     \
     F(void, iter_destroy, void *)                                                                                                \
     F(void, free, void *)
+
+/* Each open table file keeps its index in memory. By default RocksDB silently drops all that follows corruption in its write-ahead log. */
+enum { OPEN_FILES_MAX = 128, TOLERATE_ONLY_A_TORN_TAIL = 0 };
 
 #define MEMBER(result, name, ...) result (*name)(__VA_ARGS__);
 static struct {
@@ -53,7 +58,7 @@ static err_t load(void)
     FUNCTIONS(FIND)
     if (whole) return NULL;
     return err_new(ERR_IO,
-                   "this command needs librocksdb: install it (Debian: apt-get install librocksdb-dev), or name its file in "
+                   "this command needs librocksdb: install it (Debian 12: librocksdb7.8, Debian 13: librocksdb9.10), or name its file in "
                    "SKYLARK_ROCKSDB (%s)",
                    dlerror());
 }
@@ -92,6 +97,8 @@ err_t rocksdb_read(const char *path, const char *family, admin_rocksdb_entry *ea
     int count = strcmp(family, "default") ? 2 : 1;
     char *complaint = NULL;
     void *options = rocks.options_create(), *of_each[] = {options, options}, *handles[2], *db = NULL;
+    rocks.options_set_max_open_files(options, OPEN_FILES_MAX);
+    rocks.options_set_wal_recovery_mode(options, TOLERATE_ONLY_A_TORN_TAIL);
     if (has_family(options, path, family, &complaint))
         db = rocks.open_for_read_only_column_families(options, path, count, names, of_each, handles, 0, &complaint);
     if (db) {

@@ -1,6 +1,7 @@
 #include "app/app.h"
 
 #include "app/shard_names.h"
+#include "app/store_convert.h"
 #include "app/store_restore.h"
 #include "store_tools/store_tools.h"
 
@@ -13,7 +14,8 @@
 
 /* `skylark store …`: exit status 0 whole, 1 damage found (or, of rebuild, not done), 2 usage or nothing that can be read. */
 
-enum { OPTION_COMMITLOG = 256, OPTION_SET, OPTION_JSON, OPTION_MOST, OPTION_FROM, OPTION_TO, OPTION_TOPIC, OPTION_QUEUE, OPTION_KEY, OPTION_BODY, OPTION_LIMIT, OPTION_SHARD };
+enum { OPTION_COMMITLOG = 256, OPTION_SET, OPTION_JSON, OPTION_MOST, OPTION_FROM, OPTION_TO, OPTION_TOPIC, OPTION_QUEUE, OPTION_KEY, OPTION_BODY, OPTION_LIMIT, OPTION_SHARD,
+       OPTION_DRY_RUN, OPTION_POP_GROUP };
 
 struct store_command;
 
@@ -25,6 +27,8 @@ struct store_call {
     int64_t most;
     int64_t shard;               /* -1: not given */
     bool help;
+    bool has_config_file, is_dry_run;
+    struct buf pop_groups;
 };
 
 struct store_command {
@@ -45,6 +49,9 @@ struct store_command {
 
 static const struct option plain_options[] = {COMMON_OPTIONS, {NULL, 0, NULL, 0}};
 static const struct option check_options[] = {COMMON_OPTIONS, {"most", required_argument, NULL, OPTION_MOST}, {NULL, 0, NULL, 0}};
+static const struct option convert_options[] = {
+    COMMON_OPTIONS, {"dry-run", no_argument, NULL, OPTION_DRY_RUN}, {"pop-group", required_argument, NULL, OPTION_POP_GROUP}, {NULL, 0, NULL, 0},
+};
 static const struct option dump_options[] = {
     COMMON_OPTIONS,
     {"from", required_argument, NULL, OPTION_FROM},
@@ -113,6 +120,24 @@ static const char rebuild_help[] =
     "  skylark store rebuild ./data\n"
     "  skylark store rebuild /home/rocketmq/store -c broker.conf\n";
 
+static const char convert_help[] =
+    "Convert the store of a stopped Java broker that keeps consume queues, configuration,\n"
+    "timers, pop state, keys or users in RocksDB. Skylark and Java can both open the result.\n"
+    "It needs librocksdb. What cannot be carried over is refused before anything changes.\n"
+    "The old files are kept in DIR/before-convert. After an interruption, run it again.\n\n"
+    "  -c, --config FILE     The broker.conf that the Java broker last ran with (required).\n"
+    "      --dry-run         Check the store and print the summary, but change nothing.\n"
+    "      --pop-group NAME  This group only pops, so it resumes after its last pop. A group\n"
+    "                        that pulls would skip uncommitted messages. May be repeated.\n"
+    "      --commitlog DIR   Commit log directory, if outside the store (storePathCommitLog).\n"
+    "      --set KEY=VALUE   Set one broker configuration key.\n"
+    "      --json            Print JSON.\n"
+    "  -h, --help            Print this help.\n\n"
+    "Exit status: 0 success, 1 refused or failed, 2 usage error or no readable store.\n\n"
+    "Examples:\n"
+    "  skylark store convert /home/rocketmq/store -c broker.conf --dry-run\n"
+    "  skylark store convert /home/rocketmq/store -c broker.conf\n";
+
 static const char stats_help[] =
     "Show a store's files and disk usage, and the messages, bytes and time range of each queue.\n"
     "Reads the whole commit log. Nothing is written or locked.\n\n" COMMON_HELP
@@ -143,7 +168,7 @@ static err_t take_shard(struct store_call *c, const char *text)
 static err_t take(struct store_call *c, int option, const char *value)
 {
     switch (option) {
-    case 'c': return options_load(&c->config, value);
+    case 'c': c->has_config_file = true; return options_load(&c->config, value);
     case OPTION_SET: return options_set(&c->config, value);
     case OPTION_COMMITLOG: c->tools.log_folder = value; return NULL;
     case OPTION_JSON: c->tools.json = true; return NULL;
@@ -156,6 +181,8 @@ static err_t take(struct store_call *c, int option, const char *value)
     case OPTION_BODY: c->dump.body = true; return NULL;
     case OPTION_LIMIT: return take_number("limit", value, &c->dump.limit);
     case OPTION_SHARD: return take_shard(c, value);
+    case OPTION_DRY_RUN: c->is_dry_run = true; return NULL;
+    case OPTION_POP_GROUP: buf_printf(&c->pop_groups, "%s,", value); return NULL;
     case 'h': c->help = true; return NULL;
     }
     return err_new(ERR_USAGE, "see 'skylark store %s --help'", c->command->name);   /* getopt has said which option it does not know */
@@ -233,6 +260,14 @@ static err_t run_rebuild(struct store_call *c, int *status)
     return tools_rebuild(&c->tools);
 }
 
+static err_t run_convert(struct store_call *c, int *status)
+{
+    (void)status;
+    if (!c->has_config_file) return err_new(ERR_USAGE, "-c is missing: give the broker.conf that the Java broker last ran with");
+    struct convert_options options = {.config = &c->config, .is_dry_run = c->is_dry_run, .pop_groups = buf_slice(&c->pop_groups)};
+    return store_convert(&c->tools, options);
+}
+
 static err_t run_stats(struct store_call *c, int *status)
 {
     (void)status;
@@ -241,6 +276,7 @@ static err_t run_stats(struct store_call *c, int *status)
 
 static const struct store_command commands[] = {
     {"check", "Check a store for corruption.", check_help, "DIR [options]", check_options, run_check},
+    {"convert", "Convert a Java broker's store from RocksDB.", convert_help, "DIR -c FILE [options]", convert_options, run_convert},
     {"dump", "Print records, consume queue entries, index keys or the checkpoint.", dump_help, "DIR [log|queue|index|checkpoint] [options]", dump_options, run_dump},
     {"rebuild", "Rebuild the consume queues and the index from the commit log.", rebuild_help, "DIR [options]", plain_options, run_rebuild},
     {"stats", "Count files, messages and bytes.", stats_help, "DIR [options]", plain_options, run_stats},
@@ -259,7 +295,7 @@ static void usage(FILE *to)
 /* What cannot be read, or was asked for wrongly, is 2; 1 is for what was looked at. */
 static int failed(const struct store_call *c, err_t e)
 {
-    bool rebuilds = c->command->run == run_rebuild;
+    bool rebuilds = c->command->run == run_rebuild || c->command->run == run_convert;
     int status = rebuilds && err_code(e) != ERR_USAGE && err_code(e) != ERR_NOT_FOUND ? EXIT_FAILED : EXIT_USAGE;
     fprintf(stderr, "skylark store %s: %s\n", c->command->name, err_text(e));
     err_free(e);
@@ -278,6 +314,7 @@ static err_t read_options(struct store_call *c, int argc, char **argv)
     c->tools.read_only_folders = f->store.read_only_folders;
     c->tools.queue_file_entries = (f->store.queue_file_bytes + 19) / 20;
     c->tools.batch_file_entries = (f->store.batch_queue_file_bytes + 45) / 46;
+    c->tools.delay_levels = f->store.delay_levels;
     c->tools.index_slots = f->store.index_slots;
     c->tools.index_entries = f->store.index_entries;
     return e;
@@ -341,7 +378,7 @@ static int run_on_shards(struct store_call *c)
         return status >= 0 ? status : failed(c, err_new(ERR_NOT_FOUND, "%s has no shard %d", c->tools.folder, (int)c->shard));
     }
     int worst = run_on_store(c);
-    for (size_t i = 1; c->shard < 0 && c->command->run != run_dump && i < SHARDS_MAX; i++) {
+    for (size_t i = 1; c->shard < 0 && c->command->run != run_dump && c->command->run != run_convert && i < SHARDS_MAX; i++) {
         int status = run_on_shard(c, i, !c->tools.json);
         if (status > worst) worst = status;
     }
@@ -360,6 +397,7 @@ static int run(const struct store_command *command, int argc, char **argv)
     if (e) status = failed(&c, e);
     else if (c.help) printf("usage: skylark store %s %s\n\n%s", command->name, command->arguments, command->help);
     else status = run_on_shards(&c);
+    buf_done(&c.pop_groups);
     config_done(&c.config);
     return status;
 }

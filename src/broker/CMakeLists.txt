@@ -246,7 +246,6 @@ room(broker
     pop/postponed.c
     pop/progress.c
     pop/rebuild.c
-    pop/record.c
     pop/revive.c
     pop/revive_log.c
     pop/scan.c

@@ -81,6 +81,7 @@ room(codec
     remoting/request_facts.c
     stored/checkpoint.c
     stored/message_edit.c
+    stored/pop_record.c
     stored/properties.c
     stored/queue_entry.c
     stored/record.c

@@ -5,6 +5,18 @@ room(store_tools
     check_index.c
     check_log.c
     check_queues.c
+    convert/conversion.c
+    convert/convert.c
+    convert/formats.c
+    convert/layout.c
+    convert/metadata.c
+    convert/offsets.c
+    convert/pops.c
+    convert/queues.c
+    convert/summary.c
+    convert/swap.c
+    convert/timers.c
+    convert/transactions.c
     dump.c
     inline_tasks.c
     rebuild.c
@@ -15,6 +27,7 @@ room(store_tools
     view.c
   TESTS
     batch_test.c
+    convert/convert_test.c
     matrix_test.c
     offsets_test.c
     rebuild_test.c
@@ -22,5 +35,5 @@ room(store_tools
     tools_fixture.c
     tools_test.c
     ../store/store_fixture.c
-  USES os codec store
+  USES os codec store timer
   TEST_KIT fake_tasks.c sim_fs.c)

@@ -1,5 +1,4 @@
-#include "store_tools/inline_tasks.h"
-#include "store_tools/view.h"
+#include "store_tools/rebuild.h"
 
 #include "base/log.h"
 #include "codec/stored/record.h"
@@ -28,6 +27,7 @@ struct rebuild {
     struct store *store;
     struct checkpoint checkpoint;
     int64_t confirmed;   /* The old checkpoint's offset. */
+    struct rebuild_extras extras;
 };
 
 /* --- 2: what only the old queues know --- */
@@ -74,6 +74,15 @@ static bool on_old_entry(void *ctx, const struct view_entry *e)
     return true;
 }
 
+err_t rebuild_finish_queue(struct consume_queue *q)
+{
+    err_t e = consume_queue_write(q);
+    q->next = consume_queue_max(q);
+    consume_queue_count(q);
+    consume_queue_rest(q);
+    return e;
+}
+
 static err_t take_over(struct keeping *k, const struct view_queue *old)
 {
     struct store *s = k->r->store;
@@ -89,11 +98,7 @@ static err_t take_over(struct keeping *k, const struct view_queue *old)
         memcpy(&entry, k->entries.p + at, sizeof entry);
         consume_queue_put(k->q, &entry);
     }
-    if (!e) e = consume_queue_write(k->q);
-    k->q->next = consume_queue_max(k->q);
-    consume_queue_count(k->q);
-    consume_queue_rest(k->q);
-    return e;
+    return e ? e : rebuild_finish_queue(k->q);
 }
 
 /* Offsets that were given away once must not be given away again: consumers have committed them. */
@@ -149,12 +154,14 @@ static err_t copy_deleted_topics(struct rebuild *r)
     view_path(&r->v, DELETED_TOPICS, from);
     snprintf(to, sizeof to, "%.*s/" DELETED_TOPICS, PATH_BYTES - 32, r->fresh);
     err_t e = fs_read_file(r->v.fs, from, LIMIT_BYTES, &text);
-    bool none = err_code(e) == ERR_NOT_FOUND;
-    if (!e) e = fs_replace_file(r->v.fs, to, buf_slice(&text));
+    if (err_code(e) == ERR_NOT_FOUND) {
+        err_free(e);
+        e = NULL;
+    }
+    buf_put_slice(&text, r->extras.deleted_topics);
+    if (!e && text.n) e = fs_replace_file(r->v.fs, to, buf_slice(&text));
     buf_done(&text);
-    if (!none) return e;
-    err_free(e);
-    return NULL;
+    return e;
 }
 
 /* That of the new store. */
@@ -184,12 +191,13 @@ static err_t open_over_log(struct rebuild *r)
     const struct tools_options *o = r->v.options;
     struct store_options s = {
         .root = r->fresh, .log_root = r->v.root, .log_folder = o->log_folder, .read_only_folders = o->read_only_folders,
-        .earlier_root = r->v.root, .log_file_bytes = r->v.log_bytes, .queue_file_entries = r->v.queue_entries[QUEUE_OF_SINGLES],
+        .earlier_root = r->v.queue_count ? r->v.root : NULL, .log_file_bytes = r->v.log_bytes, .queue_file_entries = r->v.queue_entries[QUEUE_OF_SINGLES],
         .batch_file_entries = r->v.queue_entries[QUEUE_OF_BATCHES],
         .sync_timeout_ms = 5000, .flush_interval_ms = 500, .queue_flush_interval_ms = 1000, .max_message_bytes = 4 << 20, .recent_percent = 40,
         .index = true, .index_slots = o->index_slots, .index_entries = o->index_entries, .progress = on_progress, .progress_ctx = r,
     };
-    return store_open(&s, r->v.fs, &r->tasks.tasks, &r->store);
+    err_t e = o->delay_levels ? delay_levels_parse(slice_text(o->delay_levels), &s.delay_levels) : NULL;
+    return e ? e : store_open(&s, r->v.fs, &r->tasks.tasks, &r->store);
 }
 
 static err_t wait_for_index(struct rebuild *r)
@@ -231,6 +239,7 @@ static err_t build(struct rebuild *r)
     if (!e) e = open_over_log(r);
     if (e) return e;
     e = keep_offsets(r);
+    if (!e && r->extras.amend) e = r->extras.amend(r->extras.ctx, r->store, &r->tasks);
     if (!e) e = wait_for_index(r);
     if (!e) note_checkpoint(r);
     err_t closing = store_close(r->store);
@@ -238,6 +247,17 @@ static err_t build(struct rebuild *r)
     if (e) err_drop(closing, "the first error tells more");
     else e = closing;
     return e ? e : fs_sync_all(r->v.fs, r->fresh);
+}
+
+err_t rebuild_aside(const struct view *v, const struct rebuild_extras *extras)
+{
+    struct rebuild r = {.v = *v, .extras = *extras};
+    inline_tasks_init(&r.tasks, v->options->now_ms);
+    view_path(v, extras->directory, r.fresh);
+    err_t e = build(&r);
+    if (!e) e = write_checkpoint(&r, &r.checkpoint);
+    inline_tasks_done(&r.tasks);
+    return e;
 }
 
 /* --- 4: into place --- */

@@ -19,6 +19,7 @@ struct tools_options {
     int64_t queue_file_entries;     /* of a store that has no queue file yet */
     int64_t batch_file_entries;     /* the same of queues of batches; 0: as many */
     int32_t index_slots, index_entries;
+    const char *delay_levels;       /* messageDelayLevel; NULL: the default */
     int64_t now_ms;                 /* new index files are named after it */
     bool json;
     FILE *out;
@@ -63,5 +64,25 @@ err_t tools_stats(const struct tools_options *o) MUST_CHECK;
 /* Consume queues and index of the commit log, as the store itself writes them; the old ones go when the new ones are in place.
  * Ends at any moment with either the old or the new of each. */
 err_t tools_rebuild(const struct tools_options *o) MUST_CHECK;
+
+struct config;
+
+typedef err_t tools_rocksdb_entry(void *ctx, struct slice key, struct slice value);
+
+struct convert_options {
+    const struct config *config; /* That with which the Java broker last ran. */
+    bool is_dry_run;
+    struct slice pop_groups;     /* Groups that never pull, separated by commas. */
+    int64_t memory_limit_bytes;  /* Of the plan. */
+    /* Reads a column family without changing a file. One that does not exist is empty. */
+    err_t (*read_rocksdb)(const char *path, const char *family, tools_rocksdb_entry *each, void *ctx);
+    /* Imports the users of the Java store `source` into the store `target`. */
+    err_t (*import_users)(void *ctx, const char *source, const char *target, bool is_dry_run);
+    void *ctx;
+};
+
+/* Replaces a stopped Java broker's RocksDB databases by the default files, and prints a summary.
+ * It can be repeated after any error. Further errors: REFUSED, NOT_SUPPORTED, CORRUPT, BODY. */
+err_t tools_convert(const struct tools_options *o, const struct convert_options *options) MUST_CHECK;
 
 #endif

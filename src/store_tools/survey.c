@@ -1,8 +1,8 @@
 /* Recognizes the format of a store directory by its file names and first bytes. */
-#include "os/saved_table.h"
-#include "store_tools/store_tools.h"
+#include "store_tools/survey.h"
 
 #include "codec/stored/record.h"
+#include "os/saved_table.h"
 #include "store/log/log_folders.h"
 
 #include <ctype.h>
@@ -56,12 +56,27 @@ static bool find(struct search *search)
     return search->found[0];
 }
 
-/* RocketMQ 5.4 and later create some databases in every store, used or not. */
+/* RocketMQ 5.4 and later create some databases in every store, used or not. A file whose size
+ * cannot be read may have data. */
 static bool is_rocksdb_data(const struct search *search, const char *name)
 {
     const char *suffix = strrchr(name, '.');
     bool is_data = suffix && (!strcmp(suffix, ".sst") || !strcmp(suffix, ".log"));
-    return is_data && size_of(search->fs, search->directory, name) > 0;
+    return is_data && size_of(search->fs, search->directory, name) != 0;
+}
+
+err_t survey_find_rocksdb_data(struct fs *fs, const char *directory, bool *out_found)
+{
+    struct search search = {fs, directory, is_rocksdb_data, ""};
+    err_t e = fs_list(fs, directory, try_name, &search);
+    if (!e) *out_found = search.found[0];
+    return e;
+}
+
+static bool is_unfinished_conversion(const struct search *search, const char *name)
+{
+    (void)search;
+    return !strcmp(name, CONVERT_OLD);
 }
 
 static bool is_dledger_log(const struct search *search, const char *name)
@@ -94,6 +109,7 @@ static const struct {
     const char *format;
 } foreign_formats[] = {
     {"", is_dledger_log, DLEDGER_FORMAT},
+    {"", is_unfinished_conversion, "an unfinished conversion from RocksDB"},
     {"/consumequeue", is_rocksdb, "consume queues in RocksDB (storeType)"},
     {"/consumequeue_rocksdb", is_rocksdb, "consume queues in RocksDB (storeType)"},
     {"/config/rdb", is_rocksdb_data, "topics and offsets in RocksDB (configManagerVersion)"},
@@ -107,10 +123,18 @@ static const struct {
     {"/config", is_tiered_metadata, TIERED_FORMAT},
 };
 
+static bool is_convertible(const char *format)
+{
+    return strstr(format, "RocksDB");
+}
+
 static err_t refuse(const char *root, const char *format, const char *path)
 {
     const char *way_out = "Keep the Java broker on this store; if that data is no longer in use, "
                           "move it out of the store";
+    if (is_convertible(format))
+        way_out = "Run 'skylark store convert DIR -c FILE' with the Java broker's configuration "
+                  "(docs/operate/rocksdb.md)";
     if (!strcmp(format, DLEDGER_FORMAT))
         way_out = "Start a group with etcdEndpoints on empty stores under a new brokerName, and "
                   "drain the DLedger group (docs/operate/migration.md)";
@@ -123,10 +147,11 @@ static err_t refuse(const char *root, const char *format, const char *path)
                    root, format, path, way_out);
 }
 
-static err_t check_names(struct fs *fs, const char *root)
+static err_t check_names(struct fs *fs, const char *root, bool converts)
 {
     for (size_t i = 0; i < sizeof foreign_formats / sizeof *foreign_formats; i++) {
         char directory[PATH_BYTES];
+        if (converts && is_convertible(foreign_formats[i].format)) continue;
         snprintf(directory, sizeof directory, "%s%s", root, foreign_formats[i].directory);
         struct search search = {fs, directory, foreign_formats[i].matches, ""};
         if (find(&search)) return refuse(root, foreign_formats[i].format, search.found);
@@ -227,14 +252,14 @@ static void sample_queue_files(void *ctx, const char *name)
     }
 }
 
-err_t tools_survey(const struct tools_options *o, struct store_survey *out)
+static err_t survey_store(const struct tools_options *o, bool converts, struct store_survey *out)
 {
     struct store_survey survey = {0};
     char queues[PATH_BYTES], users[PATH_BYTES], accounts[TABLE_PATH_BYTES];
     int sampled = 0;
     if (!join(queues, o->folder, "consumequeue") || !join(users, o->folder, "config/users"))
         return err_new(ERR_CONFIG, "the path of the store is too long: %s", o->folder);
-    err_t e = check_names(o->fs, o->folder);
+    err_t e = check_names(o->fs, o->folder, converts);
     if (!e) e = survey_log(o, &survey);
     if (e) return e;
     struct queue_walk walk = {o->fs, queues, 0, &sampled, &survey.queue_file_bytes};
@@ -242,8 +267,20 @@ err_t tools_survey(const struct tools_options *o, struct store_survey *out)
     survey.has_checkpoint = size_of(o->fs, o->folder, "checkpoint") > 0;
     survey.was_killed = size_of(o->fs, o->folder, "abort") >= 0;
     saved_table_path(TABLE_ACCOUNTS, "config", accounts);
-    survey.has_rocksdb_users = size_of(o->fs, o->folder, accounts) < 0 &&
-                               find(&(struct search){o->fs, users, is_rocksdb_data, ""});
+    if (size_of(o->fs, o->folder, accounts) < 0)
+        e = survey_find_rocksdb_data(o->fs, users, &survey.has_rocksdb_users);
+    if (e && converts) return e;
+    err_drop(e, "a broker does not read that directory");
     *out = survey;
     return NULL;
+}
+
+err_t tools_survey(const struct tools_options *o, struct store_survey *out)
+{
+    return survey_store(o, false, out);
+}
+
+err_t survey_for_conversion(const struct tools_options *o, struct store_survey *out)
+{
+    return survey_store(o, true, out);
 }

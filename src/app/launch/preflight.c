@@ -26,11 +26,26 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+/* Without the key, the broker would miss what the Java broker has kept in RocksDB. */
+static err_t advise_conversion(struct slice key, err_t e)
+{
+    const char *accepted;
+    const char *why = config_restriction(CONFIG_BROKER, key, &accepted);
+    if (!why || !strstr(why, "RocksDB")) return e;
+    err_t advice = err_new(err_code(e),
+                           "%s. If a Java broker has run with it, first run 'skylark store "
+                           "convert' with the unchanged configuration",
+                           err_text(e));
+    err_free(e);
+    return advice;
+}
+
 static void add_verdict(void *ctx, struct slice key, err_t e)
 {
     struct launch *l = ctx;
     char name[128];
     if (!e) return;
+    e = advise_conversion(key, e);
     snprintf(name, sizeof name, "%.*s", SLICE_ARG(key));
     const struct setting *given = settings_find(&l->settings, name);
     findings_error(&l->findings, given && given->origin ? err_in(e, "%s", given->origin) : e);

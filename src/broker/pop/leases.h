@@ -10,7 +10,7 @@
 
 #include "base/list.h"
 #include "base/map.h"
-#include "broker/pop/record.h"
+#include "codec/stored/pop_record.h"
 
 struct revive_mark;
 struct revival;

@@ -1,4 +1,4 @@
-/* record.h - what pop writes into the revive topic: check points (messages of one queue that were handed out) and acknowledgements.
+/* pop_record.h - what pop writes into the revive topic: check points (messages of one queue that were handed out) and acknowledgements.
  * Shape    JSON bodies as the original's, told apart by their tag: "ck", "ack", "bAck"; timer messages, so that they come to the revive topic
  *          when the invisible time is over
  * Marks    check points of no message are our own, and nothing to the original: a queue's group goes on elsewhere (a reset), or, without
@@ -6,8 +6,8 @@
  * Facts    docs/internals/protocol/pop.md 3.1
  * Owns     nothing: what is read borrows from the body or lies in the arena
  * Threads  any */
-#ifndef SKYLARK_BROKER_POP_RECORD_H
-#define SKYLARK_BROKER_POP_RECORD_H
+#ifndef SKYLARK_CODEC_POP_RECORD_H
+#define SKYLARK_CODEC_POP_RECORD_H
 
 #include "base/json.h"
 

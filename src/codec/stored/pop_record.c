@@ -1,4 +1,4 @@
-#include "broker/pop/record.h"
+#include "codec/stored/pop_record.h"
 
 enum pop_record_kind pop_record_kind_of(struct slice tag)
 {
