@@ -13,8 +13,8 @@ DATA ?= ./data
 PORT_SHIFT ?= 0
 BUILD ?= build/plain
 PREFIX ?= /usr/local
-# tools/install puts a Go there if that of the system is too old for the tests.
-export PATH := $(CURDIR)/build/go/bin:$(PATH)
+# tools/install puts helm there, and a Go if that of the system is too old for the tests.
+export PATH := $(CURDIR)/build/go/bin:$(CURDIR)/build/helm/bin:$(PATH)
 
 run: configure-release
 	cmake --build build/release --target skylark
