@@ -75,6 +75,8 @@ services:
 
   proxy:
     <<: *skylark
+    # By this name, the name servers know that a new container replaces the former one.
+    hostname: proxy
     healthcheck: *health
     depends_on: [namesrv-1, namesrv-2]
     entrypoint: [skylark, proxy, --data, /var/lib/skylark]
@@ -82,8 +84,10 @@ services:
       - --set=metricsExporterType=PROM
       - --set=remotingAccessAddr=127.0.0.1
     ports: ["127.0.0.1:8080:8080", "127.0.0.1:8081:8081"]
+    volumes: [proxy:/var/lib/skylark]
 
 configs:
+  # Compose mounts this file with its mode, so user 10001 must be able to read it.
   broker:
     file: broker.conf
 
@@ -91,6 +95,7 @@ volumes:
   etcd:
   namesrv-1:
   namesrv-2:
+  proxy:
   replica-1:
   replica-2:
   replica-3:
