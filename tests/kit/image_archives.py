@@ -41,7 +41,7 @@ def from_tree(tree: Path, name: str, archive: Path, config: dict[str, Any] | Non
 def skylark(binary: Path, name: str, archive: Path, target: str | None = None) -> Path:
     """Writes a target of the Containerfile, with `binary` in place of its first stage."""
     with tempfile.TemporaryDirectory() as directory:
-        image = container.Image(binary, directory, target)
+        image = container.Image(binary, Path(directory), target)
         return from_tree(image.root, name, archive, image.config)
 
 
