@@ -68,7 +68,10 @@ void route_answer(struct namesrv *ns, struct call *call)
 {
     struct route_header h;
     err_t e = header_decode(&route_kind, call->frame, &h);
-    if (!e && !is_ready(ns)) e = err_new(ERR_REFUSED, "name server not ready");
+    if (!e && !is_ready(ns)) {
+        held_routes_refuse(ns, call);
+        return;
+    }
     if (e) {
         call_fail(call, e);
         return;

@@ -28,7 +28,7 @@ struct held_route {
 /* To stock clients the name server must look down. After a refusal, a Java client would stay with
  * it, and a producer without a route would build one from another name server's default topic.
  * A Java broker gets the refusal, because its registration would end with the connection. */
-static void refuse_early(struct namesrv *ns, struct call *call)
+void held_routes_refuse(struct namesrv *ns, struct call *call)
 {
     bool is_stock = call->language != LANGUAGE_OTHER;
     if (is_stock && !route_table_has_conn(ns->routes, rpc_conn_id(call->conn)))
@@ -41,7 +41,7 @@ static void answer(struct namesrv *ns, struct held_route *held)
     list_remove(&held->node);
     ns->held.count--;
     if (startup_is_waiting(ns->startup))
-        refuse_early(ns, held->call);
+        held_routes_refuse(ns, held->call);
     else if (held->call->code == REQUEST_GET_ROUTEINFO_BY_TOPIC)
         route_answer(ns, held->call);
     else
@@ -128,7 +128,7 @@ static bool needs_all_brokers(int32_t code)
 bool held_routes_take_early(struct namesrv *ns, struct call *call)
 {
     if (!startup_is_waiting(ns->startup) || !needs_all_brokers(call->code)) return false;
-    if (!hold(ns, call, call->begun_ms + STARTUP_WAIT_MS, true)) refuse_early(ns, call);
+    if (!hold(ns, call, call->begun_ms + STARTUP_WAIT_MS, true)) held_routes_refuse(ns, call);
     return true;
 }
 

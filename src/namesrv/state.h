@@ -74,6 +74,8 @@ void held_routes_done(struct namesrv *ns);
 bool held_routes_take(struct namesrv *ns, struct call *call);
 /* Holds or refuses a request whose answer may be partial after the start. Returns whether it did. */
 bool held_routes_take_early(struct namesrv *ns, struct call *call);
+/* Refuses a request during the start. A stock client is disconnected, so that it asks another name server. */
+void held_routes_refuse(struct namesrv *ns, struct call *call);
 /* Has the held requests checked in the next turn, once for all registrations of this one. */
 void held_routes_check_soon(struct namesrv *ns);
 
