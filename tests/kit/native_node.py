@@ -24,9 +24,7 @@ from kit import container, control_plane, isolation, skylark
 from kit.node import run
 
 GATEWAY = "198.18.0.1"
-CONTROLLERS = (
-    "statefulset,disruption,job,garbagecollector,serviceaccount,root-ca-cert-publisher"
-)
+CONTROLLERS = "statefulset,disruption,job,garbagecollector,serviceaccount,root-ca-cert-publisher"
 Json = dict[str, Any]
 
 
@@ -53,13 +51,9 @@ class Pod:
 
     def passes_probe(self) -> bool:
         probe = self.container.get("readinessProbe")
-        if not probe or time.monotonic() < self.started + probe.get(
-            "initialDelaySeconds", 0
-        ):
+        if not probe or time.monotonic() < self.started + probe.get("initialDelaySeconds", 0):
             return not probe
-        connection = http.client.HTTPConnection(
-            self.address, probe["httpGet"]["port"], timeout=1
-        )
+        connection = http.client.HTTPConnection(self.address, probe["httpGet"]["port"], timeout=1)
         with (
             contextlib.suppress(OSError, http.client.HTTPException),
             contextlib.closing(connection),
@@ -151,9 +145,7 @@ class NativeNode:
                 if manifest["metadata"]["name"] not in self.pods:
                     self.admit(Pod(manifest, next(self.numbers)))
             for manifest in listed:
-                self.reconcile(
-                    self.pods[manifest["metadata"]["name"]], manifest["metadata"]
-                )
+                self.reconcile(self.pods[manifest["metadata"]["name"]], manifest["metadata"])
 
     def admit(self, pod: Pod) -> None:
         self.pods[pod.name] = pod
@@ -183,27 +175,19 @@ class NativeNode:
                 self.start(pod)
         identity = {"uid": metadata["uid"]}
         if (status := pod.read_status()) != pod.reported:
-            self.plane.request(
-                "PATCH", f"{path}/status", {"metadata": identity, "status": status}
-            )
+            self.plane.request("PATCH", f"{path}/status", {"metadata": identity, "status": status})
             pod.reported = status
         if pod.kill_at and not pod.runs():
-            self.plane.request(
-                "DELETE", path, {"gracePeriodSeconds": 0, "preconditions": identity}
-            )
+            self.plane.request("DELETE", path, {"gracePeriodSeconds": 0, "preconditions": identity})
 
     def read_entries(self, kind: str, reference: Json) -> dict[str, str]:
         path = f"{self.api}/{kind.lower()}s/{reference.get('secretName') or reference['name']}"
         status, reply = self.plane.request("GET", path)
         entries = (
-            json.loads(reply)["data"]
-            if status == 200 or not reference.get("optional")
-            else {}
+            json.loads(reply)["data"] if status == 200 or not reference.get("optional") else {}
         )
         if kind == "secret":
-            entries = {
-                key: base64.b64decode(text).decode() for key, text in entries.items()
-            }
+            entries = {key: base64.b64decode(text).decode() for key, text in entries.items()}
         return {
             item["path"]: entries[item["key"]] for item in reference.get("items", [])
         } or entries
@@ -217,9 +201,7 @@ class NativeNode:
         for item in pod.container.get("env", []):
             kind, source = next(iter(item.get("valueFrom", {"": {}}).items()))
             if not kind.endswith("KeyRef"):
-                env[item["name"]] = (
-                    pod.name if kind else expand(item.get("value", ""), env)
-                )
+                env[item["name"]] = pod.name if kind else expand(item.get("value", ""), env)
                 continue
             entries = self.read_entries(kind.removesuffix("KeyRef"), source)
             if source["key"] in entries or not source.get("optional"):
@@ -233,13 +215,9 @@ class NativeNode:
         directory.chmod(0o777)
         for source in volume.get("projected", {}).get("sources", [volume]):
             if "serviceAccountToken" in source:
-                path = (
-                    f"{self.api}/serviceaccounts/{pod.spec['serviceAccountName']}/token"
-                )
+                path = f"{self.api}/serviceaccounts/{pod.spec['serviceAccountName']}/token"
                 reply = json.loads(self.plane.request("POST", path, {"spec": {}})[1])
-                (directory / "token").write_text(
-                    reply["spec"] and reply["status"]["token"]
-                )
+                (directory / "token").write_text(reply["spec"] and reply["status"]["token"])
             for kind in source.keys() & {"configMap", "secret"}:
                 for name, text in self.read_entries(kind, source[kind]).items():
                     (directory / name).write_text(text)
@@ -253,8 +231,7 @@ class NativeNode:
             for mount in pod.container["volumeMounts"]
         }
         mounts |= {
-            path: Path(path)
-            for path in ("/proc", "/etc/hosts", "/dev/null", "/dev/urandom")
+            path: Path(path) for path in ("/proc", "/etc/hosts", "/dev/null", "/dev/urandom")
         }
         link = f"pod{next(self.numbers)}"
         mac = f"02:00:00:01:{pod.number // 256:02x}:{pod.number % 256:02x}"
@@ -266,17 +243,13 @@ class NativeNode:
         ]
         for path, source in mounts.items():
             target = root / path[1:]
-            (target if source.is_dir() else target.parent).mkdir(
-                parents=True, exist_ok=True
-            )
+            (target if source.is_dir() else target.parent).mkdir(parents=True, exist_ok=True)
             target.touch()
             script.append(f"mount --bind {source} {target}")
         words = shlex.join(expand(word, env) for word in pod.container["command"])
         user = pod.spec["securityContext"]["runAsUser"]
         script.append(f"exec chroot --userspec={user}:{user} {root} {words}")
-        with self.log(pod.metadata["labels"].get("job-name", pod.name)).open(
-            "ab"
-        ) as log:
+        with self.log(pod.metadata["labels"].get("job-name", pod.name)).open("ab") as log:
             command = [
                 "setsid",
                 "unshare",
@@ -299,13 +272,9 @@ class NativeNode:
         """Waits for that many pods of StatefulSets, all of them ready."""
 
         def readiness() -> list[bool]:
-            return [
-                p.is_ready for p in list(self.pods.values()) if "subdomain" in p.spec
-            ]
+            return [p.is_ready for p in list(self.pods.values()) if "subdomain" in p.spec]
 
-        skylark.wait_for(
-            f"{count} ready pods", lambda: readiness() == [True] * count, 120, 0.2
-        )
+        skylark.wait_for(f"{count} ready pods", lambda: readiness() == [True] * count, 120, 0.2)
 
 
 def expand(text: str, env: dict[str, str]) -> str:
