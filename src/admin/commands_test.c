@@ -95,6 +95,7 @@ static const struct row rows[] = {
     {"message story T KEY1", BROKER, REQUEST_GET_CONSUME_STATS, "consumerGroup", "G", "messages before it: 5"},
     {"timer show --topic T", BROKER, REQUEST_GET_WAITING_MESSAGES, "topic", "T", "T      LATER"},
     {"audit list --limit 3", BROKER, REQUEST_GET_AUDIT_ENTRIES, "maxNum", "3", "alice"},
+    {"message send T hello", BROKER, REQUEST_SEND_MESSAGE_V2, "n", "a", "SEND_OK"},
     {"message resend T KEY1", BROKER, REQUEST_SEND_MESSAGE_V2, "b", "T", "SEND_OK"},
     {"queryMsgById -t T -i 0A0000020000000100000000000000FF", BROKER, REQUEST_VIEW_MESSAGE_BY_ID, "offset", "255", "offsetId         0A0000020000000100000000000000FF"},
     {"queryMsgByKey -t T -k k1 -m 3", BROKER, REQUEST_QUERY_MESSAGE, "maxNum", "3", "KEY1"},

@@ -35,6 +35,7 @@ struct slice message_ask_send(struct job *j, const struct admin_broker *b, const
                               .default_topic_queue_nums = QUEUES_DEFAULT, .queue_id = s->queue_id, .born_timestamp = j->now_ms,
                               .reconsume_times = s->reconsume_times, .sys_flag = s->sys_flag};
     h->properties = job_copy(j, buf_slice(&properties));
+    h->bname = b->name; /* A proxy chooses the broker by it. */
     header_set(h, send, reconsume_times);
     header_state_layout(h, send, s->layout_version);
     buf_done(&properties);
