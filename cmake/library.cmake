@@ -23,7 +23,10 @@ target_include_directories(client_quiet PRIVATE ${PROJECT_SOURCE_DIR}/src)
 set_target_properties(client_quiet PROPERTIES POSITION_INDEPENDENT_CODE ON)
 if(SKYLARK_LTO)
   # The modules hold the compiler's intermediate code, which no other compiler can link.
-  set(TO_MACHINE_CODE -O2 -g -fPIC ${CMAKE_C_COMPILE_OPTIONS_IPO} $<$<C_COMPILER_ID:GNU>:-flinker-output=nolto-rel>)
+  set(TO_MACHINE_CODE -O2 -g -fPIC ${CMAKE_C_COMPILE_OPTIONS_IPO})
+  if(CMAKE_C_COMPILER_ID STREQUAL GNU)
+    list(APPEND TO_MACHINE_CODE -flinker-output=nolto-rel)
+  endif()
 endif()
 add_custom_command(OUTPUT ${STATIC_LIBRARY}
   COMMAND ${CMAKE_COMMAND} -E make_directory ${PROJECT_BINARY_DIR}/lib
