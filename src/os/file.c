@@ -231,6 +231,16 @@ static uint64_t real_which_in_memory(struct fs *fs, const struct slice *parts, s
     return found;
 }
 
+/* qemu-user accepts any advice, even an invalid one, and reads nothing. A reader would fetch the same pages for ever. */
+static int populate(void *from, size_t n)
+{
+    static _Thread_local bool follows_advice;
+    follows_advice = follows_advice || madvise(from, 0, -1) != 0;
+    if (follows_advice) return madvise(from, n, MADV_POPULATE_READ);
+    errno = EINVAL;
+    return -1;
+}
+
 /* First all of it is asked for, so that the disk can read it in one go; then what is needed is waited for. */
 static err_t real_fetch(struct fs *fs, const uint8_t *p, size_t n, size_t ahead)
 {
@@ -238,11 +248,11 @@ static err_t real_fetch(struct fs *fs, const uint8_t *p, size_t n, size_t ahead)
     uint8_t *from = (uint8_t *)p - before;
     (void)fs;
     (void)madvise(from, before + n + ahead, MADV_WILLNEED);   /* advice: what counts is told below */
-    while (n && madvise(from, before + n, MADV_POPULATE_READ)) {
+    while (n && populate(from, before + n)) {
         if (errno == EINTR) continue;
         if (errno == ENOMEM || errno == EAGAIN) return err_new(ERR_NOT_IN_MEMORY, "read a mapped file: %s", strerror(errno));
         if (errno != EINVAL) return err_new(ERR_IO, "read a mapped file: %s", strerror(errno == EFAULT ? EIO : errno));
-        for (size_t i = 0; i < before + n; i += page_bytes()) (void)*(volatile uint8_t *)(from + i);   /* a kernel before 5.14 */
+        for (size_t i = 0; i < before + n; i += page_bytes()) (void)*(volatile uint8_t *)(from + i);   /* a kernel before 5.14, or qemu */
         break;
     }
     return NULL;
