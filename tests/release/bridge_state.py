@@ -63,7 +63,7 @@ def write(binary, directory):
     send(node, "a2", "b2")
     time.sleep(15)  # Offsets and acknowledgements are saved at intervals.
     expected = {"settings": settings, "definitions": definitions(node)}
-    node.process.kill()
+    contents.end_writers(node.process)
     return expected | {"webhook": re.search(r'/api/v1/topics/[^"]*', created)[0]}
 
 

@@ -2,15 +2,17 @@
 
 import hashlib
 import json
+import os
 import pathlib
 import struct
 import time
 
-from kit import remoting
+from kit import remoting, skylark
 from kit.etcd_server import Etcd
 from kit.node import Node, run
 
-FIXTURES = pathlib.Path(__file__).resolve().parents[1] / "fixtures/release"
+COMMITTED = pathlib.Path(__file__).resolve().parents[1] / "fixtures/release"
+FIXTURES = pathlib.Path(os.environ.get("RELEASE_FIXTURES", COMMITTED))
 QUERY_MESSAGE, QUERY_OFFSET, UPDATE_OFFSET, SEND_BACK, END_TRANSACTION = 12, 14, 15, 36, 37
 SEND_BATCH, POP, ACK = 320, 200050, 200051
 PULL_NOT_FOUND, POP_NOT_FOUND = 19, 210
@@ -31,6 +33,15 @@ def expect_subset(expected, found, path):
             expect_subset(value, found[i], f"{path}[{i}]")
     else:
         assert expected == found, f"{path}: {found!r}, not {expected!r}"
+
+
+def end_writers(*processes: skylark.Process) -> None:
+    """Kills them, or with FIXTURE_END=stopped stops them cleanly."""
+    for process in processes:
+        if os.environ.get("FIXTURE_END") == "stopped":
+            assert process.stop(), process.log
+        else:
+            process.kill()
 
 
 def unpack(fixture: pathlib.Path, directory: pathlib.Path) -> dict:

@@ -75,7 +75,7 @@ def write(binary, directory):
     new_ids, new_clients = write_part(node, port, "journal")
     expected = {"settings": SETTINGS, "ids": {"checkpoint": old_ids, "journal": new_ids}}
     expected["records"] = contents.read_queue(node, "dev", 0)
-    node.process.kill()
+    contents.end_writers(node.process)
     for client in old_clients + new_clients:
         client.close()
     return expected

@@ -71,7 +71,7 @@ def write(binary: Path, directory: Path) -> dict:
     time.sleep(8)  # The timers roll, and the reader gets into the first page.
     assert any(b"TIMER_ROLL_TIMES" in f.read_bytes() for f in site.store("a").glob("commitlog/0*"))
     expected = {"commit": commit, "quotas": site.admin("quota", "list")}
-    skylark.end_all()
+    contents.end_writers(*skylark.started)
     return expected
 
 
