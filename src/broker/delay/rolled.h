@@ -14,6 +14,7 @@ struct rolled {
     bool is_needed;    /* The rebuild has met a message that may have rolled. */
     int64_t next;      /* the queue offset up to which copies were looked for */
     struct map copies; /* digest of the earlier message -> size_t, the number of its copies */
+    struct map newest; /* digest -> int64_t, the log offset of its newest hourly copy */
 };
 
 /* Notes a record of the timer topic, if it is a copy. */
@@ -21,6 +22,11 @@ void rolled_note(struct rolled *rolled, struct slice record);
 
 /* Returns whether a copy of this record was noted. Each copy counts once. */
 bool rolled_take(struct rolled *rolled, struct slice record);
+
+/* Java's RocksDB timers copy each message that is due an hour or more ahead, every hour. These
+ * copies have TIMER_ROLL_LABEL and no count. Returns whether a later one of this record was noted.
+ */
+bool rolled_has_hourly_copy(const struct rolled *rolled, struct slice record);
 
 /* Releases the copies, and leaves `rolled` zeroed. */
 void rolled_done(struct rolled *rolled);

@@ -118,11 +118,25 @@ static void place(struct timed *t, const struct timed_message *m, const struct s
     timed_deliver_now(t, &u, entry->queue_offset);
 }
 
+static bool is_rebuilt(const struct timed *t, int64_t queue_offset)
+{
+    return t->lost || (t->rebuild_until && queue_offset < t->known_until);
+}
+
+/* An ordinary failover does not search the timer topic: there only a copy starts the search. */
+static bool may_have_hourly_copy(const struct timed *t, const struct timed_message *m, struct slice record, int64_t queue_offset)
+{
+    enum { HOUR_MS = 3600000 };
+    struct message stored;
+    if (!is_rebuilt(t, queue_offset) || clamped_minus(m->out_ms, m->store_ms) < HOUR_MS || was_delivered(t, m, queue_offset)) return false;
+    if (!knows_slots(t)) return true;
+    return record_read(record, &stored) == RECORD_WHOLE && properties_get(stored.properties, SLICE("TIMER_ROLL_LABEL")).n;
+}
+
 static bool may_have_rolled(const struct timed *t, const struct timed_message *m, int64_t queue_offset)
 {
-    bool is_rebuilt = t->lost || (t->rebuild_until && queue_offset < t->known_until);
     int32_t flags = 0;
-    if (!is_rebuilt || knows_slots(t) || was_delivered(t, m, queue_offset)) return false;
+    if (!is_rebuilt(t, queue_offset) || knows_slots(t) || was_delivered(t, m, queue_offset)) return false;
     stored_slot(t, m, &flags);
     int64_t earliest_ms = timed_full_tick(t, m->store_ms) + t->roll_ticks / 2 * t->tick_ms;
     return flags & TIMER_ROLLS && earliest_ms <= tasks_wall_ms(t->broker->tasks);
@@ -177,10 +191,10 @@ static bool look_at(struct timed *t, const struct store_entry *entry)
     if (why && !expired)
         log_error("timer.not_delivered queue_offset=%" PRId64 " log_offset=%" PRId64 " text=\"%s\"", entry->queue_offset, entry->log_offset, why);
     bool is_doubtful = !why && may_have_rolled(t, &m, entry->queue_offset);
-    if (is_doubtful && !t->rolled.is_needed)
+    if (!why && !t->rolled.is_needed && (is_doubtful || may_have_hourly_copy(t, &m, record.bytes, entry->queue_offset)))
         t->rolled = (struct rolled){.is_needed = true, .next = entry->queue_offset + 1};
-    if (!why && !seeks_copies(t) && !(is_doubtful && rolled_take(&t->rolled, record.bytes)) &&
-        !timed_has_moved(b, record.bytes))
+    if (!why && !seeks_copies(t) && !rolled_has_hourly_copy(&t->rolled, record.bytes) &&
+        !(is_doubtful && rolled_take(&t->rolled, record.bytes)) && !timed_has_moved(b, record.bytes))
         place(t, &m, entry);
     if (!e) pin_release(&record);
     err_free(e);

@@ -497,6 +497,30 @@ TEST(timer, a_recall_cancels_a_later_copy_in_the_form_that_java_rolls)
     flow_stop(f);
 }
 
+TEST(timer, a_rebuilt_wheel_keeps_one_of_the_hourly_copies_of_java)
+{
+    enum { AHEAD_MS = 3700000 };
+    struct flow *f = flow_start(NULL);
+    flow_make_topic(f, "T", 1);
+    int64_t due = wall_ms(f) + AHEAD_MS;
+    send_at(f, "T", "UNIQ_KEY=U;", due, "copied");
+    send_at(f, "T", "UNIQ_KEY=U;", due, "not copied");
+    for (int i = 0; i < 3; i++) {
+        send_at(f, "T", "UNIQ_KEY=U;TIMER_ROLL_LABEL=R;", due, "copied");
+        send_at(f, "T", "UNIQ_KEY=V;TIMER_ROLL_LABEL=R;", due, "its original has expired");
+    }
+    sim_run_for(f->sim, 3000);
+    flow_free_broker(f);
+    EXPECT_OK(fs_remove(sim_fs_disk(f->disk), "/store/timerwheel"));
+    flow_restart(f);
+    for (int ms = 0; ms < AHEAD_MS; ms += 50000) {
+        EXPECT_EQ(max_of(f, "T"), 0);
+        sim_run_for(f->sim, 50000);
+    }
+    EXPECT_EQ(max_of(f, "T"), 3);
+    flow_stop(f);
+}
+
 static void handle_of(const char *topic, const char *broker, int64_t time_ms, struct buf *out)
 {
     char time[24];
