@@ -24,6 +24,7 @@ struct half {
     int32_t checks;          /* how often its producer was asked */
     bool sure;               /* an earlier run of a server cannot have ended it unnoticed */
     bool busy;               /* something is under way with it */
+    bool is_java_copy;       /* a Java broker put it back, so first_offset is not that of the message that was sent */
     struct pool_claim claim;
     struct list late;        /* the owner's: who waits until it is not */
 };

@@ -68,7 +68,7 @@ static void take_half(struct transactions *t, const struct message *m)
     struct half copy = {
         .first_offset = facts.first_offset, .queue_offset = m->queue_offset, .log_offset = m->log_offset, .born_ms = m->born_ms,
         .immunity_ms = half_immunity_ms(&facts), .checks = facts.checks,
-        .first_store_ms = facts.first_store_ms,
+        .first_store_ms = facts.first_store_ms, .is_java_copy = facts.checks && facts.first_offset == m->queue_offset,
         .topic = facts.topic, .group_hash = map_hash(facts.group),
         .sure = m->queue_offset >= t->inherited_end || !facts.unique_key.n || !t->broker->cfg->store.index,
     };
@@ -330,10 +330,26 @@ static void lookup_free(struct lookup *l)
     free(l);
 }
 
+/* Java's copy of a half message does not name the earlier one, which then only seems to have ended. */
+static bool may_be_open_as_copy(const struct lookup *l)
+{
+    if (l->name >= l->t->inherited_end) return false;
+    LIST_EACH(&l->t->halves.open, node) {
+        const struct half *half = LIST_OWNER(node, struct half, node);
+        if (half->is_java_copy && half->first_offset > l->name && half->born_ms == l->born_ms && slice_eq(half->topic, l->topic)) return true;
+    }
+    return false;
+}
+
 static void looked_up(struct lookup *l, bool ended)
 {
     struct transactions *t = l->t;
     enum outcome found = l->place == GIVEN_UP ? OUTCOME_GIVEN_UP : OUTCOME_COMMITTED;
+    if (l->call && !ended && may_be_open_as_copy(l)) {
+        call_fail(l->call, err_new(ERR_REFUSED, "the transaction may still be open as a copy that a Java broker stored; "
+                                                "a transaction check will then ask the producer for the outcome"));
+        return;
+    }
     if (l->call) {
         answer_when_stored(t, l->call, l->name, ended ? found : OUTCOME_ROLLED_BACK, l->commits);
         return;
