@@ -78,6 +78,10 @@ useTLS=true
 {{- end }}
 {{- if eq $role "broker" }}
 brokerIP1=$(POD_NAME).{{ include "skylark.domain" . }}
+{{- /* The Job drains no shards, and the chart cannot see this key in a Secret or a request. */}}
+{{- if hasPrefix "broker-" (index . 1) }}
+shards=1
+{{- end }}
 {{- include "skylark.bucketOptions" $values.bucket }}
 {{- else if eq $role "proxy" }}
 remotingListenPort={{ include "skylark.remotingPort" $root }}
