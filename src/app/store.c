@@ -128,7 +128,7 @@ static const char convert_help[] =
     "  -c, --config FILE     The broker.conf that the Java broker last ran with (required).\n"
     "      --dry-run         Check the store and print the summary, but change nothing.\n"
     "      --pop-group NAME  This group only pops, so it resumes after its last pop. A group\n"
-    "                        that pulls would skip uncommitted messages. May be repeated.\n"
+    "                        that pulls or was reset would skip messages. May be repeated.\n"
     "      --commitlog DIR   Commit log directory, if outside the store (storePathCommitLog).\n"
     "      --set KEY=VALUE   Set one broker configuration key.\n"
     "      --json            Print JSON.\n"

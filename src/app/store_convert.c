@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "os/process.h"
 
+#include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -35,15 +36,30 @@ static err_t import_users(void *ctx, const char *source, const char *target, boo
                   : NULL;
 }
 
+/* The broker could not write root's files, and root would follow the owner's links. */
+static err_t check_owner(const char *directory, const char *below)
+{
+    char path[PATH_MAX];
+    struct stat info;
+    snprintf(path, sizeof path, "%s%s", directory, below);
+    if (stat(path, &info) || info.st_uid == geteuid()) return NULL;
+    if (!geteuid())
+        return err_new(ERR_REFUSED,
+                       "%s belongs to user %u: run the command as that user, not as root", path,
+                       (unsigned)info.st_uid);
+    fprintf(stderr,
+            "skylark store convert: %s belongs to another user; give the broker's user the "
+            "converted store with chown -R\n",
+            path);
+    return NULL;
+}
+
 err_t store_convert(const struct tools_options *tools, struct convert_options options)
 {
     struct user_report report = {tools->json ? stderr : tools->out, options.is_dry_run};
-    struct stat directory;
-    if (!stat(tools->folder, &directory) && directory.st_uid != geteuid())
-        fprintf(stderr,
-                "skylark store convert: %s belongs to another user; give the broker's user the "
-                "converted store with chown -R\n",
-                tools->folder);
+    err_t e = check_owner(tools->folder, "");
+    if (!e) e = check_owner(tools->folder, "/store");
+    if (e) return e;
     options.memory_limit_bytes = machine_memory_bytes() / 2;
     options.read_rocksdb = rocksdb_read;
     options.import_users = import_users;

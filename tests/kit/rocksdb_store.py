@@ -235,7 +235,8 @@ def unpack(directory: pathlib.Path, name: str) -> pathlib.Path:
 def command(binary: pathlib.Path, store: pathlib.Path, layout: str, *options: str) -> list:
     conf = store.with_suffix(".conf")
     conf.write_text("\n".join(COMMON + LAYOUTS[layout]))
-    return [binary, "store", "convert", store, "-c", conf, "--pop-group", "finished", *options]
+    groups = ["--pop-group", "finished", "--pop-group", "stopped"]
+    return [binary, "store", "convert", store, "-c", conf, *groups, *options]
 
 
 def convert(binary: pathlib.Path, store: pathlib.Path, layout: str, *options: str) -> dict:

@@ -75,6 +75,7 @@ static void begin(const char *settings)
     EXPECT_OK(config_load(&config, slice_text(settings), "test"));
     options = (struct convert_options){
         .config = &config, .memory_limit_bytes = 1 << 20, .read_rocksdb = read_database};
+    options.pop_groups = SLICE("g");
     append(TIMER_TOPIC, TIMER("a", ""));
     put("/store/rocksdbstore", "timer", SLICE("timeline_checkpoint"), SLICE("\0\0\0\0\0\0\0\1"));
     put_pop(POP(3));
@@ -215,8 +216,16 @@ TEST(convert, moves_no_offset_past_a_message_that_may_be_unconsumed)
     begin("enablePopBufferMerge=true");
     expect_offset("0:2\n", "\"pops\":0");
     begin(""); /* The group has changed to pulling. */
+    options.pop_groups = SLICE("");
     put_offsets("{'offsetTable':{'TopicA@g':{0:5}},'pullOffsetTable':{'TopicA@g':{0:9}}}");
     expect_offset("0:5\n", "\"pops\":1");
+    begin(""); /* It has pulled from where its last pop began. */
+    options.pop_groups = SLICE("");
+    expect_offset("0:2\n", "\"pops\":0");
+    begin(""); /* The group was reset to just before a message in flight. */
+    options.pop_groups = SLICE("");
+    put_offsets("{'offsetTable':{'TopicA@g':{0:0}}}");
+    expect_offset("0:0\n", "\"pops\":0");
     begin(""); /* The group was reset. */
     put_pop(POP(1000));
     expect_offset("0:9\n", "\"pops\":1");

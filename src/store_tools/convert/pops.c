@@ -1,7 +1,8 @@
 /* Turns each unacknowledged pop into a checkpoint in the commit log, which both brokers read.
  *
- * With RocksDB, Java commits the offset at which a pop begins. Here the offset moves past the last
- * pop, as far as the store proves that it was one: a group that pulls must not skip a message. */
+ * With RocksDB, Java commits the offset at which a pop begins. The store cannot tell that offset
+ * from one that was reset, or committed by a pull. So only named groups move past their last pop.
+ */
 #include "store_tools/convert/conversion.h"
 
 #include "codec/bytes/java_hash.h"
@@ -69,10 +70,9 @@ static bool is_pop_group(const struct conversion *c, struct slice group)
     return false;
 }
 
-static void pass_last_pop(struct consumer_offset *o, bool is_named)
+static void pass_last_pop(struct consumer_offset *o)
 {
-    bool is_proven = o->last_pop_end && is_within_one_pop(o->committed, o->pulled);
-    if (o->committed >= 0 && o->pulled > o->committed && (is_named || is_proven))
+    if (o->committed >= 0 && o->pulled > o->committed)
         o->committed = o->pulled;
     else if (o->last_pop_end && o->pulled < 0)
         o->committed = o->last_pop_end;
@@ -92,15 +92,16 @@ static void settle_offsets(struct conversion *c)
         bool repeats = false;
         slice_split(&group, '@', &topic);
         for (struct consumer_offset *o = row->queues; o < row->queues + row->count; o++) {
-            if (is_complete) pass_last_pop(o, is_pop_group(c, group));
+            if (is_complete && is_pop_group(c, group)) pass_last_pop(o);
             has_pulled |= o->pulled >= 0;
-            repeats |= is_complete && o->committed >= 0 && o->pulled > o->committed;
+            repeats |= is_complete && o->committed >= 0 &&
+                       (o->pulled < 0 ? o->last_pop_end : o->pulled) > o->committed;
             if (o->committed < 0) o->committed = o->first_in_flight;
         }
         if (repeats && noted_count++ < NOTED_GROUPS_MAX)
             buf_printf(&c->notes,
-                       "Group %.*s gets its last messages of %.*s again. If it only pops, "
-                       "--pop-group prevents that.\n",
+                       "Group %.*s gets its last messages of %.*s again. If it only pops, and was "
+                       "not reset since, --pop-group prevents that.\n",
                        SLICE_ARG(group), SLICE_ARG(topic));
     }
     if (!has_pulled)

@@ -77,6 +77,15 @@ static void apply(struct steps *s, err_t (*operation)(struct fs *, const char *)
     if (!s->error) s->error = operation(s->c->v.fs, path);
 }
 
+/* fs_remove_tree() alone would empty the target of a symbolic link. */
+static err_t remove_entry(struct fs *fs, const char *path)
+{
+    err_t e = fs_remove(fs, path);
+    if (!e) return NULL;
+    err_drop(e, "it is absent, or a directory with files");
+    return fs_remove_tree(fs, path);
+}
+
 static void move(struct steps *s, const char *from, const char *to)
 {
     char from_path[PATH_BYTES], to_path[PATH_BYTES];
@@ -139,7 +148,7 @@ err_t swap_begin(const struct conversion *c)
     struct steps s = {c, NULL};
     apply(&s, fs_make_durable_folder, CONVERT_OLD "/config");
     apply(&s, fs_make_folder, "config");
-    apply(&s, fs_remove_tree, CONVERT_NEW);
+    apply(&s, remove_entry, CONVERT_NEW);
     apply(&s, fs_make_folder, CONVERT_NEW "/config");
     return s.error;
 }
@@ -167,7 +176,7 @@ static void move_old_files(struct steps *s)
     for (const struct item *item = items; item < items + ITEMS; item++) {
         if (item->replaced_by && !exists(s, below(CONVERT_NEW, item->replaced_by, name))) continue;
         if (exists(s, below(CONVERT_OLD, item->name, name)))
-            apply(s, fs_remove_tree, item->name);
+            apply(s, remove_entry, item->name);
         else
             move(s, item->name, name);
     }
@@ -180,7 +189,7 @@ static void move_new_files(struct steps *s)
     char name[NAME_BYTES];
     for (const struct item *item = items; item < items + ITEMS; item++) {
         if (exists(s, below(CONVERT_NEW, item->name, name)) || item->is_database)
-            apply(s, fs_remove_tree, item->name);
+            apply(s, remove_entry, item->name);
         move(s, name, item->name);
     }
     sync_store(s);
@@ -195,7 +204,7 @@ err_t swap_finish(const struct conversion *c, char out_kept[static PATH_BYTES])
     if (kind_of(&s, "checkpoint") == PATH_DIRECTORY) move_new_files(&s);
     if (!exists(&s, "checkpoint")) move(&s, CONVERT_NEW "/checkpoint", "checkpoint");
     sync_store(&s);
-    apply(&s, fs_remove_tree, CONVERT_NEW);
+    apply(&s, remove_entry, CONVERT_NEW);
     for (int number = 2; exists(&s, kept); number++) {
         snprintf(kept, sizeof kept, KEPT "-%d", number);
     }
