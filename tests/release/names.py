@@ -106,6 +106,11 @@ def printed_json_fields(node, directory):
     skylark.wait_for(
         "the open transaction", lambda: node.admin("transaction", "list")["transactions"]
     )
+    # The size is null while the queues are measured after a start. Releases before 0.3.0 have none.
+    skylark.wait_for(
+        "the topic's size",
+        lambda: node.admin("topic", "describe", "Plain").get("bytes", 0) is not None,
+    )
     for command in map(str.strip, ADMIN_COMMANDS.split(";")):
         yield from field_paths(node.admin(*command.split()), f"json admin {command}: ")
     bench = run(node.binary, "bench", "produce", "--count", 10, "-n", node.namesrv, "--json")
