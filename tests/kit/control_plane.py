@@ -79,7 +79,7 @@ class ControlPlane:
 
     def start_api_server(self) -> None:
         names = [f"IP:{self.host}", f"IP:{API_SERVICE_ADDRESS}", *(f"DNS:{n}" for n in API_NAMES)]
-        certificate, key = self.certificates.issue("apiserver", names)
+        certificate, key = self.certificates.sign("apiserver", names)
         tokens = self.directory / "tokens.csv"
         tokens.write_text(f"{self.token},admin,admin,system:masters\n")
         server = self.launch(

@@ -34,10 +34,10 @@ class Certificates:
         self.directory = directory
         self.ca, ca_key = self.create("ca")
         self.signed = ["-CA", self.ca, "-CAkey", ca_key, "-addext", "basicConstraints=CA:FALSE"]
-        self.server = self.issue("server", [f"IP:{host}"])
+        self.server = self.sign("server", [f"IP:{host}"])
         self.client = self.create("client", *self.signed)
 
-    def issue(self, name: str, hosts: list[str]) -> tuple[pathlib.Path, pathlib.Path]:
+    def sign(self, name: str, hosts: list[str]) -> tuple[pathlib.Path, pathlib.Path]:
         """Returns a certificate and its key. A host is IP:ADDRESS or DNS:NAME."""
         return self.create(name, *self.signed, "-addext", f"subjectAltName={','.join(hosts)}")
 

@@ -128,7 +128,7 @@ class Cluster:
         self.api.launch("coredns", f"-conf={file}")
 
     def start_node(self) -> None:
-        identity = self.api.certificates.issue("kubelet", [f"IP:{guest.ADDRESS}"])
+        identity = self.api.certificates.sign("kubelet", [f"IP:{guest.ADDRESS}"])
         for file in self.api.kubeconfig, self.api.ca, *identity:
             self.machine.copy(file, f"/etc/kubernetes/{file.relative_to(self.api.directory)}")
         self.machine.copy(HERE / "containerd.toml", "/etc/containerd/config.toml")
