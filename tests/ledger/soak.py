@@ -1,7 +1,8 @@
 """A long run, in which memory and open files must be level after the warm-up.
 
-A restart would hide a leak. So only the second group and the second name server are killed; the
-other processes are measured, and get freezes, leader changes and stalled or paused clients.
+A restart would hide any leak, and a change of leader one in the leader's state. So the first group
+keeps its leader, and gets only stalled and paused clients. The second changes its leader often.
+Its last replica and the second name server are killed, and all other servers are measured.
 """
 
 import itertools
@@ -57,9 +58,11 @@ def growth(samples: list[Usage]) -> Iterator[str]:
 class Soak:
     def __init__(self, steps: Schedule) -> None:
         self.steps, self.cluster = steps, steps.cluster
+        self.changing = self.cluster.groups[GROUPS[1]]
         # The replicas count together, because the leader's share moves between them.
         watched = {
             GROUPS[0]: self.cluster.groups[GROUPS[0]],
+            GROUPS[1]: self.changing[:-1],
             "name server": self.cluster.name_servers[:1],
             "proxy": [self.cluster.proxy],
             "console": [self.cluster.console],
@@ -72,8 +75,8 @@ class Soak:
         end = time.monotonic() + minutes * 60
         sampler = clients.spawn(self.sample)
         steps = self.steps
-        faults = [self.move_leader, steps.stall_consumers, self.kill_leader, steps.pause_clients]
-        faults += [self.move_leader, self.kill_name_server, steps.freeze_leader, steps.freeze_etcd]
+        faults = [steps.stall_consumers, self.kill_leader, steps.pause_clients, self.freeze_leader]
+        faults += [self.move_leader, self.kill_name_server, steps.freeze_etcd]
         try:
             for fault in itertools.cycle(faults):
                 if time.monotonic() >= end:
@@ -101,12 +104,11 @@ class Soak:
                     self.samples[name].append(measure(pids))
                 print(time.strftime("%X"), *(s[-1] for s in self.samples.values()), file=log)
 
-    def move_leader(self) -> None:
-        cluster, replicas = self.cluster, self.cluster.groups[GROUPS[0]]
-        target = replicas[replicas.index(cluster.leader(GROUPS[0])) - 1]
+    def transfer_to(self, index: int) -> None:
+        cluster, target = self.cluster, self.changing[index]
 
         def has_moved() -> bool:
-            leader = cluster.leader(GROUPS[0])
+            leader = cluster.leader(GROUPS[1])
             if leader is not target:
                 target_id = cluster.status(target)["id"]
                 cluster.admin("replica", "transfer", target_id, "--broker", leader.address)
@@ -114,8 +116,15 @@ class Soak:
 
         cluster.wait_for("the transfer", has_moved)
 
+    def move_leader(self) -> None:
+        self.transfer_to(1 if self.cluster.leader(GROUPS[1]) is self.changing[0] else 0)
+
+    def freeze_leader(self) -> None:
+        self.steps.freeze(self.cluster.leader(GROUPS[1]))
+
     def kill_leader(self) -> None:
-        self.steps.restart(self.cluster.leader(GROUPS[1]))
+        self.transfer_to(-1)
+        self.steps.restart(self.changing[-1])
 
     def kill_name_server(self) -> None:
         self.steps.restart(self.cluster.name_servers[1])
