@@ -1,6 +1,7 @@
 /* Starts the servers of a process, runs its first loop, and stops them in order. */
 #include "app/host.h"
 
+#include "app/allocator.h"
 #include "app/app.h"
 #include "app/start_file.h"
 #include "base/audit/audit_output.h"
@@ -10,14 +11,10 @@
 #include "net/loop.h"
 #include "net/loop_meter.h"
 #include "os/network.h"
-#include "os/memory_limit.h"
 #include "os/process.h"
 #include "rpc/rpc.h"
 #include "server/edge.h"
 
-#ifdef SKYLARK_MIMALLOC
-#include <mimalloc.h>
-#endif
 #include <assert.h>
 #include <signal.h>
 #include <stdio.h>
@@ -343,14 +340,6 @@ static void size_worker_pool(size_t shards)
     if (shards > 1) setenv("UV_THREADPOOL_SIZE", text, 0);
 }
 
-/* mimalloc makes 32 MiB writable at once for each busy thread, and RLIMIT_DATA counts all of it. */
-static void commit_memory_on_demand(void)
-{
-#ifdef SKYLARK_MIMALLOC
-    if (memory_limit_bytes() < machine_memory_bytes()) mi_option_disable(mi_option_eager_commit);
-#endif
-}
-
 static err_t start(struct host *h)
 {
     const struct config *any = h->broker_config ? h->broker_config : h->namesrv_config ? h->namesrv_config : h->proxy_config;
@@ -361,7 +350,7 @@ static err_t start(struct host *h)
     tell_changes(h->namesrv_config, CONFIG_NAMESRV);
     tell_changes(h->proxy_config, CONFIG_PROXY);
     size_worker_pool(shards);
-    commit_memory_on_demand();
+    allocator_configure();
     err_t e = process_allow_files((int64_t)(shards ? shards : 1) * FILES_PER_SHARD);
     if (!e) e = client_limits_apply(any);
     if (!e) e = real_loop_new(&h->loop);

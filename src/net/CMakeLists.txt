@@ -4,7 +4,7 @@ room(net
           tls_algorithms.c tls_bio.c tls_key.c proxy_trust.c output_claim.c loop_meter.c activity.c
   TESTS conn_test.c uv_test.c uv_ends_test.c local_test.c sniff_test.c spin_test.c tls_test.c
         client_limits_test.c input_budget_test.c proxy_trust_test.c tls_handshake_test.c send_file_test.c
-        output_claim_test.c loop_meter_test.c
+        output_claim_test.c loop_meter_test.c uv_trim_test.c
   USES os
   LIBS PkgConfig::UV OpenSSL::SSL
   TEST_LIBS sim)

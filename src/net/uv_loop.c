@@ -2,6 +2,7 @@
 #include "net/client_limits.h"
 #include "net/uv_internal.h"
 #include "net/uv_names.h"
+#include "os/heap_trim.h"
 #include "os/threads.h"
 
 #include <assert.h>
@@ -145,6 +146,7 @@ static void run_work(uv_work_t *req)
 {
     struct work *w = req->data;
     w->run(w);
+    heap_trim_if_due((int64_t)(uv_hrtime() / 1000000));
 }
 
 static void work_done(uv_work_t *req, int status)
@@ -236,6 +238,7 @@ static void on_prepare(uv_prepare_t *handle)
         l->arm_later = false;
         arm(l);
     }
+    heap_trim_if_due((int64_t)uv_now(&l->uv));
     loop_meter_end(l->meter);
     look_before_sleep(l);
 }

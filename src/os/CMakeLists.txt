@@ -4,6 +4,7 @@ room(os
     config_writer.c
     file.c
     file_identity.c
+    heap_trim.c
     network.c
     notify.c
     memory_limit.c process.c process_use.c

@@ -1,0 +1,16 @@
+/* heap_trim.h: lets long-lived threads return their freed memory to the system. An allocator with
+ * a heap for each thread cannot do that from another thread. */
+#ifndef SKYLARK_OS_HEAP_TRIM_H
+#define SKYLARK_OS_HEAP_TRIM_H
+
+#include <stdint.h>
+
+enum { HEAP_TRIM_INTERVAL_MS = 5000 };
+
+/* Sets the function that trims the calling thread's heap, or NULL for none, which is the default.
+ * Call it before any loop runs. */
+void heap_trim_set(void (*trim)(void));
+/* Calls that function, unless this thread did so within the interval. Thread: any. */
+void heap_trim_if_due(int64_t mono_ms);
+
+#endif
