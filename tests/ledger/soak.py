@@ -7,7 +7,6 @@ Its last replica and the second name server are killed, and all other servers ar
 
 import itertools
 import os
-import statistics
 import threading
 import time
 from collections.abc import Iterator
@@ -22,6 +21,9 @@ from ledger.schedule import Schedule
 WINDOWS = 6  # The first is the warm-up.
 SAMPLE_EVERY_S, STEP_PAUSE_S = 5, 20
 MAX_GROWTH = 1.1
+# Stalled consumers fill the tier's cache for about half of the time, so a median would jump
+# between two levels. Both levels are checked.
+PERCENTILES = 20, 80
 
 
 class Usage(NamedTuple):
@@ -39,20 +41,25 @@ def measure(pids: list[int]) -> Usage:
     )
 
 
-def window_medians(samples: list[Usage]) -> list[Usage]:
+def percentile(values: tuple[float, ...], percent: int) -> float:
+    return sorted(values)[(len(values) - 1) * percent // 100]
+
+
+def windows(samples: list[Usage], percent: int) -> list[Usage]:
     bounds = [len(samples) * i // WINDOWS for i in range(WINDOWS + 1)]
     return [
-        Usage(*map(statistics.median, zip(*samples[start:end], strict=True)))
+        Usage(*(percentile(values, percent) for values in zip(*samples[start:end], strict=True)))
         for start, end in itertools.pairwise(bounds)
     ]
 
 
 def growth(samples: list[Usage]) -> Iterator[str]:
-    _, first, *later = window_medians(samples)
-    for i, name in enumerate(Usage._fields):
-        highest = max(window[i] for window in later)
-        if highest > first[i] * MAX_GROWTH + NOISE[i]:
-            yield f"{name} grew from {first[i]:.0f} to {highest:.0f}"
+    for percent in PERCENTILES:
+        _, first, *later = windows(samples, percent)
+        for i, name in enumerate(Usage._fields):
+            highest = max(window[i] for window in later)
+            if highest > first[i] * MAX_GROWTH + NOISE[i]:
+                yield f"{name} p{percent} grew from {first[i]:.0f} to {highest:.0f}"
 
 
 class Soak:
@@ -90,9 +97,9 @@ class Soak:
         finally:
             self.stopping.set()
             sampler.join()
-        for name, samples in self.samples.items():
-            cells = (f"{w.memory_mib:.1f}/{w.open_files:.0f}" for w in window_medians(samples))
-            print(f"  ledger, MiB/open files of {name}:", *cells, flush=True)
+        for (name, samples), percent in itertools.product(self.samples.items(), PERCENTILES):
+            cells = (f"{w.memory_mib:.1f}/{w.open_files:.0f}" for w in windows(samples, percent))
+            print(f"  ledger, MiB/open files of {name}, p{percent}:", *cells, flush=True)
 
     def findings(self) -> list[str]:
         return [f"{name}: {text}" for name, each in self.samples.items() for text in growth(each)]
