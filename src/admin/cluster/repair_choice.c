@@ -17,12 +17,13 @@ static bool is_better(const struct replication_status *a, const struct replicati
     return a->role == REPLICA_LEADER;
 }
 
+/* A diverged replica keeps connecting to compare logs, but never reports an offset. */
 static bool has_enough_followers(const struct replication_status *leader)
 {
     int copies = 1;
     for (size_t i = 0; i < leader->replicas.count; i++) {
         const struct replica_status *r = &leader->replicas.items[i];
-        copies += r->id != leader->id && r->connected;
+        copies += r->id != leader->id && r->connected && r->offset >= 0;
     }
     return copies >= leader->min_in_sync;
 }

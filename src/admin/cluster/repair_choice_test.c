@@ -56,3 +56,19 @@ TEST(repair_choice, a_leader_without_followers_is_not_trusted_while_a_replica_is
     leader.replicas.count = 1;
     EXPECT(repair_choice_is_safe(&choice, false));
 }
+
+TEST(repair_choice, a_replica_that_is_still_comparing_logs_is_no_follower)
+{
+    struct replication_status leader = lone_leader(2, 10551);
+    struct replication_status other = {
+        .role = REPLICA_FOLLOWER, .epoch = 2, .max_offset = 11190, .diverged = true};
+    struct replica_status link = {.id = 2, .connected = true, .offset = -1};
+    struct repair_choice choice = {0};
+    leader.replicas.items = &link;
+    leader.replicas.count = 1;
+    EXPECT(needs_election(leader, other));
+    repair_choice_add(&choice, &leader);
+    EXPECT(!repair_choice_is_safe(&choice, false));
+    link.offset = leader.max_offset;
+    EXPECT(!needs_election(leader, other));
+}
