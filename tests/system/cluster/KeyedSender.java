@@ -19,15 +19,19 @@ public class KeyedSender {
     var producer = new DefaultMQProducer("keyed");
     producer.setNamesrvAddr(arguments[0]);
     producer.setSendMsgTimeout(20000);
+    producer.setMqClientApiTimeout(20000);
     producer.start();
     var client = producer.getDefaultMQProducerImpl().getMqClientFactory();
-    while (System.in.read() >= 0) {
-      client.updateTopicRouteInfoFromNameServer("Orders");
-      for (int key = 0; key < 12; key++) {
-        System.out.print(send(producer, key) + " ");
+    try {
+      while (System.in.read() >= 0) {
+        client.updateTopicRouteInfoFromNameServer("Orders");
+        for (int key = 0; key < 12; key++) {
+          System.out.print(send(producer, key) + " ");
+        }
+        System.out.println();
       }
-      System.out.println();
+    } finally {
+      producer.shutdown();
     }
-    producer.shutdown();
   }
 }
