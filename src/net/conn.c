@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum {
     SPARES_MAX = 16,
@@ -114,6 +115,25 @@ void conn_out_pinned(struct conn *c, struct pinned *p)
     o->total += part->n;
     if (!p->is_uncounted) o->pinned_bytes += part->n;
     *p = (struct pinned){{NULL, 0}, NULL, NULL};
+}
+
+/* Turns the ranges of a large buffer into pinned parts, so that later output starts a new buffer.
+ * A buffer that kept doubling would take several times the memory that the budget counts. */
+static void pin_large_buffer(struct output *o)
+{
+    if (o->bytes.n <= SPARE_BYTES_MAX) return;
+    add_range(o);
+    bool has_slack = o->bytes.cap - o->bytes.n > o->bytes.n / 8;
+    uint8_t *bytes = has_slack ? memcpy(must_alloc(o->bytes.n), o->bytes.p, o->bytes.n) : o->bytes.p;
+    if (has_slack) buf_done(&o->bytes);
+    struct part *parts = (struct part *)(void *)o->parts.p;
+    for (struct part *p = parts; p < parts + o->parts.n / sizeof *p; p++) {
+        if (p->pinned.bytes.p || !p->n) continue;
+        p->pinned = (struct pinned){{bytes + p->at, p->n}, p->at ? NULL : free, bytes};   /* The first range owns all. */
+    }
+    o->pinned_bytes += o->ranged;
+    o->bytes = BUF_EMPTY;
+    o->ranged = 0;
 }
 
 /* A loop can have thousands of groups, one for each peer, so only those with work have a hook. */
@@ -242,7 +262,10 @@ static enum write_result write_output(struct conn *c, struct output *o)
 
 static void flush(struct conn *c)
 {
-    if (c->is_writing) return;   /* goes on when that is done */
+    if (c->is_writing) {   /* goes on when that is done */
+        pin_large_buffer(&c->out);
+        return;
+    }
     if (c->said_end || c->memory.is_revoked) {
         output_done(c->group, &c->out);
         return;

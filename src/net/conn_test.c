@@ -335,6 +335,40 @@ TEST(conn, pins_of_unsent_parts_are_released_when_it_closes)
     stop(&w);
 }
 
+/* `units` gets what the other end must receive. */
+static void put_large_reply(void *ctx)
+{
+    struct world *w = ctx;
+    size_t n = 100000 + 70000 * (size_t)(++w->count % 8);
+    struct pinned p = {.bytes = SLICE("pinned"), .release = release, .owner = w};
+    buf_put(&w->units, p.bytes.p, p.bytes.n);
+    conn_out_pinned(w->conn, &p);
+    memset(buf_take(&w->units, n), w->count, n);
+    memset(buf_take(conn_out(w->conn), n), w->count, n);
+    conn_sent(w->conn);
+    EXPECT(conn_out(w->conn)->cap < 2 << 20);
+}
+
+TEST(conn, output_for_a_stalled_reader_stays_in_small_buffers_and_arrives_in_order)
+{
+    for (int reads = 0; reads < 2; reads++) {
+        struct world w;
+        start(&w, 1);
+        stream_pause(w.stream, true);
+        for (int i = 0; i < 24; i++) {
+            sim_call(w.loop, put_large_reply, &w);
+            sim_run_for(w.sim, 10);
+        }
+        EXPECT(conn_unsent_bytes(w.conn) > 4 << 20);
+        EXPECT(conn_counted_bytes(w.conn) >= conn_unsent_bytes(w.conn));
+        if (reads) stream_pause(w.stream, false);
+        sim_run_for(w.sim, 10000);
+        EXPECT_EQ(slice_eq(buf_slice(&w.got), buf_slice(&w.units)), reads);
+        stop(&w);
+        EXPECT_EQ(w.released, 24);
+    }
+}
+
 /* --- the last words --- */
 
 static void put_large(void *ctx)

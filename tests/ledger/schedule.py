@@ -15,7 +15,7 @@ from ledger.workload import QUEUES
 
 BULK_QUEUES, STALLED_CONSUMERS = 64, 100
 SHORT = "kill_leader freeze_leader add_queues stall_consumers pause_clients kill_group".split()
-FULL = SHORT + "kill_follower kill_proxy kill_name_server freeze_etcd".split()
+FULL = SHORT + "kill_follower kill_proxy kill_name_server freeze_etcd stall_former_leader".split()
 
 
 def fill_bulk_topic(cluster):
@@ -146,9 +146,21 @@ class Schedule:
             self.let_time_pass()
             self.let_time_pass()
 
-    def stall_consumers(self):
+    def stall_former_leader(self):
+        """A follower copies the replies that it forwards, here into a heap that is fragmented."""
+        cluster, leader = self.cluster, self.cluster.leader(GROUPS[0])
+        self.stall_consumers()
+
+        def has_moved():
+            self.freeze(leader)
+            return cluster.leader(GROUPS[0]) is not leader
+
+        cluster.wait_for("another leader", has_moved)
+        self.stall_consumers(leader)
+
+    def stall_consumers(self, replica=None):
         """They ask for three times the memory limit, and read nothing."""
-        port, pulls = self.cluster.leader(GROUPS[0]).broker_port, bulk_pulls()
+        port, pulls = (replica or self.cluster.leader(GROUPS[0])).broker_port, bulk_pulls()
         with contextlib.ExitStack() as connections:
             for _ in range(STALLED_CONSUMERS):
                 plain = connections.enter_context(socket.socket())
