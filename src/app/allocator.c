@@ -14,6 +14,10 @@ enum { LARGE_BLOCK_BYTES = 256 * 1024 };
  * the thread later takes a page, so the large block does that for the previous call. */
 static void trim_heap(void)
 {
+    /* An empty heap would give up its segment, and might next take one of which all 32 MiB are
+     * writable. RLIMIT_DATA counts those. */
+    static _Thread_local void *kept;
+    if (!kept) kept = mi_malloc(1);
     mi_free(mi_malloc(LARGE_BLOCK_BYTES));
     mi_collect(false);
 }
@@ -25,5 +29,7 @@ void allocator_configure(void)
     heap_trim_set(trim_heap);
 }
 #else
-void allocator_configure(void) {}
+void allocator_configure(void)
+{
+}
 #endif

@@ -5,6 +5,8 @@
 #include <sys/resource.h>
 
 enum { STACK_BYTES = 2 << 20 };
+/* Resource limits also count stacks and heap segments that are mapped but unused. */
+enum { UNUSED_BYTES = 128 << 20 };
 
 static int64_t read_resource_limit(void)
 {
@@ -17,6 +19,7 @@ static int64_t read_resource_limit(void)
 int64_t memory_limit_bytes(void)
 {
     int64_t machine = machine_memory_bytes(), process = read_resource_limit();
+    process -= process / 4 < UNUSED_BYTES ? process / 4 : UNUSED_BYTES;
     return process < machine ? process : machine;
 }
 

@@ -4,7 +4,8 @@
 
 #include <stdint.h>
 
-/* Returns the smallest of physical memory, the cgroup's limit, RLIMIT_DATA and RLIMIT_AS. */
+/* Returns the smallest of physical memory, the cgroup's limit, and the usable part of RLIMIT_DATA
+ * and RLIMIT_AS. */
 int64_t memory_limit_bytes(void);
 /* RLIMIT_DATA and RLIMIT_AS count whole stacks, used or not. Under one of them, this gives smaller
  * stacks to the workers that start later. */
