@@ -28,7 +28,8 @@ static void run_on_new_thread(void (*run)(void *ctx), void *ctx)
 static void ask_for_three_intervals(void *ctx)
 {
     (void)ctx;
-    for (int now_ms = 0; now_ms < 3 * HEAP_TRIM_INTERVAL_MS; now_ms++) heap_trim_if_due(now_ms);
+    for (int now_ms = 0; now_ms < 3 * HEAP_TRIM_INTERVAL_MS; now_ms++)
+        heap_trim_if_due(now_ms);
 }
 
 TEST(uv_trim, each_thread_trims_once_in_an_interval)
@@ -45,7 +46,10 @@ struct job {
     int loop_trims;
 };
 
-static void do_nothing(struct work *work) { (void)work; }
+static void do_nothing(struct work *work)
+{
+    (void)work;
+}
 
 static void stop_loop(struct work *work)
 {

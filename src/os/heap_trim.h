@@ -3,6 +3,7 @@
 #ifndef SKYLARK_OS_HEAP_TRIM_H
 #define SKYLARK_OS_HEAP_TRIM_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 enum { HEAP_TRIM_INTERVAL_MS = 5000 };
@@ -12,5 +13,8 @@ enum { HEAP_TRIM_INTERVAL_MS = 5000 };
 void heap_trim_set(void (*trim)(void));
 /* Calls that function, unless this thread did so within the interval. Thread: any. */
 void heap_trim_if_due(int64_t mono_ms);
+/* Returns the whole pages of an allocation to the system, before it is freed. A trim does not
+ * reach freed memory in a part of the heap where nothing happens any more. */
+void heap_discard(void *start, size_t bytes);
 
 #endif

@@ -1,6 +1,7 @@
 #include "store/tier/read/cache.h"
 
 #include "base/memory_budget.h"
+#include "os/heap_trim.h"
 #include "store/state.h"
 
 #include <assert.h>
@@ -8,6 +9,7 @@
 
 enum { DEFAULT_BYTES = 1 << 30, SMALLEST_BYTES = 4 << 20, BUDGET_PARTS = 8 };
 enum { SPENT_BLOCKS = 128 }; /* They stay for repeated reads, and for a reader just behind. */
+enum { SHRINK_BLOCKS = 64 };
 
 struct block_range block_range_of(const struct tier_segment *segment, uint32_t object,
                                   int64_t position, int64_t size)
@@ -174,6 +176,19 @@ void block_cache_trim(struct block_cache *cache)
 {
     trim_list(cache, &cache->spent);
     trim_list(cache, &cache->unpinned);
+}
+
+bool block_cache_shrink(struct block_cache *cache)
+{
+    for (int i = 0; i < SHRINK_BLOCKS; i++) {
+        struct list_node *node = list_first(cache->spent_count ? &cache->spent : &cache->unpinned);
+        if (!node) return false;
+        struct block *block = LIST_OWNER(node, struct block, node);
+        forget_block(cache, block);
+        heap_discard(block, sizeof *block);
+        free(block);
+    }
+    return true;
 }
 
 void block_cache_touch(struct block_cache *cache, struct block *block)

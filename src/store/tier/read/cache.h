@@ -94,6 +94,8 @@ void block_cache_pin(struct block_cache *cache, struct block *block);
 void block_cache_unpin(struct block_cache *cache, struct block *block);
 /* Evicts what exceeds the capacity. */
 void block_cache_trim(struct block_cache *cache);
+/* Returns a few unpinned blocks to the system. Returns whether more may be left. */
+bool block_cache_shrink(struct block_cache *cache);
 /* Makes a block the last one to be evicted. */
 void block_cache_touch(struct block_cache *cache, struct block *block);
 /* Adds to the cache's bytes in the memory budget and the store's counts. */

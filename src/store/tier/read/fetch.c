@@ -214,6 +214,8 @@ static void release_if_idle(void *ctx)
     struct tier_reader *reader = ctx;
     if (reader->was_used || reader->cache.pinned) {
         timer_start(reader->store->tasks, &reader->idle_timer, IDLE_MS);
+    } else if (block_cache_shrink(&reader->cache)) {
+        timer_start(reader->store->tasks, &reader->idle_timer, 1);
     } else {
         release_memory(reader);
     }
