@@ -21,14 +21,16 @@ class Admin:
 
     def __init__(self, binary, namesrv, user=None, *, options=(), timeout_ms=20000):
         self.binary, self.namesrv, self.env = binary, namesrv, credentials(user)
-        self.options = [*options, *(["--timeout", timeout_ms] if timeout_ms else [])]
+        self.options = list(options)
+        self.timeout = ["--timeout", timeout_ms] if timeout_ms else []
         self.limit_s = max(60, 5 * (timeout_ms or 0) / 1000)
 
     def run(self, *words, text=True):
         """Returns the completed process, whatever its status."""
         names = ["-n", self.namesrv] if self.namesrv else []
+        timeout = [] if "--timeout" in words else self.timeout
         return subprocess.run(
-            [str(word) for word in (self.binary, "admin", *words, *names, *self.options)],
+            [str(word) for word in (self.binary, "admin", *words, *names, *self.options, *timeout)],
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=text,

@@ -90,8 +90,12 @@ class Process:
 
     def start(self, seconds=30):
         self.start_unwatched()
-        for port in self.ports:
-            wait_for(f"port {port} of {self.command[0]}", lambda: self.child.poll() is not None or answers(port), seconds)
+        try:
+            for port in self.ports:
+                wait_for(f"port {port} of {self.command[0]}", lambda: self.child.poll() is not None or answers(port), seconds)
+        except TimeoutError:
+            self.kill()
+            raise
         if self.child.poll() is not None:
             raise RuntimeError(f"{' '.join(self.command)} ended with {self.child.returncode}\n{pathlib.Path(self.log).read_text()[-2000:]}")
         return self
