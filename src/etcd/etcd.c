@@ -277,6 +277,9 @@ static void on_login_end(void *ctx, enum grpc_status status, const char *text)
     }
     /* Going on without a token lets an operator set the user first and enable logins later. */
     bool is_accepted = status == GRPC_OK || strstr(text, "authentication is not enabled");
+    if (is_accepted && status != GRPC_OK)
+        log_warn("etcd.login_not_required text=\"etcdUser is set, but etcd lets anyone read and "
+                 "write; run: etcdctl auth enable\"");
     if (is_accepted) {
         etcd->token = must_dup(token);
         etcd->token_number++;
