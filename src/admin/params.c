@@ -1,5 +1,7 @@
 #include "admin/params.h"
 
+#include "base/units.h"
+
 #include <assert.h>
 #include <ctype.h>
 #include <stdio.h>
@@ -54,8 +56,10 @@ err_t param_i64(const struct params *p, const char *name, int64_t unless, int64_
 {
     struct slice text = slice_trim(param_get(p, name));
     int64_t n = unless;
-    if (text.p && !slice_to_i64(text, &n)) return err_new(ERR_USAGE,
-        "--%s must be a number, not \"%.*s\"", name, SLICE_ARG(text));
+    enum amount_unit unit = UNIT_NONE;
+    if (text.p) unit = amount_unit_named(p->table[place_of(p->table, slice_text(name))].argument);
+    if (text.p && !amount_parse(text, unit, &n)) return err_new(ERR_USAGE,
+        "--%s must be %s, not \"%.*s\"", name, amount_syntax(unit), SLICE_ARG(text));
     *out = n;
     return NULL;
 }
@@ -84,9 +88,7 @@ err_t param_bool(const struct params *p, const char *name, bool unless, bool *ou
 {
     struct slice text = slice_trim(param_get(p, name));
     if (!text.p) *out = unless;
-    else if (text.n == 4 && !strncasecmp((const char *)text.p, "true", 4)) *out = true;
-    else if (text.n == 5 && !strncasecmp((const char *)text.p, "false", 5)) *out = false;
-    else return err_new(ERR_USAGE,
+    else if (!boolean_parse(text, out)) return err_new(ERR_USAGE,
         "--%s must be true or false, not \"%.*s\"", name, SLICE_ARG(text));
     return NULL;
 }
@@ -113,17 +115,14 @@ static bool read_date(struct slice text, int64_t *out)
     return true;
 }
 
+/* These options have no unit of their own, so the text needs one. */
 static bool read_duration(struct slice text, int64_t *out)
 {
-    static const struct { char unit; int64_t ms; } units[] = {{'s', 1000}, {'m', 60000}, {'h', 3600000}, {'d', 86400000}};
-    int64_t n;
-    if (text.n < 2 || !slice_to_i64(slice_of(text.p, text.n - 1), &n) || n < 0 || n > 1000000) return false;
-    for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
-        if (text.p[text.n - 1] != (uint8_t)units[i].unit) continue;
-        *out = n * units[i].ms;
-        return true;
-    }
-    return false;
+    const int64_t longest_ms = 1000000LL * 24 * UNIT_HOURS;
+    int64_t ms;
+    if (amount_parse(text, UNIT_NONE, &ms) || !duration_parse(text, UNIT_MS, &ms) || ms > longest_ms) return false;
+    *out = ms;
+    return true;
 }
 
 static bool read_ago(struct slice text, int64_t now_ms, int64_t *out)

@@ -28,6 +28,7 @@ room(base
     config/properties_file.c
     config/secret_keys.c
     slice.c
+    units.c
     url.c
     utf8.c
   TESTS
@@ -44,4 +45,5 @@ room(base
     keyed_hash_test.c
     metrics/metrics_test.c
     pool_test.c
+    units_test.c
   LIBS Threads::Threads)

@@ -1,19 +1,19 @@
 #include "codec/delay_levels.h"
 
+#include "base/units.h"
+
 const struct delay_levels delay_levels_default = {
     18,
     {1000, 5000, 10000, 30000, 60000, 120000, 180000, 240000, 300000, 360000, 420000, 480000, 540000, 600000, 1200000, 1800000, 3600000, 7200000},
 };
 
-static int64_t unit_ms(uint8_t unit) { return unit == 's' ? 1000 : unit == 'm' ? 60000 : unit == 'h' ? 3600000 : unit == 'd' ? 86400000 : 0; }
-
+/* Java brokers and proxies read this list too, so a level is one whole number and one of their units. */
 static bool parse_one(struct slice part, int64_t *out)
 {
     const int64_t longest_ms = 100ll * 366 * 86400000;   /* a hundred years: sums of it and a time are times */
-    int64_t n, unit = part.n > 1 ? unit_ms(part.p[part.n - 1]) : 0;
-    if (!unit || !slice_to_i64(slice_of(part.p, part.n - 1), &n) || n < 0 || n > longest_ms / unit) return false;
-    *out = n * unit;
-    return true;
+    int64_t count;
+    bool is_java_form = strchr("smhd", part.p[part.n - 1]) && slice_to_i64(slice_of(part.p, part.n - 1), &count);
+    return is_java_form && duration_parse(part, UNIT_MS, out) && *out <= longest_ms;
 }
 
 err_t delay_levels_parse(struct slice text, struct delay_levels *out)

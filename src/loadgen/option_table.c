@@ -1,6 +1,6 @@
 #include "loadgen/option_table.h"
 
-#include "base/slice.h"
+#include "base/units.h"
 
 void option_table_print(const struct option_row *rows, FILE *to)
 {
@@ -25,8 +25,8 @@ static err_t set_option(const struct option_row *row, const char *value, void *o
         *(bool *)member = true;
     } else if (!row->max) {
         *(const char **)member = value;
-    } else if (!slice_to_i64(slice_text(value), number) || *number < row->min ||
-               *number > row->max) {
+    } else if (!amount_parse(slice_text(value), amount_unit_named(row->argument), number) ||
+               *number < row->min || *number > row->max) {
         return err_new(ERR_USAGE, "%s must be between %lld and %lld, not \"%s\"", row->name,
                        (long long)row->min, (long long)row->max, value);
     }

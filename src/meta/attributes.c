@@ -1,9 +1,9 @@
 #include "meta/attributes.h"
 
+#include "base/text.h"
+#include "base/units.h"
 #include "codec/dedup.h"
 #include "codec/transaction_owner.h"
-
-#include <strings.h>
 
 enum { MONTH_MINUTES = 30 * 24 * 60 };
 
@@ -16,32 +16,35 @@ struct rule {
     enum value_kind kind;
     const char *values;          /* ONE_OF: in the original's order */
     int64_t least, most;         /* NUMBER */
+    enum amount_unit unit;       /* NUMBER, LIMIT */
 };
 
 static const struct rule topic_rules[] = {
-    {"queue.type", false, ONE_OF, "BatchCQ, SimpleCQ", 0, 0},
-    {"cleanup.policy", false, ONE_OF, "COMPACTION, DELETE", 0, 0},
-    {ATTRIBUTE_DEDUP_WINDOW, true, NUMBER, NULL, 0, DEDUP_WINDOW_MAX_S},
-    {"lite.topic.expiration", true, NUMBER, NULL, -1, MONTH_MINUTES},
-    {"message.type", true, ONE_OF, "UNSPECIFIED, MIXED, TRANSACTION, PRIORITY, FIFO, DELAY, LITE, NORMAL", 0, 0},
-    {"order.when.absent", true, ONE_OF, "wait, reroute", 0, 0},
-    {"reserve.bytes", true, LIMIT, NULL, 0, 0},
-    {"reserve.time", true, NUMBER, NULL, -1, INT64_MAX},
-    {"reserve.until.consumed", true, ONE_OF, "true, false", 0, 0},
-    {ATTRIBUTE_OWNER_ONLY, true, ONE_OF, "true, false", 0, 0},
+    {"queue.type", false, ONE_OF, "BatchCQ, SimpleCQ", 0, 0, UNIT_NONE},
+    {"cleanup.policy", false, ONE_OF, "COMPACTION, DELETE", 0, 0, UNIT_NONE},
+    {ATTRIBUTE_DEDUP_WINDOW, true, NUMBER, NULL, 0, DEDUP_WINDOW_MAX_S, UNIT_SECONDS},
+    {"lite.topic.expiration", true, NUMBER, NULL, -1, MONTH_MINUTES, UNIT_MINUTES},
+    {"message.type", true, ONE_OF, "UNSPECIFIED, MIXED, TRANSACTION, PRIORITY, FIFO, DELAY, LITE, NORMAL", 0, 0, UNIT_NONE},
+    {"order.when.absent", true, ONE_OF, "wait, reroute", 0, 0, UNIT_NONE},
+    {"reserve.bytes", true, LIMIT, NULL, 0, 0, UNIT_BYTES},
+    {"reserve.time", true, NUMBER, NULL, -1, INT64_MAX, UNIT_HOURS},
+    {"reserve.until.consumed", true, ONE_OF, "true, false", 0, 0, UNIT_NONE},
+    {ATTRIBUTE_OWNER_ONLY, true, ONE_OF, "true, false", 0, 0, UNIT_NONE},
 };
 
 static const struct rule group_rules[] = {
-    {"allocation.strategy", true, ONE_OF, "client, sticky", 0, 0},
-    {"lite.bind.topic", true, TEXT, NULL, 0, 0},
-    {"lite.sub.client.max.event.cnt", true, NUMBER, NULL, 10, INT64_MAX},
-    {"lite.sub.client.quota", true, NUMBER, NULL, -1, INT64_MAX},
-    {"lite.sub.model", true, ONE_OF, "Shared, Exclusive", 0, 0},
-    {"lite.sub.reset.offset.exclusive", true, TRUTH, NULL, 0, 0},
-    {"lite.sub.reset.offset.unsubscribe", true, TRUTH, NULL, 0, 0},
-    {"lite.sub.wildcard", true, TEXT, NULL, 0, 0},
-    {"priority.factor", true, NUMBER, NULL, 0, 100},
-    {"subscription.consistency", true, ONE_OF, "warn, reject, isolate", 0, 0},
+    {"allocation.strategy", true, ONE_OF, "client, sticky", 0, 0, UNIT_NONE},
+    {"dlq.reserve.bytes", true, LIMIT, NULL, 0, 0, UNIT_BYTES},
+    {"dlq.reserve.time", true, NUMBER, NULL, -1, INT64_MAX, UNIT_HOURS},
+    {"lite.bind.topic", true, TEXT, NULL, 0, 0, UNIT_NONE},
+    {"lite.sub.client.max.event.cnt", true, NUMBER, NULL, 10, INT64_MAX, UNIT_NONE},
+    {"lite.sub.client.quota", true, NUMBER, NULL, -1, INT64_MAX, UNIT_NONE},
+    {"lite.sub.model", true, ONE_OF, "Shared, Exclusive", 0, 0, UNIT_NONE},
+    {"lite.sub.reset.offset.exclusive", true, TRUTH, NULL, 0, 0, UNIT_NONE},
+    {"lite.sub.reset.offset.unsubscribe", true, TRUTH, NULL, 0, 0, UNIT_NONE},
+    {"lite.sub.wildcard", true, TEXT, NULL, 0, 0, UNIT_NONE},
+    {"priority.factor", true, NUMBER, NULL, 0, 100, UNIT_NONE},
+    {"subscription.consistency", true, ONE_OF, "warn, reject, isolate", 0, 0, UNIT_NONE},
 };
 
 static const struct rule_set {
@@ -51,6 +54,30 @@ static const struct rule_set {
     [ATTRIBUTES_OF_TOPIC] = {topic_rules, sizeof topic_rules / sizeof *topic_rules},
     [ATTRIBUTES_OF_GROUP] = {group_rules, sizeof group_rules / sizeof *group_rules},
 };
+
+/* Words that stand for a number, also in the keys that start with "dlq.". */
+static const struct {
+    const char *key, *word, *value;
+} words[] = {
+    {"reserve.time", "forever", RESERVE_TIME_FOREVER},
+    {"reserve.time", "default", "-1"},
+    {"reserve.bytes", "none", "-1"},
+    {"reserve.bytes", "unlimited", "-1"},
+};
+
+static const struct rule *find_rule(const struct rule_set *set, struct slice key)
+{
+    for (size_t i = 0; i < set->count; i++)
+        if (slice_eq(key, slice_text(set->rules[i].key))) return &set->rules[i];
+    return NULL;
+}
+
+static bool is_boolean(const struct rule *rule)
+{
+    return rule->kind == TRUTH || (rule->kind == ONE_OF && !strcmp(rule->values, "true, false"));
+}
+
+static bool has_spellings(const struct rule *rule) { return rule && (rule->unit != UNIT_NONE || is_boolean(rule)); }
 
 static struct pair *find(const struct attributes *a, struct slice key)
 {
@@ -75,7 +102,8 @@ static err_t parse_one(struct slice part, struct arena *arena, struct attributes
     if (contains(part, '=')) {
         slice_split(&rest, '=', &key);
         slice_split(&rest, '=', &value);
-        if (!contains(key, '+')) return err_new(ERR_REFUSED, "add/alter attribute format is wrong: %.*s", SLICE_ARG(key));
+        if (!contains(key, '+') && !find_rule(&rule_sets[ATTRIBUTES_OF_TOPIC], key))
+            return err_new(ERR_REFUSED, "add/alter attribute format is wrong: %.*s", SLICE_ARG(key));
         if (!value.n)
             return err_new(ERR_REFUSED,
                            "attribute %.*s has no value; use +key=value to set an attribute, or "
@@ -99,9 +127,6 @@ err_t attribute_edits_parse(struct slice text, struct arena *arena, struct attri
     *out = edits;
     return NULL;
 }
-
-/* Whatever the case of its letters. */
-static bool slice_is_word(struct slice s, const char *word) { return s.n == strlen(word) && !strncasecmp((const char *)s.p, word, s.n); }
 
 static bool in_values(const char *values, struct slice value)
 {
@@ -135,18 +160,95 @@ static err_t check_value(const struct rule *rule, struct slice value)
     case NUMBER: return check_number(rule, value);
     case LIMIT: return check_limit(rule, value);
     case TRUTH:
-        if (slice_is_word(value, "true") || slice_is_word(value, "false")) return NULL;
+        if (text_eq_nocase(value, "true") || text_eq_nocase(value, "false")) return NULL;
         return err_new(ERR_REFUSED, "boolean attribute format is wrong.");
     case TEXT: break;
     }
     return NULL;
 }
 
-static const struct rule *find_rule(const struct rule_set *set, struct slice key)
+/* Returns p NULL if the text is not of the rule's kind. The result may lie in `digits`. */
+static struct slice convert(const struct rule *rule, struct slice text, uint8_t digits[static I64_TEXT_MAX])
 {
-    for (size_t i = 0; i < set->count; i++)
-        if (slice_eq(key, slice_text(set->rules[i].key))) return &set->rules[i];
+    const struct slice none = {NULL, 0};
+    int64_t number;
+    bool is_on;
+    if (is_boolean(rule)) return boolean_parse(text, &is_on) ? slice_text(is_on ? "true" : "false") : none;
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (strstr(rule->key, words[i].key) && text_eq_nocase(text, words[i].word)) return slice_text(words[i].value);
+    if (!amount_parse(text, rule->unit, &number)) return none;
+    return slice_of(digits, (size_t)(put_i64_text(digits, number) - digits));
+}
+
+static bool is_valid(const struct rule *rule, struct slice value)
+{
+    err_t e = check_value(rule, value);
+    if (!e) return true;
+    err_free(e);
+    return false;
+}
+
+/* A text that needs no conversion, or has none, is returned as it is. `rule` may be NULL. */
+static struct slice stored_form(const struct rule *rule, struct slice text, struct arena *arena)
+{
+    uint8_t digits[I64_TEXT_MAX];
+    if (!has_spellings(rule) || is_valid(rule, text)) return text;
+    struct slice value = arena_copy(arena, convert(rule, text, digits));
+    return value.p ? value : text;
+}
+
+static err_t explain_syntax(const struct rule *rule, struct slice text)
+{
+    struct buf syntax = BUF_EMPTY;
+    buf_put_text(&syntax, is_boolean(rule) ? "true or false" : amount_syntax(rule->unit));
+    if (rule->kind == LIMIT) buf_put_text(&syntax, ", above 0");
+    if (rule->kind == NUMBER && rule->most < INT64_MAX)
+        buf_printf(&syntax, ", from %lld to %lld", (long long)rule->least, (long long)rule->most);
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        if (strstr(rule->key, words[i].key)) buf_printf(&syntax, ", or \"%s\"", words[i].word);
+    err_t e = err_new(ERR_REFUSED, "%s must be %.*s; not \"%.*s\"", rule->key, SLICE_ARG(buf_slice(&syntax)), SLICE_ARG(text));
+    buf_done(&syntax);
+    return e;
+}
+
+err_t attribute_value_parse(enum attributes_of of, struct pair given, struct arena *arena, struct slice *out)
+{
+    const struct rule *rule = find_rule(&rule_sets[of], given.key);
+    struct slice value = stored_form(rule, given.value, arena);
+    if (has_spellings(rule) && !is_valid(rule, value)) return explain_syntax(rule, given.value);
+    *out = value;
     return NULL;
+}
+
+static err_t rewrite_one(enum attributes_of of, struct slice edit, struct arena *arena, struct buf *out)
+{
+    struct pair p = {.value = edit};
+    text_skip_nocase(&p.value, "+");
+    slice_split(&p.value, '=', &p.key);
+    if (!p.value.n || edit.p[0] == '-') {
+        buf_printf(out, "%.*s", SLICE_ARG(edit));
+        return NULL;
+    }
+    p.key = slice_trim(p.key);
+    err_t e = attribute_value_parse(of, p, arena, &p.value);
+    if (!e) buf_printf(out, "+%.*s=%.*s", SLICE_ARG(p.key), SLICE_ARG(p.value));
+    return e;
+}
+
+err_t attribute_edits_rewrite(enum attributes_of of, struct slice text, struct arena *arena, struct slice *out)
+{
+    struct buf edits = BUF_EMPTY;
+    struct slice rest = text, edit;
+    err_t e = NULL;
+    while (!e && text_next_item(&rest, ',', &edit)) {
+        if (edits.n) buf_put_text(&edits, ",");
+        e = rewrite_one(of, edit, arena, &edits);
+    }
+    if (edits.n) text = arena_copy(arena, buf_slice(&edits));
+    if (!e && edits.n && !text.p) e = err_new(ERR_REFUSED, "the request has too many attributes; set fewer at a time");
+    if (!e) *out = text;
+    buf_done(&edits);
+    return e;
 }
 
 /* One edit against the topic or group as it is. */
@@ -173,7 +275,7 @@ static err_t check_edits(const struct rule_set *set, const struct attributes *no
         for (size_t k = 0; k < i; k++)
             if (slice_eq(real_key(edits->pairs.items[k].key), key))
                 return err_new(ERR_REFUSED, "alter duplication key. key: %.*s", SLICE_ARG(key));
-        if (sign.p[0] != '+' && sign.p[0] != '-') return err_new(ERR_REFUSED, "wrong format key: %.*s", SLICE_ARG(key));
+        if (sign.p[0] != '+' && sign.p[0] != '-') return err_new(ERR_REFUSED, "wrong format key: %.*s", SLICE_ARG(sign));
         err_t e = check_edit(set, now, key, sign.p[0] == '-', edits->pairs.items[i].value);
         if (e) return e;
     }
@@ -187,11 +289,26 @@ static bool edited(const struct attributes *edits, struct slice key)
     return false;
 }
 
+/* Converts the values, and leaves out what a tool has read and written back unchanged. */
+static err_t prepare_edits(const struct rule_set *set, const struct attributes *now, const struct attributes *edits, struct arena *arena,
+                           struct attributes *out)
+{
+    err_t e = NULL;
+    for (size_t i = 0; !e && i < edits->pairs.count; i++) {
+        const struct pair *edit = &edits->pairs.items[i], *there = find(now, edit->key);
+        if (there && slice_eq(there->value, edit->value)) continue;
+        e = add(out, edit->key, stored_form(find_rule(set, real_key(edit->key)), edit->value, arena), arena);
+    }
+    return e;
+}
+
 err_t attributes_edit(enum attributes_of of, const struct attributes *now, const struct attributes *edits, struct arena *arena,
                       struct attributes *out)
 {
-    struct attributes result = {{NULL, 0}};
-    err_t e = check_edits(&rule_sets[of], now, edits);
+    struct attributes result = {{NULL, 0}}, prepared = {{NULL, 0}};
+    err_t e = prepare_edits(&rule_sets[of], now, edits, arena, &prepared);
+    edits = &prepared;
+    if (!e) e = check_edits(&rule_sets[of], now, edits);
     for (size_t i = 0; !e && now && i < now->pairs.count; i++) {
         struct pair *p = &now->pairs.items[i];
         if (!edited(edits, p->key)) e = add(&result, p->key, p->value, arena);

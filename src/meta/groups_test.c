@@ -96,7 +96,8 @@ TEST(groups, attributes_are_edited_by_the_rules_of_the_original)
         {"+lite.sub.reset.offset.exclusive", "maybe", "boolean attribute format is wrong."},
         {"+lite.sub.reset.offset.exclusive", "TRUE", NULL},
         {"+message.type", "LITE", "unsupported key: message.type"},
-        {"lite.bind.topic", "P", "wrong format key: ite.bind.topic"},
+        {"lite.bind.topic", "P", NULL},
+        {"lite.bind.topic", "Q", "wrong format key: lite.bind.topic"},
         {"-lite.sub.client.quota", "", NULL},
     };
     struct meta_fixture *f = start();

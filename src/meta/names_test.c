@@ -108,6 +108,30 @@ static void check_attributes(struct slice line, struct arena *arena)
     expect_pairs(&result, v.result.items, v.result.count);
 }
 
+TEST(attributes, values_with_units_are_sent_as_plain_numbers)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct slice text = SLICE("dedup.window=2m, +reserve.time=forever,reserve.bytes=1G,-a,reserve.until.consumed=Yes,new=1h");
+    EXPECT_OK(attribute_edits_rewrite(ATTRIBUTES_OF_TOPIC, text, &arena, &text));
+    EXPECT_TEXT(text, "+dedup.window=120,+reserve.time=2147483647,+reserve.bytes=1073741824,-a,"
+                      "+reserve.until.consumed=true,+new=1h");
+    err_t e = attribute_edits_rewrite(ATTRIBUTES_OF_TOPIC, SLICE("reserve.time=90m"), &arena, &text);
+    EXPECT(e && strstr(err_text(e), "reserve.time must be a number of whole hours"));
+    err_free(e);
+    arena_done(&arena);
+}
+
+TEST(attributes, a_broker_converts_units_and_accepts_what_was_read_from_it)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct pair expected[] = {{SLICE("queue.type"), SLICE("BatchCQ")}, {SLICE("reserve.time"), SLICE("720")}};
+    struct attributes now = {{expected, 1}}, edits, result;
+    EXPECT_OK(attribute_edits_parse(SLICE("queue.type=BatchCQ,+reserve.time=30d"), &arena, &edits));
+    EXPECT_OK(attributes_edit(ATTRIBUTES_OF_TOPIC, &now, &edits, &arena, &result));
+    expect_pairs(&result, expected, 2);
+    arena_done(&arena);
+}
+
 TEST(attributes, are_parsed_edited_and_refused_as_by_the_original)
 {
     meta_fixture_lines("vectors/attributes.jsonl", check_attributes);

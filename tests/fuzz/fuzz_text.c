@@ -1,6 +1,7 @@
 /* Short texts from outside: properties, subscription expressions, message ids, addresses, numbers. */
 #include "fuzz/fuzz.h"
 
+#include "base/units.h"
 #include "codec/batch_places.h"
 #include "codec/body/body_batch_ack.h"
 #include "codec/body/body_subscription.h"
@@ -47,12 +48,24 @@ static void try_pop(struct slice text)
     }
 }
 
+static void try_units(struct slice text)
+{
+    int64_t plain, bytes, ms, seconds;
+    bool is_on, is_plain = amount_parse(text, UNIT_NONE, &plain);
+    if (size_parse(text, &bytes)) FUZZ_EXPECT(is_plain ? bytes == plain : bytes >= 0);
+    if (boolean_parse(text, &is_on)) FUZZ_EXPECT(!is_plain);
+    if (!duration_parse(text, UNIT_MS, &ms) || is_plain) return;
+    bool is_whole = duration_parse(text, UNIT_SECONDS, &seconds);
+    FUZZ_EXPECT(ms >= 0 && is_whole == (ms % 1000 == 0) && (!is_whole || seconds == ms / 1000));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     uint8_t *copy = fuzz_copy(p, n);
     struct slice text = slice_of(copy, n);
     try_properties(text);
     try_pop(text);
+    try_units(text);
     for (struct slice rest = text; rest.p;) batch_places_next(&rest, (struct batch_place){1, 1}, 1);
     struct arena arena = ARENA_EMPTY;
     struct subscription s;

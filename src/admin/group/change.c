@@ -3,6 +3,7 @@
 #include "admin/topic/topic.h"
 #include "admin/mqadmin/mqadmin.h"
 #include "admin/rollout.h"
+#include "meta/attributes.h"
 #include "meta/names.h"
 #include "codec/body/body_assignment.h"
 #include "codec/body/body_classes.h"
@@ -37,6 +38,8 @@ static void ask_group(struct job *j)
 static err_t read_attributes(struct job *j, struct group_config *g)
 {
     struct slice rest = job_param(j, "attributes"), one, key;
+    err_t e = attribute_edits_rewrite(ATTRIBUTES_OF_GROUP, rest, job_arena(j), &rest);
+    if (e) return e;
     while (slice_split(&rest, ',', &one)) {
         struct pair *p = arena_list_add(job_arena(j), (void **)&g->attributes.items, &g->attributes.count, sizeof *p);
         if (!one.n || (one.p[0] != '+' && one.p[0] != '-') || !p || !slice_split(&one, '=', &key) || (one.n > 0) != (key.p[0] == '+'))

@@ -3,6 +3,7 @@
 #include "admin/import/account_set.h"
 #include "admin/yaml_tree.h"
 #include "base/map.h"
+#include "base/units.h"
 
 #include <strings.h>
 
@@ -207,18 +208,15 @@ static err_t read_key(struct reading *r, const struct yaml_tree *map, const char
 
 static err_t read_type(struct reading *r, const struct yaml_tree *map)
 {
-    static const char *const words[] = {"false", "true", "no", "yes", "off", "on"};
     const struct yaml_tree *node;
     r->account.user.user_type = SLICE("Normal");
     err_t e = get_text(r, map, "admin", &node);
     if (e || !node) return e;
-    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        if (node->text.n != strlen(words[i])) continue;
-        if (strncasecmp((const char *)node->text.p, words[i], node->text.n) != 0) continue;
-        if (i % 2) r->account.user.user_type = SLICE("Super");
-        return NULL;
-    }
-    return refuse(r, node, "admin", "must be true or false");
+    bool is_admin;
+    if (!boolean_parse(node->text, &is_admin))
+        return refuse(r, node, "admin", "must be true or false");
+    if (is_admin) r->account.user.user_type = SLICE("Super");
+    return NULL;
 }
 
 /* These addresses needed no signature. As sourceIps they would restrict instead of exempt. */

@@ -1,6 +1,7 @@
 #include "codec/body/body_quota.h"
 
 #include "base/json_member.h"
+#include "base/units.h"
 
 #include <stdio.h>
 
@@ -59,20 +60,15 @@ static bool is_in_bytes(enum quota_limit limit)
 
 bool quota_value_parse(enum quota_limit limit, struct slice text, int64_t *out)
 {
-    static const char units[] = {'K', 'M', 'G'};
     bool is_unlimited = slice_eq(text, SLICE("unlimited"));
     if (is_unlimited || slice_eq(text, SLICE("default"))) {
         *out = is_unlimited ? QUOTA_UNLIMITED : QUOTA_UNSET;
         return true;
     }
-    if (!text.n) return false;
-    const char *unit = is_in_bytes(limit) ? memchr(units, text.p[text.n - 1], sizeof units) : NULL;
-    int shift = unit ? 10 * (int)(unit - units + 1) : 0;
     int64_t number;
-    if (unit) text.n--;
-    if (!slice_to_i64(text, &number) || number < 1 || number > QUOTA_VALUE_MAX >> shift)
-        return false;
-    *out = number << shift;
+    if (!amount_parse(text, is_in_bytes(limit) ? UNIT_BYTES : UNIT_NONE, &number)) return false;
+    if (number < 1 || number > QUOTA_VALUE_MAX) return false;
+    *out = number;
     return true;
 }
 
