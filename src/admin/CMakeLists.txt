@@ -105,6 +105,8 @@ room(admin
     job.c
     job_find.c
     lookup.c
+    loss/count.c
+    loss/loss.c
     backup/commands.c
     backup/survey.c
     quota/commands.c

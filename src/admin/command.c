@@ -1,6 +1,7 @@
 #include "admin/command.h"
 
 #include "admin/credentials.h"
+#include "admin/loss/loss.h"
 #include "admin/mqadmin/mqadmin.h"
 #include "base/addr.h"
 #include "os/tasks.h"
@@ -234,17 +235,23 @@ err_t command_confirm(const struct invocation *in, const char *question)
     return c == ADMIN_YES ? NULL : err_new(ERR_USAGE, "this %s; add --yes to confirm", question);
 }
 
+void command_put_question(const struct invocation *in, struct buf *out)
+{
+    if (!in->command->asks || command_is_mqadmin(in->command)) return;
+    if (in->command->is_harmless && in->command->is_harmless(&in->params)) return;
+    buf_printf(out, "%s", in->command->asks);
+    for (const struct param *p = in->command->params; p && p->name; p++)
+        if (p->kind == PARAM_WORD) buf_printf(out, " %.*s", SLICE_ARG(in->params.given[p - in->command->params]));
+    buf_put(out, "", 1);
+}
+
+/* A command that counts its losses asks when it can show them. */
 static err_t ask_consent(const struct invocation *in)
 {
     struct buf question = BUF_EMPTY;
-    err_t e = NULL;
-    if (!in->command->asks || command_is_mqadmin(in->command)) return NULL;
-    if (in->command->is_harmless && in->command->is_harmless(&in->params)) return NULL;
-    buf_printf(&question, "%s", in->command->asks);
-    for (const struct param *p = in->command->params; p && p->name; p++)
-        if (p->kind == PARAM_WORD) buf_printf(&question, " %.*s", SLICE_ARG(in->params.given[p - in->command->params]));
-    buf_put(&question, "", 1);
-    e = command_confirm(in, (const char *)question.p);
+    if (loss_is_checked_by(in->command) && (in->call.consent || param_has(&in->params, "dry-run"))) return NULL;
+    command_put_question(in, &question);
+    err_t e = question.n ? command_confirm(in, (const char *)question.p) : NULL;
     buf_done(&question);
     return e;
 }

@@ -136,6 +136,8 @@ bool command_repeat(struct invocation *in, void (*begin)(struct invocation *in))
 void command_done(void *ctx, err_t e);
 /* Asks "This QUESTION", unless --yes was given. Errors: REFUSED, USAGE. */
 err_t command_confirm(const struct invocation *in, const char *question) MUST_CHECK;
+/* Writes the question of `asks` with a final NUL, or nothing if this line needs none. */
+void command_put_question(const struct invocation *in, struct buf *out);
 /* Returns what the user can do about the error, or NULL. */
 const char *command_hint(const struct invocation *in, err_t e);
 /* A number of the line, from 0 on; `what` is how the error calls it. Errors: USAGE. */

@@ -1,5 +1,6 @@
 /* What commands say about themselves: help, the page of all of them, completion for shells. */
 #include "admin/command.h"
+#include "admin/loss/loss.h"
 
 #include "admin/shape.h"
 #include "base/map.h"
@@ -66,7 +67,7 @@ static void put_common(struct buf *out, const struct command *c)
 {
     for (const struct param *p = common_params; p->name; p++) {
         struct param shown = *p;
-        if (!p->help || (!strcmp(p->name, "yes") && c && (!c->asks || command_is_mqadmin(c)))) continue;
+        if (!p->help || (!strcmp(p->name, "yes") && c && !loss_is_checked_by(c) && (!c->asks || command_is_mqadmin(c)))) continue;
         if (c && own_letter(c, p)) shown.letter = NULL;
         put_option(out, NULL, &shown);
     }

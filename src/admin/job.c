@@ -1,5 +1,6 @@
 #include "admin/job.h"
 
+#include "admin/loss/loss.h"
 #include "os/tasks.h"
 #include "rpc/rpc.h"
 
@@ -56,6 +57,7 @@ static void put_behind(struct job *j)
 
 void job_end(struct job *j)
 {
+    loss_put(j);
     if (j->behind.count) put_behind(j);
     if (j->rollout) job_report_absent(j);
     for (size_t i = 0; i < j->masterless.list.count; i++)

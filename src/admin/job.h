@@ -49,6 +49,7 @@ struct job {
      * them to the failures, so a command that needs only one master empties this. */
     struct admin_failures masterless, masterless_kept;
     struct admin_failures absent;   /* After job_brokers: the known groups that are wholly down. */
+    struct job_losses *losses;      /* See loss/loss.h. */
     struct rollout *rollout;        /* After rollout_find(). */
     BEAN_LIST(struct slice) behind; /* Groups that are down, and get the change when they return. */
     bool bad;                       /* what was looked for is wrong: the exit status says so */

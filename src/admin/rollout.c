@@ -241,6 +241,34 @@ struct rollout_names rollout_group_names(struct job *j)
     return names;
 }
 
+static void add_member(struct job *j, struct members *to, struct member member)
+{
+    struct member *slot =
+        arena_list_add(job_arena(j), (void **)&to->list.items, &to->list.count, sizeof *slot);
+    if (slot) *slot = member;
+}
+
+struct members rollout_masters(struct job *j)
+{
+    struct members masters = {0};
+    for (struct target *t = j->rollout->first; t < j->rollout->end; t++) {
+        if (!t->member.id && (t->is_chosen || t->writer)) add_member(j, &masters, t->member);
+    }
+    return masters;
+}
+
+struct members rollout_down_members(struct job *j)
+{
+    struct members down = {0};
+    for (struct target *t = j->rollout->first; t < j->rollout->end; t++) {
+        for (size_t i = 0; i < t->report.members.count; i++) {
+            struct slice name = t->report.members.items[i].name;
+            if (!find_master(j, name)) add_member(j, &down, (struct member){.broker.name = name});
+        }
+    }
+    return down;
+}
+
 /* --- sending --- */
 
 void rollout_ask(struct job *j, const struct admin_broker *writer, const struct request *r,

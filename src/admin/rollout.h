@@ -32,6 +32,10 @@ void rollout_find_writers(struct job *j, job_phase *next);
 void rollout_find_writers_and_slaves(struct job *j, job_phase *next);
 /* Returns the sorted names of the groups that get a change, now or when they return. */
 struct rollout_names rollout_group_names(struct job *j);
+/* Returns the running masters that get the change, directly or through their writer. */
+struct members rollout_masters(struct job *j);
+/* Returns the groups that get the change when they return. They have only names. */
+struct members rollout_down_members(struct job *j);
 /* Returns whether this writer commits changes for all that share its definitions. */
 bool rollout_is_shared(const struct job *j, const struct admin_broker *writer);
 

@@ -168,7 +168,6 @@ void admin_release_files(void) { arena_done(&texts); }
 static enum admin_consent ask_user(const char *question)
 {
     char answer[16];
-    if (!isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) return ADMIN_NOT_ASKED;
     fprintf(stderr, "This %s\nContinue? [y/N] ", question);
     fflush(stderr);
     if (!fgets(answer, sizeof answer, stdin)) return ADMIN_NO;
@@ -220,7 +219,7 @@ int admin_run_command_line(int argc, char **argv, FILE *out)
     call.profile = getenv("SKYLARK_PROFILE");
     if (call.profile && !*call.profile) call.profile = NULL;
     call.random = random_seed();
-    call.consent = ask_user;
+    if (isatty(STDIN_FILENO) && isatty(STDERR_FILENO)) call.consent = ask_user;
     admin_use_environment(&call);
     call.fs = fs_real();
     call.read_part = read_part;

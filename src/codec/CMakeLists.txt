@@ -33,6 +33,7 @@ room(codec
     body/body_layout.c
     body/body_lists.c
     body/body_lite.c
+    body/body_loss.c
     body/body_backup.c
     body/body_drain.c
     body/body_members.c

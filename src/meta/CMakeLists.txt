@@ -11,6 +11,7 @@ room(meta
     offsets.c
     offsets_snapshot.c
     request_modes.c
+    retention.c
     member_spec.c
     settings_spec.c
     spec.c

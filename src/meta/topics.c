@@ -6,6 +6,7 @@
 #include "codec/dedup_route.h"
 #include "meta/attributes.h"
 #include "meta/names.h"
+#include "meta/retention.h"
 #include "meta/topics_file.h"
 #include "meta/topics_retry.h"
 #include "os/saved_table.h"
@@ -97,20 +98,6 @@ static bool takes_copies(struct slice name)
     return topic_name_is_retry(name) || topic_name_is_dead_letter(name);
 }
 
-/* The time counts hours, as in the tiered storage of Apache RocketMQ, the only one of its stores
- * that heeds it. A file may hold any text in these attributes. */
-static struct retention_rule retention_of(const struct topic_config *config)
-{
-    enum { HOUR_MS = 3600000 };
-    struct retention_rule rule = RETENTION_DEFAULT;
-    int64_t hours, bytes;
-    if (slice_to_i64(attribute(config, SLICE(ATTRIBUTE_RESERVE_TIME)), &hours) && hours >= 0)
-        rule.reserved_ms = hours > INT64_MAX / HOUR_MS ? INT64_MAX : hours * HOUR_MS;
-    if (slice_to_i64(attribute(config, SLICE(ATTRIBUTE_RESERVE_BYTES)), &bytes) && bytes > 0) rule.max_bytes = bytes;
-    rule.until_consumed = slice_eq(attribute(config, SLICE(ATTRIBUTE_UNTIL_CONSUMED)), SLICE("true"));
-    return rule;
-}
-
 /* Puts a copy of the config into the table; the struct topic of that name stays the same. */
 static struct topic *put(struct topics *t, const struct topic_config *config)
 {
@@ -134,7 +121,7 @@ static struct topic *put(struct topics *t, const struct topic_config *config)
     memory_count(MEMORY_TABLES, counted_bytes(topic));
     topic->config = copy;
     flat_row_invalidate(&topic->row);
-    topic->retention = retention_of(&copy);
+    topic->retention = retention_of_topic(&copy);
     topic->dedup_window_s = takes_copies(copy.name) ? 0 : dedup_window_of(&copy);
     topic->batches = slice_eq(attribute(&copy, SLICE("queue.type")), SLICE("BatchCQ"));
     topic->compacted = slice_eq(attribute(&copy, SLICE("cleanup.policy")), SLICE("COMPACTION"));
@@ -434,7 +421,7 @@ static err_t check_queues(const struct topic_config *wanted)
 /* Neither a compaction log nor a lite topic's queue follows these rules. */
 static err_t check_retention(const struct topic_config *config)
 {
-    struct retention_rule rule = retention_of(config);
+    struct retention_rule rule = retention_of_topic(config);
     bool is_compacted = slice_eq(attribute(config, SLICE("cleanup.policy")), SLICE("COMPACTION"));
     bool is_lite = slice_eq(attribute(config, SLICE("message.type")), SLICE("LITE"));
     if (!(rule.max_bytes || rule.until_consumed) || !(is_compacted || is_lite)) return NULL;

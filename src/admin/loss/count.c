@@ -1,0 +1,229 @@
+/* Asks the brokers what a job's changes take away. A broker that cannot count is asked for its
+ * present rule, so that only a change that keeps less is reported as an unknown loss. */
+#include "admin/loss/state.h"
+
+#include "admin/rollout.h"
+#include "base/config/properties_file.h"
+#include "codec/body/body_loss.h"
+#include "meta/retention.h"
+
+#include <inttypes.h>
+
+enum { CHANGES_AT_ONCE = 32 };
+
+static bool contains(struct slice text, const char *word)
+{
+    return text.n && memmem(text.p, text.n, word, strlen(word));
+}
+
+/* The keys of retention_settings_keep_less() all end in this word. */
+static bool concerns_retention(const struct loss_change *c)
+{
+    return c->deletes_topic || c->deleted_group.p || contains(c->attributes, "reserve.") ||
+           contains(c->settings, "ReservedTime") || contains(c->unset_keys, "ReservedTime");
+}
+
+void loss_add_change(struct job *j, struct loss_change change)
+{
+    struct job_losses *all = losses_of(j);
+    if (!concerns_retention(&change) && !change.sets_read_queues) return;
+    struct counted_change *slot = arena_list_add(job_arena(j), (void **)&all->changes.items,
+                                                 &all->changes.count, sizeof *slot);
+    if (slot) *slot = (struct counted_change){change};
+}
+
+static bool applies_to(const struct loss_change *c, const struct admin_broker *broker)
+{
+    return !c->broker_name.p || !broker->name.p || slice_eq(c->broker_name, broker->name);
+}
+
+/* --- Rows --- */
+
+static void add_row(struct job *j, const struct admin_broker *broker, const struct loss_row *row)
+{
+    struct slice where = broker->name.n ? broker->name : broker->address;
+    struct slice count = row->messages < 0 ? SLICE("an unknown number of")
+                                           : job_text(j, "%" PRId64, row->messages);
+    struct slice topic = slice_eq(row->topic, LOSS_OTHER_TOPICS)
+                             ? SLICE("unlisted topics")
+                             : job_text(j, "topic %.*s", SLICE_ARG(row->topic));
+    struct slice text = job_text(j, "%.*s stored message%s of %.*s on %.*s", SLICE_ARG(count),
+                                 row->messages == 1 ? "" : "s", SLICE_ARG(topic), SLICE_ARG(where));
+    text = row->group.n
+               ? job_text(j, "group %.*s has not consumed %.*s", SLICE_ARG(row->group),
+                          SLICE_ARG(text))
+               : job_text(j, "%.*s %.*s", SLICE_ARG(text), SLICE_ARG(row->effect));
+    loss_append(j, (struct loss){row->group.n ? "unconsumed" : "stored", row->topic, broker->name,
+                                 row->group, text, row->messages});
+}
+
+static void add_unknown(struct job *j, const struct admin_broker *broker,
+                        const struct loss_change *c, struct slice why)
+{
+    struct loss_row row = {c->topic.p ? c->topic : LOSS_OTHER_TOPICS, .messages = -1};
+    if (c->deleted_group.p) row.topic = job_text(j, "%%DLQ%%%.*s", SLICE_ARG(c->deleted_group));
+    row.effect = job_text(j, "may be lost (not counted: %.*s)", SLICE_ARG(why));
+    add_row(j, broker, &row);
+}
+
+static void note_answer(struct counted_change *c, bool keeps_less)
+{
+    c->was_answered = true;
+    c->keeps_less |= keeps_less;
+}
+
+static bool decode_reply(struct job *j, const struct reply *r, const struct bean *bean, void *out)
+{
+    if (r->code) return false;
+    err_t e = bean_decode(bean, r->body, job_arena(j), "answer", out);
+    bool is_read = !e;
+    err_free(e); /* The caller reports the count as unknown. */
+    return is_read;
+}
+
+/* --- Brokers that gave no count --- */
+
+static void ask_counts(struct job *j);
+
+/* Returns false if the reply does not tell. */
+static bool judge_rule(struct job *j, const struct reply *r, const struct loss_change *c,
+                       bool *out_keeps_less)
+{
+    struct topic_config now;
+    if (c->settings.p && !r->code) {
+        *out_keeps_less = retention_settings_keep_less(r->body, c->settings);
+        return true;
+    }
+    if (r->code == ERR_TOPIC_NOT_FOUND) return true;
+    if (!decode_reply(j, r, &topic_config_bean, &now)) return false;
+    *out_keeps_less = c->deletes_topic ||
+                      (c->sets_read_queues && c->read_queues < now.read_queues) ||
+                      retention_keeps_less(retention_of_topic(&now),
+                                           retention_after_edits(&now, c->attributes));
+    return true;
+}
+
+static void report_uncounted(struct job *j, const struct reply *r)
+{
+    const struct counted_change *c = r->tag;
+    struct slice why = r->code && r->code != ERR_NOT_SUPPORTED
+                           ? r->text
+                           : SLICE("a Java broker or an older version cannot count");
+    if (c->keeps_less || !c->was_answered || concerns_retention(&c->change))
+        add_unknown(j, &r->broker, &c->change, why);
+}
+
+/* A group that is down gets the change when it returns. */
+static void report_down(struct job *j, const struct counted_change *c)
+{
+    if (!j->rollout || !c->keeps_less) return;
+    struct members down = rollout_down_members(j);
+    for (size_t i = 0; i < down.list.count; i++) {
+        const struct admin_broker *broker = &down.list.items[i].broker;
+        if (applies_to(&c->change, broker)) add_unknown(j, broker, &c->change, SLICE("it is down"));
+    }
+}
+
+static void read_rules(struct job *j)
+{
+    struct job_losses *all = j->losses;
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        struct reply **failed = (struct reply **)j->replies.list.items[i]->tag;
+        struct counted_change *c = (struct counted_change *)(*failed)->tag;
+        bool keeps_less = false;
+        if (!judge_rule(j, j->replies.list.items[i], &c->change, &keeps_less)) continue;
+        note_answer(c, keeps_less);
+        if (!keeps_less) *failed = NULL;
+    }
+    for (size_t i = 0; i < all->uncounted.list.count; i++)
+        if (all->uncounted.list.items[i]) report_uncounted(j, all->uncounted.list.items[i]);
+    for (size_t i = all->first; i < all->end; i++)
+        report_down(j, &all->changes.items[i]);
+    admin_renew_deadline(j->admin);
+    ask_counts(j);
+}
+
+static void put_topic(struct job *j, struct slice topic, struct request *r)
+{
+    struct get_topic_config_header *h = job_take(j, sizeof *h);
+    h->topic = topic;
+    r->kind = &get_topic_config_kind;
+    r->header = h;
+}
+
+static void ask_rule(struct job *j, struct reply **failed)
+{
+    const struct loss_change *c = &((const struct counted_change *)(*failed)->tag)->change;
+    struct request r = {c->topic.p ? REQUEST_GET_TOPIC_CONFIG : REQUEST_GET_BROKER_CONFIG,
+                        .timeout_ms = job_probe_timeout_ms(j)};
+    if ((*failed)->silent || c->deleted_group.p || c->unset_keys.p) return;
+    if (c->topic.p) put_topic(j, c->topic, &r);
+    job_ask(j, &(*failed)->broker, &r, failed);
+}
+
+/* --- Counts --- */
+
+static void read_counts(struct job *j)
+{
+    j->losses->uncounted = j->replies;
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        struct reply **r = &j->replies.list.items[i];
+        struct loss_report report;
+        if (!decode_reply(j, *r, &loss_report_bean, &report)) {
+            ask_rule(j, r);
+            continue;
+        }
+        note_answer((struct counted_change *)(*r)->tag, report.keeps_less);
+        for (size_t k = 0; k < report.rows.count; k++)
+            add_row(j, &(*r)->broker, &report.rows.items[k]);
+        *r = NULL;
+    }
+    job_wait(j, read_rules);
+}
+
+static struct request preview_request(struct job *j, const struct loss_change *c)
+{
+    struct change_preview body = {c->attributes,    c->settings,         c->unset_keys,
+                                  c->deletes_topic, c->sets_read_queues, c->read_queues};
+    struct request r = {90312, .body = job_encode(j, &change_preview_bean, &body),
+                        .timeout_ms = job_probe_timeout_ms(j)};
+    if (c->topic.p) {
+        r.code = 90310;
+        put_topic(j, c->topic, &r);
+    } else if (c->deleted_group.p) {
+        struct delete_group_header *h = job_take(j, sizeof *h);
+        h->group_name = c->deleted_group;
+        r.code = 90311;
+        r.kind = &delete_group_kind;
+        r.header = h;
+    }
+    return r;
+}
+
+static void ask_counts(struct job *j)
+{
+    struct job_losses *all = j->losses;
+    all->first = all->end;
+    if (all->first == all->changes.count) {
+        j->replies = all->replies;
+        all->after_count(j);
+        return;
+    }
+    struct members masters = j->rollout ? rollout_masters(j) : j->brokers;
+    for (; all->end < all->changes.count && all->end - all->first < CHANGES_AT_ONCE; all->end++) {
+        const struct counted_change *c = &all->changes.items[all->end];
+        struct request r = preview_request(j, &c->change);
+        for (size_t i = 0; i < masters.list.count; i++) {
+            const struct admin_broker *broker = &masters.list.items[i].broker;
+            if (applies_to(&c->change, broker)) job_ask(j, broker, &r, c);
+        }
+    }
+    job_wait(j, read_counts);
+}
+
+void loss_count(struct job *j, job_phase *next)
+{
+    losses_of(j)->after_count = next;
+    j->losses->replies = j->replies;
+    ask_counts(j);
+}

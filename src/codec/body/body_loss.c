@@ -1,0 +1,25 @@
+#include "codec/body/body_loss.h"
+
+static const struct bean_field preview_fields[] = {
+    {"attributes", offsetof(struct change_preview, attributes), &bean_text},
+    {"deletesTopic", offsetof(struct change_preview, deletes_topic), &bean_bool},
+    {"readQueueNums", offsetof(struct change_preview, read_queues), &bean_i32},
+    {"setsReadQueueNums", offsetof(struct change_preview, sets_read_queues), &bean_bool},
+    {"settings", offsetof(struct change_preview, settings), &bean_text},
+    {"unsetKeys", offsetof(struct change_preview, unset_keys), &bean_text},
+};
+const struct bean change_preview_bean = BEAN(struct change_preview, preview_fields, NULL);
+
+static const struct bean_field row_fields[] = {
+    {"effect", offsetof(struct loss_row, effect), &bean_text},
+    {"group", offsetof(struct loss_row, group), &bean_text},
+    {"messages", offsetof(struct loss_row, messages), &bean_i64},
+    {"topic", offsetof(struct loss_row, topic), &bean_text},
+};
+static const struct bean row_bean = BEAN(struct loss_row, row_fields, NULL);
+
+static const struct bean_field report_fields[] = {
+    {"keepsLess", offsetof(struct loss_report, keeps_less), &bean_bool},
+    {"rows", offsetof(struct loss_report, rows), &bean_list, &row_bean},
+};
+const struct bean loss_report_bean = BEAN(struct loss_report, report_fields, NULL);

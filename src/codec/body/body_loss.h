@@ -1,0 +1,38 @@
+/* body_loss.h: a change that is not made yet, and the messages that it would take away
+ * (docs/internals/protocol/change-preview.md).
+ *
+ * Texts are borrowed, and lists live in the caller's arena. Thread: any.
+ */
+#ifndef SKYLARK_CODEC_BODY_LOSS_H
+#define SKYLARK_CODEC_BODY_LOSS_H
+
+#include "codec/body/bean.h"
+
+/* After this many rows, one row of LOSS_OTHER_TOPICS sums up the remaining topics. */
+enum { LOSS_ROWS_MAX = 10000 };
+#define LOSS_OTHER_TOPICS SLICE("*")
+
+struct change_preview {
+    struct slice attributes; /* "+key=value,-key" */
+    struct slice settings;   /* Lines of "key=value". */
+    struct slice unset_keys; /* Separated by commas. */
+    bool deletes_topic;
+    bool sets_read_queues;
+    int32_t read_queues;
+};
+
+struct loss_row {
+    struct slice topic;
+    struct slice group;  /* If present, the row counts only what this group has not consumed. */
+    struct slice effect; /* The end of a sentence, such as "will expire". */
+    int64_t messages;    /* -1: unknown */
+};
+
+struct loss_report {
+    bool keeps_less; /* Also true if no stored message is affected yet. */
+    BEAN_LIST(struct loss_row) rows;
+};
+
+extern const struct bean change_preview_bean, loss_report_bean;
+
+#endif

@@ -1,0 +1,92 @@
+#include "meta/retention.h"
+
+#include "base/config/properties_file.h"
+#include "meta/attributes.h"
+
+enum { HOUR_MS = 3600000 };
+
+/* The time counts hours, as in the tiered storage of Apache RocketMQ, the only one of its stores
+ * that heeds it. */
+static void read_attribute(struct slice key, struct slice value, struct retention_rule *rule)
+{
+    int64_t n;
+    if (slice_eq(key, SLICE(ATTRIBUTE_UNTIL_CONSUMED)))
+        rule->until_consumed = slice_eq(value, SLICE("true"));
+    if (!slice_to_i64(value, &n) || n < 0) return;
+    if (slice_eq(key, SLICE(ATTRIBUTE_RESERVE_BYTES))) rule->max_bytes = n;
+    if (slice_eq(key, SLICE(ATTRIBUTE_RESERVE_TIME)))
+        rule->reserved_ms = n > INT64_MAX / HOUR_MS ? INT64_MAX : n * HOUR_MS;
+}
+
+static struct retention_rule read_rule(const struct pair *pairs, size_t count)
+{
+    struct retention_rule rule = RETENTION_DEFAULT;
+    for (size_t i = 0; i < count; i++)
+        read_attribute(pairs[i].key, pairs[i].value, &rule);
+    return rule;
+}
+
+struct retention_rule retention_of_topic(const struct topic_config *config)
+{
+    return read_rule(config->attributes.items, config->attributes.count);
+}
+
+struct retention_rule retention_after_edits(const struct topic_config *config, struct slice edits)
+{
+    struct arena arena = {.limit = SIZE_MAX};
+    struct attributes now = {{config->attributes.items, config->attributes.count}}, parsed, after;
+    err_t e = attribute_edits_parse(edits, &arena, &parsed);
+    if (!e) parsed = attribute_edits_pending(ATTRIBUTES_OF_TOPIC, &now, &parsed, &arena);
+    if (!e) e = attributes_edit(ATTRIBUTES_OF_TOPIC, &now, &parsed, &arena, &after);
+    if (e) after = now;
+    err_free(e); /* The change itself gets this error. */
+    struct retention_rule rule = read_rule(after.pairs.items, after.pairs.count);
+    arena_done(&arena);
+    return rule;
+}
+
+static bool shortens_time(int64_t before_ms, int64_t after_ms)
+{
+    if (before_ms == after_ms || after_ms / HOUR_MS >= RESERVE_HOURS_FOREVER) return false;
+    return before_ms < 0 || after_ms < before_ms;
+}
+
+bool retention_keeps_less(struct retention_rule before, struct retention_rule after)
+{
+    return shortens_time(before.reserved_ms, after.reserved_ms) ||
+           (after.max_bytes && (!before.max_bytes || after.max_bytes < before.max_bytes)) ||
+           after.until_consumed < before.until_consumed;
+}
+
+int64_t retention_hours_in(struct slice settings, const char *key, int64_t unless)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct properties p;
+    struct slice name, value;
+    int64_t hours = unless, n;
+    properties_file_begin(&p, settings);
+    while (properties_file_next(&p, &arena, &name, &value))
+        if (slice_eq(name, slice_text(key)) && slice_to_i64(slice_trim(value), &n)) hours = n;
+    arena_done(&arena);
+    return hours;
+}
+
+bool retention_settings_keep_less(struct slice now, struct slice changes)
+{
+    static const char *const keys[] = {"fileReservedTime", "tieredStoreFileReservedTime",
+                                       "backupReservedTime"};
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        if (retention_hours_in(changes, keys[i], INT64_MAX) < retention_hours_in(now, keys[i], 0))
+            return true;
+    }
+    return false;
+}
+
+void retention_put_hours(struct buf *out, int64_t hours)
+{
+    bool has_days = hours && hours % 24 == 0;
+    if (hours >= RESERVE_HOURS_FOREVER)
+        buf_put_text(out, "forever");
+    else
+        buf_printf(out, "%d%c", (int)(has_days ? hours / 24 : hours), has_days ? 'd' : 'h');
+}
