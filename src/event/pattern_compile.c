@@ -111,10 +111,8 @@ static err_t compile_numeric(struct pattern *p, const struct json_value *operand
 
 static err_t compile_cidr(struct pattern *p, const struct json_value *operand, struct condition *c)
 {
-    struct slice bits = operand->text, address;
     c->kind = CONDITION_CIDR;
-    if (operand->type != JSON_TEXT || !slice_split(&bits, '/', &address) || !bits.n ||
-        !ip_network_parse(operand->text, IP_STRICT, &c->network))
+    if (operand->type != JSON_TEXT || !ip_network_parse(operand->text, IP_STRICT, &c->network))
         return refuse(p, operand, "cidr takes a network, as in \"10.0.0.0/24\"");
     return NULL;
 }

@@ -55,6 +55,8 @@ TEST(pattern, each_condition_accepts_one_value_and_rejects_another)
         {"[{'numeric':['!=',1]}]", "1e999", "'2'"},
         {"[{'cidr':'10.0.0.128/25'}]", "'10.0.0.255'", "'10.0.0.127'"},
         {"[{'cidr':'10.0.0.1/32'}]", "'10.0.0.1'", "'10.0.0.1:80'"},
+        {"[{'cidr':'10.1.2.3'}]", "'10.1.2.3'", "'10.1.2.2'"},
+        {"[{'cidr':'fd00::1'}]", "'FD00:0::1'", "'fd00::'"},
         {"[{'cidr':'0.0.0.0/0'}]", "'192.0.2.1'", "'fd00::1'"},
         {"[{'cidr':'2001:db8::/33'}]", "'2001:DB8:7fff::1'", "'2001:db8:8000::1'"},
         {"{'y':[{'exists':true}]}", "{'y':null}", "{'z':1}"},
@@ -121,7 +123,7 @@ TEST(pattern, refuses_with_position_and_reason)
         {"{'id':[{'numeric':['>',2e999]}]}", "the bound is too large at character 24"},
         {"{'id':[{'cidr':'10.0.0.0/33'}]}",
          "cidr takes a network, as in '10.0.0.0/24' at character 16"},
-        {"{'id':[{'cidr':'10.0.0.0'}]}",
+        {"{'id':[{'cidr':'10.0.0.0/'}]}",
          "cidr takes a network, as in '10.0.0.0/24' at character 16"},
         {"{'id':[{'exists':1}]}", "exists takes true or false at character 18"},
         {"{'id':[{'like':1}]}", "unknown operator 'like' (known: prefix, suffix, anything-but, "
