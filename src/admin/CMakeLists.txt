@@ -166,6 +166,7 @@ room(admin
     mqtt/survey.c
     output.c
     params.c
+    pattern_check.c
     outcome.c
     outcome_output.c
     replica/change.c
@@ -225,6 +226,7 @@ room(admin
     open_test.c
     outcome_test.c
     params_test.c
+    pattern_check_test.c
     replica/replica_test.c
     rollout_test.c
     run_test.c

@@ -3,6 +3,7 @@
 #include "admin/bridge/bridge.h"
 
 #include "admin/broker/broker.h"
+#include "admin/pattern_check.h"
 #include "admin/rollout.h"
 
 /* One PUT_BRIDGE. */
@@ -79,6 +80,8 @@ static void report_change(struct job *j)
     outcome_line(&j->outcome, "%s %s%s", noun, verb, note);
     outcome_text(&j->outcome, SLICE("name"), c->name);
     bridge_put_issued(j, &c->issued, c->wanted);
+    const char *warning = c->kind == BRIDGE_RULE ? pattern_check_rule(c->wanted) : NULL;
+    if (warning) outcome_text(&j->outcome, SLICE("warning"), slice_text(warning));
     broker_end_changes(j, NULL);
 }
 

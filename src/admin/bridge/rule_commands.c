@@ -165,7 +165,7 @@ const struct command rule_commands[] = {
              "Examples:\n"
              "  skylark admin rule create paid --topic Orders --tags paid --target-topic Invoices\n"
              "  skylark admin rule create notify --topic Orders --url https://example.com/hook\n",
-     .result = "secret? " SHAPE_BRIDGE_CHANGED,
+     .result = "secret? warning? " SHAPE_BRIDGE_CHANGED,
      .routes =
          API_ROUTES({"POST", "/rules", "createRule",
                      API_PARAMS(API_BRIDGE_NAME, API_TOPIC, API_BRIDGE_PAUSED, API_RULE_OPTIONS),
@@ -184,7 +184,7 @@ const struct command rule_commands[] = {
              "\n"
              "Example:\n"
              "  skylark admin rule update paid --sql 'amount > 100' --unset max-attempts\n",
-     .result = "secret? " SHAPE_BRIDGE_CHANGED,
+     .result = "secret? warning? " SHAPE_BRIDGE_CHANGED,
      .routes =
          API_ROUTES({"PATCH", "/rules/{name}", "updateRule",
                      API_PARAMS(API_BRIDGE_NAME, {"newSecret", API_BOOLEAN}, API_BRIDGE_UNSET,
