@@ -2,12 +2,14 @@ room(auth
   SOURCES
     acl_index.c
     decide.c
+    grant.c
     guard.c
     guard_audit.c
     guard_config.c
     guard_login.c
     password.c
     login_limit.c
+    lost_rights.c
     mqtt_filter.c
     permissions.c
     rotation.c
@@ -29,6 +31,7 @@ room(auth
     decide_test.c
     guard_test.c
     login_limit_test.c
+    lost_rights_test.c
     mqtt_filter_test.c
     rotation_test.c
     signer_test.c

@@ -4,6 +4,7 @@
 #include "base/memory_budget.h"
 #include "codec/lmq.h"
 #include "meta/attributes.h"
+#include "meta/group_losses.h"
 #include "meta/groups_snapshot.h"
 #include "meta/names.h"
 #include "meta/topics.h"
@@ -56,12 +57,21 @@ static void group_free(void *p)
     free(group);
 }
 
+static void log_losses(const struct group_config *before, const struct group_config *after)
+{
+    struct group_losses lost = group_losses_between(before, after);
+    for (size_t i = 0; i < lost.count; i++)
+        log_warn("group.restricted group=\"%.*s\" kind=%s text=\"the group loses %s\"", SLICE_ARG(after->name), lost.items[i].kind,
+                 lost.items[i].text);
+}
+
 static struct group *put(struct groups *g, const struct group_config *config)
 {
     struct group *group = map_get(&g->map, config->name);
     struct arena fresh = ARENA_EMPTY;
     struct group_config copy;
     bean_copy(&group_config_bean, config, &fresh, &copy);
+    if (group) log_losses(&group->config, config);
     if (!group) {
         group = must_zero(sizeof *group);
         group->memory = ARENA_EMPTY;

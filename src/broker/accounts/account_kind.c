@@ -1,5 +1,7 @@
 #include "broker/accounts/account_kind.h"
 
+#include "auth/lost_rights.h"
+#include "base/log.h"
 #include "broker/accounts/account_spec.h"
 #include "broker/feature.h"
 #include "definitions/record.h"
@@ -77,12 +79,28 @@ int64_t account_next_stamp_ms(const struct broker *b, const struct account_stamp
 
 /* --- the kind --- */
 
+/* `plain` is the account's next spec; it is empty if the user is deleted. */
+static void log_lost_rights(struct broker *b, struct slice name, struct slice plain)
+{
+    const struct account *before = auth_find(feature_accounts(b), name);
+    if (!before) return;
+    struct auth *after = auth_new_in_memory();
+    struct buf lost = BUF_EMPTY;
+    err_t e = plain.n ? decode_account(plain, name, after) : NULL;
+    if (!e && rights_lost_by_account(before, auth_find(after, name), &lost))
+        log_warn("user.rights_removed user=\"%.*s\" text=\"the user loses %.*s\"", SLICE_ARG(name), SLICE_ARG(buf_slice(&lost)));
+    err_drop(e, "applying the spec fails too");
+    err_drop(auth_close(after), "a table in memory writes nothing");
+    buf_done(&lost);
+}
+
 static err_t apply_account(struct broker *b, struct slice name, struct slice before,
                            struct slice spec)
 {
     struct buf plain = BUF_EMPTY;
     (void)before;
     err_t e = secrets_open(b, &account_definitions, name, spec, &plain);
+    if (!e) log_lost_rights(b, name, buf_slice(&plain));
     auth_begin_batch(feature_accounts(b));
     if (!e) e = decode_account(buf_slice(&plain), name, feature_accounts(b));
     auth_end_batch(feature_accounts(b));
@@ -94,6 +112,7 @@ static void remove_account(struct broker *b, struct slice name, struct slice bef
 {
     struct account_stamp stamp = auth_stamp(feature_accounts(b), name);
     (void)before;
+    log_lost_rights(b, name, SLICE(""));
     stamp.user_ms = stamp.acl_ms = account_next_stamp_ms(b, &stamp);
     auth_begin_batch(feature_accounts(b));
     auth_remove_account(feature_accounts(b), name);

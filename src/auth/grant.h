@@ -1,0 +1,14 @@
+/* grant.h: adds rights to an ACL, and removes none. Thread: the loop that owns the accounts. */
+#ifndef SKYLARK_AUTH_GRANT_H
+#define SKYLARK_AUTH_GRANT_H
+
+#include "auth/auth.h"
+
+enum { GRANT_ENTRIES_MAX = 256 };
+
+/* Adds the entries, which must be Allows, to the Custom policy of the subject. The actions of each
+ * join those of an Allow with the same resource and addresses, if there is one.
+ * Errors: INVALID, and those of auth_set_acl(). */
+err_t auth_grant(struct auth *a, struct slice subject, const struct acl_info *wanted) MUST_CHECK;
+
+#endif
