@@ -4,6 +4,7 @@
 #include "admin/loss/loss.h"
 #include "admin/mqadmin/mqadmin.h"
 #include "base/addr.h"
+#include "base/units.h"
 #include "os/tasks.h"
 #include "rpc/rpc.h"
 
@@ -147,7 +148,7 @@ static err_t check_addresses(const char *option, struct slice text, bool one)
 
 static err_t take_timeout(struct invocation *in, struct slice text)
 {
-    if (slice_to_i64(text, &in->options.timeout_ms) && in->options.timeout_ms > 0 && in->options.timeout_ms <= TIMEOUT_MOST_MS) return NULL;
+    if (duration_parse(text, UNIT_MS, &in->options.timeout_ms) && in->options.timeout_ms > 0 && in->options.timeout_ms <= TIMEOUT_MOST_MS) return NULL;
     return err_new(ERR_USAGE,
         "--timeout must be a number of milliseconds from 1 to %d, not \"%.*s\"",
         TIMEOUT_MOST_MS, SLICE_ARG(text));

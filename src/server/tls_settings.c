@@ -1,5 +1,6 @@
 #include "server/tls_settings.h"
 
+#include "base/units.h"
 #include "os/file.h"
 
 #include <strings.h>
@@ -38,8 +39,7 @@ static struct tls_algorithms algorithms_of(const struct config_netty *n)
 static err_t override_flag(const char *name, const char *text, bool *value)
 {
     if (!unless_empty(text)) return NULL;
-    *value = !strcasecmp(text, "true");
-    if (*value || !strcasecmp(text, "false")) return NULL;
+    if (boolean_parse(slice_text(text), value)) return NULL;
     return err_new(ERR_CONFIG, "%s must be true or false, not \"%s\"", name, text);
 }
 

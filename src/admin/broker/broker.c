@@ -1,5 +1,6 @@
 #include "admin/broker/broker.h"
 
+#include "base/config/config_spelling.h"
 #include "base/config/properties_file.h"
 #include "base/config/secret_keys.h"
 
@@ -46,6 +47,7 @@ struct slice broker_property_line(struct job *j)
 {
     struct slice key = slice_trim(job_param(j, "key")), value = slice_trim(job_param(j, "value"));
     struct buf line = BUF_EMPTY;
+    value = config_plain_value(key, value, job_arena(j));
     buf_printf(&line, "%.*s=", SLICE_ARG(key));
     for (size_t i = 0; i < value.n; i++) {
         if (value.p[i] == '\\') buf_put_u8(&line, '\\');

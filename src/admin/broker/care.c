@@ -1,5 +1,6 @@
 /* What brokers are told to do: cleaning, permissions, cold reads, replicas. */
 #include "admin/broker/broker.h"
+#include "base/units.h"
 #include "codec/body/body_replicas.h"
 
 static void on_done(struct job *j) { broker_end_changes(j, "done"); }
@@ -168,9 +169,12 @@ static void ask_body(struct job *j, int32_t code, struct slice body)
 
 static void ask_set_cold(struct job *j)
 {
+    struct slice threshold = slice_trim(job_param(j, "threshold"));
+    int64_t bytes;
+    if (size_parse(threshold, &bytes)) threshold = job_text(j, "%lld", (long long)bytes);
     ask_body(j, REQUEST_UPDATE_COLD_DATA_FLOW_CTR_CONFIG,
              job_text(j, "%.*s=%.*s\n", SLICE_ARG(slice_trim(job_param(j, "consumerGroup"))),
-                      SLICE_ARG(slice_trim(job_param(j, "threshold")))));
+                      SLICE_ARG(threshold)));
 }
 
 static void ask_remove_cold(struct job *j) { ask_body(j, REQUEST_REMOVE_COLD_DATA_FLOW_CTR_CONFIG,

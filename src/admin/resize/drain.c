@@ -271,11 +271,11 @@ static void ask_report(struct job *job)
 void retire_drain(struct job *job)
 {
     struct drain_job *drain = job->state = job_take(job, sizeof *drain);
-    struct slice wait = job_param(job, "wait");
     drain->name = job_param(job, "name");
     drain->wait_seconds = param_has(job->params, "dry-run") ? 0 : INT32_MAX;
     err_t e = order_read_pause(job, &drain->pause_ms);
-    if (!e && wait.p) e = command_number("--wait", wait, &drain->wait_seconds);
+    if (!e) e = param_i32(job->params, "wait", drain->wait_seconds, &drain->wait_seconds);
+    if (!e && drain->wait_seconds < 0) e = err_new(ERR_USAGE, "--wait cannot be negative");
     if (e)
         job_fail(job, e);
     else

@@ -2,6 +2,7 @@
 
 #include "auth/guard.h"
 #include "base/config/properties_file.h"
+#include "base/units.h"
 #include "os/file.h"
 #include "os/saved_table.h"
 
@@ -58,8 +59,8 @@ void security_add_environment(struct settings *out)
 
 static bool is_true(struct slice value)
 {
-    value = slice_trim(value);
-    return value.n == 4 && !strncasecmp((const char *)value.p, "true", 4);
+    bool is_on;
+    return boolean_parse(value, &is_on) && is_on;
 }
 
 bool security_decides_access(const char *key)

@@ -1,6 +1,7 @@
 #include "base/config/config.h"
 #include "base/config/config_file.h"
 #include "base/config/config_rules.h"
+#include "base/config/config_spelling.h"
 #include "base/edit_distance.h"
 #include "base/log.h"
 #include "base/config/properties_file.h"
@@ -54,6 +55,7 @@ enum {
 #define HELP(s, field, text)                                                                       \
     static const char help_##s##_##field[] = text;                                                 \
     _Static_assert(offsetof(struct config_##s, field) < sizeof(struct config_##s), "no such key");
+#include "base/units.h"
 #include "catalog/config_help.def"
 #undef HELP
 
@@ -210,9 +212,31 @@ static err_t unknown(struct slice key, enum config_owner owner)
 
 /* --- values --- */
 
+static const char *unit_of(const struct key_row *row);
+
+static enum amount_unit amount_unit_of(const struct key_row *row)
+{
+    enum amount_unit unit = amount_unit_named(unit_of(row));
+    return unit == UNIT_NONE && strstr(row->c_name, "_bytes_") ? UNIT_BYTES : unit;   /* a rate */
+}
+
+struct slice config_plain_value(struct slice key, struct slice value, struct arena *arena)
+{
+    const struct key_row *row = find(key, CONFIG_SERVER);
+    uint8_t digits[I64_TEXT_MAX];
+    int64_t number;
+    bool is_on;
+    if (!row) return value;
+    if (row->type == TYPE_bool && boolean_parse(value, &is_on)) return slice_text(is_on ? "true" : "false");
+    if ((row->type != TYPE_i32 && row->type != TYPE_i64) || !amount_parse(value, amount_unit_of(row), &number)) return value;
+    struct slice plain = arena_copy(arena, slice_of(digits, (size_t)(put_i64_text(digits, number) - digits)));
+    return plain.p ? plain : value;
+}
+
 static err_t parse_number(const struct key_row *row, struct slice value, int64_t *out)
 {
-    if (!slice_to_i64(value, out)) return err_new(ERR_CONFIG, "%s must be a number, not \"%.*s\"", row->name, SLICE_ARG(value));
+    if (!amount_parse(value, amount_unit_of(row), out))
+        return err_new(ERR_CONFIG, "%s must be %s, not \"%.*s\"", row->name, amount_syntax(amount_unit_of(row)), SLICE_ARG(value));
     if (*out >= row->least && *out <= row->most) return NULL;
     return err_new(ERR_CONFIG, "%s must be between %lld and %lld, not %.*s", row->name, (long long)row->least,
                    (long long)row->most, SLICE_ARG(value));
@@ -237,8 +261,11 @@ static err_t parse_choice(const struct key_row *row, struct slice value, int64_t
 
 static err_t parse_bool(const struct key_row *row, struct slice value, int64_t *out)
 {
-    *out = value.n == 4 && !strncasecmp((const char *)value.p, "true", 4);
-    if (*out || (value.n == 5 && !strncasecmp((const char *)value.p, "false", 5))) return NULL;
+    bool is_on;
+    if (boolean_parse(value, &is_on)) {
+        *out = is_on;
+        return NULL;
+    }
     return err_new(ERR_CONFIG, "%s must be true or false, not \"%.*s\"", row->name, SLICE_ARG(value));
 }
 

@@ -1,5 +1,6 @@
 #include "kit/test.h"
 #include "base/config/config.h"
+#include "base/config/config_spelling.h"
 #include "base/config/properties_file.h"
 
 #include <stdlib.h>
@@ -65,6 +66,25 @@ TEST(properties_file, every_cut_and_random_bytes_are_read_without_reading_past_t
     }
 }
 
+TEST(config, keys_take_units_and_are_passed_on_without_them)
+{
+    struct config c;
+    struct arena arena = ARENA_EMPTY;
+    struct buf saved = BUF_EMPTY;
+    config_init(&c, CONFIG_BROKER);
+    EXPECT_OK(config_update(&c, SLICE("fileReservedTime=30d\nslowRequestMillis=2s\nlongPollingEnable=off"), CONFIG_BROKER));
+    config_write_changes(&c, &saved);
+    buf_put_u8(&saved, 0);
+    EXPECT(strstr((char *)saved.p, "fileReservedTime=720\nslowRequestMillis=2000\nlongPollingEnable=false\n"));
+    EXPECT_TEXT(config_plain_value(SLICE("maxMessageSize"), SLICE("8MiB"), &arena), "8388608");
+    EXPECT_TEXT(config_plain_value(SLICE("longPollingEnable"), SLICE("yes"), &arena), "true");
+    EXPECT_TEXT(config_plain_value(SLICE("brokerName"), SLICE("on"), &arena), "on");
+    EXPECT_TEXT(config_plain_value(SLICE("listenPort"), SLICE("1K"), &arena), "1K");
+    buf_done(&saved);
+    arena_done(&arena);
+    config_done(&c);
+}
+
 TEST(config, defaults_are_those_of_the_original_but_for_flushing_and_expressions)
 {
     struct config c;
@@ -112,7 +132,7 @@ TEST(config, mistakes_are_told_with_file_line_and_what_was_meant)
     expect_error("listenPort=70000\n", "x.conf, line 1: listenPort must be between 0 and 65535, not 70000");
     expect_error("listenPort=abc\n", "x.conf, line 1: listenPort must be a number, not \"abc\"");
     expect_error("flushDiskType=MAYBE\n", "x.conf, line 1: flushDiskType must be ASYNC_FLUSH or SYNC_FLUSH, not \"MAYBE\"");
-    expect_error("longPollingEnable=yes\n", "x.conf, line 1: longPollingEnable must be true or false, not \"yes\"");
+    expect_error("longPollingEnable=maybe\n", "x.conf, line 1: longPollingEnable must be true or false, not \"maybe\"");
 }
 
 TEST(config, keys_of_the_name_server_are_none_of_the_broker)

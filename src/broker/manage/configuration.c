@@ -1,3 +1,4 @@
+#include "base/units.h"
 #include "broker/advertised.h"
 #include "broker/classes/classes.h"
 #include "broker/feature_table.h"
@@ -56,7 +57,7 @@ static err_t check_message_size(const struct broker *b, struct slice value)
 {
     int64_t bytes, least = b->options.role ? STATE_RECORD_MIN_BYTES : 0;
     if (mqtt_producers_are_served(b)) least = MQTT_JOURNAL_RECORD_MIN_BYTES;
-    if (!least || !slice_to_i64(slice_trim(value), &bytes) || bytes >= least) return NULL;
+    if (!least || !size_parse(value, &bytes) || bytes >= least) return NULL;
     return err_new(ERR_CONFIG, "%s needs a maxMessageSize of at least %d",
                    mqtt_producers_are_served(b) ? "MQTT" : "a failover group", (int)least);
 }

@@ -160,7 +160,7 @@ static const struct param browse_params[] = {
     {"sql", NULL, PARAM_VALUE, "EXPR", "Only messages that match this SQL92 expression."},
     {"contains", NULL, PARAM_VALUE, "TEXT", "Only messages whose body contains this text."},
     {"ignore-case", NULL, PARAM_SWITCH, NULL, "Let A to Z in that text match either case."},
-    {"seconds", NULL, PARAM_VALUE, "N", "Scan for up to this many seconds (at most 3600)."},
+    {"seconds", NULL, PARAM_VALUE, "S", "Scan for up to this many seconds (at most 3600)."},
     {"limit", NULL, PARAM_VALUE, "N", "Maximum number of messages (default 50, at most 500)."},
     {"cursor", NULL, PARAM_VALUE, "CURSOR", "Continue with the cursor or olderCursor of a result."},
     {.name = NULL},

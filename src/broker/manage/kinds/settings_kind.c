@@ -1,5 +1,6 @@
 /* The settings of the cluster and of its broker groups. A leader works out those of its own group,
  * and passes them to its replicas through group_settings.h. */
+#include "base/config/config_spelling.h"
 #include "broker/manage/kinds/kinds.h"
 
 #include "base/config/properties_file.h"
@@ -22,6 +23,7 @@ static void set_keys(const struct broker *b, struct settings_spec *spec, struct 
     struct slice key, value;
     properties_file_begin(&lines, text);
     while (properties_file_next(&lines, arena, &key, &value)) {
+        value = config_plain_value(key, value, arena);
         struct listed_setting setting = {broker, key, value.n ? slice_trim(value) : SLICE("")};
         if (is_shared(b, key)) settings_spec_put(spec, setting, arena);
     }
