@@ -42,7 +42,6 @@ room(broker
     assign/sharers.c
     assign/sticky.c
     assign/topic_queues.c
-    barrier/backlog.c
     barrier/cut_backlog.c
     barrier/cut_watch.c
     barrier/gates.c
@@ -252,6 +251,9 @@ room(broker
     pop/segment_gate.c
     pop/views.c
     pop/wait.c
+    progress/progress.c
+    progress/readers.c
+    progress/retained.c
     pull/pull.c
     pull/pull_filter.c
     quota/delay.c

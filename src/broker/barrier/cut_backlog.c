@@ -1,12 +1,13 @@
 #include "broker/barrier/cut_backlog.h"
 
-#include "broker/barrier/backlog.h"
 #include "broker/barrier/barrier.h"
 #include "broker/classes/classes.h"
 #include "broker/cluster_client.h"
 #include "broker/definitions/definitions.h"
 #include "broker/drain/drain.h"
 #include "broker/handlers.h"
+#include "broker/progress/progress.h"
+#include "broker/progress/readers.h"
 #include "broker/replicated/replicated.h"
 #include "codec/lite_topic.h"
 #include "codec/remoting/requests.h"
@@ -62,19 +63,19 @@ static int64_t count_before(struct broker *b, struct slice name, const struct la
     int64_t count = 0;
     for (int32_t id = 0; cut && topic && id < topic->config.read_queues; id++) {
         int64_t end = cut_end(b, cut, name, id), stored_end = store_next_offset(b->store, name, id);
-        if (backlog_fetch_if_cold(b) || end > stored_end) end = stored_end;
-        count += reader ? backlog_unfinished(b, &(struct group_queue){*reader, name, id}, end)
-                        : backlog_stored(b, name, id, end);
+        if (progress_fetch_if_cold(b) || end > stored_end) end = stored_end;
+        count += reader ? progress_unfinished_before(b, &(struct group_queue){*reader, name, id}, end)
+                        : progress_stored_before(b, name, id, end);
     }
     return count;
 }
 
 static int64_t count_for_any(struct broker *b, struct slice topic, const struct layout_cut *cut)
 {
-    struct reader_walk walk = {0};
+    struct reader_walk walk = {READERS_SUBSCRIBED};
     struct slice reader;
     int64_t count = 0;
-    while (!count && backlog_next_reader(b, topic, &walk, &reader))
+    while (!count && progress_next_reader(b, topic, &walk, &reader))
         count = count_before(b, topic, cut, &reader);
     return count;
 }
@@ -125,10 +126,10 @@ void barrier_each_unfinished(struct broker *b, struct slice topic,
                              void (*each)(void *ctx, struct slice group), void *ctx)
 {
     struct layout_cuts cuts = layout_cuts(b, topic);
-    struct reader_walk walk = {0};
+    struct reader_walk walk = {READERS_SUBSCRIBED};
     const struct group *named = NULL;
     struct slice reader;
-    while (cuts.count && backlog_next_reader(b, topic, &walk, &reader)) {
+    while (cuts.count && progress_next_reader(b, topic, &walk, &reader)) {
         if (walk.group == named || !count_before(b, topic, &cuts.items[cuts.count - 1], &reader))
             continue;
         named = walk.group;

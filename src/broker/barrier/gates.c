@@ -3,12 +3,12 @@
 #include "broker/barrier/gates.h"
 
 #include "base/backoff.h"
-#include "broker/barrier/backlog.h"
 #include "broker/barrier/barrier.h"
 #include "broker/barrier/cut_backlog.h"
 #include "broker/classes/classes.h"
 #include "broker/feature.h"
 #include "broker/lite/lite.h"
+#include "broker/progress/progress.h"
 #include "broker/replicated/replicated.h"
 
 #include <assert.h>
@@ -108,7 +108,7 @@ static bool has_passed_before(const struct gate *gate)
         const struct queue_offsets *queue = &offsets->queues[i];
         int64_t end = cut_end(gate->broker, cut, gate->topic, queue->queue_id);
         is_after = is_after || has_consumed_after(gate, cut, queue);
-        if (backlog_fetch_if_cold(gate->broker)) return false;
+        if (progress_fetch_if_cold(gate->broker)) return false;
         if (queue->committed >= 0 && queue->committed < end) return false;
     }
     return is_after;

@@ -2,18 +2,16 @@
 
 #include "base/backoff.h"
 #include "base/log.h"
-#include "broker/barrier/backlog.h"
 #include "broker/classes/listing.h"
-#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
-#include "broker/pop/pop.h"
+#include "broker/progress/progress.h"
+#include "broker/progress/readers.h"
+#include "broker/progress/retained.h"
 #include "broker/replicated/replicated.h"
 #include "broker/start/later_queues.h"
 #include "codec/body/body_lists.h"
-#include "codec/handle/pop_info.h"
 #include "codec/lmq.h"
 #include "os/saved_table.h"
-#include "store/tier.h"
 
 #include <stdlib.h>
 
@@ -35,25 +33,6 @@ struct retired_queues {
 
 /* --- which queues are needed --- */
 
-/* Consumers get their retries only from a broker that has a queue of the topic. */
-static bool has_pop_retries(struct broker *b, struct slice topic, struct slice reader)
-{
-    struct buf name = BUF_EMPTY;
-    bool has_any = false;
-    for (enum pop_kind kind = POP_RETRY_V1; kind < POP_KINDS; kind++) {
-        buf_clear(&name);
-        pop_topic_name(kind, reader, topic, &name);
-        struct group_queue queue = {reader, buf_slice(&name), 0};
-        const struct topic *retries = topics_find(b->topics, queue.topic);
-        for (; retries && queue.queue_id < retries->config.read_queues; queue.queue_id++) {
-            int64_t end = store_next_offset(b->store, queue.topic, queue.queue_id);
-            has_any |= backlog_unfinished(b, &queue, end) > 0;
-        }
-    }
-    buf_done(&name);
-    return has_any;
-}
-
 /* Returns `least`, or the number of queues up to the last with messages for the reader. Without a
  * reader, all stored messages count. */
 static int32_t count_with_backlog(struct broker *b, const struct topic_config *config,
@@ -62,22 +41,24 @@ static int32_t count_with_backlog(struct broker *b, const struct topic_config *c
     /* A late message may be in queue 0 of a topic that has no queue left. */
     for (int32_t id = (config->read_queues ?: 1) - 1; id >= least; id--) {
         int64_t end = store_next_offset(b->store, config->name, id);
-        if (reader ? backlog_unfinished(b, &(struct group_queue){*reader, config->name, id}, end)
-                   : backlog_stored(b, config->name, id, end)) {
+        if (reader ? progress_unfinished_before(b, &(struct group_queue){*reader, config->name, id}, end)
+                   : progress_stored_before(b, config->name, id, end)) {
             return id + 1;
         }
     }
-    return !least && reader && has_pop_retries(b, config->name, *reader) ? 1 : least;
+    /* Consumers get their retries only from a broker that has a queue of the topic. */
+    return !least && reader && progress_has_pop_retries(b, *reader, config->name) ? 1 : least;
 }
 
-/* Returns `least`, or the number of queues up to the last with tiered history. That is kept for
- * future readers, whoever has consumed it. */
+/* Returns `least`, or the number of queues up to the last with retained messages. */
 static int32_t count_with_history(struct broker *b, const struct topic_config *config,
                                   int32_t least)
 {
     for (int32_t id = config->read_queues - 1; id >= least; id--) {
-        int64_t count = tier_count_history(b, config->name, id);
-        if (backlog_fetch_if_cold(b) || count) return id + 1;
+        int64_t count;
+        if (progress_count_retained(b, config->name, id, &count) && !count) continue;
+        progress_fetch_if_cold(b);
+        return id + 1;
     }
     return least;
 }
@@ -90,13 +71,13 @@ static int32_t count_needed(struct broker *b, const struct topic *topic, int32_t
     const struct topic_config *config = &topic->config;
     int32_t used = count_with_backlog(b, config, NULL, wanted);
     /* The keys of a compacted topic are also for future readers. */
-    bool asks_readers = !topic->compacted && pop_has_started(feature_pop(b)) &&
+    bool asks_readers = !topic->compacted && !progress_is_starting(b) &&
                         (used == wanted || later_queues_knows_groups(b, config->name, since_ms));
     bool has_reader = false;
-    struct reader_walk walk = {0};
+    struct reader_walk walk = {READERS_SUBSCRIBED};
     int32_t needed = wanted;
     struct slice reader;
-    while (asks_readers && backlog_next_reader(b, config->name, &walk, &reader)) {
+    while (asks_readers && progress_next_reader(b, config->name, &walk, &reader)) {
         has_reader = true;
         if (needed < used && class_listing_count_absent(b, walk.group->config.name)) needed = used;
         needed = count_with_backlog(b, config, &reader, needed);
@@ -188,8 +169,7 @@ void retired_queues_keep(struct broker *b, struct topic_config *config)
     int32_t wanted = config->read_queues;
     if (!feature_retired_queues(b) || !topic) return;
     /* The same change may lengthen the topic's time, which only the first check sees. */
-    bool may_add_history =
-        config->attributes.count && store_tier_status(b->store).state != TIER_OFF;
+    bool may_add_history = config->attributes.count > 0;
     if (wanted < topic->config.read_queues && covers(b, config)) {
         int32_t least =
             may_add_history ? count_with_backlog(b, &topic->config, NULL, wanted) : wanted;

@@ -1,5 +1,5 @@
 /* retired_queues.h: keeps the queues that a topic has lost readable until they are consumed,
- * and have no messages in the tier.
+ * and have no messages that retention keeps (progress/retained.h).
  *
  * The table of topics then has a higher readQueueNums than was asked for, so routes, consumers and
  * lag need no special case. config/retiredQueues.json has the number that was asked for, to which

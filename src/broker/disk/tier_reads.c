@@ -7,7 +7,7 @@
 
 #include <assert.h>
 
-enum { RECENT_MS = 30000, HOUR_MS = 3600000 };
+enum { RECENT_MS = 30000 };
 
 bool tier_read_gives_up(struct broker *b)
 {
@@ -77,23 +77,4 @@ int64_t tier_read_time_against(struct broker *b, const struct group_queue *queue
     if (store_is_cold(b->store)) return -1;
     if (local_ms < since_ms) return local_ms;
     return store_time_of(b->store, queue->topic, queue->queue_id, queue_offset);
-}
-
-/* A compacted topic never goes to the tier. */
-static bool outlives_log(const struct broker *b, struct slice name)
-{
-    const struct topic *topic = topics_find(b->topics, name);
-    return topic && !topic->compacted &&
-           topic->retention.reserved_ms > b->cfg->store.clean_reserved_hours * HOUR_MS;
-}
-
-int64_t tier_count_history(const struct broker *b, struct slice topic, int32_t queue_id)
-{
-    struct store *store = b->store;
-    if (store_tier_status(store).state == TIER_OFF) return 0;
-    int64_t first = store_min_offset(store, topic, queue_id);
-    if (store_is_cold(store)) return 0;
-    int64_t end = outlives_log(b, topic) ? store_max_offset(store, topic, queue_id)
-                                         : store_local_min_offset(store, topic, queue_id);
-    return end > first ? end - first : 0;
 }

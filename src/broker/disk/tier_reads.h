@@ -42,8 +42,4 @@ err_t local_record_at(struct store *store, int64_t log_offset, struct pinned *ou
 int64_t tier_read_time_against(struct broker *b, const struct group_queue *queue,
                                int64_t queue_offset, int64_t since_ms);
 
-/* Returns the number of the queue's messages that only the tier has. Its local messages count too
- * if the topic's own time will take them there. */
-int64_t tier_count_history(const struct broker *b, struct slice topic, int32_t queue_id);
-
 #endif

@@ -5,18 +5,20 @@
 
 #include "broker/classes/classes.h"
 #include "broker/classes/listing.h"
-#include "broker/disk/tier_reads.h"
-#include "broker/pop/progress.h"
-#include "broker/start/later_queues.h"
+#include "broker/lite/lite.h"
+#include "broker/progress/progress.h"
+#include "broker/progress/readers.h"
+#include "broker/progress/retained.h"
 #include "codec/lite_topic.h"
 #include "codec/lmq.h"
-#include "broker/lite/lite.h"
 #include "meta/names.h"
+#include "store/tier.h"
 
 /* A consumer group, or one of its subscription classes. */
 struct reader {
     struct reader *next; /* of the same topic */
     struct slice stored_as;
+    bool reads_queues;     /* It reads the topic's own queues. */
     bool is_lite_wildcard; /* It reads all lite topics below the topic. */
 };
 
@@ -31,7 +33,8 @@ struct backlog {
     struct slice parent; /* of a lite topic; else empty */
     BEAN_LIST(struct queue_range) queues;
     int64_t messages;
-    int64_t history; /* those of the messages that the tier has, or will get */
+    int64_t retained; /* those of the messages that retention keeps */
+    int32_t read_queues;
 };
 
 /* --- who reads what --- */
@@ -51,19 +54,7 @@ static struct reader *ensure_reader(struct drain_tally *tally, struct slice stor
 
 static void add_reader(void *ctx, struct slice stored_as, struct slice topic)
 {
-    ensure_reader(ctx, stored_as, topic);
-}
-
-static const struct group *find_user_group(const struct broker *b, struct slice name)
-{
-    const struct group *group = groups_find(b->groups, name);
-    return group && !group->system && !group_name_is_system(name) ? group : NULL;
-}
-
-static bool is_in_use(const struct broker *b, const struct group_offsets *offsets)
-{
-    return find_user_group(b, classes_group_name(b, offsets->group)) &&
-           classes_use_offsets(b, offsets);
+    ensure_reader(ctx, stored_as, topic)->reads_queues = true;
 }
 
 enum walk_result backlog_read_offsets(struct walk *walk)
@@ -73,7 +64,7 @@ enum walk_result backlog_read_offsets(struct walk *walk)
     for (; walk->budget > 0; walk->budget -= COST_OF_ROW) {
         const struct group_offsets *offsets = offsets_next(table, &walk->at);
         if (!offsets) return WALK_DONE;
-        if (is_in_use(walk->broker, offsets))
+        if (progress_is_reader(walk->broker, offsets, READERS_ANY_TRACE))
             add_reader(tally_of(walk), offsets->group, offsets->topic);
     }
     return WALK_MORE;
@@ -84,11 +75,7 @@ static void read_group(struct drain_tally *tally, const struct group_config *gro
     struct broker *b = tally->walk.broker;
     struct slice bound = lite_wildcard_topic(b, group->name);
     if (bound.n) ensure_reader(tally, group->name, bound)->is_lite_wildcard = true;
-    if (classes_each_topic(b, group->name, add_reader, tally)) return;
-    const struct member_group *members = members_consumers(&b->members, group->name);
-    const struct map_entry *entry;
-    for (size_t at = 0; members && (entry = map_next(&members->view, &at));)
-        add_reader(tally, group->name, entry->key);
+    progress_each_subscription(b, group->name, add_reader, tally);
 }
 
 enum walk_result backlog_read_groups(struct walk *walk)
@@ -98,16 +85,16 @@ enum walk_result backlog_read_groups(struct walk *walk)
     for (; walk->budget > 0; walk->budget -= COST_OF_ROW) {
         const struct group *group = groups_next(table, &walk->at);
         if (!group) return WALK_DONE;
-        if (find_user_group(walk->broker, group->config.name))
-            read_group(tally_of(walk), &group->config);
+        read_group(tally_of(walk), &group->config);
     }
     return WALK_MORE;
 }
 
 /* --- one topic --- */
 
-/* Queues above the topic's count may have messages from before it was lowered. */
-static void read_queues(struct backlog *backlog, const struct topic_config *config,
+/* Queues above the topic's count may have messages from before it was lowered. Returns false
+ * if it needs the disk. */
+static bool read_queues(struct backlog *backlog, const struct topic_config *config,
                         struct arena *arena)
 {
     const struct broker *b = backlog->tally->walk.broker;
@@ -116,11 +103,17 @@ static void read_queues(struct backlog *backlog, const struct topic_config *conf
         struct queue_range range = {.end = store_max_offset(store, backlog->topic, id)};
         if (!range.end && id >= config->read_queues && id >= config->write_queues) break;
         if (range.end) range.first = store_min_offset(store, backlog->topic, id);
-        if (range.end) backlog->history += tier_count_history(b, backlog->topic, id);
+        int64_t retained = 0;
+        if (range.end && !progress_count_retained(b, backlog->topic, id, &retained)) return false;
+        /* The lag of a removed queue may depend on this time, and must not find the store cold. */
+        if (id >= config->read_queues && range.end > range.first)
+            store_time_near(store, backlog->topic, id, range.end - 1);
+        backlog->retained += retained;
         *SPEC_LIST_ADD(arena, backlog->queues) = range;
         backlog->messages += range.end - range.first;
         backlog->tally->walk.budget -= COST_OF_ROW;
     }
+    return !store_is_cold(store);
 }
 
 /* Returns whether the blocker needs a row of its own. Otherwise an earlier one has its count. */
@@ -155,12 +148,19 @@ static void count_absent_classes(struct drain_tally *tally, struct slice group)
                     SLICE_ARG(group));
 }
 
-static void report_lag(const struct backlog *backlog, struct drain_blocker lag)
+static void report_lag(const struct backlog *backlog, struct drain_blocker lag, int32_t needed_queues)
 {
     struct drain_tally *tally = backlog->tally;
     if (!merge_blocker(tally, &lag)) return;
     if (backlog->parent.n) {
         drain_tally_add(tally, lag, "let the group consume its lite topics, or delete the group");
+        return;
+    }
+    if (needed_queues > backlog->read_queues) {
+        drain_tally_add(tally, lag,
+                        "some are in queues that no consumer can read; give the topic %d read "
+                        "queues on this group, and let the group consume them",
+                        needed_queues);
         return;
     }
     drain_tally_add(tally, lag,
@@ -181,20 +181,17 @@ static void count_lag(const struct backlog *backlog, struct slice stored_as)
         .is_messages = true,
     };
     struct drain_blocker popped = {SLICE("in_flight"), lag.topic, lag.group, .is_messages = true};
-    struct member_group *members = members_consumers(&b->members, lag.group);
+    const struct member_group *broadcasters = progress_broadcasters(b, stored_as);
+    int32_t needed_queues = 0;
     for (; (size_t)queue.queue_id < backlog->queues.count; queue.queue_id++) {
-        struct queue_range range = backlog->queues.items[queue.queue_id];
-        int64_t next = offsets_query(b->offsets, queue.topic, stored_as, queue.queue_id);
-        if (members && members->model == MODEL_BROADCASTING) {
-            int64_t pulled = later_queues_broadcast_position(b, members, &queue);
-            tally->walk.budget -= (int)members->count;
-            if (pulled > next) next = pulled;
-        }
-        if (next < range.end) lag.count += range.end - (next > range.first ? next : range.first);
-        popped.count += pop_progress_of(b, &queue).concurrent;
-        tally->walk.budget -= COST_OF_QUEUE;
+        struct queue_progress progress =
+            progress_of_queue(b, &queue, PROGRESS_FOLLOW_BROADCAST | PROGRESS_NO_WAIT);
+        lag.count += progress.unread;
+        popped.count += progress.lag - progress.unread;
+        if (progress.unread) needed_queues = queue.queue_id + 1;
+        tally->walk.budget -= COST_OF_QUEUE + (broadcasters ? (int64_t)broadcasters->count : 0);
     }
-    report_lag(backlog, lag);
+    report_lag(backlog, lag, needed_queues);
     if (merge_blocker(tally, &popped))
         drain_tally_add(tally, popped, "wait until the consumers acknowledge them");
     count_absent_classes(tally, lag.group);
@@ -232,26 +229,35 @@ static void count_unread(const struct backlog *backlog)
                     SLICE_ARG(unread.topic), tally->address);
 }
 
-/* History is kept to be read again, so it counts even if all groups have consumed it. */
-static void count_history(const struct backlog *backlog)
+/* These are kept to be read again, so they count even if all groups have consumed them. Dead letters
+ * are counted where they are moved. */
+static void count_retained(const struct backlog *backlog, const struct topic *topic)
 {
     struct drain_tally *tally = backlog->tally;
-    struct drain_blocker history = {SLICE("tiered_history"), backlog->topic, SLICE(""),
-                                    .count = backlog->history, .is_messages = true};
-    drain_tally_add(tally, history,
+    const struct broker *b = tally->walk.broker;
+    struct slice name = backlog->topic;
+    if (topic_name_is_retry(name) || topic_name_is_dead_letter(name) || name_is_lmq(name)) return;
+    if (needs_reader(b, topic) || progress_has_long_retention(b, name))
+        drain_tally_add_retained(tally, name, backlog->retained);
+}
+
+void drain_tally_add_retained(struct drain_tally *tally, struct slice topic, int64_t count)
+{
+    bool has_tier = store_tier_status(tally->walk.broker->store).state != TIER_OFF;
+    struct drain_blocker retained = {has_tier ? SLICE("tiered_history") : SLICE("retention"), topic,
+                                     .count = count, .is_messages = true};
+    drain_tally_add(tally, retained,
                     "only this group can serve these kept messages; wait until they expire, "
                     "copy them with a rule or mirror, or give them up: skylark admin topic delete "
                     "%.*s -b %s",
-                    SLICE_ARG(history.topic), tally->address);
+                    SLICE_ARG(topic), tally->address);
 }
 
-/* The consumers of lite topics have no offsets in the parent's own queues. */
 static void count_backlog(const struct backlog *backlog, const struct topic *topic)
 {
     struct drain_tally *tally = backlog->tally;
     const struct broker *b = tally->walk.broker;
-    bool is_parent =
-        slice_eq(topic_attribute(&topic->config, SLICE("message.type")), SLICE("LITE"));
+    bool is_parent = progress_is_lite_parent(b, backlog->topic);
     const struct reader *reader =
         backlog->parent.n ? map_get(&tally->readers, backlog->parent) : NULL;
     for (; reader; reader = reader->next) {
@@ -261,13 +267,10 @@ static void count_backlog(const struct backlog *backlog, const struct topic *top
     if (!reader && !is_parent && (backlog->parent.n || needs_reader(b, topic)))
         count_unread(backlog);
     for (; reader; reader = reader->next) {
-        const struct group_offsets *offsets =
-            offsets_find(b->offsets, backlog->topic, reader->stored_as);
-        if (!is_parent || (offsets && offsets_has_committed(offsets)))
-            count_lag(backlog, reader->stored_as);
+        if (reader->reads_queues) count_lag(backlog, reader->stored_as);
     }
     if (tally->repeats_visit) return;
-    if (needs_reader(b, topic) && !topic_name_is_retry(backlog->topic)) count_history(backlog);
+    count_retained(backlog, topic);
     survey_check_answers(tally, backlog->topic);
 }
 
@@ -277,11 +280,10 @@ static void measure_topic(struct drain_tally *tally, struct slice name)
     const struct topic *topic = topics_find(b->topics, name);
     if (!topic) return;
     struct arena arena = SPEC_ARENA;
-    struct backlog backlog = {tally, name};
+    struct backlog backlog = {tally, name, .read_queues = topic->config.read_queues};
     struct slice parent, lite;
     if (lite_queue_parse(name, &parent, &lite)) backlog.parent = parent;
-    read_queues(&backlog, &topic->config, &arena);
-    if (backlog.messages && !store_is_cold(b->store)) count_backlog(&backlog, topic);
+    if (read_queues(&backlog, &topic->config, &arena) && backlog.messages) count_backlog(&backlog, topic);
     arena_done(&arena);
 }
 

@@ -51,4 +51,7 @@ void drain_follow_members(struct broker *b);
 /* Adds the gauges, unless the group is ACTIVE. */
 void drain_put_metrics(const struct broker *b, struct metric_page *page);
 
+/* Reports messages of a topic that retention keeps, and that no other group has. */
+void drain_tally_add_retained(struct drain_tally *tally, struct slice topic, int64_t count);
+
 #endif

@@ -3,7 +3,8 @@
 #include "base/log.h"
 #include "broker/classes/classes.h"
 #include "broker/feature.h"
-#include "broker/pop/progress.h"
+#include "broker/progress/progress.h"
+#include "broker/progress/readers.h"
 #include "broker/replicated/replicated.h"
 #include "broker/retention/consumers.h"
 #include "broker/retention/marks.h"
@@ -49,7 +50,7 @@ static void report(struct broker *b, const struct group_queue *queue, int64_t me
 /* A compacted topic drops only what newer messages have replaced. */
 static bool can_lose(struct broker *b, const struct group_offsets *offsets)
 {
-    if (!offsets || !retention_is_consumer(b, offsets)) return false;
+    if (!offsets || !progress_is_reader(b, offsets, READERS_COMMITTING)) return false;
     const struct topic *topic = topics_find(b->topics, offsets->topic);
     return topic && !topic->compacted;
 }
@@ -97,13 +98,11 @@ static int64_t check_queue(struct broker *b, const struct group_offsets *offsets
                            const struct group_queue *queue)
 {
     struct losses *losses = feature_retention(b);
-    int64_t next = offsets_query(b->offsets, queue->topic, queue->group, queue->queue_id);
-    if (next >= store_max_offset(b->store, queue->topic, queue->queue_id)) return 0;
+    struct queue_progress at = progress_of_queue(b, queue, PROGRESS_DEFAULT);
+    if (at.status == PROGRESS_COLD || at.committed >= at.max_offset) return 0;
     losses->walk.budget -= COST_OF_READ;
-    int64_t min_offset = store_min_offset(b->store, queue->topic, queue->queue_id);
-    if (store_is_cold(b->store)) return 0;
-    bool is_owed = next >= 0 || is_owed_without_offset(losses, offsets, queue);
-    int64_t messages = take_range(losses, queue, next, min_offset);
+    bool is_owed = at.committed >= 0 || is_owed_without_offset(losses, offsets, queue);
+    int64_t messages = take_range(losses, queue, at.committed, at.min_offset);
     return is_owed ? messages : 0;
 }
 
@@ -115,15 +114,15 @@ static void note_deletion_for(void *ctx, const struct group_offsets *offsets)
     struct losses *losses = feature_retention(b);
     struct group_queue q = {offsets->group, offsets->topic, -1};
     int64_t messages = 0;
-    while ((q.queue_id = retention_next_queue(b, q.topic, offsets, q.queue_id)) >= 0) {
-        int64_t next = offsets_query(b->offsets, q.topic, q.group, q.queue_id);
-        int64_t mark = loss_marks_get(&losses->marks, &q);
-        int64_t left =
-            store_max_offset(b->store, q.topic, q.queue_id) - (next > mark ? next : mark);
-        messages += (left > 0 ? left : 0) + pop_progress_of(b, &q).concurrent;
+    while ((q.queue_id = progress_next_queue(b, q.topic, offsets, q.queue_id)) >= 0) {
+        /* Expired messages count too, unless they were reported before. */
+        struct queue_progress at = progress_of_queue(b, &q, PROGRESS_WITH_EXPIRED);
+        int64_t reported = loss_marks_get(&losses->marks, &q) - at.next;
+        if (reported > at.unread) reported = at.unread;
+        messages += at.lag - (reported > 0 ? reported : 0);
         loss_marks_set(&losses->marks, &q, 0);
     }
-    if (offsets_has_committed(offsets) && retention_is_consumer(b, offsets))
+    if (offsets_has_committed(offsets) && progress_is_reader(b, offsets, READERS_COMMITTING))
         report(b, &q, messages, "topic_deleted");
 }
 
@@ -140,7 +139,7 @@ static enum walk_result check_row(struct losses *losses, const struct group_offs
     struct group_queue q = {offsets->group, offsets->topic, losses->checked_queue};
     int64_t messages = 0;
     while (losses->walk.budget > 0 &&
-           (q.queue_id = retention_next_queue(b, q.topic, offsets, q.queue_id)) >= 0) {
+           (q.queue_id = progress_next_queue(b, q.topic, offsets, q.queue_id)) >= 0) {
         messages += check_queue(b, offsets, &q);
         if (store_is_cold(b->store)) break;
         losses->checked_queue = q.queue_id;

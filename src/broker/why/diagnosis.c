@@ -52,7 +52,7 @@ static struct examined_topic measure_topic(struct diagnosis *diagnosis, const st
     struct examined_topic examined = {.topic = topic};
     struct group_queue queue = {diagnosis->scope.stored_as, topic->config.name, 0};
     for (; queue.queue_id < topic->config.read_queues; queue.queue_id++) {
-        struct queue_progress progress = progress_of_queue(broker, &queue);
+        struct queue_progress progress = progress_of_queue(broker, &queue, PROGRESS_DEFAULT);
         if (progress.last_pull.at_ms > examined.last_pull_ms) {
             examined.last_pull_ms = progress.last_pull.at_ms;
         }

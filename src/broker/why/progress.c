@@ -5,33 +5,6 @@
 
 enum { SECOND_MS = 1000 };
 
-struct queue_progress progress_of_queue(struct broker *broker, const struct group_queue *queue)
-{
-    struct queue_progress progress = {
-        .min_offset = store_min_offset(broker->store, queue->topic, queue->queue_id),
-        .max_offset = store_max_offset(broker->store, queue->topic, queue->queue_id),
-        .committed = -1,
-        .pulled = -1,
-        .reset = -1,
-        .pops = pop_progress_of(broker, queue),
-    };
-    const struct queue_offsets *offsets =
-        offsets_of_queue(broker->offsets, queue->topic, queue->group, queue->queue_id);
-    if (offsets) {
-        progress.committed = offsets->reset >= 0 ? offsets->reset : offsets->committed;
-        progress.pulled = offsets->pulled;
-        progress.reset = offsets->reset;
-        progress.uncommitted_since_ms = offsets->reset >= 0 ? 0 : offsets->uncommitted_since_ms;
-        progress.last_pull = offsets->last;
-    }
-    progress.next =
-        progress.committed > progress.min_offset ? progress.committed : progress.min_offset;
-    progress.in_flight = progress.pops.concurrent + progress.pops.ordered;
-    progress.lag = progress.pops.concurrent;
-    if (progress.max_offset > progress.next) progress.lag += progress.max_offset - progress.next;
-    return progress;
-}
-
 bool progress_read_message(struct broker *broker, const struct group_queue *queue, int64_t offset,
                            struct pinned *out_record, struct message *out)
 {

@@ -1,28 +1,11 @@
-/* progress.h: how far a group has consumed a queue, and which consumers it has, for pulls and pops
- * alike. Internal to this directory. Thread: broker loop. */
+/* progress.h: the consumers of a queue and the messages that they hold, for pulls and pops alike.
+ * Internal to this directory. Thread: broker loop. */
 #ifndef SKYLARK_BROKER_WHY_PROGRESS_H
 #define SKYLARK_BROKER_WHY_PROGRESS_H
 
-#include "broker/pop/progress.h"
+#include "broker/progress/progress.h"
 #include "broker/state.h"
 #include "broker/why/answer.h"
-
-struct queue_progress {
-    int64_t min_offset;
-    int64_t max_offset;
-    int64_t committed; /* the consumer offset; -1 if the group has none */
-    int64_t next;      /* the first stored message at or after the consumer offset */
-    int64_t in_flight; /* popped and not acknowledged */
-    int64_t lag;       /* not consumed, including those in flight */
-    int64_t pulled;    /* where the last pull ended; -1 if there was none */
-    int64_t reset;     /* the offset that the next pull is sent to; -1 if there is none */
-    int64_t uncommitted_since_ms; /* see struct queue_offsets */
-    struct pull_note last_pull;
-    struct pop_progress pops;
-};
-
-/* Reads the offsets of one queue. The store may turn cold, which the caller must check. */
-struct queue_progress progress_of_queue(struct broker *broker, const struct group_queue *queue);
 
 /* Reads the message at an offset. Returns false if there is none, or if the store turned cold. The
  * caller releases *out_record in either case. */

@@ -172,7 +172,7 @@ static void explain(const struct diagnosis *d)
     does_it_exist(&q, topic, a);
     if (!topic) return;
     q.queue.group = classes_slowest(q.b, d->group, q.queue.topic, q.queue.queue_id);
-    q.at = progress_of_queue(q.b, &q.queue);
+    q.at = progress_of_queue(q.b, &q.queue, PROGRESS_WITH_MIN_OFFSET);
     add_offset_facts(&q, a);
     add_consumer_facts(&q, a);
     add_request_facts(&q, a);

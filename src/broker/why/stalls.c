@@ -409,7 +409,7 @@ void stalls_check_topic(struct diagnosis *diagnosis, const struct examined_topic
             .owners_known = owners && diagnosis->scope.all_listed,
             .now_ms = tasks_mono_ms(diagnosis->broker->tasks),
         };
-        queue.at = progress_of_queue(diagnosis->broker, &queue.queue);
+        queue.at = progress_of_queue(diagnosis->broker, &queue.queue, PROGRESS_DEFAULT);
         if (owners) queue.owners = owners[id];
         check_queue(diagnosis, &queue);
     }

@@ -83,7 +83,7 @@ static void check_read_queues(struct diagnosis *diagnosis, const struct topic *t
     int64_t stranded = 0;
     for (int32_t end = count_used_queues(diagnosis, topic); queue.queue_id < end;
          queue.queue_id++) {
-        stranded += progress_of_queue(diagnosis->broker, &queue).lag;
+        stranded += progress_of_queue(diagnosis->broker, &queue, PROGRESS_DEFAULT).lag;
         diagnosis->work++;
     }
     if (!stranded && config->write_queues <= config->read_queues) return;
@@ -106,7 +106,7 @@ struct sample {
 static void sample_queue(struct diagnosis *diagnosis, const struct verdict_filter *filter,
                          const struct group_queue *queue, int64_t depth, struct sample *sample)
 {
-    struct queue_progress at = progress_of_queue(diagnosis->broker, queue);
+    struct queue_progress at = progress_of_queue(diagnosis->broker, queue, PROGRESS_WITH_MIN_OFFSET);
     for (int64_t offset = at.max_offset - 1;
          offset >= at.min_offset && offset >= at.max_offset - depth && !sample->matched; offset--) {
         struct pinned record = {.release = NULL};

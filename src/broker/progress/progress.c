@@ -1,0 +1,219 @@
+#include "broker/progress/progress.h"
+
+#include "base/clamped.h"
+#include "broker/classes/classes.h"
+#include "broker/disk/disk.h"
+#include "broker/disk/tier_reads.h"
+#include "broker/feature.h"
+#include "broker/pop/pop.h"
+#include "broker/progress/readers.h"
+#include "broker/start/later_queues.h"
+#include "codec/handle/pop_info.h"
+#include "meta/names.h"
+
+#include <stdlib.h>
+
+bool progress_is_starting(const struct broker *b)
+{
+    return feature_pop(b) && !pop_has_started(feature_pop(b));
+}
+
+/* --- queues that a topic has lost --- */
+
+struct retirement {
+    struct broker *broker;
+    int32_t queue_id;
+    int64_t end;
+    bool was_read;
+};
+
+static void check_reader(void *ctx, const struct group_offsets *offsets)
+{
+    struct retirement *r = ctx;
+    struct broker *b = r->broker;
+    if (r->was_read || !progress_is_reader(b, offsets, READERS_ANY_TRACE)) return;
+    r->was_read = progress_broadcasters(b, offsets->group) ||
+                  offsets_query(b->offsets, offsets->topic, offsets->group, r->queue_id) >= r->end;
+}
+
+/* For a reader without an offset. A resize removes a queue when all readers have finished it, so
+ * this one broadcasts, or came later. But an operator or a Java broker can also hide a queue that
+ * nobody has read, and that one still counts. */
+static bool was_retired(struct broker *b, const struct group_queue *queue, int64_t end)
+{
+    const struct topic *topic = topics_find(b->topics, queue->topic);
+    if (!topic || queue->queue_id < topic->config.read_queues ||
+        queue->queue_id < topic->config.write_queues)
+        return false;
+    if (progress_broadcasters(b, queue->group)) return true;
+    struct retirement retirement = {b, queue->queue_id, end};
+    offsets_each_of_topic(b->offsets, queue->topic, check_reader, &retirement);
+    return retirement.was_read &&
+           store_time_near(b->store, queue->topic, queue->queue_id, end - 1) <
+               offsets_since(b->offsets, queue->topic, queue->group);
+}
+
+/* --- one queue --- */
+
+static int64_t find_position(struct broker *b, const struct group_queue *queue, int64_t committed,
+                             unsigned options)
+{
+    struct member_group *members =
+        options & PROGRESS_FOLLOW_BROADCAST ? progress_broadcasters(b, queue->group) : NULL;
+    int64_t pulled = members ? later_queues_broadcast_position(b, members, queue) : -1;
+    return pulled > committed ? pulled : committed;
+}
+
+static struct queue_progress read_offsets(struct broker *b, const struct group_queue *queue)
+{
+    struct queue_progress progress = {
+        .status = progress_is_starting(b) ? PROGRESS_STARTING : PROGRESS_EXACT,
+        .max_offset = store_max_offset(b->store, queue->topic, queue->queue_id),
+        .committed = -1,
+        .pulled = -1,
+        .reset = -1,
+        .pops = pop_progress_of(b, queue),
+    };
+    const struct queue_offsets *offsets =
+        offsets_of_queue(b->offsets, queue->topic, queue->group, queue->queue_id);
+    if (!offsets) return progress;
+    progress.committed = offsets->reset >= 0 ? offsets->reset : offsets->committed;
+    progress.pulled = offsets->pulled;
+    progress.reset = offsets->reset;
+    progress.uncommitted_since_ms = offsets->reset >= 0 ? 0 : offsets->uncommitted_since_ms;
+    progress.last_pull = offsets->last;
+    return progress;
+}
+
+/* Moves `next` past the messages that have expired or were retired. */
+static void skip_gone(struct broker *b, const struct group_queue *queue, unsigned options,
+                      struct queue_progress *progress)
+{
+    bool was_cold = store_is_cold(b->store);
+    int64_t min_offset = store_min_offset(b->store, queue->topic, queue->queue_id);
+    bool is_retired = (progress->committed < 0 || progress_broadcasters(b, queue->group)) &&
+                      min_offset < progress->max_offset &&
+                      was_retired(b, queue, progress->max_offset);
+    if (store_is_cold(b->store)) {
+        progress->status = PROGRESS_COLD;
+        if (options & PROGRESS_NO_WAIT && !was_cold) progress_fetch_if_cold(b);
+        return;
+    }
+    progress->min_offset = min_offset;
+    if (progress->next < min_offset) progress->next = min_offset;
+    if (is_retired) progress->next = progress->max_offset;
+}
+
+struct queue_progress progress_of_queue(struct broker *b, const struct group_queue *queue,
+                                        unsigned options)
+{
+    struct queue_progress progress = read_offsets(b, queue);
+    progress.next = find_position(b, queue, progress.committed, options);
+    if (progress.next < 0)
+        progress.next = options & PROGRESS_ONLY_STARTED ? progress.max_offset : 0;
+    bool needs_min_offset = progress.next < progress.max_offset || progress.pops.concurrent ||
+                            options & PROGRESS_WITH_MIN_OFFSET;
+    if (needs_min_offset && !(options & PROGRESS_WITH_EXPIRED))
+        skip_gone(b, queue, options, &progress);
+    if (progress.max_offset > progress.next) progress.unread = progress.max_offset - progress.next;
+    progress.lag = progress.unread + progress.pops.concurrent;
+    progress.in_flight = progress.pops.concurrent + progress.pops.ordered;
+    return progress;
+}
+
+int64_t progress_first_unfinished(struct broker *b, const struct group_queue *queue,
+                                  unsigned options)
+{
+    if (progress_is_starting(b)) return -1;
+    int64_t committed = offsets_query(b->offsets, queue->topic, queue->group, queue->queue_id);
+    int64_t offset = find_position(b, queue, committed, options);
+    struct popped_state first;
+    bool is_in_flight = pop_progress_first(b, queue, &first) && first.queue_offset < offset;
+    return is_in_flight ? first.queue_offset : offset;
+}
+
+/* --- one topic --- */
+
+struct topic_progress progress_of_topic(struct broker *b, struct slice reader, struct slice name,
+                                        unsigned options)
+{
+    const struct topic *topic = topics_find(b->topics, name);
+    struct topic_progress sum = {PROGRESS_EXACT};
+    struct group_queue queue = {reader, name, 0};
+    for (; topic && queue.queue_id < topic->config.read_queues; queue.queue_id++) {
+        struct queue_progress progress = progress_of_queue(b, &queue, options);
+        if (progress.status != PROGRESS_EXACT) sum.status = progress.status;
+        sum.unread = clamped_plus(sum.unread, progress.unread);
+        sum.lag = clamped_plus(sum.lag, progress.lag);
+    }
+    return sum;
+}
+
+struct slice progress_retry_topic(const struct broker *b, struct slice reader, struct slice topic,
+                                  enum retry_place place, struct buf *text)
+{
+    buf_clear(text);
+    if (place == RETRIES_SENT_BACK) {
+        retry_topic_name(classes_group_name(b, reader), text);
+    } else {
+        pop_topic_name(place == RETRIES_POP_V1 ? POP_RETRY_V1 : POP_RETRY_V2, reader, topic, text);
+    }
+    return buf_slice(text);
+}
+
+/* --- upper bounds --- */
+
+static void end_fetch(struct disk_wait *wait, bool stopping)
+{
+    (void)stopping;
+    free(wait);
+}
+
+bool progress_fetch_if_cold(struct broker *b)
+{
+    if (!store_is_cold(b->store)) return false;
+    if (b->stopping) {
+        store_forget_cold(b->store);
+        return true;
+    }
+    if (store_needs_tier(b->store)) {
+        tier_read_prefetch(b);
+        return true;
+    }
+    struct disk_wait *wait = must_zero(sizeof *wait);
+    wait->go_on = end_fetch;
+    disk_wait(b, wait);
+    return true;
+}
+
+int64_t progress_stored_before(struct broker *b, struct slice topic, int32_t queue_id, int64_t end)
+{
+    if (end <= 0 || store_is_cold(b->store)) return end;
+    int64_t first = store_min_offset(b->store, topic, queue_id);
+    if (progress_fetch_if_cold(b)) return end;
+    return end > first ? end - first : 0;
+}
+
+int64_t progress_unfinished_before(struct broker *b, const struct group_queue *queue, int64_t end)
+{
+    int64_t position = progress_first_unfinished(b, queue, PROGRESS_FOLLOW_BROADCAST);
+    if (position >= end) return 0;
+    int64_t stored = progress_stored_before(b, queue->topic, queue->queue_id, end);
+    return position < 0 || stored < end - position ? stored : end - position;
+}
+
+bool progress_has_pop_retries(struct broker *b, struct slice reader, struct slice topic)
+{
+    struct buf name = BUF_EMPTY;
+    bool has_any = false;
+    for (enum retry_place place = RETRIES_POP_V1; place <= RETRIES_POP_V2; place++) {
+        struct group_queue queue = {reader, progress_retry_topic(b, reader, topic, place, &name)};
+        const struct topic *retries = topics_find(b->topics, queue.topic);
+        for (; retries && queue.queue_id < retries->config.read_queues; queue.queue_id++) {
+            int64_t end = store_next_offset(b->store, queue.topic, queue.queue_id);
+            has_any |= progress_unfinished_before(b, &queue, end) > 0;
+        }
+    }
+    buf_done(&name);
+    return has_any;
+}

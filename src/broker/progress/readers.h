@@ -1,0 +1,51 @@
+/* readers.h: the groups and subscription classes to which a topic's messages are owed.
+ *
+ * A reader need not be online. System groups and deleted groups are no readers, and neither is a
+ * class in a topic to which only other classes subscribe. Nothing here reads the disk.
+ * Thread: broker loop.
+ */
+#ifndef SKYLARK_BROKER_PROGRESS_READERS_H
+#define SKYLARK_BROKER_PROGRESS_READERS_H
+
+#include "broker/state.h"
+
+/* What makes a group a reader. Each rule includes those before it. */
+enum reader_rule {
+    READERS_COMMITTING, /* It has read the topic, and commits offsets. */
+    READERS_SUBSCRIBED, /* It subscribes to the topic, and may broadcast. */
+    READERS_ANY_TRACE,  /* It has pulled the topic since the broker's start. */
+};
+
+/* Returns whether these offsets are those of a reader of their topic. */
+bool progress_is_reader(struct broker *b, const struct group_offsets *offsets,
+                        enum reader_rule rule);
+
+struct reader_walk {
+    enum reader_rule rule;     /* Set by the caller, who zeroes the rest. */
+    const struct group *group; /* of the last reader */
+    size_t group_at, class_at;
+};
+
+/* Walks the readers of a topic, which visits all groups. The parent of lite topics has only those
+ * that have committed in its own queues. */
+bool progress_next_reader(struct broker *b, struct slice topic, struct reader_walk *walk,
+                          struct slice *out_reader);
+
+/* For a walk over all topics at once: names the readers that a group's subscriptions make. The
+ * others are found by progress_is_reader(). */
+void progress_each_subscription(struct broker *b, struct slice group,
+                                void (*each)(void *ctx, struct slice reader, struct slice topic),
+                                void *ctx);
+
+/* Returns whether the topic's consumers read its lite topics in place of its own queues. */
+bool progress_is_lite_parent(const struct broker *b, struct slice topic);
+
+/* Returns the connected members of a reader that broadcasts, or else NULL. */
+struct member_group *progress_broadcasters(struct broker *b, struct slice reader);
+
+/* Returns the lowest queue id after `queue_id` that has messages, and that the reader can read or
+ * has read; -1 if there is none. Begin with -1. `offsets` may be NULL. */
+int32_t progress_next_queue(const struct broker *b, struct slice topic,
+                            const struct group_offsets *offsets, int32_t queue_id);
+
+#endif
