@@ -171,6 +171,7 @@ struct admin_call {
     /* Up to `most` bytes of such a file, from `at` on: *n of them, 0 at its end; NULL: there are none. */
     err_t (*read_part)(const char *path, int64_t at, size_t most, uint8_t *out, size_t *n);
     err_t (*write_file)(const char *path, struct slice text);  /* with the folders that are missing; NULL: there are none */
+    err_t (*create_file)(const char *path, FILE **out);        /* Opens a file as write_file does. May be NULL. */
     admin_rocksdb_reader *read_rocksdb;                        /* NULL: there are none */
     /* Sets up TLS from the options --tls (`wanted`) and --tls-config (`path`, p NULL if absent).
      * *out stays valid until `done`, and is NULL for plaintext. NULL: TLS is not available. */

@@ -112,12 +112,19 @@ static FILE *create_private(const char *path)
     return f;
 }
 
-static err_t write_file(const char *path, struct slice text)
+static err_t create_file(const char *path, FILE **out)
 {
     err_t e = make_folders(path);
-    FILE *f = e ? NULL : create_private(path);
     if (e) return e;
-    if (!f) return err_new(ERR_IO, "%s: %s", path, strerror(errno));
+    *out = create_private(path);
+    return *out ? NULL : err_new(ERR_IO, "%s: %s", path, strerror(errno));
+}
+
+static err_t write_file(const char *path, struct slice text)
+{
+    FILE *f = NULL;
+    err_t e = create_file(path, &f);
+    if (!f) return e;
     size_t n = fwrite(text.p, 1, text.n, f);
     if (fclose(f) || n != text.n) return err_new(ERR_IO, "%s: cannot write the file", path);
     return NULL;
@@ -225,6 +232,7 @@ int admin_run_command_line(int argc, char **argv, FILE *out)
     call.read_part = read_part;
     call.read_rocksdb = rocksdb_read;
     call.write_file = write_file;
+    call.create_file = create_file;
     is_mqadmin = !strcmp(basename(argv[0]), "mqadmin");
     char *tools_path = is_mqadmin ? mqadmin_find_tools_file() : NULL;
     call.is_mqadmin = is_mqadmin;

@@ -26,7 +26,7 @@ static const struct param export_params[] = {
     {"format", NULL, PARAM_VALUE, "FORMAT", "jsonl (default) or csv."},
     {"output", NULL, PARAM_VALUE, "FILE", "Write to this file."},
     FROM_OFFSET,
-    {"limit", NULL, PARAM_VALUE, "N", "Maximum number of messages (at most 50000)."},
+    {"limit", NULL, PARAM_VALUE, "N", "Maximum number of messages (default: all; over HTTP, at most 50000)."},
     ONLY_PENDING,
     {.name = NULL},
 };
@@ -42,6 +42,7 @@ static const struct param resend_params[] = {
     {"id", NULL, PARAM_WORDS, "ID", NULL},
     {"all", NULL, PARAM_SWITCH, NULL, "Resend all pending dead letters of the group."},
     {"only-group", NULL, PARAM_SWITCH, NULL, "Deliver only to this group, not to the topic."},
+    {"to-topic", NULL, PARAM_SWITCH, NULL, "Send to the original topic, for all of its groups (the default)."},
     {"again", NULL, PARAM_SWITCH, NULL, "Include letters that were resent or dismissed."},
     FROM_OFFSET,
     {"rate", NULL, PARAM_VALUE, "N", "Send at most this many per second, from 1 to 100000."},
@@ -90,7 +91,7 @@ const struct command dlq_commands[] = {
                      .fixed_option = "no-body", .csv_route = "exportDeadLetters"})},
     {.name = "dlq resend", .params = resend_params, .start = letters_resend, .timeout_ms = 600000, .is_harmless = spares_other_groups,
      .asks = "resends all dead letters of this group to their topics, where every group receives "
-             "them:",
+             "them (--only-group spares the others):",
      .summary = "Resend dead letters to their group, or to their topics.",
      .help = "With --only-group, the group gets its dead letters again, in order and with\n"
              "new attempts. Without it, they go to their original topics as new messages,\n"
@@ -101,10 +102,10 @@ const struct command dlq_commands[] = {
              "applies to each batch, not to the whole.\n\n"
              "Example:\n"
              "  skylark admin dlq resend billing --all --only-group\n",
-     .result = "message sent:int marked:int resent:[msgId topic queueOffset:int]? " SHAPE_REST,
+     .result = "message sent:int marked:int resent:[msgId topic queueOffset:int]? warning? " SHAPE_REST,
      .routes = API_ROUTES(
          {"POST", "/dead-letters/{group}/resend", "resendDeadLetters",
-          API_PARAMS(API_GROUP, API_LETTER_IDS, {"onlyGroup", API_BOOLEAN}, {"again", API_BOOLEAN},
+          API_PARAMS(API_GROUP, API_LETTER_IDS, {"onlyGroup", API_BOOLEAN}, {"toTopic", API_BOOLEAN}, {"again", API_BOOLEAN},
                      {"all", API_BOOLEAN}, {"offset", API_OFFSET_RULE},
                      {"rate", API_RANGE(1, 100000)}, API_BROKER),
           .one_of = "ids|all", .kind = API_BACKGROUND})},
@@ -137,9 +138,9 @@ const struct command dlq_commands[] = {
     {.name = "dlq export", .params = export_params, .start = letters_export, .timeout_ms = 60000,
      .summary = "Write a group's dead letters as JSON Lines or CSV.",
      .help = "Write dead letters with their properties and whole bodies. A body that is not\n"
-             "UTF-8 text is in bodyBase64. The command fails if a broker does not answer, or\n"
-             "if there are more than 50,000 letters or 32 MiB; -b, --offset and --limit\n"
-             "select a part.\n\n"
+             "UTF-8 text is in bodyBase64. The command fails if a broker does not answer. A\n"
+             "large export is written as it is read, and is incomplete after a failure. Over\n"
+             "HTTP, an export has at most 50,000 letters or 32 MiB.\n\n"
              "Example:\n"
              "  skylark admin dlq export billing --format csv --output billing.csv\n",
      .result = "letters:int",

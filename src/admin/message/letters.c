@@ -178,6 +178,9 @@ static void take_round(struct job *j)
         letters_resend_found(j);
         return;
     }
+    /* A small export is written at the end, so that a failure leaves nothing behind. */
+    bool is_large = l->exported || l->found_bytes >= SHOWN_BYTES_MAX || l->found.list.count > EXPORTED_MAX;
+    if (l->action == LETTERS_EXPORT && is_large && letters_can_stream(j) && !letters_export_found(j, l)) return;
     if (l->found.list.count > before) {
         job_keep(j);
     } else {
@@ -204,7 +207,7 @@ static struct span *choose_span(const struct job *j, struct letters *l)
     /* Unlike a key, an offset id names one letter. */
     bool has_all = (l->id_count && l->offset_ids_found == l->id_count) || (l->edit && l->wanted);
     bool is_full = !changes_letters(l) &&
-                   (l->found.list.count >= (size_t)l->limit || l->found_bytes >= SHOWN_BYTES_MAX);
+                   (l->exported + (int64_t)l->found.list.count >= l->limit || l->found_bytes >= SHOWN_BYTES_MAX);
     for (size_t i = 0; i < l->scan.spans.count; i++) {
         struct span *span = &l->scan.spans.items[i];
         if (l->wants_pending)
@@ -219,7 +222,7 @@ static struct span *choose_span(const struct job *j, struct letters *l)
 static int32_t round_size(const struct letters *l)
 {
     if (changes_letters(l)) return l->id_count ? SCAN_RECORDS_MAX : letters_batch_size(l);
-    int32_t room = l->limit - (int32_t)l->found.list.count;
+    int32_t room = l->limit - (int32_t)l->exported - (int32_t)l->found.list.count;
     return room < SCAN_RECORDS_MAX ? room : SCAN_RECORDS_MAX;
 }
 
@@ -368,6 +371,9 @@ static err_t read_options(struct job *j, struct letters *l)
     if (format.p && !l->is_csv && !slice_eq(format, SLICE("jsonl")))
         return err_new(ERR_USAGE, "--format must be jsonl or csv");
     int32_t most = l->action == LETTERS_EXPORT ? EXPORTED_MAX : SHOWN_MAX;
+    if (l->action == LETTERS_EXPORT && letters_can_stream(j)) most = INT32_MAX;
+    if (param_has(p, "only-group") && param_has(p, "to-topic"))
+        return err_new(ERR_USAGE, "give either --only-group or --to-topic");
     err_t e = param_i64(p, "offset", 0, &l->from);
     if (l->from < 0) l->from = 0;
     if (!e) e = param_count(p, "limit", most, most, &l->limit);

@@ -1,6 +1,6 @@
 /* letters.h: the state of the commands on a group's dead letters. letters.c reads them,
- * letters_resend.c and letters_settle.c act on those of each round, and letters_export.c writes all
- * at the end. Thread: loop. */
+ * letters_resend.c and letters_settle.c act on those of each round, and letters_export.c writes
+ * them. Thread: loop. */
 #ifndef SKYLARK_ADMIN_MESSAGE_LETTERS_H
 #define SKYLARK_ADMIN_MESSAGE_LETTERS_H
 
@@ -48,6 +48,8 @@ struct letters {
     size_t id_count, ids_found, offset_ids_found;
     struct founds found; /* All that are to be shown, or this round's that are to be sent. */
     size_t found_bytes;
+    int64_t exported, exported_bytes; /* Written already, and no longer in `found`. */
+    FILE *output; /* Of --output, from the first part to the last. */
 
     int32_t rate;         /* Letters per second; 0: no limit. */
     int64_t next_send_us; /* On the clock of job_mono_ms(). */
@@ -96,8 +98,13 @@ void letters_stop_at(struct span *span, const struct found *f);
 /* Returns "pending", "resent" or "dismissed"; p is NULL if the broker keeps no marks. */
 struct slice letters_state_name(const struct letters *l, const struct found *f);
 
+/* Returns whether an export can be written in parts, and so has no limit. */
+bool letters_can_stream(const struct job *j);
+/* Writes l->found and empties it. Returns false if it has failed the job. */
+bool letters_export_found(struct job *j, struct letters *l);
+
 /* These end the job. */
 void letters_report_resent(struct job *j, struct letters *l);
-void letters_report_export(struct job *j, const struct letters *l);
+void letters_report_export(struct job *j, struct letters *l);
 
 #endif

@@ -7,6 +7,9 @@
 #include "codec/bytes/base64.h"
 #include "codec/bytes/compress.h"
 #include "codec/stored/properties.h"
+#include "rpc/rpc.h"
+
+#include <errno.h>
 
 enum { BODY_BYTES_MAX = 32 << 20, TEXT_BYTES_MAX = 64 << 20 };
 
@@ -118,7 +121,7 @@ static void write_json_line(const struct cell *cells, struct buf *out)
 static size_t write_letters(struct job *j, const struct letters *l, struct buf *out)
 {
     size_t count = 0;
-    if (l->is_csv) csv_write_head(&(struct table){.columns = columns, .width = COLUMNS}, out);
+    if (l->is_csv && !l->exported) csv_write_head(&(struct table){.columns = columns, .width = COLUMNS}, out);
     for (; count < l->found.list.count && out->n < TEXT_BYTES_MAX; count++) {
         struct arena arena = {.limit = SIZE_MAX};
         struct table row = {.columns = columns, .width = COLUMNS, .arena = &arena};
@@ -135,15 +138,89 @@ static size_t write_letters(struct job *j, const struct letters *l, struct buf *
 
 static bool is_complete(const struct job *j, const struct letters *l, size_t count)
 {
-    if (param_has(j->params, "limit") && count == (size_t)l->limit) return true;
+    if (param_has(j->params, "limit") && l->exported + (int64_t)count == l->limit) return true;
     for (size_t i = 0; i < l->scan.spans.count; i++) {
         if (l->scan.spans.items[i].begin < l->scan.spans.items[i].end) return false;
     }
     return count == l->found.list.count;
 }
 
-void letters_report_export(struct job *j, const struct letters *l)
+bool letters_can_stream(const struct job *j)
 {
+    return j->emit && j->call->create_file;
+}
+
+static err_t write_error(void)
+{
+    return err_new(ERR_IO, "cannot write the output: %s", strerror(errno));
+}
+
+static err_t write_part(struct job *j, struct letters *l, struct slice text)
+{
+    if (param_has(j->params, "output") && !l->output) {
+        err_t e = j->call->create_file((const char *)job_copy(j, job_param(j, "output")).p, &l->output);
+        if (e) return e;
+    }
+    /* With --json, only the count is printed. */
+    if (!l->output && ((const struct invocation *)j->progress_ctx)->json) return NULL;
+    FILE *to = l->output ? l->output : j->call->out;
+    return fwrite(text.p, 1, text.n, to) == text.n && !fflush(to) ? NULL : write_error();
+}
+
+bool letters_export_found(struct job *j, struct letters *l)
+{
+    err_t e = NULL;
+    if (j->failures.list.count) {
+        if (l->output) fclose(l->output);
+        message_fail_as_first_failure(j);
+        return false;
+    }
+    while (!e && l->found.list.count) {
+        struct buf text = BUF_EMPTY;
+        size_t count = write_letters(j, l, &text);
+        e = write_part(j, l, buf_slice(&text));
+        l->exported += (int64_t)count;
+        l->exported_bytes += (int64_t)text.n;
+        l->found.list.items += count;
+        l->found.list.count -= count;
+        buf_done(&text);
+    }
+    l->found = (struct founds){0};
+    l->found_bytes = 0;
+    if (e) {
+        if (l->output) fclose(l->output);
+        job_fail(j, err_in(e, "the export is incomplete"));
+        return false;
+    }
+    tasks_refresh(rpc_tasks(j->call->loop));
+    admin_renew_deadline(j->admin); /* The reader of a pipe may be slow. */
+    return true;
+}
+
+static void end_stream(struct job *j, struct letters *l)
+{
+    if (!letters_export_found(j, l)) return;
+    if (l->output && fclose(l->output)) {
+        job_fail(j, write_error());
+        return;
+    }
+    outcome_number(&j->outcome, "letters", l->exported);
+    if (param_has(j->params, "output")) {
+        outcome_line(&j->outcome, "written");
+        outcome_text(&j->outcome, SLICE("file"), job_param(j, "output"));
+        outcome_number(&j->outcome, "bytes", l->exported_bytes);
+    } else {
+        j->outcome.bytes = SLICE("");
+    }
+    job_end(j);
+}
+
+void letters_report_export(struct job *j, struct letters *l)
+{
+    if (letters_can_stream(j) && (l->exported || l->found.list.count)) {
+        end_stream(j, l);
+        return;
+    }
     struct buf text = BUF_EMPTY;
     size_t count = write_letters(j, l, &text);
     struct slice bytes = text.n ? job_copy(j, buf_slice(&text)) : SLICE("");
@@ -153,8 +230,8 @@ void letters_report_export(struct job *j, const struct letters *l)
         message_fail_as_first_failure(j);
     } else if (!is_complete(j, l, count)) {
         job_fail(j, err_new(ERR_REFUSED,
-                            "only %zu of these dead letters fit into one export; export them in "
-                            "parts, with -b ADDR --offset N --limit N",
+                            "only %zu of these dead letters fit into one export; use 'skylark admin dlq export', "
+"or export parts with -b ADDR --offset N --limit N",
                             count));
     } else if (param_has(j->params, "output")) {
         job_write_and_end(j, job_param(j, "output"), bytes);
