@@ -38,12 +38,14 @@ static void put_producers(struct job *j, struct table *t, const struct reply *r)
 {
     struct producer_table all;
     if (!job_read(j, r, &producer_table_bean, &all)) return;
-    for (size_t g = 0; g < all.groups.count; g++)
+    for (size_t g = 0; g < all.groups.count; g++) {
+        if (param_has(j->params, "no-internal") && slice_eq(all.groups.items[g].group, SLICE("CLIENT_INNER_PRODUCER"))) continue;
         for (size_t k = 0; k < all.groups.items[g].producers.count; k++) {
             const struct producer_row *p = &all.groups.items[g].producers.items[k];
             struct connection_row c = {.client_id = p->client_id, .address = p->address, .language = p->language, .version = p->version};
             put_client(j, t, SLICE("producer"), all.groups.items[g].group, &c);
         }
+    }
 }
 
 static void put_clients(struct job *j)
@@ -90,13 +92,14 @@ static void ask_clients(struct job *j)
 static void list_clients(struct job *j) { job_brokers(j, ask_clients); }
 
 static const struct param params[] = {{"cluster", NULL, PARAM_VALUE, "CLUSTER",
-    "Only this cluster."}, {.name = NULL}};
+    "Only this cluster."},
+    {"no-internal", NULL, PARAM_SWITCH, NULL, "Leave out the producer that each Java client has for its own use."}, {.name = NULL}};
 
 const struct command client_commands[] = {
     {.name = "client list", .params = params, .start = list_clients, .timeout_ms = 10000,
      .summary = "List connected producers and consumers.",
      .result = "clients:[kind group clientId clientAddr language version]!",
      .routes = API_ROUTES(
-         {"GET", "/clients", "listClients", API_PARAMS(API_CLUSTER), .list = "clients"})},
+         {"GET", "/clients", "listClients", API_PARAMS(API_CLUSTER, {"noInternal", API_BOOLEAN}), .list = "clients"})},
     {.name = NULL},
 };

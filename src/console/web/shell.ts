@@ -48,7 +48,6 @@ function navigation(): HTMLElement {
     navigationLink("/rules", t.rules, "rule"),
     navigationLink("/webhooks", t.webhooks, "link"),
     h("p", null, t.cluster),
-    navigationLink("/clients", t.clients, "client"),
     navigationLink("/connections", t.connections, "plug"),
     navigationLink("/brokers", t.brokers, "broker"),
     navigationLink("/users", isSuper() ? t.users : t.ownRights, "user"),

@@ -191,7 +191,7 @@ export function pagesOf({ ids, broker, morePages }) {
     mirrors: "/mirrors",
     rules: "/rules",
     webhooks: "/webhooks",
-    clients: "/clients",
+    clients: "/connections?tab=clients",
     connections: "/connections",
     quotas: "/quotas",
     definitions: "/definitions",

@@ -3,7 +3,7 @@ import { texts } from "../lib/i18n";
 export const t = texts(
   {
     title: "Clients",
-    description: "The producers and consumers that are connected now.",
+    description: "The members of each group. gRPC producers have no group; see Connections.",
     id: "Client ID",
     kind: "Kind",
     group: "Group",
@@ -17,7 +17,7 @@ export const t = texts(
   },
   {
     title: "客户端",
-    description: "当前在线的生产者和消费者。",
+    description: "各组的在线成员。gRPC 生产者不属于任何组，请查看“连接”。",
     id: "客户端 ID",
     kind: "类型",
     group: "所属组",

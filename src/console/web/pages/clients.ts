@@ -1,10 +1,10 @@
-// The connected producers and consumers.
+// The tab of the Connections page that lists the members of producer and consumer groups.
 
 import { excerpt, verbatim } from "../components/excerpt";
-import { pageHeader } from "../components/layout";
 import { pagedTable } from "../components/paged-table";
 import { badge, link, mono } from "../components/values";
 import type { RowOf } from "../lib/api";
+import { type Child, h } from "../lib/dom";
 import type { Page } from "../lib/router";
 import { path } from "../lib/url";
 import { t } from "./clients.texts";
@@ -15,7 +15,7 @@ interface Client extends RowOf<"client list", "clients", "group" | "clientId"> {
   kind: "producer" | "consumer";
 }
 
-export function clientsPage(page: Page): void {
+export function clientsTab(page: Page): Child {
   const kind = (row: Client) => badge(t[row.kind], row.kind === "consumer" ? "info" : "neutral");
   const group = (row: Client) =>
     row.kind === "consumer"
@@ -27,6 +27,8 @@ export function clientsPage(page: Page): void {
     label: t.title,
     path: "/clients",
     field: "clients",
+    prefix: "clients.",
+    query: () => ({ noInternal: true }),
     everyMs: REFRESH_MS,
     columns: [
       { label: t.id, key: "clientId", cell: (row) => verbatim(row.clientId, "code") },
@@ -38,5 +40,5 @@ export function clientsPage(page: Page): void {
     ],
     empty: { icon: "client", title: t.empty, hint: t.emptyHint },
   });
-  page.root.append(pageHeader(page, { title: t.title, description: t.description }), list.element);
+  return [h("p", { class: "hint" }, t.description), list.element];
 }

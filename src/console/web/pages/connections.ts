@@ -6,6 +6,7 @@ import { confirmDialog } from "../components/form";
 import { pageHeader } from "../components/layout";
 import { notice } from "../components/notice";
 import { pagedTable } from "../components/paged-table";
+import { tabs } from "../components/tabs";
 import { toast } from "../components/toast";
 import { age, badge, byteRate, rate, unknown } from "../components/values";
 import { type Answer, api, type Result, type RowOf } from "../lib/api";
@@ -16,6 +17,8 @@ import { may } from "../lib/rights";
 import type { Page } from "../lib/router";
 import { ifWritable, session } from "../lib/session";
 import { path } from "../lib/url";
+import { clientsTab } from "./clients";
+import { t as clientTexts } from "./clients.texts";
 import { t } from "./connections.texts";
 
 const REFRESH_MS = 5000;
@@ -67,7 +70,7 @@ function closeButton(row: Connection, onClosed: () => void): Child {
   return ifWritable(button(t.disconnect, () => confirmClose(row, onClosed), look));
 }
 
-export function connectionsPage(page: Page): void {
+function connectionsTab(page: Page): Child {
   const figure = { numeric: true, optional: true };
   const more = h("div", { hidden: true });
   const list = pagedTable<Connection>(page, {
@@ -103,7 +106,23 @@ export function connectionsPage(page: Page): void {
     ],
     empty: { icon: "plug", title: t.empty, hint: t.emptyHint },
   });
+  return [more, list.element];
+}
+
+export function connectionsPage(page: Page): void {
   const description = may("Get", "Cluster") ? t.description : t.ownOnly;
   const actions = linkButton(t.mqtt, "/mqtt", { icon: "signal" });
-  page.root.append(pageHeader(page, { title: t.title, description, actions }), more, list.element);
+  page.root.append(
+    pageHeader(page, { title: t.title, description, actions }),
+    tabs(page, t.title, [
+      { id: "connections", label: t.title, render: connectionsTab },
+      { id: "clients", label: clientTexts.title, render: clientsTab },
+    ]),
+  );
+}
+
+/** The address that the list of clients had as a page of its own. */
+export function clientsPage(page: Page): void {
+  page.setQuery({ tab: "clients" });
+  connectionsPage(page);
 }
