@@ -6,6 +6,7 @@ room(admin
     account/audit.c
     account/copy.c
     account/decision.c
+    account/preview.c
     account/user.c
     admin.c
     bridge/change.c
@@ -92,6 +93,7 @@ room(admin
     group/lookup.c
     group/monitor.c
     group/preview.c
+    group/replacement.c
     group/reset.c
     group/status.c
     group/view.c

@@ -203,6 +203,7 @@ const struct line world_broker[] = {
     {REQUEST_AUTH_LIST_USER, 0, users_a},
     {REQUEST_AUTH_CREATE_ACL, 0, ""},
     {REQUEST_AUTH_UPDATE_ACL, 0, ""},
+    {REQUEST_GRANT_ACL, 0, ""},
     {REQUEST_AUTH_DELETE_ACL, 0, ""},
     {REQUEST_AUTH_GET_ACL, 0, acl_a},
     {REQUEST_AUTH_LIST_ACL, 0, acls_a},

@@ -179,6 +179,7 @@ static const struct row rows[] = {
     {"acl show alice", BROKER, REQUEST_AUTH_GET_ACL, "subject", "User:alice", "Topic:T   Pub,Sub  10.0.0.7   Allow\n"},
     {"acl create alice --resources Topic:T --actions Pub --decision Allow", BROKER, REQUEST_AUTH_CREATE_ACL, "subject", "User:alice", "ACL created"},
     {"acl update alice --resources Topic:T --actions Pub --decision Deny", BROKER, REQUEST_AUTH_UPDATE_ACL, "subject", "User:alice", "ACL updated"},
+    {"acl grant alice --resources Topic:T --actions Get", BROKER, REQUEST_GRANT_ACL, "subject", "User:alice", "rights granted"},
     {"acl delete alice --yes", BROKER, REQUEST_AUTH_DELETE_ACL, "subject", "User:alice", "ACL deleted"},
     {"createAcl -c C -s User:alice -r Topic:T -a Pub -d Allow", BROKER, REQUEST_AUTH_CREATE_ACL, "subject", "User:alice", "ACL created"},
     {"updateAcl -c C -s User:alice -r Topic:T -a Pub -d Deny", BROKER, REQUEST_AUTH_UPDATE_ACL, "subject", "User:alice", "ACL updated"},

@@ -38,6 +38,10 @@ static void judge(const struct account *account, const struct need *need, const 
                   struct verdict *out)
 {
     struct acl_match match = acl_index_find(stored(account)->index, need, source);
+    if (!match.entry && need->accepts_sub) {
+        struct need sub = {.type = need->type, .name = need->name, .actions = ACTION_SUB};
+        match = acl_index_find(stored(account)->index, &sub, source);
+    }
     if (need->mqtt) {
         struct slice user = account->user.username;
         match = weigh_filter(acl_index_find_filter(stored(account)->index, need, user, source), match);

@@ -25,6 +25,7 @@ struct need {
     uint32_t actions;
     struct slice group; /* The request's consumer group, if any. It counts for pop retry topics. */
     bool is_implied;    /* Allowed unless a Deny for this name, or for a prefix of it, decides. */
+    bool accepts_sub;   /* Sub is enough if no entry matches `actions`. */
     const struct mqtt_need *mqtt; /* NULL for other protocols. */
 };
 

@@ -54,6 +54,11 @@ static void keep_entries(const struct acl_policy_info *now, const struct acl_pol
     }
 }
 
+bool auth_is_action(struct slice word)
+{
+    return action_parse(word) >= ACTION_ALL;
+}
+
 static err_t check_grant(const struct acl_info *wanted)
 {
     const struct acl_policy_info *policy = wanted->policies.items;
@@ -63,7 +68,7 @@ static err_t check_grant(const struct acl_info *wanted)
         const struct acl_entry_info *entry = &policy->entries.items[i];
         if (!same_word(entry->decision, "Allow")) return err_new(ERR_INVALID, "the decision of a grant must be Allow");
         for (size_t k = 0; k < entry->actions.count; k++) {
-            if (action_parse(entry->actions.items[k]) < ACTION_ALL)
+            if (!auth_is_action(entry->actions.items[k]))
                 return err_new(ERR_INVALID, "an action must be Pub, Sub, Create, Update, Delete, Get, List or All");
         }
     }

@@ -6,6 +6,9 @@
 
 enum { GRANT_ENTRIES_MAX = 256 };
 
+/* Returns whether the word names an action, in either case. */
+bool auth_is_action(struct slice word);
+
 /* Adds the entries, which must be Allows, to the Custom policy of the subject. The actions of each
  * join those of an Allow with the same resource and addresses, if there is one.
  * Errors: INVALID, and those of auth_set_acl(). */

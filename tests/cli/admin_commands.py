@@ -263,6 +263,7 @@ LINES = [
     ("updateUser -c DefaultCluster -u alice -s enable", "user updated"), ("getUser -c DefaultCluster -u alice", "alice     Normal    enable"),
     ("listUser -b {broker} -f al", "alice"), ("copyUser -f {broker} -t {broker} -u alice,nobody", "nobody does not exist"),
     ("acl create alice --resources Topic:Orders,Group:billing --actions Pub,Sub --decision Allow", "ACL created"), ("acl list", "Topic:Orders"),
+    ("acl grant alice --resources Group:billing --actions Get", "rights granted"),
     ("acl show alice", "Group:billing"), ("acl update alice --resources Topic:Orders --actions Pub --decision Deny", "ACL updated"),
     ("createAcl -b {broker} -s User:alice -r Topic:Other -a Sub -d Allow -i 10.0.0.7", "ACL created"),
     ("updateAcl -b {broker} -s User:alice -r Topic:Other -a All -d Allow", "ACL updated"), ("getAcl -b {broker} -s User:alice", "Topic:Other"),

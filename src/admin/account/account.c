@@ -1,27 +1,31 @@
 #include "admin/account/account.h"
 
+#include "admin/account/preview.h"
 #include "admin/broker/broker.h"
 #include "admin/rollout.h"
 #include "auth/explain.h"
 
 /* The reply to a user's deletion lists the mirrors, rules and webhooks that the user owned. That
  * to any other change may have a warning. */
-static void show_warning(struct job *j, bool is_deletion)
+static void show_warning(struct job *j, const struct account_change *c)
 {
-    for (size_t i = 0; i < j->replies.list.count; i++) {
-        const struct reply *r = j->replies.list.items[i];
-        if (!r->body.n) continue;
-        outcome_text(&j->outcome, SLICE("warning"),
-                     !is_deletion ? r->body : job_text(j, "these belong to the user, and stop until another user updates "
-                              "them: %.*s", SLICE_ARG(r->body)));
-        return;
-    }
+    struct slice text = {NULL, 0};
+    for (size_t i = 0; !text.n && i < j->replies.list.count; i++) text = j->replies.list.items[i]->body;
+    if (text.n && c->code == REQUEST_AUTH_DELETE_USER)
+        text = job_text(j, "these belong to the user, and stop until another user updates them: %.*s", SLICE_ARG(text));
+    if (c->warning.n) text = text.n ? job_text(j, "%.*s; %.*s", SLICE_ARG(c->warning), SLICE_ARG(text)) : c->warning;
+    if (text.n) outcome_text(&j->outcome, SLICE("warning"), text);
 }
 
 static void on_changed(struct job *j)
 {
     const struct account_change *c = j->state;
-    show_warning(j, c->code == REQUEST_AUTH_DELETE_USER);
+    for (size_t i = 0; c->code == REQUEST_GRANT_ACL && i < j->replies.list.count; i++) {
+        struct reply *r = j->replies.list.items[i];
+        if (r->code == ERR_NOT_SUPPORTED)
+            r->text = SLICE("Java brokers and Skylark up to 0.3.0 cannot add to an ACL entry; give all of its actions to 'acl update'");
+    }
+    show_warning(j, c);
     broker_end_changes(j, c->done);
 }
 
@@ -32,7 +36,9 @@ static void ask_change(struct job *j)
     rollout_ask_all(j, &r, on_changed);
 }
 
-void account_change(struct job *j) { rollout_find_writers_and_slaves(j, ask_change); }
+static void check_change(struct job *j) { account_check_change(j, ask_change); }
+
+void account_change(struct job *j) { rollout_find_writers_and_slaves(j, check_change); }
 
 struct account_texts account_split(struct job *j, struct slice text)
 {

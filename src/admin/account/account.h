@@ -22,6 +22,8 @@ struct account_change {
     const void *header;
     struct slice body;
     const char *done;
+    struct slice username; /* The user who may lose rights by it; empty if none can. */
+    struct slice warning;  /* About the input; may be empty. */
 };
 
 /* Asks j->state, a struct account_change, of all brokers, slaves too; ends the job. */

@@ -1,5 +1,8 @@
 /* What users may do: createAcl, updateAcl, deleteAcl, getAcl, listAcl, and acl create, update, delete, show, list. */
 #include "admin/account/account.h"
+#include "admin/loss/loss.h"
+#include "admin/pattern_check.h"
+#include "auth/grant.h"
 
 static bool is_short(const struct job *j) { return !param_has(j->params, "brokerAddr") && !param_has(j->params, "clusterName"); }
 
@@ -18,20 +21,40 @@ static struct acl_policy_info *policy_of(struct job *j)
     struct acl_policy_info *policy = job_take(j, sizeof *policy);
     struct account_texts resources = account_split(j, job_param(j, "resources")), actions = account_split(j, job_param(j, "actions"));
     struct account_texts addresses = account_split(j, job_param(j, "sourceIp"));
+    struct slice decision = param_has(j->params, "decision") ? slice_trim(job_param(j, "decision")) : SLICE("Allow");
     for (size_t i = 0; i < resources.count; i++) {
         struct acl_entry_info *entry = arena_list_add(job_arena(j), (void **)&policy->entries.items, &policy->entries.count, sizeof *entry);
         if (!entry) break;
-        *entry = (struct acl_entry_info){.actions = {actions.items, actions.count}, .decision = slice_trim(job_param(j, "decision")),
+        *entry = (struct acl_entry_info){.actions = {actions.items, actions.count}, .decision = decision,
                                          .resource = resources.items[i], .source_ips = {addresses.items, addresses.count}};
     }
     return policy;
+}
+
+/* Names the input that is accepted, but is unlikely to do what was meant. */
+static struct slice check_input(struct job *j, const struct acl_policy_info *policy)
+{
+    struct buf text = BUF_EMPTY;
+    struct account_texts actions = account_split(j, job_param(j, "actions"));
+    for (size_t i = 0; i < policy->entries.count; i++) {
+        const char *why = pattern_check_resource(policy->entries.items[i].resource);
+        if (why) buf_printf(&text, "; %.*s: %s", SLICE_ARG(policy->entries.items[i].resource), why);
+    }
+    for (size_t i = 0; i < actions.count; i++)
+        if (!auth_is_action(actions.items[i])) buf_printf(&text, "; \"%.*s\" is not an action, and is ignored", SLICE_ARG(actions.items[i]));
+    if (param_has(j->params, "sourceIp") && !account_split(j, job_param(j, "sourceIp")).count)
+        buf_put_text(&text, "; --sourceIp is empty, so the entry applies to every address");
+    struct slice warning = text.n ? job_copy(j, slice_skip(buf_slice(&text), 2)) : SLICE("");
+    buf_done(&text);
+    return warning;
 }
 
 static void set_acl(struct job *j, int32_t code, const struct header_kind *kind, const void *header, const char *done)
 {
     struct account_change *c = job_take(j, sizeof *c);
     struct acl_info acl = {.policies = {policy_of(j), 1}, .subject = subject_of(j)};
-    *c = (struct account_change){code, kind, header, job_encode(j, &acl_info_bean, &acl), done};
+    *c = (struct account_change){code, kind, header, job_encode(j, &acl_info_bean, &acl), done, .warning = check_input(j, acl.policies.items)};
+    if (code != REQUEST_GRANT_ACL) c->username = subject_user(acl.subject);
     j->state = c;
     if (!acl.policies.items->entries.count) job_fail(j, err_new(ERR_USAGE,
         "--resources is empty; give resources such as Topic:orders, Group:billing, Topic:order*"));
@@ -52,6 +75,13 @@ static void update_acl(struct job *j)
     set_acl(j, REQUEST_AUTH_UPDATE_ACL, &update_acl_kind, h, "ACL updated");
 }
 
+static void grant_acl(struct job *j)
+{
+    struct update_acl_header *h = job_take(j, sizeof *h);
+    h->subject = subject_of(j);
+    set_acl(j, REQUEST_GRANT_ACL, &update_acl_kind, h, "rights granted");
+}
+
 static void delete_acl(struct job *j)
 {
     struct account_change *c = job_take(j, sizeof *c);
@@ -60,7 +90,7 @@ static void delete_acl(struct job *j)
     h->subject = subject_of(j);
     if (resource.p) h->resource = slice_trim(resource);
     *c = (struct account_change){REQUEST_AUTH_DELETE_ACL, &delete_acl_kind, h,
-        .done = "ACL deleted"};
+        .done = "ACL deleted", .username = subject_user(h->subject)};
     j->state = c;
     account_change(j);
 }
@@ -144,10 +174,12 @@ static void list_acls(struct job *j) { job_brokers(j, ask_acls); }
 
 #define ACL_SUBJECT {"subject", "s", PARAM_NEEDED, "User:NAME", "Subject, such as User:alice."}
 #define ACL_WORD {"subject", NULL, PARAM_WORD, "USER", NULL}
-#define ACL_CHANGE(letter_r, letter_a, letter_i, letter_d) \
+#define ACL_RIGHTS(letter_r, letter_a, letter_i) \
     {"resources", letter_r, PARAM_NEEDED, "LIST", "Resources: Topic:orders,Group:billing,Topic:order*,Cluster:DefaultCluster,*"}, \
     {"actions", letter_a, PARAM_NEEDED, "LIST", "Actions: Pub,Sub,Create,Update,Delete,Get,List,All"}, \
-    {"sourceIp", letter_i, PARAM_VALUE, "LIST", "Client addresses, such as 10.0.0.7,10.1.0.0/16 (default: any)."}, \
+    {"sourceIp", letter_i, PARAM_VALUE, "LIST", "Client addresses, such as 10.0.0.7,10.1.0.0/16 (default: any)."}
+#define ACL_CHANGE(letter_r, letter_a, letter_i, letter_d) \
+    ACL_RIGHTS(letter_r, letter_a, letter_i), \
     {"decision", letter_d, PARAM_NEEDED, "Allow|Deny", "Whether the actions are allowed or denied."}
 
 static const struct param set_params[] = {ACCOUNT_BROKERS, ACL_SUBJECT, ACL_CHANGE("r", "a", "i", "d"), {.name = NULL}};
@@ -162,9 +194,10 @@ static const struct param list_params[] = {
     {.name = NULL},
 };
 
-static const struct param short_set_params[] = {ACL_WORD, ACL_CHANGE(NULL, NULL, NULL, NULL), ACCOUNT_CLUSTER, {.name = NULL}};
+static const struct param short_set_params[] = {ACL_WORD, ACL_CHANGE(NULL, NULL, NULL, NULL), ACCOUNT_CLUSTER, PARAM_DRY_RUN, {.name = NULL}};
+static const struct param grant_params[] = {ACL_WORD, ACL_RIGHTS(NULL, NULL, NULL), ACCOUNT_CLUSTER, {.name = NULL}};
 static const struct param short_delete_params[] = {ACL_WORD, {"resources", NULL, PARAM_VALUE, "RESOURCE",
-    "Only the entry for this resource."}, ACCOUNT_CLUSTER, {.name = NULL}};
+    "Only the entry for this resource."}, ACCOUNT_CLUSTER, PARAM_DRY_RUN, {.name = NULL}};
 static const struct param short_word_params[] = {ACL_WORD, ACCOUNT_CLUSTER, {.name = NULL}};
 static const struct param short_list_params[] = {
     {"subject", NULL, PARAM_VALUE, "TEXT", "Only subjects whose name contains this text."},
@@ -188,38 +221,49 @@ const struct command acl_commands[] = {
                            API_PARAMS({"subject", .max = 260, .is_required = true,
                                        .help = "The user. A normal user may name only itself."},
                                       API_CLUSTER)})},
+    {.name = "acl grant", .params = grant_params, .start = grant_acl,
+     .summary = "Allow a user further actions, and keep the rights that it has.",
+     .help = "Allow a user further actions on up to 256 resources. No entry is removed, so a Deny\n"
+             "still holds; the command warns of it.\n\n"
+             "Example:\n"
+             "  skylark admin acl grant alice --resources Topic:orders,Group:billing --actions Get\n",
+     .result = SHAPE_CHANGED " warning?",
+     .routes = API_ROUTES({"POST", "/permissions/grant", "grantPermission",
+                           API_PARAMS(API_SUBJECT, {"resources", .max = 16384, .is_required = true},
+                                      {"actions", .is_required = true}, {"sourceIp", .max = 4096}, API_CLUSTER)})},
     {.name = "acl create", .params = short_set_params, .start = create_acl,
      .summary = "Create an ACL that allows or denies actions for a user.",
      .help = "Create an ACL. A user of type Normal may do what an ACL allows and none denies.\n"
+             "This replaces the user's entries for these resources; 'acl grant' only adds.\n"
              "  skylark admin acl create alice --resources Topic:orders,Group:billing --actions "
              "Pub,Sub --decision Allow\n\n"
              "A topic with /, + or # is an MQTT topic filter, and counts only for MQTT clients.\n"
              "A level can be ${username} or ${clientId}.\n"
              "  skylark admin acl create m7 --resources 'Topic:meters/${username}/#' --actions "
              "Pub,Sub --decision Allow",
-     .result = SHAPE_CHANGED,
+     .result = SHAPE_CHANGED " warning?" SHAPE_LOSSES,
      .routes = API_ROUTES({"POST", "/permissions", "createPermission",
                            API_PARAMS(API_SUBJECT, {"resources", .max = 16384, .is_required = true},
                                       {"actions", .is_required = true},
                                       {"decision", .choices = "Allow|Deny", .is_required = true},
-                                      {"sourceIp", .max = 4096}, API_CLUSTER),
+                                      {"sourceIp", .max = 4096}, API_CLUSTER, API_DRY_RUN),
                            .creates = true})},
     {.name = "acl update", .params = short_set_params, .start = update_acl,
-     .summary = "Update a user's ACL for the given resources.", .result = SHAPE_CHANGED},
+     .summary = "Replace a user's ACL entries for the given resources.", .result = SHAPE_CHANGED " warning?" SHAPE_LOSSES},
     {.name = "acl delete", .params = short_delete_params, .start = delete_acl,
      .asks = "deletes the ACL of",
      .summary = "Delete a user's ACL, or its entry for one resource.",
-     .result = SHAPE_CHANGED,
+     .result = SHAPE_CHANGED SHAPE_LOSSES,
      .routes =
          API_ROUTES({"DELETE", "/permissions", "deletePermission",
-                     API_PARAMS(API_SUBJECT, {"resources", .pattern = "^[^ ]"}, API_CLUSTER)})},
+                     API_PARAMS(API_SUBJECT, {"resources", .pattern = "^[^ ]"}, API_CLUSTER, API_DRY_RUN)})},
     {.name = "createAcl", .params = set_params, .one_of = "brokerAddr|clusterName", .start = create_acl,
      .summary = "Create an ACL that allows or denies actions for a user.",
-     .result = SHAPE_CHANGED},
+     .result = SHAPE_CHANGED " warning?" SHAPE_LOSSES},
     {.name = "updateAcl", .params = set_params, .one_of = "brokerAddr|clusterName", .start = update_acl,
-     .summary = "Update a user's ACL for the given resources.", .result = SHAPE_CHANGED},
+     .summary = "Replace a user's ACL entries for the given resources.", .result = SHAPE_CHANGED " warning?" SHAPE_LOSSES},
     {.name = "deleteAcl", .params = delete_params, .one_of = "brokerAddr|clusterName", .start = delete_acl,
-     .summary = "Delete a user's ACL, or its entry for one resource.", .result = SHAPE_CHANGED},
+     .summary = "Delete a user's ACL, or its entry for one resource.", .result = SHAPE_CHANGED SHAPE_LOSSES},
     {.name = "getAcl", .params = get_params, .one_of = "brokerAddr|clusterName", .start = get_acl,
      .summary = "Show a user's ACL.", .result = SHAPE_PERMISSIONS},
     {.name = "listAcl", .params = list_params, .one_of = "brokerAddr|clusterName", .start = list_acls,

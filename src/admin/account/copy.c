@@ -1,5 +1,6 @@
 /* copyUser, copyAcl: from one broker to another, whatever is there already. */
-#include "admin/account/account.h"
+#include "admin/account/preview.h"
+#include "auth/auth.h"
 
 /* What users and permissions differ in. */
 struct kind {
@@ -99,13 +100,26 @@ static void on_there(struct job *j)
     else job_end_with(j, &all);
 }
 
+static void check_losses(struct job *j)
+{
+    const struct kind *kind = ((const struct copy *)j->state)->kind;
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        const struct reply *r = j->replies.list.items[i];
+        struct account_state now = {0};
+        if (r->code || !r->body.n || !job_read(j, r, kind->bean, kind == &users ? (void *)&now.user : &now.acl)) continue;
+        struct slice name = kind == &users ? kind->name(r->tag) : subject_user(kind->name(r->tag));
+        if (name.n) account_preview(j, &now, &(struct account_change){kind->update, .body = job_encode(j, kind->bean, r->tag), .username = name});
+    }
+    loss_check(j, on_there);
+}
+
 static void look_there(struct job *j)
 {
     struct copy *c = j->state;
     for (size_t i = 0; i < c->found.count; i++)
         ask_of(j, &c->to, c->kind->get, c->kind->get_kind, c->kind->name(c->found.items[i]), (struct slice){NULL, 0}, c->found.items[i]);
     if (c->found.count) {
-        job_wait(j, on_there);
+        job_wait(j, check_losses);
         return;
     }
     outcome_line(&j->outcome, "nothing to copy");
@@ -185,8 +199,8 @@ static const struct param acl_params[] = {COPY_BROKERS, {"subjects", "s", PARAM_
 const struct command account_copy_commands[] = {
     {.name = "copyUser", .params = user_params, .start = copy_users,
      .summary = "Copy users, with their passwords, from one broker to another.",
-     .result = "message copied:[username]"},
+     .result = "message copied:[username]" SHAPE_LOSSES},
     {.name = "copyAcl", .params = acl_params, .start = copy_acls,
-     .summary = "Copy ACLs from one broker to another.", .result = "copied:[subject]"},
+     .summary = "Copy ACLs from one broker to another.", .result = "copied:[subject]" SHAPE_LOSSES},
     {.name = NULL},
 };

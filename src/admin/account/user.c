@@ -1,5 +1,6 @@
 /* Users: createUser, updateUser, deleteUser, getUser, listUser, and user create, update, delete, show, list. Passwords are never printed. */
 #include "admin/account/account.h"
+#include "admin/loss/loss.h"
 
 /* --- changes --- */
 
@@ -36,6 +37,8 @@ static void begin_change(struct job *j, err_t e, const struct account_change *ch
 {
     struct account_change *c = job_take(j, sizeof *c);
     *c = *change;
+    bool sets_rights = param_has(j->params, "userType") || param_has(j->params, "userStatus");
+    if (c->code == REQUEST_AUTH_DELETE_USER || (sets_rights && c->code != REQUEST_AUTH_CREATE_USER)) c->username = given(j, "username");
     j->state = c;
     if (e) job_fail(j, e);
     else account_change(j);
@@ -206,8 +209,10 @@ static const struct param short_update_params[] = {
     {"userType", NULL, PARAM_VALUE, "Super|Normal", "User type; Super needs no ACL."},
     {"userStatus", NULL, PARAM_VALUE, "enable|disable", "Enable or disable the user."},
     ACCOUNT_CLUSTER,
+    PARAM_DRY_RUN,
     {.name = NULL},
 };
+static const struct param short_delete_params[] = {USER_WORD, ACCOUNT_CLUSTER, PARAM_DRY_RUN, {.name = NULL}};
 static const struct param short_word_params[] = {USER_WORD, ACCOUNT_CLUSTER, {.name = NULL}};
 static const struct param short_list_params[] = {{"filter", NULL, PARAM_VALUE, "TEXT",
     "Only users whose name contains this text."}, ACCOUNT_CLUSTER, {.name = NULL}};
@@ -231,7 +236,7 @@ const struct command user_commands[] = {
     {.name = "user create", .params = short_create_params, .start = create_user,
      .summary = "Create a user.",
      .help = "Create a user. A Super user may do everything; a Normal user needs an ACL "
-             "('skylark admin acl create').\n"
+             "('skylark admin acl grant').\n"
              "  skylark admin user create alice --passwordFile secret.txt",
      .result = SHAPE_CHANGED,
      .routes = API_ROUTES(
@@ -243,22 +248,22 @@ const struct command user_commands[] = {
      .help = "Change a user's password, type or status. --keepOldPassword without a new password "
              "moves the end of the old one; 0 ends it now.\n"
              "  skylark admin user update alice --passwordFile new.txt --keepOldPassword 1d",
-     .result = SHAPE_CHANGED " warning?",
+     .result = SHAPE_CHANGED " warning?" SHAPE_LOSSES,
      .routes = API_ROUTES({"PATCH", "/users/{username}", "updateUser",
                            API_PARAMS(API_USERNAME, {API_PASSWORD}, {"keepOldPassword"}, API_USER_TYPE,
-                                      {"userStatus", .choices = "enable|disable"}, API_CLUSTER)})},
-    {.name = "user delete", .params = short_word_params, .start = delete_user, .asks = "deletes the user:",
+                                      {"userStatus", .choices = "enable|disable"}, API_CLUSTER, API_DRY_RUN)})},
+    {.name = "user delete", .params = short_delete_params, .start = delete_user, .asks = "deletes the user:",
      .summary = "Delete a user.",
-     .result = SHAPE_CHANGED " warning?",
+     .result = SHAPE_CHANGED " warning?" SHAPE_LOSSES,
      .routes = API_ROUTES({"DELETE", "/users/{username}", "deleteUser",
-                           API_PARAMS(API_USERNAME, API_CLUSTER),
+                           API_PARAMS(API_USERNAME, API_CLUSTER, API_DRY_RUN),
                            .probe = {"user show", .must_exist = true}})},
     {.name = "createUser", .params = create_params, .one_of = "brokerAddr|clusterName", .start = create_user,
      .summary = "Create a user.", .result = SHAPE_CHANGED},
     {.name = "updateUser", .params = update_params, .one_of = "brokerAddr|clusterName", .start = update_user,
-     .summary = "Change a user's password, type or status.", .result = SHAPE_CHANGED " warning?"},
+     .summary = "Change a user's password, type or status.", .result = SHAPE_CHANGED " warning?" SHAPE_LOSSES},
     {.name = "deleteUser", .params = delete_params, .one_of = "brokerAddr|clusterName", .start = delete_user,
-     .summary = "Delete a user.", .result = SHAPE_CHANGED " warning?"},
+     .summary = "Delete a user.", .result = SHAPE_CHANGED " warning?" SHAPE_LOSSES},
     {.name = "getUser", .params = get_params, .one_of = "brokerAddr|clusterName", .start = get_user,
      .summary = "Show a user. Passwords are never shown.", .result = SHAPE_USERS " oldPasswordUntil:time?"},
     {.name = "listUser", .params = list_params, .one_of = "brokerAddr|clusterName", .start = list_users,

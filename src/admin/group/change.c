@@ -1,5 +1,7 @@
 /* Groups are made, changed, deleted: updateSubGroup, updateSubGroupList, deleteSubGroup, setConsumeMode, group create, group delete. */
 #include "admin/group/group.h"
+#include "admin/group/replacement.h"
+#include "admin/loss/loss.h"
 #include "admin/topic/topic.h"
 #include "admin/mqadmin/mqadmin.h"
 #include "admin/rollout.h"
@@ -12,6 +14,9 @@
 struct change {
     struct slice body;
     const char *done;
+    const struct group_config *groups;
+    size_t group_count;
+    bool forbids_broadcast; /* `group create` does so by default, unlike a file or a broker. */
 };
 
 static void find_writers(struct job *j, job_phase *next)
@@ -24,6 +29,8 @@ static void on_changed(struct job *j)
     const struct change *c = j->state;
     struct replies all = j->replies;
     topic_report_changes(j, c->done);
+    if (c->forbids_broadcast)
+        outcome_text(&j->outcome, SLICE("note"), SLICE("broadcasting consumers of this group get no messages without --consumeBroadcastEnable true"));
     job_end_with(j, &all);
 }
 
@@ -32,6 +39,12 @@ static void ask_group(struct job *j)
     const struct change *c = j->state;
     struct request r = {.code = REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, .body = c->body};
     rollout_ask_all(j, &r, on_changed);
+}
+
+static void check_group(struct job *j)
+{
+    const struct change *c = j->state;
+    group_check_replacement(j, c->groups, 1, ask_group);
 }
 
 /* "+key=value,-key": keys keep their sign, the broker looks at it. */
@@ -151,11 +164,23 @@ static err_t read_group(struct job *j, const struct group_config *now, struct gr
 struct edit {
     struct change change;
     bool replaces; /* `group create`; otherwise options that are not given keep their values */
+    struct slice *bodies; /* For each of j->replies; empty if that broker is left out. */
 };
+
+static void send_edits(struct job *j)
+{
+    const struct edit *edit = j->state;
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        struct request update = {.code = REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, .body = edit->bodies[i]};
+        if (update.body.n) rollout_ask(j, &j->replies.list.items[i]->broker, &update, NULL);
+    }
+    rollout_wait(j, on_changed);
+}
 
 static void on_current_configs(struct job *j)
 {
-    const struct edit *edit = j->state;
+    struct edit *edit = j->state;
+    edit->bodies = job_take(j, (j->replies.list.count + 1) * sizeof *edit->bodies);
     size_t asked = 0;
     for (size_t i = 0; i < j->replies.list.count; i++) {
         const struct reply *r = j->replies.list.items[i];
@@ -167,12 +192,11 @@ static void on_current_configs(struct job *j)
             job_fail(j, e);
             return;
         }
-        struct request update = {.code = REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP,
-                                 .body = job_encode(j, &group_config_bean, &g)};
-        rollout_ask(j, &r->broker, &update, NULL);
+        if (now) group_add_losses(j, now, &g);
+        edit->bodies[i] = job_encode(j, &group_config_bean, &g);
         asked++;
     }
-    if (asked) rollout_wait(j, on_changed);
+    if (asked) loss_check(j, send_edits);
     else group_fail_unknown(j);
 }
 
@@ -183,6 +207,7 @@ static void edit_group(struct job *j, bool replaces)
     struct edit *edit = job_take(j, sizeof *edit);
     struct group_config unused;
     edit->change.done = replaces ? "consumer group saved" : "consumer group updated";
+    edit->change.forbids_broadcast = replaces && !param_has(j->params, "consumeBroadcastEnable");
     edit->replaces = replaces;
     j->state = edit;
     err_t e = read_group(j, NULL, &unused); /* wrong options are reported before any request */
@@ -195,14 +220,16 @@ static void update_given(struct job *j) { edit_group(j, false); }
 static void update_group(struct job *j)
 {
     struct change *c = job_take(j, sizeof *c);
-    struct group_config g;
-    err_t e = read_group(j, NULL, &g);
+    struct group_config *g = job_take(j, sizeof *g);
+    err_t e = read_group(j, NULL, g);
     j->state = c;
+    c->groups = g;
+    c->forbids_broadcast = param_has(j->params, "group") && !param_has(j->params, "consumeBroadcastEnable");
     c->done = "consumer group saved";
-    if (!e) c->body = job_encode(j, &group_config_bean, &g);
-    if (!e) MQADMIN_ATTACH(j, ATTACHED_GROUP, &g);
+    if (!e) c->body = job_encode(j, &group_config_bean, g);
+    if (!e) MQADMIN_ATTACH(j, ATTACHED_GROUP, g);
     if (e) job_fail(j, e);
-    else find_writers(j, ask_group);
+    else find_writers(j, check_group);
 }
 
 static void create_group(struct job *j)
@@ -243,6 +270,7 @@ static const struct param create_params[] = {
     {"allocation", NULL, PARAM_VALUE, "sticky|client",
      "Strategy for consumers that let the broker assign queues: sticky, or the client's own."},
     GROUP_PARAMS,
+    PARAM_DRY_RUN,
     {.name = NULL},
 };
 
@@ -255,10 +283,16 @@ static void ask_groups(struct job *j)
     rollout_ask_all(j, &r, on_changed);
 }
 
+static void check_groups(struct job *j)
+{
+    const struct change *c = j->state;
+    group_check_replacement(j, c->groups, c->group_count, ask_groups);
+}
+
 static void update_groups(struct job *j)
 {
     struct change *c = job_take(j, sizeof *c);
-    struct group_config_list list;
+    struct group_config_list list = {0};
     struct slice text = {NULL, 0};
     err_t e = job_read_file(j, job_param(j, "filename"), &text);
     if (!e) c->body = job_text(j, "{\"groupConfigList\":%.*s}", SLICE_ARG(text));
@@ -266,10 +300,12 @@ static void update_groups(struct job *j)
     struct rollout_choice choice = {0};
     for (size_t i = 0; !e && i < list.groups.count; i++)
         choice.is_local |= group_name_is_local(list.groups.items[i].name);
+    c->groups = list.groups.items;
+    c->group_count = list.groups.count;
     c->done = "consumer groups saved";
     j->state = c;
     if (e) job_fail(j, e);
-    else rollout_find(j, choice, ask_groups);
+    else rollout_find(j, choice, check_groups);
 }
 
 static const struct param list_params[] = {BROKER_PARAMS, {"filename", "f", PARAM_NEEDED, "FILE",
@@ -398,7 +434,7 @@ static const struct param mode_params[] = {
         {"retryQueueNums", API_RANGE(0, 1024)}, {"retryMaxTimes", API_RANGE(0, INT32_MAX)},        \
         {"groupRetryPolicy", API_TEXT, .max = 4096}, {"brokerId", API_RANGE(0, INT32_MAX)},        \
         {"whichBrokerWhenConsumeSlowly", API_RANGE(0, INT32_MAX)},                                 \
-        API_PARAM("attributes", .max = 4096)
+        API_PARAM("attributes", .max = 4096), API_DRY_RUN
 
 const struct command group_change_commands[] = {
     {.name = "group create", .params = create_params, .start = create_group,
@@ -408,7 +444,7 @@ const struct command group_change_commands[] = {
              "to their defaults. Attributes, --consistency and --allocation keep their values.\n\n"
              "Example:\n"
              "  skylark admin group create billing --retryMaxTimes 5\n",
-     .result = SHAPE_CHANGED,
+     .result = SHAPE_CHANGED " note?" SHAPE_LOSSES,
      .routes = API_ROUTES({"POST", "/groups", "createGroup", API_PARAMS(API_GROUP_SETTINGS),
                            .probe = {"group describe", .must_exist = false}, .creates = true})},
     {.name = "group update", .params = create_params, .start = update_given,
@@ -417,7 +453,7 @@ const struct command group_change_commands[] = {
              "Other settings keep their values; the defaults below are those of a new group.\n\n"
              "Example:\n"
              "  skylark admin group update billing --consistency isolate\n",
-     .result = SHAPE_CHANGED,
+     .result = SHAPE_CHANGED SHAPE_LOSSES,
      .routes =
          API_ROUTES({"PATCH", "/groups/{group}", "updateGroup", API_PARAMS(API_GROUP_SETTINGS)})},
     {.name = "group delete", .params = short_delete_params, .start = delete_with_offsets,
@@ -433,10 +469,10 @@ const struct command group_change_commands[] = {
                            .probe = {"group describe", .must_exist = true}})},
     {.name = "updateSubGroup", .params = update_params, .one_of = "brokerAddr|clusterName", .start = update_group,
      .summary = "Create or replace a consumer group; omitted options get their defaults.",
-     .result = SHAPE_CHANGED},
+     .result = SHAPE_CHANGED SHAPE_LOSSES},
     {.name = "updateSubGroupList", .params = list_params, .one_of = "brokerAddr|clusterName", .start = update_groups,
      .summary = "Create or replace the consumer groups listed in a file.",
-     .result = SHAPE_CHANGED},
+     .result = SHAPE_CHANGED SHAPE_LOSSES},
     {.name = "deleteSubGroup", .params = delete_params, .one_of = "brokerAddr|clusterName", .start = delete_group,
      .summary = "Delete a consumer group.", .result = SHAPE_CHANGED},
     {.name = "setConsumeMode", .params = mode_params, .one_of = "brokerAddr|clusterName", .start = set_mode,

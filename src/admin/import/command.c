@@ -1,6 +1,7 @@
 /* skylark admin acl import: its options and its report. Passwords are never printed. */
 #include "admin/account/account.h"
 #include "admin/import/import.h"
+#include "admin/loss/loss.h"
 
 static const char *const result_names[IMPORT_RESULTS] = {"created", "replaced", "unchanged", "kept",
                                                          "failed"};
@@ -122,6 +123,12 @@ static err_t check_options(const struct job *j)
     return j->call->fs ? NULL : err_new(ERR_NOT_SUPPORTED, "a store cannot be written here");
 }
 
+static void confirm_store(struct job *j)
+{
+    if (is_dry_run(j->params)) import_to_store(j);
+    else loss_check(j, import_to_store);
+}
+
 static void start_import(struct job *j)
 {
     struct acl_import *im = job_take(j, sizeof *im);
@@ -134,7 +141,7 @@ static void start_import(struct job *j)
     if (e)
         job_fail(j, e);
     else
-        import_read_source(j, param_has(j->params, "store") ? import_to_store : import_to_brokers);
+        import_read_source(j, param_has(j->params, "store") ? confirm_store : import_to_brokers);
 }
 
 static const struct param params[] = {
@@ -174,7 +181,7 @@ const struct command acl_import_commands[] = {
         .result = "message created:int dryRun:bool failed:int kept:int replaced:int unchanged:int "
                   "notes:[place username note] permissions:[subject policyType resource actions "
                   "sourceIps decision] users:[destination username userType userStatus entries:int "
-                  "result] " SHAPE_BEHIND,
+                  "result] " SHAPE_BEHIND SHAPE_LOSSES,
     },
     {.name = NULL},
 };

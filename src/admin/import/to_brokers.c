@@ -3,6 +3,7 @@
  * A user and its ACL need separate requests. So a new user is first created disabled, with a
  * placeholder for a password, and gets its real password last. An import that is interrupted thus
  * leaves no user with a part of an ACL, and the next one can tell which users it must complete. */
+#include "admin/account/preview.h"
 #include "admin/import/import.h"
 #include "admin/rollout.h"
 
@@ -148,6 +149,8 @@ static err_t plan_broker(struct job *j, struct reply *const *replies)
         item->broker = replies[0]->tag;
         item->existing = account_set_find(&existing, item->account->user.username);
         plan_item(j, item);
+        if (item->existing && item->result == IMPORT_REPLACED)
+            account_preview_replacement(j, &(struct account_state){item->existing->user, item->existing->acl}, &(struct account_state){item->account->user, item->account->acl});
         is_withheld |= item->existing && !item->existing->user.password.n;
     }
     if (is_withheld && !im->overwrites)
@@ -172,7 +175,7 @@ static void on_accounts(struct job *j)
     else if (im->is_dry_run)
         import_report(j);
     else
-        send_changes(j);
+        loss_check(j, send_changes);
 }
 
 static void ask_accounts(struct job *j)

@@ -21,6 +21,10 @@ void loss_append(struct job *j, struct loss loss)
 
 void loss_add(struct job *j, const char *kind, struct slice name, struct slice text)
 {
+    const struct job_losses *all = losses_of(j);
+    for (size_t i = 0; i < all->list.count; i++) {
+        if (slice_eq(all->list.items[i].text, text)) return; /* Several brokers have the same. */
+    }
     loss_append(j, (struct loss){kind, name, .text = text, .messages = -1});
 }
 

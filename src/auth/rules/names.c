@@ -17,13 +17,15 @@ bool rule_topic_is_internal(struct slice topic)
 err_t rule_visit_names(struct slice group, struct slice topic, uint32_t actions,
                        need_visitor *visit, void *ctx)
 {
-    struct need need = {.type = RESOURCE_GROUP, .name = group, .actions = actions};
+    bool accepts_sub = actions & RULE_ELSE_SUB;
+    actions &= ~(uint32_t)RULE_ELSE_SUB;
+    struct need need = {RESOURCE_GROUP, group, actions, .accepts_sub = accepts_sub};
     err_t e = group.p ? visit(ctx, &need) : NULL;
     if (e || !topic.p) return e;
     struct slice parent;
     struct slice lite_topic;
     if (lite_queue_parse(topic, &parent, &lite_topic)) topic = parent;
-    need = (struct need){.type = RESOURCE_TOPIC, .name = topic, .actions = actions, .group = group};
+    need = (struct need){RESOURCE_TOPIC, topic, actions, group, .accepts_sub = accepts_sub};
     e = visit(ctx, &need);
     /* Topic:* must not open a way around a Deny for the topic that such a record belongs to. */
     bool reaches_messages = actions == ACTION_PUB || actions == ACTION_SUB;

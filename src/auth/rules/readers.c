@@ -82,6 +82,22 @@ err_t needs_of_heartbeat(const struct reading *r)
     return e;
 }
 
+/* Admin tools read as TOOLS_CONSUMER. If such a pull neither commits nor waits, it leaves the group
+ * as it is, and the right on the topic is enough. */
+err_t needs_of_pull(const struct reading *r)
+{
+    enum { COMMITS_OR_WAITS = 3 };
+    const uint64_t names = UINT64_C(1) << pull_HAS_consumer_group | UINT64_C(1) << pull_HAS_topic;
+    struct pull_header h;
+    err_t e = header_decode_only(&pull_kind, r->frame, names, &h);
+    bool is_tool = !e && slice_eq(h.consumer_group, SLICE("TOOLS_CONSUMER"));
+    if (is_tool) e = header_decode(&pull_kind, r->frame, &h);
+    if (e) return e;
+    if (!is_tool || h.sys_flag & COMMITS_OR_WAITS) return need_both(r, h.consumer_group, h.topic, ACTION_SUB);
+    e = r->visit(r->ctx, &(struct need){RESOURCE_GROUP, h.consumer_group, ACTION_SUB, .is_implied = true});
+    return e ? e : need_topic(r, h.topic, ACTION_SUB);
+}
+
 err_t needs_of_check_client(const struct reading *r)
 {
     struct check_client check;
@@ -208,9 +224,9 @@ err_t needs_of_consume_stats(const struct reading *r)
     err_t e = header_decode(&consume_stats_kind, r->frame, &h);
     if (e) return e;
     struct slice rest = h.topic_list.n ? h.topic_list : h.topic;
-    if (!rest.n) return need_group(r, h.consumer_group, ACTION_GET);
+    if (!rest.n) return need_group(r, h.consumer_group, ACTION_GET | RULE_ELSE_SUB);
     for (struct slice topic; !e && rest.n && slice_split(&rest, ';', &topic);)
-        e = need_both(r, h.consumer_group, topic, ACTION_GET);
+        e = need_both(r, h.consumer_group, topic, ACTION_GET | RULE_ELSE_SUB);
     return e;
 }
 

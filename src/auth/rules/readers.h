@@ -21,6 +21,6 @@ need_reader needs_of_assignment, needs_of_batch_ack, needs_of_check_client, need
     needs_of_group_list, needs_of_heartbeat, needs_of_lite_subscriptions, needs_of_locks,
     needs_of_nothing, needs_of_open_transactions, needs_of_query, needs_of_request_mode,
     needs_of_route, needs_of_send, needs_of_topic_list, needs_of_why_message, needs_of_browse,
-    needs_of_waiting_messages, needs_of_topic_deletions, needs_of_group_deletions;
+    needs_of_waiting_messages, needs_of_topic_deletions, needs_of_group_deletions, needs_of_pull;
 
 #endif

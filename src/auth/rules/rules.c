@@ -34,6 +34,7 @@ enum row_id {
 #define DELETE ACTION_DELETE
 #define GET ACTION_GET
 #define LIST ACTION_LIST
+#define ELSE_SUB RULE_ELSE_SUB
 
 #define NEEDS(wanted) .rule.access = ACCESS_NEEDS, .actions = (wanted)
 #define NAMED(what, header, field)                                                                 \

@@ -51,6 +51,10 @@ typedef err_t need_visitor(void *ctx, const struct need *need);
 err_t rule_visit_needs(const struct frame *frame, struct slice body, need_visitor *visit,
                        void *ctx) MUST_CHECK;
 
+/* Among the actions of rule_visit_names(), sets `accepts_sub`. Unlike with ACTION_SUB, a Deny of
+ * Sub then does not refuse a user who has one of the other actions. */
+enum { RULE_ELSE_SUB = 1 << 16 };
+
 /* Reports what `actions` on a consumer group and on a topic need; a name with p NULL is left out.
  * The queue of a lite topic counts as its parent topic. Pub or Sub on an internal topic also needs
  * Update on the cluster. */

@@ -1,4 +1,6 @@
 /* The requests that change users and ACLs. The guard has admitted only super users to them. */
+#include "auth/grant.h"
+#include "auth/lost_rights.h"
 #include "broker/accounts/account_kind.h"
 
 #include "auth/rotation.h"
@@ -165,6 +167,12 @@ static err_t set_acl(struct broker *b, struct account_change *change, struct aut
     return auth_set_acl(draft, change->subject, &change->acl);
 }
 
+static err_t grant_acl(struct broker *b, struct account_change *change, struct auth *draft)
+{
+    (void)b;
+    return auth_grant(draft, change->subject, &change->acl);
+}
+
 static err_t delete_acl(struct broker *b, struct account_change *change, struct auth *draft)
 {
     struct delete_acl_header header;
@@ -186,6 +194,14 @@ static void report_acl(struct broker *b, const struct account_change *change, st
                  SLICE_ARG(resource));
     else
         log_info("acl.set subject=\"%.*s\"", SLICE_ARG(change->subject));
+}
+
+static void report_grant(struct broker *b, const struct account_change *change, struct buf *out)
+{
+    const struct account *account = auth_find(feature_accounts(b), change->name);
+    report_acl(b, change, out);
+    buf_put_text(out, "a Deny entry still refuses ");
+    if (!account || !rights_lost(&change->acl, account->acl, out)) buf_clear(out);
 }
 
 /* --- what all requests share --- */
@@ -306,6 +322,12 @@ void handle_create_acl(struct broker *b, struct call *call)
 void handle_update_acl(struct broker *b, struct call *call)
 {
     handle_create_acl(b, call);
+}
+
+void handle_grant_acl(struct broker *b, struct call *call)
+{
+    static const struct account_action action = {read_acl, grant_acl, report_grant, .sets_acl = true};
+    begin_change(b, call, &action);
 }
 
 void handle_delete_acl(struct broker *b, struct call *call)

@@ -113,6 +113,7 @@ CHANGES = [
     ("POST", "/users", {"username": "bob", "password": "bob-secret"}, 201),
     ("PATCH", "/users/bob", {"userStatus": "disable"}, 200),
     ("POST", "/permissions", {"subject": "bob", **ENTRY}, 201),
+    ("POST", "/permissions/grant", {"subject": "bob", "resources": "*", "actions": "Get"}, 200),
     ("DELETE", "/permissions?subject=bob&resources=Topic:Fresh", None, 200),
     ("DELETE", "/users/bob", None, 200),
     ("POST", "/mirrors", {"name": "new", **MIRROR}, 201),

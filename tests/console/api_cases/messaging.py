@@ -473,7 +473,7 @@ def publishers_and_consumers_have_the_rights_of_their_users(binary, directory):
     cluster = start(binary, directory, secure=True)
     add_user = cluster.connection.add_user
     producer = cluster.client(add_user("producer", [("Topic:Orders", ["Pub"])]))
-    rights = [("Topic:Orders", ["Sub"]), ("Group:billing", ["Sub", "Get"])]
+    rights = [("Topic:Orders", ["Sub"]), ("Group:billing", ["Sub"])]
     consumer = cluster.client(add_user("consumer", rights))
     publish(producer, os.urandom(100))
     consumer.expect(403, "POST", PUBLISH, b"x")

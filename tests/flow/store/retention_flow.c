@@ -82,7 +82,7 @@ TEST(retention, rules_that_cannot_hold_are_refused)
 {
     struct flow *f = start("+reserve.bytes=-1");
     expect_refused(f, "+reserve.bytes=0", "or -1 for no limit");
-    expect_refused(f, "+reserve.bytes=1G", "or -1 for no limit");
+    expect_refused(f, "+reserve.bytes=1X", "or -1 for no limit");
     expect_refused(f, "+reserve.until.consumed=maybe", "true, false");
     expect_refused(f, "+cleanup.policy=COMPACTION," TWO_MESSAGES, "cannot have reserve.bytes");
     expect_refused(f, "+message.type=LITE," UNTIL_CONSUMED, "cannot have reserve.until.consumed");
