@@ -76,6 +76,7 @@ nav:
   - Reference:
       - Configuration: reference/configuration.md
       - Commands: reference/admin.md
+      - Sizes and durations: reference/units.md
       - HTTP API: reference/http-api.md
       - MQTT: reference/mqtt.md
       - Metrics and health: reference/metrics.md

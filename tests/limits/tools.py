@@ -1,5 +1,6 @@
 """Commands that look at messages and groups."""
 
+import json
 import subprocess
 import zlib
 
@@ -99,10 +100,14 @@ def dead_letter_bytes(site):
 @scenario()
 def dead_letter_export(site):
     make_dead_letters(site, 50001)
-    path = site.directory / "letters"
-    assert site.admin_refusal("dlq", "export", "G", "--output", path)
-    site.admin("dlq", "export", "G", "--output", path, "--offset", 1)
-    assert len(path.read_bytes().splitlines()) == 50000
+    expect_boundary(lambda count: export_refusal(site, count), 50000, "export")
+
+
+@boundary(256, "256")
+def granted_resources(site, count):
+    site.admin("user", "create", f"u{count}", "--password", "a-secret")
+    topics = ",".join(f"Topic:t{n}" for n in range(count))
+    return site.admin_refusal("acl", "grant", f"u{count}", "--resources", topics, "--actions=Pub")
 
 
 @boundary(64, "64")
@@ -193,17 +198,22 @@ def browse_bytes(site):
 
 
 def export_refusal(site, count):
-    """Exports the last `count` dead letters."""
+    """Exports the last `count` dead letters, which only the HTTP API may refuse."""
     path, offset = site.directory / f"letters{count}", site.count("%DLQ%G") - count
-    refused = site.admin_refusal("dlq", "export", "G", "--output", path, "--offset", offset)
-    assert refused or len(path.read_bytes().splitlines()) == count
-    return refused
+    site.admin("dlq", "export", "G", "--output", path, "--offset", offset)
+    lines = path.read_bytes().splitlines()
+    assert [json.loads(line)["queueOffset"] for line in lines] == [*range(offset, offset + count)]
+    answer = site.web.api("GET", f"/dead-letters/G/export?offset={offset}")
+    assert answer.status != 200 or answer.body.splitlines() == lines
+    return answer.status != 200 and answer.body.decode()
 
 
 @scenario()
 def exported_bytes(site):
     send_dead_letters(site, 40, b"x" * MIB)
     assert not export_refusal(site, 32) and "export" in export_refusal(site, 40)
+    printed = site.admin.run("dlq", "export", "G", "--format", "csv", "--limit", 39)
+    assert not printed.returncode and len(printed.stdout.splitlines()) == 1 + 39
 
 
 @scenario()
