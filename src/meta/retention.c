@@ -45,20 +45,16 @@ struct retention_rule retention_after_edits(const struct topic_config *config, s
     return rule;
 }
 
-static bool shortens_time(int64_t before_ms, int64_t after_ms)
+bool retention_is_in_settings(struct slice text)
 {
-    if (before_ms == after_ms || after_ms / HOUR_MS >= RESERVE_HOURS_FOREVER) return false;
-    return before_ms < 0 || after_ms < before_ms;
+    static const char *const parts[] = {"ReservedTime", "Forcibly", "diskSpace"};
+    for (size_t i = 0; text.n && i < sizeof parts / sizeof *parts; i++)
+        if (memmem(text.p, text.n, parts[i], strlen(parts[i]))) return true;
+    return false;
 }
 
-bool retention_keeps_less(struct retention_rule before, struct retention_rule after)
-{
-    return shortens_time(before.reserved_ms, after.reserved_ms) ||
-           (after.max_bytes && (!before.max_bytes || after.max_bytes < before.max_bytes)) ||
-           after.until_consumed < before.until_consumed;
-}
-
-int64_t retention_hours_in(struct slice settings, const char *key, int64_t unless)
+/* The brokers that need this comparison take only plain numbers. */
+static int64_t retention_hours_in(struct slice settings, const char *key, int64_t unless)
 {
     struct arena arena = ARENA_EMPTY;
     struct properties p;

@@ -5,9 +5,6 @@
 #include "codec/body/body_topic_config.h"
 #include "codec/retention_rule.h"
 
-/* A reserve.time from this number on means "forever". Older versions and Java read a long time. */
-enum { RESERVE_HOURS_FOREVER = INT32_MAX };
-
 /* Attributes that are not valid count as absent, because a file may hold any text. */
 struct retention_rule retention_of_topic(const struct topic_config *config);
 /* Returns the rule after "+key=value,-key". Edits that a broker would refuse change nothing. */
@@ -16,11 +13,9 @@ struct retention_rule retention_after_edits(const struct topic_config *config, s
 /* Writes a time as options take it: "12h", "30d" or "forever". */
 void retention_put_hours(struct buf *out, int64_t hours);
 
-/* Returns whether `after` may expire a message that `before` keeps. The broker's time may be any. */
-bool retention_keeps_less(struct retention_rule before, struct retention_rule after);
+/* Returns whether the text may name a key that decides when messages are deleted. */
+bool retention_is_in_settings(struct slice text);
 /* Returns whether `changes` lowers one of a broker's retention times. Both are properties texts. */
 bool retention_settings_keep_less(struct slice now, struct slice changes);
-/* Returns the number of hours that a properties text gives the key, or `unless`. */
-int64_t retention_hours_in(struct slice settings, const char *key, int64_t unless);
 
 #endif

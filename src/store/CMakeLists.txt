@@ -77,6 +77,7 @@ room(store
     tier/deletion_notes.c
     tier/expiry.c
     tier/head.c
+    tier/hidden.c
     tier/identity.c
     tier/job.c
     tier/lineage.c

@@ -10,6 +10,9 @@
  * keeps more shows them again, if they still exist. */
 void store_set_retention(struct store *s, struct slice topic, struct retention_rule rule);
 
+/* Returns how long a topic without a time of its own is kept, locally or in the tier. */
+int64_t store_default_retention_ms(const struct store *s);
+
 /* Lists the topics whose rule has `until_consumed`. */
 void store_each_kept_until_consumed(const struct store *s,
                                     void (*each)(void *ctx, struct slice topic), void *ctx);

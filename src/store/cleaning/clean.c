@@ -6,6 +6,7 @@
 #include "store/compaction/compaction.h"
 #include "store/hold.h"
 #include "store/queue/queue_tail.h"
+#include "store/topic_retention.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -76,6 +77,8 @@ static void remove_log_files(struct cleaning *c, int64_t written_before_ms)
         if (written_before_ms < INT64_MAX && is_kept(c, info.modified_ms, &e)) break;
         e = fs_remove(c->fs, path);
         if (e) break;
+        struct retention_log log = log_of(c);
+        if (written_before_ms == INT64_MAX && !c->offload) retention_note_forced(&c->retention, &log, info.modified_ms);
         e = log_folders_sync(c->log_folders, c->fs);
         if (!e) continue;
         c->removed++;
@@ -327,10 +330,11 @@ void clean_init(struct store *s)
 
 void store_set_clean_rules(struct store *s, const struct clean_options *rules)
 {
-    int64_t interval_ms = s->options.clean.interval_ms;
+    int64_t interval_ms = s->options.clean.interval_ms, before_ms = store_default_retention_ms(s);
     assert_on_loop(s->tasks);
     s->options.clean = *rules;
     s->options.clean.interval_ms = interval_ms;
+    if (store_default_retention_ms(s) < before_ms) retention_reduce_all(s);
 }
 
 void store_pause_expiry(struct store *s, bool is_paused) { s->cleaning.is_expiry_paused = is_paused; }
@@ -349,6 +353,7 @@ void store_clean_now(struct store *s)
 void clean_start(struct store *s)
 {
     holds_start(s);
+    retention_reduce_all(s);
     if (s->tier) s->cleaning.offload = offload_new(s, s->options.tier.objects.directory);
     if (s->options.clean.interval_ms > 0) timer_start(s->tasks, &s->cleaning.timer, SOON_MS);
 }

@@ -36,6 +36,14 @@ bool cutoff_is_known(const struct store *s);
  * queue has no rule of its own: its records follow the queue that they were sent to. */
 struct cutoff cutoff_of_queue(const struct store *s, struct slice topic, int32_t queue_id);
 
+/* Returns whether the topic's rule may have been reduced within the undo time. What it expires is
+ * then only hidden, so that the change can be taken back. */
+bool cutoff_can_be_undone(const struct store *s, struct slice topic);
+/* Returns whether that may hold for any topic. */
+bool cutoff_any_can_be_undone(const struct store *s);
+/* As cutoff_of_queue(), for work that drops records for good: nothing expires in the undo time. */
+struct cutoff cutoff_final(const struct store *s, struct slice topic, int32_t queue_id);
+
 /* Returns a number that changes when a rule keeps more than before. Work that left records out
  * under another number must not be committed. */
 uint64_t cutoff_version(const struct store *s);

@@ -1,5 +1,6 @@
 #include "store/cleaning/retention.h"
 
+#include "base/log.h"
 #include "codec/stored/record.h"
 #include "store/cleaning/sizes.h"
 #include "store/hold.h"
@@ -16,6 +17,7 @@ struct watched {
     struct topic_rule own;       /* serial 0: its topic has no rule */
     int64_t unconsumed_from;     /* queue offsets; INT64_MAX: there is no such message */
     int64_t held_from;
+    bool was_cut_short;          /* A full disk took messages before their topic's own time. */
 };
 
 static struct watched *watched_at(const struct retention *r, size_t i) { return (struct watched *)(void *)r->watched.p + i; }
@@ -42,6 +44,7 @@ void retention_done(struct retention *r)
 {
     map_done_with(&r->rules, free);
     map_done_with(&r->listed, free);
+    map_done_with(&r->reduced, free);
     map_done_with(&r->unconsumed, free);
     end_round(r);
 }
@@ -61,12 +64,13 @@ static void take_list(struct store *s)
     r->may_hide = is_replica ? !s->cleaning.is_expiry_paused : r->is_known;
     r->local_first = retention_local_first(s);
     r->has_tier = s->tier;
-    s->queues.files.keeps_hidden = is_replica;
+    retention_end_undo_times(s);
 }
 
 static void watch(struct retention *r, struct consume_queue *q, const struct topic_rule *own, bool with_tail)
 {
     struct watched w = {*own, retention_unconsumed_from(r, own, q->topic->name, q->queue_id), INT64_MAX};
+    if (retention_is_forever(own->rule)) w.unconsumed_from = 0;
     if (w.unconsumed_from >= consume_queue_max(q)) w.unconsumed_from = INT64_MAX;
     if (!own->serial && w.unconsumed_from == INT64_MAX) return;
     if (r->is_known) w.held_from = holds_queue_floor(store_of(r), q->topic->name, q->queue_id);
@@ -154,23 +158,35 @@ static err_t reaches_time(const struct goal *g, struct queue_entry entry, bool *
     return e;
 }
 
+/* Whether the log file has messages of a watched queue that its topic's own time still keeps. */
+static err_t has_young(const struct retention *r, const struct retention_log *log, size_t i, int64_t start, int64_t modified_ms, bool *out)
+{
+    const struct watched *w = watched_at(r, i);
+    struct goal goal = {.log_offset = start > w->own.log_floor ? start : w->own.log_floor, .reached = reaches_place};
+    struct queue_entry entry;
+    int64_t at;
+    if (w->own.rule.reserved_ms < 0 || modified_ms + w->own.rule.reserved_ms <= log->now_ms) return NULL;
+    err_t e = search(r, measured_at(r, i), &goal, &at, &entry);
+    if (e) return e;
+    bool damaged = !queue_entry_is_written(entry) || entry.log_offset >= log->end;
+    *out |= at < measured_at(r, i)->queue.end && (damaged || entry.log_offset < start + log->file_bytes);
+    return NULL;
+}
+
 err_t retention_keeps(struct retention *r, const struct retention_log *log, int64_t start, int64_t modified_ms, int64_t usual_ms,
                       bool *out)
 {
-    struct goal goal = {.reached = reaches_place};
+    err_t e = NULL;
     *out = false;
-    for (size_t i = 0; i < watched_count(r) && !*out; i++) {
-        const struct watched *w = watched_at(r, i);
-        struct queue_entry entry;
-        int64_t at;
-        if (w->own.rule.reserved_ms <= usual_ms || modified_ms + w->own.rule.reserved_ms <= log->now_ms) continue;
-        goal.log_offset = start > w->own.log_floor ? start : w->own.log_floor;
-        err_t e = search(r, measured_at(r, i), &goal, &at, &entry);
-        if (e) return e;
-        bool damaged = !queue_entry_is_written(entry) || entry.log_offset >= log->end;
-        *out = at < measured_at(r, i)->queue.end && (damaged || entry.log_offset < start + log->file_bytes);
-    }
-    return NULL;
+    for (size_t i = 0; i < watched_count(r) && !*out && !e; i++)
+        if (watched_at(r, i)->own.rule.reserved_ms > usual_ms) e = has_young(r, log, i, start, modified_ms, out);
+    return e;
+}
+
+void retention_note_forced(struct retention *r, const struct retention_log *log, int64_t modified_ms)
+{
+    for (size_t i = 0; i < watched_count(r); i++)
+        err_drop(has_young(r, log, i, log->first, modified_ms, &watched_at(r, i)->was_cut_short), "a search by place cannot fail");
 }
 
 /* Returns the entry that holds a message, or the end. */
@@ -210,7 +226,8 @@ void retention_hold_unconsumed(struct store *s, const struct retention_log *log)
         const struct queue_snapshot *q = &measured_at(r, i)->queue;
         char holder[HOLDER_TEXT_BYTES];
         if (watched_at(r, i)->unconsumed_from == INT64_MAX) continue;
-        snprintf(holder, sizeof holder, "a message that " ATTRIBUTE_UNTIL_CONSUMED " keeps (topic %.*s, queue %d)",
+        snprintf(holder, sizeof holder, "a message that %s keeps (topic %.*s, queue %d)",
+                 retention_is_forever(watched_at(r, i)->own.rule) ? ATTRIBUTE_RESERVE_TIME "=forever" : ATTRIBUTE_UNTIL_CONSUMED,
                  SLICE_ARG(queue_snapshot_topic(q)), q->queue_id);
         store_hold_log(s, holder, locate_unconsumed(s, log, i));
     }
@@ -275,8 +292,22 @@ static void hide(struct retention *r, const struct watched *w, struct consume_qu
     q->expired_below = expired_below;
 }
 
+static void report_cut_short(const struct retention *r)
+{
+    uint64_t reported = 0;
+    for (size_t i = 0; i < watched_count(r); i++) {
+        const struct watched *w = watched_at(r, i);
+        if (!w->was_cut_short || w->own.serial == reported) continue;
+        reported = w->own.serial;
+        log_write(NULL, LOG_ERROR, "retention.cut_short topic=\"%.*s\" text=\"the disk is nearly full, so messages were deleted before "
+                  "the topic's " ATTRIBUTE_RESERVE_TIME "; add space or a tier, or set cleanFileForciblyEnable=false\"",
+                  SLICE_ARG(queue_snapshot_topic(&measured_at(r, i)->queue)));
+    }
+}
+
 bool retention_apply(struct retention *r, struct queues *queues)
 {
+    report_cut_short(r);
     for (size_t i = 0; i < measured_count(r); i++) {
         const struct measured_queue *measured = measured_at(r, i);
         struct consume_queue *q = size_apply(queues, measured);

@@ -92,7 +92,20 @@ TEST(retention, what_is_to_be_kept_longer_goes_all_the_same_when_there_is_no_roo
     store_fixture_free(f);
 }
 
-TEST(retention, messages_of_a_topic_that_are_kept_shorter_are_not_shown_any_more_and_their_queue_files_go)
+TEST(retention, a_full_disk_takes_nothing_that_is_kept_forever)
+{
+    struct store_fixture *f = start(1);
+    store_reserve(f->store, SLICE("T"), (int64_t)INT32_MAX * HOUR_MS);
+    fill(f, "Old", 0, 2 * OF_A_FILE);
+    fill(f, "T", 0, 4 * OF_A_FILE);
+    sim_fs_set_used(f->disk, 89);
+    rounds(f);
+    EXPECT(first_file(f) > 0);
+    expect_all(f, "T", 0, 4 * OF_A_FILE);
+    store_fixture_free(f);
+}
+
+TEST(retention, messages_of_a_topic_that_are_kept_shorter_are_not_shown_any_more)
 {
     struct store_fixture *f = start(1);
     struct buf text = BUF_EMPTY;
@@ -106,8 +119,6 @@ TEST(retention, messages_of_a_topic_that_are_kept_shorter_are_not_shown_any_more
     expect_all(f, "Short", 25, 30);
     expect_all(f, "T", 0, 3);
     EXPECT_EQ(store_offset_by_time(f->store, SLICE("Short"), 0, 0, BOUNDARY_LOWER), 25);
-    struct file_info info;
-    EXPECT_ERR(fs_info(sim_fs_disk(f->disk), "/store/consumequeue/Short/0/00000000000000000000", &info), ERR_NOT_FOUND);
     pass(f, HOUR_MS);
     expect_all(f, "Short", 30, 30);
     EXPECT_EQ(store_fixture_read(f, "Short", 0, 29, &text), READ_OFFSET_TOO_SMALL);
@@ -119,6 +130,8 @@ TEST(retention, messages_of_a_topic_that_are_kept_shorter_are_not_shown_any_more
     store_reserve(f->store, SLICE("Short"), HOUR_MS);
     rounds(f);
     expect_all(f, "Short", 30, 31);
+    store_reserve(f->store, SLICE("Short"), 5LL * HOUR_MS);   /* It needs three queue files of hidden messages. */
+    expect_all(f, "Short", 0, 31);
     buf_done(&text);
     store_fixture_free(f);
 }

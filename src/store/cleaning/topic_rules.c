@@ -10,10 +10,70 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { HOUR_MS = 3600000, SOON_MS = 100 };
+enum { HOUR_MS = 3600000, SOON_MS = 100, UNDO_INTERVALS = 180 };
 enum { CLASS_TIMES = 16, CLASS_LIMITED = CLASS_TIMES, CLASS_UNCONSUMED = 2 * CLASS_TIMES };
 
 #define RESERVED_MS_MAX (INT64_MAX / 4) /* It can be added to any time. */
+
+int64_t store_default_retention_ms(const struct store *s)
+{
+    const struct clean_options *o = &s->options.clean;
+    return s->tier && o->tier_reserved_ms > o->reserved_ms ? o->tier_reserved_ms : o->reserved_ms;
+}
+
+static bool has_messages(const struct store *s, struct slice topic)
+{
+    return map_get(&s->queues.topics, topic) || tier_may_have_topic(s, topic);
+}
+
+/* --- the undo time --- */
+
+static void note_reduction(struct store *s, struct slice topic, struct retention_rule before,
+                           struct retention_rule after)
+{
+    if (!s->tier || !has_messages(s, topic)) return;
+    if (before.reserved_ms < 0) before.reserved_ms = store_default_retention_ms(s);
+    if (after.reserved_ms < 0) after.reserved_ms = store_default_retention_ms(s);
+    if (!retention_keeps_less(before, after)) return;
+    int64_t *since_ms = must_alloc(sizeof *since_ms);
+    *since_ms = tasks_wall_ms(s->tasks);
+    free(map_put(&s->cleaning.retention.reduced, topic, since_ms));
+}
+
+void retention_reduce_all(struct store *s)
+{
+    if (s->log.written) s->cleaning.retention.all_reduced_ms = tasks_wall_ms(s->tasks);
+}
+
+/* The clock may have been set back. */
+static bool is_undo_time_over(const struct store *s, int64_t since_ms)
+{
+    return llabs(tasks_wall_ms(s->tasks) - since_ms) / UNDO_INTERVALS >=
+           s->options.clean.interval_ms;
+}
+
+void retention_end_undo_times(struct store *s)
+{
+    struct retention *r = &s->cleaning.retention;
+    const struct map_entry *entry;
+    if (is_undo_time_over(s, r->all_reduced_ms)) r->all_reduced_ms = 0;
+    for (size_t at = 0; (entry = map_next(&r->reduced, &at));) {
+        if (is_undo_time_over(s, *(const int64_t *)entry->value))
+            free(map_remove(&r->reduced, entry->key));
+    }
+}
+
+bool cutoff_can_be_undone(const struct store *s, struct slice topic)
+{
+    return s->cleaning.retention.all_reduced_ms || map_get(&s->cleaning.retention.reduced, topic);
+}
+
+bool cutoff_any_can_be_undone(const struct store *s)
+{
+    return s->cleaning.retention.all_reduced_ms || s->cleaning.retention.reduced.count;
+}
+
+/* --- rules --- */
 
 static void show_all(struct consume_queue *q)
 {
@@ -43,7 +103,8 @@ void store_set_retention(struct store *s, struct slice topic, struct retention_r
     struct retention_rule before = old ? old->rule : RETENTION_DEFAULT;
     int64_t log_floor = old && !raises_size(before, rule) ? old->log_floor : 0;
     if (retention_rule_equals(before, rule)) return;
-    if (may_keep_more(before, rule) && map_get(&s->queues.topics, topic)) {
+    note_reduction(s, topic, before, rule);
+    if (may_keep_more(before, rule) && has_messages(s, topic)) {
         queues_each_of(&s->queues, topic, show_all); /* Or consumers would skip what is kept now. */
         r->version++;
     }
@@ -118,12 +179,6 @@ int64_t retention_unconsumed_from(const struct retention *r, const struct topic_
 
 /* --- the tier --- */
 
-static int64_t default_ms(const struct store *s)
-{
-    const struct clean_options *o = &s->options.clean;
-    return o->tier_reserved_ms > o->reserved_ms ? o->tier_reserved_ms : o->reserved_ms;
-}
-
 /* The times of one class differ by less than a factor of two. */
 static int class_of_time(int64_t reserved_ms)
 {
@@ -149,7 +204,7 @@ struct cutoff cutoff_of_queue(const struct store *s, struct slice topic, int32_t
     const struct retention *r = &s->cleaning.retention;
     const struct topic_rule *own = map_get(&r->rules, topic);
     struct retention_rule rule = own ? own->rule : RETENTION_DEFAULT;
-    int64_t reserved_ms = rule.reserved_ms < 0 ? default_ms(s) : rule.reserved_ms;
+    int64_t reserved_ms = rule.reserved_ms < 0 ? store_default_retention_ms(s) : rule.reserved_ms;
     struct cutoff cutoff = {.before_ms = INT64_MIN};
     if (!r->is_known || !queue_topic_is_legal(topic)) return cutoff;
     cutoff.before_ms = tasks_wall_ms(s->tasks) - reserved_ms;
@@ -161,9 +216,16 @@ struct cutoff cutoff_of_queue(const struct store *s, struct slice topic, int32_t
     return cutoff;
 }
 
+struct cutoff cutoff_final(const struct store *s, struct slice topic, int32_t queue_id)
+{
+    struct cutoff cutoff = cutoff_of_queue(s, topic, queue_id);
+    if (!cutoff_can_be_undone(s, topic)) return cutoff;
+    return (struct cutoff){.before_ms = INT64_MIN, .retention_class = cutoff.retention_class};
+}
+
 uint64_t cutoff_version(const struct store *s)
 {
-    return (s->cleaning.retention.version << 40) + (uint64_t)default_ms(s);
+    return (s->cleaning.retention.version << 40) + (uint64_t)store_default_retention_ms(s);
 }
 
 int64_t cutoff_tier_bytes(const struct store *s, struct slice topic)

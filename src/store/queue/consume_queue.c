@@ -1035,7 +1035,7 @@ size_t consume_queue_old_files(struct consume_queue *q, int64_t log_first)
     int64_t step = consume_queue_file_entries(q);
     int64_t stored = queue_stored_end(q);
     if (q->first < 0 || stored - q->first <= step) return 0;   /* the usual case costs nothing */
-    int64_t needed = q->files->keeps_hidden ? first_in_log(q, log_first) : consume_queue_min_entry(q, log_first);
+    int64_t needed = first_in_log(q, log_first);   /* A longer retention shows hidden messages again. */
     if (q->tally.end == q->end && !q->tally.is_partial) needed = min_of(needed, q->tally.first);   /* They are still to be subtracted. */
     int64_t keep = file_first(q, needed), last = file_first(q, stored - 1);
     if (keep > last) keep = last;

@@ -29,7 +29,6 @@ struct queue_files {
     int64_t file_entries[QUEUE_KINDS];
     bool names_gone[QUEUE_KINDS]; /* topics were deleted there, and that is not durable yet */
     bool mend;                  /* the last stop was a bad one: a file that is too short was being cleared behind its end */
-    bool keeps_hidden;          /* Files stay although expired_below has passed them: a leader may still need the messages. */
     struct cold *cold;          /* NULL: the disk is waited for */
     struct list open;           /* queues with an open file, the one used longest ago first */
     size_t open_count;

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/memory_budget.h"
+#include "store/cleaning/cutoff.h"
 #include "store/tier/read/reader.h"
 
 #include <inttypes.h>
@@ -13,7 +14,7 @@ enum {
     DEFAULT_INTERVAL_MS = 10000,
     GRACE_INTERVALS = 60,
     CHECKS_PER_GRACE = 6,
-    MANIFEST_COPIES = 5, /* Of the store, the draft, the sweep and the rewrite; and encoded. */
+    MANIFEST_COPIES = 6, /* Of the store, the draft, the sweep and the rewrite; hidden; encoded. */
 };
 
 #define NO_KEYS_TEXT                                                                               \
@@ -71,6 +72,9 @@ static tier_step *choose_task(struct tier *t)
     if (now_ms >= t->expiry_due_ms) {
         t->expiry_due_ms = now_ms + tier_interval_ms(t);
         if (t->needs_manifest || tier_has_expired(t)) return tier_expire;
+        if (!cutoff_any_can_be_undone(t->store) && cutoff_is_known(t->store))
+            manifest_unref(&t->hidden.manifest);
+        if (tier_has_more_to_hide(t)) return tier_hide;
     }
     if (t->rewrite.is_ready) return tier_commit_rewrite;
     int64_t check_ms = tier_grace_ms(t) / CHECKS_PER_GRACE;
@@ -167,6 +171,7 @@ void tier_take_manifest(struct tier *t, struct manifest *m, enum manifest_origin
     t->manifest = m;
     t->origin = origin;
     t->version++;
+    if (cutoff_any_can_be_undone(t->store)) t->expiry_due_ms = 0; /* It may have more to hide. */
     t->stored_bytes = 0;
     for (size_t i = 0; i < m->segment_count; i++)
         t->stored_bytes += m->segments[i].stored_bytes;
@@ -326,6 +331,7 @@ void tier_free(struct store *s)
         tier_job_done(t->jobs[i]);
     manifest_unref(&t->manifest);
     manifest_unref(&t->sweep.horizon);
+    manifest_unref(&t->hidden.manifest);
     buf_done(&t->sweep.listing);
     seal_keys_wipe(&t->keys);
     memory_recount(MEMORY_TABLES, &t->counted_bytes, 0);

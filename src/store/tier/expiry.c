@@ -66,29 +66,34 @@ bool tier_keeps_records(const struct tier *t, const struct manifest *m,
 {
     struct slice name = manifest_topic_name(m, topic);
     if (!name_is_lmq(name) || end > holds_queue_floor(t->store, name, LMQ_QUEUE_ID)) return true;
-    struct cutoff cutoff = cutoff_of_queue(t->store, name, LMQ_QUEUE_ID);
+    struct cutoff cutoff = cutoff_final(t->store, name, LMQ_QUEUE_ID);
     return topic->keeps_records &&
            !cutoff_expires(&cutoff, segment->log_end - 1, segment->last_ms, end);
 }
 
 /* A light queue has an `oldest_end` only while it keeps records in its first segment. */
 static bool is_due(const struct tier *t, const struct manifest *m,
-                   const struct manifest_topic *topic, const struct tier_segment *segment)
+                   const struct manifest_topic *topic, const struct tier_segment *segment,
+                   bool only_hides)
 {
-    if (!is_light(m, topic)) return may_leave(t, m, topic, segment);
+    if (!is_light(m, topic))
+        return only_hides == cutoff_can_be_undone(t->store, manifest_topic_name(m, topic)) &&
+               may_leave(t, m, topic, segment);
+    if (only_hides) return false;
     int64_t end = m->queues[topic->first_queue].oldest_end;
     return end && !tier_keeps_records(t, m, topic, segment, end);
 }
 
 /* Returns the first segment from that index on whose table is needed, or their number. */
-static size_t find_due_segment(const struct tier *t, const struct manifest *m, size_t from)
+static size_t find_due_segment(const struct tier *t, const struct manifest *m, size_t from, bool only_hides)
 {
     size_t due = m->segment_count;
     for (size_t i = 0; i < m->topic_count; i++) {
         size_t first = first_segment(m, &m->topics[i]);
-        if (first >= from && first < due && is_due(t, m, &m->topics[i], &m->segments[first]))
+        if (first >= from && first < due && is_due(t, m, &m->topics[i], &m->segments[first], only_hides))
             due = first;
     }
+    if (only_hides) return due;
     while (from < due && !m->segments[from].needs_review)
         from++;
     return from;
@@ -99,7 +104,14 @@ bool tier_has_expired(const struct tier *t)
     const struct manifest *m = t->manifest;
     for (size_t i = 0; i < m->topic_count; i++)
         if (is_deleted(t, m, &m->topics[i])) return true;
-    return find_due_segment(t, m, 0) < m->segment_count;
+    return find_due_segment(t, m, 0, false) < m->segment_count;
+}
+
+bool tier_has_more_to_hide(const struct tier *t)
+{
+    const struct manifest *m = tier_hidden_manifest(t);
+    if (!m || t->hidden.version != t->version) m = t->manifest;
+    return cutoff_any_can_be_undone(t->store) && find_due_segment(t, m, 0, true) < m->segment_count;
 }
 
 /* --- One segment of the draft --- */
@@ -219,8 +231,10 @@ static void visit_segment(struct tier *t, struct slice table)
         struct manifest_topic *topic = &m->topics[i];
         if (first_segment(m, topic) != index) continue;
         note_oldest(&v, topic);
-        if (may_leave(t, m, topic, v.segment)) leave_segment(&v, topic);
+        if (!is_light(m, topic) && is_due(t, m, topic, v.segment, t->draft.only_hides))
+            leave_segment(&v, topic);
     }
+    if (t->draft.only_hides) return;
     drop_unused_objects(&v);
     for (size_t i = 0; i < m->topic_count; i++)
         if (is_light(m, &m->topics[i]) && first_segment(m, &m->topics[i]) == index)
@@ -255,11 +269,14 @@ static void load_next_table(struct tier *t)
 {
     struct tier_draft *draft = &t->draft;
     const struct manifest *m = draft->manifest;
-    draft->segment = find_due_segment(t, m, draft->segment);
+    draft->segment = find_due_segment(t, m, draft->segment, draft->only_hides);
     bool has_more = draft->segment < m->segment_count;
     if (!has_more || !draft->tables_left--) {
         if (has_more) t->expiry_due_ms = 0;
-        tier_write_next(t);
+        if (draft->only_hides)
+            tier_install_hidden(t);
+        else
+            tier_write_next(t);
         return;
     }
     tier_key_of_object(t->group, &m->segments[draft->segment].id, TIER_TABLE_OBJECT,
@@ -269,9 +286,19 @@ static void load_next_table(struct tier *t)
 
 static void on_drafted(struct tier *t)
 {
-    tier_drop_deleted_topics(t, t->draft.manifest);
+    t->draft.cutoff_version = cutoff_version(t->store);
+    if (t->draft.only_hides)
+        tier_copy_hidden(t, t->draft.manifest);
+    else
+        tier_drop_deleted_topics(t, t->draft.manifest);
     t->draft.tables_left = TABLES_PER_MANIFEST;
     load_next_table(t);
+}
+
+void tier_hide(struct tier *t)
+{
+    t->draft.only_hides = true;
+    tier_begin_draft(t, on_drafted);
 }
 
 void tier_expire(struct tier *t)

@@ -39,6 +39,55 @@ TEST(tier_expiry, follows_the_time_that_the_topic_has_now)
     finish(g);
 }
 
+static void expect_undo(struct retention_rule slip, bool restarts)
+{
+    struct tier_group *g = open_with_history();
+    struct store_fixture *f = g->members[0];
+    group_keep_hours(f, "T", 200);
+    group_send(f, "T", 5, 1); /* These are uploaded under the wrong rule. */
+    group_age(g, 100);
+    store_set_retention(f->store, SLICE("T"), slip);
+    group_age(g, 0);
+    if (restarts) {
+        store_fixture_close(f);
+        store_fixture_open(f);
+        store_set_retention(f->store, SLICE("T"), slip);
+    }
+    group_offload(g, f);
+    group_run(g, 2 * GROUP_GRACE_MS);
+    EXPECT(store_fixture_min(f, "T", 0) >= 100);
+    group_keep_hours(f, "T", 200);
+    group_expect(f, "T", 0, 105, 1);
+    group_expect_no_leak(g, f);
+    group_expect(f, "T", 0, 105, 1);
+    group_free(g);
+}
+
+TEST(tier_expiry, a_reduced_rule_can_be_taken_back)
+{
+    for (int restarts = 0; restarts < 2; restarts++) {
+        expect_undo(RETENTION_DEFAULT, restarts);
+        expect_undo((struct retention_rule){GROUP_HOUR_MS}, restarts);
+        expect_undo((struct retention_rule){200 * GROUP_HOUR_MS, 500}, restarts);
+    }
+}
+
+TEST(tier_expiry, a_shorter_default_is_final_only_after_the_undo_time)
+{
+    struct tier_group *g = open_with_history();
+    struct store_fixture *f = g->members[0];
+    struct clean_options slip = f->options.clean;
+    slip.tier_reserved_ms = GROUP_HOUR_MS;
+    for (int is_late = 0; is_late < 2; is_late++) {
+        store_set_clean_rules(f->store, &slip);
+        group_run(g, (is_late ? 4 : 2) * (int64_t)GROUP_GRACE_MS);
+        group_expect(f, "T", 50, 100, 1);
+        store_set_clean_rules(f->store, &f->options.clean);
+        group_expect(f, "T", is_late ? 50 : 0, 100, 1);
+    }
+    finish(g);
+}
+
 TEST(tier_expiry, keeps_the_size_limit_and_then_asks_nothing)
 {
     enum { LIMIT = 30000 };

@@ -44,16 +44,19 @@ bool tier_find_queue(const struct store *s, struct slice topic, int32_t queue_id
     const struct manifest_topic *found = find_topic(s, topic);
     if (!found) return false;
     const struct manifest *m = s->tier->manifest;
+    const struct manifest_topic *hidden = tier_hidden_topic(s->tier, found);
     const struct manifest_queue *q = manifest_find_queue(m, found, queue_id);
-    size_t first = manifest_seek(m, found->kept_from);
-    if (!q || q->min_offset == q->row.end_offset || first == m->segment_count) return false;
+    size_t first = manifest_seek(m, (hidden ?: found)->kept_from);
+    if (!q || first == m->segment_count) return false;
+    struct manifest_queue shown = tier_shown_queue(s->tier, hidden, *q);
+    if (shown.min_offset == q->row.end_offset) return false;
     *out = (struct tier_queue){
         .topic = manifest_topic_name(m, found),
         .queue_id = queue_id,
         .kind = (enum queue_kind)found->kind,
-        .min_offset = q->min_offset,
+        .min_offset = shown.min_offset,
         .end_offset = q->row.end_offset,
-        .bytes = q->row.total_bytes - q->expired_bytes,
+        .bytes = q->row.total_bytes - shown.expired_bytes,
         .first_ms = m->segments[first].first_ms,
         .last_ms = q->row.last_ms,
     };
@@ -72,7 +75,17 @@ void tier_each_topic(const struct store *s, void (*each)(void *ctx, struct slice
 struct tier_size store_tier_topic_size(const struct store *s, struct slice topic)
 {
     const struct manifest_topic *found = find_topic(s, topic);
-    return found ? manifest_topic_size(s->tier->manifest, found) : (struct tier_size){0};
+    if (!found) return (struct tier_size){0};
+    const struct manifest *m = s->tier->manifest;
+    const struct manifest_topic *hidden = tier_hidden_topic(s->tier, found);
+    struct tier_size size = manifest_topic_size(m, found);
+    for (int64_t i = 0; hidden && i < found->queue_count; i++) {
+        const struct manifest_queue *q = &m->queues[found->first_queue + i];
+        struct manifest_queue shown = tier_shown_queue(s->tier, hidden, *q);
+        size.bytes -= shown.expired_bytes - q->expired_bytes;
+        size.messages -= shown.min_offset - q->min_offset;
+    }
+    return size;
 }
 
 int64_t tier_topic_bytes(const struct store *s, struct slice topic)
@@ -90,7 +103,7 @@ bool tier_may_have_topic(const struct store *s, struct slice topic)
 bool tier_keeps_record(const struct store *s, struct slice topic, int64_t log_offset)
 {
     const struct manifest_topic *found = find_topic(s, topic);
-    return found && log_offset >= found->kept_from;
+    return found && log_offset >= (tier_hidden_topic(s->tier, found) ?: found)->kept_from;
 }
 
 const struct tier_segment *tier_segments(const struct store *s, size_t *out_count)

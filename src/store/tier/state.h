@@ -48,7 +48,15 @@ struct tier_draft {
     size_t segment;  /* The one that expiry is at. */
     int64_t log_end; /* At which the head is truncated. */
     int tables_left;
+    bool only_hides; /* It becomes the hidden manifest, and is not written. */
+    uint64_t cutoff_version;
     tier_step *after_rewrites;
+};
+
+/* See hidden.c. */
+struct tier_hidden {
+    struct manifest *manifest;        /* May be NULL. */
+    uint64_t version, cutoff_version; /* Of the manifest and the rules that it was made from. */
 };
 
 struct tier_discovery {
@@ -118,6 +126,7 @@ struct tier {
     bool is_resting; /* The job waits for a task. */
     struct tier_head head;
     struct tier_draft draft;
+    struct tier_hidden hidden;
     struct tier_discovery discovery;
     struct tier_sweep sweep;
     struct tier_rewrite rewrite;
@@ -215,6 +224,9 @@ err_t tier_not_writer_error(void) MUST_CHECK;
 bool tier_has_expired(const struct tier *t);
 /* The task that takes what has expired out of the manifest. */
 void tier_expire(struct tier *t);
+bool tier_has_more_to_hide(const struct tier *t);
+/* The task that hides what has expired by a rule that can still be taken back. */
+void tier_hide(struct tier *t);
 void tier_drop_deleted_topics(const struct tier *t, struct manifest *draft);
 
 /* Returns false for a light queue that only follows the records of other topics in a segment, where
@@ -222,6 +234,20 @@ void tier_drop_deleted_topics(const struct tier *t, struct manifest *draft);
 bool tier_keeps_records(const struct tier *t, const struct manifest *m,
                         const struct manifest_topic *topic, const struct tier_segment *segment,
                         int64_t end);
+
+/* --- hidden.c --- */
+
+/* These return NULL if nothing is hidden. `topic` is a row of t->manifest. */
+const struct manifest *tier_hidden_manifest(const struct tier *t);
+const struct manifest_topic *tier_hidden_topic(const struct tier *t,
+                                               const struct manifest_topic *topic);
+/* Returns a queue of t->manifest as readers see it. `hidden` is from tier_hidden_topic(). */
+struct manifest_queue tier_shown_queue(const struct tier *t, const struct manifest_topic *hidden,
+                                       struct manifest_queue queue);
+/* Takes what is hidden out of a new copy of t->manifest. */
+void tier_copy_hidden(const struct tier *t, struct manifest *draft);
+/* Makes the draft the hidden manifest, and ends the task. */
+void tier_install_hidden(struct tier *t);
 
 /* --- deletion_notes.c --- */
 

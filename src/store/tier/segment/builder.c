@@ -143,7 +143,7 @@ void builder_resume(struct builder *b, bool skips)
 static void take_rule(struct store *s, struct part_queue *queue)
 {
     const struct consume_queue *q = queues_find(&s->queues, queue->topic, queue->queue_id);
-    queue->cutoff = cutoff_of_queue(s, queue->topic, queue->queue_id);
+    queue->cutoff = cutoff_final(s, queue->topic, queue->queue_id);
     queue->log_floor = INT64_MAX;
     if (!q || q->first < 0) return;
     if (s->compaction && compaction_first(s->compaction, queue->topic, queue->queue_id) >= 0)
