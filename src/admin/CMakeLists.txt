@@ -197,6 +197,7 @@ room(admin
     summary/topics.c
     summary/totals.c
     topic/change.c
+    topic/dead_letter_rule.c
     topic/dead_letters.c
     topic/delete.c
     topic/list.c

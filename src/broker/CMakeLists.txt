@@ -121,6 +121,11 @@ room(broker
     drain/tally.c
     filters/feature.c
     filters/filters.c
+    forecast/changes.c
+    forecast/forecast.c
+    forecast/notices.c
+    forecast/requests.c
+    forecast/size_cut.c
     hold/feature.c
     hold/hold.c
     intake/dead_letter.c
@@ -295,6 +300,7 @@ room(broker
     replicated/topic_policies.c
     reply/reply.c
     retention/consumers.c
+    retention/dead_letters.c
     retention/losses.c
     retention/marks.c
     retry/replay.c

@@ -6,6 +6,7 @@
 #include "broker/definitions/definitions.h"
 #include "broker/definitions/home.h"
 #include "broker/feature_table.h"
+#include "broker/forecast/notices.h"
 #include "broker/filters/filters.h"
 #include "broker/layout/layout.h"
 #include "broker/manage/kinds/kinds.h"
@@ -15,6 +16,7 @@
 #include "broker/quota/creators.h"
 #include "broker/registration.h"
 #include "broker/replicated/replicated.h"
+#include "broker/retention/dead_letters.h"
 #include "broker/shortened_log.h"
 #include "broker/start/later_queues.h"
 #include "broker/transaction/transaction.h"
@@ -43,6 +45,7 @@ static void on_arrived(void *ctx, struct slice topic, int32_t queue_id, int64_t 
 
 static void reserve(struct broker *b, const struct topic *topic)
 {
+    dead_letters_inherit(b, topic);
     store_set_retention(b->store, topic->config.name, topic->retention);
 }
 
@@ -146,11 +149,11 @@ static err_t open_meta(struct broker *b, const char *folder)
         .timer = cfg->store.timer_wheel, .trace = cfg->broker.trace_topic, .trace_name = slice_text(cfg->broker.trace_topic_name),
         .check_system_names = cfg->broker.validate_system_topic, .allow_mixed = cfg->broker.allow_mixed_message_type,
         .lmq = cfg->store.lmq,
-        .changed = on_topic_changed, .changed_ctx = b,
+        .changed = on_topic_changed, .replacing = notices_topic_replacing, .changed_ctx = b,
     };
     struct groups_options groups = {
         .folder = folder, .auto_create = cfg->broker.auto_create_group, .create_system = cfg->broker.create_system_group, .lmq = cfg->store.lmq,
-        .changed = group_publish, .changed_ctx = b,
+        .changed = group_publish, .replaced = dead_letters_follow_group, .changed_ctx = b,
     };
     struct offsets_options offsets = {
         .folder = folder, .flush_interval_ms = cfg->broker.flush_offsets_ms, .version_step = cfg->broker.offset_version_step,

@@ -36,6 +36,7 @@ static const struct rule group_rules[] = {
     {"allocation.strategy", true, ONE_OF, "client, sticky", 0, 0, UNIT_NONE},
     {"dlq.reserve.bytes", true, LIMIT, NULL, 0, 0, UNIT_BYTES},
     {"dlq.reserve.time", true, NUMBER, NULL, -1, INT64_MAX, UNIT_HOURS},
+    {"dlq.reserve.until.consumed", true, ONE_OF, "true, false", 0, 0, UNIT_NONE},
     {"lite.bind.topic", true, TEXT, NULL, 0, 0, UNIT_NONE},
     {"lite.sub.client.max.event.cnt", true, NUMBER, NULL, 10, INT64_MAX, UNIT_NONE},
     {"lite.sub.client.quota", true, NUMBER, NULL, -1, INT64_MAX, UNIT_NONE},

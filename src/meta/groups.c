@@ -38,6 +38,7 @@ struct groups {
     bool auto_create;
     bool create_system;
     void (*on_changed)(void *ctx, const struct group *group);
+    void (*on_replaced)(void *ctx, const struct group_config *before, const struct group_config *now);
     void *changed_ctx;
 };
 
@@ -78,12 +79,15 @@ static struct group *put(struct groups *g, const struct group_config *config)
         map_put(&g->map, copy.name, group);
         flat_rows_add(&g->rows, &group->row);
     }
+    struct group_config before = group->config;
+    struct arena old = group->memory;
     memory_count(MEMORY_TABLES, -counted_bytes(group));
-    arena_done(&group->memory);
     group->memory = fresh;
     memory_count(MEMORY_TABLES, counted_bytes(group));
     group->config = copy;
     flat_row_invalidate(&group->row);
+    if (g->on_replaced) g->on_replaced(g->changed_ctx, &before, &group->config);
+    arena_done(&old);
     return group;
 }
 
@@ -266,6 +270,7 @@ err_t groups_open(const struct groups_options *options, struct fs *fs, struct ta
     }
     make_start_groups(g);
     if (!found) saver_mark(&g->saver);
+    g->on_replaced = options->replaced;
     *out = g;
     return NULL;
 }

@@ -29,6 +29,8 @@ struct groups_options {
     bool lmq;                   /* enableLmq: groups named %LMQ%… are there without being made, and never written */
     /* Runs when groups_find_or_create(), groups_set() or groups_disable() has changed a group. May be NULL. */
     void (*changed)(void *ctx, const struct group *group);
+    /* Runs whenever a group gets a configuration after the start. `before` is zeroed for a new group. May be NULL. */
+    void (*replaced)(void *ctx, const struct group_config *before, const struct group_config *now);
     void *changed_ctx;
 };
 

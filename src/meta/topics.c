@@ -105,6 +105,7 @@ static struct topic *put(struct topics *t, const struct topic_config *config)
     struct arena fresh = ARENA_EMPTY;
     struct topic_config copy;
     bean_copy(&topic_config_bean, config, &fresh, &copy);   /* before the old texts go: config may borrow from them */
+    if (topic && t->options.replacing) t->options.replacing(t->options.changed_ctx, topic, &copy);
     if (!topic) {
         topic = must_zero(sizeof *topic);
         topic->memory = ARENA_EMPTY;
@@ -478,6 +479,7 @@ void topics_remove(struct topics *t, struct slice name)
 {
     struct topic *topic = map_remove(&t->map, name);
     if (!topic) return;
+    if (t->options.replacing) t->options.replacing(t->options.changed_ctx, topic, NULL);
     log_info("topic.deleted topic=\"%.*s\"", SLICE_ARG(topic->config.name));
     if (topic_name_is_retry(topic->config.name)) uncount_retry_topic(t, topic->config.name);
     topic_free(topic);

@@ -49,6 +49,8 @@ struct topics_options {
     bool lmq;                           /* enableLmq: topics named %LMQ%… are there without being made, and never written */
     /* A topic was made, changed or (topic NULL) deleted: time to register. NULL: nobody cares. Thread: loop. */
     void (*changed)(void *ctx, const struct topic *topic);
+    /* Runs before a topic gets another configuration, or (next NULL) is deleted. It changes no topic. May be NULL. */
+    void (*replacing)(void *ctx, const struct topic *now, const struct topic_config *next);
     void *changed_ctx;
 };
 

@@ -1,6 +1,7 @@
 /* Settings of brokers and name servers: getBrokerConfig, updateBrokerConfig, getNamesrvConfig, updateNamesrvConfig, the key-value table,
  * broker config get | set | diff. */
 #include "admin/broker/broker.h"
+#include "admin/loss/loss.h"
 #include "admin/rollout.h"
 #include "base/config/secret_keys.h"
 
@@ -133,10 +134,16 @@ static const struct param diff_params[] = {{"cluster", NULL, PARAM_VALUE, "CLUST
 
 static void on_set(struct job *j) { broker_end_changes(j, "configuration updated"); }
 
-static void ask_set(struct job *j)
+static void send_set(struct job *j)
 {
     struct request r = {.code = REQUEST_UPDATE_BROKER_CONFIG, .body = broker_property_line(j)};
     rollout_ask_all(j, &r, on_set);
+}
+
+static void ask_set(struct job *j)
+{
+    loss_add_change(j, (struct loss_change){.settings = broker_property_line(j)});
+    loss_check(j, send_set);
 }
 
 static void set_config(struct job *j)
@@ -174,11 +181,18 @@ static void ask_modes(struct job *j)
     job_wait(j, ask_unset);
 }
 
-static void unset_config(struct job *j) { rollout_find_writers(j, ask_modes); }
+static void check_unset(struct job *j)
+{
+    loss_add_change(j, (struct loss_change){.unset_keys = slice_trim(job_param(j, "key"))});
+    loss_check(j, ask_modes);
+}
+
+static void unset_config(struct job *j) { rollout_find_writers(j, check_unset); }
 
 static const struct param unset_params[] = {
     {"key", NULL, PARAM_WORD, "KEY", NULL},
     {"cluster", NULL, PARAM_VALUE, "CLUSTER", "Only this cluster (default: all)."},
+    PARAM_DRY_RUN,
     {.name = NULL},
 };
 static const struct param set_params[] = {
@@ -193,6 +207,7 @@ static const struct param short_set_params[] = {
     {"value", NULL, PARAM_WORD, "VALUE", NULL},
     {"cluster", NULL, PARAM_VALUE, "CLUSTER",
      "Only the masters of this cluster (default: all masters)."},
+    PARAM_DRY_RUN,
     {.name = NULL},
 };
 
@@ -295,14 +310,15 @@ const struct command broker_config_commands[] = {
              "one broker. Keys that need a restart are refused.\n\n"
              "Example:\n"
              "  skylark admin broker config set fileReservedTime 48\n",
-     .result = SHAPE_CHANGED,
+     .result = SHAPE_CHANGED SHAPE_LOSSES,
      .routes =
          API_ROUTES({"PATCH", "/brokers/{brokerAddr}/config", "setBrokerConfig",
                      API_PARAMS(API_BROKER,
                                 {"key", .pattern = "^[A-Za-z][A-Za-z0-9._-]*$", .max = 255,
                                  .is_required = true, .help = "Configuration key."},
                                 {"value", .max = 4096, .is_required = true, .may_be_empty = true,
-                                 .conceal = conceal_secret, .help = "New value."}),
+                                 .conceal = conceal_secret, .help = "New value."},
+                                API_DRY_RUN),
                      .summary = "Set a configuration key on one broker."})},
     {.name = "broker config unset", .params = unset_params, .start = unset_config,
      .summary = "Remove a key from the settings of a managed cluster.",
@@ -310,14 +326,14 @@ const struct command broker_config_commands[] = {
              "broker's file applies again. With -b, remove only that group's override.\n\n"
              "Example:\n"
              "  skylark admin broker config unset fileReservedTime\n",
-     .result = SHAPE_CHANGED},
+     .result = SHAPE_CHANGED SHAPE_LOSSES},
     {.name = "broker config diff", .params = diff_params, .start = diff_config,
      .summary = "Show keys that differ between brokers; exit status 1 if any do.",
      .result = "message config:[brokerAddr key value]"},
     {.name = "getBrokerConfig", .params = get_params, .one_of = "brokerAddr|clusterName", .start = get_config,
      .summary = "Show the configuration of brokers.", .result = "config:[brokerAddr key value]"},
     {.name = "updateBrokerConfig", .params = set_params, .one_of = "brokerAddr|clusterName", .start = set_config,
-     .summary = "Set a configuration key on brokers.", .result = SHAPE_CHANGED},
+     .summary = "Set a configuration key on brokers.", .result = SHAPE_CHANGED SHAPE_LOSSES},
     {.name = "getNamesrvConfig", .start = get_names_config,
      .summary = "Show the configuration of the name servers.",
      .result = "config:[namesrvAddr key value]"},

@@ -351,13 +351,19 @@ static void on_group_gone(struct job *j)
     job_wait(j, on_topics_gone);
 }
 
-static void ask_delete(struct job *j)
+static void send_delete(struct job *j)
 {
     struct delete_group_header *h = job_take(j, sizeof *h);
     *h = (struct delete_group_header){.group_name = group_name(j), .clean_offset = *(const bool *)j->state};
     header_set(h, delete_group, clean_offset);
     struct request r = {.code = REQUEST_DELETE_SUBSCRIPTIONGROUP, .kind = &delete_group_kind, .header = h};
     rollout_ask_all(j, &r, on_group_gone);
+}
+
+static void ask_delete(struct job *j)
+{
+    loss_add_change(j, (struct loss_change){.deleted_group = group_name(j)});
+    loss_check(j, send_delete);
 }
 
 static void delete_group(struct job *j)
@@ -388,6 +394,7 @@ static const struct param short_delete_params[] = {
     {"cluster", NULL, PARAM_VALUE, "CLUSTER",
      "Only the masters of this cluster (default: all clusters)."},
     {"keepOffset", NULL, PARAM_SWITCH, NULL, "Keep the group's offsets."},
+    PARAM_DRY_RUN,
     {.name = NULL},
 };
 
@@ -463,9 +470,9 @@ const struct command group_change_commands[] = {
              "all masters.\n\n"
              "Example:\n"
              "  skylark admin group delete billing --yes\n",
-     .result = SHAPE_CHANGED,
+     .result = SHAPE_CHANGED SHAPE_LOSSES,
      .routes = API_ROUTES({"DELETE", "/groups/{group}", "deleteGroup",
-                           API_PARAMS(API_GROUP, API_CLUSTER, {"keepOffset", API_BOOLEAN}),
+                           API_PARAMS(API_GROUP, API_CLUSTER, {"keepOffset", API_BOOLEAN}, API_DRY_RUN),
                            .probe = {"group describe", .must_exist = true}})},
     {.name = "updateSubGroup", .params = update_params, .one_of = "brokerAddr|clusterName", .start = update_group,
      .summary = "Create or replace a consumer group; omitted options get their defaults.",
@@ -474,7 +481,7 @@ const struct command group_change_commands[] = {
      .summary = "Create or replace the consumer groups listed in a file.",
      .result = SHAPE_CHANGED SHAPE_LOSSES},
     {.name = "deleteSubGroup", .params = delete_params, .one_of = "brokerAddr|clusterName", .start = delete_group,
-     .summary = "Delete a consumer group.", .result = SHAPE_CHANGED},
+     .summary = "Delete a consumer group.", .result = SHAPE_CHANGED SHAPE_LOSSES},
     {.name = "setConsumeMode", .params = mode_params, .one_of = "brokerAddr|clusterName", .start = set_mode,
      .summary = "Set whether a consumer group pulls or pops a topic.", .result = SHAPE_CHANGED},
     {.name = NULL},

@@ -37,6 +37,7 @@ void group_add_losses(struct job *j, const struct group_config *now, const struc
     struct group_losses lost = group_losses_between(now, wanted);
     for (size_t i = 0; i < lost.count; i++)
         loss_add(j, lost.items[i].kind, now->name, job_text(j, "group %.*s loses %s", SLICE_ARG(now->name), lost.items[i].text));
+    loss_add_dead_letters(j, wanted);
     if (!param_has(j->params, "filename")) add_resets(j, now, wanted);
 }
 

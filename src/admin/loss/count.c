@@ -3,7 +3,6 @@
 #include "admin/loss/state.h"
 
 #include "admin/rollout.h"
-#include "base/config/properties_file.h"
 #include "codec/body/body_loss.h"
 #include "meta/retention.h"
 
@@ -16,11 +15,10 @@ static bool contains(struct slice text, const char *word)
     return text.n && memmem(text.p, text.n, word, strlen(word));
 }
 
-/* The keys of retention_settings_keep_less() all end in this word. */
 static bool concerns_retention(const struct loss_change *c)
 {
     return c->deletes_topic || c->deleted_group.p || contains(c->attributes, "reserve.") ||
-           contains(c->settings, "ReservedTime") || contains(c->unset_keys, "ReservedTime");
+           retention_is_in_settings(c->settings) || retention_is_in_settings(c->unset_keys);
 }
 
 void loss_add_change(struct job *j, struct loss_change change)
@@ -30,6 +28,38 @@ void loss_add_change(struct job *j, struct loss_change change)
     struct counted_change *slot = arena_list_add(job_arena(j), (void **)&all->changes.items,
                                                  &all->changes.count, sizeof *slot);
     if (slot) *slot = (struct counted_change){change};
+}
+
+/* Returns the edits whose keys have the prefix as a text, without that prefix. */
+static struct slice edits_text(struct job *j, const struct pair *edits, size_t count, struct slice prefix)
+{
+    struct buf text = BUF_EMPTY;
+    for (size_t i = 0; i < count; i++) {
+        struct slice key = edits[i].key, value = edits[i].value;
+        if (!key.n || !slice_starts(slice_skip(key, 1), prefix)) continue;
+        buf_printf(&text, "%s%c%.*s", text.n ? "," : "", key.p[0], SLICE_ARG(slice_skip(key, 1 + prefix.n)));
+        if (value.n) buf_printf(&text, "=%.*s", SLICE_ARG(value));
+    }
+    struct slice kept = job_copy(j, buf_slice(&text));
+    buf_done(&text);
+    return kept;
+}
+
+void loss_add_topic(struct job *j, const struct topic_config *edited)
+{
+    struct loss_change c = {edited->name, .sets_read_queues = true, edited->read_queues, edited->write_queues};
+    c.attributes = edits_text(j, edited->attributes.items, edited->attributes.count, SLICE(""));
+    if (c.topic.n) loss_add_change(j, c);
+}
+
+void loss_add_dead_letters(struct job *j, const struct group_config *edited)
+{
+    struct loss_change c = {job_text(j, "%%DLQ%%%.*s", SLICE_ARG(edited->name))};
+    c.attributes = edits_text(j, edited->attributes.items, edited->attributes.count, SLICE(DEAD_LETTER_PREFIX));
+    /* Each writer's copy of the group leads here. */
+    for (size_t i = 0; i < losses_of(j)->changes.count; i++)
+        if (slice_eq(j->losses->changes.items[i].change.topic, c.topic)) return;
+    loss_add_change(j, c);
 }
 
 static bool applies_to(const struct loss_change *c, const struct admin_broker *broker)
@@ -184,16 +214,18 @@ static void read_counts(struct job *j)
 static struct request preview_request(struct job *j, const struct loss_change *c)
 {
     struct change_preview body = {c->attributes,    c->settings,         c->unset_keys,
-                                  c->deletes_topic, c->sets_read_queues, c->read_queues};
-    struct request r = {90312, .body = job_encode(j, &change_preview_bean, &body),
+                                  c->deletes_topic, c->sets_read_queues, c->read_queues, c->write_queues, job_probe_timeout_ms(j) * 3 / 4};
+    /* A broker that is named by its address keeps the topics of a deleted group. */
+    if (c->deleted_group.p) body.deletes_topic = !param_has(j->params, "brokerAddr") && !admin_options(j->admin)->broker.p;
+    struct request r = {REQUEST_PREVIEW_BROKER_CONFIG, .body = job_encode(j, &change_preview_bean, &body),
                         .timeout_ms = job_probe_timeout_ms(j)};
     if (c->topic.p) {
-        r.code = 90310;
+        r.code = REQUEST_PREVIEW_TOPIC_CHANGE;
         put_topic(j, c->topic, &r);
     } else if (c->deleted_group.p) {
         struct delete_group_header *h = job_take(j, sizeof *h);
         h->group_name = c->deleted_group;
-        r.code = 90311;
+        r.code = REQUEST_PREVIEW_GROUP_DELETION;
         r.kind = &delete_group_kind;
         r.header = h;
     }

@@ -9,6 +9,8 @@
 #define SKYLARK_ADMIN_LOSS_LOSS_H
 
 #include "admin/command.h"
+#include "codec/body/body_group_config.h"
+#include "codec/body/body_topic_config.h"
 
 #define PARAM_DRY_RUN                                                                              \
     API_PARAM("dry-run", NULL, PARAM_SWITCH, NULL,                                                 \
@@ -28,6 +30,7 @@ struct loss_change {
     struct slice attributes; /* The topic's edits: "+key=value,-key". */
     bool sets_read_queues;
     int32_t read_queues;
+    int32_t write_queues; /* 0: unchanged */
 
     struct slice broker_name; /* Only this broker group changes; p NULL: all that the job chose. */
 };
@@ -37,6 +40,9 @@ struct loss_change {
 void loss_add(struct job *j, const char *kind, struct slice name, struct slice text);
 /* Has the brokers count what this change takes away. A harmless change reports nothing. */
 void loss_add_change(struct job *j, struct loss_change change);
+/* The same for the edits of a topic's configuration, and for those of a group's attributes. */
+void loss_add_topic(struct job *j, const struct topic_config *edited);
+void loss_add_dead_letters(struct job *j, const struct group_config *edited);
 
 /* Counts, warns, and asks on a terminal. `next` runs unless the user declines or --dry-run was
  * given. Counts come from all masters of rollout_find(), or else from j->brokers. It leaves

@@ -1,5 +1,6 @@
 /* Topics are made and changed: updateTopic, updateTopicList, topic create, topic update. */
 #include "admin/topic/topic.h"
+#include "admin/loss/loss.h"
 #include "admin/mqadmin/mqadmin.h"
 #include "admin/resize/order.h"
 #include "meta/topic_spec.h"
@@ -99,11 +100,18 @@ static void report_config(struct job *j, const struct create_topic_header *h)
     if (h->attributes.p) outcome_text(&j->outcome, SLICE("attributes"), h->attributes);
 }
 
-static void on_changed(struct job *j)
+static void save_order(struct job *j)
 {
     const struct change *c = j->state;
+    if (c->order.p) put_order(j, c->header.topic, c->order);
+    else if (c->header.order && param_has(j->params, "order")) job_cluster(j, ask_order);
+    else job_end(j);
+}
+
+static void on_changed(struct job *j)
+{
+    struct change *c = j->state;
     struct replies all = j->replies;
-    struct slice conf;
     bool well = false;
     topic_report_changes(j, c->created ? "topic saved" : "topic updated");
     for (size_t i = 0; i < all.list.count; i++) well |= !all.list.items[i]->code;
@@ -114,18 +122,30 @@ static void on_changed(struct job *j)
     report_config(j, &c->header);
     if (c->moves_keys) outcome_text(&j->outcome, SLICE("warning"), ORDER_WARNING);
     MQADMIN_ATTACH(j, ATTACHED_TOPIC, &c->header);
-    conf = c->header.order ? order_conf(j, c->header.write_queue_nums) : (struct slice){NULL, 0};
-    if (conf.p) put_order(j, c->header.topic, conf);
-    else if (c->header.order && param_has(j->params, "order")) job_cluster(j, ask_order);
-    else job_end(j);
+    if (c->header.order) c->order = order_conf(j, c->header.write_queue_nums);
+    topic_share_dead_letter_rule(j, c->header.topic, c->header.attributes, save_order);
 }
 
-static void ask_change(struct job *j)
+static void check_losses(struct job *j, job_phase *next)
+{
+    const struct change *c = j->state;
+    const struct create_topic_header *h = &c->header;
+    bool sets_all = c->created || param_has(j->params, "queues");
+    loss_add_change(j, (struct loss_change){h->topic, .attributes = h->attributes, .read_queues = h->read_queue_nums,
+                                            .sets_read_queues = sets_all || param_has(j->params, "readQueueNums"),
+                                            .write_queues = sets_all || param_has(j->params, "writeQueueNums") ? h->write_queue_nums : 0});
+    if (param_has(j->params, "dry-run")) outcome_text(&j->outcome, SLICE("topic"), h->topic);
+    loss_check(j, next);
+}
+
+static void send_change(struct job *j)
 {
     struct change *c = j->state;
     struct request r = {.code = REQUEST_UPDATE_AND_CREATE_TOPIC, .kind = &create_topic_kind, .header = &c->header};
     rollout_ask_all(j, &r, on_changed);
 }
+
+static void ask_change(struct job *j) { check_losses(j, send_change); }
 
 /* What was not given is as a new topic has it, also of one that is there: mqadmin does so. */
 static err_t read_change(struct job *j, struct change *c)
@@ -186,6 +206,8 @@ static void ask_list(struct job *j)
     rollout_ask_all(j, &r, on_list);
 }
 
+static void check_list(struct job *j) { loss_check(j, ask_list); }
+
 static void update_topic_list(struct job *j)
 {
     struct slice text, *body = job_take(j, sizeof *body);
@@ -195,12 +217,14 @@ static void update_topic_list(struct job *j)
         struct topic_config_list list;
         *body = job_text(j, "{\"topicConfigList\":%.*s}", SLICE_ARG(text));
         e = bean_decode(&topic_config_list_bean, *body, job_arena(j), "the file", &list);
-        for (size_t i = 0; !e && i < list.topics.count; i++)
+        for (size_t i = 0; !e && i < list.topics.count; i++) {
             choice.is_local |= topic_choice(list.topics.items[i].name, false).is_local;
+            loss_add_topic(j, &list.topics.items[i]);
+        }
     }
     j->state = body;
     if (e) job_fail(j, e);
-    else rollout_find(j, choice, ask_list);
+    else rollout_find(j, choice, check_list);
 }
 
 static const struct param update_list_params[] = {
@@ -243,7 +267,7 @@ static void create_topic(struct job *j)
     {"writeQueueNums", NULL, PARAM_VALUE, "N", "Number of write queues, if different from --queues."}, \
     {"perm", NULL, PARAM_VALUE, "R|W|RW", "Permission: R, W or RW (default for a new topic: RW)."}, \
     {"order", NULL, PARAM_VALUE, "BOOL", "Ordered topic; also recorded on the name servers."}, \
-    {"reserveTime", NULL, PARAM_VALUE, "TIME", "How long messages are kept: 12h, 30d, or default."}, \
+    {"reserveTime", NULL, PARAM_VALUE, "TIME", "How long messages are kept: 12h, 30d, forever, or default."}, \
     {"reserveBytes", NULL, PARAM_VALUE, "SIZE", "Size limit on each broker group: 10GiB, or none."}, \
     {"reserveUntilConsumed", NULL, PARAM_VALUE, "BOOL", "Keep messages until every group has consumed them, up to the size limit."}, \
     {"attributes", NULL, PARAM_VALUE, "LIST", "Attributes to set or remove: +key=value,-key."}, \
@@ -301,7 +325,7 @@ static void on_layout(struct job *j)
 {
     struct change *c = j->state;
     c->has_layout = j->replies.list.count && order_read_status(j, j->replies.list.items[0]).layout;
-    ask_configs(j);
+    check_losses(j, ask_configs);
 }
 
 /* A topic whose consumers lock its queues is ordered too, which its configuration does not show. */
@@ -334,9 +358,9 @@ static void change_topic(struct job *j)
     else rollout_find(j, choice, ask_layout);
 }
 
-static const struct param change_params[] = {CONFIG_PARAMS, {.name = NULL}};
+static const struct param change_params[] = {CONFIG_PARAMS, PARAM_DRY_RUN, {.name = NULL}};
 
-#define SHAPE_SAVED SHAPE_CHANGED " topic! readQueueNums:int writeQueueNums:int perm order:bool"
+#define SHAPE_SAVED SHAPE_CHANGED SHAPE_LOSSES " warning? topic! readQueueNums:int writeQueueNums:int perm order:bool"
 #define API_QUEUE_COUNT API_RANGE(1, 65536)
 #define API_TOPIC_SETTINGS                                                                         \
     API_TOPIC, {"queues", API_QUEUE_COUNT}, {"readQueueNums", API_QUEUE_COUNT},                    \
@@ -364,13 +388,13 @@ const struct command topic_change_commands[] = {
              "'topic resize'.\n\n"
              "Example:\n"
              "  skylark admin topic update Orders --queues 16\n",
-     .result = SHAPE_SAVED " attributes? warning?",
+     .result = SHAPE_SAVED " attributes?",
      .routes =
-         API_ROUTES({"PATCH", "/topics/{topic}", "updateTopic", API_PARAMS(API_TOPIC_SETTINGS)})},
+         API_ROUTES({"PATCH", "/topics/{topic}", "updateTopic", API_PARAMS(API_TOPIC_SETTINGS, API_DRY_RUN)})},
     {.name = "updateTopic", .params = update_topic_params, .one_of = "brokerAddr|clusterName", .start = update_topic,
      .summary = "Create or replace a topic; omitted options get their defaults.",
      .result = SHAPE_SAVED " attributes?"},
     {.name = "updateTopicList", .params = update_list_params, .one_of = "brokerAddr|clusterName", .start = update_topic_list,
-     .summary = "Create or replace the topics listed in a file.", .result = SHAPE_CHANGED},
+     .summary = "Create or replace the topics listed in a file.", .result = SHAPE_CHANGED SHAPE_LOSSES},
     {.name = NULL},
 };

@@ -1,5 +1,6 @@
 /* A topic is deleted: on brokers first, then at the name servers, which would bring it back otherwise. */
 #include "admin/topic/topic.h"
+#include "admin/loss/loss.h"
 
 static void on_names(struct job *j)
 {
@@ -25,12 +26,18 @@ static void on_deleted(struct job *j)
     job_wait(j, on_names);
 }
 
-static void ask_delete(struct job *j)
+static void send_delete(struct job *j)
 {
     struct delete_topic_header *h = job_take(j, sizeof *h);
     *h = (struct delete_topic_header){.topic = slice_trim(job_param(j, "topic"))};
     struct request r = {.code = REQUEST_DELETE_TOPIC_IN_BROKER, .kind = &delete_topic_kind, .header = h};
     rollout_ask_all(j, &r, on_deleted);
+}
+
+static void ask_delete(struct job *j)
+{
+    loss_add_change(j, (struct loss_change){slice_trim(job_param(j, "topic")), .deletes_topic = true});
+    loss_check(j, send_delete);
 }
 
 static void delete_topic(struct job *j)
@@ -53,6 +60,7 @@ static const struct param short_params[] = {
     {"topic", NULL, PARAM_WORD, "TOPIC", NULL},
     {"cluster", NULL, PARAM_VALUE, "CLUSTER",
      "Only the masters of this cluster (default: all clusters)."},
+    PARAM_DRY_RUN,
     {.name = NULL},
 };
 
@@ -63,10 +71,10 @@ const struct command topic_delete_commands[] = {
              "name servers.\n\n"
              "Example:\n"
              "  skylark admin topic delete Orders --yes\n",
-     .result = SHAPE_CHANGED,
+     .result = SHAPE_CHANGED SHAPE_LOSSES,
      .routes = API_ROUTES(
-         {"DELETE", "/topics/{topic}", "deleteTopic", API_PARAMS(API_TOPIC, API_CLUSTER)})},
+         {"DELETE", "/topics/{topic}", "deleteTopic", API_PARAMS(API_TOPIC, API_CLUSTER, API_DRY_RUN)})},
     {.name = "deleteTopic", .params = delete_params, .start = delete_topic,
-     .summary = "Delete a topic from a cluster.", .result = SHAPE_CHANGED},
+     .summary = "Delete a topic from a cluster.", .result = SHAPE_CHANGED SHAPE_LOSSES},
     {.name = NULL},
 };

@@ -27,6 +27,9 @@ void topic_add_attribute(struct job *j, const char *key, struct slice value, str
 /* Appends the edits that the job's retention options stand for. Errors: USAGE. */
 err_t topic_add_retention(struct job *j, struct slice *edits) MUST_CHECK;
 
+/* If these edits changed the retention of a dead-letter topic on all masters, saves it in the topic's group too. */
+void topic_share_dead_letter_rule(struct job *j, struct slice topic, struct slice edits, job_phase *next);
+
 /* dead_letters.c: the first phase of `dlq list`. */
 void topic_list_dead_letters(struct job *j);
 

@@ -6,7 +6,9 @@ static const struct bean_field preview_fields[] = {
     {"readQueueNums", offsetof(struct change_preview, read_queues), &bean_i32},
     {"setsReadQueueNums", offsetof(struct change_preview, sets_read_queues), &bean_bool},
     {"settings", offsetof(struct change_preview, settings), &bean_text},
+    {"timeoutMillis", offsetof(struct change_preview, timeout_ms), &bean_i64},
     {"unsetKeys", offsetof(struct change_preview, unset_keys), &bean_text},
+    {"writeQueueNums", offsetof(struct change_preview, write_queues), &bean_i32},
 };
 const struct bean change_preview_bean = BEAN(struct change_preview, preview_fields, NULL);
 

@@ -8,7 +8,7 @@
 
 #include "codec/body/bean.h"
 
-/* After this many rows, one row of LOSS_OTHER_TOPICS sums up the remaining topics. */
+/* After this many rows, one row of LOSS_OTHER_TOPICS stands for the remaining topics. */
 enum { LOSS_ROWS_MAX = 10000 };
 #define LOSS_OTHER_TOPICS SLICE("*")
 
@@ -19,6 +19,8 @@ struct change_preview {
     bool deletes_topic;
     bool sets_read_queues;
     int32_t read_queues;
+    int32_t write_queues; /* 0: unchanged */
+    int64_t timeout_ms;
 };
 
 struct loss_row {

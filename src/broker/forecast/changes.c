@@ -1,0 +1,133 @@
+/* Decides which topics a change concerns, and how. */
+#include "broker/forecast/forecast.h"
+
+#include "broker/classes/classes.h"
+#include "broker/progress/progress.h"
+#include "broker/progress/readers.h"
+#include "meta/names.h"
+#include "store/tier.h"
+#include "store/topic_retention.h"
+
+enum { HOUR_MS = 3600000 };
+
+static void add_change(struct forecast *f, struct topic_change change)
+{
+    change.topic = arena_copy(&f->arena, change.topic);
+    struct topic_change *slot =
+        arena_list_add(&f->arena, (void **)&f->changes.items, &f->changes.count, sizeof *slot);
+    *slot = change;
+    f->report.keeps_less |= change.deletes || change.removed_end;
+}
+
+static struct retention_rule in_force(const struct broker *b, struct retention_rule rule)
+{
+    if (rule.reserved_ms < 0) rule.reserved_ms = store_default_retention_ms(b->store);
+    return rule;
+}
+
+/* The broker's time deletes whole files at a certain hour. The same time as a topic's own, or even
+ * a longer one, hides the messages that have outlived it. */
+static bool may_expire_sooner(struct retention_rule before, int64_t after_ms)
+{
+    return before.reserved_ms < 0 || after_ms < before.reserved_ms;
+}
+
+void forecast_add_update(struct forecast *f, const struct topic *now, struct retention_rule rule,
+                         int32_t read_queues, int32_t write_queues)
+{
+    struct retention_rule before = now->retention;
+    struct topic_change c = {now->config.name, in_force(f->walk.broker, rule)};
+    bool changes_time = rule.reserved_ms != before.reserved_ms && !retention_is_forever(rule);
+    c.checks_time = (changes_time && may_expire_sooner(before, c.rule.reserved_ms)) ||
+                    rule.until_consumed < before.until_consumed;
+    c.checks_time &= !now->compacted;
+    c.checks_size = rule.max_bytes && (!before.max_bytes || rule.max_bytes < before.max_bytes);
+    if (read_queues >= 0 && read_queues < now->config.read_queues) {
+        c.removed_from = read_queues;
+        c.removed_end = now->config.read_queues;
+        c.hides_queues = read_queues < write_queues;
+    }
+    f->report.keeps_less |= retention_keeps_less(in_force(f->walk.broker, before), c.rule);
+    if (c.checks_time || c.checks_size || c.removed_end) add_change(f, c);
+}
+
+static void add_deletion(struct forecast *f, struct slice topic)
+{
+    if (topics_find(f->walk.broker->topics, topic))
+        add_change(f, (struct topic_change){topic, .deletes = true});
+}
+
+void forecast_add_topic_deletion(struct forecast *f, struct slice topic)
+{
+    struct broker *b = f->walk.broker;
+    struct reader_walk readers = {READERS_SUBSCRIBED};
+    struct buf name = BUF_EMPTY;
+    struct slice reader;
+    add_deletion(f, topic);
+    while (b->cfg->broker.clear_retry_topics && progress_next_reader(b, topic, &readers, &reader)) {
+        add_deletion(f, progress_retry_topic(b, reader, topic, RETRIES_POP_V1, &name));
+        add_deletion(f, progress_retry_topic(b, reader, topic, RETRIES_POP_V2, &name));
+    }
+    buf_done(&name);
+}
+
+void forecast_add_group_deletion(struct forecast *f, struct slice group)
+{
+    struct broker *b = f->walk.broker;
+    struct map listed = MAP_EMPTY;
+    const struct group_offsets *offsets;
+    group = arena_copy(&f->arena, group);
+    for (size_t i = 0; i < f->changes.count; i++)
+        if (f->changes.items[i].deletes) map_put(&listed, f->changes.items[i].topic, f);
+    for (size_t at = 0; (offsets = offsets_next(b->offsets, &at));) {
+        if (!slice_eq(classes_group_name(b, offsets->group), group)) continue;
+        const struct topic *topic = topics_find(b->topics, offsets->topic);
+        if (!topic || map_put(&listed, offsets->topic, f)) continue;
+        add_change(f, (struct topic_change){offsets->topic, in_force(b, topic->retention),
+                                            .checks_time = topic->retention.until_consumed,
+                                            .deleted_group = group});
+    }
+    map_done(&listed);
+}
+
+/* --- Settings --- */
+
+struct expiry_settings expiry_settings_of(const struct broker *b, const struct config_store *keys)
+{
+    bool has_tier = store_tier_status(b->store).state != TIER_OFF;
+    int64_t hours = keys->clean_reserved_hours;
+    int32_t percent = keys->clean_force_percent;
+    if (has_tier && keys->tier_reserved_hours > hours) hours = keys->tier_reserved_hours;
+    if (keys->clean_full_percent < percent) percent = keys->clean_full_percent;
+    bool forces = has_tier ? keys->clean_unuploaded : keys->clean_forcibly;
+    return (struct expiry_settings){hours * HOUR_MS, keys->backup_reserved_hours,
+                                    forces ? percent : 100, keys->clean_waiting};
+}
+
+static void add_unknown(struct forecast *f, struct slice effect)
+{
+    f->report.keeps_less = true;
+    forecast_add_row(f, (struct loss_row){LOSS_OTHER_TOPICS, .effect = effect, .messages = -1});
+}
+
+void forecast_add_settings(struct forecast *f, struct expiry_settings before,
+                           struct expiry_settings after)
+{
+    struct broker *b = f->walk.broker;
+    const struct topic *topic;
+    bool forces_more =
+        after.force_percent < before.force_percent || after.forces_waiting > before.forces_waiting;
+    if (forces_more && store_counts(b->store).disk_used_percent > after.force_percent)
+        add_unknown(f, SLICE("will be deleted early, because the disk is over the new limit"));
+    const char *key_file = broker_store_options(&b->options).tier.key_file;
+    if (after.backup_hours < before.backup_hours && key_file && *key_file)
+        add_unknown(f, SLICE("will leave the backup with its older restore points"));
+    if (after.default_ms >= before.default_ms) return;
+    f->report.keeps_less = true;
+    for (size_t at = 0; (topic = topics_next(b->topics, &at));) {
+        struct topic_change c = {topic->config.name, topic->retention, .checks_time = true};
+        if (c.rule.reserved_ms >= 0 || topic->compacted || topic_name_is_system(c.topic)) continue;
+        c.rule.reserved_ms = after.default_ms;
+        add_change(f, c);
+    }
+}

@@ -1,0 +1,272 @@
+/* Takes each change through the stages at the end of this file. */
+#include "broker/forecast/forecast.h"
+
+#include "base/cursor.h"
+#include "broker/classes/classes.h"
+#include "broker/progress/progress.h"
+#include "broker/progress/readers.h"
+#include "store/tier.h"
+
+#include <stdlib.h>
+
+enum { COST_OF_SEARCH = 16 * COST_OF_READ };
+
+static struct queue_cut *first_queue(const struct forecast *f)
+{
+    return (struct queue_cut *)(void *)f->queues.p;
+}
+
+static size_t queue_count(const struct forecast *f)
+{
+    return f->queues.n / sizeof(struct queue_cut);
+}
+
+void forecast_add_row(struct forecast *f, struct loss_row row)
+{
+    row.topic = arena_copy(&f->arena, row.topic);
+    if (row.group.n) row.group = arena_copy(&f->arena, row.group);
+    struct loss_row *slot = arena_list_add(&f->arena, (void **)&f->report.rows.items,
+                                           &f->report.rows.count, sizeof *slot);
+    *slot = row;
+}
+
+/* --- What goes --- */
+
+static bool is_removed(const struct topic_change *c, const struct queue_cut *q)
+{
+    return q->queue_id >= c->removed_from && q->queue_id < c->removed_end;
+}
+
+static int64_t find_first_young(struct forecast *f, const struct topic_change *c,
+                                const struct queue_cut *q)
+{
+    struct broker *b = f->walk.broker;
+    int64_t limit_ms = tasks_wall_ms(b->tasks) - c->rule.reserved_ms;
+    if (!c->checks_time || limit_ms < 0 || q->min_offset >= q->max_offset) return q->min_offset;
+    f->walk.budget -= COST_OF_SEARCH;
+    if (!c->rule.reserved_ms) return q->max_offset;
+    int64_t offset =
+        store_offset_by_time(b->store, c->topic, q->queue_id, limit_ms, BOUNDARY_LOWER);
+    if (store_is_cold(b->store) || offset >= q->max_offset) return offset;
+    /* The search of a queue of batches never passes the last one. */
+    int64_t found_ms = store_time_of(b->store, c->topic, q->queue_id, offset);
+    return found_ms >= 0 && found_ms < limit_ms ? q->max_offset : offset;
+}
+
+static enum walk_result cut_by_time(struct forecast *f, const struct topic_change *c)
+{
+    struct broker *b = f->walk.broker;
+    const struct topic *topic = topics_find(b->topics, c->topic);
+    int32_t end = c->removed_end;
+    if (topic && topic->config.read_queues > end) end = topic->config.read_queues;
+    if (topic && topic->config.write_queues > end) end = topic->config.write_queues;
+    for (; f->at < (size_t)end; f->at++, f->walk.budget -= COST_OF_READ) {
+        if (f->walk.budget <= 0) return WALK_MORE;
+        struct queue_cut q = {(int32_t)f->at, .held_from = INT64_MAX};
+        q.fits_from = q.max_offset = store_max_offset(b->store, c->topic, q.queue_id);
+        q.min_offset = store_min_offset(b->store, c->topic, q.queue_id);
+        if (!store_is_cold(b->store))
+            q.kept_from = c->deletes ? q.max_offset : find_first_young(f, c, &q);
+        if (store_is_cold(b->store)) return WALK_COLD;
+        if (q.min_offset < q.max_offset) buf_put(&f->queues, &q, sizeof q);
+    }
+    f->size = (struct size_cut){c->topic, first_queue(f), queue_count(f), c->rule.max_bytes};
+    return WALK_DONE;
+}
+
+static enum walk_result cut_by_size(struct forecast *f, const struct topic_change *c)
+{
+    return c->checks_size && queue_count(f) ? size_cut_find(&f->size, &f->walk) : WALK_DONE;
+}
+
+/* --- Readers --- */
+
+static enum walk_result list_readers(struct forecast *f, const struct topic_change *c)
+{
+    struct reader_walk readers = {READERS_SUBSCRIBED};
+    struct slice reader;
+    if (!queue_count(f)) return WALK_DONE;
+    while (progress_next_reader(f->walk.broker, c->topic, &readers, &reader))
+        buf_put_counted(&f->readers, reader);
+    f->walk.budget -= (int64_t)groups_count(f->walk.broker->groups);
+    return WALK_DONE;
+}
+
+typedef void reader_visit(struct forecast *f, const struct topic_change *c, struct slice reader);
+
+static enum walk_result each_reader(struct forecast *f, const struct topic_change *c,
+                                    reader_visit *visit)
+{
+    while (f->at < f->readers.n) {
+        if (f->walk.budget <= 0) return WALK_MORE;
+        struct cursor rest = {slice_skip(buf_slice(&f->readers), f->at)};
+        struct slice reader = cursor_counted(&rest);
+        f->at = (size_t)(reader.p + reader.n - f->readers.p);
+        f->walk.budget -= COST_OF_ROW * (int64_t)queue_count(f);
+        visit(f, c, reader);
+    }
+    return WALK_DONE;
+}
+
+static int64_t first_unfinished(struct forecast *f, const struct topic_change *c,
+                                struct slice reader, const struct queue_cut *q)
+{
+    struct group_queue queue = {reader, c->topic, q->queue_id};
+    int64_t offset = progress_first_unfinished(f->walk.broker, &queue, PROGRESS_FOLLOW_BROADCAST);
+    return offset > q->min_offset ? offset : q->min_offset;
+}
+
+static void hold_for(struct forecast *f, const struct topic_change *c, struct slice reader)
+{
+    struct broker *b = f->walk.broker;
+    const struct group_offsets *offsets = offsets_find(b->offsets, c->topic, reader);
+    if (!offsets || !progress_is_reader(b, offsets, READERS_COMMITTING)) return;
+    if (slice_eq(classes_group_name(b, reader), c->deleted_group)) return;
+    f->is_unknown |= progress_is_starting(b);
+    for (size_t i = 0; i < queue_count(f); i++) {
+        struct queue_cut *q = first_queue(f) + i;
+        int64_t offset = first_unfinished(f, c, reader, q);
+        if (offset < q->held_from) q->held_from = offset;
+    }
+}
+
+static enum walk_result find_holds(struct forecast *f, const struct topic_change *c)
+{
+    return c->rule.until_consumed ? each_reader(f, c, hold_for) : WALK_DONE;
+}
+
+/* --- Rows --- */
+
+static void combine_cuts(const struct topic_change *c, struct queue_cut *q)
+{
+    int64_t held_from = q->held_from == INT64_MAX ? q->min_offset : q->held_from;
+    if (c->rule.until_consumed && held_from < q->kept_from) q->kept_from = held_from;
+    if (c->checks_size && q->fits_from > q->kept_from) q->kept_from = q->fits_from;
+}
+
+static void add_stored(struct forecast *f, const struct topic_change *c, int64_t messages,
+                       const char *effect)
+{
+    if (!messages) return;
+    forecast_add_row(f, (struct loss_row){c->topic, .effect = slice_text(effect), messages});
+}
+
+static enum walk_result report_stored(struct forecast *f, const struct topic_change *c)
+{
+    int64_t expired = 0, removed = 0;
+    for (size_t i = 0; i < queue_count(f); i++) {
+        struct queue_cut *q = first_queue(f) + i;
+        combine_cuts(c, q);
+        expired += q->kept_from - q->min_offset;
+        if (is_removed(c, q)) removed += q->max_offset - q->kept_from;
+    }
+    f->is_unknown |= f->size.is_unknown;
+    const char *effect = c->deletes ? "will be deleted" : "will expire";
+    if (f->size.is_estimate && !f->is_unknown) effect = "will expire (estimated by average size)";
+    add_stored(f, c, f->is_unknown ? -1 : expired, effect);
+    add_stored(f, c, removed,
+               c->hides_queues ? "will become unreadable"
+                               : "will become unreadable once no group needs them");
+    return WALK_DONE;
+}
+
+/* The classes of a group follow one another, and the slowest one counts. */
+static void report_reader(struct forecast *f, const struct topic_change *c, struct slice reader)
+{
+    struct loss_row row = {c->topic, classes_group_name(f->walk.broker, reader)};
+    for (size_t i = 0; i < queue_count(f); i++) {
+        const struct queue_cut *q = first_queue(f) + i;
+        bool loses_all = f->is_unknown || (c->hides_queues && is_removed(c, q)) ||
+                         slice_eq(row.group, c->deleted_group);
+        int64_t left =
+            (loses_all ? q->max_offset : q->kept_from) - first_unfinished(f, c, reader, q);
+        if (left > 0) row.messages += left;
+    }
+    if (!row.messages) return;
+    if (f->is_unknown || progress_is_starting(f->walk.broker)) row.messages = -1;
+    size_t count = f->report.rows.count;
+    struct loss_row *last = count ? &f->report.rows.items[count - 1] : NULL;
+    if (!last || !slice_eq(last->group, row.group) || !slice_eq(last->topic, row.topic))
+        forecast_add_row(f, row);
+    else if (last->messages >= 0 && row.messages > last->messages)
+        last->messages = row.messages;
+}
+
+static enum walk_result report_readers(struct forecast *f, const struct topic_change *c)
+{
+    return each_reader(f, c, report_reader);
+}
+
+/* --- The walk --- */
+
+static enum walk_result count_change(struct forecast *f, const struct topic_change *c)
+{
+    static enum walk_result (*const stages[])(struct forecast *, const struct topic_change *) = {
+        cut_by_time, cut_by_size, list_readers, find_holds, report_stored, report_readers,
+    };
+    for (; f->stage < sizeof stages / sizeof *stages; f->stage++, f->at = 0) {
+        enum walk_result result = stages[f->stage](f, c);
+        if (result != WALK_DONE) return result;
+    }
+    f->stage = 0;
+    f->is_unknown = false;
+    buf_clear(&f->queues);
+    buf_clear(&f->readers);
+    return WALK_DONE;
+}
+
+static void give_up(struct forecast *f)
+{
+    bool is_last = f->walk.at + 1 == f->changes.count;
+    forecast_add_row(f, (struct loss_row){
+                            is_last ? f->changes.items[f->walk.at].topic : LOSS_OTHER_TOPICS,
+                            .effect = SLICE("may be lost (the broker could not finish counting)"),
+                            .messages = -1});
+}
+
+static enum walk_result count_changes(struct walk *walk)
+{
+    struct forecast *f = LIST_OWNER(walk, struct forecast, walk);
+    bool is_blind = store_tier_status(walk->broker->store).is_blind;
+    for (; walk->at < f->changes.count; walk->at++) {
+        if (is_blind || !walk_may_read(walk) || f->report.rows.count >= LOSS_ROWS_MAX) {
+            give_up(f);
+            break;
+        }
+        enum walk_result result = count_change(f, &f->changes.items[walk->at]);
+        if (result != WALK_DONE) return result;
+    }
+    return WALK_DONE;
+}
+
+struct forecast *forecast_new(struct broker *b)
+{
+    struct forecast *f = must_zero(sizeof *f);
+    f->walk.broker = b;
+    f->arena.limit = SIZE_MAX;
+    return f;
+}
+
+void forecast_free(struct forecast *f)
+{
+    if (!f) return;
+    arena_done(&f->arena);
+    buf_done(&f->queues);
+    buf_done(&f->readers);
+    free(f);
+}
+
+static void release(struct walk *walk)
+{
+    struct forecast *f = LIST_OWNER(walk, struct forecast, walk);
+    if (f->released) f->released(walk->broker);
+    forecast_free(f);
+}
+
+void forecast_start(struct forecast *f, struct call *call, int64_t time_ms, walk_step *last)
+{
+    f->steps[0] = count_changes;
+    f->steps[1] = last;
+    f->walk = (struct walk){f->walk.broker, call, f->steps, time_ms, release};
+    walk_start(&f->walk);
+}

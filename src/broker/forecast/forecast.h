@@ -1,0 +1,65 @@
+/* forecast.h: counts the stored messages that a change takes away, and who has not consumed them.
+ *
+ * It serves both the preview requests and the log. The work is spread over many loop iterations.
+ * Thread: broker loop.
+ */
+#ifndef SKYLARK_BROKER_FORECAST_FORECAST_H
+#define SKYLARK_BROKER_FORECAST_FORECAST_H
+
+#include "broker/forecast/size_cut.h"
+#include "codec/body/body_loss.h"
+
+struct topic_change {
+    struct slice topic;
+    struct retention_rule rule; /* The new one, with the broker's time filled in. */
+    bool checks_time, checks_size;
+    bool deletes;
+    int32_t removed_from, removed_end; /* The read queues that go. */
+    bool hides_queues;                 /* They go at once, consumed or not. */
+    struct slice deleted_group;        /* A reader that goes. */
+};
+
+/* The broker's keys that decide what is deleted. */
+struct expiry_settings {
+    int64_t default_ms, backup_hours;
+    int32_t force_percent; /* 100: no file goes before its time. */
+    bool forces_waiting;
+};
+
+struct forecast {
+    struct walk walk;
+    struct arena arena;
+    BEAN_LIST(struct topic_change) changes;
+    struct loss_report report;
+    void (*released)(struct broker *b); /* May be NULL. */
+
+    /* Private: the state of the change at which the walk stands. */
+    walk_step *steps[3];
+    size_t stage, at;
+    struct buf queues;  /* of struct queue_cut */
+    struct buf readers; /* Counted texts. */
+    struct size_cut size;
+    bool is_unknown;
+};
+
+struct forecast *forecast_new(struct broker *b);
+/* For a forecast that was not started. NULL is fine. */
+void forecast_free(struct forecast *f);
+/* Fills f->report, runs `last`, and frees the forecast. What is not counted after `time_ms` is
+ * reported as unknown. `call` may be NULL. */
+void forecast_start(struct forecast *f, struct call *call, int64_t time_ms, walk_step *last);
+/* Copies the row's texts. */
+void forecast_add_row(struct forecast *f, struct loss_row row);
+
+/* --- changes.c: these add nothing for a change that keeps all messages --- */
+
+void forecast_add_update(struct forecast *f, const struct topic *now, struct retention_rule rule,
+                         int32_t read_queues, int32_t write_queues);
+void forecast_add_topic_deletion(struct forecast *f, struct slice topic);
+void forecast_add_group_deletion(struct forecast *f, struct slice group);
+void forecast_add_settings(struct forecast *f, struct expiry_settings before,
+                           struct expiry_settings after);
+
+struct expiry_settings expiry_settings_of(const struct broker *b, const struct config_store *keys);
+
+#endif

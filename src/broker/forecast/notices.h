@@ -1,0 +1,12 @@
+/* notices.h: logs what a change takes away, whichever client or broker it came from.
+ * Thread: broker loop. */
+#ifndef SKYLARK_BROKER_FORECAST_NOTICES_H
+#define SKYLARK_BROKER_FORECAST_NOTICES_H
+
+#include "broker/state.h"
+
+/* For topics_options.replacing. */
+void notices_topic_replacing(void *broker, const struct topic *now,
+                             const struct topic_config *next);
+
+#endif

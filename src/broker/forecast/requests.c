@@ -1,0 +1,114 @@
+/* The three PREVIEW requests (docs/internals/protocol/change-preview.md). They change nothing. */
+#include "base/config/properties_file.h"
+#include "broker/forecast/forecast.h"
+#include "broker/handlers.h"
+#include "meta/names.h"
+#include "meta/retention.h"
+
+enum { TIME_DEFAULT_MS = 1000, TIME_MAX_MS = 60000 };
+
+typedef void change_reader(struct forecast *f, struct slice name, const struct change_preview *c);
+
+static enum walk_result reply(struct walk *walk)
+{
+    bean_encode(&loss_report_bean, &LIST_OWNER(walk, struct forecast, walk)->report, JSON_STRICT,
+                &walk->body);
+    walk_reply(walk);
+    return WALK_DONE;
+}
+
+static void preview(struct broker *b, struct call *call, struct slice name, change_reader *add)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct change_preview change;
+    err_t e = bean_decode(&change_preview_bean, call->body, &arena, "change", &change);
+    if (e) {
+        call_fail(call, e);
+    } else {
+        struct forecast *f = forecast_new(b);
+        int64_t time_ms = change.timeout_ms > 0 ? change.timeout_ms : TIME_DEFAULT_MS;
+        add(f, name, &change);
+        forecast_start(f, call, time_ms < TIME_MAX_MS ? time_ms : TIME_MAX_MS, reply);
+    }
+    arena_done(&arena);
+}
+
+static void add_topic(struct forecast *f, struct slice name, const struct change_preview *c)
+{
+    const struct topic *now = topics_find(f->walk.broker->topics, name);
+    if (!now) return;
+    if (c->deletes_topic) {
+        forecast_add_topic_deletion(f, name);
+        return;
+    }
+    forecast_add_update(f, now, retention_after_edits(&now->config, c->attributes),
+                        c->sets_read_queues ? c->read_queues : now->config.read_queues,
+                        c->write_queues ?: now->config.write_queues);
+}
+
+void handle_preview_topic(struct broker *b, struct call *call)
+{
+    struct get_topic_config_header h;
+    err_t e = header_decode(&get_topic_config_kind, call->frame, &h);
+    if (e) call_fail(call, e);
+    else preview(b, call, h.topic, add_topic);
+}
+
+static void add_group(struct forecast *f, struct slice group, const struct change_preview *c)
+{
+    struct buf name = BUF_EMPTY;
+    if (c->deletes_topic) {
+        retry_topic_name(group, &name);
+        forecast_add_topic_deletion(f, buf_slice(&name));
+        buf_clear(&name);
+        dead_letter_topic_name(group, &name);
+        forecast_add_topic_deletion(f, buf_slice(&name));
+    }
+    buf_done(&name);
+    forecast_add_group_deletion(f, group);
+    f->report.keeps_less |= groups_find(f->walk.broker->groups, group) != NULL;
+}
+
+void handle_preview_group(struct broker *b, struct call *call)
+{
+    struct delete_group_header h;
+    err_t e = header_decode(&delete_group_kind, call->frame, &h);
+    if (e) call_fail(call, e);
+    else preview(b, call, h.group_name, add_group);
+}
+
+/* A bad value is skipped, because the change itself is refused. */
+static void set_keys(struct config *draft, struct slice text)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct properties lines;
+    struct slice key, value;
+    properties_file_begin(&lines, text);
+    while (properties_file_next(&lines, &arena, &key, &value))
+        if (retention_is_in_settings(key)) err_free(config_set(draft, key, value));
+    arena_done(&arena);
+}
+
+static void add_settings(struct forecast *f, struct slice name, const struct change_preview *c)
+{
+    const struct broker *b = f->walk.broker;
+    struct buf text = BUF_EMPTY;
+    struct config draft;
+    config_write(b->cfg, CONFIG_BROKER, &text);
+    for (struct slice rest = c->unset_keys; rest.n && slice_split(&rest, ',', &name);) {
+        const char *own = map_get(&b->cfg->overridden, name);
+        if (own && retention_is_in_settings(name)) properties_file_put(&text, name, slice_text(own));
+    }
+    buf_put_slice(&text, c->settings);
+    config_init(&draft, CONFIG_BROKER);
+    set_keys(&draft, buf_slice(&text));
+    forecast_add_settings(f, expiry_settings_of(b, &b->cfg->store),
+                          expiry_settings_of(b, &draft.store));
+    config_done(&draft);
+    buf_done(&text);
+}
+
+void handle_preview_settings(struct broker *b, struct call *call)
+{
+    preview(b, call, SLICE(""), add_settings);
+}
