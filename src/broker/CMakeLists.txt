@@ -160,6 +160,7 @@ room(broker
     locks/feature.c
     locks/locks.c
     locks/locks_file.c
+    manage/applied_files.c
     manage/browse.c
     manage/cleaning.c
     manage/clients.c

@@ -12,6 +12,7 @@ room(codec
     logical_route.c
     route_layout.c
     subscription_set.c
+    applied_files.c
     body/bean.c
     body/body_accounts.c
     body/body_assignment.c

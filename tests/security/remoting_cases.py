@@ -356,6 +356,8 @@ def mqtt_cases():
     yield Case(90186, CHANGE_CLUSTER, {}, {"subject": "user/absent"})
     yield Case(90187, [])
     yield Case(90188, SUPER)
+    yield Case(90320, SUPER)
+    yield Case(90321, SUPER)
     load = dict.fromkeys(["connections", "waiting", "refusedConnections", "refusedWaiting"], 0)
     yield Case(90190, SUPER, load | {"subject": "User:absent"})
     yield Case(90095, READ_CLUSTER)
