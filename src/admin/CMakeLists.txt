@@ -70,18 +70,26 @@ room(admin
     definitions_file/differences.c
     definitions_file/export.c
     definitions_file/guards.c
+    definitions_file/history.c
     definitions_file/inventory.c
+    definitions_file/keep.c
+    definitions_file/load.c
+    definitions_file/losses.c
     definitions_file/order.c
+    definitions_file/parts.c
     definitions_file/plan.c
     definitions_file/read.c
+    definitions_file/records.c
     definitions_file/report.c
     definitions_file/requests.c
+    definitions_file/retention.c
     definitions_file/schema.c
     definitions_file/secrets.c
     definitions_file/send.c
     definitions_file/settings.c
     definitions_file/survey.c
     definitions_file/values.c
+    definitions_file/warnings.c
     definitions_file/wire.c
     definitions_file/write.c
     group/change.c

@@ -183,7 +183,7 @@ struct admin_call {
     const char *(*read_variable)(const char *name); /* Of the environment. May be NULL. */
     const char *tools_path;              /* mqadmin's conf/tools.yml; NULL if there is none. */
     struct admin_file_facts (*inspect_file)(const char *path); /* May be NULL. */
-    struct fs *fs; /* For the directories of `acl import`; NULL if there are none. */
+    struct fs *fs; /* For the directories that a user names; NULL if there are none. */
     void (*done)(void *ctx, enum admin_status status);
     void *ctx;
 };
@@ -192,8 +192,9 @@ struct admin_call {
  * argv stays until then. */
 void admin_command(const struct admin_call *call, int argc, char **argv);
 
-/* Checks a definitions file and its secrets, as far as that needs no broker. Errors: CONFIG, IO. */
-err_t admin_check_definitions_file(const struct admin_call *call, const char *path) MUST_CHECK;
+/* Checks definitions files and their secrets, as far as that needs no broker. Errors: CONFIG, IO. */
+err_t admin_check_definitions_file(const struct admin_call *call, const struct slice *paths,
+                                   size_t count) MUST_CHECK;
 
 /* Finds credentials as a command does, given its --profile and --credentials; each may be NULL.
  * *out_namesrv is the profile's name servers, with p NULL if it has none. Errors: USAGE. */

@@ -118,6 +118,7 @@ void command_done(void *ctx, err_t e)
     in->farewell.deliver = say_farewell;
     if (e) {
         in->status = status_of(e);
+        if (in->command->compares && in->status == ADMIN_FAILED) in->status = ADMIN_USAGE;
         command_complain(in, NULL, err_text(e), command_hint(in, e));
         err_free(e);
     } else {

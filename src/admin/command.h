@@ -72,6 +72,7 @@ struct command {
     bool (*is_harmless)(const struct params *p);  /* with these nothing is asked; NULL: with none */
     int64_t timeout_ms;                           /* without --timeout; 0: 3 s. Of each round */
     int32_t interval_s;                           /* of one with the params "interval" and "rounds": without --interval; 0: one round */
+    bool compares;                                /* Status 1 means a difference, so an error gives 2, as with diff(1). */
     bool redraws;                                 /* On a terminal, each round replaces the last. */
     /* An operation in phases (job.h), whose outcome is printed. Or NULL, then: */
     job_phase *start;

@@ -100,6 +100,7 @@ static err_t add_pair(struct reader *r, struct yaml_tree *map, const struct yaml
 
 static err_t merge_map(struct reader *r, struct yaml_tree *map, const struct yaml_tree *from)
 {
+    map->has_unknown_tag |= from->has_unknown_tag;
     if (from->kind != YAML_KIND_MAP) return refuse(r, map->line, "<< must name a mapping");
     err_t e = NULL;
     for (size_t i = 0; !e && i < from->count; i += 2) {
@@ -187,13 +188,21 @@ static const char *event_anchor(const yaml_event_t *event)
     return (const char *)event->data.sequence_start.anchor;
 }
 
-/* libyaml copies a directive's prefix into the tag of each node that uses it. */
-static bool has_long_tag(const yaml_event_t *event)
+static struct slice event_tag(const yaml_event_t *event)
 {
     const yaml_char_t *tag = event->data.sequence_start.tag;
     if (event->type == YAML_SCALAR_EVENT) tag = event->data.scalar.tag;
     if (event->type == YAML_MAPPING_START_EVENT) tag = event->data.mapping_start.tag;
-    return tag && strlen((const char *)tag) > YAML_MAX_TAG_BYTES;
+    return slice_text((const char *)tag);
+}
+
+static bool is_unknown_tag(struct slice tag)
+{
+    static const char *const known[] = {YAML_STR_TAG, YAML_INT_TAG, YAML_FLOAT_TAG, YAML_BOOL_TAG, YAML_TIMESTAMP_TAG, YAML_SEQ_TAG, YAML_MAP_TAG};
+    for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
+        if (slice_eq(tag, slice_text(known[i]))) return false;
+    }
+    return tag.n > strlen("!");
 }
 
 static err_t read_content(struct reader *r, int depth, struct yaml_tree *node)
@@ -207,11 +216,13 @@ static err_t read_new_node(struct reader *r, int depth, const struct yaml_tree *
 {
     int line = event_line(r);
     if (depth > YAML_MAX_DEPTH) return refuse_excess(r, line, YAML_MAX_DEPTH, "levels of nesting");
-    if (has_long_tag(&r->event))
+    /* libyaml copies a directive's prefix into the tag of each node that uses it. */
+    if (event_tag(&r->event).n > YAML_MAX_TAG_BYTES)
         return refuse_excess(r, line, YAML_MAX_TAG_BYTES, "bytes in a tag");
     struct yaml_tree *node = arena_take(r->arena, sizeof *node);
     if (!node) return refuse(r, line, "the file needs too much memory");
     *node = (struct yaml_tree){.line = line, .weight = 1};
+    node->has_unknown_tag = is_unknown_tag(event_tag(&r->event));
     *out = node;
     char *anchor = event_anchor(&r->event) ? must_strdup(event_anchor(&r->event)) : NULL;
     err_t e = count_nodes(r, 1);
@@ -231,9 +242,9 @@ static err_t read_node(struct reader *r, int depth, const struct yaml_tree **out
 }
 /* NOLINTEND(misc-no-recursion) */
 
-static err_t read_stream(struct reader *r, const struct yaml_tree **out)
+static err_t read_stream(struct reader *r, struct yaml_tree *out)
 {
-    const struct yaml_tree *root = &nothing;
+    struct yaml_tree documents = {YAML_KIND_LIST, .line = 1};
     err_t e = next_event(r);
     if (!e) e = next_event(r);
     while (!e && r->event.type == YAML_DOCUMENT_START_EVENT) {
@@ -241,12 +252,9 @@ static err_t read_stream(struct reader *r, const struct yaml_tree **out)
         e = next_event(r);
         if (!e) e = read_node(r, 1, &document);
         if (!e) e = next_event(r);
-        if (e || document->kind == YAML_KIND_NULL) continue;
-        if (root != &nothing)
-            return refuse(r, document->line, "a second document begins; give it its own file");
-        root = document;
+        if (!e && document->kind != YAML_KIND_NULL) e = add_item(r, &documents, document);
     }
-    if (!e) *out = root;
+    if (!e) *out = documents;
     return e;
 }
 
@@ -266,8 +274,7 @@ static err_t count_directives(const struct reader *r)
     return NULL;
 }
 
-err_t yaml_tree_parse(struct slice text, const char *path, struct arena *arena,
-                      const struct yaml_tree **out)
+err_t yaml_tree_parse_all(struct slice text, const char *path, struct arena *arena, struct yaml_tree *out)
 {
     struct reader r = {.text = text, .path = path, .arena = arena, .anchors = MAP_EMPTY};
     if (text.n > YAML_MAX_BYTES)
@@ -279,6 +286,17 @@ err_t yaml_tree_parse(struct slice text, const char *path, struct arena *arena,
     yaml_event_delete(&r.event);
     yaml_parser_delete(&r.parser);
     map_done(&r.anchors);
+    return e;
+}
+
+err_t yaml_tree_parse(struct slice text, const char *path, struct arena *arena,
+                      const struct yaml_tree **out)
+{
+    struct yaml_tree documents = {0};
+    err_t e = yaml_tree_parse_all(text, path, arena, &documents);
+    if (documents.count > 1)
+        return err_new(ERR_CONFIG, "%s:%d: a second document begins; give it its own file", path, documents.items[1]->line);
+    if (!e) *out = documents.count ? documents.items[0] : &nothing;
     return e;
 }
 

@@ -1,6 +1,6 @@
 /* yaml_tree.h: reads one YAML document into a tree, with libyaml.
  *
- * Scalars stay text as written. Aliases and merge keys (<<) are resolved, and tags are ignored.
+ * Scalars stay text as written. Aliases and merge keys (<<) are resolved, and tags change no value.
  * The files hold secrets, so an error gives file and line and never a value. Thread: any.
  */
 #ifndef SKYLARK_ADMIN_YAML_TREE_H
@@ -25,6 +25,7 @@ struct yaml_tree {
     enum yaml_kind kind;
     int line;                       /* From 1. */
     bool is_plain;                  /* A scalar without quotes or a tag. */
+    bool has_unknown_tag;           /* It has a tag, such as !ENV, that asks for more. */
     struct slice text;              /* Of a scalar. */
     const struct yaml_tree **items; /* A mapping has each key, which is text, before its value. */
     size_t count;
@@ -35,6 +36,9 @@ struct yaml_tree {
  * document gives a null node. Errors: CONFIG. */
 err_t yaml_tree_parse(struct slice text, const char *path, struct arena *arena,
                       const struct yaml_tree **out) MUST_CHECK;
+/* Parses a text of any number of documents into a list of those that are not empty. */
+err_t yaml_tree_parse_all(struct slice text, const char *path, struct arena *arena,
+                          struct yaml_tree *out) MUST_CHECK;
 
 /* Returns the value of a key in a mapping, or NULL if the key is absent or its value is null. */
 const struct yaml_tree *yaml_tree_get(const struct yaml_tree *map, const char *key);

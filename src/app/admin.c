@@ -44,18 +44,30 @@ enum { FILE_MOST_BYTES = 16 << 20, READ_BYTES = 64 << 10, WIDTH_DEFAULT = 80 };
 /* The texts of the files that were read. They stay until admin_release_files(). */
 static struct arena texts = {.limit = 256 << 20};
 
-static err_t read_into(const char *path, struct buf *text)
+static err_t read_stream(FILE *f, const char *path, struct buf *text)
 {
-    FILE *f = fopen(path, "rb");
-    if (!f) return err_new(ERR_IO, "%s: %s", path, strerror(errno));
     size_t n = 1;
     while (n && text->n < FILE_MOST_BYTES) {
         buf_reserve(text, READ_BYTES);
         n = fread(text->p + text->n, 1, READ_BYTES, f);
         text->n += n;
     }
-    err_t e = ferror(f) ? err_new(ERR_IO, "%s: cannot read the file", path)
-              : n ? err_new(ERR_IO, "%s: the file is too large", path) : NULL;
+    return ferror(f) ? err_new(ERR_IO, "%s: cannot read the file", path)
+           : n ? err_new(ERR_IO, "%s: the file is too large", path) : NULL;
+}
+
+static err_t read_into(const char *path, struct buf *text)
+{
+    /* A server reads its definitions several times, and a pipe gives them once. */
+    static struct buf input;
+    if (!strcmp(path, "/dev/stdin")) {
+        err_t e = feof(stdin) ? NULL : read_stream(stdin, path, &input);
+        buf_put_slice(text, buf_slice(&input));
+        return e;
+    }
+    FILE *f = fopen(path, "rb");
+    if (!f) return err_new(ERR_IO, "%s: %s", path, strerror(errno));
+    err_t e = read_stream(f, path, text);
     fclose(f);
     return e;
 }
@@ -175,10 +187,20 @@ void admin_release_files(void) { arena_done(&texts); }
 static enum admin_consent ask_user(const char *question)
 {
     char answer[16];
+    if (feof(stdin) && !freopen("/dev/tty", "r", stdin)) return ADMIN_NOT_ASKED;
     fprintf(stderr, "This %s\nContinue? [y/N] ", question);
     fflush(stderr);
     if (!fgets(answer, sizeof answer, stdin)) return ADMIN_NO;
     return answer[0] == 'y' || answer[0] == 'Y' ? ADMIN_YES : ADMIN_NO;
+}
+
+/* With the argument "-", standard input is a file, and the terminal can still answer. */
+static bool can_ask(int argc, char **argv)
+{
+    bool reads_input = false;
+    for (int i = 1; i < argc; i++) reads_input |= !strcmp(argv[i], "-");
+    if (reads_input && tcgetpgrp(STDERR_FILENO) == getpgrp()) return true;
+    return isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
 }
 
 static void look_at_terminal(struct admin_call *call)
@@ -226,7 +248,7 @@ int admin_run_command_line(int argc, char **argv, FILE *out)
     call.profile = getenv("SKYLARK_PROFILE");
     if (call.profile && !*call.profile) call.profile = NULL;
     call.random = random_seed();
-    if (isatty(STDIN_FILENO) && isatty(STDERR_FILENO)) call.consent = ask_user;
+    if (can_ask(argc, argv)) call.consent = ask_user;
     admin_use_environment(&call);
     call.fs = fs_real();
     call.read_part = read_part;

@@ -6,14 +6,18 @@
 #include "auth/signer.h"
 #include "base/backoff.h"
 #include "base/log.h"
+#include "base/text.h"
 #include "codec/body/body_accounts.h"
 #include "net/loop.h"
+#include "os/file.h"
 #include "server/tls_settings.h"
 
 #include <stdlib.h>
+#include <unistd.h>
 
 /* About three minutes, in which a failover group can find its other replicas. */
 enum { ATTEMPTS_MAX = 12, FIRST_PAUSE_MS = 500, PAUSE_MAX_MS = 30000 };
+enum { PATHS_MAX = 64, SOURCE_BYTES = 1024 };
 
 struct start_file {
     struct start_file_options options;
@@ -28,13 +32,33 @@ struct start_file {
     struct admin_run *run;
     int attempts; /* That have ended. */
     char address[ADDR_TEXT_MAX];
+    struct slice paths[PATHS_MAX];
+    size_t path_count;
+    char source[SOURCE_BYTES]; /* The name of this server in the record of applied files. */
 };
+
+/* Commas separate paths, unless a file has that whole name. */
+static err_t split_paths(const char *value, struct slice out[static PATHS_MAX], size_t *out_count)
+{
+    size_t count = 0;
+    char separator = access(value, F_OK) ? ',' : 0;
+    for (struct slice rest = slice_text(value), path; text_next_item(&rest, separator, &path);) {
+        if (count == PATHS_MAX) return err_new(ERR_CONFIG, "more than %d paths; name their directory", PATHS_MAX);
+        out[count++] = path;
+    }
+    if (!count) return err_new(ERR_CONFIG, "it names no file");
+    *out_count = count;
+    return NULL;
+}
 
 err_t start_file_check(const char *path)
 {
-    struct admin_call environment = {0};
+    struct admin_call environment = {.fs = fs_real()};
+    struct slice paths[PATHS_MAX];
+    size_t count = 0;
     admin_use_environment(&environment);
-    err_t e = admin_check_definitions_file(&environment, path);
+    err_t e = split_paths(path, paths, &count);
+    if (!e) e = admin_check_definitions_file(&environment, paths, count);
     admin_release_files();
     return err_in(e, "definitionsFile");
 }
@@ -59,10 +83,51 @@ static struct slice find_message(const struct outcome *outcome)
     return SLICE("");
 }
 
+/* Appends the row's cells as the fields of a log line. */
+static void put_row(const struct table *table, const struct cell *row, struct buf *out)
+{
+    for (size_t i = 0; i < table->width; i++) {
+        const char *name = table->width > 1 ? table->columns[i].name : "text";
+        if (row[i].type == CELL_NUMBER) buf_printf(out, " %s=%lld", name, (long long)row[i].number);
+        if (row[i].type != CELL_TEXT) continue;
+        buf_printf(out, " %s=\"", name);
+        for (size_t k = 0; k < row[i].text.n; k++) {
+            buf_put_u8(out, row[i].text.p[k] == '"' ? '\'' : row[i].text.p[k]);
+        }
+        buf_put_u8(out, '"');
+    }
+}
+
+/* These lines have no rate limit, so that each item is named. */
+static void log_rows(const struct table *table)
+{
+    struct buf text = BUF_EMPTY;
+    for (size_t i = 0; i < table_rows(table); i++) {
+        const struct cell *row = &table->cells.items[i * table->width];
+        buf_clear(&text);
+        put_row(table, row, &text);
+        struct slice fields = slice_trim(buf_slice(&text));
+        bool is_plan = !strcmp(table->name, "changes");
+        if (is_plan && slice_eq(row->text, SLICE("skip")))
+            log_write(NULL, LOG_WARN, "definitions_file.difference %.*s", SLICE_ARG(fields));
+        else if (is_plan)
+            log_info("definitions_file.change %.*s", SLICE_ARG(fields));
+        else if (!strcmp(table->name, "losses"))
+            log_write(NULL, LOG_WARN, "definitions_file.loss %.*s", SLICE_ARG(fields));
+        else if (!strcmp(table->name, "warnings"))
+            log_write(NULL, LOG_WARN, "definitions_file.warning %.*s", SLICE_ARG(fields));
+    }
+    buf_done(&text);
+}
+
 /* Returns whether another attempt follows. */
 static bool log_result(const struct start_file *file, const struct admin_result *result)
 {
     const char *path = file->config->skylark.definitions_file;
+    for (size_t i = 0; result->outcome && i < result->outcome->items.count; i++) {
+        const struct table *table = result->outcome->items.items[i].table;
+        if (table) log_rows(table);
+    }
     if (!result->error.kind && !result->failures.list.count) {
         log_info("definitions_file.applied path=\"%s\" text=\"%.*s\"", path,
                  SLICE_ARG(find_message(result->outcome)));
@@ -106,12 +171,17 @@ static void read_credentials(const struct config *config, struct admin_credentia
 static void begin_attempt(void *ctx)
 {
     struct start_file *file = ctx;
-    struct admin_value values[] = {{"file", slice_text(file->config->skylark.definitions_file)},
-                                   {"cluster", slice_text(file->config->broker.cluster)}};
+    struct admin_value values[PATHS_MAX + 2];
+    size_t count = 0;
+    for (; count < file->path_count; count++) {
+        values[count] = (struct admin_value){"file", file->paths[count]};
+    }
+    values[count++] = (struct admin_value){"cluster", slice_text(file->config->broker.cluster)};
+    values[count++] = (struct admin_value){"changes-of", slice_text(file->source)};
     struct admin_run_request request = {
         .command = "cluster apply",
         .values = values,
-        .value_count = sizeof values / sizeof *values,
+        .value_count = count,
         .options = {.loop = file->loop,
                     .namesrv = slice_text(file->options.shards->namesrv_addr),
                     .tls = file->tls,
@@ -167,8 +237,13 @@ err_t start_file_new(const struct start_file_options *options, struct start_file
     file->options = *options;
     file->config = options->shards->options.config;
     admin_use_environment(&file->environment);
+    file->environment.fs = fs_real();
+    /* The replicas of a failover group share their name and id. */
+    snprintf(file->source, sizeof file->source, "%s/%lld/%s", file->config->broker.name,
+             (long long)file->config->broker.id, file->config->store.etcd_endpoints ? options->shards->address : "");
     timer_init(&file->retry, begin_attempt, file);
     err_t e = tls_settings_open_client(file->config, &file->tls);
+    if (!e) e = split_paths(file->config->skylark.definitions_file, file->paths, &file->path_count);
     if (!e) e = real_loop_new(&file->loop);
     file->has_thread = !e && !pthread_create(&file->thread, NULL, run_loop, file->loop);
     if (file->has_thread) {

@@ -28,6 +28,11 @@ static err_t check_name(enum decl_kind kind, struct slice name)
 static err_t normalize_attributes(struct decl *decl, struct arena *arena)
 {
     struct attributes all = decl_attributes(decl, arena);
+    enum attributes_of of = decl->kind == DECL_TOPIC ? ATTRIBUTES_OF_TOPIC : ATTRIBUTES_OF_GROUP;
+    for (size_t i = 0; i < all.pairs.count; i++) {
+        err_t e = attribute_value_parse(of, all.pairs.items[i], arena, &all.pairs.items[i].value);
+        if (e) return e;
+    }
     decl_set_attributes(decl, all.pairs.items, all.pairs.count, arena);
     if (decl_attributes(decl, arena).pairs.count < all.pairs.count)
         return err_new(ERR_CONFIG, "an attribute is also given as a field; remove one");
@@ -84,10 +89,11 @@ err_t decl_check(struct decl *decl, struct arena *arena)
 /* `brokers` has those of the earlier items of the same topic. */
 static err_t check_item(const struct decl *first, const struct decl *item, struct map *brokers)
 {
+    const char *path = first->path == item->path ? "" : first->path, *of = *path ? " of " : "";
     if (item != first && (!first->brokers.count || !item->brokers.count))
-        return err_new(ERR_CONFIG, "line %d has it too; remove one", first->line);
+        return err_new(ERR_CONFIG, "line %d%s%s has it too; remove one", first->line, of, path);
     if (!decl_fields_eq(first, item, false))
-        return err_new(ERR_CONFIG, "only its queues and perm may differ from line %d", first->line);
+        return err_new(ERR_CONFIG, "only its queues and perm may differ from line %d%s%s", first->line, of, path);
     for (size_t i = 0; i < item->brokers.count; i++) {
         struct slice name = item->brokers.items[i];
         if (!name.n || map_put(brokers, name, brokers))
@@ -96,7 +102,7 @@ static err_t check_item(const struct decl *first, const struct decl *item, struc
     return NULL;
 }
 
-static err_t check_repeated_names(const struct decl_file *file, const struct decl_list *list)
+static err_t check_repeated_names(const struct decl_list *list)
 {
     struct map brokers = MAP_EMPTY;
     err_t e = NULL;
@@ -107,7 +113,7 @@ static err_t check_repeated_names(const struct decl_file *file, const struct dec
             map_done(&brokers);
             brokers = MAP_EMPTY;
         }
-        e = decl_file_blame(file, item, check_item(&list->items[first], item, &brokers));
+        e = decl_file_blame(item, check_item(&list->items[first], item, &brokers));
     }
     map_done(&brokers);
     return e;
@@ -121,7 +127,7 @@ static err_t check_tokens(const struct decl_file *file)
     for (size_t i = 0; !e && i < list->count; i++) {
         struct slice token = *decl_value(&list->items[i], "token");
         if (decl_is_kept(token) || !map_put(&tokens, token, &tokens)) continue;
-        e = decl_file_blame(file, &list->items[i],
+        e = decl_file_blame(&list->items[i],
                             err_new(ERR_CONFIG, "another webhook has the same token"));
     }
     map_done(&tokens);
@@ -132,7 +138,7 @@ err_t decl_file_check(const struct decl_file *file)
 {
     err_t e = NULL;
     for (int kind = 0; !e && kind < DECL_KINDS; kind++) {
-        e = check_repeated_names(file, &file->set.lists[kind]);
+        e = check_repeated_names(&file->set.lists[kind]);
     }
     return e ? e : check_tokens(file);
 }

@@ -1,8 +1,8 @@
 /* commands.c: `cluster export`, `cluster diff` and `cluster apply`. */
 #include "admin/command.h"
 #include "admin/definitions_file/plan.h"
+#include "admin/loss/loss.h"
 #include "base/hex.h"
-#include "rpc/rpc.h"
 
 #include <openssl/sha.h>
 
@@ -50,18 +50,34 @@ static void read_result(struct job *j)
         inventory_ask_tables(j, &plan->inventory, check_result);
 }
 
-/* On a command line, prints the plan before it is carried out, and asks before any deletion. */
+static void record_result(struct job *j)
+{
+    struct file_plan *plan = j->state;
+    plan->is_sent = j->failures.list.count == plan->early_failures;
+    if (plan->is_sent)
+        file_save_history(j, read_result);
+    else
+        end_apply(j);
+}
+
+static void send_changes(struct job *j)
+{
+    const struct file_plan *plan = j->state;
+    if (j->failures.list.count > plan->early_failures)
+        end_apply(j);
+    else
+        file_send_changes(j, record_result);
+}
+
+/* On a command line, prints the plan before it is carried out, and asks before any loss. */
 static err_t confirm(struct job *j, size_t deletions)
 {
     if (!j->emit) return NULL;
     const struct invocation *in = j->progress_ctx;
     if (!in->json) j->emit(j);
-    if (!deletions) return NULL;
     struct slice question =
         job_text(j, "deletes %zu definitions, with their messages and offsets", deletions);
-    err_t e = command_confirm(in, (const char *)question.p);
-    tasks_refresh(rpc_tasks(in->options.loop)); /* The user's time is not part of the timeout. */
-    return e;
+    return loss_confirm(j, deletions ? (const char *)question.p : NULL);
 }
 
 /* Returns a digest of the plan, which is all that the outcome holds so far. */
@@ -90,24 +106,34 @@ static void show_plan(struct job *j)
     struct file_plan *plan = j->state;
     struct file_counts n = plan->counts = file_plan_report(plan, &j->outcome);
     bool differs = n.created || n.updated || n.deleted;
+    plan->early_failures = j->failures.list.count;
     if (differs && !plan->is_dry_run) {
         err_t e = check_previewed(j) ?: confirm(j, n.deleted);
         if (e)
             job_fail(j, e);
         else
-            file_send_changes(j, read_result);
+            file_save_history(j, send_changes);
         return;
     }
     if (param_has(j->params, "text")) outcome_text(&j->outcome, SLICE("plan"), digest_plan(j));
     outcome_line(&j->outcome, "%zu to create, %zu to update, %zu to delete; nothing was changed",
                  n.created, n.updated, n.deleted);
     j->bad = differs && !param_has(j->params, "dry-run");
-    job_end(j);
+    plan->is_sent = true;
+    if (plan->is_dry_run)
+        job_end(j);
+    else
+        file_save_history(j, job_end);
+}
+
+static void count_losses(struct job *j)
+{
+    file_count_losses(j, show_plan);
 }
 
 static void try_bridges(struct job *j)
 {
-    file_try_bridges(j, show_plan);
+    file_try_bridges(j, count_losses);
 }
 
 static void make_plan(struct job *j)
@@ -119,15 +145,20 @@ static void make_plan(struct job *j)
         file_plan_order(j, try_bridges);
 }
 
+static void read_history(struct job *j)
+{
+    file_read_history(j, make_plan);
+}
+
 static void read_file(struct job *j, bool is_dry_run)
 {
     struct file_plan *plan = j->state = job_take(j, sizeof *plan);
     struct slice text = job_param(j, "text");
-    const char *path = text.p ? "text" : (const char *)job_copy(j, job_param(j, "file")).p;
     *plan = (struct file_plan){
         .arena = job_arena(j),
-        .file = {path, j->call, job_arena(j)},
+        .file = {"text", j->call, job_arena(j)},
         .caller = slice_text(admin_options(j->admin)->credentials.access_key),
+        .source = job_param(j, "changes-of"),
         .is_dry_run = is_dry_run,
         .prunes = param_has(j->params, "prune"),
         .resizes = param_has(j->params, "resize"),
@@ -136,12 +167,19 @@ static void read_file(struct job *j, bool is_dry_run)
     err_t e = NULL;
     if (param_has(j->params, "file") == param_has(j->params, "text"))
         e = err_new(ERR_USAGE, "give either FILE or --text");
+    else if (plan->source.p && (plan->prunes || !plan->source.n))
+        e = err_new(ERR_USAGE, "--changes-of needs a name, and cannot be used with --prune");
+    else if (text.p)
+        e = decl_file_parse(&plan->file, text);
     else
-        e = text.p ? decl_file_parse(&plan->file, text) : decl_file_load(&plan->file);
+        e = decl_file_load(&plan->file, j->params->repeated, j->params->repeated_count);
+    unsigned kinds = plan->file.set.kinds;
+    if (plan->prunes) kinds |= 1U << DECL_MIRROR;
+    if (plan->source.p) kinds |= 1U << DECL_TOPIC;
     if (e)
         job_fail(j, e);
     else
-        file_survey(j, plan->file.set.kinds | (plan->prunes ? 1U << DECL_MIRROR : 0), make_plan);
+        file_survey(j, kinds, read_history);
 }
 
 static void diff_file(struct job *j)
@@ -158,9 +196,12 @@ static void apply_file(struct job *j)
 #define CLUSTER_PARAM \
     {"cluster", NULL, PARAM_VALUE, "CLUSTER", "The cluster, if the name servers know several."}
 #define FILE_PARAMS \
-    {"file", NULL, PARAM_MORE, "FILE", NULL}, \
+    {"file", NULL, PARAM_WORDS, "FILE", NULL}, \
     {"text", NULL, PARAM_VALUE, "YAML", "The definitions themselves, instead of a file."}, \
-    {"prune", NULL, PARAM_SWITCH, NULL, "Include the deletion of what a section does not list."}, \
+    {"prune", NULL, PARAM_SWITCH, NULL, \
+     "Delete what a section does not list, and remove a retention that an item omits."}, \
+    {"changes-of", NULL, PARAM_VALUE, "NAME", \
+     "Only what has changed in the file since the job of this name last applied it."}, \
     {"resize", NULL, PARAM_SWITCH, NULL, \
      "Allow fewer queues, and other queues or brokers for an ordered topic."}, \
     CLUSTER_PARAM
@@ -179,7 +220,7 @@ static const struct param apply_params[] = {
     {.name = NULL},
 };
 
-#define SHAPE_PLAN "message! plan? warning? changes:[action! kind! name! brokers! details!]!"
+#define SHAPE_PLAN "message! plan? warning? warnings:texts? changes:[action! kind! name! brokers! details!]!" SHAPE_LOSSES
 
 const struct command definitions_file_commands[] = {
     {.name = "cluster export",
@@ -197,6 +238,7 @@ const struct command definitions_file_commands[] = {
     {.name = "cluster diff",
      .params = diff_params,
      .start = diff_file,
+     .compares = true,
      .timeout_ms = STEP_TIMEOUT_MS,
      .summary = "Show what 'cluster apply' would change; exit status 1 if anything.",
      .result = SHAPE_PLAN,
@@ -210,6 +252,8 @@ const struct command definitions_file_commands[] = {
      .summary = "Make the cluster's definitions match a YAML file.",
      .help = "Check a definitions file, show the plan, and carry it out on all brokers. The\n"
              "command can be repeated. It deletes only with --prune, and then asks first.\n"
+             "It counts the messages that a shorter retention expires, and asks on a terminal.\n"
+             "Several files, directories and - for standard input give one plan.\n"
              "'cluster export' prints such a file.\n\n"
              "Examples:\n"
              "  skylark admin cluster apply cluster.yaml\n"

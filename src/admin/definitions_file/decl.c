@@ -23,6 +23,7 @@ static int by_name_and_line(const void *a, const void *b)
 {
     const struct decl *x = a, *y = b;
     int order = slice_compare(x->name, y->name);
+    if (!order && x->path && y->path) order = strcmp(x->path, y->path);
     return order ? order : x->line - y->line;
 }
 

@@ -6,6 +6,7 @@
 #ifndef SKYLARK_ADMIN_DEFINITIONS_FILE_DECL_H
 #define SKYLARK_ADMIN_DEFINITIONS_FILE_DECL_H
 
+#include "base/units.h"
 #include "codec/body/bean.h"
 
 /* In the order of creation. The last three are in the order of enum bridge_kind. */
@@ -51,6 +52,9 @@ enum decl_type {
 /* Stands for the value that the cluster has: a file keeps it, or a broker does not show it. */
 #define DECL_KEPT "keep"
 
+/* Starts the attributes of a group that apply to its dead letters. */
+#define DEAD_LETTER_PREFIX "dlq."
+
 struct decl_field {
     const char *name;
     enum decl_type type;
@@ -59,6 +63,7 @@ struct decl_field {
     const char *attribute; /* The attribute that holds the value, instead of a member. */
     const char *choices;   /* Separated by ", ". */
     int64_t min, max;
+    enum amount_unit unit;
     bool is_required;
     bool is_placement; /* It may differ between brokers. */
 };
@@ -81,7 +86,10 @@ struct decl {
     struct slice name;
     struct slice *values; /* One for each field; p is NULL if it is not set. */
     /* From a file: */
+    const char *path;
     int line;
+    unsigned defaults; /* A bit for each field that has its fallback because the file omits it. */
+    bool is_partial;   /* The file states only some attributes of this group. */
     struct decl_names brokers; /* Empty: all. */
     /* From a broker: */
     const void *original; /* Its topic_config, group_config or bridge_definition. */

@@ -11,24 +11,39 @@
 enum {
     DECL_FILE_MAX_TEXT_BYTES = 16 << 20, /* With aliases expanded, and with the secrets. */
     DECL_SECRET_MAX_BYTES = 64 << 10,
+    DECL_FILES_MAX = 1000,
+    DECL_DIRECTORY_DEPTH_MAX = 8,
+    DECL_WARNINGS_MAX = 100,
 };
 
 struct decl_file {
-    const char *path;
+    const char *path; /* Of the text that is being read. */
     const struct admin_call *call; /* Reads the secrets; NULL if none may be read. */
     struct arena *arena;           /* Without a limit. */
     struct decl_set set;
-    size_t text_bytes;
+    unsigned sections; /* The kinds that --prune applies to. */
+    struct decl_list dead_letters; /* Items "%DLQ%GROUP", until they join their groups. */
+    struct decl_names warnings;
+    size_t text_bytes, node_count, file_count;
 };
 
 /* read.c: fills file->set, and checks all that needs no broker. Errors: CONFIG. */
 err_t decl_file_parse(struct decl_file *file, struct slice text) MUST_CHECK;
-/* Reads the text from file->path first. Errors: also IO, NOT_SUPPORTED. */
-err_t decl_file_load(struct decl_file *file) MUST_CHECK;
+/* The two halves of decl_file_parse(), for several texts. */
+err_t decl_file_add(struct decl_file *file, struct slice text) MUST_CHECK;
+err_t decl_file_finish(struct decl_file *file) MUST_CHECK;
 /* Takes `cause`, which may be NULL, and returns it as a CONFIG error with the declaration's line
  * and name. */
-err_t decl_file_blame(const struct decl_file *file, const struct decl *decl,
-                      err_t cause) MUST_CHECK;
+err_t decl_file_blame(const struct decl *decl, err_t cause) MUST_CHECK;
+
+/* load.c: parses these files and directories; "-" is standard input. Errors: CONFIG, IO,
+ * NOT_SUPPORTED. */
+err_t decl_file_load(struct decl_file *file, const struct slice *paths, size_t count) MUST_CHECK;
+
+/* warnings.c: adds the warnings about a declaration, whose attributes are still as written. */
+void decl_find_warnings(struct decl_file *file, const struct decl *decl);
+/* Takes an error, and adds its text to the warnings. */
+void decl_file_warn(struct decl_file *file, err_t warning);
 
 /* write.c: appends the set as YAML, without default values. */
 void decl_file_write(const struct decl_set *set, struct arena *arena, struct buf *out);

@@ -24,6 +24,7 @@ static void expect_with(const struct admin_call *call, struct slice text, const 
         buf_put_text(&out, err_text(e));
     else
         decl_file_write(&file.set, &arena, &out);
+    if (!e) buf_put_slice(&out, decl_names_join(file.warnings, &arena));
     if (!text_contains(buf_slice(&out), part)) EXPECT_TEXT(buf_slice(&out), part);
     EXPECT(!text_contains(buf_slice(&out), "s3cret"));
     err_free(e);
@@ -76,6 +77,12 @@ TEST(definitions_file, names_stay_text_and_settings_get_their_normal_form)
 TEST(definitions_file, a_wrong_file_is_refused_with_line_and_reason)
 {
     static const char *const cases[][2] = {
+        {"topics:\n- name: !ENV NAME\n", "f:2: tags such as !ENV"},
+        {"topics: !include [a]\n", "f:1: tags such as !ENV"},
+        {"topics:\n- name: !!binary VA==\n", "f:2: tags such as !ENV"},
+        {ENTRY "{resource: '*', actions: Pub, sourceIps: ''}", "f:5: sourceIps is empty"},
+        {ENTRY "{resource: '*', actions: Pub, sourceIps: ' , '}", "f:5: sourceIps is empty"},
+        {"topics: [{name: '%DLQ%g', perm: R}]", "f:1: unknown key \"perm\""},
         {"# nothing\n", "f:1: the file is empty"},
         {"topics:\n\t- name: T\n", "f:2: invalid YAML"},
         {"settings:\n  a:\u00A01\n  b: 2\n", "f:2: invalid YAML; replace the no-break space"},
@@ -97,7 +104,7 @@ TEST(definitions_file, a_wrong_file_is_refused_with_line_and_reason)
         {"groups:\n- {name: g, groupRetryPolicy: {type: X}}", "f:2: groupRetryPolicy must be"},
         {"settings:\n  fileReservedTim: 1\n",
          "f:2: unknown setting; did you mean fileReservedTime"},
-        {"settings:\n  fileReservedTime: 3d\n", "f:2: fileReservedTime must be a number"},
+        {"settings:\n  fileReservedTime: 3x\n", "f:2: fileReservedTime must be"},
         {"settings:\n  listenPort: 1\n", "f:2: listenPort belongs in the server's"},
         {"settings:\n  initAuthenticationUser: s3cret\n", "f:2: a setting with a secret"},
         {USER "s3cret\n", "f:3: password: a secret does not belong in this file"},
@@ -107,6 +114,36 @@ TEST(definitions_file, a_wrong_file_is_refused_with_line_and_reason)
         {ENTRY "{resource: '*', actions: Pub, sourceIps: x}", "f:5: sourceIps must be"},
         {"webhooks:\n- &a {name: a, topic: T, token: {env: SET}}\n- {<<: *a, name: b}",
          "f:3: webhook b: another webhook has the same token"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        expect_result(cases[i][0], cases[i][1]);
+    }
+}
+
+TEST(definitions_file, units_anchors_and_several_documents_are_read)
+{
+    expect_result("topics: [{name: T, attributes: {reserve.time: 30d, reserve.bytes: 1KiB, reserve.until.consumed: yes}}]",
+                  "{reserve.bytes: \"1024\", reserve.time: \"720\", reserve.until.consumed: \"true\"}");
+    expect_result("settings: {fileReservedTime: 3d}", "fileReservedTime: 72\n");
+    expect_result("groups: [{name: g, consumeTimeoutMinute: 0.5h}]", "Minute: 30\n");
+    expect_result("x-d: &d {queues: 2}\ntopics: [{<<: *d, name: !!str T, x-team: a}]", "T\n    queues: 2");
+    expect_result("topics: [{name: B}]\n---\ntopics: [{name: A}]", "A\n    queues: 8\n  - name: B");
+    expect_result("groups: [{name: g, retryMaxTimes: 1}]\ntopics: [{name: '%DLQ%g', attributes: {reserve.time: 14d}}]",
+                  "retryMaxTimes: 1\n    attributes: {dlq.reserve.time: \"336\"}");
+}
+
+TEST(definitions_file, a_likely_slip_gets_a_warning_with_its_line)
+{
+    static const char *const cases[][2] = {
+        {ENTRY "{resource: 'Topic:*-prod', actions: Pub}", "f:2: user u: Topic:*-prod: it matches"},
+        {ENTRY "{resource: '*', actions: Pub, sourceIps: []}", "f:5: an empty sourceIps"},
+        {"rules: [{name: r, topic: T, tags: 'A, B'}]", "f:1: rule r: tags: only ||"},
+        {"rules: [{name: r, topic: T, tags: '${TAG}'}]", "tags: variables are not expanded"},
+        {"rules: [{name: r, topic: T, pattern: {type: [a*]}}]", "pattern: a * in a pattern"},
+        {"mirrors: [{name: m, sourceNamesrv: a, topics: ''}]", "f:1: topics is an empty text"},
+        {"topics: [{name: T, attributes: {reserve.time: -1}}]", "-1 means the broker's time"},
+        {"topics: [{name: T, writeQueueNums: 16}]", "some queues get no consumer"},
+        {"quotas: [{name: user/a*, topics: 1}]", "it has no wildcards"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         expect_result(cases[i][0], cases[i][1]);

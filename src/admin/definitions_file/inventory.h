@@ -7,6 +7,7 @@
 
 #include "admin/definitions_file/decl.h"
 #include "admin/definitions_file/differences.h"
+#include "admin/definitions_file/history.h"
 #include "codec/body/body_definitions.h"
 
 /* One broker, and what it has. */
@@ -19,6 +20,9 @@ struct holder {
     struct decl_set set;         /* Without the kinds that the broker does not support. */
     struct decl_names static_topics;
     bool is_skylark;
+    /* With --changes-of: */
+    struct applied_files *record; /* NULL if it keeps none. */
+    struct history history;       /* Only a writer has one. */
 };
 
 struct inventory {

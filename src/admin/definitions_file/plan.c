@@ -1,6 +1,8 @@
 /* plan.c: compares a file with each broker. No I/O. */
 #include "admin/definitions_file/plan.h"
 
+#include "base/config/config_rules.h"
+
 const struct decl *file_wanted_on(struct decl_list wanted, const struct holder *h)
 {
     for (size_t i = 0; i < wanted.count; i++) {
@@ -9,6 +11,23 @@ const struct decl *file_wanted_on(struct decl_list wanted, const struct holder *
             return &wanted.items[i];
     }
     return NULL;
+}
+
+const struct decl *file_find_shared(const struct file_plan *plan, const struct holder *writer, const struct decl *wanted)
+{
+    INVENTORY_EACH(&plan->inventory, h) {
+        const struct decl *copy = decl_find(&h->set, wanted->kind, wanted->name);
+        if (copy && h->writer == writer) return copy;
+    }
+    return NULL;
+}
+
+bool file_is_scoped(const struct file_item *item, const struct holder *h)
+{
+    if (!definitions_report_is_managed(&h->report)) return false;
+    if (item->kind == DECL_SETTING)
+        return !config_is_of_machine(item->name, h->report.mode == DEFINITIONS_MODE_ETCD);
+    return !item->wanted.count || !item->wanted.items->brokers.count;
 }
 
 /* --- values that the file leaves as they are --- */
@@ -59,7 +78,7 @@ static err_t prepare_wanted(const struct file_plan *plan, struct decl *wanted)
     for (size_t i = 0; !e && i < decl_schemas[wanted->kind].field_count; i++) {
         if (decl_is_kept(wanted->values[i])) e = resolve_kept(plan, wanted, i);
     }
-    return decl_file_blame(&plan->file, wanted, e);
+    return decl_file_blame(wanted, e);
 }
 
 /* --- changes --- */
@@ -78,7 +97,7 @@ static const struct decl *skip_hidden(const struct file_plan *plan, const struct
     return copy;
 }
 
-static bool has_effect(const struct file_change *c)
+bool file_has_effect(const struct file_change *c)
 {
     return !c->before || !c->after || !decl_fields_eq(c->before, c->after, true) ||
            !decl_fields_eq(c->before, c->after, false);
@@ -93,12 +112,36 @@ static err_t plan_broker(const struct file_plan *plan, struct file_item *item,
     if (item->kind == DECL_MODE && !file_mode_applies(plan, change.after, h)) return NULL;
     if (change.before && change.after)
         change.after = skip_hidden(plan, change.before, change.after);
+    if (change.after) file_keep_values(plan, item, &change);
     /* All copies of a bridge are written together, so that owner and secrets stay in step. */
-    if (item->kind < DECL_MIRROR && !has_effect(&change)) return NULL;
-    change.why_skipped = file_why_skipped(plan, item, &change);
+    if (item->kind < DECL_MIRROR && !file_has_effect(&change)) return NULL;
+    if (!change.why_skipped) change.why_skipped = file_why_skipped(plan, item, &change);
     *DECL_APPEND(plan->arena, item->changes) = change;
     if (!change.after || change.why_skipped) return NULL;
-    return decl_file_blame(&plan->file, change.after, file_check_change(plan, item, &change));
+    return decl_file_blame(change.after, file_check_change(plan, item, &change));
+}
+
+/* The name servers' order entry follows the flag that the topic will have. */
+static void keep_order_flag(const struct file_plan *plan, const struct file_item *item)
+{
+    const struct decl *future = item->existing;
+    if (!plan->source.p || item->kind != DECL_TOPIC) return;
+    for (size_t i = 0; i < item->changes.count; i++) {
+        if (!item->changes.items[i].why_skipped) future = item->changes.items[i].after;
+    }
+    for (size_t i = 0; i < item->wanted.count; i++) {
+        *decl_value(&item->wanted.items[i], "order") = slice_text(file_has_order(future) ? "true" : "false");
+    }
+}
+
+/* An entry that has not changed is not applied, so it need not fit the cluster any more. */
+static bool is_dormant(const struct file_plan *plan, const struct decl *wanted)
+{
+    if (!plan->source.p) return false;
+    INVENTORY_EACH(&plan->inventory, h) {
+        if (holder_lists(h, wanted->kind) && history_item_changed(&h->writer->history, wanted)) return false;
+    }
+    return true;
 }
 
 static err_t plan_item(struct file_plan *plan, enum decl_kind kind, struct slice name)
@@ -112,14 +155,19 @@ static err_t plan_item(struct file_plan *plan, enum decl_kind kind, struct slice
     item.is_ordered = kind == DECL_TOPIC && file_topic_is_ordered(plan, name);
     for (size_t i = 0; !e && i < item.wanted.count; i++) {
         e = prepare_wanted(plan, &item.wanted.items[i]);
+        if (!e || !is_dormant(plan, &item.wanted.items[i])) continue;
+        decl_file_warn(&plan->file, e);
+        return NULL;
     }
     INVENTORY_EACH(&plan->inventory, h) {
         if (!e && holder_lists(h, kind)) e = plan_broker(plan, &item, h);
     }
     for (size_t i = 0; i < item.changes.count; i++) {
-        is_needed |= has_effect(&item.changes.items[i]);
+        is_needed |= file_has_effect(&item.changes.items[i]);
     }
-    if (is_needed) *DECL_APPEND(plan->arena, plan->items) = item;
+    if (!is_needed) item.changes.count = 0;
+    keep_order_flag(plan, &item);
+    if (is_needed || item.left_out.count) *DECL_APPEND(plan->arena, plan->items) = item;
     return e;
 }
 
@@ -127,7 +175,7 @@ static err_t plan_kind(struct file_plan *plan, enum decl_kind kind)
 {
     const struct decl_list *wanted = &plan->file.set.lists[kind];
     struct decl_names names = {0};
-    if (plan->prunes && kind != DECL_SETTING && kind != DECL_MODE)
+    if (plan->prunes && plan->file.sections & 1U << kind && kind != DECL_SETTING && kind != DECL_MODE)
         names = inventory_names(&plan->inventory, kind, plan->arena);
     for (size_t i = 0; i < wanted->count; i++) {
         *DECL_APPEND(plan->arena, names) = wanted->items[i].name;

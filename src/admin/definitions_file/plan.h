@@ -21,6 +21,7 @@ struct file_item {
     const struct decl *existing; /* Its copy on some broker, or NULL. */
     bool is_ordered;             /* See file_topic_is_ordered(). */
     BEAN_LIST(struct file_change) changes;
+    BEAN_LIST(struct file_change) left_out; /* The differences that remain after the changes. */
 };
 
 /* The entry of an `order` topic that some name servers lack. */
@@ -40,7 +41,13 @@ struct file_plan {
     struct inventory inventory;
     struct decl_file file;
     struct slice caller; /* The user who signs the requests. */
+    struct slice source; /* The value of --changes-of. */
+    struct history history;
+    int save_attempts;
     bool is_dry_run, prunes, resizes;
+    bool has_unread_brokers;
+    size_t early_failures; /* The job's, before anything was sent. */
+    bool is_sent;          /* The brokers have accepted all changes. */
     bool is_applied; /* The plan is made again, to check the result. */
     BEAN_LIST(struct file_item) items;
     BEAN_LIST(struct order_repair) order_repairs;
@@ -60,6 +67,29 @@ void file_export(struct job *j);
 err_t file_plan_make(struct file_plan *plan) MUST_CHECK;
 /* Returns the file's declaration for this broker, or NULL. */
 const struct decl *file_wanted_on(struct decl_list wanted, const struct holder *h);
+/* Returns the copy of `wanted` on a broker that has this writer, or NULL. */
+const struct decl *file_find_shared(const struct file_plan *plan, const struct holder *writer, const struct decl *wanted);
+bool file_has_effect(const struct file_change *c);
+/* Returns whether a change of the item is for all brokers that share their definitions with `h`. */
+bool file_is_scoped(const struct file_item *item, const struct holder *h);
+
+/* keep.c: removes from a creation or update what must stay, and adds that to item->left_out. */
+void file_keep_values(const struct file_plan *plan, struct file_item *item, struct file_change *change);
+
+/* retention.c: returns whether this change of an attribute or a setting can expire a message
+ * earlier. A value that is not set has p NULL. */
+bool file_keeps_less(const struct file_plan *plan, struct slice key, struct slice before, struct slice after);
+bool file_setting_keeps_less(const struct file_plan *plan, const struct file_change *c);
+/* Appends the time in force before and after a creation or update that sets or removes one. */
+void file_put_retention(const struct file_plan *plan, const struct file_change *c, struct buf *out);
+
+/* records.c: gives each writer its history. Without plan->source, both functions only go on. */
+void file_read_history(struct job *j, job_phase *next);
+/* Records the file if plan->is_sent, and otherwise what an interrupted apply needs to continue. */
+void file_save_history(struct job *j, job_phase *next);
+
+/* losses.c: counts what the plan takes away. */
+void file_count_losses(struct job *j, job_phase *next);
 
 /* order.c: fills plan->order_repairs, after file_plan_make(). */
 void file_plan_order(struct job *j, job_phase *next);

@@ -60,16 +60,30 @@ static void put_owned(const struct file_change *c, struct buf *out)
     }
 }
 
-static struct row describe(const struct file_change *c, struct arena *arena)
+static struct slice list_differences(const struct file_plan *plan, const struct file_change *c)
+{
+    struct buf text = BUF_EMPTY;
+    for (size_t i = 0; i < decl_schemas[c->after->kind].field_count; i++) {
+        put_field(c, i, plan->arena, &text);
+    }
+    file_put_retention(plan, c, &text);
+    return decl_take(&text, plan->arena);
+}
+
+static struct row describe_left_out(const struct file_plan *plan, const struct file_change *c)
+{
+    struct buf text = BUF_EMPTY;
+    buf_printf(&text, "%s (%s)", c->why_skipped, list_differences(plan, c).p);
+    return (struct row){"skip", decl_take(&text, plan->arena)};
+}
+
+static struct row describe(const struct file_plan *plan, const struct file_change *c)
 {
     struct buf text = BUF_EMPTY;
     if (c->why_skipped) return (struct row){"skip", slice_text(c->why_skipped)};
     if (!c->after && c->before->kind == DECL_USER) put_owned(c, &text);
-    if (!c->after) return (struct row){"delete", decl_take(&text, arena)};
-    for (size_t i = 0; i < decl_schemas[c->after->kind].field_count; i++) {
-        put_field(c, i, arena, &text);
-    }
-    return (struct row){c->before ? "update" : "create", decl_take(&text, arena)};
+    if (!c->after) return (struct row){"delete", decl_take(&text, plan->arena)};
+    return (struct row){c->before ? "update" : "create", list_differences(plan, c)};
 }
 
 static struct slice name_brokers(const struct file_plan *plan, enum decl_kind kind,
@@ -85,10 +99,11 @@ static struct slice name_brokers(const struct file_plan *plan, enum decl_kind ki
 static void put_item(const struct file_plan *plan, const struct file_item *item,
                      struct table *table, struct file_counts *counts)
 {
-    struct row *rows = arena_take(plan->arena, item->changes.count * sizeof *rows), *end = rows;
-    for (size_t i = 0; i < item->changes.count; i++) {
-        const struct file_change *c = &item->changes.items[i];
-        struct row own = describe(c, plan->arena), *row = rows;
+    size_t made = item->changes.count, count = made + item->left_out.count;
+    struct row *rows = arena_take(plan->arena, count * sizeof *rows), *end = rows;
+    for (size_t i = 0; i < count; i++) {
+        const struct file_change *c = i < made ? &item->changes.items[i] : &item->left_out.items[i - made];
+        struct row own = i < made ? describe(plan, c) : describe_left_out(plan, c), *row = rows;
         if (c->before && c->after && !own.details.n) continue;
         while (row < end &&
                (strcmp(row->action, own.action) != 0 || !slice_eq(row->details, own.details))) {
@@ -136,6 +151,16 @@ static bool moves_keys(const struct file_item *item)
     return false;
 }
 
+static void put_warnings(struct decl_names warnings, struct outcome *out)
+{
+    struct table *table = warnings.count ? outcome_texts(out, "warnings") : NULL;
+    for (size_t i = 0; i < warnings.count; i++) {
+        struct buf text = BUF_EMPTY;
+        buf_printf(&text, "warning: %.*s", SLICE_ARG(warnings.items[i]));
+        row_text(table, decl_take(&text, out->arena));
+    }
+}
+
 struct file_counts file_plan_report(const struct file_plan *plan, struct outcome *out)
 {
     static const struct column columns[] = {{"action", CELL_TEXT},
@@ -156,5 +181,6 @@ struct file_counts file_plan_report(const struct file_plan *plan, struct outcome
         put_repair(&plan->order_repairs.items[i], plan->arena, table);
         counts.updated += !plan->order_repairs.items[i].why_skipped;
     }
+    put_warnings(plan->file.warnings, out);
     return counts;
 }

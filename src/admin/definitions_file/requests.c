@@ -3,7 +3,6 @@
 #include "admin/definitions_file/wire.h"
 #include "admin/rollout.h"
 #include "admin/topic/topic.h"
-#include "base/config/config_rules.h"
 #include "base/config/properties_file.h"
 #include "codec/body/body_bridges.h"
 #include "codec/body/body_group_config.h"
@@ -45,33 +44,28 @@ static void add_field(const struct builder *b, struct request *r, struct frame_f
 
 /* --- settings, topics and groups --- */
 
-static void put_setting(struct builder *b, const struct decl *setting)
+/* A shorter retention comes after the topics that the file exempts from it. */
+static void put_setting(struct builder *b, const struct file_change *c)
 {
+    const struct decl *setting = c->after;
     struct buf line = BUF_EMPTY;
     properties_file_put(&line, setting->name, decl_text(setting, "value", b->arena));
     struct request r = {REQUEST_UPDATE_BROKER_CONFIG, .body = decl_take(&line, b->arena)};
+    if (file_setting_keeps_less(b->plan, c))
+ add(b, STAGE_DELETE, r);
+ else
     add(b, STAGE_SETTINGS, r)->list_entry = r.body;
 }
 
 /* Returns the copy that the edits of attributes apply to, which may be on another broker. */
 static const struct decl *find_base(const struct builder *b, const struct file_change *c)
 {
-    const struct decl *base = c->before;
-    INVENTORY_EACH(&b->plan->inventory, h) {
-        if (!base && h->writer == c->holder->writer)
-            base = decl_find(&h->set, c->after->kind, c->after->name);
-    }
-    return base;
+    return c->before ?: file_find_shared(b->plan, c->holder->writer, c->after);
 }
 
 static struct request create_topic(const struct builder *b, const struct topic_config *config)
 {
-    struct buf edits = BUF_EMPTY;
-    for (size_t i = 0; i < config->attributes.count; i++) {
-        struct pair edit = config->attributes.items[i];
-        buf_printf(&edits, "%s%.*s%s%.*s", i ? "," : "", SLICE_ARG(edit.key),
-                   edit.value.n ? "=" : "", SLICE_ARG(edit.value));
-    }
+    struct attributes edits = {{config->attributes.items, config->attributes.count}};
     struct create_topic_header *h = job_take(b->job, sizeof *h);
     *h = (struct create_topic_header){
         .topic = config->name,
@@ -82,7 +76,7 @@ static struct request create_topic(const struct builder *b, const struct topic_c
         .order = config->order,
         .topic_sys_flag = config->sys_flag,
         .topic_filter_type = slice_text(topic_filter_names[config->filter]),
-        .attributes = decl_take(&edits, b->arena),
+        .attributes = decl_write_edits(edits, "", b->arena),
     };
     header_set(h, create_topic, topic_sys_flag);
     return (struct request){REQUEST_UPDATE_AND_CREATE_TOPIC, &create_topic_kind, h};
@@ -335,14 +329,6 @@ static void update_order(struct builder *b, const struct file_item *item)
 
 /* --- items --- */
 
-static bool is_scoped(const struct file_item *item, const struct holder *h)
-{
-    if (!definitions_report_is_managed(&h->report)) return false;
-    if (item->kind == DECL_SETTING)
-        return !config_is_of_machine(item->name, h->report.mode == DEFINITIONS_MODE_ETCD);
-    return !item->wanted.count || !item->wanted.items->brokers.count;
-}
-
 static bool is_first_for_writer(const struct file_item *item, const struct file_change *change)
 {
     for (const struct file_change *c = item->changes.items; c < change; c++) {
@@ -353,7 +339,7 @@ static bool is_first_for_writer(const struct file_item *item, const struct file_
 
 static void add_change(struct builder *b, const struct file_item *item, const struct file_change *c)
 {
-    b->next = (struct file_request){.item = item, .is_scoped = is_scoped(item, c->holder)};
+    b->next = (struct file_request){.item = item, .is_scoped = file_is_scoped(item, c->holder)};
     b->next.to = b->next.is_scoped ? c->holder->writer : c->holder;
     if (b->next.is_scoped && !is_first_for_writer(item, c)) return;
     if (!c->after) {
@@ -361,7 +347,7 @@ static void add_change(struct builder *b, const struct file_item *item, const st
         return;
     }
     switch (item->kind) {
-    case DECL_SETTING: put_setting(b, c->after); break;
+    case DECL_SETTING: put_setting(b, c); break;
     case DECL_TOPIC: put_topic(b, c); break;
     case DECL_GROUP: put_group(b, c); break;
     case DECL_MODE: put_mode(b, c); break;

@@ -98,7 +98,7 @@ static void continue_trials(struct job *j)
         err_t e =
             err_new(r->code, "broker %.*s: %.*s", SLICE_ARG(r->broker.name), SLICE_ARG(r->text));
         if (!r->silent && r->heard.code != RESPONSE_SERVICE_NOT_AVAILABLE)
-            e = decl_file_blame(&plan->file, batch->first->item->wanted.items, e);
+            e = decl_file_blame(batch->first->item->wanted.items, e);
         job_fail(j, e);
         return;
     }

@@ -2,6 +2,7 @@
 #include "admin/definitions_file/file.h"
 
 #include "base/config/config_rules.h"
+#include "base/config/config_spelling.h"
 #include "base/config/properties_file.h"
 #include "base/config/secret_keys.h"
 
@@ -39,7 +40,7 @@ err_t decl_check_setting(const struct decl_set *known, struct pair setting, stru
     struct buf line = BUF_EMPTY;
     struct config trial;
     if (!decl_find(known, DECL_SETTING, setting.key)) return refuse_key(setting.key);
-    properties_file_put(&line, setting.key, setting.value);
+    properties_file_put(&line, setting.key, config_plain_value(setting.key, setting.value, arena));
     config_init(&trial, CONFIG_BROKER);
     err_t e = config_restore(&trial, buf_slice(&line), CONFIG_BROKER);
     if (!e) *out = decl_quote(slice_text(map_get(&trial.changed, setting.key)), arena);

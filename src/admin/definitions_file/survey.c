@@ -10,13 +10,16 @@ static void read_tables(struct job *j)
     struct file_plan *plan = j->state;
     struct replies failed = {{NULL, 0}};
     bool has_master = false;
+    size_t read_count = 0;
     inventory_read_tables(j, &plan->inventory);
     INVENTORY_EACH(&plan->inventory, h) {
+        read_count += h->asked && !h->failure && !h->member.id;
         if (h->writer != h) continue;
         has_master |= !h->failure && !h->member.id;
         if (h->failure && !job_good(j, h->failure))
             *DECL_APPEND(plan->arena, failed.list) = h->failure;
     }
+    plan->has_unread_brokers = read_count < rollout_group_names(j).count;
     if (has_master)
         plan->next(j);
     else

@@ -12,7 +12,8 @@
 /* Reads a field from a mapping, or takes its fallback. */
 err_t decl_read_field(struct decl_file *file, const struct decl_field *field,
                       const struct yaml_tree *map, struct slice *out) MUST_CHECK;
-/* Refuses a node that is not a mapping, or has a key that `known`, which ends with NULL, lacks. */
+/* Refuses a node that is not a mapping, or has a key that `known`, which ends with NULL, lacks.
+ * Keys that start with "x-" are free for anchors and notes. */
 err_t decl_check_mapping(const struct decl_file *file, const struct yaml_tree *node,
                          const char *const *known) MUST_CHECK;
 /* Counts text against DECL_FILE_MAX_TEXT_BYTES. */

@@ -156,6 +156,13 @@ static const struct pair *find_pair(const struct attributes *all, struct slice k
     return NULL;
 }
 
+struct slice decl_attribute(const struct decl *decl, struct slice key, struct arena *arena)
+{
+    struct attributes all = decl_attributes(decl, arena);
+    const struct pair *pair = find_pair(&all, key);
+    return pair ? pair->value : (struct slice){0};
+}
+
 static void add_edit(struct attributes *edits, char sign, struct pair pair, struct arena *arena)
 {
     struct buf key = BUF_EMPTY;
@@ -179,6 +186,19 @@ struct attributes decl_attribute_edits(const struct decl *before, const struct d
         if (!find_pair(&wanted, key)) add_edit(&edits, '-', (struct pair){key, SLICE("")}, arena);
     }
     return edits;
+}
+
+struct slice decl_write_edits(struct attributes edits, const char *prefix, struct arena *arena)
+{
+    struct buf text = BUF_EMPTY;
+    for (size_t i = 0; i < edits.pairs.count; i++) {
+        struct pair edit = edits.pairs.items[i];
+        struct slice key = slice_skip(edit.key, 1);
+        if (!text_skip_nocase(&key, prefix)) continue;
+        buf_printf(&text, "%s%c%.*s%s%.*s", text.n ? "," : "", edit.key.p[0], SLICE_ARG(key),
+                   edit.value.n ? "=" : "", SLICE_ARG(edit.value));
+    }
+    return decl_take(&text, arena);
 }
 
 err_t decl_check_attributes(const struct decl *before, const struct decl *after,
@@ -241,7 +261,6 @@ static struct slice encode_entry(struct acl_entry_info entry, struct slice polic
 struct slice decl_encode_acl(const struct acl_info *acl, struct arena *arena)
 {
     struct decl_names entries = {0};
-    struct buf json = BUF_EMPTY;
     for (size_t p = 0; p < acl->policies.count; p++) {
         const struct acl_policy_info *policy = &acl->policies.items[p];
         for (size_t i = 0; i < policy->entries.count; i++) {
@@ -249,6 +268,12 @@ struct slice decl_encode_acl(const struct acl_info *acl, struct arena *arena)
                 encode_entry(policy->entries.items[i], policy->policy_type, arena);
         }
     }
+    return decl_join_acl(entries, arena);
+}
+
+struct slice decl_join_acl(struct decl_names entries, struct arena *arena)
+{
+    struct buf json = BUF_EMPTY;
     if (!entries.count) return (struct slice){0};
     decl_names_sort(&entries);
     buf_printf(&json, "[%s]", decl_names_join(entries, arena).p);

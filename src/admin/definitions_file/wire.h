@@ -24,9 +24,13 @@ void decl_write_bean(const struct decl *decl, const struct bean *bean, struct ar
 void decl_set_attributes(struct decl *decl, struct pair *pairs, size_t count, struct arena *arena);
 /* Returns all attributes of a topic or group; none for NULL. */
 struct attributes decl_attributes(const struct decl *decl, struct arena *arena);
+/* Returns the value of one of them, with p NULL if it is not set. */
+struct slice decl_attribute(const struct decl *decl, struct slice key, struct arena *arena);
 /* Returns the edits, "+key" and "-key", that lead to `after`. `before` may be NULL. */
 struct attributes decl_attribute_edits(const struct decl *before, const struct decl *after,
                                        struct arena *arena);
+/* Returns "+key=value,-key" for the edits whose keys have this prefix, which is removed. */
+struct slice decl_write_edits(struct attributes edits, const char *prefix, struct arena *arena);
 /* Checks those edits as a broker does. Errors: REFUSED. */
 err_t decl_check_attributes(const struct decl *before, const struct decl *after,
                             struct arena *arena) MUST_CHECK;
@@ -41,6 +45,8 @@ void decl_name_mode(struct decl *mode, struct arena *arena);
 
 /* Returns the value of a user's field `acl`, with p NULL if there is no entry. */
 struct slice decl_encode_acl(const struct acl_info *acl, struct arena *arena);
+/* Returns that value for the JSON of these entries, which it sorts. */
+struct slice decl_join_acl(struct decl_names entries, struct arena *arena);
 /* Returns the JSON of each entry of a user's ACL; none for NULL. */
 struct decl_names decl_acl_entries(const struct decl *user, struct arena *arena);
 /* Returns a user's ACL. */

@@ -1,0 +1,129 @@
+/* losses.c: describes a plan to the check of admin/loss. */
+#include "admin/definitions_file/plan.h"
+#include "admin/definitions_file/wire.h"
+
+#include "admin/loss/loss.h"
+#include "auth/lost_rights.h"
+#include "meta/group_losses.h"
+
+struct item_losses {
+    struct job *job;
+    const struct file_item *item;
+    struct decl_names reported; /* Brokers with the same change share a text. */
+};
+
+static void report_once(struct item_losses *l, const char *kind, struct slice what)
+{
+    if (decl_names_have(l->reported, what)) return;
+    *DECL_APPEND(job_arena(l->job), l->reported) = what;
+    loss_add(l->job, kind, l->item->name,
+             job_text(l->job, "%s %.*s loses %.*s", decl_schemas[l->item->kind].noun,
+                      SLICE_ARG(l->item->name), SLICE_ARG(what)));
+}
+
+static const struct account *make_account(const struct decl *user, struct arena *arena)
+{
+    if (!user) return NULL;
+    struct account *account = arena_take(arena, sizeof *account);
+    decl_write_bean(user, &user_info_bean, arena, &account->user);
+    account->user.username = user->name;
+    account->super = decl_has_word(user, "userType", "Super");
+    account->disabled = decl_has_word(user, "userStatus", "disable");
+    account->acl = arena_take(arena, sizeof *account->acl);
+    *account->acl = decl_acl(user, arena);
+    return account;
+}
+
+static void compare_users(struct item_losses *l, const struct file_change *c)
+{
+    struct arena *arena = job_arena(l->job);
+    struct buf text = BUF_EMPTY;
+    if (rights_lost_by_account(make_account(c->before, arena), make_account(c->after, arena), &text))
+        report_once(l, "right", decl_take(&text, arena));
+    buf_done(&text);
+}
+
+static void compare_groups(struct item_losses *l, const struct file_change *c)
+{
+    struct group_config after;
+    decl_write_bean(c->after, &group_config_bean, job_arena(l->job), &after);
+    struct group_losses lost = group_losses_between(c->before->original, &after);
+    for (size_t i = 0; i < lost.count; i++) {
+        report_once(l, lost.items[i].kind, slice_text(lost.items[i].text));
+    }
+}
+
+static void compare_topics(struct item_losses *l, const struct file_change *c)
+{
+    if (decl_has_word(c->before, "type", "FIFO") && !decl_has_word(c->after, "type", "FIFO"))
+        report_once(l, "order", SLICE("its type FIFO"));
+    if (file_has_order(c->before) && !file_has_order(c->after))
+        report_once(l, "order", SLICE("its order flag"));
+}
+
+/* Returns the edits of the attributes whose keys have this prefix, without it. */
+static struct slice list_edits(const struct file_change *c, const char *prefix, struct arena *arena)
+{
+    struct attributes edits = decl_attribute_edits(c->before, c->after, arena);
+    return decl_write_edits(edits, prefix, arena);
+}
+
+static void count_messages(struct job *j, const struct file_change *c, struct slice broker_name)
+{
+    struct loss_change change = {.broker_name = broker_name};
+    struct slice name = c->before->name;
+    if (c->before->kind == DECL_SETTING) {
+        struct slice value = decl_text(c->after, "value", job_arena(j));
+        change.settings = job_text(j, "%.*s=%.*s\n", SLICE_ARG(name), SLICE_ARG(value));
+    } else if (c->before->kind == DECL_GROUP && !c->after) {
+        change.deleted_group = name;
+    } else if (c->before->kind == DECL_GROUP) {
+        change.topic = job_text(j, "%%DLQ%%%.*s", SLICE_ARG(name));
+        change.attributes = list_edits(c, DEAD_LETTER_PREFIX, job_arena(j));
+    } else if (c->after) {
+        const struct topic_config *before = c->before->original;
+        change.topic = name;
+        change.attributes = list_edits(c, "", job_arena(j));
+        slice_to_i32(*decl_value(c->after, "readQueueNums"), &change.read_queues);
+        change.sets_read_queues = change.read_queues < before->read_queues;
+    } else {
+        change.topic = name;
+        change.deletes_topic = true;
+    }
+    loss_add_change(j, change);
+}
+
+/* Such a change also reaches the groups that are down. */
+static bool reaches_all(const struct file_plan *plan, const struct file_item *item,
+                        const struct holder *holder)
+{
+    INVENTORY_EACH(&plan->inventory, h) {
+        if (h->writer && !h->member.id && h->writer != holder->writer) return false;
+    }
+    return file_is_scoped(item, holder);
+}
+
+static void add_item(struct job *j, const struct file_item *item)
+{
+    struct item_losses l = {j, item};
+    bool is_counted = item->kind > DECL_GROUP;
+    for (size_t i = 0; i < item->changes.count; i++) {
+        const struct file_change *c = &item->changes.items[i];
+        if (c->why_skipped || !c->before) continue;
+        if (item->kind == DECL_USER) compare_users(&l, c);
+        if (item->kind == DECL_GROUP && c->after) compare_groups(&l, c);
+        if (item->kind == DECL_TOPIC && c->after) compare_topics(&l, c);
+        if (is_counted) continue;
+        is_counted = reaches_all(j->state, item, c->holder);
+        count_messages(j, c, is_counted ? (struct slice){0} : c->holder->member.broker.name);
+    }
+}
+
+void file_count_losses(struct job *j, job_phase *next)
+{
+    const struct file_plan *plan = j->state;
+    for (size_t i = 0; i < plan->items.count; i++) {
+        add_item(j, &plan->items.items[i]);
+    }
+    loss_count(j, next);
+}
