@@ -1,8 +1,36 @@
 {{- /* Refuses values that contradict each other. values.schema.json checks each by itself. Helm
 renders the files in reverse order of their names, so this one comes first. */}}
 {{- $values := .Values }}
-{{- if not $values.auth }}{{ fail "--reuse-values drops the defaults of a newer chart: use --reset-then-reuse-values, or your values file" }}{{ end }}
-{{- /* A key without a value, such as `settings:` above a comment, removes the default. */}}
+{{- if not (or $values.auth $values.console $values.definitions) }}{{ fail "auth, console and definitions have no value. --reuse-values drops the defaults of a newer chart: use --reset-then-reuse-values, or your values file" }}{{ end }}
+{{- /* A key without a value, such as `settings:` above a comment, removes the default, which a
+template cannot read. Where a default could shrink or rename a running release, the key is refused. */}}
+{{- range $path := list
+  "clusterDomain" "broker" "broker.name" "broker.groups" "broker.replicas" "broker.storage"
+  "namesrv" "namesrv.replicas" "namesrv.storage" "proxy" "proxy.service" "console" "console.service" "etcd"
+  (($values.etcd).endpoints | empty | ternary "etcd.image" "etcd") (($values.etcd).endpoints | empty | ternary "etcd.storage" "etcd")
+}}
+{{- $value := $values }}
+{{- range splitList "." $path }}{{ $value = index $value . }}{{ end }}
+{{- if kindIs "invalid" $value }}{{ fail (printf "%s has no value: give it one, or remove the key to get its default" $path) }}{{ end }}
+{{- end }}
+{{- range list "auth" "tls" "definitions" "bucket" "rollout" "monitoring" }}{{ $_ := set $values . (index $values . | default dict) }}{{ end }}
+{{- /* These repeat values.yaml, and a test compares them. */}}
+{{- $service := dict "type" "ClusterIP" "externalTrafficPolicy" "Local" }}
+{{- range $row := list
+  (list $values (dict "spreadOverNodes" true))
+  (list $values.auth (dict "enabled" false "reportOnly" false))
+  (list $values.tls (dict "enabled" false "mode" "required"))
+  (list $values.definitions (dict "timeoutSeconds" 600))
+  (list $values.bucket (dict "name" ""))
+  (list $values.proxy.service $service)
+  (list $values.console.service $service)
+  (list $values.etcd (dict "initialClusterState" "new"))
+  (list $values.rollout (dict "acceptPause" false "dnsCacheSeconds" 35 "drainSeconds" 240 "routePollSeconds" 35 "timeoutSeconds" 3600 "pollSeconds" 2 "resources" dict))
+}}
+{{- range $key, $default := last $row }}
+{{- if kindIs "invalid" (index (first $row) $key) }}{{ $_ := set (first $row) $key $default }}{{ end }}
+{{- end }}
+{{- end }}
 {{- range list $values $values.broker }}{{ $_ := set . "settings" (.settings | default dict) }}{{ end }}
 {{- range list $values.proxy.service $values.console.service }}{{ $_ := set . "nodePorts" (.nodePorts | default dict) }}{{ end }}
 {{- $_ := set $values.tls "extraNames" ($values.tls.extraNames | default list) }}

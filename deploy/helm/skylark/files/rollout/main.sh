@@ -13,6 +13,7 @@ source replace.sh
 
 trap 'exit 143' TERM
 hash curl jq skylark || fail "this image lacks a program: set rollout.image to a full image of 0.3.0 or later"
+[[ $WANTED_GROUPS ]] || fail "no broker group is wanted, which would remove them all: set broker.groups"
 # Before the upgrade that turns users on, their Secret does not exist.
 [[ ${SKYLARK_SECRET_KEY-} ]] || unset SKYLARK_ACCESS_KEY
 
