@@ -1,5 +1,7 @@
-/* The reader of a definitions file. What it accepts is written, and must read back the same. */
+/* The reader of a definitions file. What it accepts is written, and must read back the same.
+ * The input is also tried as a record of applied files. */
 #include "admin/definitions_file/file.h"
+#include "admin/definitions_file/history.h"
 #include "base/log.h"
 #include "fuzz/fuzz.h"
 
@@ -24,10 +26,34 @@ static bool rewrite(struct slice text, struct buf *out)
     return out->n;
 }
 
+static void use_record(struct slice bytes)
+{
+    struct applied_files record;
+    err_t e = applied_files_decode(bytes, &record);
+    if (e) {
+        err_free(e);
+        return;
+    }
+    struct arena arena = {.limit = SIZE_MAX};
+    struct decl_set set = {0};
+    struct buf written = BUF_EMPTY;
+    decl_add(&set, DECL_TOPIC, SLICE("T"), &arena);
+    struct history history = history_of_file(&set, SLICE("helm"), &arena);
+    history_set_record(&history, record);
+    history_complete(&history, &arena);
+    applied_files_encode(&history.record, &written);
+    FUZZ_EXPECT(!applied_files_decode(buf_slice(&written), &record));
+    history_set_record(&history, record);
+    FUZZ_EXPECT(history.is_unchanged);
+    buf_done(&written);
+    arena_done(&arena);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     struct buf first = BUF_EMPTY, second = BUF_EMPTY;
     log_set_level(LOG_ERROR);
+    use_record(slice_of(p, n));
     if (rewrite(slice_of(p, n), &first) && first.n <= ROUND_TRIP_MAX_BYTES) {
         FUZZ_EXPECT(rewrite(buf_slice(&first), &second));
         FUZZ_EXPECT(slice_eq(buf_slice(&first), buf_slice(&second)));

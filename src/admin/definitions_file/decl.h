@@ -8,6 +8,7 @@
 
 #include "base/units.h"
 #include "codec/body/bean.h"
+#include "codec/retention_rule.h"
 
 /* In the order of creation. The last three are in the order of enum bridge_kind. */
 enum decl_kind {
@@ -51,9 +52,6 @@ enum decl_type {
 
 /* Stands for the value that the cluster has: a file keeps it, or a broker does not show it. */
 #define DECL_KEPT "keep"
-
-/* Starts the attributes of a group that apply to its dead letters. */
-#define DEAD_LETTER_PREFIX "dlq."
 
 struct decl_field {
     const char *name;

@@ -1,7 +1,9 @@
 #include "admin/definitions_file/file.h"
+#include "admin/definitions_file/history.h"
 #include "admin/yaml_tree.h"
 #include "base/text.h"
 #include "kit/test.h"
+#include "os/file.h"
 
 static char long_secret[DECL_SECRET_MAX_BYTES + 2];
 
@@ -189,4 +191,50 @@ TEST(definitions_file, size_and_keys_are_limited)
     buf_put_u8(&text, '#');
     expect_with(NULL, buf_slice(&text), "f: larger than 8 MiB");
     buf_done(&text);
+}
+
+static struct history hash_text(const char *text, struct arena *arena)
+{
+    struct decl_file file = {"f", NULL, arena};
+    EXPECT_OK(decl_file_parse(&file, slice_text(text)));
+    struct history history = history_of_file(&file.set, SLICE("helm"), arena);
+    history_set_record(&history, (struct applied_files){0});
+    return history;
+}
+
+/* With other hashes, an upgrade would take every value of a file for changed. */
+TEST(definitions_file, the_record_has_its_stored_format)
+{
+    struct arena arena = {.limit = SIZE_MAX};
+    struct buf stored = BUF_EMPTY, written = BUF_EMPTY;
+    struct applied_files record = {0};
+    struct history history = hash_text("topics: [{name: T, perm: R, type: fifo, attributes: {reserve.time: 30d}}]", &arena);
+    history_complete(&history, &arena);
+    applied_files_encode(&history.record, &written);
+    EXPECT_OK(fs_read_file(fs_real(), FIXTURES "/definitions/appliedFiles", 1024, &stored));
+    EXPECT(slice_eq(buf_slice(&written), buf_slice(&stored)));
+    EXPECT_OK(applied_files_decode(buf_slice(&stored), &record));
+    history_set_record(&history, record);
+    EXPECT(history.is_unchanged);
+    buf_done(&stored);
+    buf_done(&written);
+    arena_done(&arena);
+}
+
+TEST(definitions_file, a_full_record_keeps_the_latest_file)
+{
+    struct arena arena = {.limit = SIZE_MAX};
+    struct applied_source *sources = arena_take(&arena, APPLIED_SOURCES_MAX * sizeof *sources);
+    struct applied_part *parts = arena_take(&arena, APPLIED_PARTS_MAX * sizeof *parts);
+    for (uint32_t i = 0; i < APPLIED_PARTS_MAX; i++) {
+        put_be32(parts[i].item.bytes, i);
+    }
+    struct history history = hash_text("topics: [{name: T}]", &arena);
+    history_set_record(&history, (struct applied_files){1, sources, APPLIED_SOURCES_MAX, parts, APPLIED_PARTS_MAX});
+    history_complete(&history, &arena);
+    history_set_record(&history, history.record);
+    EXPECT(history.is_unchanged && history_has_item(&history, &(struct decl){DECL_TOPIC, SLICE("T")}));
+    EXPECT(history.record.source_count == APPLIED_SOURCES_MAX);
+    EXPECT(history.record.part_count == APPLIED_PARTS_MAX);
+    arena_done(&arena);
 }

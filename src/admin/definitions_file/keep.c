@@ -61,6 +61,20 @@ static bool shortens_unseen(const void *ctx, const struct decl_field *field, str
     return is_shorter && !history_had_value(c->history, wanted, present);
 }
 
+/* `group create` and mqadmin turn both flags off by default, while brokers and files turn them on. */
+static bool is_default_of_command(const void *ctx, const struct decl_field *field, struct slice key)
+{
+    static const char *const flags[] = {"consumeFromMinEnable", "consumeBroadcastEnable"};
+    const struct comparison *c = ctx;
+    (void)key;
+    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
+        const struct slice *value = decl_value(c->base, flags[i]);
+        bool is_stated = !(c->change->after->defaults & 1U << (value - c->base->values));
+        if (is_stated || !slice_eq(*value, SLICE("false"))) return false;
+    }
+    return !strcmp(field->name, flags[0]) || !strcmp(field->name, flags[1]);
+}
+
 /* `why` is NULL if the plan need not mention what stays. */
 static void keep_parts(const struct comparison *c, decl_keeps_fn *keeps, const char *why)
 {
@@ -90,6 +104,8 @@ void file_keep_values(const struct file_plan *plan, struct file_item *item,
                                      : "not applied, because the file has not changed here");
     if (!plan->prunes)
         keep_parts(&c, shortens_by_omission, "an omitted retention stays without --prune");
+    if (!plan->prunes && item->kind == DECL_GROUP)
+        keep_parts(&c, is_default_of_command, "the defaults of 'group create' stay without --prune");
     if (plan->source.p)
         keep_parts(&c, shortens_unseen, "not applied, because an operator set a longer retention");
 }

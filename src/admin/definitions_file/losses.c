@@ -85,6 +85,7 @@ static void count_messages(struct job *j, const struct file_change *c, struct sl
         change.topic = name;
         change.attributes = list_edits(c, "", job_arena(j));
         slice_to_i32(*decl_value(c->after, "readQueueNums"), &change.read_queues);
+        slice_to_i32(*decl_value(c->after, "writeQueueNums"), &change.write_queues);
         change.sets_read_queues = change.read_queues < before->read_queues;
     } else {
         change.topic = name;

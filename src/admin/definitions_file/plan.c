@@ -103,6 +103,16 @@ bool file_has_effect(const struct file_change *c)
            !decl_fields_eq(c->before, c->after, false);
 }
 
+/* An entry that has not changed is not applied, so it need not fit the cluster any more. */
+static bool is_dormant(const struct file_plan *plan, const struct decl *wanted)
+{
+    if (!plan->source.p) return false;
+    INVENTORY_EACH(&plan->inventory, h) {
+        if (holder_lists(h, wanted->kind) && history_item_changed(&h->writer->history, wanted)) return false;
+    }
+    return true;
+}
+
 static err_t plan_broker(const struct file_plan *plan, struct file_item *item,
                          const struct holder *h)
 {
@@ -114,7 +124,8 @@ static err_t plan_broker(const struct file_plan *plan, struct file_item *item,
         change.after = skip_hidden(plan, change.before, change.after);
     if (change.after) file_keep_values(plan, item, &change);
     /* All copies of a bridge are written together, so that owner and secrets stay in step. */
-    if (item->kind < DECL_MIRROR && !file_has_effect(&change)) return NULL;
+    bool writes_all = item->kind >= DECL_MIRROR && !is_dormant(plan, item->wanted.items);
+    if (!writes_all && !file_has_effect(&change)) return NULL;
     if (!change.why_skipped) change.why_skipped = file_why_skipped(plan, item, &change);
     *DECL_APPEND(plan->arena, item->changes) = change;
     if (!change.after || change.why_skipped) return NULL;
@@ -132,16 +143,6 @@ static void keep_order_flag(const struct file_plan *plan, const struct file_item
     for (size_t i = 0; i < item->wanted.count; i++) {
         *decl_value(&item->wanted.items[i], "order") = slice_text(file_has_order(future) ? "true" : "false");
     }
-}
-
-/* An entry that has not changed is not applied, so it need not fit the cluster any more. */
-static bool is_dormant(const struct file_plan *plan, const struct decl *wanted)
-{
-    if (!plan->source.p) return false;
-    INVENTORY_EACH(&plan->inventory, h) {
-        if (holder_lists(h, wanted->kind) && history_item_changed(&h->writer->history, wanted)) return false;
-    }
-    return true;
 }
 
 static err_t plan_item(struct file_plan *plan, enum decl_kind kind, struct slice name)
