@@ -355,6 +355,30 @@ TEST(moves, a_retry_keeps_its_count_and_only_pending_dead_letters_move)
     managed_free(m);
 }
 
+static void expect_dead_letter_rule(struct managed *m, int group, const char *text)
+{
+    managed_do(m, group, REQUEST_GET_TOPIC_CONFIG, "topic=%DLQ%G", NULL);
+    EXPECT(text ? strstr(m->body, text) != NULL : !strstr(m->body, "reserve."));
+}
+
+TEST(moves, dead_letters_keep_their_retention_on_a_new_group)
+{
+    struct managed *m = start(1, 1, usual);
+    fail_message(m, "dead", -1);
+    managed_do(m, A, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, FOR_CLUSTER,
+               "{\"groupName\":\"G\",\"attributes\":{\"+dlq.reserve.time\":\"14d\"}}");
+    expect_dead_letter_rule(m, A, "\"reserve.time\":\"336\"");
+    managed_start(m, B);
+    kinds_put_topic(m, A, "T", QUEUES, FOR_CLUSTER);
+    retire(m, A);
+    EXPECT_EQ(flow_pull(managed_flow(m, B), "%DLQ%G", 0, 0, "*").count, 1);
+    expect_dead_letter_rule(m, B, "\"reserve.time\":\"336\"");
+    managed_do(m, B, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, FOR_CLUSTER,
+               "{\"groupName\":\"G\",\"attributes\":{\"-dlq.reserve.time\":\"\"}}");
+    expect_dead_letter_rule(m, B, NULL);
+    managed_free(m);
+}
+
 TEST(moves, a_dead_letter_is_replayed_to_a_group_that_has_not_pulled_on_the_target_yet)
 {
     struct managed *m = start(2, 1, usual);
