@@ -36,10 +36,12 @@ static err_t on_reason(void *ctx, struct sweep *s, const struct master *m, struc
     return NULL;
 }
 
-/* When the last copy was stored; -1: the broker knows none. */
+/* When the last copy was stored; 0: the broker has only dropped a duplicate; -1: it knows nothing. */
 static int64_t newest_copy_ms(const struct admin_reason *r)
 {
     int64_t newest = -1;
+    for (size_t i = 0; i < r->why.facts.count; i++)
+        if (slice_eq(r->why.facts.items[i].key, SLICE("duplicateOf"))) newest = 0;
     for (size_t i = 0; i < r->why.copies.count; i++)
         if (r->why.copies.items[i].store_ms > newest) newest = r->why.copies.items[i].store_ms;
     return newest;

@@ -67,12 +67,14 @@ room(broker
     classes/retries.c
     classes/subscribers.c
     classes/table.c
+    dedup/drops.c
     dedup/feature.c
     dedup/first_copy.c
     dedup/index.c
     dedup/key.c
     dedup/progress.c
     dedup/receipt.c
+    dedup/reuse.c
     dedup/scan.c
     dedup/sends.c
     dedup/table.c
@@ -130,6 +132,7 @@ room(broker
     hold/hold.c
     intake/dead_letter.c
     intake/dead_letter_marks.c
+    intake/dedup_mark.c
     intake/delay.c
     intake/due.c
     intake/half.c
@@ -360,6 +363,7 @@ room(broker
     why/answer.c
     why/cause.c
     why/diagnosis.c
+    why/duplicates.c
     why/findings.c
     why/group.c
     why/inquiry.c

@@ -6,6 +6,8 @@
 #define ATTRIBUTE_DEDUP_WINDOW "dedup.window"
 /* A message property: messages of a topic with the same value are the same message. */
 #define PROPERTY_DEDUP_ID "DEDUP_ID"
+/* The broker adds this property beside each DEDUP_ID (broker/intake/dedup_mark.h). */
+#define PROPERTY_DEDUP_MARK "SKYLARK_DEDUP_MARK"
 
 enum { DEDUP_WINDOW_MAX_S = 3600 };
 

@@ -231,7 +231,8 @@ room_test(layout_flow_test
 
 # Deduplication. A killed process leaks what its workers were busy with.
 room_test(dedup_flow_test
-  SOURCES sending/dedup_flow.c sending/dedup_kit.c definitions/kinds_kit.c drain/drain_kit.c
+  SOURCES sending/dedup_flow.c sending/dedup_reuse_flow.c sending/dedup_kit.c
+    definitions/kinds_kit.c drain/drain_kit.c
     layout/layout_kit.c replication/failover_kit.c replication/pair_kit.c
   USES managed_kit)
 room_test(dedup_model

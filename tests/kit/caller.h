@@ -22,6 +22,8 @@ struct caller *caller_open(struct sim *s, struct loop *l, const char *host, uint
 void caller_close(struct caller *c);
 /* Form of the requests that follow; JSON at first. */
 void caller_use(struct caller *c, enum frame_form form);
+/* Makes caller_request() and caller_call() state the language JAVA. */
+void caller_act_as_java(struct caller *c);
 
 /* Any bytes. */
 void caller_send(struct caller *c, struct slice bytes);

@@ -77,6 +77,9 @@ static void on_sent(struct job *j)
     row_text(t, h && h->first_keys.n ? job_copy(j, h->first_keys) : ((const struct single_send *)j->state)->key);
     if (h) row_number(t, h->queue_offset);
     else row_none(t);
+    if (h && h->duplicates.n && !slice_eq(h->duplicates, SLICE("0")))
+        outcome_text(&j->outcome, SLICE("duplicate"),
+                     SLICE("deduplication dropped this send; msgId is the stored message with the same DEDUP_ID"));
     job_end(j);
 }
 
@@ -236,7 +239,7 @@ static bool is_of_delivery(struct slice name)
         "ORIGIN_MESSAGE_ID", "TIMER_DELAY_MS", "TIMER_DELAY_SEC", "TIMER_DELIVER_MS", "TIMER_OUT_MS", "INNER_NUM", "INNER_BASE", "__CRC32#",
         "ORIGIN_GROUP", "DLQ_REASON", "TIMER_ENQUEUE_MS", "TIMER_DEQUEUE_MS", "TIMER_ROLL_TIMES",
         "SKYLARK_RULE_HOPS", "SKYLARK_RULE_TOPICS", "SKYLARK_RULE_FANOUT", "SKYLARK_DLQ_POPPED",
-        "SKYLARK_DLQ_GROUPS", "SKYLARK_MQTT_FORWARDED", "__SUBSCRIPTION_CLASS", PROPERTY_DEDUP_ID};
+        "SKYLARK_DLQ_GROUPS", "SKYLARK_MQTT_FORWARDED", "__SUBSCRIPTION_CLASS", PROPERTY_DEDUP_ID, PROPERTY_DEDUP_MARK};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (slice_eq(name, slice_text(names[i]))) return true;
     return false;
@@ -326,7 +329,7 @@ const struct command message_send_commands[] = {
      .help = "Send one message to a topic.\n\n"
              "Example:\n"
              "  skylark admin message send Orders 'hello' --tags paid --key 4711\n",
-     .result = SHAPE_SENT},
+     .result = SHAPE_SENT " duplicate?"},
     {.name = "message resend", .params = resend_params, .start = resend,
      .summary = "Resend a copy of a message to its topic; every group receives it.",
      .help = "Find a message by its msgId or offsetId and send a copy to its topic as a new\n"

@@ -84,12 +84,16 @@ static struct topic_bytes report_status(struct job *j)
     struct topic_bytes size = {0};
     struct table *t = OUTCOME_TABLE(&j->outcome, "queues", status_columns);
     double tps = 0;
+    int64_t duplicates = 0;
+    bool deduplicates = false;
     for (size_t i = 0; i < j->replies.list.count; i++) {
         struct topic_stats stats;
         bool is_read = job_read(j, j->replies.list.items[i], &topic_stats_bean, &stats);
         size.local = total_of_numbers(size.local, is_read && stats.size ? stats.size->local : -1);
         size.tier = total_of_numbers(size.tier, is_read && stats.size ? stats.size->tier : -1);
+        duplicates = total_of_numbers(duplicates, is_read && stats.dedup ? stats.dedup->duplicates : -1);
         if (!is_read) continue;
+        if (stats.dedup) deduplicates = true;
         tps += stats.put_tps;
         for (size_t k = 0; k < stats.queues.count; k++) {
             const struct topic_offsets *q = &stats.queues.items[k];
@@ -102,6 +106,7 @@ static struct topic_bytes report_status(struct job *j)
     }
     table_sort(t, 2);
     outcome_rate(&j->outcome, "topicPutTps", tps);
+    if (deduplicates) outcome_known_number(&j->outcome, "duplicates", duplicates);
     return size;
 }
 
@@ -262,7 +267,7 @@ static const struct param allocate_params[] = {
 const struct command topic_view_commands[] = {
     {.name = "topic describe", .params = describe_params, .start = describe_topic,
      .summary = "Show a topic's configuration, brokers, offsets, size and consumer groups.",
-     .result = "topic! type perm order:bool topicPutTps:number bytes:int tierBytes:int consumerGroups:texts " SHAPE_ROUTE
+     .result = "topic! type perm order:bool topicPutTps:number bytes:int tierBytes:int duplicates:int? consumerGroups:texts " SHAPE_ROUTE
                " " SHAPE_QUEUES " orderTopicConf?",
      .routes = API_ROUTES({"GET", "/topics/{topic}", "getTopic", API_PARAMS(API_TOPIC)})},
     {.name = "topicRoute", .params = route_params, .start = topic_route,

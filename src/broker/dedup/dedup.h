@@ -9,6 +9,15 @@
 
 struct dedup_receipt;
 struct dedup_topic;
+struct half_facts;
+
+/* One request of a producer. */
+struct dedup_attempt {
+    struct addr client;
+    int32_t queue_id;
+    int64_t born_ms;    /* by the client's clock */
+    int64_t arrival_ms; /* wall */
+};
 
 /* One message of a send. */
 struct dedup_item {
@@ -16,6 +25,8 @@ struct dedup_item {
     struct dedup_content content;
     bool is_duplicate;
     bool is_settled;               /* A duplicate whose first copy cannot be recalled. */
+    bool is_new; /* It is stored, whatever the log holds. */
+    int64_t last_with_id; /* Its id's last queue offset in the record that is being read. */
     uint32_t read_bytes;           /* Of the record that was read for it. */
     const struct dedup_item *twin; /* The same message earlier in this batch, or NULL. */
     /* Where its first copy is. Of a new message this is known after dedup_note_stored(). */
@@ -31,7 +42,9 @@ struct dedup_send {
     struct slice topic_name;
     struct slice user, group; /* The sender of a half message, and its producer group. */
     enum store_wait wait;
-    bool is_half;
+    struct dedup_attempt attempt; /* Of a commit: that of its half message. */
+    bool may_reuse_ids; /* Its client may keep a message object's id from one send to the next. */
+    bool is_half, is_commit, is_oneway;
     bool is_one_record; /* The first copy of the first message lies in a record of a whole batch. */
     struct dedup_item *items, single;
     size_t count, duplicates;
@@ -58,7 +71,7 @@ void dedup_note_stored(struct broker *b, struct dedup_send *send, const struct m
 void dedup_send_done(struct dedup_send *send);
 
 /* Counts the duplicates, and returns what the end of the send needs: mostly nothing, so NULL. */
-struct dedup_receipt *dedup_receipt_new(struct dedup_send *send);
+struct dedup_receipt *dedup_receipt_new(struct broker *b, struct dedup_send *send);
 void dedup_receipt_free(struct dedup_receipt *receipt);
 /* Returns its memory; 0 for NULL. */
 size_t dedup_receipt_bytes(const struct dedup_receipt *receipt);
@@ -66,14 +79,15 @@ size_t dedup_receipt_bytes(const struct dedup_receipt *receipt);
 void dedup_complete_reply(const struct dedup_receipt *receipt, struct send_reply_header *reply);
 /* Adds the places of a batch with duplicates to its reply. */
 void dedup_put_places(const struct dedup_receipt *receipt, struct frame_writer *w);
+/* Call it before a send is answered. `reply_at_ms` is monotonic, and 0 unless the reply waits. */
+void dedup_note_reply(struct broker *b, const struct call *call, bool has_failed, int64_t reply_at_ms);
 /* Call it if the reply is no success. A producer then rolls its half message back. */
 void dedup_note_failure(struct broker *b, const struct dedup_receipt *receipt);
 
 enum dedup_commit { DEDUP_COMMIT_NEW, DEDUP_COMMIT_REPEATED, DEDUP_COMMIT_TAKEN };
 /* Looks for an earlier commit of the message that a half message holds. With TAKEN, the call waits
  * or has failed. */
-enum dedup_commit dedup_check_commit(struct broker *b, struct call *call, struct slice topic,
-                                     const struct message *half);
+enum dedup_commit dedup_check_commit(struct broker *b, struct call *call, const struct message *half, const struct half_facts *facts, bool is_from_check);
 /* Remembers a commit or a recall that the store has accepted. It ignores exempt records. */
 void dedup_note_record(struct broker *b, struct slice topic_name, const struct message *m,
                        const struct appended *appended);

@@ -1,6 +1,8 @@
 /* A leader's index: where it comes from, and how it follows the topics. */
 #include "broker/dedup/state.h"
 
+#include <stdlib.h>
+
 struct dedup_topic *dedup_find_topic(const struct broker *b, struct slice name)
 {
     const struct dedup *dedup = feature_dedup(b);
@@ -60,6 +62,9 @@ static void stop_dedup(struct broker *b)
     dedup_index_free(dedup->index);
     dedup->index = NULL;
     map_done(&dedup->lines);
+    map_done_with(&dedup->troubles, free);
+    free(dedup->drops);
+    dedup->drops = NULL;
     dedup_hasher_done(&dedup->hasher);
 }
 
@@ -68,5 +73,6 @@ const struct feature dedup_feature = {
     .state_bytes = sizeof(struct dedup),
     .open = open_dedup,
     .stop = stop_dedup,
+    .conn_closed = dedup_forget_connection,
     .topic_deleted = forget_topic,
 };

@@ -25,11 +25,16 @@ bool dedup_is_durable(struct broker *b, int64_t log_end, enum store_wait wait)
            (wait != STORE_WAIT_REPLICAS || log_end <= store_log_confirmed(b->store));
 }
 
+static bool has_id(const struct dedup_item *item, const struct dedup_key *key)
+{
+    return (item->key.hash | DEDUP_CONTENT_BITS) == (key->hash | DEDUP_CONTENT_BITS);
+}
+
 uint32_t *dedup_item_slot(const struct dedup_send *send, const struct dedup_key *key)
 {
     size_t slots = 2 * send->count, at = (dedup_key_hash(key, DEDUP_MESSAGE) >> 32) * slots >> 32;
     while (send->by_key[at]) {
-        if (send->items[send->by_key[at] - 1].key.hash == key->hash) break;
+        if (has_id(&send->items[send->by_key[at] - 1], key)) break;
         if (++at == slots) at = 0;
     }
     return &send->by_key[at];
@@ -84,24 +89,47 @@ static bool may_be_recalled(struct finder *f, const struct message *record)
            dedup_table_find(table, dedup_key_hash(&key, DEDUP_RECALL)) >= timer_order(record);
 }
 
-static bool read_candidate(struct finder *f, const struct dedup_item *item, enum dedup_kind kind,
+static bool read_candidate(struct finder *f, struct dedup_item *item, enum dedup_kind kind,
                            struct message *out)
 {
     const struct dedup_topic *topic = f->send->topic;
     int64_t log_offset = dedup_table_find(&topic->table, dedup_key_hash(&item->key, kind));
-    if (usually(log_offset == DEDUP_NO_OFFSET) || !read_record(f, log_offset, out)) return false;
+    if (usually(log_offset == DEDUP_NO_OFFSET) || dedup_is_known_as_reused(f->send, item)) return false;
+    if (!read_record(f, log_offset, out)) return false;
     int64_t start_ms = tasks_wall_ms(f->broker->tasks) - (int64_t)topic->window_s * 1000;
     return out->store_ms >= start_ms && !may_be_recalled(f, out);
 }
 
-/* Returns the item that is the same message as `m`, or NULL. */
-static struct dedup_item *match(struct finder *f, const struct message *m, enum dedup_kind kind)
+/* Returns the item that has the id of `m`, or NULL. */
+static struct dedup_item *find_item(struct finder *f, const struct message *m, enum dedup_kind kind)
 {
     struct dedup_key key = dedup_key_of(f->hasher, m);
     uint32_t number = f->send->by_key ? *dedup_item_slot(f->send, &key) : 1;
     if (key.kind != kind || !number) return NULL;
     struct dedup_item *item = &f->send->items[number - 1];
-    return dedup_is_same(f->hasher, dedup_content_of(m), item->content) ? item : NULL;
+    return has_id(item, &key) ? item : NULL;
+}
+
+static int32_t real_queue_id(const struct dedup_send *send, const struct message *m)
+{
+    int32_t id;
+    bool waits = !slice_eq(m->topic, send->topic_name) &&
+                 slice_to_i32(properties_get(m->properties, HALF_REAL_QUEUE), &id);
+    return waits ? id : m->queue_id;
+}
+
+/* Returns the item that is a retry of `m`, or NULL. Only an id's last message can have one. */
+static struct dedup_item *match(struct finder *f, const struct message *m, enum dedup_kind kind)
+{
+    const struct dedup_send *send = f->send;
+    struct dedup_item *item = find_item(f, m, kind);
+    if (!item || item->is_duplicate || item->is_new) return NULL;
+    if (dedup_table_find(&send->topic->table, dedup_key_hash(&item->key, kind)) != m->log_offset)
+        return NULL;
+    if ((m->sys_flag & SYS_FLAG_INNER_BATCH) && item->last_with_id != m->queue_offset) return NULL;
+    if (!dedup_is_same(f->hasher, dedup_content_of(m), item->content)) return NULL;
+    struct dedup_attempt stored = {m->born_host, real_queue_id(send, m), m->born_ms, m->store_ms};
+    return dedup_is_retry(f->broker, send, item, &stored) ? item : NULL;
 }
 
 static void mark_duplicate(struct finder *f, struct dedup_item *item, const struct message *first)
@@ -113,14 +141,21 @@ static void mark_duplicate(struct finder *f, struct dedup_item *item, const stru
     item->store_host = first->store_host;
     item->log_offset = first->log_offset;
     item->queue_offset = first->queue_offset;
-    if (item->is_settled ||
-        !slice_to_i32(properties_get(first->properties, HALF_REAL_QUEUE), &item->queue_id))
-        item->queue_id = first->queue_id;
+    item->queue_id = real_queue_id(send, first);
     dedup_keep_unique_key(send, item, unique_key);
     send->duplicates++;
     if (item != send->items) return;
     send->is_one_record = first->sys_flag & SYS_FLAG_INNER_BATCH;
     intake_recall_handle(f->broker, first, send->topic_name, unique_key, &send->recall_handle);
+}
+
+static void find_last_of_ids(struct finder *f, const struct message *batch)
+{
+    struct message m;
+    for (struct slice rest = batch->body; dedup_next_message(batch, &rest, &m);) {
+        struct dedup_item *item = find_item(f, &m, DEDUP_MESSAGE);
+        if (item) item->last_with_id = m.queue_offset;
+    }
 }
 
 /* One record of a whole batch settles all items that it holds. */
@@ -129,9 +164,10 @@ static void find_message(struct finder *f, struct dedup_item *wanted)
     struct message record, m;
     if (!read_candidate(f, wanted, DEDUP_MESSAGE, &record)) return;
     wanted->read_bytes = record.record_bytes;
+    if (record.sys_flag & SYS_FLAG_INNER_BATCH) find_last_of_ids(f, &record);
     for (struct slice rest = record.body; dedup_next_message(&record, &rest, &m);) {
         struct dedup_item *item = match(f, &m, DEDUP_MESSAGE);
-        if (item && !item->is_duplicate) mark_duplicate(f, item, &m);
+        if (item) mark_duplicate(f, item, &m);
     }
 }
 
@@ -184,13 +220,13 @@ struct dedup_search dedup_find_first_copies(struct broker *b, struct dedup_send 
         f.result.read_bytes = dedup_progress_apply(b, dedup_resumed_progress(dedup), send);
     for (size_t i = 0; i < send->count && f.result.state == SEARCH_DONE; i++) {
         struct dedup_item *item = &send->items[i];
-        if (item->key.kind == DEDUP_EXEMPT || item->is_duplicate) continue;
+        if (item->key.kind == DEDUP_EXEMPT || item->is_duplicate || item->is_new) continue;
         if (f.result.read_bytes > DEDUP_READ_BYTES_MAX) {
             f.result.state = SEARCH_TOO_LARGE;
         } else if (!send->is_half) {
             find_message(&f, item);
         } else {
-            find_committed(&f, item);
+            if (item->key.has_own_id) find_committed(&f, item);
             if (!item->is_duplicate && f.result.state == SEARCH_DONE) find_open(&f, item);
         }
     }

@@ -23,6 +23,7 @@ struct dedup_index {
     struct tasks *tasks;
     int32_t shards, delay_levels;
     struct map topics;
+    uint64_t topics_added;
     size_t bytes;
     struct timer sweep;
     size_t sweep_at;
@@ -207,6 +208,7 @@ void dedup_index_lead(struct dedup_index *index)
 static struct dedup_topic *add_topic(struct dedup_index *index, struct slice name)
 {
     struct dedup_topic *topic = memory_table_add(must_zero(sizeof *topic));
+    topic->number = ++index->topics_added;
     map_put(&index->topics, name, topic);
     index->has_new_topics = true;
     if (index->is_scanning || index->round.armed || dedup_index_is_loaded(index)) return topic;

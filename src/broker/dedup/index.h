@@ -10,10 +10,18 @@
 #include "broker/dedup/table.h"
 #include "broker/options.h"
 
+/* The last client that has sent one message id again and again. */
+struct dedup_repeater {
+    struct addr client;
+    int64_t at_ms; /* wall; 0 if there is none */
+};
+
 struct dedup_topic {
     struct dedup_table table;
     int32_t window_s;
     int64_t duplicates, evictions;
+    uint64_t number; /* No other topic of the index has had it, not even one of the same name. */
+    struct dedup_repeater stored_repeats, dropped_repeats;
     size_t counted_bytes;
 };
 

@@ -1,6 +1,8 @@
 #include "broker/dedup/key.h"
 
 #include "base/keyed_hash.h"
+#include "broker/dedup/table.h"
+#include "broker/intake/dedup_mark.h"
 #include "broker/intake/half.h"
 #include "codec/bytes/compress.h"
 #include "codec/dedup.h"
@@ -17,7 +19,10 @@ enum role {
     IGNORED, /* The broker or proxy sets it, or it changes from one attempt to the next. */
     UNIQUE_KEY,
     OWN_ID,
+    ID_MARK,
     COPY_MARK,
+    RECEIVED, /* A remoting client adds it to the messages that it receives. */
+    REGION,   /* The broker adds it to a record. */
     REAL_TOPIC,
     LEVEL,
     DELAY_TIME,
@@ -57,10 +62,11 @@ static const struct {
     ROLE("WAIT", IGNORED),
     ROLE("TAGS", CONTENT),
     ROLE("KEYS", CONTENT),
-    ROLE("MSG_REGION", IGNORED),
+    ROLE("MSG_REGION", REGION),
     ROLE("TRACE_ON", IGNORED),
     ROLE("CLUSTER", IGNORED),
     ROLE(PROPERTY_DEDUP_ID, OWN_ID),
+    ROLE(PROPERTY_DEDUP_MARK, ID_MARK),
     ROLE("PGROUP", IGNORED),
     ROLE("__BORNHOST", IGNORED),
     ROLE("BORN_TIMESTAMP", IGNORED),
@@ -90,6 +96,10 @@ static const struct {
     ROLE("_SYS_MSG_PRIORITY_", PRIORITY),
     ROLE("__LITE_TOPIC", LITE_TOPIC),
     ROLE("INNER_MULTI_DISPATCH", LIGHT_QUEUES),
+    ROLE("MIN_OFFSET", RECEIVED),
+    ROLE("MAX_OFFSET", RECEIVED),
+    ROLE("CONSUME_START_TIME", RECEIVED),
+    ROLE("1ST_POP_TIME", RECEIVED),
     ROLE("TIMER_DEQUEUE_MS", COPY_MARK),
     ROLE("RETRY_TOPIC", COPY_MARK),
     ROLE("SKYLARK_DLQ_RECEIVER", COPY_MARK),
@@ -119,14 +129,19 @@ static inline void take_property(void *ctx, struct slice name, struct slice valu
     *kept = (struct property){name, value, role};
 }
 
-static void read_properties(struct dedup_hasher *hasher, struct slice text, struct reading *out)
+static void read_properties(struct dedup_hasher *hasher, const struct dedup_content *m, struct reading *out)
 {
 #pragma GCC unroll 16 /* A block clear of this size is slow to start. */
     for (size_t i = 0; i < ROLES; i++)
         out->values[i] = SLICE("");
     out->content = &hasher->properties;
     buf_clear(out->content);
-    properties_each(text, take_property, out);
+    properties_each(m->properties, take_property, out);
+    struct slice *values = out->values;
+    if (values[ID_MARK].n && dedup_mark_is_copied(values[ID_MARK], values[OWN_ID], m->is_request))
+        values[OWN_ID] = SLICE("");
+    /* All consumers of a message have its message id, so that does not identify their sends. */
+    if (values[RECEIVED].n || (m->is_request && values[REGION].n)) values[UNIQUE_KEY] = SLICE("");
 }
 
 /* Hashes the hasher's text, and clears it. */
@@ -181,7 +196,6 @@ static void put_content(struct dedup_hasher *hasher, const struct dedup_content 
     bool is_half = marked.n == 4 && !strncasecmp((const char *)marked.p, "true", 4);
     int32_t level = 0;
     if (!values[LEVEL].n || !slice_to_i32(values[LEVEL], &level) || level < 0) level = 0;
-    put_value(text, UNIQUE_KEY, values[UNIQUE_KEY]);
     buf_put_be32(text, (uint32_t)m->flag);
     buf_put_be16(text, m->sys_flag & (SYS_FLAG_COMPRESSED | SYS_FLAG_COMPRESSION_MASK));
     buf_put_be16(text, (uint16_t)(level < hasher->delay_levels ? level : hasher->delay_levels));
@@ -193,14 +207,24 @@ static void put_content(struct dedup_hasher *hasher, const struct dedup_content 
     put_sorted_properties(hasher, level > 0);
 }
 
-/* Appends all that identifies a message but its body. Returns whether the body counts too. */
-static bool put_identity(struct dedup_hasher *hasher, struct dedup_content content,
-                         const struct slice values[ROLES])
+/* Returns whether the content counts too. It does for the DEDUP_ID of a consumed message, which may
+ * come from a broker that adds no mark. */
+static bool put_id(struct buf *text, const struct slice values[ROLES])
 {
-    put_value(&hasher->text, LITE_TOPIC, values[LITE_TOPIC]);
-    put_value(&hasher->text, OWN_ID, values[OWN_ID]);
-    if (!values[OWN_ID].n) put_content(hasher, &content, values);
-    return !values[OWN_ID].n;
+    put_value(text, LITE_TOPIC, values[LITE_TOPIC]);
+    put_value(text, values[RECEIVED].n ? RECEIVED : OWN_ID, values[OWN_ID]);
+    if (!values[OWN_ID].n) put_value(text, UNIQUE_KEY, values[UNIQUE_KEY]);
+    return !values[OWN_ID].n || values[RECEIVED].n;
+}
+
+/* Appends all that identifies a message but its body. Returns whether the body counts too. */
+static bool put_identity(struct dedup_hasher *hasher, const struct dedup_content *m)
+{
+    struct reading reading;
+    read_properties(hasher, m, &reading);
+    bool has_content = put_id(&hasher->text, reading.values);
+    if (has_content) put_content(hasher, m, reading.values);
+    return has_content;
 }
 
 /* A recall names a unique key, perhaps after its topic and a plus sign, in one timer slot. */
@@ -232,28 +256,42 @@ static enum dedup_kind kind_of(const struct message *m, const struct slice value
     return slice_eq(m->topic, GIVEN_UP_TOPIC) ? DEDUP_EXEMPT : DEDUP_MESSAGE;
 }
 
-HOT_PATH struct dedup_key dedup_key_of(struct dedup_hasher *hasher, const struct message *m)
+HOT_PATH static struct dedup_key key_of(struct dedup_hasher *hasher, const struct message *m, bool is_request)
 {
     struct reading reading;
     const struct slice *values = reading.values;
-    read_properties(hasher, m->properties, &reading);
+    struct dedup_content content = dedup_content_of(m);
+    content.is_request = is_request;
+    read_properties(hasher, &content, &reading);
     enum dedup_kind kind = kind_of(m, values);
     if (kind == DEDUP_EXEMPT) return (struct dedup_key){.kind = kind};
     if (kind == DEDUP_RECALL) return recall_key(hasher, values[RECALLED_KEY], values[SLOT]);
-    if (put_identity(hasher, dedup_content_of(m), values))
-        buf_put_be64(&hasher->text, m->record_bytes ? m->body_crc : record_crc(m->body));
-    return finish_key(hasher, kind);
+    bool has_content = put_id(&hasher->text, values);
+    struct dedup_key key = finish_key(hasher, kind);
+    key.has_own_id = values[OWN_ID].n;
+    if (!has_content) return key;
+    put_content(hasher, &content, values);
+    buf_put_be64(&hasher->text, m->record_bytes ? m->body_crc : record_crc(m->body));
+    key.hash ^= finish_key(hasher, kind).hash & DEDUP_CONTENT_BITS;
+    return key;
+}
+
+struct dedup_key dedup_key_of(struct dedup_hasher *hasher, const struct message *m)
+{
+    return key_of(hasher, m, false);
+}
+
+struct dedup_key dedup_key_of_request(struct dedup_hasher *hasher, const struct message *m)
+{
+    return key_of(hasher, m, true);
 }
 
 bool dedup_is_same(struct dedup_hasher *hasher, struct dedup_content a, struct dedup_content b)
 {
-    struct reading reading;
     struct buf *text = &hasher->text;
-    read_properties(hasher, a.properties, &reading);
-    bool has_body = put_identity(hasher, a, reading.values);
+    bool has_body = put_identity(hasher, &a);
     size_t a_bytes = text->n;
-    read_properties(hasher, b.properties, &reading);
-    put_identity(hasher, b, reading.values);
+    put_identity(hasher, &b);
     bool is_same = slice_eq(slice_of(text->p, a_bytes), slice_skip(buf_slice(text), a_bytes));
     buf_clear(text);
     return is_same && (!has_body || slice_eq(a.body, b.body));

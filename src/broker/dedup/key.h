@@ -26,17 +26,21 @@ enum dedup_kind {
 struct dedup_content {
     struct slice body, properties;
     int32_t flag, sys_flag;
+    bool is_request; /* The broker has not added its properties yet. */
 };
 
 struct dedup_key {
-    uint64_t hash;
+    uint64_t hash; /* See DEDUP_CONTENT_BITS. */
     enum dedup_kind kind;
+    bool has_own_id; /* Its sender has set a DEDUP_ID. */
 };
 
 void dedup_hasher_done(struct dedup_hasher *hasher);
 
-/* Returns the key of a record, or of a message that is being sent, whose record_bytes is 0. */
+/* Returns the key of a record. Its body_crc counts unless record_bytes is 0. */
 struct dedup_key dedup_key_of(struct dedup_hasher *hasher, const struct message *m);
+/* Returns the key of a message that is being sent, whose record_bytes is 0. */
+struct dedup_key dedup_key_of_request(struct dedup_hasher *hasher, const struct message *m);
 /* Returns the key that a recall of this record of the timer topic has. */
 struct dedup_key dedup_key_of_recall(struct dedup_hasher *hasher, const struct message *timer);
 /* Returns whether two messages are the same, whatever their kinds. It relies on no hash. */
@@ -44,13 +48,13 @@ bool dedup_is_same(struct dedup_hasher *hasher, struct dedup_content a, struct d
 
 static inline struct dedup_content dedup_content_of(const struct message *m)
 {
-    return (struct dedup_content){m->body, m->properties, m->flag, m->sys_flag};
+    return (struct dedup_content){m->body, m->properties, m->flag, m->sys_flag, false};
 }
 
 /* Returns the hash under which a table has the key's record of that kind. */
 static inline uint64_t dedup_key_hash(const struct dedup_key *key, enum dedup_kind kind)
 {
-    return key->hash + kind * UINT64_C(0x9E3779B97F4A7C15);
+    return key->hash ^ (kind * UINT64_C(0x9E3779B97F4A7C15));
 }
 
 /* Walks the messages of a record: itself, or those of a batch that was stored as one. `*rest`

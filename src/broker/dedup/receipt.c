@@ -1,4 +1,5 @@
 /* What a deduplicated send keeps until it is answered. */
+#include "broker/dedup/drops.h"
 #include "broker/dedup/state.h"
 #include "codec/batch_places.h"
 #include "codec/handle/message_id.h"
@@ -39,7 +40,7 @@ static void list_first_copies(const struct dedup_send *send, struct dedup_receip
     }
 }
 
-struct dedup_receipt *dedup_receipt_new(struct dedup_send *send)
+struct dedup_receipt *dedup_receipt_new(struct broker *b, struct dedup_send *send)
 {
     if (!send->duplicates && !send->is_half) return NULL;
     struct dedup_receipt *receipt = must_zero(sizeof *receipt);
@@ -48,7 +49,7 @@ struct dedup_receipt *dedup_receipt_new(struct dedup_send *send)
         receipt->half_hash = dedup_key_hash(&send->single.key, DEDUP_HALF);
         return receipt;
     }
-    send->topic->duplicates += (int64_t)send->duplicates;
+    dedup_drops_add(b, send);
     buf_put_i64_text(&receipt->duplicates, (int64_t)send->duplicates);
     buf_put_slice(&receipt->recall_handle, buf_slice(&send->recall_handle));
     list_first_copies(send, receipt);

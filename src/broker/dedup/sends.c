@@ -1,8 +1,10 @@
 /* Takes a send apart, decides what becomes of it, and remembers what was stored. */
 #include "auth/guard.h"
+#include "broker/dedup/drops.h"
 #include "broker/dedup/state.h"
 #include "broker/intake/half.h"
 #include "broker/intake/intake.h"
+#include "broker/transaction/half_message.h"
 #include "broker/write_gate.h"
 #include "codec/remoting/requests.h"
 #include "codec/stored/properties.h"
@@ -16,9 +18,11 @@ enum { UNIQUE_KEY_MAX = 128 };
 static void read_item(struct broker *b, const struct dedup_send *send, const struct message *m,
                       struct dedup_item *out)
 {
-    out->key = dedup_key_of(&feature_dedup(b)->hasher, m);
+    struct dedup_hasher *hasher = &feature_dedup(b)->hasher;
+    out->key = send->is_commit ? dedup_key_of(hasher, m) : dedup_key_of_request(hasher, m);
     dedup_table_prefetch(&send->topic->table, dedup_key_hash(&out->key, DEDUP_MESSAGE));
     out->content = dedup_content_of(m);
+    out->content.is_request = !send->is_commit;
 }
 
 static void read_single(struct broker *b, struct dedup_send *send, const struct message *m)
@@ -36,6 +40,7 @@ void dedup_keep_unique_key(struct dedup_send *send, struct dedup_item *item, str
     buf_put_slice(&send->unique_keys, key);
 }
 
+/* A message id that occurs twice in one batch is that of a reused object. */
 static void find_twin(struct broker *b, struct dedup_send *send, struct dedup_item *item)
 {
     uint32_t *slot = dedup_item_slot(send, &item->key);
@@ -43,8 +48,12 @@ static void find_twin(struct broker *b, struct dedup_send *send, struct dedup_it
         *slot = (uint32_t)(item - send->items) + 1;
         return;
     }
-    const struct dedup_item *first = &send->items[*slot - 1];
-    if (!dedup_is_same(&feature_dedup(b)->hasher, first->content, item->content)) return;
+    struct dedup_item *first = &send->items[*slot - 1];
+    if (!item->key.has_own_id || first->is_new ||
+        !dedup_is_same(&feature_dedup(b)->hasher, first->content, item->content)) {
+        first->is_new = item->is_new = true;
+        return;
+    }
     item->twin = first;
     item->is_duplicate = true;
     dedup_keep_unique_key(send, item, properties_get(first->content.properties, SLICE("UNIQ_KEY")));
@@ -116,6 +125,12 @@ static bool search_in_order(struct broker *b, struct call *call, int32_t queue_i
     return conclude(b, call, send, send->is_half ? NULL : &line, search);
 }
 
+/* libskylark and Skylark's servers give each send a new id. */
+static bool may_reuse_ids(const struct call *call)
+{
+    return call->language != LANGUAGE_OTHER;
+}
+
 bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *call,
                       const struct send_header *h, struct known_properties *out_known,
                       struct dedup_send *out)
@@ -125,7 +140,13 @@ bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *
                         .sys_flag = h->sys_flag,
                         .body = call->body,
                         .properties = h->properties};
-    *out = (struct dedup_send){.topic = topic, .topic_name = h->topic};
+    *out = (struct dedup_send){
+        .topic = topic,
+        .topic_name = h->topic,
+        .attempt = {*rpc_conn_remote(call->conn), h->queue_id, h->born_timestamp, dedup_arrival_ms(b, call)},
+        .may_reuse_ids = may_reuse_ids(call),
+        .is_oneway = call->oneway,
+    };
     if (!h->batch && call->code != REQUEST_SEND_BATCH_MESSAGE) {
         read_single(b, out, &m);
     } else {
@@ -191,23 +212,39 @@ void dedup_send_done(struct dedup_send *send)
 
 /* --- commits and recalls --- */
 
-enum dedup_commit dedup_check_commit(struct broker *b, struct call *call, struct slice topic,
-                                     const struct message *half)
+/* A producer that commits a half message from after the last commit has run a new transaction. */
+static bool follows_commit(const struct dedup_send *send, const struct message *half)
 {
-    struct dedup_topic *known = dedup_find_topic(b, topic);
+    const struct dedup_key *key = &send->single.key;
+    return !key->has_own_id &&
+           dedup_table_find(&send->topic->table, dedup_key_hash(key, DEDUP_MESSAGE)) < half->log_offset;
+}
+
+enum dedup_commit dedup_check_commit(struct broker *b, struct call *call, const struct message *half,
+                                     const struct half_facts *facts, bool is_from_check)
+{
+    struct dedup_topic *known = dedup_find_topic(b, facts->topic);
     if (!known) return DEDUP_COMMIT_NEW;
-    struct dedup_send send = {.topic = known, .topic_name = topic, .wait = STORE_WAIT_DISK};
+    struct dedup_send send = {
+        .topic = known,
+        .topic_name = facts->topic,
+        .wait = STORE_WAIT_DISK,
+        .attempt = {half->born_host, facts->queue_id, half->born_ms, facts->first_store_ms},
+        .may_reuse_ids = may_reuse_ids(call),
+        .is_commit = true,
+    };
     struct message m = *half;
     struct buf properties = BUF_EMPTY;
     properties_put_without(&properties, half->properties, HALF_REAL_TOPIC);
     m.properties = buf_slice(&properties);
-    m.topic = topic;
+    m.topic = facts->topic;
     read_single(b, &send, &m);
+    send.single.is_new = !is_from_check && follows_commit(&send, half);
     bool is_decided = conclude(b, call, &send, NULL, dedup_find_first_copies(b, &send));
+    if (is_decided) dedup_drops_add(b, &send);
     dedup_send_done(&send);
     buf_done(&properties);
     if (!is_decided) return DEDUP_COMMIT_TAKEN;
-    known->duplicates += (int64_t)send.duplicates;
     return send.duplicates ? DEDUP_COMMIT_REPEATED : DEDUP_COMMIT_NEW;
 }
 

@@ -15,6 +15,8 @@ struct dedup {
     bool holds_for_load; /* Sends that waited for the index have not been dispatched again. */
     struct timer poll;
     struct held_call *resumed; /* The request that is dispatched again now, or NULL. */
+    struct dedup_drops *drops; /* NULL before the first */
+    struct map troubles; /* a connection's address as text -> struct troubles */
 };
 
 /* Names the sends that keep their order (invariant DD6). It has no padding. */
@@ -37,7 +39,7 @@ enum { DEDUP_READ_BYTES_MAX = 64 << 20 };
 
 /* Returns whether the log below an offset is as durable as an append with `wait` must be. */
 bool dedup_is_durable(struct broker *b, int64_t log_end, enum store_wait wait);
-/* Returns the slot of `by_key` that names this key, or else the empty one for it. */
+/* Returns the slot of `by_key` that names this key's id, or else the empty one for it. */
 uint32_t *dedup_item_slot(const struct dedup_send *send, const struct dedup_key *key);
 /* Marks the items whose first copies the log holds. */
 struct dedup_search dedup_find_first_copies(struct broker *b, struct dedup_send *send);
@@ -51,6 +53,17 @@ struct dedup_progress *dedup_progress_new(struct call *call, const struct dedup_
 size_t dedup_progress_apply(struct broker *b, const struct dedup_progress *progress,
                             struct dedup_send *send);
 void dedup_progress_free(struct dedup_progress *progress);
+
+/* --- reuse.c --- */
+
+/* Returns the wall time at which a call came in. */
+int64_t dedup_arrival_ms(const struct broker *b, const struct call *call);
+/* Returns whether an item that the table has is new, as far as that is clear without its record. */
+bool dedup_is_known_as_reused(const struct dedup_send *send, struct dedup_item *item);
+/* Returns whether an item repeats the attempt that has stored the same id and content. */
+bool dedup_is_retry(const struct broker *b, const struct dedup_send *send, struct dedup_item *item,
+                    const struct dedup_attempt *stored);
+void dedup_forget_connection(struct broker *b, struct rpc_conn *conn);
 
 /* --- sends.c --- */
 

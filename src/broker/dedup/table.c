@@ -13,6 +13,7 @@ enum {
     JOIN_ENTRIES = 8192,
     PART_BYTES_PER_ENTRY = 42, /* This leaves room for the allocator's rounding. */
     POSITION_MASK = (1 << 20) - 1,
+    TWICE_BIT = 0x40, /* in an entry's hash; like the content, it does not choose a part or slot */
 };
 
 /* One block holds the entries, oldest first, and then an open-addressing index of them. A slot of
@@ -47,13 +48,18 @@ static size_t home_slot(const struct dedup_part *part, uint64_t hash)
     return (hash >> 32) * slot_count(part->capacity) >> 32;
 }
 
-/* Returns the slot of the hash, or the empty one in which it belongs. */
+static bool has_id(const struct dedup_entry *entry, uint64_t hash)
+{
+    return !((entry->hash ^ hash) & ~(uint64_t)(DEDUP_CONTENT_BITS | TWICE_BIT));
+}
+
+/* Returns the slot of the hash's id, or the empty one in which it belongs. */
 static inline uint32_t *find_slot(const struct dedup_part *part, uint64_t hash)
 {
     uint32_t *slots = (void *)(part->entries + part->capacity);
     size_t count = slot_count(part->capacity), at = home_slot(part, hash);
     while (slots[at]) {
-        if (tag_of(slots[at]) == tag_of(hash) && entry_of(part, slots[at])->hash == hash) break;
+        if (tag_of(slots[at]) == tag_of(hash) && has_id(entry_of(part, slots[at]), hash)) break;
         if (++at == count) at = 0;
     }
     return &slots[at];
@@ -88,6 +94,14 @@ static struct dedup_part *part_of(const struct dedup_table *table, uint64_t hash
     return &table->parts[hash & (table->part_count - 1)];
 }
 
+static inline const struct dedup_entry *find_last(const struct dedup_table *table, uint64_t hash)
+{
+    if (!table->count) return NULL;
+    const struct dedup_part *part = part_of(table, hash);
+    uint32_t slot = part->capacity ? *find_slot(part, hash) : 0;
+    return (slot & POSITION_MASK) > part->first ? entry_of(part, slot) : NULL;
+}
+
 static void insert(struct dedup_table *table, struct dedup_entry entry)
 {
     struct dedup_part *part = part_of(table, entry.hash);
@@ -111,7 +125,7 @@ static int compare_times(const void *a, const void *b)
     return (x->time_s > y->time_s) - (x->time_s < y->time_s);
 }
 
-/* Entries with one hash all get its newest offset, because the sort may swap them. */
+/* Entries with one id all get its newest content and offset, because the sort may swap them. */
 __attribute__((noinline)) static void repartition(struct dedup_table *table, uint32_t part_count)
 {
     struct dedup_entry *all = must_alloc((table->count + 1) * sizeof *all);
@@ -119,8 +133,10 @@ __attribute__((noinline)) static void repartition(struct dedup_table *table, uin
     for (uint32_t i = 0; i < table->part_count; i++) {
         const struct dedup_part *part = &table->parts[i];
         for (uint32_t k = part->first; k < part->end; k++) {
-            all[count] = part->entries[k];
-            all[count++].log_offset = dedup_table_find(table, part->entries[k].hash);
+            const struct dedup_entry *last = find_last(table, part->entries[k].hash);
+            assert(last);
+            all[count] = *last;
+            all[count++].time_s = part->entries[k].time_s;
         }
     }
     if (table->part_count > 1) qsort(all, count, sizeof *all, compare_times);
@@ -144,16 +160,23 @@ void dedup_table_prefetch(const struct dedup_table *table, uint64_t hash)
 
 int64_t dedup_table_find(const struct dedup_table *table, uint64_t hash)
 {
-    if (!table->count) return DEDUP_NO_OFFSET;
-    const struct dedup_part *part = part_of(table, hash);
-    uint32_t slot = part->capacity ? *find_slot(part, hash) : 0;
-    bool is_there = (slot & POSITION_MASK) > part->first;
-    return is_there ? entry_of(part, slot)->log_offset : DEDUP_NO_OFFSET;
+    const struct dedup_entry *last = find_last(table, hash);
+    bool has_content = last && !((last->hash ^ hash) & DEDUP_CONTENT_BITS);
+    return has_content ? last->log_offset : DEDUP_NO_OFFSET;
+}
+
+bool dedup_table_has_twice(const struct dedup_table *table, uint64_t hash)
+{
+    const struct dedup_entry *last = find_last(table, hash);
+    return last && last->hash == (hash | TWICE_BIT);
 }
 
 HOT_PATH void dedup_table_add(struct dedup_table *table, uint64_t hash, int64_t log_offset,
                               uint32_t time_s)
 {
+    int64_t earlier = dedup_table_find(table, hash);
+    hash &= ~(uint64_t)TWICE_BIT;
+    if (earlier != DEDUP_NO_OFFSET && earlier < log_offset) hash |= TWICE_BIT;
     if (!table->part_count) repartition(table, 1);
     if (table->part_count == 1 && table->count >= SPLIT_ENTRIES) repartition(table, PARTS);
     insert(table, (struct dedup_entry){hash, log_offset, time_s});

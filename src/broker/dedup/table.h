@@ -6,10 +6,15 @@
 #ifndef SKYLARK_BROKER_DEDUP_TABLE_H
 #define SKYLARK_BROKER_DEDUP_TABLE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 enum { DEDUP_NO_OFFSET = -1 };
+
+/* These bits of a hash stand for a message's content, and the others for its id. An entry replaces
+ * the earlier ones of its id, whatever their content. */
+enum { DEDUP_CONTENT_BITS = 0xFFF80 };
 
 struct dedup_entry {
     uint64_t hash;
@@ -30,8 +35,10 @@ struct dedup_table {
 void dedup_table_done(struct dedup_table *table);
 /* Starts to fetch the memory that a search and an addition need for this hash. */
 void dedup_table_prefetch(const struct dedup_table *table, uint64_t hash);
-/* Returns the offset that was added last with this hash, or DEDUP_NO_OFFSET. */
+/* Returns the offset of the id's last entry if that has this content, or else DEDUP_NO_OFFSET. */
 int64_t dedup_table_find(const struct dedup_table *table, uint64_t hash);
+/* Returns whether the id's last two entries have this content, and name two records. */
+bool dedup_table_has_twice(const struct dedup_table *table, uint64_t hash);
 /* Entries leave in the order in which they were added. The fields come in registers, because
  * copying a struct that was just written stalls the processor. */
 void dedup_table_add(struct dedup_table *table, uint64_t hash, int64_t log_offset, uint32_t time_s);

@@ -70,3 +70,18 @@ TEST(dedup_table, the_last_offset_of_a_hash_counts_whatever_its_time)
     EXPECT_EQ(dedup_table_find(&table, hash_of(-1)), 2);
     dedup_table_done(&table);
 }
+
+TEST(dedup_table, only_the_last_content_of_an_id_counts)
+{
+    struct dedup_table table = {0};
+    uint64_t open = hash_of(-1), closed = open ^ DEDUP_CONTENT_BITS;
+    dedup_table_add(&table, open, 1, 1);
+    dedup_table_add(&table, closed, 2, 1);
+    EXPECT(!dedup_table_has_twice(&table, closed));
+    dedup_table_add(&table, closed, 3, 1);
+    fill(&table);
+    EXPECT_EQ(dedup_table_find(&table, open), DEDUP_NO_OFFSET);
+    EXPECT_EQ(dedup_table_find(&table, closed), 3);
+    EXPECT(dedup_table_has_twice(&table, closed) && !dedup_table_has_twice(&table, open));
+    dedup_table_done(&table);
+}

@@ -3,6 +3,7 @@
 #include "broker/master_slave/master_slave.h"
 
 #include "broker/classes/classes.h"
+#include "broker/intake/dedup_mark.h"
 #include "broker/intake/intake_state.h"
 #include "broker/quota/creation.h"
 #include "codec/bytes/java_hash.h"
@@ -272,6 +273,7 @@ HOT_PATH void intake_message(struct broker *b, const struct call *call, const st
     buf_clear(text);
     if (p->pop_check_point.n || p->further_offsets.n || p->lite_topic.n || loses_priority(p)) put_unreserved(h->properties, p, text);
     else buf_put_slice(text, h->properties);
+    if (rarely(p->dedup_id.n)) dedup_mark_put(text);
     size_t made_at = text->n;
     if (p->lite_topic.n) put_lite_queue(topic->config.name, p->lite_topic, text);
     if (!p->unique_key.n) put_unique_key(b, text);

@@ -1,5 +1,6 @@
 #include "broker/intake/known_properties.h"
 
+#include "codec/dedup.h"
 #include "codec/lmq.h"
 #include "codec/stored/property_marks.h"
 
@@ -14,6 +15,7 @@ static struct slice *place_of(struct slice name, struct known_properties *p)
     case 6: return slice_eq(name, SLICE("POP_CK")) ? &p->pop_check_point : NULL;
     case 8:
         if (slice_eq(name, SLICE("UNIQ_KEY"))) return &p->unique_key;
+        if (slice_eq(name, SLICE(PROPERTY_DEDUP_ID))) return &p->dedup_id;
         return slice_eq(name, SLICE("TRAN_MSG")) ? &p->transaction : NULL;
     case 9: return slice_eq(name, SLICE("INNER_NUM")) ? &p->inner_count : NULL;
     case 12:

@@ -12,6 +12,7 @@ struct known_properties {
     struct slice key_words;         /* KEYS */
     struct slice tags;
     struct slice wait;
+    struct slice dedup_id;
     struct slice delay_level;
     struct slice timer_delay_sec;
     struct slice timer_delay_ms;

@@ -1,6 +1,7 @@
 #include "auth/guard.h"
 #include "broker/accounts/access.h"
 #include "broker/classes/classes.h"
+#include "broker/dedup/drops.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
 #include "broker/pop/progress.h"
@@ -56,6 +57,9 @@ void handle_topic_stats(struct broker *b, struct call *call)
     struct topic_size size = store_topic_size(b->store, h.topic);
     struct topic_bytes bytes = {size.local_bytes, size.tier_bytes};
     struct topic_stats stats = {.put_tps = puts.per_second, .size = h.size ? &bytes : NULL};
+    const struct dedup_topic *known = h.size ? dedup_find_topic(b, h.topic) : NULL;
+    struct topic_dedup dedup = {known ? known->duplicates : 0};
+    if (known) stats.dedup = &dedup;
     for (int32_t i = 0; i < queues_of(&t->config); i++) put_topic_offsets(b, t, i, &arena, &stats);
     if (!disk_again(b, call)) reply_bean(call, NULL, NULL, &topic_stats_bean, &stats);
     arena_done(&arena);

@@ -4,6 +4,7 @@
 #include "broker/drain/drain.h"
 #include "broker/handlers.h"
 #include "broker/intake/dead_letter.h"
+#include "broker/intake/dedup_mark.h"
 #include "broker/intake/delay.h"
 #include "broker/intake/half.h"
 #include "broker/intake/intake.h"
@@ -130,6 +131,7 @@ static void send_done(void *ctx, err_t e)
     if (rarely(p->weight))
         latency_add(&p->broker->stats.send_latency, read_clock_us(p->broker) - p->begun_us,
                     p->weight);
+    if (rarely(p->is_deduplicated)) dedup_note_reply(p->broker, p->call, e, p->reply_at_ms);
     if (e && p->receipt) dedup_note_failure(p->broker, p->receipt);
     if (!e && rarely(p->reply_at_ms) && delay_reply(p)) return;
     if (!e) send_reply(p, RESPONSE_SUCCESS, NULL);
@@ -163,7 +165,7 @@ static void remember(struct pending_send *p, struct dedup_send *dedup, const str
     if (usually(!dedup)) return;
     dedup_note_stored(p->broker, dedup, m, appended);
     p->is_deduplicated = true;
-    p->receipt = dedup_receipt_new(dedup);
+    p->receipt = dedup_receipt_new(p->broker, dedup);
 }
 
 /* What the topic took, for tools. */
@@ -218,10 +220,11 @@ static err_t send_one(struct broker *b, struct call *call, const struct send_hea
 
 /* --- batches --- */
 
-static err_t check_one_of_batch(const struct send_header *h, const struct topic *topic, struct message *m)
+static err_t check_one_of_batch(const struct send_header *h, const struct topic *topic, struct message *m, bool *has_dedup_id)
 {
     struct known_properties known;
     known_properties_read(m->properties, &known);
+    if (known.dedup_id.n) *has_dedup_id = true;
     err_t e = intake_check(h, &known, m->body);
     if (!e) e = intake_check_in_batch(&known);
     if (!e) e = intake_check_key(topic, &known);
@@ -237,7 +240,7 @@ static err_t check_one_of_batch(const struct send_header *h, const struct topic 
 /* The messages of a batch body, each with its own flag, body and properties. Each begins as a copy of the last one that was checked: where
  * their properties differ in the unique key alone, all else that was found in them holds for it too. */
 HOT_PATH static err_t read_batch(const struct broker *b, struct call *call, const struct send_header *h,
-                                 const struct topic *topic, struct buf *messages)
+                                 const struct topic *topic, struct buf *messages, bool *has_dedup_id)
 {
     size_t model_at = 0;   /* a place, not a local: that would be put together from registers for each copy, which stalls the processor */
     for (struct slice rest = call->body; rest.n;) {
@@ -255,12 +258,26 @@ HOT_PATH static err_t read_batch(const struct broker *b, struct call *call, cons
                            "the batch is malformed: its body ends in the middle of a message");
         if (rarely(m->body.n > (size_t)b->cfg->store.max_message_bytes)) return intake_check_size(b, m->body);
         if (at && m->body.n && properties_differ_only_in(model->properties, m->properties, &m->unique_key)) continue;
-        err_t e = check_one_of_batch(h, topic, m);
+        err_t e = check_one_of_batch(h, topic, m, has_dedup_id);
         if (e) return e;
         model_at = at;
     }
     return messages->n ? NULL : err_new(ERR_MESSAGE_ILLEGAL,
                                         "the batch is empty; it must contain at least one message");
+}
+
+/* Makes `body` the call's body, with the marks of dedup_mark.h, and reads it. A batch that they might make too large gets none. */
+RARE_PATH static err_t mark_batch(const struct broker *b, struct call *call, const struct send_header *h, const struct topic *topic,
+                                  struct buf *messages, struct buf *body)
+{
+    enum { RECORD_HEAD_BYTES_MAX = 128 };
+    bool has_dedup_id;
+    size_t head_bytes = messages->n / sizeof(struct message) * (RECORD_HEAD_BYTES_MAX + h->topic.n);
+    dedup_mark_put_batch(call->body, body);
+    if (body->n + head_bytes > (size_t)b->cfg->store.max_message_bytes) return NULL;
+    call->body = buf_slice(body);
+    buf_clear(messages);
+    return read_batch(b, call, h, topic, messages, &has_dedup_id);
 }
 
 HOT_PATH static void put_batch_ids(struct pending_send *p, const struct appended *appended, size_t count)
@@ -327,22 +344,23 @@ static err_t send_batch(struct broker *b, struct call *call, const struct send_h
         return err_new(ERR_MESSAGE_ILLEGAL, "message topic length too long %zu", h->topic.n);
     if (topic_name_is_retry(h->topic))
         return err_new(ERR_MESSAGE_ILLEGAL, "batch request does not support retry group %.*s", SLICE_ARG(h->topic));
-    struct buf messages = BUF_EMPTY;
+    struct buf messages = BUF_EMPTY, marked = BUF_EMPTY;
+    bool has_dedup_id = false;
     buf_reserve(&messages, BATCH_MESSAGES_USUAL * sizeof(struct message));
     err_t e = intake_is_half(h, known)
         ? err_new(ERR_MESSAGE_ILLEGAL,
                   "transactional messages cannot be sent in a batch; send them one at a time")
-        : read_batch(b, call, h, topic, &messages);
+        : read_batch(b, call, h, topic, &messages, &has_dedup_id);
+    if (!e && rarely(has_dedup_id)) e = mark_batch(b, call, h, topic, &messages, &marked);
     if (!e) e = queue_shares_claim_send(b, call, h, SLICE(""));
     int64_t reply_at_ms = 0;
-    if (e || !charge(b, call, h, cost_of(&messages), &reply_at_ms)) {
-        buf_done(&messages);
-        return e;
-    }
+    if (e || !charge(b, call, h, cost_of(&messages), &reply_at_ms)) goto done;
     bool is_one_record = topic->batches && known->unique_key.n && !mqtt_producers_split(b, call->body);
     if (is_one_record) e = append_as_one(b, call, h, topic, known, messages.n / sizeof(struct message), dedup, reply_at_ms);
     else e = append_batch(b, call, h, known, &messages, dedup, reply_at_ms);
+done:
     buf_done(&messages);
+    buf_done(&marked);
     return e;
 }
 
@@ -366,7 +384,8 @@ static bool remove_duplicates(struct broker *b, struct call *call, const struct 
     p->appended = (struct appended){0};
     p->one_record = out->is_one_record;
     p->is_deduplicated = true;
-    p->receipt = dedup_receipt_new(out);
+    p->receipt = dedup_receipt_new(b, out);
+    dedup_note_reply(b, call, false, 0);
     send_reply(p, RESPONSE_SUCCESS, NULL);
     pending_free(p);
     return false;

@@ -1,6 +1,7 @@
 /* Answers GET_TOPIC_SUMMARIES. */
 #include "auth/guard.h"
 #include "broker/accounts/access.h"
+#include "broker/dedup/drops.h"
 #include "broker/handlers.h"
 #include "broker/intake/dead_letter_marks.h"
 #include "broker/summary/summaries.h"
@@ -62,6 +63,12 @@ static bool write_topic(struct topic_walk *topics, const struct topic *topic)
         }
     }
     if (topic->dedup_window_s) row.dedup_window_s = topic->dedup_window_s;
+    char stored[ADDR_TEXT_MAX], dropped[ADDR_TEXT_MAX];
+    const struct dedup_topic *dedup = row.hidden ? NULL : dedup_find_topic(walk->broker, row.name);
+    if (dedup) {
+        row.repeats_stored_from = slice_text(dedup_repeater_format(walk->broker, &dedup->stored_repeats, stored));
+        row.repeats_dropped_from = slice_text(dedup_repeater_format(walk->broker, &dedup->dropped_repeats, dropped));
+    }
     bean_write(&walk->json, &topic_summary_bean, &row);
     walk->budget -= COST_OF_ROW;
     return true;

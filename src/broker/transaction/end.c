@@ -118,10 +118,10 @@ static void roll_back_soon(struct transactions *t, struct call *call, struct hal
 }
 
 /* Takes the call unless the message is new to its topic. The earlier commit is durable, so this one need not wait for its op record. */
-static bool skip_repeated_commit(struct transactions *t, struct call *call, struct half *half, const struct message *m,
-                                 const struct half_facts *facts)
+static bool skip_repeated_commit(struct transactions *t, struct call *call, const struct end_transaction_header *h, struct half *half,
+                                 const struct message *m, const struct half_facts *facts)
 {
-    enum dedup_commit verdict = dedup_check_commit(t->broker, call, facts->topic, m);
+    enum dedup_commit verdict = dedup_check_commit(t->broker, call, m, facts, h->from_transaction_check);
     if (verdict != DEDUP_COMMIT_REPEATED) return verdict == DEDUP_COMMIT_TAKEN;
     transactions_ended(t, half, OUTCOME_COMMITTED);
     ops_flush(t);
@@ -138,7 +138,7 @@ static void end_it(struct transactions *t, struct call *call, const struct end_t
         roll_back_soon(t, call, half, facts);
         return;
     }
-    if (commits && skip_repeated_commit(t, call, half, m, facts)) return;
+    if (commits && skip_repeated_commit(t, call, h, half, m, facts)) return;
     struct ending *end = must_zero(sizeof *end + facts->topic.n);
     end->first_store_ms = half->first_store_ms;
     end->topic_bytes = facts->topic.n;

@@ -3,6 +3,7 @@
 #include "base/clamped.h"
 #include "broker/classes/classes.h"
 #include "broker/transaction/transaction.h"
+#include "broker/why/duplicates.h"
 #include "broker/why/progress.h"
 #include "broker/why/verdict.h"
 #include "codec/handle/pop_info.h"
@@ -269,6 +270,7 @@ static void tell_progress(struct quest *q, const struct message *m)
 static void conclude(struct quest *q)
 {
     struct message m;
+    duplicates_explain_message(q->broker, q->topic, q->key, q->found && q->where != IN_HALVES, &q->answer);
     if (!q->found || record_read(buf_slice(&q->record), &m) != RECORD_WHOLE) {
         if (!q->broker->cfg->store.index)
             answer_say(&q->answer, "this broker cannot find messages by key: "
@@ -278,7 +280,7 @@ static void conclude(struct quest *q)
                        "be searched: %s. See 'skylark admin doctor'", q->tier_error);
         answer_say(&q->answer, "this broker has no message of topic %.*s with that key: it was "
                    "never stored here, or has expired. Check the msgId and the producer's send "
-                   "result", SLICE_ARG(q->topic));
+                   "result%s", SLICE_ARG(q->topic), duplicates_caveat(q->broker, q->topic, &q->answer));
         return;
     }
     switch (q->where) {

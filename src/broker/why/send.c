@@ -7,6 +7,7 @@
 #include "broker/quota/throttling.h"
 #include "broker/replica_admin/status.h"
 #include "broker/why/answer.h"
+#include "broker/why/duplicates.h"
 #include "meta/names.h"
 #include "rpc/reply.h"
 
@@ -137,6 +138,7 @@ void handle_why_send(struct broker *b, struct call *call)
     may_the_topic(b, call, h.topic, &a);
     what_was_refused(b, call, h.topic, &a);
     check_pacing(b, &a);
+    duplicates_explain_topic(b, h.topic, &a);
     answer_say(&a, "a valid message would be accepted, and no recent send to this topic was "
                "rejected. If sends fail, check the producer's log and server address");
     reply_bean(call, NULL, NULL, &why_bean, &a.why);

@@ -61,7 +61,10 @@ static const struct bean_field topic_bytes_rows[] = {
     ROW(topic_bytes, tier, "tierBytes", i64, NULL),
 };
 static const struct bean topic_bytes_bean = BEAN(struct topic_bytes, topic_bytes_rows, NULL);
+static const struct bean_field topic_dedup_rows[] = {ROW(topic_dedup, duplicates, "duplicates", i64, NULL)};
+static const struct bean topic_dedup_bean = BEAN(struct topic_dedup, topic_dedup_rows, NULL);
 static const struct bean_field topic_stats_rows[] = {
+    ROW(topic_stats, dedup, "dedup", ref, &topic_dedup_bean),
     ROW(topic_stats, queues, "offsetTable", by_queue, &topic_by_queue),
     ROW(topic_stats, size, "size", ref, &topic_bytes_bean),
     ROW(topic_stats, put_tps, "topicPutTps", double, NULL),

@@ -17,10 +17,15 @@ struct topic_bytes {
     int64_t local, tier; /* -1: not known */
 };
 
+struct topic_dedup {
+    int64_t duplicates; /* Dropped sends since the broker became the master. */
+};
+
 struct topic_stats {
     double put_tps;
     BEAN_LIST(struct topic_offsets) queues;
     struct topic_bytes *size; /* NULL unless a Skylark broker was asked for it */
+    struct topic_dedup *dedup; /* It comes with `size` if the topic has dedup.window. */
 };
 
 struct consume_offsets {

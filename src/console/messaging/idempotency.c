@@ -73,5 +73,6 @@ void idempotency_put_result(const struct idempotency *idempotency, const struct 
     const char *result = slice_eq(id, own_id) ? "new" : "duplicate";
     if (idempotency->fault || !sender->deduplicates || !stored->duplicates.n) result = "ignored";
     json_member_text(w, "msgId", id);
-    if (idempotency->is_given) json_member_text(w, "idempotency", slice_text(result));
+    if (idempotency->is_given || !strcmp(result, "duplicate"))
+        json_member_text(w, "idempotency", slice_text(result));
 }

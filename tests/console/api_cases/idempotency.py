@@ -4,6 +4,7 @@ import json
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlencode
 
 from kit import skylark, suite
 from kit.admin import Operator
@@ -69,6 +70,22 @@ def an_idempotency_key_counts_only_on_a_topic_with_a_window(binary: Path, direct
     assert "idempotency" not in publish(api, b"x")[0]
     assert [message["properties"] for message in drain(api)] == [{}] * 8
     assert [verdict for verdict, _ in admin.findings("deduplication")] == ["fine"]
+
+
+@suite.case
+def a_received_message_can_be_published_again(binary: Path, directory: Path) -> None:
+    cluster = start(binary, directory)
+    api = cluster.api
+    Operator(binary, cluster.namesrv)("topic", "create", "Once", "--queues", 1, *WINDOW)
+    wait_for_brokers(cluster, "Once", 1)
+    publish(api, b"whole", "Once", key("k"))
+    (received,) = drain(api, topic="Once")
+    query = urlencode([("property", "=".join(pair)) for pair in received["properties"].items()])
+    for _ in range(3):
+        api.expect(200, "POST", f"{TARGET}?{query}", b"part")
+    resend = api.expect(200, "POST", TARGET + "?property=DEDUP_ID%3Dk", b"other")
+    assert resend["sent"][0]["idempotency"] == "duplicate"
+    assert len(drain(api, topic="Once")) == 3
 
 
 def send_keys(api: Client) -> list[Any]:

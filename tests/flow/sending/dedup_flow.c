@@ -102,7 +102,7 @@ TEST(dedup, the_window_is_at_most_an_hour)
     EXPECT_EQ(try_topic(f, "T", "+dedup.window=3600"), 0);
     EXPECT(try_topic(f, "T", "+dedup.window=3601"));
     EXPECT(try_topic(f, "T", "+dedup.window=-1"));
-    EXPECT(try_topic(f, "T", "+dedup.window=2m"));
+    EXPECT(try_topic(f, "T", "+dedup.window=2h"));
     EXPECT(try_topic(f, "%DLQ%G", WINDOW));
     EXPECT_EQ(try_topic(f, "%DLQ%G", ""), 0);
     flow_stop(f);
@@ -110,7 +110,6 @@ TEST(dedup, the_window_is_at_most_an_hour)
 
 TEST(dedup, every_kind_of_message_is_known_before_and_after_a_kill)
 {
-    /* All have one id, so each also shows that its properties make it another message. */
     static const char *const kinds[] = {
         "UNIQ_KEY=a",
         "UNIQ_KEY=a;TAGS=t;KEYS=k;own=1",
@@ -130,18 +129,22 @@ TEST(dedup, every_kind_of_message_is_known_before_and_after_a_kill)
     enum { KINDS = sizeof kinds / sizeof *kinds };
     struct sent first[KINDS];
     struct flow *f = start_with_window(NULL);
-    for (int i = 0; i < KINDS; i++)
-        first[i] = send_new(f, kinds[i], "x");
+    char own[KINDS][100];
+    for (int i = 0; i < KINDS; i++) {
+        send_new(f, kinds[i], "x"); /* Its properties alone make it another message. */
+        snprintf(own[i], sizeof own[i], "%s;%.8s=%d", kinds[i], kinds[i], i);
+        first[i] = send_new(f, own[i], "x");
+    }
     for (int round = 0; round < 3; round++) {
         int64_t log_end = store_log_max(f->broker->store);
         for (int i = 0; i < KINDS; i++)
-            expect_repeated(f, kinds[i], first[i]);
+            expect_repeated(f, own[i], first[i]);
         EXPECT_EQ(store_log_max(f->broker->store), log_end);
         sim_run_for(f->sim, 4000);
         flow_crash(f);
         flow_evict(f);
     }
-    EXPECT_EQ(count_stored(f), KINDS - 3);
+    EXPECT_EQ(count_stored(f), 2 * (KINDS - 3));
     flow_stop(f);
 }
 
@@ -205,13 +208,14 @@ TEST(dedup, of_a_batch_only_the_new_messages_are_stored)
     struct flow *f = start_with_window(NULL);
     struct sent first = send_letters(f, "T", "ab");
     expect_same(send_letters(f, "T", "ab"), first);
-    struct sent mixed = send_letters(f, "T", "abcdc");
+    struct sent mixed = send_letters(f, "T", "abcd");
     EXPECT(slice_starts(slice_text(mixed.msg_id), slice_text(first.msg_id)));
     flow_crash(f);
-    expect_same(send_letters(f, "T", "abcdc"), mixed);
+    expect_same(send_letters(f, "T", "abcd"), mixed);
     send_letters(f, "T", "--");
     send_letters(f, "T", "-a-");
-    EXPECT_TEXT(pair_bodies(f, "T"), "a b c d - - - -");
+    send_letters(f, "T", "ee");
+    EXPECT_TEXT(pair_bodies(f, "T"), "a b c d - - - - e e");
     flow_stop(f);
 }
 
@@ -280,10 +284,10 @@ TEST(dedup, a_resend_with_the_recalled_id_and_time_is_stored_and_delivered_once)
     flow_stop(f);
 }
 
-TEST(dedup, a_half_message_is_a_duplicate_while_it_is_open_or_committed)
+TEST(dedup, a_half_message_with_a_dedup_id_repeats_one_while_it_is_open_or_committed)
 {
     for (int variant = 0; variant < 4; variant++) {
-        const char *half = variant & 2 ? HALF "UNIQ_KEY=a;DELAY=1" : HALF "UNIQ_KEY=a";
+        const char *half = variant & 2 ? HALF "DEDUP_ID=1;UNIQ_KEY=a;DELAY=1" : HALF "DEDUP_ID=1;UNIQ_KEY=a";
         struct flow *f = start_with_window(NULL);
         EXPECT_EQ(end_transaction(f, send_new(f, half, "x"), ROLLBACK), 0);
         if (variant & 1) flow_crash(f);

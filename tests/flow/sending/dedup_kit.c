@@ -25,6 +25,23 @@ int32_t begin_send(struct flow *f, int32_t queue_id, const char *properties, con
     return caller_request(f->caller, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &h, slice_text(body));
 }
 
+struct sent send_as_java(struct flow *f, int64_t age_ms, const char *properties, const char *body)
+{
+    enum { CLOCK_SKEW_MS = 777000 };
+    struct send_header h = flow_send_fields("T", 0);
+    sim_run_for(f->sim, 1);
+    h.properties = flow_properties(properties);
+    h.born_timestamp = tasks_wall_ms(rpc_tasks(f->loop)) + CLOCK_SKEW_MS - age_ms;
+    caller_act_as_java(f->caller);
+    return flow_send_header(f, REQUEST_SEND_MESSAGE_V2, &h, slice_text(body));
+}
+
+void reconnect(struct flow *f)
+{
+    caller_close(f->caller);
+    f->caller = flow_caller(f);
+}
+
 int32_t reply_code(struct flow *f, int32_t opaque, int64_t limit_ms)
 {
     struct answer *answer = caller_reply(f->caller, opaque, limit_ms);

@@ -17,6 +17,11 @@ void recreate_topic(struct flow *f);
 int32_t begin_send(struct flow *f, int32_t queue_id, const char *properties, const char *body);
 /* Returns the code of a reply, or -1 if none comes in time. */
 int32_t reply_code(struct flow *f, int32_t opaque, int64_t limit_ms);
+/* Sends to queue 0 of T as the Java client does, with the born time of `age_ms` ago. The flow's
+ * connection is a Java client's from then on. */
+struct sent send_as_java(struct flow *f, int64_t age_ms, const char *properties, const char *body);
+/* Replaces the flow's connection. */
+void reconnect(struct flow *f);
 /* Returns the reply's code. */
 int32_t end_transaction(struct flow *f, struct sent half, int32_t outcome);
 

@@ -1,5 +1,6 @@
 /* Producers repeat their sends through kills, power cuts, failed writes and failovers. The topic
- * must have each acknowledged message, and none twice. */
+ * must have each acknowledged message, and none twice. A reused message object is new each time. */
+#include "broker/intake/dedup_mark.h"
 #include "flow/replication/failover_kit.h"
 #include "flow/sending/dedup_kit.h"
 #include "os/random.h"
@@ -8,7 +9,7 @@
 
 enum { ROUNDS = 16, NEW_PER_ROUND = 6, RECENT = 18, MESSAGES = ROUNDS * NEW_PER_ROUND + RECENT };
 enum { BURST = 12 };
-enum kind { PLAIN, SHARED_ID, OWN_ID, DELAYED, TRANSACTION, OWN_TRANSACTION, KINDS };
+enum kind { PLAIN, SENT_ON, OWN_ID, DELAYED, TRANSACTION, OWN_TRANSACTION, KINDS };
 enum setup { SYNC_ALONE, ASYNC_ALONE, GROUP };
 
 struct attempt {
@@ -25,6 +26,10 @@ struct model {
     struct replicas *replicas;
     int round, attempts, repeats;
     bool is_acknowledged[MESSAGES];
+    bool may_be_committed[MESSAGES];
+    int reuses, owed_reuses; /* Sends of reused objects: all, and the acknowledged ones. */
+    int toggles;
+    struct buf consumed; /* The properties of a stored message with a DEDUP_ID. */
     char properties[100], body[16];
 };
 
@@ -49,8 +54,8 @@ static void describe(struct model *m, int number)
         snprintf(m->properties, sizeof m->properties, "%sDEDUP_ID=%d;UNIQ_KEY=try%d", more, number,
                  m->attempts++);
     } else {
-        snprintf(m->properties, sizeof m->properties, "%sUNIQ_KEY=%d", more,
-                 kind == SHARED_ID ? -1 : number);
+        struct slice copied = kind == SENT_ON ? buf_slice(&m->consumed) : SLICE("");
+        snprintf(m->properties, sizeof m->properties, "%s%.*sUNIQ_KEY=%d", more, SLICE_ARG(copied), number);
     }
 }
 
@@ -102,6 +107,7 @@ static void run_transactions(struct model *m)
     int number = choose(m, TRANSACTION + draw(m, 2));
     int count = number % KINDS == OWN_TRANSACTION ? 2 : 1;
     struct sent halves[2];
+    if (count == 1 && m->may_be_committed[number]) return; /* It would be a new transaction. */
     for (int i = 0; i < count; i++) {
         describe(m, number);
         halves[i] = flow_send(m->flow, "T", 0, m->properties, m->body);
@@ -110,13 +116,45 @@ static void run_transactions(struct model *m)
         if (halves[i].code || !draw(m, 4)) continue;
         int32_t outcome = draw(m, 2) ? COMMIT : ROLLBACK;
         int32_t code = end_transaction(m->flow, halves[i], outcome);
+        m->may_be_committed[number] |= outcome == COMMIT;
         if (outcome == COMMIT && code != RESPONSE_SERVICE_NOT_AVAILABLE) acknowledge(m, number);
     }
 }
 
+static void count_reuse(struct model *m, int32_t code)
+{
+    m->reuses++;
+    m->owed_reuses += !code;
+}
+
+/* One object has two contents in turn, and retries. Another never changes, nor does a third, which
+ * is sent in transactions. Their bodies are negative numbers. */
+static void reuse_objects(struct model *m)
+{
+    struct flow *f = m->flow;
+    for (int i = draw(m, 4); i > 0; i--) {
+        const char *body = m->toggles++ % 2 ? "-1" : "-2";
+        count_reuse(m, send_as_java(f, 0, "UNIQ_KEY=door", body).code);
+        if (draw(m, 2)) continue;
+        reconnect(f);
+        send_as_java(f, 0, "UNIQ_KEY=door", body);
+    }
+    for (int i = 2 + draw(m, 2); i > 0; i--)
+        count_reuse(m, send_as_java(f, 0, "UNIQ_KEY=tick", "-3").code);
+    struct sent half = send_as_java(f, 0, HALF "UNIQ_KEY=payment", "-4");
+    if (!half.code) count_reuse(m, end_transaction(f, half, COMMIT));
+    reconnect(f);
+}
+
+static void forget_acknowledged(struct model *m)
+{
+    memset(m->is_acknowledged, 0, sizeof m->is_acknowledged);
+    m->owed_reuses = 0;
+}
+
 static void verify(struct model *m, bool is_all_due)
 {
-    int copies[MESSAGES] = {0};
+    int copies[MESSAGES] = {0}, reuses = 0;
     for (int32_t queue = 0; queue < 2; queue++) {
         struct pulled pulled = {.max = 1};
         for (int pulls = 0; pulled.next < pulled.max; pulls++) { /* A power cut leaves holes. */
@@ -125,10 +163,11 @@ static void verify(struct model *m, bool is_all_due)
             for (size_t i = 0; i < pulled.count; i++) {
                 int32_t number;
                 EXPECT(slice_to_i32(pulled.messages[i].body, &number));
-                copies[number]++;
+                ++*(number < 0 ? &reuses : &copies[number]);
             }
         }
     }
+    assert_in_range(reuses, m->owed_reuses, m->reuses);
     for (int i = 0; i < MESSAGES; i++) {
         bool is_owed = m->is_acknowledged[i] && (is_all_due || i % KINDS != DELAYED);
         if (copies[i] > 1 || (is_owed && !copies[i]))
@@ -146,7 +185,7 @@ static void disturb_alone(struct model *m)
         return;
     }
     flow_cut_power(f);
-    if (m->setup == ASYNC_ALONE) memset(m->is_acknowledged, 0, sizeof m->is_acknowledged);
+    if (m->setup == ASYNC_ALONE) forget_acknowledged(m);
 }
 
 static void disturb_group(struct model *m)
@@ -169,7 +208,8 @@ static void run_round(struct model *m)
     run_transactions(m);
     if (m->deletes && !draw(m, 5)) {
         recreate_topic(m->flow);
-        memset(m->is_acknowledged, 0, sizeof m->is_acknowledged);
+        forget_acknowledged(m);
+        m->reuses = 0;
     }
     if (m->setup == GROUP) {
         disturb_group(m);
@@ -178,6 +218,7 @@ static void run_round(struct model *m)
     }
     if (draw(m, 2)) send_burst(m);
     run_transactions(m);
+    reuse_objects(m);
     verify(m, false);
 }
 
@@ -187,6 +228,8 @@ static void run_seeds(enum setup setup)
     for (uint64_t seed = seeds.first; seed < seeds.end; seed++) {
         struct model m = {.seed = seed, .setup = setup, .deletes = seed % 2};
         random_init(&m.random, seed);
+        buf_put_slice(&m.consumed, flow_properties("DEDUP_ID=2"));
+        dedup_mark_put(&m.consumed);
         m.flow = start_with_window(setup == ASYNC_ALONE ? NULL : "flushDiskType=SYNC_FLUSH");
         if (setup == GROUP) m.replicas = replicas_found(m.flow);
         for (; m.round < ROUNDS; m.round++)
@@ -194,6 +237,7 @@ static void run_seeds(enum setup setup)
         sim_run_for(m.flow->sim, 3000);
         verify(&m, true);
         EXPECT(m.repeats > ROUNDS);
+        buf_done(&m.consumed);
         if (m.replicas) {
             replicas_stop(m.replicas);
         } else {

@@ -3,7 +3,7 @@
 import { checkField, numberField } from "../../components/fields";
 import type { Values } from "../../components/form";
 import type { Fact } from "../../components/layout";
-import { duration, flag, muted } from "../../components/values";
+import { duration, flag, muted, number } from "../../components/values";
 import type { Child } from "../../lib/dom";
 import { t } from "./texts";
 import type { Topic } from "./topic";
@@ -24,6 +24,7 @@ export function safeguardFacts(topic: Topic): (Fact | false)[] {
   const { seconds, ownerOnly } = safeguardsOf(topic);
   return [
     [t.dedup, seconds ? duration(seconds * 1000) : muted(t.off)],
+    seconds > 0 && [t.duplicates, number(topic.duplicates ?? null)],
     (ownerOnly || topic.type === "TRANSACTION") && [t.ownedTransactions, flag(ownerOnly)],
   ];
 }

@@ -84,6 +84,12 @@ function queryOf(values: Values): Query {
   };
 }
 
+type Sent = RowOf<"message send", "sent"> & { idempotency?: string };
+
+function storedText(sendResult: string): string {
+  return sendResult === "SEND_OK" ? t.sent : t.sentWith(sendResult);
+}
+
 export function openSend({ topic, type }: Topic, onSent: () => void): void {
   const result = h("div", { class: "form-problem", role: "status" });
 
@@ -94,10 +100,10 @@ export function openSend({ topic, type }: Topic, onSent: () => void): void {
       path`/topics/${topic}/messages`,
       request,
     );
-    const report = ({ msgId, sendResult }: RowOf<"message send", "sent">) =>
+    const report = ({ msgId, sendResult, idempotency }: Sent) =>
       notice(
-        sendResult === "SEND_OK" ? "ok" : "warning",
-        sendResult === "SEND_OK" ? t.sent : t.sentWith(sendResult),
+        sendResult === "SEND_OK" && idempotency !== "duplicate" ? "ok" : "warning",
+        idempotency === "duplicate" ? t.dropped : storedText(sendResult),
         h("p", null, messageLink(topic, msgId)),
         command && commandLine(command),
       );

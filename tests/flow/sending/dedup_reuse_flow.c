@@ -1,0 +1,204 @@
+/* Sends that look like retries and are none: reused message objects, and consumed messages. */
+#include "codec/stored/properties.h"
+#include "codec/stored/reserved_properties.h"
+#include "flow/replication/failover_kit.h"
+#include "flow/replication/pair_kit.h"
+#include "flow/sending/dedup_kit.h"
+
+static int64_t count_stored(struct flow *f)
+{
+    return flow_pull(f, "T", 0, 0, "*").max;
+}
+
+static void tick(struct flow *f, const char *body)
+{
+    EXPECT_EQ(send_as_java(f, 0, "UNIQ_KEY=a", body).code, 0);
+}
+
+/* Each letter is a body, and all messages have these properties. */
+static void send_batch(struct flow *f, const char *topic, const char *properties, const char *letters)
+{
+    struct send_header h = flow_send_fields(topic, 0);
+    struct buf batch = BUF_EMPTY;
+    for (char body[] = "?"; (*body = *letters); letters++)
+        flow_batch_add(&batch, flow_properties(properties), body);
+    h.properties = flow_properties("UNIQ_KEY=batch");
+    EXPECT_EQ(flow_send_header(f, REQUEST_SEND_BATCH_MESSAGE, &h, buf_slice(&batch)).code, 0);
+    buf_done(&batch);
+}
+
+TEST(dedup_reuse, only_the_last_content_of_an_id_has_retries)
+{
+    struct replicas *replicas = replicas_found(start_with_window(NULL));
+    struct flow *f = replicas->flow;
+    for (int i = 0; i < 5; i++) {
+        tick(f, i % 2 ? "closed" : "open");
+        if (i > 1) replicas_fail_over(replicas);
+        reconnect(f);
+        tick(f, i % 2 ? "closed" : "open");
+    }
+    EXPECT_TEXT(pair_bodies(f, "T"), "open closed open closed open");
+    replicas_stop(replicas);
+}
+
+TEST(dedup_reuse, an_id_can_change_its_content_within_a_batch)
+{
+    for (int is_one_record = 0; is_one_record < 2; is_one_record++) {
+        struct flow *f = flow_start(NULL);
+        flow_make_topic_with(f, "T", 1, is_one_record ? WINDOW ",+queue.type=BatchCQ" : WINDOW);
+        send_batch(f, "T", "UNIQ_KEY=a", "xyx");
+        send_batch(f, "T", "UNIQ_KEY=a", "yx");
+        flow_crash(f);
+        send_batch(f, "T", "UNIQ_KEY=a", "x");
+        EXPECT_EQ(count_stored(f), 5);
+        send_batch(f, "T", "UNIQ_KEY=a", "y");
+        EXPECT_EQ(count_stored(f), 6);
+        flow_stop(f);
+    }
+}
+
+TEST(dedup_reuse, an_unchanged_object_is_new_after_a_prompt_reply)
+{
+    for (int64_t pause_ms = 1; pause_ms <= 10000; pause_ms *= 10) {
+        struct flow *f = start_with_window(NULL);
+        for (int i = 0; i < 5; i++) {
+            tick(f, "x");
+            sim_run_for(f->sim, pause_ms);
+            if (i == 1) reconnect(f);
+            if (i == 2) flow_crash(f);
+        }
+        EXPECT_EQ(count_stored(f), 5);
+        flow_stop(f);
+    }
+}
+
+TEST(dedup_reuse, a_new_connection_excuses_one_retry)
+{
+    struct flow *f = start_with_window(NULL);
+    for (int i = 0; i < 3; i++) {
+        reconnect(f);
+        tick(f, "x");
+    }
+    EXPECT_EQ(count_stored(f), 1);
+    tick(f, "x");
+    EXPECT_EQ(count_stored(f), 2);
+    flow_stop(f);
+}
+
+TEST(dedup_reuse, tries_that_were_held_up_together_are_one_send)
+{
+    struct flow *f = start_with_window(NULL);
+    for (int64_t age_ms = 6000; age_ms >= 0; age_ms -= 3000)
+        EXPECT_EQ(send_as_java(f, age_ms, "UNIQ_KEY=a", "x").code, 0);
+    EXPECT_EQ(count_stored(f), 1);
+    flow_stop(f);
+}
+
+TEST(dedup_reuse, an_error_or_a_late_reply_excuses_a_retry)
+{
+    struct replicas *replicas = replicas_found(start_with_window(NULL));
+    struct flow *f = replicas->flow;
+    replicas_cut(replicas);
+    EXPECT_EQ(send_as_java(f, 0, "UNIQ_KEY=a", "x").code, RESPONSE_FLUSH_SLAVE_TIMEOUT);
+    replicas_heal(replicas);
+    tick(f, "x");
+    sim_run_for(f->sim, 1000);
+    replicas_cut(replicas);
+    struct send_header h = flow_send_fields("T", 0);
+    h.properties = flow_properties("UNIQ_KEY=b");
+    caller_request(f->caller, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &h, SLICE("y"));
+    sim_run_for(f->sim, 2000);
+    h.born_timestamp += 2000;
+    int32_t retry = caller_request(f->caller, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &h, SLICE("y"));
+    EXPECT_EQ(reply_code(f, retry, 100), -1);
+    replicas_heal(replicas);
+    EXPECT_EQ(reply_code(f, retry, 2000), 0);
+    EXPECT_TEXT(pair_bodies(f, "T"), "x y");
+    replicas_stop(replicas);
+}
+
+TEST(dedup_reuse, each_transaction_of_an_unchanged_object_is_delivered)
+{
+    struct flow *f = start_with_window(NULL);
+    struct sent open[3];
+    for (int i = 0; i < 3; i++) {
+        EXPECT_EQ(end_transaction(f, send_as_java(f, 0, HALF "UNIQ_KEY=a", "a"), COMMIT), 0);
+        flow_crash(f);
+        EXPECT_EQ(end_transaction(f, flow_send(f, "T", 0, HALF "UNIQ_KEY=b", "b"), COMMIT), 0);
+    }
+    for (int i = 0; i < 3; i++)
+        open[i] = send_as_java(f, 0, HALF "UNIQ_KEY=c", "c");
+    for (int i = 0; i < 3; i++) {
+        EXPECT_EQ(end_transaction(f, open[i], COMMIT), 0);
+        flow_crash(f);
+        caller_act_as_java(f->caller);
+    }
+    EXPECT_TEXT(pair_bodies(f, "T"), "a b a b a b c c c");
+    flow_stop(f);
+}
+
+TEST(dedup_reuse, two_half_messages_of_one_send_are_delivered_once)
+{
+    struct flow *f = start_with_window(NULL);
+    struct sent unanswered = send_as_java(f, 0, HALF "UNIQ_KEY=a", "x");
+    sim_run_for(f->sim, 70000); /* It is checked, and so takes no retry. */
+    reconnect(f);
+    EXPECT_EQ(end_transaction(f, send_as_java(f, 0, HALF "UNIQ_KEY=a", "x"), COMMIT), 0);
+    EXPECT_EQ(end_transaction(f, unanswered, COMMIT), 0);
+    EXPECT_EQ(count_stored(f), 1);
+    flow_stop(f);
+}
+
+/* Sends to T, with the user's properties of the last message of `topic`, and with `more`. */
+static struct sent send_on(struct flow *f, const char *topic, const char *more, const char *body)
+{
+    struct pulled pulled = flow_pull(f, topic, 0, 0, "*");
+    struct send_header h = flow_send_fields("T", 0);
+    struct buf properties = BUF_EMPTY;
+    properties_put_except(&properties, pulled.messages[pulled.count - 1].properties, property_is_reserved);
+    buf_put_slice(&properties, flow_properties(more));
+    h.properties = buf_slice(&properties);
+    struct sent sent = flow_send_header(f, REQUEST_SEND_MESSAGE_V2, &h, slice_text(body));
+    buf_done(&properties);
+    return sent;
+}
+
+TEST(dedup_reuse, a_copied_dedup_id_does_not_count)
+{
+    for (int is_batch = 0; is_batch < 2; is_batch++) {
+        struct flow *f = start_with_window(NULL);
+        flow_make_topic(f, "Source", 1);
+        if (is_batch) send_batch(f, "Source", "DEDUP_ID=1", "x");
+        if (!is_batch) flow_send(f, "Source", 0, "DEDUP_ID=1", "x");
+        for (int attempt = 0; attempt < 2; attempt++) {
+            send_on(f, "Source", "UNIQ_KEY=a", "part");
+            send_on(f, "Source", "UNIQ_KEY=b", "part");
+            flow_crash(f);
+        }
+        flow_send(f, "T", 0, "DEDUP_ID=1", "own");
+        send_on(f, "T", "UNIQ_KEY=c", "back");
+        EXPECT_EQ(end_transaction(f, send_on(f, "T", HALF "UNIQ_KEY=d", "back"), COMMIT), 0);
+        flow_send(f, "T", 0, "DEDUP_ID=1", "dropped");
+        send_on(f, "Source", "UNIQ_KEY=e;DEDUP_ID=2", "renamed");
+        send_on(f, "Source", "UNIQ_KEY=f;DEDUP_ID=2", "dropped");
+        EXPECT_TEXT(pair_bodies(f, "T"), "part part own back back renamed");
+        flow_stop(f);
+    }
+}
+
+TEST(dedup_reuse, a_remoting_consumer_can_send_the_object_that_it_received)
+{
+    struct flow *f = start_with_window(NULL);
+    flow_send(f, "T", 0, "UNIQ_KEY=a;DEDUP_ID=1", "x");
+    for (int i = 0; i < 2; i++) {
+        send_on(f, "T", "UNIQ_KEY=a;MIN_OFFSET=0", "x");
+        send_on(f, "T", "UNIQ_KEY=a;MSG_REGION=r", "x");
+    }
+    EXPECT_EQ(count_stored(f), 5);
+    /* Without a mark, the consumer may have set the id itself. */
+    flow_send(f, "T", 0, "UNIQ_KEY=a;DEDUP_ID=1;MAX_OFFSET=1", "x");
+    flow_send(f, "T", 0, "UNIQ_KEY=a;DEDUP_ID=1;MAX_OFFSET=1", "y");
+    flow_send(f, "T", 0, "UNIQ_KEY=a;DEDUP_ID=1;MAX_OFFSET=2", "y");
+    EXPECT_EQ(count_stored(f), 7);
+    flow_stop(f);
+}
