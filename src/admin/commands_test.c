@@ -538,6 +538,30 @@ TEST(commands, what_is_destroyed_is_asked_for_first)
     cluster_stop(c);
 }
 
+static void expect_unknown_loss(int32_t preview_code, const char *line, bool is_reported)
+{
+    struct cluster *c = world_start();
+    struct line_run s;
+    for (size_t i = 0; i < c->servers[BROKER].count; i++) {
+        struct line *reply = &c->servers[BROKER].lines[i];
+        if (reply->request == REQUEST_PREVIEW_TOPIC_CHANGE || reply->request == REQUEST_PREVIEW_BROKER_CONFIG) reply->code = preview_code;
+    }
+    line_run(&s, c, line);
+    EXPECT_EQ(s.status, ADMIN_FINE);
+    EXPECT_EQ(strstr(s.out_text, "\"messages\":null") != NULL, is_reported);
+    line_done(&s);
+    cluster_stop(c);
+}
+
+TEST(commands, a_loss_that_a_broker_does_not_count_is_unknown)
+{
+    expect_unknown_loss(SILENT, "topic update T --reserve-time 1h --json", true);
+    expect_unknown_loss(RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "topic update T --reserve-bytes 500 --json", true);
+    expect_unknown_loss(RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "topic update T --queues 9 --reserve-time forever --json", false);
+    expect_unknown_loss(RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "broker config set fileReservedTime 1 --json", true);
+    expect_unknown_loss(RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "broker config set fileReservedTime 999 --json", false);
+}
+
 TEST(commands, what_moves_a_group_or_sends_all_again_is_asked_for_first)
 {
     static const char *const lines[] = {"group reset-offset G T --to end", "group clone G N T", "dlq resend G --all"};

@@ -54,25 +54,25 @@ bool retention_is_in_settings(struct slice text)
 }
 
 /* The brokers that need this comparison take only plain numbers. */
-static int64_t retention_hours_in(struct slice settings, const char *key, int64_t unless)
+static int64_t number_in(struct slice settings, const char *key, int64_t unless)
 {
     struct arena arena = ARENA_EMPTY;
     struct properties p;
     struct slice name, value;
-    int64_t hours = unless, n;
+    int64_t number = unless, n;
     properties_file_begin(&p, settings);
     while (properties_file_next(&p, &arena, &name, &value))
-        if (slice_eq(name, slice_text(key)) && slice_to_i64(slice_trim(value), &n)) hours = n;
+        if (slice_eq(name, slice_text(key)) && slice_to_i64(slice_trim(value), &n)) number = n;
     arena_done(&arena);
-    return hours;
+    return number;
 }
 
 bool retention_settings_keep_less(struct slice now, struct slice changes)
 {
     static const char *const keys[] = {"fileReservedTime", "tieredStoreFileReservedTime",
-                                       "backupReservedTime"};
+                                       "backupReservedTime", "diskSpaceCleanForciblyRatio"};
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
-        if (retention_hours_in(changes, keys[i], INT64_MAX) < retention_hours_in(now, keys[i], 0))
+        if (number_in(changes, keys[i], INT64_MAX) < number_in(now, keys[i], 0))
             return true;
     }
     return false;

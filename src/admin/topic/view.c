@@ -78,12 +78,28 @@ static const struct column status_columns[] = {
     {"lastUpdateTimestamp", CELL_TIME},
 };
 
+/* Names the brokers only if their times differ. */
+static struct slice describe_times(struct job *j, const struct slice *times)
+{
+    struct buf text = BUF_EMPTY;
+    bool differs = false;
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        struct slice time = times[i].n ? times[i] : SLICE("unknown");
+        differs |= !slice_eq(times[i], times[0]);
+        buf_printf(&text, "%s%.*s on %.*s", i ? ", " : "", SLICE_ARG(time), SLICE_ARG(j->replies.list.items[i]->broker.name));
+    }
+    struct slice result = differs ? job_copy(j, buf_slice(&text)) : times[0];
+    buf_done(&text);
+    return result;
+}
+
 /* Returns the topic's size on all brokers together. */
 static struct topic_bytes report_status(struct job *j)
 {
     struct topic_bytes size = {0};
     struct table *t = OUTCOME_TABLE(&j->outcome, "queues", status_columns);
     double tps = 0;
+    struct slice *times = job_take(j, (j->replies.list.count + 1) * sizeof *times);
     int64_t duplicates = 0;
     bool deduplicates = false;
     for (size_t i = 0; i < j->replies.list.count; i++) {
@@ -94,6 +110,7 @@ static struct topic_bytes report_status(struct job *j)
         duplicates = total_of_numbers(duplicates, is_read && stats.dedup ? stats.dedup->duplicates : -1);
         if (!is_read) continue;
         if (stats.dedup) deduplicates = true;
+        if (stats.size) times[i] = stats.size->kept_for;
         tps += stats.put_tps;
         for (size_t k = 0; k < stats.queues.count; k++) {
             const struct topic_offsets *q = &stats.queues.items[k];
@@ -107,6 +124,7 @@ static struct topic_bytes report_status(struct job *j)
     table_sort(t, 2);
     outcome_rate(&j->outcome, "topicPutTps", tps);
     if (deduplicates) outcome_known_number(&j->outcome, "duplicates", duplicates);
+    size.kept_for = describe_times(j, times);
     return size;
 }
 
@@ -154,6 +172,7 @@ static void on_described_status(struct job *j)
 {
     struct topic_consume_by_who_header *h = job_take(j, sizeof *h);
     struct topic_bytes size = report_status(j);
+    if (size.kept_for.n) outcome_text(&j->outcome, SLICE("keptFor"), size.kept_for);
     outcome_known_number(&j->outcome, "bytes", total_of_numbers(size.local, size.tier));
     outcome_known_number(&j->outcome, "tierBytes", size.tier);
     *h = (struct topic_consume_by_who_header){.topic = job_param(j, "topic")};
@@ -267,7 +286,7 @@ static const struct param allocate_params[] = {
 const struct command topic_view_commands[] = {
     {.name = "topic describe", .params = describe_params, .start = describe_topic,
      .summary = "Show a topic's configuration, brokers, offsets, size and consumer groups.",
-     .result = "topic! type perm order:bool topicPutTps:number bytes:int tierBytes:int duplicates:int? consumerGroups:texts " SHAPE_ROUTE
+     .result = "topic! type perm order:bool topicPutTps:number bytes:int tierBytes:int keptFor duplicates:int? consumerGroups:texts " SHAPE_ROUTE
                " " SHAPE_QUEUES " orderTopicConf?",
      .routes = API_ROUTES({"GET", "/topics/{topic}", "getTopic", API_PARAMS(API_TOPIC)})},
     {.name = "topicRoute", .params = route_params, .start = topic_route,

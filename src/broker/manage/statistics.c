@@ -15,6 +15,7 @@
 #include "codec/body/body_stats.h"
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
+#include "meta/retention.h"
 #include "store/topic_retention.h"
 
 #include <stdlib.h>
@@ -41,6 +42,17 @@ static void put_topic_offsets(struct broker *b, const struct topic *t, int32_t q
     if (row->max_offset > 0) row->last_update_ms = store_time_near(b->store, t->config.name, queue_id, row->max_offset - 1);
 }
 
+static struct slice kept_for(const struct broker *b, const struct topic *t, struct arena *arena)
+{
+    enum { HOUR_MS = 3600000 };
+    struct buf text = BUF_EMPTY;
+    int64_t own_ms = t->retention.reserved_ms;
+    retention_put_hours(&text, (own_ms < 0 ? store_default_retention_ms(b->store) : own_ms) / HOUR_MS);
+    struct slice kept = arena_copy(arena, buf_slice(&text));
+    buf_done(&text);
+    return kept;
+}
+
 void handle_topic_stats(struct broker *b, struct call *call)
 {
     struct topic_stats_header h;
@@ -56,6 +68,7 @@ void handle_topic_stats(struct broker *b, struct call *call)
     stats_of(&b->stats, TOPIC_PUT_NUMS, h.topic, SPAN_MINUTE, &puts);
     struct topic_size size = store_topic_size(b->store, h.topic);
     struct topic_bytes bytes = {size.local_bytes, size.tier_bytes};
+    bytes.kept_for = kept_for(b, t, &arena);
     struct topic_stats stats = {.put_tps = puts.per_second, .size = h.size ? &bytes : NULL};
     const struct dedup_topic *known = h.size ? dedup_find_topic(b, h.topic) : NULL;
     struct topic_dedup dedup = {known ? known->duplicates : 0};

@@ -57,6 +57,7 @@ static const struct bean_field topic_rows[] = {
 static const struct bean topic_offsets_bean = BEAN(struct topic_offsets, topic_rows, NULL);
 static const struct bean_by_bean_of topic_by_queue = BY_QUEUE(topic_offsets, &topic_offsets_bean);
 static const struct bean_field topic_bytes_rows[] = {
+    ROW(topic_bytes, kept_for, "keptFor", text, NULL),
     ROW(topic_bytes, local, "localBytes", i64, NULL),
     ROW(topic_bytes, tier, "tierBytes", i64, NULL),
 };

@@ -15,6 +15,7 @@ struct topic_offsets {
 };
 struct topic_bytes {
     int64_t local, tier; /* -1: not known */
+    struct slice kept_for; /* The retention time in force, such as "3d". Older versions leave it out. */
 };
 
 struct topic_dedup {
