@@ -42,6 +42,8 @@ static void begin(struct attempt *a, int32_t answer)
         cluster_serve(a->cluster, i,
                       (struct line[]){
                           {REQUEST_GET_BROKER_CONFIG, answer, "a=1\n"},
+                          {REQUEST_AUTH_GET_USER, answer, ""},
+                          {REQUEST_AUTH_GET_ACL, answer, ""},
                           {REQUEST_AUTH_DELETE_USER, answer, ""},
                           {REQUEST_GET_DEFINITIONS_STATUS, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, ""},
                           {REQUEST_GET_REPLICATION_STATUS, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, ""},

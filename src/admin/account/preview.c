@@ -114,7 +114,8 @@ void account_check_change(struct job *j, job_phase *next)
     *check = (struct account_check){j->state, next};
     j->state = check;
     user->username = check->change->username;
-    int64_t timeout_ms = job_probe_timeout_ms(j);
+    /* A silent broker may have cost two probes already, and the others must still get the change. */
+    int64_t timeout_ms = job_probe_timeout_ms(j) / 2 + 1;
     if (user->username.n) acl->subject = job_text(j, "User:%.*s", SLICE_ARG(user->username));
     for (size_t i = 0; user->username.n && i < j->brokers.list.count; i++) {
         const struct admin_broker *broker = &j->brokers.list.items[i].broker;

@@ -50,6 +50,7 @@ export function resendDialog(group: string, ids: string[] | null, onStarted: () 
         ...(ids ? { ids } : { all: true }),
         rate: values.number("rate"),
         onlyGroup: !values.checked("toTopic"),
+        toTopic: values.checked("toTopic"),
       };
       await api.post(path`/dead-letters/${group}/resend`, { body });
       onStarted();
