@@ -265,7 +265,8 @@ err_t admin_advise(err_t e, const struct admin_credentials *c)
     else
         buf_printf(&advice,
                    "'skylark admin acl test %s RESOURCE ACTION' explains it, and a Super user can "
-                   "grant the right with 'skylark admin acl grant %s --resources RESOURCE --actions ACTION'",
+                   "grant the right with 'skylark admin acl grant %s --resources RESOURCE "
+                   "--actions ACTION'",
                    c->access_key, c->access_key);
     err_t advised = err_new(err_code(e), "%s; %.*s", err_text(e), SLICE_ARG(buf_slice(&advice)));
     buf_done(&advice);

@@ -24,7 +24,8 @@ static void add_source(struct comparison *c, struct addr address)
 {
     struct slice key = slice_of(address.ip, address.v6 ? 16 : 4);
     if (c->sources.count > COST_MAX || map_get(&c->sources, key)) return;
-    map_put(&c->sources, key, memcpy(arena_take(&c->arena, sizeof address), &address, sizeof address));
+    map_put(&c->sources, key,
+            memcpy(arena_take(&c->arena, sizeof address), &address, sizeof address));
 }
 
 /* Adds the first address of the network, and the first one after it. */
@@ -55,7 +56,8 @@ static err_t load(struct comparison *c, const struct acl_info *given, struct sto
             struct acl_entry_info *entry = &acl->policies.items[p].entries.items[i];
             size_t count = entry->source_ips.count;
             map_put(&c->resources, entry->resource, entry);
-            for (size_t k = 0; k < count; k++) add_edges(c, entry->source_ips.items[k]);
+            for (size_t k = 0; k < count; k++)
+                add_edges(c, entry->source_ips.items[k]);
             if (c->longest_source_list < count) c->longest_source_list = count;
         }
     }
@@ -80,7 +82,8 @@ static struct need need_for(struct slice text, struct mqtt_need *mqtt)
 
 /* --- Asking --- */
 
-static uint32_t lost_actions(const struct comparison *c, struct need need, const struct addr *source)
+static uint32_t lost_actions(const struct comparison *c, struct need need,
+                             const struct addr *source)
 {
     uint32_t lost = 0, last = need.mqtt ? ACTION_SUB : ACTION_LIST;
     for (need.actions = ACTION_PUB; need.actions <= last; need.actions <<= 1) {
@@ -91,13 +94,15 @@ static uint32_t lost_actions(const struct comparison *c, struct need need, const
     return lost;
 }
 
-static void compare_resource(const struct comparison *c, struct slice resource, size_t *count, struct buf *out)
+static void compare_resource(const struct comparison *c, struct slice resource, size_t *count,
+                             struct buf *out)
 {
     struct mqtt_need mqtt;
     struct need need = need_for(resource, &mqtt);
     uint32_t lost = lost_actions(c, need, NULL);
     const struct map_entry *source;
-    for (size_t at = 0; (source = map_next(&c->sources, &at));) lost |= lost_actions(c, need, source->value);
+    for (size_t at = 0; (source = map_next(&c->sources, &at));)
+        lost |= lost_actions(c, need, source->value);
     if (!lost || ++*count > SHOWN_MAX) return;
     if (*count > 1) buf_put_text(out, "; ");
     for (uint32_t rest = lost; rest; rest &= rest - 1)
@@ -113,7 +118,8 @@ static void compare_resource(const struct comparison *c, struct slice resource, 
 /* --- ACLs that are too large for that --- */
 
 /* Puts the entries with this decision into the set, or takes them out of it. */
-static void mark_entries(const struct acl_info *acl, const char *decision, bool puts, struct map *set)
+static void mark_entries(const struct acl_info *acl, const char *decision, bool puts,
+                         struct map *set)
 {
     struct buf key = BUF_EMPTY;
     for (size_t p = 0; p < acl->policies.count; p++) {
@@ -123,8 +129,10 @@ static void mark_entries(const struct acl_info *acl, const char *decision, bool 
             if (!same_word(one.entries.items->decision, decision)) continue;
             buf_clear(&key);
             bean_encode(&acl_info_bean, &(struct acl_info){.policies = {&one, 1}}, JSON_RAW, &key);
-            if (puts) map_put(set, buf_slice(&key), one.entries.items);
-            else map_remove(set, buf_slice(&key));
+            if (puts)
+                map_put(set, buf_slice(&key), one.entries.items);
+            else
+                map_remove(set, buf_slice(&key));
         }
     }
     buf_done(&key);
@@ -151,8 +159,10 @@ static size_t compare(const struct comparison *c, struct buf *out)
 {
     size_t count = 0, lookups = c->resources.count * (c->sources.count + 1);
     const struct map_entry *resource;
-    if (lookups * (1 + c->longest_source_list / NETWORKS_PER_LOOKUP) > COST_MAX) return compare_entries(c, out);
-    for (size_t at = 0; (resource = map_next(&c->resources, &at));) compare_resource(c, resource->key, &count, out);
+    if (lookups * (1 + c->longest_source_list / NETWORKS_PER_LOOKUP) > COST_MAX)
+        return compare_entries(c, out);
+    for (size_t at = 0; (resource = map_next(&c->resources, &at));)
+        compare_resource(c, resource->key, &count, out);
     return count;
 }
 
@@ -173,7 +183,8 @@ size_t rights_lost(const struct acl_info *before, const struct acl_info *after, 
     return count;
 }
 
-size_t rights_lost_by_account(const struct account *before, const struct account *after, struct buf *out)
+size_t rights_lost_by_account(const struct account *before, const struct account *after,
+                              struct buf *out)
 {
     if (!before || before->disabled) return 0;
     if (!after || after->disabled) {

@@ -20,7 +20,8 @@ static void expect_lost(const char *before, const char *after, const char *expec
 {
     struct auth *table = two_users(before, after);
     struct buf text = BUF_EMPTY;
-    size_t count = rights_lost_by_account(auth_find(table, SLICE("a")), auth_find(table, SLICE("b")), &text);
+    size_t count =
+        rights_lost_by_account(auth_find(table, SLICE("a")), auth_find(table, SLICE("b")), &text);
     EXPECT_TEXT(text.n ? buf_slice(&text) : SLICE(""), expected);
     EXPECT_EQ(count > 0, text.n > 0);
     buf_done(&text);
@@ -33,7 +34,8 @@ TEST(lost_rights, decisions_are_compared_and_not_entries)
     expect_lost(ALLOW("Group:g", "Sub"), ALLOW("Group:*", "All"), "");
     expect_lost(ALLOW("Topic:T*", "Pub"), ALLOW("Topic:T", "Pub"), "Pub on Topic:T*");
     expect_lost(ALLOW("*", "Get"), ALLOW("Topic:*", "Get"), "Get on *");
-    expect_lost(ALLOW("*", "Pub"), ALLOW("*", "Pub") ENTRY("Topic:T", "All", "Deny"), "Pub on Topic:T");
+    expect_lost(ALLOW("*", "Pub"), ALLOW("*", "Pub") ENTRY("Topic:T", "All", "Deny"),
+                "Pub on Topic:T");
     expect_lost(ALLOW("Topic:T", "Pub"), ALLOW("Topic:T", "Pub") ENTRY("*", "All", "Deny"), "");
 }
 
@@ -58,7 +60,8 @@ TEST(lost_rights, a_large_acl_is_compared_by_its_entries)
     struct buf entries = BUF_EMPTY;
     buf_put_text(&entries, ALLOW("Group:g", "Sub"));
     size_t first_bytes = entries.n;
-    for (int i = 0; i < 200; i++) buf_printf(&entries, ENTRY_FROM("Topic:t%d", "Pub", "Allow", "10.0.%d.1"), i, i);
+    for (int i = 0; i < 200; i++)
+        buf_printf(&entries, ENTRY_FROM("Topic:t%d", "Pub", "Allow", "10.0.%d.1"), i, i);
     buf_put_u8(&entries, 0);
     const char *all = (const char *)entries.p;
     expect_lost(all, all + first_bytes, "possibly rights on Group:g");
@@ -68,7 +71,9 @@ TEST(lost_rights, a_large_acl_is_compared_by_its_entries)
 
 TEST(grant, keeps_other_actions_and_addresses_and_can_be_repeated)
 {
-    struct auth *table = two_users(PUB_FROM("10.0.0.0/8") ALLOW("Topic:T", "Sub") ENTRY("Topic:T", "Delete", "Deny"), ALLOW("topic:T", "Get") ALLOW("Group:g", "Get"));
+    struct auth *table =
+        two_users(PUB_FROM("10.0.0.0/8") ALLOW("Topic:T", "Sub") ENTRY("Topic:T", "Delete", "Deny"),
+                  ALLOW("topic:T", "Get") ALLOW("Group:g", "Get"));
     const struct account *a = auth_find(table, SLICE("a")), *b = auth_find(table, SLICE("b"));
     for (int round = 0; round < 2; round++) {
         EXPECT_OK(auth_grant(table, SLICE("User:a"), b->acl));

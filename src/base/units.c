@@ -10,7 +10,8 @@ enum { SCALE = 1000 };
 static struct slice take_while(struct slice *rest, int (*belongs)(int))
 {
     struct slice taken = {rest->p, 0};
-    while (taken.n < rest->n && belongs(rest->p[taken.n])) taken.n++;
+    while (taken.n < rest->n && belongs(rest->p[taken.n]))
+        taken.n++;
     *rest = slice_skip(*rest, taken.n);
     return taken;
 }
@@ -23,7 +24,8 @@ static bool take_term(struct slice *rest, __int128 *out_scaled, struct slice *ou
     if (text_skip_nocase(rest, ".")) {
         struct slice digits = take_while(rest, isdigit);
         if (digits.n > 3 || !slice_to_i64(digits, &fraction)) return false;
-        for (size_t i = digits.n; i < 3; i++) fraction *= 10;
+        for (size_t i = digits.n; i < 3; i++)
+            fraction *= 10;
     }
     *out_scaled = (__int128)whole * SCALE + fraction;
     take_while(rest, isspace);

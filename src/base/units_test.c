@@ -14,8 +14,10 @@ static int64_t parsed(const char *text, enum amount_unit unit)
 
 TEST(units, every_spelling_of_a_size_has_the_same_value)
 {
-    const char *same[] = {"10485760", "10M", "10MiB", "10Mi", "10mb", " +10 MiB ", "10240K", "10485760B"};
-    for (size_t i = 0; i < sizeof same / sizeof *same; i++) EXPECT_EQ(parsed(same[i], UNIT_BYTES), 10485760);
+    const char *same[] = {"10485760", "10M",       "10MiB",  "10Mi",
+                          "10mb",     " +10 MiB ", "10240K", "10485760B"};
+    for (size_t i = 0; i < sizeof same / sizeof *same; i++)
+        EXPECT_EQ(parsed(same[i], UNIT_BYTES), 10485760);
     EXPECT_EQ(parsed("1.5G", UNIT_BYTES), 1610612736);
     EXPECT_EQ(parsed("0.1K", UNIT_BYTES), 103);
     EXPECT_EQ(parsed("2TiB", UNIT_BYTES), 2199023255552);
@@ -24,8 +26,22 @@ TEST(units, every_spelling_of_a_size_has_the_same_value)
 
 TEST(units, a_malformed_or_overflowing_size_is_refused)
 {
-    const char *wrong[] = {NULL, "", "M", "1.5", "1.G", "1,5G", "-1B", "1X", "1iB", "1G1M", "1e3", "8192P", "9223372036854775807P", "9223372036854775808"};
-    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) EXPECT_EQ(parsed(wrong[i], UNIT_BYTES), REFUSED);
+    const char *wrong[] = {NULL,
+                           "",
+                           "M",
+                           "1.5",
+                           "1.G",
+                           "1,5G",
+                           "-1B",
+                           "1X",
+                           "1iB",
+                           "1G1M",
+                           "1e3",
+                           "8192P",
+                           "9223372036854775807P",
+                           "9223372036854775808"};
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
+        EXPECT_EQ(parsed(wrong[i], UNIT_BYTES), REFUSED);
 }
 
 TEST(units, a_duration_is_counted_in_the_unit_of_its_setting)
@@ -42,8 +58,10 @@ TEST(units, a_duration_is_counted_in_the_unit_of_its_setting)
 
 TEST(units, a_duration_is_never_rounded_or_guessed)
 {
-    const char *wrong[] = {NULL, "", "h", "90m", "0.5h", "60M", "1y", "1d12", "1h1h", "1h1d", "-1h", "9223372036854775807d"};
-    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) EXPECT_EQ(parsed(wrong[i], UNIT_HOURS), REFUSED);
+    const char *wrong[] = {NULL, "",     "h",    "90m",  "0.5h", "60M",
+                           "1y", "1d12", "1h1h", "1h1d", "-1h",  "9223372036854775807d"};
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
+        EXPECT_EQ(parsed(wrong[i], UNIT_HOURS), REFUSED);
 }
 
 TEST(units, booleans_take_the_words_of_yaml)

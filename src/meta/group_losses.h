@@ -14,15 +14,19 @@ struct group_losses {
     size_t count;
 };
 
-static inline struct group_losses group_losses_between(const struct group_config *before, const struct group_config *after)
+static inline struct group_losses group_losses_between(const struct group_config *before,
+                                                       const struct group_config *after)
 {
     struct group_losses lost = {0};
     if (before->consume_orderly && !after->consume_orderly)
-        lost.items[lost.count++] = (struct group_loss){"order", "its FIFO order (consumeMessageOrderly)"};
+        lost.items[lost.count++] =
+            (struct group_loss){"order", "its FIFO order (consumeMessageOrderly)"};
     if (before->consume_enable && !after->consume_enable)
-        lost.items[lost.count++] = (struct group_loss){"right", "the right to consume (consumeEnable)"};
+        lost.items[lost.count++] =
+            (struct group_loss){"right", "the right to consume (consumeEnable)"};
     if (before->consume_broadcast_enable && !after->consume_broadcast_enable)
-        lost.items[lost.count++] = (struct group_loss){"right", "the right to broadcast (consumeBroadcastEnable)"};
+        lost.items[lost.count++] =
+            (struct group_loss){"right", "the right to broadcast (consumeBroadcastEnable)"};
     return lost;
 }
 

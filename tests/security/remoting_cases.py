@@ -177,7 +177,9 @@ def query_cases(record):
     yield Case(351, [topic("Get|Create")], T)
     yield Case(90310, [topic("Get|Create|Delete")], T, {"deletesTopic": True})
     yield Case(90311, [group("Get|Delete", "absent")], {"groupName": "absent"}, {"settings": ""})
-    yield Case(90312, [(f"Cluster:{CLUSTER}", ("Get", "Update"))], {}, {"settings": "fileReservedTime=1"})
+    yield Case(
+        90312, [(f"Cluster:{CLUSTER}", ("Get", "Update"))], {}, {"settings": "fileReservedTime=1"}
+    )
     yield Case(90131, [topic("Get|Create")], T)
     yield Case(90132, [topic("Create")], T, {"queues": {}}, answers=(29,))
     yield Case(90133, SUPER, {}, {"topic": "None"}, answers=(29,))
@@ -187,7 +189,9 @@ def query_cases(record):
     yield Case(307, [group("Get")], absent, answers=(1,))
     yield Case(309, CONSUME, directly | T, answers=(1,))
     yield Case(208, CONSUME_OR_READ, G | T)
-    yield Case(208, [*CONSUME_OR_READ, topic("Sub|Get", "Decoy")], G | {"topicList": "Orders;Decoy"})
+    yield Case(
+        208, [*CONSUME_OR_READ, topic("Sub|Get", "Decoy")], G | {"topicList": "Orders;Decoy"}
+    )
     yield Case(223, READ_BOTH, NAMED, answers=(1,))
     yield Case(303, READ_BOTH, NAMED)
     yield Case(308, READ_BOTH, T | {"compareGroup": "billing"})

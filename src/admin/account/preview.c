@@ -35,11 +35,14 @@ static err_t try_change(struct job *j, const struct account_change *change, stru
 
 static void add_unknown(struct job *j, struct slice name, struct slice why)
 {
-    loss_add(j, "right", name, job_text(j, "whether user %.*s loses rights could not be checked: %.*s", SLICE_ARG(name), SLICE_ARG(why)));
+    loss_add(j, "right", name,
+             job_text(j, "whether user %.*s loses rights could not be checked: %.*s",
+                      SLICE_ARG(name), SLICE_ARG(why)));
 }
 
 /* Compares `now` with what `change`, which may be NULL, makes of `next`. */
-static void compare(struct job *j, const struct account_state *now, const struct account_state *next, const struct account_change *change)
+static void compare(struct job *j, const struct account_state *now,
+                    const struct account_state *next, const struct account_change *change)
 {
     struct auth *before = auth_new_in_memory(), *after = auth_new_in_memory();
     struct slice name = now->user.username;
@@ -50,7 +53,8 @@ static void compare(struct job *j, const struct account_state *now, const struct
     if (e) {
         add_unknown(j, name, slice_text(err_text(e)));
     } else if (rights_lost_by_account(auth_find(before, name), auth_find(after, name), &lost)) {
-        loss_add(j, "right", name, job_text(j, "user %.*s loses %.*s", SLICE_ARG(name), SLICE_ARG(buf_slice(&lost))));
+        loss_add(j, "right", name,
+                 job_text(j, "user %.*s loses %.*s", SLICE_ARG(name), SLICE_ARG(buf_slice(&lost))));
     }
     err_free(e);
     buf_done(&lost);
@@ -58,14 +62,16 @@ static void compare(struct job *j, const struct account_state *now, const struct
     err_drop(auth_close(after), "a table in memory writes nothing");
 }
 
-void account_preview(struct job *j, const struct account_state *now, const struct account_change *change)
+void account_preview(struct job *j, const struct account_state *now,
+                     const struct account_change *change)
 {
     struct account_state named = *now;
     named.user.username = change->username;
     compare(j, &named, &named, change);
 }
 
-void account_preview_replacement(struct job *j, const struct account_state *now, const struct account_state *next)
+void account_preview_replacement(struct job *j, const struct account_state *now,
+                                 const struct account_state *next)
 {
     compare(j, now, next, NULL);
 }
@@ -79,7 +85,8 @@ struct account_check {
 
 static err_t decode_reply(struct job *j, const struct reply *r, const struct bean *bean, void *out)
 {
-    if (r->code) return err_new(r->code, "%.*s: %.*s", SLICE_ARG(r->broker.address), SLICE_ARG(r->text));
+    if (r->code)
+        return err_new(r->code, "%.*s: %.*s", SLICE_ARG(r->broker.address), SLICE_ARG(r->text));
     return r->body.n ? bean_decode(bean, r->body, job_arena(j), "account", out) : NULL;
 }
 
@@ -92,8 +99,10 @@ static void check_broker(struct job *j, const struct reply *user, const struct r
     if (reply_is_refusal(user) && !param_has(j->params, "dry-run")) return;
     err_t e = decode_reply(j, user, &user_info_bean, &now.user);
     if (!e) e = decode_reply(j, acl, &acl_info_bean, &now.acl);
-    if (e) add_unknown(j, change->username, slice_text(err_text(e)));
-    else account_preview(j, &now, change);
+    if (e)
+        add_unknown(j, change->username, slice_text(err_text(e)));
+    else
+        account_preview(j, &now, change);
     err_free(e);
 }
 
@@ -114,13 +123,20 @@ void account_check_change(struct job *j, job_phase *next)
     *check = (struct account_check){j->state, next};
     j->state = check;
     user->username = check->change->username;
-    /* A silent broker may have cost two probes already, and the others must still get the change. */
+    /* A silent broker may have cost two probes already, and the others must still get the change.
+     */
     int64_t timeout_ms = job_probe_timeout_ms(j) / 2 + 1;
     if (user->username.n) acl->subject = job_text(j, "User:%.*s", SLICE_ARG(user->username));
     for (size_t i = 0; user->username.n && i < j->brokers.list.count; i++) {
         const struct admin_broker *broker = &j->brokers.list.items[i].broker;
-        job_ask(j, broker, &(struct request){REQUEST_AUTH_GET_USER, &get_user_kind, user, .timeout_ms = timeout_ms}, NULL);
-        job_ask(j, broker, &(struct request){REQUEST_AUTH_GET_ACL, &get_acl_kind, acl, .timeout_ms = timeout_ms}, NULL);
+        job_ask(j, broker,
+                &(struct request){REQUEST_AUTH_GET_USER, &get_user_kind, user,
+                                  .timeout_ms = timeout_ms},
+                NULL);
+        job_ask(
+            j, broker,
+            &(struct request){REQUEST_AUTH_GET_ACL, &get_acl_kind, acl, .timeout_ms = timeout_ms},
+            NULL);
     }
     job_wait(j, take_accounts);
 }

@@ -13,10 +13,13 @@ struct account_state {
 };
 
 /* Tries the change on a copy of the account, and adds what the user loses to the job's losses. */
-void account_preview(struct job *j, const struct account_state *now, const struct account_change *change);
+void account_preview(struct job *j, const struct account_state *now,
+                     const struct account_change *change);
 /* Does the same for an account that is replaced as a whole. */
-void account_preview_replacement(struct job *j, const struct account_state *now, const struct account_state *next);
-/* Previews j->state, a struct account_change, on each of j->brokers, and then calls loss_check(). */
+void account_preview_replacement(struct job *j, const struct account_state *now,
+                                 const struct account_state *next);
+/* Previews j->state, a struct account_change, on each of j->brokers, and then calls loss_check().
+ */
 void account_check_change(struct job *j, job_phase *next);
 
 #endif

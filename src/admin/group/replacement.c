@@ -12,7 +12,8 @@ static struct slice encode_policy(struct job *j, const struct group_config *grou
 }
 
 /* Names the settings that return to their defaults because the command does not repeat them. */
-static void add_resets(struct job *j, const struct group_config *now, const struct group_config *wanted)
+static void add_resets(struct job *j, const struct group_config *now,
+                       const struct group_config *wanted)
 {
     const struct {
         const char *option;
@@ -28,15 +29,19 @@ static void add_resets(struct job *j, const struct group_config *now, const stru
     };
     for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
         if (!settings[i].differs || param_has(j->params, settings[i].option)) continue;
-        loss_add(j, "setting", now->name, job_text(j, "group %.*s loses its own %s, which 'group update' would keep", SLICE_ARG(now->name), settings[i].option));
+        loss_add(j, "setting", now->name,
+                 job_text(j, "group %.*s loses its own %s, which 'group update' would keep",
+                          SLICE_ARG(now->name), settings[i].option));
     }
 }
 
-void group_add_losses(struct job *j, const struct group_config *now, const struct group_config *wanted)
+void group_add_losses(struct job *j, const struct group_config *now,
+                      const struct group_config *wanted)
 {
     struct group_losses lost = group_losses_between(now, wanted);
     for (size_t i = 0; i < lost.count; i++)
-        loss_add(j, lost.items[i].kind, now->name, job_text(j, "group %.*s loses %s", SLICE_ARG(now->name), lost.items[i].text));
+        loss_add(j, lost.items[i].kind, now->name,
+                 job_text(j, "group %.*s loses %s", SLICE_ARG(now->name), lost.items[i].text));
     loss_add_dead_letters(j, wanted);
     if (!param_has(j->params, "filename")) add_resets(j, now, wanted);
 }
@@ -53,7 +58,12 @@ struct replacement {
 static void add_unknown(struct job *j, const struct reply *r, struct slice why)
 {
     const struct replacement *all = j->state;
-    loss_add(j, "order", all->wanted->name, job_text(j, "whether group %.*s%s loses its order or a right could not be checked: %.*s: %.*s", SLICE_ARG(all->wanted->name), all->count > 1 ? " or another" : "", SLICE_ARG(r->broker.address), SLICE_ARG(why)));
+    loss_add(
+        j, "order", all->wanted->name,
+        job_text(j,
+                 "whether group %.*s%s loses its order or a right could not be checked: %.*s: %.*s",
+                 SLICE_ARG(all->wanted->name), all->count > 1 ? " or another" : "",
+                 SLICE_ARG(r->broker.address), SLICE_ARG(why)));
 }
 
 /* The tag of the reply is the bean of its body. */
@@ -61,7 +71,8 @@ static void compare_reply(struct job *j, const struct reply *r, const struct map
 {
     struct group_config one;
     struct group_table table = {.groups = {&one, 1}};
-    err_t e = bean_decode(r->tag, r->body, job_arena(j), "groups", r->tag == &group_table_bean ? (void *)&table : &one);
+    err_t e = bean_decode(r->tag, r->body, job_arena(j), "groups",
+                          r->tag == &group_table_bean ? (void *)&table : &one);
     if (e) add_unknown(j, r, slice_text(err_text(e)));
     for (size_t i = 0; !e && i < table.groups.count; i++) {
         const struct group_config *now = &table.groups.items[i], *next = map_get(wanted, now->name);
@@ -79,8 +90,10 @@ static void take_settings(struct job *j)
     }
     for (size_t i = 0; i < j->replies.list.count; i++) {
         const struct reply *r = j->replies.list.items[i];
-        if (r->code) add_unknown(j, r, r->text);
-        else compare_reply(j, r, &wanted);
+        if (r->code)
+            add_unknown(j, r, r->text);
+        else
+            compare_reply(j, r, &wanted);
     }
     map_done(&wanted);
     j->state = all->state;
@@ -89,7 +102,8 @@ static void take_settings(struct job *j)
 
 static void ask_table(struct job *j, const struct admin_broker *broker)
 {
-    struct request request = {REQUEST_GET_ALL_SUBSCRIPTIONGROUP_CONFIG, .timeout_ms = job_probe_timeout_ms(j)};
+    struct request request = {REQUEST_GET_ALL_SUBSCRIPTIONGROUP_CONFIG,
+                              .timeout_ms = job_probe_timeout_ms(j)};
     job_ask(j, broker, &request, &group_table_bean);
 }
 
@@ -97,29 +111,36 @@ static void ask_table(struct job *j, const struct admin_broker *broker)
 static void ask_settings(struct job *j)
 {
     struct get_group_config_header *h = job_take(j, sizeof *h);
-    struct request request = {REQUEST_GET_SUBSCRIPTIONGROUP_CONFIG, &get_group_config_kind, h, .timeout_ms = job_probe_timeout_ms(j)};
+    struct request request = {REQUEST_GET_SUBSCRIPTIONGROUP_CONFIG, &get_group_config_kind, h,
+                              .timeout_ms = job_probe_timeout_ms(j)};
     h->group = ((const struct replacement *)j->state)->wanted->name;
     for (size_t i = 0; i < j->replies.list.count; i++) {
         const struct reply *r = j->replies.list.items[i];
-        if (!r->code) job_ask(j, &r->broker, &request, &group_config_bean);
-        else if (r->silent) add_unknown(j, r, r->text);
-        else if (r->code != ERR_GROUP_NOT_FOUND) ask_table(j, &r->broker);
+        if (!r->code)
+            job_ask(j, &r->broker, &request, &group_config_bean);
+        else if (r->silent)
+            add_unknown(j, r, r->text);
+        else if (r->code != ERR_GROUP_NOT_FOUND)
+            ask_table(j, &r->broker);
     }
     job_wait(j, take_settings);
 }
 
-void group_check_replacement(struct job *j, const struct group_config *wanted, size_t count, job_phase *next)
+void group_check_replacement(struct job *j, const struct group_config *wanted, size_t count,
+                             job_phase *next)
 {
     struct replacement *all = job_take(j, sizeof *all);
     *all = (struct replacement){wanted, count, j->state, next};
     j->state = all;
     if (count != 1) {
-        for (size_t i = 0; count && i < j->brokers.list.count; i++) ask_table(j, &j->brokers.list.items[i].broker);
+        for (size_t i = 0; count && i < j->brokers.list.count; i++)
+            ask_table(j, &j->brokers.list.items[i].broker);
         job_wait(j, take_settings);
         return;
     }
     struct group_queues_header *h = job_take(j, sizeof *h);
-    struct request request = {REQUEST_GET_GROUP_QUEUES, &group_queues_kind, h, .timeout_ms = job_probe_timeout_ms(j)};
+    struct request request = {REQUEST_GET_GROUP_QUEUES, &group_queues_kind, h,
+                              .timeout_ms = job_probe_timeout_ms(j)};
     h->consumer_group = wanted->name;
     job_ask_all(j, &request, ask_settings);
 }

@@ -125,8 +125,10 @@ static err_t check_options(const struct job *j)
 
 static void confirm_store(struct job *j)
 {
-    if (is_dry_run(j->params)) import_to_store(j);
-    else loss_check(j, import_to_store);
+    if (is_dry_run(j->params))
+        import_to_store(j);
+    else
+        loss_check(j, import_to_store);
 }
 
 static void start_import(struct job *j)

@@ -150,7 +150,9 @@ static err_t plan_broker(struct job *j, struct reply *const *replies)
         item->existing = account_set_find(&existing, item->account->user.username);
         plan_item(j, item);
         if (item->existing && item->result == IMPORT_REPLACED)
-            account_preview_replacement(j, &(struct account_state){item->existing->user, item->existing->acl}, &(struct account_state){item->account->user, item->account->acl});
+            account_preview_replacement(
+                j, &(struct account_state){item->existing->user, item->existing->acl},
+                &(struct account_state){item->account->user, item->account->acl});
         is_withheld |= item->existing && !item->existing->user.password.n;
     }
     if (is_withheld && !im->overwrites)

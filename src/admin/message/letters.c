@@ -179,8 +179,11 @@ static void take_round(struct job *j)
         return;
     }
     /* A small export is written at the end, so that a failure leaves nothing behind. */
-    bool is_large = l->exported || l->found_bytes >= SHOWN_BYTES_MAX || l->found.list.count > EXPORTED_MAX;
-    if (l->action == LETTERS_EXPORT && is_large && letters_can_stream(j) && !letters_export_found(j, l)) return;
+    bool is_large =
+        l->exported || l->found_bytes >= SHOWN_BYTES_MAX || l->found.list.count > EXPORTED_MAX;
+    if (l->action == LETTERS_EXPORT && is_large && letters_can_stream(j) &&
+        !letters_export_found(j, l))
+        return;
     if (l->found.list.count > before) {
         job_keep(j);
     } else {
@@ -206,8 +209,8 @@ static struct span *choose_span(const struct job *j, struct letters *l)
 {
     /* Unlike a key, an offset id names one letter. */
     bool has_all = (l->id_count && l->offset_ids_found == l->id_count) || (l->edit && l->wanted);
-    bool is_full = !changes_letters(l) &&
-                   (l->exported + (int64_t)l->found.list.count >= l->limit || l->found_bytes >= SHOWN_BYTES_MAX);
+    bool is_full = !changes_letters(l) && (l->exported + (int64_t)l->found.list.count >= l->limit ||
+                                           l->found_bytes >= SHOWN_BYTES_MAX);
     for (size_t i = 0; i < l->scan.spans.count; i++) {
         struct span *span = &l->scan.spans.items[i];
         if (l->wants_pending)

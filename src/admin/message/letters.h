@@ -49,7 +49,7 @@ struct letters {
     struct founds found; /* All that are to be shown, or this round's that are to be sent. */
     size_t found_bytes;
     int64_t exported, exported_bytes; /* Written already, and no longer in `found`. */
-    FILE *output; /* Of --output, from the first part to the last. */
+    FILE *output;                     /* Of --output, from the first part to the last. */
 
     int32_t rate;         /* Letters per second; 0: no limit. */
     int64_t next_send_us; /* On the clock of job_mono_ms(). */

@@ -121,7 +121,8 @@ static void write_json_line(const struct cell *cells, struct buf *out)
 static size_t write_letters(struct job *j, const struct letters *l, struct buf *out)
 {
     size_t count = 0;
-    if (l->is_csv && !l->exported) csv_write_head(&(struct table){.columns = columns, .width = COLUMNS}, out);
+    if (l->is_csv && !l->exported)
+        csv_write_head(&(struct table){.columns = columns, .width = COLUMNS}, out);
     for (; count < l->found.list.count && out->n < TEXT_BYTES_MAX; count++) {
         struct arena arena = {.limit = SIZE_MAX};
         struct table row = {.columns = columns, .width = COLUMNS, .arena = &arena};
@@ -158,7 +159,8 @@ static err_t write_error(void)
 static err_t write_part(struct job *j, struct letters *l, struct slice text)
 {
     if (param_has(j->params, "output") && !l->output) {
-        err_t e = j->call->create_file((const char *)job_copy(j, job_param(j, "output")).p, &l->output);
+        err_t e =
+            j->call->create_file((const char *)job_copy(j, job_param(j, "output")).p, &l->output);
         if (e) return e;
     }
     /* With --json, only the count is printed. */
@@ -230,8 +232,9 @@ void letters_report_export(struct job *j, struct letters *l)
         message_fail_as_first_failure(j);
     } else if (!is_complete(j, l, count)) {
         job_fail(j, err_new(ERR_REFUSED,
-                            "only %zu of these dead letters fit into one export; use 'skylark admin dlq export', "
-"or export parts with -b ADDR --offset N --limit N",
+                            "only %zu of these dead letters fit into one export; use 'skylark "
+                            "admin dlq export', "
+                            "or export parts with -b ADDR --offset N --limit N",
                             count));
     } else if (param_has(j->params, "output")) {
         job_write_and_end(j, job_param(j, "output"), bytes);

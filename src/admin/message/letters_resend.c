@@ -40,7 +40,9 @@ static void put_counts(struct job *j, const struct letters *l)
     outcome_number(&j->outcome, "sent", l->sent);
     outcome_number(&j->outcome, "marked", l->marked);
     if (l->sent && l->action == LETTERS_RESEND && !param_has(j->params, "to-topic"))
-        outcome_text(&j->outcome, SLICE("warning"), SLICE("every group of these topics receives the messages; --only-group resends to this group alone, and --to-topic omits this warning"));
+        outcome_text(&j->outcome, SLICE("warning"),
+                     SLICE("every group of these topics receives the messages; --only-group "
+                           "resends to this group alone, and --to-topic omits this warning"));
 }
 
 static void fail_edit(struct job *j)

@@ -93,8 +93,10 @@ err_t needs_of_pull(const struct reading *r)
     bool is_tool = !e && slice_eq(h.consumer_group, SLICE("TOOLS_CONSUMER"));
     if (is_tool) e = header_decode(&pull_kind, r->frame, &h);
     if (e) return e;
-    if (!is_tool || h.sys_flag & COMMITS_OR_WAITS) return need_both(r, h.consumer_group, h.topic, ACTION_SUB);
-    e = r->visit(r->ctx, &(struct need){RESOURCE_GROUP, h.consumer_group, ACTION_SUB, .is_implied = true});
+    if (!is_tool || h.sys_flag & COMMITS_OR_WAITS)
+        return need_both(r, h.consumer_group, h.topic, ACTION_SUB);
+    e = r->visit(r->ctx,
+                 &(struct need){RESOURCE_GROUP, h.consumer_group, ACTION_SUB, .is_implied = true});
     return e ? e : need_topic(r, h.topic, ACTION_SUB);
 }
 

@@ -69,7 +69,8 @@ err_t config_check_restricted(enum config_owner owner, struct slice key, struct 
     value = slice_trim(before_comment(value));
     if (!reason || !value.n || matches(accepted, value)) return NULL;
     bool is_on;
-    if (boolean_parse(value, &is_on) && matches(accepted, slice_text(is_on ? "true" : "false"))) return NULL;
+    if (boolean_parse(value, &is_on) && matches(accepted, slice_text(is_on ? "true" : "false")))
+        return NULL;
     return err_new(ERR_CONFIG, "%.*s=%.*s is not supported: %s", SLICE_ARG(key), SLICE_ARG(value),
                    reason);
 }

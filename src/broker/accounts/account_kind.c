@@ -88,7 +88,8 @@ static void log_lost_rights(struct broker *b, struct slice name, struct slice pl
     struct buf lost = BUF_EMPTY;
     err_t e = plain.n ? decode_account(plain, name, after) : NULL;
     if (!e && rights_lost_by_account(before, auth_find(after, name), &lost))
-        log_warn("user.rights_removed user=\"%.*s\" text=\"the user loses %.*s\"", SLICE_ARG(name), SLICE_ARG(buf_slice(&lost)));
+        log_warn("user.rights_removed user=\"%.*s\" text=\"the user loses %.*s\"", SLICE_ARG(name),
+                 SLICE_ARG(buf_slice(&lost)));
     err_drop(e, "applying the spec fails too");
     err_drop(auth_close(after), "a table in memory writes nothing");
     buf_done(&lost);

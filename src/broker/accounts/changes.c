@@ -326,7 +326,8 @@ void handle_update_acl(struct broker *b, struct call *call)
 
 void handle_grant_acl(struct broker *b, struct call *call)
 {
-    static const struct account_action action = {read_acl, grant_acl, report_grant, .sets_acl = true};
+    static const struct account_action action = {read_acl, grant_acl, report_grant,
+                                                 .sets_acl = true};
     begin_change(b, call, &action);
 }
 

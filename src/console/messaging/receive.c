@@ -213,7 +213,8 @@ static void on_group(struct link_request *request, err_t e, const struct frame *
     struct group_config group;
     if (!e) e = exchange_error_of(reply);
     if (e && reply && reply->code == RESPONSE_NO_PERMISSION)
-        e = err_in(e, "a receive reads the group's settings, which needs Sub or Get on the group; Java brokers and Skylark up to 0.3.0 need Get");
+        e = err_in(e, "a receive reads the group's settings, which needs Sub or Get on the group; "
+                      "Java brokers and Skylark up to 0.3.0 need Get");
     if (!e) e = bean_decode(&group_config_bean, reply->body, &arena, "group", &group);
     if (e) {
         fail_source(source, e);
