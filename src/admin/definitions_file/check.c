@@ -42,16 +42,22 @@ static err_t normalize_attributes(struct decl *decl, struct arena *arena)
     return decl_check_attributes(NULL, decl, arena);
 }
 
-static err_t check_user(const struct decl *decl, struct arena *arena)
+err_t decl_store_user(struct auth *trial, const struct decl *decl, struct arena *arena)
 {
     struct user_info user;
     struct acl_info acl = decl_acl(decl, arena);
-    struct auth *trial = auth_new_in_memory();
     decl_write_bean(decl, &user_info_bean, arena, &user);
     user.username = decl->name;
     if (!user.password.n) user.password = SLICE(DECL_KEPT);
     err_t e = auth_put_account(trial, &user, NULL);
     if (!e && acl.policies.count) e = auth_set_acl(trial, acl.subject, &acl);
+    return e;
+}
+
+static err_t check_user(const struct decl *decl, struct arena *arena)
+{
+    struct auth *trial = auth_new_in_memory();
+    err_t e = decl_store_user(trial, decl, arena);
     err_drop(auth_close(trial), "a table without a file cannot fail");
     return e;
 }

@@ -16,6 +16,8 @@ enum {
     DECL_WARNINGS_MAX = 100,
 };
 
+struct auth;
+
 struct decl_file {
     const char *path; /* Of the text that is being read. */
     const struct admin_call *call; /* Reads the secrets; NULL if none may be read. */
@@ -55,6 +57,8 @@ void decl_put_value(const struct decl_field *field, struct slice value, struct a
 
 /* check.c: checks a declaration of a file by itself. */
 err_t decl_check(struct decl *decl, struct arena *arena) MUST_CHECK;
+/* Adds a user and its ACL to a table in memory. */
+err_t decl_store_user(struct auth *trial, const struct decl *decl, struct arena *arena) MUST_CHECK;
 /* Checks the declarations of a sorted file against each other. Errors: CONFIG. */
 err_t decl_file_check(const struct decl_file *file) MUST_CHECK;
 /* Returns whether servers create topics or groups of this name for themselves. */

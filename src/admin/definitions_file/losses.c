@@ -3,6 +3,7 @@
 #include "admin/definitions_file/wire.h"
 
 #include "admin/loss/loss.h"
+#include "auth/changes.h"
 #include "auth/lost_rights.h"
 #include "meta/group_losses.h"
 
@@ -21,26 +22,19 @@ static void report_once(struct item_losses *l, const char *kind, struct slice wh
                       SLICE_ARG(l->item->name), SLICE_ARG(what)));
 }
 
-static const struct account *make_account(const struct decl *user, struct arena *arena)
-{
-    if (!user) return NULL;
-    struct account *account = arena_take(arena, sizeof *account);
-    decl_write_bean(user, &user_info_bean, arena, &account->user);
-    account->user.username = user->name;
-    account->super = decl_has_word(user, "userType", "Super");
-    account->disabled = decl_has_word(user, "userStatus", "disable");
-    account->acl = arena_take(arena, sizeof *account->acl);
-    *account->acl = decl_acl(user, arena);
-    return account;
-}
-
 static void compare_users(struct item_losses *l, const struct file_change *c)
 {
     struct arena *arena = job_arena(l->job);
+    struct auth *before = auth_new_in_memory(), *after = auth_new_in_memory();
     struct buf text = BUF_EMPTY;
-    if (rights_lost_by_account(make_account(c->before, arena), make_account(c->after, arena), &text))
+    err_t e = decl_store_user(before, c->before, arena);
+    if (!e && c->after) e = decl_store_user(after, c->after, arena);
+    if (e) buf_printf(&text, "rights that could not be determined (%s)", err_text(e));
+    if (e || rights_lost_by_account(auth_find(before, l->item->name), auth_find(after, l->item->name), &text))
         report_once(l, "right", decl_take(&text, arena));
-    buf_done(&text);
+    err_free(e);
+    err_drop(auth_close(before), "a table without a file cannot fail");
+    err_drop(auth_close(after), "a table without a file cannot fail");
 }
 
 static void compare_groups(struct item_losses *l, const struct file_change *c)
