@@ -393,6 +393,7 @@ room(broker
     metrics/collect_test.c
     mirrors/progress_test.c
     mirrors/spec_test.c
+    mirrors/survey_pending_test.c
     order/group_starts_test.c
     pop/leases_test.c
     quota/bucket_test.c

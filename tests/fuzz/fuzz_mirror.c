@@ -26,7 +26,7 @@ static void try_tables(struct slice text)
 {
     struct consumed_table table;
     const struct map_entry *entry;
-    int64_t delivered = 0;
+    struct delivered_delays delivered = {{0}};
     err_t e = consumed_table_decode(text, &table);
     for (size_t at = 0; !e && (entry = map_next(&table.rows, &at));) {
         const struct consumed_topic *row = entry->value;
@@ -35,7 +35,9 @@ static void try_tables(struct slice text)
     if (!e) consumed_table_done(&table);
     err_free(e);
     err_free(delivered_delays_decode(text, &delivered));
-    FUZZ_EXPECT(delivered >= 0);
+    for (size_t id = 0; id < DELAY_LEVELS_MAX; id++)
+        FUZZ_EXPECT(delivered.offsets[id] >= 0);
+    FUZZ_EXPECT(delay_level_count_decode(text) <= text.n);
     err_free(timer_counts_decode(text, check_count, NULL));
 }
 

@@ -100,23 +100,37 @@ int64_t consumed_offset(const struct consumed_topic *row, int32_t queue_id)
     return source_number(row->offsets[queue_id]);
 }
 
-err_t delivered_delays_decode(struct slice body, int64_t *out)
+size_t delay_level_count_decode(struct slice body)
+{
+    struct slice key = SLICE("messageDelayLevel="), line, word;
+    size_t count = 0;
+    while (!count && slice_split(&body, '\n', &line)) {
+        if (!slice_starts(line, key)) continue;
+        for (line = slice_skip(line, key.n); slice_split(&line, ' ', &word);)
+            count += word.n > 0;
+    }
+    return count;
+}
+
+err_t delivered_delays_decode(struct slice body, struct delivered_delays *out)
 {
     struct arena arena = ARENA_EMPTY;
     struct json j;
-    int64_t sum = 0;
+    struct delivered_delays delivered = {{0}};
     json_begin(&j, body, &arena);
     bool is_object = json_object(&j);
     while (is_object && find_member(&j, SLICE("offsetTable"))) {
         if (!json_object(&j)) continue;
         while (json_next(&j)) {
-            json_key(&j);
-            sum = source_number(sum + source_number(json_i64(&j)));
+            int32_t level = 0;
+            if (!slice_to_i32(json_key(&j), &level)) json_fail(&j, "a delay level was expected");
+            int64_t offset = source_number(json_i64(&j));
+            if (level >= 1 && level <= DELAY_LEVELS_MAX) delivered.offsets[level - 1] = offset;
         }
     }
     err_t e = json_end(&j, "the delay offsets");
     arena_done(&arena);
-    if (!e) *out = sum;
+    if (!e) *out = delivered;
     return e;
 }
 
@@ -127,8 +141,10 @@ err_t timer_counts_decode(struct slice body,
     struct json j;
     json_begin(&j, body, &arena);
     bool is_object = json_object(&j);
+    bool has_counts = false;
     while (is_object && find_member(&j, SLICE("timingCount"))) {
         if (!json_object(&j)) continue;
+        has_counts = true;
         while (json_next(&j)) {
             struct slice topic = json_key(&j);
             if (!json_object(&j)) continue;
@@ -139,6 +155,7 @@ err_t timer_counts_decode(struct slice body,
         }
     }
     err_t e = json_end(&j, "the timer metrics");
+    if (!e && !has_counts) e = err_new(ERR_BODY, "the timer metrics have no timingCount");
     arena_done(&arena);
     return e;
 }

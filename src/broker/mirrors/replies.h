@@ -7,6 +7,7 @@
 
 #include "base/json.h"
 #include "base/map.h"
+#include "codec/delay_levels.h"
 #include "codec/message.h"
 
 /* One group's offsets in one topic, indexed by queue id; -1 where it has none. */
@@ -32,8 +33,15 @@ const struct consumed_topic *consumed_table_find(const struct consumed_table *ta
 /* Returns a queue's offset, or 0 if there is none. `row` may be NULL. */
 int64_t consumed_offset(const struct consumed_topic *row, int32_t queue_id);
 
-/* Reads the reply to GET_ALL_DELAY_OFFSET: the number of messages delivered from all levels. */
-err_t delivered_delays_decode(struct slice body, int64_t *out) MUST_CHECK;
+struct delivered_delays {
+    int64_t offsets[DELAY_LEVELS_MAX]; /* by queue id, which is the level less one */
+};
+
+/* Returns the number of delay levels in the reply to GET_BROKER_CONFIG, or 0 if it names none. */
+size_t delay_level_count_decode(struct slice body);
+
+/* Reads the reply to GET_ALL_DELAY_OFFSET. */
+err_t delivered_delays_decode(struct slice body, struct delivered_delays *out) MUST_CHECK;
 
 /* Reads the reply to GET_TIMER_METRICS, and reports each topic that has timer messages waiting. */
 err_t timer_counts_decode(struct slice body,

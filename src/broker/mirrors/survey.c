@@ -63,6 +63,7 @@ static err_t take_release(struct survey *survey, err_t e, const struct frame *re
     (void)arena;
     err_drop(e, "a refusal names the release too");
     survey->is_reached = true;
+    survey->level_count = 0;
     survey->is_release_4 = reply->version > 0 && reply->version < VERSION_5_0_0;
     if (survey->is_release_4) identify(survey->source, SLICE(STORE_ID_NONE));
     return NULL;

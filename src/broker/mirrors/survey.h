@@ -5,7 +5,7 @@
 #include "broker/mirrors/mirrors.h"
 #include "codec/body/table_pages.h"
 
-enum { STEP_REQUESTS_MAX = 500, REVIVE_QUEUES_MAX = 64, PENDING_STEPS = 6 };
+enum { STEP_REQUESTS_MAX = 500, REVIVE_QUEUES_MAX = 64, PENDING_STEPS = 8 };
 
 /* The entries of a revive queue that the source has not committed. */
 struct revive_tail {
@@ -25,7 +25,10 @@ struct survey {
     size_t bytes;
     err_t error;                                    /* The round's first. */
     struct source_pending pending, earlier_pending; /* Of this round, and of the last one. */
-    int64_t delivered;                              /* From the delay levels. */
+    bool knows_pops;                                /* The source knows RocketMQ 5's requests. */
+    size_t level_count; /* of the source's delay levels; 0: not asked on this connection yet */
+    struct delivered_delays delivered;
+    bool is_level_counted[DELAY_LEVELS_MAX]; /* in this round, by queue id */
     struct buf revive_topic;
     struct revive_tail revive_tails[REVIVE_QUEUES_MAX];
     size_t revive_tail_count;

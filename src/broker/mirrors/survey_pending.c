@@ -46,32 +46,22 @@ static err_t take_timers(struct survey *survey, err_t e, const struct frame *rep
                          struct arena *arena)
 {
     (void)arena;
-    /* A broker whose timer wheel is off answers with a system error. */
-    bool has_no_timers = err_code(e) == ERR_NOT_SUPPORTED ||
-                         (err_code(e) == ERR_NOT_AVAILABLE && reply->code == RESPONSE_SYSTEM_ERROR);
+    survey->knows_pops = err_code(e) != ERR_NOT_SUPPORTED;
+    /* Only its remark tells a timer wheel that is off from any other system error. */
+    bool has_no_timers = !survey->knows_pops ||
+                         (e && slice_starts(reply->remark, SLICE("The timer message store is null")));
     if (e && !has_no_timers) return e;
     err_free(e);
     survey->pending.delayed = survey->pending.popped = 0;
-    return has_no_timers ? NULL : timer_counts_decode(reply->body, count_timers, survey);
+    e = has_no_timers ? NULL : timer_counts_decode(reply->body, count_timers, survey);
+    if (e) survey->pending.delayed = survey->pending.popped = UNKNOWN;
+    return e;
 }
 
 static bool ask_stats(struct survey *survey, struct slice topic)
 {
     return survey_request(survey, REQUEST_GET_TOPIC_STATS_INFO, &topic_stats_kind,
                           &(struct topic_stats_header){.topic = topic});
-}
-
-/* Adds the end offsets of a topic's queues to *sum. */
-static err_t add_stored(err_t e, const struct frame *reply, struct arena *arena, int64_t *sum)
-{
-    struct topic_stats stats = {.queues = {NULL, 0}};
-    if (!e) e = bean_decode(&topic_stats_bean, reply->body, arena, "the queues", &stats);
-    e = drop_if(ERR_TOPIC_NOT_FOUND, e);
-    if (e) *sum = UNKNOWN;
-    for (size_t i = 0; *sum != UNKNOWN && i < stats.queues.count; i++) {
-        *sum = source_number(*sum + source_number(stats.queues.items[i].max_offset));
-    }
-    return e;
 }
 
 /* The offsets of a Skylark source stop before a popped message, so it needs no search. */
@@ -93,7 +83,7 @@ static err_t take_revive(struct survey *survey, err_t e, const struct frame *rep
                             SLICE("CID_RMQ_SYS_REVIVE_GROUP"));
     struct topic_stats stats = {.queues = {NULL, 0}};
     if (!e) e = bean_decode(&topic_stats_bean, reply->body, arena, "the queues", &stats);
-    e = drop_if(ERR_TOPIC_NOT_FOUND, e);
+    if (!survey->knows_pops) e = drop_if(ERR_TOPIC_NOT_FOUND, e);
     if (e) survey->pending.popped = UNKNOWN;
     for (size_t i = 0; survey->pending.popped == 0 && i < stats.queues.count; i++) {
         const struct topic_offsets *queue = &stats.queues.items[i];
@@ -154,6 +144,25 @@ static err_t take_checkpoint(struct survey *survey, err_t e, const struct frame 
     return NULL;
 }
 
+static bool ask_level_count(struct survey *survey)
+{
+    return !survey->level_count && survey_request(survey, REQUEST_GET_BROKER_CONFIG, NULL, NULL);
+}
+
+static err_t take_level_count(struct survey *survey, err_t e, const struct frame *reply,
+                              struct arena *arena)
+{
+    (void)arena;
+    size_t count = e ? 0 : delay_level_count_decode(reply->body);
+    err_drop(e, "all possible levels are counted instead");
+    if (count > DELAY_LEVELS_MAX) {
+        survey->pending.delayed = UNKNOWN;
+        return err_new(ERR_INVALID, "it has more than %d delay levels", DELAY_LEVELS_MAX);
+    }
+    survey->level_count = count ?: DELAY_LEVELS_MAX;
+    return NULL;
+}
+
 static bool ask_delivered(struct survey *survey)
 {
     return survey_request(survey, REQUEST_GET_ALL_DELAY_OFFSET, NULL, NULL);
@@ -168,19 +177,56 @@ static err_t take_delivered(struct survey *survey, err_t e, const struct frame *
     return e;
 }
 
+static void count_level(struct survey *survey, int32_t id, int64_t end)
+{
+    if (survey->pending.delayed == UNKNOWN || id < 0 || id >= DELAY_LEVELS_MAX) return;
+    int64_t waiting = source_number(source_number(end) - survey->delivered.offsets[id]);
+    survey->pending.delayed = source_number(survey->pending.delayed + waiting);
+    survey->is_level_counted[id] = true;
+}
+
 static bool ask_levels(struct survey *survey)
 {
+    memset(survey->is_level_counted, 0, sizeof survey->is_level_counted);
     return ask_stats(survey, SLICE(DELAY_LEVELS_TOPIC));
 }
 
 static err_t take_levels(struct survey *survey, err_t e, const struct frame *reply,
                          struct arena *arena)
 {
-    int64_t stored = 0, *delayed = &survey->pending.delayed;
-    e = add_stored(e, reply, arena, &stored);
-    if (e) *delayed = UNKNOWN;
-    if (*delayed != UNKNOWN) *delayed += source_number(stored - survey->delivered);
+    struct topic_stats stats = {.queues = {NULL, 0}};
+    if (!e) e = bean_decode(&topic_stats_bean, reply->body, arena, "the queues", &stats);
+    e = drop_if(ERR_TOPIC_NOT_FOUND, e); /* The next step then asks for each level. */
+    if (e) survey->pending.delayed = UNKNOWN;
+    for (size_t i = 0; !e && i < stats.queues.count; i++)
+        count_level(survey, stats.queues.items[i].queue.queue_id, stats.queues.items[i].max_offset);
     return e;
+}
+
+/* Brokers up to 4.7.0 do not list the levels' topic, and later ones list only 18 of its queues. */
+static bool ask_unlisted_level(struct survey *survey)
+{
+    while (survey->entries < survey->level_count && survey->is_level_counted[survey->entries])
+        survey->entries++;
+    if (survey->entries == survey->level_count || survey->pending.delayed == UNKNOWN) return false;
+    survey->repeats = true;
+    return survey_request(survey, REQUEST_GET_MAX_OFFSET, &max_offset_kind,
+                          &(struct max_offset_header){.topic = SLICE(DELAY_LEVELS_TOPIC),
+                                                      .queue_id = (int32_t)survey->entries});
+}
+
+static err_t take_unlisted_level(struct survey *survey, err_t e, const struct frame *reply,
+                                 struct arena *arena)
+{
+    (void)arena;
+    struct offset_reply_header header;
+    if (!e) e = header_decode(&offset_reply_kind, reply, &header);
+    if (e) {
+        survey->pending.delayed = UNKNOWN;
+        return e;
+    }
+    count_level(survey, (int32_t)survey->entries, header.offset);
+    return NULL;
 }
 
 const struct survey_step pending_steps[PENDING_STEPS] = {
@@ -188,6 +234,8 @@ const struct survey_step pending_steps[PENDING_STEPS] = {
     {"count the timer messages", ask_timers, take_timers},
     {"count the popped messages", ask_revive, take_revive},
     {"search for pop checkpoints", ask_checkpoint, take_checkpoint},
+    {"count the delay levels", ask_level_count, take_level_count},
     {"read the delay offsets", ask_delivered, take_delivered},
     {"count the delayed messages", ask_levels, take_levels},
+    {"count the messages of a delay level", ask_unlisted_level, take_unlisted_level},
 };

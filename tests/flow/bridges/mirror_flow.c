@@ -2,6 +2,7 @@
  */
 #include "flow/bridges/mirror_kit.h"
 
+#include "broker/state.h"
 #include "codec/stored/properties.h"
 #include "flow/replication/failover_kit.h"
 #include "flow/consuming/pop_kit.h"
@@ -250,6 +251,26 @@ TEST(mirror, is_safe_to_cut_over_only_when_the_source_is_quiet_and_holds_nothing
     mirror_await(two.west, "blockers", "stale");
     EXPECT_STATUS(two.west, "lag", "null");
     EXPECT_STATUS(two.west, "state", "\"waiting\"");
+    world_free(two.world);
+}
+
+static void unlist_delay_levels(void *ctx)
+{
+    topics_remove(((struct flow *)ctx)->broker->topics, SLICE("SCHEDULE_TOPIC_XXXX"));
+}
+
+TEST(mirror, counts_delay_levels_that_the_source_does_not_list)
+{
+    struct two two = two_with(
+        "messageDelayLevel=1h 1h 1h 1h 1h 1h 1h 1h 1h 1h 1h 1h 1h 1h 1h 1h 1h 1h 1h 1h", "");
+    flow_send(two.east, "T", 0, "DELAY=16", "x");
+    flow_send(two.east, "T", 0, "DELAY=20", "x");
+    start_mirror(&two, "");
+    EXPECT_STATUS(two.west, "sources.0.delayed", "2");
+    sim_call(two.east->loop, unlist_delay_levels, two.east); /* as RocketMQ up to 4.7.0 */
+    sim_run_for(two.east->sim, 20000);
+    EXPECT_STATUS(two.west, "sources.0.delayed", "2");
+    EXPECT_STATUS(two.west, "safeToCutOver", "false");
     world_free(two.world);
 }
 
