@@ -30,6 +30,9 @@ void store_hold_everything(struct store *s, const char *kind);
 /* Returns a number that changes when the lowest offset of a queue may have risen. */
 uint64_t store_expiry_count(const struct store *s);
 
+/* Returns one more than the highest id below `limit` among the topic's local queues, or 0. */
+int32_t store_count_queues(struct store *s, struct slice topic, int32_t limit);
+
 struct topic_size {
     int64_t local_bytes; /* -1 while the queues are being measured after a start */
     int64_t tier_bytes;

@@ -254,7 +254,7 @@ room_test(tier_flow_test
 
 room_test(drain_flow_test
   SOURCES consuming/classes_kit.c definitions/kinds_kit.c drain/blockers_flow.c drain/drain_kit.c
-    drain/states_flow.c
+    drain/progress_flow.c drain/states_flow.c operations/why_kit.c
   USES managed_kit)
 
 room_test(definitions_flow_test

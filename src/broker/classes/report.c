@@ -3,7 +3,7 @@
 
 #include "broker/feature.h"
 #include "broker/handlers.h"
-#include "broker/pop/progress.h"
+#include "broker/progress/progress.h"
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
 #include "rpc/reply.h"
@@ -189,20 +189,16 @@ static void report_topic(const struct subscription_class *class, struct slice st
     struct slice name = arena_copy(arena, shown_topic);
     struct group_queue queue = {class_stored_as(class), stored_topic, 0};
     for (; queue.queue_id < topic->config.read_queues; queue.queue_id++) {
-        int64_t committed = offsets_query(b->offsets, stored_topic, queue.group, queue.queue_id);
-        if (committed < 0 && topic_name_is_retry(stored_topic)) continue;
-        struct pop_progress pops = pop_progress_of(b, &queue);
+        struct queue_progress at = progress_of_queue(b, &queue, PROGRESS_NO_WAIT);
+        if (at.committed < 0 && !at.lag && topic_name_is_retry(stored_topic)) continue;
         struct class_queue row = {
             .topic = name,
             .queue_id = queue.queue_id,
-            .broker_offset = store_max_offset(b->store, stored_topic, queue.queue_id),
-            .consumer_offset = committed > 0 ? committed : 0,
-            .in_flight = pops.concurrent + pops.ordered,
+            .broker_offset = at.max_offset,
+            .consumer_offset = at.committed > 0 ? at.committed : 0,
+            .in_flight = at.in_flight,
         };
-        if (row.broker_offset > row.consumer_offset) {
-            out->lag += row.broker_offset - row.consumer_offset;
-        }
-        out->lag += pops.concurrent;
+        out->lag += at.lag;
         struct class_queue *item = LIST_ADD(arena, out->queues);
         if (item) *item = row;
     }

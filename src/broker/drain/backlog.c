@@ -13,6 +13,7 @@
 #include "codec/lmq.h"
 #include "meta/names.h"
 #include "store/tier.h"
+#include "store/topic_retention.h"
 
 /* A consumer group, or one of its subscription classes. */
 struct reader {
@@ -99,9 +100,12 @@ static bool read_queues(struct backlog *backlog, const struct topic_config *conf
 {
     const struct broker *b = backlog->tally->walk.broker;
     struct store *store = b->store;
+    int32_t known = store_count_queues(store, backlog->topic, TOPIC_QUEUES_MAX);
+    if (known < config->read_queues) known = config->read_queues;
+    if (known < config->write_queues) known = config->write_queues;
     for (int32_t id = 0; id < TOPIC_QUEUES_MAX; id++) {
         struct queue_range range = {.end = store_max_offset(store, backlog->topic, id)};
-        if (!range.end && id >= config->read_queues && id >= config->write_queues) break;
+        if (!range.end && id >= known) break;
         if (range.end) range.first = store_min_offset(store, backlog->topic, id);
         int64_t retained = 0;
         if (range.end && !progress_count_retained(b, backlog->topic, id, &retained)) return false;

@@ -4,6 +4,7 @@
 #include "broker/handlers.h"
 #include "broker/lite/lite_state.h"
 
+#include "broker/progress/progress.h"
 #include "codec/body/body_lite.h"
 #include "codec/bytes/java_hash.h"
 #include "codec/bytes/jump_hash.h"
@@ -271,6 +272,12 @@ static int by_lag(const void *a, const void *b)
     return (x->lag < y->lag) - (x->lag > y->lag);
 }
 
+/* These requests are RocketMQ's, and count as it does. */
+static int64_t count_lag(struct broker *b, struct slice group, struct slice queue)
+{
+    return progress_of_queue(b, &(struct group_queue){group, queue, 0}, PROGRESS_WITH_EXPIRED | PROGRESS_ONLY_STARTED).lag;
+}
+
 /* All lite topics that the group is behind in, those where it is most first. */
 static void list_lags(struct broker *b, struct slice group, struct arena *arena, struct lite_group_info *info)
 {
@@ -278,11 +285,11 @@ static void list_lags(struct broker *b, struct slice group, struct arena *arena,
     struct slice parent, name;
     for (size_t at = 0; (g = offsets_next(b->offsets, &at));) {
         if (!slice_eq(g->group, group) || !lite_queue_parse(g->topic, &parent, &name)) continue;
-        int64_t offset = offsets_query(b->offsets, g->topic, group, 0), max = store_max_offset(b->store, g->topic, 0);
-        struct lite_lag *lag = offset >= 0 && max > offset ? arena_list_add(arena, (void **)&info->by_lag.items, &info->by_lag.count, sizeof *lag) : NULL;
+        int64_t count = count_lag(b, group, g->topic);
+        struct lite_lag *lag = count ? arena_list_add(arena, (void **)&info->by_lag.items, &info->by_lag.count, sizeof *lag) : NULL;
         if (!lag) continue;
-        *lag = (struct lite_lag){.earliest_ms = -1, .lag = max - offset, .lite_topic = name};
-        info->lag += max - offset;
+        *lag = (struct lite_lag){.earliest_ms = -1, .lag = count, .lite_topic = name};
+        info->lag += count;
     }
     if (info->by_lag.count) qsort(info->by_lag.items, info->by_lag.count, sizeof *info->by_lag.items, by_lag);
 }
@@ -317,7 +324,7 @@ static void describe_one(struct broker *b, const struct lite_group_header *h, st
         info->lag = info->earliest_ms = -1;
     } else if (offset >= 0) {
         struct lite_progress *p = arena_take(arena, sizeof *p);
-        info->lag = max - offset;
+        info->lag = count_lag(b, h->group, queue);
         info->earliest_ms = store_time_near(b->store, queue, 0, offset);
         if (p) *p = (struct lite_progress){.broker_offset = max, .consumer_offset = offset};
         if (p && offset > 0) p->last_ms = store_time_near(b->store, queue, 0, offset - 1);

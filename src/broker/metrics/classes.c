@@ -2,6 +2,7 @@
 #include "broker/metrics/collect.h"
 
 #include "broker/classes/classes.h"
+#include "broker/progress/progress.h"
 
 static void put_group(struct collector *c, struct slice group)
 {
@@ -15,7 +16,8 @@ static void put_group(struct collector *c, struct slice group)
         const struct class_report *class = &list.classes.items[i];
         collect_put(c, METRIC_CLASS_MEMBERS, LABELS(group, class->id),
                     (int64_t) class->clients.count);
-        collect_put(c, METRIC_CLASS_LAG, LABELS(group, class->id), class->lag);
+        if (!progress_is_starting(c->broker))
+            collect_put(c, METRIC_CLASS_LAG, LABELS(group, class->id), class->lag);
         c->budget -= (int)class->queues.count;
     }
     c->budget--;

@@ -26,6 +26,7 @@ struct collector {
     size_t moves;                   /* of the table whose names are copied */
     size_t step, at, which;         /* where it is; what the last two mean is the step's */
     struct buf names;               /* of groups; then of topics and groups: see collect_put_name() */
+    size_t committed_names_bytes;   /* of the names that collect_lag_names() has copied */
     struct lag *lag;                /* of the topic and group in hand */
     struct cause_walk *causes;      /* the groups that collect_causes() examines */
     struct {

@@ -1,11 +1,11 @@
-/* How far groups are, by topic: of each that has committed an offset. Facts: docs/internals/protocol/semantics.md 13 */
+/* How far groups are, by topic: of each that has committed an offset, or subscribes. Facts: docs/internals/protocol/semantics.md 13 */
 #include "broker/metrics/collect.h"
 
 #include "base/clamped.h"
 #include "broker/classes/classes.h"
 #include "broker/intake/traffic.h"
-#include "broker/pop/progress.h"
-#include "codec/handle/pop_info.h"
+#include "broker/progress/progress.h"
+#include "broker/progress/readers.h"
 #include "meta/names.h"
 
 #include <stdlib.h>
@@ -22,13 +22,14 @@ struct lag_sum {
     int64_t ungiven_ms;
 };
 
-/* The retries of a group that pops lie in topics of their own, by either name. */
-enum { LAG_OWN, LAG_RETRY_V1, LAG_RETRY_V2, LAG_PARTS };
+/* The part before those of enum retry_place. */
+enum { LAG_OWN = -1 };
 
 struct lag {
     struct slice topic, group;  /* in the collector's names */
     bool pops;
     int part;
+    size_t class_at;            /* in the walk over the classes, each of which has its own pop retries */
     int32_t after;              /* the queue that was looked at last; -1: none */
     struct buf name;            /* of the topic in hand, if it is one of retries */
     struct lag_sum own, retry;
@@ -43,42 +44,28 @@ void collect_lag_free(struct collector *c)
 
 /* --- one queue --- */
 
-/* False: it is not in memory. */
-static bool take_age(struct collector *c, struct slice topic, int32_t queue_id, int64_t offset, int64_t *oldest, bool *unknown)
+static void take_age(struct collector *c, const struct group_queue *queue, int64_t offset, int64_t *oldest, bool *unknown)
 {
     struct store *s = c->broker->store;
-    int64_t min = store_min_offset(s, topic, queue_id);
-    int64_t ms = store_is_cold(s) ? -1 : store_time_near(s, topic, queue_id, offset < min ? min : offset);
-    if (store_is_cold(s)) return false;
-    if (ms <= 0) *unknown = true;
+    int64_t ms = *unknown || store_is_cold(s) ? -1 : store_time_near(s, queue->topic, queue->queue_id, offset);
+    if (ms <= 0 || store_is_cold(s)) *unknown = true;
     else if (!*oldest || ms < *oldest) *oldest = ms;
-    return true;
 }
 
-static bool add_queue(struct collector *c, struct slice topic, const struct queue_offsets *q, struct lag_sum *sum)
+/* If this leaves the store cold, the ages are unknown, and expired messages may have been counted. */
+static void add_queue(struct collector *c, const struct group_queue *queue, struct lag_sum *sum)
 {
-    struct lag *l = c->lag;
-    struct lag_sum now = *sum;
-    int64_t max = store_max_offset(c->broker->store, topic, q->queue_id);
-    struct pop_progress popped = {0};
-    if (l->pops)
-        popped = pop_progress_of(c->broker, &(struct group_queue){l->group, topic, q->queue_id});
-    int64_t out = popped.concurrent + popped.ordered, first = q->committed - popped.concurrent;
-    int64_t given = l->pops ? q->committed + popped.ordered : q->pulled;
-    if (q->committed < 0) return true;
-    if (given >= 0 && given < q->committed) given = q->committed;
-    if (max > q->committed) now.lag += max - q->committed;
-    now.lag += popped.concurrent; /* Ordered messages are after the consumer offset. */
-    now.any = true;
-    if (max > first && !take_age(c, topic, q->queue_id, first < 0 ? 0 : first, &now.unconsumed_ms, &now.age_unknown)) return false;
-    if (given >= 0) {
-        now.given = true;
-        now.inflight += l->pops ? out : given - q->committed;
-        if (max > given) now.ready += max - given;
-        if (max > given && !take_age(c, topic, q->queue_id, given, &now.ungiven_ms, &now.age_unknown)) return false;
-    }
-    *sum = now;
-    return true;
+    struct queue_progress at = progress_of_queue(c->broker, queue, PROGRESS_DEFAULT);
+    if (c->lag->part != LAG_OWN && at.committed < 0 && !at.max_offset) return;
+    int64_t delivered = c->lag->pops ? at.pops.ordered : at.reset < 0 && at.pulled > at.next ? at.pulled - at.next : 0;
+    int64_t ready = at.unread > delivered ? at.unread - delivered : 0;
+    sum->any = true;
+    sum->given |= c->lag->pops || at.pulled >= 0;
+    sum->lag += at.lag;
+    sum->inflight += at.lag - ready;
+    sum->ready += ready;
+    if (at.lag) take_age(c, queue, progress_oldest_owed(c->broker, queue, &at), &sum->unconsumed_ms, &sum->age_unknown);
+    if (ready) take_age(c, queue, at.max_offset - ready, &sum->ungiven_ms, &sum->age_unknown);
 }
 
 static const struct queue_offsets *queue_after(const struct group_offsets *g, int32_t queue_id)
@@ -92,25 +79,29 @@ static const struct queue_offsets *queue_after(const struct group_offsets *g, in
     return g && low < g->count ? &g->queues[low] : NULL;
 }
 
-static enum step_result add_topic(struct collector *c, struct slice topic, struct lag_sum *sum)
+/* Returns the next queue that the group can read or has an offset in, or -1. */
+static int32_t next_queue(const struct collector *c, struct slice name)
 {
+    const struct lag *l = c->lag;
+    const struct topic *topic = topics_find(c->broker->topics, name);
+    if (topic && l->after < topic->config.read_queues - 1) return l->after + 1;
+    const struct queue_offsets *q = queue_after(offsets_find(c->broker->offsets, name, l->group), l->after);
+    return q ? q->queue_id : -1;
+}
+
+/* `reader` is empty if each queue stands for the class that is furthest behind in it. */
+static enum step_result add_topic(struct collector *c, struct slice topic, struct slice reader, struct lag_sum *sum)
+{
+    struct broker *b = c->broker;
     struct lag *l = c->lag;
-    const struct queue_offsets *q;
-    while ((q = queue_after(offsets_find(c->broker->offsets, topic, l->group), l->after))) {
+    for (int32_t id; (id = next_queue(c, topic)) >= 0; l->after = id) {
         if (c->budget-- <= 0) return STEP_AGAIN;
-        if (sum->age_unknown) {   /* nothing is asked of the disk any more */
-            l->after = q->queue_id;
-            int64_t max = store_max_offset(c->broker->store, topic, q->queue_id);
-            if (q->committed >= 0 && max > q->committed) sum->lag += max - q->committed;
-            continue;
-        }
-        if (!add_queue(c, topic, q, sum)) {
-            if (c->reads) return STEP_COLD;
-            store_forget_cold(c->broker->store);
-            sum->age_unknown = true;   /* out of patience with the disk: the queue counts, its age is not known */
-            continue;
-        }
-        l->after = q->queue_id;
+        struct group_queue queue = {reader.n ? reader : classes_slowest(b, classes_group_name(b, l->group), topic, id), topic, id};
+        struct lag_sum with_queue = *sum;
+        add_queue(c, &queue, &with_queue);
+        if (store_is_cold(b->store) && c->reads) return STEP_COLD;
+        store_forget_cold(b->store);
+        *sum = with_queue;
     }
     return STEP_OVER;
 }
@@ -162,28 +153,32 @@ static void begin(struct collector *c, struct slice topic, struct slice group)
     c->lag = must_zero(sizeof *c->lag);
     c->lag->topic = topic;
     c->lag->group = group;
+    c->lag->part = LAG_OWN;
     c->lag->after = -1;
     c->lag->pops = pops(c, topic, group);
 }
 
-static void next_part(struct lag *l)
+static enum step_result add_pop_retries(struct collector *c)
 {
-    l->part++;
-    l->after = -1;
-    buf_clear(&l->name);
-    pop_topic_name(l->part == LAG_RETRY_V1 ? POP_RETRY_V1 : POP_RETRY_V2, l->group, l->topic, &l->name);
+    struct lag *l = c->lag;
+    struct slice reader, group = classes_group_name(c->broker, l->group);
+    for (size_t at = l->class_at; classes_next_name(c->broker, group, l->topic, &at, &reader); l->class_at = at, l->after = -1) {
+        struct slice retries = progress_retry_topic(c->broker, reader, l->topic, (enum retry_place)l->part, &l->name);
+        enum step_result r = add_topic(c, retries, reader, &l->retry);
+        if (r != STEP_OVER) return r;
+    }
+    l->class_at = 0;
+    return STEP_OVER;
 }
 
 static enum step_result look(struct collector *c)
 {
     struct lag *l = c->lag;
-    while (l->part < (l->pops ? LAG_PARTS : LAG_RETRY_V1)) {
-        bool own = l->part == LAG_OWN;
-        enum step_result r = add_topic(c, own ? l->topic : buf_slice(&l->name), own ? &l->own : &l->retry);
+    for (; l->part < RETRIES_SENT_BACK; l->part++, l->after = -1) {
+        enum step_result r = l->part == LAG_OWN ? add_topic(c, l->topic, SLICE(""), &l->own) : add_pop_retries(c);
         if (r != STEP_OVER) return r;
-        next_part(l);
     }
-    put_sum(c, &l->own, false);
+    put_sum(c, &l->own, topic_name_is_retry(l->topic));
     put_sum(c, &l->retry, true);
     collect_lag_free(c);
     return STEP_OVER;
@@ -202,15 +197,61 @@ bool collect_lag_names(struct collector *c)
     return false;
 }
 
+struct subscriptions {
+    struct collector *collector;
+    struct slice group;
+};
+
+/* Only the slowest class stands for a group, as in collect_lag_names(). */
+static void add_subscription(void *ctx, struct slice reader, struct slice topic)
+{
+    const struct subscriptions *s = ctx;
+    struct broker *b = s->collector->broker;
+    s->collector->budget--;
+    if (topic_name_is_retry(topic) || !slice_eq(reader, classes_slowest(b, s->group, topic, -1))) return;
+    const struct group_offsets *offsets = offsets_find(b->offsets, topic, reader);
+    if (!offsets || !offsets_has_committed(offsets)) collect_put_names(s->collector, topic, reader);
+}
+
+/* Adds %RETRY%group once it has had a message, and the subscribed topics without an offset. Returns false if there are more groups. */
+static bool add_names_of_groups(struct collector *c)
+{
+    struct broker *b = c->broker;
+    if (c->moves != groups_moves(b->groups)) {
+        c->moves = groups_moves(b->groups);
+        c->names.n = c->committed_names_bytes;
+        c->at = 0;
+    }
+    while (c->budget-- > 0) {
+        const struct group *group = groups_next(b->groups, &c->at);
+        if (!group) return true;
+        struct subscriptions s = {c, group->config.name};
+        if (progress_broadcasters(b, s.group)) continue;
+        progress_each_subscription(b, s.group, add_subscription, &s);
+        struct slice retries = progress_retry_topic(b, s.group, SLICE(""), RETRIES_SENT_BACK, &b->scratch);
+        if (progress_next_queue(b, retries, NULL, -1) >= 0) collect_put_names(c, retries, s.group);
+    }
+    return false;
+}
+
 enum step_result collect_lag(struct collector *c)
 {
+    enum { LIST_OFFSETS, LIST_GROUPS, MEASURE };
     struct slice topic, group;
-    if (!c->which) {
+    if (progress_is_starting(c->broker)) return STEP_OVER;
+    if (c->which == LIST_OFFSETS) {
         if (!collect_lag_names(c)) return STEP_AGAIN;
-        c->which = 1;
+        c->committed_names_bytes = c->names.n;
+        c->which = LIST_GROUPS;
+        c->at = 0;
+    }
+    if (c->which == LIST_GROUPS) {
+        if (!add_names_of_groups(c)) return STEP_AGAIN;
+        c->which = MEASURE;
         c->at = 0;
     }
     while (c->lag || collect_next_names(c, &c->at, &topic, &group)) {
+        if (!c->lag && progress_broadcasters(c->broker, group)) continue;   /* its clients keep the offsets */
         if (!c->lag) begin(c, topic, group);
         enum step_result r = look(c);
         if (r != STEP_OVER) return r;

@@ -3,7 +3,7 @@
 
 #include "broker/classes/classes.h"
 #include "broker/handlers.h"
-#include "broker/pop/progress.h"
+#include "broker/progress/progress.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -60,12 +60,7 @@ static int64_t consumed_here(struct broker *b, struct slice group, struct slice 
     struct slice name;
     int64_t lowest = INT64_MAX;
     for (size_t at = 0; classes_next_name(b, group, topic, &at, &name);) {
-        struct popped_state first;
-        int64_t offset = offsets_query(b->offsets, topic, name, id);
-        if (pop_progress_first(b, &(struct group_queue){name, topic, id}, &first) &&
-            first.queue_offset < offset) {
-            offset = first.queue_offset;
-        }
+        int64_t offset = progress_first_unfinished(b, &(struct group_queue){name, topic, id}, PROGRESS_DEFAULT);
         if (offset < lowest) lowest = offset;
     }
     return lowest == INT64_MAX ? -1 : lowest;
@@ -89,6 +84,7 @@ static void put_row(struct broker *b, const struct group_offsets *row, struct sl
 
 void handle_consumed_offsets(struct broker *b, struct call *call)
 {
+    if (progress_defer(b, call)) return;
     struct buf body = BUF_EMPTY;
     struct json_out w;
     const struct group_offsets *row;

@@ -1,7 +1,7 @@
 /* Moves the offsets of the mirrored groups on this broker (invariant MR6). */
 #include "broker/mirrors/mirrors.h"
+#include "broker/progress/progress.h"
 
-#include "broker/pop/progress.h"
 
 enum {
     QUEUES_PER_TURN = 1024,
@@ -48,12 +48,10 @@ static int64_t consumed_at(void *ctx, struct position *position)
 static bool is_read_here(struct broker *b, const struct consumed_topic *row, int32_t queue_id)
 {
     int64_t since_ms = tasks_mono_ms(b->tasks) - CONSUMER_SILENCE_MS;
-    const struct queue_offsets *pulls =
-        offsets_of_queue(b->offsets, row->topic, row->group, queue_id);
-    struct pop_progress pops =
-        pop_progress_of(b, &(struct group_queue){row->group, row->topic, queue_id});
-    return (pulls && (pulls->reset >= 0 || (pulls->last.at_ms && pulls->last.at_ms > since_ms))) ||
-           pops.concurrent || pops.ordered || (pops.popped_ms && pops.popped_ms > since_ms);
+    struct group_queue queue = {row->group, row->topic, queue_id};
+    struct queue_progress at = progress_of_queue(b, &queue, PROGRESS_WITH_EXPIRED);
+    return at.reset >= 0 || at.in_flight || (at.last_pull.at_ms && at.last_pull.at_ms > since_ms) ||
+           (at.pops.popped_ms && at.pops.popped_ms > since_ms);
 }
 
 static void on_fetched(struct store_fetch *fetch)

@@ -1,10 +1,12 @@
 /* letters.c: moves the pending dead letters, and marks them as dismissed here. */
+#include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/intake/dead_letter.h"
 #include "broker/intake/dead_letter_marks.h"
 #include "broker/intake/intake_state.h"
 #include "broker/move/mover.h"
 #include "broker/move/read.h"
+#include "broker/progress/retained.h"
 #include "broker/retry/replay.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
@@ -110,6 +112,23 @@ static void finish(struct move_batch *batch, void *state, bool is_stored)
     if (e) on_marked(move, e);
 }
 
+/* A resent letter is kept like a consumed message. A dismissed one has moved, or was given up. */
+static void count_retained(struct broker *b, const struct topic *topic, struct drain_tally *tally)
+{
+    struct slice name = topic->config.name;
+    struct buf marks = BUF_EMPTY;
+    int64_t resent = 0;
+    for (int32_t id = 0; id < move_count_queues(topic); id++) {
+        int64_t first = store_min_offset(b->store, name, id);
+        buf_clear(&marks);
+        dead_letter_marks_read(b, name, id, &marks);
+        tier_read_gives_up(b); /* Without their marks, all letters have counted as pending. */
+        resent += letter_marks_count_resent(buf_slice(&marks), first, store_max_offset(b->store, name, id));
+    }
+    buf_done(&marks);
+    drain_tally_add_retained(tally, name, resent);
+}
+
 static void count(struct broker *b, void *state, struct drain_tally *tally, const char *remedy)
 {
     const struct topic *topic;
@@ -122,6 +141,7 @@ static void count(struct broker *b, void *state, struct drain_tally *tally, cons
         for (int32_t id = 0; id < move_count_queues(topic); id++)
             blocker.count += dead_letter_count_pending(b, name, id);
         drain_tally_add(tally, blocker, "%s", remedy);
+        if (progress_has_long_retention(b, name)) count_retained(b, topic, tally);
     }
 }
 

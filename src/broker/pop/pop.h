@@ -15,6 +15,8 @@ struct pop;
 
 /* Whether the messages that an earlier run left in flight are known. NULL is fine. */
 bool pop_has_started(const struct pop *p);
+/* Takes a call that came before that, and serves it then. */
+void pop_later(struct pop *p, struct call *call);
 
 /* Messages came to a queue of the revive topic. */
 void pop_revive_arrived(struct pop *p, int32_t queue_id);

@@ -158,8 +158,6 @@ struct poll {
 };
 
 /* --- pop.c --- */
-/* Until it is ready; takes the call. */
-void pop_later(struct pop *p, struct call *call);
 /* The timer of what is due next is set anew. */
 void pop_arm(struct pop *p);
 /* Of a check point that may be over. */

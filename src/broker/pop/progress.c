@@ -82,12 +82,14 @@ bool pop_progress_first(const struct broker *broker, const struct group_queue *q
 {
     const struct lease_queue *leases = find_leases(broker, queue);
     const struct order_queue *order = find_order(broker, queue);
+    bool is_leased = leases && find_first_lease(leases, out);
     for (size_t i = 0; order && i < order->count; i++) {
         if (order->messages[i].acked) continue;
-        *out = state_of_ordered(leases, order, i);
+        if (!is_leased || order->messages[i].offset <= out->queue_offset)
+            *out = state_of_ordered(leases, order, i);
         return true;
     }
-    return leases && find_first_lease(leases, out);
+    return is_leased;
 }
 
 bool pop_progress_at(const struct broker *broker, const struct group_queue *queue,

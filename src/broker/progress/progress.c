@@ -18,6 +18,13 @@ bool progress_is_starting(const struct broker *b)
     return feature_pop(b) && !pop_has_started(feature_pop(b));
 }
 
+bool progress_defer(struct broker *b, struct call *call)
+{
+    if (!progress_is_starting(b)) return false;
+    pop_later(feature_pop(b), call);
+    return true;
+}
+
 /* --- queues that a topic has lost --- */
 
 struct retirement {
@@ -60,6 +67,8 @@ static int64_t find_position(struct broker *b, const struct group_queue *queue, 
 {
     struct member_group *members =
         options & PROGRESS_FOLLOW_BROADCAST ? progress_broadcasters(b, queue->group) : NULL;
+    if (members && offsets_reset_pending(b->offsets, queue->topic, queue->group, queue->queue_id))
+        return committed;
     int64_t pulled = members ? later_queues_broadcast_position(b, members, queue) : -1;
     return pulled > committed ? pulled : committed;
 }
@@ -130,6 +139,14 @@ int64_t progress_first_unfinished(struct broker *b, const struct group_queue *qu
     struct popped_state first;
     bool is_in_flight = pop_progress_first(b, queue, &first) && first.queue_offset < offset;
     return is_in_flight ? first.queue_offset : offset;
+}
+
+int64_t progress_oldest_owed(struct broker *b, const struct group_queue *queue,
+                             const struct queue_progress *progress)
+{
+    if (!progress->pops.concurrent) return progress->next;
+    int64_t first = progress_first_unfinished(b, queue, PROGRESS_DEFAULT);
+    return first > progress->min_offset ? first : progress->min_offset;
 }
 
 /* --- one topic --- */

@@ -52,10 +52,17 @@ struct queue_progress {
 /* Returns whether the broker is still restoring the unacknowledged pops of its previous run. */
 bool progress_is_starting(const struct broker *b);
 
+/* While that is so, takes the call, serves it again afterwards, and returns true. */
+bool progress_defer(struct broker *b, struct call *call);
+
 /* Measures one queue. A reader without an offset is owed all that is stored, unless the queue was
  * retired as consumed. */
 struct queue_progress progress_of_queue(struct broker *b, const struct group_queue *queue,
                                         unsigned options);
+
+/* Returns the offset of the oldest stored message of the lag, whose age is the lag's. */
+int64_t progress_oldest_owed(struct broker *b, const struct group_queue *queue,
+                             const struct queue_progress *progress);
 
 struct topic_progress {
     enum progress_status status; /* PROGRESS_EXACT only if that of every queue is */

@@ -186,6 +186,7 @@ struct rule_lag {
     int64_t unread;    /* In the source topic, behind the group's offsets. */
     int64_t retries;   /* The same in the retry topics. */
     int64_t in_flight; /* Unacknowledged, and passed by those offsets. */
+    bool is_unknown;   /* The broker is still restoring its pops. */
 };
 
 /* Creates the group and its start offsets where they are missing. Returns false if it must wait;

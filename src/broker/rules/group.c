@@ -4,7 +4,7 @@
 #include "broker/classes/classes.h"
 #include "broker/feature.h"
 #include "broker/forwarding.h"
-#include "broker/pop/progress.h"
+#include "broker/progress/progress.h"
 #include "broker/replicated/replicated.h"
 #include "codec/body/body_classes.h"
 
@@ -119,17 +119,17 @@ static void visit_queues(const struct rule_runner *runner, enum pop_kind kind,
     const struct group_offsets *row = offsets_find(b->offsets, q.topic, q.group);
     bool starts_by_time = kind == POP_NORMAL && !runner->spec->starts_at_earliest;
     for (size_t i = 0; row && i < row->count; i++) {
-        struct popped_state first;
         q.queue_id = row->queues[i].queue_id;
         struct forwarding reader = {
             .queue = q,
-            .position = offsets_query(b->offsets, q.topic, q.group, q.queue_id),
+            .position = progress_first_unfinished(b, &q, PROGRESS_DEFAULT),
             .end = store_next_offset(b->store, q.topic, q.queue_id),
             .rewind = rewind_queue,
             .find_start = starts_by_time ? find_start : NULL,
         };
-        if (pop_progress_first(b, &q, &first) && first.queue_offset < reader.position)
-            reader.position = first.queue_offset;
+        /* A restore rewinds before the pops are known, and only needs the offset. */
+        if (progress_is_starting(b))
+            reader.position = offsets_query(b->offsets, q.topic, q.group, q.queue_id);
         if (reader.position >= 0) visit(ctx, &reader);
     }
 }
@@ -174,37 +174,27 @@ void rule_group_delete(struct rule_runner *runner)
 
 /* --- lag --- */
 
-int64_t rule_group_unread(const struct rule_runner *runner, enum pop_kind kind)
+/* A rule is owed nothing in a queue until it has found its start there. */
+static struct topic_progress measure(const struct rule_runner *runner, enum pop_kind kind,
+                                     unsigned options)
 {
-    struct broker *b = runner->broker;
-    struct slice name = runner->topics[kind];
-    const struct topic *topic = topics_find(b->topics, name);
-    int64_t unread = 0;
-    for (int32_t id = 0; topic && id < topic->config.read_queues; id++) {
-        int64_t offset = offsets_query(b->offsets, name, runner->group, id);
-        int64_t end = store_max_offset(b->store, name, id);
-        if (offset < 0 && kind != POP_NORMAL) offset = 0;
-        if (offset >= 0 && end > offset) unread += end - offset;
-    }
-    return unread;
+    if (kind == POP_NORMAL) options |= PROGRESS_ONLY_STARTED;
+    return progress_of_topic(runner->broker, runner->group, runner->topics[kind], options);
 }
 
-static int64_t count_in_flight(const struct rule_runner *runner, enum pop_kind kind)
+int64_t rule_group_unread(const struct rule_runner *runner, enum pop_kind kind)
 {
-    const struct topic *topic = topics_find(runner->broker->topics, runner->topics[kind]);
-    struct group_queue queue = {.group = runner->group, .topic = runner->topics[kind]};
-    int64_t count = 0;
-    for (; topic && queue.queue_id < topic->config.read_queues; queue.queue_id++)
-        count += pop_progress_of(runner->broker, &queue).concurrent;
-    return count;
+    return measure(runner, kind, PROGRESS_WITH_EXPIRED).unread;
 }
 
 struct rule_lag rule_group_lag(const struct rule_runner *runner)
 {
     struct rule_lag lag = {0};
     for (enum pop_kind kind = POP_NORMAL; runner->spec && kind < POP_KINDS; kind++) {
-        *(kind == POP_NORMAL ? &lag.unread : &lag.retries) += rule_group_unread(runner, kind);
-        lag.in_flight += count_in_flight(runner, kind);
+        struct topic_progress progress = measure(runner, kind, PROGRESS_NO_WAIT);
+        *(kind == POP_NORMAL ? &lag.unread : &lag.retries) += progress.unread;
+        lag.in_flight += progress.lag - progress.unread;
+        lag.is_unknown |= progress.status == PROGRESS_STARTING;
     }
     return lag;
 }

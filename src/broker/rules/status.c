@@ -182,7 +182,12 @@ void rule_write_status(const struct rule_runner *runner, struct json_out *w)
     json_member_text(w, "group", runner->group);
     json_member_bool(w, "hasQueues", !runner->spec || topics_find(b->topics, runner->spec->topic));
     json_member_bool(w, "ordered", runner->spec && rule_is_ordered(runner));
-    json_member_i64(w, "lag", lag.unread + lag.retries + lag.in_flight);
+    json_put_key(w, SLICE("lag"));
+    if (lag.is_unknown) {
+        json_put_source(w, SLICE("null"));
+    } else {
+        json_put_i64(w, lag.unread + lag.retries + lag.in_flight);
+    }
     json_member_i64(w, "retrying", lag.retries + backing_off + (int64_t)runner->attempts.count);
     json_member_i64(w, "inFlight", runner->running_count);
     json_member_i64(w, "delivered", runner->counts.delivered);

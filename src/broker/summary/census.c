@@ -201,9 +201,10 @@ static void add_diff(struct walk *walk, struct group_summary *row, struct slice 
     row->minute_tps += stats_group_rate(&broker->stats, name, row->name);
     for (int32_t id = 0; id < topic->config.read_queues; id++) {
         struct group_queue queue = {classes_slowest(broker, row->name, name, id), name, id};
-        int64_t committed = offsets_query(broker->offsets, name, queue.group, id);
-        int64_t diff = store_max_offset(broker->store, name, id) - (committed > 0 ? committed : 0);
-        row->diff = clamped_plus(row->diff, diff + pop_progress_of(broker, &queue).concurrent);
+        struct queue_progress at = progress_of_queue(broker, &queue, PROGRESS_WITH_EXPIRED);
+        /* RocketMQ subtracts what an offset lies beyond the queue's end. */
+        int64_t excess = at.next > at.max_offset ? at.next - at.max_offset : 0;
+        row->diff = clamped_plus(row->diff, at.lag - excess);
     }
     walk->budget -= COST_OF_ROW + topic->config.read_queues * COST_OF_QUEUE;
 }

@@ -7,7 +7,7 @@
 #ifndef SKYLARK_BROKER_SUMMARY_CENSUS_H
 #define SKYLARK_BROKER_SUMMARY_CENSUS_H
 
-#include "broker/pop/progress.h"
+#include "broker/progress/progress.h"
 #include "broker/summary/summaries.h"
 
 struct census_group {
@@ -30,10 +30,7 @@ struct census_track {
 /* One queue of a track. */
 struct census_queue {
     struct group_queue name;
-    const struct queue_offsets *offsets; /* NULL if there are none */
-    struct pop_progress pops;
-    int64_t max_offset;
-    int64_t committed; /* -1 if there is none */
+    struct queue_progress progress;
     int64_t lag;
     int64_t lag_ms;
     bool counts; /* False if another class is further behind, or the group broadcasts. */

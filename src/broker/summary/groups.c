@@ -17,6 +17,7 @@ static enum walk_result write_groups(struct walk *walk)
 
 void handle_group_summaries(struct broker *broker, struct call *call)
 {
+    if (progress_defer(broker, call)) return;
     static walk_step *const steps[] = {CENSUS_STEPS, write_groups, walk_reply_rows, NULL};
     struct group_summaries_header header;
     err_t error = header_decode(&group_summaries_kind, call->frame, &header);

@@ -5,18 +5,6 @@
 #include "broker/classes/classes.h"
 #include "codec/handle/pop_info.h"
 
-static const struct queue_offsets *find_offsets(const struct broker *broker,
-                                                const struct group_offsets *offsets,
-                                                const struct group_queue *name)
-{
-    size_t at = (size_t)name->queue_id;
-    if (!offsets) return NULL;
-    if (at < offsets->count && offsets->queues[at].queue_id == name->queue_id) {
-        return &offsets->queues[at];
-    }
-    return offsets_of_queue(broker->offsets, name->topic, name->group, name->queue_id);
-}
-
 /* Tools show, for each queue, the class that is furthest behind. */
 static bool counts_for_group(const struct broker *broker, const struct census_group *group,
                              const struct group_queue *name)
@@ -27,18 +15,12 @@ static bool counts_for_group(const struct broker *broker, const struct census_gr
                     name->group);
 }
 
-/* `next` is the first stored message at or after the consumer offset. Returns false if the store
- * is cold. */
-static bool measure_age(struct walk *walk, struct census_queue *queue, int32_t queues, int64_t next,
-                        int64_t min_offset)
+/* Returns false if the store is cold. */
+static bool measure_age(struct walk *walk, struct census_queue *queue, int32_t queues)
 {
-    struct popped_state first;
+    int64_t next = progress_oldest_owed(walk->broker, &queue->name, &queue->progress);
     int64_t store_ms;
-    if (queue->pops.concurrent && pop_progress_first(walk->broker, &queue->name, &first)) {
-        walk->budget -= queue->pops.concurrent / COST_OF_READ;
-        if (first.queue_offset < next) next = first.queue_offset;
-        if (next < min_offset) next = min_offset;
-    }
+    walk->budget -= queue->progress.pops.concurrent / COST_OF_READ;
     if (!ages_find(walk, &queue->name, queues, next, &store_ms)) return false;
     if (store_ms == SUMMARY_UNKNOWN) return true;
     int64_t age_ms = clamped_minus(tasks_wall_ms(walk->broker->tasks), store_ms);
@@ -50,24 +32,21 @@ static bool measure_age(struct walk *walk, struct census_queue *queue, int32_t q
 static bool measure_lag(struct census *census, struct census_queue *queue, int32_t queues)
 {
     struct walk *walk = &census->walk;
-    int64_t next = queue->committed > 0 ? queue->committed : 0;
-    queue->lag = queue->lag_ms = 0;
-    if (next >= queue->max_offset && !queue->pops.concurrent) return true;
-    int64_t min_offset =
-        store_min_offset(walk->broker->store, queue->name.topic, queue->name.queue_id);
-    bool missed = false;
-    if (walk_must_wait(walk, &missed)) return false;
-    if (missed) min_offset = 0; /* The lag then includes messages that may have been deleted. */
-    if (next < min_offset) next = min_offset;
-    queue->lag = queue->pops.concurrent + (queue->max_offset > next ? queue->max_offset - next : 0);
-    if (!queue->lag) return true;
-    queue->lag_ms = SUMMARY_UNKNOWN;
-    return !census->with_ages || measure_age(walk, queue, queues, next, min_offset);
+    bool missed = false; /* The lag then includes messages that may have been deleted. */
+    if (queue->progress.status == PROGRESS_COLD && walk_must_wait(walk, &missed)) return false;
+    if (progress_is_starting(walk->broker)) return true;
+    queue->lag = queue->progress.lag;
+    if (!queue->lag) queue->lag_ms = 0;
+    return !queue->lag || !census->with_ages || measure_age(walk, queue, queues);
 }
 
 static void add_to_group(struct census_group *group, const struct census_queue *queue)
 {
     struct group_summary *row = &group->row;
+    if (queue->lag == SUMMARY_UNKNOWN) {
+        row->lag = row->lag_ms = SUMMARY_UNKNOWN;
+        return;
+    }
     row->lag = clamped_plus(row->lag > 0 ? row->lag : 0, queue->lag);
     group->lacks_age |= queue->lag_ms == SUMMARY_UNKNOWN;
     if (queue->lag_ms > row->lag_ms) row->lag_ms = queue->lag_ms;
@@ -80,25 +59,16 @@ static enum walk_result measure_track(struct census *census, const struct census
     struct broker *broker = walk->broker;
     const struct topic *topic = topics_find(broker->topics, track->topic);
     int32_t queues = topic ? topic->config.read_queues : 0;
-    const struct group_offsets *offsets =
-        offsets_find(broker->offsets, track->topic, track->stored_as);
     for (; census->queue_id < queues; census->queue_id++) {
         if (walk->budget <= 0) return WALK_MORE;
         walk->budget -= COST_OF_QUEUE * (int64_t)(1 + track->group->class_count);
         struct census_queue queue = {
             .name = {track->stored_as, track->topic, census->queue_id},
-            .max_offset = store_max_offset(broker->store, track->topic, census->queue_id),
-            .committed = -1,
             .lag = SUMMARY_UNKNOWN,
             .lag_ms = SUMMARY_UNKNOWN,
         };
-        queue.offsets = find_offsets(broker, offsets, &queue.name);
-        queue.pops = pop_progress_of(broker, &queue.name);
-        if (queue.offsets) {
-            queue.committed =
-                queue.offsets->reset >= 0 ? queue.offsets->reset : queue.offsets->committed;
-        }
         queue.counts = counts_for_group(broker, track->group, &queue.name);
+        queue.progress = progress_of_queue(broker, &queue.name, queue.counts ? PROGRESS_DEFAULT : PROGRESS_WITH_EXPIRED);
         if (queue.counts) {
             if (!measure_lag(census, &queue, queues)) return WALK_COLD;
             add_to_group(track->group, &queue);

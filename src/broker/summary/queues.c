@@ -71,8 +71,8 @@ static const char *find_puller(struct broker *broker, const struct census_queue 
     };
     int64_t silent_ms;
     const char *owner = locks_holder(&broker->locks, queue->name.group, &name, &silent_ms);
-    if (owner || !queue->offsets) return owner;
-    const struct client *client = members_client_of(&broker->members, queue->offsets->last.puller);
+    if (owner || !queue->progress.last_pull.puller) return owner;
+    const struct client *client = members_client_of(&broker->members, queue->progress.last_pull.puller);
     return client ? client->id : NULL;
 }
 
@@ -131,8 +131,8 @@ static void add_row(struct description *description, const struct census_queue *
         .topic = description->topic,
         .broker = slice_text(census->walk.broker->cfg->broker.name),
         .queue_id = queue->name.queue_id,
-        .broker_offset = queue->max_offset,
-        .consumer_offset = queue->committed,
+        .broker_offset = queue->progress.max_offset,
+        .consumer_offset = queue->progress.committed,
         .lag = queue->lag,
         .lag_ms = queue->lag_ms,
         .mode = description->mode,
@@ -234,6 +234,7 @@ static void release_description(struct walk *walk)
 
 void handle_group_queues(struct broker *broker, struct call *call)
 {
+    if (progress_defer(broker, call)) return;
     static walk_step *const steps[] = {list_holders, CENSUS_STEPS, reply_queues, NULL};
     struct group_queues_header header;
     err_t error = header_decode(&group_queues_kind, call->frame, &header);

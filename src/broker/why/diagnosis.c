@@ -59,6 +59,7 @@ static struct examined_topic measure_topic(struct diagnosis *diagnosis, const st
         if (progress.pops.popped_ms > examined.last_pop_ms) {
             examined.last_pop_ms = progress.pops.popped_ms;
         }
+        diagnosis->unchecked[UNCHECKED_POPS] |= progress.status == PROGRESS_STARTING;
         examined.lag += progress.lag;
         examined.in_flight += progress.in_flight;
         add_to_totals(diagnosis, &queue, &progress);

@@ -23,6 +23,7 @@ static const char *const unchecked_texts[UNCHECKED_COUNT] = {
     [UNCHECKED_LITE_TOPICS] = "lite topics (see 'skylark admin getLiteGroupInfo')",
     [UNCHECKED_STATIC_TOPIC] = "the queue allocation of static topics",
     [UNCHECKED_MESSAGES] = "the filter against recent messages, because of the limit on reads",
+    [UNCHECKED_POPS] = "unacknowledged popped messages, which the broker is still restoring",
 };
 
 bool findings_add(struct diagnosis *diagnosis, enum cause cause, int64_t count)

@@ -24,6 +24,9 @@ int64_t letter_marks_next_pending(struct slice marks, int64_t offset);
 /* Counts the pending offsets in [first, end). */
 int64_t letter_marks_count_pending(struct slice marks, int64_t first, int64_t end);
 
+/* Counts the resent offsets in [first, end). */
+int64_t letter_marks_count_resent(struct slice marks, int64_t first, int64_t end);
+
 /* Returns the marks without the ranges that lie wholly below `first`. */
 struct slice letter_marks_from(struct slice marks, int64_t first);
 

@@ -250,6 +250,18 @@ uint64_t store_expiry_count(const struct store *s)
     return s->cleaning.retention.hidings + (uint64_t)commit_log_first(&s->log) + tier_version(s);
 }
 
+int32_t store_count_queues(struct store *s, struct slice topic, int32_t limit)
+{
+    struct queue_topic *found = map_get(&s->queues.topics, topic);
+    int32_t count = 0;
+    if (!found) return 0;
+    LIST_EACH(&found->queues, node) {
+        int32_t id = LIST_OWNER(node, struct consume_queue, in_topic)->queue_id;
+        if (id >= count && id < limit) count = id + 1;
+    }
+    return count;
+}
+
 struct topic_size store_topic_size(struct store *s, struct slice topic)
 {
     return (struct topic_size){size_of_topic(&s->queues, topic), tier_topic_bytes(s, topic)};

@@ -264,6 +264,21 @@ TEST(moves, the_next_leader_knows_what_has_moved)
     check_cancel(true);
 }
 
+TEST(moves, a_cancel_amid_the_move_loses_nothing)
+{
+    struct managed *m = start(2, 1, usual);
+    for (int i = 0; i < NUMBERS; i++)
+        send_timer(managed_flow(m, A), "T", i);
+    begin_drain(m, A);
+    for (int i = 0; !flow_pull(managed_flow(m, B), "rmq_sys_wheel_timer", 0, 0, "none").max; i++)
+        EXPECT(i < 100000);
+    cancel(m);
+    pass_delay(m);
+    EXPECT_EQ(count_deliveries(m, A, "T") + count_deliveries(m, B, "T"), NUMBERS);
+    expect_each_once(NUMBERS);
+    managed_free(m);
+}
+
 TEST(moves, a_failover_of_either_side_repeats_at_most_a_batch)
 {
     for (int victim = A; victim <= B; victim++) {
@@ -376,6 +391,21 @@ TEST(moves, dead_letters_keep_their_retention_on_a_new_group)
     managed_do(m, B, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, FOR_CLUSTER,
                "{\"groupName\":\"G\",\"attributes\":{\"-dlq.reserve.time\":\"\"}}");
     expect_dead_letter_rule(m, B, NULL);
+    managed_free(m);
+}
+
+TEST(moves, long_retention_keeps_the_resent_dead_letters_which_do_not_move)
+{
+    struct managed *m = start(2, 1, usual);
+    fail_message(m, "resent", -1);
+    fail_message(m, "pending", -1);
+    managed_do(m, A, REQUEST_SETTLE_DEAD_LETTERS, "action=resend;consumerGroup=G;queueId=0;offsets=0", NULL);
+    EXPECT_EQ(blockers(m, A, "retention"), 0);
+    kinds_put_topic(m, A, "%DLQ%G", 1, "attributes=+reserve.time=336");
+    begin_drain(m, A);
+    pass_delay(m);
+    EXPECT_EQ(flow_pull(managed_flow(m, B), "%DLQ%G", 0, 0, "*").count, 1);
+    EXPECT(blockers(m, A, "retention") == 1 && report(m, A).state == DRAIN_FENCED);
     managed_free(m);
 }
 

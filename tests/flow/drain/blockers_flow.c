@@ -30,6 +30,26 @@ TEST(blockers, a_message_counts_at_each_step_until_it_is_acknowledged)
     managed_free(m);
 }
 
+TEST(blockers, consumed_messages_count_while_their_topic_keeps_them_longer_than_the_broker)
+{
+    struct managed *m = retiring_cluster(2, 1, NULL);
+    kinds_put_topic(m, A, "T", 2, FOR_CLUSTER ";attributes=+reserve.time=72");
+    for (int i = 0; i < 10; i++)
+        kinds_send(m, A, "T", 0, "x");
+    retiring_commit(m, A, "T", 10);
+    EXPECT_EQ(retiring_report(m, A).messages, 0);
+    kinds_put_topic(m, A, "T", 2, FOR_CLUSTER ";attributes=+reserve.time=8760");
+    EXPECT_EQ(retiring_start(m, A, A), 0);
+    retiring_await(m, A, DRAIN_FENCED);
+    retiring_stays(m, A, DRAIN_FENCED);
+    flow_evict(managed_flow(m, A));
+    EXPECT_EQ(retiring_count(m, A, "retention"), 10);
+    EXPECT(retiring_remove(m, A, A, 0) && retiring_remove(m, B, A, 0));
+    EXPECT(retiring_remove(m, A, A, 9) && strstr(m->remark, "10 messages would be lost"));
+    EXPECT_EQ(retiring_remove(m, A, A, 10), 0);
+    managed_free(m);
+}
+
 TEST(blockers, an_open_transaction_can_end_behind_the_fence)
 {
     struct managed *m = retiring_cluster(2, 1, NULL);
