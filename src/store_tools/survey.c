@@ -137,7 +137,7 @@ static err_t refuse(const char *root, const char *format, const char *path)
                   "(docs/operate/rocksdb.md)";
     if (!strcmp(format, DLEDGER_FORMAT))
         way_out = "Start a group with etcdEndpoints on empty stores under a new brokerName, and "
-                  "drain the DLedger group (docs/operate/migration.md)";
+                  "mirror or drain the DLedger group (docs/operate/migration.md)";
     if (!strcmp(format, TIERED_FORMAT))
         way_out = "Consume or mirror the tiered messages through the Java broker, then move that "
                   "file out of the store (docs/operate/migration.md)";
@@ -145,6 +145,12 @@ static err_t refuse(const char *root, const char *format, const char *path)
                    "the store in %s has %s, which this version cannot read: %s. Nothing was "
                    "changed. %s",
                    root, format, path, way_out);
+}
+
+err_t survey_check_dledger(struct fs *fs, const char *root)
+{
+    struct search search = {fs, root, is_dledger_log, ""};
+    return find(&search) ? refuse(root, DLEDGER_FORMAT, search.found) : NULL;
 }
 
 static err_t check_names(struct fs *fs, const char *root, bool converts)

@@ -60,3 +60,15 @@ TEST(survey, tells_a_dledger_log_from_a_corrupt_first_record)
     put_be32(log, 1);
     EXPECT_ERR(survey_with(LOG, slice_of(log, sizeof log), &survey), ERR_NOT_SUPPORTED);
 }
+
+TEST(survey, store_check_names_a_dledger_log_and_the_mirror)
+{
+    struct sim_fs *disk = sim_fs_new(1);
+    struct tools_options options = {.fs = sim_fs_disk(disk), .folder = "/s"};
+    EXPECT_OK(fs_put_file(options.fs, "/s/store/dledger-n0/data/0", SLICE("entries")));
+    bool is_whole;
+    err_t e = tools_check(&options, 10, &is_whole);
+    EXPECT(e && strstr(err_text(e), "mirror or drain the DLedger group"));
+    err_free(e);
+    sim_fs_free(disk);
+}

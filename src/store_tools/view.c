@@ -1,5 +1,7 @@
 #include "store_tools/view.h"
 
+#include "store_tools/survey.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -81,6 +83,7 @@ static err_t find_root(struct view *v)
         snprintf(v->root, sizeof v->root, "%s%s", o->folder, below[i]);
         bool holds;
         err_t e = holds_log(v, v->root, &holds);
+        if (!e && !holds) e = survey_check_dledger(v->fs, v->root);
         if (e || holds) return e;
     }
     if (o->log_folder)
