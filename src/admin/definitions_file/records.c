@@ -47,10 +47,23 @@ static const struct applied_files *find_newest(const struct file_plan *plan,
 
 /* --- a source that the record does not know --- */
 
+/* Clients create groups with the defaults, and topics with 4 or 8 queues. */
+static bool may_be_auto_created(const struct decl *copy)
+{
+    const struct decl_schema *schema = &decl_schemas[copy->kind];
+    if (copy->kind != DECL_TOPIC && copy->kind != DECL_GROUP) return false;
+    for (size_t i = 0; i < schema->field_count; i++) {
+        bool is_queue_count = copy->kind == DECL_TOPIC && schema->fields[i].type == VALUE_NUMBER;
+        if (is_queue_count && slice_eq(copy->values[i], SLICE("4"))) continue;
+        if (!slice_eq(copy->values[i], slice_text(schema->fields[i].fallback))) return false;
+    }
+    return true;
+}
+
 /* Every new broker has its settings and its first user, so these prove no earlier apply. */
 static bool shows_earlier_use(const struct file_plan *plan, const struct decl *copy)
 {
-    return copy->kind != DECL_SETTING &&
+    return copy->kind != DECL_SETTING && !may_be_auto_created(copy) &&
            !(copy->kind == DECL_USER && file_protects_user(plan, copy));
 }
 
