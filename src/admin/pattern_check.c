@@ -84,9 +84,9 @@ static const char *check_event_pattern(struct json *reader, bool is_in_list)
     enum json_type type = json_peek(reader);
     const char *why = NULL;
     if (type != JSON_OBJECT && type != JSON_ARRAY)
-        return has_any_of(json_skip(reader), "*")
-                   ? "a * in a pattern is no wildcard, and matches only itself; use prefix or suffix"
-                   : NULL;
+        return has_any_of(json_skip(reader), "*") ? "a * in a pattern is no wildcard, and matches "
+                                                    "only itself; use prefix or suffix"
+                                                  : NULL;
     if (!(type == JSON_OBJECT ? json_object(reader) : json_array(reader))) return NULL;
     while (!why && json_next(reader)) {
         if (type == JSON_OBJECT && slice_eq(json_key(reader), SLICE("numeric")) && is_in_list)

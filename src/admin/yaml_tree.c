@@ -198,7 +198,9 @@ static struct slice event_tag(const yaml_event_t *event)
 
 static bool is_unknown_tag(struct slice tag)
 {
-    static const char *const known[] = {YAML_STR_TAG, YAML_INT_TAG, YAML_FLOAT_TAG, YAML_BOOL_TAG, YAML_TIMESTAMP_TAG, YAML_SEQ_TAG, YAML_MAP_TAG};
+    static const char *const known[] = {YAML_STR_TAG,  YAML_INT_TAG,       YAML_FLOAT_TAG,
+                                        YAML_BOOL_TAG, YAML_TIMESTAMP_TAG, YAML_SEQ_TAG,
+                                        YAML_MAP_TAG};
     for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
         if (slice_eq(tag, slice_text(known[i]))) return false;
     }
@@ -274,7 +276,8 @@ static err_t count_directives(const struct reader *r)
     return NULL;
 }
 
-err_t yaml_tree_parse_all(struct slice text, const char *path, struct arena *arena, struct yaml_tree *out)
+err_t yaml_tree_parse_all(struct slice text, const char *path, struct arena *arena,
+                          struct yaml_tree *out)
 {
     struct reader r = {.text = text, .path = path, .arena = arena, .anchors = MAP_EMPTY};
     if (text.n > YAML_MAX_BYTES)
@@ -295,7 +298,8 @@ err_t yaml_tree_parse(struct slice text, const char *path, struct arena *arena,
     struct yaml_tree documents = {0};
     err_t e = yaml_tree_parse_all(text, path, arena, &documents);
     if (documents.count > 1)
-        return err_new(ERR_CONFIG, "%s:%d: a second document begins; give it its own file", path, documents.items[1]->line);
+        return err_new(ERR_CONFIG, "%s:%d: a second document begins; give it its own file", path,
+                       documents.items[1]->line);
     if (!e) *out = documents.count ? documents.items[0] : &nothing;
     return e;
 }

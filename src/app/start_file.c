@@ -43,7 +43,8 @@ static err_t split_paths(const char *value, struct slice out[static PATHS_MAX], 
     size_t count = 0;
     char separator = access(value, F_OK) ? ',' : 0;
     for (struct slice rest = slice_text(value), path; text_next_item(&rest, separator, &path);) {
-        if (count == PATHS_MAX) return err_new(ERR_CONFIG, "more than %d paths; name their directory", PATHS_MAX);
+        if (count == PATHS_MAX)
+            return err_new(ERR_CONFIG, "more than %d paths; name their directory", PATHS_MAX);
         out[count++] = path;
     }
     if (!count) return err_new(ERR_CONFIG, "it names no file");
@@ -240,7 +241,8 @@ err_t start_file_new(const struct start_file_options *options, struct start_file
     file->environment.fs = fs_real();
     /* The replicas of a failover group share their name and id. */
     snprintf(file->source, sizeof file->source, "%s/%lld/%s", file->config->broker.name,
-             (long long)file->config->broker.id, file->config->store.etcd_endpoints ? options->shards->address : "");
+             (long long)file->config->broker.id,
+             file->config->store.etcd_endpoints ? options->shards->address : "");
     timer_init(&file->retry, begin_attempt, file);
     err_t e = tls_settings_open_client(file->config, &file->tls);
     if (!e) e = split_paths(file->config->skylark.definitions_file, file->paths, &file->path_count);

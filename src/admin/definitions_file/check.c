@@ -99,7 +99,8 @@ static err_t check_item(const struct decl *first, const struct decl *item, struc
     if (item != first && (!first->brokers.count || !item->brokers.count))
         return err_new(ERR_CONFIG, "line %d%s%s has it too; remove one", first->line, of, path);
     if (!decl_fields_eq(first, item, false))
-        return err_new(ERR_CONFIG, "only its queues and perm may differ from line %d%s%s", first->line, of, path);
+        return err_new(ERR_CONFIG, "only its queues and perm may differ from line %d%s%s",
+                       first->line, of, path);
     for (size_t i = 0; i < item->brokers.count; i++) {
         struct slice name = item->brokers.items[i];
         if (!name.n || map_put(brokers, name, brokers))

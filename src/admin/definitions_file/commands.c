@@ -220,7 +220,9 @@ static const struct param apply_params[] = {
     {.name = NULL},
 };
 
-#define SHAPE_PLAN "message! plan? warning? warnings:texts? changes:[action! kind! name! brokers! details!]!" SHAPE_LOSSES
+#define SHAPE_PLAN                                                                                 \
+    "message! plan? warning? warnings:texts? changes:[action! kind! name! brokers! "               \
+    "details!]!" SHAPE_LOSSES
 
 const struct command definitions_file_commands[] = {
     {.name = "cluster export",

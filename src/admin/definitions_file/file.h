@@ -19,11 +19,11 @@ enum {
 struct auth;
 
 struct decl_file {
-    const char *path; /* Of the text that is being read. */
+    const char *path;              /* Of the text that is being read. */
     const struct admin_call *call; /* Reads the secrets; NULL if none may be read. */
     struct arena *arena;           /* Without a limit. */
     struct decl_set set;
-    unsigned sections; /* The kinds that --prune applies to. */
+    unsigned sections;             /* The kinds that --prune applies to. */
     struct decl_list dead_letters; /* Items "%DLQ%GROUP", until they join their groups. */
     struct decl_names warnings;
     size_t text_bytes, node_count, file_count;

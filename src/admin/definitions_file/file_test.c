@@ -124,13 +124,17 @@ TEST(definitions_file, a_wrong_file_is_refused_with_line_and_reason)
 
 TEST(definitions_file, units_anchors_and_several_documents_are_read)
 {
-    expect_result("topics: [{name: T, attributes: {reserve.time: 30d, reserve.bytes: 1KiB, reserve.until.consumed: yes}}]",
-                  "{reserve.bytes: \"1024\", reserve.time: \"720\", reserve.until.consumed: \"true\"}");
+    expect_result(
+        "topics: [{name: T, attributes: {reserve.time: 30d, reserve.bytes: 1KiB, "
+        "reserve.until.consumed: yes}}]",
+        "{reserve.bytes: \"1024\", reserve.time: \"720\", reserve.until.consumed: \"true\"}");
     expect_result("settings: {fileReservedTime: 3d}", "fileReservedTime: 72\n");
     expect_result("groups: [{name: g, consumeTimeoutMinute: 0.5h}]", "Minute: 30\n");
-    expect_result("x-d: &d {queues: 2}\ntopics: [{<<: *d, name: !!str T, x-team: a}]", "T\n    queues: 2");
+    expect_result("x-d: &d {queues: 2}\ntopics: [{<<: *d, name: !!str T, x-team: a}]",
+                  "T\n    queues: 2");
     expect_result("topics: [{name: B}]\n---\ntopics: [{name: A}]", "A\n    queues: 8\n  - name: B");
-    expect_result("groups: [{name: g, retryMaxTimes: 1}]\ntopics: [{name: '%DLQ%g', attributes: {reserve.time: 14d}}]",
+    expect_result("groups: [{name: g, retryMaxTimes: 1}]\ntopics: [{name: '%DLQ%g', attributes: "
+                  "{reserve.time: 14d}}]",
                   "retryMaxTimes: 1\n    attributes: {dlq.reserve.time: \"336\"}");
 }
 
@@ -208,7 +212,8 @@ TEST(definitions_file, the_record_has_its_stored_format)
     struct arena arena = {.limit = SIZE_MAX};
     struct buf stored = BUF_EMPTY, written = BUF_EMPTY;
     struct applied_files record = {0};
-    struct history history = hash_text("topics: [{name: T, perm: R, type: fifo, attributes: {reserve.time: 30d}}]", &arena);
+    struct history history = hash_text(
+        "topics: [{name: T, perm: R, type: fifo, attributes: {reserve.time: 30d}}]", &arena);
     history_complete(&history, &arena);
     applied_files_encode(&history.record, &written);
     EXPECT_OK(fs_read_file(fs_real(), FIXTURES "/definitions/appliedFiles", 1024, &stored));
@@ -230,10 +235,12 @@ TEST(definitions_file, a_full_record_keeps_the_latest_file)
         put_be32(parts[i].item.bytes, i);
     }
     struct history history = hash_text("topics: [{name: T}]", &arena);
-    history_set_record(&history, (struct applied_files){1, sources, APPLIED_SOURCES_MAX, parts, APPLIED_PARTS_MAX});
+    history_set_record(&history, (struct applied_files){1, sources, APPLIED_SOURCES_MAX, parts,
+                                                        APPLIED_PARTS_MAX});
     history_complete(&history, &arena);
     history_set_record(&history, history.record);
-    EXPECT(history.is_unchanged && history_has_item(&history, &(struct decl){DECL_TOPIC, SLICE("T")}));
+    EXPECT(history.is_unchanged &&
+           history_has_item(&history, &(struct decl){DECL_TOPIC, SLICE("T")}));
     EXPECT(history.record.source_count == APPLIED_SOURCES_MAX);
     EXPECT(history.record.part_count == APPLIED_PARTS_MAX);
     arena_done(&arena);

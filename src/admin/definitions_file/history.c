@@ -57,7 +57,8 @@ static struct applied_part hash_item(const struct decl *decl)
 
 static struct applied_part hash_part(const struct decl *decl, struct decl_part part)
 {
-    struct decl_names key = part.field->is_placement ? decl->brokers : (struct decl_names){&part.key, 1};
+    struct decl_names key =
+        part.field->is_placement ? decl->brokers : (struct decl_names){&part.key, 1};
     return (struct applied_part){hash_item(decl).item,
                                  hash_names(part.field->name, key.items, key.count),
                                  hash_bytes(part.value)};

@@ -42,7 +42,8 @@ static bool is_unchanged(const void *ctx, const struct decl_field *field, struct
     if (wanted->kind >= DECL_MIRROR) return !history_item_changed(c->history, wanted);
     if (field->is_placement && !c->change->before) return false;
     /* A client may have created the topic before the file was first applied. */
-    if (c->history->is_new && field->type == VALUE_ATTRIBUTES && !read_attribute(c, c->base, key).p &&
+    if (c->history->is_new && field->type == VALUE_ATTRIBUTES &&
+        !read_attribute(c, c->base, key).p &&
         file_keeps_less(c->plan, key, read_attribute(c, wanted, key), (struct slice){0}))
         return false;
     return !history_part_changed(c->history, wanted, field, key);
@@ -61,7 +62,8 @@ static bool shortens_unseen(const void *ctx, const struct decl_field *field, str
     return is_shorter && !history_had_value(c->history, wanted, present);
 }
 
-/* `group create` and mqadmin turn both flags off by default, while brokers and files turn them on. */
+/* `group create` and mqadmin turn both flags off by default, while brokers and files turn them on.
+ */
 static bool is_default_of_command(const void *ctx, const struct decl_field *field, struct slice key)
 {
     static const char *const flags[] = {"consumeFromMinEnable", "consumeBroadcastEnable"};
@@ -105,7 +107,8 @@ void file_keep_values(const struct file_plan *plan, struct file_item *item,
     if (!plan->prunes)
         keep_parts(&c, shortens_by_omission, "an omitted retention stays without --prune");
     if (!plan->prunes && item->kind == DECL_GROUP)
-        keep_parts(&c, is_default_of_command, "the defaults of 'group create' stay without --prune");
+        keep_parts(&c, is_default_of_command,
+                   "the defaults of 'group create' stay without --prune");
     if (plan->source.p)
         keep_parts(&c, shortens_unseen, "not applied, because an operator set a longer retention");
 }

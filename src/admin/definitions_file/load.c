@@ -24,7 +24,8 @@ static void add_entry(void *ctx, const char *name)
 static bool has_known_extension(const char *path)
 {
     const char *dot = strrchr(path, '.');
-    return dot && !(strcasecmp(dot, ".yaml") && strcasecmp(dot, ".yml") && strcasecmp(dot, ".json"));
+    return dot &&
+           !(strcasecmp(dot, ".yaml") && strcasecmp(dot, ".yml") && strcasecmp(dot, ".json"));
 }
 
 static err_t load_text(struct decl_file *file, const char *path)
@@ -34,7 +35,8 @@ static err_t load_text(struct decl_file *file, const char *path)
     if (++file->file_count > DECL_FILES_MAX)
         return err_new(ERR_CONFIG, "%s: more than %d files", path, DECL_FILES_MAX);
     file->path = is_input ? "standard input" : path;
-    return file->call->read_file(is_input ? "/dev/stdin" : path, &text) ?: decl_file_add(file, text);
+    return file->call->read_file(is_input ? "/dev/stdin" : path, &text)
+               ?: decl_file_add(file, text);
 }
 
 /* With --prune, to overlook a file would delete its topics. So every entry must be readable. */

@@ -30,7 +30,8 @@ static void compare_users(struct item_losses *l, const struct file_change *c)
     err_t e = decl_store_user(before, c->before, arena);
     if (!e && c->after) e = decl_store_user(after, c->after, arena);
     if (e) buf_printf(&text, "rights that could not be determined (%s)", err_text(e));
-    if (e || rights_lost_by_account(auth_find(before, l->item->name), auth_find(after, l->item->name), &text))
+    if (e || rights_lost_by_account(auth_find(before, l->item->name),
+                                    auth_find(after, l->item->name), &text))
         report_once(l, "right", decl_take(&text, arena));
     err_free(e);
     err_drop(auth_close(before), "a table without a file cannot fail");

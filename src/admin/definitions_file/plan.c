@@ -13,7 +13,8 @@ const struct decl *file_wanted_on(struct decl_list wanted, const struct holder *
     return NULL;
 }
 
-const struct decl *file_find_shared(const struct file_plan *plan, const struct holder *writer, const struct decl *wanted)
+const struct decl *file_find_shared(const struct file_plan *plan, const struct holder *writer,
+                                    const struct decl *wanted)
 {
     INVENTORY_EACH(&plan->inventory, h) {
         const struct decl *copy = decl_find(&h->set, wanted->kind, wanted->name);
@@ -108,7 +109,8 @@ static bool is_dormant(const struct file_plan *plan, const struct decl *wanted)
 {
     if (!plan->source.p) return false;
     INVENTORY_EACH(&plan->inventory, h) {
-        if (holder_lists(h, wanted->kind) && history_item_changed(&h->writer->history, wanted)) return false;
+        if (holder_lists(h, wanted->kind) && history_item_changed(&h->writer->history, wanted))
+            return false;
     }
     return true;
 }
@@ -141,7 +143,8 @@ static void keep_order_flag(const struct file_plan *plan, const struct file_item
         if (!item->changes.items[i].why_skipped) future = item->changes.items[i].after;
     }
     for (size_t i = 0; i < item->wanted.count; i++) {
-        *decl_value(&item->wanted.items[i], "order") = slice_text(file_has_order(future) ? "true" : "false");
+        *decl_value(&item->wanted.items[i], "order") =
+            slice_text(file_has_order(future) ? "true" : "false");
     }
 }
 
@@ -176,7 +179,8 @@ static err_t plan_kind(struct file_plan *plan, enum decl_kind kind)
 {
     const struct decl_list *wanted = &plan->file.set.lists[kind];
     struct decl_names names = {0};
-    if (plan->prunes && plan->file.sections & 1U << kind && kind != DECL_SETTING && kind != DECL_MODE)
+    if (plan->prunes && plan->file.sections & 1U << kind && kind != DECL_SETTING &&
+        kind != DECL_MODE)
         names = inventory_names(&plan->inventory, kind, plan->arena);
     for (size_t i = 0; i < wanted->count; i++) {
         *DECL_APPEND(plan->arena, names) = wanted->items[i].name;

@@ -48,7 +48,7 @@ struct file_plan {
     bool has_unread_brokers;
     size_t early_failures; /* The job's, before anything was sent. */
     bool is_sent;          /* The brokers have accepted all changes. */
-    bool is_applied; /* The plan is made again, to check the result. */
+    bool is_applied;       /* The plan is made again, to check the result. */
     BEAN_LIST(struct file_item) items;
     BEAN_LIST(struct order_repair) order_repairs;
     struct file_counts counts;
@@ -68,17 +68,20 @@ err_t file_plan_make(struct file_plan *plan) MUST_CHECK;
 /* Returns the file's declaration for this broker, or NULL. */
 const struct decl *file_wanted_on(struct decl_list wanted, const struct holder *h);
 /* Returns the copy of `wanted` on a broker that has this writer, or NULL. */
-const struct decl *file_find_shared(const struct file_plan *plan, const struct holder *writer, const struct decl *wanted);
+const struct decl *file_find_shared(const struct file_plan *plan, const struct holder *writer,
+                                    const struct decl *wanted);
 bool file_has_effect(const struct file_change *c);
 /* Returns whether a change of the item is for all brokers that share their definitions with `h`. */
 bool file_is_scoped(const struct file_item *item, const struct holder *h);
 
 /* keep.c: removes from a creation or update what must stay, and adds that to item->left_out. */
-void file_keep_values(const struct file_plan *plan, struct file_item *item, struct file_change *change);
+void file_keep_values(const struct file_plan *plan, struct file_item *item,
+                      struct file_change *change);
 
 /* retention.c: returns whether this change of an attribute or a setting can expire a message
  * earlier. A value that is not set has p NULL. */
-bool file_keeps_less(const struct file_plan *plan, struct slice key, struct slice before, struct slice after);
+bool file_keeps_less(const struct file_plan *plan, struct slice key, struct slice before,
+                     struct slice after);
 bool file_setting_keeps_less(const struct file_plan *plan, const struct file_change *c);
 /* Appends the time in force before and after a creation or update that sets or removes one. */
 void file_put_retention(const struct file_plan *plan, const struct file_change *c, struct buf *out);

@@ -31,7 +31,9 @@ static err_t check_tree(struct decl_file *file, const struct yaml_tree *node, in
     if (node->is_plain && text_contains(node->text, "\xC2\xA0"))
         return DECL_REFUSE(file, node, "replace the no-break space, or quote the text");
     if (node->has_unknown_tag)
-        return DECL_REFUSE(file, node, "tags such as !ENV are not supported; write the value itself, and quote one that starts with !");
+        return DECL_REFUSE(file, node,
+                           "tags such as !ENV are not supported; write the value itself, and quote "
+                           "one that starts with !");
     if (++file->node_count > YAML_MAX_NODES)
         return DECL_REFUSE(file, node, "more than %d values in all files", YAML_MAX_NODES);
     err_t e = decl_count_text(file, node, node->text.n);
@@ -108,7 +110,8 @@ static err_t add_dead_letter_rule(struct decl *group, const struct decl *topic, 
 static struct decl *add_partial_group(struct decl_file *file, const struct decl *topic)
 {
     const struct decl_schema *schema = &decl_schemas[DECL_GROUP];
-    struct decl *group = decl_add(&file->set, DECL_GROUP, topic_name_group(topic->name), file->arena);
+    struct decl *group =
+        decl_add(&file->set, DECL_GROUP, topic_name_group(topic->name), file->arena);
     file->set.kinds |= 1U << DECL_GROUP;
     group->path = topic->path;
     group->line = topic->line;
@@ -127,7 +130,8 @@ static err_t join_dead_letters(struct decl_file *file)
     for (size_t i = 0; !e && i < file->dead_letters.count; i++) {
         const struct decl *topic = &file->dead_letters.items[i];
         sorted.lists[DECL_GROUP].items = file->set.lists[DECL_GROUP].items;
-        struct decl *group = decl_find_all(&sorted, DECL_GROUP, topic_name_group(topic->name)).items;
+        struct decl *group =
+            decl_find_all(&sorted, DECL_GROUP, topic_name_group(topic->name)).items;
         if (!group) group = add_partial_group(file, topic);
         e = decl_file_blame(topic, add_dead_letter_rule(group, topic, file->arena));
     }
@@ -154,7 +158,8 @@ static err_t read_item(struct decl_file *file, enum decl_kind kind, const struct
     if (e) return e;
     if (kind == DECL_MODE) decl_name_mode(decl, file->arena);
     decl_find_warnings(file, decl);
-    if (kind == DECL_TOPIC && topic_name_is_dead_letter(decl->name)) return defer_dead_letters(file, item);
+    if (kind == DECL_TOPIC && topic_name_is_dead_letter(decl->name))
+        return defer_dead_letters(file, item);
     return decl_file_blame(decl, decl_check(decl, file->arena));
 }
 

@@ -47,7 +47,7 @@ static const struct applied_files *find_newest(const struct file_plan *plan,
 
 /* --- a source that the record does not know --- */
 
-/* Clients create groups with the defaults, and topics with 4 or 8 queues. */
+/* Official clients create groups with the defaults, and topics with 4 or 8 queues. */
 static bool may_be_auto_created(const struct decl *copy)
 {
     const struct decl_schema *schema = &decl_schemas[copy->kind];
@@ -92,7 +92,8 @@ static struct decl_list list_adopted(const struct file_plan *plan, const struct 
     for (enum decl_kind kind = 0; kind < DECL_KINDS; kind++) {
         const struct decl_list *wanted = &plan->file.set.lists[kind];
         for (size_t i = 0; i < wanted->count; i++) {
-            const struct decl *item = &wanted->items[i], *copy = file_find_shared(plan, writer, item);
+            const struct decl *item = &wanted->items[i],
+                              *copy = file_find_shared(plan, writer, item);
             if (!copy || item->is_partial || history_has_item(history, item)) continue;
             was_used |= shows_earlier_use(plan, copy);
             *DECL_APPEND(plan->arena, existing) = *item;

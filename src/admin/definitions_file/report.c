@@ -102,7 +102,8 @@ static void put_item(const struct file_plan *plan, const struct file_item *item,
     size_t made = item->changes.count, count = made + item->left_out.count;
     struct row *rows = arena_take(plan->arena, count * sizeof *rows), *end = rows;
     for (size_t i = 0; i < count; i++) {
-        const struct file_change *c = i < made ? &item->changes.items[i] : &item->left_out.items[i - made];
+        const struct file_change *c =
+            i < made ? &item->changes.items[i] : &item->left_out.items[i - made];
         struct row own = i < made ? describe(plan, c) : describe_left_out(plan, c), *row = rows;
         if (c->before && c->after && !own.details.n) continue;
         while (row < end &&

@@ -52,9 +52,9 @@ static void put_setting(struct builder *b, const struct file_change *c)
     properties_file_put(&line, setting->name, decl_text(setting, "value", b->arena));
     struct request r = {REQUEST_UPDATE_BROKER_CONFIG, .body = decl_take(&line, b->arena)};
     if (file_setting_keeps_less(b->plan, c))
- add(b, STAGE_DELETE, r);
- else
-    add(b, STAGE_SETTINGS, r)->list_entry = r.body;
+        add(b, STAGE_DELETE, r);
+    else
+        add(b, STAGE_SETTINGS, r)->list_entry = r.body;
 }
 
 /* Returns the copy that the edits of attributes apply to, which may be on another broker. */

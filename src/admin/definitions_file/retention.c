@@ -57,8 +57,9 @@ bool file_keeps_less(const struct file_plan *plan, struct slice key, struct slic
 
 bool file_setting_keeps_less(const struct file_plan *plan, const struct file_change *c)
 {
-    return c->before && file_keeps_less(plan, c->after->name, decl_text(c->before, "value", plan->arena),
-                                        decl_text(c->after, "value", plan->arena));
+    return c->before &&
+           file_keeps_less(plan, c->after->name, decl_text(c->before, "value", plan->arena),
+                           decl_text(c->after, "value", plan->arena));
 }
 
 static void put_time(struct slice own, int64_t brokers_hours, struct buf *out)

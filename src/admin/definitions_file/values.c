@@ -29,7 +29,8 @@ err_t decl_check_mapping(const struct decl_file *file, const struct yaml_tree *n
     err_t e = NULL;
     for (size_t i = 0; !e && i < node->count; i += 2) {
         struct yaml_tree pair = {YAML_KIND_MAP, .items = node->items + i, .count = 2};
-        if (!slice_starts(node->items[i]->text, SLICE("x-"))) e = yaml_tree_check_keys(&pair, file->path, known);
+        if (!slice_starts(node->items[i]->text, SLICE("x-")))
+            e = yaml_tree_check_keys(&pair, file->path, known);
     }
     return e;
 }
@@ -86,10 +87,12 @@ static err_t read_number(struct input in, struct slice *out)
     struct slice text = in.node->text;
     struct buf json = BUF_EMPTY;
     int64_t number;
-    if (!text.n || !amount_parse(text, in.field->unit, &number) || number < in.field->min || number > in.field->max)
+    if (!text.n || !amount_parse(text, in.field->unit, &number) || number < in.field->min ||
+        number > in.field->max)
         return DECL_REFUSE(in.file, in.node, "%s must be a whole number from %lld to %lld",
                            in.field->name, (long long)in.field->min, (long long)in.field->max);
-    if (text.p[0] == '0' && number > 7 && isdigit(text.p[text.n - 1])) return expect(in, "written without a leading zero");
+    if (text.p[0] == '0' && number > 7 && isdigit(text.p[text.n - 1]))
+        return expect(in, "written without a leading zero");
     buf_put_i64_text(&json, number);
     *out = decl_take(&json, in.file->arena);
     return NULL;
@@ -98,8 +101,7 @@ static err_t read_number(struct input in, struct slice *out)
 static err_t read_flag(struct input in, struct slice *out)
 {
     bool is_on;
-    if (!boolean_parse(in.node->text, &is_on))
-        return expect(in, "true or false");
+    if (!boolean_parse(in.node->text, &is_on)) return expect(in, "true or false");
     *out = slice_text(is_on ? "true" : "false");
     return NULL;
 }
@@ -128,7 +130,9 @@ static err_t read_list(struct input in, struct slice *out)
         *DECL_APPEND(in.file->arena, texts) = in.node->items[i]->text;
     }
     if (in.node->kind == YAML_KIND_TEXT && !texts.count)
-        decl_file_warn(in.file, DECL_REFUSE(in.file, in.node, "%s is an empty text, which counts as []", in.field->name));
+        decl_file_warn(in.file,
+                       DECL_REFUSE(in.file, in.node, "%s is an empty text, which counts as []",
+                                   in.field->name));
     for (size_t i = 0; in.field->choices && i < texts.count; i++) {
         err_t e = choose(in, texts.items[i], &texts.items[i]);
         if (e) return e;
@@ -247,9 +251,11 @@ static err_t read_retry_policy(struct input in, struct slice *out)
     err_free(e);
     if (!is_valid) return expect(in, "of type CUSTOMIZED or EXPONENTIAL, with whole numbers");
     decl_read_bean(group, &group_config_bean, &config, arena);
-    const char *unused = config.retry.type == RETRY_POLICY_EXPONENTIAL ? "customizedRetryPolicy" : "exponentialRetryPolicy";
+    const char *unused = config.retry.type == RETRY_POLICY_EXPONENTIAL ? "customizedRetryPolicy"
+                                                                       : "exponentialRetryPolicy";
     if (yaml_tree_get(in.node, unused))
-        decl_file_warn(in.file, DECL_REFUSE(in.file, in.node, "%s has no effect with this type", unused));
+        decl_file_warn(in.file,
+                       DECL_REFUSE(in.file, in.node, "%s has no effect with this type", unused));
     *out = *value;
     return NULL;
 }
@@ -295,7 +301,8 @@ static err_t read_acl_entry(struct decl_file *file, const struct yaml_tree *node
     const struct yaml_tree *listed = sources.count ? NULL : yaml_tree_get(node, "sourceIps");
     if (listed && listed->kind == YAML_KIND_TEXT)
         return DECL_REFUSE(file, listed, "sourceIps is empty; leave it out to match every address");
-    if (listed) decl_file_warn(file, DECL_REFUSE(file, listed, "an empty sourceIps matches every address"));
+    if (listed)
+        decl_file_warn(file, DECL_REFUSE(file, listed, "an empty sourceIps matches every address"));
     for (size_t i = 0; i < sources.count; i++) {
         if (source_is_valid(sources.items[i])) continue;
         return DECL_REFUSE(file, node, "sourceIps must be addresses or networks, as 10.0.0.0/8");

@@ -61,7 +61,8 @@ void decl_find_warnings(struct decl_file *file, const struct decl *decl)
         struct decl_parts parts = decl_split(decl, field, &scratch);
         for (size_t i = 0; i < parts.count; i++) {
             const struct decl_part *part = &parts.items[i];
-            warn(file, decl, part->key.n ? part->key : slice_text(part->field->name), check_part(part));
+            warn(file, decl, part->key.n ? part->key : slice_text(part->field->name),
+                 check_part(part));
         }
     }
     if (decl->kind == DECL_TOPIC) warn(file, decl, SLICE("readQueueNums"), check_queues(decl));

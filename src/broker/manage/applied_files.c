@@ -43,8 +43,7 @@ void handle_put_applied_files(struct broker *b, struct call *call)
     struct applied_table *table = feature_applied_files(b);
     struct applied_files record;
     err_t e = applied_files_decode(call->body, &record);
-    if (!e && record.revision <= table->revision)
-        e = err_new(ERR_REFUSED, APPLIED_CONFLICT);
+    if (!e && record.revision <= table->revision) e = err_new(ERR_REFUSED, APPLIED_CONFLICT);
     if (!e) e = decode_table(table, call->body);
     if (e) {
         call_fail(call, e);
