@@ -10,6 +10,7 @@
 #include "net/client_limits.h"
 #include "net/loop.h"
 #include "net/loop_meter.h"
+#include "os/memory_limit.h"
 #include "os/network.h"
 #include "os/process.h"
 #include "rpc/rpc.h"
@@ -22,7 +23,7 @@
 #include <string.h>
 
 /* A store keeps files open, and its syncs must find a worker while other stores read cold data. */
-enum { FILES_PER_SHARD = 1024, WORKERS_PER_SHARD = 16, PATH_TEXT = 4096 };
+enum { FILES_PER_SHARD = 1024, PATH_TEXT = 4096 };
 
 static size_t configured_shards(const struct host *h) { return h->broker_config ? (size_t)h->broker_config->broker.shards : 0; }
 
@@ -332,12 +333,14 @@ static void on_signal(void *ctx, int number)
 
 /* --- all of it --- */
 
-/* UV_THREADPOOL_SIZE, if it is set, wins. The first loop sets it for a single shard. */
+/* UV_THREADPOOL_SIZE, if it is set, wins. */
 static void size_worker_pool(size_t shards)
 {
     char text[I64_TEXT_MAX + 1];
-    snprintf(text, sizeof text, "%zu", shards * WORKERS_PER_SHARD);
-    if (shards > 1) setenv("UV_THREADPOOL_SIZE", text, 0);
+    if (!shards) shards = 1;
+    memory_limit_choose_workers(shards);
+    snprintf(text, sizeof text, "%zu", shards * memory_limit_workers_per_shard());
+    setenv("UV_THREADPOOL_SIZE", text, 0);
 }
 
 static err_t start(struct host *h)

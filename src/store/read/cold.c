@@ -1,5 +1,6 @@
 #include "store/read/cold.h"
 
+#include "os/memory_limit.h"
 #include "base/log.h"
 #include "store/log/damage.h"
 
@@ -9,7 +10,6 @@
 #include <stdlib.h>
 
 enum {
-    JOBS_MAX = 8,                   /* that read at a time; workers are left for those who sync */
     AGAIN_MS = 1000,
     AHEAD_MIN = 64 << 10,
     AHEAD_MAX = 4 << 20,
@@ -170,7 +170,8 @@ static void job_free(struct cold_job *j)
     free(j);
 }
 
-static bool has_room(const struct cold *c) { return c->running_count < JOBS_MAX; }
+/* Half of the workers are left for syncs. */
+static bool has_room(const struct cold *c) { return (size_t)c->running_count < memory_limit_workers_per_shard() / 2; }
 
 static void begin(struct cold *c, struct cold_job *j)
 {
