@@ -243,6 +243,9 @@ static void count_retained(const struct backlog *backlog, const struct topic *to
     if (topic_name_is_retry(name) || topic_name_is_dead_letter(name) || name_is_lmq(name)) return;
     if (needs_reader(b, topic) || progress_has_long_retention(b, name))
         drain_tally_add_retained(tally, name, backlog->retained);
+    if (needs_reader(b, topic) && topic->retention.reserved_ms < 0 &&
+        b->cfg->store.clean_reserved_hours > USUAL_RETENTION_HOURS)
+        tally->report.kept_by_broker += backlog->messages - backlog->retained;
 }
 
 void drain_tally_add_retained(struct drain_tally *tally, struct slice topic, int64_t count)
@@ -251,8 +254,8 @@ void drain_tally_add_retained(struct drain_tally *tally, struct slice topic, int
     struct drain_blocker retained = {has_tier ? SLICE("tiered_history") : SLICE("retention"), topic,
                                      .count = count, .is_messages = true};
     drain_tally_add(tally, retained,
-                    "only this group can serve these kept messages; wait until they expire, "
-                    "copy them with a rule or mirror, or give them up: skylark admin topic delete "
+                    "only this group can serve these kept messages; leave it running while they are kept, "
+                    "copy them with a rule or mirror, or give them up with 'broker remove --give-up' or: skylark admin topic delete "
                     "%.*s -b %s",
                     SLICE_ARG(topic), tally->address);
 }

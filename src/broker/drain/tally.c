@@ -3,7 +3,7 @@
 
 #include "base/clamped.h"
 #include "broker/feature_table.h"
-#include "broker/pop/pop.h"
+#include "broker/progress/progress.h"
 #include "broker/topic_peers.h"
 #include "broker/transaction/transaction.h"
 #include "store/replica.h"
@@ -187,7 +187,7 @@ void tally_start(struct broker *b, void (*done)(void *ctx, err_t e, struct drain
     if (++feature_drain(b)->tallies > TALLIES_MAX) {
         end_tally(tally, err_new(ERR_BUSY, "%d counts of the blockers are running; try again",
                                  TALLIES_MAX));
-    } else if (!pop_has_started(feature_pop(b)) || !transactions_are_known(b)) {
+    } else if (!progress_knows_pops(b) || !transactions_are_known(b)) {
         end_tally(tally,
                   err_new(ERR_NOT_AVAILABLE,
                           "this broker is a slave, or is still reading its pops and transactions"));

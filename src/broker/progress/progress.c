@@ -13,9 +13,14 @@
 
 #include <stdlib.h>
 
+bool progress_knows_pops(const struct broker *b)
+{
+    return pop_has_started(feature_pop(b));
+}
+
 bool progress_is_starting(const struct broker *b)
 {
-    return feature_pop(b) && !pop_has_started(feature_pop(b));
+    return feature_pop(b) && !progress_knows_pops(b);
 }
 
 bool progress_defer(struct broker *b, struct call *call)

@@ -55,6 +55,9 @@ bool progress_is_starting(const struct broker *b);
 /* While that is so, takes the call, serves it again afterwards, and returns true. */
 bool progress_defer(struct broker *b, struct call *call);
 
+/* Returns false while the broker is starting, and on a slave, which has only the offsets. */
+bool progress_knows_pops(const struct broker *b);
+
 /* Measures one queue. A reader without an offset is owed all that is stored, unless the queue was
  * retired as consumed. */
 struct queue_progress progress_of_queue(struct broker *b, const struct group_queue *queue,

@@ -5,7 +5,10 @@
 
 #include "broker/state.h"
 
-/* Returns whether the topic's own time is longer than the broker's fileReservedTime. */
+/* The default of fileReservedTime. */
+enum { USUAL_RETENTION_HOURS = 72 };
+
+/* Returns whether the topic's own time is longer than that, or than the broker's time. */
 bool progress_has_long_retention(const struct broker *b, struct slice topic);
 
 /* Counts all stored messages of a queue with long retention, or else those that only the tier has.
