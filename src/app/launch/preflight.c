@@ -207,14 +207,33 @@ static err_t check_roles(const struct launch *l)
     return NULL;
 }
 
+static void skip_controller_key(struct launch *l, const char *key, bool *value)
+{
+    if (*value)
+        findings_warn(&l->findings, "config.corrected",
+                      "%s has no effect without enableControllerMode", key);
+    *value = false;
+}
+
+static void skip_copies_key(struct launch *l, const char *key, int32_t *copies)
+{
+    if (*copies <= 1) return;
+    findings_warn(&l->findings, "config.corrected",
+                  "%s has no effect with brokerRole=ASYNC_MASTER, which waits for no slave", key);
+    *copies = 1;
+}
+
 /* A template for all replicas leaves keys in a file that Java does not read in that role. */
 static void skip_keys_of_other_replicas(struct launch *l, struct config *c)
 {
-    if (c->broker.controller_mode || c->store.etcd_endpoints) return;
-    if (c->broker.controller_learner)
-        findings_warn(&l->findings, "config.corrected",
-                      "asyncLearner has no effect without enableControllerMode");
-    c->broker.controller_learner = false;
+    if (c->broker.controller_mode) return;
+    skip_controller_key(l, "allAckInSyncStateSet", &c->broker.controller_all_ack);
+    if (c->store.etcd_endpoints) return;
+    skip_controller_key(l, "asyncLearner", &c->broker.controller_learner);
+    if (c->store.role == ASYNC_MASTER) {
+        skip_copies_key(l, "inSyncReplicas", &c->store.in_sync_replicas);
+        skip_copies_key(l, "minInSyncReplicas", &c->store.min_in_sync_replicas);
+    }
     if (c->store.role == SLAVE || c->broker.id || !c->store.ha_master_address) return;
     findings_warn(&l->findings, "config.corrected", "haMasterAddress has no effect on a master");
     launch_derive(l, c, "haMasterAddress", "%s", "");
