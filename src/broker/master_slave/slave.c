@@ -41,9 +41,11 @@ struct slave {
     err_t stream_error; /* why the stream is down; NULL if it is up, or was not tried yet */
     enum err_code logged_failure;
     err_t round_error; /* of the last round of metadata */
+    bool asks_stream_host; /* The master did not answer at its brokerIP1. */
 
     /* The session with one master. */
     struct master_client *master;                /* NULL: no name server has reported a master */
+    char listed_address[BROKER_ADDRESS_MAX];     /* as master_address() gave it */
     char elected_ha_address[BROKER_ADDRESS_MAX]; /* under a controller: as that master tells it */
     struct receiver *receiver;
     bool is_streaming;
@@ -98,7 +100,7 @@ static bool has_master_changed(const struct slave *slave)
 {
     const char *address = master_address(slave);
     if (!address) return false;
-    return !slave->master || strcmp(address, master_client_address(slave->master)) != 0;
+    return !slave->master || strcmp(address, slave->listed_address) != 0;
 }
 
 /* Rounds run only while the stream is up, so a master with another log, such as one that lost its
@@ -334,6 +336,8 @@ static void announce_stream_address(struct slave *slave)
 static void on_greeted(void *ctx, err_t e, const struct frame *reply)
 {
     struct slave *slave = ctx;
+    if (e && err_code(e) != ERR_NOT_SUPPORTED && err_code(e) != ERR_REFUSED)
+        slave->asks_stream_host = !slave->asks_stream_host;
     if (!e && slave->broker->options.master) e = take_elected_ha_address(slave, reply);
     if (e && err_code(e) != ERR_NOT_SUPPORTED) {
         on_master_log(slave, e, NULL);
@@ -343,6 +347,23 @@ static void on_greeted(void *ctx, err_t e, const struct frame *reply)
     announce_stream_address(slave);
 }
 
+/* Requests go to brokerIP2 only if the stream does too. A broker that has guessed its brokerIP2 may
+ * name an address at which this machine finds another broker. */
+static struct master_client *connect_to_master(struct slave *slave)
+{
+    struct broker *b = slave->broker;
+    const char *stream = registration_master(feature_registration(b)).ha_address;
+    const char *given = b->cfg->store.ha_master_address;
+    const char *host_end = stream ? strrchr(stream, ':') : NULL;
+    const char *port = strrchr(slave->listed_address, ':');
+    if (!slave->asks_stream_host || b->options.master || !host_end || !port ||
+        (given && strcmp(given, stream) != 0))
+        return master_client_new(b, slave->listed_address);
+    char address[2 * BROKER_ADDRESS_MAX];
+    snprintf(address, sizeof address, "%.*s%s", (int)(host_end - stream), stream, port);
+    return master_client_new(b, address);
+}
+
 static void begin_session(void *ctx)
 {
     struct slave *slave = ctx;
@@ -350,7 +371,8 @@ static void begin_session(void *ctx)
     const char *address = master_address(slave);
     end_session(slave);
     if (address) {
-        slave->master = master_client_new(b, address);
+        snprintf(slave->listed_address, sizeof slave->listed_address, "%s", address);
+        slave->master = connect_to_master(slave);
         /* This makes a Skylark master look for its slaves, and open haListenPort. */
         master_client_ask(slave->master, REQUEST_EXCHANGE_BROKER_HA_INFO, NULL, NULL, on_greeted,
                           slave);

@@ -668,3 +668,14 @@ TEST(pair, a_master_serves_small_pages_on_request)
     table_reader_done(&reader);
     pair_free(w);
 }
+
+TEST(pair, a_slave_that_reaches_only_the_second_address_of_its_master_copies_log_and_topics)
+{
+    struct pair_world *w = start_pair("brokerIP1=10.7.0.1\nbrokerIP2=10.0.0.1", AS_SLAVE);
+    EXPECT_EQ(send_code(&w->nodes[0], "one"), RESPONSE_SUCCESS);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    EXPECT(slice_eq(pair_status(&w->nodes[1]).leader_address, SLICE("10.7.0.1:10911")));
+    EXPECT(slice_eq(pair_bodies(&w->nodes[1], "T"), SLICE("one")));
+    EXPECT(pair_is_ready(&w->nodes[1]));
+    pair_free(w);
+}
