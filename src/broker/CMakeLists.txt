@@ -31,6 +31,7 @@ room(broker
     registration.c
     registration_body.c
     registration_frame.c
+    second_master.c
     stale_routes.c
     shortened_log.c
     topic_peers.c
@@ -327,6 +328,7 @@ room(broker
     send/send.c
     start/broadcast.c
     start/later_queues.c
+    start/new_queues.c
     static/forwarder.c
     static/progress.c
     static/tidy.c

@@ -15,10 +15,12 @@
 #include "broker/mqtt/host.h"
 #include "broker/quota/creators.h"
 #include "broker/registration.h"
+#include "broker/second_master.h"
 #include "broker/replicated/replicated.h"
 #include "broker/retention/dead_letters.h"
 #include "broker/shortened_log.h"
 #include "broker/start/later_queues.h"
+#include "broker/start/new_queues.h"
 #include "broker/transaction/transaction.h"
 #include "broker/write_gate.h"
 
@@ -64,6 +66,7 @@ static void on_topic_changed(void *ctx, const struct topic *topic)
     layout_follow_topic(b, topic);
     dedup_follow_topic(b, topic);
     later_queues_topic_changed(b, topic);
+    new_queues_topic_changed(b, topic);
     creators_topic_changed(b, topic->config.name);
     topic_publish_if_new(b, topic);
     err_t e = store_set_compacted(b->store, topic->config.name, topic->compacted, true);
@@ -363,6 +366,8 @@ void broker_health(struct broker *b, struct health *out)
         snprintf(out->why, sizeof out->why, "the broker is not writable: %s", why);
     else if ((why = definitions_unready_reason(b)))
         snprintf(out->why, sizeof out->why, "%.255s", why);
+    else if (!registration_is_known(feature_registration(b)) && (why = second_master_address(b)))
+        snprintf(out->why, sizeof out->why, "the master at %.200s has the same brokerName", why);
     else if (!registration_is_known(feature_registration(b)))
         snprintf(out->why, sizeof out->why,
                  "the broker has not registered with any name server yet");

@@ -11,7 +11,9 @@
 #include "broker/registration_body.h"
 #include "broker/registration_frame.h"
 #include "broker/replica.h"
+#include "broker/second_master.h"
 #include "broker/stale_routes.h"
+#include "broker/start/new_queues.h"
 #include "codec/body/body_lists.h"
 #include "codec/body/body_register.h"
 #include "cluster/signing.h"
@@ -24,6 +26,11 @@
 
 enum { PERIOD_MIN_MS = 10000, PERIOD_MAX_MS = 60000, UNREGISTER_TIMEOUT_MS = 1000, CHANGE_TIMEOUT_MS = 3000 };
 enum { FIRST_PERIOD_MS = 1000 };
+/* Changes go before a list of all topics that is due, but only so many in a row. */
+enum { CHANGES_IN_ROW_MAX = 4 };
+
+/* What a round waits for at one name server. */
+enum stage { STAGE_CHANGES, STAGE_LIST, STAGE_SENT, STAGE_PARTS, STAGE_COUNT };
 enum { PRUNE_TOPICS_PER_MS = 20, PRUNE_DELAY_MAX_MS = 500 };
 
 struct name_server {
@@ -37,34 +44,46 @@ struct name_server {
     bool complained;
     struct data_version version;    /* The last one that was sent to it. */
     uint64_t conn_id;               /* That carried all topics last; 0 after a failure. */
-    /* A registration in parts: each is sent when the one before it is confirmed. */
     struct registration *owner;
-    struct list awaiting_parts;     /* struct told; empty if none is in progress */
+    struct master_check *check;     /* NULL unless the broker is a master with a fixed role. */
+    struct list waiting[STAGE_COUNT]; /* struct told */
+    struct timer next;              /* Sends what is due. */
+    struct timer silence;           /* Ends the rounds of callers that cannot wait longer. */
+    /* What is due. */
+    struct map changed;             /* names of topics -> this server */
+    bool wants_changes, wants_list;
+    bool is_outdated;               /* Only a list of all topics can bring it up to date. */
+    int changes_in_row;
+    /* The request in flight. */
+    bool is_busy;
+    bool is_checked;                /* No other master keeps the name, so the list may go. */
+    bool sends_all, sends_news;     /* It has all topics; it has a new version. */
+    bool is_dropped;
+    /* A registration in parts: each is sent when the one before it is confirmed. */
+    bool is_in_parts;
     struct registration_cursor cursor;
     bool overwrites;                /* The parts must replace the topics that it has. */
     bool sent_last_part;
     int64_t parts_sent;
     int32_t part;                   /* The number of the last one in the present list. */
-    bool repeats;                   /* Another list follows: this one may name a deleted topic. */
     bool needs_one_frame;           /* It removes no routes after a list in parts. */
     bool is_pruned;                 /* It has had such a frame since the last deletion or failure. */
     struct registration_frame *frame; /* NULL unless one is being encoded. */
+    struct buf frame_body;          /* The encoded frame, until it is sent. */
 };
 
 /* Everybody is told the same; ends when the last one has answered. */
 struct round {
-    struct registration *registration;
     size_t waiting;
     void (*done)(void *ctx);        /* NULL: nobody waits */
     void *ctx;
+    bool is_urgent;                 /* It waits at most CHANGE_TIMEOUT_MS for a silent name server. */
 };
 
 /* One name server's part of a round. */
 struct told {
     struct list_node node;
     struct round *round;
-    struct name_server *server;
-    bool has_all_topics;
 };
 
 struct registration {
@@ -80,8 +99,6 @@ struct registration {
     struct timer regular;
     struct timer soon;              /* changes of one turn go out together */
     struct timer prune;             /* the full round that follows deletions */
-    struct map changed;             /* names of topics -> themselves */
-    bool all;                       /* the next round tells everything */
     bool deleted;                   /* a topic was deleted since the last full round */
     bool ended;
     bool is_withdrawn;
@@ -165,43 +182,103 @@ static err_t reply_error(err_t e, const struct rpc_reply *reply)
     return err_new(ERR_REFUSED, "code %d: %.*s", reply->frame->code, SLICE_ARG(reply->frame->remark));
 }
 
-static void on_registered(void *ctx, err_t e, const struct rpc_reply *reply)
-{
-    struct told *told = ctx;
-    e = reply_error(e, reply);
-    struct broker *b = told->round->registration->broker;
-    if (!e && b) take_order_table(b, reply->frame->body);
-    if (!e) take_reply(told->server, reply->frame);
-    if (!e && told->has_all_topics) told->server->conn_id = rpc_peer_conn_id(told->server->peer);
-    name_server_watch_note(&told->server->watched, reply);
-    log_outcome(told->server, e);
-    err_free(e);
-    end_part(told->round);
-    free(told);
-}
-
-static struct round *round_new(struct registration *r, void (*done)(void *ctx), void *ctx)
+static struct round *round_new(void (*done)(void *ctx), void *ctx)
 {
     struct round *round = must_zero(sizeof *round);
-    round->registration = r;
     round->waiting = 1;   /* ours, until everybody has been told */
     round->done = done;
     round->ctx = ctx;
     return round;
 }
 
-static struct told *join_round(struct name_server *s, struct round *round, bool has_all_topics)
+static void join_round(struct name_server *s, struct round *round, enum stage stage)
 {
+    if (!round->done) return;
     struct told *told = must_zero(sizeof *told);
     told->round = round;
-    told->server = s;
-    told->has_all_topics = has_all_topics;
     round->waiting++;
-    return told;
+    list_add(&s->waiting[stage], &told->node);
+    if (round->is_urgent && !s->silence.armed) timer_start(s->owner->tasks, &s->silence, CHANGE_TIMEOUT_MS);
+}
+
+static void move_rounds(struct list *from, struct list *to, bool only_urgent)
+{
+    LIST_EACH(from, node) {
+        if (only_urgent && !LIST_OWNER(node, struct told, node)->round->is_urgent) continue;
+        list_remove(node);
+        list_add(to, node);
+    }
+}
+
+static void advance_rounds(struct name_server *s, enum stage from, enum stage to)
+{
+    move_rounds(&s->waiting[from], &s->waiting[to], false);
+}
+
+/* A round's `done` may begin other rounds, so the list is emptied first. */
+static void end_rounds(struct list *waiting, bool only_urgent)
+{
+    struct list over;
+    list_init(&over);
+    move_rounds(waiting, &over, only_urgent);
+    LIST_EACH(&over, node) {
+        struct told *told = LIST_OWNER(node, struct told, node);
+        end_part(told->round);
+        free(told);
+    }
+}
+
+static void end_all_rounds(struct name_server *s, bool only_urgent)
+{
+    timer_stop(s->owner->tasks, &s->silence);
+    for (int stage = 0; stage < STAGE_COUNT; stage++) end_rounds(&s->waiting[stage], only_urgent);
+}
+
+static void on_silence(void *ctx) { end_all_rounds(ctx, true); }
+
+/* Ends the request in flight, and the rounds that wait in this stage. */
+static void end_request(struct name_server *s, enum stage stage, bool was_answered)
+{
+    struct tasks *tasks = s->owner->tasks;
+    bool has_others = false;
+    s->is_busy = false;
+    for (enum stage other = 0; other < STAGE_COUNT; other++) has_others |= other != stage && !list_empty(&s->waiting[other]);
+    if (!has_others) timer_stop(tasks, &s->silence);
+    else if (was_answered) timer_start(tasks, &s->silence, CHANGE_TIMEOUT_MS);
+    timer_start(tasks, &s->next, 0);
+    end_rounds(&s->waiting[stage], false);
+}
+
+/* Takes e. */
+static void take_outcome(struct name_server *s, err_t e, const struct rpc_reply *reply, bool has_all_topics)
+{
+    struct broker *b = s->owner->broker;
+    if (!e && b) take_order_table(b, reply->frame->body);
+    if (!e) take_reply(s, reply->frame);
+    if (!e && has_all_topics) s->conn_id = rpc_peer_conn_id(s->peer);
+    name_server_watch_note(&s->watched, reply);
+    log_outcome(s, e);
+    err_free(e);
+}
+
+/* --- one name server ---
+ * A name server updates the topics that it has only if a registration's version differs from the
+ * last one, and Java handles the requests of a connection on several threads. So only one
+ * registration is in flight, and after one with a new version has failed, the next has all topics. */
+
+static void on_registered(void *ctx, err_t e, const struct rpc_reply *reply)
+{
+    struct name_server *s = ctx;
+    e = reply_error(e, reply);
+    if (e && s->sends_news) s->is_outdated = true;
+    /* The callers also wait for earlier changes, which the parts are still bringing. */
+    if (!e && s->overwrites) advance_rounds(s, STAGE_SENT, STAGE_PARTS);
+    take_outcome(s, e, reply, s->sends_all);
+    end_request(s, STAGE_SENT, reply);
 }
 
 static void send_registration(struct name_server *s, struct slice body, bool is_partial, int32_t part,
-                              int64_t timeout_ms, rpc_done *done, void *ctx)
+                              int64_t timeout_ms, rpc_done *done)
 {
     const struct registration *r = s->owner;
     char address[320], ha[320];
@@ -230,56 +307,56 @@ static void send_registration(struct name_server *s, struct slice body, bool is_
     header_set(&h, register_broker, enable_acting_master);
     struct rpc_request request = {
         .code = REQUEST_REGISTER_BROKER, .kind = &register_broker_kind, .header = &h, .body = body, .timeout_ms = timeout_ms,
-        .done = done, .ctx = ctx,
+        .done = done, .ctx = s,
     };
+    s->is_busy = true;
     rpc_peer_request(s->peer, &request);
 }
 
 /* The frame must not overtake parts that are still to be sent. Their end starts another one. */
-static void send_frame(void *ctx, struct slice body)
+static void queue_frame(void *ctx, struct slice body)
 {
     struct name_server *s = ctx;
-    struct registration *r = s->owner;
     s->frame = NULL;
-    if (r->ended || !list_empty(&s->awaiting_parts)) return;
+    if (s->owner->ended || s->is_in_parts) return;
     s->is_pruned = true;
     if (!body.n) return;
-    struct round *round = round_new(r, NULL, NULL);
-    s->version = registration_version(r->broker);
-    send_registration(s, body, false, 0, r->cfg->broker.register_timeout_ms, on_registered, join_round(s, round, false));
-    end_part(round);
+    s->version = registration_version(s->owner->broker);
+    buf_clear(&s->frame_body);
+    buf_put_slice(&s->frame_body, body);
+    timer_start(s->owner->tasks, &s->next, 0);
+}
+
+static void send_frame(struct name_server *s)
+{
+    s->sends_all = s->sends_news = true;
+    send_registration(s, buf_slice(&s->frame_body), false, 0, s->owner->cfg->broker.register_timeout_ms, on_registered);
+    buf_done(&s->frame_body);
 }
 
 static void follow_parts_with_frame(struct name_server *s)
 {
-    if (s->needs_one_frame && !s->is_pruned && !s->frame && !s->owner->ended)
-        s->frame = registration_frame_start(s->owner->broker, send_frame, s);
+    if (s->needs_one_frame && !s->is_pruned && !s->frame && !s->wants_list && !s->owner->ended)
+        s->frame = registration_frame_start(s->owner->broker, queue_frame, s);
 }
-
-static void send_part(struct name_server *s);
-static void register_again(struct watched_name_server *watched);
 
 static void on_part_registered(void *ctx, err_t e, const struct rpc_reply *reply)
 {
     struct name_server *s = ctx;
     e = reply_error(e, reply);
-    if (!e && !s->sent_last_part && !s->owner->ended) {
-        send_part(s);
+    bool has_failed = e;
+    if (!has_failed && !s->sent_last_part) {
+        end_request(s, STAGE_SENT, true);
         return;
     }
-    struct list over;
-    list_move(&s->awaiting_parts, &over);
-    /* If a list without changes fails, the name server has missed nothing. */
-    uint64_t current_conn_id = s->overwrites ? 0 : s->conn_id;
-    s->overwrites = false;
+    uint64_t conn_id = s->conn_id;
+    take_outcome(s, e, reply, true);
+    if (!has_failed) follow_parts_with_frame(s);
+    else if (s->overwrites) s->is_outdated = true;
+    else s->conn_id = conn_id;   /* If a list without changes fails, the name server has missed nothing. */
+    s->is_in_parts = s->overwrites = false;
     s->part = 0;
-    LIST_EACH(&over, node)
-        on_registered(LIST_OWNER(node, struct told, node),
-                      e ? err_new(err_code(e), "%s", err_text(e)) : NULL, reply);
-    if (e) s->conn_id = current_conn_id;
-    if (!e && s->repeats && !s->owner->ended) register_again(&s->watched);
-    else if (!e) follow_parts_with_frame(s);
-    err_free(e);
+    end_request(s, STAGE_PARTS, reply);
 }
 
 /* A name server replaces the topics that it has only if the version differs from the last one. So
@@ -295,27 +372,39 @@ static void send_part(struct name_server *s)
     if (s->overwrites && names.count) version.timestamp ^= ++s->parts_sent;
     registration_encode_part(r->broker, &names, version, &body);
     map_done(&names);
+    s->changes_in_row = 0;
     send_registration(s, buf_slice(&body), !s->sent_last_part, ++s->part, r->cfg->broker.register_timeout_ms,
-                      on_part_registered, s);
+                      on_part_registered);
     buf_done(&body);
 }
 
-/* If nothing has changed, the name server keeps its entries, and so a wiped write permission. */
-static void register_in_parts(struct name_server *s, struct round *round)
+static bool has_current_version(const struct name_server *s)
 {
+    if (!s->owner->broker) return true;
     struct data_version version = registration_version(s->owner->broker);
-    bool is_idle = list_empty(&s->awaiting_parts);
-    bool is_outdated = !data_version_eq(&version, &s->version) ||
-                       (is_idle && (!s->conn_id || s->conn_id != rpc_peer_conn_id(s->peer)));
-    list_add(&s->awaiting_parts, &join_round(s, round, true)->node);
-    s->repeats = !is_idle && !is_outdated;
-    if (s->repeats) return;
+    return data_version_eq(&version, &s->version);
+}
+
+/* Notes that the registration which is about to be sent has all changes so far. */
+static void take_changes(struct name_server *s, enum stage stage)
+{
+    s->sends_news = s->is_outdated || !has_current_version(s);
+    if (s->owner->broker) s->version = registration_version(s->owner->broker);
+    s->wants_changes = s->is_outdated = false;
+    map_done(&s->changed);
+    advance_rounds(s, STAGE_CHANGES, stage);
+}
+
+/* If nothing has changed, the name server keeps its entries, and so a wiped write permission. */
+static void begin_parts(struct name_server *s)
+{
+    s->overwrites = s->is_outdated || !s->conn_id || s->conn_id != rpc_peer_conn_id(s->peer);
+    if (s->overwrites) take_changes(s, STAGE_PARTS);
+    advance_rounds(s, STAGE_LIST, STAGE_PARTS);
+    s->is_in_parts = true;
     s->part = 0;
-    s->version = version;
-    s->overwrites = is_outdated;
     s->cursor = (struct registration_cursor){0};
-    s->sent_last_part = false;
-    if (is_idle) send_part(s);
+    send_part(s);
 }
 
 static void encode_follower(const struct registration *r, struct buf *out)
@@ -324,86 +413,111 @@ static void encode_follower(const struct registration *r, struct buf *out)
     register_body_encode(&none, r->cfg->broker.compressed_register, out);
 }
 
-/* One frame must not overtake parts that are still to be sent. */
-static bool prefers_parts(const struct name_server *s)
+static void send_list(struct name_server *s)
 {
-    return !list_empty(&s->awaiting_parts) || registration_is_large(s->owner->broker);
-}
-
-/* Registers all topics with one name server, such as one that was lost and answers again. */
-static void register_again(struct watched_name_server *watched)
-{
-    struct name_server *s = LIST_OWNER(watched, struct name_server, watched);
     struct registration *r = s->owner;
-    if (r->is_held) return;
-    struct round *round = round_new(r, NULL, NULL);
-    struct buf body = BUF_EMPTY;
-    if (!r->broker) {
-        encode_follower(r, &body);
-    } else if (!prefers_parts(s) && registration_fits(r->broker, NULL)) {
-        registration_encode(r->broker, NULL, &body);
-        s->version = registration_version(r->broker);
-    }
-    if (body.n)
-        send_registration(s, buf_slice(&body), false, 0, r->cfg->broker.register_timeout_ms,
-                          on_registered, join_round(s, round, true));
-    else register_in_parts(s, round);
-    buf_done(&body);
-    end_part(round);
-}
-
-/* Returns false if the topics of this round need several frames. */
-static bool encode_round(struct registration *r, struct buf *out)
-{
-    struct broker *b = r->broker;
-    if (!b) {
-        encode_follower(r, out);
-        return true;
-    }
-    bool is_never_partial = r->cfg->broker.register_all_topics;
-    bool wants_all = r->all || (is_never_partial && !registration_is_large(b));
-    if (wants_all) r->deleted = false;
-    if (wants_all && registration_fits(b, NULL)) registration_encode(b, NULL, out);
-    else if (r->all || !registration_fits(b, &r->changed)) return false;
-    /* A name server that has only the first parts could take these topics for the whole list. */
-    else if (is_never_partial || registration_is_large(b)) registration_encode_part(b, &r->changed, registration_version(b), out);
-    else registration_encode(b, &r->changed, out);
-    return true;
-}
-
-static bool all_prefer_parts(const struct registration *r)
-{
-    LIST_EACH(&r->servers, node)
-        if (!prefers_parts(LIST_OWNER(node, struct name_server, node))) return false;
-    return true;
-}
-
-static void register_everywhere(struct registration *r, int64_t timeout_ms, void (*done)(void *ctx), void *ctx)
-{
-    if (r->is_held) {
-        if (done) done(ctx);
+    s->wants_list = s->is_checked = false;
+    s->changes_in_row = 0;
+    if (r->broker && (s->is_in_parts || registration_is_large(r->broker) || !registration_fits(r->broker, NULL))) {
+        begin_parts(s);
         return;
     }
     struct buf body = BUF_EMPTY;
-    bool is_partial = !r->all;
-    bool fits = (is_partial || !all_prefer_parts(r)) && encode_round(r, &body);
-    if (r->all) r->deleted = false;
-    /* Parts in progress may have passed a changed topic, so changes still get their own round. */
-    if (is_partial || !registration_is_large(r->broker)) map_done(&r->changed);
-    r->all = false;
-    struct round *round = round_new(r, done, ctx);
+    if (r->broker) registration_encode(r->broker, NULL, &body);
+    else encode_follower(r, &body);
+    take_changes(s, STAGE_SENT);
+    advance_rounds(s, STAGE_LIST, STAGE_SENT);
+    s->sends_all = true;
+    send_registration(s, buf_slice(&body), false, 0, r->cfg->broker.register_timeout_ms, on_registered);
+    buf_done(&body);
+}
+
+static void send_changes(struct name_server *s)
+{
+    struct broker *b = s->owner->broker;
+    struct buf body = BUF_EMPTY;
+    bool is_never_partial = b->cfg->broker.register_all_topics;
+    if (is_never_partial && !registration_is_large(b) && registration_fits(b, NULL)) registration_encode(b, NULL, &body);
+    /* A name server that has only the first parts could take these topics for the whole list. */
+    else if (is_never_partial || registration_is_large(b)) registration_encode_part(b, &s->changed, registration_version(b), &body);
+    else registration_encode(b, &s->changed, &body);
+    take_changes(s, STAGE_SENT);
+    s->changes_in_row += s->wants_list || s->is_in_parts;
+    s->sends_all = false;
+    send_registration(s, buf_slice(&body), true, 0, CHANGE_TIMEOUT_MS, on_registered);
+    buf_done(&body);
+}
+
+static void on_checked(void *ctx, err_t e)
+{
+    struct name_server *s = ctx;
+    s->is_checked = !e;
+    if (e) {
+        if (err_code(e) != ERR_REFUSED) name_server_watch_note(&s->watched, NULL);
+        log_outcome(s, e);
+        err_free(e);
+        take_changes(s, STAGE_SENT);
+        advance_rounds(s, STAGE_LIST, STAGE_SENT);
+        advance_rounds(s, STAGE_PARTS, STAGE_SENT);
+        buf_done(&s->frame_body);
+        s->wants_list = s->is_in_parts = s->overwrites = false;
+        s->changes_in_row = 0;
+        s->is_outdated = true;
+    }
+    end_request(s, STAGE_SENT, false);
+}
+
+static void check_or_send_list(struct name_server *s)
+{
+    s->wants_list = true;
+    if (!s->check || s->is_checked) {
+        send_list(s);
+        return;
+    }
+    s->is_busy = true;
+    master_check_start(s->check);
+}
+
+static void send_next(void *ctx)
+{
+    struct name_server *s = ctx;
+    struct registration *r = s->owner;
+    if (s->is_busy || s->is_dropped || r->ended || r->is_held) return;
+    if (r->broker && new_queues_delay_registration(r->broker)) return;
+    if (s->wants_changes && !s->is_outdated) s->is_outdated = !registration_fits(r->broker, &s->changed);
+    if (s->frame_body.n) send_frame(s);
+    else if (s->is_outdated && (s->wants_changes || s->wants_list || s->is_in_parts)) check_or_send_list(s);
+    else if (s->wants_changes && s->changes_in_row < CHANGES_IN_ROW_MAX) send_changes(s);
+    else if (s->is_in_parts) send_part(s);
+    else if (s->wants_list) check_or_send_list(s);
+}
+
+/* Registers all topics with a name server that was lost and answers again. */
+static void register_again(struct watched_name_server *watched)
+{
+    struct name_server *s = LIST_OWNER(watched, struct name_server, watched);
+    s->wants_list = s->is_outdated = true;
+    send_next(s);
+}
+
+/* --- all name servers --- */
+
+void registration_resume(struct registration *r)
+{
+    if (!r) return;
+    LIST_EACH(&r->servers, node) send_next(LIST_OWNER(node, struct name_server, node));
+}
+
+static void register_changes(struct registration *r, void (*done)(void *ctx), void *ctx)
+{
+    struct round *round = round_new(done, ctx);
+    round->is_urgent = true;
     LIST_EACH(&r->servers, node) {
         struct name_server *s = LIST_OWNER(node, struct name_server, node);
-        if (!fits || (!is_partial && prefers_parts(s))) {
-            register_in_parts(s, round);
-            continue;
-        }
-        /* The caller also waits for earlier changes, which such parts are still bringing. */
-        if (done && s->overwrites && !s->complained) list_add(&s->awaiting_parts, &join_round(s, round, true)->node);
-        if (r->broker) s->version = registration_version(r->broker);
-        send_registration(s, buf_slice(&body), is_partial, 0, timeout_ms, on_registered, join_round(s, round, !is_partial));
+        s->wants_changes = true;
+        if (!r->is_held && !s->is_dropped) join_round(s, round, STAGE_CHANGES);
     }
-    buf_done(&body);
+    registration_resume(r);
     end_part(round);
 }
 
@@ -419,9 +533,17 @@ static void end_first_round(void *ctx)
 static void register_all_topics(struct registration *r)
 {
     bool knows_servers = !r->lookup || r->looked_up;
-    r->all = true;
-    register_everywhere(r, r->cfg->broker.register_timeout_ms,
-                        knows_servers ? end_first_round : NULL, r);
+    if (r->is_held) return;
+    struct round *round = round_new(knows_servers ? end_first_round : NULL, r);
+    r->deleted = false;
+    LIST_EACH(&r->servers, node) {
+        struct name_server *s = LIST_OWNER(node, struct name_server, node);
+        s->wants_list = true;
+        s->is_outdated |= !s->wants_changes && !has_current_version(s);
+        join_round(s, round, STAGE_LIST);
+    }
+    registration_resume(r);
+    end_part(round);
 }
 
 static bool has_name_servers(const struct registration *r)
@@ -447,7 +569,7 @@ static void regular(void *ctx)
 static void prune(void *ctx)
 {
     struct registration *r = ctx;
-    register_everywhere(r, CHANGE_TIMEOUT_MS, NULL, NULL);
+    register_changes(r, NULL, NULL);
     if (r->deleted) register_all_topics(r);
 }
 
@@ -461,7 +583,7 @@ static void soon(void *ctx)
     }
     int64_t delay_ms = (int64_t)topics_count(r->broker->topics) / PRUNE_TOPICS_PER_MS;
     if (delay_ms > PRUNE_DELAY_MAX_MS) delay_ms = PRUNE_DELAY_MAX_MS;
-    register_everywhere(r, CHANGE_TIMEOUT_MS, NULL, NULL);
+    register_changes(r, NULL, NULL);
     if (r->deleted && !r->prune.armed && !r->ended) timer_start(r->tasks, &r->prune, delay_ms);
 }
 
@@ -481,7 +603,10 @@ static struct name_server *add_server(struct registration *r, struct slice addre
     struct name_server *s = must_zero(sizeof *s);
     s->address = must_dup(address);
     s->owner = r;
-    list_init(&s->awaiting_parts);
+    s->is_outdated = true;
+    for (int stage = 0; stage < STAGE_COUNT; stage++) list_init(&s->waiting[stage]);
+    timer_init(&s->next, send_next, s);
+    timer_init(&s->silence, on_silence, s);
     const struct broker_options *o = &r->options;
     struct rpc_options options = rpc_options_default();
     struct rpc_service service = name_server_watch_service(&s->watched);
@@ -491,6 +616,7 @@ static struct name_server *add_server(struct registration *r, struct slice addre
         s->peer = rpc_peer_new_local(o->loop, o->local_namesrv, NULL, NULL);
     else s->peer = rpc_peer_new(o->loop, address, &service, &options);
     name_server_watch_add(&r->watch, &s->watched, s->address, s->peer);
+    if (r->broker) s->check = master_check_new(r->broker, s->address, s->peer, on_checked, s);
     list_add(&r->servers, &s->node);
     return s;
 }
@@ -498,8 +624,14 @@ static struct name_server *add_server(struct registration *r, struct slice addre
 /* What it was asked and has not answered ends here. */
 static void drop_server(struct name_server *s)
 {
+    s->is_dropped = true;
     name_server_watch_remove(&s->watched);
     rpc_peer_free(s->peer);
+    master_check_free(s->check);
+    end_all_rounds(s, false);
+    timer_stop(s->owner->tasks, &s->next);
+    map_done(&s->changed);
+    buf_done(&s->frame_body);
     registration_frame_cancel(s->frame);
     stale_routes_free(s->stale);
     list_remove(&s->node);
@@ -576,7 +708,6 @@ static void registration_free(struct registration *r)
     timer_stop(r->tasks, &r->soon);
     timer_stop(r->tasks, &r->prune);
     LIST_EACH(&r->servers, node) drop_server(LIST_OWNER(node, struct name_server, node));
-    map_done(&r->changed);
     signer_free(r->signer);
     free(r);
 }
@@ -584,6 +715,10 @@ static void registration_free(struct registration *r)
 void registration_configured(struct registration *r)
 {
     if (r->ended) return;
+    LIST_EACH(&r->servers, node) {   /* The new version may concern every topic. */
+        struct name_server *s = LIST_OWNER(node, struct name_server, node);
+        s->is_outdated |= !has_current_version(s);
+    }
     if (!r->cfg->broker.namesrv_dns_lookup) {
         lookup_free(r->lookup);
         r->lookup = NULL;
@@ -622,17 +757,16 @@ void registration_refresh(struct registration *r)
     if (!r->ended && !list_empty(&r->servers)) timer_start(r->tasks, &r->soon, 0);
 }
 
-static void note_deletion(struct registration *r)
-{
-    r->deleted = true;
-    LIST_EACH(&r->servers, node) LIST_OWNER(node, struct name_server, node)->is_pruned = false;
-}
-
 void registration_topic_changed(struct registration *r, const struct topic_config *topic)
 {
     if (!r || r->ended || list_empty(&r->servers)) return;
-    if (topic) map_put(&r->changed, topic->name, r);
-    else note_deletion(r);
+    r->deleted |= !topic;
+    LIST_EACH(&r->servers, node) {
+        struct name_server *s = LIST_OWNER(node, struct name_server, node);
+        s->wants_changes = true;
+        if (topic) map_put(&s->changed, topic->name, s);
+        else s->is_pruned = false;
+    }
     timer_start(r->tasks, &r->soon, 0);
 }
 
@@ -653,7 +787,7 @@ void registration_now(struct registration *r, void (*done)(void *ctx), void *ctx
         return;
     }
     if (!r->deleted || r->prune.armed) timer_stop(r->tasks, &r->soon);
-    register_everywhere(r, CHANGE_TIMEOUT_MS, done, ctx);
+    register_changes(r, done, ctx);
 }
 
 bool registration_is_known(const struct registration *r)
@@ -665,11 +799,9 @@ bool registration_is_known(const struct registration *r)
 
 static void on_unregistered(void *ctx, err_t e, const struct rpc_reply *reply)
 {
-    struct told *told = ctx;
     (void)reply;
     err_drop(e, "the name server will detect by itself that the broker has stopped");
-    end_part(told->round);
-    free(told);
+    end_part(ctx);
 }
 
 void registration_end(struct registration *r, void (*done)(void *ctx), void *ctx)
@@ -691,11 +823,13 @@ void registration_end(struct registration *r, void (*done)(void *ctx), void *ctx
         .code = REQUEST_UNREGISTER_BROKER, .kind = &unregister_broker_kind, .header = &h, .timeout_ms = UNREGISTER_TIMEOUT_MS,
         .done = on_unregistered,
     };
-    struct round *round = round_new(r, done, ctx);
+    struct round *round = round_new(done, ctx);
     LIST_EACH(&r->servers, node) {
         struct name_server *s = LIST_OWNER(node, struct name_server, node);
+        end_all_rounds(s, false);
         if (!s->registered && s->part <= 1) continue;
-        request.ctx = join_round(s, round, false);
+        request.ctx = round;
+        round->waiting++;
         rpc_peer_request(s->peer, &request);
     }
     end_part(round);

@@ -2,7 +2,7 @@
  * Facts    docs/internals/protocol/remoting.md 5.1
  * Threads  loop
  * Shape    a round tells every name server and ends when each has answered or failed; a change is told with the topics that
- *          changed alone, the regular rounds tell all */
+ *          changed alone, the regular rounds tell all. Each name server has at most one registration in flight */
 #ifndef SKYLARK_BROKER_REGISTRATION_H
 #define SKYLARK_BROKER_REGISTRATION_H
 
@@ -19,6 +19,8 @@ void registration_topic_deleted(struct registration *r, struct slice topic);
 void registration_configured(struct registration *r);
 /* A broker with the option `definitions` registers only after this call. */
 void registration_release(struct registration *r);
+/* Sends what has waited for new_queues_delay_registration(). Accepts NULL. */
+void registration_resume(struct registration *r);
 /* Tells what has changed now; `done` runs at the end of that round. */
 void registration_now(struct registration *r, void (*done)(void *ctx), void *ctx);
 /* A slave's master, as "host:port" texts that are valid for this turn. Both are NULL until a name

@@ -3,6 +3,7 @@
 #include "broker/classes/classes.h"
 #include "broker/drain/drain.h"
 #include "broker/layout/layout.h"
+#include "broker/start/new_queues.h"
 #include "broker/state.h"
 #include "codec/body/body_register.h"
 #include "codec/dedup_route.h"
@@ -113,6 +114,7 @@ static void list_topics(struct broker *broker, const struct map *names, struct a
     for (size_t i = 0; i < out->topics.count; i++) {
         struct topic_config topic = out->topics.items[i];
         layout_amend_registration(broker, &topic, arena);
+        new_queues_amend_registration(broker, &topic);
         if ((permission & READ_WRITE) != READ_WRITE) topic.perm &= permission;
         if (drain_closes_topic(broker, topic.name)) topic.perm &= ~PERM_WRITE;
         /* No client asks for the route of a class's pop retry topic. */

@@ -28,7 +28,7 @@ struct guard;
 struct rpc_watch;
 struct state_log;
 
-enum { FEATURES_MAX = 64 };
+enum { FEATURES_MAX = 96 };
 
 /* What features add to the write gate. Each hook has one owner, which sets it only while it has
  * work, because it is on the path of every send. */

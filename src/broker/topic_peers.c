@@ -19,8 +19,8 @@ bool topic_peers_can_ask(const struct broker *b)
 static void on_route(void *ctx, err_t e, const struct cluster_view *view)
 {
     struct visit *visit = ctx;
-    for (size_t i = 0; !e && i < view->route.queues.count; i++) {
-        struct slice name = view->route.queues.items[i].broker;
+    for (size_t i = 0; !e && i < view->route.brokers.count; i++) {
+        struct slice name = view->route.brokers.items[i].name;
         if (slice_eq(name, slice_text(visit->broker->cfg->broker.name))) continue;
         visit->visitor.each(visit->visitor.ctx, name);
     }
@@ -30,14 +30,30 @@ static void on_route(void *ctx, err_t e, const struct cluster_view *view)
     free(visit);
 }
 
-void topic_peers_visit(struct broker *b, struct slice topic, struct topic_peers_visitor visitor)
+/* Returns NULL if the visit is over already. */
+static struct visit *begin_visit(struct broker *b, struct topic_peers_visitor visitor)
 {
     if (!topic_peers_can_ask(b)) {
         visitor.done(visitor.ctx, !b->stopping);
-        return;
+        return NULL;
     }
     struct visit *visit = must_alloc(sizeof *visit);
     *visit = (struct visit){b, visitor};
+    return visit;
+}
+
+void topic_peers_visit_all(struct broker *b, struct topic_peers_visitor visitor)
+{
+    struct visit *visit = begin_visit(b, visitor);
+    if (!visit) return;
+    name_servers_list_brokers(broker_name_servers(b), b->cfg->broker.forward_timeout_ms, on_route,
+                              visit);
+}
+
+void topic_peers_visit(struct broker *b, struct slice topic, struct topic_peers_visitor visitor)
+{
+    struct visit *visit = begin_visit(b, visitor);
+    if (!visit) return;
     name_servers_find_route(broker_name_servers(b), topic, b->cfg->broker.forward_timeout_ms,
                             on_route, visit);
 }

@@ -19,4 +19,7 @@ bool topic_peers_can_ask(const struct broker *b);
  * when the cluster client has stopped. */
 void topic_peers_visit(struct broker *b, struct slice topic, struct topic_peers_visitor visitor);
 
+/* Does the same for all other broker groups, whichever topics they have. */
+void topic_peers_visit_all(struct broker *b, struct topic_peers_visitor visitor);
+
 #endif

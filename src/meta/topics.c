@@ -120,6 +120,8 @@ static struct topic *put(struct topics *t, const struct topic_config *config)
     arena_done(&topic->memory);
     topic->memory = fresh;
     memory_count(MEMORY_TABLES, counted_bytes(topic));
+    topic->previous_read_queues = topic->config.read_queues;
+    if (copy.write_queues > topic->most_write_queues) topic->most_write_queues = copy.write_queues;
     topic->config = copy;
     flat_row_invalidate(&topic->row);
     topic->retention = retention_of_topic(&copy);
@@ -363,6 +365,7 @@ const struct topic *topics_ensure(struct topics *t, struct slice name, int32_t q
     if (topic && topic->config.order == order) return topic;
     if (topic) {
         topic->config.order = order;
+        topic->previous_read_queues = topic->config.read_queues;
         flat_row_invalidate(&topic->row);
     } else {
         struct topic_config config = {.name = name, .read_queues = queues, .write_queues = queues, .perm = perm,

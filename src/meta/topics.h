@@ -25,6 +25,8 @@ struct topic {
     bool batches;           /* queue.type=BatchCQ: a batch stays one record */
     bool compacted;         /* cleanup.policy=COMPACTION: the newest message of each key stays */
     int32_t dedup_window_s; /* dedup.window; 0: repeated sends are stored again */
+    int32_t previous_read_queues; /* before the last change; 0 if that created it */
+    int32_t most_write_queues;    /* that it has had since the start */
     struct retention_rule retention;
     uint64_t made;          /* counts the topics that came into being since the start; 0: it was there before */
     struct arena memory;    /* of config's texts */

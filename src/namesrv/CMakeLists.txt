@@ -1,5 +1,6 @@
 room(namesrv
   SOURCES
+    contenders.c
     handle_config.c
     handle_members.c
     handle_register.c

@@ -40,6 +40,7 @@ void handle_get_members(struct namesrv *ns, struct call *call)
     };
     struct cluster_members all = known_members_list(ns->members, &arena);
     all.self = &self;
+    contenders_list(ns->contenders, &arena, &all);
     reply_bean(call, NULL, NULL, &cluster_members_bean, &all);
     arena_done(&arena);
 }

@@ -78,18 +78,21 @@ void handle_register_broker(struct namesrv *ns, struct call *call)
     err_t e = decode_registration(call, &h, &arena, &body);
     if (!e) {
         fill_registration(ns, call, &h, &body, &r);
+        if (contenders_take(ns->contenders, call, &r)) goto done;
         bool is_first = !route_table_version(ns->routes, h.broker_name, h.broker_addr);
         enum registered result = route_table_register(ns->routes, &r, tasks_mono_ms(ns->tasks), &master);
         if (result == REGISTERED_REFUSED) e = err_new(ERR_REFUSED, "register broker failed");
         if (result == REGISTERED) {
             startup_note_registration(ns->startup, &h, is_first);
             note_member(ns, call, &h);
+            contenders_note_registered(ns->contenders, call->conn, &r);
         }
     }
     if (e) call_fail(call, e);
     else reply_registered(ns, call, &master, h.version.n);
     if (!e && h.broker_id == 0) held_routes_check_soon(ns);
     if (!e && h.broker_id == 0 && ns->account_sync) account_sync_note_brokers_changed(ns->account_sync);
+done:
     arena_done(&arena);
 }
 

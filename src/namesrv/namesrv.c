@@ -41,6 +41,7 @@ static void closed(void *ctx, struct rpc_conn *conn)
 {
     struct namesrv *ns = ctx;
     if (ns->guard) guard_note_closed(ns->guard, rpc_conn_id(conn));
+    contenders_note_closed(ns->contenders, conn);
     if (route_table_conn_closed(ns->routes, rpc_conn_id(conn)))
         route_table_note_losses(ns->routes, tasks_mono_ms(ns->tasks));
 }
@@ -170,6 +171,7 @@ err_t namesrv_new(struct config *config, struct fs *fs, struct loop *loop, struc
     if (config->metrics.exporter != METRICS_DISABLE) break_down(ns);
     ns->started_ms = tasks_mono_ms(ns->tasks);
     held_routes_init(ns);
+    ns->contenders = contenders_new(ns);
     open_members(ns, fs);
     timer_init(&ns->scan, scan_fire, ns);
     timer_start(ns->tasks, &ns->scan, config->namesrv.scan_ms);
@@ -187,6 +189,7 @@ err_t namesrv_free(struct namesrv *ns)
     if (!ns) return NULL;
     timer_stop(ns->tasks, &ns->scan);
     held_routes_done(ns);
+    contenders_free(ns->contenders);
     notify_done(ns);
     startup_free(ns->startup);
     known_members_close(ns->members);

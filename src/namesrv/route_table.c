@@ -473,6 +473,12 @@ const struct data_version *route_table_version(const struct route_table *t, stru
     return b ? &b->version : NULL;
 }
 
+struct route_holder route_table_holder(const struct route_table *t, struct slice group)
+{
+    const struct broker *b = find_id(map_get(&t->groups, group), 0);
+    return b ? (struct route_holder){slice_text(b->address), b->conn_id, b->version.state_version} : (struct route_holder){0};
+}
+
 /* --- administration --- */
 
 int32_t route_table_set_writable(struct route_table *t, struct slice group, bool writable)

@@ -74,6 +74,13 @@ void route_table_stop_awaiting(struct route_table *t, struct slice group);
 void route_table_touch(struct route_table *t, struct slice group, struct slice address, int64_t now_ms);
 /* What the broker registered last; NULL: it is not here. */
 const struct data_version *route_table_version(const struct route_table *t, struct slice group, struct slice address);
+/* The broker that has id 0 of a group. All is zero if there is none. */
+struct route_holder {
+    struct slice address;
+    uint64_t conn_id;
+    int64_t state_version;
+};
+struct route_holder route_table_holder(const struct route_table *t, struct slice group);
 
 /* --- changes by administrators and brokers --- */
 /* Takes the write permission of a group's topics, or gives reading and writing; how many topics. */

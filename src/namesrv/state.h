@@ -2,6 +2,7 @@
 #ifndef SKYLARK_NAMESRV_STATE_H
 #define SKYLARK_NAMESRV_STATE_H
 
+#include "namesrv/contenders.h"
 #include "namesrv/kv.h"
 #include "namesrv/members.h"
 #include "namesrv/namesrv.h"
@@ -22,6 +23,7 @@ struct namesrv {
     struct known_members *members;
     bool has_refused_member;            /* It is logged once. */
     struct startup *startup;
+    struct contenders *contenders;
     char instance[17];                  /* Identifies this run. */
     struct kv kv;
     struct saver kv_saver;

@@ -42,10 +42,30 @@ static err_t create_topic(struct broker *b, const struct call *call, const struc
     return *out ? NULL : topic_missing(h->topic);
 }
 
-static err_t check_queue(const struct call *call, const struct send_header *h, const struct topic_config *t)
+/* After a restart, only the store knows of such a queue. */
+static bool was_removed(struct broker *b, const struct topic *topic, int32_t queue_id)
 {
+    struct slice name = topic->config.name;
+    if (mappings_find(&b->mappings, name)) return false;
+    return queue_id < topic->most_write_queues || store_next_offset(b->store, name, queue_id) > 0;
+}
+
+/* Producers use a removed queue until their next route poll, and do not retry after "illegal". */
+static err_t replace_removed_queue(const struct topic_config *t, struct send_header *h)
+{
+    int32_t queues = t->read_queues < t->write_queues ? t->read_queues : t->write_queues;
+    if (queues <= 0)
+        return err_new(ERR_NOT_AVAILABLE, "topic %.*s has no queue left on this broker; fetch its route again", SLICE_ARG(t->name));
+    h->queue_id %= queues;
+    return NULL;
+}
+
+static err_t check_queue(struct broker *b, const struct call *call, struct send_header *h, const struct topic *target)
+{
+    const struct topic_config *t = &target->config;
     int32_t queues = t->read_queues > t->write_queues ? t->read_queues : t->write_queues;
     if (h->queue_id < queues) return NULL;
+    if (was_removed(b, target, h->queue_id)) return replace_removed_queue(t, h);
     char remote[ADDR_TEXT_MAX];
     struct buf topic = BUF_EMPTY;
     topic_config_describe(t, &topic);
@@ -81,7 +101,7 @@ err_t intake_topic(struct broker *b, const struct call *call, struct send_header
         char text[ADDR_TEXT_MAX];
         return err_new(ERR_NO_PERMISSION, "the broker[%s] sending message is forbidden", addr_format_ip(&b->advertised, text));
     }
-    e = check_queue(call, h, &t->config);
+    e = check_queue(b, call, h, t);
     if (!e && topic_name_is_retry(h->topic)) e = check_retry_group(b, call, h->topic);
     if (e) return e;
     if (h->queue_id < 0) h->queue_id = (int32_t)random_below(&b->random, t->config.write_queues > 0 ? (uint32_t)t->config.write_queues : 1);

@@ -4,6 +4,7 @@
 #include "broker/disk/tier_reads.h"
 #include "broker/handlers.h"
 #include "broker/replica_admin/status.h"
+#include "broker/second_master.h"
 #include "codec/body/body_ha.h"
 #include "rpc/reply.h"
 
@@ -20,6 +21,8 @@ void replication_status_read(struct broker *b, struct arena *arena, struct repli
     replication_describe_store(b->store, tasks_wall_ms(b->tasks), arena, out);
     const char *read_error = tier_read_recent_error(b);
     if (read_error) out->tier.read_error = arena_copy(arena, slice_text(read_error));
+    const char *other = second_master_address(b);
+    if (other) out->second_master = arena_copy(arena, slice_text(other));
     out->totals.unconfirmed_sends = metric_get(&b->metrics, METRIC_SENDS_UNCONFIRMED);
 }
 

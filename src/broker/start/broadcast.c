@@ -4,6 +4,7 @@
 #include "broker/start/later_queues.h"
 
 #include "broker/disk/tier_reads.h"
+#include "broker/start/new_queues.h"
 #include "codec/lmq.h"
 
 #include <stdlib.h>
@@ -44,12 +45,16 @@ int64_t later_queues_broadcast_start(struct broker *b, struct rpc_conn *conn,
     int64_t *last = &pulls->offsets[queue->queue_id];
     if (*last >= 0 || member->type != CONSUME_PASSIVELY) {
         *last = offset;
+        new_queues_note_pull(b, member, queue);
         return -1;
     }
     int64_t first = store_min_offset(b->store, queue->topic, queue->queue_id);
     bool skips = offset > first &&
-                 tier_read_time_against(b, queue, first, pulls->began_ms) > pulls->began_ms;
-    if (!store_is_cold(b->store)) *last = skips ? first : offset;
+                 (new_queues_await(b, member, queue) ||
+                  tier_read_time_against(b, queue, first, pulls->began_ms) > pulls->began_ms);
+    if (store_is_cold(b->store)) return -1;
+    *last = skips ? first : offset;
+    if (!skips) new_queues_note_pull(b, member, queue);
     return skips ? first : -1;
 }
 

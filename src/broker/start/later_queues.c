@@ -10,6 +10,7 @@
 #include "broker/feature.h"
 #include "broker/manage/kinds/kinds.h"
 #include "broker/replicated/replicated.h"
+#include "broker/start/new_queues.h"
 #include "broker/topic_peers.h"
 #include "broker/walk.h"
 #include "codec/body/body_bridges.h"
@@ -77,8 +78,7 @@ struct later_queues {
     size_t topics_done; /* in that round */
 };
 
-/* Retry topics always start at their beginning, and static topics have segment gates. */
-static bool covers_topic(const struct broker *b, struct slice topic)
+bool later_queues_covers_topic(const struct broker *b, struct slice topic)
 {
     return !topic_name_is_retry(topic) && !name_is_lmq(topic) && topics_find(b->topics, topic) &&
            !topics_is_system(b->topics, topic) && !mappings_find(&b->mappings, topic);
@@ -121,7 +121,7 @@ static void start_new_queues(struct broker *b, const struct topic_state *state, 
     struct slice name = slice_text(state->name), stored_as;
     for (size_t at = 0; classes_next_name(b, group, name, &at, &stored_as);) {
         if (offsets_since(b->offsets, name, stored_as) > state->changed_ms) continue;
-        if (!covers_group(b, group) || !covers_topic(b, name)) return;
+        if (!covers_group(b, group) || !later_queues_covers_topic(b, name)) return;
         const struct topic_config *config = &topics_find(b->topics, name)->config;
         if (slice_eq(topic_attribute(config, SLICE("message.type")), SLICE("LITE"))) return;
         for (int32_t id = state->first_new_queue; id < config->read_queues; id++) {
@@ -318,24 +318,24 @@ static void begin_survey(struct broker *b, struct topic_state *state, bool asks_
 bool later_queues_knows_groups(struct broker *b, struct slice topic, int64_t since_ms)
 {
     if (!feature_later_queues(b) || b->stopping) return false;
-    if (!topic_peers_can_ask(b) || !covers_topic(b, topic)) return true;
+    if (!topic_peers_can_ask(b) || !later_queues_covers_topic(b, topic)) return true;
     struct topic_state *state = ensure_state(b, topic);
     if (state->all_asked_ms < since_ms) begin_survey(b, state, true, 0);
-    return state->all_asked_ms >= since_ms;
+    return state->all_asked_ms >= since_ms && !new_queues_expect_consumer(b, topic);
 }
 
 bool later_queues_has_exchanged(struct broker *b, struct slice topic, int64_t drain_ms)
 {
     if (!feature_later_queues(b) || b->stopping) return false;
-    if (!topic_peers_can_ask(b) || !covers_topic(b, topic)) return true;
+    if (!topic_peers_can_ask(b) || !later_queues_covers_topic(b, topic)) return true;
     struct topic_state *state = ensure_state(b, topic);
     if (state->told_drain_ms != drain_ms) begin_survey(b, state, true, drain_ms);
-    return state->told_drain_ms == drain_ms;
+    return state->told_drain_ms == drain_ms && !new_queues_expect_consumer(b, topic);
 }
 
 void later_queues_take_ages(struct broker *b, struct call *call, struct slice topic)
 {
-    if (!feature_later_queues(b) || b->stopping || !covers_topic(b, topic)) {
+    if (!feature_later_queues(b) || b->stopping || !later_queues_covers_topic(b, topic)) {
         call_fail(call, err_new(ERR_TOPIC_NOT_FOUND, "it does not serve %.*s", SLICE_ARG(topic)));
         return;
     }
@@ -383,7 +383,7 @@ static enum walk_result take_due_topics(struct walk *walk)
     struct later_queues *all = feature_later_queues(b);
     while (all->topics_done < TOPICS_PER_ROUND && !list_empty(&all->due)) {
         struct topic_state *state = LIST_OWNER(list_first(&all->due), struct topic_state, in_due);
-        bool is_covered = covers_topic(b, slice_text(state->name));
+        bool is_covered = later_queues_covers_topic(b, slice_text(state->name));
         if (is_covered && !visit_groups(walk, state)) return WALK_MORE;
         state->is_visiting = false;
         list_remove(&state->in_due);
@@ -411,7 +411,7 @@ static void run_round(void *ctx)
 void later_queues_topic_changed(struct broker *b, const struct topic *topic)
 {
     struct slice name = topic->config.name;
-    if (!feature_later_queues(b) || b->stopping || !covers_topic(b, name)) return;
+    if (!feature_later_queues(b) || b->stopping || !later_queues_covers_topic(b, name)) return;
     int32_t first = topic->config.read_queues;
     while (first > 0 && store_max_offset(b->store, name, first - 1) <= 0)
         first--;
@@ -439,7 +439,7 @@ int64_t later_queues_start(struct broker *b, const struct group_queue *queue, in
 {
     struct slice topic, lite_name;
     if (!lite_queue_parse(queue->topic, &topic, &lite_name)) topic = queue->topic;
-    if (!covers_topic(b, topic) || !covers_group(b, queue->group)) return offset;
+    if (!later_queues_covers_topic(b, topic) || !covers_group(b, queue->group)) return offset;
     int64_t first = store_min_offset(b->store, queue->topic, queue->queue_id);
     if (store_is_cold(b->store) || offset <= first) return offset;
     if (!first && is_in_doubt(b, topic)) {
@@ -461,7 +461,7 @@ int64_t later_queues_start(struct broker *b, const struct group_queue *queue, in
 bool later_queues_must_wait(struct broker *b, const struct group_queue *queue)
 {
     if (!feature_later_queues(b) || !topic_peers_can_ask(b)) return false;
-    if (!covers_topic(b, queue->topic) || !covers_group(b, queue->group)) return false;
+    if (!later_queues_covers_topic(b, queue->topic) || !covers_group(b, queue->group)) return false;
     struct topic_state *state = ensure_state(b, queue->topic);
     int64_t age_ms = tasks_wall_ms(b->tasks) - state->surveyed_ms;
     if (age_ms <= (state->is_complete ? FRESH_MS : RETRY_MS)) return false;

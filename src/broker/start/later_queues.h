@@ -11,6 +11,10 @@
 #include "broker/state.h"
 #include "codec/body/body_lists.h"
 
+/* Returns whether these rules apply to the topic. Retry topics always start at their beginning, and
+ * static topics have segment gates. */
+bool later_queues_covers_topic(const struct broker *b, struct slice topic);
+
 /* Schedules start offsets for the empty queues of a topic that was created or changed. */
 void later_queues_topic_changed(struct broker *b, const struct topic *topic);
 

@@ -24,6 +24,8 @@ static const struct bean member_bean = BEAN(struct cluster_member, member_rows, 
 
 static const struct bean_field members_rows[] = {
     ROW(cluster_members, list, "members", list, &member_bean),
+    {"secondMasters", offsetof(struct cluster_members, second_masters), &bean_list, &member_bean,
+     true},
     ROW(cluster_members, self, "self", ref, &member_bean),
 };
 const struct bean cluster_members_bean = BEAN(struct cluster_members, members_rows, NULL);

@@ -36,6 +36,7 @@ struct cluster_member {
 struct cluster_members {
     struct cluster_member *self; /* In a reply, the name server that answers; else NULL. */
     BEAN_LIST(struct cluster_member) list;
+    BEAN_LIST(struct cluster_member) second_masters; /* In a reply: those that it refuses. */
 };
 
 /* Both bodies of GET_STRANDED_DEFINITIONS. The request names broker groups, and the reply the

@@ -90,6 +90,7 @@ static const struct bean_field status_rows[] = {
     ROW(replication_status, role, "role", choice, replica_role_names),
     ROW(replication_status, tier, "tier", part, &tier_bean),
     ROW(replication_status, totals, "totals", part, &totals_bean),
+    ROW(replication_status, second_master, "secondMaster", text, NULL),
     ROW(replication_status, version, "version", text, NULL),
 };
 

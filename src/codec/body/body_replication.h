@@ -105,6 +105,7 @@ struct replication_status {
     int64_t master_flush_offset; /* of a slave, for GET_BROKER_HA_STATUS only */
     struct slice version;        /* Skylark's; empty in the status of an older broker */
     struct slice held_by;        /* What keeps a log file that is due to go. */
+    struct slice second_master;  /* The address of another running master of this name. */
     struct tier_report tier;
     struct replication_totals totals;
     BEAN_LIST(struct log_epoch) epochs;

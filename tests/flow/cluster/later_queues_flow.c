@@ -4,6 +4,7 @@
 
 #include "base/memory_budget.h"
 #include "codec/body/body_heartbeat.h"
+#include "codec/body/body_route.h"
 #include "codec/stored/record.h"
 #include "rpc/rpc.h"
 
@@ -59,7 +60,8 @@ static int64_t field_of(struct answer *reply, const char *name)
     return number;
 }
 
-static void send_one(struct caller *link, const char *topic, int32_t queue_id, struct slice body)
+/* Returns the queue in which the message is stored, or else minus the code. */
+static int64_t send_to(struct caller *link, const char *topic, int32_t queue_id, struct slice body)
 {
     struct send_header header = {.producer_group = SLICE("P"),
                                  .topic = slice_text(topic),
@@ -67,7 +69,12 @@ static void send_one(struct caller *link, const char *topic, int32_t queue_id, s
                                  .default_topic = SLICE("TBW102"),
                                  .properties = SLICE("TAGS\1b\2")};
     struct answer *reply = caller_call(link, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &header, body);
-    EXPECT_EQ(field_of(reply, "queueId"), queue_id);
+    return field_of(reply, "queueId");
+}
+
+static void send_one(struct caller *link, const char *topic, int32_t queue_id, struct slice body)
+{
+    EXPECT_EQ(send_to(link, topic, queue_id, body), queue_id);
 }
 
 /* Sends SENT messages, and then so much to another topic that they are no longer recent. */
@@ -279,6 +286,116 @@ TEST(later_queues, a_connected_broadcasting_consumer_is_sent_back_once)
     EXPECT_EQ(pull(t->members[0].links[A], 9, SENT), SENT);
     team_connect(t, 0, A);
     EXPECT_EQ(pull(t->members[0].links[A], 9, SENT), SENT);
+    team_stop(t);
+}
+
+static void expect_route(struct team *t, int32_t readable, int32_t writable)
+{
+    struct grpc_world *w = t->world;
+    struct caller *names = caller_open(w->sim, w->client_loop, "10.0.0.1", 9876);
+    struct answer *reply = caller_call(names, REQUEST_GET_ROUTEINFO_BY_TOPIC, &route_kind,
+                                       &(struct route_header){.topic = SLICE("L")}, SLICE(""));
+    struct topic_route route;
+    struct route_queues sum = {0};
+    EXPECT_OK(topic_route_decode(reply->frame.body, &w->arena, &route));
+    for (size_t i = 0; i < route.queues.count; i++) {
+        const struct route_queues *queues = &route.queues.items[i];
+        sum.read_queues += queues->read_queues;
+        if (queues->perm & PERM_WRITE) sum.write_queues += queues->write_queues;
+    }
+    EXPECT_EQ(sum.read_queues, readable);
+    EXPECT_EQ(sum.write_queues, writable);
+    answer_free(reply);
+    caller_close(names);
+}
+
+static struct team *start_broadcasting(int consumers)
+{
+    struct team *t = start();
+    for (int slot = 0; slot < consumers; slot++) {
+        join(t, slot, "*", MODEL_BROADCASTING);
+        EXPECT_EQ(pull(t->members[slot].links[A], 0, 0), 0);
+    }
+    return t;
+}
+
+TEST(new_queues, producers_get_them_when_each_broadcasting_consumer_reads_them)
+{
+    for (int broker = A; broker <= B; broker++) {
+        struct team *t = start_broadcasting(2);
+        int32_t new_queue = broker == A;
+        world_topic_at(t->world, broker, "L", new_queue + 1, "");
+        for (int slot = 0; slot < 2; slot++) {
+            expect_route(t, 2, 1);
+            EXPECT_EQ(pull(t->members[slot].links[broker], new_queue, 0), 0);
+            sim_run_for(t->world->sim, 2000);
+        }
+        expect_route(t, 2, 2);
+        team_stop(t);
+    }
+}
+
+TEST(new_queues, other_consumers_and_other_changes_hold_nothing_back)
+{
+    struct team *t = start();
+    join(t, 0, "*", MODEL_CLUSTERING);
+    EXPECT_EQ(pull(t->members[0].links[A], 0, 0), 0);
+    world_topic(t->world, "L", 4, "");
+    expect_route(t, 8, 8);
+    team_leave(t, 0);
+    join(t, 0, "*", MODEL_BROADCASTING);
+    EXPECT_EQ(pull(t->members[0].links[A], 0, 0), 0);
+    world_topic(t->world, "L", 4, "+reserve.time=100");
+    expect_route(t, 8, 8);
+    team_admin(t, "topic delete L --yes", ADMIN_FINE, "");
+    world_topic_at(t->world, B, "L", 2, "");
+    expect_route(t, 2, 2);
+    team_stop(t);
+}
+
+TEST(new_queues, the_wait_ends_with_the_consumer_with_the_old_queues_or_after_a_minute)
+{
+    enum { CONSUMER_LEAVES, BROKER_STOPS, TIME_PASSES };
+    for (int end = CONSUMER_LEAVES; end <= TIME_PASSES; end++) {
+        struct team *t = start_broadcasting(1);
+        world_topic_at(t->world, B, "L", 1, "");
+        sim_run_for(t->world->sim, 50000);
+        expect_route(t, 2, 1);
+        if (end == CONSUMER_LEAVES) team_leave(t, 0);
+        if (end == BROKER_STOPS) world_stop_broker(t->world, A);
+        sim_run_for(t->world->sim, end == TIME_PASSES ? 12000 : 2000);
+        int32_t queues = end == BROKER_STOPS ? 1 : 2;
+        expect_route(t, queues, queues);
+        team_stop(t);
+    }
+}
+
+TEST(new_queues, a_consumer_of_another_broker_is_sent_back_once_and_a_later_one_is_not)
+{
+    for (int restarts = 0; restarts < 2; restarts++) {
+        struct team *t = start_broadcasting(1);
+        world_topic_at(t->world, B, "L", 1, "");
+        if (restarts) restart(t, B);
+        send_backlog(t, B, 0);
+        team_connect(t, 0, B);
+        EXPECT_EQ(pull(t->members[0].links[B], 0, SENT), 0);
+        EXPECT(pull(t->members[0].links[B], 0, 0) > 0);
+        team_connect(t, 0, B);
+        join(t, 1, "*", MODEL_BROADCASTING);
+        for (int slot = 0; slot < 2; slot++)
+            EXPECT_EQ(pull(t->members[slot].links[B], 0, SENT), SENT);
+        team_stop(t);
+    }
+}
+
+TEST(removed_queues, a_send_by_the_old_route_goes_to_a_remaining_queue)
+{
+    struct team *t = start();
+    world_topic_at(t->world, A, "L", 4, "");
+    world_topic_at(t->world, A, "L", 2, "");
+    expect_route(t, 2, 2);
+    EXPECT_EQ(send_to(link_to(t, A), "L", 3, SLICE("m")), 1);
+    EXPECT_EQ(send_to(link_to(t, A), "L", 4, SLICE("m")), -RESPONSE_INVALID_PARAMETER);
     team_stop(t);
 }
 

@@ -6,6 +6,7 @@
 #include "rpc/rpc.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 /* A name server that remembers what it was told last. */
 struct names {
@@ -219,6 +220,79 @@ TEST(registration, with_single_topic_register_every_registration_lists_all_topic
     set_key(f, "enableSingleTopicRegister=true");
     flow_make_topic(f, "T", 1);
     EXPECT_EQ(n.topics, before + 1);
+    rpc_listener_close(n.listener);
+    flow_stop(f);
+}
+
+/* --- a name server like Java's: it handles requests in any order, and updates known topics only under a new version --- */
+
+enum { SLOW_CALLS_MAX = 64 };
+
+struct slow_names {
+    struct tasks *tasks;
+    struct rpc_listener *listener;
+    struct timer work;
+    struct call *calls[SLOW_CALLS_MAX];
+    size_t count;
+    bool is_busy;                   /* It refuses registrations. */
+    struct data_version version;
+    int32_t queues;                 /* of the topic T */
+};
+
+static void apply_slowly(struct slow_names *n, const struct frame *request)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct register_body body;
+    EXPECT_OK(register_body_decode(request->body, false, request->version, &arena, &body));
+    for (size_t i = 0; i < body.table.topics.count && !data_version_eq(&n->version, body.table.version); i++)
+        if (slice_eq(body.table.topics.items[i].name, SLICE("T"))) n->queues = body.table.topics.items[i].write_queues;
+    n->version = *body.table.version;
+    arena_done(&arena);
+}
+
+static void work_in_reverse(void *ctx)
+{
+    struct slow_names *n = ctx;
+    while (n->count) {
+        struct call *call = n->calls[--n->count];
+        struct frame *request = (struct frame *)call->frame;
+        apply_slowly(n, request);
+        call_reply_ok(call);
+        free(request);
+    }
+}
+
+static void handle_slowly(void *ctx, struct call *call)
+{
+    struct slow_names *n = ctx;
+    if (call->code != REQUEST_REGISTER_BROKER || n->is_busy || n->count == SLOW_CALLS_MAX) {
+        call_fail(call, err_new(ERR_REFUSED, "busy"));
+        return;
+    }
+    call->frame = frame_copy(call->frame);
+    n->calls[n->count++] = call;
+    if (!n->work.armed) timer_start(n->tasks, &n->work, 300);
+}
+
+TEST(registration, no_change_is_overtaken_by_a_later_registration_or_lost_in_a_refused_one)
+{
+    struct flow *f = flow_start((const char *const[]){"namesrvAddr=10.0.0.3:9876", NULL});
+    struct loop *loop = sim_loop_new(sim_process_new(f->sim, "10.0.0.3"));
+    struct slow_names n = {rpc_tasks(loop)};
+    struct rpc_options options = rpc_options_default();
+    timer_init(&n.work, work_in_reverse, &n);
+    EXPECT_OK(rpc_listen(loop, &(struct addr){.port = 9876}, 0, &(struct rpc_service){.handle = handle_slowly, .ctx = &n}, &options, &n.listener));
+    sim_run_for(f->sim, 5000);
+    for (int32_t queues = 1; queues <= 4; queues++) {
+        flow_make_topic(f, "T", queues);
+        EXPECT_EQ(n.queues, queues);
+    }
+    n.is_busy = true;
+    flow_make_topic(f, "T", 8);
+    n.is_busy = false;
+    flow_make_topic(f, "U", 1);
+    EXPECT_EQ(n.queues, 8);
+    sim_run_for(f->sim, 1000);
     rpc_listener_close(n.listener);
     flow_stop(f);
 }

@@ -1,0 +1,36 @@
+/* new_queues.h: lets running broadcasting consumers read a new queue from its first message.
+ *
+ * Such a consumer starts a queue at the end that it has when the consumer first sees it in a route.
+ * So the route offers new queues only for reading until those consumers have pulled them, and a
+ * first pull that would skip messages is sent back. docs/internals/protocol/later-queues.md has the
+ * rules. Thread: broker loop.
+ */
+#ifndef SKYLARK_BROKER_START_NEW_QUEUES_H
+#define SKYLARK_BROKER_START_NEW_QUEUES_H
+
+#include "broker/state.h"
+
+/* Notes the queues that a topic has gained. */
+void new_queues_topic_changed(struct broker *b, const struct topic *topic);
+
+/* Returns whether registrations must wait for the other brokers to name their consumers. That
+ * takes at most 500 ms, and registration_resume() follows. */
+bool new_queues_delay_registration(const struct broker *b);
+
+/* Takes the queues that wait for consumers out of the writable ones. */
+void new_queues_amend_registration(const struct broker *b, struct topic_config *config);
+
+/* Returns whether the member was reading the topic before the queue had a message, and has not
+ * pulled the queue yet. */
+bool new_queues_await(struct broker *b, const struct member *member,
+                      const struct group_queue *queue);
+
+/* Returns whether the topic has new queues, and a consumer of its other brokers has yet to find this
+ * one. That counts for a minute at most. */
+bool new_queues_expect_consumer(const struct broker *b, struct slice topic);
+
+/* Records that the member has pulled the queue. */
+void new_queues_note_pull(struct broker *b, const struct member *member,
+                          const struct group_queue *queue);
+
+#endif
