@@ -7,7 +7,7 @@
 static const char topics_a[] =
     "{\"dataVersion\":{\"counter\":1,\"stateVersion\":0,\"timestamp\":1},\"topicConfigTable\":{"
     "\"T\":{\"attributes\":{\"message.type\":\"FIFO\"},\"order\":false,\"perm\":6,\"readQueueNums\":4,\"topicFilterType\":\"SINGLE_TAG\",\"topicName\":\"T\",\"topicSysFlag\":0,\"writeQueueNums\":4},"
-    "\"%DLQ%G\":{\"perm\":6,\"readQueueNums\":1,\"topicName\":\"%DLQ%G\",\"writeQueueNums\":1},"
+    "\"%DLQ%G\":{\"perm\":6,\"readQueueNums\":4,\"topicName\":\"%DLQ%G\",\"writeQueueNums\":4},"
     "\"TBW102\":{\"perm\":7,\"readQueueNums\":8,\"topicName\":\"TBW102\",\"writeQueueNums\":8}}}";
 static const char groups_a[] =
     "{\"dataVersion\":{\"counter\":1,\"stateVersion\":0,\"timestamp\":1},\"subscriptionGroupTable\":{\"G\":{\"groupName\":\"G\",\"retryMaxTimes\":3},"

@@ -176,22 +176,76 @@ static void ask_reports(struct job *j)
     job_wait(j, choose_writers);
 }
 
-static void find_brokers(struct job *j)
+/* A master that does not answer may have the topic, like one that is down. */
+static void take_holder(struct job *j, const struct reply *r)
+{
+    if (r->silent) {
+        struct admin_failure *slot = arena_list_add(job_arena(j), (void **)&j->absent.list.items,
+                                                    &j->absent.list.count, sizeof *slot);
+        if (slot) *slot = (struct admin_failure){r->broker, r->text, true};
+    }
+    for (size_t i = 0; !r->code && i < j->cluster.brokers.count; i++) {
+        if (slice_eq(j->cluster.brokers.items[i].name, r->broker.name))
+            j->route.brokers.items[j->route.brokers.count++] = j->cluster.brokers.items[i];
+    }
+}
+
+static void choose_brokers(struct job *j, job_phase *next)
 {
     if (j->rollout->choice.with_slaves)
-        job_all_brokers(j, ask_reports);
+        job_all_brokers(j, next);
     else
-        job_brokers(j, ask_reports);
+        job_brokers(j, next);
+}
+
+static void find_brokers(struct job *j)
+{
+    choose_brokers(j, ask_reports);
+}
+
+static void add_holders(struct job *j)
+{
+    size_t routed = j->route.brokers.count;
+    struct route_broker *all = job_take(j, (routed + j->cluster.brokers.count + 1) * sizeof *all);
+    if (routed) memcpy(all, j->route.brokers.items, routed * sizeof *all);
+    j->route.brokers.items = all;
+    for (size_t i = 0; i < j->replies.list.count; i++)
+        take_holder(j, j->replies.list.items[i]);
+    if (j->replies.list.count) admin_restart_deadline(j->admin);
+    if (j->route.brokers.count)
+        ask_reports(j);
+    else /* This fails with the name server's error, unless the topic has just been created. */
+        job_topic_masters(j, j->topic, find_brokers);
+}
+
+/* A name server can have missed a registration, so the masters outside the route are asked. */
+static void ask_other_masters(struct job *j)
+{
+    struct get_topic_config_header *h = job_take(j, sizeof *h);
+    h->topic = j->topic;
+    struct request r = {REQUEST_GET_TOPIC_CONFIG, &get_topic_config_kind, h,
+                        .timeout_ms = probe_timeout_ms(j)};
+    for (size_t i = 0; i < j->brokers.list.count; i++) {
+        const struct member *member = &j->brokers.list.items[i];
+        if (!member->id && !is_in_route(j, member->broker.name))
+            job_ask(j, &member->broker, &r, NULL);
+    }
+    job_wait(j, add_holders);
+}
+
+static void find_holders(struct job *j)
+{
+    if (j->brokers.list.items[0].broker.name.p)
+        job_route(j, j->rollout->choice.topic, false, ask_other_masters);
+    else
+        ask_reports(j);
 }
 
 void rollout_find(struct job *j, struct rollout_choice choice, job_phase *next)
 {
     j->rollout = job_take(j, sizeof *j->rollout);
     *j->rollout = (struct rollout){.choice = choice, .next = next};
-    if (choice.topic.p)
-        job_topic_masters(j, choice.topic, find_brokers);
-    else
-        find_brokers(j);
+    choose_brokers(j, choice.topic.p ? find_holders : ask_reports);
 }
 
 void rollout_find_writers(struct job *j, job_phase *next)

@@ -28,10 +28,14 @@ static void serve(struct cluster *c, int server, const struct line *own)
 
 struct cluster *two_masters_start(const struct line *a, const struct line *b)
 {
+    static const char route[] =
+        "{'queueDatas':[{'brokerName':'a','readQueueNums':4,'writeQueueNums':4},"
+        "{'brokerName':'b','readQueueNums':4,'writeQueueNums':4}]}";
     struct cluster *c = cluster_start();
     cluster_serve(c, NAMES,
                   (struct line[]){{REQUEST_GET_BROKER_CLUSTER_INFO, 0, two_masters},
                                   {REQUEST_GET_ALL_TOPIC_LIST_FROM_NAMESERVER, 0, "{}"},
+                                  {REQUEST_GET_ROUTEINFO_BY_TOPIC, 0, route},
                                   {REQUEST_GET_MEMBERS, 0, "{}"},
                                   {REQUEST_GET_NAMESRV_CONFIG, 0, "authenticationEnabled=false\n"},
                                   {0}});

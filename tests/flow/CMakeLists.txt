@@ -99,7 +99,7 @@ room_test(group_flow_test
 
 # Queues and brokers that are added later, on a machine with little memory.
 room_test(later_queues_test
-  SOURCES consuming/group_kit.c cluster/later_queues_flow.c
+  SOURCES consuming/group_kit.c cluster/later_queues_flow.c cluster/routes_flow.c
   USES grpc_world admin)
 target_link_options(later_queues_test PRIVATE -Wl,--wrap=machine_memory_bytes,--wrap=rpc_peer_request)
 

@@ -154,14 +154,13 @@ void doctor_brokers(struct job *j)
 
 /* --- name servers --- */
 
-static size_t count_brokers(struct job *j, const struct reply *r)
+/* An unreadable answer has no brokers, which the row says. */
+static struct cluster_info read_brokers(struct job *j, const struct reply *r)
 {
     struct cluster_info info;
-    err_t e = bean_decode(&cluster_info_bean, r->body, job_arena(j), "cluster", &info);
-    size_t n = e ? 0 : info.brokers.count;
-    ((struct examination *)j->state)->has_absent_groups |= !e && info.absent.count;
-    err_free(e);   /* none then, which the row says */
-    return n;
+    if (r->code || !reply_peek(j, r, &cluster_info_bean, &info)) return (struct cluster_info){0};
+    ((struct examination *)j->state)->has_absent_groups |= info.absent.count > 0;
+    return info;
 }
 
 static void on_topic_lists(struct job *j)
@@ -179,14 +178,15 @@ static void on_names(struct job *j)
     struct examination *x = j->state;
     x->checks = OUTCOME_TABLE(&j->outcome, "checks", columns);
     x->checks->has_prose = true;
+    x->broker_lists = job_take(j, (j->replies.list.count + 1) * sizeof *x->broker_lists);
     for (size_t i = 0; i < j->replies.list.count; i++) {
-        const struct reply *r = j->replies.list.items[i];
-        size_t n = r->code ? 0 : count_brokers(j, r);
+        x->broker_lists[i] = read_brokers(j, j->replies.list.items[i]);
+        size_t n = x->broker_lists[i].brokers.count;
         if (n > x->most_brokers) x->most_brokers = n;
     }
     for (size_t i = 0; i < j->replies.list.count; i++) {
         const struct reply *r = j->replies.list.items[i];
-        size_t n = r->code ? 0 : count_brokers(j, r);
+        size_t n = x->broker_lists[i].brokers.count;
         if (r->code) doctor_put(j, VERDICT_WRONG, "name server", r->broker.address, r->text,
             r->silent ? "check that it is running, or give its address with -n"
                       : "if it has just started, it waits for brokers; else read its log");

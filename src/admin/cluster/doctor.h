@@ -10,6 +10,8 @@ enum verdict { VERDICT_FINE, VERDICT_LOOK, VERDICT_WRONG };
 struct examination {
     struct table *checks;
     struct replies topic_lists; /* of the name servers */
+    struct cluster_info *broker_lists; /* of the name servers, in the same order */
+    struct route_comparison *routes;
     size_t refused;             /* requests that the caller has no right to */
     bool is_own;                /* the caller lacks Get on the cluster, so only its own resources are checked */
     bool is_incomplete;         /* a request of some check has failed */
@@ -33,6 +35,8 @@ void doctor_replicas(struct job *j);
 void doctor_brokers(struct job *j);
 /* Checks the topics and groups of the masters among them; doctor_causes() follows. */
 void doctor_lists(struct job *j);
+/* Compares the queues in the listings of all topics with the routes; then doctor_dedup(). */
+void doctor_routes(struct job *job);
 /* Names the producers that dedup.window does not cover, from the listings of all topics. */
 void doctor_dedup(struct job *job);
 /* The part of doctor_lists() that follows doctor_dedup(). */

@@ -214,7 +214,7 @@ static void check_routes(struct job *job)
             if (!lists->list.items[k]->code) check_route(job, listing, lists->list.items[k]);
         }
     }
-    doctor_dedup(job);
+    doctor_routes(job);
 }
 
 void doctor_lists(struct job *job)

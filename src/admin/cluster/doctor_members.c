@@ -54,6 +54,11 @@ static void check_member(struct job *job, const struct census_member *member)
         doctor_put(job, VERDICT_WRONG, "group_down", member->facts.name, member->facts.problem,
                    (const char *)census_remedy(job, member).p);
     }
+    if (member->is_second_master)
+        doctor_put(job, VERDICT_WRONG, "two_masters",
+                   member->facts.name.n ? member->facts.name : member->facts.address,
+                   member->facts.problem,
+                   "stop the one that should not be the master, or give it another brokerName");
     if (member->facts.kind != MEMBER_BROKER) check_server(job, member);
     if (note.n)
         doctor_put(job, VERDICT_LOOK, "version", name_of(job, &member->facts), note,

@@ -60,6 +60,31 @@ static bool is_out_of_sync(const struct replica_group *group, const struct repli
     return !listed || !listed->in_sync;
 }
 
+static void add_second_master(struct job *job, const struct admin_broker *holder,
+                              struct slice address)
+{
+    if (!address.n || slice_eq(address, holder->address)) return;
+    for (size_t i = 0; i < job->census->members.count; i++) {
+        const struct census_member *known = &job->census->members.items[i];
+        if (known->is_second_master && slice_eq(known->facts.address, address)) return;
+    }
+    struct census_member member = broker_at(holder, MEMBER_UP);
+    member.is_second_master = true;
+    member.facts.address = address;
+    member.facts.problem = job_text(job, "the masters at %.*s and %.*s have the same brokerName",
+                                    SLICE_ARG(holder->address), SLICE_ARG(address));
+    add_member(job, member);
+}
+
+static void add_refused_master(struct job *job, const struct cluster_member *refused)
+{
+    for (size_t i = 0; i < job->brokers.list.count; i++) {
+        const struct member *holder = &job->brokers.list.items[i];
+        if (!holder->id && slice_eq(holder->broker.name, refused->name))
+            add_second_master(job, &holder->broker, refused->address);
+    }
+}
+
 static void add_replica(struct job *job, const struct replica_group *group,
                         const struct replica_report *report)
 {
@@ -79,6 +104,7 @@ static void add_replica(struct job *job, const struct replica_group *group,
         member.facts.problem = SLICE("it is not in sync with its master");
     }
     add_member(job, member);
+    if (own) add_second_master(job, &report->member->broker, own->second_master);
 }
 
 /* Adds the replicas that the group's record has, and the name servers do not. */
@@ -211,6 +237,8 @@ static void add_name_servers_and_proxies(struct job *job)
     for (size_t i = 0; i < replies->list.count; i++) {
         for (size_t k = 0; k < known[i].list.count; k++)
             add_reported(job, &known[i].list.items[k], first);
+        for (size_t k = 0; k < known[i].second_masters.count; k++)
+            add_refused_master(job, &known[i].second_masters.items[k]);
     }
 }
 
@@ -283,6 +311,7 @@ struct slice census_drain_note(const struct census_member *member)
 
 static const char *name_state(const struct census_member *member)
 {
+    if (member->is_second_master) return "duplicate";
     if (member->is_behind) return "behind";
     if (member->facts.state != MEMBER_UP || member->drain == DRAIN_ACTIVE)
         return member_state_names[member->facts.state];

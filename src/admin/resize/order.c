@@ -76,7 +76,7 @@ void order_put_warnings(struct job *job, struct table *warnings, const struct or
     if (risks->broadcasting_group.n)
         row_text(warnings, job_text(job,
                                     "warning: %.*s has broadcasting groups, such as %.*s. They can "
-                                    "get messages out of order, and skip the first of a new queue.",
+                                    "get messages out of order.",
                                     SLICE_ARG(risks->topic), SLICE_ARG(risks->broadcasting_group)));
 }
 
