@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 enum { INVISIBLE_MS = 2000, WAIT_MS = 5000, ERROR_PAUSE_MS = 500, OFFLINE_MS = 15000 };
+enum { LIBRARY_READERS = BROADCAST };
 
 struct consumer {
     struct model *model;
@@ -18,7 +19,7 @@ struct consumer {
 
 struct consumers {
     struct model *model;
-    struct consumer each[READER_COUNT];
+    struct consumer each[LIBRARY_READERS];
 };
 
 /* Returns NULL for a message that is not in the history. */
@@ -131,7 +132,7 @@ void consumers_step(struct consumers *all)
 {
     struct model *m = all->model;
     int64_t now_ms = sim_now_ms(m->sim);
-    for (struct consumer *c = all->each; c < all->each + READER_COUNT; c++) {
+    for (struct consumer *c = all->each; c < all->each + LIBRARY_READERS; c++) {
         if (c->is_closing && client_is_over(c->client)) free_client(c);
         if (!c->client && (m->is_ending || now_ms >= c->online_ms)) go_online(c);
         if (!c->simple || c->is_closing || now_ms < c->next_receive_ms) continue;
@@ -144,7 +145,7 @@ void consumers_step(struct consumers *all)
 void consumers_disturb(struct consumers *all)
 {
     struct model *m = all->model;
-    struct consumer *c = &all->each[model_draw(m, READER_COUNT)];
+    struct consumer *c = &all->each[model_draw(m, LIBRARY_READERS)];
     if (!c->client || c->is_closing) return;
     log_info("sim.offline group=%s", reader_groups[c->reader].name);
     c->is_closing = true;
@@ -156,7 +157,7 @@ struct consumers *consumers_new(struct model *m)
 {
     struct consumers *all = must_zero(sizeof *all);
     all->model = m;
-    for (int i = 0; i < READER_COUNT; i++) {
+    for (int i = 0; i < LIBRARY_READERS; i++) {
         all->each[i] = (struct consumer){m, (enum reader)i, sim_loop_new(m->client_process)};
         all->each[i].is_slow = model_draw(m, 2);
     }
@@ -166,7 +167,7 @@ struct consumers *consumers_new(struct model *m)
 
 void consumers_free(struct consumers *all)
 {
-    for (struct consumer *c = all->each; c < all->each + READER_COUNT; c++) {
+    for (struct consumer *c = all->each; c < all->each + LIBRARY_READERS; c++) {
         c->is_closing = true;
         if (c->client) library_shut_down(all->model, c->client);
         free_client(c);

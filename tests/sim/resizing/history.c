@@ -12,6 +12,7 @@ const struct reader_group reader_groups[READER_COUNT] = {
     [PLAIN_PULL] = {"plain-pull", PLAIN_TOPICS},
     [PLAIN_POP] = {"plain-pop", PLAIN_TOPICS | 1 << TOPIC_FIFO, .pops = true},
     [LATE_PULL] = {"late-pull", 1 << TOPIC_COMPACTED, .is_ordered = true},
+    [BROADCAST] = {"broadcast", PLAIN_TOPICS | 1 << TOPIC_FIFO},
 };
 
 struct send *history_add(struct history *h, enum model_topic topic, int key)
@@ -90,6 +91,7 @@ static bool has_last_value(const struct history *h, int key)
 static bool is_missing(const struct history *h, const struct send *s, int reader)
 {
     if (!s->is_acknowledged || !(reader_groups[reader].topics >> s->topic & 1)) return false;
+    if (reader == BROADCAST && !h->has_broadcaster) return false;
     if (s->topic != TOPIC_COMPACTED) return !s->is_consumed[reader];
     return s == h->last_acknowledged[s->topic][s->key] && !has_last_value(h, s->key);
 }

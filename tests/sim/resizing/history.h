@@ -9,8 +9,8 @@
 
 enum model_topic { TOPIC_FIFO, TOPIC_PLAIN, TOPIC_LOCAL, TOPIC_COMPACTED, TOPIC_COUNT };
 
-/* The consumer groups. The last one starts at the end of a run. */
-enum reader { ORDERED_PULL, ORDERED_POP, PLAIN_PULL, PLAIN_POP, LATE_PULL, READER_COUNT };
+/* The consumer groups. LATE_PULL starts at the end of a run. BROADCAST does not use libskylark. */
+enum reader { ORDERED_PULL, ORDERED_POP, PLAIN_PULL, PLAIN_POP, LATE_PULL, BROADCAST, READER_COUNT };
 
 /* What PLAIN_PULL does with a message. */
 enum treatment { ACCEPT, RETRY_SOON, RETRY_LATER, DEAD_LETTER, TREATMENT_COUNT };
@@ -46,6 +46,7 @@ struct send {
 struct history {
     struct ledger *ledger;
     bool forbids_repeats;
+    bool has_broadcaster;
     int count, acknowledged;
     struct send sends[SENDS_MAX];
     const struct send *last_acknowledged[TOPIC_COUNT][KEYS_MAX];

@@ -14,6 +14,8 @@ __typeof__(process_id) __wrap_process_id;
 __typeof__(cut_backlog_ask) __real_cut_backlog_ask, __wrap_cut_backlog_ask;
 __typeof__(layout_check_send) __real_layout_check_send, __wrap_layout_check_send;
 __typeof__(backlog_measure) __real_backlog_measure, __wrap_backlog_measure;
+__typeof__(handle_broadcast_consumers) __real_handle_broadcast_consumers,
+    __wrap_handle_broadcast_consumers;
 
 void hooks_attach(struct model *m, enum bug bug)
 {
@@ -58,4 +60,12 @@ err_t __wrap_layout_check_send(struct broker *b, struct slice topic, int32_t que
 enum walk_result __wrap_backlog_measure(struct walk *walk)
 {
     return planted == BUG_DRAIN_IGNORES_LAG ? WALK_DONE : __real_backlog_measure(walk);
+}
+
+void __wrap_handle_broadcast_consumers(struct broker *b, struct call *call)
+{
+    if (planted == BUG_BROADCASTERS_HIDDEN)
+        call_fail(call, err_new(ERR_NOT_SUPPORTED, "planted"));
+    else
+        __real_handle_broadcast_consumers(b, call);
 }

@@ -26,6 +26,7 @@ void model_run_for(struct model *m, int64_t ms)
         producers_step(m->producers);
         stock_producer_step(m->stock_producer);
         consumers_step(m->consumers);
+        if (m->broadcaster) stock_broadcaster_step(m->broadcaster);
         devices_step(m->devices);
     }
 }
@@ -95,6 +96,7 @@ static void start_clients(struct model *m)
     m->producers = producers_new(m);
     m->stock_producer = stock_producer_new(m);
     m->consumers = consumers_new(m);
+    if (m->history.has_broadcaster) m->broadcaster = stock_broadcaster_new(m);
     m->devices = devices_new(m);
     model_run_for(m, WARM_UP_MS);
     devices_subscribe(m->devices);
@@ -196,7 +198,7 @@ static struct model *model_new(uint64_t seed)
     m->sim = sim_new(&network);
     m->ledger = m->history.ledger = ledger_new(m->sim);
     m->has_faults = seed % 8;
-    m->history.forbids_repeats = !m->has_faults;
+    m->history.forbids_repeats = m->history.has_broadcaster = !m->has_faults;
     m->client_process = sim_process_new(m->sim, CLIENT_IP);
     m->tool_process = sim_process_new(m->sim, CLIENT_IP);
     m->tool_loop = sim_loop_new(m->tool_process);
@@ -209,6 +211,7 @@ static void model_free(struct model *m)
     log_info("sim.finished violation=\"%s\"", m->ledger->violation);
     if (m->producers) {
         consumers_free(m->consumers);
+        if (m->broadcaster) stock_broadcaster_free(m->broadcaster);
         producers_free(m->producers);
         stock_producer_free(m->stock_producer);
         devices_free(m->devices);
@@ -243,7 +246,7 @@ static struct model_result run(uint64_t seed, int bug)
 int main(int argc, char **argv)
 {
     static const char *const bug_names[BUG_COUNT] = {"none", "barrier-is-local",
-                                                     "old-layout-accepted", "drain-ignores-lag"};
+                                                     "old-layout-accepted", "drain-ignores-lag", "broadcasters-hidden"};
     static const struct seeded_model model = {
         .run = run,
         .count_names = {"sends acknowledged", "of them without a version", "MQTT messages",

@@ -28,6 +28,7 @@ enum bug {
     BUG_BARRIER_IS_LOCAL,
     BUG_OLD_LAYOUT_ACCEPTED,
     BUG_DRAIN_IGNORES_LAG,
+    BUG_BROADCASTERS_HIDDEN,
     BUG_COUNT
 };
 
@@ -42,6 +43,7 @@ struct model {
     struct producers *producers;
     struct stock_producer *stock_producer;
     struct consumers *consumers;
+    struct stock_broadcaster *broadcaster; /* NULL in a run with faults. */
     struct devices *devices;
 
     bool has_faults;
@@ -86,6 +88,11 @@ void producers_free(struct producers *all);
 struct stock_producer *stock_producer_new(struct model *m);
 void stock_producer_step(struct stock_producer *p);
 void stock_producer_free(struct stock_producer *p);
+
+/* stock_broadcaster.c */
+struct stock_broadcaster *stock_broadcaster_new(struct model *m);
+void stock_broadcaster_step(struct stock_broadcaster *c);
+void stock_broadcaster_free(struct stock_broadcaster *c);
 
 /* consumers.c */
 struct consumers *consumers_new(struct model *m);
