@@ -50,6 +50,7 @@ test("is_created_edited_and_deleted", async (t) => {
   await tab.field("If subscriptions differ").selectOption("default");
   await tab.field("Queue allocation").selectOption("sticky");
   await tab.button("Save").click();
+  await tab.button("Change anyway").click();
   await tab.sees("Consumption is switched off");
   assert.deepEqual(await settings(), [
     "3",

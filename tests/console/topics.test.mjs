@@ -201,10 +201,9 @@ test("asks_before_fewer_queues_hide_messages", async (t) => {
   await tab.field("Write queues").fill("2");
   await tab.field("Read queues").fill("3");
   await tab.button("Save").click();
-  await refusal(tab, "would no longer be read");
+  await tab.sees(/1 stored message of topic Shrinking on broker-a will become unreadable/);
   assert.deepEqual(await counts(), [4, 4]);
-  await tab.field("Stop reading these queues anyway").check();
-  await tab.button("Save").click();
+  await tab.button("Change anyway").click();
   await waitForEqual(counts, [2, 4]); // Queue 3 stays readable for its message.
 });
 
@@ -240,6 +239,7 @@ test("shows_the_size_and_edits_the_retention", async (t) => {
   await tab.goto("/topics/Archive");
   await tab.sees(`${bytes} B`);
 
+  await tab.sees(/3d Broker's default/);
   await tab.button("Edit retention").click();
   await tab.field("Keep for").fill("30d");
   await tab.field("Size limit").fill("much");

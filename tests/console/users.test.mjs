@@ -50,6 +50,7 @@ test("creates_changes_and_deletes_a_user", async (t) => {
   await tab.button(`Edit ${name}`).click();
   await tab.field("Status").selectOption("disable");
   await tab.button("Save").click();
+  await tab.button("Change anyway").click();
   await tab.row(name).getByText("Disabled").waitFor();
   await tab.button(`Delete ${name}`).click();
   assert.deepEqual(await stored(), [["Super", "disable"]]);
@@ -92,6 +93,7 @@ test("adds_changes_and_deletes_a_permission", async (t) => {
   await tab.field("Sub").uncheck();
   await tab.field("Decision").selectOption("Deny");
   await tab.button("Save").click();
+  await tab.button("Change anyway").click();
   await tab.row("Deny").waitFor();
   await tab.button(`Delete Group:${HOSTILE} of clerk`).click();
   assert.deepEqual(await stored(), [group, "Topic:Orders Pub Deny 10.0.0.0/8"]);

@@ -1,9 +1,11 @@
 /* reserve.bytes, reserve.until.consumed, and the count of messages that go unconsumed. */
 #include "broker/replicated/topic_policies.h"
 #include "broker/state.h"
+#include "codec/body/body_loss.h"
 #include "flow/consuming/classes_kit.h"
 #include "flow/replication/failover_kit.h"
 #include "flow/replication/pair_kit.h"
+#include "flow/security/signed_caller.h"
 #include "store/topic_retention.h"
 
 #include <stdio.h>
@@ -86,6 +88,64 @@ TEST(retention, rules_that_cannot_hold_are_refused)
     expect_refused(f, "+reserve.until.consumed=maybe", "true, false");
     expect_refused(f, "+cleanup.policy=COMPACTION," TWO_MESSAGES, "cannot have reserve.bytes");
     expect_refused(f, "+message.type=LITE," UNTIL_CONSUMED, "cannot have reserve.until.consumed");
+    flow_stop(f);
+}
+
+/* `rows` has each count, after its group if it has one: "5 G:2 ". */
+static void expect_preview(struct flow *f, int32_t code, const char *change, const char *rows)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct buf text = BUF_EMPTY;
+    struct loss_report report;
+    flow_evict(f);
+    int32_t opaque = signed_begin(f->caller, NULL, code, "topic=T;groupName=Slow", change);
+    struct answer *reply = caller_reply(f->caller, opaque, CLEANED_MS);
+    EXPECT_OK(bean_decode(&loss_report_bean, reply->frame.body, &arena, "report", &report));
+    for (size_t i = 0; i < report.rows.count; i++) {
+        const struct loss_row *row = &report.rows.items[i];
+        if (row->group.n) buf_printf(&text, "%.*s:", SLICE_ARG(row->group));
+        buf_printf(&text, "%d ", (int)row->messages);
+    }
+    EXPECT(slice_eq(buf_slice(&text), slice_text(rows)));
+    answer_free(reply);
+    buf_done(&text);
+    arena_done(&arena);
+}
+
+TEST(retention, a_preview_counts_what_the_change_then_takes)
+{
+    enum { TOPIC = REQUEST_PREVIEW_TOPIC_CHANGE, HOUR_MS = 3600000 };
+    struct flow *f = start("+reserve.time=-1");
+    send_large(f, "T", 0, 3);
+    send_large(f, "T", 1, 1);
+    commit(f, "Slow", "T", 0, 2);
+    for (int ms = 0; ms <= HOUR_MS; ms += CLEANED_MS)
+        settle(f);
+    send_large(f, "T", 1, 3);
+    send_large(f, "T", 0, 1);
+    expect_preview(f, TOPIC, "{\"attributes\":\"+reserve.time=2\"}", "");
+    expect_preview(f, TOPIC, "{\"attributes\":\"+reserve.time=1\"}", "4 Slow:2 ");
+    expect_preview(f, TOPIC, "{\"attributes\":\"" UNTIL_CONSUMED "\"}", "2 ");
+    expect_preview(f, TOPIC, "{\"attributes\":\"" TWO_MESSAGES "\"}", "6 Slow:4 ");
+    expect_preview(f, TOPIC, "{\"setsReadQueueNums\":true,\"readQueueNums\":1}", "4 Slow:4 ");
+    expect_preview(f, TOPIC, "{\"deletesTopic\":true}", "8 Slow:6 ");
+    expect_preview(f, REQUEST_PREVIEW_BROKER_CONFIG, "{\"settings\":\"fileReservedTime=1h\"}", "4 Slow:2 ");
+    flow_make_topic_with(f, "T", 2, "+reserve.time=1");
+    EXPECT_EQ(settled_min(f, "T", 0) + settled_min(f, "T", 1), 4);
+    flow_make_topic_with(f, "T", 2, TWO_MESSAGES);
+    EXPECT_EQ(settled_min(f, "T", 0) + settled_min(f, "T", 1), 6);
+    flow_stop(f);
+}
+
+TEST(retention, a_preview_counts_what_only_a_slow_group_holds)
+{
+    struct flow *f = start(UNTIL_CONSUMED);
+    send_large(f, "T", 0, 6);
+    commit(f, "Slow", "T", 0, 2);
+    EXPECT_EQ(settled_min(f, "T", 0), 2);
+    expect_preview(f, REQUEST_PREVIEW_TOPIC_CHANGE, "{\"attributes\":\"-reserve.until.consumed\"}", "4 Slow:4 ");
+    commit(f, "Fast", "T", 0, 5);
+    expect_preview(f, REQUEST_PREVIEW_GROUP_DELETION, "{}", "3 Slow:4 ");
     flow_stop(f);
 }
 

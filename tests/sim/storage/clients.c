@@ -205,7 +205,7 @@ static void insist(struct model *m, int32_t code, const struct header_kind *kind
     }
 }
 
-void clients_create_topic(struct model *m, enum topic_id topic)
+void clients_edit_topic(struct model *m, enum topic_id topic, const char *attributes)
 {
     struct create_topic_header header = {.topic = slice_text(topic_rules[topic].name),
                                          .default_topic = SLICE("TBW102"),
@@ -213,8 +213,13 @@ void clients_create_topic(struct model *m, enum topic_id topic)
                                          .write_queue_nums = QUEUES,
                                          .perm = 6,
                                          .topic_filter_type = SLICE("SINGLE_TAG"),
-                                         .attributes = slice_text(topic_rules[topic].attributes)};
+                                         .attributes = slice_text(attributes)};
     insist(m, REQUEST_UPDATE_AND_CREATE_TOPIC, &create_topic_kind, &header);
+}
+
+void clients_create_topic(struct model *m, enum topic_id topic)
+{
+    clients_edit_topic(m, topic, topic_rules[topic].attributes);
     log_info("sim.created topic=%s", topic_rules[topic].name);
     m->history.topics[topic].exists = true;
     m->history.topics[topic].created_ms = history_now_ms(&m->history);

@@ -189,6 +189,15 @@ static void check_tier(struct model *m)
         ledger_fail(m->ledger, "stuck: nothing was read from the tier");
 }
 
+static void take_back_a_slip(struct model *m)
+{
+    clients_edit_topic(m, LONG, draw(m, 2) ? "+reserve.time=0" : "+reserve.bytes=500");
+    sim_run_for(m->sim, draw(m, 2000));
+    clients_edit_topic(m, LONG, "+reserve.bytes=-1");
+    clients_edit_topic(m, LONG, topic_rules[LONG].attributes);
+    clients_read_all(m);
+}
+
 static bool is_tier_empty(struct model *m)
 {
     return find_leader(m) && !host_status(m->leader).tier.stored_bytes;
@@ -214,6 +223,7 @@ static void run_course(struct model *m)
     heal(m);
     skip_time(m, 2 * HOUR_MS);
     check_tier(m);
+    take_back_a_slip(m);
     if (!draw(m, 4)) expire_everything(m);
     bucket_check_exact(m);
     if (m->has_backup && !loses_site_early) {

@@ -72,6 +72,7 @@ void clients_send(struct model *m, enum topic_id topic);
 void clients_ask_backup(struct model *m);
 /* These wait, and try until they succeed. */
 void clients_create_topic(struct model *m, enum topic_id topic);
+void clients_edit_topic(struct model *m, enum topic_id topic, const char *attributes);
 void clients_delete_topic(struct model *m, enum topic_id topic);
 void clients_repair_etcd(struct model *m);
 void clients_read_all(struct model *m);

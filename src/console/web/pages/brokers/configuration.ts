@@ -5,10 +5,11 @@ import { verbatim } from "../../components/excerpt";
 import { selectField, textField } from "../../components/fields";
 import { formDialog } from "../../components/form";
 import { pageHeader } from "../../components/layout";
+import { checkedChange } from "../../components/losses";
 import { pagedTable } from "../../components/paged-table";
 import { toast } from "../../components/toast";
 import { badge, mono } from "../../components/values";
-import { api, type RowOf } from "../../lib/api";
+import type { RowOf } from "../../lib/api";
 import { common } from "../../lib/common.texts";
 import { type Child, h } from "../../lib/dom";
 import type { Page } from "../../lib/router";
@@ -34,7 +35,7 @@ function editSetting(address: string, setting: Setting, onChanged: () => void): 
     submitLabel: common.save,
     async submit(values) {
       const body = { key, value: values.text("value") ?? "" };
-      toast(t.changed(key), await api.patch(path`/brokers/${address}/config`, { body }));
+      toast(t.changed(key), await checkedChange("patch", path`/brokers/${address}/config`, body));
       onChanged();
     },
   });

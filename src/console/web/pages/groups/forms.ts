@@ -12,6 +12,7 @@ import {
   textField,
 } from "../../components/fields";
 import { confirmDialog, formDialog, type Values } from "../../components/form";
+import { checkedChange, deletionLosses } from "../../components/losses";
 import { notice } from "../../components/notice";
 import { toast } from "../../components/toast";
 import { api } from "../../lib/api";
@@ -121,7 +122,7 @@ export function openEdit(group: Group, onSaved: () => void): void {
     async submit(values) {
       const body = changedSettings(before, values);
       if (Object.keys(body).length === 0) throw new InputError(common.unchanged);
-      toast(t.saved(group.groupName), await api.patch(path`/groups/${group.groupName}`, { body }));
+      toast(t.saved(group.groupName), await checkedChange("patch", path`/groups/${group.groupName}`, body));
       onSaved();
     },
   });
@@ -136,6 +137,7 @@ export function openDelete({ groupName, members = [] }: Group): void {
     fields: [
       checkField({ name: "keepOffset", label: t.keepOffsets }),
       members.length > 0 && notice("warning", t.stillConnected),
+      deletionLosses(path`/groups/${groupName}`),
     ],
     async action(values) {
       const query = { keepOffset: values.checked("keepOffset") || null };

@@ -12,6 +12,7 @@ import {
   textField,
 } from "../../components/fields";
 import { confirmDialog, formDialog, type Values } from "../../components/form";
+import { checkedChange, deletionLosses } from "../../components/losses";
 import { toast } from "../../components/toast";
 import { api, ApiError } from "../../lib/api";
 import { changesBetween } from "../../lib/changes";
@@ -111,18 +112,6 @@ export function openEdit(topic: Topic, onSaved: () => void): void {
     perm: accessOf(topic.perm) as string | undefined,
     order: topic.order,
   };
-  const consent = checkField({ name: "hide", label: t.hideAnyway });
-  consent.hidden = true;
-
-  function askBeforeHiding(readQueues: number | undefined, values: Values): void {
-    const hidden = countMessages(
-      topic.queues.filter(({ queueId }) => queueId >= (readQueues ?? Infinity)),
-    );
-    if (hidden === 0 || values.checked("hide")) return;
-    consent.hidden = false;
-    throw new InputError(t.hidesMessages(formatNumber(hidden)));
-  }
-
   formDialog({
     title: t.editOf(topic.topic),
     submitLabel: common.save,
@@ -135,7 +124,6 @@ export function openEdit(topic: Topic, onSaved: () => void): void {
       accessField(before.perm),
       safeguardFields(topic),
       disclosure(common.advanced, advancedFields(topic.order)),
-      consent,
     ],
     async submit(values) {
       const counts = {
@@ -144,8 +132,7 @@ export function openEdit(topic: Topic, onSaved: () => void): void {
       };
       const body = changesBetween(before, { ...counts, ...sharedSettings(topic, values) });
       if (Object.keys(body).length === 0) throw new InputError(common.unchanged);
-      askBeforeHiding(body.readQueueNums, values);
-      toast(t.saved(topic.topic), await api.patch(path`/topics/${topic.topic}`, { body }));
+      toast(t.saved(topic.topic), await checkedChange("patch", path`/topics/${topic.topic}`, body));
       onSaved();
     },
   });
@@ -157,6 +144,7 @@ export function openDelete({ topic, queues, consumerGroups }: Topic): void {
     message: t.deleteWarning(formatNumber(countMessages(queues)), consumerGroups.length),
     confirmLabel: t.deleteTopic,
     typeName: topic,
+    fields: deletionLosses(path`/topics/${topic}`),
     async action() {
       const answer = await api.delete(path`/topics/${topic}`);
       navigate("/topics");

@@ -5,9 +5,9 @@ import { InputError } from "../../components/error";
 import { checkField, fieldRow, textField } from "../../components/fields";
 import { formDialog } from "../../components/form";
 import type { Fact } from "../../components/layout";
+import { checkedChange } from "../../components/losses";
 import { toast } from "../../components/toast";
 import { bytes, flag, muted } from "../../components/values";
-import { api } from "../../lib/api";
 import { changesBetween } from "../../lib/changes";
 import { common } from "../../lib/common.texts";
 import { h } from "../../lib/dom";
@@ -19,6 +19,7 @@ export const RETENTION_ATTRIBUTES = ["reserve.time", "reserve.bytes", "reserve.u
 
 type Units = readonly (readonly [suffix: string, factor: number])[];
 
+const FOREVER_HOURS = 2 ** 31 - 1;
 const TIME_UNITS: Units = [
   ["d", 24],
   ["h", 1],
@@ -42,7 +43,7 @@ function retentionOf(topic: Topic) {
   const fields = new Map<string, unknown>(Object.entries(topic));
   const [time, size, untilConsumed] = RETENTION_ATTRIBUTES.map((name) => fields.get(name));
   return {
-    time: withUnit(time, TIME_UNITS),
+    time: Number(time) >= FOREVER_HOURS ? "forever" : withUnit(time, TIME_UNITS),
     size: withUnit(size, SIZE_UNITS),
     untilConsumed: untilConsumed === "true",
   };
@@ -60,7 +61,7 @@ export function retentionFacts(topic: Topic): Fact[] {
   const { time, size, untilConsumed } = retentionOf(topic);
   const tiered: Fact[] = topic.tierBytes ? [[t.inTier, bytes(topic.tierBytes)]] : [];
   return [
-    [t.keepFor, time ?? muted(t.brokerDefault)],
+    [t.keepFor, [topic.keptFor ?? time, !time && [" ", muted(t.brokerDefault)]]],
     [t.sizeLimit, size ?? muted(common.none)],
     [t.untilConsumed, flag(untilConsumed)],
     ...tiered,
@@ -88,7 +89,7 @@ function openRetention(topic: Topic, onSaved: () => void): void {
       };
       const body = changesBetween(optionsOf(now), optionsOf(wanted));
       if (Object.keys(body).length === 0) throw new InputError(common.unchanged);
-      toast(t.saved(topic.topic), await api.patch(path`/topics/${topic.topic}`, { body }));
+      toast(t.saved(topic.topic), await checkedChange("patch", path`/topics/${topic.topic}`, body));
       onSaved();
     },
   });

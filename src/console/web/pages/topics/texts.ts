@@ -21,11 +21,6 @@ export const t = texts(
     readQueues: "Read queues",
     writeQueues: "Write queues",
     shrinkHint: "Resize changes the queues without hiding or reordering messages.",
-    hidesMessages: (count: string) =>
-      `The queues that would no longer be read hold ${count} messages. ` +
-      "A Skylark broker keeps them readable until they are consumed, unless there are fewer " +
-      "read than write queues. A Java broker hides them at once.",
-    hideAnyway: "Stop reading these queues anyway",
     access: "Access",
     RW: "Read and write",
     R: "Read only",
@@ -38,7 +33,7 @@ export const t = texts(
     size: "Size",
     inTier: "In the tier",
     keepFor: "Keep for",
-    keepForHint: "Such as 12h or 30d. Empty: the broker's default.",
+    keepForHint: "Such as 12h, 30d or forever. Empty: the broker's default.",
     brokerDefault: "Broker's default",
     sizeLimit: "Size limit",
     sizeLimitHint: "On each broker group, such as 10GiB. Empty: no limit.",
@@ -124,11 +119,6 @@ export const t = texts(
     readQueues: "读队列数",
     writeQueues: "写队列数",
     shrinkHint: "使用“调整队列”可在不隐藏消息、不打乱顺序的情况下变更队列。",
-    hidesMessages: (count) =>
-      `将不再被读取的队列中存有 ${count} 条消息。` +
-      "只要读队列数不少于写队列数，Skylark Broker 会让它们保持可读，直到消费完毕；" +
-      "Java Broker 会立即隐藏它们。",
-    hideAnyway: "仍然停止读取这些队列",
     access: "读写权限",
     RW: "可读可写",
     R: "只读",
@@ -141,7 +131,7 @@ export const t = texts(
     size: "大小",
     inTier: "分层存储中",
     keepFor: "保留时长",
-    keepForHint: "例如 12h 或 30d。留空则使用 Broker 默认值。",
+    keepForHint: "例如 12h、30d 或 forever。留空则使用 Broker 默认值。",
     brokerDefault: "Broker 默认值",
     sizeLimit: "大小上限",
     sizeLimitHint: "按每个 Broker 组计算，例如 10GiB。留空则不限制。",

@@ -5,6 +5,7 @@ import { excerpt, printable } from "../../components/excerpt";
 import { fieldRow, selectField, textField } from "../../components/fields";
 import { confirmDialog, formDialog } from "../../components/form";
 import { row } from "../../components/layout";
+import { checkedChange, deletionLosses } from "../../components/losses";
 import { notice } from "../../components/notice";
 import { pagedTable } from "../../components/paged-table";
 import { toast } from "../../components/toast";
@@ -74,7 +75,7 @@ function editUser(user: User, refresh: () => void): void {
     async submit(values) {
       const fields = ["password", "userType", "userStatus"];
       const body = Object.fromEntries(fields.map((field) => [field, values.text(field)]));
-      toast(t.userChanged(name), await api.patch(path`/users/${user.username}`, { body }));
+      toast(t.userChanged(name), await checkedChange("patch", path`/users/${user.username}`, body));
       refresh();
     },
   });
@@ -85,7 +86,7 @@ function deleteUser(user: User, refresh: () => void): void {
   confirmDialog({
     title: t.deleteUser(name),
     message: t.deleteUserText,
-    fields: ownAccountWarning(user),
+    fields: [ownAccountWarning(user), deletionLosses(path`/users/${user.username}`)],
     confirmLabel: common.delete,
     async action() {
       toast(t.userDeleted(name), await api.delete(path`/users/${user.username}`));

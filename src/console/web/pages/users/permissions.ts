@@ -6,6 +6,7 @@ import { excerpt, printable, verbatim } from "../../components/excerpt";
 import { checkField, selectField, textField } from "../../components/fields";
 import { confirmDialog, formDialog } from "../../components/form";
 import { row } from "../../components/layout";
+import { checkedChange, deletionLosses } from "../../components/losses";
 import { pagedTable } from "../../components/paged-table";
 import { suggestField } from "../../components/suggest";
 import { toast } from "../../components/toast";
@@ -67,19 +68,20 @@ function editPermission(entry: Permission | null, refresh: () => void): void {
         decision: values.text("decision"),
         sourceIp: values.text("sourceIp"),
       };
-      toast(t.permissionSaved, await api.post("/permissions", { body }));
+      toast(t.permissionSaved, await checkedChange("post", "/permissions", body));
       refresh();
     },
   });
 }
 
 function deletePermission(entry: Permission, refresh: () => void): void {
+  const query = { subject: entry.subject, resources: entry.resource };
   confirmDialog({
     title: nameOf(entry, t.deletePermission),
     message: t.deletePermissionText,
+    fields: deletionLosses("/permissions", query),
     confirmLabel: common.delete,
     async action() {
-      const query = { subject: entry.subject, resources: entry.resource };
       toast(t.permissionDeleted, await api.delete("/permissions", { query }));
       refresh();
     },
