@@ -72,8 +72,7 @@ bool retention_settings_keep_less(struct slice now, struct slice changes)
     static const char *const keys[] = {"fileReservedTime", "tieredStoreFileReservedTime",
                                        "backupReservedTime", "diskSpaceCleanForciblyRatio"};
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
-        if (number_in(changes, keys[i], INT64_MAX) < number_in(now, keys[i], 0))
-            return true;
+        if (number_in(changes, keys[i], INT64_MAX) < number_in(now, keys[i], 0)) return true;
     }
     return false;
 }

@@ -31,13 +31,15 @@ void loss_add_change(struct job *j, struct loss_change change)
 }
 
 /* Returns the edits whose keys have the prefix as a text, without that prefix. */
-static struct slice edits_text(struct job *j, const struct pair *edits, size_t count, struct slice prefix)
+static struct slice edits_text(struct job *j, const struct pair *edits, size_t count,
+                               struct slice prefix)
 {
     struct buf text = BUF_EMPTY;
     for (size_t i = 0; i < count; i++) {
         struct slice key = edits[i].key, value = edits[i].value;
         if (!key.n || !slice_starts(slice_skip(key, 1), prefix)) continue;
-        buf_printf(&text, "%s%c%.*s", text.n ? "," : "", key.p[0], SLICE_ARG(slice_skip(key, 1 + prefix.n)));
+        buf_printf(&text, "%s%c%.*s", text.n ? "," : "", key.p[0],
+                   SLICE_ARG(slice_skip(key, 1 + prefix.n)));
         if (value.n) buf_printf(&text, "=%.*s", SLICE_ARG(value));
     }
     struct slice kept = job_copy(j, buf_slice(&text));
@@ -47,7 +49,8 @@ static struct slice edits_text(struct job *j, const struct pair *edits, size_t c
 
 void loss_add_topic(struct job *j, const struct topic_config *edited)
 {
-    struct loss_change c = {edited->name, .sets_read_queues = true, edited->read_queues, edited->write_queues};
+    struct loss_change c = {edited->name, .sets_read_queues = true, edited->read_queues,
+                            edited->write_queues};
     c.attributes = edits_text(j, edited->attributes.items, edited->attributes.count, SLICE(""));
     if (c.topic.n) loss_add_change(j, c);
 }
@@ -55,7 +58,8 @@ void loss_add_topic(struct job *j, const struct topic_config *edited)
 void loss_add_dead_letters(struct job *j, const struct group_config *edited)
 {
     struct loss_change c = {job_text(j, "%%DLQ%%%.*s", SLICE_ARG(edited->name))};
-    c.attributes = edits_text(j, edited->attributes.items, edited->attributes.count, SLICE(DEAD_LETTER_PREFIX));
+    c.attributes = edits_text(j, edited->attributes.items, edited->attributes.count,
+                              SLICE(DEAD_LETTER_PREFIX));
     /* Each writer's copy of the group leads here. */
     for (size_t i = 0; i < losses_of(j)->changes.count; i++)
         if (slice_eq(j->losses->changes.items[i].change.topic, c.topic)) return;
@@ -72,17 +76,16 @@ static bool applies_to(const struct loss_change *c, const struct admin_broker *b
 static void add_row(struct job *j, const struct admin_broker *broker, const struct loss_row *row)
 {
     struct slice where = broker->name.n ? broker->name : broker->address;
-    struct slice count = row->messages < 0 ? SLICE("an unknown number of")
-                                           : job_text(j, "%" PRId64, row->messages);
+    struct slice count =
+        row->messages < 0 ? SLICE("an unknown number of") : job_text(j, "%" PRId64, row->messages);
     struct slice topic = slice_eq(row->topic, LOSS_OTHER_TOPICS)
                              ? SLICE("unlisted topics")
                              : job_text(j, "topic %.*s", SLICE_ARG(row->topic));
     struct slice text = job_text(j, "%.*s stored message%s of %.*s on %.*s", SLICE_ARG(count),
                                  row->messages == 1 ? "" : "s", SLICE_ARG(topic), SLICE_ARG(where));
-    text = row->group.n
-               ? job_text(j, "group %.*s has not consumed %.*s", SLICE_ARG(row->group),
-                          SLICE_ARG(text))
-               : job_text(j, "%.*s %.*s", SLICE_ARG(text), SLICE_ARG(row->effect));
+    text = row->group.n ? job_text(j, "group %.*s has not consumed %.*s", SLICE_ARG(row->group),
+                                   SLICE_ARG(text))
+                        : job_text(j, "%.*s %.*s", SLICE_ARG(text), SLICE_ARG(row->effect));
     loss_append(j, (struct loss){row->group.n ? "unconsumed" : "stored", row->topic, broker->name,
                                  row->group, text, row->messages});
 }
@@ -126,10 +129,9 @@ static bool judge_rule(struct job *j, const struct reply *r, const struct loss_c
     }
     if (r->code == ERR_TOPIC_NOT_FOUND) return true;
     if (!decode_reply(j, r, &topic_config_bean, &now)) return false;
-    *out_keeps_less = c->deletes_topic ||
-                      (c->sets_read_queues && c->read_queues < now.read_queues) ||
-                      retention_keeps_less(retention_of_topic(&now),
-                                           retention_after_edits(&now, c->attributes));
+    *out_keeps_less =
+        c->deletes_topic || (c->sets_read_queues && c->read_queues < now.read_queues) ||
+        retention_keeps_less(retention_of_topic(&now), retention_after_edits(&now, c->attributes));
     return true;
 }
 
@@ -213,11 +215,15 @@ static void read_counts(struct job *j)
 
 static struct request preview_request(struct job *j, const struct loss_change *c)
 {
-    struct change_preview body = {c->attributes,    c->settings,         c->unset_keys,
-                                  c->deletes_topic, c->sets_read_queues, c->read_queues, c->write_queues, job_probe_timeout_ms(j) * 3 / 4};
+    struct change_preview body = {
+        c->attributes,       c->settings,    c->unset_keys,   c->deletes_topic,
+        c->sets_read_queues, c->read_queues, c->write_queues, job_probe_timeout_ms(j) * 3 / 4};
     /* A broker that is named by its address keeps the topics of a deleted group. */
-    if (c->deleted_group.p) body.deletes_topic = !param_has(j->params, "brokerAddr") && !admin_options(j->admin)->broker.p;
-    struct request r = {REQUEST_PREVIEW_BROKER_CONFIG, .body = job_encode(j, &change_preview_bean, &body),
+    if (c->deleted_group.p)
+        body.deletes_topic =
+            !param_has(j->params, "brokerAddr") && !admin_options(j->admin)->broker.p;
+    struct request r = {REQUEST_PREVIEW_BROKER_CONFIG,
+                        .body = job_encode(j, &change_preview_bean, &body),
                         .timeout_ms = job_probe_timeout_ms(j)};
     if (c->topic.p) {
         r.code = REQUEST_PREVIEW_TOPIC_CHANGE;

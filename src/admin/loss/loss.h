@@ -23,7 +23,7 @@
 struct loss_change {
     struct slice topic;
     struct slice deleted_group;
-    struct slice settings; /* Lines of "key=value". */
+    struct slice settings;   /* Lines of "key=value". */
     struct slice unset_keys; /* Settings that are removed, separated by commas. */
 
     bool deletes_topic;

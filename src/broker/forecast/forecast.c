@@ -218,10 +218,10 @@ static enum walk_result count_change(struct forecast *f, const struct topic_chan
 static void give_up(struct forecast *f)
 {
     bool is_last = f->walk.at + 1 == f->changes.count;
-    forecast_add_row(f, (struct loss_row){
-                            is_last ? f->changes.items[f->walk.at].topic : LOSS_OTHER_TOPICS,
-                            .effect = SLICE("may be lost (the broker could not finish counting)"),
-                            .messages = -1});
+    forecast_add_row(
+        f, (struct loss_row){is_last ? f->changes.items[f->walk.at].topic : LOSS_OTHER_TOPICS,
+                             .effect = SLICE("may be lost (the broker could not finish counting)"),
+                             .messages = -1});
 }
 
 static enum walk_result count_changes(struct walk *walk)

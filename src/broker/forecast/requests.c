@@ -50,8 +50,10 @@ void handle_preview_topic(struct broker *b, struct call *call)
 {
     struct get_topic_config_header h;
     err_t e = header_decode(&get_topic_config_kind, call->frame, &h);
-    if (e) call_fail(call, e);
-    else preview(b, call, h.topic, add_topic);
+    if (e)
+        call_fail(call, e);
+    else
+        preview(b, call, h.topic, add_topic);
 }
 
 static void add_group(struct forecast *f, struct slice group, const struct change_preview *c)
@@ -73,8 +75,10 @@ void handle_preview_group(struct broker *b, struct call *call)
 {
     struct delete_group_header h;
     err_t e = header_decode(&delete_group_kind, call->frame, &h);
-    if (e) call_fail(call, e);
-    else preview(b, call, h.group_name, add_group);
+    if (e)
+        call_fail(call, e);
+    else
+        preview(b, call, h.group_name, add_group);
 }
 
 /* A bad value is skipped, because the change itself is refused. */
@@ -97,7 +101,8 @@ static void add_settings(struct forecast *f, struct slice name, const struct cha
     config_write(b->cfg, CONFIG_BROKER, &text);
     for (struct slice rest = c->unset_keys; rest.n && slice_split(&rest, ',', &name);) {
         const char *own = map_get(&b->cfg->overridden, name);
-        if (own && retention_is_in_settings(name)) properties_file_put(&text, name, slice_text(own));
+        if (own && retention_is_in_settings(name))
+            properties_file_put(&text, name, slice_text(own));
     }
     buf_put_slice(&text, c->settings);
     config_init(&draft, CONFIG_BROKER);

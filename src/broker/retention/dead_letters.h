@@ -1,8 +1,8 @@
 /* dead_letters.h: gives a dead-letter topic the retention that its group asks for.
  *
- * A group is the same on all brokers, but each has its own %DLQ% topic. So the group's dlq.reserve.*
- * attributes are copied into that topic, where replicas, older versions and tools see them.
- * Thread: broker loop.
+ * A group is the same on all brokers, but each has its own %DLQ% topic. So the group's
+ * dlq.reserve.* attributes are copied into that topic, where replicas, older versions and tools see
+ * them. Thread: broker loop.
  */
 #ifndef SKYLARK_BROKER_RETENTION_DEAD_LETTERS_H
 #define SKYLARK_BROKER_RETENTION_DEAD_LETTERS_H

@@ -85,12 +85,14 @@ static bool is_due(const struct tier *t, const struct manifest *m,
 }
 
 /* Returns the first segment from that index on whose table is needed, or their number. */
-static size_t find_due_segment(const struct tier *t, const struct manifest *m, size_t from, bool only_hides)
+static size_t find_due_segment(const struct tier *t, const struct manifest *m, size_t from,
+                               bool only_hides)
 {
     size_t due = m->segment_count;
     for (size_t i = 0; i < m->topic_count; i++) {
         size_t first = first_segment(m, &m->topics[i]);
-        if (first >= from && first < due && is_due(t, m, &m->topics[i], &m->segments[first], only_hides))
+        if (first >= from && first < due &&
+            is_due(t, m, &m->topics[i], &m->segments[first], only_hides))
             due = first;
     }
     if (only_hides) return due;

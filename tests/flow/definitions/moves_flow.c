@@ -399,7 +399,8 @@ TEST(moves, long_retention_keeps_the_resent_dead_letters_which_do_not_move)
     struct managed *m = start(2, 1, usual);
     fail_message(m, "resent", -1);
     fail_message(m, "pending", -1);
-    managed_do(m, A, REQUEST_SETTLE_DEAD_LETTERS, "action=markResent;consumerGroup=G;queueId=0;offsets=0", NULL);
+    managed_do(m, A, REQUEST_SETTLE_DEAD_LETTERS,
+               "action=markResent;consumerGroup=G;queueId=0;offsets=0", NULL);
     EXPECT_EQ(blockers(m, A, "retention"), 0);
     kinds_put_topic(m, A, "%DLQ%G", 1, "attributes=+reserve.time=336");
     begin_drain(m, A);

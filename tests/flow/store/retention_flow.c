@@ -129,7 +129,8 @@ TEST(retention, a_preview_counts_what_the_change_then_takes)
     expect_preview(f, TOPIC, "{\"attributes\":\"" TWO_MESSAGES "\"}", "6 Slow:4 ");
     expect_preview(f, TOPIC, "{\"setsReadQueueNums\":true,\"readQueueNums\":1}", "4 Slow:4 ");
     expect_preview(f, TOPIC, "{\"deletesTopic\":true}", "8 Slow:6 ");
-    expect_preview(f, REQUEST_PREVIEW_BROKER_CONFIG, "{\"settings\":\"fileReservedTime=1h\"}", "4 Slow:2 ");
+    expect_preview(f, REQUEST_PREVIEW_BROKER_CONFIG, "{\"settings\":\"fileReservedTime=1h\"}",
+                   "4 Slow:2 ");
     flow_make_topic_with(f, "T", 2, "+reserve.time=1");
     EXPECT_EQ(settled_min(f, "T", 0) + settled_min(f, "T", 1), 4);
     flow_make_topic_with(f, "T", 2, TWO_MESSAGES);
@@ -143,7 +144,8 @@ TEST(retention, a_preview_counts_what_only_a_slow_group_holds)
     send_large(f, "T", 0, 6);
     commit(f, "Slow", "T", 0, 2);
     EXPECT_EQ(settled_min(f, "T", 0), 2);
-    expect_preview(f, REQUEST_PREVIEW_TOPIC_CHANGE, "{\"attributes\":\"-reserve.until.consumed\"}", "4 Slow:4 ");
+    expect_preview(f, REQUEST_PREVIEW_TOPIC_CHANGE, "{\"attributes\":\"-reserve.until.consumed\"}",
+                   "4 Slow:4 ");
     commit(f, "Fast", "T", 0, 5);
     expect_preview(f, REQUEST_PREVIEW_GROUP_DELETION, "{}", "3 Slow:4 ");
     flow_stop(f);

@@ -122,7 +122,10 @@ export function openEdit(group: Group, onSaved: () => void): void {
     async submit(values) {
       const body = changedSettings(before, values);
       if (Object.keys(body).length === 0) throw new InputError(common.unchanged);
-      toast(t.saved(group.groupName), await checkedChange("patch", path`/groups/${group.groupName}`, body));
+      toast(
+        t.saved(group.groupName),
+        await checkedChange("patch", path`/groups/${group.groupName}`, body),
+      );
       onSaved();
     },
   });
