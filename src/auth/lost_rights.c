@@ -186,8 +186,8 @@ size_t rights_lost(const struct acl_info *before, const struct acl_info *after, 
 size_t rights_lost_by_account(const struct account *before, const struct account *after,
                               struct buf *out)
 {
-    if (!before || before->disabled) return 0;
-    if (!after || after->disabled) {
+    if (!before) return 0;
+    if (!after || (after->disabled && !before->disabled)) {
         buf_put_text(out, "all rights");
         return 1;
     }

@@ -12,7 +12,8 @@
  * Group:billing", and returns the number of resources concerned. The text names up to 20 of them.
  * ACLs that cannot be compared count as one, and the text says so. NULL is an empty ACL. */
 size_t rights_lost(const struct acl_info *before, const struct acl_info *after, struct buf *out);
-/* As rights_lost(), and also compares type and status. NULL is a user who does not exist. */
+/* As rights_lost(), and also compares type and status. NULL is a user who does not exist.
+ * Both come from auth_find(). A disabled user loses the rights that enabling it would restore. */
 size_t rights_lost_by_account(const struct account *before, const struct account *after,
                               struct buf *out);
 

@@ -89,8 +89,18 @@ test("adds_changes_and_deletes_a_permission", async (t) => {
   const group = `Group:${HOSTILE} Pub,Sub Allow 10.0.0.0/8`;
   assert.deepEqual(await stored(), [group, "Topic:Orders Pub,Sub Allow 10.0.0.0/8"]);
 
+  await tab.button("Add permission").click();
+  await tab.field("User").fill("clerk");
+  await tab.field("Resources").fill("Topic:Orders");
+  await tab.field("Source addresses").fill("10.0.0.0/8");
+  await tab.field("Get").check();
+  await tab.button("Save").click();
+  await tab.row("Topic:Orders").getByText("Get").waitFor();
+  assert.deepEqual(await stored(), [group, "Topic:Orders Pub,Sub,Get Allow 10.0.0.0/8"]);
+
   await tab.button("Edit Topic:Orders of clerk").click();
   await tab.field("Sub").uncheck();
+  await tab.field("Get").uncheck();
   await tab.field("Decision").selectOption("Deny");
   await tab.button("Save").click();
   await tab.button("Change anyway").click();

@@ -11,7 +11,7 @@ import { pagedTable } from "../../components/paged-table";
 import { suggestField } from "../../components/suggest";
 import { toast } from "../../components/toast";
 import { badge } from "../../components/values";
-import { api, type RowOf } from "../../lib/api";
+import { type Answer, ApiError, api, type RowOf } from "../../lib/api";
 import { common } from "../../lib/common.texts";
 import { type Child, h } from "../../lib/dom";
 import type { Page } from "../../lib/router";
@@ -53,6 +53,16 @@ function permissionFields(entry: Permission | null): Child {
   ];
 }
 
+/** Returns null if the brokers can only replace entries, as Java's and those of 0.3.0. */
+async function grant(body: object): Promise<Answer | null> {
+  try {
+    return await api.post("/permissions/grant", { body });
+  } catch (error) {
+    if (error instanceof ApiError && error.code === "NOT_SUPPORTED") return null;
+    throw error;
+  }
+}
+
 /** Adds an entry, or replaces the given one. */
 function editPermission(entry: Permission | null, refresh: () => void): void {
   formDialog({
@@ -61,14 +71,17 @@ function editPermission(entry: Permission | null, refresh: () => void): void {
     submitLabel: common.save,
     async submit(values) {
       if (!values.checked("actions")) throw new InputError(t.chooseAction);
-      const body = {
+      const rights = {
         subject: entry?.subject ?? subjectOf(values.text("user") ?? ""),
         resources: entry?.resource ?? values.text("resources"),
         actions: values.all("actions").join(","),
-        decision: values.text("decision"),
         sourceIp: values.text("sourceIp"),
       };
-      toast(t.permissionSaved, await checkedChange("post", "/permissions", body));
+      const body = { ...rights, decision: values.text("decision") };
+      const granted = !entry && body.decision === "Allow" ? await grant(rights) : null;
+      const answer: Answer & { warning?: string } =
+        granted ?? (await checkedChange("post", "/permissions", body));
+      toast([t.permissionSaved, answer.warning && h("p", { lang: "en" }, answer.warning)], answer);
       refresh();
     },
   });
