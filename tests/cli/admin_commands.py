@@ -326,6 +326,14 @@ REFUSED = [
 ]
 
 
+# The commands whose lines take something away. All others print nothing on standard error.
+WARNINGS = {
+    "acl update": "user alice loses Pub, Sub on Topic:Orders",
+    **dict.fromkeys(["acl delete", "deleteAcl"], r"user \w+ loses Pub on Topic:T"),
+    **dict.fromkeys(["user update", "user delete", "deleteUser"], r"user \w+ loses all rights"),
+}
+
+
 def run_tail(world):
     """The JSON of `message tail`, which waits for what comes."""
     tail = subprocess.Popen([BINARY, "admin", "message", "tail", "Orders", "--limit", "1", "--json", "-n", world.namesrv], stdout=subprocess.PIPE, text=True)
@@ -358,7 +366,8 @@ def admin_runs_each_command(folder):
         name = name_of(line)
         seen.add(name)
         status, out, err = call(*world.words(line), "-n", world.namesrv)
-        assert status == 0 and not err and part in out, (line, status, out, err)
+        expected_err = f"skylark admin {name}: warning: {WARNINGS[name]}\n" if name in WARNINGS else ""
+        assert status == 0 and re.fullmatch(expected_err, err) and part in out, (line, status, out, err)
         skylark.remove_plans(out)
         status, text, err = call(*world.words(line), "-n", world.namesrv, "--json")
         assert status == 0 and not err, (line, status, text, err)
