@@ -196,7 +196,7 @@ TEST(tier_drain, local_messages_are_history_if_their_topic_outlives_the_log)
     stop(m);
 }
 
-TEST(tier_drain, a_retired_queue_keeps_local_history_only_with_a_tier)
+TEST(tier_drain, a_retired_queue_keeps_local_history_with_or_without_a_tier)
 {
     for (int has_tier = 0; has_tier < 2; has_tier++) {
         if (has_tier) tiered_begin();
@@ -206,7 +206,7 @@ TEST(tier_drain, a_retired_queue_keeps_local_history_only_with_a_tier)
                      "consumerGroup=G;topic=T;queueId=1;commitOffset=1", NULL);
         kinds_put_topic(m, A, "T", 1, FOR_CLUSTER ";attributes=+reserve.time=73");
         sim_run_for(m->sim, 60000);
-        EXPECT_EQ(kinds_queues(m, A, "T"), 1 + has_tier);
+        EXPECT_EQ(kinds_queues(m, A, "T"), 2);
         managed_free(m);
     }
     tiered_end();
