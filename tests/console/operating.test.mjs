@@ -204,6 +204,24 @@ test("exports_definitions_and_imports_them_after_a_preview", async (t) => {
   assert.deepEqual(await topics(), ["New"]);
 });
 
+test("asks_before_an_import_takes_something_away", async (t) => {
+  const cluster = await t.emptyCluster("secure");
+  await cluster.admin("group", "create", "g", "--consumeMessageOrderly", "true");
+  const tab = await t.tab(cluster, { height: 1000 });
+  await tab.goto("/definitions");
+  const text = "{groups: [{name: g}], topics: [{name: T, attributes: {reserve.time: -1}}]}";
+  await tab.field("Definitions in YAML").fill(text);
+  await tab.button("Preview").click();
+  await tab.sees(/group g loses its FIFO order/);
+  await tab.sees(/write forever/);
+  await tab.button("Apply").click();
+  await tab.settle();
+  assert.match((await cluster.admin("cluster", "export")).yaml, /Orderly: true/);
+  await tab.field("Change anyway").check();
+  await tab.button("Apply").click();
+  await tab.sees("The definitions are imported.");
+});
+
 test("shows_memory_and_io_beside_name_servers_and_proxies", async (t) => {
   const tab = await t.tab(await t.emptyCluster(), { height: 1100 });
   await tab.goto("/brokers");

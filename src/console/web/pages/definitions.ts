@@ -8,6 +8,7 @@ import { checkField, disclosure, textArea, textField } from "../components/field
 import { form, formDialog } from "../components/form";
 import { card, pageHeader, stack } from "../components/layout";
 import { load } from "../components/load";
+import { lossNotice } from "../components/losses";
 import { emptyState, failuresNotice, notice } from "../components/notice";
 import { table } from "../components/table";
 import { toast, toastError } from "../components/toast";
@@ -70,6 +71,8 @@ function describe(plan: Plan): Child {
   return [
     failuresNotice(plan),
     plan.warning && notice("warning", plan.warning),
+    plan.warnings?.map((line) => notice("warning", line)),
+    lossNotice(plan),
     plan.changes.length > 0 ? card({}, changes) : notice("ok", t.same),
   ];
 }
@@ -81,12 +84,18 @@ function showPreview(request: object, plan: Plan, onApplied: () => void): void {
     openDialog(dialog, () => stack(describe(plan)));
     return;
   }
-  const consent = checkField({ name: "consent", label: t.consent, required: true });
+  const danger = deletions > 0 || Boolean(plan.losses);
+  const label = deletions > 0 ? t.consent : common.changeAnyway;
+  const consent = checkField({ name: "consent", label, required: true });
   formDialog({
     ...dialog,
-    fields: [describe(plan), deletions > 0 && [notice("warning", t.deletes(deletions)), consent]],
+    fields: [
+      describe(plan),
+      deletions > 0 && notice("warning", t.deletes(deletions)),
+      danger && consent,
+    ],
     submitLabel: t.apply,
-    danger: deletions > 0,
+    danger,
     async submit() {
       const answer = await api.post("/definitions/apply", {
         body: { ...request, plan: plan.plan },
