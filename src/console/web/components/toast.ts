@@ -23,15 +23,17 @@ function addToast(content: Child): HTMLElement {
 }
 
 /** Reports success with the answer's command. It stays until closed if some brokers failed. */
-export function toast(message: Child, answer: Answer = {}): void {
+export function toast(message: Child, answer: Answer & { warning?: string | null } = {}): void {
   const failures = failuresNotice(answer);
+  const warning = answer.warning && h("p", { lang: "en" }, answer.warning);
+  const stays = Boolean(failures) || Boolean(warning);
   const command = answer.command && commandLine(answer.command);
-  const element = addToast(notice(failures ? "warning" : "ok", message, failures, command));
+  const element = addToast(notice(stays ? "warning" : "ok", message, warning, failures, command));
   function expire(): void {
     if (element.matches(":hover, :focus-within")) setTimeout(expire, SHOWN_MS);
     else element.remove();
   }
-  if (!failures) setTimeout(expire, SHOWN_MS);
+  if (!stays) setTimeout(expire, SHOWN_MS);
 }
 
 /** Reports a failure outside a form. It stays until it is closed or the user leaves the page. */
