@@ -64,8 +64,9 @@ static int64_t count_before(struct broker *b, struct slice name, const struct la
     for (int32_t id = 0; cut && topic && id < topic->config.read_queues; id++) {
         int64_t end = cut_end(b, cut, name, id), stored_end = store_next_offset(b->store, name, id);
         if (progress_fetch_if_cold(b) || end > stored_end) end = stored_end;
-        count += reader ? progress_unfinished_before(b, &(struct group_queue){*reader, name, id}, end)
-                        : progress_stored_before(b, name, id, end);
+        count += reader
+                     ? progress_unfinished_before(b, &(struct group_queue){*reader, name, id}, end)
+                     : progress_stored_before(b, name, id, end);
     }
     return count;
 }

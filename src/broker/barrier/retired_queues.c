@@ -41,7 +41,8 @@ static int32_t count_with_backlog(struct broker *b, const struct topic_config *c
     /* A late message may be in queue 0 of a topic that has no queue left. */
     for (int32_t id = (config->read_queues ?: 1) - 1; id >= least; id--) {
         int64_t end = store_next_offset(b->store, config->name, id);
-        if (reader ? progress_unfinished_before(b, &(struct group_queue){*reader, config->name, id}, end)
+        if (reader ? progress_unfinished_before(b, &(struct group_queue){*reader, config->name, id},
+                                                end)
                    : progress_stored_before(b, config->name, id, end)) {
             return id + 1;
         }

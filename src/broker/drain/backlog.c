@@ -152,7 +152,8 @@ static void count_absent_classes(struct drain_tally *tally, struct slice group)
                     SLICE_ARG(group));
 }
 
-static void report_lag(const struct backlog *backlog, struct drain_blocker lag, int32_t needed_queues)
+static void report_lag(const struct backlog *backlog, struct drain_blocker lag,
+                       int32_t needed_queues)
 {
     struct drain_tally *tally = backlog->tally;
     if (!merge_blocker(tally, &lag)) return;
@@ -233,8 +234,8 @@ static void count_unread(const struct backlog *backlog)
                     SLICE_ARG(unread.topic), tally->address);
 }
 
-/* These are kept to be read again, so they count even if all groups have consumed them. Dead letters
- * are counted where they are moved. */
+/* These are kept to be read again, so they count even if all groups have consumed them. Dead
+ * letters are counted where they are moved. */
 static void count_retained(const struct backlog *backlog, const struct topic *topic)
 {
     struct drain_tally *tally = backlog->tally;
@@ -253,11 +254,13 @@ void drain_tally_add_retained(struct drain_tally *tally, struct slice topic, int
     bool has_tier = store_tier_status(tally->walk.broker->store).state != TIER_OFF;
     struct drain_blocker retained = {has_tier ? SLICE("tiered_history") : SLICE("retention"), topic,
                                      .count = count, .is_messages = true};
-    drain_tally_add(tally, retained,
-                    "only this group can serve these kept messages; leave it running while they are kept, "
-                    "copy them with a rule or mirror, or give them up with 'broker remove --give-up' or: skylark admin topic delete "
-                    "%.*s -b %s",
-                    SLICE_ARG(topic), tally->address);
+    drain_tally_add(
+        tally, retained,
+        "only this group can serve these kept messages; leave it running while they are kept, "
+        "copy them with a rule or mirror, or give them up with 'broker remove --give-up' or: "
+        "skylark admin topic delete "
+        "%.*s -b %s",
+        SLICE_ARG(topic), tally->address);
 }
 
 static void count_backlog(const struct backlog *backlog, const struct topic *topic)
@@ -290,7 +293,8 @@ static void measure_topic(struct drain_tally *tally, struct slice name)
     struct backlog backlog = {tally, name, .read_queues = topic->config.read_queues};
     struct slice parent, lite;
     if (lite_queue_parse(name, &parent, &lite)) backlog.parent = parent;
-    if (read_queues(&backlog, &topic->config, &arena) && backlog.messages) count_backlog(&backlog, topic);
+    if (read_queues(&backlog, &topic->config, &arena) && backlog.messages)
+        count_backlog(&backlog, topic);
     arena_done(&arena);
 }
 

@@ -60,7 +60,8 @@ static int64_t consumed_here(struct broker *b, struct slice group, struct slice 
     struct slice name;
     int64_t lowest = INT64_MAX;
     for (size_t at = 0; classes_next_name(b, group, topic, &at, &name);) {
-        int64_t offset = progress_first_unfinished(b, &(struct group_queue){name, topic, id}, PROGRESS_DEFAULT);
+        int64_t offset =
+            progress_first_unfinished(b, &(struct group_queue){name, topic, id}, PROGRESS_DEFAULT);
         if (offset < lowest) lowest = offset;
     }
     return lowest == INT64_MAX ? -1 : lowest;

@@ -102,7 +102,7 @@ static void add_source(struct summary *summary, const struct source *source)
     add_count(&summary->pending.half, source->pending.half);
     add_count(&summary->pending.popped, source->pending.popped);
     summary->is_stale |= !is_fresh(source) || source->pending.delayed == UNKNOWN ||
- source->pending.half == UNKNOWN || source->pending.popped == UNKNOWN;
+                         source->pending.half == UNKNOWN || source->pending.popped == UNKNOWN;
     summary->is_written |= mirror_now_ms(source->mirror) - source->written_ms < QUIET_MS;
     if (source->measured_wall_ms < summary->measured_wall_ms) {
         summary->measured_wall_ms = source->measured_wall_ms;

@@ -48,8 +48,9 @@ static err_t take_timers(struct survey *survey, err_t e, const struct frame *rep
     (void)arena;
     survey->knows_pops = err_code(e) != ERR_NOT_SUPPORTED;
     /* Only its remark tells a timer wheel that is off from any other system error. */
-    bool has_no_timers = !survey->knows_pops ||
-                         (e && slice_starts(reply->remark, SLICE("The timer message store is null")));
+    bool has_no_timers =
+        !survey->knows_pops ||
+        (e && slice_starts(reply->remark, SLICE("The timer message store is null")));
     if (e && !has_no_timers) return e;
     err_free(e);
     survey->pending.delayed = survey->pending.popped = 0;

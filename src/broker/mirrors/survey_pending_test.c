@@ -10,7 +10,8 @@ TEST(survey_pending, a_refused_or_empty_count_is_unknown)
         const char *text;
         bool is_known;
     } replies[] = {
-        {"count the timer messages", RESPONSE_SYSTEM_ERROR, "The timer message store is null", true},
+        {"count the timer messages", RESPONSE_SYSTEM_ERROR, "The timer message store is null",
+         true},
         {"count the timer messages", RESPONSE_SYSTEM_ERROR, "java.lang.NullPointerException"},
         {"count the timer messages", RESPONSE_SUCCESS, "{}"},
         {"count the popped messages", RESPONSE_TOPIC_NOT_EXIST, ""},
@@ -24,7 +25,8 @@ TEST(survey_pending, a_refused_or_empty_count_is_unknown)
         const struct survey_step *step = pending_steps;
         while (strcmp(step->what, replies[i].step) != 0)
             EXPECT(++step < pending_steps + PENDING_STEPS);
-        err_t e = step->take(&survey, source_reply_error(NULL, &(struct rpc_reply){&reply}), &reply, NULL);
+        err_t e = step->take(&survey, source_reply_error(NULL, &(struct rpc_reply){&reply}), &reply,
+                             NULL);
         EXPECT_EQ(!e, replies[i].is_known);
         err_free(e);
     }

@@ -2,7 +2,6 @@
 #include "broker/mirrors/mirrors.h"
 #include "broker/progress/progress.h"
 
-
 enum {
     QUEUES_PER_TURN = 1024,
     /* A consumer without heartbeats counts as present for this long after its last request. */

@@ -123,7 +123,8 @@ static void count_retained(struct broker *b, const struct topic *topic, struct d
         buf_clear(&marks);
         dead_letter_marks_read(b, name, id, &marks);
         tier_read_gives_up(b); /* Without their marks, all letters have counted as pending. */
-        resent += letter_marks_count_resent(buf_slice(&marks), first, store_max_offset(b->store, name, id));
+        resent += letter_marks_count_resent(buf_slice(&marks), first,
+                                            store_max_offset(b->store, name, id));
     }
     buf_done(&marks);
     drain_tally_add_retained(tally, name, resent);

@@ -10,8 +10,7 @@ bool progress_has_long_retention(const struct broker *b, struct slice name)
     const struct topic *topic = topics_find(b->topics, name);
     int64_t hours = b->cfg->store.clean_reserved_hours;
     if (hours > USUAL_RETENTION_HOURS) hours = USUAL_RETENTION_HOURS;
-    return topic && !topic->compacted &&
-           topic->retention.reserved_ms > hours * HOUR_MS;
+    return topic && !topic->compacted && topic->retention.reserved_ms > hours * HOUR_MS;
 }
 
 bool progress_count_retained(const struct broker *b, struct slice topic, int32_t queue_id,

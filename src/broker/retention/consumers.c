@@ -18,12 +18,14 @@ static void keep_for(struct broker *b, struct slice topic, struct slice stored_a
 static void keep_for_group(void *ctx, const struct group_offsets *offsets)
 {
     struct broker *b = ctx;
-    if (!progress_is_reader(b, offsets, READERS_COMMITTING) && !classes_is_handover(offsets->group)) return;
+    if (!progress_is_reader(b, offsets, READERS_COMMITTING) && !classes_is_handover(offsets->group))
+        return;
     keep_for(b, offsets->topic, offsets->group);
     struct buf name = BUF_EMPTY;
     /* A message that waits for its retry is not consumed. */
     for (enum retry_place place = RETRIES_POP_V1; place < RETRY_PLACES; place++) {
-        struct slice retries = progress_retry_topic(b, offsets->group, offsets->topic, place, &name);
+        struct slice retries =
+            progress_retry_topic(b, offsets->group, offsets->topic, place, &name);
         const struct topic *topic = topics_find(b->topics, retries);
         if (topic && topic->retention.reserved_ms < 0) keep_for(b, retries, offsets->group);
     }

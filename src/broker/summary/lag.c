@@ -68,7 +68,8 @@ static enum walk_result measure_track(struct census *census, const struct census
             .lag_ms = SUMMARY_UNKNOWN,
         };
         queue.counts = counts_for_group(broker, track->group, &queue.name);
-        queue.progress = progress_of_queue(broker, &queue.name, queue.counts ? PROGRESS_DEFAULT : PROGRESS_WITH_EXPIRED);
+        queue.progress = progress_of_queue(broker, &queue.name,
+                                           queue.counts ? PROGRESS_DEFAULT : PROGRESS_WITH_EXPIRED);
         if (queue.counts) {
             if (!measure_lag(census, &queue, queues)) return WALK_COLD;
             add_to_group(track->group, &queue);

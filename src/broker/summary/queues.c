@@ -72,7 +72,8 @@ static const char *find_puller(struct broker *broker, const struct census_queue 
     int64_t silent_ms;
     const char *owner = locks_holder(&broker->locks, queue->name.group, &name, &silent_ms);
     if (owner || !queue->progress.last_pull.puller) return owner;
-    const struct client *client = members_client_of(&broker->members, queue->progress.last_pull.puller);
+    const struct client *client =
+        members_client_of(&broker->members, queue->progress.last_pull.puller);
     return client ? client->id : NULL;
 }
 

@@ -106,7 +106,8 @@ struct sample {
 static void sample_queue(struct diagnosis *diagnosis, const struct verdict_filter *filter,
                          const struct group_queue *queue, int64_t depth, struct sample *sample)
 {
-    struct queue_progress at = progress_of_queue(diagnosis->broker, queue, PROGRESS_WITH_MIN_OFFSET);
+    struct queue_progress at =
+        progress_of_queue(diagnosis->broker, queue, PROGRESS_WITH_MIN_OFFSET);
     for (int64_t offset = at.max_offset - 1;
          offset >= at.min_offset && offset >= at.max_offset - depth && !sample->matched; offset--) {
         struct pinned record = {.release = NULL};

@@ -82,7 +82,8 @@ int64_t letter_marks_count_resent(struct slice marks, int64_t first, int64_t end
     int64_t count = 0;
     for (size_t i = find_range(marks, first); i < count_ranges(marks); i++) {
         struct range range = clip(range_at(marks, i), first, end);
-        if (range.first < range.end && range.state == LETTER_RESENT) count += range.end - range.first;
+        if (range.first < range.end && range.state == LETTER_RESENT)
+            count += range.end - range.first;
     }
     return count;
 }

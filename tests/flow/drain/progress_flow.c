@@ -50,7 +50,8 @@ static const struct row {
     {LITE, BEHIND, {8, 8, 8, 8, 8, 8, 2, 0}},
     {LITE, RESET, {9, 9, 9, 9, 9, 9, 1, 0}},
     {LITE, EXPIRED, {6, 6, 6, 6, 6, 8, 2, 2}},
-    /* Classes get start offsets. A second one has finished everything, but a reset moves it back too. */
+    /* Classes get start offsets. A second one has finished everything, but a reset moves it back
+       too. */
     {ISOLATED, NO_OFFSET, {15, 15, 15, 15, 15, 15, 0, 0}},
     {ISOLATED, BEHIND, {13, 13, 13, 13, 13, 13, 2, 0}},
     {ISOLATED, RESET, {14, 14, 14, 14 + 9, 14, 14, 1, 0}},
@@ -153,9 +154,11 @@ static int64_t count_before_barrier(struct flow *f, enum kind kind)
     struct cut_backlog_reply_header header;
     flow_make_topic(f, "T", 3);
     sim_run_for(f->sim, 1000);
-    const char *fields = kind == LITE ? "topic=T&layoutVersion=0&classId=0&filterId=0&consumerGroup=G&liteTopic=one"
-                                      : "topic=T&layoutVersion=0&classId=0&filterId=0&consumerGroup=G";
-    EXPECT_OK(header_decode(&cut_backlog_reply_kind, ask(f, REQUEST_GET_CUT_BACKLOG, fields), &header));
+    const char *fields =
+        kind == LITE ? "topic=T&layoutVersion=0&classId=0&filterId=0&consumerGroup=G&liteTopic=one"
+                     : "topic=T&layoutVersion=0&classId=0&filterId=0&consumerGroup=G";
+    EXPECT_OK(
+        header_decode(&cut_backlog_reply_kind, ask(f, REQUEST_GET_CUT_BACKLOG, fields), &header));
     return header.unfinished;
 }
 
@@ -167,27 +170,39 @@ static struct flow *start(enum kind kind)
         "metricsExporterType=PROM", "enableLmq=true", "enableMultiDispatch=true",
         "mappedFileSizeCommitLog=65536", "cleanResourceInterval=1000", "fileReservedTime=0",
         "deleteWhen=00;01;02;03;04;05;06;07;08;09;10;11;12;13;14;15;16;17;18;19;20;21;22;23",
-        kind == ISOLATED ? "subscriptionConsistency=isolate" : "subscriptionConsistency=warn", NULL});
+        kind == ISOLATED ? "subscriptionConsistency=isolate" : "subscriptionConsistency=warn",
+        NULL});
     flow_make_topic_with(f, "T", 2, kind == LITE ? "+message.type=LITE" : "+message.type=FIFO");
-    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL, "{\"groupName\":\"G\"}", NULL), 0);
+    EXPECT_EQ(flow_code(f, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL,
+                        "{\"groupName\":\"G\"}", NULL),
+              0);
     return f;
 }
 
 static void send_messages(struct flow *f, enum kind kind, int32_t queue_id, int count)
 {
     while (count--)
-        EXPECT_EQ(flow_send(f, "T", queue_id, kind == LITE ? "__LITE_TOPIC=one" : "TAGS=x", "x").code, 0);
+        EXPECT_EQ(
+            flow_send(f, "T", queue_id, kind == LITE ? "__LITE_TOPIC=one" : "TAGS=x", "x").code, 0);
 }
 
 static void commit(struct class_consumer *c, const char *topic, int32_t queue_id, int64_t offset)
 {
-    struct update_offset_header h = {.consumer_group = SLICE("G"), .topic = slice_text(topic), .queue_id = queue_id, .commit_offset = offset};
-    EXPECT_EQ(consumer_request(c, REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &h, NULL), 0);
+    struct update_offset_header h = {.consumer_group = SLICE("G"),
+                                     .topic = slice_text(topic),
+                                     .queue_id = queue_id,
+                                     .commit_offset = offset};
+    EXPECT_EQ(consumer_request(c, REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &h, NULL),
+              0);
 }
 
 static void pull(struct class_consumer *c, int32_t queue_id, int64_t offset, int32_t code)
 {
-    struct pull_header h = {.consumer_group = SLICE("G"), .topic = SLICE("T"), .queue_id = queue_id, .queue_offset = offset, .max_msg_nums = 2};
+    struct pull_header h = {.consumer_group = SLICE("G"),
+                            .topic = SLICE("T"),
+                            .queue_id = queue_id,
+                            .queue_offset = offset,
+                            .max_msg_nums = 2};
     EXPECT_EQ(consumer_request(c, REQUEST_PULL_MESSAGE, &pull_kind, &h, NULL), code);
 }
 
@@ -244,7 +259,8 @@ static void arrange(const struct row *row, struct class_consumer *c, struct clas
     if (kind == ISOLATED) commit(other, "T", 0, 10);
     if (kind == ISOLATED) commit(other, "T", 1, 5);
     if (row->situation != RESET) return;
-    const struct frame *reply = access_ask(f, NULL, REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, NULL,
+    const struct frame *reply =
+        access_ask(f, NULL, REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, NULL,
                    "group=G&topic=%s&queueId=0&offset=1&timestamp=0&isForce=true", topic_of(kind));
     EXPECT_EQ(reply->code, 0);
 }
@@ -268,7 +284,8 @@ static int count_differences(const struct row *row)
     int differences = 0;
     for (int view = 0; view < VIEWS; view++) {
         if (seen[view] == row->views[view]) continue;
-        print_error("row %td, view %d: %lld instead of %lld\n", row - rows, view, (long long)seen[view], (long long)row->views[view]);
+        print_error("row %td, view %d: %lld instead of %lld\n", row - rows, view,
+                    (long long)seen[view], (long long)row->views[view]);
         differences++;
     }
     consumer_leave(&c);
@@ -325,8 +342,13 @@ TEST(progress, an_unacknowledged_pop_counts_right_after_a_crash_and_then_as_a_re
 
 static int32_t resize(struct flow *f, int read_queues, int write_queues, const char *attributes)
 {
-    struct create_topic_header h = {.topic = SLICE("T"), .default_topic = SLICE("TBW102"), .topic_filter_type = SLICE("SINGLE_TAG"),
-      .read_queue_nums = read_queues, .write_queue_nums = write_queues, .perm = 6, .attributes = slice_text(attributes)};
+    struct create_topic_header h = {.topic = SLICE("T"),
+                                    .default_topic = SLICE("TBW102"),
+                                    .topic_filter_type = SLICE("SINGLE_TAG"),
+                                    .read_queue_nums = read_queues,
+                                    .write_queue_nums = write_queues,
+                                    .perm = 6,
+                                    .attributes = slice_text(attributes)};
     EXPECT_EQ(flow_code(f, REQUEST_UPDATE_AND_CREATE_TOPIC, &create_topic_kind, &h, NULL, NULL), 0);
     sim_run_for(f->sim, WAIT_MS);
     return topics_find(f->broker->topics, SLICE("T"))->config.read_queues;
@@ -350,7 +372,8 @@ TEST(progress, a_queue_that_was_retired_as_consumed_is_owed_to_nobody)
     pull(&c, 3, 0, RESPONSE_SUCCESS);
     pull(&c, 3, 2, RESPONSE_PULL_NOT_FOUND);
     EXPECT_EQ(resize(f, 3, 3, ""), 3);
-    EXPECT(!access_contains(ask(f, REQUEST_WHY_GROUP, "consumerGroup=G")->body, "messages wait there"));
+    EXPECT(!access_contains(ask(f, REQUEST_WHY_GROUP, "consumerGroup=G")->body,
+                            "messages wait there"));
     flow_restart(f);
     consumer_reconnect(&c);
     EXPECT_EQ(consumer_subscribe(&c, "T:*"), 0);
