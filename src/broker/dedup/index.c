@@ -121,7 +121,8 @@ static void add_found(void *ctx, struct slice name, struct dedup_entry entry)
 {
     struct dedup_index *index = ctx;
     struct dedup_topic *topic = map_get(&index->topics, name);
-    if (topic && entry.time_s >= window_start_s(index, topic))
+    if (!topic || entry.time_s < window_start_s(index, topic)) return;
+    if (!store_was_deleted(index->store, name, entry.log_offset))
         dedup_index_add(index, topic, entry.hash, entry.log_offset, entry.time_s);
 }
 
