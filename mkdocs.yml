@@ -27,6 +27,7 @@ nav:
       - Filtering: how-to/filtering.md
       - Retries and dead letters: how-to/retry.md
       - Different subscriptions in one group: how-to/subscriptions.md
+      - Canary releases: how-to/canary.md
       - Go, Python and Node.js: how-to/other-languages.md
       - Spring Boot: how-to/spring-boot.md
       - RocketMQ Streams: how-to/streams.md

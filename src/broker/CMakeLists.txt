@@ -56,6 +56,7 @@ room(broker
     classes/class_file.c
     classes/class_offsets.c
     classes/handover.c
+    classes/heir.c
     classes/known_clients.c
     classes/lifecycle.c
     classes/listing.c

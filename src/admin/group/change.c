@@ -89,6 +89,7 @@ struct attribute_option {
 
 static const struct attribute_option attribute_options[] = {
     {"consistency", CONSISTENCY_ATTRIBUTE, "warn|reject|isolate|default", "default"},
+    {"heir", HEIR_ATTRIBUTE, "oldest|none", "none"},
     {"allocation", ALLOCATION_ATTRIBUTE, "sticky|client", "client"},
 };
 
@@ -234,7 +235,7 @@ static void update_group(struct job *j)
 
 static void create_group(struct job *j)
 {
-    if (param_has(j->params, "consistency") || param_has(j->params, "allocation"))
+    if (param_has(j->params, "consistency") || param_has(j->params, "heir") || param_has(j->params, "allocation"))
         edit_group(j, true);
     else update_group(j);
 }
@@ -267,6 +268,8 @@ static const struct param create_params[] = {
     {"consistency", NULL, PARAM_VALUE, "MODE",
      "If members subscribe differently: warn, reject, isolate, or default (as the broker's "
      "subscriptionConsistency)."},
+    {"heir", NULL, PARAM_VALUE, "oldest|none",
+     "In mode isolate: which subscription class gets the messages of one without consumers."},
     {"allocation", NULL, PARAM_VALUE, "sticky|client",
      "Strategy for consumers that let the broker assign queues: sticky, or the client's own."},
     GROUP_PARAMS,
@@ -435,6 +438,7 @@ static const struct param mode_params[] = {
 
 #define API_GROUP_SETTINGS                                                                         \
     API_GROUP, API_CLUSTER, {"consistency", .choices = "warn|reject|isolate|default"},             \
+        {"heir", .choices = "oldest|none"},                                                        \
         {"allocation", .choices = "sticky|client"}, {"consumeEnable", API_BOOLEAN},                \
         {"consumeFromMinEnable", API_BOOLEAN}, {"consumeBroadcastEnable", API_BOOLEAN},            \
         {"consumeMessageOrderly", API_BOOLEAN}, {"notifyConsumerIdsChanged", API_BOOLEAN},         \

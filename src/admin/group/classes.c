@@ -58,6 +58,7 @@ static void merge_class(struct job *j, const struct reply *r, const struct class
     struct class_report *all = &c->report;
     merge_clients(j, one, all);
     all->lag += one->lag;
+    if (!all->heirs.count) all->heirs = one->heirs;
     if (one->empty_ms < all->empty_ms) all->empty_ms = one->empty_ms;
     if (one->expires_in_ms >= 0 &&
         (all->expires_in_ms < 0 || one->expires_in_ms < all->expires_in_ms))
@@ -108,7 +109,7 @@ static void put_classes(struct job *j, const struct merged_group *g)
 {
     static const struct column columns[] = {
         {"classId", CELL_TEXT},        {"members", CELL_NUMBER},          {"lag", CELL_NUMBER},
-        {"emptySeconds", CELL_NUMBER}, {"expiresInSeconds", CELL_NUMBER},
+        {"emptySeconds", CELL_NUMBER}, {"expiresInSeconds", CELL_NUMBER}, {"heir", CELL_TEXT},
     };
     struct table *t = OUTCOME_TABLE(&j->outcome, "classes", columns);
     for (size_t i = 0; i < g->classes.count; i++) {
@@ -124,6 +125,7 @@ static void put_classes(struct job *j, const struct merged_group *g)
             row_none(t);
         else
             row_number(t, c->expires_in_ms / 1000);
+        row_text(t, c->heirs.count ? c->heirs.items[0] : (struct slice){NULL, 0});
     }
     table_sort(t, 1);
 }
@@ -279,7 +281,7 @@ const struct command group_class_commands[] = {
              "  skylark admin group classes billing\n",
      .result =
          "message? consistency setForGroup:bool maxClasses:int warnings:texts classes:[classId! "
-         "members:int lag:int emptySeconds:int expiresInSeconds:int] members:[classId clientId!] "
+         "members:int lag:int emptySeconds:int expiresInSeconds:int heir] members:[classId clientId!] "
          "subscriptions:[classId topic! expressionType subExpression]",
      .routes =
          API_ROUTES({"GET", "/groups/{group}/classes", "listClasses", API_PARAMS(API_GROUP)})},

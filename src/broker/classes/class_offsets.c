@@ -60,7 +60,7 @@ bool classes_is_later_segment(const struct broker *b, struct slice topic, int32_
 static bool is_owed(const struct subscription_class *other, const struct subscription_class *heir,
                     struct slice topic)
 {
-    if (!other->gone) return true;
+    if (!other->gone || heir_is_enabled(other->group)) return true;
     if (!heir) return !other->successor_count && !other->retired;
     if (!topic_name_is_retry(topic)) return class_inherits_topic(heir, other, topic);
     return class_inherits(heir, other);

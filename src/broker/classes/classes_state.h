@@ -30,6 +30,15 @@ struct class_matcher {
     struct filter *sql;       /* NULL for tags, and for an expression that does not compile */
 };
 
+/* A gone class's queues are handed to its heirs in rounds, one batch of each queue at a time. */
+struct heir_round {
+    size_t next_queue; /* 0: no round is in progress */
+    int64_t due_ms;    /* monotonic; when the next round begins */
+    bool has_more;     /* a queue has another batch ready */
+    bool is_last;      /* the class is retired, and so far nothing is left */
+    bool lacks_heir, lacked_heir; /* for a message of this round; of the previous one */
+};
+
 struct subscription_class {
     struct class_group *group;
     struct subscription_set *set;
@@ -44,6 +53,9 @@ struct subscription_class {
     int64_t created_generation; /* the group's generation when the class was created */
     int64_t generation;         /* the same when it was created or last returned */
     int64_t seen_ms;            /* when it last had a consumer; may be in the future */
+    int64_t needed_ms; /* when it last had a message for an heir; at first, when it was loaded */
+    int64_t retired_ms; /* when it was dropped, or else loaded */
+    struct heir_round round;
     size_t members;
     uint64_t successors[CLASS_SLOTS]; /* tokens of the classes that get its retries; 0: the group */
     size_t successor_count;
@@ -101,7 +113,20 @@ struct class_file {
     int64_t held_until_ms; /* monotonic; the next write waits this long for peer checks */
 };
 
-/* The batch of retries that is being copied to a successor. */
+/* One topic of a gone class, and who gets its messages. */
+struct transfer {
+    const struct subscription_class *from;
+    const struct subscription_class *to; /* NULL: the group, without regard to classes */
+    struct slice cursor;
+    struct slice topic;
+    struct slice origin; /* the subscribed topic; empty for %RETRY%group */
+    bool inherits;       /* the topic is the group's own; `from` and `to` are the same class */
+    /* For heirs: sets the receiver of a message, or NULL. If it returns false, the batch ends. */
+    bool (*choose)(const struct transfer *t, const struct message *m, struct slice origin,
+                   const struct subscription_class **out);
+};
+
+/* The batch that is being copied to a successor or an heir. */
 struct handover {
     struct disk_wait disk;
     struct disk_wait tier; /* Other batches go on meanwhile. */
@@ -109,7 +134,8 @@ struct handover {
     struct buf topic;
     struct buf cursor;
     int32_t queue_id;
-    int64_t next_offset;
+    const struct class_group *heirs_of; /* NULL unless the batch is for heirs; only compared */
+    int64_t first_offset, next_offset;
     size_t storing;
     bool busy;
     bool failed;
@@ -225,6 +251,10 @@ bool class_consumes(const struct subscription_class *class, struct slice topic);
 
 /* Returns whether the class subscribes to a message of the topic with these properties. */
 bool class_matches(const struct subscription_class *class, struct slice topic,
+                   struct slice properties);
+
+/* Returns class_matches(), or true for an inherited message of one of the class's topics. */
+bool class_accepts(const struct subscription_class *class, struct slice topic,
                    struct slice properties);
 
 /* Returns whether `wide` subscribes to every message that `narrow` subscribes to. */
@@ -405,12 +435,36 @@ void class_add_predecessor(struct subscription_class *class, uint64_t token);
 /* Passes that role from a class that is about to be removed to its successors. */
 void class_pass_on_late_retries(const struct subscription_class *class);
 
+/* --- heir.c --- */
+
+/* Returns whether the group's gone classes have heirs. */
+bool heir_is_enabled(const struct class_group *group);
+
+/* Returns the class that gets a gone class's message with these properties now, or NULL. */
+const struct subscription_class *heir_find(const struct class_group *group, struct slice topic,
+                                           struct slice properties);
+
+/* Copies a batch of a gone class's messages to its heirs, if one is due. Its successors have got
+ * theirs. Returns whether the class's record is still needed for that. */
+bool heir_continue(struct subscription_class *class);
+
+/* Returns since when a gone class has had neither a consumer nor a message for an heir. */
+int64_t class_unused_since_ms(const struct subscription_class *class);
+
 /* --- handover.c --- */
+
+enum batch_result { BATCH_AT_END, BATCH_HAS_MORE, BATCH_STOPPED, BATCH_COLD };
+
+/* Begins to copy from this offset. No batch is in progress. */
+enum batch_result handover_begin_batch(const struct transfer *t, int32_t queue_id, int64_t offset);
 
 /* Appends the name under which offsets record how far the retries of `class` have been copied to
  * the successor with this token. With 0 it also records how far the class has inherited. */
 void handover_put_cursor_name(const struct subscription_class *class, uint64_t successor,
                               struct buf *out);
+
+/* Returns whether the topic has messages beyond the offsets of a storage name. */
+bool handover_has_unread(const struct broker *b, struct slice group, struct slice topic);
 
 /* Returns whether a name in the offset table is that of a cursor. */
 bool handover_is_cursor_name(struct slice name);

@@ -1,5 +1,6 @@
 /* Copies the pending retries of a gone class to its successors, one batch at a time. In the same
- * way a new class inherits the pop retries that the group had before it was split.
+ * way a new class inherits the pop retries that the group had before it was split, and an
+ * heir gets the messages that heir.c chooses.
  *
  * The gone class keeps its retries, in case it returns. How far they have been copied is recorded
  * in the offset table under a cursor name, after the copies are stored: a crash can repeat a copy,
@@ -20,16 +21,6 @@
 #include <stdlib.h>
 
 enum { BATCH_MESSAGES = 64, BATCH_BYTES = 1 << 20, CURSOR_SUFFIX_BYTES = SUBSCRIPTION_ID_TEXT };
-
-/* One retry topic of a gone class, and one of its successors. */
-struct transfer {
-    const struct subscription_class *from;
-    const struct subscription_class *to; /* NULL: the group, without regard to classes */
-    struct slice cursor;
-    struct slice topic;
-    struct slice origin; /* the topic of a pop retry topic; empty for %RETRY%group */
-    bool inherits;       /* the topic is the group's own; `from` and `to` are the same class */
-};
 
 struct copy {
     struct classes *table;
@@ -58,6 +49,8 @@ void handover_forget(struct subscription_class *class, uint64_t successor)
     struct handover *batch = &class->group->table->handover;
     struct buf cursor = BUF_EMPTY;
     size_t kept = 0;
+    /* The name that an heir's batch reads or writes may be about to change its owner. */
+    if (batch->heirs_of == class->group) batch->failed = true;
     for (size_t i = 0; i < class->successor_count; i++) {
         if (successor && class->successors[i] != successor) {
             class->successors[kept++] = class->successors[i];
@@ -74,13 +67,23 @@ void handover_forget(struct subscription_class *class, uint64_t successor)
 
 /* --- one batch --- */
 
+/* A batch for heirs moves the gone class's own offset, unless that was changed meanwhile. */
+static bool may_commit(const struct handover *batch, struct offsets *offsets)
+{
+    struct slice topic = buf_slice(&batch->topic), name = buf_slice(&batch->cursor);
+    if (batch->failed || !batch->heirs_of) return !batch->failed;
+    if (offsets_query(offsets, topic, name, batch->queue_id) != batch->first_offset) return false;
+    offsets_take_reset(offsets, topic, name, batch->queue_id);
+    return true;
+}
+
 /* After a failure the next tick repeats the batch. */
 static void finish_step(struct classes *table)
 {
     struct handover *batch = &table->handover;
     if (--batch->storing) return;
     batch->busy = false;
-    if (batch->failed) return;
+    if (!may_commit(batch, table->broker->offsets)) return;
     offsets_commit(table->broker->offsets, SLICE("classes"), buf_slice(&batch->topic),
                    buf_slice(&batch->cursor), batch->queue_id, batch->next_offset);
     classes_schedule(table, 0);
@@ -121,6 +124,10 @@ static void put_properties(const struct transfer *t, const struct message *m, st
 {
     char digits[SUBSCRIPTION_ID_TEXT];
     properties_put_without(out, m->properties, CLASS_PROPERTY);
+    if (t->choose && !properties_get(m->properties, SLICE(INHERITED_PROPERTY)).n)
+        properties_put(out, SLICE(INHERITED_PROPERTY), subscription_id_format(t->from->set->id, digits));
+    if (t->choose && t->to->pops && !slice_eq(properties_get(m->properties, SLICE("ORIGIN_GROUP")), slice_text(t->to->group->name)))
+        properties_put(out, SLICE("ORIGIN_GROUP"), slice_text(t->to->group->name));
     if (!t->to || t->to->pops) return;
     if (t->origin.n) properties_put(out, SLICE("RETRY_TOPIC"), origin);
     properties_put(out, CLASS_PROPERTY, subscription_id_format(t->to->token, digits));
@@ -136,7 +143,7 @@ static err_t store_copy(const struct transfer *t, const struct message *m, struc
     struct message again = {
         .topic = topic->config.name,
         .flag = m->flag,
-        .sys_flag = m->sys_flag,
+        .sys_flag = m->sys_flag & ~(SYS_FLAG_TRANSACTION_MASK | SYS_FLAG_INNER_BATCH | SYS_FLAG_NEED_UNWRAP),
         .born_ms = m->born_ms,
         .born_host = m->born_host,
         .reconsume_times = m->reconsume_times,
@@ -183,12 +190,9 @@ static bool is_passed_on(const struct transfer *t, const struct message *m, stru
 }
 
 /* Returns whether a copy is being stored. */
-static bool copy_message(const struct transfer *t, const struct message *m)
+static bool copy_message(const struct transfer *t, const struct message *m, struct slice origin)
 {
     struct handover *batch = &t->from->group->table->handover;
-    struct slice origin =
-        t->origin.n ? t->origin : properties_get(m->properties, SLICE("RETRY_TOPIC"));
-    if (!is_passed_on(t, m, origin)) return false;
     const struct topic *topic = find_destination(t, origin);
     err_t e = topic ? store_copy(t, m, origin, topic) : NULL;
     if (topic && !e) return true;
@@ -203,24 +207,56 @@ static bool copy_message(const struct transfer *t, const struct message *m)
     return false;
 }
 
-static void copy_records(const struct transfer *t, const struct read_result *result)
+/* A retry topic cannot hold a whole batch in one record. Returns the number of copies. */
+static size_t copy_record(const struct transfer *t, const struct message *record, struct slice origin)
 {
+    if (!(record->sys_flag & SYS_FLAG_INNER_BATCH)) return copy_message(t, record, origin);
     const struct handover *batch = &t->from->group->table->handover;
-    char from[SUBSCRIPTION_ID_TEXT], to[SUBSCRIPTION_ID_TEXT];
+    struct message m = *record;
+    size_t copies = 0;
+    bool is_broken;
+    for (struct slice rest = record->body; !batch->failed && batch_next(&rest, &m, &is_broken);) {
+        m.body_crc = record_crc(m.body);
+        if (m.queue_offset >= batch->first_offset) copies += copy_message(t, &m, origin);
+        m.queue_offset++;
+    }
+    return copies;
+}
+
+/* Returns the number of copies. A message that must wait becomes the batch's next offset. */
+static size_t copy_records(const struct transfer *t, const struct read_result *result)
+{
+    struct handover *batch = &t->from->group->table->handover;
+    struct transfer one = *t;
     size_t copies = 0;
     struct message m;
     for (size_t i = 0; i < result->slices; i++) {
         struct slice rest = result->slice[i].bytes;
         while (!batch->failed && rest.n && record_read(rest, &m) == RECORD_WHOLE) {
-            copies += copy_message(t, &m);
+            struct slice origin = t->origin.n ? t->origin : properties_get(m.properties, SLICE("RETRY_TOPIC"));
+            if (t->choose && !t->choose(t, &m, origin, &one.to)) {
+                batch->next_offset = m.queue_offset;
+                batch->failed = m.queue_offset <= batch->first_offset;
+                return copies;
+            }
+            if (t->choose ? one.to != NULL : is_passed_on(t, &m, origin)) copies += copy_record(&one, &m, origin);
             rest = slice_skip(rest, record_read_size(&m));
         }
     }
-    if (!copies || !t->to || t->inherits) return;
+    return copies;
+}
+
+static void log_copies(const struct transfer *t, size_t copies)
+{
+    char from[SUBSCRIPTION_ID_TEXT], to[SUBSCRIPTION_ID_TEXT];
     subscription_id_format(t->from->set->id, from);
-    subscription_id_format(t->to->set->id, to);
-    log_often("class.retries_passed group=\"%s\" class=%s successor=%s messages=%zu",
-              t->from->group->name, from, to, copies);
+    if (t->choose) {
+        log_often("class.inherited group=\"%s\" class=%s messages=%zu", t->from->group->name, from, copies);
+    } else if (t->to && !t->inherits) {
+        subscription_id_format(t->to->set->id, to);
+        log_often("class.retries_passed group=\"%s\" class=%s successor=%s messages=%zu",
+                  t->from->group->name, from, to, copies);
+    }
 }
 
 static void on_fetched(struct disk_wait *wait, bool stopping)
@@ -253,7 +289,7 @@ static void wait_for_records(struct classes *table)
     }
 }
 
-static void begin_batch(const struct transfer *t, int32_t queue_id, int64_t offset)
+enum batch_result handover_begin_batch(const struct transfer *t, int32_t queue_id, int64_t offset)
 {
     struct classes *table = t->from->group->table;
     struct handover *batch = &table->handover;
@@ -271,19 +307,25 @@ static void begin_batch(const struct transfer *t, int32_t queue_id, int64_t offs
     if (store_is_cold(table->broker->store)) {
         read_result_release(&result);
         wait_for_records(table);
-        return;
+        return batch->busy ? BATCH_COLD : BATCH_STOPPED;
     }
     buf_clear(&batch->topic);
     buf_put_slice(&batch->topic, t->topic);
     buf_clear(&batch->cursor);
     buf_put_slice(&batch->cursor, t->cursor);
     batch->queue_id = queue_id;
+    batch->heirs_of = t->choose ? t->from->group : NULL;
+    batch->first_offset = offset;
     batch->next_offset = result.next_offset;
     batch->failed = result.next_offset <= offset;
     batch->storing = 1;
-    copy_records(t, &result);
+    size_t copies = copy_records(t, &result);
+    if (copies) log_copies(t, copies);
+    bool has_stopped = batch->failed || batch->next_offset < result.next_offset;
     read_result_release(&result);
     finish_step(table);
+    if (has_stopped) return BATCH_STOPPED;
+    return batch->next_offset < store_max_offset(table->broker->store, t->topic, queue_id) ? BATCH_HAS_MORE : BATCH_AT_END;
 }
 
 /* --- finding work --- */
@@ -301,7 +343,7 @@ static bool continue_topic(const struct transfer *t)
         if (offset < 0 && t->from->pops && !t->origin.n) continue;
         if (offset < 0) offset = 0;
         if (offset >= store_max_offset(b->store, t->topic, id)) continue;
-        if (!t->from->group->table->handover.busy) begin_batch(t, id, offset);
+        if (!t->from->group->table->handover.busy) handover_begin_batch(t, id, offset);
         return true;
     }
     return false;
@@ -353,7 +395,7 @@ bool handover_continue(const struct subscription_class *class)
 
 /* --- the retries of the group's own name --- */
 
-static bool has_unread_retries(const struct broker *b, struct slice group, struct slice topic)
+bool handover_has_unread(const struct broker *b, struct slice group, struct slice topic)
 {
     int32_t queues = class_queue_count(b, topic);
     for (int32_t id = 0; id < queues; id++) {
@@ -388,7 +430,7 @@ void handover_begin_inheritance(const struct subscription_class *class)
         for (enum pop_kind kind = POP_RETRY_V1; kind < POP_KINDS; kind++) {
             buf_clear(&topic);
             pop_topic_name(kind, group, origin, &topic);
-            if (!in_flight && !has_unread_retries(b, group, buf_slice(&topic))) continue;
+            if (!in_flight && !handover_has_unread(b, group, buf_slice(&topic))) continue;
             start_cursor(b, group, buf_slice(&topic), buf_slice(&cursor));
         }
     }

@@ -68,6 +68,11 @@ static void mark_if_gone(struct subscription_class *class)
     class->gone = true;
     class_file_mark(class->group);
     subscription_id_format(class->set->id, id);
+    if (heir_is_enabled(class->group)) {
+        log_info("class.gone group=\"%s\" class=%s text=\"the subscription class has no consumer; "
+                 "its messages go to its heir\"", group, id);
+        return;
+    }
     log_warn("class.gone group=\"%s\" class=%s text=\"the subscription class has no consumer; its "
              "messages count as lag until one returns or subscriptionClassReservedMillis has "
              "passed. To drop it now: skylark admin group drop-class %s %s\"",
@@ -91,6 +96,7 @@ void class_note_consumer(struct subscription_class *class, int64_t until_ms)
     if (until_ms > class->seen_ms) class->seen_ms = until_ms;
     if (!class->gone) return;
     class->gone = false;
+    class->round = (struct heir_round){0};
     class->generation = ++class->group->generation;
     class_file_mark(class->group);
     handover_forget(class, 0);
@@ -238,6 +244,7 @@ void class_retire(struct subscription_class *class, const char *reason)
     char id[SUBSCRIPTION_ID_TEXT];
     class->gone = true;
     class->retired = true;
+    class->retired_ms = now_ms(class->group);
     class_listing_publish(class->group);
     class_file_mark(class->group);
     classes_schedule(class->group->table, 0);
@@ -340,7 +347,7 @@ static void expire(struct class_group *group)
     int64_t reserved_ms = group->table->broker->cfg->broker.class_reserved_ms;
     for (size_t i = 0; i < group->count && class_group_size(group) > 1; i++) {
         struct subscription_class *class = group->classes[i];
-        if (class->gone && !class->retired && now_ms(group) - class->seen_ms >= reserved_ms) {
+        if (class->gone && !class->retired && now_ms(group) - class_unused_since_ms(class) >= reserved_ms) {
             class_retire(class, "it had no consumer for subscriptionClassReservedMillis");
         }
     }
@@ -361,7 +368,8 @@ static void hand_over_and_remove(struct class_group *group, bool inheriting)
     bool saved = group->version <= group->table->file.saved_version;
     for (size_t i = group->count; i-- > 0;) {
         struct subscription_class *class = group->classes[i];
-        if (!class->gone || handover_continue(class) || !class->retired || !saved) continue;
+        if (!class->gone || handover_continue(class) || heir_continue(class)) continue;
+        if (!class->retired || !saved) continue;
         if (class->successor_count && class_in_flight(class, false)) continue;
         if (inheriting && class_has_group_name(class)) continue;
         class_pass_on_late_retries(class);

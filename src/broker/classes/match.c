@@ -67,6 +67,13 @@ bool class_matches(const struct subscription_class *class, struct slice topic,
            names_tag(&matcher->tags, properties_get(properties, SLICE("TAGS")));
 }
 
+bool class_accepts(const struct subscription_class *class, struct slice topic,
+                   struct slice properties)
+{
+    if (class_matches(class, topic, properties)) return true;
+    return find_matcher(class, topic) && properties_get(properties, SLICE(INHERITED_PROPERTY)).n;
+}
+
 /* --- other subscriptions --- */
 
 static bool covers_filter(const struct class_filter *wide, const struct subscription *narrow)

@@ -34,11 +34,21 @@ static struct slice edited_attribute(const struct group *now, const struct group
     return now ? group_config_attribute(&now->config, key) : SLICE("");
 }
 
+static err_t check_heir(const struct group *now, const struct group_config *wanted)
+{
+    struct slice heir = edited_attribute(now, wanted, SLICE(HEIR_ATTRIBUTE));
+    if (!wanted->consume_orderly || !slice_eq(heir, SLICE("oldest"))) return NULL;
+    return err_new(ERR_INVALID,
+                   "group \"%.*s\" cannot both consume in order and have " HEIR_ATTRIBUTE
+                   "=oldest: an heir gets its messages out of order", SLICE_ARG(wanted->name));
+}
+
 err_t classes_check_group(const struct broker *b, const struct group_config *wanted)
 {
-    err_t e = classes_check_name(b, wanted->name);
-    if (e) return e;
     const struct group *now = groups_find(b->groups, wanted->name);
+    err_t e = classes_check_name(b, wanted->name);
+    if (!e) e = check_heir(now, wanted);
+    if (e) return e;
     struct slice mode = edited_attribute(now, wanted, SLICE(CONSISTENCY_ATTRIBUTE));
     bool is_special = (now && now->system) || group_name_is_system(wanted->name) ||
                       name_is_lmq(wanted->name) ||

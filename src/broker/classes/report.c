@@ -246,13 +246,27 @@ static void report_clients(const struct subscription_class *class, struct arena 
     }
 }
 
+static void report_heirs(const struct subscription_class *class, struct arena *arena,
+                         struct class_report *out)
+{
+    bool is_listed[CLASS_SLOTS] = {false};
+    char id[SUBSCRIPTION_ID_TEXT];
+    out->lacks_heir = class->round.lacks_heir || class->round.lacked_heir;
+    for (size_t i = 0; i < class->set->count; i++) {
+        const struct subscription_class *heir = heir_find(class->group, class->set->filters[i].topic, SLICE(""));
+        if (!heir || is_listed[heir->slot]) continue;
+        is_listed[heir->slot] = true;
+        add_text(arena, (void **)&out->heirs.items, &out->heirs.count, subscription_id_format(heir->set->id, id));
+    }
+}
+
 static void report_life(const struct subscription_class *class, struct arena *arena,
                         struct class_report *out)
 {
     const struct broker *b = class_broker(class);
     char id[SUBSCRIPTION_ID_TEXT];
     int64_t empty_ms = tasks_wall_ms(b->tasks) - class->seen_ms;
-    int64_t left_ms = b->cfg->broker.class_reserved_ms - empty_ms;
+    int64_t left_ms = b->cfg->broker.class_reserved_ms - (tasks_wall_ms(b->tasks) - class_unused_since_ms(class));
     out->expires_in_ms = -1;
     out->age_ms = tasks_wall_ms(b->tasks) - class->created_ms;
     if (class->members || empty_ms <= 0) return;
@@ -282,6 +296,7 @@ static void report_class(const struct subscription_class *class, struct arena *a
     }
     report_clients(class, arena, out);
     report_life(class, arena, out);
+    if (class->gone && heir_is_enabled(class->group)) report_heirs(class, arena, out);
     report_queues(class, arena, out);
 }
 

@@ -11,7 +11,7 @@
 
 static bool matches_retry(const struct subscription_class *class, struct slice properties)
 {
-    return class_matches(class, properties_get(properties, SLICE("RETRY_TOPIC")), properties);
+    return class_accepts(class, properties_get(properties, SLICE("RETRY_TOPIC")), properties);
 }
 
 static bool any_class_matches(const struct class_group *group, struct slice properties)
@@ -55,7 +55,7 @@ void class_pass_on_late_retries(const struct subscription_class *class)
 
 /* Returns whether a successor of the removed class with this token will read the retry. One that
  * pops may never read %RETRY%group. */
-static bool has_heir(const struct class_group *group, uint64_t token, struct slice properties)
+static bool has_late_reader(const struct class_group *group, uint64_t token, struct slice properties)
 {
     for (size_t i = 0; i < group->count; i++) {
         const struct subscription_class *class = group->classes[i];
@@ -133,7 +133,8 @@ bool classes_find_receivers(const struct broker *b, struct slice name, struct sl
     for (size_t i = 0; i < group->count; i++) {
         const struct subscription_class *class = group->classes[i];
         enum claim claim = claim_on_letter(class, properties);
-        if (class->retired || claim < best || !class_matches(class, topic, properties)) continue;
+        if (class->retired || claim < best) continue;
+        if (!class_accepts(class, topic, properties)) continue;
         if (claim > best) count = 0;
         best = claim;
         out[count++] = (struct retry_receiver){class_stored_as(class), class->token, class->pops};
@@ -158,11 +159,14 @@ bool classes_gets_retry(const struct subscription_class *class, struct slice pro
     uint64_t token = subscription_id_parse(mark);
     const struct subscription_class *owner = class_by_token(group, token);
     if (owner && !owner->merged) return owner == class;
-    if (!has_predecessor(class, token) && has_heir(group, token, properties)) return false;
+    if (!has_predecessor(class, token) && has_late_reader(group, token, properties)) return false;
     /* A retry without mark was stored while the group had one class, or none. */
     const struct subscription_class *named = class_by_slot(group, 0);
     if (!mark.n && named && matches_retry(named, properties)) return named == class;
     /* A message that was sent straight to the retry topic has no topic to match. */
     if (!properties_get(properties, SLICE("RETRY_TOPIC")).n) return named == class;
-    return matches_retry(class, properties);
+    if (matches_retry(class, properties)) return true;
+    /* It has become due after its class was dropped. */
+    return mark.n && heir_is_enabled(group) && !any_class_matches(group, properties) &&
+           subscription_set_find(class->set, properties_get(properties, SLICE("RETRY_TOPIC")));
 }

@@ -119,6 +119,7 @@ struct subscription_class *class_add(struct class_group *group, const struct sub
     class->group = group;
     class->stored_as = must_dup(stored_as);
     class->slot = slot;
+    class->needed_ms = class->retired_ms = tasks_wall_ms(group->table->broker->tasks);
     class_set_subscription(class, set);
     group->classes[group->count++] = class;
     if (slot) map_put(&group->table->stored, stored_as, class);

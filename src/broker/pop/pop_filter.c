@@ -3,6 +3,7 @@
 #include "base/keyed_hash.h"
 #include "broker/filters/filters.h"
 #include "broker/state.h"
+#include "codec/body/body_classes.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
 
@@ -53,11 +54,13 @@ static bool matches_sql(void *ctx, struct slice record)
     struct slice properties = record_properties(record);
     f->work += (int64_t)(properties.n + WORK_MESSAGE_BYTES) * (int64_t)filter_parts(f->sql);
     f->enough = f->work > WORK_MAX;
-    return filter_evaluate(f->sql, properties) == FILTER_TRUE;
+    if (filter_evaluate(f->sql, properties) == FILTER_TRUE) return true;
+    return f->reads_retries && properties_get(properties, SLICE(INHERITED_PROPERTY)).n;
 }
 
-const struct read_filter *pop_filter_begin(struct pop_filter *f)
+const struct read_filter *pop_filter_begin(struct pop_filter *f, bool reads_retries)
 {
+    f->reads_retries = reads_retries;
     f->work = 0;
     f->enough = false;
     if (!f->sql && f->all) return NULL;

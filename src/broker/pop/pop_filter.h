@@ -19,6 +19,7 @@ struct pop_filter {
     struct read_filter read;
     int64_t work;
     bool enough;
+    bool reads_retries;              /* An inherited message there passes any SQL92 expression. */
 };
 
 #define POP_FILTER_EMPTY ((struct pop_filter){.all = true, .arena = ARENA_EMPTY})
@@ -27,6 +28,6 @@ struct pop_filter {
 err_t pop_filter_open(struct slice topic, struct slice type, struct slice expression, bool by_properties, struct pop_filter *out) MUST_CHECK;
 void pop_filter_done(struct pop_filter *f);
 /* For one read of the store; NULL: everything matches. */
-const struct read_filter *pop_filter_begin(struct pop_filter *f);
+const struct read_filter *pop_filter_begin(struct pop_filter *f, bool reads_retries);
 
 #endif

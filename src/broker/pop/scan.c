@@ -276,7 +276,7 @@ static void read_some(struct poll *poll, const struct scanned *t, int32_t queue_
     struct broker *b = poll->pop->broker;
     struct read_request r = {
         .topic = t->topic->config.name, .queue_id = queue_id, .offset = offset, .max_messages = (int32_t)messages,
-        .max_bytes = poll_memory_read_bytes(poll), .max_scan = SCAN_ENTRIES, .filter = pop_filter_begin(&poll->filter),
+        .max_bytes = poll_memory_read_bytes(poll), .max_scan = SCAN_ENTRIES, .filter = pop_filter_begin(&poll->filter, t->kind != POP_NORMAL),
     };
     if (r.max_bytes > poll->quota.max_bytes) r.max_bytes = poll->quota.max_bytes;
     if (poll->header->order) barrier_read(b, poll->header->consumer_group, &r, out);

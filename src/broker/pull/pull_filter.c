@@ -159,7 +159,7 @@ static bool matches_retry(void *ctx, struct slice record)
 {
     const struct pull_filter *f = ctx;
     if (!classes_gets_retry(f->retries_of, record_properties(record))) return false;
-    return !f->sql || matches_sql(ctx, record);
+    return !f->sql || matches_sql(ctx, record) || properties_get(record_properties(record), SLICE(INHERITED_PROPERTY)).n;
 }
 
 const struct read_filter *pull_filter_begin(struct pull_filter *f)

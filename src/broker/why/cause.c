@@ -66,8 +66,14 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
     [CAUSE_CLASS_WITHOUT_MEMBERS] =
         {.name = "class_without_members",
          .remedy_name = "start_consumer_or_drop_class",
-         .remedy = "Start a consumer with that subscription, or give up its messages with "
+         .remedy = "Start a consumer with that subscription, pass its messages to another class "
+                   "with 'skylark admin group update {group} --heir oldest', or give them up with "
                    "'skylark admin group drop-class {group} {class}'"},
+    [CAUSE_CLASS_HAS_HEIR] = {.name = "class_has_heir",
+                              .remedy_name = "none",
+                              .remedy = "Nothing needs to be done: the class is dropped once it "
+                                        "has had no message for subscriptionClassReservedMillis",
+                              .notice = true},
     [CAUSE_TIER_UNREADABLE] = {.name = "tier_unreadable",
                                .remedy_name = "check_object_store",
                                .remedy = "Nothing is skipped, and the group goes on when the "

@@ -158,13 +158,30 @@ static uint64_t parse_class_id(struct slice id)
     return strtoull(digits, NULL, 16);
 }
 
+static void describe_heir(struct diagnosis *diagnosis, const struct class_report *class)
+{
+    if (!findings_add(diagnosis, CAUSE_CLASS_HAS_HEIR, 1)) return;
+    findings_describe(diagnosis,
+                      "no consumer has been connected for %lld s, so the messages and retries of "
+                      "the class go to its heir, class %.*s; its lag is %lld",
+                      (long long)(class->empty_ms / 1000), SLICE_ARG(class->heirs.items[0]),
+                      (long long)class->lag);
+}
+
 static void check_class_members(struct diagnosis *diagnosis, const struct class_report *class)
 {
     if (diagnosis->scope.online || diagnosis->class_count == 1 || !class->filters.count) return;
+    if (class->heirs.count && !class->lacks_heir) {
+        describe_heir(diagnosis, class);
+        return;
+    }
     if (!findings_add(diagnosis, CAUSE_CLASS_WITHOUT_MEMBERS, 1)) return;
     const struct class_filter *first = &class->filters.items[0];
     const char *expiry = "";
-    if (class->expires_in_ms >= 0) {
+    if (class->lacks_heir) {
+        expiry = "; no class can be its heir, which needs a concurrent push consumer of the "
+                 "topic, or one that pops with SQL92";
+    } else if (class->expires_in_ms >= 0) {
         expiry = answer_format(diagnosis->answer, "; it is dropped in %lld min",
                                (long long)(class->expires_in_ms / 60000));
     }

@@ -10,6 +10,10 @@
 
 /* The group attribute that overrides the broker's subscriptionConsistency. */
 #define CONSISTENCY_ATTRIBUTE "subscription.consistency"
+/* The group attribute that gives a gone class an heir: "oldest" or "none". */
+#define HEIR_ATTRIBUTE "subscription.heir"
+/* The message property with the id of the gone class from which an heir has got a message. */
+#define INHERITED_PROPERTY "SKYLARK_INHERITED_FROM"
 
 struct class_filter {
     struct slice topic;
@@ -31,6 +35,8 @@ struct class_report {
     BEAN_LIST(struct class_filter) filters;
     BEAN_LIST(struct slice) clients;    /* ids of its members, including those of proxies */
     BEAN_LIST(struct slice) successors; /* ids of the classes that get its pending retries */
+    BEAN_LIST(struct slice) heirs;      /* ids of the classes that get its backlog now */
+    bool lacks_heir;                    /* a message waits because no class can be its heir */
     BEAN_LIST(struct class_queue) queues;
     int64_t lag;
     int64_t age_ms;        /* since its creation on this broker; 0 from version 0.2.0 */

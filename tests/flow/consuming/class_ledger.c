@@ -38,7 +38,8 @@ void ledger_add_message(struct ledger *l, int topic, int queue, int tag, int64_t
     *m = (struct ledger_message){
         .topic = topic, .queue = queue, .tag = tag, .queue_offset = queue_offset};
     for (int c = 0; c < CLASSES; c++) {
-        m->owed_to |= l->members[c] && matches(c, m) ? bit(c) : 0;
+        bool is_served = l->members[c] || (l->has_heirs && (l->known & bit(c)));
+        m->owed_to |= is_served && matches(c, m) ? bit(c) : 0;
     }
 }
 
@@ -91,6 +92,7 @@ void ledger_leave(struct ledger *l, int class_id)
         return;
     }
     l->last_to_leave = bit(class_id);
+    l->has_left |= bit(class_id);
     for (int i = 0; i < l->attempt_count; i++) {
         l->attempts[i].orphaned |= l->attempts[i].class_id == class_id;
     }
@@ -146,12 +148,12 @@ static void deliver_original(struct ledger *l, int class_id, int message)
     if (l->forbids_duplicates && (m->delivered_to & bit(class_id))) {
         fail_msg("class %d received message %d twice", class_id, message);
     }
-    if (l->forbids_duplicates && m->queue_offset < l->lowest_start[class_id][m->topic][m->queue]) {
+    if (l->forbids_duplicates && matches(class_id, m) && m->queue_offset < l->lowest_start[class_id][m->topic][m->queue]) {
         fail_msg("class %d received message %d, which the group had passed", class_id, message);
     }
     m->delivered_to |= bit(class_id);
     int64_t *position = &l->position[class_id][m->topic][m->queue];
-    if (*position <= m->queue_offset) {
+    if (matches(class_id, m) && *position <= m->queue_offset) {
         *position = m->queue_offset + 1;
     }
 }
@@ -206,10 +208,21 @@ static void deliver_retry(struct ledger *l, int class_id, int message, int32_t r
     best->has_returned = true;
 }
 
+static bool may_inherit(const struct ledger *l, int class_id, const struct ledger_message *m)
+{
+    if (!l->has_heirs || !class_subscriptions[class_id].expression[m->topic]) return false;
+    for (int c = 0; c < CLASSES; c++) {
+        if ((l->has_left & bit(c)) && matches(c, m)) return true;
+    }
+    return false;
+}
+
 void ledger_deliver(struct ledger *l, int class_id, int message, int32_t reconsume_times)
 {
     EXPECT(message >= 0 && message < l->message_count);
-    if (!matches(class_id, &l->messages[message])) {
+    bool is_asked_for = matches(class_id, &l->messages[message]);
+    l->inherited_messages += !is_asked_for;
+    if (!is_asked_for && !may_inherit(l, class_id, &l->messages[message])) {
         fail_msg("class %d did not ask for message %d (reconsume times %d)", class_id, message,
                  reconsume_times);
     }
@@ -240,6 +253,7 @@ int ledger_count_owed(const struct ledger *l, bool print)
     for (int i = 0; i < l->message_count; i++) {
         const struct ledger_message *m = &l->messages[i];
         unsigned missing = m->owed_to & ~m->reached;
+        if (l->has_heirs && m->reached) missing &= ~l->has_left;
         count += missing != 0;
         if (missing && print) {
             print_message(

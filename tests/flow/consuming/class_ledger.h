@@ -21,6 +21,8 @@ struct class_subscription {
     const char *respelled; /* another text for expression[0] with the same meaning, or NULL */
 };
 
+enum { SQL_CLASS = CLASSES - 1 };
+
 /* The first DEPLOYABLE classes all match tag x of the first topic. */
 enum { DEPLOYABLE = 4 };
 extern const struct class_subscription class_subscriptions[CLASSES];
@@ -46,6 +48,9 @@ struct ledger_attempt {
 /* Zeroes are an empty ledger. */
 struct ledger {
     bool forbids_duplicates;
+    bool has_heirs; /* any class may, and one must, get what a class that has left is owed */
+    unsigned has_left;
+    int inherited_messages;
     unsigned bystanders; /* classes that replace no other class */
     int members[CLASSES];
     int starts, first_start[CLASSES], last_start[CLASSES]; /* the order in which classes began */

@@ -191,7 +191,7 @@ static void consume_all(struct class_member *m)
 }
 
 /* The running members consume without failures until nothing is owed, or for 15 minutes. Returns
- * the number of retries that passed from one class to another. */
+ * the number of messages and retries that passed from one class to another. */
 static int finish_run(struct run *r)
 {
     const struct ledger *ledger = &r->world.ledger;
@@ -210,7 +210,7 @@ static int finish_run(struct run *r)
             class_member_stop(&r->members[i], true);
         }
     }
-    int inherited = ledger->inherited_retries;
+    int inherited = ledger->inherited_retries + ledger->inherited_messages;
     flow_stop(r->world.flow);
     free(r);
     return inherited;
@@ -347,4 +347,46 @@ TEST(class_model, a_deployment_passes_backlog_and_retries_to_the_new_class)
     }
     print_message("%d retries passed to a successor\n", inherited_retries);
     EXPECT(inherited_retries > 0 || seeds.end - seeds.first < DEFAULT_SEEDS);
+}
+
+/* --- canaries: classes come and go, and one is left to inherit everything --- */
+
+static int run_canaries(uint64_t seed)
+{
+    static const int classes[] = {SQL_CLASS, 0, 1, 4}; /* They read only the first topic. */
+    struct run *r = start_run(seed);
+    r->world.ledger.has_heirs = true;
+    EXPECT_EQ(flow_code(r->world.flow, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL,
+                        "{'groupName':'G','attributes':{'+subscription.heir':'oldest'}}", NULL), 0);
+    start_member(r, &r->members[0], SQL_CLASS);
+    for (int step = 0; step < 10; step++) {
+        /* Where duplicates are forbidden, there is one canary and the stable class stays. */
+        uint32_t i = r->world.prompt ? 1 : draw(r, 4);
+        if (r->members[i].caller) {
+            stop_member(r, &r->members[i]);
+        } else {
+            start_member(r, &r->members[i], classes[i]);
+        }
+        run_traffic(r, 20);
+        send_message(r);
+        pass_time(r, draw(r, 30000));
+        send_message(r);
+    }
+    for (int i = 1; i < MEMBERS; i++) {
+        if (r->members[i].caller) stop_member(r, &r->members[i]);
+    }
+    if (!r->members[0].caller) start_member(r, &r->members[0], SQL_CLASS);
+    run_traffic(r, 30);
+    return finish_run(r);
+}
+
+TEST(class_model, an_heir_receives_what_the_classes_that_have_left_are_owed)
+{
+    struct seeds seeds = flow_seeds(DEFAULT_SEEDS);
+    int inherited = 0;
+    for (uint64_t seed = seeds.first; seed < seeds.end; seed++) {
+        inherited += run_canaries(seed);
+    }
+    print_message("%d messages and retries passed to an heir\n", inherited);
+    EXPECT(inherited > 0 || seeds.end - seeds.first < DEFAULT_SEEDS);
 }

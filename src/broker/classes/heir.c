@@ -1,0 +1,201 @@
+/* In a group with subscription.heir, the broker consumes in place of a gone class: it reads at the
+ * class's own offsets, and has handover.c copy the messages to a living class (invariant SC11). */
+#include "broker/classes/classes_state.h"
+
+#include "codec/handle/pop_info.h"
+#include "meta/names.h"
+
+enum { ROUND_PAUSE_MS = 500 };
+
+bool heir_is_enabled(const struct class_group *group)
+{
+    const struct group *known = groups_find(group->table->broker->groups, slice_text(group->name));
+    return known && !known->config.consume_orderly &&
+           slice_eq(group_config_attribute(&known->config, SLICE(HEIR_ATTRIBUTE)), SLICE("oldest"));
+}
+
+int64_t class_unused_since_ms(const struct subscription_class *class)
+{
+    bool is_later = class->needed_ms > class->seen_ms && heir_is_enabled(class->group);
+    return is_later ? class->needed_ms : class->seen_ms;
+}
+
+/* --- who is the heir --- */
+
+/* Pull consumers never ask for %RETRY%group, and orderly ones must not get messages out of order. */
+static bool reads_retry_topic(const struct subscription_class *class)
+{
+    struct broker *b = class_broker(class);
+    struct member_group *members = members_consumers(&b->members, slice_text(class->group->name));
+    if (!members || locks_any(&b->locks, class_stored_as(class))) return false;
+    LIST_EACH(&members->members, node) {
+        const struct member *member = MEMBER_OF(node);
+        if (member->class_id == class->set->id && member->type != CONSUME_ACTIVELY) return true;
+    }
+    return false;
+}
+
+static bool can_inherit(const struct subscription_class *class, struct slice topic,
+                        struct slice properties)
+{
+    const struct class_filter *filter = subscription_set_find(class->set, topic);
+    if (class->gone) return false;
+    /* A message that was sent straight to the retry topic has no topic. */
+    if (!class->pops) return (filter || !topic.n) && reads_retry_topic(class);
+    /* Clients and proxies check the tags of popped messages again, and discard the others. */
+    return filter && (!subscription_is_tag(filter->type) || class_matches(class, topic, properties));
+}
+
+const struct subscription_class *heir_find(const struct class_group *group, struct slice topic,
+                                           struct slice properties)
+{
+    for (size_t i = 0; i < group->count; i++) {
+        if (can_inherit(group->classes[i], topic, properties)) return group->classes[i];
+    }
+    return NULL;
+}
+
+static bool may_return_as_heir(const struct class_group *group, struct slice topic)
+{
+    for (size_t i = 0; i < group->count; i++) {
+        const struct subscription_class *class = group->classes[i];
+        bool is_away = class->gone || (!class->pops && !class->members);
+        if (is_away && !class->retired && subscription_set_find(class->set, topic)) return true;
+    }
+    return false;
+}
+
+/* --- which messages it gets --- */
+
+enum need { NEEDS_NOTHING, NEEDS_TIME, NEEDS_HEIR };
+
+/* A living class that subscribes to the message too gets it without a copy. Until it has, the gone
+ * class stays before the message, because the two may yet change places. */
+static enum need need_of_backlog(const struct transfer *t, const struct message *m)
+{
+    const struct class_group *group = t->from->group;
+    const struct offsets *offsets = group->table->broker->offsets;
+    enum need need = NEEDS_HEIR;
+    if (t->from->retired && m->store_ms > t->from->retired_ms) return NEEDS_NOTHING;
+    if (!class_matches(t->from, t->topic, m->properties)) return NEEDS_NOTHING;
+    for (size_t i = 0; i < group->count; i++) {
+        const struct subscription_class *other = group->classes[i];
+        if (other == t->from || other->retired || !class_matches(other, t->topic, m->properties)) continue;
+        int64_t offset = offsets_query(offsets, t->topic, class_stored_as(other), m->queue_id);
+        if (offset > m->queue_offset || (offset >= 0 && t->from->retired)) return NEEDS_NOTHING;
+        if (offset >= 0 && !other->gone) need = NEEDS_TIME;
+    }
+    return need;
+}
+
+static enum need need_of_retry(const struct transfer *t, const struct message *m, struct slice origin)
+{
+    const struct subscription_class *from = t->from;
+    for (size_t i = 0; i < from->successor_count; i++) {
+        if (class_matches(class_by_token(from->group, from->successors[i]), origin, m->properties))
+            return NEEDS_NOTHING;
+    }
+    bool is_own = t->origin.n ? class_accepts(from, origin, m->properties) : classes_gets_retry(from, m->properties);
+    return is_own ? NEEDS_HEIR : NEEDS_NOTHING;
+}
+
+static bool choose_receiver(const struct transfer *t, const struct message *m, struct slice origin,
+                            const struct subscription_class **out)
+{
+    struct subscription_class *from = class_by_slot(t->from->group, t->from->slot);
+    enum need need = slice_eq(t->topic, t->origin) ? need_of_backlog(t, m) : need_of_retry(t, m, origin);
+    *out = need == NEEDS_HEIR ? heir_find(from->group, origin, m->properties) : NULL;
+    if (need != NEEDS_HEIR) return need == NEEDS_NOTHING;
+    from->needed_ms = tasks_wall_ms(class_broker(from)->tasks);
+    if (*out) return true;
+    from->round.lacks_heir = true;
+    /* Dropping a class gives up the messages that no class can inherit. */
+    return from->retired && !may_return_as_heir(from->group, origin);
+}
+
+/* --- rounds --- */
+
+/* Returns false if the queue has nothing to read. */
+static bool continue_queue(struct subscription_class *class, const struct transfer *t, int32_t id)
+{
+    struct broker *b = class_broker(class);
+    struct heir_round *round = &class->round;
+    int64_t offset = offsets_query(b->offsets, t->topic, t->cursor, id);
+    int64_t end = store_max_offset(b->store, t->topic, id);
+    if (offset < 0 && end > 0 && !slice_eq(t->topic, t->origin)) {
+        offset = 0;
+        offsets_commit(b->offsets, SLICE("classes"), t->topic, t->cursor, id, offset);
+    }
+    if (offset < 0 || offset >= end) return false;
+    enum batch_result result = handover_begin_batch(t, id, offset);
+    if (result == BATCH_COLD) {
+        round->next_queue--;
+        return true;
+    }
+    round->has_more |= result == BATCH_HAS_MORE;
+    round->is_last &= result == BATCH_AT_END && !class->group->table->handover.busy;
+    return true;
+}
+
+/* `*passed` counts the queues of the round. Returns whether a batch has begun. */
+static bool continue_topic(struct subscription_class *class, struct slice topic, struct slice origin, size_t *passed)
+{
+    struct transfer t = {.from = class, .cursor = class_stored_as(class), .topic = topic, .origin = origin, .choose = choose_receiver};
+    int32_t queues = class_queue_count(class_broker(class), topic);
+    for (int32_t id = 0; id < queues; id++) {
+        if (++*passed < class->round.next_queue) continue;
+        class->round.next_queue = *passed + 1;
+        if (continue_queue(class, &t, id)) return true;
+    }
+    return false;
+}
+
+/* Returns false at the round's end. */
+static bool continue_round(struct subscription_class *class)
+{
+    struct buf topic = BUF_EMPTY;
+    size_t passed = 0;
+    retry_topic_name(slice_text(class->group->name), &topic);
+    bool has_begun = continue_topic(class, buf_slice(&topic), SLICE(""), &passed);
+    for (size_t i = 0; i < class->set->count; i++) {
+        struct slice origin = class->set->filters[i].topic;
+        for (enum pop_kind kind = POP_NORMAL; !has_begun && kind < POP_KINDS; kind++) {
+            buf_clear(&topic);
+            pop_topic_name(kind, class_stored_as(class), origin, &topic);
+            has_begun = continue_topic(class, buf_slice(&topic), origin, &passed);
+        }
+    }
+    buf_done(&topic);
+    return has_begun;
+}
+
+/* While the class exists, the others skip its retries, so none may have come during the round. */
+static bool has_unread_retries(const struct subscription_class *class)
+{
+    struct buf topic = BUF_EMPTY;
+    retry_topic_name(slice_text(class->group->name), &topic);
+    bool has_unread = handover_has_unread(class_broker(class), class_stored_as(class), buf_slice(&topic));
+    buf_done(&topic);
+    return has_unread;
+}
+
+bool heir_continue(struct subscription_class *class)
+{
+    struct classes *table = class->group->table;
+    struct heir_round *round = &class->round;
+    int64_t now_ms = tasks_mono_ms(table->broker->tasks);
+    if (class->merged || !heir_is_enabled(class->group)) return false;
+    if (table->handover.busy || now_ms < round->due_ms) return true;
+    if (!round->next_queue) {
+        *round = (struct heir_round){.next_queue = 1, .lacked_heir = round->lacks_heir,
+                                     .is_last = class->retired && !class_in_flight(class, false)};
+    }
+    bool has_begun = continue_round(class);
+    if (has_begun || round->has_more) {
+        classes_schedule(table, 0);
+    } else {
+        round->due_ms = now_ms + ROUND_PAUSE_MS;
+    }
+    if (!has_begun) round->next_queue = 0;
+    return has_begun || !round->is_last || has_unread_retries(class);
+}

@@ -1,0 +1,148 @@
+/* The heir of a gone subscription class. The canary's messages have the tag "g". */
+#include "flow/consuming/classes_kit.h"
+
+#include <stdio.h>
+
+struct scene {
+    struct flow *flow;
+    struct class_consumer stable, canary;
+};
+
+static int32_t set_heir(struct flow *f, const char *value, const char *is_orderly)
+{
+    char body[128];
+    snprintf(body, sizeof body, "{'groupName':'G','consumeMessageOrderly':%s,'attributes':{'+" HEIR_ATTRIBUTE "':'%s'}}", is_orderly, value);
+    return flow_code(f, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL, body, NULL);
+}
+
+static struct scene start(const char *setting, const char *stable)
+{
+    struct scene s = {classes_flow_start(setting)};
+    EXPECT_EQ(set_heir(s.flow, "oldest", "false"), 0);
+    s.stable = consumer_join(s.flow, "stable", stable);
+    s.canary = consumer_join(s.flow, "canary", "A:g");
+    return s;
+}
+
+static void expect_later(struct scene *s, const char *bodies)
+{
+    sim_run_for(s->flow->sim, CLASS_GONE_MS);
+    EXPECT_EQ(consumer_subscribe(&s->stable, s->stable.subscription), 0);
+    assert_string_equal(consumer_poll(&s->stable), bodies);
+}
+
+static void stop(struct scene *s)
+{
+    consumer_leave(&s->stable);
+    flow_stop(s->flow);
+}
+
+TEST(class_heir, gets_backlog_and_retries_until_the_class_returns)
+{
+    struct scene s = start(NULL, "A:x");
+    classes_send(s.flow, "A", 0, "g1");
+    assert_string_equal(consumer_poll(&s.canary), "g1");
+    consumer_fail_last(&s.canary, 1);
+    consumer_leave(&s.canary);
+    classes_send(s.flow, "A", 0, "g2");
+    classes_send(s.flow, "A", 0, "unwanted");
+    flow_evict(s.flow);
+    expect_later(&s, "g1 g2");
+    EXPECT_EQ(classes_group_lag(s.flow, "A"), 0);
+    EXPECT_EQ(classes_of(s.flow).classes.items[1].heirs.count, 1);
+    consumer_fail_last(&s.stable, 1);
+    s.canary = consumer_join(s.flow, "canary", "A:g");
+    classes_send(s.flow, "A", 0, "g3");
+    expect_later(&s, "g2");
+    assert_string_equal(consumer_poll(&s.canary), "g3");
+    consumer_leave(&s.canary);
+    stop(&s);
+}
+
+TEST(class_heir, gets_no_copy_of_what_it_subscribes_to)
+{
+    struct scene s = start(NULL, "A:*");
+    consumer_leave(&s.canary);
+    classes_send(s.flow, "A", 0, "g1");
+    expect_later(&s, "g1");
+    expect_later(&s, "");
+    EXPECT_EQ(classes_group_lag(s.flow, "A"), 0);
+    stop(&s);
+}
+
+TEST(class_heir, gets_backlog_and_late_retries_of_a_dropped_class)
+{
+    struct scene s = start(NULL, "A:x");
+    classes_send(s.flow, "A", 0, "g1");
+    assert_string_equal(consumer_poll(&s.canary), "g1");
+    consumer_fail_last(&s.canary, 4);
+    consumer_leave(&s.canary);
+    classes_send(s.flow, "A", 1, "g2");
+    EXPECT_EQ(classes_drop(s.flow, 1), 0);
+    classes_send(s.flow, "A", 1, "g3");
+    expect_later(&s, "g2");
+    EXPECT(!classes_file_has(s.flow, "subscriptionClasses.json", "G%%"));
+    consumer_fail_last(&s.stable, 1);
+    expect_later(&s, "g2 g1");
+    consumer_fail_last(&s.stable, 1);
+    expect_later(&s, "g1");
+    stop(&s);
+}
+
+TEST(class_heir, a_class_expires_only_when_no_message_needs_it)
+{
+    struct scene s = start("subscriptionClassReservedMillis=30000", "B:*");
+    consumer_leave(&s.canary);
+    classes_send(s.flow, "A", 0, "g1");
+    for (int i = 0; i < 3; i++)
+        expect_later(&s, "");
+    EXPECT(classes_of(s.flow).classes.items[1].lacks_heir);
+    EXPECT_EQ(consumer_subscribe(&s.stable, "A:x B:*"), 0);
+    for (int i = 0; i < 3; i++) {
+        if (i) classes_send(s.flow, "A", 0, "g1");
+        expect_later(&s, "g1");
+    }
+    expect_later(&s, "");
+    EXPECT_EQ(classes_of(s.flow).classes.count, 1);
+    stop(&s);
+}
+
+TEST(class_heir, a_consumer_that_would_miss_the_copies_is_none)
+{
+    struct scene s = start(NULL, "A:x");
+    s.stable.type = CONSUME_ACTIVELY;
+    expect_later(&s, "");
+    consumer_leave(&s.canary);
+    classes_send(s.flow, "A", 0, "g1");
+    expect_later(&s, "");
+    EXPECT(classes_of(s.flow).classes.items[1].lacks_heir);
+    EXPECT_EQ(classes_group_lag(s.flow, "A"), 1);
+    stop(&s);
+}
+
+TEST(class_heir, gets_each_message_of_a_batch_that_is_one_record)
+{
+    struct scene s = start(NULL, "A:x");
+    struct delete_topic_header deletion = {.topic = SLICE("A")};
+    EXPECT_EQ(flow_code(s.flow, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &deletion, NULL, NULL), 0);
+    flow_make_topic_with(s.flow, "A", CLASS_QUEUES, "+queue.type=BatchCQ");
+    consumer_leave(&s.canary);
+    struct send_header h = flow_send_fields("A", 0);
+    struct buf batch = BUF_EMPTY;
+    flow_batch_add(&batch, flow_properties("TAGS=g"), "g1");
+    flow_batch_add(&batch, flow_properties("TAGS=g"), "g2");
+    h.properties = flow_properties("UNIQ_KEY=batch;TAGS=g");
+    EXPECT_EQ(flow_send_header(s.flow, REQUEST_SEND_BATCH_MESSAGE, &h, buf_slice(&batch)).code, 0);
+    expect_later(&s, "g1 g2");
+    buf_done(&batch);
+    stop(&s);
+}
+
+TEST(class_heir, is_refused_for_an_ordered_group)
+{
+    struct flow *f = classes_flow_start(NULL);
+    EXPECT(set_heir(f, "oldest", "true"));
+    EXPECT(set_heir(f, "newest", "false"));
+    EXPECT_EQ(set_heir(f, "none", "true"), 0);
+    flow_stop(f);
+}
