@@ -79,7 +79,7 @@ static void add_row(struct job *j, const struct admin_broker *broker, const stru
     struct slice count =
         row->messages < 0 ? SLICE("an unknown number of") : job_text(j, "%" PRId64, row->messages);
     struct slice topic = slice_eq(row->topic, LOSS_OTHER_TOPICS)
-                             ? SLICE("unlisted topics")
+                             ? SLICE("any topic")
                              : job_text(j, "topic %.*s", SLICE_ARG(row->topic));
     struct slice text = job_text(j, "%.*s stored message%s of %.*s on %.*s", SLICE_ARG(count),
                                  row->messages == 1 ? "" : "s", SLICE_ARG(topic), SLICE_ARG(where));
