@@ -43,6 +43,7 @@ public final class Clients {
     private static final Map<String, TransactionMQProducer> PRODUCERS = new ConcurrentHashMap<>();
     private static final Map<String, Producer> GRPC_PRODUCERS = new ConcurrentHashMap<>();
     private static final Set<String> FAILED_ONCE = ConcurrentHashMap.newKeySet();
+    private static final Message REUSED = new Message();
     private static volatile boolean cured;
     private static String nameServers;
     private static String endpoint;
@@ -58,6 +59,18 @@ public final class Clients {
             }
             System.out.println("consumed\t" + name + "\t" + body);
             return true;
+        }
+
+        boolean consume(MessageExt message) {
+            String body = text(message);
+            if (!fate(body).equals("returned") || !FAILED_ONCE.add(name + body)) {
+                return consume(body);
+            }
+            try {
+                return PRODUCERS.get("named").send(message).getSendStatus() == SendStatus.SEND_OK;
+            } catch (Exception e) {
+                return false;
+            }
         }
 
         ConsumeResult listen(MessageView view) {
@@ -125,6 +138,12 @@ public final class Clients {
             message.setDelayTimeLevel(1);
         } else if (s.kind.equals("timer")) {
             message.setDelayTimeMs(DELAY_MS);
+        } else if (s.kind.equals("named")) {
+            message.putUserProperty("DEDUP_ID", s.body.split(" ")[0]);
+        } else if (s.kind.equals("reused")) {
+            REUSED.setTopic(s.topic);
+            REUSED.setBody(message.getBody());
+            message = REUSED;
         }
         SendResult result = switch (s.kind) {
             case "batch" -> producer.send(List.of(message));
@@ -195,7 +214,7 @@ public final class Clients {
                     : ConsumeOrderlyStatus.SUSPEND_CURRENT_QUEUE_A_MOMENT);
         } else {
             consumer.registerMessageListener((MessageListenerConcurrently) (batch, context) ->
-                r.consume(text(batch.get(0))) ? ConsumeConcurrentlyStatus.CONSUME_SUCCESS
+                r.consume(batch.get(0)) ? ConsumeConcurrentlyStatus.CONSUME_SUCCESS
                     : ConsumeConcurrentlyStatus.RECONSUME_LATER);
         }
         consumer.start();

@@ -15,7 +15,9 @@ MAX_STORED_PER_SENT_BYTE = 10
 
 @dataclasses.dataclass
 class Message:
-    """`fate` is plain, flaky (fails once), poison (fails until cured), check or rollback."""
+    """`fate` is plain, flaky (fails once), poison (fails until cured), check, rollback, or
+    returned (its consumer sends it back to the topic once). `copies` counts deliberate sends.
+    """
 
     id: str
     topic: str
@@ -23,6 +25,7 @@ class Message:
     key: str = "-"
     fate: str = "plain"
     delay_s: int = 0
+    copies: int = 1
     acknowledged: bool = False
     acknowledged_at: float = math.inf
     may_be_lost: bool = False
@@ -66,6 +69,7 @@ class Ledger:
         self.lock = threading.Lock()
         self.messages, self.sent_bytes = {}, 0
         self.deliveries = collections.defaultdict(list)  # (body's id, time), by reader name
+        self.announcements = collections.defaultdict(list)  # (count, time), by group and topic
 
     def record_attempt(self, message):
         with self.lock:
@@ -85,6 +89,13 @@ class Ledger:
             for message in self.messages.values():
                 message.may_be_lost = message.created < lost_at and message.acknowledged_at > point
 
+    def record_announcement(self, result: dict) -> None:
+        """Takes a command's result. It excuses as many earlier messages as it has counted."""
+        for loss in result.get("losses", ()):
+            if loss["kind"] == "unconsumed" and loss["messages"]:
+                entry = loss["messages"], time.time()
+                self.announcements[loss["group"], loss["name"]].append(entry)
+
     def received(self, reader):
         with self.lock:
             return collections.Counter(entry for entry, _ in self.deliveries[reader.name])
@@ -94,7 +105,11 @@ class Ledger:
             return {m.id for m in self.messages.values() if reader.must_get(m)}
 
     def missing(self, reader):
-        return self.due(reader) - self.received(reader).keys()
+        due, received = map(self.messages.get, self.due(reader)), self.received(reader)
+        lost = sorted((m.created, m.id) for m in due if received[m.id] < m.copies)
+        for count, when in self.announcements[reader.group, reader.topic]:
+            lost[:count] = [entry for entry in lost[:count] if entry[0] > when]
+        return {entry for _, entry in lost}
 
     def wrong_deliveries(self, reader):
         """A message may be repeated, so only its first delivery counts for the order."""

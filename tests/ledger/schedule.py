@@ -88,14 +88,14 @@ class Schedule:
         self.let_time_pass()
         process.child.send_signal(signal.SIGCONT)
 
-    def upgrade(self, binary):
+    def upgrade(self, binary, is_managed=False):
         """As the manual says: one process at a time, and each group's leader last."""
         cluster = self.cluster
         cluster.admin.binary = binary
         leaders = [cluster.leader(group) for group in GROUPS]
         for process in sorted(cluster.processes, key=leaders.__contains__):
             print(f"  {time.strftime('%X')} upgrade {process.log.stem}", flush=True)
-            if process is leaders[-1]:
+            if process is leaders[-1] and not is_managed:
                 assert cluster.admin.run("cluster", "adopt", "--yes").returncode == 1
             assert process.stop(90), process.log.read_text()[-3000:]
             process.command[process.command.index(str(cluster.binary))] = str(binary)

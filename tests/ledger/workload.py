@@ -65,7 +65,7 @@ RETRY_POLICY = json.dumps({"type": "CUSTOMIZED", "customizedRetryPolicy": {"next
 
 
 def queue_count(topic):
-    return FIFO_QUEUES if TOPICS[topic] == "FIFO" else QUEUES
+    return FIFO_QUEUES if TOPICS.get(topic) == "FIFO" else QUEUES
 
 
 def create_group(cluster, reader, places):
