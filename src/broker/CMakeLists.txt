@@ -15,6 +15,10 @@ room(broker
     backup/repeats.c
     backup/status.c
     backup/tables.c
+    breaks/feature.c
+    breaks/leftovers.c
+    breaks/stale_offsets.c
+    breaks/table.c
     broker.c
     cluster_client.c
     advertised.c
@@ -248,6 +252,7 @@ room(broker
     order/order_file.c
     pop/ack.c
     pop/leases.c
+    pop/own_records.c
     pop/peek.c
     pop/poll.c
     pop/poll_memory.c

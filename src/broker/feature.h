@@ -42,6 +42,8 @@ struct feature {
     /* The keys of this properties text were set, by a request or by the master. */
     void (*configured)(struct broker *b, struct slice text);
     void (*topic_deleted)(struct broker *b, struct slice topic);
+    /* In a failover group, the replicas have confirmed some of those deletions. */
+    void (*deletions_confirmed)(struct broker *b);
     void (*group_deleted)(struct broker *b, struct slice group);
     /* An administrator moved the group's offset. */
     void (*offset_reset)(struct broker *b, struct slice topic, struct slice group, int32_t queue_id,
@@ -59,6 +61,7 @@ struct feature {
 /* Each calls the hook of its name in all features. */
 void broker_configured(struct broker *b, struct slice text);
 void broker_topic_deleted(struct broker *b, struct slice topic);
+void broker_deletions_confirmed(struct broker *b);
 void broker_group_deleted(struct broker *b, struct slice group);
 void broker_offset_reset(struct broker *b, struct slice topic, struct slice group, int32_t queue_id,
                          int64_t queue_offset);

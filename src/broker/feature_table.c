@@ -86,6 +86,11 @@ void broker_topic_deleted(struct broker *b, struct slice topic)
     FEATURES_CALL(b->features, topic_deleted, b, topic);
 }
 
+void broker_deletions_confirmed(struct broker *b)
+{
+    FEATURES_CALL(b->features, deletions_confirmed, b);
+}
+
 void broker_group_deleted(struct broker *b, struct slice group)
 {
     FEATURES_CALL(b->features, group_deleted, b, group);

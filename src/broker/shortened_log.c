@@ -1,5 +1,6 @@
 #include "broker/shortened_log.h"
 
+#include "broker/breaks/breaks.h"
 #include "broker/feature.h"
 #include "broker/pop/pop.h"
 #include "broker/state.h"
@@ -29,24 +30,39 @@ static int64_t log_end(void *store)
 /* A client may commit any offset, so an offset past the end is moved only with proof of a loss. The
  * proof is a longer log recorded in the offset files, or a pull that ended past the queue's end;
  * files of the Java broker have only the latter. */
+static bool is_lost(const struct queue_offsets *q, int64_t highest, bool shortened)
+{
+    return q->committed > highest && (shortened || q->pulled > highest);
+}
+
+static bool has_lost_pull(struct broker *b)
+{
+    const struct group_offsets *g;
+    for (size_t at = 0; (g = offsets_next(b->offsets, &at));) {
+        for (size_t i = 0; i < g->count; i++) {
+            const struct queue_offsets *q = &g->queues[i];
+            if (is_lost(q, highest_offset(b, g, q->queue_id), false)) return true;
+        }
+    }
+    return false;
+}
+
 static err_t repair_consumer_offsets(struct broker *b)
 {
     bool shortened = offsets_follow_log(b->offsets, log_end, b->store) > b->log_max_at_start ||
                      delay_offsets_log(feature_delay_offsets(b)) > b->log_max_at_start;
+    bool has_loss = shortened || has_lost_pull(b);
+    err_t e = breaks_note_start(b, has_loss);
+    if (e || !has_loss) return e;
     const struct group_offsets *g;
     bool changed = false;
-    bool is_leader = b->first_role.kind != BROKER_SLAVE;
-    /* A consumer that reads from a slave passes the end without a pull here. */
-    bool may_have_lost = shortened || (store_ended_badly(b->store) && !b->cfg->broker.slave_read);
     for (size_t at = 0; (g = offsets_next(b->offsets, &at));) {
         for (size_t i = 0; i < g->count; i++) {
-            struct queue_offsets *q = &g->queues[i];
+            const struct queue_offsets *q = &g->queues[i];
             int64_t highest = highest_offset(b, g, q->queue_id);
-            q->end_at_start = highest;
-            q->was_moved_back = q->committed > highest && (shortened || q->pulled > highest);
-            q->is_unverified =
-                is_leader && (q->was_moved_back || (may_have_lost && q->committed >= 0));
-            if (!q->was_moved_back) continue;
+            if (!is_lost(q, highest, shortened)) continue;
+            struct group_queue queue = {g->group, g->topic, q->queue_id};
+            breaks_note_moved_back(b, &queue, q->committed);
             offsets_commit(b->offsets, SLICE("recovery"), g->topic, g->group, q->queue_id, highest);
             changed = true;
         }
@@ -80,12 +96,4 @@ err_t shortened_log_repair(struct broker *b)
     if (!e) e = repair_delay_offsets(b);
     if (!e) e = timers_discard_if_ahead(b->cfg->store.root, b->options.fs, timer_end);
     return e ? err_in(e, "move saved offsets back to the end of the commit log") : NULL;
-}
-
-int64_t shortened_log_limit(const struct queue_offsets *known, bool is_consumer)
-{
-    if (!known || !known->is_unverified || !(is_consumer || known->was_moved_back))
-        return INT64_MAX;
-    /* Pops or a tool may have moved the group since the start. */
-    return known->committed > known->end_at_start ? INT64_MAX : known->end_at_start;
 }

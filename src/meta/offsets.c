@@ -458,12 +458,6 @@ void offsets_note_since(struct offsets *o, struct slice topic, struct slice grou
     if (o->tracks && !list_linked(&e->in_changed)) list_add(&o->changed_entries, &e->in_changed);
 }
 
-void offsets_note_verified(struct offsets *o, struct slice topic, struct slice group, int32_t queue_id)
-{
-    struct queue_offsets *q = find_queue(o, topic, group, queue_id);
-    if (q) q->is_unverified = false;
-}
-
 void offsets_commit(struct offsets *o, struct slice client, struct slice topic, struct slice group, int32_t queue_id,
                     int64_t queue_offset)
 {
@@ -519,7 +513,6 @@ void offsets_reset(struct offsets *o, struct slice topic, struct slice group, in
     log_info("offset.reset group=\"%.*s\" topic=\"%.*s\" queue=%d from=%lld to=%lld", SLICE_ARG(group), SLICE_ARG(topic),
              queue_id, (long long)q->committed, (long long)queue_offset);
     if (q->committed < 0) offsets_note_since(o, topic, group, tasks_wall_ms(o->tasks));
-    q->is_unverified = false;
     q->reset = queue_offset;
     set_offsets(e, q, queue_offset, q->pulled);
     note_edit(o);

@@ -30,9 +30,6 @@ enum { PULL_WAITS = -1 };
 struct queue_offsets {
     int32_t queue_id;
     bool changed;           /* since offsets_take_changes() */
-    bool is_unverified;     /* a consumer may hold an offset from before a loss: shortened_log.h */
-    bool was_moved_back;    /* the start has found proof of that loss */
-    int64_t end_at_start;   /* of the queue; valid while is_unverified */
     int64_t committed;      /* -1: none, also below */
     int64_t pulled;         /* where the last pull ended; for lag only */
     int64_t reset;          /* to be told to the next pull */
@@ -79,8 +76,6 @@ int64_t offsets_query_pulled(const struct offsets *o, struct slice topic, struct
 int64_t offsets_since(const struct offsets *o, struct slice topic, struct slice group);
 /* Lowers that time to `since_ms`. Retry topics and light queues have no such time. */
 void offsets_note_since(struct offsets *o, struct slice topic, struct slice group, int64_t since_ms);
-/* Clears the queue's is_unverified. */
-void offsets_note_verified(struct offsets *o, struct slice topic, struct slice group, int32_t queue_id);
 
 /* An administrator resets: committed at once, and pending until the next pull takes it. */
 void offsets_reset(struct offsets *o, struct slice topic, struct slice group, int32_t queue_id, int64_t queue_offset);

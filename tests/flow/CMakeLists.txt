@@ -244,6 +244,12 @@ set_tests_properties(dedup_flow_test dedup_model PROPERTIES ENVIRONMENT "ASAN_OP
 add_test(NAME dedup_flow_test_evicted COMMAND dedup_flow_test)
 set_tests_properties(dedup_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0;FLOW_EVICTS=1")
 
+# Recreated topics and lost log ends. A killed process leaks what its workers were busy with.
+room_test(breaks_flow_test
+  SOURCES consuming/breaks_flow.c definitions/kinds_kit.c replication/failover_kit.c replication/pair_kit.c
+  USES managed_kit)
+set_tests_properties(breaks_flow_test PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
+
 room_test(barrier_flow_test
   SOURCES consuming/barrier_flow.c consuming/classes_kit.c definitions/kinds_kit.c
   USES managed_kit)

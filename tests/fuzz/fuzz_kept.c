@@ -1,11 +1,12 @@
 /* Files in which a server keeps what it was told, with any text in them: each is read or refused with a sentence, and what was read is written
  * and read again.
  * Shape  1 queueLocks.json | 2 topics-deleted | 3 messageRequestMode.json | 4 kvConfig.json | 5 definitions | 6 clusterKeys.json or a sealed spec |
- *        7 unconsumedDeleted, u8 | text; another first byte is the text of
+ *        7 unconsumedDeleted | 8 topicBreaks, u8 | text; another first byte is the text of
  *        consumerFilter.json */
 #include "fuzz/fuzz.h"
 
 #include "base/log.h"
+#include "broker/breaks/table.h"
 #include "broker/definitions/copy_format.h"
 #include "broker/definitions/cluster_keys.h"
 #include "broker/filters/filters.h"
@@ -180,6 +181,24 @@ static int64_t use_loss_marks(struct fs *fs, struct fake_tasks *tasks)
     return count;
 }
 
+static err_t decode_breaks(void *table, struct slice text) { return break_table_decode(table, text); }
+
+static int64_t use_breaks(struct fs *fs, struct fake_tasks *tasks)
+{
+    (void)tasks;
+    struct break_table table;
+    struct buf text = BUF_EMPTY;
+    break_table_init(&table);
+    err_t e = saver_load(fs, "/config/topicBreaks", decode_breaks, &table, &(bool){false});
+    int64_t count = e ? -1 : (int64_t)table.saved_count;
+    break_table_encode(&table, &text);
+    FUZZ_EXPECT(!fs_replace_file(fs, "/config/topicBreaks", buf_slice(&text)));
+    err_free(e);
+    buf_done(&text);
+    break_table_done(&table);
+    return count;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     static const struct {
@@ -194,6 +213,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
         {"/config/definitions", use_definitions},
         {"/config/clusterKeys.json", use_cluster_keys},
         {"/config/unconsumedDeleted", use_loss_marks},
+        {"/config/topicBreaks", use_breaks},
     };
     size_t which = n && p[0] && p[0] < sizeof files / sizeof *files ? p[0] : 0;
     struct fake_tasks tasks;

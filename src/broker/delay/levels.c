@@ -6,6 +6,7 @@
  * Files    config/delayOffset.json, by meta/delay_offsets.h */
 #include "broker/delay/levels.h"
 
+#include "broker/breaks/breaks.h"
 #include "broker/delay/came.h"
 #include "broker/disk/disk.h"
 #include "broker/feature.h"
@@ -228,12 +229,17 @@ static void on_read(struct disk_wait *w, bool stopping)
 }
 
 /* What nobody can deliver must not keep the others. */
+static void skip_entry(struct level *v, const struct store_entry *entry)
+{
+    v->next = entry->queue_offset + 1;
+    if (!v->on_their_way) passed(v, entry->queue_offset);
+}
+
 static void pass_over(struct level *v, const struct store_entry *entry, const char *why)
 {
     log_error("delay.not_delivered level=%d queue_offset=%lld log_offset=%lld text=\"%s\"", v->number, (long long)entry->queue_offset,
               (long long)entry->log_offset, why);
-    v->next = entry->queue_offset + 1;
-    if (!v->on_their_way) passed(v, entry->queue_offset);
+    skip_entry(v, entry);
 }
 
 static void sent_off(struct level *v, const struct store_entry *entry, int32_t bytes)
@@ -299,9 +305,15 @@ static bool deliver(struct level *v, const struct store_entry *entry, bool due)
     const char *why = e ? "the message's commit log record is deleted or corrupt"
         : intake_due(b, record.bytes, SLICE(DELAY_LEVELS_TOPIC), entry->queue_offset, &m);
     bool found = !e, came = !why && has_come(v, entry, &m);
-    if (!why && !came && due) e = append(v, entry, &m);
+    bool is_dropped = !why && !came && due && breaks_drop_delayed(b, record.bytes);
+    if (!why && !came && due && !is_dropped) e = append(v, entry, &m);
     if (found) pin_release(&record);
     if (came) return pass_what_came(v, entry);
+    if (is_dropped) {
+        v->levels->messages++;
+        skip_entry(v, entry);
+        return true;
+    }
     if (!due) {
         err_free(e);
         wait_for(v, entry);

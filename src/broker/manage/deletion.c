@@ -1,6 +1,7 @@
 #include "broker/manage/deletion.h"
 
 #include "base/log.h"
+#include "broker/breaks/breaks.h"
 #include "broker/classes/classes.h"
 #include "broker/feature.h"
 #include "broker/registration.h"
@@ -12,6 +13,7 @@
 static void forget_topic(struct broker *b, struct slice name)
 {
     replicated_delete_queues(b, name);
+    breaks_note_deletion(b, name);
     mappings_remove(&b->mappings, name);
     offsets_remove_topic(b->offsets, name);
     stats_forget_topic(&b->stats, name);

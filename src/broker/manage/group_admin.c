@@ -251,7 +251,8 @@ static err_t decode_mode(struct list_request *r)
     if (m->mode < 0) return err_new(ERR_INVALID, "the message request mode must be PULL or POP");
     if (topic_name_is_retry(m->topic)) return err_new(ERR_NO_PERMISSION, "retry topic is not allowed to set mode");
     if (!knows_topic(r->broker, m->topic)) return err_new(ERR_TOPIC_NOT_FOUND, "topic[%.*s] not exist", SLICE_ARG(m->topic));
-    return NULL;
+    const struct group *group;
+    return creation_find_group(r->broker, r->call, m->group, &group);
 }
 
 static struct slice name_mode(const struct list_request *r, size_t index)

@@ -1,11 +1,11 @@
 #include "broker/accounts/access.h"
+#include "broker/breaks/stale_offsets.h"
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
 #include "broker/intake/half.h"
 #include "broker/quota/creation.h"
 #include "broker/replicated/replicated.h"
-#include "broker/shortened_log.h"
 #include "broker/start/later_queues.h"
 #include "base/log.h"
 #include "codec/lite_topic.h"
@@ -24,6 +24,13 @@ static void reply_offset(struct call *call, int64_t offset)
     call_reply(call, RESPONSE_SUCCESS, NULL, &offset_reply_kind, &reply, (struct slice){NULL, 0});
 }
 
+/* A consumer may start at this offset. */
+static void reply_start(struct broker *b, struct call *call, struct slice topic, int32_t queue_id, int64_t offset)
+{
+    stale_offsets_note_lookup(b, topic, queue_id, offset);
+    reply_offset(call, offset);
+}
+
 static void wait_for_peers(struct broker *b, struct call *call, struct slice topic)
 {
     struct saver_waiter *waiter = disk_repeat_call(b, call);
@@ -37,13 +44,20 @@ static bool is_being_consumed(struct broker *b, const struct group_queue *queue)
            members_consumers(&b->members, classes_group_name(b, queue->group));
 }
 
+/* Such a client would start a retry topic at its end, and skip retries. */
+static bool starts_at_time(struct broker *b, const struct group_queue *queue)
+{
+    const struct member_group *members = members_consumers(&b->members, classes_group_name(b, queue->group));
+    return members && members->from == FROM_TIMESTAMP && !topic_name_is_retry(queue->topic);
+}
+
 /* Only a queue's beginning is ever answered: a later offset would override a consumer that is set to
  * start at the first message. */
 static void answer_without_offset(struct broker *b, struct call *call, const struct group_queue *queue)
 {
     int64_t min = store_min_offset(b->store, queue->topic, queue->queue_id);
     int64_t max = store_max_offset(b->store, queue->topic, queue->queue_id);
-    bool takes_all = min <= 0 && store_is_recent(b->store, queue->topic, queue->queue_id, 0);
+    bool takes_all = min <= 0 && !starts_at_time(b, queue) && store_is_recent(b->store, queue->topic, queue->queue_id, 0);
     /* Every start setting means the same in an empty queue. A consumer that had to ask for the end
      * would skip a message that arrives between its two requests. */
     if (max == min && is_being_consumed(b, queue)) takes_all = true;
@@ -54,8 +68,8 @@ static void answer_without_offset(struct broker *b, struct call *call, const str
     else call_fail(call, err_new(ERR_NOT_FOUND, "Not found, V3_0_6_SNAPSHOT maybe this group consumer boot first"));
 }
 
-/* How far a group is. A group that never committed begins at 0 while the first message is still young, whatever its
- * consumers would choose; so does one that is older than the queue. Otherwise they choose (code 22).
+/* How far a group is. A group that never committed begins at 0 while the first message is still young, unless its
+ * consumers start at a time; so does one that is older than the queue. Otherwise they choose (code 22).
  * Facts: docs/internals/protocol/remoting.md A8 */
 void handle_query_offset(struct broker *b, struct call *call)
 {
@@ -77,7 +91,7 @@ void handle_query_offset(struct broker *b, struct call *call)
     }
     /* A consumer that asks has no offset in memory; tools ask with setZeroIfNotFound. */
     if (!header_has(&h, query_offset, set_zero_if_not_found))
-        offsets_note_verified(b->offsets, h.topic, stored_as, h.queue_id);
+        stale_offsets_note_query(b, &(struct group_queue){stored_as, h.topic, h.queue_id});
     int64_t offset = offsets_query(b->offsets, h.topic, stored_as, h.queue_id);
     if (offset >= 0) {
         reply_offset(call, offset);
@@ -123,12 +137,9 @@ static const char *commit(struct broker *b, const struct call *call,
         offsets_reset_pending(b->offsets, h->topic, stored_as, h->queue_id))
         return "Offset has been previously reset";
     const struct queue_offsets *known = offsets_of_queue(b->offsets, h->topic, stored_as, h->queue_id);
-    /* A reader without heartbeats is never sent back, so it may commit what this run has served. */
-    bool was_served = known && known->last.at_ms && h->commit_offset <= known->pulled &&
-                      !members_find(&b->members, call->conn, h->consumer_group);
-    if (!was_served && h->commit_offset > shortened_log_limit(known, true) &&
-        (call->oneway || members_find(&b->members, call->conn, h->consumer_group)))
-        return "the offset is ignored: it is from before the commit log lost its end";
+    struct offset_use use = {call, h->consumer_group, {stored_as, h->topic, h->queue_id}, known, h->commit_offset};
+    if (stale_offsets_ignore_commit(b, &use))
+        return "the offset is ignored: it is from before the topic was deleted or the commit log lost its end";
     offsets_commit(b->offsets, slice_text(addr_format(rpc_conn_remote(call->conn), client)),
                    h->topic, stored_as, h->queue_id, h->commit_offset);
     return NULL;
@@ -194,7 +205,7 @@ void handle_max_offset(struct broker *b, struct call *call)
     struct max_offset_header h;
     err_t e = header_decode(&max_offset_kind, call->frame, &h);
     if (e) call_fail(call, e);
-    else reply_offset(call, store_max_offset(b->store, h.topic, h.queue_id));
+    else reply_start(b, call, h.topic, h.queue_id, store_max_offset(b->store, h.topic, h.queue_id));
 }
 
 void handle_min_offset(struct broker *b, struct call *call)
@@ -205,6 +216,7 @@ void handle_min_offset(struct broker *b, struct call *call)
         call_fail(call, e);
         return;
     }
+    stale_offsets_note_seek(b, call, h.topic, h.queue_id);
     int64_t offset = store_min_offset(b->store, h.topic, h.queue_id);
     if (!disk_again(b, call)) reply_offset(call, offset);
 }
@@ -226,8 +238,8 @@ void handle_search_offset(struct broker *b, struct call *call)
     }
     int64_t offset = store_offset_by_time(b->store, h.topic, h.queue_id, h.timestamp, upper ? BOUNDARY_UPPER : BOUNDARY_LOWER);
     if (lite.n && store_max_offset(b->store, h.topic, h.queue_id) <= 0) offset = 0;
+    if (!disk_again(b, call)) reply_start(b, call, h.topic, h.queue_id, offset);
     buf_done(&lite);
-    if (!disk_again(b, call)) reply_offset(call, offset);
 }
 
 void handle_earliest_time(struct broker *b, struct call *call)

@@ -1,4 +1,5 @@
 #include "broker/barrier/retired_queues.h"
+#include "broker/breaks/breaks.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/layout/layout.h"
@@ -43,7 +44,8 @@ static void topics_saved(struct saver_waiter *w, err_t e)
 {
     struct created *c = LIST_OWNER(w, struct created, waiter);
     w->done = saved;
-    if (e || c->deleted) saved(w, e);
+    if (e) saved(w, e);
+    else if (c->deleted) breaks_when_saved(c->broker, w);
     else layout_wait(c->broker, w);
 }
 

@@ -1,5 +1,6 @@
 /* levels.c: moves the messages on delay levels, among them the retries of push consumers.
  * They become timers, because a level would begin their delay again. */
+#include "broker/breaks/breaks.h"
 #include "broker/delay/levels.h"
 #include "broker/intake/due.h"
 #include "broker/move/mover.h"
@@ -19,6 +20,7 @@ static bool add_message(void *ctx, struct slice record, const struct message *m)
     struct message due;
     if (!store_entries(b->store, m->topic, m->queue_id, m->queue_offset, 1, &entry)) return false;
     if (intake_due(b, record, m->topic, DUE_ANY_OFFSET, &due)) return true;
+    if (breaks_drop_delayed(b, record)) return true;
     return move_batch_add(move->batch, &due, entry.tag_hash > 0 ? entry.tag_hash : 1);
 }
 

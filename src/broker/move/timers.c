@@ -3,6 +3,7 @@
  * A first reader collects the recalls, and the copies of messages that have rolled. The second
  * leaves out the records that these replace. */
 #include "base/clamped.h"
+#include "broker/breaks/breaks.h"
 #include "broker/classes/classes.h"
 #include "broker/delay/timed_move.h"
 #include "broker/delay/wheel.h"
@@ -106,6 +107,7 @@ static bool add_timer(void *ctx, struct slice record, const struct message *m)
     if (m->queue_offset >= timed_enqueued(b)) return false;
     if (!timed_is_pending(b, m) || copy_is_recall(m) || is_replaced(move, m)) return true;
     if (intake_due(b, record, m->topic, DUE_ANY_OFFSET, &due)) return true;
+    if (breaks_drop_delayed(b, record)) return true;
     return move_batch_add(move->batch, &due, find_due_ms(b, m));
 }
 

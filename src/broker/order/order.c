@@ -1,6 +1,7 @@
 #include "broker/order/order_file.h"
 
 #include "base/memory_budget.h"
+#include "broker/breaks/breaks.h"
 #include "broker/classes/classes.h"
 #include "broker/order/group_starts.h"
 #include "broker/replicated/replicated.h"
@@ -416,6 +417,7 @@ enum order_result order_ack(struct order *o, struct slice topic, struct slice gr
 {
     struct order_queue *q = order_find(o, topic, group, queue_id);
     if (!q) {
+        if (pop_ms <= breaks_deleted_ms(o->broker, topic)) return ORDER_IGNORED;
         /* It was forgotten, or never known. The original goes on behind it, also over what is not acknowledged. */
         *out_next = offset + 1;
         return offset == offsets_query(o->broker->offsets, topic, group, queue_id) ? ORDER_OK : ORDER_IGNORED;
@@ -429,6 +431,7 @@ enum order_result order_ack(struct order *o, struct slice topic, struct slice gr
     *out_next = q->by_groups ? advance(q) : next_of_whole(q);
     /* Each unlock time that passes costs a walk over all queues in order_unlocked(). */
     if (!q->count || *out_next > q->messages[q->count - 1].offset) q->unlock_ms = -1;
+    else if (!q->by_groups) q->unlock_ms = order_unlock_ms(q, tasks_wall_ms(o->broker->tasks));
     changed(o);
     retire_later(o);
     return ORDER_OK;

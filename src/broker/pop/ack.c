@@ -281,6 +281,7 @@ static err_t ack_ordered(struct pop *p, const struct call *call, const struct ac
         offsets_commit(b->offsets, slice_text(client), of->topic, of->group, of->queue_id, next);
     const struct order_queue *q = order_find(&p->order, of->topic, of->group, of->queue_id);
     int64_t now_ms = tasks_wall_ms(b->tasks);
+    if (q) pop_arm_unlock(p, q->unlock_ms);
     if (!q || q->by_groups || !order_is_blocked(q, (struct slice){NULL, 0}, 0, now_ms)) wait_wake_real(p, of->topic, of->group, of->queue_id);
     return NULL;
 }

@@ -100,16 +100,6 @@ err_t pop_store(struct pop *p, const struct pop_record *r, int32_t revive_queue,
     return e;
 }
 
-struct own_ack {
-    struct appended appended;
-};
-
-static void own_ack_done(void *ctx, err_t e)
-{
-    err_drop(e, "the pop snapshot also records that the message is no longer in flight");
-    free(ctx);
-}
-
 /* In the revive queue of its check point; of one whose queue is not known any queue tells it to a start. */
 void pop_store_ack(struct pop *p, const struct check_point *point, uint32_t bits)
 {
@@ -123,9 +113,7 @@ void pop_store_ack(struct pop *p, const struct check_point *point, uint32_t bits
         if (bits >> i & 1) offsets[r.offset_count++] = leases_offset(point, i);
     if (!r.offset_count || p->stopped) return;
     if (r.offset_count == 1) r.kind = POP_ACK;
-    struct own_ack *ack = must_zero(sizeof *ack);
-    err_t e = pop_store(p, &r, point->revive_queue, leases_due_ms(point), own_ack_done, ack, &ack->appended);
-    if (e) own_ack_done(ack, e);
+    own_records_store(p, &r, point->revive_queue, leases_due_ms(point));
 }
 
 /* --- the table --- */
@@ -199,10 +187,16 @@ static void store_mark(struct pop *p, struct slice topic, struct slice group, in
         .kind = POP_POINT, .topic = topic, .group = group, .broker = p->own_broker, .queue_id = queue_id, .start_offset = offset,
         .pop_ms = tasks_wall_ms(p->broker->tasks),
     };
-    struct own_ack *ack = must_zero(sizeof *ack);
-    err_t e = pop_store(p, &r, 0, r.pop_ms, own_ack_done, ack, &ack->appended);
-    if (e) own_ack_done(ack, e);
+    own_records_store(p, &r, 0, r.pop_ms);
     rebuild_changed(p);
+}
+
+void pop_forget_queue(struct pop *p, struct lease_queue *q)
+{
+    if (q->next <= 0) return;
+    drop_points(p, q);
+    q->next = -1;
+    store_mark(p, q->topic, q->group, q->queue_id, 0);
 }
 
 /* Done once it is known what is out. */
@@ -339,6 +333,7 @@ static err_t pop_start(struct broker *b)
     list_init(&p->emptied);
     list_init(&p->late);
     list_init(&p->early);
+    list_init(&p->held_records);
     list_init(&p->scanning);
     list_init(&p->revivals);
     list_init(&p->awaiting_tier);
@@ -380,6 +375,7 @@ static err_t pop_free(struct broker *b, bool clean)
 {
     struct pop *p = feature_pop(b);
     revive_free(p);
+    own_records_release(p);
     while (!list_empty(&p->early)) {
         struct list_node *node = list_first(&p->early);
         list_remove(node);
@@ -444,6 +440,11 @@ static void on_topic_deleted(struct broker *b, struct slice topic)
     pop_topic_gone(feature_pop(b), topic);
 }
 
+static void on_queues_deleted(struct broker *b)
+{
+    own_records_release(feature_pop(b));
+}
+
 static void on_group_deleted(struct broker *b, struct slice group)
 {
     pop_group_gone(feature_pop(b), group);
@@ -463,6 +464,7 @@ const struct feature pop_feature = {
     .store_closed = pop_free,
     .arrived = on_arrived,
     .topic_deleted = on_topic_deleted,
+    .deletions_confirmed = on_queues_deleted,
     .group_deleted = on_group_deleted,
     .offset_reset = on_offset_reset,
 };

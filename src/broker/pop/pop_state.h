@@ -77,6 +77,7 @@ struct pop {
     struct list late;
     /* … and what an administrator did by then. */
     struct list early;
+    struct list held_records;        /* see own_records.c */
     /* Pops between two slices of a scan. */
     struct list scanning;
 
@@ -261,5 +262,14 @@ bool rebuild_has_saved_resets(struct order *order);
 bool rebuild_came(struct pop *p, const struct message *m, int64_t source_offset, int64_t due_ms);
 /* A check point that could ask so is over. */
 void rebuild_forget_recent(struct pop *p);
+
+/* Forgets what a group has popped from a queue that is empty again. */
+void pop_forget_queue(struct pop *p, struct lease_queue *q);
+
+/* --- own_records.c --- */
+/* Stores a record whose outcome no client waits for, now or when its topic's deletion is confirmed. */
+void own_records_store(struct pop *p, const struct pop_record *record, int32_t revive_queue, int64_t deliver_ms);
+/* Stores the held records whose time has come. After the stop it frees them all. */
+void own_records_release(struct pop *p);
 
 #endif

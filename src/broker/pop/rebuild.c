@@ -5,6 +5,7 @@
  * Threads  the log is read by a worker, into a table of its own */
 #include "broker/pop/pop_state.h"
 
+#include "broker/breaks/breaks.h"
 #include "broker/intake/delay.h"
 #include "broker/replicated/replicated.h"
 
@@ -206,7 +207,9 @@ static void take_over(struct pop *p, struct rebuild *r)
     p->recent = 1;   /* for as long as this goes on */
     for (size_t at = 0; (e = map_next(&p->leases.queues, &at));) {
         struct lease_queue *q = e->value;
-        if (topics_find(p->broker->topics, q->topic)) settle_offset(p, q);
+        /* The leader died before it could store the pop records of a deletion (own_records.c). */
+        if (replicated_is_on(p->broker) && breaks_began_deleted(p->broker, q->topic, q->queue_id)) pop_forget_queue(p, q);
+        else if (topics_find(p->broker->topics, q->topic)) settle_offset(p, q);
         settle_points(p, q);
     }
     rebuild_forget_recent(p);

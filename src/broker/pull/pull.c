@@ -1,5 +1,7 @@
 #include "broker/accounts/access.h"
 #include "broker/barrier/barrier.h"
+#include "broker/breaks/breaks.h"
+#include "broker/breaks/stale_offsets.h"
 #include "broker/disk/catch_up.h"
 #include "broker/disk/cold_control.h"
 #include "broker/disk/disk.h"
@@ -12,7 +14,6 @@
 #include "broker/quota/creation.h"
 #include "broker/quota/readers.h"
 #include "broker/retention/retention.h"
-#include "broker/shortened_log.h"
 #include "broker/start/later_queues.h"
 
 #include "base/log.h"
@@ -39,6 +40,7 @@ struct held_pull {
     struct wait_claim wait_claim;
     struct quota_reader quota;
     uint64_t class_id;               /* its sender's subscription class when it came */
+    int64_t deleted_ms;              /* breaks_deleted_ms() of its topic when it came */
     struct pull_filter filter;       /* what the pull brought along; what its group says is looked up anew each time */
 };
 
@@ -164,7 +166,11 @@ static int64_t read_for(struct broker *b, const struct pull_header *h, struct sl
                         struct read_result *out)
 {
     quota_reader_allow(quota);
-    if (topic_name_is_retry(h->topic)) filter->retries_of = classes_retry_reader(b, name, h->topic);
+    if (topic_name_is_retry(h->topic)) {
+        filter->retries_of = classes_retry_reader(b, name, h->topic);
+        bool is_own = slice_eq(topic_name_group(h->topic), h->consumer_group);
+        filter->leftovers_of = is_own && breaks_may_have_leftovers(b) ? b : NULL;
+    }
     int32_t most = b->cfg->store.transfer_memory_count;
     int32_t bytes = b->cfg->store.transfer_memory_bytes;
     if (most > quota->max_messages) most = quota->max_messages;
@@ -417,6 +423,8 @@ static void go_on(struct held_pull *held, enum wake_reason reason)
         err_t e = check_pull(held->broker, held->call, held->header, &forbidden, &group, &topic,
                              &name);
         if (e) refuse(held->broker, held->call, held->header, forbidden, e);
+        else if (breaks_deleted_ms(held->broker, held->header->topic) != held->deleted_ms)   /* Its offset needs a new check. */
+            redirect(held->broker, held->call, held->header, RESPONSE_PULL_RETRY_IMMEDIATELY, held->header->queue_offset);
         else if (held->header->sys_flag & PULL_HAS_SUBSCRIPTION)
             waits = look_again(held, name, &held->filter, reason);
         else waits = look_for_group(held, group, name, reason, &forbidden);
@@ -454,6 +462,7 @@ static void hold_pull(struct broker *b, struct call *call, const struct pull_hea
     held->header = header_copy(&pull_kind, h);
     held->quota = (struct quota_reader){b, call, held->header->topic, held->header->consumer_group};
     held->class_id = class_of(b, call, h);
+    held->deleted_ms = breaks_deleted_ms(b, h->topic);
     held->filter = PULL_FILTER_EMPTY;
     size_t filter_bytes = memory_block_bytes(filter->own) + filter->arena.total;
     err_t e = call_memory_hold(&held->memory, call, sizeof *held + memory_block_bytes(held->header) + filter_bytes);
@@ -519,23 +528,17 @@ static bool answer_rewind(struct broker *b, struct call *call, const struct pull
     return offset >= 0;
 }
 
-/* The consumer would skip messages: its offset is from before the log lost its end, or it broadcasts
+/* The consumer would skip messages: its offset is from before a deletion or a loss, or it broadcasts
  * and has taken the end of a new queue. `known` may be NULL. */
 static bool answer_skip(struct broker *b, struct call *call, const struct pull_header *h,
                         struct slice name, const struct queue_offsets *known)
 {
     struct group_queue queue = {h->consumer_group, h->topic, h->queue_id};
-    if (known && known->is_unverified) {
-        bool is_consumer = commits(h) || members_find(&b->members, call->conn, queue.group);
-        int64_t limit = shortened_log_limit(known, is_consumer);
-        /* A consumer may pull before its first heartbeat. */
-        bool resumes = h->queue_offset >= known->committed && h->queue_offset <= known->end_at_start;
-        if (is_consumer || resumes || limit < INT64_MAX)
-            offsets_note_verified(b->offsets, h->topic, name, h->queue_id);
-        if (h->queue_offset > limit) {
-            redirect(b, call, h, RESPONSE_PULL_OFFSET_MOVED, limit);
-            return true;
-        }
+    struct offset_use use = {call, h->consumer_group, {name, h->topic, h->queue_id}, known, h->queue_offset, commits(h)};
+    struct pull_redirect back;
+    if (stale_offsets_redirect(b, &use, &back)) {
+        redirect(b, call, h, back.code, back.offset);
+        return true;
     }
     if (commits(h)) return false;
     int64_t offset = later_queues_broadcast_start(b, call->conn, &queue, h->queue_offset);
@@ -548,6 +551,12 @@ static void commit_offset(struct broker *b, const struct call *call, const struc
                           struct slice name)
 {
     if (!commits(h)) return;
+    /* The pull's own offset is valid, and so is any before it. */
+    if (rarely(h->commit_offset > h->queue_offset)) {
+        const struct queue_offsets *known = offsets_of_queue(b->offsets, h->topic, name, h->queue_id);
+        struct offset_use use = {call, h->consumer_group, {name, h->topic, h->queue_id}, known, h->commit_offset, true};
+        if (stale_offsets_ignore_commit(b, &use)) return;
+    }
     char client[ADDR_TEXT_MAX];
     offsets_commit(b->offsets, slice_text(addr_format(rpc_conn_remote(call->conn), client)),
                    h->topic, name, h->queue_id, h->commit_offset);

@@ -1,6 +1,7 @@
 #include "broker/pull/pull_filter.h"
 
 #include "base/log.h"
+#include "broker/breaks/breaks.h"
 #include "broker/feature.h"
 #include "broker/filters/filters.h"
 #include "codec/stored/properties.h"
@@ -158,7 +159,10 @@ static bool matches_sql(void *ctx, struct slice record)
 static bool matches_retry(void *ctx, struct slice record)
 {
     const struct pull_filter *f = ctx;
-    if (!classes_gets_retry(f->retries_of, record_properties(record))) return false;
+    struct message m;
+    if (f->retries_of && !classes_gets_retry(f->retries_of, record_properties(record))) return false;
+    if (f->leftovers_of && record_read(record, &m) == RECORD_WHOLE && breaks_drop_leftover(f->leftovers_of, &m, m.topic, "retry"))
+        return false;
     return !f->sql || matches_sql(ctx, record) || properties_get(record_properties(record), SLICE(INHERITED_PROPERTY)).n;
 }
 
@@ -166,10 +170,10 @@ const struct read_filter *pull_filter_begin(struct pull_filter *f)
 {
     f->work = 0;
     f->enough = false;
-    if (!f->sql && f->all && !f->retries_of) return NULL;
+    if (!f->sql && f->all && !f->retries_of && !f->leftovers_of) return NULL;
     f->read = (struct read_filter){.ctx = f, .enough = &f->enough};
     if (f->sql) f->read.record = matches_sql;
     else if (!f->all) f->read.entry = matches_tags;
-    if (f->retries_of) f->read.record = matches_retry;
+    if (f->retries_of || f->leftovers_of) f->read.record = matches_retry;
     return &f->read;
 }

@@ -20,6 +20,7 @@ struct pull_filter {
     const struct filters *by_retry;  /* not NULL: `sql` is that of the topic that a message was first sent to */
     struct slice group;              /* … and of this group; borrowed */
     const struct subscription_class *retries_of;   /* not NULL: only its retries; for one read */
+    const struct broker *leftovers_of;             /* not NULL: no retries of its deleted topics; for one read */
     struct filter *own;              /* compiled for this pull */
     struct arena arena;              /* of the pull's own tags */
     struct read_filter read;

@@ -139,10 +139,16 @@ void state_deletions_end(struct state_log *log, bool confirmed)
         map_put(&due, entry->key, deletion);
         map_remove(&log->deletions, entry->key);
     }
+    if (due.count) broker_deletions_confirmed(log->broker);
     /* The features that hear of a deletion may ask for further ones. */
     for (size_t at = 0; (entry = map_next(&due, &at));)
         delete_queues(log->broker, entry->key);
     map_done_with(&due, free);
+}
+
+bool replicated_is_deleting_topic(const struct broker *b, struct slice topic)
+{
+    return replicated_is_deleting(b) && map_get(&b->state_log->deletions, topic);
 }
 
 bool replicated_is_deleting(const struct broker *b)

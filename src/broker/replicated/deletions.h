@@ -13,4 +13,7 @@ int64_t replicated_last_append_ms(const struct broker *b, struct slice topic);
 void replicated_pause_topic(struct broker *b, struct slice topic);
 void replicated_resume_topic(struct broker *b, struct slice topic);
 
+/* Returns whether the topic's deletion waits for its confirmation. */
+bool replicated_is_deleting_topic(const struct broker *b, struct slice topic);
+
 #endif

@@ -1,4 +1,5 @@
 #include "broker/accounts/access.h"
+#include "broker/breaks/breaks.h"
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
@@ -173,6 +174,10 @@ static err_t try_again(struct broker *b, struct call *call, const struct send_ba
                        const struct message *m)
 {
     enum dead_letter_reason why = why_dead(call, h, group, m);
+    if (!why && breaks_drop_leftover(b, m, topic->config.name, "retry")) {
+        call_reply_ok(call);
+        return NULL;
+    }
     if (why) topic = intake_dead_letter_topic(b, h->group);
     if (!topic) return err_new(ERR_REFUSED, "topic[%%DLQ%%%.*s] not exist", SLICE_ARG(h->group));
     if (disk_unsaved(b, call, topic)) return NULL;

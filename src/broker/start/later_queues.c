@@ -3,6 +3,7 @@
 #include "broker/start/later_queues.h"
 
 #include "base/log.h"
+#include "broker/breaks/breaks.h"
 #include "broker/classes/classes.h"
 #include "broker/cluster_client.h"
 #include "broker/disk/tier_reads.h"
@@ -442,6 +443,7 @@ int64_t later_queues_start(struct broker *b, const struct group_queue *queue, in
     if (!later_queues_covers_topic(b, topic) || !covers_group(b, queue->group)) return offset;
     int64_t first = store_min_offset(b->store, queue->topic, queue->queue_id);
     if (store_is_cold(b->store) || offset <= first) return offset;
+    if (breaks_is_former_group(b, topic, queue->group)) return first;
     if (!first && is_in_doubt(b, topic)) {
         log_often("offset.start_unknown group=\"%.*s\" topic=\"%.*s\" queue=%d text=\"a name "
                   "server or another broker of the topic does not answer, so the group may not be "

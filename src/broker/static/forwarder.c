@@ -2,6 +2,7 @@
  * logical queues. They go one at a time and in order. The offset of FORWARDER_GROUP passes a
  * message when that broker has stored it, so a crash may repeat messages but loses none. */
 #include "base/log.h"
+#include "broker/breaks/breaks.h"
 #include "broker/disk/disk.h"
 #include "broker/drain/drain.h"
 #include "broker/feature.h"
@@ -234,7 +235,7 @@ static void read_next(void *ctx)
     if (is_cold) {
         disk_wait(b, &f->disk);
     } else if (record_read(buf_slice(&f->record), &f->message) == RECORD_WHOLE &&
-               find_destination(f)) {
+               !breaks_drop_delayed(b, buf_slice(&f->record)) && find_destination(f)) {
         forward(f);
     } else if (result.next_offset != request.offset) {
         if (result.status == READ_OFFSET_TOO_SMALL) {

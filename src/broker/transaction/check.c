@@ -1,5 +1,6 @@
 /* Producers that say nothing are asked. */
 #include "broker/accounts/access.h"
+#include "broker/breaks/breaks.h"
 #include "broker/disk/tier_reads.h"
 #include "broker/handlers.h"
 #include "broker/transaction/owner.h"
@@ -236,6 +237,8 @@ static bool act(struct transactions *t, struct half *half, enum deed deed)
     }
     if (record_read(record.bytes, &m) != RECORD_WHOLE || !half_facts_read(&m, &facts)) {
         lost(t, half);
+    } else if (breaks_drop_leftover(b, &m, facts.topic, "transaction")) {
+        transactions_ended(t, half, OUTCOME_ROLLED_BACK);
     } else if (!half->sure && deed != PUT_BACK) {
         transactions_look_up(t, half, &m, &facts, deed == ASK);
     } else {

@@ -1,5 +1,6 @@
 /* A producer says how a transaction ended. Facts: docs/internals/protocol/remoting.md A11 */
 #include "broker/accounts/access.h"
+#include "broker/breaks/breaks.h"
 #include "broker/dedup/dedup.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
@@ -136,6 +137,12 @@ static void end_it(struct transactions *t, struct call *call, const struct end_t
     if (!commits && call->oneway) {
         queue_shares_roll_back(t->broker, m, facts->topic, facts->queue_id);
         roll_back_soon(t, call, half, facts);
+        return;
+    }
+    if (commits && breaks_drop_leftover(t->broker, m, facts->topic, "transaction")) {
+        transactions_ended(t, half, OUTCOME_ROLLED_BACK);
+        call_fail(call, err_new(ERR_TOPIC_NOT_FOUND, "topic[%.*s] was deleted during the transaction, which is rolled back",
+                                SLICE_ARG(facts->topic)));
         return;
     }
     if (commits && skip_repeated_commit(t, call, h, half, m, facts)) return;

@@ -36,6 +36,19 @@ static struct popped pop_ordered(struct flow *f, const char *attempt)
     return pop_with(f, &h);
 }
 
+TEST(pop_order, an_acknowledgement_brings_the_wake_up_of_a_waiting_pop_forward)
+{
+    struct flow *f = start(NULL);
+    for (int i = 0; i < 3; i++) send_in(f, "g", "m");
+    struct popped p = pop_ordered(f, "at-1");
+    EXPECT_EQ(pop_change(f, "G", &p.messages[0], 2000), RESPONSE_SUCCESS);
+    EXPECT_EQ(pop_ack(f, "G", &p.messages[1]), RESPONSE_SUCCESS);
+    struct pop_header h = ordered(f, "at-2");
+    h.poll_time = 25000;
+    EXPECT_EQ(popped_by(f, f->caller, &h, pop_begin_by(f, f->caller, &h), 2100).count, 2);
+    flow_stop(f);
+}
+
 TEST(pop_order, a_queue_is_blocked_until_all_is_acknowledged_or_visible_again)
 {
     struct flow *f = start(NULL);

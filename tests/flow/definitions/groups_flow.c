@@ -44,6 +44,19 @@ static struct managed *start_with_group(int groups, const char *const *settings)
     return m;
 }
 
+TEST(shared_groups, a_mode_or_a_prohibition_creates_its_group)
+{
+    struct managed *m = managed_new(2, 1, NULL);
+    kinds_put_topic(m, A, "A", 1, FOR_CLUSTER);
+    kinds_change(m, A, REQUEST_SET_MESSAGE_REQUEST_MODE, "", POP_MODE);
+    EXPECT(groups_show(m, B, GROUP) && shows(m, B, REQUEST_GET_ALL_MESSAGE_REQUEST_MODE, "POP"));
+    kinds_change(m, A, REQUEST_DELETE_SUBSCRIPTIONGROUP, "groupName=G;" FOR_CLUSTER, NULL);
+    kinds_change(m, A, REQUEST_UPDATE_AND_GET_GROUP_FORBIDDEN, "group=G;topic=A;readable=false",
+                 NULL);
+    EXPECT(is_forbidden(m, B));
+    managed_free(m);
+}
+
 TEST(shared_groups, settings_prohibitions_and_modes_reach_absent_and_new_groups)
 {
     struct managed *m = start_with_group(2, NULL);

@@ -497,21 +497,22 @@ TEST(failover_state, an_unconfirmed_deletion_loses_nothing)
     replicas_stop(replicas);
 }
 
+/* A waiting retry outlives its retry topic, unlike the delayed messages of other topics. */
 TEST(failover_state, a_delivery_waits_for_the_deletion_of_its_topic)
 {
     struct replicas *replicas = start(NULL);
     struct flow *f = replicas->flow;
-    send_ok(f, "T", "old");
-    EXPECT_EQ(flow_send(f, "T", 0, "DELAY=1", "due").code, RESPONSE_SUCCESS);
+    send_ok(f, "%RETRY%G", "old");
+    EXPECT_EQ(flow_send(f, "%RETRY%G", 0, "DELAY=1", "due").code, RESPONSE_SUCCESS);
     replicas_cut(replicas);
-    int32_t deleting = begin_delete(f, "T");
+    int32_t deleting = begin_delete(f, "%RETRY%G");
     EXPECT_EQ(await(f, deleting, 2000), -1);
     replicas_heal(replicas);
     EXPECT_EQ(await(f, deleting, 1000), RESPONSE_SUCCESS);
-    flow_make_topic(f, "T", 1);
+    flow_make_topic(f, "%RETRY%G", 1);
     sim_run_for(f->sim, 1000);
     replicas_fail_over(replicas);
-    struct pulled pulled = flow_pull(f, "T", 0, 0, "*");
+    struct pulled pulled = flow_pull(f, "%RETRY%G", 0, 0, "*");
     EXPECT_EQ(pulled.count, 1);
     EXPECT_TEXT(pulled.messages[0].body, "due");
     replicas_stop(replicas);

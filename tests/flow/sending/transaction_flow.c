@@ -328,17 +328,17 @@ TEST(transaction, an_end_without_an_outcome_is_not_answered)
     flow_stop(f);
 }
 
-TEST(transaction, a_commit_to_a_topic_that_is_gone_leaves_the_half_message_open)
+TEST(transaction, a_commit_to_a_topic_that_is_gone_rolls_the_transaction_back)
 {
     struct flow *f = start(NULL);
     struct prepared p = prepare(f, "", "a");
     struct delete_topic_header h = {.topic = SLICE("T")};
     EXPECT_EQ(flow_code(f, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &h, NULL, NULL), RESPONSE_SUCCESS);
     EXPECT_EQ(end(f, &p, COMMIT), RESPONSE_TOPIC_NOT_EXIST);
-    EXPECT_EQ(open_halves(f), 1);
+    EXPECT_EQ(open_halves(f), 0);
     flow_make_topic(f, "T", 1);
-    EXPECT_EQ(end(f, &p, COMMIT), RESPONSE_SUCCESS);
-    EXPECT_EQ(messages_in(f, "T"), 1);
+    EXPECT(end(f, &p, COMMIT) != RESPONSE_SUCCESS);
+    EXPECT_EQ(messages_in(f, "T"), 0);
     flow_stop(f);
 }
 

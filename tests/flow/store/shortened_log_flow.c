@@ -143,7 +143,8 @@ TEST(shortened_log, a_consumer_that_kept_its_offset_in_memory_is_sent_back)
         commit_offset(f, "T", 2 + LOST);
         struct pulled moved = flow_pull(f, "T", 0, 2 + LOST, "*");
         EXPECT_EQ(moved.code, RESPONSE_PULL_OFFSET_MOVED);
-        expect_only_new(f, moved.next);
+        EXPECT_EQ(moved.next, has_committed ? 2 : 1);
+        expect_only_new(f, 2);
         EXPECT_EQ(flow_pull(f, "T", 0, 2 + LOST, "*").code, RESPONSE_SUCCESS);
         flow_stop(f);
     }

@@ -1,0 +1,460 @@
+/* Consumers that keep their offsets while a topic is recreated or the log loses its end. */
+#include "flow/consuming/pop_kit.h"
+
+#include "codec/handle/message_id.h"
+#include "flow/definitions/kinds_kit.h"
+#include "flow/replication/failover_kit.h"
+#include "flow/replication/pair_kit.h"
+
+enum { SAVED_MS = 12000, OLD = 5, PULLS_MAX = 20 };
+enum style { PUSH, LITE, BROADCAST, STYLES };
+enum interlude { NOTHING, RESTART, CRASH, FAILOVER, SECOND_DELETION, INTERLUDES };
+
+/* Keeps its offsets in queue 0 of T as the Java client does. */
+struct consumer {
+    enum style style;
+    const char *id;
+    int64_t next;
+    int64_t consumed;
+    enum consume_from from;
+};
+
+static void send_some(struct flow *f, int count, const char *properties, const char *body)
+{
+    for (int i = 0; i < count; i++)
+        EXPECT_EQ(flow_send(f, "T", 0, properties, body).code, RESPONSE_SUCCESS);
+}
+
+static void delete_topic(struct flow *f)
+{
+    struct delete_topic_header h = {.topic = SLICE("T")};
+    EXPECT_EQ(flow_code(f, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &h, "", NULL), 0);
+}
+
+static void recreate(struct flow *f)
+{
+    delete_topic(f);
+    flow_make_topic(f, "T", 1);
+}
+
+static void join(struct flow *f, const struct consumer *c)
+{
+    struct subscription all;
+    EXPECT_OK(subscription_parse(SLICE("T"), SLICE("*"), &f->arena, &all));
+    struct heartbeat_consumer member = {
+        .group = SLICE("G"),
+        .type = c->style == LITE ? CONSUME_ACTIVELY : CONSUME_PASSIVELY,
+        .model = c->style == BROADCAST ? MODEL_BROADCASTING : MODEL_CLUSTERING,
+        .from = c->from,
+        .subscriptions = {&all, 1},
+    };
+    struct heartbeat beat = {.client_id = slice_text(c->id), .consumers = {&member, 1}};
+    struct buf body = BUF_EMPTY;
+    caller_close(f->caller);
+    f->caller = caller_open(f->sim, f->client_loop, flow_host, FLOW_PORT);
+    bean_encode(&heartbeat_bean, &beat, JSON_RAW, &body);
+    answer_free(caller_call(f->caller, REQUEST_HEART_BEAT, NULL, NULL, buf_slice(&body)));
+    buf_done(&body);
+}
+
+static void commit(struct flow *f, const struct consumer *c)
+{
+    struct update_offset_header h = {
+        .consumer_group = SLICE("G"), .topic = SLICE("T"), .commit_offset = c->consumed};
+    if (c->style == BROADCAST) return;
+    caller_oneway(f->caller, REQUEST_UPDATE_CONSUMER_OFFSET, &update_offset_kind, &h, SLICE(""));
+}
+
+static struct pulled pull_once(struct flow *f, const struct consumer *c)
+{
+    enum { COMMITS = 1, HAS_SUBSCRIPTION = 4 };
+    struct pull_header h = {
+        .consumer_group = SLICE("G"),
+        .topic = SLICE("T"),
+        .queue_offset = c->next,
+        .max_msg_nums = 4,
+        .sys_flag = HAS_SUBSCRIPTION | (c->style == PUSH && c->consumed ? COMMITS : 0),
+        .commit_offset = c->consumed,
+        .subscription = SLICE("*"),
+    };
+    int32_t code = c->style == LITE ? REQUEST_LITE_PULL_MESSAGE : REQUEST_PULL_MESSAGE;
+    return flow_pulled(f, caller_request(f->caller, code, &pull_kind, &h, SLICE("")), 1000);
+}
+
+/* Connects anew, and returns how many messages it gets up to the queue's end. */
+static size_t consume(struct flow *f, struct consumer *c)
+{
+    size_t count = 0;
+    join(f, c);
+    for (int pulls = 0;; pulls++) {
+        EXPECT(pulls < PULLS_MAX);
+        commit(f, c);
+        struct pulled p = pull_once(f, c);
+        if (p.code == RESPONSE_PULL_NOT_FOUND) return count;
+        bool is_moved = p.code == RESPONSE_PULL_OFFSET_MOVED;
+        count += p.count;
+        if (!is_moved || c->style != BROADCAST) c->next = p.next;
+        if (p.count || (is_moved && c->style == PUSH)) c->consumed = p.next;
+    }
+}
+
+/* --- a recreated topic --- */
+
+struct scene {
+    struct flow *flow;
+    struct replicas *replicas;
+    enum interlude interlude;
+};
+
+static struct scene begin(enum interlude interlude)
+{
+    static const char *const settings[] = {"transactionCheckInterval=20000",
+                                           "initPopOffsetByCheckMsgInMem=false", NULL};
+    struct flow *f = flow_start(settings);
+    flow_make_topic(f, "T", 1);
+    return (struct scene){f, interlude == FAILOVER ? replicas_found(f) : NULL, interlude};
+}
+
+static void interrupt(const struct scene *s)
+{
+    if (s->interlude == RESTART) flow_restart(s->flow);
+    if (s->interlude == CRASH) flow_crash(s->flow);
+    if (s->interlude == FAILOVER) replicas_fail_over(s->replicas);
+}
+
+static void replace_topic(const struct scene *s, int count, const char *properties)
+{
+    recreate(s->flow);
+    if (s->interlude == SECOND_DELETION) recreate(s->flow);
+    send_some(s->flow, count, properties, "new");
+    interrupt(s);
+}
+
+static void end(const struct scene *s)
+{
+    if (s->replicas) replicas_stop(s->replicas);
+    if (!s->replicas) flow_stop(s->flow);
+}
+
+static void consume_across_deletion(enum style style, enum interlude interlude, int count)
+{
+    struct scene s = begin(interlude);
+    struct consumer first = {style, "first"}, second = {style, "second"};
+    send_some(s.flow, OLD, "", "old");
+    EXPECT_EQ(consume(s.flow, &first), OLD);
+    if (style == BROADCAST) EXPECT_EQ(consume(s.flow, &second), OLD);
+    replace_topic(&s, count, "");
+    commit(s.flow, &first);
+    EXPECT_EQ(consume(s.flow, &first), count);
+    EXPECT(flow_offset(s.flow, "G", "T", 0) <= count);
+    sim_run_for(s.flow->sim, 500);
+    interrupt(&s);
+    if (style == BROADCAST) EXPECT_EQ(consume(s.flow, &second), count);
+    send_some(s.flow, 1, "", "later");
+    EXPECT_EQ(consume(s.flow, &first), 1);
+    end(&s);
+}
+
+TEST(breaks, a_running_consumer_gets_all_messages_of_a_recreated_topic)
+{
+    for (enum style style = PUSH; style < STYLES; style++) {
+        for (int count = 0; count <= OLD; count++)
+            consume_across_deletion(style, NOTHING, count);
+        for (enum interlude interlude = NOTHING; interlude < INTERLUDES; interlude++)
+            consume_across_deletion(style, interlude, OLD + 3);
+    }
+}
+
+TEST(breaks, a_group_that_was_down_during_the_recreation_sends_its_consumer_back)
+{
+    struct managed *m = managed_new(2, 1, NULL);
+    kinds_put_topic(m, A, "T", 1, FOR_CLUSTER);
+    for (int group = A; group <= B; group++) {
+        send_some(managed_flow(m, group), OLD, "", "old");
+        send_some(managed_flow(m, group), 1, "DELAY=5", "old");
+        pair_commit(managed_flow(m, group), "T", OLD);
+    }
+    managed_settle(m);
+    managed_kill(m, B);
+    kinds_change(m, A, REQUEST_DELETE_TOPIC_IN_BROKER, "topic=T;" FOR_CLUSTER, NULL);
+    kinds_put_topic(m, A, "T", 1, FOR_CLUSTER);
+    managed_start(m, B);
+    sim_run_for(m->sim, 61000);
+    for (int group = A; group <= B; group++) {
+        struct flow *f = managed_flow(m, group);
+        send_some(f, 8, "", "new");
+        struct pulled moved = pull_once(f, &(struct consumer){PUSH, "c", OLD, OLD});
+        EXPECT(moved.code == RESPONSE_PULL_OFFSET_MOVED && moved.next == 0 && moved.max == 8);
+    }
+    EXPECT(managed_has_logged(m, "message.of_deleted_topic topic=\"T\" kind=delayed"));
+    managed_free(m);
+}
+
+TEST(breaks, a_broadcaster_that_restarts_from_its_old_file_skips_nothing)
+{
+    struct scene s = begin(NOTHING);
+    struct consumer c = {BROADCAST, "c"};
+    send_some(s.flow, OLD, "", "old");
+    consume(s.flow, &c);
+    replace_topic(&s, 2, "");
+    EXPECT_EQ(consume(s.flow, &c), 2);
+    send_some(s.flow, 6, "", "new");
+    c.next = OLD;
+    EXPECT_EQ(consume(s.flow, &c), 6);
+    end(&s);
+}
+
+TEST(breaks, an_offset_that_a_client_has_looked_up_is_kept)
+{
+    struct scene s = begin(CRASH);
+    replace_topic(&s, 8, "");
+    struct max_offset_header last = {.topic = SLICE("T")};
+    EXPECT_EQ(flow_code(s.flow, REQUEST_GET_MAX_OFFSET, &max_offset_kind, &last, "", NULL), 0);
+    EXPECT_EQ(consume(s.flow, &(struct consumer){BROADCAST, "new", .next = 8}), 0);
+    struct consumer seeker = {LITE, "seeker", .next = 6};
+    struct min_offset_header first = {.topic = SLICE("T")};
+    join(s.flow, &seeker);
+    EXPECT_EQ(flow_code(s.flow, REQUEST_GET_MIN_OFFSET, &min_offset_kind, &first, "", NULL), 0);
+    EXPECT_EQ(pull_once(s.flow, &seeker).count, 2);
+    end(&s);
+}
+
+static struct popped pop_from_end(struct flow *f, bool is_ordered)
+{
+    struct pop_header h = pop_fields(f);
+    h.init_mode = 1;
+    h.order = is_ordered;
+    header_set(&h, pop, order);
+    return pop_with(f, &h);
+}
+
+TEST(breaks, a_popping_group_gets_all_messages_of_a_recreated_topic)
+{
+    for (int i = 0; i < 2 * INTERLUDES; i++) {
+        struct scene s = begin((enum interlude)(i / 2));
+        pop_from_end(s.flow, i % 2);
+        send_some(s.flow, OLD, "", "old");
+        struct popped old = pop_from_end(s.flow, i % 2);
+        EXPECT_EQ(old.count, OLD);
+        replace_topic(&s, 8, "");
+        if (i == 1) pair_commit(s.flow, "T", 0);
+        pop_ack(s.flow, "G", &old.messages[0]);
+        EXPECT_EQ(pop_from_end(s.flow, i % 2).count, 8);
+        end(&s);
+    }
+}
+
+static int64_t log_offset_of(struct sent sent)
+{
+    struct addr host;
+    int64_t log_offset;
+    EXPECT_OK(offset_id_parse(slice_text(sent.msg_id), &host, &log_offset));
+    return log_offset;
+}
+
+TEST(breaks, delayed_messages_go_with_their_topic)
+{
+    for (int i = 0; i < 2 * INTERLUDES; i++) {
+        const char *delay = i % 2 ? "DELAY=2" : "TIMER_DELAY_SEC=5";
+        struct scene s = begin((enum interlude)(i / 2));
+        send_some(s.flow, 2, delay, "old");
+        replace_topic(&s, 1, delay);
+        sim_run_for(s.flow->sim, SAVED_MS);
+        EXPECT_TEXT(pair_bodies(s.flow, "T"), "new");
+        end(&s);
+    }
+}
+
+static void send_back(struct flow *f, int64_t log_offset)
+{
+    struct send_back_header h = {.offset = log_offset, .group = SLICE("G"), .delay_level = 1};
+    EXPECT_EQ(flow_code(f, REQUEST_CONSUMER_SEND_MSG_BACK, &send_back_kind, &h, "", NULL), 0);
+}
+
+TEST(breaks, retries_stay_until_their_topic_is_created_again)
+{
+    struct scene s = begin(NOTHING);
+    struct flow *f = s.flow;
+    int64_t old = log_offset_of(flow_send(f, "T", 0, "", "old"));
+    send_back(f, old);
+    sim_run_for(f->sim, 2000);
+    send_back(f, old);
+    delete_topic(f);
+    EXPECT_TEXT(pair_bodies(f, "%RETRY%G"), "old");
+    flow_make_topic(f, "T", 1);
+    send_back(f, old);
+    send_back(f, log_offset_of(flow_send(f, "T", 0, "", "new")));
+    sim_run_for(f->sim, 2000);
+    EXPECT_TEXT(pair_bodies(f, "%RETRY%G"), "new");
+    end(&s);
+}
+
+static struct end_transaction_header open_transaction(struct flow *f, const char *body)
+{
+    struct send_header h = flow_send_fields("T", 0);
+    h.sys_flag = SYS_FLAG_TRANSACTION_PREPARED;
+    h.properties = flow_properties("TRAN_MSG=true;PGROUP=P");
+    struct sent sent = flow_send_header(f, REQUEST_SEND_MESSAGE_V2, &h, slice_text(body));
+    return (struct end_transaction_header){
+        .producer_group = SLICE("P"),
+        .tran_state_table_offset = sent.queue_offset,
+        .commit_log_offset = log_offset_of(sent),
+        .commit_or_rollback = SYS_FLAG_TRANSACTION_COMMIT,
+        .msg_id = SLICE("id"),
+    };
+}
+
+TEST(breaks, open_transactions_go_with_their_topic)
+{
+    for (enum interlude interlude = NOTHING; interlude < INTERLUDES; interlude++) {
+        struct scene s = begin(interlude);
+        struct flow *f = s.flow;
+        struct end_transaction_header h = open_transaction(f, "old");
+        open_transaction(f, "undecided");
+        replace_topic(&s, 0, "");
+        EXPECT_EQ(flow_code(f, REQUEST_END_TRANSACTION, &end_transaction_kind, &h, "", NULL),
+                  RESPONSE_TOPIC_NOT_EXIST);
+        h = open_transaction(f, "new");
+        EXPECT_EQ(flow_code(f, REQUEST_END_TRANSACTION, &end_transaction_kind, &h, "", NULL), 0);
+        sim_run_for(f->sim, 25000);
+        EXPECT_EQ(flow_metric(f, "rocketmq_half_messages"), 0);
+        EXPECT_TEXT(pair_bodies(f, "T"), "new");
+        end(&s);
+    }
+}
+
+/* The follower gets `bytes` of what the deletion appends. Returns whether the topic survives. */
+static bool die_during_deletion(int64_t bytes)
+{
+    struct scene s = begin(FAILOVER);
+    struct flow *f = s.flow;
+    struct delete_topic_header h = {.topic = SLICE("T")};
+    pop_from_end(f, false);
+    send_some(f, OLD, "", "old");
+    EXPECT_EQ(pop_from_end(f, false).count, OLD);
+    sim_run_for(f->sim, 500);
+    replicas_cut(s.replicas);
+    s.replicas->copy_limit += bytes;
+    caller_request(f->caller, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &h, SLICE(""));
+    sim_run_for(f->sim, 500);
+    replicas_fail_over(s.replicas);
+    bool survives = pair_has_topic(f, "T");
+    if (!survives) {
+        flow_make_topic(f, "T", 1);
+        send_some(f, OLD, "", "new");
+        struct popped popped = pop_from_end(f, false);
+        EXPECT_EQ(popped.count, OLD);
+        EXPECT_EQ(pop_ack_batch(f, "G", popped.messages, OLD), 0);
+    }
+    sim_run_for(f->sim, 65000);
+    EXPECT_EQ(pop_from_end(f, false).count, survives ? OLD : 0);
+    end(&s);
+    return survives;
+}
+
+TEST(breaks, a_leader_that_dies_during_a_deletion_loses_no_popped_message)
+{
+    int64_t bytes = 0;
+    while (die_during_deletion(bytes))
+        bytes += 200;
+    EXPECT(bytes > 0);
+}
+
+/* --- a lost end --- */
+
+/* The slave is node 0, whose address is flow_host. */
+static void consume_across_promotion(enum style style, int count, bool restarts)
+{
+    struct pair_world *w = pair_new();
+    struct flow *master = pair_start(w, 1, "");
+    flow_make_topic(master, "T", 1);
+    struct flow *f = pair_start(w, 0, AS_SLAVE);
+    send_some(master, OLD, "", "copied");
+    if (style != BROADCAST) pair_commit(master, "T", 1);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    pair_stop(f);
+    pair_cut_power(master);
+    send_some(pair_start(w, 0, "slaveReadEnable=true\n"), count, "", "new");
+    if (restarts) {
+        pair_stop(f);
+        pair_start(w, 0, "");
+    }
+    struct consumer c = {style, "c", .next = 15, .consumed = count ? 15 : 1};
+    EXPECT_EQ(consume(f, &c), count + (style == BROADCAST ? 0 : OLD - 1));
+    pair_free(w);
+}
+
+TEST(breaks, a_running_consumer_gets_all_that_a_promoted_slave_has)
+{
+    for (enum style style = PUSH; style < STYLES; style++) {
+        consume_across_promotion(style, 0, false);
+        consume_across_promotion(style, 25, false);
+        consume_across_promotion(style, 25, true);
+    }
+}
+
+TEST(breaks, a_promoted_slave_knows_of_a_deletion)
+{
+    struct pair_world *w = pair_new();
+    struct flow *master = pair_start(w, 1, ""), *f = pair_start(w, 0, AS_SLAVE);
+    flow_make_topic(master, "T", 1);
+    send_some(master, OLD, "", "old");
+    send_some(master, 1, "DELAY=4", "old");
+    pair_commit(master, "T", OLD);
+    recreate(master);
+    send_some(master, 8, "", "new");
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    pair_cut_power(master);
+    pair_stop(f);
+    pair_start(w, 0, "");
+    sim_run_for(w->sim, 30000);
+    EXPECT_EQ(consume(f, &(struct consumer){LITE, "c", OLD, OLD}), 8);
+    pair_free(w);
+}
+
+/* A restored copy and a forcibly elected replica have no trace of the messages that they lack. */
+TEST(breaks, a_loss_needs_no_proof)
+{
+    for (enum interlude interlude = RESTART; interlude <= FAILOVER; interlude++) {
+        for (enum style style = PUSH; style < STYLES; style++) {
+            struct scene s = begin(interlude);
+            struct consumer c = {style, "c"};
+            send_some(s.flow, OLD, "", "kept");
+            consume(s.flow, &c);
+            sim_run_for(s.flow->sim, SAVED_MS);
+            interrupt(&s);
+            send_some(s.flow, 25, "", "new");
+            c.next = c.consumed = 15;
+            EXPECT_EQ(consume(s.flow, &c), 25);
+            end(&s);
+        }
+    }
+}
+
+TEST(breaks, the_file_of_its_first_release_is_read)
+{
+    struct scene s = begin(NOTHING);
+    send_some(s.flow, 8, "", "new");
+    flow_free_broker(s.flow);
+    EXPECT_OK(fs_replace_file(sim_fs_disk(s.flow->disk), "/store/config/topicBreaks",
+                              SLICE("deletion 0 4000000000000 0 T\ngroup G\nreader 0 1 0 G done\n"
+                                    "loss 0 4000000000000 0 Other\nqueue 0 7\nend\n")));
+    flow_restart(s.flow);
+    EXPECT_EQ(consume(s.flow, &(struct consumer){BROADCAST, "done", OLD}), 3);
+    EXPECT_EQ(consume(s.flow, &(struct consumer){BROADCAST, "stale", OLD}), 8);
+    end(&s);
+}
+
+TEST(breaks, a_new_group_that_starts_at_a_time_chooses_its_offset)
+{
+    struct scene s = begin(NOTHING);
+    struct query_offset_header h = {.consumer_group = SLICE("G"), .topic = SLICE("T")};
+    send_some(s.flow, OLD, "", "history");
+    sim_run_for(s.flow->sim, 1000);
+    join(s.flow, &(struct consumer){PUSH, "c", .from = FROM_TIMESTAMP});
+    EXPECT_EQ(flow_code(s.flow, REQUEST_QUERY_CONSUMER_OFFSET, &query_offset_kind, &h, "", NULL),
+              RESPONSE_QUERY_NOT_FOUND);
+    join(s.flow, &(struct consumer){PUSH, "c", .from = FROM_LAST_OFFSET});
+    EXPECT_EQ(flow_code(s.flow, REQUEST_QUERY_CONSUMER_OFFSET, &query_offset_kind, &h, "", NULL), 0);
+    end(&s);
+}
