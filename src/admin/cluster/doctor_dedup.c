@@ -41,8 +41,10 @@ static void count_group(const struct listing *listing, const struct coverages *a
         struct coverage *coverage = map_get(&all->by_topic, topic->name);
         if (!coverage || !(topic->perm & PERM_WRITE) || topic->write_queues <= 0) continue;
         coverage->writable_groups++;
-        if (topic->repeats_stored_from.n) coverage->repeats_stored_from = topic->repeats_stored_from;
-        if (topic->repeats_dropped_from.n) coverage->repeats_dropped_from = topic->repeats_dropped_from;
+        if (topic->repeats_stored_from.n)
+            coverage->repeats_stored_from = topic->repeats_stored_from;
+        if (topic->repeats_dropped_from.n)
+            coverage->repeats_dropped_from = topic->repeats_dropped_from;
         if (topic->dedup_window_s <= 0) coverage->unprotected = listing->reply->broker.name;
     }
 }
@@ -51,15 +53,19 @@ static void report_repeaters(struct job *job, const struct coverage *coverage)
 {
     if (coverage->repeats_dropped_from.n)
         doctor_put(job, VERDICT_LOOK, CHECK, coverage->topic,
-                   job_text(job, "client %.*s keeps repeating one id, and these sends are "
-                            "acknowledged and dropped", SLICE_ARG(coverage->repeats_dropped_from)),
+                   job_text(job,
+                            "client %.*s keeps repeating one id, and these sends are "
+                            "acknowledged and dropped",
+                            SLICE_ARG(coverage->repeats_dropped_from)),
                    "unless they are retries, use a new message object and a new DEDUP_ID for each "
                    "send; 'skylark admin why send TOPIC' shows the last one");
     if (coverage->repeats_stored_from.n)
         doctor_put(job, VERDICT_LOOK, CHECK, coverage->topic,
-                   job_text(job, "client %.*s keeps repeating one message id with the same content; "
+                   job_text(job,
+                            "client %.*s keeps repeating one message id with the same content; "
                             "these sends are stored, but one that follows an error or a "
-                            "reconnection can be dropped as a retry", SLICE_ARG(coverage->repeats_stored_from)),
+                            "reconnection can be dropped as a retry",
+                            SLICE_ARG(coverage->repeats_stored_from)),
                    "use a new message object for each send, and a DEDUP_ID for resends");
 }
 

@@ -281,7 +281,8 @@ const struct command group_class_commands[] = {
              "  skylark admin group classes billing\n",
      .result =
          "message? consistency setForGroup:bool maxClasses:int warnings:texts classes:[classId! "
-         "members:int lag:int emptySeconds:int expiresInSeconds:int heir] members:[classId clientId!] "
+         "members:int lag:int emptySeconds:int expiresInSeconds:int heir] members:[classId "
+         "clientId!] "
          "subscriptions:[classId topic! expressionType subExpression]",
      .routes =
          API_ROUTES({"GET", "/groups/{group}/classes", "listClasses", API_PARAMS(API_GROUP)})},

@@ -32,10 +32,10 @@ struct class_matcher {
 
 /* A gone class's queues are handed to its heirs in rounds, one batch of each queue at a time. */
 struct heir_round {
-    size_t next_queue; /* 0: no round is in progress */
-    int64_t due_ms;    /* monotonic; when the next round begins */
-    bool has_more;     /* a queue has another batch ready */
-    bool is_last;      /* the class is retired, and so far nothing is left */
+    size_t next_queue;            /* 0: no round is in progress */
+    int64_t due_ms;               /* monotonic; when the next round begins */
+    bool has_more;                /* a queue has another batch ready */
+    bool is_last;                 /* the class is retired, and so far nothing is left */
     bool lacks_heir, lacked_heir; /* for a message of this round; of the previous one */
 };
 
@@ -53,7 +53,7 @@ struct subscription_class {
     int64_t created_generation; /* the group's generation when the class was created */
     int64_t generation;         /* the same when it was created or last returned */
     int64_t seen_ms;            /* when it last had a consumer; may be in the future */
-    int64_t needed_ms; /* when it last had a message for an heir; at first, when it was loaded */
+    int64_t needed_ms;  /* when it last had a message for an heir; at first, when it was loaded */
     int64_t retired_ms; /* when it was dropped, or else loaded */
     struct heir_round round;
     size_t members;

@@ -125,8 +125,11 @@ static void put_properties(const struct transfer *t, const struct message *m, st
     char digits[SUBSCRIPTION_ID_TEXT];
     properties_put_without(out, m->properties, CLASS_PROPERTY);
     if (t->choose && !properties_get(m->properties, SLICE(INHERITED_PROPERTY)).n)
-        properties_put(out, SLICE(INHERITED_PROPERTY), subscription_id_format(t->from->set->id, digits));
-    if (t->choose && t->to->pops && !slice_eq(properties_get(m->properties, SLICE("ORIGIN_GROUP")), slice_text(t->to->group->name)))
+        properties_put(out, SLICE(INHERITED_PROPERTY),
+                       subscription_id_format(t->from->set->id, digits));
+    if (t->choose && t->to->pops &&
+        !slice_eq(properties_get(m->properties, SLICE("ORIGIN_GROUP")),
+                  slice_text(t->to->group->name)))
         properties_put(out, SLICE("ORIGIN_GROUP"), slice_text(t->to->group->name));
     if (!t->to || t->to->pops) return;
     if (t->origin.n) properties_put(out, SLICE("RETRY_TOPIC"), origin);
@@ -143,7 +146,8 @@ static err_t store_copy(const struct transfer *t, const struct message *m, struc
     struct message again = {
         .topic = topic->config.name,
         .flag = m->flag,
-        .sys_flag = m->sys_flag & ~(SYS_FLAG_TRANSACTION_MASK | SYS_FLAG_INNER_BATCH | SYS_FLAG_NEED_UNWRAP),
+        .sys_flag = m->sys_flag &
+                    ~(SYS_FLAG_TRANSACTION_MASK | SYS_FLAG_INNER_BATCH | SYS_FLAG_NEED_UNWRAP),
         .born_ms = m->born_ms,
         .born_host = m->born_host,
         .reconsume_times = m->reconsume_times,
@@ -208,7 +212,8 @@ static bool copy_message(const struct transfer *t, const struct message *m, stru
 }
 
 /* A retry topic cannot hold a whole batch in one record. Returns the number of copies. */
-static size_t copy_record(const struct transfer *t, const struct message *record, struct slice origin)
+static size_t copy_record(const struct transfer *t, const struct message *record,
+                          struct slice origin)
 {
     if (!(record->sys_flag & SYS_FLAG_INNER_BATCH)) return copy_message(t, record, origin);
     const struct handover *batch = &t->from->group->table->handover;
@@ -233,13 +238,15 @@ static size_t copy_records(const struct transfer *t, const struct read_result *r
     for (size_t i = 0; i < result->slices; i++) {
         struct slice rest = result->slice[i].bytes;
         while (!batch->failed && rest.n && record_read(rest, &m) == RECORD_WHOLE) {
-            struct slice origin = t->origin.n ? t->origin : properties_get(m.properties, SLICE("RETRY_TOPIC"));
+            struct slice origin =
+                t->origin.n ? t->origin : properties_get(m.properties, SLICE("RETRY_TOPIC"));
             if (t->choose && !t->choose(t, &m, origin, &one.to)) {
                 batch->next_offset = m.queue_offset;
                 batch->failed = m.queue_offset <= batch->first_offset;
                 return copies;
             }
-            if (t->choose ? one.to != NULL : is_passed_on(t, &m, origin)) copies += copy_record(&one, &m, origin);
+            if (t->choose ? one.to != NULL : is_passed_on(t, &m, origin))
+                copies += copy_record(&one, &m, origin);
             rest = slice_skip(rest, record_read_size(&m));
         }
     }
@@ -251,7 +258,8 @@ static void log_copies(const struct transfer *t, size_t copies)
     char from[SUBSCRIPTION_ID_TEXT], to[SUBSCRIPTION_ID_TEXT];
     subscription_id_format(t->from->set->id, from);
     if (t->choose) {
-        log_often("class.inherited group=\"%s\" class=%s messages=%zu", t->from->group->name, from, copies);
+        log_often("class.inherited group=\"%s\" class=%s messages=%zu", t->from->group->name, from,
+                  copies);
     } else if (t->to && !t->inherits) {
         subscription_id_format(t->to->set->id, to);
         log_often("class.retries_passed group=\"%s\" class=%s successor=%s messages=%zu",
@@ -325,7 +333,9 @@ enum batch_result handover_begin_batch(const struct transfer *t, int32_t queue_i
     read_result_release(&result);
     finish_step(table);
     if (has_stopped) return BATCH_STOPPED;
-    return batch->next_offset < store_max_offset(table->broker->store, t->topic, queue_id) ? BATCH_HAS_MORE : BATCH_AT_END;
+    return batch->next_offset < store_max_offset(table->broker->store, t->topic, queue_id)
+               ? BATCH_HAS_MORE
+               : BATCH_AT_END;
 }
 
 /* --- finding work --- */

@@ -22,7 +22,8 @@ int64_t class_unused_since_ms(const struct subscription_class *class)
 
 /* --- who is the heir --- */
 
-/* Pull consumers never ask for %RETRY%group, and orderly ones must not get messages out of order. */
+/* Pull consumers never ask for %RETRY%group, and orderly ones must not get messages out of order.
+ */
 static bool reads_retry_topic(const struct subscription_class *class)
 {
     struct broker *b = class_broker(class);
@@ -43,7 +44,8 @@ static bool can_inherit(const struct subscription_class *class, struct slice top
     /* A message that was sent straight to the retry topic has no topic. */
     if (!class->pops) return (filter || !topic.n) && reads_retry_topic(class);
     /* Clients and proxies check the tags of popped messages again, and discard the others. */
-    return filter && (!subscription_is_tag(filter->type) || class_matches(class, topic, properties));
+    return filter &&
+           (!subscription_is_tag(filter->type) || class_matches(class, topic, properties));
 }
 
 const struct subscription_class *heir_find(const struct class_group *group, struct slice topic,
@@ -80,7 +82,8 @@ static enum need need_of_backlog(const struct transfer *t, const struct message 
     if (!class_matches(t->from, t->topic, m->properties)) return NEEDS_NOTHING;
     for (size_t i = 0; i < group->count; i++) {
         const struct subscription_class *other = group->classes[i];
-        if (other == t->from || other->retired || !class_matches(other, t->topic, m->properties)) continue;
+        if (other == t->from || other->retired || !class_matches(other, t->topic, m->properties))
+            continue;
         int64_t offset = offsets_query(offsets, t->topic, class_stored_as(other), m->queue_id);
         if (offset > m->queue_offset || (offset >= 0 && t->from->retired)) return NEEDS_NOTHING;
         if (offset >= 0 && !other->gone) need = NEEDS_TIME;
@@ -88,14 +91,16 @@ static enum need need_of_backlog(const struct transfer *t, const struct message 
     return need;
 }
 
-static enum need need_of_retry(const struct transfer *t, const struct message *m, struct slice origin)
+static enum need need_of_retry(const struct transfer *t, const struct message *m,
+                               struct slice origin)
 {
     const struct subscription_class *from = t->from;
     for (size_t i = 0; i < from->successor_count; i++) {
         if (class_matches(class_by_token(from->group, from->successors[i]), origin, m->properties))
             return NEEDS_NOTHING;
     }
-    bool is_own = t->origin.n ? class_accepts(from, origin, m->properties) : classes_gets_retry(from, m->properties);
+    bool is_own = t->origin.n ? class_accepts(from, origin, m->properties)
+                              : classes_gets_retry(from, m->properties);
     return is_own ? NEEDS_HEIR : NEEDS_NOTHING;
 }
 
@@ -103,7 +108,8 @@ static bool choose_receiver(const struct transfer *t, const struct message *m, s
                             const struct subscription_class **out)
 {
     struct subscription_class *from = class_by_slot(t->from->group, t->from->slot);
-    enum need need = slice_eq(t->topic, t->origin) ? need_of_backlog(t, m) : need_of_retry(t, m, origin);
+    enum need need =
+        slice_eq(t->topic, t->origin) ? need_of_backlog(t, m) : need_of_retry(t, m, origin);
     *out = need == NEEDS_HEIR ? heir_find(from->group, origin, m->properties) : NULL;
     if (need != NEEDS_HEIR) return need == NEEDS_NOTHING;
     from->needed_ms = tasks_wall_ms(class_broker(from)->tasks);
@@ -138,9 +144,14 @@ static bool continue_queue(struct subscription_class *class, const struct transf
 }
 
 /* `*passed` counts the queues of the round. Returns whether a batch has begun. */
-static bool continue_topic(struct subscription_class *class, struct slice topic, struct slice origin, size_t *passed)
+static bool continue_topic(struct subscription_class *class, struct slice topic,
+                           struct slice origin, size_t *passed)
 {
-    struct transfer t = {.from = class, .cursor = class_stored_as(class), .topic = topic, .origin = origin, .choose = choose_receiver};
+    struct transfer t = {.from = class,
+                         .cursor = class_stored_as(class),
+                         .topic = topic,
+                         .origin = origin,
+                         .choose = choose_receiver};
     int32_t queues = class_queue_count(class_broker(class), topic);
     for (int32_t id = 0; id < queues; id++) {
         if (++*passed < class->round.next_queue) continue;
@@ -174,7 +185,8 @@ static bool has_unread_retries(const struct subscription_class *class)
 {
     struct buf topic = BUF_EMPTY;
     retry_topic_name(slice_text(class->group->name), &topic);
-    bool has_unread = handover_has_unread(class_broker(class), class_stored_as(class), buf_slice(&topic));
+    bool has_unread =
+        handover_has_unread(class_broker(class), class_stored_as(class), buf_slice(&topic));
     buf_done(&topic);
     return has_unread;
 }
@@ -187,7 +199,8 @@ bool heir_continue(struct subscription_class *class)
     if (class->merged || !heir_is_enabled(class->group)) return false;
     if (table->handover.busy || now_ms < round->due_ms) return true;
     if (!round->next_queue) {
-        *round = (struct heir_round){.next_queue = 1, .lacked_heir = round->lacks_heir,
+        *round = (struct heir_round){.next_queue = 1,
+                                     .lacked_heir = round->lacks_heir,
                                      .is_last = class->retired && !class_in_flight(class, false)};
     }
     bool has_begun = continue_round(class);

@@ -70,7 +70,8 @@ static void mark_if_gone(struct subscription_class *class)
     subscription_id_format(class->set->id, id);
     if (heir_is_enabled(class->group)) {
         log_info("class.gone group=\"%s\" class=%s text=\"the subscription class has no consumer; "
-                 "its messages go to its heir\"", group, id);
+                 "its messages go to its heir\"",
+                 group, id);
         return;
     }
     log_warn("class.gone group=\"%s\" class=%s text=\"the subscription class has no consumer; its "
@@ -347,7 +348,8 @@ static void expire(struct class_group *group)
     int64_t reserved_ms = group->table->broker->cfg->broker.class_reserved_ms;
     for (size_t i = 0; i < group->count && class_group_size(group) > 1; i++) {
         struct subscription_class *class = group->classes[i];
-        if (class->gone && !class->retired && now_ms(group) - class_unused_since_ms(class) >= reserved_ms) {
+        if (class->gone && !class->retired &&
+            now_ms(group) - class_unused_since_ms(class) >= reserved_ms) {
             class_retire(class, "it had no consumer for subscriptionClassReservedMillis");
         }
     }

@@ -40,7 +40,8 @@ static err_t check_heir(const struct group *now, const struct group_config *want
     if (!wanted->consume_orderly || !slice_eq(heir, SLICE("oldest"))) return NULL;
     return err_new(ERR_INVALID,
                    "group \"%.*s\" cannot both consume in order and have " HEIR_ATTRIBUTE
-                   "=oldest: an heir gets its messages out of order", SLICE_ARG(wanted->name));
+                   "=oldest: an heir gets its messages out of order",
+                   SLICE_ARG(wanted->name));
 }
 
 err_t classes_check_group(const struct broker *b, const struct group_config *wanted)

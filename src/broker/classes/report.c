@@ -253,10 +253,12 @@ static void report_heirs(const struct subscription_class *class, struct arena *a
     char id[SUBSCRIPTION_ID_TEXT];
     out->lacks_heir = class->round.lacks_heir || class->round.lacked_heir;
     for (size_t i = 0; i < class->set->count; i++) {
-        const struct subscription_class *heir = heir_find(class->group, class->set->filters[i].topic, SLICE(""));
+        const struct subscription_class *heir =
+            heir_find(class->group, class->set->filters[i].topic, SLICE(""));
         if (!heir || is_listed[heir->slot]) continue;
         is_listed[heir->slot] = true;
-        add_text(arena, (void **)&out->heirs.items, &out->heirs.count, subscription_id_format(heir->set->id, id));
+        add_text(arena, (void **)&out->heirs.items, &out->heirs.count,
+                 subscription_id_format(heir->set->id, id));
     }
 }
 
@@ -266,7 +268,8 @@ static void report_life(const struct subscription_class *class, struct arena *ar
     const struct broker *b = class_broker(class);
     char id[SUBSCRIPTION_ID_TEXT];
     int64_t empty_ms = tasks_wall_ms(b->tasks) - class->seen_ms;
-    int64_t left_ms = b->cfg->broker.class_reserved_ms - (tasks_wall_ms(b->tasks) - class_unused_since_ms(class));
+    int64_t left_ms =
+        b->cfg->broker.class_reserved_ms - (tasks_wall_ms(b->tasks) - class_unused_since_ms(class));
     out->expires_in_ms = -1;
     out->age_ms = tasks_wall_ms(b->tasks) - class->created_ms;
     if (class->members || empty_ms <= 0) return;

@@ -55,7 +55,8 @@ void class_pass_on_late_retries(const struct subscription_class *class)
 
 /* Returns whether a successor of the removed class with this token will read the retry. One that
  * pops may never read %RETRY%group. */
-static bool has_late_reader(const struct class_group *group, uint64_t token, struct slice properties)
+static bool has_late_reader(const struct class_group *group, uint64_t token,
+                            struct slice properties)
 {
     for (size_t i = 0; i < group->count; i++) {
         const struct subscription_class *class = group->classes[i];

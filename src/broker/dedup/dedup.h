@@ -24,10 +24,10 @@ struct dedup_item {
     struct dedup_key key;
     struct dedup_content content;
     bool is_duplicate;
-    bool is_settled;               /* A duplicate whose first copy cannot be recalled. */
-    bool is_new; /* It is stored, whatever the log holds. */
+    bool is_settled;      /* A duplicate whose first copy cannot be recalled. */
+    bool is_new;          /* It is stored, whatever the log holds. */
     int64_t last_with_id; /* Its id's last queue offset in the record that is being read. */
-    uint32_t read_bytes;           /* Of the record that was read for it. */
+    uint32_t read_bytes;  /* Of the record that was read for it. */
     const struct dedup_item *twin; /* The same message earlier in this batch, or NULL. */
     /* Where its first copy is. Of a new message this is known after dedup_note_stored(). */
     struct addr store_host;
@@ -80,14 +80,17 @@ void dedup_complete_reply(const struct dedup_receipt *receipt, struct send_reply
 /* Adds the places of a batch with duplicates to its reply. */
 void dedup_put_places(const struct dedup_receipt *receipt, struct frame_writer *w);
 /* Call it before a send is answered. `reply_at_ms` is monotonic, and 0 unless the reply waits. */
-void dedup_note_reply(struct broker *b, const struct call *call, bool has_failed, int64_t reply_at_ms);
+void dedup_note_reply(struct broker *b, const struct call *call, bool has_failed,
+                      int64_t reply_at_ms);
 /* Call it if the reply is no success. A producer then rolls its half message back. */
 void dedup_note_failure(struct broker *b, const struct dedup_receipt *receipt);
 
 enum dedup_commit { DEDUP_COMMIT_NEW, DEDUP_COMMIT_REPEATED, DEDUP_COMMIT_TAKEN };
 /* Looks for an earlier commit of the message that a half message holds. With TAKEN, the call waits
  * or has failed. */
-enum dedup_commit dedup_check_commit(struct broker *b, struct call *call, const struct message *half, const struct half_facts *facts, bool is_from_check);
+enum dedup_commit dedup_check_commit(struct broker *b, struct call *call,
+                                     const struct message *half, const struct half_facts *facts,
+                                     bool is_from_check);
 /* Remembers a commit or a recall that the store has accepted. It ignores exempt records. */
 void dedup_note_record(struct broker *b, struct slice topic_name, const struct message *m,
                        const struct appended *appended);

@@ -65,7 +65,8 @@ static void add_drop(struct broker *b, const struct dedup_send *send, const stru
     if (item->key.has_own_id)
         copy_text(properties_get(properties, SLICE(PROPERTY_DEDUP_ID)), drop.dedup_id);
     if (drop.count > RETRIES_USUAL)
-        send->topic->dropped_repeats = (struct dedup_repeater){drop.attempt.client, drop.attempt.arrival_ms};
+        send->topic->dropped_repeats =
+            (struct dedup_repeater){drop.attempt.client, drop.attempt.arrival_ms};
     size_t at = drops->added++ % DEDUP_DROPS_MAX;
     drops->ring[at] = drop;
     drops->by_key[slot_of(send, item)] = (uint16_t)at;
@@ -93,7 +94,8 @@ const struct dedup_drop *dedup_drops_find(const struct broker *b, struct slice t
     for (size_t back = 1; drops && back <= drops->added && back <= DEDUP_DROPS_MAX; back++) {
         const struct dedup_drop *drop = &drops->ring[(drops->added - back) % DEDUP_DROPS_MAX];
         if (drop->topic_number != known->number) continue;
-        if (!message_id.n || slice_eq(shorten(message_id), slice_text(drop->message_id))) return drop;
+        if (!message_id.n || slice_eq(shorten(message_id), slice_text(drop->message_id)))
+            return drop;
     }
     return NULL;
 }
@@ -101,6 +103,7 @@ const struct dedup_drop *dedup_drops_find(const struct broker *b, struct slice t
 const char *dedup_repeater_format(const struct broker *b, const struct dedup_repeater *repeater,
                                   char out[static ADDR_TEXT_MAX])
 {
-    if (!repeater->at_ms || tasks_wall_ms(b->tasks) - repeater->at_ms > REPEATER_SHOWN_MS) return NULL;
+    if (!repeater->at_ms || tasks_wall_ms(b->tasks) - repeater->at_ms > REPEATER_SHOWN_MS)
+        return NULL;
     return addr_format(&repeater->client, out);
 }

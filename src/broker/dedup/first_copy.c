@@ -94,7 +94,8 @@ static bool read_candidate(struct finder *f, struct dedup_item *item, enum dedup
 {
     const struct dedup_topic *topic = f->send->topic;
     int64_t log_offset = dedup_table_find(&topic->table, dedup_key_hash(&item->key, kind));
-    if (usually(log_offset == DEDUP_NO_OFFSET) || dedup_is_known_as_reused(f->send, item)) return false;
+    if (usually(log_offset == DEDUP_NO_OFFSET) || dedup_is_known_as_reused(f->send, item))
+        return false;
     if (!read_record(f, log_offset, out)) return false;
     int64_t start_ms = tasks_wall_ms(f->broker->tasks) - (int64_t)topic->window_s * 1000;
     return out->store_ms >= start_ms && !may_be_recalled(f, out);

@@ -129,7 +129,8 @@ static inline void take_property(void *ctx, struct slice name, struct slice valu
     *kept = (struct property){name, value, role};
 }
 
-static void read_properties(struct dedup_hasher *hasher, const struct dedup_content *m, struct reading *out)
+static void read_properties(struct dedup_hasher *hasher, const struct dedup_content *m,
+                            struct reading *out)
 {
 #pragma GCC unroll 16 /* A block clear of this size is slow to start. */
     for (size_t i = 0; i < ROLES; i++)
@@ -256,7 +257,8 @@ static enum dedup_kind kind_of(const struct message *m, const struct slice value
     return slice_eq(m->topic, GIVEN_UP_TOPIC) ? DEDUP_EXEMPT : DEDUP_MESSAGE;
 }
 
-HOT_PATH static struct dedup_key key_of(struct dedup_hasher *hasher, const struct message *m, bool is_request)
+HOT_PATH static struct dedup_key key_of(struct dedup_hasher *hasher, const struct message *m,
+                                        bool is_request)
 {
     struct reading reading;
     const struct slice *values = reading.values;

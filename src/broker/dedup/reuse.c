@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 enum {
-    SLOW_MS = 1000,     /* A client may have given up after this time. The default timeout is 3 s. */
+    SLOW_MS = 1000, /* A client may have given up after this time. The default timeout is 3 s. */
     PERIOD_GAP_MS = 10000, /* Troubles that are further apart begin a new period. */
 };
 
@@ -41,7 +41,8 @@ int64_t dedup_arrival_ms(const struct broker *b, const struct call *call)
     return tasks_wall_ms(b->tasks) - (tasks_mono_ms(b->tasks) - call->begun_ms);
 }
 
-void dedup_note_reply(struct broker *b, const struct call *call, bool has_failed, int64_t reply_at_ms)
+void dedup_note_reply(struct broker *b, const struct call *call, bool has_failed,
+                      int64_t reply_at_ms)
 {
     struct dedup *dedup = feature_dedup(b);
     char text[ADDR_TEXT_MAX];
@@ -86,8 +87,10 @@ static bool has_reason_to_retry(const struct broker *b, const struct dedup_attem
     bool is_same_request = !waited_ms && first->queue_id == second->queue_id;
     if (is_same_request || is_within(troubles.failed, first->arrival_ms)) return true;
     /* The first request was held up before the broker read it, so the second has caught up. */
-    int64_t held_ms = clamped_minus(waited_ms, clamped_minus(second->arrival_ms, first->arrival_ms));
-    return waited_ms >= SLOW_MS && (held_ms >= SLOW_MS || is_within(troubles.slow, first->arrival_ms));
+    int64_t held_ms =
+        clamped_minus(waited_ms, clamped_minus(second->arrival_ms, first->arrival_ms));
+    return waited_ms >= SLOW_MS &&
+           (held_ms >= SLOW_MS || is_within(troubles.slow, first->arrival_ms));
 }
 
 /* The half message that is being committed and the committed one may be tries of one send. */
@@ -112,13 +115,15 @@ static bool may_be_reused(const struct dedup_send *send, const struct dedup_item
 static void mark_reused(const struct dedup_send *send, struct dedup_item *item)
 {
     item->is_new = true;
-    send->topic->stored_repeats = (struct dedup_repeater){send->attempt.client, send->attempt.arrival_ms};
+    send->topic->stored_repeats =
+        (struct dedup_repeater){send->attempt.client, send->attempt.arrival_ms};
 }
 
 bool dedup_is_known_as_reused(const struct dedup_send *send, struct dedup_item *item)
 {
     if (may_be_reused(send, item) &&
-        (send->is_oneway || dedup_table_has_twice(&send->topic->table, dedup_key_hash(&item->key, DEDUP_MESSAGE))))
+        (send->is_oneway ||
+         dedup_table_has_twice(&send->topic->table, dedup_key_hash(&item->key, DEDUP_MESSAGE))))
         mark_reused(send, item);
     return item->is_new;
 }

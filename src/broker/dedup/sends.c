@@ -143,7 +143,8 @@ bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *
     *out = (struct dedup_send){
         .topic = topic,
         .topic_name = h->topic,
-        .attempt = {*rpc_conn_remote(call->conn), h->queue_id, h->born_timestamp, dedup_arrival_ms(b, call)},
+        .attempt = {*rpc_conn_remote(call->conn), h->queue_id, h->born_timestamp,
+                    dedup_arrival_ms(b, call)},
         .may_reuse_ids = may_reuse_ids(call),
         .is_oneway = call->oneway,
     };
@@ -217,11 +218,13 @@ static bool follows_commit(const struct dedup_send *send, const struct message *
 {
     const struct dedup_key *key = &send->single.key;
     return !key->has_own_id &&
-           dedup_table_find(&send->topic->table, dedup_key_hash(key, DEDUP_MESSAGE)) < half->log_offset;
+           dedup_table_find(&send->topic->table, dedup_key_hash(key, DEDUP_MESSAGE)) <
+               half->log_offset;
 }
 
-enum dedup_commit dedup_check_commit(struct broker *b, struct call *call, const struct message *half,
-                                     const struct half_facts *facts, bool is_from_check)
+enum dedup_commit dedup_check_commit(struct broker *b, struct call *call,
+                                     const struct message *half, const struct half_facts *facts,
+                                     bool is_from_check)
 {
     struct dedup_topic *known = dedup_find_topic(b, facts->topic);
     if (!known) return DEDUP_COMMIT_NEW;

@@ -16,7 +16,7 @@ struct dedup {
     struct timer poll;
     struct held_call *resumed; /* The request that is dispatched again now, or NULL. */
     struct dedup_drops *drops; /* NULL before the first */
-    struct map troubles; /* a connection's address as text -> struct troubles */
+    struct map troubles;       /* a connection's address as text -> struct troubles */
 };
 
 /* Names the sends that keep their order (invariant DD6). It has no padding. */

@@ -66,8 +66,10 @@ static bool write_topic(struct topic_walk *topics, const struct topic *topic)
     char stored[ADDR_TEXT_MAX], dropped[ADDR_TEXT_MAX];
     const struct dedup_topic *dedup = row.hidden ? NULL : dedup_find_topic(walk->broker, row.name);
     if (dedup) {
-        row.repeats_stored_from = slice_text(dedup_repeater_format(walk->broker, &dedup->stored_repeats, stored));
-        row.repeats_dropped_from = slice_text(dedup_repeater_format(walk->broker, &dedup->dropped_repeats, dropped));
+        row.repeats_stored_from =
+            slice_text(dedup_repeater_format(walk->broker, &dedup->stored_repeats, stored));
+        row.repeats_dropped_from =
+            slice_text(dedup_repeater_format(walk->broker, &dedup->dropped_repeats, dropped));
     }
     bean_write(&walk->json, &topic_summary_bean, &row);
     walk->budget -= COST_OF_ROW;

@@ -41,7 +41,8 @@ struct topic_summary {
     int32_t write_queues;
     int32_t perm;
     int64_t dedup_window_s; /* Unknown unless the broker deduplicates the topic. */
-    /* The last client whose repeats of one id were stored, or dropped; p is NULL if there is none. */
+    /* The last client whose repeats of one id were stored, or dropped; p is NULL if there is none.
+     */
     struct slice repeats_stored_from, repeats_dropped_from;
     bool order;
     bool hidden; /* The caller may list the topic, but not read its statistics. */

@@ -11,7 +11,10 @@ struct scene {
 static int32_t set_heir(struct flow *f, const char *value, const char *is_orderly)
 {
     char body[128];
-    snprintf(body, sizeof body, "{'groupName':'G','consumeMessageOrderly':%s,'attributes':{'+" HEIR_ATTRIBUTE "':'%s'}}", is_orderly, value);
+    snprintf(body, sizeof body,
+             "{'groupName':'G','consumeMessageOrderly':%s,'attributes':{'+" HEIR_ATTRIBUTE
+             "':'%s'}}",
+             is_orderly, value);
     return flow_code(f, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL, body, NULL);
 }
 
@@ -124,7 +127,9 @@ TEST(class_heir, gets_each_message_of_a_batch_that_is_one_record)
 {
     struct scene s = start(NULL, "A:x");
     struct delete_topic_header deletion = {.topic = SLICE("A")};
-    EXPECT_EQ(flow_code(s.flow, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &deletion, NULL, NULL), 0);
+    EXPECT_EQ(flow_code(s.flow, REQUEST_DELETE_TOPIC_IN_BROKER, &delete_topic_kind, &deletion, NULL,
+                        NULL),
+              0);
     flow_make_topic_with(s.flow, "A", CLASS_QUEUES, "+queue.type=BatchCQ");
     consumer_leave(&s.canary);
     struct send_header h = flow_send_fields("A", 0);

@@ -148,7 +148,8 @@ static void deliver_original(struct ledger *l, int class_id, int message)
     if (l->forbids_duplicates && (m->delivered_to & bit(class_id))) {
         fail_msg("class %d received message %d twice", class_id, message);
     }
-    if (l->forbids_duplicates && matches(class_id, m) && m->queue_offset < l->lowest_start[class_id][m->topic][m->queue]) {
+    if (l->forbids_duplicates && matches(class_id, m) &&
+        m->queue_offset < l->lowest_start[class_id][m->topic][m->queue]) {
         fail_msg("class %d received message %d, which the group had passed", class_id, message);
     }
     m->delivered_to |= bit(class_id);

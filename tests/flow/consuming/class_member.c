@@ -279,8 +279,10 @@ static int32_t send_to_retry_topic(struct class_member *m, const struct message 
     struct slice inherited = properties_get(message->properties, SLICE(INHERITED_PROPERTY));
     char properties[192];
     snprintf(properties, sizeof properties,
-             "TAGS=%c;n=%d;RETRY_TOPIC=%s;RECONSUME_TIME=%d;MAX_RECONSUME_TIMES=16;DELAY=1;" INHERITED_PROPERTY "=%.*s",
-             'x' + sent->tag, sent->tag, stream_names[sent->topic], message->reconsume_times + 1, (int)inherited.n, inherited.n ? (const char *)inherited.p : "");
+             "TAGS=%c;n=%d;RETRY_TOPIC=%s;RECONSUME_TIME=%d;MAX_RECONSUME_TIMES=16;DELAY="
+             "1;" INHERITED_PROPERTY "=%.*s",
+             'x' + sent->tag, sent->tag, stream_names[sent->topic], message->reconsume_times + 1,
+             (int)inherited.n, inherited.n ? (const char *)inherited.p : "");
     struct send_header h = flow_send_fields(stream_names[RETRY_STREAM], 0);
     h.producer_group = SLICE("CLIENT_INNER_PRODUCER");
     h.properties = flow_properties(properties);

@@ -357,7 +357,8 @@ static int run_canaries(uint64_t seed)
     struct run *r = start_run(seed);
     r->world.ledger.has_heirs = true;
     EXPECT_EQ(flow_code(r->world.flow, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, NULL, NULL,
-                        "{'groupName':'G','attributes':{'+subscription.heir':'oldest'}}", NULL), 0);
+                        "{'groupName':'G','attributes':{'+subscription.heir':'oldest'}}", NULL),
+              0);
     start_member(r, &r->members[0], SQL_CLASS);
     for (int step = 0; step < 10; step++) {
         /* Where duplicates are forbidden, there is one canary and the stable class stays. */

@@ -287,7 +287,8 @@ TEST(dedup, a_resend_with_the_recalled_id_and_time_is_stored_and_delivered_once)
 TEST(dedup, a_half_message_with_a_dedup_id_repeats_one_while_it_is_open_or_committed)
 {
     for (int variant = 0; variant < 4; variant++) {
-        const char *half = variant & 2 ? HALF "DEDUP_ID=1;UNIQ_KEY=a;DELAY=1" : HALF "DEDUP_ID=1;UNIQ_KEY=a";
+        const char *half =
+            variant & 2 ? HALF "DEDUP_ID=1;UNIQ_KEY=a;DELAY=1" : HALF "DEDUP_ID=1;UNIQ_KEY=a";
         struct flow *f = start_with_window(NULL);
         EXPECT_EQ(end_transaction(f, send_new(f, half, "x"), ROLLBACK), 0);
         if (variant & 1) flow_crash(f);

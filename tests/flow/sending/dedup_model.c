@@ -55,7 +55,8 @@ static void describe(struct model *m, int number)
                  m->attempts++);
     } else {
         struct slice copied = kind == SENT_ON ? buf_slice(&m->consumed) : SLICE("");
-        snprintf(m->properties, sizeof m->properties, "%s%.*sUNIQ_KEY=%d", more, SLICE_ARG(copied), number);
+        snprintf(m->properties, sizeof m->properties, "%s%.*sUNIQ_KEY=%d", more, SLICE_ARG(copied),
+                 number);
     }
 }
 

@@ -16,7 +16,8 @@ static void tick(struct flow *f, const char *body)
 }
 
 /* Each letter is a body, and all messages have these properties. */
-static void send_batch(struct flow *f, const char *topic, const char *properties, const char *letters)
+static void send_batch(struct flow *f, const char *topic, const char *properties,
+                       const char *letters)
 {
     struct send_header h = flow_send_fields(topic, 0);
     struct buf batch = BUF_EMPTY;
@@ -109,7 +110,8 @@ TEST(dedup_reuse, an_error_or_a_late_reply_excuses_a_retry)
     caller_request(f->caller, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &h, SLICE("y"));
     sim_run_for(f->sim, 2000);
     h.born_timestamp += 2000;
-    int32_t retry = caller_request(f->caller, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &h, SLICE("y"));
+    int32_t retry =
+        caller_request(f->caller, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &h, SLICE("y"));
     EXPECT_EQ(reply_code(f, retry, 100), -1);
     replicas_heal(replicas);
     EXPECT_EQ(reply_code(f, retry, 2000), 0);
@@ -155,7 +157,8 @@ static struct sent send_on(struct flow *f, const char *topic, const char *more, 
     struct pulled pulled = flow_pull(f, topic, 0, 0, "*");
     struct send_header h = flow_send_fields("T", 0);
     struct buf properties = BUF_EMPTY;
-    properties_put_except(&properties, pulled.messages[pulled.count - 1].properties, property_is_reserved);
+    properties_put_except(&properties, pulled.messages[pulled.count - 1].properties,
+                          property_is_reserved);
     buf_put_slice(&properties, flow_properties(more));
     h.properties = buf_slice(&properties);
     struct sent sent = flow_send_header(f, REQUEST_SEND_MESSAGE_V2, &h, slice_text(body));
