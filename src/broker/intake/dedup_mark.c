@@ -35,7 +35,7 @@ void dedup_mark_put(struct buf *properties)
     format_hash(id, mark);
     mark[HASH_DIGITS] = dedup_mark_is_copied(old, id, true) ? 'c' : 'p';
     if (old.n == sizeof mark) {
-        memcpy(properties->p + (old.p - properties->p), mark, sizeof mark);
+        memcpy((uint8_t *)old.p, mark, sizeof mark);
     } else if (properties->n + SPARE_BYTES <= RECORD_PROPERTIES_MAX) {
         properties_put(properties, SLICE(PROPERTY_DEDUP_MARK), slice_of(mark, sizeof mark));
     }
