@@ -134,6 +134,7 @@ room(broker
     forecast/notices.c
     forecast/requests.c
     forecast/size_cut.c
+    forecast/waiting.c
     hold/feature.c
     hold/hold.c
     intake/dead_letter.c

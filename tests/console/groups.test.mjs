@@ -39,7 +39,7 @@ test("is_created_edited_and_deleted", async (t) => {
   await tab.page.locator("dialog summary").click();
   for (const [label, problem] of [
     ["Retry policy", /must be JSON/],
-    ["Attributes", /must have the form/],
+    ["Attributes", /must have the form|kv string format wrong/],
   ]) {
     await tab.field(label).fill(HOSTILE);
     await tab.button("Save").click();

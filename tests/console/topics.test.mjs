@@ -245,7 +245,7 @@ test("shows_the_size_and_edits_the_retention", async (t) => {
   await tab.field("Size limit").fill("much");
   await tab.field("Keep until consumed").check();
   await tab.button("Save").click();
-  await refusal(tab, "such as 10GiB");
+  await refusal(tab, "such as 64K or 10GiB");
   await tab.field("Size limit").fill("2 GiB");
   await tab.button("Save").click();
   await tab.sees("2GiB");

@@ -197,12 +197,21 @@ static enum walk_result report_readers(struct forecast *f, const struct topic_ch
     return each_reader(f, c, report_reader);
 }
 
+static enum walk_result report_waiting(struct forecast *f, const struct topic_change *c)
+{
+    enum walk_result result = c->deletes ? waiting_count(&f->waiting, &f->walk, c->topic) : WALK_DONE;
+    if (result != WALK_DONE) return result;
+    add_stored(f, c, f->waiting.messages, "will be deleted while waiting for a delay, a retry or a commit");
+    f->waiting = (struct waiting_count){0};
+    return WALK_DONE;
+}
+
 /* --- The walk --- */
 
 static enum walk_result count_change(struct forecast *f, const struct topic_change *c)
 {
     static enum walk_result (*const stages[])(struct forecast *, const struct topic_change *) = {
-        cut_by_time, cut_by_size, list_readers, find_holds, report_stored, report_readers,
+        cut_by_time, cut_by_size, list_readers, find_holds, report_stored, report_readers, report_waiting,
     };
     for (; f->stage < sizeof stages / sizeof *stages; f->stage++, f->at = 0) {
         enum walk_result result = stages[f->stage](f, c);

@@ -7,6 +7,7 @@
 #define SKYLARK_BROKER_FORECAST_FORECAST_H
 
 #include "broker/forecast/size_cut.h"
+#include "broker/forecast/waiting.h"
 #include "codec/body/body_loss.h"
 
 struct topic_change {
@@ -39,6 +40,7 @@ struct forecast {
     struct buf queues;  /* of struct queue_cut */
     struct buf readers; /* Counted texts. */
     struct size_cut size;
+    struct waiting_count waiting;
     bool is_unknown;
 };
 

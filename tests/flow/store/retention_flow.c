@@ -138,6 +138,20 @@ TEST(retention, a_preview_counts_what_the_change_then_takes)
     flow_stop(f);
 }
 
+TEST(retention, a_preview_of_a_deletion_counts_what_waits_for_the_topic)
+{
+    static const char *const waits[] = {"DELAY=17", "TIMER_DELAY_SEC=600", "TRAN_MSG=true;PGROUP=P;UNIQ_KEY=A"};
+    struct flow *f = flow_start(NULL);
+    flow_make_topic(f, "T", 1);
+    flow_make_topic(f, "Other", 1);
+    send_large(f, "T", 0, 1);
+    for (int i = 0; i < 6; i++)
+        EXPECT_EQ(flow_send(f, i < 3 ? "T" : "Other", 0, waits[i % 3], "x").code, RESPONSE_SUCCESS);
+    settle(f);
+    expect_preview(f, REQUEST_PREVIEW_TOPIC_CHANGE, "{\"deletesTopic\":true}", "1 3 ");
+    flow_stop(f);
+}
+
 TEST(retention, a_preview_counts_what_only_a_slow_group_holds)
 {
     struct flow *f = start(UNTIL_CONSUMED);

@@ -1,0 +1,74 @@
+#include "broker/forecast/waiting.h"
+
+#include "broker/delay/levels.h"
+#include "broker/delay/timed_move.h"
+#include "broker/delay/wheel.h"
+#include "broker/intake/half.h"
+#include "broker/transaction/transaction.h"
+#include "codec/stored/properties.h"
+#include "codec/stored/record.h"
+
+enum { BYTES_PER_UNIT = 1024 };
+
+static bool waits_for(struct slice record, struct slice topic)
+{
+    struct message m;
+    return record_read(record, &m) == RECORD_WHOLE &&
+           slice_eq(properties_get(m.properties, SLICE("REAL_TOPIC")), topic);
+}
+
+/* Counts one message, or goes to the next level. It does neither if it leaves the store cold. */
+static void read_next(struct waiting_count *count, struct walk *walk, struct slice topic)
+{
+    struct store *store = walk->broker->store;
+    struct read_request request = {SLICE(DELAY_LEVELS_TOPIC), count->queue_id, count->offset, 1, 1, 1};
+    struct read_result result;
+    int64_t first = levels_first_waiting(walk->broker, count->queue_id + 1);
+    if (first > request.offset) request.offset = first;
+    if (store_is_cold(store)) return;
+    if (request.offset >= store_max_offset(store, request.topic, request.queue_id)) {
+        count->queue_id++;
+        count->offset = 0;
+        return;
+    }
+    store_read(store, &request, &result);
+    walk->budget -= COST_OF_READ + (int64_t)result.bytes / BYTES_PER_UNIT;
+    if (!store_is_cold(store)) {
+        count->messages += result.slices && waits_for(result.slice[0].bytes, topic);
+        count->offset = result.next_offset > request.offset ? result.next_offset : request.offset + 1;
+    }
+    read_result_release(&result);
+}
+
+/* Returns -1 until the broker has read the records of both kinds. */
+static int64_t count_timers_and_transactions(struct walk *walk, struct slice topic)
+{
+    struct broker *b = walk->broker;
+    struct halves *halves = &feature_transactions(b)->halves;
+    if (halves->next < store_max_offset(b->store, HALF_TOPIC, 0)) return -1;
+    if (feature_timed(b) && timed_is_loading(b)) return -1;
+    int64_t messages = feature_timed(b) ? timer_metrics_get(feature_wheel(b)->metrics, topic) : 0;
+    if (messages < 0) messages = 0;
+    LIST_EACH(&halves->open, node) {
+        messages += slice_eq(LIST_OWNER(node, struct half, node)->topic, topic);
+    }
+    walk->budget -= (int64_t)halves->count;
+    return messages;
+}
+
+enum walk_result waiting_count(struct waiting_count *count, struct walk *walk, struct slice topic)
+{
+    struct broker *b = walk->broker;
+    if (tasks_mono_ms(b->tasks) - walk->started_ms > walk->reads_for_ms / 2) {
+        count->messages = -1;
+        return WALK_DONE;
+    }
+    while (count->queue_id < b->delay_levels.count) {
+        if (walk->budget <= 0) return WALK_MORE;
+        read_next(count, walk, topic);
+        if (store_is_cold(b->store)) return WALK_COLD;
+    }
+    int64_t others = count_timers_and_transactions(walk, topic);
+    count->messages = others < 0 ? -1 : count->messages + others;
+    return WALK_DONE;
+}
