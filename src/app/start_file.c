@@ -78,7 +78,7 @@ static struct slice reach_own_broker(void *ctx, struct slice address)
 
 static struct slice find_message(const struct outcome *outcome)
 {
-    for (size_t i = 0; i < outcome->items.count; i++) {
+    for (size_t i = 0; outcome && i < outcome->items.count; i++) {
         if (outcome->items.items[i].type == ITEM_LINE) return outcome->items.items[i].cell.text;
     }
     return SLICE("");

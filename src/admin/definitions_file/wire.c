@@ -194,7 +194,7 @@ struct slice decl_write_edits(struct attributes edits, const char *prefix, struc
     for (size_t i = 0; i < edits.pairs.count; i++) {
         struct pair edit = edits.pairs.items[i];
         struct slice key = slice_skip(edit.key, 1);
-        if (!text_skip_nocase(&key, prefix)) continue;
+        if (!key.p || !text_skip_nocase(&key, prefix)) continue;
         buf_printf(&text, "%s%c%.*s%s%.*s", text.n ? "," : "", edit.key.p[0], SLICE_ARG(key),
                    edit.value.n ? "=" : "", SLICE_ARG(edit.value));
     }

@@ -80,7 +80,7 @@ async function save(subject: object, values: Values, old?: Quota): Promise<void>
   if (edited.length === 0) throw new InputError(old ? common.unchanged : t.noLimit);
   const limits = Object.fromEntries(edited.map((one) => [one, values.text(one) ?? "default"]));
   const answer = await api.put<Result<"quota set">>("/quotas", { body: { ...subject, ...limits } });
-  toast([t.saved, " ", answer.warning], answer);
+  toast(t.saved, answer);
 }
 
 export function openAdd(onChanged: () => void): void {

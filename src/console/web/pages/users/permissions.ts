@@ -81,7 +81,7 @@ function editPermission(entry: Permission | null, refresh: () => void): void {
       const granted = !entry && body.decision === "Allow" ? await grant(rights) : null;
       const answer: Answer & { warning?: string } =
         granted ?? (await checkedChange("post", "/permissions", body));
-      toast([t.permissionSaved, answer.warning && h("p", { lang: "en" }, answer.warning)], answer);
+      toast(t.permissionSaved, answer);
       refresh();
     },
   });
