@@ -91,18 +91,16 @@ static void on_retried(void *ctx, err_t e, const struct rpc_reply *reply)
         note_loss(server);
 }
 
-/* A registration can have many megabytes, so a small request goes first. Any reply will do. */
+/* A registration can have many megabytes, so a small request goes first. Any reply will do, but
+ * RocketMQ 4 sends none to a request that it does not know. */
 static void retry(void *ctx)
 {
     struct watched_name_server *server = ctx;
     if (!is_watched(server)) return;
-    struct member_group_header header = {
-        .cluster_name = slice_text(server->watch->config->broker.cluster),
-        .broker_name = slice_text(server->watch->config->broker.name),
-    };
+    struct get_kv_header header = {.key = SLICE("probe"), .namespace = SLICE("SKYLARK")};
     struct rpc_request request = {
-        .code = REQUEST_GET_BROKER_MEMBER_GROUP,
-        .kind = &member_group_kind,
+        .code = REQUEST_GET_KV_CONFIG,
+        .kind = &get_kv_kind,
         .header = &header,
         .timeout_ms = TIMEOUT_MS,
         .done = on_retried,

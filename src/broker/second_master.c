@@ -25,9 +25,10 @@ struct master_check {
     master_check_done *done;
     void *ctx;
     const char *address;
-    struct name_servers all_groups;               /* A 4.x name server has no request for one group. */
-    char registered[BROKER_ADDRESS_MAX];  /* The own address at the last registration. */
-    char holder[BROKER_ADDRESS_MAX];      /* The other broker that had id 0 last, or empty. */
+    struct name_servers all_groups;
+    bool lists_all_groups;               /* A 4.x name server ignores the request for one group. */
+    char registered[BROKER_ADDRESS_MAX]; /* The own address at the last registration. */
+    char holder[BROKER_ADDRESS_MAX];     /* The other broker that had id 0 last, or empty. */
     struct rpc_peer *holder_peer;
     bool is_holder_listed;
     enum holder_state holder_state;
@@ -115,8 +116,9 @@ static void report_to_holder(struct master_check *check)
         .broker_name = slice_text(b->cfg->broker.name),
         .cluster_name = slice_text(b->cfg->broker.cluster),
     };
-    struct rpc_request request = {REQUEST_REPORT_SECOND_MASTER, &unregister_broker_kind, &header,
-                                  .timeout_ms = TIMEOUT_MS, .done = on_reported, .ctx = check};
+    struct rpc_request request = {
+        REQUEST_REPORT_SECOND_MASTER, &unregister_broker_kind, &header,
+        .timeout_ms = TIMEOUT_MS,     .done = on_reported,     .ctx = check};
     rpc_peer_request(check->holder_peer, &request);
 }
 
@@ -124,7 +126,8 @@ static void set_holder(struct master_check *check, struct slice address)
 {
     if (slice_eq(address, slice_text(check->holder))) return;
     rpc_peer_free(check->holder_peer);
-    check->holder_peer = address.n ? connector_open(broker_connector(check->broker), address) : NULL;
+    check->holder_peer =
+        address.n ? connector_open(broker_connector(check->broker), address) : NULL;
     check->holder_state = HOLDER_GONE;
     snprintf(check->holder, sizeof check->holder, "%.*s", SLICE_ARG(address));
 }
@@ -158,10 +161,18 @@ static void take_master(struct master_check *check, struct slice master)
 static void on_all_listed(void *ctx, err_t e, const struct cluster_view *view)
 {
     struct master_check *check = ctx;
+    check->lists_all_groups = !e;
     err_drop(e, "the registration reports a name server that fails");
-    take_master(check, view ? route_master_named(view->route.brokers.items, view->route.brokers.count,
-                                                 slice_text(check->broker->cfg->broker.name))
-                            : SLICE(""));
+    take_master(check,
+                view ? route_master_named(view->route.brokers.items, view->route.brokers.count,
+                                          slice_text(check->broker->cfg->broker.name))
+                     : SLICE(""));
+}
+
+static void list_all_groups(struct master_check *check)
+{
+    name_servers_set(&check->all_groups, slice_text(check->address));
+    name_servers_list_brokers(&check->all_groups, TIMEOUT_MS, on_all_listed, check);
 }
 
 static void on_listed(void *ctx, err_t e, const struct rpc_reply *reply)
@@ -171,11 +182,10 @@ static void on_listed(void *ctx, err_t e, const struct rpc_reply *reply)
         check->done(check->ctx, e);
         return;
     }
-    int32_t code = e ? RESPONSE_SYSTEM_BUSY : reply->frame->code;
-    err_drop(e, "the registration has a longer timeout");
+    int32_t code = e ? RESPONSE_REQUEST_CODE_NOT_SUPPORTED : reply->frame->code;
+    err_drop(e, "the name server may not know the request");
     if (code == RESPONSE_REQUEST_CODE_NOT_SUPPORTED) {
-        name_servers_set(&check->all_groups, slice_text(check->address));
-        name_servers_list_brokers(&check->all_groups, TIMEOUT_MS, on_all_listed, check);
+        list_all_groups(check);
         return;
     }
     struct arena arena = ARENA_EMPTY;
@@ -189,17 +199,23 @@ void master_check_start(struct master_check *check)
         .cluster_name = slice_text(check->broker->cfg->broker.cluster),
         .broker_name = slice_text(check->broker->cfg->broker.name),
     };
-    struct rpc_request request = {REQUEST_GET_BROKER_MEMBER_GROUP, &member_group_kind, &header,
-                                  .timeout_ms = TIMEOUT_MS, .done = on_listed, .ctx = check};
-    rpc_peer_request(check->name_server, &request);
+    struct rpc_request request = {
+        REQUEST_GET_BROKER_MEMBER_GROUP, &member_group_kind, &header,
+        .timeout_ms = TIMEOUT_MS,        .done = on_listed,  .ctx = check};
+    if (check->lists_all_groups)
+        list_all_groups(check);
+    else
+        rpc_peer_request(check->name_server, &request);
 }
 
-struct master_check *master_check_new(struct broker *b, const char *address, struct rpc_peer *name_server,
-                                      master_check_done *done, void *ctx)
+struct master_check *master_check_new(struct broker *b, const char *address,
+                                      struct rpc_peer *name_server, master_check_done *done,
+                                      void *ctx)
 {
     if (!feature_second_master(b) || b->options.role || b->cfg->broker.id) return NULL;
     struct master_check *check = must_alloc(sizeof *check);
-    *check = (struct master_check){.broker = b, .name_server = name_server, .done = done, .ctx = ctx};
+    *check =
+        (struct master_check){.broker = b, .name_server = name_server, .done = done, .ctx = ctx};
     check->address = address;
     check->all_groups.connector = *broker_connector(b);
     list_add(&feature_second_master(b)->checks, &check->node);

@@ -15,8 +15,9 @@ typedef void master_check_done(void *ctx, err_t e);
 
 /* Returns the check at one name server, or NULL if the broker is a slave or was elected. Borrows
  * the name server's address and peer. */
-struct master_check *master_check_new(struct broker *b, const char *address, struct rpc_peer *name_server,
-                                      master_check_done *done, void *ctx);
+struct master_check *master_check_new(struct broker *b, const char *address,
+                                      struct rpc_peer *name_server, master_check_done *done,
+                                      void *ctx);
 /* `done` runs once, maybe before this returns. The previous run must have ended. */
 void master_check_start(struct master_check *check);
 /* Must follow the end of the name server's peer. May run `done`. Accepts NULL. */

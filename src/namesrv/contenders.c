@@ -156,9 +156,10 @@ static void begin_wait(struct contenders *all, struct call *call, const struct r
 /* The entry passes to the silent holder, so that it cannot take the id back if it wakes up. */
 static void replace_holder(struct contender *one, struct route_holder holder)
 {
-    log_warn("namesrv.master_replaced group=\"%s\" old=\"%.*s\" new=\"%s\" text=\"the old master is "
-             "connected, but does not answer; make sure that it stays down\"",
-             one->group, SLICE_ARG(holder.address), one->address);
+    log_warn(
+        "namesrv.master_replaced group=\"%s\" old=\"%.*s\" new=\"%s\" text=\"the old master is "
+        "connected, but does not answer; make sure that it stays down\"",
+        one->group, SLICE_ARG(holder.address), one->address);
     free(one->address);
     one->address = must_dup(holder.address);
     one->conn_id = holder.conn_id;

@@ -46,9 +46,9 @@ static void put_difference(struct job *job, struct route_difference found,
 {
     const struct topic_summary *own = found.part.topic;
     bool is_wrong = !routed || routed->read_queues != own->read_queues;
-    struct slice given =
-        routed ? job_text(job, "%d and %d", routed->read_queues, routed->write_queues)
-               : SLICE("none");
+    struct slice given = routed
+                             ? job_text(job, "%d and %d", routed->read_queues, routed->write_queues)
+                             : SLICE("none");
     doctor_put(job, is_wrong ? VERDICT_WRONG : VERDICT_LOOK, "route", own->name,
                job_text(job, "%.*s has %d read and %d write queues, but %.*s gives it %.*s",
                         SLICE_ARG(found.part.broker->name), own->read_queues, own->write_queues,

@@ -17,7 +17,7 @@ struct census_member {
     bool is_whole_group;
     bool is_given; /* It is a name server that the user has named. */
     bool is_behind;
-    bool is_second_master; /* Another master has its name; `problem` names both. */
+    bool is_second_master;  /* Another master has its name; `problem` names both. */
     enum drain_state drain; /* Of a master, or of a group that is wholly down. */
 };
 

@@ -40,7 +40,7 @@ struct slave {
     int64_t retry_ms;
     err_t stream_error; /* why the stream is down; NULL if it is up, or was not tried yet */
     enum err_code logged_failure;
-    err_t round_error; /* of the last round of metadata */
+    err_t round_error;     /* of the last round of metadata */
     bool asks_stream_host; /* The master did not answer at its brokerIP1. */
 
     /* The session with one master. */

@@ -1,5 +1,5 @@
-/* A round collects the broadcasting consumers of this broker and of the other masters. Rounds repeat
- * while a queue is held back from producers, or while a master does not answer. */
+/* A round collects the broadcasting consumers of this broker and of the other masters. Rounds
+ * repeat while a queue is held back from producers, or while a master does not answer. */
 #include "broker/start/new_queues.h"
 
 #include "base/log.h"
@@ -233,7 +233,8 @@ static void set_held(struct broker *b, struct slice name, struct grown_topic *gr
                  "when the broadcasting consumers read them, within %d s\"",
                  SLICE_ARG(name), grown->first_queue, WAIT_MAX_MS / 1000);
     else
-        log_info("topic.queues_opened topic=\"%.*s\" first=%d", SLICE_ARG(name), grown->first_queue);
+        log_info("topic.queues_opened topic=\"%.*s\" first=%d", SLICE_ARG(name),
+                 grown->first_queue);
     topics_touch(b->topics); /* Name servers take a topic only with a new data version. */
     registration_topic_changed(feature_registration(b), &(struct topic_config){.name = name});
 }

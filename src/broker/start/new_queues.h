@@ -25,8 +25,8 @@ void new_queues_amend_registration(const struct broker *b, struct topic_config *
 bool new_queues_await(struct broker *b, const struct member *member,
                       const struct group_queue *queue);
 
-/* Returns whether the topic has new queues, and a consumer of its other brokers has yet to find this
- * one. That counts for a minute at most. */
+/* Returns whether the topic has new queues, and a consumer of its other brokers has yet to find
+ * this one. That counts for a minute at most. */
 bool new_queues_expect_consumer(const struct broker *b, struct slice topic);
 
 /* Records that the member has pulled the queue. */
