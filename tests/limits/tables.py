@@ -128,6 +128,7 @@ def check_full_broker(site, length):
     checks = json.loads(site.admin.run("doctor", "--json").stdout)["checks"]
     verdicts = {row["check"]: row["verdict"] for row in checks}
     assert "not checked" not in verdicts and verdicts["routes"] == "fine", checks
+    assert any("only 20000 of" in row["finding"] for row in checks), checks
     assert verdicts["topic count"] == verdicts["group count"] == "look"
 
 

@@ -1,6 +1,7 @@
 /* Routes that differ from what the brokers have: two masters of one name, and missed changes. */
 #include "flow/consuming/group_kit.h"
 
+#include "codec/body/body_members.h"
 #include "codec/body/body_register.h"
 #include "codec/body/body_route.h"
 
@@ -84,10 +85,8 @@ TEST(two_masters, a_silent_one_is_replaced_although_it_is_connected_and_does_not
     team_stop(t);
 }
 
-TEST(two_masters, the_name_server_refuses_a_broker_that_makes_no_check_of_its_own)
+static void expect_refused_registration(struct caller *java)
 {
-    struct team *t = team_start(1, 1, NULL);
-    struct caller *java = open_name_server(t);
     struct buf body = BUF_EMPTY;
     struct register_broker_header header = {.broker_addr = SLICE(ADDRESS_JAVA),
                                             .broker_name = SLICE("broker-a"),
@@ -95,10 +94,40 @@ TEST(two_masters, the_name_server_refuses_a_broker_that_makes_no_check_of_its_ow
                                             .ha_server_addr = SLICE(ADDRESS_JAVA)};
     register_body_encode(&(struct register_body){.table.version = &(struct data_version){0}}, false,
                          &body);
+    EXPECT_EQ(code_of(caller_call(java, REQUEST_REGISTER_BROKER, &register_broker_kind, &header,
+                                  buf_slice(&body))),
+              RESPONSE_SYSTEM_ERROR);
+    buf_done(&body);
+}
+
+TEST(two_masters, a_name_server_reports_256_and_refuses_more)
+{
+    enum { REPORTED = 256 };
+    struct team *t = team_start(1, 1, NULL);
+    struct caller *callers[REPORTED + 1];
+    struct cluster_members members;
+    for (int i = 0; i <= REPORTED; i++) {
+        callers[i] = open_name_server(t);
+        /* The earlier ones register again before their connections are idle for too long. */
+        for (int k = i % 32 ? i : 0; k <= i; k++)
+            expect_refused_registration(callers[k]);
+    }
+    struct answer *reply = caller_call(callers[0], REQUEST_GET_MEMBERS, NULL, NULL, SLICE(""));
+    EXPECT_OK(bean_decode(&cluster_members_bean, reply->frame.body, &t->world->arena, "members",
+                          &members));
+    EXPECT_EQ(members.second_masters.count, REPORTED);
+    answer_free(reply);
+    for (int i = 0; i <= REPORTED; i++)
+        caller_close(callers[i]);
+    team_stop(t);
+}
+
+TEST(two_masters, the_name_server_refuses_a_broker_that_makes_no_check_of_its_own)
+{
+    struct team *t = team_start(1, 1, NULL);
+    struct caller *java = open_name_server(t);
     for (int round = 0; round < 2; round++) {
-        EXPECT_EQ(code_of(caller_call(java, REQUEST_REGISTER_BROKER, &register_broker_kind, &header,
-                                      buf_slice(&body))),
-                  RESPONSE_SYSTEM_ERROR);
+        expect_refused_registration(java);
         expect_master_for(t, ADDRESS_A, 0);
     }
     team_admin(t, "doctor", ADMIN_FAILED, BOTH(ADDRESS_A, ADDRESS_JAVA));
@@ -106,7 +135,6 @@ TEST(two_masters, the_name_server_refuses_a_broker_that_makes_no_check_of_its_ow
     sim_run_for(t->world->sim, 100);
     team_admin(t, "cluster status", ADMIN_FINE, ADDRESS_A);
     EXPECT(!strstr(t->output, "duplicate"));
-    buf_done(&body);
     team_stop(t);
 }
 

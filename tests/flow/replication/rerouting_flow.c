@@ -61,9 +61,22 @@ static void inject(struct pair *pair, enum fault fault)
         sim_process_freeze(pair->world->brokers[0].process, true);
 }
 
+/* An elected master displaces the old one by its epoch, which the brokers here do not have. */
+static void displace_frozen_master(struct grpc_world *w)
+{
+    struct caller *names = caller_open(w->sim, w->client_loop, "10.0.0.1", 9876);
+    struct unregister_broker_header header = {.broker_addr = SLICE("10.0.0.2:10911"),
+                                              .broker_name = SLICE("broker-a"),
+                                              .cluster_name = SLICE("DefaultCluster")};
+    answer_free(
+        caller_call(names, REQUEST_UNREGISTER_BROKER, &unregister_broker_kind, &header, SLICE("")));
+    caller_close(names);
+}
+
 static void elect(struct pair *pair, enum fault fault)
 {
     sim_run_for(pair->world->sim, election_ms[fault]);
+    if (fault == FAULT_FREEZE) displace_frozen_master(pair->world);
     world_start_broker(pair->world, 1);
     sim_run_for(pair->world->sim, 20);
     sim_call(pair->world->brokers[1].loop, free_follower, pair);

@@ -10,7 +10,15 @@
 enum model_topic { TOPIC_FIFO, TOPIC_PLAIN, TOPIC_LOCAL, TOPIC_COMPACTED, TOPIC_COUNT };
 
 /* The consumer groups. LATE_PULL starts at the end of a run. BROADCAST does not use libskylark. */
-enum reader { ORDERED_PULL, ORDERED_POP, PLAIN_PULL, PLAIN_POP, LATE_PULL, BROADCAST, READER_COUNT };
+enum reader {
+    ORDERED_PULL,
+    ORDERED_POP,
+    PLAIN_PULL,
+    PLAIN_POP,
+    LATE_PULL,
+    BROADCAST,
+    READER_COUNT
+};
 
 /* What PLAIN_PULL does with a message. */
 enum treatment { ACCEPT, RETRY_SOON, RETRY_LATER, DEAD_LETTER, TREATMENT_COUNT };

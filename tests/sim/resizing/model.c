@@ -246,7 +246,8 @@ static struct model_result run(uint64_t seed, int bug)
 int main(int argc, char **argv)
 {
     static const char *const bug_names[BUG_COUNT] = {"none", "barrier-is-local",
-                                                     "old-layout-accepted", "drain-ignores-lag", "broadcasters-hidden"};
+                                                     "old-layout-accepted", "drain-ignores-lag",
+                                                     "broadcasters-hidden"};
     static const struct seeded_model model = {
         .run = run,
         .count_names = {"sends acknowledged", "of them without a version", "MQTT messages",

@@ -1,4 +1,5 @@
-/* stock_broadcaster.c: reads all queues as a broadcasting consumer of the Java remoting client does.
+/* stock_broadcaster.c: reads all queues as a broadcasting consumer of the Java remoting client
+ * does.
  *
  * It learns queues only by polling routes, and starts each at the end that it has then.
  */
@@ -47,7 +48,8 @@ static void send_heartbeat(struct stock_broadcaster *c, struct slice address, st
     struct subscription subscriptions[TOPICS];
     struct buf body = BUF_EMPTY;
     for (int i = 0; i < TOPICS; i++)
-        err_free(subscription_parse(slice_text(topic_names[i]), SLICE("*"), arena, &subscriptions[i]));
+        err_free(
+            subscription_parse(slice_text(topic_names[i]), SLICE("*"), arena, &subscriptions[i]));
     struct heartbeat_consumer consumer = {.group = slice_text(reader_groups[BROADCAST].name),
                                           .type = CONSUME_PASSIVELY,
                                           .model = MODEL_BROADCASTING,
