@@ -78,8 +78,6 @@ test("adds_changes_and_deletes_a_permission", async (t) => {
   await tab.field("Pub").check();
   await tab.field("Sub").check();
   await tab.button("Save").click();
-  await tab.sees(/could not be checked/);
-  await tab.button("Change anyway").click();
   await tab.page
     .getByRole("alert")
     .getByText(/conflicts|not valid/)

@@ -199,9 +199,11 @@ static enum walk_result report_readers(struct forecast *f, const struct topic_ch
 
 static enum walk_result report_waiting(struct forecast *f, const struct topic_change *c)
 {
-    enum walk_result result = c->deletes ? waiting_count(&f->waiting, &f->walk, c->topic) : WALK_DONE;
+    enum walk_result result =
+        c->deletes ? waiting_count(&f->waiting, &f->walk, c->topic) : WALK_DONE;
     if (result != WALK_DONE) return result;
-    add_stored(f, c, f->waiting.messages, "will be deleted while waiting for a delay, a retry or a commit");
+    add_stored(f, c, f->waiting.messages,
+               "will be deleted while waiting for a delay, a retry or a commit");
     f->waiting = (struct waiting_count){0};
     return WALK_DONE;
 }
@@ -211,7 +213,8 @@ static enum walk_result report_waiting(struct forecast *f, const struct topic_ch
 static enum walk_result count_change(struct forecast *f, const struct topic_change *c)
 {
     static enum walk_result (*const stages[])(struct forecast *, const struct topic_change *) = {
-        cut_by_time, cut_by_size, list_readers, find_holds, report_stored, report_readers, report_waiting,
+        cut_by_time,   cut_by_size,    list_readers,   find_holds,
+        report_stored, report_readers, report_waiting,
     };
     for (; f->stage < sizeof stages / sizeof *stages; f->stage++, f->at = 0) {
         enum walk_result result = stages[f->stage](f, c);

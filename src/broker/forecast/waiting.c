@@ -4,24 +4,48 @@
 #include "broker/delay/timed_move.h"
 #include "broker/delay/wheel.h"
 #include "broker/intake/half.h"
+#include "broker/progress/progress.h"
+#include "broker/progress/readers.h"
 #include "broker/transaction/transaction.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
+#include "meta/names.h"
 
 enum { BYTES_PER_UNIT = 1024 };
 
 static bool waits_for(struct slice record, struct slice topic)
 {
     struct message m;
-    return record_read(record, &m) == RECORD_WHOLE &&
-           slice_eq(properties_get(m.properties, SLICE("REAL_TOPIC")), topic);
+    if (record_read(record, &m) != RECORD_WHOLE) return false;
+    struct slice target = properties_get(m.properties, SLICE("REAL_TOPIC"));
+    return slice_eq(target, topic) ||
+           (topic_name_is_retry(target) &&
+            slice_eq(properties_get(m.properties, SLICE("RETRY_TOPIC")), topic));
+}
+
+/* A group's retry topic mixes all its topics, so the share of one is not known. */
+static bool may_have_other_retries(struct broker *b, struct slice topic)
+{
+    struct reader_walk readers = {READERS_SUBSCRIBED};
+    struct buf name = BUF_EMPTY;
+    struct slice reader;
+    bool is_found = false;
+    if (topic_name_is_local(topic)) return false;
+    while (!is_found && progress_next_reader(b, topic, &readers, &reader)) {
+        struct slice retries = progress_retry_topic(b, reader, topic, RETRIES_SENT_BACK, &name);
+        is_found = progress_of_topic(b, reader, retries, PROGRESS_NO_WAIT).lag > 0 ||
+                   (feature_timed(b) && timer_metrics_get(feature_wheel(b)->metrics, retries) > 0);
+    }
+    buf_done(&name);
+    return is_found;
 }
 
 /* Counts one message, or goes to the next level. It does neither if it leaves the store cold. */
 static void read_next(struct waiting_count *count, struct walk *walk, struct slice topic)
 {
     struct store *store = walk->broker->store;
-    struct read_request request = {SLICE(DELAY_LEVELS_TOPIC), count->queue_id, count->offset, 1, 1, 1};
+    struct read_request request = {
+        SLICE(DELAY_LEVELS_TOPIC), count->queue_id, count->offset, 1, 1, 1};
     struct read_result result;
     int64_t first = levels_first_waiting(walk->broker, count->queue_id + 1);
     if (first > request.offset) request.offset = first;
@@ -35,7 +59,8 @@ static void read_next(struct waiting_count *count, struct walk *walk, struct sli
     walk->budget -= COST_OF_READ + (int64_t)result.bytes / BYTES_PER_UNIT;
     if (!store_is_cold(store)) {
         count->messages += result.slices && waits_for(result.slice[0].bytes, topic);
-        count->offset = result.next_offset > request.offset ? result.next_offset : request.offset + 1;
+        count->offset =
+            result.next_offset > request.offset ? result.next_offset : request.offset + 1;
     }
     read_result_release(&result);
 }
@@ -69,6 +94,7 @@ enum walk_result waiting_count(struct waiting_count *count, struct walk *walk, s
         if (store_is_cold(b->store)) return WALK_COLD;
     }
     int64_t others = count_timers_and_transactions(walk, topic);
-    count->messages = others < 0 ? -1 : count->messages + others;
+    count->messages =
+        others < 0 || may_have_other_retries(b, topic) ? -1 : count->messages + others;
     return WALK_DONE;
 }

@@ -140,7 +140,8 @@ TEST(retention, a_preview_counts_what_the_change_then_takes)
 
 TEST(retention, a_preview_of_a_deletion_counts_what_waits_for_the_topic)
 {
-    static const char *const waits[] = {"DELAY=17", "TIMER_DELAY_SEC=600", "TRAN_MSG=true;PGROUP=P;UNIQ_KEY=A"};
+    static const char *const waits[] = {"DELAY=17", "TIMER_DELAY_SEC=600",
+                                        "TRAN_MSG=true;PGROUP=P;UNIQ_KEY=A"};
     struct flow *f = flow_start(NULL);
     flow_make_topic(f, "T", 1);
     flow_make_topic(f, "Other", 1);
