@@ -363,7 +363,7 @@ def mqtt_cases():
     yield Case(90187, [])
     yield Case(90188, SUPER)
     yield Case(90320, SUPER)
-    yield Case(90321, SUPER)
+    yield Case(90321, SUPER, answers=(1,))  # An empty record is outdated.
     yield Case(90340, SUPER)
     load = dict.fromkeys(["connections", "waiting", "refusedConnections", "refusedWaiting"], 0)
     yield Case(90190, SUPER, load | {"subject": "User:absent"})
