@@ -109,7 +109,7 @@ static void put_classes(struct job *j, const struct merged_group *g)
 {
     static const struct column columns[] = {
         {"classId", CELL_TEXT},        {"members", CELL_NUMBER},          {"lag", CELL_NUMBER},
-        {"emptySeconds", CELL_NUMBER}, {"expiresInSeconds", CELL_NUMBER}, {"heir", CELL_TEXT},
+        {"emptySeconds", CELL_NUMBER}, {"expiresInSeconds", CELL_NUMBER},
     };
     struct table *t = OUTCOME_TABLE(&j->outcome, "classes", columns);
     for (size_t i = 0; i < g->classes.count; i++) {
@@ -125,9 +125,22 @@ static void put_classes(struct job *j, const struct merged_group *g)
             row_none(t);
         else
             row_number(t, c->expires_in_ms / 1000);
-        row_text(t, c->heirs.count ? c->heirs.items[0] : (struct slice){NULL, 0});
     }
     table_sort(t, 1);
+}
+
+static void put_heirs(struct job *j, const struct merged_group *g)
+{
+    static const struct column columns[] = {{"classId", CELL_TEXT}, {"heirId", CELL_TEXT}};
+    struct table *t = NULL;
+    for (size_t i = 0; i < g->classes.count; i++) {
+        const struct class_report *c = &g->classes.items[i].report;
+        for (size_t k = 0; k < c->heirs.count; k++) {
+            if (!t) t = OUTCOME_TABLE(&j->outcome, "heirs", columns);
+            row_text(t, c->id);
+            row_text(t, c->heirs.items[k]);
+        }
+    }
 }
 
 static void put_details(struct job *j, const struct merged_group *g)
@@ -187,6 +200,7 @@ static void on_reports_to_show(struct job *j)
     outcome_flag(&j->outcome, "setForGroup", g.first.set_for_group);
     outcome_number(&j->outcome, "maxClasses", g.first.limit);
     put_classes(j, &g);
+    put_heirs(j, &g);
     put_details(j, &g);
     put_warnings(j, &g);
     job_end(j);
@@ -281,9 +295,8 @@ const struct command group_class_commands[] = {
              "  skylark admin group classes billing\n",
      .result =
          "message? consistency setForGroup:bool maxClasses:int warnings:texts classes:[classId! "
-         "members:int lag:int emptySeconds:int expiresInSeconds:int heir] members:[classId "
-         "clientId!] "
-         "subscriptions:[classId topic! expressionType subExpression]",
+         "members:int lag:int emptySeconds:int expiresInSeconds:int] members:[classId clientId!] "
+         "subscriptions:[classId topic! expressionType subExpression] heirs:[classId! heirId!]?",
      .routes =
          API_ROUTES({"GET", "/groups/{group}/classes", "listClasses", API_PARAMS(API_GROUP)})},
     {.name = "group drop-class",
