@@ -7,6 +7,7 @@
 
 enum {
     RETRIES_USUAL = 2, /* The default of Apache RocketMQ's producers. */
+    RESENDS_USUAL = 9, /* An application's own resends have new message ids. */
     REPEATER_SHOWN_MS = 3600 * 1000,
     KEY_SLOTS = 4 * DEDUP_DROPS_MAX,
 };
@@ -64,7 +65,8 @@ static void add_drop(struct broker *b, const struct dedup_send *send, const stru
     }
     if (item->key.has_own_id)
         copy_text(properties_get(properties, SLICE(PROPERTY_DEDUP_ID)), drop.dedup_id);
-    if (drop.count > RETRIES_USUAL)
+    bool keeps_id = earlier && !strcmp(earlier->message_id, drop.message_id);
+    if (drop.count > (keeps_id ? RETRIES_USUAL : RESENDS_USUAL))
         send->topic->dropped_repeats =
             (struct dedup_repeater){drop.attempt.client, drop.attempt.arrival_ms};
     size_t at = drops->added++ % DEDUP_DROPS_MAX;
