@@ -28,6 +28,12 @@ bool breaks_began_deleted(const struct broker *b, struct slice topic, int32_t qu
 /* Returns whether the group consumed a deleted topic of this name. */
 bool breaks_is_former_group(const struct broker *b, struct slice topic, struct slice group);
 
+/* Returns where the commit log ended at the topic's last deletion, or 0. */
+int64_t breaks_deleted_offset(const struct broker *b, struct slice topic);
+
+/* As store_was_deleted(), but it also knows a topic that had only delayed or half messages. */
+bool breaks_was_deleted(const struct broker *b, struct slice topic, int64_t log_offset);
+
 /* Returns false if breaks_drop_leftover() would keep every message. */
 bool breaks_may_have_leftovers(const struct broker *b);
 

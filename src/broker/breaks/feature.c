@@ -103,8 +103,7 @@ static void add_starts(struct broker *b)
 static bool fit_to_log(struct broker *b)
 {
     bool was_longer = false;
-    LIST_EACH(&feature_breaks(b)->table.saved, node)
-    {
+    LIST_EACH(&feature_breaks(b)->table.saved, node) {
         struct topic_break *point = LIST_OWNER(node, struct topic_break, in_saved);
         if (point->log_offset <= b->log_max_at_start) continue;
         point->log_offset = b->log_max_at_start;
@@ -212,8 +211,7 @@ void breaks_when_saved(struct broker *b, struct saver_waiter *waiter)
 static void forget_group(struct broker *b, struct slice group)
 {
     bool has_changed = false;
-    LIST_EACH(&feature_breaks(b)->table.saved, node)
-    {
+    LIST_EACH(&feature_breaks(b)->table.saved, node) {
         struct topic_break *point = LIST_OWNER(node, struct topic_break, in_saved);
         if (map_remove(&point->former_groups, group)) has_changed = true;
     }
@@ -225,7 +223,8 @@ static void accept_reset(struct broker *b, struct slice topic, struct slice grou
 {
     (void)queue_offset;
     for (struct topic_break *point = breaks_of_topic(b, topic); point; point = point->newer) {
-        struct slice key = breaks_reader_key(b, &(struct group_queue){group, topic, queue_id}, NULL);
+        struct slice key =
+            breaks_reader_key(b, &(struct group_queue){group, topic, queue_id}, NULL);
         breaks_set_reader(b, point, break_ensure_reader(point, key), 0, true);
     }
 }
@@ -252,8 +251,7 @@ static void expire_breaks(struct broker *b)
     if (is_slave(b) || tasks_mono_ms(b->tasks) - breaks->lookups_since_ms < LOOKUPS_KEPT_MS) return;
     breaks_rotate_lookups(b);
     size_t before = breaks->table.saved_count;
-    LIST_EACH(&breaks->table.saved, node)
-    {
+    LIST_EACH(&breaks->table.saved, node) {
         struct topic_break *point = LIST_OWNER(node, struct topic_break, in_saved);
         if (has_expired(b, point)) break_table_remove(&breaks->table, point);
     }

@@ -28,6 +28,18 @@ int64_t breaks_deleted_ms(const struct broker *b, struct slice topic)
     return deletion ? deletion->at_ms : 0;
 }
 
+int64_t breaks_deleted_offset(const struct broker *b, struct slice topic)
+{
+    const struct topic_break *deletion = find_deletion(b, topic);
+    return deletion ? deletion->log_offset : 0;
+}
+
+bool breaks_was_deleted(const struct broker *b, struct slice topic, int64_t log_offset)
+{
+    return log_offset < breaks_deleted_offset(b, topic) ||
+           store_was_deleted(b->store, topic, log_offset);
+}
+
 bool breaks_is_former_group(const struct broker *b, struct slice topic, struct slice group)
 {
     const struct topic_break *deletion = find_deletion(b, topic);
@@ -39,8 +51,8 @@ bool breaks_drop_leftover(const struct broker *b, const struct message *stored, 
 {
     if (usually(!breaks_may_have_leftovers(b))) return false;
     if (topic_name_is_retry(topic)) {
-        bool is_first_attempt = !topic_name_is_retry(stored->topic) &&
-                                !topic_name_is_system(stored->topic);
+        bool is_first_attempt =
+            !topic_name_is_retry(stored->topic) && !topic_name_is_system(stored->topic);
         topic = is_first_attempt ? stored->topic
                                  : properties_get(stored->properties, SLICE("RETRY_TOPIC"));
         /* A topic that was only taken off this broker is still owed its retries. */
@@ -63,5 +75,6 @@ bool breaks_drop_delayed(const struct broker *b, struct slice record)
 {
     struct message m;
     return breaks_may_have_leftovers(b) && record.n && record_read(record, &m) == RECORD_WHOLE &&
-           breaks_drop_leftover(b, &m, properties_get(m.properties, SLICE("REAL_TOPIC")), "delayed");
+           breaks_drop_leftover(b, &m, properties_get(m.properties, SLICE("REAL_TOPIC")),
+                                "delayed");
 }

@@ -12,7 +12,7 @@ struct breaks {
     struct break_table table;
     struct saver saver;
     enum break_kind start_kind;
-    struct map lookups[2]; /* The sets of offsets that were looked up lately, and before that. */
+    struct map lookups[2];    /* The sets of offsets that were looked up lately, and before that. */
     int64_t lookups_since_ms; /* monotonic */
     struct buf key;
 };

@@ -53,9 +53,10 @@ void break_table_remove(struct break_table *table, struct topic_break *point)
 
 static void forget_at_limit(struct break_table *table, struct topic_break *point)
 {
-    log_often("topic.break_forgotten topic=\"%s\" text=\"too many deletions or losses are "
-              "remembered; restart consumers that have not pulled this topic since its oldest one\"",
-              point->topic);
+    log_often(
+        "topic.break_forgotten topic=\"%s\" text=\"too many deletions or losses are "
+        "remembered; restart consumers that have not pulled this topic since its oldest one\"",
+        point->topic);
     break_table_remove(table, point);
 }
 
@@ -140,8 +141,7 @@ static void encode_break(const struct topic_break *point, struct buf *out)
 void break_table_encode(const struct break_table *table, struct buf *out)
 {
     if (table->is_of_slave) buf_put_slice(out, SLICE("slave\n"));
-    LIST_EACH(&table->saved, node)
-    {
+    LIST_EACH(&table->saved, node) {
         const struct topic_break *point = LIST_OWNER(node, struct topic_break, in_saved);
         if (fits_line(slice_text(point->topic))) encode_break(point, out);
     }

@@ -1,6 +1,7 @@
 /* Proves from the commit log that a message is a duplicate. The table only says where to look
  * (invariants DD1 and DD2). */
 #include "broker/accounts/access.h"
+#include "broker/breaks/breaks.h"
 #include "broker/dedup/state.h"
 #include "broker/intake/delay.h"
 #include "broker/transaction/transaction.h"
@@ -54,7 +55,7 @@ static bool belongs_to_topic(const struct finder *f, const struct message *recor
 {
     struct store *store = f->broker->store;
     return slice_eq(half_real_topic(record), f->send->topic_name) &&
-           !store_was_deleted(store, f->send->topic_name, record->log_offset) &&
+           !breaks_was_deleted(f->broker, f->send->topic_name, record->log_offset) &&
            access_record_is_real(store, record);
 }
 

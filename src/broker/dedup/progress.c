@@ -1,5 +1,6 @@
 /* What a batch has found before it waits. Otherwise it would compare all earlier messages again
  * after each disk read, and end only if all first copies were in the page cache at once. */
+#include "broker/breaks/breaks.h"
 #include "broker/dedup/state.h"
 #include "rpc/call_memory.h"
 
@@ -34,7 +35,7 @@ struct dedup_progress *dedup_progress_new(struct call *call, const struct dedup_
 static bool still_counts(struct broker *b, const struct dedup_send *send, int64_t log_offset)
 {
     return log_offset >= store_log_min(b->store) &&
-           !store_was_deleted(b->store, send->topic_name, log_offset) &&
+           !breaks_was_deleted(b, send->topic_name, log_offset) &&
            dedup_is_durable(b, log_offset + 1, send->wait);
 }
 

@@ -1,15 +1,18 @@
 #include "broker/delay/came.h"
 
+#include "broker/breaks/breaks.h"
 #include "broker/intake/delay.h"
 
 #include "base/log.h"
 #include "base/map.h"
 #include "codec/stored/properties.h"
+#include "meta/names.h"
 
 #include <stdatomic.h>
 #include <stdlib.h>
 
 struct digest {
+    int64_t log_offset;          /* of the copy; not compared */
     uint64_t message, properties;
 };
 
@@ -23,6 +26,7 @@ struct came {
     struct buf scratch;          /* the worker's while it reads */
     atomic_bool gone;            /* nobody wants to know any more */
     bool reading;
+    const struct broker *broker;
     void (*ready)(void *ctx);
     void *ctx;
 };
@@ -32,7 +36,7 @@ static bool is_of_delivery(struct slice name) { return slice_eq(name, SLICE("TIM
 
 static struct digest digest_of(const struct message *m, struct buf *scratch)
 {
-    struct digest d;
+    struct digest d = {.log_offset = m->log_offset};
     struct slice rest = m->properties, name, value;
     buf_clear(scratch);
     while (properties_next(&rest, &name, &value))
@@ -117,6 +121,7 @@ struct came *came_new(struct broker *b, enum came_from from, int64_t log_offset,
 {
     struct came *c = must_zero(sizeof *c);
     c->tail = (struct store_tail){.take = take, .done = done};
+    c->broker = b;
     c->from = from;
     c->ready = ready;
     c->ctx = ctx;
@@ -132,7 +137,7 @@ void came_free(struct came *c)
     else release(c);
 }
 
-bool came_take(struct came *c, const struct message *m)
+bool came_take(struct came *c, const struct message *m, int64_t log_offset)
 {
     if (!c || !c->left) return false;
     struct digest d = digest_of(m, &c->scratch);
@@ -143,7 +148,10 @@ bool came_take(struct came *c, const struct message *m)
         if (compare(&all[middle], &d) < 0) low = middle + 1;
         else high = middle;
     }
-    while (low < count && compare(&all[low], &d) == 0 && c->taken[low]) low++;
+    /* An equal message may have been sent again to a recreated topic. Only retries cross a deletion. */
+    struct slice topic = properties_get(m->properties, SLICE("REAL_TOPIC"));
+    int64_t deleted = topic_name_is_retry(topic) ? 0 : breaks_deleted_offset(c->broker, topic);
+    while (low < count && compare(&all[low], &d) == 0 && (c->taken[low] || (all[low].log_offset < deleted) != (log_offset < deleted))) low++;
     if (low == count || compare(&all[low], &d)) return false;
     c->taken[low] = true;
     if (--c->left == 0) forget(c);

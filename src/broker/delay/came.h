@@ -22,7 +22,7 @@ struct came *came_new(struct broker *b, enum came_from from, int64_t log_offset,
 /* At any time; `ready` does not run after it. NULL is fine. */
 void came_free(struct came *c);
 /* Whether the copy m is there already, that a waiting message would become now; each counts once. NULL: none is. */
-bool came_take(struct came *c, const struct message *m);
+bool came_take(struct came *c, const struct message *m, int64_t log_offset);   /* that of its waiting record */
 /* Returns when the latest copy was stored, or 0 if there is none. Call it after `ready`. */
 int64_t came_last_ms(const struct came *c);
 /* No copy is left that somebody could ask for. */

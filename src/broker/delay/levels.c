@@ -271,7 +271,7 @@ static err_t append(struct level *v, const struct store_entry *entry, const stru
 
 static bool has_come(struct level *v, const struct store_entry *entry, const struct message *m)
 {
-    return entry->queue_offset < v->known_until && (v->came_offset == entry->queue_offset || came_take(v->levels->came, m));
+    return entry->queue_offset < v->known_until && (v->came_offset == entry->queue_offset || came_take(v->levels->came, m, entry->log_offset));
 }
 
 /* It came before the last stop. False: those before it have to be stored first, as progress is told in order. */

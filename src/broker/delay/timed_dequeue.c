@@ -186,7 +186,7 @@ static void send(struct timed *t, struct timed_delivery *d, struct slice record)
     }
     const char *why = make_message(t, &d->unit, record, &m);
     struct slice topic = why ? (struct slice){NULL, 0} : properties_get(m.properties, SLICE("REAL_TOPIC"));
-    if (!why && (came_take(t->came, &m) || breaks_drop_delayed(b, record))) {
+    if (!why && (came_take(t->came, &m, d->unit.log_offset) || breaks_drop_delayed(b, record))) {
         t->messages++;
         count_out(d, topic);
         delivery_end(d);

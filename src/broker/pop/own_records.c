@@ -55,15 +55,13 @@ void own_records_release(struct pop *p)
 {
     struct list due;
     list_init(&due);
-    LIST_EACH(&p->held_records, node)
-    {
+    LIST_EACH(&p->held_records, node) {
         const struct held_record *held = LIST_OWNER(node, struct held_record, node);
         if (!p->stopped && replicated_is_deleting_topic(p->broker, held->record.topic)) continue;
         list_remove(node);
         list_add(&due, node);
     }
-    LIST_EACH(&due, node)
-    {
+    LIST_EACH(&due, node) {
         struct held_record *held = LIST_OWNER(node, struct held_record, node);
         if (!p->stopped) own_records_store(p, &held->record, held->revive_queue, held->deliver_ms);
         buf_done(&held->names);

@@ -455,6 +455,7 @@ TEST(breaks, a_new_group_that_starts_at_a_time_chooses_its_offset)
     EXPECT_EQ(flow_code(s.flow, REQUEST_QUERY_CONSUMER_OFFSET, &query_offset_kind, &h, "", NULL),
               RESPONSE_QUERY_NOT_FOUND);
     join(s.flow, &(struct consumer){PUSH, "c", .from = FROM_LAST_OFFSET});
-    EXPECT_EQ(flow_code(s.flow, REQUEST_QUERY_CONSUMER_OFFSET, &query_offset_kind, &h, "", NULL), 0);
+    EXPECT_EQ(flow_code(s.flow, REQUEST_QUERY_CONSUMER_OFFSET, &query_offset_kind, &h, "", NULL),
+              0);
     end(&s);
 }

@@ -357,6 +357,18 @@ TEST(dedup, a_topic_that_is_created_again_knows_nothing)
     flow_stop(f);
 }
 
+TEST(dedup, a_delayed_message_of_a_deleted_topic_is_no_first_copy)
+{
+    struct flow *f = start_with_window(NULL);
+    send_new(f, "UNIQ_KEY=a;DELAY=2", "x");
+    recreate_topic(f);
+    flow_crash(f);
+    send_new(f, "UNIQ_KEY=a;DELAY=2", "x");
+    sim_run_for(f->sim, 7000);
+    EXPECT_EQ(count_stored(f), 1);
+    flow_stop(f);
+}
+
 TEST(dedup, a_commit_to_a_deleted_topic_does_not_end_a_later_transaction)
 {
     struct flow *f = start_with_window(NULL);

@@ -21,7 +21,7 @@ struct model {
     uint64_t seed;
     struct random random;
     enum setup setup;
-    bool deletes; /* It then delays nothing, because a timer outlives its topic. */
+    bool deletes;
     struct flow *flow;
     struct replicas *replicas;
     int round, attempts, repeats;
@@ -48,7 +48,7 @@ static void describe(struct model *m, int number)
 {
     enum kind kind = number % KINDS;
     const char *more = kind >= TRANSACTION ? HALF : "";
-    if (kind == DELAYED && !m->deletes) more = "DELAY=1;";
+    if (kind == DELAYED) more = "DELAY=1;";
     snprintf(m->body, sizeof m->body, "%d", number);
     if (kind == OWN_ID || kind == OWN_TRANSACTION) {
         snprintf(m->properties, sizeof m->properties, "%sDEDUP_ID=%d;UNIQ_KEY=try%d", more, number,

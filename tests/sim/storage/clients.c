@@ -135,6 +135,8 @@ static void on_pulled(void *pull, err_t e, const struct rpc_reply *reply)
 static struct rpc_request describe_pull(struct request *pull, struct pull_header *header)
 {
     *header = group_pull_header(pull->at.queue, pull->at.offset);
+    /* It reads at random offsets. A consumer would be sent to the start of a recreated topic. */
+    header->consumer_group = SLICE("TOOLS_CONSUMER");
     header->topic = slice_text(topic_rules[pull->at.topic].name);
     return (struct rpc_request){.code = REQUEST_PULL_MESSAGE,
                                 .kind = &pull_kind,
