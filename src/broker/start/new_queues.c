@@ -23,6 +23,7 @@ enum {
     WAIT_MAX_MS = 60000, /* A Java client polls routes every 30 s, and rebalances every 20 s. */
     REMEMBER_MS = 600000,
     PEERS_MAX = 64,
+    GROWN_TOPICS_MAX = 50000, /* A round visits them all in one turn. */
     LISTED_MAX_BYTES = 2 << 20,
 };
 
@@ -344,6 +345,7 @@ static void add_queues(struct broker *b, const struct topic_config *config, int3
                        bool may_hold)
 {
     struct new_queues *all = feature_new_queues(b);
+    if (all->topics.count >= GROWN_TOPICS_MAX && !find_topic(b, config->name)) return;
     if (!later_queues_covers_topic(b, config->name) || topic_name_is_dead_letter(config->name))
         return;
     int32_t first = config->read_queues;
