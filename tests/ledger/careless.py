@@ -98,6 +98,7 @@ class CarelessOperator:
 
     def restart_with_stale_file(self):
         path, replicas = self.write_file("Journal"), self.cluster.groups[GROUPS[0]]
+        self.command("cluster", "apply", path)
         for replica in replicas:
             replica.command += ["--set", f"definitionsFile={path}"]
         self.steps.restart(*replicas)

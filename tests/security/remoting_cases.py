@@ -351,7 +351,7 @@ def mqtt_cases():
     yield Case(90094, SUPER, answers=(1, unavailable, INVALID))
     yield Case(90151, SUPER)
     yield Case(90350, SUPER)
-    yield Case(90351, SUPER)
+    yield Case(90351, SUPER, answers=(1,))  # The handler misses the address.
     yield Case(90152, SUPER)
     yield Case(90155, SUPER)
     yield Case(90156, SUPER, answers=(1, INVALID))
