@@ -7,7 +7,7 @@
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
 #include "broker/progress/retained.h"
-#include "broker/replicated/replicated.h"
+#include "broker/replicated/table.h"
 #include "broker/start/later_queues.h"
 #include "codec/body/body_lists.h"
 #include "codec/lmq.h"
@@ -257,10 +257,7 @@ static err_t open_table(struct broker *b)
 {
     static const struct table_format format = {TABLE_RETIRED_QUEUES, encode_file, decode_file};
     struct saver *saver = &feature_retired_queues(b)->saver;
-    err_t e =
-        saved_table_open(saver, &format, b, b->config_directory, b->options.fs, b->tasks, NULL);
-    if (!e) replicated_attach(b, saver);
-    return e;
+    return replicated_open_table(b, saver, &format, b);
 }
 
 static err_t start_checks(struct broker *b)

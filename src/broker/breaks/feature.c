@@ -4,7 +4,7 @@
 #include "base/log.h"
 #include "broker/breaks/state.h"
 #include "broker/handlers.h"
-#include "broker/replicated/replicated.h"
+#include "broker/replicated/table.h"
 #include "codec/lmq.h"
 #include "meta/names.h"
 #include "store/replica.h"
@@ -294,10 +294,7 @@ static err_t open_breaks(struct broker *b)
                                                .warn_not_copied = warn_not_copied};
     struct breaks *breaks = feature_breaks(b);
     break_table_init(&breaks->table);
-    err_t e = saved_table_open(&breaks->saver, &format, b, b->config_directory, b->options.fs,
-                               b->tasks, NULL);
-    if (!e) replicated_attach(b, &breaks->saver);
-    return e;
+    return replicated_open_table(b, &breaks->saver, &format, b);
 }
 
 static err_t close_breaks(struct broker *b, bool offsets_saved)

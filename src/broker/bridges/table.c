@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "broker/feature.h"
-#include "broker/replicated/replicated.h"
+#include "broker/replicated/table.h"
 
 #include <stdlib.h>
 
@@ -159,10 +159,7 @@ static err_t open_bridges(struct broker *b)
     static const struct table_format format = {TABLE_BRIDGES, encode_file, decode_file,
                                                .warn_not_copied = warn_not_copied};
     struct bridges *table = feature_bridges(b);
-    err_t e = saved_table_open(&table->saver, &format, table, b->config_directory, b->options.fs,
-                               b->tasks, NULL);
-    if (!e) replicated_attach(b, &table->saver);
-    return e;
+    return replicated_open_table(b, &table->saver, &format, table);
 }
 
 static err_t close_bridges(struct broker *b, bool offsets_saved)

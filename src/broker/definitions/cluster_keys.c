@@ -7,7 +7,7 @@
 #include "broker/definitions/home.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
-#include "broker/replicated/replicated.h"
+#include "broker/replicated/table.h"
 #include "codec/bytes/base64.h"
 #include "codec/remoting/requests.h"
 #include "os/random.h"
@@ -304,9 +304,7 @@ static err_t open_keys(struct broker *b)
     static const struct table_format format = {TABLE_CLUSTER_KEYS, encode_file, decode_file};
     struct cluster_keys *keys = feature_cluster_keys(b);
     timer_init(&keys->fetch, ask_next_member, b);
-    err_t e = saved_table_open(&keys->saver, &format, &keys->by_id, b->config_directory,
-                               b->options.fs, b->tasks, NULL);
-    if (!e) replicated_attach(b, &keys->saver);
+    err_t e = replicated_open_table(b, &keys->saver, &format, &keys->by_id);
     keys->is_own_saved = replicated_is_on(b) && keys->by_id.count;
     return e;
 }

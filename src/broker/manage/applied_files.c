@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
-#include "broker/replicated/replicated.h"
+#include "broker/replicated/table.h"
 #include "rpc/reply.h"
 
 struct applied_table {
@@ -65,10 +65,7 @@ static err_t open_table(struct broker *b)
     static const struct table_format format = {TABLE_APPLIED_FILES, encode_table, decode_table,
                                                .warn_not_copied = warn_not_copied};
     struct applied_table *table = feature_applied_files(b);
-    err_t e = saved_table_open(&table->saver, &format, table, b->config_directory, b->options.fs,
-                               b->tasks, NULL);
-    if (!e) replicated_attach(b, &table->saver);
-    return e;
+    return replicated_open_table(b, &table->saver, &format, table);
 }
 
 static err_t close_table(struct broker *b, bool offsets_saved)

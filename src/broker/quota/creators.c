@@ -3,7 +3,7 @@
 #include "base/log.h"
 #include "broker/classes/classes.h"
 #include "broker/handlers.h"
-#include "broker/replicated/replicated.h"
+#include "broker/replicated/table.h"
 #include "codec/body/body_quota.h"
 #include "meta/names.h"
 #include "meta/offsets_accounts.h"
@@ -312,10 +312,7 @@ static err_t open_creators(struct broker *b)
     struct creators *table = feature_creators(b);
     table->broker = b;
     flat_rows_init(&table->rows, encode_row);
-    err_t e = saved_table_open(&table->saver, &format, table, b->config_directory, b->options.fs,
-                               b->tasks, NULL);
-    if (!e) replicated_attach(b, &table->saver);
-    return e;
+    return replicated_open_table(b, &table->saver, &format, table);
 }
 
 /* After a crash, or a run of another release, the file may name what no longer exists. */

@@ -2,7 +2,7 @@
 
 #include "base/log.h"
 #include "base/memory_budget.h"
-#include "broker/replicated/replicated.h"
+#include "broker/replicated/table.h"
 
 const struct quota_values *quota_table_find(const struct quota_table *table,
                                             struct quota_subject subject)
@@ -132,10 +132,7 @@ static err_t open_quotas(struct broker *b)
                                                .warn_not_copied = warn_not_copied};
     struct quota_table *table = feature_quota_table(b);
     table->generation = 1;
-    err_t e = saved_table_open(&table->saver, &format, table, b->config_directory, b->options.fs,
-                               b->tasks, NULL);
-    if (!e) replicated_attach(b, &table->saver);
-    return e;
+    return replicated_open_table(b, &table->saver, &format, table);
 }
 
 static err_t close_quotas(struct broker *b, bool offsets_saved)

@@ -10,6 +10,7 @@
 #include "broker/replicated/state_files.h"
 #include "broker/replicated/tier_position.h"
 #include "broker/replicated/timer_progress.h"
+#include "broker/replicated/table.h"
 #include "meta/names.h"
 #include "store/copies.h"
 #include "store/keep.h"
@@ -123,6 +124,15 @@ void replicated_attach(struct broker *b, struct saver *saver)
     saver_attach(saver, &log->journal);
     /* A start may have changed what it loaded. Pop has no text until its next snapshot. */
     if (item != TABLE_POP) saver_mark(saver);
+}
+
+err_t replicated_open_table(struct broker *b, struct saver *saver,
+                            const struct table_format *format, void *ctx)
+{
+    err_t e =
+        saved_table_open(saver, format, ctx, b->config_directory, b->options.fs, b->tasks, NULL);
+    if (!e) replicated_attach(b, saver);
+    return e;
 }
 
 bool replicated_is_founding(const struct broker *b)
