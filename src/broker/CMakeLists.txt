@@ -131,6 +131,7 @@ room(broker
     filters/filters.c
     forecast/changes.c
     forecast/forecast.c
+    forecast/lite_expiry.c
     forecast/notices.c
     forecast/requests.c
     forecast/size_cut.c

@@ -31,18 +31,49 @@ struct retention_rule retention_of_topic(const struct topic_config *config)
     return read_rule(config->attributes.items, config->attributes.count);
 }
 
+struct topic_config retention_edit_topic(const struct topic_config *config, struct slice edits,
+                                         struct arena *arena)
+{
+    struct attributes now = {{config->attributes.items, config->attributes.count}}, parsed, after;
+    err_t e = attribute_edits_parse(edits, arena, &parsed);
+    if (!e) parsed = attribute_edits_pending(ATTRIBUTES_OF_TOPIC, &now, &parsed, arena);
+    if (!e) e = attributes_edit(ATTRIBUTES_OF_TOPIC, &now, &parsed, arena, &after);
+    if (e) after = now;
+    err_free(e); /* The change itself gets this error. */
+    struct topic_config edited = *config;
+    edited.attributes.items = after.pairs.items;
+    edited.attributes.count = after.pairs.count;
+    return edited;
+}
+
 struct retention_rule retention_after_edits(const struct topic_config *config, struct slice edits)
 {
     struct arena arena = {.limit = SIZE_MAX};
-    struct attributes now = {{config->attributes.items, config->attributes.count}}, parsed, after;
-    err_t e = attribute_edits_parse(edits, &arena, &parsed);
-    if (!e) parsed = attribute_edits_pending(ATTRIBUTES_OF_TOPIC, &now, &parsed, &arena);
-    if (!e) e = attributes_edit(ATTRIBUTES_OF_TOPIC, &now, &parsed, &arena, &after);
-    if (e) after = now;
-    err_free(e); /* The change itself gets this error. */
-    struct retention_rule rule = read_rule(after.pairs.items, after.pairs.count);
+    struct topic_config edited = retention_edit_topic(config, edits, &arena);
+    struct retention_rule rule = retention_of_topic(&edited);
     arena_done(&arena);
     return rule;
+}
+
+static bool is_compacted(const struct topic_config *config)
+{
+    return slice_eq(topic_attribute(config, SLICE("cleanup.policy")), SLICE("COMPACTION"));
+}
+
+/* Returns INT32_MAX if no lite topic expires. */
+static int32_t lite_minutes(const struct topic_config *config)
+{
+    int32_t minutes;
+    bool is_set = slice_eq(topic_attribute(config, SLICE("message.type")), SLICE("LITE")) &&
+                  slice_to_i32(topic_attribute(config, SLICE("lite.topic.expiration")), &minutes);
+    return is_set && minutes > 0 ? minutes : INT32_MAX;
+}
+
+struct new_cleanup retention_new_cleanup(const struct topic_config *now,
+                                         const struct topic_config *next)
+{
+    return (struct new_cleanup){is_compacted(next) && !is_compacted(now),
+                                lite_minutes(next) < lite_minutes(now) ? lite_minutes(next) : 0};
 }
 
 bool retention_is_in_settings(struct slice text)

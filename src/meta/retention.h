@@ -9,6 +9,18 @@
 struct retention_rule retention_of_topic(const struct topic_config *config);
 /* Returns the rule after "+key=value,-key". Edits that a broker would refuse change nothing. */
 struct retention_rule retention_after_edits(const struct topic_config *config, struct slice edits);
+/* The same for the whole configuration, which borrows from all arguments. */
+struct topic_config retention_edit_topic(const struct topic_config *config, struct slice edits,
+                                         struct arena *arena);
+
+/* What a changed topic deletes besides what its rule lets expire. */
+struct new_cleanup {
+    bool compacts;
+    int32_t lite_minutes; /* A shorter lite.topic.expiration, or 0. */
+};
+
+struct new_cleanup retention_new_cleanup(const struct topic_config *now,
+                                         const struct topic_config *next);
 
 /* Writes a time as options take it: "12h", "30d" or "forever". */
 void retention_put_hours(struct buf *out, int64_t hours);

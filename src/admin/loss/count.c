@@ -18,6 +18,7 @@ static bool contains(struct slice text, const char *word)
 static bool concerns_retention(const struct loss_change *c)
 {
     return c->deletes_topic || c->deleted_group.p || contains(c->attributes, "reserve.") ||
+           contains(c->attributes, "cleanup.policy") || contains(c->attributes, "lite.topic.") ||
            retention_is_in_settings(c->settings) || retention_is_in_settings(c->unset_keys);
 }
 
@@ -129,9 +130,11 @@ static bool judge_rule(struct job *j, const struct reply *r, const struct loss_c
     }
     if (r->code == ERR_TOPIC_NOT_FOUND) return true;
     if (!decode_reply(j, r, &topic_config_bean, &now)) return false;
-    *out_keeps_less =
-        c->deletes_topic || (c->sets_read_queues && c->read_queues < now.read_queues) ||
-        retention_keeps_less(retention_of_topic(&now), retention_after_edits(&now, c->attributes));
+    struct topic_config next = retention_edit_topic(&now, c->attributes, job_arena(j));
+    struct new_cleanup cleanup = retention_new_cleanup(&now, &next);
+    *out_keeps_less = cleanup.compacts || cleanup.lite_minutes || c->deletes_topic ||
+                      (c->sets_read_queues && c->read_queues < now.read_queues) ||
+                      retention_keeps_less(retention_of_topic(&now), retention_of_topic(&next));
     return true;
 }
 

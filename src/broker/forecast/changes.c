@@ -5,6 +5,7 @@
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
 #include "meta/names.h"
+#include "meta/retention.h"
 #include "store/tier.h"
 #include "store/topic_retention.h"
 
@@ -49,6 +50,16 @@ void forecast_add_update(struct forecast *f, const struct topic *now, struct ret
     }
     f->report.keeps_less |= retention_keeps_less(in_force(f->walk.broker, before), c.rule);
     if (c.checks_time || c.checks_size || c.removed_end) add_change(f, c);
+}
+
+void forecast_add_cleanup(struct forecast *f, const struct topic_config *now,
+                          const struct topic_config *next)
+{
+    struct new_cleanup cleanup = retention_new_cleanup(now, next);
+    if (!cleanup.compacts && !cleanup.lite_minutes) return;
+    f->report.keeps_less = true;
+    add_change(f, (struct topic_change){now->name, .compacts = cleanup.compacts,
+                                        .lite_minutes = cleanup.lite_minutes});
 }
 
 static void add_deletion(struct forecast *f, struct slice topic)

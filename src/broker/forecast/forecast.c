@@ -66,7 +66,7 @@ static enum walk_result cut_by_time(struct forecast *f, const struct topic_chang
         q.fits_from = q.max_offset = store_max_offset(b->store, c->topic, q.queue_id);
         q.min_offset = store_min_offset(b->store, c->topic, q.queue_id);
         if (!store_is_cold(b->store))
-            q.kept_from = c->deletes ? q.max_offset : find_first_young(f, c, &q);
+            q.kept_from = c->deletes || c->compacts ? q.max_offset : find_first_young(f, c, &q);
         if (store_is_cold(b->store)) return WALK_COLD;
         if (q.min_offset < q.max_offset) buf_put(&f->queues, &q, sizeof q);
     }
@@ -162,6 +162,9 @@ static enum walk_result report_stored(struct forecast *f, const struct topic_cha
     }
     f->is_unknown |= f->size.is_unknown;
     const char *effect = c->deletes ? "will be deleted" : "will expire";
+    if (c->compacts)
+        effect =
+            "will be compacted for good: only the newest of each key stays, and none without a key";
     if (f->size.is_estimate && !f->is_unknown) effect = "will expire (estimated by average size)";
     add_stored(f, c, f->is_unknown ? -1 : expired, effect);
     add_stored(f, c, removed,
@@ -200,11 +203,22 @@ static enum walk_result report_readers(struct forecast *f, const struct topic_ch
 static enum walk_result report_waiting(struct forecast *f, const struct topic_change *c)
 {
     enum walk_result result =
-        c->deletes ? waiting_count(&f->waiting, &f->walk, c->topic) : WALK_DONE;
+        c->deletes || c->compacts ? waiting_count(&f->waiting, &f->walk, c->topic) : WALK_DONE;
     if (result != WALK_DONE) return result;
     add_stored(f, c, f->waiting.messages,
-               "will be deleted while waiting for a delay, a retry or a commit");
+               c->compacts ? "will be compacted after waiting for a delay or a commit"
+                           : "will be deleted while waiting for a delay, a retry or a commit");
     f->waiting = (struct waiting_count){0};
+    return WALK_DONE;
+}
+
+static enum walk_result report_lite(struct forecast *f, const struct topic_change *c)
+{
+    if (!c->lite_minutes) return WALK_DONE;
+    enum walk_result result = lite_expiry_count(&f->lite, &f->walk, c->topic, c->lite_minutes);
+    if (result != WALK_DONE) return result;
+    add_stored(f, c, f->lite.messages, "will be deleted with their idle lite topics");
+    lite_expiry_done(&f->lite);
     return WALK_DONE;
 }
 
@@ -214,7 +228,7 @@ static enum walk_result count_change(struct forecast *f, const struct topic_chan
 {
     static enum walk_result (*const stages[])(struct forecast *, const struct topic_change *) = {
         cut_by_time,   cut_by_size,    list_readers,   find_holds,
-        report_stored, report_readers, report_waiting,
+        report_stored, report_readers, report_waiting, report_lite,
     };
     for (; f->stage < sizeof stages / sizeof *stages; f->stage++, f->at = 0) {
         enum walk_result result = stages[f->stage](f, c);
@@ -265,6 +279,7 @@ void forecast_free(struct forecast *f)
     arena_done(&f->arena);
     buf_done(&f->queues);
     buf_done(&f->readers);
+    lite_expiry_done(&f->lite);
     free(f);
 }
 

@@ -6,6 +6,7 @@
 #ifndef SKYLARK_BROKER_FORECAST_FORECAST_H
 #define SKYLARK_BROKER_FORECAST_FORECAST_H
 
+#include "broker/forecast/lite_expiry.h"
 #include "broker/forecast/size_cut.h"
 #include "broker/forecast/waiting.h"
 #include "codec/body/body_loss.h"
@@ -14,7 +15,8 @@ struct topic_change {
     struct slice topic;
     struct retention_rule rule; /* The new one, with the broker's time filled in. */
     bool checks_time, checks_size;
-    bool deletes;
+    bool deletes, compacts;
+    int32_t lite_minutes;              /* A shorter lite.topic.expiration, or 0. */
     int32_t removed_from, removed_end; /* The read queues that go. */
     bool hides_queues;                 /* They go at once, consumed or not. */
     struct slice deleted_group;        /* A reader that goes. */
@@ -41,6 +43,7 @@ struct forecast {
     struct buf readers; /* Counted texts. */
     struct size_cut size;
     struct waiting_count waiting;
+    struct lite_expiry lite;
     bool is_unknown;
 };
 
@@ -57,6 +60,9 @@ void forecast_add_row(struct forecast *f, struct loss_row row);
 
 void forecast_add_update(struct forecast *f, const struct topic *now, struct retention_rule rule,
                          int32_t read_queues, int32_t write_queues);
+/* For compaction, and the expiry of lite topics. */
+void forecast_add_cleanup(struct forecast *f, const struct topic_config *now,
+                          const struct topic_config *next);
 void forecast_add_topic_deletion(struct forecast *f, struct slice topic);
 void forecast_add_group_deletion(struct forecast *f, struct slice group);
 void forecast_add_settings(struct forecast *f, struct expiry_settings before,

@@ -103,6 +103,7 @@ void notices_topic_replacing(void *broker, const struct topic *now, const struct
         log_deletion(broker, &now->config);
         return;
     }
+    forecast_add_cleanup(next_forecast(broker), &now->config, next);
     /* Other removed queues stay until they are consumed (barrier/retired_queues.h). */
     bool hides_queues = next->read_queues < next->write_queues;
     forecast_add_update(next_forecast(broker), now, retention_of_topic(next),

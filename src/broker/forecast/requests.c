@@ -41,7 +41,9 @@ static void add_topic(struct forecast *f, struct slice name, const struct change
         forecast_add_topic_deletion(f, name);
         return;
     }
-    forecast_add_update(f, now, retention_after_edits(&now->config, c->attributes),
+    struct topic_config next = retention_edit_topic(&now->config, c->attributes, &f->arena);
+    forecast_add_cleanup(f, &now->config, &next);
+    forecast_add_update(f, now, retention_of_topic(&next),
                         c->sets_read_queues ? c->read_queues : now->config.read_queues,
                         c->write_queues ?: now->config.write_queues);
 }
