@@ -732,14 +732,14 @@ static bool by_priority(struct poll *poll, const struct topic *topic, uint32_t d
 }
 
 /* With both namings, half of the pops begin with the older one; a pop looks at the other one only if that gave nothing: its answer can tell of
- * one kind of retries. */
+ * one kind of retries. The newer naming is always read, because enableRetryTopicV2 may have been on before. */
 static void scan_retries(struct poll *poll, bool older_first, uint32_t shift)
 {
     const struct config_broker *cfg = &poll->pop->broker->cfg->broker;
     enum pop_kind first = !cfg->pop_retry_v2 || older_first ? POP_RETRY_V1 : POP_RETRY_V2;
     size_t before = poll->messages;
     scan_retry(poll, first, shift);
-    if (!cfg->pop_retry_v2 || !cfg->pop_retry_v1 || poll->messages > before || must_stop(poll)) return;
+    if ((cfg->pop_retry_v2 && !cfg->pop_retry_v1) || poll->messages > before || must_stop(poll)) return;
     scan_retry(poll, first == POP_RETRY_V1 ? POP_RETRY_V2 : POP_RETRY_V1, shift);
 }
 

@@ -43,6 +43,7 @@ static err_t retry_topic(struct broker *b, const struct send_back_header *h, con
     char text[ADDR_TEXT_MAX];
     if (!(b->cfg->broker.permission & PERM_WRITE))
         return err_new(ERR_NO_PERMISSION, "the broker[%s] sending message is forbidden", addr_format_ip(&b->advertised, text));
+    if (group->config.retry_queues <= 0) return NULL; /* It becomes a dead letter. */
     struct buf name = BUF_EMPTY;
     retry_topic_name(h->group, &name);
     err_t e = NULL;
@@ -59,6 +60,7 @@ static enum dead_letter_reason why_dead(const struct call *call, const struct se
                                         const struct message *m)
 {
     if (h->delay_level < 0) return DEAD_AS_ASKED;
+    if (group->config.retry_queues <= 0) return DEAD_NO_RETRY_QUEUE;
     int32_t max = intake_max_retries(call, group, header_has(h, send_back, max_reconsume_times) ? &h->max_reconsume_times : NULL);
     return m->reconsume_times >= max ? DEAD_TRIED_OFTEN : DEAD_NOT;
 }
@@ -264,7 +266,7 @@ void handle_send_back(struct broker *b, struct call *call)
 {
     struct send_back_header h;
     const struct group *group = NULL;
-    const struct topic *topic;
+    const struct topic *topic = NULL;
     struct pinned record = {.release = NULL};
     struct message m;
     struct buf text = BUF_EMPTY;
@@ -276,10 +278,6 @@ void handle_send_back(struct broker *b, struct call *call)
     }
     if (!e) e = creation_find_group(b, call, h.group, &group);
     if (!e && !group) e = err_new(ERR_GROUP_NOT_FOUND, "subscription group not exist, %.*s " SEE_FAQ, SLICE_ARG(h.group));
-    if (!e && group->config.retry_queues <= 0) {
-        call_reply_ok(call);   /* the group wants nothing tried again */
-        return;
-    }
     if (!e) e = retry_topic(b, &h, group, &topic);
     if (e) goto fail;
 

@@ -166,6 +166,21 @@ TEST(pop, retries_of_the_older_naming_are_found_with_the_newer_one_too)
     flow_stop(f);
 }
 
+TEST(pop, retries_of_the_newer_naming_are_found_after_it_is_turned_off)
+{
+    struct flow *f = start((const char *const[]){"enableRetryTopicV2=true", NULL}, 1);
+    send_some(f, 0, 0, 1);
+    for (int i = 0; i < 3; i++) {
+        struct popped p = pop_for(f, 1000);
+        EXPECT_EQ(p.count, 1);
+        if (i == 2) EXPECT_EQ(pop_ack_batch(f, "G", p.messages, 1), RESPONSE_SUCCESS);
+        sim_run_for(f->sim, 1100);
+        EXPECT_OK(config_set(&f->config, SLICE("enableRetryTopicV2"), SLICE("false")));
+    }
+    EXPECT_EQ(pop_once(f).count, 0);
+    flow_stop(f);
+}
+
 TEST(pop, a_message_whose_time_is_changed_has_a_new_handle_and_the_old_one_changes_nothing)
 {
     char remark[512];

@@ -128,7 +128,7 @@ TEST(retry, the_groups_setting_counts_unless_the_client_says_how_often)
     flow_stop(f);
 }
 
-TEST(retry, a_group_without_retry_queues_wants_nothing_again)
+TEST(retry, a_group_without_retry_queues_gets_a_dead_letter)
 {
     struct flow *f = flow_start(NULL);
     struct message m = first_message(f, "");
@@ -137,7 +137,23 @@ TEST(retry, a_group_without_retry_queues_wants_nothing_again)
     EXPECT_EQ(send_back(f, &h, NULL), RESPONSE_SUCCESS);
     sim_run_for(f->sim, 2000);
     EXPECT_EQ(flow_pull(f, "%RETRY%G", 0, 0, "*").code, RESPONSE_TOPIC_NOT_EXIST);
+    struct message dead = wait_for(f, "%DLQ%G", 0, 0);
+    EXPECT_TEXT(dead.body, "body");
+    EXPECT_TEXT(property(&dead, "DLQ_REASON"), "the group has retryQueueNums=0");
     flow_stop(f);
+}
+
+TEST(retry, a_group_may_have_more_retry_queues_than_its_topic)
+{
+    for (int32_t queues = 0; queues < 2; queues++) {
+        struct flow *f = flow_start(NULL);
+        struct send_back_header h = back("G", first_message(f, "").log_offset, 1);
+        flow_make_topic(f, "%RETRY%G", queues);
+        set_group(f, "G", 8, 16);
+        for (int i = 0; i < 8; i++) EXPECT_EQ(send_back(f, &h, NULL), RESPONSE_SUCCESS);
+        wait_for(f, "%RETRY%G", 7, 60000);
+        flow_stop(f);
+    }
 }
 
 TEST(retry, what_is_not_there_cannot_be_sent_back)
