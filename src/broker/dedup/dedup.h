@@ -14,7 +14,6 @@ struct half_facts;
 /* One request of a producer. */
 struct dedup_attempt {
     struct addr client;
-    int32_t queue_id;
     int64_t born_ms;    /* by the client's clock */
     int64_t arrival_ms; /* wall */
 };
@@ -40,11 +39,12 @@ struct dedup_item {
 struct dedup_send {
     struct dedup_topic *topic;
     struct slice topic_name;
+    struct slice properties;  /* Of the request, or of the half message that is committed. */
     struct slice user, group; /* The sender of a half message, and its producer group. */
     enum store_wait wait;
     struct dedup_attempt attempt; /* Of a commit: that of its half message. */
     bool may_reuse_ids; /* Its client may keep a message object's id from one send to the next. */
-    bool is_half, is_commit, is_oneway;
+    bool is_half, is_commit, is_from_check, is_oneway;
     bool is_one_record; /* The first copy of the first message lies in a record of a whole batch. */
     struct dedup_item *items, single;
     size_t count, duplicates;
@@ -79,9 +79,9 @@ size_t dedup_receipt_bytes(const struct dedup_receipt *receipt);
 void dedup_complete_reply(const struct dedup_receipt *receipt, struct send_reply_header *reply);
 /* Adds the places of a batch with duplicates to its reply. */
 void dedup_put_places(const struct dedup_receipt *receipt, struct frame_writer *w);
-/* Call it before a send is answered. `reply_at_ms` is monotonic, and 0 unless the reply waits. */
-void dedup_note_reply(struct broker *b, const struct call *call, bool has_failed,
-                      int64_t reply_at_ms);
+/* Call it before a send is answered. `unique_key` is the request's, and may be empty. */
+void dedup_note_reply(struct broker *b, const struct call *call, struct slice unique_key,
+                      bool has_failed);
 /* Call it if the reply is no success. A producer then rolls its half message back. */
 void dedup_note_failure(struct broker *b, const struct dedup_receipt *receipt);
 

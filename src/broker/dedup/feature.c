@@ -63,6 +63,7 @@ static void stop_dedup(struct broker *b)
     dedup->index = NULL;
     map_done(&dedup->lines);
     map_done_with(&dedup->troubles, free);
+    map_done(&dedup->senders);
     free(dedup->drops);
     dedup->drops = NULL;
     dedup_hasher_done(&dedup->hasher);

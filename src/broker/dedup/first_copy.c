@@ -20,10 +20,12 @@ struct finder {
     struct pinned record; /* The one that was read last. */
 };
 
-bool dedup_is_durable(struct broker *b, int64_t log_end, enum store_wait wait)
+int64_t dedup_durable_end(struct broker *b, enum store_wait wait)
 {
-    return log_end <= store_log_visible(b->store) && log_end <= store_log_durable(b->store) &&
-           (wait != STORE_WAIT_REPLICAS || log_end <= store_log_confirmed(b->store));
+    int64_t end = store_log_durable(b->store), visible = store_log_visible(b->store);
+    int64_t confirmed = wait == STORE_WAIT_REPLICAS ? store_log_confirmed(b->store) : end;
+    if (visible < end) end = visible;
+    return confirmed < end ? confirmed : end;
 }
 
 static bool has_id(const struct dedup_item *item, const struct dedup_key *key)
@@ -45,7 +47,7 @@ uint32_t *dedup_item_slot(const struct dedup_send *send, const struct dedup_key 
 
 static bool require_durable(struct finder *f, int64_t log_end)
 {
-    if (dedup_is_durable(f->broker, log_end, f->send->wait)) return true;
+    if (log_end <= dedup_durable_end(f->broker, f->send->wait)) return true;
     f->result.state = SEARCH_WAITS;
     f->result.awaited_end = log_end;
     return false;
@@ -130,8 +132,8 @@ static struct dedup_item *match(struct finder *f, const struct message *m, enum 
         return NULL;
     if ((m->sys_flag & SYS_FLAG_INNER_BATCH) && item->last_with_id != m->queue_offset) return NULL;
     if (!dedup_is_same(f->hasher, dedup_content_of(m), item->content)) return NULL;
-    struct dedup_attempt stored = {m->born_host, real_queue_id(send, m), m->born_ms, m->store_ms};
-    return dedup_is_retry(f->broker, send, item, &stored) ? item : NULL;
+    struct dedup_attempt stored = {m->born_host, m->born_ms, m->store_ms};
+    return dedup_is_retry(f->broker, send, item, &stored, m->log_offset) ? item : NULL;
 }
 
 static void mark_duplicate(struct finder *f, struct dedup_item *item, const struct message *first)

@@ -36,7 +36,7 @@ static bool still_counts(struct broker *b, const struct dedup_send *send, int64_
 {
     return log_offset >= store_log_min(b->store) &&
            !breaks_was_deleted(b, send->topic_name, log_offset) &&
-           dedup_is_durable(b, log_offset + 1, send->wait);
+           log_offset < dedup_durable_end(b, send->wait);
 }
 
 size_t dedup_progress_apply(struct broker *b, const struct dedup_progress *progress,

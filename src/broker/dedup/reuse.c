@@ -10,99 +10,122 @@
 
 enum {
     SLOW_MS = 1000, /* A client may have given up after this time. The default timeout is 3 s. */
-    PERIOD_GAP_MS = 10000, /* Troubles that are further apart begin a new period. */
+    RETRY_SPAN_MS = 30000, /* A later try is not taken for that of a lost reply. */
+    TROUBLES_MAX = 16384,
 };
 
-struct period {
-    int64_t from_ms, to_ms; /* wall */
+/* The last send of a message id that failed, or was answered late. */
+struct trouble {
+    struct addr client;
+    bool awaits_retry; /* It failed, and no send of the id has succeeded since. */
 };
 
-/* When a connection had sends in flight that then failed, or were answered late. */
-struct troubles {
-    struct period failed, slow;
+/* An address as a key of a map. It has no padding. */
+struct sender_key {
+    uint16_t port;
+    uint8_t ip[16];
 };
 
-/* --- what a connection has been answered --- */
+/* --- open connections --- */
 
-static void extend(struct period *period, struct period by)
+static struct slice sender_key(const struct addr *client, struct sender_key *out)
 {
-    if (by.from_ms > period->to_ms + PERIOD_GAP_MS || by.from_ms < period->from_ms)
-        period->from_ms = by.from_ms;
-    if (by.to_ms > period->to_ms) period->to_ms = by.to_ms;
+    out->port = client->port;
+    memcpy(out->ip, client->ip, sizeof out->ip);
+    return slice_of(out, sizeof out->port + (client->v6 ? 16 : 4));
 }
 
-static bool is_within(struct period period, int64_t ms)
+static void note_connection(struct dedup *dedup, const struct rpc_conn *conn)
 {
-    return ms >= period.from_ms - 1 && ms <= period.to_ms; /* The two clocks round differently. */
+    struct sender_key key;
+    if (usually(dedup->senders.count && dedup->last_sender == rpc_conn_id(conn))) return;
+    dedup->last_sender = rpc_conn_id(conn);
+    map_put(&dedup->senders, sender_key(rpc_conn_remote(conn), &key), dedup);
 }
+
+void dedup_forget_connection(struct broker *b, struct rpc_conn *conn)
+{
+    struct dedup *dedup = feature_dedup(b);
+    struct sender_key key;
+    if (dedup) map_remove(&dedup->senders, sender_key(rpc_conn_remote(conn), &key));
+}
+
+static bool is_connected(const struct broker *b, const struct addr *client)
+{
+    struct sender_key key;
+    return map_get(&feature_dedup(b)->senders, sender_key(client, &key));
+}
+
+/* --- replies --- */
 
 int64_t dedup_arrival_ms(const struct broker *b, const struct call *call)
 {
     return tasks_wall_ms(b->tasks) - (tasks_mono_ms(b->tasks) - call->begun_ms);
 }
 
-void dedup_note_reply(struct broker *b, const struct call *call, bool has_failed,
-                      int64_t reply_at_ms)
+static struct trouble *find_trouble(const struct broker *b, struct slice unique_key)
+{
+    const struct map *troubles = &feature_dedup(b)->troubles;
+    return troubles->count && unique_key.n ? map_get(troubles, unique_key) : NULL;
+}
+
+/* A forgotten trouble can cause a duplicate, but no loss. */
+static struct trouble *add_trouble(struct dedup *dedup, struct slice unique_key)
+{
+    struct trouble *trouble = must_zero(sizeof *trouble);
+    if (dedup->troubles.count == TROUBLES_MAX) map_done_with(&dedup->troubles, free);
+    map_put(&dedup->troubles, unique_key, trouble);
+    return trouble;
+}
+
+void dedup_note_reply(struct broker *b, const struct call *call, struct slice unique_key,
+                      bool has_failed)
 {
     struct dedup *dedup = feature_dedup(b);
-    char text[ADDR_TEXT_MAX];
-    int64_t now_ms = tasks_mono_ms(b->tasks);
-    bool is_slow = (reply_at_ms > now_ms ? reply_at_ms : now_ms) - call->begun_ms >= SLOW_MS;
-    if (usually(!has_failed && !is_slow)) return;
-    if (call->oneway || call_is_abandoned(call) || !dedup->index) return;
-    struct slice client = slice_text(addr_format(rpc_conn_remote(call->conn), text));
-    struct troubles *troubles = map_get(&dedup->troubles, client);
-    if (!troubles) {
-        troubles = must_zero(sizeof *troubles);
-        map_put(&dedup->troubles, client, troubles);
-    }
-    extend(has_failed ? &troubles->failed : &troubles->slow,
-           (struct period){dedup_arrival_ms(b, call), tasks_wall_ms(b->tasks)});
+    if (!dedup_may_reuse_ids(call) || call_is_abandoned(call) || !dedup->index) return;
+    note_connection(dedup, call->conn);
+    struct trouble *trouble = find_trouble(b, unique_key);
+    if (rarely(trouble)) trouble->awaits_retry = false;
+    bool is_slow = tasks_mono_ms(b->tasks) - call->begun_ms >= SLOW_MS;
+    if (usually(!has_failed && !is_slow) || call->oneway || !unique_key.n) return;
+    if (!trouble) trouble = add_trouble(dedup, unique_key);
+    *trouble = (struct trouble){*rpc_conn_remote(call->conn), has_failed};
 }
 
-void dedup_forget_connection(struct broker *b, struct rpc_conn *conn)
-{
-    struct dedup *dedup = feature_dedup(b);
-    char text[ADDR_TEXT_MAX];
-    if (dedup && dedup->troubles.count)
-        free(map_remove(&dedup->troubles, slice_text(addr_format(rpc_conn_remote(conn), text))));
-}
+/* --- the decision; the client's clock is compared only with itself --- */
 
-static struct troubles troubles_of(const struct broker *b, const struct addr *client)
+static bool has_reason_to_retry(const struct broker *b, const struct dedup_send *send,
+                                const struct dedup_attempt *first, int64_t log_offset)
 {
-    char text[ADDR_TEXT_MAX];
-    const struct troubles *troubles =
-        map_get(&feature_dedup(b)->troubles, slice_text(addr_format(client, text)));
-    return troubles ? *troubles : (struct troubles){0};
-}
-
-/* --- the decision --- */
-
-/* Both attempts came by one connection. The client's clock is compared only with itself. */
-static bool has_reason_to_retry(const struct broker *b, const struct dedup_attempt *first,
-                                const struct dedup_attempt *second)
-{
-    struct troubles troubles = troubles_of(b, &first->client);
-    int64_t waited_ms = clamped_minus(second->born_ms, first->born_ms);
-    bool is_same_request = !waited_ms && first->queue_id == second->queue_id;
-    if (is_same_request || is_within(troubles.failed, first->arrival_ms)) return true;
-    /* The first request was held up before the broker read it, so the second has caught up. */
-    int64_t held_ms =
-        clamped_minus(waited_ms, clamped_minus(second->arrival_ms, first->arrival_ms));
-    return waited_ms >= SLOW_MS &&
-           (held_ms >= SLOW_MS || is_within(troubles.slow, first->arrival_ms));
+    const struct dedup_attempt *second = &send->attempt;
+    const struct trouble *trouble =
+        find_trouble(b, properties_get(send->properties, SLICE("UNIQ_KEY")));
+    if (trouble && trouble->awaits_retry) return true;
+    /* An asynchronous retry is the same request, with its born time. */
+    int64_t waited_ms = clamped_minus(second->born_ms, first->born_ms)
+                            ?: clamped_minus(second->arrival_ms, first->arrival_ms);
+    bool is_unanswered = dedup_arrived_before_reply(b, log_offset);
+    if (addr_eq(&first->client, &second->client)) return is_unanswered && waited_ms >= SLOW_MS;
+    if (waited_ms > RETRY_SPAN_MS) return false;
+    /* After a timeout, a client may leave a connection without the broker's noticing. A try that
+     * was held up on such a connection can also arrive after its retry. */
+    return waited_ms >= SLOW_MS || waited_ms <= -SLOW_MS || !is_connected(b, &first->client);
 }
 
 /* The half message that is being committed and the committed one may be tries of one send. */
-static bool may_be_one_transaction(const struct broker *b, const struct dedup_attempt *commit,
-                                   const struct dedup_attempt *half)
+static bool may_be_one_transaction(const struct broker *b, const struct dedup_send *send,
+                                   const struct dedup_attempt *commit)
 {
+    const struct dedup_attempt *half = &send->attempt;
     if (half->arrival_ms > commit->arrival_ms) return false;
-    struct troubles troubles = troubles_of(b, &half->client);
-    bool is_first_try = half->born_ms <= commit->born_ms;
-    return !addr_eq(&commit->client, &half->client) ||
-           (is_first_try && (is_within(troubles.failed, half->arrival_ms) ||
-                             is_within(troubles.slow, half->arrival_ms)));
+    int64_t waited_ms = clamped_minus(commit->born_ms, half->born_ms);
+    /* A producer that ends the earlier one unasked has received its reply. */
+    if (waited_ms >= 0 && !send->is_from_check) return false;
+    if (!addr_eq(&commit->client, &half->client))
+        return waited_ms >= -RETRY_SPAN_MS && waited_ms <= RETRY_SPAN_MS;
+    const struct trouble *trouble =
+        find_trouble(b, properties_get(send->properties, SLICE("UNIQ_KEY")));
+    return waited_ms >= 0 && trouble && addr_eq(&trouble->client, &half->client);
 }
 
 /* gRPC SDKs give each send its own id, and their proxies set __BORNHOST. */
@@ -129,15 +152,14 @@ bool dedup_is_known_as_reused(const struct dedup_send *send, struct dedup_item *
 }
 
 bool dedup_is_retry(const struct broker *b, const struct dedup_send *send, struct dedup_item *item,
-                    const struct dedup_attempt *stored)
+                    const struct dedup_attempt *stored, int64_t log_offset)
 {
     if (!may_be_reused(send, item)) return true;
     const struct dedup_drop *drop = dedup_drops_find_earlier(b, send, item);
     bool is_later = drop && drop->attempt.arrival_ms >= stored->arrival_ms;
     const struct dedup_attempt *last = is_later ? &drop->attempt : stored;
-    bool is_retry = send->is_commit ? may_be_one_transaction(b, stored, &send->attempt)
-                                    : !addr_eq(&last->client, &send->attempt.client) ||
-                                          has_reason_to_retry(b, last, &send->attempt);
+    bool is_retry = send->is_commit ? may_be_one_transaction(b, send, stored)
+                                    : has_reason_to_retry(b, send, last, log_offset);
     if (!is_retry) mark_reused(send, item);
     return is_retry;
 }

@@ -125,12 +125,6 @@ static bool search_in_order(struct broker *b, struct call *call, int32_t queue_i
     return conclude(b, call, send, send->is_half ? NULL : &line, search);
 }
 
-/* libskylark and Skylark's servers give each send a new id. */
-static bool may_reuse_ids(const struct call *call)
-{
-    return call->language != LANGUAGE_OTHER;
-}
-
 bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *call,
                       const struct send_header *h, struct known_properties *out_known,
                       struct dedup_send *out)
@@ -143,9 +137,9 @@ bool dedup_check_send(struct broker *b, struct dedup_topic *topic, struct call *
     *out = (struct dedup_send){
         .topic = topic,
         .topic_name = h->topic,
-        .attempt = {*rpc_conn_remote(call->conn), h->queue_id, h->born_timestamp,
-                    dedup_arrival_ms(b, call)},
-        .may_reuse_ids = may_reuse_ids(call),
+        .properties = h->properties,
+        .attempt = {*rpc_conn_remote(call->conn), h->born_timestamp, dedup_arrival_ms(b, call)},
+        .may_reuse_ids = dedup_may_reuse_ids(call),
         .is_oneway = call->oneway,
     };
     if (!h->batch && call->code != REQUEST_SEND_BATCH_MESSAGE) {
@@ -232,9 +226,11 @@ enum dedup_commit dedup_check_commit(struct broker *b, struct call *call,
         .topic = known,
         .topic_name = facts->topic,
         .wait = STORE_WAIT_DISK,
-        .attempt = {half->born_host, facts->queue_id, half->born_ms, facts->first_store_ms},
-        .may_reuse_ids = may_reuse_ids(call),
+        .attempt = {half->born_host, half->born_ms, facts->first_store_ms},
+        .may_reuse_ids = dedup_may_reuse_ids(call),
         .is_commit = true,
+        .is_from_check = is_from_check,
+        .properties = half->properties,
     };
     struct message m = *half;
     struct buf properties = BUF_EMPTY;

@@ -16,7 +16,9 @@ struct dedup {
     struct timer poll;
     struct held_call *resumed; /* The request that is dispatched again now, or NULL. */
     struct dedup_drops *drops; /* NULL before the first */
-    struct map troubles;       /* a connection's address as text -> struct troubles */
+    struct map troubles;       /* a request's UNIQ_KEY -> struct trouble */
+    struct map senders;        /* The addresses of the open connections that have had a reply. */
+    uint64_t last_sender;      /* The id of the one that was added last. */
 };
 
 /* Names the sends that keep their order (invariant DD6). It has no padding. */
@@ -37,8 +39,8 @@ enum { DEDUP_READ_BYTES_MAX = 64 << 20 };
 
 /* --- first_copy.c --- */
 
-/* Returns whether the log below an offset is as durable as an append with `wait` must be. */
-bool dedup_is_durable(struct broker *b, int64_t log_end, enum store_wait wait);
+/* Returns the offset below which the log is as durable as an append with `wait` must be. */
+int64_t dedup_durable_end(struct broker *b, enum store_wait wait);
 /* Returns the slot of `by_key` that names this key's id, or else the empty one for it. */
 uint32_t *dedup_item_slot(const struct dedup_send *send, const struct dedup_key *key);
 /* Marks the items whose first copies the log holds. */
@@ -56,13 +58,19 @@ void dedup_progress_free(struct dedup_progress *progress);
 
 /* --- reuse.c --- */
 
+/* libskylark and Skylark's servers give each send a new id. */
+static inline bool dedup_may_reuse_ids(const struct call *call)
+{
+    return call->language != LANGUAGE_OTHER;
+}
+
 /* Returns the wall time at which a call came in. */
 int64_t dedup_arrival_ms(const struct broker *b, const struct call *call);
 /* Returns whether an item that the table has is new, as far as that is clear without its record. */
 bool dedup_is_known_as_reused(const struct dedup_send *send, struct dedup_item *item);
 /* Returns whether an item repeats the attempt that has stored the same id and content. */
 bool dedup_is_retry(const struct broker *b, const struct dedup_send *send, struct dedup_item *item,
-                    const struct dedup_attempt *stored);
+                    const struct dedup_attempt *stored, int64_t log_offset);
 void dedup_forget_connection(struct broker *b, struct rpc_conn *conn);
 
 /* --- sends.c --- */
@@ -79,6 +87,8 @@ bool dedup_is_behind(const struct broker *b, const struct dedup_line *line);
  * long. `line` may be NULL. */
 void dedup_hold(struct broker *b, struct call *call, const struct dedup_line *line,
                 struct dedup_search search, const struct dedup_send *send);
+/* Returns whether the present request came in before the send of a record could succeed. */
+bool dedup_arrived_before_reply(const struct broker *b, int64_t log_offset);
 /* Returns what the call that is dispatched again has found before, or NULL. */
 const struct dedup_progress *dedup_resumed_progress(const struct dedup *dedup);
 /* Resumes the calls that need wait no longer; at the broker's stop, it fails them all. */

@@ -23,6 +23,7 @@ struct held_call {
     struct saver_waiter *repeat; /* NULL while it is dispatched */
     struct dedup_progress *progress;
     int64_t log_end;
+    int64_t answered_end; /* At its arrival, no send like it had succeeded from this offset on. */
     enum store_wait wait;
     int64_t due_ms;
 };
@@ -97,7 +98,7 @@ static bool may_resume(struct broker *b, const struct held_call *held)
     if (feature_dedup(b)->holds_for_load) return false;
     if (held->line && first_of(held->line) != held) return false;
     bool has_failed = held->log_end > store_replicate_position(b->store);
-    return has_failed || dedup_is_durable(b, held->log_end, held->wait);
+    return has_failed || held->log_end <= dedup_durable_end(b, held->wait);
 }
 
 /* A call that is held again keeps its place and deadline. Otherwise this returns the first call
@@ -141,7 +142,11 @@ void dedup_hold(struct broker *b, struct call *call, const struct dedup_line *li
     }
     struct saver_waiter *repeat = disk_repeat_call(b, call);
     if (!repeat) return;
-    if (!held) held = add_held(dedup, line, now_ms + HOLD_MS);
+    if (!held) {
+        held = add_held(dedup, line, now_ms + HOLD_MS);
+        held->answered_end = send->wait == STORE_WAIT_WRITE ? store_log_max(b->store)
+                                                            : dedup_durable_end(b, send->wait);
+    }
     held->repeat = repeat;
     held->log_end = search.awaited_end;
     held->wait = send->wait;
@@ -152,6 +157,13 @@ void dedup_hold(struct broker *b, struct call *call, const struct dedup_line *li
     if (is_cold) disk_wait(b, &held->fetch);
     dedup->holds_for_load |= !dedup_index_is_loaded(dedup->index);
     if (!dedup->poll.armed) timer_start(b->tasks, &dedup->poll, POLL_MS);
+}
+
+/* Such a request has had to wait for that record. */
+bool dedup_arrived_before_reply(const struct broker *b, int64_t log_offset)
+{
+    const struct held_call *held = feature_dedup(b)->resumed;
+    return held && log_offset >= held->answered_end;
 }
 
 const struct dedup_progress *dedup_resumed_progress(const struct dedup *dedup)

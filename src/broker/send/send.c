@@ -131,7 +131,7 @@ static void send_done(void *ctx, err_t e)
     if (rarely(p->weight))
         latency_add(&p->broker->stats.send_latency, read_clock_us(p->broker) - p->begun_us,
                     p->weight);
-    if (rarely(p->is_deduplicated)) dedup_note_reply(p->broker, p->call, e, p->reply_at_ms);
+    if (rarely(p->is_deduplicated)) dedup_note_reply(p->broker, p->call, slice_of(p->unique_key, p->unique_key_bytes), e);
     if (e && p->receipt) dedup_note_failure(p->broker, p->receipt);
     if (!e && rarely(p->reply_at_ms) && delay_reply(p)) return;
     if (!e) send_reply(p, RESPONSE_SUCCESS, NULL);
@@ -385,7 +385,7 @@ static bool remove_duplicates(struct broker *b, struct call *call, const struct 
     p->one_record = out->is_one_record;
     p->is_deduplicated = true;
     p->receipt = dedup_receipt_new(b, out);
-    dedup_note_reply(b, call, false, 0);
+    dedup_note_reply(b, call, slice_of(p->unique_key, p->unique_key_bytes), false);
     send_reply(p, RESPONSE_SUCCESS, NULL);
     pending_free(p);
     return false;

@@ -24,5 +24,6 @@ struct sent send_as_java(struct flow *f, int64_t age_ms, const char *properties,
 void reconnect(struct flow *f);
 /* Returns the reply's code. */
 int32_t end_transaction(struct flow *f, struct sent half, int32_t outcome);
+int32_t answer_check(struct flow *f, struct sent half, int32_t outcome);
 
 #endif

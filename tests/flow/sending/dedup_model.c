@@ -140,8 +140,11 @@ static void reuse_objects(struct model *m)
         reconnect(f);
         send_as_java(f, 0, "UNIQ_KEY=door", body);
     }
-    for (int i = 2 + draw(m, 2); i > 0; i--)
-        count_reuse(m, send_as_java(f, 0, "UNIQ_KEY=tick", "-3").code);
+    int64_t born_ms = sim_now_ms(f->sim);
+    for (int i = 2 + draw(m, 2); i > 0; i--) {
+        int64_t age_ms = m->toggles % 2 ? sim_now_ms(f->sim) - born_ms : 0;
+        count_reuse(m, send_as_java(f, age_ms, "UNIQ_KEY=tick", "-3").code);
+    }
     struct sent half = send_as_java(f, 0, HALF "UNIQ_KEY=payment", "-4");
     if (!half.code) count_reuse(m, end_transaction(f, half, COMMIT));
     reconnect(f);

@@ -86,11 +86,85 @@ TEST(dedup_reuse, a_new_connection_excuses_one_retry)
     flow_stop(f);
 }
 
+static int32_t begin_tick(struct caller *caller, int64_t born_ms)
+{
+    struct send_header h = flow_send_fields("T", 0);
+    h.properties = flow_properties("UNIQ_KEY=a");
+    h.born_timestamp = born_ms;
+    caller_act_as_java(caller);
+    return caller_request(caller, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &h, SLICE("x"));
+}
+
+TEST(dedup_reuse, sends_of_one_millisecond_are_all_stored)
+{
+    for (int waits = 0; waits < 2; waits++) {
+        struct flow *f = start_with_window(NULL);
+        int32_t first = begin_tick(f->caller, 7);
+        if (waits) EXPECT_EQ(reply_code(f, first, 1000), 0);
+        EXPECT_EQ(reply_code(f, begin_tick(f->caller, 7), 1000), 0);
+        EXPECT_EQ(count_stored(f), 2);
+        flow_stop(f);
+    }
+}
+
+TEST(dedup_reuse, a_send_that_follows_a_late_reply_is_new)
+{
+    for (int is_broker_slow = 0; is_broker_slow < 2; is_broker_slow++) {
+        struct replicas *replicas = replicas_found(start_with_window(NULL));
+        struct flow *f = replicas->flow;
+        replicas_cut(replicas);
+        int32_t first = begin_tick(f->caller, 0);
+        if (is_broker_slow) sim_run_for(f->sim, 1500);
+        replicas_heal(replicas);
+        EXPECT_EQ(reply_code(f, first, 2000), 0);
+        EXPECT_EQ(reply_code(f, begin_tick(f->caller, 2500), 1000), 0);
+        EXPECT_EQ(count_stored(f), 2);
+        replicas_stop(replicas);
+    }
+}
+
+TEST(dedup_reuse, an_error_excuses_one_retry_of_its_own_message)
+{
+    struct replicas *replicas = replicas_found(start_with_window(NULL));
+    struct flow *f = replicas->flow;
+    const char *const failing[] = {"UNIQ_KEY=b", "UNIQ_KEY=c"};
+    for (int i = 0; i < 2; i++) {
+        replicas_cut(replicas);
+        EXPECT_EQ(send_as_java(f, 0, failing[i], "y").code, RESPONSE_FLUSH_SLAVE_TIMEOUT);
+        replicas_heal(replicas);
+        tick(f, "x");
+    }
+    for (int i = 0; i < 2; i++)
+        EXPECT_EQ(send_as_java(f, 0, failing[0], "y").code, 0);
+    EXPECT_TEXT(pair_bodies(f, "T"), "y x y x y");
+    replicas_stop(replicas);
+}
+
+TEST(dedup_reuse, another_connection_excuses_a_retry_only_if_a_reply_may_be_lost)
+{
+    static const struct {
+        bool closes;
+        int64_t waited_ms, stored;
+    } cases[] = {{false, 999, 2}, {false, 1000, 1}, {true, 1, 1}, {true, 30000, 1}, {true, 30001, 2}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct flow *f = start_with_window(NULL);
+        struct caller *first = flow_caller(f);
+        answer_free(caller_reply(first, begin_tick(first, 0), 1000));
+        if (cases[i].closes) caller_close(first);
+        sim_run_for(f->sim, cases[i].waited_ms);
+        EXPECT_EQ(reply_code(f, begin_tick(f->caller, cases[i].waited_ms), 1000), 0);
+        EXPECT_EQ(count_stored(f), cases[i].stored);
+        if (!cases[i].closes) caller_close(first);
+        flow_stop(f);
+    }
+}
+
 TEST(dedup_reuse, tries_that_were_held_up_together_are_one_send)
 {
     struct flow *f = start_with_window(NULL);
-    for (int64_t age_ms = 6000; age_ms >= 0; age_ms -= 3000)
-        EXPECT_EQ(send_as_java(f, age_ms, "UNIQ_KEY=a", "x").code, 0);
+    begin_tick(f->caller, 0);
+    begin_tick(f->caller, 3000);
+    EXPECT_EQ(reply_code(f, begin_tick(f->caller, 6000), 1000), 0);
     EXPECT_EQ(count_stored(f), 1);
     flow_stop(f);
 }
@@ -141,14 +215,16 @@ TEST(dedup_reuse, each_transaction_of_an_unchanged_object_is_delivered)
 
 TEST(dedup_reuse, two_half_messages_of_one_send_are_delivered_once)
 {
-    struct flow *f = start_with_window(NULL);
-    struct sent unanswered = send_as_java(f, 0, HALF "UNIQ_KEY=a", "x");
-    sim_run_for(f->sim, 70000); /* It is checked, and so takes no retry. */
-    reconnect(f);
-    EXPECT_EQ(end_transaction(f, send_as_java(f, 0, HALF "UNIQ_KEY=a", "x"), COMMIT), 0);
-    EXPECT_EQ(end_transaction(f, unanswered, COMMIT), 0);
-    EXPECT_EQ(count_stored(f), 1);
-    flow_stop(f);
+    for (int was_answered = 0; was_answered < 2; was_answered++) {
+        struct flow *f = start_with_window(NULL);
+        struct sent first = send_as_java(f, 0, HALF "UNIQ_KEY=a", "x");
+        sim_run_for(f->sim, 70000); /* It is checked, and so takes no retry. */
+        reconnect(f);
+        EXPECT_EQ(end_transaction(f, send_as_java(f, 67000, HALF "UNIQ_KEY=a", "x"), COMMIT), 0);
+        EXPECT_EQ((was_answered ? end_transaction : answer_check)(f, first, COMMIT), 0);
+        EXPECT_EQ(count_stored(f), 1 + was_answered);
+        flow_stop(f);
+    }
 }
 
 /* Sends to T, with the user's properties of the last message of `topic`, and with `more`. */

@@ -36,6 +36,12 @@ public final class Senders {
         for (int i = 0; i < 200; i++) {
             producer.send(tick);
         }
+        var queue = producer.fetchPublishMessageQueues("Once").get(0);
+        for (int i = 0; i < 1000; i++) {
+            var twice = new Message("Once", "twice".getBytes());
+            producer.send(twice, queue);
+            producer.send(twice, queue);
+        }
         var payment = new Message("Once", "payment".getBytes());
         for (int i = 0; i < 3; i++) {
             producer.sendMessageInTransaction(payment, null);
