@@ -60,6 +60,8 @@ static err_t next_event(struct reader *r)
     size_t line = space ? (size_t)line_at(r->text, (size_t)(space - r->text.p)) : 0;
     if (line && (line == p->problem_mark.line || line == p->problem_mark.line + 1))
         return refuse(r, (int)line, "invalid YAML; replace the no-break space with a space");
+    if (slice_starts(slice_trim(r->text), SLICE("```")))
+        return refuse(r, (int)p->problem_mark.line + 1, "invalid YAML; remove the lines with ```");
     return err_new(ERR_CONFIG, "%s:%d: invalid YAML in column %d: %s; %s", r->path,
                    (int)p->problem_mark.line + 1, (int)p->problem_mark.column + 1, problem,
                    "indent with spaces, and quote values that contain special characters");

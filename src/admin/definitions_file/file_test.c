@@ -79,14 +79,10 @@ TEST(definitions_file, names_stay_text_and_settings_get_their_normal_form)
 TEST(definitions_file, a_wrong_file_is_refused_with_line_and_reason)
 {
     static const char *const cases[][2] = {
-        {"topics:\n- name: !ENV NAME\n", "f:2: tags such as !ENV"},
-        {"topics: !include [a]\n", "f:1: tags such as !ENV"},
-        {"topics:\n- name: !!binary VA==\n", "f:2: tags such as !ENV"},
-        {ENTRY "{resource: '*', actions: Pub, sourceIps: ''}", "f:5: sourceIps is empty"},
-        {ENTRY "{resource: '*', actions: Pub, sourceIps: ' , '}", "f:5: sourceIps is empty"},
         {"topics: [{name: '%DLQ%g', perm: R}]", "f:1: unknown key \"perm\""},
         {"# nothing\n", "f:1: the file is empty"},
         {"topics:\n\t- name: T\n", "f:2: invalid YAML"},
+        {"```yaml\ntopics: []\n```\n", "f:1: invalid YAML; remove the lines with ```"},
         {"settings:\n  a:\u00A01\n  b: 2\n", "f:2: invalid YAML; replace the no-break space"},
         {"users:\n- name: u\u00A0\n", "f:2: replace the no-break space"},
         {"groups: []\ntopic: []\n", "f:2: unknown key \"topic\""},
@@ -143,6 +139,11 @@ TEST(definitions_file, a_likely_slip_gets_a_warning_with_its_line)
     static const char *const cases[][2] = {
         {ENTRY "{resource: 'Topic:*-prod', actions: Pub}", "f:2: user u: Topic:*-prod: it matches"},
         {ENTRY "{resource: '*', actions: Pub, sourceIps: []}", "f:5: an empty sourceIps"},
+        {"topics:\n- name: !ENV NAME\n", "f:2: tags such as !ENV are ignored"},
+        {"topics: !include []\n", "f:1: tags such as !ENV are ignored"},
+        {"topics:\n- name: !!binary VFRU\n", "f:2: tags such as !ENV are ignored"},
+        {ENTRY "{resource: '*', actions: Pub, sourceIps: ''}", "f:5: an empty sourceIps"},
+        {ENTRY "{resource: '*', actions: Pub, sourceIps: ' , '}", "f:5: an empty sourceIps"},
         {"rules: [{name: r, topic: T, tags: 'A, B'}]", "f:1: rule r: tags: only ||"},
         {"rules: [{name: r, topic: T, tags: '${TAG}'}]", "tags: variables are not expanded"},
         {"rules: [{name: r, topic: T, pattern: {type: [a*]}}]", "pattern: a * in a pattern"},

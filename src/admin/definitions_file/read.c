@@ -31,9 +31,9 @@ static err_t check_tree(struct decl_file *file, const struct yaml_tree *node, in
     if (node->is_plain && text_contains(node->text, "\xC2\xA0"))
         return DECL_REFUSE(file, node, "replace the no-break space, or quote the text");
     if (node->has_unknown_tag)
-        return DECL_REFUSE(file, node,
-                           "tags such as !ENV are not supported; write the value itself, and quote "
-                           "one that starts with !");
+        decl_file_warn(file, DECL_REFUSE(file, node,
+                                         "tags such as !ENV are ignored, so what follows is used "
+                                         "as it is; quote a value that starts with !"));
     if (++file->node_count > YAML_MAX_NODES)
         return DECL_REFUSE(file, node, "more than %d values in all files", YAML_MAX_NODES);
     err_t e = decl_count_text(file, node, node->text.n);

@@ -299,8 +299,6 @@ static err_t read_acl_entry(struct decl_file *file, const struct yaml_tree *node
                            "resource must be one Topic:NAME, Group:NAME, "
                            "Cluster:NAME, Namespace:NAME or \"*\"");
     const struct yaml_tree *listed = sources.count ? NULL : yaml_tree_get(node, "sourceIps");
-    if (listed && listed->kind == YAML_KIND_TEXT)
-        return DECL_REFUSE(file, listed, "sourceIps is empty; leave it out to match every address");
     if (listed)
         decl_file_warn(file, DECL_REFUSE(file, listed, "an empty sourceIps matches every address"));
     for (size_t i = 0; i < sources.count; i++) {

@@ -30,6 +30,8 @@ static err_t add_option(struct job *j, const struct retention_option *option, st
         err_free(e);
         return usage;
     }
+    int64_t number;
+    if (slice_to_i64(value, &number)) value = job_text(j, "%lld", (long long)number);
     topic_add_attribute(j, option->attribute, value, edits);
     return NULL;
 }
