@@ -117,9 +117,13 @@ static void on_file_tried(struct mail *mail)
     if (!h->stopping) host_print_registered(h);
 }
 
-static err_t prepare_start_file(struct host *h)
+static err_t prepare_start_file(struct host *h, bool was_applied)
 {
-    struct start_file_options o = {h->shards, h->shard_count, rpc_tasks(h->loop), &h->file_tried};
+    if (!h->broker_config->skylark.definitions_file) {
+        start_file_note_unused(h->shard_configs[0]);
+        return NULL;
+    }
+    struct start_file_options o = {h->shards, h->shard_count, rpc_tasks(h->loop), &h->file_tried, was_applied};
     h->file_tried.deliver = on_file_tried;
     return start_file_new(&o, &h->start_file);
 }
@@ -361,8 +365,9 @@ static err_t start(struct host *h)
     const int signals[] = {SIGTERM, SIGINT, SIGHUP};   /* before anybody can see that we are there: handled once the loop runs */
     for (size_t i = 0; !e && i < sizeof signals / sizeof *signals; i++) e = real_loop_on_signal(h->loop, signals[i], on_signal, h);
     if (!e && h->namesrv_config) e = start_namesrv(h);
+    bool was_file_applied = shards && start_file_was_applied(h->shard_configs[0]);
     if (!e && shards) e = open_shards(h);
-    if (!e && shards && h->broker_config->skylark.definitions_file) e = prepare_start_file(h);
+    if (!e && shards) e = prepare_start_file(h, was_file_applied);
     if (!e && h->proxy_config) e = start_edge(h);
     bool is_console_alone = h->console_config && !shards;
     if (!e && is_console_alone) e = start_console(h);

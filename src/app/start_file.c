@@ -10,9 +10,12 @@
 #include "codec/body/body_accounts.h"
 #include "net/loop.h"
 #include "os/file.h"
+#include "os/saved_table.h"
 #include "server/tls_settings.h"
 
+#include <fcntl.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* About three minutes, in which a failover group can find its other replicas. */
@@ -62,6 +65,42 @@ err_t start_file_check(const char *path)
     if (!e) e = admin_check_definitions_file(&environment, paths, count);
     admin_release_files();
     return err_in(e, "definitionsFile");
+}
+
+static const char *record_path(const struct config *config, char out[static TABLE_PATH_BYTES])
+{
+    char directory[TABLE_PATH_BYTES];
+    snprintf(directory, sizeof directory, "%s/config", config->store.root);
+    return saved_table_path(TABLE_APPLIED_FILES, directory, out);
+}
+
+static bool is_earlier(struct timespec a, struct timespec b)
+{
+    return a.tv_sec == b.tv_sec ? a.tv_nsec < b.tv_nsec : a.tv_sec < b.tv_sec;
+}
+
+/* A store's lock file is written at each start, and in a replica also at each change of role.
+ * A copy can keep a file's mtime, but not its ctime. */
+bool start_file_was_applied(const struct config *config)
+{
+    const char *name = config->skylark.definitions_file;
+    char path[TABLE_PATH_BYTES];
+    struct stat lock, entry, file;
+    if (!name || config->store.etcd_endpoints || config->broker.controller_mode) return false;
+    if (!access(record_path(config, path), F_OK)) return false;
+    snprintf(path, sizeof path, "%s/lock", config->store.root);
+    if (stat(path, &lock) || lstat(name, &entry) || stat(name, &file)) return false;
+    if (!lock.st_size) return false; /* Only a tool has opened the store. */
+    return S_ISREG(file.st_mode) && is_earlier(entry.st_ctim, lock.st_mtim) &&
+           is_earlier(file.st_ctim, lock.st_mtim);
+}
+
+void start_file_note_unused(const struct config *config)
+{
+    char path[TABLE_PATH_BYTES];
+    if (config->store.etcd_endpoints || config->broker.controller_mode) return;
+    int fd = open(record_path(config, path), O_WRONLY | O_CREAT | O_CLOEXEC, S_IRUSR | S_IWUSR);
+    if (fd >= 0) close(fd); /* A full disk must not stop the start. */
 }
 
 /* The address that a broker advertises may work only outside its container. */
@@ -172,13 +211,15 @@ static void read_credentials(const struct config *config, struct admin_credentia
 static void begin_attempt(void *ctx)
 {
     struct start_file *file = ctx;
-    struct admin_value values[PATHS_MAX + 2];
+    struct admin_value values[PATHS_MAX + 3];
     size_t count = 0;
     for (; count < file->path_count; count++) {
         values[count] = (struct admin_value){"file", file->paths[count]};
     }
     values[count++] = (struct admin_value){"cluster", slice_text(file->config->broker.cluster)};
     values[count++] = (struct admin_value){"changes-of", slice_text(file->source)};
+    if (file->options.was_applied)
+        values[count++] = (struct admin_value){"assume-applied", SLICE("true")};
     struct admin_run_request request = {
         .command = "cluster apply",
         .values = values,

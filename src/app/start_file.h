@@ -16,10 +16,18 @@ struct start_file_options {
     size_t shard_count;
     struct tasks *host_tasks;
     struct mail *tried; /* Is posted to the host when the first attempt has ended. */
+    bool was_applied;   /* The result of start_file_was_applied(). */
 };
 
 /* Checks the file and its secrets, without a broker. Errors: CONFIG, IO. */
 err_t start_file_check(const char *path) MUST_CHECK;
+
+/* Returns whether the previous run kept no record of applied files, and began when definitionsFile
+ * was as it is now. False if that is unknown. Call it before the store is opened. */
+bool start_file_was_applied(const struct config *config);
+/* Leaves an empty record in the open store of a server without definitionsFile, so that a later
+ * start does not take this run for one of an earlier release. */
+void start_file_note_unused(const struct config *config);
 
 /* Starts the thread. Call it before the shards run. Errors: CONFIG, IO. */
 err_t start_file_new(const struct start_file_options *options, struct start_file **out) MUST_CHECK;

@@ -162,6 +162,7 @@ static void read_file(struct job *j, bool is_dry_run)
         .is_dry_run = is_dry_run,
         .prunes = param_has(j->params, "prune"),
         .resizes = param_has(j->params, "resize"),
+        .assumes_applied = param_has(j->params, "assume-applied"),
     };
     plan->arena->limit = SIZE_MAX;
     err_t e = NULL;
@@ -169,6 +170,8 @@ static void read_file(struct job *j, bool is_dry_run)
         e = err_new(ERR_USAGE, "give either FILE or --text");
     else if (plan->source.p && (plan->prunes || !plan->source.n))
         e = err_new(ERR_USAGE, "--changes-of needs a name, and cannot be used with --prune");
+    else if (plan->assumes_applied && !plan->source.p)
+        e = err_new(ERR_USAGE, "--assume-applied needs --changes-of");
     else if (text.p)
         e = decl_file_parse(&plan->file, text);
     else
@@ -202,6 +205,8 @@ static void apply_file(struct job *j)
      "Delete what a section does not list, and remove a retention that an item omits."}, \
     {"changes-of", NULL, PARAM_VALUE, "NAME", \
      "Only what has changed in the file since the job of this name last applied it."}, \
+    {"assume-applied", NULL, PARAM_SWITCH, NULL, \
+     "At a job's first --changes-of: it has applied this file before, so create nothing."}, \
     {"resize", NULL, PARAM_SWITCH, NULL, \
      "Allow fewer queues, and other queues or brokers for an ordered topic."}, \
     CLUSTER_PARAM

@@ -34,6 +34,19 @@ static bool shortens_by_omission(const void *ctx, const struct decl_field *field
     return shortens(ctx, field, key) && is_omitted(ctx, field, key);
 }
 
+static bool strands_by_omission(const void *ctx, const struct decl_field *field, struct slice key)
+{
+    const struct comparison *c = ctx;
+    if (slice_eq(key, SLICE("subscription.heir"))) {
+        bool can_inherit =
+            !slice_eq(*decl_value(c->change->after, "consumeMessageOrderly"), SLICE("true"));
+        return can_inherit && is_omitted(ctx, field, key) &&
+               slice_eq(read_attribute(c, c->base, key), SLICE("oldest"));
+    }
+    return !strcmp(field->name, "consistency") && decl_has_word(c->base, field->name, "isolate") &&
+           !decl_value(c->change->after, field->name)->p;
+}
+
 static bool is_unchanged(const void *ctx, const struct decl_field *field, struct slice key)
 {
     const struct comparison *c = ctx;
@@ -42,7 +55,7 @@ static bool is_unchanged(const void *ctx, const struct decl_field *field, struct
     if (wanted->kind >= DECL_MIRROR) return !history_item_changed(c->history, wanted);
     if (field->is_placement && !c->change->before) return false;
     /* A client may have created the topic before the file was first applied. */
-    if (c->history->is_new && field->type == VALUE_ATTRIBUTES &&
+    if (c->history->is_new && !c->plan->assumes_applied && field->type == VALUE_ATTRIBUTES &&
         !read_attribute(c, c->base, key).p &&
         file_keeps_less(c->plan, key, read_attribute(c, wanted, key), (struct slice){0}))
         return false;
@@ -80,9 +93,10 @@ static bool is_default_of_command(const void *ctx, const struct decl_field *fiel
 /* `why` is NULL if the plan need not mention what stays. */
 static void keep_parts(const struct comparison *c, decl_keeps_fn *keeps, const char *why)
 {
-    struct file_change left = {c->change->holder, NULL, c->change->after, why};
-    left.before = decl_merge(c->base, left.after, keeps, c, c->plan->arena);
-    c->change->after = left.before;
+    const struct decl *wanted = c->change->after;
+    struct file_change left = {c->change->holder, c->base, NULL, why};
+    left.after = decl_merge(wanted, c->base, keeps, c, c->plan->arena);
+    c->change->after = decl_merge(c->base, wanted, keeps, c, c->plan->arena);
     if (!why || !file_has_effect(&left)) return;
     left.after = decl_copy(left.after, c->plan->arena);
     *DECL_APPEND(c->plan->arena, c->item->left_out) = left;
@@ -106,9 +120,11 @@ void file_keep_values(const struct file_plan *plan, struct file_item *item,
                                      : "not applied, because the file has not changed here");
     if (!plan->prunes)
         keep_parts(&c, shortens_by_omission, "an omitted retention stays without --prune");
-    if (!plan->prunes && item->kind == DECL_GROUP)
+    if (!plan->prunes && item->kind == DECL_GROUP) {
+        keep_parts(&c, strands_by_omission, "an omitted isolate or heir stays without --prune");
         keep_parts(&c, is_default_of_command,
                    "the defaults of 'group create' stay without --prune");
+    }
     if (plan->source.p)
         keep_parts(&c, shortens_unseen, "not applied, because an operator set a longer retention");
 }

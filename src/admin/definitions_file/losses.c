@@ -46,6 +46,11 @@ static void compare_groups(struct item_losses *l, const struct file_change *c)
     for (size_t i = 0; i < lost.count; i++) {
         report_once(l, lost.items[i].kind, slice_text(lost.items[i].text));
     }
+    if (decl_has_word(c->before, "consistency", "isolate") &&
+        !decl_has_word(c->after, "consistency", "isolate"))
+        report_once(l, "setting",
+                    SLICE("mode isolate, as soon as no subscription class needs it; consumers "
+                          "that subscribe differently then skip messages"));
 }
 
 static void compare_topics(struct item_losses *l, const struct file_change *c)

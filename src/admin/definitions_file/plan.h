@@ -44,7 +44,7 @@ struct file_plan {
     struct slice source; /* The value of --changes-of. */
     struct history history;
     int save_attempts;
-    bool is_dry_run, prunes, resizes;
+    bool is_dry_run, prunes, resizes, assumes_applied;
     bool has_unread_brokers;
     size_t early_failures; /* The job's, before anything was sent. */
     bool is_sent;          /* The brokers have accepted all changes. */
@@ -86,7 +86,7 @@ bool file_setting_keeps_less(const struct file_plan *plan, const struct file_cha
 /* Appends the time in force before and after a creation or update that sets or removes one. */
 void file_put_retention(const struct file_plan *plan, const struct file_change *c, struct buf *out);
 
-/* records.c: gives each writer its history. Without plan->source, both functions only go on. */
+/* records.c: gives each writer its history. Without plan->source, both functions only call `next`. */
 void file_read_history(struct job *j, job_phase *next);
 /* Records the file if plan->is_sent, and otherwise what an interrupted apply needs to continue. */
 void file_save_history(struct job *j, job_phase *next);

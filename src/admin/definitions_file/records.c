@@ -63,7 +63,7 @@ static bool may_be_auto_created(const struct decl *copy)
 /* Every new broker has its settings and its first user, so these prove no earlier apply. */
 static bool shows_earlier_use(const struct file_plan *plan, const struct decl *copy)
 {
-    return copy->kind != DECL_SETTING && !may_be_auto_created(copy) &&
+    return copy->kind != DECL_SETTING && (plan->assumes_applied || !may_be_auto_created(copy)) &&
            !(copy->kind == DECL_USER && file_protects_user(plan, copy));
 }
 
@@ -83,24 +83,26 @@ static bool was_configured(const struct file_plan *plan, const struct holder *h,
     return usual && !slice_eq(usual->values[0], copy->values[0]) && has_topics(h);
 }
 
-/* A release without records may have applied the file, so what exists counts as applied. */
+/* A release without records may have applied the file, so what exists counts as applied. If the
+ * caller knows that it has, an operator has deleted the items that are missing. */
 static struct decl_list list_adopted(const struct file_plan *plan, const struct holder *writer,
                                      const struct history *history)
 {
-    struct decl_list existing = {0}, configured = {0};
+    struct decl_list applied = {0}, configured = {0};
     bool was_used = false;
     for (enum decl_kind kind = 0; kind < DECL_KINDS; kind++) {
         const struct decl_list *wanted = &plan->file.set.lists[kind];
         for (size_t i = 0; i < wanted->count; i++) {
             const struct decl *item = &wanted->items[i],
                               *copy = file_find_shared(plan, writer, item);
-            if (!copy || item->is_partial || history_has_item(history, item)) continue;
+            if (item->is_partial || history_has_item(history, item)) continue;
+            if (copy || plan->assumes_applied) *DECL_APPEND(plan->arena, applied) = *item;
+            if (!copy) continue;
             was_used |= shows_earlier_use(plan, copy);
-            *DECL_APPEND(plan->arena, existing) = *item;
             if (was_configured(plan, writer, copy)) *DECL_APPEND(plan->arena, configured) = *item;
         }
     }
-    return was_used ? existing : configured;
+    return was_used ? applied : configured;
 }
 
 /* Brokers that keep no record use that of the others. */

@@ -1,11 +1,15 @@
 {{- if .Values.definitions.file }}
 {{- if regexMatch `\x{fffd}` .Values.definitions.file }}{{ fail "definitions.file must be UTF-8" }}{{ end }}
 {{- $definitions := list . "definitions" }}
+{{- /* Chart 0.3.0 kept no record of the file, but its ConfigMap shows what it applied. */}}
+{{- $live := include "skylark.live" (list . "definitions" "v1" "ConfigMap") | fromJson }}
+{{- $wasApplied := and (eq (dig "data" "cluster.yaml" "" $live) .Values.definitions.file) (not (dig "data" "recorded" "" $live)) }}
 apiVersion: v1
 kind: ConfigMap
 metadata: {{- include "skylark.metadata" $definitions | nindent 2 }}
 data:
   cluster.yaml: {{ printf "%+q" .Values.definitions.file }}
+  recorded: "true"
 ---
 apiVersion: batch/v1
 kind: Job
@@ -32,6 +36,9 @@ spec:
           resources: {{ toJson .Values.rollout.resources }}
           {{- include "skylark.containerSecurity" . | nindent 10 }}
           env: {{- include "skylark.adminEnv" . | nindent 12 }}
+            {{- if $wasApplied }}
+            - {name: WAS_APPLIED, value: "true"}
+            {{- end }}
           command:
             - sh
             - -c
