@@ -135,8 +135,6 @@ static void on_pulled(void *pull, err_t e, const struct rpc_reply *reply)
 static struct rpc_request describe_pull(struct request *pull, struct pull_header *header)
 {
     *header = group_pull_header(pull->at.queue, pull->at.offset);
-    /* It reads at random offsets. A consumer would be sent to the start of a recreated topic. */
-    header->consumer_group = SLICE("TOOLS_CONSUMER");
     header->topic = slice_text(topic_rules[pull->at.topic].name);
     return (struct rpc_request){.code = REQUEST_PULL_MESSAGE,
                                 .kind = &pull_kind,
@@ -154,6 +152,8 @@ static void pull_anywhere(struct model *m, enum topic_id topic)
     struct request pull = begin_request(m, h, topic, draw(m, QUEUES));
     pull.at.offset = draw(m, 1 + (int)m->history.topics[topic].queues[pull.at.queue].end);
     struct rpc_request r = describe_pull(&pull, &header);
+    /* It reads at random offsets. A consumer would be sent to the start of a recreated topic. */
+    header.consumer_group = SLICE("TOOLS_CONSUMER");
     header.max_msg_nums = 1 + draw(m, 4);
     r.done = on_pulled;
     start_request(&pull, &r);
