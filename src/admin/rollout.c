@@ -176,13 +176,13 @@ static void ask_reports(struct job *j)
     job_wait(j, choose_writers);
 }
 
-/* A master that does not answer may have the topic, like one that is down. */
+/* A master that does not answer, or fails, may have the topic, like one that is down. */
 static void take_holder(struct job *j, const struct reply *r)
 {
-    if (r->silent) {
+    if (r->code && r->code != ERR_TOPIC_NOT_FOUND && r->code != ERR_NO_PERMISSION) {
         struct admin_failure *slot = arena_list_add(job_arena(j), (void **)&j->absent.list.items,
                                                     &j->absent.list.count, sizeof *slot);
-        if (slot) *slot = (struct admin_failure){r->broker, r->text, true};
+        if (slot) *slot = (struct admin_failure){r->broker, r->text, r->silent};
     }
     for (size_t i = 0; !r->code && i < j->cluster.brokers.count; i++) {
         if (slice_eq(j->cluster.brokers.items[i].name, r->broker.name))
@@ -218,12 +218,13 @@ static void add_holders(struct job *j)
         job_topic_masters(j, j->topic, find_brokers);
 }
 
-/* A name server can have missed a registration, so the masters outside the route are asked. */
+/* A name server can have missed a registration, so the masters outside the route are asked.
+ * RocketMQ 4 has no request for one topic's configuration. */
 static void ask_other_masters(struct job *j)
 {
-    struct get_topic_config_header *h = job_take(j, sizeof *h);
+    struct topic_stats_header *h = job_take(j, sizeof *h);
     h->topic = j->topic;
-    struct request r = {REQUEST_GET_TOPIC_CONFIG, &get_topic_config_kind, h,
+    struct request r = {REQUEST_GET_TOPIC_STATS_INFO, &topic_stats_kind, h,
                         .timeout_ms = probe_timeout_ms(j)};
     for (size_t i = 0; i < j->brokers.list.count; i++) {
         const struct member *member = &j->brokers.list.items[i];
