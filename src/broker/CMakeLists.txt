@@ -15,9 +15,11 @@ room(broker
     backup/repeats.c
     backup/status.c
     backup/tables.c
+    breaks/broadcasters.c
     breaks/feature.c
     breaks/leftovers.c
     breaks/stale_offsets.c
+    breaks/starts.c
     breaks/table.c
     broker.c
     cluster_client.c

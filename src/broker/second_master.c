@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "broker/advertised.h"
+#include "broker/breaks/breaks.h"
 #include "broker/cluster_client.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
@@ -10,7 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { TIMEOUT_MS = 1000 };
+enum { TIMEOUT_MS = 1000, TAKEOVER_SHOWN_MS = 24 * 3600 * 1000 };
 
 enum holder_state {
     HOLDER_GONE,
@@ -31,6 +32,7 @@ struct master_check {
     char holder[BROKER_ADDRESS_MAX];     /* The other broker that had id 0 last, or empty. */
     struct rpc_peer *holder_peer;
     bool is_holder_listed;
+    char served_by[BROKER_ADDRESS_MAX]; /* A holder that has had the clients, until a takeover. */
     enum holder_state holder_state;
 };
 
@@ -38,6 +40,8 @@ struct second_master {
     struct list checks;
     struct rpc_conn *reporter; /* A second master counts while this connection is open. */
     char reported[BROKER_ADDRESS_MAX];
+    char former_holder[BROKER_ADDRESS_MAX];
+    int64_t takeover_ms; /* monotonic */
 };
 
 const char *second_master_address(const struct broker *b)
@@ -50,6 +54,13 @@ const char *second_master_address(const struct broker *b)
         if (check->holder_state != HOLDER_GONE) return check->holder;
     }
     return NULL;
+}
+
+const char *second_master_former_holder(const struct broker *b)
+{
+    const struct second_master *state = feature_second_master(b);
+    bool is_recent = state && tasks_mono_ms(b->tasks) - state->takeover_ms < TAKEOVER_SHOWN_MS;
+    return is_recent ? state->former_holder : "";
 }
 
 static void own_address(struct broker *b, char out[static BROKER_ADDRESS_MAX])
@@ -75,12 +86,36 @@ static void log_conflict(const struct broker *b, struct slice other, const char 
 
 /* --- the broker that wants to register --- */
 
+/* The checks at the other name servers will find the same holder gone. */
+static void take_over(struct broker *b, const char *holder)
+{
+    log_error("broker.routes_taken group=\"%s\" from=\"%s\" text=\"the other master of this name is "
+              "gone, and this one takes its clients; messages that only the other has are not "
+              "delivered meanwhile. If this is the wrong master, stop it\"", b->cfg->broker.name, holder);
+    breaks_note_takeover(b);
+    struct second_master *state = feature_second_master(b);
+    snprintf(state->former_holder, sizeof state->former_holder, "%s", holder);
+    state->takeover_ms = tasks_mono_ms(b->tasks);
+    LIST_EACH(&state->checks, node)
+        LIST_OWNER(node, struct master_check, node)->served_by[0] = 0;
+}
+
+static void record_conflict(struct broker *b)
+{
+    if (!b->stopping) breaks_note_second_master(b, second_master_address(b));
+}
+
 static void finish(struct master_check *check, enum holder_state state)
 {
     struct broker *b = check->broker;
     if (state != HOLDER_GONE)
         log_conflict(b, slice_text(check->holder), "the name server routes clients to it");
     check->holder_state = state;
+    if (state != HOLDER_GONE)
+        memcpy(check->served_by, check->holder, sizeof check->served_by);
+    else if (check->served_by[0] && !b->stopping)
+        take_over(b, check->served_by);
+    record_conflict(b);
     if (state == HOLDER_CONFIRMED) {
         check->done(check->ctx, err_new(ERR_REFUSED, "%s already has a running master at %s",
                                         b->cfg->broker.name, check->holder));
@@ -261,6 +296,7 @@ void handle_report_second_master(struct broker *b, struct call *call)
     forget_reporter(b);
     state->reporter = rpc_conn_ref(call->conn);
     snprintf(state->reported, sizeof state->reported, "%.*s", SLICE_ARG(header.broker_addr));
+    record_conflict(b);
     call_reply_ok(call);
 }
 
@@ -274,5 +310,6 @@ const struct feature second_master_feature = {
     .leader_only = true,
     .state_bytes = sizeof(struct second_master),
     .open = open_state,
+    .tick = record_conflict,
     .stop = forget_reporter,
 };

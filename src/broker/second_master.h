@@ -26,4 +26,7 @@ void master_check_free(struct master_check *check);
 /* Returns the address of another running master of this name, or NULL. Valid for this turn. */
 const char *second_master_address(const struct broker *b);
 
+/* Returns the address of the master whose routes this one took within the last day, or "". */
+const char *second_master_former_holder(const struct broker *b);
+
 #endif

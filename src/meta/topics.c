@@ -283,6 +283,8 @@ err_t topics_open(const struct topics_options *options, struct fs *fs, struct ta
         topics_free(t);
         return err_in(e, "load the topics");
     }
+    const struct map_entry *loaded;
+    for (size_t at = 0; (loaded = map_next(&t->map, &at));) ((struct topic *)loaded->value)->made = 0;
     make_system_topics(t);
     t->saved = t->made;   /* each start makes the system's own again */
     t->watch.done = watched;

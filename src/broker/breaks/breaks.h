@@ -12,6 +12,13 @@ err_t breaks_note_start(struct broker *b, bool is_shortened) MUST_CHECK;
 /* Records that the start has moved the group back from this offset. */
 void breaks_note_moved_back(struct broker *b, const struct group_queue *queue, int64_t offset);
 
+/* Records whether another master has this name. It may serve consumers while this one is down, so
+ * the next start then counts as a takeover. */
+void breaks_note_second_master(struct broker *b, bool exists);
+
+/* Records that consumers may come with the offsets of another master's log. */
+void breaks_note_takeover(struct broker *b);
+
 /* Records a topic's deletion. Call it while its groups still have their offsets. */
 void breaks_note_deletion(struct broker *b, struct slice topic);
 

@@ -5,17 +5,24 @@
 #include "broker/breaks/state.h"
 #include "broker/handlers.h"
 #include "broker/replicated/table.h"
-#include "codec/lmq.h"
 #include "meta/names.h"
-#include "store/replica.h"
 
 #include <stdlib.h>
 
-enum { DAY_MS = 24 * 3600 * 1000, DELETION_KEPT_DAYS = 30, LOOKUPS_KEPT_MS = 60000 };
+enum { LOOKUPS_KEPT_MS = 60000, SAVE_DELAY_MS = 1000 };
 
-static bool is_slave(const struct broker *b)
+static void save_now(void *broker)
 {
-    return b->first_role.kind == BROKER_SLAVE;
+    saver_mark(&feature_breaks(broker)->saver);
+}
+
+void breaks_save_soon(struct broker *b)
+{
+    struct breaks *breaks = feature_breaks(b);
+    if (b->stopping)
+        save_now(b);
+    else if (!breaks->save.armed)
+        timer_start(b->tasks, &breaks->save, SAVE_DELAY_MS);
 }
 
 struct slice breaks_reader_key(struct broker *b, const struct group_queue *queue,
@@ -39,10 +46,13 @@ void breaks_set_reader(struct broker *b, const struct topic_break *point,
     if (reader->stale_offset == stale_offset && reader->is_verified == is_verified) return;
     reader->stale_offset = stale_offset;
     reader->is_verified = is_verified;
-    if (break_is_saved(point)) saver_mark(&feature_breaks(b)->saver);
+    if (break_is_certain(point))
+        save_now(b);
+    else if (point->is_saved)
+        breaks_save_soon(b);
 }
 
-static void note_stale_offset(struct broker *b, struct topic_break *point,
+void breaks_note_stale_offset(struct broker *b, struct topic_break *point,
                               const struct group_queue *queue, int64_t offset)
 {
     if (offset <= 0) return;
@@ -50,7 +60,7 @@ static void note_stale_offset(struct broker *b, struct topic_break *point,
     if (offset > reader->stale_offset) reader->stale_offset = offset;
 }
 
-static struct topic_break *find_newest(const struct broker *b, struct slice topic)
+struct topic_break *breaks_newest(const struct broker *b, struct slice topic)
 {
     struct topic_break *point = map_get(&feature_breaks(b)->table.topics, topic);
     while (point && point->newer)
@@ -58,109 +68,18 @@ static struct topic_break *find_newest(const struct broker *b, struct slice topi
     return point;
 }
 
-/* --- the start --- */
-
-/* Losses take at most half of the file, so that they do not displace the deletions. */
-static struct topic_break *add_start(struct broker *b, struct slice topic)
-{
-    struct breaks *breaks = feature_breaks(b);
-    enum break_kind kind = breaks->start_kind;
-    if (kind == BREAK_LOSS && breaks->table.saved_count >= BREAKS_SAVED_MAX / 2) kind = BREAK_CRASH;
-    struct topic_break *point = break_table_add(&breaks->table, topic, kind);
-    point->log_offset = b->log_max_at_start;
-    point->at_ms = point->resumed_ms = tasks_wall_ms(b->tasks);
-    return point;
-}
-
-static void record_end(void *added, const struct store_queue_end *end)
-{
-    struct topic_break *point = map_get(added, end->topic);
-    if (point) break_set_end(point, end->queue_id, end->next_offset);
-}
-
-static void add_start_once(struct broker *b, struct slice topic, struct map *added)
-{
-    if (topics_find(b->topics, topic) && !map_get(added, topic))
-        map_put(added, topic, add_start(b, topic));
-}
-
-static void add_starts(struct broker *b)
-{
-    struct map added = MAP_EMPTY;
-    const struct group_offsets *row;
-    const struct topic *topic;
-    for (size_t at = 0; (row = offsets_next(b->offsets, &at));)
-        add_start_once(b, row->topic, &added);
-    if (feature_breaks(b)->start_kind != BREAK_CLEAN_START) {
-        for (size_t at = 0; (topic = topics_next(b->topics, &at));)
-            add_start_once(b, topic->config.name, &added);
-    }
-    store_each_queue_end(b->store, record_end, &added);
-    map_done(&added);
-}
-
-/* New records must not count as older than a deletion. Returns whether the log was longer. */
-static bool fit_to_log(struct broker *b)
-{
-    bool was_longer = false;
-    LIST_EACH(&feature_breaks(b)->table.saved, node) {
-        struct topic_break *point = LIST_OWNER(node, struct topic_break, in_saved);
-        if (point->log_offset <= b->log_max_at_start) continue;
-        point->log_offset = b->log_max_at_start;
-        was_longer = true;
-    }
-    return was_longer;
-}
-
-err_t breaks_note_start(struct broker *b, bool is_shortened)
-{
-    struct breaks *breaks = feature_breaks(b);
-    bool was_slave = breaks->table.is_of_slave;
-    breaks->table.is_of_slave = is_slave(b);
-    breaks->start_kind = BREAK_CLEAN_START;
-    if (is_slave(b)) return saver_write_now(&breaks->saver);
-    if (fit_to_log(b) || is_shortened || was_slave) {
-        breaks->start_kind = BREAK_LOSS;
-        add_starts(b);
-        return saver_write_now(&breaks->saver);
-    }
-    if (store_ended_badly(b->store)) breaks->start_kind = BREAK_CRASH;
-    add_starts(b);
-    return NULL;
-}
-
-void breaks_note_moved_back(struct broker *b, const struct group_queue *queue, int64_t offset)
-{
-    struct topic_break *point = is_slave(b) ? NULL : find_newest(b, queue->topic);
-    if (!point) return;
-    note_stale_offset(b, point, queue, offset);
-    saver_mark(&feature_breaks(b)->saver);
-}
-
-struct topic_break *breaks_of_topic(struct broker *b, struct slice topic)
-{
-    if (is_slave(b)) return NULL;
-    struct breaks *breaks = feature_breaks(b);
-    struct topic_break *oldest = map_get(&breaks->table.topics, topic);
-    if (oldest || breaks->start_kind == BREAK_CLEAN_START) return oldest;
-    /* The topic itself may have been lost, and created again since the start. */
-    bool is_recent = tasks_wall_ms(b->tasks) - b->start_ms < BREAK_RETURN_MS;
-    if (!is_recent || name_is_lmq(topic) || !topics_find(b->topics, topic)) return NULL;
-    return add_start(b, topic);
-}
-
 /* --- deletions --- */
 
 static void note_former_group(void *broker, const struct group_offsets *row)
 {
     if (group_name_is_system(row->group) || slice_eq(row->group, SLICE("TOOLS_CONSUMER"))) return;
-    struct topic_break *point = find_newest(broker, row->topic);
+    struct topic_break *point = breaks_newest(broker, row->topic);
     map_put(&point->former_groups, row->group, point);
     for (size_t i = 0; i < row->count; i++) {
         const struct queue_offsets *known = &row->queues[i];
         struct group_queue queue = {row->group, row->topic, known->queue_id};
-        note_stale_offset(broker, point, &queue, known->committed);
-        note_stale_offset(broker, point, &queue, known->pulled);
+        breaks_note_stale_offset(broker, point, &queue, known->committed);
+        breaks_note_stale_offset(broker, point, &queue, known->pulled);
     }
 }
 
@@ -179,7 +98,7 @@ static void inherit_readers(struct topic_break *point, const struct topic_break 
 
 void breaks_note_deletion(struct broker *b, struct slice topic)
 {
-    if (is_slave(b) || memchr(topic.p, 0, topic.n)) return;
+    if (breaks_is_slave(b) || memchr(topic.p, 0, topic.n)) return;
     struct breaks *breaks = feature_breaks(b);
     struct topic_break *point = break_table_add(&breaks->table, topic, BREAK_DELETION), *earlier;
     point->log_offset = store_log_max(b->store);
@@ -189,12 +108,13 @@ void breaks_note_deletion(struct broker *b, struct slice topic)
         break_table_remove(&breaks->table, earlier);
     }
     offsets_each_of_topic(b->offsets, topic, note_former_group, b);
+    broadcasters_reset_topic(b, topic);
     saver_mark(&breaks->saver);
 }
 
 bool breaks_began_deleted(const struct broker *b, struct slice topic, int32_t queue_id)
 {
-    return breaks_deleted_ms(b, topic) && !break_end(find_newest(b, topic), queue_id);
+    return breaks_deleted_ms(b, topic) && !break_end(breaks_newest(b, topic), queue_id);
 }
 
 void breaks_when_saved(struct broker *b, struct saver_waiter *waiter)
@@ -211,6 +131,7 @@ void breaks_when_saved(struct broker *b, struct saver_waiter *waiter)
 static void forget_group(struct broker *b, struct slice group)
 {
     bool has_changed = false;
+    if (!breaks_is_slave(b)) broadcasters_forget(b, group);
     LIST_EACH(&feature_breaks(b)->table.saved, node) {
         struct topic_break *point = LIST_OWNER(node, struct topic_break, in_saved);
         if (map_remove(&point->former_groups, group)) has_changed = true;
@@ -240,22 +161,22 @@ void breaks_rotate_lookups(struct broker *b)
 
 static bool has_expired(struct broker *b, const struct topic_break *point)
 {
-    int64_t days = (tasks_wall_ms(b->tasks) - point->at_ms) / DAY_MS;
-    if (point->kind == BREAK_LOSS) return days >= 1;
-    return days >= DELETION_KEPT_DAYS && point->log_offset <= store_log_min(b->store);
+    if ((tasks_wall_ms(b->tasks) - point->at_ms) / BREAK_DAY_MS < BREAK_KEPT_DAYS) return false;
+    return point->kind != BREAK_DELETION || point->log_offset <= store_log_min(b->store);
 }
 
 static void expire_breaks(struct broker *b)
 {
     struct breaks *breaks = feature_breaks(b);
-    if (is_slave(b) || tasks_mono_ms(b->tasks) - breaks->lookups_since_ms < LOOKUPS_KEPT_MS) return;
+    if (breaks_is_slave(b) || tasks_mono_ms(b->tasks) - breaks->lookups_since_ms < LOOKUPS_KEPT_MS) return;
     breaks_rotate_lookups(b);
-    size_t before = breaks->table.saved_count;
+    broadcasters_forget(b, SLICE(""));
     LIST_EACH(&breaks->table.saved, node) {
         struct topic_break *point = LIST_OWNER(node, struct topic_break, in_saved);
-        if (has_expired(b, point)) break_table_remove(&breaks->table, point);
+        if (!has_expired(b, point)) continue;
+        break_table_remove(&breaks->table, point);
+        breaks_save_soon(b);
     }
-    if (breaks->table.saved_count != before) saver_mark(&breaks->saver);
 }
 
 /* --- the file --- */
@@ -269,7 +190,7 @@ static err_t decode_file(void *broker, struct slice text)
 {
     struct break_table *table = &feature_breaks(broker)->table;
     err_t e = break_table_decode(table, text);
-    table->is_of_slave |= is_slave(broker);
+    table->is_of_slave |= breaks_is_slave(broker);
     return e;
 }
 
@@ -294,13 +215,22 @@ static err_t open_breaks(struct broker *b)
                                                .warn_not_copied = warn_not_copied};
     struct breaks *breaks = feature_breaks(b);
     break_table_init(&breaks->table);
+    timer_init(&breaks->save, save_now, b);
     return replicated_open_table(b, &breaks->saver, &format, b);
+}
+
+static void stop_breaks(struct broker *b)
+{
+    if (!feature_breaks(b)->save.armed) return;
+    timer_stop(b->tasks, &feature_breaks(b)->save);
+    save_now(b);
 }
 
 static err_t close_breaks(struct broker *b, bool offsets_saved)
 {
     (void)offsets_saved;
     struct breaks *breaks = feature_breaks(b);
+    stop_breaks(b); /* A start can fail before features are stopped. */
     err_t e = saver_done(&breaks->saver);
     break_table_done(&breaks->table);
     map_done(&breaks->lookups[0]);
@@ -312,6 +242,7 @@ static err_t close_breaks(struct broker *b, bool offsets_saved)
 const struct feature breaks_feature = {
     .state_bytes = sizeof(struct breaks),
     .open = open_breaks,
+    .stop = stop_breaks,
     .close = close_breaks,
     .tick = expire_breaks,
     .group_deleted = forget_group,

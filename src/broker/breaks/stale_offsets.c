@@ -1,6 +1,7 @@
 #include "broker/breaks/stale_offsets.h"
 
 #include "base/log.h"
+#include "broker/breaks/broadcasters.h"
 #include "broker/breaks/state.h"
 #include "codec/lmq.h"
 #include "codec/remoting/requests.h"
@@ -107,6 +108,8 @@ static bool is_suspect(const struct check *c)
         !slice_eq(use->queue.group, use->consumer_group))
         return false;
     if (!c->client_id) return keeps_offsets || use->call->oneway;
+    if (broadcasters_since(b, broadcasters_key(b, c->member, use->queue.topic)) <= c->point->at_ms)
+        return true;
     /* Later, an unknown client id is more likely a restarted client that has kept valid offsets. */
     bool is_recent = tasks_wall_ms(b->tasks) - c->point->resumed_ms < BREAK_RETURN_MS;
     return is_recent || is_groups_stale_offset(c);
@@ -118,9 +121,7 @@ static bool begin_check(struct check *c)
     const struct offset_use *use = c->use;
     c->end = break_end(c->point, use->queue.queue_id);
     c->committed = use->known ? use->known->committed : -1;
-    if (usually(c->committed > c->end) && !break_is_saved(c->point)) return false;
-    /* A consumer that reads from a slave passes the end without a pull here. */
-    if (c->broker->cfg->broker.slave_read && !break_is_saved(c->point)) return false;
+    if (usually(c->committed > c->end) && !break_is_certain(c->point)) return false;
     c->member = members_find(&c->broker->members, use->call->conn, use->consumer_group);
     c->is_push = c->member ? c->member->type == CONSUME_PASSIVELY : use->is_committing_pull;
     if (c->member && c->member->model == MODEL_BROADCASTING) {
@@ -192,7 +193,7 @@ static struct pull_redirect send_back(struct check *c)
               SLICE_ARG(use->queue.group), SLICE_ARG(use->queue.topic), use->queue.queue_id,
               use->offset, redirect.offset,
               c->point->kind == BREAK_DELETION ? "the topic was deleted"
-                                               : "the commit log lost its end");
+                                               : "a restart or a change of master");
     c->reader->was_sent_back = true;
     c->reader->conn_id = rpc_conn_id(use->call->conn);
     return redirect;
@@ -234,6 +235,16 @@ bool stale_offsets_redirect(struct broker *b, const struct offset_use *pull,
             return true;
         }
         accept_pull(&c);
+    }
+    return false;
+}
+
+bool stale_offsets_await_check(struct broker *b, const struct offset_use *pull)
+{
+    struct topic_break *point = map_get(&feature_breaks(b)->table.topics, pull->queue.topic);
+    for (; point; point = point->newer) {
+        struct check c = {b, pull, point};
+        if (begin_check(&c) && !is_bystander(&c) && !(c.reader && c.reader->is_verified)) return true;
     }
     return false;
 }

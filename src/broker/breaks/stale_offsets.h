@@ -26,6 +26,10 @@ struct pull_redirect {
 bool stale_offsets_redirect(struct broker *b, const struct offset_use *pull,
                             struct pull_redirect *out);
 
+/* Returns whether the master has yet to check this reader, which must therefore pull there next. A
+ * slave goes by its copy of the breaks. */
+bool stale_offsets_await_check(struct broker *b, const struct offset_use *pull);
+
 /* Returns whether a commit would skip messages, and must be ignored. */
 bool stale_offsets_ignore_commit(struct broker *b, const struct offset_use *commit);
 

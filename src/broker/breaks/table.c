@@ -7,6 +7,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+static const char *const kind_words[] = {
+    [BREAK_DELETION] = "deletion",
+    [BREAK_LOSS] = "loss",
+    [BREAK_CRASH] = "crash",
+    [BREAK_CLEAN_START] = "start",
+};
+
 void break_table_init(struct break_table *table)
 {
     *table = (struct break_table){0};
@@ -27,7 +34,13 @@ static void free_chain(void *oldest)
 void break_table_done(struct break_table *table)
 {
     map_done_with(&table->topics, free_chain);
+    map_done_with(&table->broadcasters, broadcaster_free);
     break_table_init(table);
+}
+
+static size_t *count_of(struct break_table *table, const struct topic_break *point)
+{
+    return break_is_certain(point) ? &table->saved_count : &table->start_count;
 }
 
 void break_table_remove(struct break_table *table, struct topic_break *point)
@@ -43,9 +56,9 @@ void break_table_remove(struct break_table *table, struct topic_break *point)
     } else {
         map_remove(&table->topics, topic);
     }
-    if (break_is_saved(point)) {
+    if (point->is_saved) {
         list_remove(&point->in_saved);
-        table->saved_count--;
+        --*count_of(table, point);
     }
     point->newer = NULL;
     free_chain(point);
@@ -60,18 +73,35 @@ static void forget_at_limit(struct break_table *table, struct topic_break *point
     break_table_remove(table, point);
 }
 
+static void forget_oldest_certain(struct break_table *table)
+{
+    LIST_EACH(&table->saved, node) {
+        struct topic_break *point = LIST_OWNER(node, struct topic_break, in_saved);
+        if (!break_is_certain(point)) continue;
+        forget_at_limit(table, point);
+        return;
+    }
+}
+
+/* An ordinary start goes before a loss. The deletion and the newest break stay. */
+static struct topic_break *least_useful(struct topic_break *oldest)
+{
+    for (struct topic_break *point = oldest; point->newer; point = point->newer) {
+        if (!break_is_certain(point)) return point;
+    }
+    return oldest->kind == BREAK_DELETION ? oldest->newer : oldest;
+}
+
 struct topic_break *break_table_add(struct break_table *table, struct slice topic,
                                     enum break_kind kind)
 {
     struct topic_break *point = memory_table_add(must_zero(sizeof *point + topic.n + 1));
     memcpy(point->topic, topic.p, topic.n);
     point->kind = kind;
-    if (break_is_saved(point)) {
+    point->is_saved = break_is_certain(point) || table->start_count < BREAKS_SAVED_MAX;
+    if (point->is_saved) {
         list_add(&table->saved, &point->in_saved);
-        if (++table->saved_count > BREAKS_SAVED_MAX) {
-            forget_at_limit(table,
-                            LIST_OWNER(list_first(&table->saved), struct topic_break, in_saved));
-        }
+        if (++*count_of(table, point) > BREAKS_SAVED_MAX) forget_oldest_certain(table);
     }
     struct topic_break *oldest = map_get(&table->topics, topic), *last = oldest;
     if (!oldest) {
@@ -83,7 +113,7 @@ struct topic_break *break_table_add(struct break_table *table, struct slice topi
         last = last->newer;
     last->newer = point;
     if (count >= BREAKS_PER_TOPIC_MAX)
-        forget_at_limit(table, oldest->kind == BREAK_DELETION ? oldest->newer : oldest);
+        forget_at_limit(table, least_useful(oldest));
     return point;
 }
 
@@ -110,6 +140,35 @@ struct break_reader *break_ensure_reader(struct topic_break *point, struct slice
     return reader;
 }
 
+struct broadcaster *break_table_add_broadcaster(struct break_table *table, struct slice key,
+                                                int64_t since_ms)
+{
+    struct slice id = key, topic, group;
+    if (!slice_split(&id, '@', &topic) || !slice_split(&id, '@', &group) || !id.n ||
+        map_get(&table->broadcasters, key))
+        return NULL;
+    if (table->broadcasters.count >= BROADCASTERS_MAX) {
+        log_often("topic.broadcaster_untracked topic=\"%.*s\" group=\"%.*s\" text=\"too many "
+                  "broadcasting clients are remembered; add queues only while this one is connected\"",
+                  SLICE_ARG(topic), SLICE_ARG(group));
+        return NULL;
+    }
+    struct broadcaster *client = memory_table_add(must_zero(sizeof *client + key.n + 1));
+    memcpy(client->key, key.p, key.n);
+    client->since_ms = client->seen_ms = since_ms;
+    client->topic = slice_of(client->key, topic.n);
+    client->group = slice_of(client->key + topic.n + 1, group.n);
+    client->id = client->key + key.n - id.n;
+    map_put(&table->broadcasters, key, client);
+    return client;
+}
+
+void broadcaster_free(void *client)
+{
+    buf_done(&((struct broadcaster *)client)->queues);
+    memory_table_free(client);
+}
+
 /* --- the text --- */
 
 /* Offsets can be stored under names that no consumer can use. */
@@ -121,7 +180,7 @@ static bool fits_line(struct slice name)
 static void encode_break(const struct topic_break *point, struct buf *out)
 {
     buf_printf(out, "%s %" PRId64 " %" PRId64 " %" PRId64 " %s\n",
-               point->kind == BREAK_DELETION ? "deletion" : "loss", point->log_offset, point->at_ms,
+               kind_words[point->kind], point->log_offset, point->at_ms,
                point->resumed_ms, point->topic);
     for (int32_t id = 0; id < point->end_count; id++) {
         if (point->ends[id]) buf_printf(out, "queue %d %" PRId64 "\n", id, point->ends[id]);
@@ -141,6 +200,15 @@ static void encode_break(const struct topic_break *point, struct buf *out)
 void break_table_encode(const struct break_table *table, struct buf *out)
 {
     if (table->is_of_slave) buf_put_slice(out, SLICE("slave\n"));
+    if (table->has_second_master) buf_put_slice(out, SLICE("second-master\n"));
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&table->broadcasters, &at));) {
+        const struct broadcaster *client = entry->value;
+        struct slice queues = client->queues.n ? buf_slice(&client->queues) : SLICE("-");
+        if (!fits_line(entry->key)) continue;
+        buf_printf(out, "broadcaster %" PRId64 " %" PRId64 " %.*s %s\n", client->since_ms,
+                   client->seen_ms, SLICE_ARG(queues), client->key);
+    }
     LIST_EACH(&table->saved, node) {
         const struct topic_break *point = LIST_OWNER(node, struct topic_break, in_saved);
         if (fits_line(slice_text(point->topic))) encode_break(point, out);
@@ -186,22 +254,38 @@ static bool decode_reader(struct topic_break *point, struct slice line)
     return true;
 }
 
+static bool decode_broadcaster(struct break_table *table, struct slice line)
+{
+    int64_t since_ms, seen_ms;
+    struct slice queues;
+    if (!take_number(&line, &since_ms) || !take_number(&line, &seen_ms) ||
+        !slice_split(&line, ' ', &queues) || !fits_line(queues) || !fits_line(line))
+        return false;
+    struct broadcaster *client = break_table_add_broadcaster(table, line, since_ms);
+    if (!client) return false;
+    client->seen_ms = seen_ms;
+    if (!slice_eq(queues, SLICE("-"))) buf_put_slice(&client->queues, queues);
+    return true;
+}
+
 /* `*point` is the break that the lines describe. Unknown words are left to later releases. */
 static bool decode_line(struct break_table *table, struct slice line, struct topic_break **point)
 {
     struct slice word = line;
     slice_split(&line, ' ', &word);
-    bool is_loss = slice_eq(word, SLICE("loss"));
-    if (is_loss || slice_eq(word, SLICE("deletion"))) {
-        *point = decode_break(table, is_loss ? BREAK_LOSS : BREAK_DELETION, line);
+    for (enum break_kind kind = BREAK_DELETION; kind <= BREAK_CLEAN_START; kind++) {
+        if (!slice_eq(word, slice_text(kind_words[kind]))) continue;
+        *point = decode_break(table, kind, line);
         return *point;
     }
+    if (slice_eq(word, SLICE("broadcaster"))) return decode_broadcaster(table, line);
     if (slice_eq(word, SLICE("queue"))) return *point && decode_queue(*point, line);
     if (slice_eq(word, SLICE("reader"))) return *point && decode_reader(*point, line);
     if (slice_eq(word, SLICE("group"))) {
         if (!*point || !fits_line(line)) return false;
         map_put(&(*point)->former_groups, line, *point);
     }
+    table->has_second_master |= slice_eq(word, SLICE("second-master"));
     table->is_of_slave |= slice_eq(word, SLICE("slave"));
     return true;
 }

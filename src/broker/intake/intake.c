@@ -42,11 +42,16 @@ static err_t create_topic(struct broker *b, const struct call *call, const struc
     return *out ? NULL : topic_missing(h->topic);
 }
 
-/* After a restart, only the store knows of such a queue. */
+/* After a restart, only the store knows of such a queue, and only if it was used. So while producers can
+ * have a route from before the start, any queue that a topic can have counts. */
 static bool was_removed(struct broker *b, const struct topic *topic, int32_t queue_id)
 {
+    enum { OLD_ROUTES_MS = 60000 };
     struct slice name = topic->config.name;
     if (mappings_find(&b->mappings, name)) return false;
+    if (!topic->made && !topics_is_system(b->topics, name) && queue_id < TOPIC_QUEUES_MAX &&
+        tasks_wall_ms(b->tasks) - b->start_ms < OLD_ROUTES_MS)
+        return true;
     return queue_id < topic->most_write_queues || store_next_offset(b->store, name, queue_id) > 0;
 }
 

@@ -9,6 +9,7 @@
 #include "broker/quota/creation.h"
 #include "broker/registration.h"
 #include "broker/replicated/replicated.h"
+#include "broker/start/new_queues.h"
 #include "rpc/large_reply.h"
 
 #include "codec/body/body_definitions.h"
@@ -137,6 +138,7 @@ static err_t decode_topic(struct list_request *r)
         .filter = slice_eq(h.topic_filter_type, SLICE("MULTI_TAG")) ? TOPIC_FILTER_MULTI_TAG : TOPIC_FILTER_SINGLE_TAG,
         .attributes = {edits.pairs.items, edits.pairs.count},
     };
+    new_queues_amend_update(r->broker, wanted);
     return NULL;
 }
 

@@ -202,6 +202,13 @@ static int64_t best_broker(const struct broker *b, const struct group *group, bo
     return far_behind ? group->config.slow_broker_id : group->config.broker_id;
 }
 
+static bool awaits_offset_check(struct broker *b, const struct call *call, const struct pull_header *h)
+{
+    const struct queue_offsets *known = offsets_of_queue(b->offsets, h->topic, h->consumer_group, h->queue_id);
+    struct offset_use use = {call, h->consumer_group, {h->consumer_group, h->topic, h->queue_id}, known, h->queue_offset};
+    return stale_offsets_await_check(b, &use);
+}
+
 /* An orderly consumer counts its attempts itself, on from the count in the record. */
 static void restart_attempts(struct read_result *r)
 {
@@ -227,6 +234,7 @@ static void reply_pull(struct broker *b, struct call *call, const struct pull_he
         .min_offset = r->min_offset, .max_offset = r->max_offset,
         .topic_sys_flag = topic ? topic->config.sys_flag : 0, .group_sys_flag = group ? group->config.sys_flag : 0,
     };
+    if (reply.suggest_which_broker_id && awaits_offset_check(b, call, h)) reply.suggest_which_broker_id = 0;
     /* A slave has no order barriers. */
     if (reply.suggest_which_broker_id && barrier_exists(b, h->topic)) reply.suggest_which_broker_id = 0;
     /* A slave may not see the tier, and its disk would not serve this reader anyway. */

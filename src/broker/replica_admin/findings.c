@@ -230,6 +230,17 @@ static void check_refused_slave(struct diagnosis *d)
               "credentials, or add the address to haAllowedHosts on the master"));
 }
 
+static void check_takeover(struct diagnosis *d)
+{
+    struct slice former = d->status->former_master;
+    if (!former.n) return;
+    add(d, WARNING, "routes_taken",
+        text(d, "this master has taken the routes from %.*s, which had the same brokerName",
+             SLICE_ARG(former)),
+        SLICE("if this is the wrong master, stop it and start the other; else keep the other's "
+              "store, which may have undelivered messages"));
+}
+
 static void check_follower_disk(struct diagnosis *d)
 {
     int32_t percent = d->status->disk_used_percent;
@@ -316,6 +327,7 @@ void replication_diagnose(const struct config *cfg, struct arena *arena,
     check_follower_disk(&d);
     if (!leads) return;
     check_refused_slave(&d);
+    check_takeover(&d);
     check_replicas(&d);
     check_redundancy(&d);
 }

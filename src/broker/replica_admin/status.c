@@ -23,6 +23,7 @@ void replication_status_read(struct broker *b, struct arena *arena, struct repli
     if (read_error) out->tier.read_error = arena_copy(arena, slice_text(read_error));
     const char *other = second_master_address(b);
     if (other) out->second_master = arena_copy(arena, slice_text(other));
+    out->former_master = arena_copy(arena, slice_text(second_master_former_holder(b)));
     out->totals.unconfirmed_sends = metric_get(&b->metrics, METRIC_SENDS_UNCONFIRMED);
 }
 

@@ -1,8 +1,9 @@
 /* A broadcasting consumer keeps its offsets itself, and takes the end of a queue that it has not
- * seen before. The broker can tell only while the consumer stays connected: a queue whose first
- * message is younger than the connection's first pull of the topic cannot have been read yet. */
+ * seen before. A queue that it has never pulled, and whose first message is younger than its first
+ * pull of the topic, must start at the beginning instead. */
 #include "broker/start/later_queues.h"
 
+#include "broker/breaks/broadcasters.h"
 #include "broker/disk/tier_reads.h"
 #include "broker/start/new_queues.h"
 #include "codec/lmq.h"
@@ -36,6 +37,24 @@ static bool is_tracked(struct broker *b, struct slice topic)
     return !name_is_lmq(topic) && !mappings_find(&b->mappings, topic);
 }
 
+static void note_pull(struct broker *b, const struct member *member, const struct group_queue *queue)
+{
+    new_queues_note_pull(b, member, queue);
+    broadcasters_note_pull(b, broadcasters_key(b, member, queue->topic), queue->queue_id);
+}
+
+/* Returns the time after which a queue's first message cannot have reached the member. */
+static int64_t unread_after_ms(struct broker *b, const struct member *member,
+                               const struct group_queue *queue, int64_t connected_ms)
+{
+    struct slice key = broadcasters_key(b, member, queue->topic);
+    /* A slave's copy of the table may lack the latest pulls. */
+    if (b->first_role.kind == BROKER_SLAVE || broadcasters_has_pulled(b, key, queue->queue_id))
+        return connected_ms;
+    int64_t since_ms = broadcasters_since(b, key);
+    return since_ms < connected_ms ? since_ms : connected_ms;
+}
+
 int64_t later_queues_broadcast_start(struct broker *b, struct rpc_conn *conn,
                                      const struct group_queue *queue, int64_t offset)
 {
@@ -45,16 +64,17 @@ int64_t later_queues_broadcast_start(struct broker *b, struct rpc_conn *conn,
     int64_t *last = &pulls->offsets[queue->queue_id];
     if (*last >= 0 || member->type != CONSUME_PASSIVELY) {
         *last = offset;
-        new_queues_note_pull(b, member, queue);
+        note_pull(b, member, queue);
         return -1;
     }
     int64_t first = store_min_offset(b->store, queue->topic, queue->queue_id);
+    int64_t since_ms = unread_after_ms(b, member, queue, pulls->began_ms);
     bool skips = offset > first &&
                  (new_queues_await(b, member, queue) ||
-                  tier_read_time_against(b, queue, first, pulls->began_ms) > pulls->began_ms);
+                  tier_read_time_against(b, queue, first, since_ms) > since_ms);
     if (store_is_cold(b->store)) return -1;
     *last = skips ? first : offset;
-    if (!skips) new_queues_note_pull(b, member, queue);
+    if (!skips) note_pull(b, member, queue);
     return skips ? first : -1;
 }
 

@@ -3,6 +3,7 @@
 #include "broker/start/new_queues.h"
 
 #include "base/log.h"
+#include "broker/breaks/broadcasters.h"
 #include "broker/cluster_client.h"
 #include "broker/drain/drain.h"
 #include "broker/feature.h"
@@ -39,7 +40,7 @@ struct grown_topic {
     int64_t grown_ms;
     int32_t first_queue, queue_count;
     bool may_hold; /* No route has offered the queues for writing yet. */
-    bool is_held;
+    bool is_held, was_held;
     bool needs_round;
     bool is_in_round;
     bool has_late_consumer; /* The round has found a reason to hold the queues. */
@@ -88,24 +89,26 @@ void new_queues_amend_registration(const struct broker *b, struct topic_config *
         config->write_queues = grown->first_queue;
 }
 
-/* --- consumers --- */
-
-static struct slice consumer_key(const struct member *member, struct slice topic, struct buf *out)
+void new_queues_amend_update(const struct broker *b, struct topic_config *wanted)
 {
-    buf_clear(out);
-    buf_printf(out, "%.*s@%s@%s", SLICE_ARG(topic), member->group->name, member->client->id);
-    return buf_slice(out);
+    const struct topic *topic = topics_find(b->topics, wanted->name);
+    const struct grown_topic *grown = find_topic(b, wanted->name);
+    if (!topic || !grown || !grown->first_queue || !grown->was_held) return;
+    if (wanted->perm != topic->config.perm && wanted->read_queues == topic->config.read_queues &&
+        wanted->write_queues == grown->first_queue && wanted->write_queues < topic->config.write_queues &&
+        tasks_mono_ms(b->tasks) - grown->grown_ms < 2L * WAIT_MAX_MS)
+        wanted->write_queues = topic->config.write_queues;
 }
+
+/* --- consumers --- */
 
 static struct awaited_consumer *find_consumer(struct broker *b, const struct member *member,
                                               const struct group_queue *queue)
 {
     const struct grown_topic *grown = find_topic(b, queue->topic);
     if (!grown) return NULL;
-    struct buf key = BUF_EMPTY;
     struct awaited_consumer *consumer =
-        map_get(&grown->consumers, consumer_key(member, queue->topic, &key));
-    buf_done(&key);
+        map_get(&grown->consumers, broadcasters_key(b, member, queue->topic));
     return consumer && queue->queue_id < consumer->queue_count ? consumer : NULL;
 }
 
@@ -173,24 +176,30 @@ static bool is_open_to_producers(const struct broker *b, struct slice name)
 struct broadcast_list {
     struct arena arena;
     struct kv_table table;
+    struct map connected; /* The set of their keys, while the list is built. */
     size_t bytes;
 };
 
+static void add_row(struct broadcast_list *list, struct slice key, struct slice value)
+{
+    if (list->bytes >= LISTED_MAX_BYTES) return;
+    struct pair *row = arena_list_add(&list->arena, (void **)&list->table.pairs.items,
+                                      &list->table.pairs.count, sizeof *row);
+    if (row) *row = (struct pair){arena_copy(&list->arena, key), value};
+    list->bytes += key.n + sizeof *row;
+}
+
 static void list_member(struct broker *b, const struct member *member, struct broadcast_list *list)
 {
-    struct buf key = BUF_EMPTY;
     const struct map_entry *topic;
     for (size_t at = 0;
          list->bytes < LISTED_MAX_BYTES && (topic = map_next(&member->first_pulls, &at));) {
         if (!members_own_interest(member->group, member, topic->key)) continue;
-        struct pair *row = arena_list_add(&list->arena, (void **)&list->table.pairs.items,
-                                          &list->table.pairs.count, sizeof *row);
-        if (!row) break;
-        row->key = arena_copy(&list->arena, consumer_key(member, topic->key, &key));
-        row->value = is_open_to_producers(b, topic->key) ? SLICE("open") : SLICE("closed");
-        list->bytes += key.n + sizeof *row;
+        struct slice value = is_open_to_producers(b, topic->key) ? SLICE("open") : SLICE("closed");
+        struct slice key = broadcasters_key(b, member, topic->key);
+        map_put(&list->connected, key, list);
+        add_row(list, key, value);
     }
-    buf_done(&key);
 }
 
 static struct broadcast_list list_consumers(struct broker *b)
@@ -205,6 +214,11 @@ static struct broadcast_list list_consumers(struct broker *b)
             list_member(b, MEMBER_OF(node), &list);
         }
     }
+    struct slice key;
+    for (size_t at = 0; broadcasters_next(b, &at, &key);) {
+        if (!map_get(&list.connected, key)) add_row(&list, key, SLICE("away"));
+    }
+    map_done(&list.connected);
     return list;
 }
 
@@ -229,6 +243,7 @@ static void set_held(struct broker *b, struct slice name, struct grown_topic *gr
 {
     if (grown->is_held == is_held) return;
     grown->is_held = is_held;
+    grown->was_held = true;
     if (is_held)
         log_info("topic.queues_held topic=\"%.*s\" first=%d text=\"producers get the new queues "
                  "when the broadcasting consumers read them, within %d s\"",
@@ -246,7 +261,10 @@ static void take_consumers(struct broker *b, const struct kv_table *table)
         const struct pair *row = &table->pairs.items[i];
         struct slice rest = row->key, name;
         struct grown_topic *grown = slice_split(&rest, '@', &name) ? find_topic(b, name) : NULL;
-        if (!grown || !grown->needs_round || !await_consumer(grown, row->key)) continue;
+        if (!grown || !grown->needs_round) continue;
+        int64_t age_ms = tasks_mono_ms(b->tasks) - grown->grown_ms;
+        broadcasters_expect(b, row->key, tasks_wall_ms(b->tasks) - age_ms - 1);
+        if (slice_eq(row->value, SLICE("away")) || !await_consumer(grown, row->key)) continue;
         if (!slice_eq(row->value, SLICE("open")) || !can_hold(b, name, grown)) continue;
         grown->has_late_consumer = true;
         set_held(b, name, grown, true);

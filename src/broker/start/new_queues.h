@@ -20,6 +20,10 @@ bool new_queues_delay_registration(const struct broker *b);
 /* Takes the queues that wait for consumers out of the writable ones. */
 void new_queues_amend_registration(const struct broker *b, struct topic_config *config);
 
+/* Undoes that in a change of the permission that has copied its counts from a route, as
+ * updateTopicPerm does. The route may be that of another broker, which holds its queues longer. */
+void new_queues_amend_update(const struct broker *b, struct topic_config *wanted);
+
 /* Returns whether the member was reading the topic before the queue had a message, and has not
  * pulled the queue yet. */
 bool new_queues_await(struct broker *b, const struct member *member,

@@ -106,6 +106,7 @@ struct replication_status {
     struct slice version;        /* Skylark's; empty in the status of an older broker */
     struct slice held_by;        /* What keeps a log file that is due to go. */
     struct slice second_master;  /* The address of another running master of this name. */
+    struct slice former_master;  /* The one whose routes it took lately; for the findings. */
     struct tier_report tier;
     struct replication_totals totals;
     BEAN_LIST(struct log_epoch) epochs;

@@ -309,6 +309,13 @@ static void expect_route(struct team *t, int32_t readable, int32_t writable)
     caller_close(names);
 }
 
+/* A broadcasting consumer does so for a queue in which it has no offset. */
+static int64_t look_up_end(struct caller *link)
+{
+    struct max_offset_header h = {.topic = SLICE("L")};
+    return field_of(caller_call(link, REQUEST_GET_MAX_OFFSET, &max_offset_kind, &h, SLICE("")), "offset");
+}
+
 static struct team *start_broadcasting(int consumers)
 {
     struct team *t = start();
@@ -378,7 +385,7 @@ TEST(new_queues, a_consumer_of_another_broker_is_sent_back_once_and_a_later_one_
         if (restarts) restart(t, B);
         send_backlog(t, B, 0);
         team_connect(t, 0, B);
-        EXPECT_EQ(pull(t->members[0].links[B], 0, SENT), 0);
+        EXPECT_EQ(pull(t->members[0].links[B], 0, look_up_end(t->members[0].links[B])), 0);
         EXPECT(pull(t->members[0].links[B], 0, 0) > 0);
         team_connect(t, 0, B);
         join(t, 1, "*", MODEL_BROADCASTING);
@@ -388,6 +395,42 @@ TEST(new_queues, a_consumer_of_another_broker_is_sent_back_once_and_a_later_one_
     }
 }
 
+TEST(new_queues, a_consumer_that_was_away_is_sent_back_once_also_after_restarts)
+{
+    for (int broker = A; broker <= B; broker++) {
+        struct team *t = start_broadcasting(1);
+        int32_t new_queue = broker == A;
+        team_leave(t, 0);
+        restart(t, A);
+        world_topic_at(t->world, broker, "L", new_queue + 1, "");
+        expect_route(t, 2, 2);
+        send_backlog(t, broker, new_queue);
+        restart(t, broker);
+        for (int slot = 0; slot < 2; slot++) {
+            join(t, slot, "*", MODEL_BROADCASTING);
+            EXPECT_EQ(pull(t->members[slot].links[broker], new_queue, SENT), slot ? SENT : 0);
+        }
+        EXPECT(pull(t->members[0].links[broker], new_queue, 0) > 0);
+        restart(t, broker);
+        team_connect(t, 0, broker);
+        EXPECT_EQ(pull(t->members[0].links[broker], new_queue, SENT), SENT);
+        team_stop(t);
+    }
+}
+
+TEST(new_queues, a_change_of_the_permission_keeps_the_held_ones)
+{
+    struct team *t = start_broadcasting(1);
+    world_topic_at(t->world, A, "L", 4, "");
+    expect_route(t, 4, 1);
+    team_admin(t, "updateTopicPerm -t L -b 10.0.0.2:10911 -p 4", ADMIN_FINE, "");
+    team_admin(t, "updateTopicPerm -t L -b 10.0.0.2:10911 -p 6", ADMIN_FINE, "");
+    team_leave(t, 0);
+    sim_run_for(t->world->sim, 2000);
+    expect_route(t, 4, 4);
+    team_stop(t);
+}
+
 TEST(removed_queues, a_send_by_the_old_route_goes_to_a_remaining_queue)
 {
     struct team *t = start();
@@ -395,6 +438,10 @@ TEST(removed_queues, a_send_by_the_old_route_goes_to_a_remaining_queue)
     world_topic_at(t->world, A, "L", 2, "");
     expect_route(t, 2, 2);
     EXPECT_EQ(send_to(link_to(t, A), "L", 3, SLICE("m")), 1);
+    EXPECT_EQ(send_to(link_to(t, A), "L", 4, SLICE("m")), -RESPONSE_INVALID_PARAMETER);
+    restart(t, A);
+    EXPECT_EQ(send_to(link_to(t, A), "L", 3, SLICE("m")), 1);
+    sim_run_for(t->world->sim, 60000);
     EXPECT_EQ(send_to(link_to(t, A), "L", 4, SLICE("m")), -RESPONSE_INVALID_PARAMETER);
     team_stop(t);
 }

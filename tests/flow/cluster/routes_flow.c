@@ -68,6 +68,10 @@ TEST(two_masters, the_second_takes_the_name_when_the_first_has_stopped)
     sim_run_for(t->world->sim, PERIOD_MS);
     team_admin(t, "cluster status", ADMIN_FINE, ADDRESS_B " up");
     EXPECT(!strstr(t->output, "duplicate"));
+    team_admin(t, "doctor", ADMIN_FINE, "has taken the routes from " ADDRESS_A);
+    world_start_broker(t->world, A);
+    sim_run_for(t->world->sim, 1000);
+    team_admin(t, "doctor", ADMIN_FAILED, BOTH(ADDRESS_B, ADDRESS_A));
     team_stop(t);
 }
 
