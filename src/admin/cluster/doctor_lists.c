@@ -1,9 +1,11 @@
 /* The doctor's checks of each master's topics and groups: routes, dead letters, unattended lag. */
 #include "admin/cluster/doctor.h"
 
+#include "admin/group/group.h"
 #include "base/map.h"
 #include "codec/subscription_set.h"
 #include "codec/broker_limits.h"
+#include "meta/names.h"
 
 #include <stdlib.h>
 
@@ -120,7 +122,8 @@ static void check_groups(struct job *job)
             examination->refused += group->hidden;
             if (group->consumers > 0) {
                 add_suspect(job, &online, suspect);
-            } else if (group->lag > 0) {
+            } else if (group->lag > 0 && !group_is_internal(group->name) &&
+                       !group_name_is_system(group->name)) {
                 add_suspect(job, &lagging, suspect);
             }
         }

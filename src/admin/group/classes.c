@@ -2,6 +2,8 @@
  * the brokers' reports are merged by id. */
 #include "admin/group/group.h"
 
+#include "admin/loss/loss.h"
+#include "admin/summary/totals.h"
 #include "admin/topic/topic.h"
 #include "base/map.h"
 #include "codec/body/body_classes.h"
@@ -58,6 +60,7 @@ static void merge_class(struct job *j, const struct reply *r, const struct class
     struct class_report *all = &c->report;
     merge_clients(j, one, all);
     all->lag += one->lag;
+    all->lacks_heir |= one->lacks_heir;
     if (!all->heirs.count) all->heirs = one->heirs;
     if (one->empty_ms < all->empty_ms) all->empty_ms = one->empty_ms;
     if (one->expires_in_ms >= 0 &&
@@ -94,6 +97,7 @@ static void ask_reports(struct job *j, job_phase *next)
     h->consumer_group = group_name(j);
     struct request r = {
         .code = REQUEST_GET_SUBSCRIPTION_CLASSES, .kind = &get_classes_kind, .header = h};
+    if (param_has(j->params, "class")) r.body = slice_trim(job_param(j, "class"));
     job_ask_all(j, &r, next);
 }
 
@@ -169,6 +173,24 @@ static void put_details(struct job *j, const struct merged_group *g)
     table_sort(members, 2);
 }
 
+static struct slice advise(struct job *j, const struct merged_group *g,
+                           const struct class_report *c)
+{
+    if (c->heirs.count && !c->lacks_heir)
+        return job_text(j,
+                        "wait, because class %.*s inherits its messages after "
+                        "subscriptionClassGraceMillis",
+                        SLICE_ARG(c->heirs.items[0]));
+    if (c->lacks_heir)
+        return SLICE("no class can be its heir, so its messages are kept; start a consumer with "
+                     "its subscription, a concurrent push consumer, or one that pops with SQL92");
+    if (g->classes.count == 1) return SLICE("start a consumer with its subscription");
+    return job_text(j,
+                    "start a consumer with its subscription, or run 'skylark admin group "
+                    "drop-class %.*s %.*s'",
+                    SLICE_ARG(group_name(j)), SLICE_ARG(c->id));
+}
+
 static void put_warnings(struct job *j, const struct merged_group *g)
 {
     struct table *t = outcome_texts(&j->outcome, "warnings");
@@ -182,14 +204,13 @@ static void put_warnings(struct job *j, const struct merged_group *g)
     for (size_t i = 0; i < g->classes.count; i++) {
         const struct class_report *c = &g->classes.items[i].report;
         if (has_consumers(c)) continue;
-        struct slice drop = job_text(j, ", or run 'skylark admin group drop-class %.*s %.*s'",
-                                     SLICE_ARG(group), SLICE_ARG(c->id));
-        if (g->classes.count == 1) drop = SLICE("");
-        row_text(t, job_text(j,
-                             "warning: class %.*s has no members and a lag of %" PRId64
-                             "; start a consumer with its subscription%.*s",
-                             SLICE_ARG(c->id), c->lag, SLICE_ARG(drop)));
+        struct slice advice = advise(j, g, c);
+        row_text(t, job_text(j, "warning: class %.*s has no members and a lag of %" PRId64 "; %.*s",
+                             SLICE_ARG(c->id), c->lag, SLICE_ARG(advice)));
     }
+    if (g->classes.count && !g->other_mode.n && !slice_eq(g->first.consistency, SLICE("isolate")))
+        row_text(t, SLICE("warning: the group stays in mode isolate until at most one class has "
+                          "consumers, and the others have no messages left"));
 }
 
 static void on_reports_to_show(struct job *j)
@@ -237,6 +258,74 @@ static void ask_drop(struct job *j)
     rollout_wait(j, on_dropped);
 }
 
+static void add_drop_loss(struct job *j, const struct reply *r, const struct class_report *c,
+                          struct loss loss)
+{
+    struct slice where = r->broker.name.n ? r->broker.name : r->broker.address;
+    loss.name = c->id;
+    loss.broker_name = r->broker.name;
+    loss.group = group_name(j);
+    loss.text = job_text(j, "class %.*s on %.*s %.*s", SLICE_ARG(c->id), SLICE_ARG(where),
+                         SLICE_ARG(loss.text));
+    loss_append(j, loss);
+}
+
+static void add_drop_counts(struct job *j, const struct reply *r, const struct class_report *c,
+                            struct class_drop_count count)
+{
+    bool has_heir = c->heirs.count && !c->lacks_heir;
+    if (!count.is_counted) count.unchecked = c->lag;
+    if (count.given_up)
+        add_drop_loss(
+            j, r, c,
+            (struct loss){"unconsumed", .messages = count.given_up,
+                          .text = job_text(j, "gives up %" PRId64 " of its stored messages",
+                                           count.given_up)});
+    if (count.unchecked && !has_heir)
+        add_drop_loss(j, r, c,
+                      (struct loss){"unconsumed", .messages = -1,
+                                    .text = job_text(j,
+                                                     "may give up %" PRId64
+                                                     " messages that are in flight or were not "
+                                                     "checked",
+                                                     count.unchecked)});
+    struct slice text =
+        has_heir || count.inherited
+            ? job_text(j,
+                       "passes %s%" PRId64 " stored messages to its heir, and its delayed messages "
+                       "and retries when they are due; new messages that match no other class are "
+                       "skipped",
+                       count.unchecked ? "at least " : "", count.inherited)
+            : SLICE(
+                  "has no heir, so new messages, and delayed messages and retries that are not due "
+                  "yet, are skipped unless they match another class");
+    add_drop_loss(j, r, c, (struct loss){"subscription", .text = text, .messages = -1});
+}
+
+static void add_drop_losses(struct job *j, const struct class_report *all)
+{
+    for (size_t i = 0; i < j->replies.list.count; i++) {
+        const struct reply *r = j->replies.list.items[i];
+        struct class_list list = {0};
+        if (r->code == ERR_GROUP_NOT_FOUND || reply_is_unsupported(r)) continue;
+        if (!reply_peek(j, r, &class_list_bean, &list)) {
+            add_drop_loss(
+                j, r, all,
+                (struct loss){"unconsumed", .messages = -1,
+                              .text = SLICE("may give up messages that could not be counted")});
+            continue;
+        }
+        for (size_t k = 0; k < list.classes.count; k++)
+            if (slice_eq(list.classes.items[k].id, all->id))
+                add_drop_counts(j, r, &list.classes.items[k], list.drop);
+    }
+}
+
+static void check_drop(struct job *j)
+{
+    loss_check(j, ask_drop);
+}
+
 /* Each broker refuses by itself to drop a class with members. Checking first keeps a class whose
  * members are connected to some brokers only from being dropped on the others. */
 static void on_reports_to_drop(struct job *j)
@@ -258,7 +347,8 @@ static void on_reports_to_drop(struct job *j)
         return;
     }
     j->state = (void *)c;
-    rollout_find_writers(j, ask_drop);
+    add_drop_losses(j, &c->report);
+    rollout_find_writers(j, check_drop);
 }
 
 static void ask_reports_to_drop(struct job *j)
@@ -279,6 +369,7 @@ static const struct param show_params[] = {
 static const struct param drop_params[] = {
     {"group", NULL, PARAM_WORD, "GROUP", NULL},
     {"class", NULL, PARAM_WORD, "CLASS", NULL},
+    PARAM_DRY_RUN,
     {.name = NULL},
 };
 
@@ -302,16 +393,19 @@ const struct command group_class_commands[] = {
     {.name = "group drop-class",
      .params = drop_params,
      .start = drop_class,
-     .asks = "discards the offsets and pending retries of the subscription class:",
+     .asks = "drops the subscription class, with those of its messages that no other class gets:",
      .summary = "Drop a subscription class that has no members.",
      .help = "Drop a subscription class without members on all masters. The messages and\n"
-             "retries that only this class was waiting for are not delivered to the group.\n"
+             "retries that only this class was waiting for go to its heir. If it has none,\n"
+             "they are counted and given up.\n"
              "CLASS is a classId from 'skylark admin group classes'.\n\n"
              "Example:\n"
              "  skylark admin group drop-class billing 5be1c0d2a3f49e77 --yes\n",
-     .result = SHAPE_CHANGED,
+     .result = SHAPE_CHANGED SHAPE_LOSSES,
      .routes = API_ROUTES({"DELETE", "/groups/{group}/classes/{class}", "dropClass",
-                           API_PARAMS(API_GROUP, {"class", .pattern = "^[0-9a-f]{16}$", .max = 16,
-                                                  .help = "A classId of the group."})})},
+                           API_PARAMS(API_GROUP,
+                                      {"class", .pattern = "^[0-9a-f]{16}$", .max = 16,
+                                       .help = "A classId of the group."},
+                                      API_DRY_RUN)})},
     {.name = NULL},
 };

@@ -16,7 +16,7 @@ struct slice client_version_text(struct job *j, int32_t version)
 
 struct slice group_name(const struct job *j)
 {
-    static const char *const names[] = {"group", "groupName", "consumerGroup"};
+    static const char *const names[] = {"group", "groupName", "consumerGroup", "destGroup"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         if (param_has(j->params, names[i])) return slice_trim(job_param(j, names[i]));
     return (struct slice){NULL, 0};

@@ -40,8 +40,9 @@ void group_fail_unknown(struct job *j);
 bool group_outcome_configs(struct job *j);
 /* describe.c: the first phase of `group describe`. */
 void group_describe(struct job *j);
-/* preview.c: shows what the reset would do at j->brokers, and ends the job. */
-void group_preview_reset(struct job *j, const struct reset_offset_header *reset);
+/* preview.c: counts what the reset skips or repeats at j->brokers, and calls loss_check(). With --dry-run it shows the new offsets, and ends
+ * the job. `targets` is NULL, or has the new offsets in place of the header's. j->state is kept. */
+void group_check_reset(struct job *j, const struct reset_offset_header *reset, const struct consume_stats *targets, job_phase *next);
 
 /* list.c: how all groups with a retry topic are doing, as a job's first phase. */
 void group_all_progress(struct job *j);

@@ -2,6 +2,7 @@
 
 #include "admin/loss/loss.h"
 #include "base/map.h"
+#include "codec/body/body_classes.h"
 #include "meta/group_losses.h"
 
 /* --- Comparing --- */
@@ -35,6 +36,36 @@ static void add_resets(struct job *j, const struct group_config *now,
     }
 }
 
+/* The attributes of `wanted` are edits. */
+static bool ends_attribute(const struct group_config *now, const struct group_config *wanted,
+                           struct slice key, struct slice value)
+{
+    if (!slice_eq(group_config_attribute(now, key), value)) return false;
+    for (size_t i = 0; i < wanted->attributes.count; i++) {
+        const struct pair *edit = &wanted->attributes.items[i];
+        if (edit->key.n && slice_eq(slice_skip(edit->key, 1), key))
+            return !slice_eq(edit->value, value);
+    }
+    return false;
+}
+
+static void add_classes(struct job *j, const struct group_config *now,
+                        const struct group_config *wanted)
+{
+    if (ends_attribute(now, wanted, SLICE(CONSISTENCY_ATTRIBUTE), SLICE("isolate")))
+        loss_add(j, "setting", now->name,
+                 job_text(j,
+                          "group %.*s loses its mode isolate as soon as no subscription class "
+                          "needs it; consumers that subscribe differently can then skip messages",
+                          SLICE_ARG(now->name)));
+    if (ends_attribute(now, wanted, SLICE(HEIR_ATTRIBUTE), SLICE("oldest")))
+        loss_add(j, "setting", now->name,
+                 job_text(j,
+                          "group %.*s loses its heir, so the messages of a subscription class "
+                          "without consumers expire with that class",
+                          SLICE_ARG(now->name)));
+}
+
 void group_add_losses(struct job *j, const struct group_config *now,
                       const struct group_config *wanted)
 {
@@ -42,6 +73,7 @@ void group_add_losses(struct job *j, const struct group_config *now,
     for (size_t i = 0; i < lost.count; i++)
         loss_add(j, lost.items[i].kind, now->name,
                  job_text(j, "group %.*s loses %s", SLICE_ARG(now->name), lost.items[i].text));
+    add_classes(j, now, wanted);
     loss_add_dead_letters(j, wanted);
     if (!param_has(j->params, "filename")) add_resets(j, now, wanted);
 }

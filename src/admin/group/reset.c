@@ -1,5 +1,6 @@
 /* Groups go on elsewhere: resetOffsetByTime, skipAccumulatedMessage, cloneGroupOffset, group reset-offset, group clone. */
 #include "admin/group/group.h"
+#include "admin/loss/loss.h"
 
 /* --- a time, or an offset --- */
 
@@ -26,13 +27,14 @@ static void on_reset(struct job *j)
     job_end_with(j, &all);
 }
 
-static void ask_reset(struct job *j)
+static void send_reset(struct job *j)
 {
     const struct reset_offset_header *h = j->state;
     struct request r = {.code = REQUEST_INVOKE_BROKER_TO_RESET_OFFSET, .kind = &reset_offset_kind, .header = h};
-    if (param_has(j->params, "dry-run")) group_preview_reset(j, h);
-    else job_ask_all(j, &r, on_reset);
+    job_ask_all(j, &r, on_reset);
 }
+
+static void ask_reset(struct job *j) { group_check_reset(j, j->state, NULL, send_reset); }
 
 static struct reset_offset_header *new_reset(struct job *j)
 {
@@ -160,18 +162,42 @@ static void set_offset(struct job *j, const struct admin_broker *b, const struct
     job_ask(j, b, &r, q);
 }
 
+struct clone {
+    struct reset_offset_header place;
+    struct consume_stats targets;
+    BEAN_LIST(struct admin_broker) brokers; /* One for each target. */
+};
+
+static void send_offsets(struct job *j)
+{
+    const struct clone *c = j->state;
+    for (size_t i = 0; i < c->brokers.count; i++) set_offset(j, &c->brokers.items[i], &c->targets.queues.items[i]);
+    job_wait(j, on_cloned);
+}
+
+static void add_target(struct job *j, struct clone *c, const struct admin_broker *b, const struct consume_offsets *q)
+{
+    struct consume_offsets *target = arena_list_add(job_arena(j), (void **)&c->targets.queues.items, &c->targets.queues.count, sizeof *q);
+    struct admin_broker *broker = target ? arena_list_add(job_arena(j), (void **)&c->brokers.items, &c->brokers.count, sizeof *b) : NULL;
+    if (!broker) return;
+    *target = *q;
+    *broker = *b;
+}
+
 static void on_source(struct job *j)
 {
     struct replies all = j->replies;
-    size_t queues = 0;
+    struct clone *c = job_take(j, sizeof *c);
+    c->place = (struct reset_offset_header){.group = group_name(j), .topic = slice_trim(job_param(j, "topic"))};
     for (size_t i = 0; i < all.list.count; i++) {
-        struct consume_stats *s = job_take(j, sizeof *s);
-        if (!job_read(j, all.list.items[i], &consume_stats_bean, s)) continue;
-        for (size_t k = 0; k < s->queues.count; k++, queues++)
-            if (s->queues.items[k].consumer_offset >= 0) set_offset(j, &all.list.items[i]->broker, &s->queues.items[k]);
+        struct consume_stats s;
+        if (!job_read(j, all.list.items[i], &consume_stats_bean, &s)) continue;
+        for (size_t k = 0; k < s.queues.count; k++)
+            if (s.queues.items[k].consumer_offset >= 0) add_target(j, c, &all.list.items[i]->broker, &s.queues.items[k]);
     }
-    if (queues) {
-        job_wait(j, on_cloned);
+    if (c->brokers.count) {
+        j->state = c;
+        group_check_reset(j, &c->place, &c->targets, send_offsets);
         return;
     }
     OUTCOME_TABLE(&j->outcome, "queues", clone_columns);
@@ -200,6 +226,7 @@ static const struct param short_clone_params[] = {
     {"srcGroup", NULL, PARAM_WORD, "GROUP", NULL},
     {"destGroup", NULL, PARAM_WORD, "NEWGROUP", NULL},
     {"topic", NULL, PARAM_WORD, "TOPIC", NULL},
+    PARAM_DRY_RUN,
     {.name = NULL},
 };
 
@@ -219,7 +246,7 @@ const struct command group_reset_commands[] = {
              "  skylark admin group reset-offset billing Orders --to -2h --dry-run\n"
              "  skylark admin group reset-offset billing Orders --queue 0 --offset 4711\n",
      .result = "message queues:[brokerName queueId:int! offset:int currentOffset:int minOffset:int "
-               "maxOffset:int change:int]",
+               "maxOffset:int change:int]" SHAPE_LOSSES,
      .routes = API_ROUTES(
          {"GET", "/groups/{group}/offsets/{topic}/preview", "previewOffsetReset",
           API_PARAMS(API_POSITION),
@@ -234,15 +261,15 @@ const struct command group_reset_commands[] = {
              "from there.\n\n"
              "Example:\n"
              "  skylark admin group clone billing billing-new Orders\n",
-     .result = "queues:[topic brokerName queueId:int offset:int]"},
+     .result = "message? queues:[topic brokerName queueId:int offset:int]" SHAPE_LOSSES},
     {.name = "resetOffsetByTime", .params = time_params, .start = reset_by_time,
      .summary = "Reset a consumer group's offsets to a time.",
-     .result = "message queues:[brokerName queueId:int offset:int]"},
+     .result = "message queues:[brokerName queueId:int offset:int]" SHAPE_LOSSES},
     {.name = "skipAccumulatedMessage", .params = skip_params, .start = skip_all,
      .summary = "Skip a consumer group's backlog: move it to the end of all queues.",
-     .result = "message queues:[brokerName queueId:int offset:int]"},
+     .result = "message queues:[brokerName queueId:int offset:int]" SHAPE_LOSSES},
     {.name = "cloneGroupOffset", .params = clone_params, .start = clone_offsets,
      .summary = "Copy one consumer group's offsets to another.",
-     .result = "queues:[topic brokerName queueId:int offset:int]"},
+     .result = "queues:[topic brokerName queueId:int offset:int]" SHAPE_LOSSES},
     {.name = NULL},
 };

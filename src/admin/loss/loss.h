@@ -35,6 +35,14 @@ struct loss_change {
     struct slice broker_name; /* Only this broker group changes; p NULL: all that the job chose. */
 };
 
+struct loss {
+    const char *kind;
+    struct slice name, broker_name, group, text;
+    int64_t messages; /* -1: unknown, or not a loss of messages. */
+};
+
+/* Reports a loss that the job has counted itself. */
+void loss_append(struct job *j, struct loss loss);
 /* Reports a loss that needs no count. `kind` is "right" or "order", `name` is the user or group,
  * and `text` is a sentence without its full stop: "user ann loses Pub on Topic:Orders". */
 void loss_add(struct job *j, const char *kind, struct slice name, struct slice text);

@@ -4,12 +4,6 @@
 
 #include "admin/loss/loss.h"
 
-struct loss {
-    const char *kind;
-    struct slice name, broker_name, group, text;
-    int64_t messages; /* -1: unknown, or not a loss of messages. */
-};
-
 struct counted_change {
     struct loss_change change;
     bool was_answered; /* A broker has said whether the change keeps less, */
@@ -27,6 +21,5 @@ struct job_losses {
 };
 
 struct job_losses *losses_of(struct job *j);
-void loss_append(struct job *j, struct loss loss);
 
 #endif

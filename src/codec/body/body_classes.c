@@ -41,6 +41,10 @@ static const struct bean report_bean = BEAN(struct class_report, report_rows, NU
 static const struct bean_field list_rows[] = {
     ROW(class_list, classes, "classes", list, &report_bean),
     ROW(class_list, consistency, "consistency", text, NULL),
+    ROW(class_list, drop.is_counted, "dropCounted", bool, NULL),
+    ROW(class_list, drop.given_up, "dropGivesUp", i64, NULL),
+    ROW(class_list, drop.inherited, "dropPassesOn", i64, NULL),
+    ROW(class_list, drop.unchecked, "dropUnchecked", i64, NULL),
     ROW(class_list, group, "group", text, NULL),
     ROW(class_list, limit, "limit", i32, NULL),
     ROW(class_list, set_for_group, "setForGroup", bool, NULL),

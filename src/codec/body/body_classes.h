@@ -35,8 +35,8 @@ struct class_report {
     BEAN_LIST(struct class_filter) filters;
     BEAN_LIST(struct slice) clients;    /* ids of its members, including those of proxies */
     BEAN_LIST(struct slice) successors; /* ids of the classes that get its pending retries */
-    BEAN_LIST(struct slice) heirs;      /* ids of the classes that get its backlog now */
-    bool lacks_heir;                    /* a message waits because no class can be its heir */
+    BEAN_LIST(struct slice) heirs; /* ids of the classes that get its backlog once it is gone */
+    bool lacks_heir;               /* a message waits because no class can be its heir */
     BEAN_LIST(struct class_queue) queues;
     int64_t lag;
     int64_t age_ms;        /* since its creation on this broker; 0 from version 0.2.0 */
@@ -45,12 +45,21 @@ struct class_report {
     int64_t expires_in_ms; /* until it is dropped; -1 if it has a consumer or is the only class */
 };
 
+/* What the drop of the class whose id is the request's body would do to its stored messages. */
+struct class_drop_count {
+    bool is_counted; /* false without such a body, and up to version 0.3.0 */
+    int64_t given_up;
+    int64_t inherited;
+    int64_t unchecked; /* in flight, or not read in time */
+};
+
 struct class_list {
     struct slice group;
     struct slice consistency; /* "warn", "reject" or "isolate" */
     bool set_for_group;       /* the mode is the group's own, not the broker's default */
     int32_t limit;            /* maxSubscriptionClasses */
-    BEAN_LIST(struct class_report) classes; /* empty unless the mode is isolate */
+    BEAN_LIST(struct class_report) classes; /* empty unless the mode is or was isolate */
+    struct class_drop_count drop;
 };
 
 extern const struct bean class_filter_bean;

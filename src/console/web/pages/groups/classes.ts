@@ -4,6 +4,7 @@ import { button } from "../../components/button";
 import { excerpt } from "../../components/excerpt";
 import { confirmDialog } from "../../components/form";
 import { card } from "../../components/layout";
+import { deletionLosses } from "../../components/losses";
 import { notice } from "../../components/notice";
 import { table } from "../../components/table";
 import { toast } from "../../components/toast";
@@ -66,6 +67,7 @@ function openDrop(group: string, { classId, lag }: Class, onDropped: () => void)
   confirmDialog({
     title: t.dropOf(classId),
     message: t.dropWarning(formatNumber(lag)),
+    fields: deletionLosses(path`/groups/${group}/classes/${classId}`),
     confirmLabel: t.dropClass,
     async action() {
       toast(t.dropped, await api.delete(path`/groups/${group}/classes/${classId}`));

@@ -55,7 +55,7 @@ export const t = texts(
     dropOf: (id: string) => `Drop class ${id}`,
     dropClass: "Drop class",
     dropWarning: (lag: string) =>
-      `This discards the offsets and pending retries of the class. Messages that only it waits for are never delivered to the group. Its lag is ${lag}.`,
+      `Messages that only this class waits for go to its heir. If it has none, they are never delivered to the group. Its lag is ${lag}.`,
     dropped: "The class was dropped.",
     deadLetters: "Dead letters",
     consumeEnable: "Allow consumption",
@@ -162,7 +162,7 @@ export const t = texts(
     dropOf: (id) => `丢弃订阅类 ${id}`,
     dropClass: "丢弃订阅类",
     dropWarning: (lag) =>
-      `将丢弃该订阅类的位点和待重试消息，只有它在等待的消息不会再投递给此消费组。其堆积量为 ${lag}。`,
+      `只有该订阅类在等待的消息将交给其继承者；若没有继承者，则不会再投递给此消费组。其堆积量为 ${lag}。`,
     dropped: "已丢弃订阅类。",
     deadLetters: "死信",
     consumeEnable: "允许消费",
