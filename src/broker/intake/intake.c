@@ -49,7 +49,8 @@ static bool was_removed(struct broker *b, const struct topic *topic, int32_t que
     enum { OLD_ROUTES_MS = 60000 };
     struct slice name = topic->config.name;
     if (mappings_find(&b->mappings, name)) return false;
-    if (!topic->made && !topics_is_system(b->topics, name) && queue_id < TOPIC_QUEUES_MAX &&
+    if (!topic->made && !name_is_lmq(name) &&
+        !topics_is_system(b->topics, name) && queue_id < TOPIC_QUEUES_MAX &&
         tasks_wall_ms(b->tasks) - b->start_ms < OLD_ROUTES_MS)
         return true;
     return queue_id < topic->most_write_queues || store_next_offset(b->store, name, queue_id) > 0;
