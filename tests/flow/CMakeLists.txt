@@ -248,6 +248,7 @@ set_tests_properties(dedup_flow_test_evicted PROPERTIES TIMEOUT 300 ENVIRONMENT 
 room_test(breaks_flow_test
   SOURCES consuming/breaks_flow.c definitions/kinds_kit.c replication/failover_kit.c replication/pair_kit.c
   USES managed_kit)
+target_link_options(breaks_flow_test PRIVATE -Wl,--wrap=machine_memory_bytes)
 set_tests_properties(breaks_flow_test PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
 
 room_test(barrier_flow_test

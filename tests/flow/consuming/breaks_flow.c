@@ -1,6 +1,7 @@
 /* Consumers that keep their offsets while a topic is recreated or the log loses its end. */
 #include "flow/consuming/pop_kit.h"
 
+#include "broker/breaks/table.h"
 #include "codec/handle/message_id.h"
 #include "flow/definitions/kinds_kit.h"
 #include "flow/replication/failover_kit.h"
@@ -413,21 +414,134 @@ TEST(breaks, a_promoted_slave_knows_of_a_deletion)
 }
 
 /* A restored copy and a forcibly elected replica have no trace of the messages that they lack. */
-TEST(breaks, a_loss_needs_no_proof)
+static void consume_across_loss(enum style style, enum interlude interlude, int further_starts)
 {
-    for (enum interlude interlude = RESTART; interlude <= FAILOVER; interlude++) {
-        for (enum style style = PUSH; style < STYLES; style++) {
-            struct scene s = begin(interlude);
-            struct consumer c = {style, "c"};
-            send_some(s.flow, OLD, "", "kept");
-            consume(s.flow, &c);
-            sim_run_for(s.flow->sim, SAVED_MS);
-            interrupt(&s);
-            send_some(s.flow, 25, "", "new");
-            c.next = c.consumed = 15;
-            EXPECT_EQ(consume(s.flow, &c), 25);
-            end(&s);
+    struct scene s = begin(interlude);
+    struct consumer c = {style, "c"};
+    send_some(s.flow, OLD, "", "kept");
+    consume(s.flow, &c);
+    sim_run_for(s.flow->sim, SAVED_MS);
+    interrupt(&s);
+    send_some(s.flow, 25, "", "new");
+    for (int i = 0; i < further_starts; i++) {
+        send_some(s.flow, 1, "", "new");
+        sim_run_for(s.flow->sim, 500);
+        interrupt(&s);
+    }
+    c.next = c.consumed = 15;
+    EXPECT_EQ(consume(s.flow, &c), 25 + further_starts);
+    sim_run_for(s.flow->sim, 2000);
+    interrupt(&s);
+    EXPECT_EQ(consume(s.flow, &c), 0);
+    end(&s);
+}
+
+TEST(breaks, a_loss_needs_no_proof_and_outlasts_further_starts)
+{
+    for (enum style style = PUSH; style < STYLES; style++) {
+        for (enum interlude interlude = RESTART; interlude <= FAILOVER; interlude++) {
+            consume_across_loss(style, interlude, 0);
+            consume_across_loss(style, interlude, interlude == RESTART ? 10 : 1);
         }
+    }
+}
+
+TEST(breaks, a_broadcaster_may_return_late)
+{
+    for (int is_recreated = 0; is_recreated < 2; is_recreated++) {
+        struct scene s = begin(RESTART);
+        struct consumer late = {BROADCAST, "late"}, prompt = {BROADCAST, "prompt"};
+        send_some(s.flow, OLD, "", "old");
+        consume(s.flow, &late);
+        send_some(s.flow, 1, "", "old");
+        consume(s.flow, &prompt);
+        if (is_recreated) recreate(s.flow);
+        interrupt(&s);
+        send_some(s.flow, 20, "", "new");
+        EXPECT_EQ(consume(s.flow, &prompt), 20);
+        sim_run_for(s.flow->sim, 11L * 60000);
+        if (!is_recreated) late.next = 15;
+        EXPECT_EQ(consume(s.flow, &late), 20);
+        EXPECT_EQ(consume(s.flow, &(struct consumer){BROADCAST, "renamed", prompt.next}), 0);
+        end(&s);
+    }
+}
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's name */
+int64_t __wrap_machine_memory_bytes(void);
+
+int64_t __wrap_machine_memory_bytes(void)
+{
+    return 256 << 20;
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+
+/* A slave keeps only a consumer that is behind by a share of the memory, here 1 %. */
+static void fill_log(struct flow *f)
+{
+    static char body[30000];
+    memset(body, 'x', sizeof body - 1);
+    flow_make_topic(f, "Filler", 1);
+    for (int i = 0; i < 100; i++)
+        EXPECT_EQ(flow_send(f, "Filler", 0, "", body).code, RESPONSE_SUCCESS);
+}
+
+static int64_t suggested_broker(struct flow *f, int64_t offset)
+{
+    struct pull_header h = {.consumer_group = SLICE("G"), .topic = SLICE("T"), .queue_offset = offset, .max_msg_nums = 1};
+    struct pull_reply_header header;
+    flow_subscribe(f, f->caller, "c", "G", "T", "*", 1);
+    struct answer *reply = caller_call(f->caller, REQUEST_LITE_PULL_MESSAGE, &pull_kind, &h, SLICE(""));
+    EXPECT_OK(header_decode(&pull_reply_kind, &reply->frame, &header));
+    answer_free(reply);
+    return header.suggest_which_broker_id;
+}
+
+TEST(breaks, a_consumer_that_reads_from_a_slave_is_checked_by_the_master)
+{
+    struct pair_world *w = pair_new();
+    struct flow *f = pair_start(w, 0, "slaveReadEnable=true\n"), *slave = pair_start(w, 1, AS_SLAVE "accessMessageInMemoryMaxRatio=1\n");
+    flow_make_topic(f, "T", 1);
+    flow_subscribe(f, f->caller, "c", "G", "T", "*", 1);
+    send_some(f, OLD, "", "kept");
+    pair_commit(f, "T", OLD);
+    pair_stop(f);
+    send_some(pair_start(w, 0, "slaveReadEnable=true\n"), 25, "", "new");
+    fill_log(f);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    EXPECT_EQ(suggested_broker(slave, 15), 0);
+    EXPECT_EQ(consume(f, &(struct consumer){PUSH, "c", 16, 16}), 25);
+    sim_run_for(w->sim, PAIR_SETTLE_MS);
+    EXPECT_EQ(suggested_broker(slave, 20), 1);
+    pair_free(w);
+}
+
+/* The consumer reads up to offset 15 of the other master's log while its own master is down. */
+TEST(breaks, an_offset_of_a_second_master_is_not_trusted)
+{
+    for (int i = 0; i < 2 * STYLES; i++) {
+        struct pair_world *w = pair_new();
+        struct flow *f = pair_start(w, 0, "");
+        struct consumer c = {(enum style)(i / 2), "c"};
+        bool meet_before = i % 2;
+        flow_make_topic(f, "T", 1);
+        send_some(f, OLD, "", "read");
+        consume(f, &c);
+        send_some(f, 25, "", "unread");
+        if (!meet_before) pair_stop(f);
+        struct flow *other = pair_start(w, 1, "");
+        sim_run_for(w->sim, 3000);
+        if (meet_before)
+            pair_stop(f);
+        else
+            pair_start(w, 0, "");
+        sim_run_for(w->sim, 31000);
+        pair_stop(other);
+        if (meet_before) pair_start(w, 0, "");
+        sim_run_for(w->sim, 31000);
+        c.next = c.consumed = 15;
+        EXPECT_EQ(consume(f, &c), c.style == BROADCAST ? OLD + 25 : 25);
+        pair_free(w);
     }
 }
 
@@ -438,11 +552,34 @@ TEST(breaks, the_file_of_its_first_release_is_read)
     flow_free_broker(s.flow);
     EXPECT_OK(fs_replace_file(sim_fs_disk(s.flow->disk), "/store/config/topicBreaks",
                               SLICE("deletion 0 4000000000000 0 T\ngroup G\nreader 0 1 0 G done\n"
-                                    "loss 0 4000000000000 0 Other\nqueue 0 7\nend\n")));
+                                    "loss 0 4000000000000 0 Other\nqueue 0 7\n"
+ "start 0 1 1 U\ncrash 0 1 1 U\nbroadcaster 1 1 01 U@G@c@1\nend\n")));
     flow_restart(s.flow);
     EXPECT_EQ(consume(s.flow, &(struct consumer){BROADCAST, "done", OLD}), 3);
     EXPECT_EQ(consume(s.flow, &(struct consumer){BROADCAST, "stale", OLD}), 8);
     end(&s);
+}
+
+TEST(breaks, the_file_keeps_10000_deletions_starts_and_broadcasters)
+{
+    enum { LIMIT = 10000 };
+    struct break_table table;
+    struct buf text = BUF_EMPTY;
+    break_table_init(&table);
+    for (int i = 0; i <= LIMIT; i++) {
+        buf_clear(&text);
+        buf_printf(&text, "T%d", i);
+        break_table_add(&table, buf_slice(&text), BREAK_DELETION);
+        break_table_add(&table, buf_slice(&text), BREAK_CRASH);
+        buf_put_slice(&text, SLICE("@G@c"));
+        EXPECT_EQ(!break_table_add_broadcaster(&table, buf_slice(&text), 1), i == LIMIT);
+    }
+    buf_clear(&text);
+    break_table_encode(&table, &text);
+    EXPECT_OK(break_table_decode(&table, buf_slice(&text)));
+    EXPECT(table.saved_count == LIMIT && table.start_count == LIMIT && table.broadcasters.count == LIMIT);
+    break_table_done(&table);
+    buf_done(&text);
 }
 
 TEST(breaks, a_new_group_that_starts_at_a_time_chooses_its_offset)
