@@ -2,6 +2,7 @@
 #include "flow/flow.h"
 
 #include "codec/body/body_lite.h"
+#include "codec/body/body_loss.h"
 #include "codec/stored/properties.h"
 #include "codec/handle/receipt_handle.h"
 #include "codec/stored/record.h"
@@ -553,6 +554,38 @@ TEST(lite, a_lite_topic_that_got_nothing_for_so_long_as_its_topic_says_is_delete
     send(f, "a", "anew");
     struct lite_popped p = pop(f, "c");
     EXPECT_EQ(p.count, 3);
+    flow_stop(f);
+}
+
+static int64_t previewed_loss(struct flow *f, int minutes)
+{
+    char change[80];
+    struct arena arena = ARENA_EMPTY;
+    struct loss_report report;
+    struct get_topic_config_header h = {.topic = SLICE("P")};
+    snprintf(change, sizeof change, "{\"attributes\":\"+lite.topic.expiration=%d\"}", minutes);
+    flow_evict(f);
+    struct answer *a = caller_call(f->caller, REQUEST_PREVIEW_TOPIC_CHANGE, &get_topic_config_kind, &h, slice_text(change));
+    EXPECT_OK(bean_decode(&loss_report_bean, a->frame.body, &arena, "report", &report));
+    int64_t messages = report.rows.count ? report.rows.items[0].messages : 0;
+    answer_free(a);
+    arena_done(&arena);
+    return messages;
+}
+
+TEST(lite, a_preview_counts_what_a_shorter_expiration_deletes)
+{
+    struct flow *f = start_with(cleaning);
+    for (int i = 0; i < 3; i++) send(f, i ? "a" : "b", "x");
+    pass_minutes(f, 20);
+    send(f, "b", "y");
+    EXPECT_EQ(previewed_loss(f, -1), 0);
+    EXPECT_EQ(previewed_loss(f, 25), 0);
+    EXPECT_EQ(previewed_loss(f, 15), 2);
+    flow_make_topic_with(f, "P", 4, "+lite.topic.expiration=15");
+    pass_minutes(f, 2);
+    EXPECT_EQ(flow_pull(f, "%LMQ%$P$a", 0, 0, "*").max, 0);
+    EXPECT_EQ(flow_pull(f, "%LMQ%$P$b", 0, 0, "*").max, 2);
     flow_stop(f);
 }
 

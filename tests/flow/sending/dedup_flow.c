@@ -340,6 +340,7 @@ TEST(dedup, a_user_does_not_get_the_transaction_of_another)
     long long theirs = access_send(f, "root", "mine", half);
     long long own = access_send(f, "writer", "mine", half);
     EXPECT(own != theirs);
+    reconnect(f);
     EXPECT_EQ(access_send(f, "writer", "mine", half), own);
     flow_stop(f);
 }

@@ -161,12 +161,17 @@ TEST(dedup_reuse, another_connection_excuses_a_retry_only_if_a_reply_may_be_lost
 
 TEST(dedup_reuse, tries_that_were_held_up_together_are_one_send)
 {
-    struct flow *f = start_with_window(NULL);
+    struct replicas *replicas = replicas_found(start_with_window(NULL));
+    struct flow *f = replicas->flow;
+    replicas_cut(replicas); /* All three arrive before the first reply. */
     begin_tick(f->caller, 0);
     begin_tick(f->caller, 3000);
-    EXPECT_EQ(reply_code(f, begin_tick(f->caller, 6000), 1000), 0);
+    int32_t last = begin_tick(f->caller, 6000);
+    sim_run_for(f->sim, 20);
+    replicas_heal(replicas);
+    EXPECT_EQ(reply_code(f, last, 2000), 0);
     EXPECT_EQ(count_stored(f), 1);
-    flow_stop(f);
+    replicas_stop(replicas);
 }
 
 TEST(dedup_reuse, an_error_or_a_late_reply_excuses_a_retry)
