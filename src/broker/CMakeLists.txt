@@ -59,11 +59,14 @@ room(broker
     bridges/table.c
     webhooks/hook.c
     webhooks/webhooks.c
+    classes/arrivals.c
     classes/class_file.c
     classes/class_offsets.c
+    classes/drop_preview.c
     classes/handover.c
     classes/heir.c
     classes/known_clients.c
+    classes/leaving.c
     classes/lifecycle.c
     classes/listing.c
     classes/match.c
@@ -191,6 +194,7 @@ room(broker
     manage/kinds/topic_kind.c
     manage/list_request.c
     manage/overview.c
+    manage/offset_log.c
     manage/progress.c
     manage/queue_entries.c
     manage/queue_locks.c

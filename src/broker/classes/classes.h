@@ -20,12 +20,16 @@ struct classes;
 
 /* --- the mode --- */
 
-/* Returns the group's own mode, or else the broker's subscriptionConsistency. A slave has no
- * classes, and returns warn in place of isolate. */
+/* Returns the group's own mode, or else the broker's subscriptionConsistency; but isolate while it
+ * still has classes. A slave has none, and returns warn in place of isolate. */
 enum subscription_consistency classes_mode(const struct broker *b, struct slice group);
 
 /* Returns whether the group has mode isolate on the master. */
 bool classes_is_isolated(const struct broker *b, struct slice group);
+
+/* Returns whether the topic is %RETRY%group, and this is one of its classes that pops. Until that
+ * has an offset there, the topic holds only the retries of other classes. */
+bool classes_pops_beside(const struct broker *b, struct slice stored_as, struct slice topic);
 
 /* Refuses a change of a group that asks for a mode which the group cannot have. Errors: INVALID. */
 err_t classes_check_group(const struct broker *b, const struct group_config *wanted) MUST_CHECK;

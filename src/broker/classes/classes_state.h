@@ -39,6 +39,14 @@ struct heir_round {
     bool lacks_heir, lacked_heir; /* for a message of this round; of the previous one */
 };
 
+/* Where the queues of waiting messages ended when a class began to wait for them. */
+struct arrivals {
+    int64_t since_ms; /* 0: it has not begun */
+    int64_t level_ends[DELAY_LEVELS_MAX];
+    int64_t half_end;
+    int64_t settled_ms; /* monotonic */
+};
+
 struct subscription_class {
     struct class_group *group;
     struct subscription_set *set;
@@ -56,6 +64,7 @@ struct subscription_class {
     int64_t needed_ms;  /* when it last had a message for an heir; at first, when it was loaded */
     int64_t retired_ms; /* when it was dropped, or else loaded */
     struct heir_round round;
+    struct arrivals arrivals;
     size_t members;
     uint64_t successors[CLASS_SLOTS]; /* tokens of the classes that get its retries; 0: the group */
     size_t successor_count;
@@ -82,6 +91,7 @@ struct class_group {
     uint64_t version; /* the table's version at this group's last change */
     size_t unplaced;  /* members without subscription, which get a class when they use offsets */
     bool isolated;    /* false: only merged records are left */
+    bool is_leaving;  /* its mode is another one, but a class is still needed */
     bool was_split;   /* it has had more than one class */
     bool awaits_name; /* slot 0 is kept free for the class that had it before the file was lost */
 };
@@ -326,7 +336,31 @@ int64_t class_listing_since(const struct subscription_class *class);
  * the cluster shares the group. */
 bool class_listing_drop(struct broker *b, struct call *call, struct slice group, struct slice id);
 
+/* --- arrivals.c --- */
+
+/* Returns whether a message that was waiting at the first call may not be in its topic yet. */
+bool arrivals_are_pending(struct subscription_class *class);
+
+/* Makes the next call the first one again. */
+void arrivals_restart(struct subscription_class *class);
+
+/* Returns whether the message was delayed or in a transaction, and so is older than its record. */
+bool arrivals_has_waited(const struct message *m);
+
+/* --- leaving.c --- */
+
+/* Merges the classes of a group whose mode is no longer isolate, unless one is still needed. */
+void class_group_leave(struct class_group *group);
+
+/* --- drop_preview.c --- */
+
+/* Takes the call, and answers with the group's classes and the counts for a drop of this one. */
+void drop_preview_start(struct broker *b, struct call *call, struct slice group, uint64_t class_id);
+
 /* --- report.c --- */
+
+/* Returns the lag that tools show. It includes messages that the class's filter will skip. */
+int64_t class_lag(const struct subscription_class *class);
 
 /* Finds a class that an administrator may drop. Errors: NOT_FOUND, REFUSED. */
 err_t class_find_droppable(struct broker *b, struct slice name, struct slice id,
@@ -369,6 +403,10 @@ err_t class_enter(struct classes *table, struct slice group, const struct subscr
 /* Records that the class has a consumer, until `until_ms` at least. */
 void class_note_consumer(struct subscription_class *class, int64_t until_ms);
 
+/* Returns whether `class` is a successor of `old`, or will be one when `old` is gone. */
+bool class_will_succeed(const struct subscription_class *class,
+                        const struct subscription_class *old);
+
 /* Drops the class. Its record is removed once its retries are handed over. */
 void class_retire(struct subscription_class *class, const char *reason);
 
@@ -385,6 +423,9 @@ void classes_tick(void *table);
 
 /* The names of enum subscription_consistency, with NULL at the end. */
 extern const char *const class_mode_names[];
+
+/* Returns the mode that is set for the group, even if it has not left isolate yet. */
+enum subscription_consistency class_configured_mode(const struct broker *b, struct slice name);
 
 /* Counts the members of each class. A consumer has just moved from class `from_id` to `to`, unless
  * these are 0 and NULL. */
@@ -440,9 +481,15 @@ void class_pass_on_late_retries(const struct subscription_class *class);
 /* Returns whether the group's gone classes have heirs. */
 bool heir_is_enabled(const struct class_group *group);
 
-/* Returns the class that gets a gone class's message with these properties now, or NULL. */
-const struct subscription_class *heir_find(const struct class_group *group, struct slice topic,
-                                           struct slice properties);
+/* Returns the class that would get a message of `from` with these properties now, or NULL. */
+const struct subscription_class *heir_find(const struct subscription_class *from,
+                                           struct slice topic, struct slice properties);
+
+enum drop_effect { DROP_IS_HARMLESS, DROP_PASSES_ON, DROP_GIVES_UP };
+
+/* Returns what the drop of t->from would do to a message that it has not read. */
+enum drop_effect heir_effect_of_drop(const struct transfer *t, const struct message *m,
+                                     struct slice origin);
 
 /* Copies a batch of a gone class's messages to its heirs, if one is due. Its successors have got
  * theirs. Returns whether the class's record is still needed for that. */

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
+#include "broker/intake/dead_letter.h"
 #include "broker/intake/intake.h"
 #include "broker/pop/pop.h"
 #include "broker/write_gate.h"
@@ -136,13 +137,10 @@ static void put_properties(const struct transfer *t, const struct message *m, st
     properties_put(out, CLASS_PROPERTY, subscription_id_format(t->to->token, digits));
 }
 
-static err_t store_copy(const struct transfer *t, const struct message *m, struct slice origin,
+static err_t store_copy(struct classes *table, const struct message *m, struct slice properties,
                         const struct topic *topic)
 {
-    struct classes *table = t->from->group->table;
-    struct buf properties = BUF_EMPTY;
     struct known_properties known;
-    put_properties(t, m, origin, &properties);
     struct message again = {
         .topic = topic->config.name,
         .flag = m->flag,
@@ -153,7 +151,7 @@ static err_t store_copy(const struct transfer *t, const struct message *m, struc
         .reconsume_times = m->reconsume_times,
         .body = m->body,
         .body_crc = m->body_crc,
-        .properties = buf_slice(&properties),
+        .properties = properties,
     };
     known_properties_read(again.properties, &known);
     intake_keys(&known, &again);
@@ -165,8 +163,23 @@ static err_t store_copy(const struct transfer *t, const struct message *m, struc
         free(copy);
     else
         table->handover.storing++;
-    buf_done(&properties);
     return e;
+}
+
+/* A message without room for the properties of a copy becomes a dead letter with just its own. */
+static err_t store_dead_letter(const struct transfer *t, const struct message *m,
+                               struct slice origin)
+{
+    struct broker *b = class_broker(t->from);
+    struct slice group = slice_text(t->from->group->name);
+    const struct topic *topic = intake_dead_letter_topic(b, group);
+    if (!topic || !topics_is_saved(b->topics, topic))
+        return err_new(ERR_REFUSED, "the dead-letter topic is not saved yet");
+    err_t e = store_copy(t->from->group->table, m, m->properties, topic);
+    if (e) return e;
+    struct slice key = properties_get(m->properties, SLICE("UNIQ_KEY"));
+    intake_tell_dead_letter(b, group, origin, key, DEAD_TOO_LARGE);
+    return NULL;
 }
 
 /* A retry under the group's name needs only one receiver: the class that pops it there, or else the
@@ -196,36 +209,58 @@ static bool is_passed_on(const struct transfer *t, const struct message *m, stru
 /* Returns whether a copy is being stored. */
 static bool copy_message(const struct transfer *t, const struct message *m, struct slice origin)
 {
-    struct handover *batch = &t->from->group->table->handover;
     const struct topic *topic = find_destination(t, origin);
-    err_t e = topic ? store_copy(t, m, origin, topic) : NULL;
-    if (topic && !e) return true;
+    struct buf properties = BUF_EMPTY;
+    if (!topic) return false;
+    put_properties(t, m, origin, &properties);
+    err_t e = store_copy(t->from->group->table, m, buf_slice(&properties), topic);
+    buf_done(&properties);
+    if (err_code(e) == ERR_MESSAGE_ILLEGAL) {
+        err_drop(e, "the dead letter is logged");
+        e = store_dead_letter(t, m, origin);
+    }
+    if (!e) return true;
     if (err_code(e) == ERR_MESSAGE_ILLEGAL) {
         log_error("class.retry_not_passed group=\"%s\" topic=\"%.*s\" offset=%lld error=\"%s\"",
                   t->from->group->name, SLICE_ARG(t->topic), (long long)m->queue_offset,
                   err_text(e));
-    } else {
-        batch->failed = true;
     }
-    err_drop(e, "the batch is copied again, unless this copy can never be stored");
+    err_drop(e, "the message waits for the next batch");
     return false;
 }
 
-/* A retry topic cannot hold a whole batch in one record. Returns the number of copies. */
-static size_t copy_record(const struct transfer *t, const struct message *record,
-                          struct slice origin)
+/* Ends the batch before a message that must wait. The copies before it are not repeated. */
+static void stop_before(struct handover *batch, const struct message *m)
 {
-    if (!(record->sys_flag & SYS_FLAG_INNER_BATCH)) return copy_message(t, record, origin);
+    batch->next_offset = m->queue_offset;
+    batch->failed |= m->queue_offset <= batch->first_offset;
+}
+
+/* Adds to `*copies`. Returns false if the batch has ended. */
+static bool copy_or_stop(const struct transfer *t, const struct message *m, struct slice origin,
+                         size_t *copies)
+{
+    bool is_copied = copy_message(t, m, origin);
+    if (!is_copied) stop_before(&t->from->group->table->handover, m);
+    *copies += is_copied;
+    return is_copied;
+}
+
+/* The same for a record. A retry topic cannot hold a whole batch in one. */
+static bool copy_record(const struct transfer *t, const struct message *record, struct slice origin,
+                        size_t *copies)
+{
+    if (!(record->sys_flag & SYS_FLAG_INNER_BATCH)) return copy_or_stop(t, record, origin, copies);
     const struct handover *batch = &t->from->group->table->handover;
     struct message m = *record;
-    size_t copies = 0;
     bool is_broken;
     for (struct slice rest = record->body; !batch->failed && batch_next(&rest, &m, &is_broken);) {
         m.body_crc = record_crc(m.body);
-        if (m.queue_offset >= batch->first_offset) copies += copy_message(t, &m, origin);
+        if (m.queue_offset >= batch->first_offset && !copy_or_stop(t, &m, origin, copies))
+            return false;
         m.queue_offset++;
     }
-    return copies;
+    return true;
 }
 
 /* Returns the number of copies. A message that must wait becomes the batch's next offset. */
@@ -241,12 +276,11 @@ static size_t copy_records(const struct transfer *t, const struct read_result *r
             struct slice origin =
                 t->origin.n ? t->origin : properties_get(m.properties, SLICE("RETRY_TOPIC"));
             if (t->choose && !t->choose(t, &m, origin, &one.to)) {
-                batch->next_offset = m.queue_offset;
-                batch->failed = m.queue_offset <= batch->first_offset;
+                stop_before(batch, &m);
                 return copies;
             }
-            if (t->choose ? one.to != NULL : is_passed_on(t, &m, origin))
-                copies += copy_record(&one, &m, origin);
+            bool is_wanted = t->choose ? one.to != NULL : is_passed_on(t, &m, origin);
+            if (is_wanted && !copy_record(&one, &m, origin, &copies)) return copies;
             rest = slice_skip(rest, record_read_size(&m));
         }
     }

@@ -2,6 +2,7 @@
  * class's own offsets, and has handover.c copy the messages to a living class (invariant SC11). */
 #include "broker/classes/classes_state.h"
 
+#include "base/log.h"
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
 
@@ -48,19 +49,21 @@ static bool can_inherit(const struct subscription_class *class, struct slice top
            (!subscription_is_tag(filter->type) || class_matches(class, topic, properties));
 }
 
-const struct subscription_class *heir_find(const struct class_group *group, struct slice topic,
-                                           struct slice properties)
+const struct subscription_class *heir_find(const struct subscription_class *from,
+                                           struct slice topic, struct slice properties)
 {
-    for (size_t i = 0; i < group->count; i++) {
-        if (can_inherit(group->classes[i], topic, properties)) return group->classes[i];
+    for (size_t i = 0; i < from->group->count; i++) {
+        const struct subscription_class *class = from->group->classes[i];
+        if (class != from && can_inherit(class, topic, properties)) return class;
     }
     return NULL;
 }
 
-static bool may_return_as_heir(const struct class_group *group, struct slice topic)
+static bool may_return_as_heir(const struct subscription_class *from, struct slice topic)
 {
-    for (size_t i = 0; i < group->count; i++) {
-        const struct subscription_class *class = group->classes[i];
+    for (size_t i = 0; i < from->group->count; i++) {
+        const struct subscription_class *class = from->group->classes[i];
+        if (class == from) continue;
         bool is_away = class->gone || (!class->pops && !class->members);
         if (is_away && !class->retired && subscription_set_find(class->set, topic)) return true;
     }
@@ -73,19 +76,20 @@ enum need { NEEDS_NOTHING, NEEDS_TIME, NEEDS_HEIR };
 
 /* A living class that subscribes to the message too gets it without a copy. Until it has, the gone
  * class stays before the message, because the two may yet change places. */
-static enum need need_of_backlog(const struct transfer *t, const struct message *m)
+static enum need need_of_backlog(const struct transfer *t, const struct message *m, bool is_dropped)
 {
     const struct class_group *group = t->from->group;
     const struct offsets *offsets = group->table->broker->offsets;
     enum need need = NEEDS_HEIR;
-    if (t->from->retired && m->store_ms > t->from->retired_ms) return NEEDS_NOTHING;
+    if (t->from->retired && m->store_ms > t->from->retired_ms && !arrivals_has_waited(m))
+        return NEEDS_NOTHING;
     if (!class_matches(t->from, t->topic, m->properties)) return NEEDS_NOTHING;
     for (size_t i = 0; i < group->count; i++) {
         const struct subscription_class *other = group->classes[i];
         if (other == t->from || other->retired || !class_matches(other, t->topic, m->properties))
             continue;
         int64_t offset = offsets_query(offsets, t->topic, class_stored_as(other), m->queue_id);
-        if (offset > m->queue_offset || (offset >= 0 && t->from->retired)) return NEEDS_NOTHING;
+        if (offset > m->queue_offset || (offset >= 0 && is_dropped)) return NEEDS_NOTHING;
         if (offset >= 0 && !other->gone) need = NEEDS_TIME;
     }
     return need;
@@ -95,8 +99,9 @@ static enum need need_of_retry(const struct transfer *t, const struct message *m
                                struct slice origin)
 {
     const struct subscription_class *from = t->from;
-    for (size_t i = 0; i < from->successor_count; i++) {
-        if (class_matches(class_by_token(from->group, from->successors[i]), origin, m->properties))
+    for (size_t i = 0; i < from->group->count; i++) {
+        const struct subscription_class *other = from->group->classes[i];
+        if (class_will_succeed(other, from) && class_matches(other, origin, m->properties))
             return NEEDS_NOTHING;
     }
     bool is_own = t->origin.n ? class_accepts(from, origin, m->properties)
@@ -104,19 +109,49 @@ static enum need need_of_retry(const struct transfer *t, const struct message *m
     return is_own ? NEEDS_HEIR : NEEDS_NOTHING;
 }
 
+static enum need need_of(const struct transfer *t, const struct message *m, struct slice origin,
+                         bool is_dropped)
+{
+    if (slice_eq(t->topic, t->origin)) return need_of_backlog(t, m, is_dropped);
+    return need_of_retry(t, m, origin);
+}
+
+enum drop_effect heir_effect_of_drop(const struct transfer *t, const struct message *m,
+                                     struct slice origin)
+{
+    if (need_of(t, m, origin, true) != NEEDS_HEIR) return DROP_IS_HARMLESS;
+    if (!heir_is_enabled(t->from->group)) return DROP_GIVES_UP;
+    bool has_heir =
+        heir_find(t->from, origin, m->properties) || may_return_as_heir(t->from, origin);
+    return has_heir ? DROP_PASSES_ON : DROP_GIVES_UP;
+}
+
+static void note_lack_of_heir(struct subscription_class *class, bool gives_up)
+{
+    char id[SUBSCRIPTION_ID_TEXT];
+    bool is_known = class->round.lacks_heir || class->round.lacked_heir;
+    class->round.lacks_heir = true;
+    if (is_known) return;
+    subscription_id_format(class->set->id, id);
+    log_warn("class.no_heir group=\"%s\" class=%s text=\"no class can inherit its messages, so "
+             "they are %s\"",
+             class->group->name, id, gives_up ? "given up with the dropped class" : "kept");
+}
+
 static bool choose_receiver(const struct transfer *t, const struct message *m, struct slice origin,
                             const struct subscription_class **out)
 {
     struct subscription_class *from = class_by_slot(t->from->group, t->from->slot);
-    enum need need =
-        slice_eq(t->topic, t->origin) ? need_of_backlog(t, m) : need_of_retry(t, m, origin);
-    *out = need == NEEDS_HEIR ? heir_find(from->group, origin, m->properties) : NULL;
+    enum need need = need_of(t, m, origin, from->retired);
+    *out = need == NEEDS_HEIR ? heir_find(from, origin, m->properties) : NULL;
     if (need != NEEDS_HEIR) return need == NEEDS_NOTHING;
     from->needed_ms = tasks_wall_ms(class_broker(from)->tasks);
+    if (!from->retired) arrivals_restart(from);
     if (*out) return true;
-    from->round.lacks_heir = true;
     /* Dropping a class gives up the messages that no class can inherit. */
-    return from->retired && !may_return_as_heir(from->group, origin);
+    bool gives_up = from->retired && !may_return_as_heir(from, origin);
+    note_lack_of_heir(from, gives_up);
+    return gives_up;
 }
 
 /* --- rounds --- */
@@ -191,6 +226,13 @@ static bool has_unread_retries(const struct subscription_class *class)
     return has_unread;
 }
 
+/* If no consumer has departed, all have widened their subscription, and get what arrives later. */
+static bool can_get_more(struct subscription_class *class)
+{
+    return !class->retired || (class->departed && arrivals_are_pending(class)) ||
+           class_in_flight(class, false);
+}
+
 bool heir_continue(struct subscription_class *class)
 {
     struct classes *table = class->group->table;
@@ -199,9 +241,8 @@ bool heir_continue(struct subscription_class *class)
     if (class->merged || !heir_is_enabled(class->group)) return false;
     if (table->handover.busy || now_ms < round->due_ms) return true;
     if (!round->next_queue) {
-        *round = (struct heir_round){.next_queue = 1,
-                                     .lacked_heir = round->lacks_heir,
-                                     .is_last = class->retired && !class_in_flight(class, false)};
+        *round = (struct heir_round){
+            .next_queue = 1, .lacked_heir = round->lacks_heir, .is_last = !can_get_more(class)};
     }
     bool has_begun = continue_round(class);
     if (has_begun || round->has_more) {

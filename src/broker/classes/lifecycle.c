@@ -44,6 +44,12 @@ static bool replaces(const struct subscription_class *class, const struct subscr
            class_inherits(class, old);
 }
 
+bool class_will_succeed(const struct subscription_class *class,
+                        const struct subscription_class *old)
+{
+    return is_successor(old, class->token) || replaces(class, old);
+}
+
 static void choose_successors(struct subscription_class *old)
 {
     struct class_group *group = old->group;
@@ -98,6 +104,7 @@ void class_note_consumer(struct subscription_class *class, int64_t until_ms)
     if (!class->gone) return;
     class->gone = false;
     class->round = (struct heir_round){0};
+    arrivals_restart(class);
     class->generation = ++class->group->generation;
     class_file_mark(class->group);
     handover_forget(class, 0);
@@ -246,11 +253,13 @@ void class_retire(struct subscription_class *class, const char *reason)
     class->gone = true;
     class->retired = true;
     class->retired_ms = now_ms(class->group);
+    arrivals_restart(class);
     class_listing_publish(class->group);
     class_file_mark(class->group);
     classes_schedule(class->group->table, 0);
     subscription_id_format(class->set->id, id);
-    log_info("class.dropped group=\"%s\" class=%s reason=\"%s\"", class->group->name, id, reason);
+    log_info("class.dropped group=\"%s\" class=%s reason=\"%s\" lag=%lld", class->group->name, id,
+             reason, (long long)class_lag(class));
 }
 
 /* Frees the record; it does not touch offsets or pop state. */
@@ -285,6 +294,7 @@ void class_group_merge(struct class_group *group)
     group->isolated = false;
     group->awaits_name = false;
     group->was_split = false;
+    group->is_leaving = false;
     known_clients_done(group);
     class_listing_publish(group);
     classes_unplace_consumers(group->table, slice_text(group->name));
@@ -348,10 +358,10 @@ static void expire(struct class_group *group)
     int64_t reserved_ms = group->table->broker->cfg->broker.class_reserved_ms;
     for (size_t i = 0; i < group->count && class_group_size(group) > 1; i++) {
         struct subscription_class *class = group->classes[i];
-        if (class->gone && !class->retired &&
-            now_ms(group) - class_unused_since_ms(class) >= reserved_ms) {
-            class_retire(class, "it had no consumer for subscriptionClassReservedMillis");
-        }
+        if (!class->gone || class->retired) continue;
+        if (now_ms(group) - class_unused_since_ms(class) < reserved_ms) continue;
+        if (heir_is_enabled(group) && arrivals_are_pending(class)) continue;
+        class_retire(class, "it had no consumer for subscriptionClassReservedMillis");
     }
 }
 
@@ -389,9 +399,7 @@ static bool is_split(const struct class_group *group)
 static bool tend_group(struct class_group *group)
 {
     struct broker *b = group->table->broker;
-    if (group->isolated && classes_mode(b, slice_text(group->name)) != CONSISTENCY_ISOLATE) {
-        classes_apply_mode(b, slice_text(group->name));
-    }
+    if (group->isolated) classes_apply_mode(b, slice_text(group->name));
     for (size_t i = 0; i < group->count; i++)
         peer_start_continue(group->classes[i]);
     if (!is_split(group)) return false;

@@ -61,7 +61,7 @@ err_t classes_check_group(const struct broker *b, const struct group_config *wan
                    SLICE_ARG(wanted->name));
 }
 
-static enum subscription_consistency configured_mode(const struct broker *b, struct slice name)
+enum subscription_consistency class_configured_mode(const struct broker *b, struct slice name)
 {
     const struct group *group = groups_find(b->groups, name);
     int32_t mode = b->cfg->broker.subscription_consistency;
@@ -76,14 +76,17 @@ static enum subscription_consistency configured_mode(const struct broker *b, str
 
 enum subscription_consistency classes_mode(const struct broker *b, struct slice name)
 {
-    enum subscription_consistency mode = configured_mode(b, name);
     bool is_slave = b->first_role.kind == BROKER_SLAVE;
+    if (!is_slave && class_group_isolated(feature_classes(b), name)) return CONSISTENCY_ISOLATE;
+    enum subscription_consistency mode = class_configured_mode(b, name);
     return is_slave && mode == CONSISTENCY_ISOLATE ? CONSISTENCY_WARN : mode;
 }
 
 bool classes_is_isolated(const struct broker *b, struct slice name)
 {
-    return configured_mode(b, name) == CONSISTENCY_ISOLATE;
+    bool is_slave = b->first_role.kind == BROKER_SLAVE;
+    return (is_slave ? class_configured_mode(b, name) : classes_mode(b, name)) ==
+           CONSISTENCY_ISOLATE;
 }
 
 /* --- counting --- */
@@ -282,10 +285,19 @@ static void place_consumers(struct classes *table, struct slice name)
 void classes_apply_mode(struct broker *b, struct slice name)
 {
     struct class_group *group = class_group_isolated(feature_classes(b), name);
-    bool isolates = classes_mode(b, name) == CONSISTENCY_ISOLATE;
-    if (isolates && !group) place_consumers(feature_classes(b), name);
+    const struct group *known = groups_find(b->groups, name);
+    if (b->first_role.kind == BROKER_SLAVE) return;
+    if (class_configured_mode(b, name) == CONSISTENCY_ISOLATE) {
+        if (group) group->is_leaving = false;
+        if (!group) place_consumers(feature_classes(b), name);
+        return;
+    }
     /* Before pop is ready, classes_tick() does the merge later. */
-    if (!isolates && group && pop_has_started(feature_pop(b))) class_group_merge(group);
+    if (!group || !pop_has_started(feature_pop(b))) return;
+    if (known && !can_have_classes(known))
+        class_group_merge(group);
+    else
+        class_group_leave(group);
 }
 
 void classes_apply_modes(struct broker *b)

@@ -4,6 +4,7 @@
 #include "broker/feature.h"
 #include "broker/handlers.h"
 #include "broker/progress/progress.h"
+#include "broker/progress/readers.h"
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
 #include "rpc/reply.h"
@@ -184,11 +185,11 @@ static void report_topic(const struct subscription_class *class, struct slice st
                          struct slice shown_topic, struct arena *arena, struct class_report *out)
 {
     struct broker *b = class_broker(class);
-    const struct topic *topic = topics_find(b->topics, stored_topic);
-    if (!topic) return;
+    int32_t queues = progress_queue_count(b, class_stored_as(class), stored_topic);
+    if (!queues) return;
     struct slice name = arena_copy(arena, shown_topic);
     struct group_queue queue = {class_stored_as(class), stored_topic, 0};
-    for (; queue.queue_id < topic->config.read_queues; queue.queue_id++) {
+    for (; queue.queue_id < queues; queue.queue_id++) {
         struct queue_progress at = progress_of_queue(b, &queue, PROGRESS_NO_WAIT);
         if (at.committed < 0 && !at.lag && topic_name_is_retry(stored_topic)) continue;
         struct class_queue row = {
@@ -225,6 +226,15 @@ static void report_queues(const struct subscription_class *class, struct arena *
     buf_done(&shown);
 }
 
+int64_t class_lag(const struct subscription_class *class)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct class_report report = {0};
+    report_queues(class, &arena, &report);
+    arena_done(&arena);
+    return report.lag;
+}
+
 static void report_clients(const struct subscription_class *class, struct arena *arena,
                            struct class_report *out)
 {
@@ -254,7 +264,7 @@ static void report_heirs(const struct subscription_class *class, struct arena *a
     out->lacks_heir = class->round.lacks_heir || class->round.lacked_heir;
     for (size_t i = 0; i < class->set->count; i++) {
         const struct subscription_class *heir =
-            heir_find(class->group, class->set->filters[i].topic, SLICE(""));
+            heir_find(class, class->set->filters[i].topic, SLICE(""));
         if (!heir || is_listed[heir->slot]) continue;
         is_listed[heir->slot] = true;
         add_text(arena, (void **)&out->heirs.items, &out->heirs.count,
@@ -299,7 +309,8 @@ static void report_class(const struct subscription_class *class, struct arena *a
     }
     report_clients(class, arena, out);
     report_life(class, arena, out);
-    if (class->gone && heir_is_enabled(class->group)) report_heirs(class, arena, out);
+    if ((class->gone || out->empty_ms) && heir_is_enabled(class->group))
+        report_heirs(class, arena, out);
     report_queues(class, arena, out);
 }
 
@@ -310,7 +321,8 @@ void classes_report(struct broker *b, struct slice name, struct arena *arena,
     const struct group *known = groups_find(b->groups, name);
     *out = (struct class_list){
         .group = arena_copy(arena, name),
-        .consistency = slice_text(class_mode_names[classes_mode(b, name)]),
+        .consistency = slice_text(
+            class_mode_names[group ? class_configured_mode(b, name) : classes_mode(b, name)]),
         .set_for_group =
             known && group_config_attribute(&known->config, SLICE(CONSISTENCY_ATTRIBUTE)).n,
         .limit = b->cfg->broker.max_classes,
@@ -338,6 +350,10 @@ void handle_get_classes(struct broker *b, struct call *call)
     if (!e) e = check_group(b, header.consumer_group);
     if (e) {
         call_fail(call, e);
+        return;
+    }
+    if (call->body.n) {
+        drop_preview_start(b, call, header.consumer_group, subscription_id_parse(call->body));
         return;
     }
     struct arena arena = ARENA_EMPTY;

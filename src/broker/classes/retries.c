@@ -153,6 +153,12 @@ const struct subscription_class *classes_retry_reader(const struct broker *b,
     return slice_eq(topic_name_group(topic), slice_text(class->group->name)) ? class : NULL;
 }
 
+bool classes_pops_beside(const struct broker *b, struct slice stored_as, struct slice topic)
+{
+    const struct subscription_class *class = classes_retry_reader(b, stored_as, topic);
+    return class && class->pops;
+}
+
 bool classes_gets_retry(const struct subscription_class *class, struct slice properties)
 {
     const struct class_group *group = class->group;

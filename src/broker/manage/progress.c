@@ -2,6 +2,7 @@
 #include "broker/classes/classes.h"
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
+#include "broker/manage/offset_log.h"
 #include "broker/replicated/replicated.h"
 #include "broker/start/later_queues.h"
 #include "meta/spec.h"
@@ -148,11 +149,21 @@ static void add_topics(struct broker *b, const struct clone_offset_header *h, st
     }
 }
 
+static void log_clone(struct broker *b, const struct clone_offset_header *h, const struct group_offsets *source, struct slice to)
+{
+    for (size_t i = 0; source && i < source->count; i++) {
+        int32_t id = source->queues[i].queue_id;
+        int64_t offset = offsets_query(b->offsets, source->topic, classes_slowest(b, h->src_group, source->topic, id), id);
+        if (offset >= 0) offset_log_move(b, (struct group_queue){to, source->topic, id}, offset, false);
+    }
+}
+
 /* Every class of the destination gets the offsets of the source's slowest class in each queue. */
 static void clone_topic(struct broker *b, const struct clone_offset_header *h, struct slice topic)
 {
     struct slice source = classes_slowest(b, h->src_group, topic, -1), to;
     for (size_t at = 0; classes_next_name(b, h->dest_group, topic, &at, &to);) {
+        log_clone(b, h, offsets_find(b->offsets, topic, source), to);
         offsets_clone(b->offsets, source, to, topic);
         const struct group_offsets *cloned = offsets_find(b->offsets, topic, source);
         for (size_t i = 0; cloned && i < cloned->count; i++) {

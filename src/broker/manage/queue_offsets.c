@@ -4,6 +4,7 @@
 #include "broker/disk/disk.h"
 #include "broker/handlers.h"
 #include "broker/intake/half.h"
+#include "broker/manage/offset_log.h"
 #include "broker/quota/creation.h"
 #include "broker/replicated/replicated.h"
 #include "broker/start/later_queues.h"
@@ -140,6 +141,9 @@ static const char *commit(struct broker *b, const struct call *call,
     struct offset_use use = {call, h->consumer_group, {stored_as, h->topic, h->queue_id}, known, h->commit_offset};
     if (stale_offsets_ignore_commit(b, &use))
         return "the offset is ignored: it is from before the topic was deleted or the commit log lost its end";
+    if (classes_is_tool(b, call->conn) && !members_find(&b->members, call->conn, h->consumer_group) &&
+        (!known || known->committed != h->commit_offset))
+        offset_log_move(b, (struct group_queue){stored_as, h->topic, h->queue_id}, h->commit_offset, false);
     offsets_commit(b->offsets, slice_text(addr_format(rpc_conn_remote(call->conn), client)),
                    h->topic, stored_as, h->queue_id, h->commit_offset);
     return NULL;

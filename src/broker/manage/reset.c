@@ -2,6 +2,7 @@
 #include "broker/disk/disk.h"
 #include "broker/feature.h"
 #include "broker/handlers.h"
+#include "broker/manage/offset_log.h"
 #include "broker/replicated/replicated.h"
 #include "rpc/reply.h"
 
@@ -62,10 +63,9 @@ static err_t settle(struct broker *b, const struct reset_offset_header *h, const
 static void move_group(struct broker *b, struct slice topic, struct slice group, int32_t queue_id,
                        int64_t offset)
 {
+    offset_log_move(b, (struct group_queue){group, topic, queue_id}, offset, true);
     offsets_reset(b->offsets, topic, group, queue_id, offset);
     broker_offset_reset(b, topic, group, queue_id, offset);
-    log_info("offset.reset group=\"%.*s\" topic=\"%.*s\" queue=%d offset=%lld", SLICE_ARG(group),
-             SLICE_ARG(topic), queue_id, (long long)offset);
 }
 
 static bool moves_back(struct broker *b, const struct reset_offset_header *h,
@@ -166,6 +166,11 @@ static void tell_members(struct broker *b, const struct call *call, const struct
     struct reset_offset_header out = {.topic = h->topic, .group = h->group, .timestamp = h->timestamp};
     bean_encode(call->language == LANGUAGE_CPP ? &offset_list_bean : &offset_table_bean, table, JSON_RAW, &body);
     struct rpc_request r = {.code = REQUEST_RESET_CONSUMER_CLIENT_OFFSET, .kind = &reset_offset_kind, .header = &out, .body = buf_slice(&body)};
+    for (size_t i = 0; i < table->queues.count; i++) {
+        int32_t id = table->queues.items[i].queue.queue_id;
+        struct group_queue queue = {classes_slowest(b, h->group, h->topic, id), h->topic, id};
+        offset_log_move(b, queue, table->queues.items[i].offset, false);
+    }
     MEMBERS_EACH(members_consumers(&b->members, h->group), node) {
         rpc_conn_request(MEMBER_OF(node)->client->conn, &r);
         log_info("offset.reset_by_client group=\"%.*s\" topic=\"%.*s\" client=\"%s\"", SLICE_ARG(h->group), SLICE_ARG(h->topic),

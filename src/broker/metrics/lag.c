@@ -68,33 +68,13 @@ static void add_queue(struct collector *c, const struct group_queue *queue, stru
     if (ready) take_age(c, queue, at.max_offset - ready, &sum->ungiven_ms, &sum->age_unknown);
 }
 
-static const struct queue_offsets *queue_after(const struct group_offsets *g, int32_t queue_id)
-{
-    size_t low = 0, high = g ? g->count : 0;
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-        if (g->queues[middle].queue_id <= queue_id) low = middle + 1;
-        else high = middle;
-    }
-    return g && low < g->count ? &g->queues[low] : NULL;
-}
-
-/* Returns the next queue that the group can read or has an offset in, or -1. */
-static int32_t next_queue(const struct collector *c, struct slice name)
-{
-    const struct lag *l = c->lag;
-    const struct topic *topic = topics_find(c->broker->topics, name);
-    if (topic && l->after < topic->config.read_queues - 1) return l->after + 1;
-    const struct queue_offsets *q = queue_after(offsets_find(c->broker->offsets, name, l->group), l->after);
-    return q ? q->queue_id : -1;
-}
-
 /* `reader` is empty if each queue stands for the class that is furthest behind in it. */
 static enum step_result add_topic(struct collector *c, struct slice topic, struct slice reader, struct lag_sum *sum)
 {
     struct broker *b = c->broker;
     struct lag *l = c->lag;
-    for (int32_t id; (id = next_queue(c, topic)) >= 0; l->after = id) {
+    int32_t queues = progress_queue_count(b, reader.n ? reader : l->group, topic);
+    for (int32_t id; (id = l->after + 1) < queues; l->after = id) {
         if (c->budget-- <= 0) return STEP_AGAIN;
         struct group_queue queue = {reader.n ? reader : classes_slowest(b, classes_group_name(b, l->group), topic, id), topic, id};
         struct lag_sum with_queue = *sum;

@@ -123,8 +123,11 @@ struct queue_progress progress_of_queue(struct broker *b, const struct group_que
 {
     struct queue_progress progress = read_offsets(b, queue);
     progress.next = find_position(b, queue, progress.committed, options);
-    if (progress.next < 0)
-        progress.next = options & PROGRESS_ONLY_STARTED ? progress.max_offset : 0;
+    if (progress.next < 0) {
+        bool is_owed_nothing =
+            options & PROGRESS_ONLY_STARTED || classes_pops_beside(b, queue->group, queue->topic);
+        progress.next = is_owed_nothing ? progress.max_offset : 0;
+    }
     bool needs_min_offset = progress.next < progress.max_offset || progress.pops.concurrent ||
                             options & PROGRESS_WITH_MIN_OFFSET;
     if (needs_min_offset && !(options & PROGRESS_WITH_EXPIRED))

@@ -1,6 +1,8 @@
 #include "broker/progress/readers.h"
 
 #include "broker/classes/classes.h"
+#include "broker/pop/progress.h"
+#include "codec/handle/pop_info.h"
 #include "meta/names.h"
 
 static bool is_user_group(const struct group *group)
@@ -78,12 +80,59 @@ void progress_each_subscription(struct broker *b, struct slice group,
                                 void *ctx)
 {
     struct subscription_visitor visitor = {b, each, ctx};
-    if (!is_user_group(groups_find(b->groups, group))) return;
-    if (classes_each_topic(b, group, visit_subscription, &visitor)) return;
-    const struct member_group *members = members_consumers(&b->members, group);
+    if (is_user_group(groups_find(b->groups, group)))
+        progress_each_topic(b, group, visit_subscription, &visitor);
+}
+
+size_t progress_each_topic(struct broker *b, struct slice group,
+                           void (*each)(void *ctx, struct slice reader, struct slice topic),
+                           void *ctx)
+{
+    size_t classes = progress_broadcasters(b, group) ? 0 : classes_each_topic(b, group, each, ctx);
+    const struct member_group *members = classes ? NULL : members_consumers(&b->members, group);
     const struct map_entry *entry;
     for (size_t at = 0; members && (entry = map_next(&members->view, &at));)
-        visit_subscription(&visitor, group, entry->key);
+        each(ctx, group, entry->key);
+    return classes;
+}
+
+bool progress_uses_offsets(struct broker *b, struct slice group, bool has_proxied)
+{
+    const struct member_group *members = members_consumers(&b->members, group);
+    const struct map_entry *entry;
+    if (!members || has_proxied) return true;
+    for (size_t at = 0; (entry = map_next(&members->view, &at));) {
+        if (!topic_name_is_retry(entry->key)) return false;
+    }
+    return members->type != CONSUME_PASSIVELY;
+}
+
+bool progress_is_registered(struct broker *b, struct slice group, struct slice topic)
+{
+    struct member_group *members = members_consumers(&b->members, group);
+    struct slice origin = pop_origin_topic(topic, group);
+    return members && members_interest(members, origin.n ? origin : topic);
+}
+
+static bool has_messages_left(const struct broker *b, const struct group_queue *queue)
+{
+    int64_t end = store_max_offset(b->store, queue->topic, queue->queue_id);
+    return end && (end > offsets_query(b->offsets, queue->topic, queue->group, queue->queue_id) ||
+                   pop_progress_of(b, queue).concurrent);
+}
+
+int32_t progress_queue_count(const struct broker *b, struct slice reader, struct slice name)
+{
+    const struct topic *topic = topics_find(b->topics, name);
+    if (!topic) return 0;
+    const struct group_offsets *offsets = offsets_find(b->offsets, name, reader);
+    int32_t last = offsets && offsets->count ? offsets->queues[offsets->count - 1].queue_id : -1;
+    if (last >= TOPIC_QUEUES_MAX || last < topic->config.write_queues)
+        last = topic->config.write_queues - 1;
+    for (; last >= topic->config.read_queues; last--) {
+        if (has_messages_left(b, &(struct group_queue){reader, name, last})) return last + 1;
+    }
+    return topic->config.read_queues;
 }
 
 int32_t progress_next_queue(const struct broker *b, struct slice topic,

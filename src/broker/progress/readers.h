@@ -37,6 +37,23 @@ void progress_each_subscription(struct broker *b, struct slice group,
                                 void (*each)(void *ctx, struct slice reader, struct slice topic),
                                 void *ctx);
 
+/* For a view of one group. Names each class with its topics, and returns the number of classes; or
+ * names the group with the topics that its members register, and returns 0. */
+size_t progress_each_topic(struct broker *b, struct slice group,
+                           void (*each)(void *ctx, struct slice reader, struct slice topic),
+                           void *ctx);
+
+/* Returns whether the offsets of a group without classes stand in for subscriptions that are not
+ * registered: it is offline, uses gRPC, or pulls assigned queues. */
+bool progress_uses_offsets(struct broker *b, struct slice group, bool has_proxied);
+
+/* Returns whether members register the topic, or the one whose pop retries it holds. */
+bool progress_is_registered(struct broker *b, struct slice group, struct slice topic);
+
+/* Returns the end of the queue ids whose lag counts: the readable queues, and beyond them those up
+ * to the last that has messages left, and is writable or was read. 0 if there is no such topic. */
+int32_t progress_queue_count(const struct broker *b, struct slice reader, struct slice topic);
+
 /* Returns whether the topic's consumers read its lite topics in place of its own queues. */
 bool progress_is_lite_parent(const struct broker *b, struct slice topic);
 

@@ -6,6 +6,7 @@
 #include "broker/accounts/access.h"
 #include "broker/bridges/bridges.h"
 #include "broker/classes/classes.h"
+#include "broker/progress/readers.h"
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
 
@@ -143,20 +144,6 @@ static void add_subscription(void *ctx, struct slice stored_as, struct slice top
     buf_done(&name);
 }
 
-/* gRPC consumers, and pull consumers with assigned queues, register no topics. */
-static void add_view(struct subscriber *subscriber, const struct member_group *members)
-{
-    struct census_group *group = subscriber->group;
-    const struct map_entry *entry;
-    bool has_topic = false;
-    for (size_t at = 0; members && (entry = map_next(&members->view, &at));) {
-        add_subscription(subscriber, group->row.name, entry->key);
-        has_topic |= !topic_name_is_retry(entry->key);
-    }
-    group->uses_offsets =
-        !members || group->guests || (members->type != CONSUME_PASSIVELY && !has_topic);
-}
-
 static void read_group(struct census *census, struct census_group *group)
 {
     struct broker *broker = census->walk.broker;
@@ -168,11 +155,10 @@ static void read_group(struct census *census, struct census_group *group)
     census->walk.budget -= row->consumers;
     row->tps = history_live_rate(broker, STATS_GROUP_OUT, row->name);
     if (census->with_diff) row->minute_tps = 0;
-    if (row->model != MODEL_BROADCASTING) {
-        group->class_count = classes_each_topic(broker, row->name, add_subscription, &subscriber);
-        if (row->consumers) row->lag = row->lag_ms = 0;
-    }
-    if (!group->class_count) add_view(&subscriber, members);
+    if (row->model != MODEL_BROADCASTING && row->consumers) row->lag = row->lag_ms = 0;
+    group->class_count = progress_each_topic(broker, row->name, add_subscription, &subscriber);
+    group->uses_offsets =
+        !group->class_count && progress_uses_offsets(broker, row->name, group->guests);
 }
 
 enum walk_result census_read_subscriptions(struct walk *walk)
@@ -219,9 +205,7 @@ static void read_offsets(struct census *census, const struct group_offsets *offs
     if (census->with_diff && has_committed) add_diff(&census->walk, &group->row, offsets->topic);
     /* An offline group that has pulled without ever committing may be one that broadcasts. */
     if (!group->uses_offsets || !(has_committed || group->row.consumers)) return;
-    struct member_group *members = members_consumers(&broker->members, name);
-    struct slice origin = pop_origin_topic(offsets->topic, name);
-    if (members && members_interest(members, origin.n ? origin : offsets->topic)) return;
+    if (progress_is_registered(broker, name, offsets->topic)) return;
     add_track(census, group, name, offsets->topic);
 }
 

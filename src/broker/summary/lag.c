@@ -3,6 +3,7 @@
 
 #include "base/clamped.h"
 #include "broker/classes/classes.h"
+#include "broker/progress/readers.h"
 #include "codec/handle/pop_info.h"
 
 /* Tools show, for each queue, the class that is furthest behind. */
@@ -57,8 +58,7 @@ static enum walk_result measure_track(struct census *census, const struct census
 {
     struct walk *walk = &census->walk;
     struct broker *broker = walk->broker;
-    const struct topic *topic = topics_find(broker->topics, track->topic);
-    int32_t queues = topic ? topic->config.read_queues : 0;
+    int32_t queues = progress_queue_count(broker, track->stored_as, track->topic);
     for (; census->queue_id < queues; census->queue_id++) {
         if (walk->budget <= 0) return WALK_MORE;
         walk->budget -= COST_OF_QUEUE * (int64_t)(1 + track->group->class_count);

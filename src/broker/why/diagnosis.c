@@ -4,6 +4,7 @@
 
 #include "broker/bridges/bridges.h"
 #include "broker/classes/classes.h"
+#include "broker/progress/readers.h"
 #include "broker/why/group_causes.h"
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
@@ -51,7 +52,8 @@ static struct examined_topic measure_topic(struct diagnosis *diagnosis, const st
     struct broker *broker = diagnosis->broker;
     struct examined_topic examined = {.topic = topic};
     struct group_queue queue = {diagnosis->scope.stored_as, topic->config.name, 0};
-    for (; queue.queue_id < topic->config.read_queues; queue.queue_id++) {
+    int32_t queues = progress_queue_count(broker, queue.group, queue.topic);
+    for (; queue.queue_id < queues; queue.queue_id++) {
         struct queue_progress progress = progress_of_queue(broker, &queue, PROGRESS_DEFAULT);
         if (progress.last_pull.at_ms > examined.last_pull_ms) {
             examined.last_pull_ms = progress.last_pull.at_ms;
@@ -60,13 +62,14 @@ static struct examined_topic measure_topic(struct diagnosis *diagnosis, const st
             examined.last_pop_ms = progress.pops.popped_ms;
         }
         diagnosis->unchecked[UNCHECKED_POPS] |= progress.status == PROGRESS_STARTING;
+        add_to_totals(diagnosis, &queue, &progress);
+        if (queue.queue_id >= topic->config.read_queues) continue; /* No consumer is to blame. */
         examined.lag += progress.lag;
         examined.in_flight += progress.in_flight;
-        add_to_totals(diagnosis, &queue, &progress);
     }
     examined.popped = is_popped(diagnosis, examined.last_pull_ms, examined.last_pop_ms);
     if (diagnosis->survey) examined.surveyed = map_get(&diagnosis->survey->topics, queue.topic);
-    diagnosis->work += (size_t)topic->config.read_queues;
+    diagnosis->work += (size_t)queues;
     return examined;
 }
 
@@ -119,33 +122,32 @@ static bool has_subscription(const struct member_group *members)
 
 bool diagnosis_needs_known_topics(struct broker *broker, struct slice group)
 {
-    const struct member_group *members = members_consumers(&broker->members, group);
-    if (!members || progress_count_proxied(broker, group)) return true;
-    return members->type != CONSUME_PASSIVELY && !has_subscription(members);
+    return progress_uses_offsets(broker, group, progress_count_proxied(broker, group));
 }
 
 /* The group's offsets stand in for the subscriptions that are not registered. */
 static void check_known_topics(struct diagnosis *diagnosis)
 {
-    struct member_group *members = diagnosis->members;
     if (!diagnosis_needs_known_topics(diagnosis->broker, diagnosis->group)) return;
     diagnosis->unchecked[UNCHECKED_UNREQUESTED_TOPICS] = diagnosis->online && !diagnosis->only;
     for (size_t i = 0; i < diagnosis->known_topic_count; i++) {
         struct slice topic = diagnosis->known_topics[i];
-        struct slice origin = pop_origin_topic(topic, diagnosis->group);
-        if (members && members_interest(members, origin.n ? origin : topic)) continue;
+        if (progress_is_registered(diagnosis->broker, diagnosis->group, topic)) continue;
         check_topic(diagnosis, topic, false);
     }
+}
+
+static void visit_topic(void *diagnosis, struct slice reader, struct slice topic)
+{
+    (void)reader;
+    check_subscribed_topic(diagnosis, topic);
 }
 
 static void check_whole_group(struct diagnosis *diagnosis)
 {
     diagnosis->scope = (struct scope){.stored_as = diagnosis->group, .online = diagnosis->online};
     allocation_check_consumers(diagnosis);
-    const struct map_entry *entry;
-    for (size_t at = 0; diagnosis->members && (entry = map_next(&diagnosis->members->view, &at));) {
-        check_subscribed_topic(diagnosis, entry->key);
-    }
+    progress_each_topic(diagnosis->broker, diagnosis->group, visit_topic, diagnosis);
     check_known_topics(diagnosis);
 }
 

@@ -2,6 +2,7 @@
 #include "broker/why/diagnosis.h"
 
 #include "base/edit_distance.h"
+#include "broker/progress/readers.h"
 #include "broker/why/verdict.h"
 #include "codec/lmq.h"
 #include "codec/stored/properties.h"
@@ -64,25 +65,13 @@ void subscription_check_missing(struct diagnosis *diagnosis, struct slice topic)
 
 /* --- queues that consumers do not see --- */
 
-/* Returns the end of the queue ids that have been in use, also before the topic was shrunk. */
-static int32_t count_used_queues(const struct diagnosis *diagnosis, const struct topic *topic)
-{
-    const struct group_offsets *offsets =
-        offsets_find(diagnosis->broker->offsets, diagnosis->topic, diagnosis->scope.stored_as);
-    int32_t last = offsets && offsets->count ? offsets->queues[offsets->count - 1].queue_id : -1;
-    if (last >= TOPIC_QUEUES_MAX || last < topic->config.write_queues) {
-        return topic->config.write_queues;
-    }
-    return last + 1;
-}
-
 static void check_read_queues(struct diagnosis *diagnosis, const struct topic *topic)
 {
     const struct topic_config *config = &topic->config;
     struct group_queue queue = {diagnosis->scope.stored_as, config->name, config->read_queues};
     int64_t stranded = 0;
-    for (int32_t end = count_used_queues(diagnosis, topic); queue.queue_id < end;
-         queue.queue_id++) {
+    int32_t end = progress_queue_count(diagnosis->broker, queue.group, queue.topic);
+    for (; queue.queue_id < end; queue.queue_id++) {
         stranded += progress_of_queue(diagnosis->broker, &queue, PROGRESS_DEFAULT).lag;
         diagnosis->work++;
     }

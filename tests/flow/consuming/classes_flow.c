@@ -797,6 +797,25 @@ TEST(classes, a_group_that_leaves_isolate_continues_at_its_slowest_class)
     stop_two(&s);
 }
 
+TEST(classes, a_group_leaves_isolate_only_when_no_class_would_lose_a_message)
+{
+    struct two_classes s = start_two(NULL, "A:x", "A:y");
+    EXPECT_EQ(classes_set_mode(s.f, "warn"), RESPONSE_SUCCESS);
+    send_x_and_y(s.f);
+    consumer_leave(&s.x);
+    consumer_leave(&s.y);
+    flow_restart(s.f);
+    s.x = consumer_join(s.f, "cx", "A:x");
+    sim_run_for(s.f->sim, 4 * (int64_t)CLASS_GONE_MS);
+    EXPECT_GETS(&s.x, "x0 x1");
+    s.y = consumer_join(s.f, "cy", "A:y");
+    EXPECT_GETS(&s.y, "y0 y1");
+    consumer_leave(&s.y);
+    sim_run_for(s.f->sim, CLASS_GONE_MS);
+    EXPECT_EQ(classes_of(s.f).classes.count, 0);
+    stop_two(&s);
+}
+
 /* --- tools see one group --- */
 
 TEST(classes, a_reset_moves_every_class)

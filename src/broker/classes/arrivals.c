@@ -1,0 +1,79 @@
+/* Tells whether a class may still get a message that was accepted earlier: a delayed message, a
+ * push consumer's retry, or a transaction. No record is read, so those of others count too. */
+#include "broker/classes/classes_state.h"
+
+#include "broker/delay/levels.h"
+#include "broker/delay/timed_move.h"
+#include "broker/delay/wheel.h"
+#include "broker/intake/half.h"
+#include "broker/progress/progress.h"
+#include "codec/stored/properties.h"
+#include "meta/names.h"
+
+/* The time that the last message gets to become readable. */
+enum { SETTLE_MS = 5000 };
+
+static void note_ends(struct broker *b, struct arrivals *out)
+{
+    out->since_ms = tasks_wall_ms(b->tasks);
+    out->half_end = store_max_offset(b->store, HALF_TOPIC, 0);
+    for (int32_t id = 0; id < b->delay_levels.count; id++)
+        out->level_ends[id] = store_max_offset(b->store, SLICE(DELAY_LEVELS_TOPIC), id);
+}
+
+static bool awaits_level(struct broker *b, const struct arrivals *arrivals)
+{
+    for (int32_t id = 0; id < b->delay_levels.count; id++) {
+        if (!arrivals->level_ends[id]) continue;
+        int64_t first = levels_first_waiting(b, id + 1);
+        if (progress_fetch_if_cold(b) || first < arrivals->level_ends[id]) return true;
+    }
+    return false;
+}
+
+static bool awaits_transaction(const struct broker *b, const struct arrivals *arrivals)
+{
+    int64_t first_open = offsets_query(b->offsets, HALF_TOPIC, SLICE("CID_RMQ_SYS_TRANS"), 0);
+    return arrivals->half_end && first_open < arrivals->half_end;
+}
+
+/* The counters include later timers, so the longest delay ends the wait. */
+static bool awaits_timer(const struct subscription_class *class)
+{
+    struct broker *b = class_broker(class);
+    if (!feature_timed(b)) return false;
+    if (timed_is_loading(b)) return true;
+    int64_t waited_s = (tasks_wall_ms(b->tasks) - class->arrivals.since_ms) / 1000;
+    if (waited_s > b->cfg->store.timer_max_delay_s && timed_is_idle(b)) return false;
+    const struct timer_metrics *counters = feature_wheel(b)->metrics;
+    struct buf retries = BUF_EMPTY;
+    retry_topic_name(slice_text(class->group->name), &retries);
+    bool has_timer = timer_metrics_get(counters, buf_slice(&retries)) > 0;
+    for (size_t i = 0; i < class->set->count; i++)
+        has_timer |= timer_metrics_get(counters, class->set->filters[i].topic) > 0;
+    buf_done(&retries);
+    return has_timer;
+}
+
+bool arrivals_are_pending(struct subscription_class *class)
+{
+    struct broker *b = class_broker(class);
+    struct arrivals *arrivals = &class->arrivals;
+    int64_t now_ms = tasks_mono_ms(b->tasks);
+    if (!arrivals->since_ms) note_ends(b, arrivals);
+    if (awaits_level(b, arrivals) || awaits_transaction(b, arrivals) || awaits_timer(class))
+        arrivals->settled_ms = now_ms + SETTLE_MS;
+    return now_ms < arrivals->settled_ms;
+}
+
+void arrivals_restart(struct subscription_class *class)
+{
+    class->arrivals.since_ms = 0;
+}
+
+bool arrivals_has_waited(const struct message *m)
+{
+    return m->sys_flag & SYS_FLAG_TRANSACTION_MASK ||
+           properties_get(m->properties, SLICE("REAL_TOPIC")).n ||
+           properties_get(m->properties, SLICE("TIMER_OUT_MS")).n;
+}
