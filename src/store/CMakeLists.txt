@@ -14,6 +14,8 @@ room(store
     cleaning/retention.c
     cleaning/sizes.c
     cleaning/topic_rules.c
+    cleaning/undo.c
+    cleaning/undo_times.c
     compaction/compaction.c
     compaction/compaction_copy.c
     compaction/compaction_feed.c

@@ -13,6 +13,13 @@ void store_set_retention(struct store *s, struct slice topic, struct retention_r
 /* Returns how long a topic without a time of its own is kept, locally or in the tier. */
 int64_t store_default_retention_ms(const struct store *s);
 
+/* The default of fileReservedTime. */
+enum { USUAL_RETENTION_HOURS = 72 };
+
+/* Returns whether the rule's own time is longer than that, or than fileReservedTime. Neither a
+ * full disk nor a drain takes such messages. */
+bool store_is_long_retention(const struct store *s, struct retention_rule rule);
+
 /* Lists the topics whose rule has `until_consumed`. */
 void store_each_kept_until_consumed(const struct store *s,
                                     void (*each)(void *ctx, struct slice topic), void *ctx);
@@ -29,6 +36,10 @@ void store_hold_everything(struct store *s, const char *kind);
 
 /* Returns a number that changes when the lowest offset of a queue may have risen. */
 uint64_t store_expiry_count(const struct store *s);
+
+/* Returns the lowest offset that a rule which keeps everything would show. The messages from there
+ * to store_min_offset() are hidden. Like that function, it may leave the store cold. */
+int64_t store_hidden_from(struct store *s, struct slice topic, int32_t queue_id);
 
 /* Returns one more than the highest id below `limit` among the topic's local queues, or 0. */
 int32_t store_count_queues(struct store *s, struct slice topic, int32_t limit);

@@ -16,6 +16,7 @@
 #include "kit/sim_fs.h"
 #include "meta/request_modes.h"
 #include "namesrv/kv.h"
+#include "store/cleaning/undo_times.h"
 #include "store/queue/deleted_topics.h"
 
 #include <stdlib.h>
@@ -199,6 +200,21 @@ static int64_t use_breaks(struct fs *fs, struct fake_tasks *tasks)
     return count;
 }
 
+static int64_t use_undo_times(struct fs *fs, struct fake_tasks *tasks)
+{
+    (void)tasks;
+    struct undo_times table = {0};
+    struct buf text = BUF_EMPTY;
+    err_free(fs_read_file(fs, "/config/" UNDO_TIMES_FILE, 1 << 20, &text));
+    int64_t count = undo_times_decode(&table, buf_slice(&text)) ? (int64_t)table.topics.count : -1;
+    buf_clear(&text);
+    undo_times_encode(&table, &text);
+    FUZZ_EXPECT(!fs_replace_file(fs, "/config/" UNDO_TIMES_FILE, buf_slice(&text)));
+    buf_done(&text);
+    undo_times_done(&table);
+    return count;
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
 {
     static const struct {
@@ -214,6 +230,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *p, size_t n)
         {"/config/clusterKeys.json", use_cluster_keys},
         {"/config/unconsumedDeleted", use_loss_marks},
         {"/config/topicBreaks", use_breaks},
+        {"/config/" UNDO_TIMES_FILE, use_undo_times},
     };
     size_t which = n && p[0] && p[0] < sizeof files / sizeof *files ? p[0] : 0;
     struct fake_tasks tasks;

@@ -83,13 +83,6 @@ static void put_report(struct job *job)
     if (needs_pause(drain)) outcome_number(out, "pauseSeconds", drain->pause_ms / 1000);
     put_blockers(job, report);
     struct table *warnings = outcome_texts(out, "warnings");
-    if (report->kept_by_broker > 0)
-        row_text(warnings,
-                 job_text(job,
-                          "warning: fileReservedTime keeps %lld messages that only this group has. "
-                          "Once consumed, "
-                          "they do not block its removal, unless their topics get a reserve.time.",
-                          (long long)report->kept_by_broker));
     for (size_t i = 0; i < drain->risks.count; i++)
         order_put_warnings(job, warnings, &drain->risks.items[i], drain->pause_ms);
 }

@@ -108,7 +108,7 @@ static bool read_queues(struct backlog *backlog, const struct topic_config *conf
         if (!range.end && id >= known) break;
         if (range.end) range.first = store_min_offset(store, backlog->topic, id);
         int64_t retained = 0;
-        if (range.end && !progress_count_retained(b, backlog->topic, id, &retained)) return false;
+        if (range.end && !progress_count_promised(b, backlog->topic, id, &retained)) return false;
         /* The lag of a removed queue may depend on this time, and must not find the store cold. */
         if (id >= config->read_queues && range.end > range.first)
             store_time_near(store, backlog->topic, id, range.end - 1);
@@ -244,9 +244,6 @@ static void count_retained(const struct backlog *backlog, const struct topic *to
     if (topic_name_is_retry(name) || topic_name_is_dead_letter(name) || name_is_lmq(name)) return;
     if (needs_reader(b, topic) || progress_has_long_retention(b, name))
         drain_tally_add_retained(tally, name, backlog->retained);
-    if (needs_reader(b, topic) && topic->retention.reserved_ms < 0 &&
-        b->cfg->store.clean_reserved_hours > USUAL_RETENTION_HOURS)
-        tally->report.kept_by_broker += backlog->messages - backlog->retained;
 }
 
 void drain_tally_add_retained(struct drain_tally *tally, struct slice topic, int64_t count)

@@ -1,6 +1,7 @@
 #include "broker/progress/retained.h"
 
 #include "store/tier.h"
+#include "store/topic_retention.h"
 
 enum { HOUR_MS = 3600000 };
 
@@ -8,9 +9,7 @@ enum { HOUR_MS = 3600000 };
 bool progress_has_long_retention(const struct broker *b, struct slice name)
 {
     const struct topic *topic = topics_find(b->topics, name);
-    int64_t hours = b->cfg->store.clean_reserved_hours;
-    if (hours > USUAL_RETENTION_HOURS) hours = USUAL_RETENTION_HOURS;
-    return topic && !topic->compacted && topic->retention.reserved_ms > hours * HOUR_MS;
+    return topic && !topic->compacted && store_is_long_retention(b->store, topic->retention);
 }
 
 bool progress_count_retained(const struct broker *b, struct slice topic, int32_t queue_id,
@@ -26,5 +25,24 @@ bool progress_count_retained(const struct broker *b, struct slice topic, int32_t
     int64_t first = end ? store_min_offset(store, topic, queue_id) : 0;
     if (store_is_cold(store)) return false;
     *out_count = end > first ? end - first : 0;
+    return true;
+}
+
+/* The last log file is never deleted, so the age decides. A queue's local messages count until its
+ * newest one is too old. */
+bool progress_count_promised(const struct broker *b, struct slice name, int32_t queue_id,
+                             int64_t *out_count)
+{
+    const struct topic *topic = topics_find(b->topics, name);
+    int64_t hours = b->cfg->store.clean_reserved_hours;
+    if (!topic || topic->retention.reserved_ms >= 0 || hours <= USUAL_RETENTION_HOURS)
+        return progress_count_retained(b, name, queue_id, out_count);
+    int64_t end = store_max_offset(b->store, name, queue_id);
+    int64_t count = end - store_min_offset(b->store, name, queue_id);
+    int64_t newest_ms = count > 0 ? store_time_near(b->store, name, queue_id, end - 1) : -1;
+    if (store_is_cold(b->store)) return false;
+    if (newest_ms >= 0 && (tasks_wall_ms(b->tasks) - newest_ms) / HOUR_MS >= hours)
+        return progress_count_retained(b, name, queue_id, out_count);
+    *out_count = count;
     return true;
 }

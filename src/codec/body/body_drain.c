@@ -22,7 +22,6 @@ static const struct bean blocker_bean = BEAN(struct drain_blocker, blocker_rows,
 static const struct bean_field report_rows[] = {
     ROW(drain_report, blockers, "blockers", list, &blocker_bean),
     ROW(drain_report, broker_name, "brokerName", text, NULL),
-    ROW(drain_report, kept_by_broker, "keptByBroker", i64, NULL),
     ROW(drain_report, messages, "messages", i64, NULL),
     ROW(drain_report, pausing_topics, "pausingTopics", texts, NULL),
     ROW(drain_report, problem, "problem", text, NULL),

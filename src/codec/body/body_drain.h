@@ -49,8 +49,6 @@ struct drain_report {
     BEAN_LIST(struct drain_blocker) blockers;
     /* Ordered topics whose layout will change, and that have had sends without a version here. */
     BEAN_LIST(struct slice) pausing_topics;
-    /* The messages that a raised fileReservedTime keeps. Once consumed, they block nothing. */
-    int64_t kept_by_broker;
 };
 
 extern const struct bean drain_report_bean;

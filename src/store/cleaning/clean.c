@@ -6,7 +6,6 @@
 #include "store/compaction/compaction.h"
 #include "store/hold.h"
 #include "store/queue/queue_tail.h"
-#include "store/topic_retention.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -148,6 +147,7 @@ static void run_round(struct work *w)
     else if (c->right_hour || c->used_percent > o->used_percent) remove_log_files(c, c->now_ms - o->reserved_ms);
     struct retention_log log = log_of(c);
     note(c, retention_search(&c->retention, &log));
+    note(c, retention_save_undo(&c->retention, c->fs, c->root));
 }
 
 /* --- rounds; thread: loop --- */
@@ -330,11 +330,11 @@ void clean_init(struct store *s)
 
 void store_set_clean_rules(struct store *s, const struct clean_options *rules)
 {
-    int64_t interval_ms = s->options.clean.interval_ms, before_ms = store_default_retention_ms(s);
+    int64_t interval_ms = s->options.clean.interval_ms;
     assert_on_loop(s->tasks);
     s->options.clean = *rules;
     s->options.clean.interval_ms = interval_ms;
-    if (store_default_retention_ms(s) < before_ms) retention_reduce_all(s);
+    retention_note_default(s);
 }
 
 void store_pause_expiry(struct store *s, bool is_paused) { s->cleaning.is_expiry_paused = is_paused; }
@@ -353,7 +353,7 @@ void store_clean_now(struct store *s)
 void clean_start(struct store *s)
 {
     holds_start(s);
-    retention_reduce_all(s);
+    retention_load_undo(s);
     if (s->tier) s->cleaning.offload = offload_new(s, s->options.tier.objects.directory);
     if (s->options.clean.interval_ms > 0) timer_start(s->tasks, &s->cleaning.timer, SOON_MS);
 }

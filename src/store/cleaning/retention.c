@@ -6,6 +6,7 @@
 #include "store/hold.h"
 #include "store/log/mapped_file.h"
 #include "store/state.h"
+#include "store/topic_retention.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,6 +18,7 @@ struct watched {
     struct topic_rule own;       /* serial 0: its topic has no rule */
     int64_t unconsumed_from;     /* queue offsets; INT64_MAX: there is no such message */
     int64_t held_from;
+    bool is_long;                /* All messages that are not hidden hold the log. */
     bool was_cut_short;          /* A full disk took messages before their topic's own time. */
 };
 
@@ -44,7 +46,8 @@ void retention_done(struct retention *r)
 {
     map_done_with(&r->rules, free);
     map_done_with(&r->listed, free);
-    map_done_with(&r->reduced, free);
+    undo_times_done(&r->undo);
+    buf_done(&r->undo_text);
     map_done_with(&r->unconsumed, free);
     end_round(r);
 }
@@ -64,13 +67,13 @@ static void take_list(struct store *s)
     r->may_hide = is_replica ? !s->cleaning.is_expiry_paused : r->is_known;
     r->local_first = retention_local_first(s);
     r->has_tier = s->tier;
-    retention_end_undo_times(s);
+    retention_update_undo(s);
 }
 
 static void watch(struct retention *r, struct consume_queue *q, const struct topic_rule *own, bool with_tail)
 {
     struct watched w = {*own, retention_unconsumed_from(r, own, q->topic->name, q->queue_id), INT64_MAX};
-    if (retention_is_forever(own->rule)) w.unconsumed_from = 0;
+    w.is_long = store_is_long_retention(store_of(r), own->rule);
     if (w.unconsumed_from >= consume_queue_max(q)) w.unconsumed_from = INT64_MAX;
     if (!own->serial && w.unconsumed_from == INT64_MAX) return;
     if (r->is_known) w.held_from = holds_queue_floor(store_of(r), q->topic->name, q->queue_id);
@@ -200,7 +203,7 @@ static int64_t entry_of(const struct retention *r, const struct measured_queue *
     return at;
 }
 
-/* Returns a log offset that is not after the queue's first unconsumed message within the size limit. */
+/* Returns a log offset that is not after the queue's first kept message within the size limit. */
 static int64_t locate_unconsumed(const struct store *s, const struct retention_log *log, size_t i)
 {
     const struct retention *r = &s->cleaning.retention;
@@ -210,7 +213,7 @@ static int64_t locate_unconsumed(const struct store *s, const struct retention_l
     struct queue_view v;
     struct queue_entry entry;
     size_open_view(r->files, q, &v);
-    v.queue.expired_below = consume_queue_seek(&v.queue, w->unconsumed_from);
+    v.queue.expired_below = w->is_long ? q->expired_below : consume_queue_seek(&v.queue, w->unconsumed_from);
     int64_t at = consume_queue_min_entry(&v.queue, floor);
     bool is_read = consume_queue_get(&v.queue, at, &entry) && queue_entry_is_written(entry);
     queue_view_done(&v);
@@ -225,9 +228,9 @@ void retention_hold_unconsumed(struct store *s, const struct retention_log *log)
     for (size_t i = 0; r->is_known && !r->has_tier && i < watched_count(r); i++) {
         const struct queue_snapshot *q = &measured_at(r, i)->queue;
         char holder[HOLDER_TEXT_BYTES];
-        if (watched_at(r, i)->unconsumed_from == INT64_MAX) continue;
+        if (watched_at(r, i)->unconsumed_from == INT64_MAX && !watched_at(r, i)->is_long) continue;
         snprintf(holder, sizeof holder, "a message that %s keeps (topic %.*s, queue %d)",
-                 retention_is_forever(watched_at(r, i)->own.rule) ? ATTRIBUTE_RESERVE_TIME "=forever" : ATTRIBUTE_UNTIL_CONSUMED,
+                 watched_at(r, i)->is_long ? ATTRIBUTE_RESERVE_TIME : ATTRIBUTE_UNTIL_CONSUMED,
                  SLICE_ARG(queue_snapshot_topic(q)), q->queue_id);
         store_hold_log(s, holder, locate_unconsumed(s, log, i));
     }

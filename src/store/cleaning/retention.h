@@ -1,5 +1,5 @@
 /* retention.h - topics whose messages are kept by a rule of their own (store/topic_retention.h), whatever holds for the others.
- * Longer   a log file that holds young enough messages of such a topic is not expired. That its room is needed counts more, unless the time is "forever"
+ * Longer   a log file that holds young enough messages of such a topic is not expired. A full disk does not take it either
  * Shorter  messages that are too old are not shown any more, though they are in the log as long as their neighbours
  * Size     so are the oldest ones of a topic over its limit
  * How      a worker searches the files of the queues: their entries are in the order of the log, hence of time
@@ -10,6 +10,7 @@
 #define SKYLARK_STORE_RETENTION_H
 
 #include "codec/retention_rule.h"
+#include "store/cleaning/undo_times.h"
 #include "store/log/log_folders.h"
 #include "store/queue/queues.h"
 
@@ -32,8 +33,7 @@ struct retention {
     struct map rules;            /* topic -> struct topic_rule: the loop's */
     uint64_t serial, version;    /* of the newest rule; see cutoff_version() */
     uint64_t hidings;            /* counts the rises of any queue's expired_below */
-    struct map reduced;          /* topic -> int64_t: when its rule last began to keep less, since 1970 */
-    int64_t all_reduced_ms;      /* the same for all topics; 0: not lately */
+    struct undo_times undo;
 
     struct map listed;           /* queue_key() -> int64_t: from store_keep_unconsumed() */
     struct map unconsumed;       /* the same, once the list is complete */
@@ -45,6 +45,7 @@ struct retention {
     /* The worker's during a round. */
     struct buf measured;         /* of struct measured_queue */
     struct buf watched;          /* the rules of the first of them, by topic */
+    struct buf undo_text;        /* not empty: it is yet to be saved */
     int64_t local_first;
     bool may_hide, has_tier, has_more;
     const struct queue_files *files;
@@ -67,10 +68,15 @@ int64_t retention_local_first(const struct store *s);
 bool retention_is_empty(const struct retention *r);
 /* Shows again what a replica has hidden, because it did not know which messages still wait. */
 void retention_promote(struct store *s);
-/* Notes that any topic may be kept for less than before, as after a start with other keys. */
-void retention_reduce_all(struct store *s);
-/* Forgets the changes that can no longer be taken back. */
-void retention_end_undo_times(struct store *s);
+/* Reads the undo times of the last run. Blocks. */
+void retention_load_undo(struct store *s);
+/* Each begins an undo time if the topic's rule, or the broker's time, keeps less than before. */
+void retention_note_rule(struct store *s, struct slice topic, struct retention_rule rule, bool has_messages);
+void retention_note_default(struct store *s);
+/* Before a round: ends the undo times that are over. */
+void retention_update_undo(struct store *s);
+/* Saves what that has changed; after an error, the next round tries again. Thread: worker. */
+err_t retention_save_undo(struct retention *r, struct fs *fs, const char *root) MUST_CHECK;
 /* Returns the offset from which a queue is kept for its consumers, or INT64_MAX. `rule` may be NULL. */
 int64_t retention_unconsumed_from(const struct retention *r, const struct topic_rule *rule, struct slice topic, int32_t queue_id);
 
@@ -82,7 +88,7 @@ err_t retention_keeps(struct retention *r, const struct retention_log *log, int6
                       bool *out) MUST_CHECK;
 /* Call it when the log's first file was deleted for lack of space. retention_apply() logs the topics that were to be kept longer. Thread: worker. */
 void retention_note_forced(struct retention *r, const struct retention_log *log, int64_t modified_ms);
-/* Without a tier, holds the log from the oldest message that is kept for its consumers. Call it before holds_resolve(). Thread: worker. */
+/* Without a tier, holds the log from the oldest message that is kept for its consumers or by a long time. Call it before holds_resolve(). Thread: worker. */
 void retention_hold_unconsumed(struct store *s, const struct retention_log *log);
 /* Finds the messages that are too old or too many, and measures queues. Thread: worker. */
 err_t retention_search(struct retention *r, const struct retention_log *log) MUST_CHECK;

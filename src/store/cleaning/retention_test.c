@@ -81,14 +81,20 @@ TEST(retention, a_topic_that_is_to_be_kept_longer_keeps_the_log_files_that_hold_
     store_fixture_free(f);
 }
 
-TEST(retention, what_is_to_be_kept_longer_goes_all_the_same_when_there_is_no_room)
+TEST(retention, a_full_disk_takes_a_topic_with_a_long_time_only_after_that_time)
 {
     struct store_fixture *f = start(1);
     store_reserve(f->store, SLICE("T"), 1000LL * HOUR_MS);
+    store_reserve(f->store, SLICE("Short"), 10LL * HOUR_MS);
+    fill(f, "Short", 0, 2 * OF_A_FILE);
     fill(f, "T", 0, 6 * OF_A_FILE);
     sim_fs_set_used(f->disk, 89);
     rounds(f);
-    EXPECT(first_file(f) > 0);
+    int64_t first = first_file(f);
+    EXPECT(first > 0);
+    expect_all(f, "T", 0, 6 * OF_A_FILE);
+    pass(f, 1001LL * HOUR_MS);
+    EXPECT(first_file(f) > first);
     store_fixture_free(f);
 }
 

@@ -10,7 +10,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { HOUR_MS = 3600000, SOON_MS = 100, UNDO_INTERVALS = 180 };
+enum { HOUR_MS = 3600000, SOON_MS = 100 };
 enum { CLASS_TIMES = 16, CLASS_LIMITED = CLASS_TIMES, CLASS_UNCONSUMED = 2 * CLASS_TIMES };
 
 #define RESERVED_MS_MAX (INT64_MAX / 4) /* It can be added to any time. */
@@ -21,56 +21,15 @@ int64_t store_default_retention_ms(const struct store *s)
     return s->tier && o->tier_reserved_ms > o->reserved_ms ? o->tier_reserved_ms : o->reserved_ms;
 }
 
+bool store_is_long_retention(const struct store *s, struct retention_rule rule)
+{
+    return rule.reserved_ms > s->options.clean.reserved_ms ||
+           rule.reserved_ms > (int64_t)USUAL_RETENTION_HOURS * HOUR_MS;
+}
+
 static bool has_messages(const struct store *s, struct slice topic)
 {
     return map_get(&s->queues.topics, topic) || tier_may_have_topic(s, topic);
-}
-
-/* --- the undo time --- */
-
-static void note_reduction(struct store *s, struct slice topic, struct retention_rule before,
-                           struct retention_rule after)
-{
-    if (!s->tier || !has_messages(s, topic)) return;
-    if (before.reserved_ms < 0) before.reserved_ms = store_default_retention_ms(s);
-    if (after.reserved_ms < 0) after.reserved_ms = store_default_retention_ms(s);
-    if (!retention_keeps_less(before, after)) return;
-    int64_t *since_ms = must_alloc(sizeof *since_ms);
-    *since_ms = tasks_wall_ms(s->tasks);
-    free(map_put(&s->cleaning.retention.reduced, topic, since_ms));
-}
-
-void retention_reduce_all(struct store *s)
-{
-    if (s->log.written) s->cleaning.retention.all_reduced_ms = tasks_wall_ms(s->tasks);
-}
-
-/* The clock may have been set back. */
-static bool is_undo_time_over(const struct store *s, int64_t since_ms)
-{
-    return llabs(tasks_wall_ms(s->tasks) - since_ms) / UNDO_INTERVALS >=
-           s->options.clean.interval_ms;
-}
-
-void retention_end_undo_times(struct store *s)
-{
-    struct retention *r = &s->cleaning.retention;
-    const struct map_entry *entry;
-    if (is_undo_time_over(s, r->all_reduced_ms)) r->all_reduced_ms = 0;
-    for (size_t at = 0; (entry = map_next(&r->reduced, &at));) {
-        if (is_undo_time_over(s, *(const int64_t *)entry->value))
-            free(map_remove(&r->reduced, entry->key));
-    }
-}
-
-bool cutoff_can_be_undone(const struct store *s, struct slice topic)
-{
-    return s->cleaning.retention.all_reduced_ms || map_get(&s->cleaning.retention.reduced, topic);
-}
-
-bool cutoff_any_can_be_undone(const struct store *s)
-{
-    return s->cleaning.retention.all_reduced_ms || s->cleaning.retention.reduced.count;
 }
 
 /* --- rules --- */
@@ -103,7 +62,7 @@ void store_set_retention(struct store *s, struct slice topic, struct retention_r
     struct retention_rule before = old ? old->rule : RETENTION_DEFAULT;
     int64_t log_floor = old && !raises_size(before, rule) ? old->log_floor : 0;
     if (retention_rule_equals(before, rule)) return;
-    note_reduction(s, topic, before, rule);
+    retention_note_rule(s, topic, rule, has_messages(s, topic));
     if (may_keep_more(before, rule) && has_messages(s, topic)) {
         queues_each_of(&s->queues, topic, show_all); /* Or consumers would skip what is kept now. */
         r->version++;
@@ -248,6 +207,19 @@ int64_t cutoff_tier_bytes(const struct store *s, struct slice topic)
 uint64_t store_expiry_count(const struct store *s)
 {
     return s->cleaning.retention.hidings + (uint64_t)commit_log_first(&s->log) + tier_version(s);
+}
+
+int64_t store_hidden_from(struct store *s, struct slice topic, int32_t queue_id)
+{
+    int64_t first = tier_stored_from(s, topic, queue_id);
+    struct consume_queue *q = queues_find(&s->queues, topic, queue_id);
+    if (first >= 0) return first;
+    if (!q) return store_min_offset(s, topic, queue_id);
+    int64_t expired_below = q->expired_below;
+    show_all(q);
+    first = store_min_offset(s, topic, queue_id);
+    q->expired_below = expired_below;
+    return first;
 }
 
 int32_t store_count_queues(struct store *s, struct slice topic, int32_t limit)

@@ -102,6 +102,9 @@ struct tier_queue {
     int64_t first_ms, last_ms; /* No message is older or newer. */
 };
 
+/* Returns the queue's first offset in the tier, hidden or not, or -1 if it has none there. */
+int64_t tier_stored_from(const struct store *s, struct slice topic, int32_t queue_id);
+
 /* Returns false if the queue has no message in the tier. */
 bool tier_find_queue(const struct store *s, struct slice topic, int32_t queue_id,
                      struct tier_queue *out);

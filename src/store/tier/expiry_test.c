@@ -88,6 +88,79 @@ TEST(tier_expiry, a_shorter_default_is_final_only_after_the_undo_time)
     finish(g);
 }
 
+static void restart(struct store_fixture *f, int64_t hours)
+{
+    store_fixture_close(f);
+    store_fixture_open(f);
+    group_keep_hours(f, "T", hours);
+}
+
+static int64_t stored_from(struct store_fixture *f)
+{
+    return store_hidden_from(f->store, SLICE("T"), 0);
+}
+
+TEST(tier_expiry, frequent_restarts_delay_neither_expiry_nor_the_end_of_an_undo_time)
+{
+    struct tier_group *g = open_with_history();
+    struct store_fixture *f = g->members[0];
+    for (int graces = 1; graces <= 4; graces++) {
+        restart(f, 5);
+        group_run(g, GROUP_GRACE_MS * 9 / 10);
+        EXPECT_EQ(stored_from(f), graces < 4 ? 0 : 50);
+    }
+    store_fixture_close(f);
+    group_age(g, 100);
+    store_fixture_open(f);
+    group_keep_hours(f, "T", 5);
+    group_age(g, 0);
+    EXPECT_EQ(store_tier_status(f->store).segments, 0);
+    finish(g);
+}
+
+TEST(tier_expiry, the_undo_time_lasts_as_long_as_the_local_log_unless_space_is_wanted)
+{
+    for (int asks = 0; asks < 2; asks++) {
+        struct tier_group *g = open_with_history();
+        struct store_fixture *f = g->members[0];
+        f->options.clean.reserved_ms = 48 * GROUP_HOUR_MS;
+        restart(f, 1);
+        group_age(g, 47);
+        restart(f, 1);
+        if (asks) store_clean_now(f->store);
+        group_age(g, 0);
+        group_expect(f, "T", 100, 100, 1);
+        group_keep_hours(f, "T", 200);
+        group_expect(f, "T", asks ? 100 : 0, 100, 1);
+        group_free(g);
+    }
+}
+
+TEST(tier_expiry, a_start_compares_its_rules_with_the_saved_ones)
+{
+    static const struct {
+        const char *file;
+        int64_t first;
+    } cases[] = {
+        {"0 3600000 0 0 *\nend\n", 50},
+        {"0 259200000 0 0 *\nend\n", 0},
+        {"0 3600000 0 0 *\n0 720000000 0 0 T\nend\n", 0},
+        {"0 3600000 0 0 *\n", 0},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct tier_group *g = open_with_history();
+        struct store_fixture *f = g->members[0];
+        store_fixture_close(f);
+        EXPECT_OK(fs_replace_file(sim_fs_disk(f->disk), "/store/tier-retention",
+                                  slice_text(cases[i].file)));
+        f->options.clean.tier_reserved_ms = GROUP_HOUR_MS;
+        store_fixture_open(f);
+        group_age(g, 0);
+        EXPECT_EQ(stored_from(f), cases[i].first);
+        group_free(g);
+    }
+}
+
 TEST(tier_expiry, keeps_the_size_limit_and_then_asks_nothing)
 {
     enum { LIMIT = 30000 };

@@ -38,6 +38,14 @@ static const struct manifest_topic *find_topic(const struct store *s, struct sli
     return topic && !store_was_deleted(s, name, topic->last_record) ? topic : NULL;
 }
 
+int64_t tier_stored_from(const struct store *s, struct slice topic, int32_t queue_id)
+{
+    const struct manifest_topic *found = find_topic(s, topic);
+    const struct manifest_queue *q =
+        found ? manifest_find_queue(s->tier->manifest, found, queue_id) : NULL;
+    return q && q->min_offset < q->row.end_offset ? q->min_offset : -1;
+}
+
 bool tier_find_queue(const struct store *s, struct slice topic, int32_t queue_id,
                      struct tier_queue *out)
 {

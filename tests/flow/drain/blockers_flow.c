@@ -50,15 +50,17 @@ TEST(blockers, consumed_messages_count_while_their_topic_keeps_them_longer_than_
     managed_free(m);
 }
 
-TEST(blockers, a_long_time_of_the_broker_is_reported_and_does_not_hide_that_of_a_topic)
+TEST(blockers, a_long_time_of_the_broker_keeps_the_topics_without_their_own)
 {
     static const char *const settings[] = {"fileReservedTime=8760", NULL};
     struct managed *m = retiring_cluster(1, 1, settings);
     kinds_send(m, A, "T", 0, "x");
     retiring_commit(m, A, "T", 1);
-    EXPECT(retiring_report(m, A).kept_by_broker == 1 && !retiring_report(m, A).messages);
+    EXPECT_EQ(retiring_count(m, A, "retention"), 1);
+    kinds_put_topic(m, A, "T", 2, "attributes=+reserve.time=24");
+    EXPECT_EQ(retiring_report(m, A).messages, 0);
     kinds_put_topic(m, A, "T", 2, "attributes=+reserve.time=720");
-    EXPECT(retiring_count(m, A, "retention") == 1 && !retiring_report(m, A).kept_by_broker);
+    EXPECT_EQ(retiring_count(m, A, "retention"), 1);
     kinds_put_topic(m, A, "T", 2, "attributes=+reserve.time=forever");
     EXPECT_EQ(retiring_count(m, A, "retention"), 1);
     managed_free(m);

@@ -306,7 +306,7 @@ TEST(retention, each_lost_message_is_counted_once_for_each_group)
 TEST(retention, a_loss_is_counted_although_the_consumer_moves_on_before_the_next_check)
 {
     for (int pops = 0; pops < 2; pops++) {
-        struct flow *f = start("+reserve.time=100");
+        struct flow *f = start("+reserve.time=48");
         commit(f, "G", "T", 0, 0);
         send_large(f, "T", 0, 9);
         sim_fs_set_used(f->disk, FORCED);
