@@ -322,6 +322,8 @@ room(broker
     retention/dead_letters.c
     retention/losses.c
     retention/marks.c
+    retention/never_read.c
+    retention/skips.c
     retry/replay.c
     retry/send_back.c
     retry/settle.c
@@ -380,6 +382,7 @@ room(broker
     why/cause.c
     why/diagnosis.c
     why/duplicates.c
+    why/expiry.c
     why/findings.c
     why/group.c
     why/inquiry.c

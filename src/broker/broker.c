@@ -63,6 +63,7 @@ static void on_topic_changed(void *ctx, const struct topic *topic)
     if (topic) reserve(b, topic);
     registration_topic_changed(feature_registration(b), topic ? &topic->config : NULL);
     if (!topic) return;   /* store_delete_topic() is told by name */
+    notices_topic_changed(b, topic);
     layout_follow_topic(b, topic);
     dedup_follow_topic(b, topic);
     later_queues_topic_changed(b, topic);

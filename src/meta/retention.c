@@ -3,7 +3,7 @@
 #include "base/config/properties_file.h"
 #include "meta/attributes.h"
 
-enum { HOUR_MS = 3600000 };
+enum { HOUR_MS = 3600000, PLAUSIBLE_BYTES = 1 << 20 };
 
 /* The time counts hours, as in the tiered storage of Apache RocketMQ, the only one of its stores
  * that heeds it. */
@@ -55,6 +55,18 @@ struct retention_rule retention_after_edits(const struct topic_config *config, s
     return rule;
 }
 
+struct retention_rule retention_of_new_topic(struct slice edits)
+{
+    struct arena arena = {.limit = SIZE_MAX};
+    struct attributes parsed, after = {0};
+    err_t e = attribute_edits_parse(edits, &arena, &parsed);
+    if (!e) e = attributes_edit(ATTRIBUTES_OF_TOPIC, NULL, &parsed, &arena, &after);
+    err_drop(e, "the creation itself gets this error");
+    struct retention_rule rule = read_rule(after.pairs.items, after.pairs.count);
+    arena_done(&arena);
+    return rule;
+}
+
 static bool is_compacted(const struct topic_config *config)
 {
     return slice_eq(topic_attribute(config, SLICE("cleanup.policy")), SLICE("COMPACTION"));
@@ -74,6 +86,31 @@ struct new_cleanup retention_new_cleanup(const struct topic_config *now,
 {
     return (struct new_cleanup){is_compacted(next) && !is_compacted(now),
                                 lite_minutes(next) < lite_minutes(now) ? lite_minutes(next) : 0};
+}
+
+static bool keeps_nothing(struct retention_rule rule)
+{
+    return !rule.reserved_ms && !rule.until_consumed;
+}
+
+bool retention_warn_if_tiny(struct slice topic, struct retention_rule before,
+                            struct retention_rule after, struct buf *out)
+{
+    if (keeps_nothing(after) && !keeps_nothing(before)) {
+        buf_printf(out,
+                   "with " ATTRIBUTE_RESERVE_TIME "=0, messages of topic %.*s expire within "
+                   "seconds, consumed or not; the word for no limit is 'forever'",
+                   SLICE_ARG(topic));
+        return true;
+    }
+    if (!after.max_bytes || after.max_bytes >= PLAUSIBLE_BYTES ||
+        after.max_bytes == before.max_bytes)
+        return false;
+    buf_printf(out,
+               ATTRIBUTE_RESERVE_BYTES " keeps only the newest %d bytes of topic %.*s, and older "
+               "messages expire within seconds, consumed or not; check the unit, as in 500MiB",
+               (int)after.max_bytes, SLICE_ARG(topic));
+    return true;
 }
 
 bool retention_is_in_settings(struct slice text)

@@ -9,6 +9,8 @@
 struct retention_rule retention_of_topic(const struct topic_config *config);
 /* Returns the rule after "+key=value,-key". Edits that a broker would refuse change nothing. */
 struct retention_rule retention_after_edits(const struct topic_config *config, struct slice edits);
+/* The same for the attributes with which a topic is created. */
+struct retention_rule retention_of_new_topic(struct slice edits);
 /* The same for the whole configuration, which borrows from all arguments. */
 struct topic_config retention_edit_topic(const struct topic_config *config, struct slice edits,
                                          struct arena *arena);
@@ -21,6 +23,11 @@ struct new_cleanup {
 
 struct new_cleanup retention_new_cleanup(const struct topic_config *now,
                                          const struct topic_config *next);
+
+/* If the change sets a limit that is more likely a slip than meant, appends a sentence about it and
+ * returns true. */
+bool retention_warn_if_tiny(struct slice topic, struct retention_rule before,
+                            struct retention_rule after, struct buf *out);
 
 /* Writes a time as options take it: "12h", "30d" or "forever". */
 void retention_put_hours(struct buf *out, int64_t hours);

@@ -13,6 +13,9 @@ void store_set_retention(struct store *s, struct slice topic, struct retention_r
 /* Returns how long a topic without a time of its own is kept, locally or in the tier. */
 int64_t store_default_retention_ms(const struct store *s);
 
+/* Returns the rule with that time filled in, unless it has its own. */
+struct retention_rule store_rule_in_force(const struct store *s, struct retention_rule rule);
+
 /* The default of fileReservedTime. */
 enum { USUAL_RETENTION_HOURS = 72 };
 

@@ -134,6 +134,16 @@ static void check_groups(struct job *job)
 
 /* --- dead letters --- */
 
+static void check_rule(struct job *job, const struct listing *listing,
+                       const struct topic_summary *topic)
+{
+    if (!topic->rule_remedy.n) return;
+    doctor_put(job, VERDICT_LOOK, "dead-letter retention", topic->name,
+               job_text(job, "its rule at broker %.*s does not follow the letters to other brokers",
+                        SLICE_ARG(listing->reply->broker.name)),
+               (const char *)job_copy(job, topic->rule_remedy).p);
+}
+
 static void check_dead_letters(struct job *job)
 {
     struct examination *examination = job->state;
@@ -145,6 +155,7 @@ static void check_dead_letters(struct job *job)
         for (size_t k = 0; k < listing->topics.rows.count; k++) {
             const struct topic_summary *topic = &listing->topics.rows.items[k];
             examination->refused += topic->hidden;
+            if (examination->listings.list.count > 1) check_rule(job, listing, topic);
             int64_t pending = topic_summary_pending(topic);
             if (pending <= 0 || !slice_starts(topic->name, prefix)) continue;
             add_suspect(job, &dead,

@@ -6,6 +6,7 @@
 #include "auth/changes.h"
 #include "auth/lost_rights.h"
 #include "meta/group_losses.h"
+#include "meta/retention.h"
 
 struct item_losses {
     struct job *job;
@@ -94,6 +95,19 @@ static void count_messages(struct job *j, const struct file_change *c, struct sl
     loss_add_change(j, change);
 }
 
+/* A new topic or group loses nothing yet, but its limit may be a slip. */
+static void check_limits(struct job *j, const struct file_item *item, const struct file_change *c)
+{
+    bool is_group = item->kind == DECL_GROUP;
+    if (!is_group && item->kind != DECL_TOPIC) return;
+    struct slice topic = job_text(j, "%s%.*s", is_group ? "%DLQ%" : "", SLICE_ARG(item->name));
+    struct slice edits = list_edits(c, is_group ? DEAD_LETTER_PREFIX : "", job_arena(j));
+    struct buf text = BUF_EMPTY;
+    if (retention_warn_if_tiny(topic, RETENTION_DEFAULT,
+                               retention_of_new_topic(edits), &text))
+        loss_add(j, "limit", topic, decl_take(&text, job_arena(j)));
+}
+
 /* Such a change also reaches the groups that are down. */
 static bool reaches_all(const struct file_plan *plan, const struct file_item *item,
                         const struct holder *holder)
@@ -110,6 +124,7 @@ static void add_item(struct job *j, const struct file_item *item)
     bool is_counted = item->kind > DECL_GROUP;
     for (size_t i = 0; i < item->changes.count; i++) {
         const struct file_change *c = &item->changes.items[i];
+        if (!c->why_skipped && !c->before) check_limits(j, item, c);
         if (c->why_skipped || !c->before) continue;
         if (item->kind == DECL_USER) compare_users(&l, c);
         if (item->kind == DECL_GROUP && c->after) compare_groups(&l, c);

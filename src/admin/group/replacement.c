@@ -128,6 +128,8 @@ static void take_settings(struct job *j)
             compare_reply(j, r, &wanted);
     }
     map_done(&wanted);
+    for (size_t i = 0; i < all->count; i++)
+        loss_add_dead_letters(j, &all->wanted[i]); /* A new group can have too small a limit. */
     j->state = all->state;
     loss_check(j, all->next);
 }

@@ -100,6 +100,16 @@ static void add_unknown(struct job *j, const struct admin_broker *broker,
     add_row(j, broker, &row);
 }
 
+static void add_note(struct job *j, const struct admin_broker *broker, const struct loss_note *note)
+{
+    if (!note->group.n) {
+        loss_add(j, "limit", note->topic, note->text);
+        return;
+    }
+    loss_append(j, (struct loss){"passed", note->topic, broker->name, note->group, note->text,
+                                 note->messages});
+}
+
 static void note_answer(struct counted_change *c, bool keeps_less)
 {
     c->was_answered = true;
@@ -211,6 +221,8 @@ static void read_counts(struct job *j)
         note_answer((struct counted_change *)(*r)->tag, report.keeps_less);
         for (size_t k = 0; k < report.rows.count; k++)
             add_row(j, &(*r)->broker, &report.rows.items[k]);
+        for (size_t k = 0; k < report.notes.count; k++)
+            add_note(j, &(*r)->broker, &report.notes.items[k]);
         *r = NULL;
     }
     job_wait(j, read_rules);

@@ -93,11 +93,19 @@ static bool may_ask(const struct job *j, const struct invocation *in)
            !slice_starts(slice_text(in->command->name), SLICE("delete"));
 }
 
+/* A row of the kind "passed" is about messages that the change brings back. */
+static bool takes_anything(const struct job_losses *all)
+{
+    for (size_t i = 0; i < all->list.count; i++)
+        if (strcmp(all->list.items[i].kind, "passed")) return true;
+    return false;
+}
+
 err_t loss_confirm(struct job *j, const char *required)
 {
     const struct invocation *in = command_line_of(j);
     if (!in) return NULL;
-    bool asks = losses_of(j)->list.count && may_ask(j, in);
+    bool asks = takes_anything(losses_of(j)) && may_ask(j, in);
     if (asks || !in->json) warn(j, in);
     if (!asks && !required) return NULL;
     err_t e = command_confirm(in, required ?: "takes away what the warnings above name.");

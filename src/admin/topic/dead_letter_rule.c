@@ -82,11 +82,16 @@ void topic_share_dead_letter_rule(struct job *j, struct slice topic, struct slic
     struct group_rule *rule = job_take(j, sizeof *rule);
     struct attributes parsed = {0};
     *rule = (struct group_rule){topic_name_group(topic), .next = next, .state = j->state};
-    if (topic_name_is_dead_letter(topic) && j->brokers.list.items[0].broker.name.p)
+    if (topic_name_is_dead_letter(topic))
         err_drop(attribute_edits_parse(edits, job_arena(j), &parsed), "a broker took this text");
     for (size_t i = 0; i < parsed.pairs.count; i++)
         add_edit(j, rule, parsed.pairs.items[i]);
-    if (!rule->edits.count) {
+    bool is_local = rule->edits.count && !j->brokers.list.items[0].broker.name.p;
+    if (is_local)
+        outcome_text(&j->outcome, SLICE("warning"),
+                     SLICE("the rule holds only on this broker; repeat the command without -b, so "
+                           "that it holds wherever the group's dead letters go"));
+    if (is_local || !rule->edits.count) {
         next(j);
         return;
     }

@@ -1,9 +1,11 @@
 /* Decides which topics a change concerns, and how. */
 #include "broker/forecast/forecast.h"
 
+#include "base/config/properties_file.h"
 #include "broker/classes/classes.h"
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
+#include "broker/retention/retention.h"
 #include "meta/names.h"
 #include "meta/retention.h"
 #include "store/tier.h"
@@ -20,10 +22,13 @@ static void add_change(struct forecast *f, struct topic_change change)
     f->report.keeps_less |= change.deletes || change.removed_end;
 }
 
-static struct retention_rule in_force(const struct broker *b, struct retention_rule rule)
+void forecast_add_limit(struct forecast *f, struct slice topic, struct retention_rule before,
+                        struct retention_rule after)
 {
-    if (rule.reserved_ms < 0) rule.reserved_ms = store_default_retention_ms(b->store);
-    return rule;
+    struct buf text = BUF_EMPTY;
+    if (retention_warn_if_tiny(topic, before, after, &text))
+        forecast_add_note(f, (struct loss_note){topic, .text = buf_slice(&text), -1});
+    buf_done(&text);
 }
 
 /* The broker's time deletes whole files at a certain hour. The same time as a topic's own, or even
@@ -37,7 +42,7 @@ void forecast_add_update(struct forecast *f, const struct topic *now, struct ret
                          int32_t read_queues, int32_t write_queues)
 {
     struct retention_rule before = now->retention;
-    struct topic_change c = {now->config.name, in_force(f->walk.broker, rule)};
+    struct topic_change c = {now->config.name, store_rule_in_force(f->walk.broker->store, rule)};
     bool changes_time = rule.reserved_ms != before.reserved_ms && !retention_is_forever(rule);
     c.checks_time = (changes_time && may_expire_sooner(before, c.rule.reserved_ms)) ||
                     rule.until_consumed < before.until_consumed;
@@ -48,8 +53,10 @@ void forecast_add_update(struct forecast *f, const struct topic *now, struct ret
         c.removed_end = now->config.read_queues;
         c.hides_queues = read_queues < write_queues;
     }
-    f->report.keeps_less |= retention_keeps_less(in_force(f->walk.broker, before), c.rule);
-    if (c.checks_time || c.checks_size || c.removed_end) add_change(f, c);
+    before = store_rule_in_force(f->walk.broker->store, before);
+    f->report.keeps_less |= retention_keeps_less(before, c.rule);
+    c.shows_more = retention_has_skips(f->walk.broker) && retention_keeps_less(c.rule, before);
+    if (c.checks_time || c.checks_size || c.removed_end || c.shows_more) add_change(f, c);
 }
 
 void forecast_add_cleanup(struct forecast *f, const struct topic_config *now,
@@ -94,7 +101,7 @@ void forecast_add_group_deletion(struct forecast *f, struct slice group)
         if (!slice_eq(classes_group_name(b, offsets->group), group)) continue;
         const struct topic *topic = topics_find(b->topics, offsets->topic);
         if (!topic || map_put(&listed, offsets->topic, f)) continue;
-        add_change(f, (struct topic_change){offsets->topic, in_force(b, topic->retention),
+        add_change(f, (struct topic_change){offsets->topic, store_rule_in_force(b->store, topic->retention),
                                             .checks_time = topic->retention.until_consumed,
                                             .deleted_group = group});
     }
@@ -115,6 +122,29 @@ struct expiry_settings expiry_settings_of(const struct broker *b, const struct c
                                     forces ? percent : 100, keys->clean_waiting};
 }
 
+struct expiry_settings expiry_settings_parse(const struct broker *b, struct slice text)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct properties lines;
+    struct slice key, value;
+    struct config draft;
+    config_init(&draft, CONFIG_BROKER);
+    properties_file_begin(&lines, text);
+    while (properties_file_next(&lines, &arena, &key, &value))
+        if (retention_is_in_settings(key)) err_free(config_set(&draft, key, value));
+    struct expiry_settings settings = expiry_settings_of(b, &draft.store);
+    config_done(&draft);
+    arena_done(&arena);
+    return settings;
+}
+
+static void add_no_time(struct forecast *f)
+{
+    struct slice text = SLICE("with fileReservedTime=0, a log file may be deleted as soon as it is "
+                              "full, consumed or not; 0 does not mean 'no limit'");
+    forecast_add_note(f, (struct loss_note){LOSS_OTHER_TOPICS, .text = text, -1});
+}
+
 static void add_unknown(struct forecast *f, struct slice effect)
 {
     f->report.keeps_less = true;
@@ -133,10 +163,14 @@ void forecast_add_settings(struct forecast *f, struct expiry_settings before,
     const char *key_file = broker_store_options(&b->options).tier.key_file;
     if (after.backup_hours < before.backup_hours && key_file && *key_file)
         add_unknown(f, SLICE("will leave the backup with its older restore points"));
-    if (after.default_ms >= before.default_ms) return;
-    f->report.keeps_less = true;
+    bool is_shorter = after.default_ms < before.default_ms;
+    bool shows_more = after.default_ms > before.default_ms && retention_has_skips(b);
+    if (!is_shorter && !shows_more) return;
+    if (!after.default_ms) add_no_time(f);
+    f->report.keeps_less |= is_shorter;
     for (size_t at = 0; (topic = topics_next(b->topics, &at));) {
-        struct topic_change c = {topic->config.name, topic->retention, .checks_time = true};
+        struct topic_change c = {topic->config.name, topic->retention, .checks_time = is_shorter,
+                                 .shows_more = shows_more};
         if (c.rule.reserved_ms >= 0 || topic->compacted || topic_name_is_system(c.topic)) continue;
         c.rule.reserved_ms = after.default_ms;
         add_change(f, c);

@@ -5,6 +5,7 @@
 #include "broker/classes/classes.h"
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
+#include "broker/retention/retention.h"
 #include "store/tier.h"
 
 #include <stdlib.h>
@@ -28,6 +29,17 @@ void forecast_add_row(struct forecast *f, struct loss_row row)
     struct loss_row *slot = arena_list_add(&f->arena, (void **)&f->report.rows.items,
                                            &f->report.rows.count, sizeof *slot);
     *slot = row;
+}
+
+void forecast_add_note(struct forecast *f, struct loss_note note)
+{
+    if (f->report.notes.count >= LOSS_ROWS_MAX) return;
+    note.topic = arena_copy(&f->arena, note.topic);
+    note.text = arena_copy(&f->arena, note.text);
+    if (note.group.n) note.group = arena_copy(&f->arena, note.group);
+    struct loss_note *slot = arena_list_add(&f->arena, (void **)&f->report.notes.items,
+                                            &f->report.notes.count, sizeof *slot);
+    *slot = note;
 }
 
 /* --- What goes --- */
@@ -85,7 +97,7 @@ static enum walk_result list_readers(struct forecast *f, const struct topic_chan
 {
     struct reader_walk readers = {READERS_SUBSCRIBED};
     struct slice reader;
-    if (!queue_count(f)) return WALK_DONE;
+    if (!queue_count(f) && !c->shows_more) return WALK_DONE;
     while (progress_next_reader(f->walk.broker, c->topic, &readers, &reader))
         buf_put_counted(&f->readers, reader);
     f->walk.budget -= (int64_t)groups_count(f->walk.broker->groups);
@@ -101,9 +113,10 @@ static enum walk_result each_reader(struct forecast *f, const struct topic_chang
         if (f->walk.budget <= 0) return WALK_MORE;
         struct cursor rest = {slice_skip(buf_slice(&f->readers), f->at)};
         struct slice reader = cursor_counted(&rest);
-        f->at = (size_t)(reader.p + reader.n - f->readers.p);
         f->walk.budget -= COST_OF_ROW * (int64_t)queue_count(f);
         visit(f, c, reader);
+        if (store_is_cold(f->walk.broker->store)) return WALK_COLD;
+        f->at = (size_t)(reader.p + reader.n - f->readers.p);
     }
     return WALK_DONE;
 }
@@ -200,6 +213,30 @@ static enum walk_result report_readers(struct forecast *f, const struct topic_ch
     return each_reader(f, c, report_reader);
 }
 
+static void report_skip(struct forecast *f, const struct topic_change *c, struct slice reader)
+{
+    struct broker *b = f->walk.broker;
+    const struct topic *topic = topics_find(b->topics, c->topic);
+    struct slice group = classes_group_name(b, reader);
+    struct buf commands = BUF_EMPTY, text = BUF_EMPTY;
+    int64_t messages = topic ? retention_count_skipped(b, reader, topic, &commands) : 0;
+    if (messages && !store_is_cold(b->store)) {
+        buf_printf(&text,
+                   "group %.*s has passed %lld expired messages of topic %.*s that can come back; "
+                   "it gets them, and later ones again, only after: %.*s",
+                   SLICE_ARG(group), (long long)messages, SLICE_ARG(c->topic),
+                   SLICE_ARG(buf_slice(&commands)));
+        forecast_add_note(f, (struct loss_note){c->topic, group, buf_slice(&text), messages});
+    }
+    buf_done(&commands);
+    buf_done(&text);
+}
+
+static enum walk_result report_skips(struct forecast *f, const struct topic_change *c)
+{
+    return c->shows_more ? each_reader(f, c, report_skip) : WALK_DONE;
+}
+
 static enum walk_result report_waiting(struct forecast *f, const struct topic_change *c)
 {
     enum walk_result result =
@@ -229,6 +266,7 @@ static enum walk_result count_change(struct forecast *f, const struct topic_chan
     static enum walk_result (*const stages[])(struct forecast *, const struct topic_change *) = {
         cut_by_time,   cut_by_size,    list_readers,   find_holds,
         report_stored, report_readers, report_waiting, report_lite,
+        report_skips,
     };
     for (; f->stage < sizeof stages / sizeof *stages; f->stage++, f->at = 0) {
         enum walk_result result = stages[f->stage](f, c);

@@ -15,6 +15,7 @@ struct topic_change {
     struct slice topic;
     struct retention_rule rule; /* The new one, with the broker's time filled in. */
     bool checks_time, checks_size;
+    bool shows_more; /* Hidden messages may come back. */
     bool deletes, compacts;
     int32_t lite_minutes;              /* A shorter lite.topic.expiration, or 0. */
     int32_t removed_from, removed_end; /* The read queues that go. */
@@ -53,8 +54,9 @@ void forecast_free(struct forecast *f);
 /* Fills f->report, runs `last`, and frees the forecast. What is not counted after `time_ms` is
  * reported as unknown. `call` may be NULL. */
 void forecast_start(struct forecast *f, struct call *call, int64_t time_ms, walk_step *last);
-/* Copies the row's texts. */
+/* Copies the texts. */
 void forecast_add_row(struct forecast *f, struct loss_row row);
+void forecast_add_note(struct forecast *f, struct loss_note note);
 
 /* --- changes.c: these add nothing for a change that keeps all messages --- */
 
@@ -63,11 +65,16 @@ void forecast_add_update(struct forecast *f, const struct topic *now, struct ret
 /* For compaction, and the expiry of lite topics. */
 void forecast_add_cleanup(struct forecast *f, const struct topic_config *now,
                           const struct topic_config *next);
+/* Warns of a very small limit. The topic need not exist. */
+void forecast_add_limit(struct forecast *f, struct slice topic, struct retention_rule before,
+                        struct retention_rule after);
 void forecast_add_topic_deletion(struct forecast *f, struct slice topic);
 void forecast_add_group_deletion(struct forecast *f, struct slice group);
 void forecast_add_settings(struct forecast *f, struct expiry_settings before,
                            struct expiry_settings after);
 
 struct expiry_settings expiry_settings_of(const struct broker *b, const struct config_store *keys);
+/* The same for a properties text. Keys that are absent or invalid have their defaults. */
+struct expiry_settings expiry_settings_parse(const struct broker *b, struct slice text);
 
 #endif

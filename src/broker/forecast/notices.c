@@ -1,21 +1,29 @@
 /* Changes are counted after they were made, so nothing expires until that is done. */
 #include "broker/forecast/notices.h"
 
+#include "base/config/properties_file.h"
 #include "base/log.h"
 #include "broker/feature.h"
 #include "broker/forecast/forecast.h"
+#include "broker/progress/progress.h"
 #include "meta/retention.h"
 #include "store/topic_retention.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { COUNT_TIME_MS = 10000, COUNT_TEXT_BYTES = 24 };
+/* In config/. It has the keys whose cost was last logged; without it, those are the defaults. */
+#define SETTINGS_FILE "retention.properties"
+
+enum { COUNT_TIME_MS = 10000, START_PAUSE_MS = 100, MEASURED_MS = 500, COUNT_TEXT_BYTES = 24 };
 
 struct notices {
     struct forecast *waiting; /* The changes that come next; may be NULL. */
     struct timer timer;
     struct expiry_settings settings;
+    struct saver saver;
+    bool has_unsaved_settings;
+    int64_t start_wait_ms; /* Not 0: the keys differ from the last run's, and are not counted yet. */
     bool is_counting, has_stopped;
 };
 
@@ -42,12 +50,30 @@ static void log_row(const struct loss_row *row)
               SLICE_ARG(row->topic), count_text(row->messages, count), SLICE_ARG(row->effect));
 }
 
+static void log_note(const struct loss_note *note)
+{
+    if (note->group.n) {
+        log_write(NULL, LOG_WARN,
+                  "retention.passed topic=\"%.*s\" group=\"%.*s\" messages=%" PRId64
+                  " text=\"%.*s\"",
+                  SLICE_ARG(note->topic), SLICE_ARG(note->group), note->messages,
+                  SLICE_ARG(note->text));
+        return;
+    }
+    log_warn("retention.small_limit topic=\"%.*s\" text=\"%.*s\"", SLICE_ARG(note->topic),
+             SLICE_ARG(note->text));
+}
+
 static enum walk_result log_rows(struct walk *walk)
 {
     const struct loss_report *report = &LIST_OWNER(walk, struct forecast, walk)->report;
-    for (; walk->at < report->rows.count; walk->at++, walk->budget -= COST_OF_READ) {
+    size_t rows = report->rows.count;
+    for (; walk->at < rows + report->notes.count; walk->at++, walk->budget -= COST_OF_READ) {
         if (walk->budget <= 0) return WALK_MORE;
-        log_row(&report->rows.items[walk->at]);
+        if (walk->at < rows)
+            log_row(&report->rows.items[walk->at]);
+        else
+            log_note(&report->notes.items[walk->at - rows]);
     }
     return WALK_DONE;
 }
@@ -57,13 +83,42 @@ static void on_counted(struct broker *b)
     struct notices *n = feature_notices(b);
     n->is_counting = false;
     if (n->waiting && !n->has_stopped) timer_start(b->tasks, &n->timer, 0);
+    if (n->waiting || n->has_stopped || !n->has_unsaved_settings) return;
+    n->has_unsaved_settings = false;
+    saver_mark(&n->saver);
+}
+
+static void add_settings(struct broker *b, struct forecast *f)
+{
+    struct notices *n = feature_notices(b);
+    struct expiry_settings now = expiry_settings_of(b, &b->cfg->store);
+    forecast_add_settings(f, n->settings, now);
+    n->settings = now;
+    n->has_unsaved_settings = true;
+}
+
+/* The count needs the restored pops, and the disk usage that a round of cleaning measures. */
+static bool waits_for_start(struct broker *b)
+{
+    struct notices *n = feature_notices(b);
+    if (!n->start_wait_ms) return false;
+    n->start_wait_ms -= START_PAUSE_MS;
+    bool is_early = n->start_wait_ms > COUNT_TIME_MS - MEASURED_MS &&
+                    store_counts(b->store).disk_used_percent <= 0;
+    if (n->start_wait_ms && (is_early || progress_is_starting(b))) {
+        timer_start(b->tasks, &n->timer, START_PAUSE_MS);
+        return true;
+    }
+    n->start_wait_ms = 0;
+    add_settings(b, n->waiting);
+    return false;
 }
 
 static void count_waiting(void *broker)
 {
     struct notices *n = feature_notices(broker);
     struct forecast *f = n->waiting;
-    if (n->is_counting) return;
+    if (n->is_counting || waits_for_start(broker)) return;
     n->waiting = NULL;
     n->is_counting = true;
     f->released = on_counted;
@@ -111,6 +166,15 @@ void notices_topic_replacing(void *broker, const struct topic *now, const struct
                         next->write_queues);
 }
 
+void notices_topic_changed(struct broker *b, const struct topic *topic)
+{
+    struct buf text = BUF_EMPTY;
+    if (feature_notices(b) &&
+        retention_warn_if_tiny(topic->config.name, RETENTION_DEFAULT, topic->retention, &text))
+        log_note(&(struct loss_note){topic->config.name, .text = buf_slice(&text)});
+    buf_done(&text);
+}
+
 static void note_any(void *ctx, struct slice topic)
 {
     (void)topic;
@@ -126,23 +190,65 @@ static void on_group_deleted(struct broker *b, struct slice group)
 
 static void on_configured(struct broker *b, struct slice text)
 {
-    struct notices *n = feature_notices(b);
-    struct expiry_settings now = expiry_settings_of(b, &b->cfg->store);
-    if (retention_is_in_settings(text)) forecast_add_settings(next_forecast(b), n->settings, now);
-    n->settings = now;
+    if (retention_is_in_settings(text) && !feature_notices(b)->start_wait_ms)
+        add_settings(b, next_forecast(b));
 }
 
 static void hold_while_counting(struct broker *b)
 {
     const struct notices *n = feature_notices(b);
-    if (n->is_counting || (n->waiting && n->waiting->changes.count))
+    if (n->is_counting || n->start_wait_ms || (n->waiting && n->waiting->changes.count))
         store_hold_everything(b->store, "the count of what a change takes away");
+}
+
+static void encode_settings(void *broker, struct buf *out)
+{
+    struct arena arena = ARENA_EMPTY;
+    struct buf all = BUF_EMPTY;
+    struct properties lines;
+    struct slice key, value;
+    config_write(((const struct broker *)broker)->cfg, CONFIG_BROKER, &all);
+    properties_file_begin(&lines, buf_slice(&all));
+    while (properties_file_next(&lines, &arena, &key, &value))
+        if (retention_is_in_settings(key)) properties_file_put(out, key, value);
+    buf_done(&all);
+    arena_done(&arena);
+}
+
+static err_t decode_settings(void *broker, struct slice text)
+{
+    feature_notices(broker)->settings = expiry_settings_parse(broker, text);
+    return NULL;
 }
 
 static err_t open_notices(struct broker *b)
 {
-    timer_init(&feature_notices(b)->timer, count_waiting, b);
-    feature_notices(b)->settings = expiry_settings_of(b, &b->cfg->store);
+    struct notices *n = feature_notices(b);
+    char path[TABLE_PATH_BYTES];
+    snprintf(path, sizeof path, "%.*s/" SETTINGS_FILE, (int)(sizeof path - sizeof SETTINGS_FILE - 1),
+             b->config_directory);
+    timer_init(&n->timer, count_waiting, b);
+    saver_init(&n->saver, b->options.fs, b->tasks, path, encode_settings, b);
+    n->settings = expiry_settings_parse(b, SLICE(""));
+    err_drop(saver_load(b->options.fs, path, decode_settings, b, &(bool){false}),
+             "the keys are then compared with their defaults");
+    return NULL;
+}
+
+static err_t compare_with_last_run(struct broker *b)
+{
+    struct notices *n = feature_notices(b);
+    struct expiry_settings last = n->settings, now = expiry_settings_of(b, &b->cfg->store);
+    if (now.default_ms == last.default_ms && now.backup_hours == last.backup_hours &&
+        now.force_percent == last.force_percent && now.forces_waiting == last.forces_waiting)
+        return NULL;
+    if (store_log_max(b->store)) {
+        n->start_wait_ms = COUNT_TIME_MS;
+        next_forecast(b);
+    } else {
+        n->settings.backup_hours = now.backup_hours; /* A new store has no restore point. */
+        add_settings(b, next_forecast(b));
+    }
     return NULL;
 }
 
@@ -156,6 +262,7 @@ static err_t close_notices(struct broker *b, bool offsets_saved)
 {
     (void)offsets_saved;
     forecast_free(feature_notices(b)->waiting);
+    err_drop(saver_done(&feature_notices(b)->saver), "the next start only repeats a count");
     return NULL;
 }
 
@@ -163,6 +270,7 @@ const struct feature notices_feature = {
     .leader_only = true,
     .state_bytes = sizeof(struct notices),
     .open = open_notices,
+    .start = compare_with_last_run,
     .stop = stop_notices,
     .close = close_notices,
     .hold_waiting = hold_while_counting,

@@ -9,4 +9,7 @@
 void notices_topic_replacing(void *broker, const struct topic *now,
                              const struct topic_config *next);
 
+/* Call it when a topic was created or changed. It warns of a rule that may be a slip. */
+void notices_topic_changed(struct broker *b, const struct topic *topic);
+
 #endif

@@ -36,12 +36,16 @@ static void preview(struct broker *b, struct call *call, struct slice name, chan
 static void add_topic(struct forecast *f, struct slice name, const struct change_preview *c)
 {
     const struct topic *now = topics_find(f->walk.broker->topics, name);
-    if (!now) return;
+    if (!now) {
+        forecast_add_limit(f, name, RETENTION_DEFAULT, retention_of_new_topic(c->attributes));
+        return;
+    }
     if (c->deletes_topic) {
         forecast_add_topic_deletion(f, name);
         return;
     }
     struct topic_config next = retention_edit_topic(&now->config, c->attributes, &f->arena);
+    forecast_add_limit(f, name, now->retention, retention_of_topic(&next));
     forecast_add_cleanup(f, &now->config, &next);
     forecast_add_update(f, now, retention_of_topic(&next),
                         c->sets_read_queues ? c->read_queues : now->config.read_queues,
@@ -83,23 +87,10 @@ void handle_preview_group(struct broker *b, struct call *call)
         preview(b, call, h.group_name, add_group);
 }
 
-/* A bad value is skipped, because the change itself is refused. */
-static void set_keys(struct config *draft, struct slice text)
-{
-    struct arena arena = ARENA_EMPTY;
-    struct properties lines;
-    struct slice key, value;
-    properties_file_begin(&lines, text);
-    while (properties_file_next(&lines, &arena, &key, &value))
-        if (retention_is_in_settings(key)) err_free(config_set(draft, key, value));
-    arena_done(&arena);
-}
-
 static void add_settings(struct forecast *f, struct slice name, const struct change_preview *c)
 {
     const struct broker *b = f->walk.broker;
     struct buf text = BUF_EMPTY;
-    struct config draft;
     config_write(b->cfg, CONFIG_BROKER, &text);
     for (struct slice rest = c->unset_keys; rest.n && slice_split(&rest, ',', &name);) {
         const char *own = map_get(&b->cfg->overridden, name);
@@ -107,11 +98,8 @@ static void add_settings(struct forecast *f, struct slice name, const struct cha
             properties_file_put(&text, name, slice_text(own));
     }
     buf_put_slice(&text, c->settings);
-    config_init(&draft, CONFIG_BROKER);
-    set_keys(&draft, buf_slice(&text));
     forecast_add_settings(f, expiry_settings_of(b, &b->cfg->store),
-                          expiry_settings_of(b, &draft.store));
-    config_done(&draft);
+                          expiry_settings_parse(b, buf_slice(&text)));
     buf_done(&text);
 }
 

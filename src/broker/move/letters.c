@@ -7,6 +7,7 @@
 #include "broker/move/mover.h"
 #include "broker/move/read.h"
 #include "broker/progress/retained.h"
+#include "broker/retention/dead_letters.h"
 #include "broker/retry/replay.h"
 #include "codec/stored/properties.h"
 #include "codec/stored/record.h"
@@ -67,6 +68,7 @@ static enum collected collect(struct move_batch *batch, void *state)
         struct slice name = topic->config.name;
         if (!topic_name_is_dead_letter(name) || map_get(&feature_intake(b)->settlements, name))
             continue;
+        if (dead_letters_have_local_rule(b, topic)) continue;
         for (int32_t id = 0; id < move_count_queues(topic); id++) {
             if (collect_queue(move, name, id)) return COLLECTED_BATCH;
             if (store_is_cold(b->store)) return COLLECTED_NOTHING;
@@ -130,6 +132,19 @@ static void count_retained(struct broker *b, const struct topic *topic, struct d
     drain_tally_add_retained(tally, name, resent);
 }
 
+static void report_local_rule(const struct topic *topic, struct drain_tally *tally,
+                              struct drain_blocker blocker)
+{
+    struct buf command = BUF_EMPTY;
+    dead_letters_put_remedy(topic, &command);
+    blocker.is_automatic = false;
+    drain_tally_add(tally, blocker,
+                    "their retention holds only on this broker, so they do not move; resend or "
+                    "dismiss them, or share the rule: %.*s",
+                    SLICE_ARG(buf_slice(&command)));
+    buf_done(&command);
+}
+
 static void count(struct broker *b, void *state, struct drain_tally *tally, const char *remedy)
 {
     const struct topic *topic;
@@ -141,7 +156,10 @@ static void count(struct broker *b, void *state, struct drain_tally *tally, cons
         blocker.group = topic_name_group(name);
         for (int32_t id = 0; id < move_count_queues(topic); id++)
             blocker.count += dead_letter_count_pending(b, name, id);
-        drain_tally_add(tally, blocker, "%s", remedy);
+        if (dead_letters_have_local_rule(b, topic))
+            report_local_rule(topic, tally, blocker);
+        else
+            drain_tally_add(tally, blocker, "%s", remedy);
         if (progress_has_long_retention(b, name)) count_retained(b, topic, tally);
     }
 }

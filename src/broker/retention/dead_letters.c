@@ -2,6 +2,7 @@
 
 #include "meta/names.h"
 #include "meta/retention.h"
+#include "store/topic_retention.h"
 
 #include <stdlib.h>
 
@@ -52,6 +53,39 @@ void dead_letters_inherit(struct broker *b, const struct topic *topic)
     if (!b->groups || !topic_name_is_dead_letter(topic->config.name)) return;
     const struct group *group = groups_find(b->groups, topic_name_group(topic->config.name));
     if (group) copy_rule(b, topic, &group->config, &group->config);
+}
+
+static struct retention_rule rule_of_group(const struct group *group)
+{
+    struct pair pairs[KEY_COUNT];
+    if (!group) return RETENTION_DEFAULT;
+    for (size_t i = 0; i < KEY_COUNT; i++) {
+        struct slice key = slice_text(group_keys[i]);
+        pairs[i] = (struct pair){slice_skip(key, strlen(DEAD_LETTER_PREFIX)),
+                                 group_config_attribute(&group->config, key)};
+    }
+    return retention_of_topic(&(struct topic_config){.attributes = {pairs, KEY_COUNT}});
+}
+
+bool dead_letters_have_local_rule(const struct broker *b, const struct topic *topic)
+{
+    if (!b->groups || !topic_name_is_dead_letter(topic->config.name)) return false;
+    const struct group *group = groups_find(b->groups, topic_name_group(topic->config.name));
+    return retention_keeps_less(store_rule_in_force(b->store, topic->retention),
+                                store_rule_in_force(b->store, rule_of_group(group)));
+}
+
+void dead_letters_put_remedy(const struct topic *topic, struct buf *out)
+{
+    const char *separator = "";
+    buf_printf(out, "skylark admin topic update %.*s --attributes ", SLICE_ARG(topic->config.name));
+    for (size_t i = 0; i < KEY_COUNT; i++) {
+        const char *key = group_keys[i] + strlen(DEAD_LETTER_PREFIX);
+        struct slice value = topic_attribute(&topic->config, slice_text(key));
+        if (!value.n) continue;
+        buf_printf(out, "%s+%s=%.*s", separator, key, SLICE_ARG(value));
+        separator = ",";
+    }
 }
 
 void dead_letters_follow_group(void *broker, const struct group_config *before,

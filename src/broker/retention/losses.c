@@ -2,13 +2,11 @@
  * queue's lowest offset has then passed the group's offset. */
 #include "base/log.h"
 #include "broker/classes/classes.h"
-#include "broker/feature.h"
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
 #include "broker/replicated/replicated.h"
 #include "broker/retention/consumers.h"
-#include "broker/retention/marks.h"
-#include "broker/retention/retention.h"
+#include "broker/retention/state.h"
 #include "store/topic_retention.h"
 
 #include <inttypes.h>
@@ -16,19 +14,6 @@
 
 /* In the store's root. It gives the operator of an old store the time to lengthen its rules. */
 #define PAUSE_FILE "retention-paused"
-
-struct losses {
-    struct loss_marks marks;
-    struct walk walk;
-    bool is_walking;
-    bool is_retention_paused;
-    int32_t checked_queue; /* of the row at which the walk stands; -1: none */
-    /* As of the start of the last walk. */
-    uint64_t expiry_count;
-    size_t rows;
-    int64_t walk_ms;
-    int64_t known_before_ms; /* A walk has seen the groups that began earlier; 0: none. */
-};
 
 static void report(struct broker *b, const struct group_queue *queue, int64_t messages,
                    const char *cause)
@@ -70,12 +55,16 @@ static int64_t take_range(struct losses *losses, const struct group_queue *queue
 void retention_note_read(struct broker *b, const struct group_queue *queue, int64_t offset,
                          const struct read_result *result)
 {
+    if (result->status == READ_FOUND && retention_has_skips(b) && !store_is_cold(b->store) &&
+        can_lose(b, offsets_find(b->offsets, queue->topic, queue->group)))
+        skips_end_at(b, queue, offset);
     if (result->status != READ_OFFSET_TOO_SMALL && result->status != READ_MESSAGE_GONE) return;
     struct losses *losses = feature_retention(b);
     if (!losses || store_is_cold(b->store)) return;
     int64_t next = offsets_query(b->offsets, queue->topic, queue->group, queue->queue_id);
     if (next < 0 || !can_lose(b, offsets_find(b->offsets, queue->topic, queue->group))) return;
     int64_t first = offset > next ? offset : next;
+    if (result->status == READ_OFFSET_TOO_SMALL) skips_add(b, queue, first, result->next_offset);
     report(b, queue, take_range(losses, queue, first, result->next_offset), "retention");
 }
 
@@ -103,6 +92,7 @@ static int64_t check_queue(struct broker *b, const struct group_offsets *offsets
     losses->walk.budget -= COST_OF_READ;
     bool is_owed = at.committed >= 0 || is_owed_without_offset(losses, offsets, queue);
     int64_t messages = take_range(losses, queue, at.committed, at.min_offset);
+    if (is_owed) skips_add(b, queue, at.min_offset - messages, at.min_offset);
     return is_owed ? messages : 0;
 }
 
@@ -184,7 +174,7 @@ static void end_check(struct walk *walk)
 
 static void begin_check(struct broker *b)
 {
-    static walk_step *const steps[] = {check_rows, prune_marks, NULL};
+    static walk_step *const steps[] = {check_rows, prune_marks, skips_prune, NULL};
     struct losses *losses = feature_retention(b);
     uint64_t expiry_count = store_expiry_count(b->store);
     size_t rows = offsets_count(b->offsets);
@@ -221,11 +211,13 @@ static void keep_messages(struct broker *b)
     if (feature_retention(b)->is_retention_paused)
         store_hold_everything(b->store, "the file " PAUSE_FILE);
     retention_keep_unconsumed(b);
+    never_read_schedule(b);
 }
 
 static err_t open_retention(struct broker *b)
 {
     struct loss_marks *marks = &feature_retention(b)->marks;
+    never_read_init(b);
     err_t e = loss_marks_open(marks, b->config_directory, b->options.fs, b->tasks);
     if (!e) replicated_attach(b, &marks->saver);
     return e ? e : read_pause_file(b);
@@ -241,7 +233,9 @@ const struct feature retention_feature = {
     .leader_only = true,
     .state_bytes = sizeof(struct losses),
     .open = open_retention,
+    .stop = never_read_stop,
     .close = close_marks,
     .tick = begin_check,
     .hold_waiting = keep_messages,
+    .topic_deleted = skips_forget_topic,
 };

@@ -1,6 +1,10 @@
 #include "broker/retention/marks.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
+
+/* Earlier versions ignore a line that does not begin with a number. */
+#define SKIP_PREFIX "skipped "
 
 static struct slice key_of(struct loss_marks *marks, const struct group_queue *queue)
 {
@@ -41,6 +45,40 @@ void loss_marks_set(struct loss_marks *marks, const struct group_queue *queue, i
     saver_mark(&marks->saver);
 }
 
+static void put_skip(struct loss_marks *marks, struct slice key, struct skip skip)
+{
+    struct skip *kept = must_alloc(sizeof *kept);
+    *kept = skip;
+    free(map_put(&marks->skips, key, kept));
+}
+
+struct skip loss_marks_get_skip(struct loss_marks *marks, const struct group_queue *queue)
+{
+    const struct skip *skip =
+        marks->skips.count ? map_get(&marks->skips, key_of(marks, queue)) : NULL;
+    return skip ? *skip : (struct skip){0};
+}
+
+void loss_marks_set_skip(struct loss_marks *marks, const struct group_queue *queue,
+                         struct skip skip)
+{
+    if (skip.messages) {
+        put_skip(marks, key_of(marks, queue), skip);
+    } else {
+        free(map_remove(&marks->skips, key_of(marks, queue)));
+    }
+    saver_mark(&marks->saver);
+}
+
+const struct skip *loss_marks_next_skip(const struct loss_marks *marks, size_t *at,
+                                        struct group_queue *out_queue)
+{
+    for (const struct map_entry *entry; (entry = map_next(&marks->skips, at));) {
+        if (parse_key(entry->key, out_queue)) return entry->value;
+    }
+    return NULL;
+}
+
 enum walk_result loss_marks_prune(struct loss_marks *marks, struct walk *walk)
 {
     const struct offsets *offsets = walk->broker->offsets;
@@ -68,18 +106,42 @@ static void encode_file(void *ctx, struct buf *out)
         buf_put_slice(out, entry->key);
         buf_put_u8(out, '\n');
     }
+    for (size_t at = 0; (entry = map_next(&marks->skips, &at));) {
+        const struct skip *skip = entry->value;
+        buf_printf(out, SKIP_PREFIX "%" PRId64 " %" PRId64 " %" PRId64 " ", skip->first, skip->end,
+                   skip->messages);
+        buf_put_slice(out, entry->key);
+        buf_put_u8(out, '\n');
+    }
     buf_put_slice(out, SLICE("end\n")); /* An empty file would look like a torn one. */
+}
+
+static bool take_number(struct slice *line, int64_t *out)
+{
+    struct slice digits;
+    return slice_split(line, ' ', &digits) && slice_to_i64(digits, out) && *out >= 0;
+}
+
+static void decode_skip(struct loss_marks *marks, struct slice line)
+{
+    struct group_queue queue;
+    struct skip skip;
+    if (take_number(&line, &skip.first) && take_number(&line, &skip.end) &&
+        take_number(&line, &skip.messages) && skip.messages &&
+        skip.messages <= skip.end - skip.first && parse_key(line, &queue))
+        put_skip(marks, line, skip);
 }
 
 /* A line that is skipped only lets some messages be counted again. */
 static err_t decode_file(void *ctx, struct slice text)
 {
-    struct slice line, digits;
+    struct slice line;
     struct group_queue queue;
     int64_t offset;
     while (slice_split(&text, '\n', &line)) {
-        if (slice_split(&line, ' ', &digits) && slice_to_i64(digits, &offset) && offset > 0 &&
-            parse_key(line, &queue))
+        if (slice_starts(line, SLICE(SKIP_PREFIX)))
+            decode_skip(ctx, slice_skip(line, strlen(SKIP_PREFIX)));
+        else if (take_number(&line, &offset) && offset && parse_key(line, &queue))
             put_mark(ctx, line, offset);
     }
     return NULL;
@@ -96,6 +158,7 @@ err_t loss_marks_close(struct loss_marks *marks)
 {
     err_t e = saver_done(&marks->saver);
     map_done_with(&marks->offsets, free);
+    map_done_with(&marks->skips, free);
     buf_done(&marks->key);
     return e;
 }

@@ -17,4 +17,16 @@ void retention_note_lost_pop(struct broker *b, const struct group_queue *queue);
 /* Call it before the queues and offsets of a topic are deleted. */
 void retention_note_deletion(struct broker *b, struct slice topic);
 
+/* Returns whether any reader may have passed expired messages that are still stored. */
+bool retention_has_skips(const struct broker *b);
+
+/* Counts those of one reader, and writes the commands that deliver them to the empty buffer. It may
+ * leave the store cold. */
+int64_t retention_count_skipped(struct broker *b, struct slice reader, const struct topic *topic,
+                                struct buf *out_commands);
+
+/* Appends the limit that decides what the topic keeps now, such as "reserve.bytes=500". This also
+ * works on a slave. */
+void retention_put_limit(struct broker *b, const struct topic *topic, struct buf *out);
+
 #endif

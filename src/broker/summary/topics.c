@@ -4,6 +4,7 @@
 #include "broker/dedup/drops.h"
 #include "broker/handlers.h"
 #include "broker/intake/dead_letter_marks.h"
+#include "broker/retention/dead_letters.h"
 #include "broker/summary/summaries.h"
 #include "meta/names.h"
 #include "store/topic_retention.h"
@@ -71,7 +72,13 @@ static bool write_topic(struct topic_walk *topics, const struct topic *topic)
         row.repeats_dropped_from =
             slice_text(dedup_repeater_format(walk->broker, &dedup->dropped_repeats, dropped));
     }
+    struct buf remedy = BUF_EMPTY;
+    if (!row.hidden && dead_letters_have_local_rule(walk->broker, topic)) {
+        dead_letters_put_remedy(topic, &remedy);
+        row.rule_remedy = buf_slice(&remedy);
+    }
     bean_write(&walk->json, &topic_summary_bean, &row);
+    buf_done(&remedy);
     walk->budget -= COST_OF_ROW;
     return true;
 }

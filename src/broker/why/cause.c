@@ -177,7 +177,11 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
         {.name = "messages_expired",
          .remedy_name = "raise_retention",
          .remedy = "The group continues at the oldest stored message. To prevent this, raise "
-                   "fileReservedTime or add disk space"},
+                   "that limit"},
+    [CAUSE_MESSAGES_SKIPPED] = {.name = "expired_messages_passed",
+                                .remedy_name = "raise_retention",
+                                .remedy = "That also repeats the messages after them",
+                                .notice = true},
     [CAUSE_UNEVEN_ALLOCATION] =
         {.name = "uneven_allocation",
          .remedy_name = "balance_queues",

@@ -160,6 +160,9 @@ void allocation_check_topic(struct diagnosis *diagnosis, const struct examined_t
 /* Checks what holds back each queue of the topic. */
 void stalls_check_topic(struct diagnosis *diagnosis, const struct examined_topic *topic);
 
+/* Checks for messages of the topic that expired before the scope got them. */
+void expiry_check_topic(struct diagnosis *diagnosis, const struct examined_topic *topic);
+
 /* Checks whether the consumers keep up with the topic. Call it after the other checks. */
 void pace_check_topic(struct diagnosis *diagnosis, const struct examined_topic *topic);
 

@@ -68,11 +68,6 @@ static void check_offset(struct diagnosis *diagnosis, const struct examined_queu
                           (long long)at->committed, name_queue(diagnosis, queue),
                           (long long)at->max_offset);
     }
-    int64_t expired = at->committed < 0 ? 0 : at->min_offset - at->committed;
-    if (expired > 0 && findings_add(diagnosis, CAUSE_MESSAGES_EXPIRED, expired)) {
-        findings_describe(diagnosis, "%lld messages of %s expired before the group consumed them",
-                          (long long)expired, name_queue(diagnosis, queue));
-    }
 }
 
 static void check_tier(struct diagnosis *diagnosis, const struct examined_queue *queue)
@@ -398,6 +393,7 @@ static void check_quota(struct diagnosis *diagnosis, const struct examined_topic
 
 void stalls_check_topic(struct diagnosis *diagnosis, const struct examined_topic *topic)
 {
+    expiry_check_topic(diagnosis, topic);
     check_quota(diagnosis, topic);
     check_throttle(diagnosis, topic);
     struct owners *owners = find_owners(diagnosis, topic);

@@ -20,8 +20,17 @@ static const struct bean_field row_fields[] = {
 };
 static const struct bean row_bean = BEAN(struct loss_row, row_fields, NULL);
 
+static const struct bean_field note_fields[] = {
+    {"group", offsetof(struct loss_note, group), &bean_text},
+    {"messages", offsetof(struct loss_note, messages), &bean_i64},
+    {"text", offsetof(struct loss_note, text), &bean_text},
+    {"topic", offsetof(struct loss_note, topic), &bean_text},
+};
+static const struct bean note_bean = BEAN(struct loss_note, note_fields, NULL);
+
 static const struct bean_field report_fields[] = {
     {"keepsLess", offsetof(struct loss_report, keeps_less), &bean_bool},
+    {"notes", offsetof(struct loss_report, notes), &bean_list, &note_bean},
     {"rows", offsetof(struct loss_report, rows), &bean_list, &row_bean},
 };
 const struct bean loss_report_bean = BEAN(struct loss_report, report_fields, NULL);

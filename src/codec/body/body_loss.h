@@ -30,9 +30,18 @@ struct loss_row {
     int64_t messages;    /* -1: unknown */
 };
 
+/* A warning about a change that takes no stored message. */
+struct loss_note {
+    struct slice topic;
+    struct slice group; /* It has passed messages that come back. Absent: a limit is very small. */
+    struct slice text;  /* A sentence without its full stop. */
+    int64_t messages;   /* -1 for a limit. */
+};
+
 struct loss_report {
     bool keeps_less; /* Also true if no stored message is affected yet. */
     BEAN_LIST(struct loss_row) rows;
+    BEAN_LIST(struct loss_note) notes;
 };
 
 extern const struct bean change_preview_bean, loss_report_bean;

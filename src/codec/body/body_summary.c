@@ -140,6 +140,7 @@ static const struct bean_field topic_rows[] = {
     ROW(topic_summary, read_queues, "readQueues", i32, NULL),
     ROW(topic_summary, repeats_dropped_from, "repeatsDroppedFrom", text, NULL),
     ROW(topic_summary, repeats_stored_from, "repeatsStoredFrom", text, NULL),
+    ROW(topic_summary, rule_remedy, "ruleRemedy", text, NULL),
     ROW(topic_summary, settled, "settled", count, NULL),
     ROW(topic_summary, tier_bytes, "tierBytes", count, NULL),
     ROW(topic_summary, type, "type", text, NULL),

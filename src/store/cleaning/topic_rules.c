@@ -21,6 +21,12 @@ int64_t store_default_retention_ms(const struct store *s)
     return s->tier && o->tier_reserved_ms > o->reserved_ms ? o->tier_reserved_ms : o->reserved_ms;
 }
 
+struct retention_rule store_rule_in_force(const struct store *s, struct retention_rule rule)
+{
+    if (rule.reserved_ms < 0) rule.reserved_ms = store_default_retention_ms(s);
+    return rule;
+}
+
 bool store_is_long_retention(const struct store *s, struct retention_rule rule)
 {
     return rule.reserved_ms > s->options.clean.reserved_ms ||

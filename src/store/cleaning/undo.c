@@ -21,12 +21,6 @@ static int64_t longest_ms(const struct store *s)
     return local_ms > shortest_ms(s) ? local_ms : shortest_ms(s);
 }
 
-static struct retention_rule in_force(const struct store *s, struct retention_rule rule)
-{
-    if (rule.reserved_ms < 0) rule.reserved_ms = store_default_retention_ms(s);
-    return rule;
-}
-
 void retention_note_rule(struct store *s, struct slice topic, struct retention_rule rule,
                          bool has_messages)
 {
@@ -34,7 +28,7 @@ void retention_note_rule(struct store *s, struct slice topic, struct retention_r
     if (!s->tier) return;
     struct undo_time noted = undo_times_get(u, topic);
     if (has_messages && !u->was_missing &&
-        retention_keeps_less(in_force(s, noted.rule), in_force(s, rule)))
+        retention_keeps_less(store_rule_in_force(s, noted.rule), store_rule_in_force(s, rule)))
         noted.reduced_ms = tasks_wall_ms(s->tasks);
     noted.rule = rule;
     undo_times_set(u, topic, noted);
@@ -42,7 +36,7 @@ void retention_note_rule(struct store *s, struct slice topic, struct retention_r
 
 void retention_note_default(struct store *s)
 {
-    retention_note_rule(s, UNDO_ALL_TOPICS, in_force(s, RETENTION_DEFAULT), s->log.written);
+    retention_note_rule(s, UNDO_ALL_TOPICS, store_rule_in_force(s, RETENTION_DEFAULT), s->log.written);
 }
 
 bool cutoff_can_be_undone(const struct store *s, struct slice topic)

@@ -566,7 +566,7 @@ TEST(diagnosis, messages_that_expired_unconsumed_are_counted)
     int64_t oldest = flow_pull(scene.flow, "T", 0, 0, "*").min;
     EXPECT(oldest > 2);
     char text[96];
-    snprintf(text, sizeof text, "%lld messages of queue 0 of T expired before the group consumed",
+    snprintf(text, sizeof text, "%lld messages of T expired before the group consumed",
              (long long)oldest - 2);
     expect_group(&scene, text);
     EXPECT_EQ(scrape_cause(&scene, "messages_expired"), oldest - 2);

@@ -1,5 +1,7 @@
 /* reserve.bytes, reserve.until.consumed, and the count of messages that go unconsumed. */
+#include "base/log.h"
 #include "broker/replicated/topic_policies.h"
+#include "broker/retention/retention.h"
 #include "broker/state.h"
 #include "codec/body/body_loss.h"
 #include "flow/consuming/classes_kit.h"
@@ -335,5 +337,88 @@ TEST(retention, a_popped_message_that_is_cleaned_by_force_is_counted)
     send_large(f, "Filler", 0, 9);
     sim_fs_set_used(f->disk, FORCED);
     EXPECT_EQ(settled_losses(f), 1);
+    flow_stop(f);
+}
+
+static int64_t skipped_by_g(struct flow *f)
+{
+    struct buf commands = BUF_EMPTY;
+    settle(f);
+    int64_t count = retention_count_skipped(f->broker, SLICE("G"),
+                                            topics_find(f->broker->topics, SLICE("T")), &commands);
+    buf_done(&commands);
+    return count;
+}
+
+TEST(retention, passed_messages_are_remembered_until_they_are_read_or_gone)
+{
+    for (int pops = 0; pops < 2; pops++) {
+        struct flow *f = start("+reserve.bytes=-1");
+        send_large(f, "T", 0, 8);
+        commit(f, "G", "T", 0, 1);
+        flow_make_topic_with(f, "T", 2, TWO_MESSAGES);
+        EXPECT_EQ(skipped_by_g(f), 0);
+        if (pops)
+            EXPECT(pop_once(f).count);
+        else
+            commit(f, "G", "T", 0, flow_pull(f, "T", 0, 1, "*").next);
+        EXPECT_EQ(skipped_by_g(f), 5);
+        flow_crash(f);
+        flow_make_topic_with(f, "T", 2, "+reserve.bytes=-1");
+        EXPECT_EQ(skipped_by_g(f), 5);
+        if (pops)
+            sim_fs_set_used(f->disk, FORCED);
+        else
+            EXPECT(flow_pull(f, "T", 0, 1, "*").count);
+        EXPECT(!skipped_by_g(f) && !retention_has_skips(f->broker));
+        flow_stop(f);
+    }
+}
+
+TEST(retention, early_expiry_without_a_reader_is_counted_once)
+{
+    static const char *const rules[] = {TWO_MESSAGES, "+reserve.time=0", "+reserve.time=1"};
+    static const int64_t counts[] = {3, 5, 0};
+    for (int i = 0; i < 3; i++) {
+        struct flow *f = start(rules[i]);
+        send_large(f, "T", 0, 5);
+        while (!settled_min(f, "T", 0))
+            continue;
+        EXPECT_EQ(settled_losses(f), counts[i]);
+        flow_crash(f);
+        EXPECT_EQ(settled_losses(f), 0);
+        commit(f, "G", "T", 0, 5);
+        EXPECT_EQ(skipped_by_g(f), counts[i]);
+        flow_stop(f);
+    }
+}
+
+static void count_reductions(void *count, enum log_level level, const char *text)
+{
+    (void)level;
+    *(int *)count += strstr(text, "retention.reduced topic=\"T\" messages=9 ") != NULL;
+}
+
+TEST(retention, a_start_with_a_shorter_time_logs_the_whole_count_once)
+{
+    int lines = 0;
+    struct log_sink sink = {LOG_WARN, count_reductions, &lines};
+    struct flow *f = start("+reserve.time=-1");
+    send_large(f, "T", 0, 9);
+    settle(f);
+    log_set_sink(&sink);
+    EXPECT_OK(config_set(&f->config, SLICE("fileReservedTime"), SLICE("0")));
+    for (int starts = 0; starts < 2; starts++) {
+        flow_restart(f);
+        settle(f);
+        EXPECT_EQ(lines, 1);
+    }
+    EXPECT_OK(fs_replace_file(sim_fs_disk(f->disk), "/store/config/retention.properties",
+                              SLICE("fileReservedTime=168\n")));
+    flow_restart(f);
+    sim_fs_set_used(f->disk, 80);
+    EXPECT(settled_min(f, "T", 0) > 0);
+    EXPECT_EQ(lines, 2);
+    log_set_sink(NULL);
     flow_stop(f);
 }
