@@ -6,7 +6,7 @@
 #include "codec/handle/pop_info.h"
 #include "meta/names.h"
 
-enum { ROUND_PAUSE_MS = 500 };
+enum { ROUND_PAUSE_MS = 500, SKIP_WAIT_MS = 60000 };
 
 bool heir_is_enabled(const struct class_group *group)
 {
@@ -215,13 +215,21 @@ static bool continue_round(struct subscription_class *class)
     return has_begun;
 }
 
-/* While the class exists, the others skip its retries, so none may have come during the round. */
+/* While the class exists, the others skip its retries, so none may have come during the round.
+ * The others get some time to skip those that were copied, which they would otherwise get twice. */
 static bool has_unread_retries(const struct subscription_class *class)
 {
     struct buf topic = BUF_EMPTY;
     retry_topic_name(slice_text(class->group->name), &topic);
     bool has_unread =
         handover_has_unread(class_broker(class), class_stored_as(class), buf_slice(&topic));
+    bool may_wait = tasks_wall_ms(class_broker(class)->tasks) - class->needed_ms < SKIP_WAIT_MS;
+    for (size_t i = 0; may_wait && i < class->group->count; i++) {
+        const struct subscription_class *other = class->group->classes[i];
+        if (other->gone || other->pops) continue;
+        has_unread |=
+            handover_has_unread(class_broker(class), class_stored_as(other), buf_slice(&topic));
+    }
     buf_done(&topic);
     return has_unread;
 }

@@ -74,6 +74,61 @@ TEST(class_admin, classes_of_all_brokers_are_merged_and_an_empty_one_can_be_drop
     team_stop(t);
 }
 
+static void send_tagged(struct team *t, int32_t queue_id, const char *properties)
+{
+    struct send_header send = {.producer_group = SLICE("P"),
+                               .topic = SLICE("T"),
+                               .default_topic = SLICE("TBW102"),
+                               .queue_id = queue_id,
+                               .properties = slice_text(properties)};
+    struct caller *c = t->world->brokers[A].caller;
+    answer_free(caller_call(c, REQUEST_SEND_MESSAGE_V2, &send_v2_kind, &send, SLICE("x")));
+}
+
+TEST(class_admin, a_drop_counts_only_the_messages_of_its_class)
+{
+    struct team *t = start();
+    char id[ID_BYTES];
+    find_class(t, " T shipped TAG\n", id);
+    for (int i = 0; i < 100; i++)
+        send_tagged(t, 0, i % 5 ? "TAGS\1new\2" : "TAGS\1shipped\2");
+    team_leave(t, 3);
+    team_admin(t, with_id("group drop-class G ", id, " --dry-run"), ADMIN_FINE, "gives up 20 of");
+    team_admin(t, "group update G --heir oldest", ADMIN_FINE, "");
+    sim_run_for(t->world->sim, 1000);
+    team_admin(t, "group classes G", ADMIN_FINE, "; wait, because class ");
+    team_admin(t, with_id("group drop-class G ", id, " --dry-run"), ADMIN_FINE, "passes 20 stored");
+    EXPECT(!strstr(t->output, "gives up"));
+    team_admin(t, "group update G --consistency default --dry-run", ADMIN_FINE, "its mode isolate");
+    team_stop(t);
+}
+
+TEST(class_admin, offset_commands_count_what_is_skipped_or_repeated)
+{
+    struct team *t = start();
+    for (int i = 0; i < 40; i++)
+        send_tagged(t, 0, "");
+    team_admin(t, "group create H", ADMIN_FINE, "");
+    team_admin(t, "group reset-offset H T --to end --yes", ADMIN_FINE, "");
+    team_admin(t, "group clone H G T --dry-run", ADMIN_FINE, "G skips 40 messages of topic T");
+    team_admin(t, "cloneGroupOffset -s H -d G -t T --json", ADMIN_FINE, "G skips 40 messages");
+    team_admin(t, "resetOffsetByTime -g G -t T -s 0 --json", ADMIN_FINE, "G repeats 40 messages");
+    team_admin(t, "skipAccumulatedMessage -g G -t T --json", ADMIN_FINE, "\"messages\":40");
+    team_stop(t);
+}
+
+TEST(class_admin, queues_that_are_only_written_count_as_lag)
+{
+    struct team *t = start();
+    team_admin(t, "topic update T --readQueueNums 1 --writeQueueNums 4", ADMIN_FINE, "");
+    sim_run_for(t->world->sim, GONE_MS);
+    for (int i = 0; i < 40; i++)
+        send_tagged(t, i % 4, "");
+    team_admin(t, "group list --json", ADMIN_FINE, "\"lag\":40");
+    team_admin(t, "group classes G --json", ADMIN_FINE, "\"lag\":40");
+    team_stop(t);
+}
+
 TEST(class_admin, a_class_with_a_member_on_one_broker_is_dropped_on_none)
 {
     struct team *t = start();
@@ -163,6 +218,8 @@ TEST(class_admin, the_pop_retry_topic_of_a_class_is_in_no_topic_list_of_the_name
         answer_free(a);
         sim_run_for(t->world->sim, GONE_MS);
     }
+    team_admin(t, "setConsumeMode -b 10.0.0.2:10911 -g G -t T -m PULL --json", ADMIN_FINE,
+               "has 1 unacknowledged messages");
     team_admin(t, "topic list --all", ADMIN_FINE, "%RETRY%G%%");
     team_admin(t, "topicList", ADMIN_FINE, "%RETRY%G\n");
     EXPECT(!strstr(t->output, "%%"));
@@ -263,7 +320,14 @@ TEST(class_static, a_group_that_leaves_isolate_continues_in_the_segment_of_the_s
 {
     struct team *t = start_static();
     team_admin(t, "group update G --consistency warn", ADMIN_FINE, "");
+    team_admin(t, "group classes G", ADMIN_FINE, "the group stays in mode isolate");
     expect_offset(t, SLOW, "1");
+    join_static(t, LATE, "x||y");
+    team_leave(t, FAST);
+    team_leave(t, SLOW);
+    sim_run_for(t->world->sim, 2000);
+    team_admin(t, "group classes G --json", ADMIN_FINE, "\"classes\":[]");
+    expect_offset(t, LATE, "1");
     team_stop(t);
 }
 

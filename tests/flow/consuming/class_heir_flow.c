@@ -84,11 +84,95 @@ TEST(class_heir, gets_backlog_and_late_retries_of_a_dropped_class)
     EXPECT_EQ(classes_drop(s.flow, 1), 0);
     classes_send(s.flow, "A", 1, "g3");
     expect_later(&s, "g2");
-    EXPECT(!classes_file_has(s.flow, "subscriptionClasses.json", "G%%"));
     consumer_fail_last(&s.stable, 1);
     expect_later(&s, "g2 g1");
     consumer_fail_last(&s.stable, 1);
     expect_later(&s, "g1");
+    expect_later(&s, "");
+    EXPECT(!classes_file_has(s.flow, "subscriptionClasses.json", "G%%"));
+    stop(&s);
+}
+
+static void send_delayed(struct flow *f)
+{
+    EXPECT_EQ(flow_send(f, "A", 0, "TAGS=g;DELAY=4", "level").code, 0);
+    EXPECT_EQ(flow_send(f, "A", 0, "TAGS=g;TIMER_DELAY_SEC=50", "timer").code, 0);
+}
+
+static void expect_delayed(struct scene *s)
+{
+    expect_later(s, "level");
+    expect_later(s, "timer");
+    expect_later(s, "");
+    EXPECT(!classes_file_has(s->flow, "subscriptionClasses.json", "G%%"));
+}
+
+TEST(class_heir, gets_messages_that_were_delayed_beyond_the_drop_and_a_restart)
+{
+    struct scene s = start(NULL, "A:x");
+    consumer_leave(&s.canary);
+    send_delayed(s.flow);
+    EXPECT_EQ(classes_drop(s.flow, 1), 0);
+    expect_later(&s, "");
+    flow_restart(s.flow);
+    consumer_reconnect(&s.stable);
+    EXPECT_EQ(consumer_subscribe(&s.stable, "A:x"), 0);
+    expect_delayed(&s);
+    stop(&s);
+}
+
+TEST(class_heir, gets_everything_before_the_group_leaves_isolate)
+{
+    struct scene s = start(NULL, "A:x");
+    consumer_leave(&s.canary);
+    classes_send(s.flow, "A", 0, "g1");
+    send_delayed(s.flow);
+    EXPECT_EQ(classes_set_mode(s.flow, "warn"), 0);
+    expect_later(&s, "g1");
+    expect_delayed(&s);
+    EXPECT_EQ(classes_of(s.flow).classes.count, 0);
+    stop(&s);
+}
+
+TEST(class_heir, that_pops_gets_a_push_retry_that_is_due_after_the_drop)
+{
+    struct flow *f = classes_flow_start("enablePropertyFilter=true");
+    EXPECT_EQ(set_heir(f, "oldest", "false"), 0);
+    struct pop_header pop = pop_fields(f);
+    pop.topic = SLICE("A");
+    pop.exp_type = SLICE("SQL92");
+    pop.exp = SLICE("TAGS = 'x'");
+    EXPECT_EQ(popped_by(f, f->caller, &pop, pop_begin_by(f, f->caller, &pop), 30000).count, 0);
+    struct class_consumer canary = consumer_join(f, "canary", "A:g");
+    classes_send(f, "A", 0, "g1");
+    assert_string_equal(consumer_poll(&canary), "g1");
+    consumer_fail_last(&canary, 3);
+    consumer_leave(&canary);
+    EXPECT_EQ(classes_drop(f, 1), 0);
+    sim_run_for(f->sim, 13000);
+    pop.born_time = pop_fields(f).born_time;
+    struct popped got = popped_by(f, f->caller, &pop, pop_begin_by(f, f->caller, &pop), 30000);
+    EXPECT_EQ(got.count, 1);
+    EXPECT_EQ(pop_ack(f, "G", &got.messages[0]), 0);
+    EXPECT_EQ(classes_of(f).classes.items[0].lag, 0);
+    flow_stop(f);
+}
+
+TEST(class_heir, a_message_without_room_for_a_copy_becomes_a_dead_letter)
+{
+    static char properties[32768] = "TAGS\1g\2pad\1";
+    size_t used = strlen(properties);
+    memset(properties + used, 'p', sizeof properties - used - 1);
+    struct scene s = start(NULL, "A:x");
+    struct send_header h = flow_send_fields("A", 0);
+    h.properties = slice_text(properties);
+    consumer_leave(&s.canary);
+    classes_send(s.flow, "A", 0, "g1");
+    while (flow_send_header(s.flow, REQUEST_SEND_MESSAGE_V2, &h, SLICE("large")).code)
+        EXPECT((h.properties.n -= 8) > sizeof properties / 2);
+    classes_send(s.flow, "A", 0, "g2");
+    expect_later(&s, "g1 g2");
+    EXPECT_EQ(flow_pull(s.flow, "%DLQ%G", 0, 0, "*").count, 1);
     stop(&s);
 }
 
