@@ -179,6 +179,13 @@ static err_t judge_path(const struct draft *draft, const struct mark *mark, stru
 static err_t check_storable(const struct draft *draft, const struct message *record)
 {
     const struct broker *b = draft->stream->topic->source->mirror->broker;
+    if (draft->topic->compacted && !draft->stream->topic->is_compacted &&
+        !slice_trim(properties_get(record->properties, SLICE("KEYS"))).n) {
+        return err_new(ERR_MESSAGE_ILLEGAL,
+                       "the message at offset %lld has no key, so the compacted topic here would "
+                       "drop it; create the topic again without cleanup.policy",
+                       (long long)record->queue_offset);
+    }
     if (record->body.n <= (size_t)b->cfg->store.max_message_bytes) return NULL;
     return err_new(ERR_MESSAGE_ILLEGAL,
                    "the message at offset %lld has %zu bytes; raise maxMessageSize on this broker",

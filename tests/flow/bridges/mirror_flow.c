@@ -87,6 +87,18 @@ TEST(mirror, a_copy_keeps_its_queue_id_flags_birth_and_properties_and_is_not_del
     world_free(two.world);
 }
 
+TEST(mirror, a_message_without_a_key_waits_if_its_topic_is_compacted_here)
+{
+    struct two two = two_with("", "");
+    flow_make_topic_with(two.west, "T", 2, "+cleanup.policy=COMPACTION");
+    flow_send(two.east, "T", 0, "KEYS=k", "keyed");
+    flow_send(two.east, "T", 0, "", "keyless");
+    mirror_create(two.west, EAST_NAMESRV, "");
+    mirror_await(two.west, "reason", "offset 1 has no key");
+    EXPECT_STATUS(two.west, "state", "\"blocked\"");
+    world_free(two.world);
+}
+
 TEST(mirror, a_record_without_an_id_gets_its_offset_id_and_a_batch_stays_one_record)
 {
     struct two two = two_with("", "");
