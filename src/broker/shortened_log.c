@@ -75,7 +75,7 @@ static err_t repair_delay_offsets(struct broker *b)
     int64_t log_offset = delay_offsets_log(feature_delay_offsets(b));
     bool changed = log_offset > b->log_max_at_start;
     if (changed) log_offset = b->log_max_at_start;
-    for (int32_t level = 1; level <= b->delay_levels.count; level++) {
+    for (int32_t level = 1; level <= DELAY_LEVELS_MAX; level++) {
         int64_t saved = delay_offsets_get(feature_delay_offsets(b), level);
         int64_t end = store_max_offset(b->store, SLICE(DELAY_LEVELS_TOPIC), level - 1);
         if (saved <= end) continue;

@@ -68,6 +68,9 @@ struct delivery {
     int64_t queue_offset;
 };
 
+/* The time of a level that messageDelayLevel no longer has is unknown. */
+#define REMOVED_LEVEL_MAX_MS (INT64_C(366) * 24 * 3600 * 1000)
+
 struct levels {
     struct broker *broker;
     struct timer go;
@@ -85,6 +88,7 @@ struct levels {
     int64_t refused_at;                   /* mono_ms; -1: the store takes messages */
     size_t on_their_way;
     size_t messages, bytes;               /* of this turn's slice */
+    int32_t count;                        /* see levels_count() */
     int32_t first;                        /* the level that comes first in the next turn */
     bool has_moved;                       /* since `safe` was taken; the log has no copies of those messages */
     bool stopped;
@@ -119,7 +123,7 @@ static void note_done(struct levels *l, int32_t number, int64_t queue_offset)
 static bool has_caught_up(const struct levels *l)
 {
     bool empty = came_is_empty(l->came);
-    for (int32_t n = 1; n <= l->broker->delay_levels.count; n++) {
+    for (int32_t n = 1; n <= l->count; n++) {
         const struct level *v = &l->level[n];
         bool rests = v->state == LEVEL_WAITS || v->state == LEVEL_EMPTY;
         if (v->came_offset >= 0 || (!empty && !rests && v->next < v->known_until)) return false;
@@ -338,6 +342,7 @@ static void wait_for(struct level *v, const struct store_entry *entry)
     struct broker *b = v->levels->broker;
     tasks_refresh(b->tasks);
     int64_t wait_ms = clamped_minus(entry->tag_hash, tasks_wall_ms(b->tasks)), most_ms = delay_levels_ms(&b->delay_levels, v->number);
+    if (v->number > b->delay_levels.count) most_ms = REMOVED_LEVEL_MAX_MS;
     v->state = LEVEL_WAITS;
     v->next = entry->queue_offset;
     if (v->due_offset == entry->queue_offset) return;   /* as it was */
@@ -447,7 +452,7 @@ static int64_t smaller(int64_t a, int64_t b) { return a < b ? a : b; }
 static int64_t next_wake(const struct levels *l)
 {
     int64_t now = tasks_mono_ms(l->broker->tasks), wall = tasks_wall_ms(l->broker->tasks), soonest = -1;
-    for (int32_t n = 1; n <= l->broker->delay_levels.count; n++) {
+    for (int32_t n = 1; n <= l->count; n++) {
         const struct level *v = &l->level[n];
         int64_t ms = -1;
         if (v->failed >= 0) continue;
@@ -463,7 +468,7 @@ static int64_t next_wake(const struct levels *l)
 static void run(void *ctx)
 {
     struct levels *l = ctx;
-    int32_t count = l->broker->delay_levels.count;
+    int32_t count = l->count;
     l->messages = l->bytes = 0;
     for (int32_t i = 0; i < count && !slice_is_used_up(l); i++) {
         int32_t number = (l->first + i) % count + 1;
@@ -481,7 +486,7 @@ static void levels_arrived(struct broker *b, struct slice topic, int32_t queue_i
     struct levels *l = feature_levels(b);
     (void)end;
     if (!slice_eq(topic, SLICE(DELAY_LEVELS_TOPIC))) return;
-    if (!l || queue_id < 0 || queue_id >= l->broker->delay_levels.count) return;
+    if (!l || queue_id < 0 || queue_id >= l->count) return;
     struct level *v = &l->level[queue_id + 1];
     if (v->state != LEVEL_EMPTY) return;
     v->state = LEVEL_LOOK;
@@ -510,11 +515,18 @@ static void look_for_what_came(struct levels *l)
     struct broker *b = l->broker;
     bool behind = false;
     l->begin = delay_offsets_log(feature_delay_offsets(b));
-    for (int32_t n = 1; n <= b->delay_levels.count; n++) behind |= l->level[n].next < l->level[n].known_until;
+    for (int32_t n = 1; n <= l->count; n++) behind |= l->level[n].next < l->level[n].known_until;
     if (l->begin >= 0 && !behind) l->begin = store_log_max(b->store);
     if (l->begin < 0) save(l);   /* from here on it tells */
     l->looking = l->begin >= 0 && l->begin < store_log_max(b->store);
     if (l->looking) l->came = came_new(b, CAME_FROM_LEVELS, l->begin, looked, l);
+}
+
+static int32_t count_used_levels(struct broker *b)
+{
+    int32_t n = DELAY_LEVELS_MAX;
+    while (n > b->delay_levels.count && store_next_offset(b->store, SLICE(DELAY_LEVELS_TOPIC), n - 1) <= begins_at(b, n)) n--;
+    return n;
 }
 
 /* Begins in the next turn. Store and offsets are open. */
@@ -526,7 +538,8 @@ static err_t levels_start(struct broker *b)
     timer_init(&l->go, run, l);
     timer_init(&l->save, save, l);
     list_init(&l->deliveries);
-    for (int32_t n = 1; n <= b->delay_levels.count; n++) {
+    l->count = count_used_levels(b);
+    for (int32_t n = 1; n <= l->count; n++) {
         l->level[n] = (struct level){.levels = l, .number = n, .next = begins_at(b, n), .due_offset = -1, .failed = -1, .came_offset = -1,
                                       .disk = {.go_on = on_read}};
         l->level[n].known_until = store_max_offset(b->store, SLICE(DELAY_LEVELS_TOPIC), n - 1);
@@ -563,6 +576,11 @@ static err_t levels_free(struct broker *b, bool synced)
     return NULL;
 }
 
+int32_t levels_count(const struct broker *b)
+{
+    return feature_levels(b) ? feature_levels(b)->count : b->delay_levels.count;
+}
+
 int64_t levels_first_waiting(struct broker *b, int32_t level)
 {
     const struct level *v = &feature_levels(b)->level[level];
@@ -596,7 +614,7 @@ void levels_end_move(struct broker *b, int32_t level, int64_t queue_offset)
 
 static void hold_waiting(struct broker *b)
 {
-    for (int32_t n = 1; n <= b->delay_levels.count; n++) {
+    for (int32_t n = 1; n <= levels_count(b); n++) {
         store_hold_message(b->store, "a delayed message or retry", SLICE(DELAY_LEVELS_TOPIC), n - 1,
                            levels_first_waiting(b, n));
     }

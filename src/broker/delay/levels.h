@@ -7,6 +7,10 @@
 
 #include "broker/state.h"
 
+/* Returns the highest level that is delivered. It exceeds those of messageDelayLevel if that was
+ * shortened while messages waited. */
+int32_t levels_count(const struct broker *b);
+
 /* Returns the queue offset of the level's first message that is not stored in its topic yet. */
 int64_t levels_first_waiting(struct broker *b, int32_t level);
 

@@ -2,11 +2,14 @@
 #include "broker/delay/wheel.h"
 #include "broker/replicated/replicated.h"
 
+#include "base/clamped.h"
 #include "base/log.h"
+#include "codec/stored/copy_place.h"
 #include "store/hold.h"
 #include "store/replica.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdlib.h>
 
 enum {
@@ -285,10 +288,25 @@ static int64_t roll_ticks(const struct config_store *cfg)
     return ticks < INT32_MAX / cfg->timer_tick_ms ? ticks : INT32_MAX / cfg->timer_tick_ms;   /* a unit has 32 bits for it */
 }
 
+/* Returns how many timer messages an earlier run has left to a broker without a timer wheel. */
+static int64_t count_stranded(const struct broker *b)
+{
+    struct slice topic;
+    int64_t all = 0, waiting;
+    if (b->cfg->store.timer_wheel) return 0;
+    for (size_t at = 0; timer_metrics_next(feature_wheel(b)->metrics, &at, &topic, &waiting);)
+        if (waiting > 0 && !slice_starts(topic, SLICE(REVIVE_TOPIC_PREFIX))) all = clamped_plus(all, waiting);
+    return all;
+}
+
 /* Looks at the files; goes on by itself when that is done. The store is open. */
 static err_t timed_start(struct broker *b)
 {
     const struct config_store *cfg = &b->cfg->store;
+    int64_t stranded = count_stranded(b);
+    if (stranded)
+        log_warn("timer.disabled messages=%" PRId64 " text=\"these timer messages are not delivered "
+                 "until the broker starts with timerWheelEnable=true\"", stranded);
     if (!cfg->timer_wheel) return NULL;
     struct timed *t = must_zero(sizeof *t);
     t->broker = b;
@@ -363,6 +381,7 @@ static err_t timed_free(struct broker *b, bool synced)
 static void hold_waiting(struct broker *b)
 {
     const struct timed *t = feature_timed(b);
+    if (count_stranded(b)) store_hold_queue_backlog(b->store, "a timer message", SLICE(TIMER_TOPIC), 0, 0);
     if (!t || !store_max_offset(b->store, SLICE(TIMER_TOPIC), 0)) return;
     struct timers_needs needs = timers_needs(t->timers);
     store_hold_log(b->store, "a timer message or a pop's invisible time", needs.log_offset);

@@ -5,6 +5,7 @@
  * searched until it has given enough rows, so that other topics' messages hide none.
  */
 #include "auth/guard.h"
+#include "broker/delay/levels.h"
 #include "broker/delay/timed_move.h"
 #include "broker/delay/wheel.h"
 #include "broker/disk/disk.h"
@@ -255,7 +256,7 @@ static bool find_candidates(struct listing *l)
     buf_clear(&l->candidates);
     l->next = 0;
     if (!l->level && search_wheel(l)) return false;
-    if (l->level > l->broker->delay_levels.count) {
+    if (l->level > levels_count(l->broker)) {
         reply_list(l);
         return false;
     }

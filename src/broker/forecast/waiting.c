@@ -88,7 +88,7 @@ enum walk_result waiting_count(struct waiting_count *count, struct walk *walk, s
         count->messages = -1;
         return WALK_DONE;
     }
-    while (count->queue_id < b->delay_levels.count) {
+    while (count->queue_id < levels_count(b)) {
         if (walk->budget <= 0) return WALK_MORE;
         read_next(count, walk, topic);
         if (store_is_cold(b->store)) return WALK_COLD;

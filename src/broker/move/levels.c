@@ -29,8 +29,8 @@ static enum collected collect(struct move_batch *batch, void *state)
     struct level_move *move = state;
     struct broker *b = batch->broker;
     move->batch = batch;
-    for (int32_t i = 0; i < b->delay_levels.count; i++) {
-        move->level = move->level % b->delay_levels.count + 1;
+    for (int32_t i = 0; i < levels_count(b); i++) {
+        move->level = move->level % levels_count(b) + 1;
         if (!levels_is_idle(b, move->level)) continue;
         move->first = levels_first_waiting(b, move->level);
         move->end = move_read(b, SLICE(DELAY_LEVELS_TOPIC), move->level - 1, move->first,
@@ -58,7 +58,7 @@ static void count(struct broker *b, void *state, struct drain_tally *tally, cons
     struct slice topic = SLICE(DELAY_LEVELS_TOPIC);
     int64_t waiting = 0;
     (void)state;
-    for (int32_t level = 1; level <= b->delay_levels.count; level++)
+    for (int32_t level = 1; level <= levels_count(b); level++)
         waiting += store_max_offset(b->store, topic, level - 1) - levels_first_waiting(b, level);
     drain_tally_add(tally, move_blocker(&level_source, topic, waiting), "%s", remedy);
 }

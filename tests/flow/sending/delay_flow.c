@@ -125,6 +125,23 @@ TEST(delay, a_level_wins_over_a_time_and_what_a_client_says_of_the_real_place_do
     flow_stop(f);
 }
 
+TEST(delay, a_message_of_a_level_that_is_no_longer_configured_comes_when_it_is_due)
+{
+    struct flow *f = flow_start(NULL);
+    flow_make_topic(f, "T", 1);
+    flow_send(f, "T", 0, "DELAY=5", "after a minute");
+    EXPECT_OK(config_set(&f->config, SLICE("messageDelayLevel"), SLICE("1s 2s")));
+    flow_restart(f);
+    flow_send(f, "T", 0, "DELAY=5", "after 2 s");
+    sim_run_for(f->sim, 30000);
+    EXPECT_EQ(max_of(f, "T", 0), 1);
+    wait_for(f, "T", 2, 31000);
+    flow_crash(f);
+    sim_run_for(f->sim, 5000);
+    EXPECT_EQ(max_of(f, "T", 0), 2);
+    flow_stop(f);
+}
+
 /* --- many --- */
 
 TEST(delay, messages_of_all_levels_come_in_their_order_and_each_once)

@@ -649,3 +649,25 @@ TEST(timer, how_far_it_is_is_told_and_kept_as_by_the_original)
     EXPECT_EQ(info.size, 104857600);
     flow_stop(f);
 }
+
+TEST(timer, a_message_outlasts_a_run_without_the_timer_wheel)
+{
+    static char filler[40001];
+    struct flow *f = flow_start((const char *const[]){"mappedFileSizeCommitLog=65536", "fileReservedTime=0", NULL});
+    flow_make_topic(f, "T", 2);
+    flow_send(f, "T", 0, "TIMER_DELAY_SEC=30", "x");
+    sim_run_for(f->sim, 2000);
+    EXPECT_OK(config_set(&f->config, SLICE("timerWheelEnable"), SLICE("false")));
+    flow_restart(f);
+    memset(filler, 'x', sizeof filler - 1);
+    for (int i = 0; i < 8; i++) {
+        EXPECT_EQ(flow_send(f, "T", 1, "", filler).code, RESPONSE_SUCCESS);
+        EXPECT_EQ(flow_code(f, REQUEST_DELETE_EXPIRED_COMMITLOG, NULL, NULL, NULL, NULL), RESPONSE_SUCCESS);
+        sim_run_for(f->sim, 20000);
+    }
+    EXPECT_OK(config_set(&f->config, SLICE("timerWheelEnable"), SLICE("true")));
+    flow_restart(f);
+    sim_run_for(f->sim, 5000);
+    EXPECT_EQ(flow_pull(f, "T", 0, 0, "*").count, 1);
+    flow_stop(f);
+}
