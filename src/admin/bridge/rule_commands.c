@@ -1,5 +1,6 @@
 /* rule_commands.c: the options and the help of `rule`. */
 #include "admin/bridge/bridge.h"
+#include "admin/loss/loss.h"
 
 static void create_rule(struct job *j)
 {
@@ -10,6 +11,9 @@ static void update_rule(struct job *j)
 {
     bridge_update(j, BRIDGE_RULE);
 }
+
+static const struct param delete_params[] = {
+    BRIDGE_NAME, BRIDGE_CLUSTER, PARAM_DRY_RUN, {.name = NULL}};
 
 static void delete_rule(struct job *j)
 {
@@ -228,13 +232,14 @@ const struct command rule_commands[] = {
      .result = SHAPE_BRIDGE_CHANGED,
      .routes = API_ROUTES({"POST", "/rules/{name}/resume", "resumeRule", API_BRIDGE_PARAMS})},
     {.name = "rule delete",
-     .params = bridge_name_params,
+     .params = delete_params,
      .start = delete_rule,
      .hints = bridge_hints,
      .timeout_ms = BRIDGE_CHANGE_TIMEOUT_MS,
      .asks = "deletes the rule, with its position and pending retries:",
      .summary = "Delete a rule and its group. Its dead letters stay.",
-     .result = SHAPE_BRIDGE_CHANGED,
-     .routes = API_ROUTES({"DELETE", "/rules/{name}", "deleteRule", API_BRIDGE_PARAMS})},
+     .result = SHAPE_BRIDGE_CHANGED SHAPE_LOSSES,
+     .routes = API_ROUTES({"DELETE", "/rules/{name}", "deleteRule",
+                           API_PARAMS(API_BRIDGE_NAME, API_CLUSTER, API_DRY_RUN)})},
     {.name = NULL},
 };

@@ -3,6 +3,7 @@
 #include "admin/bridge/bridge.h"
 
 #include "admin/broker/broker.h"
+#include "admin/loss/loss.h"
 #include "admin/rollout.h"
 
 struct switching {
@@ -64,6 +65,19 @@ static void ask_switch(struct job *j)
     rollout_ask_all(j, &r, report_switch);
 }
 
+static void check_switch(struct job *j)
+{
+    const struct switching *s = j->state;
+    if (s->kind != BRIDGE_RULE || strcmp(s->action, "delete") != 0) {
+        ask_switch(j);
+        return;
+    }
+    struct slice group = job_text(j, BRIDGE_RULE_GROUP_PREFIX "%.*s", SLICE_ARG(s->name));
+    loss_add_change(j, (struct loss_change){.deleted_group = group, .keeps_dead_letters = true});
+    if (param_has(j->params, "dry-run")) outcome_text(&j->outcome, SLICE("name"), s->name);
+    loss_check(j, ask_switch);
+}
+
 void bridge_switch(struct job *j, enum bridge_kind kind, const char *action)
 {
     struct switching *s = j->state = job_take(j, sizeof *s);
@@ -72,5 +86,5 @@ void bridge_switch(struct job *j, enum bridge_kind kind, const char *action)
     if (e)
         job_fail(j, e);
     else
-        rollout_find_writers(j, ask_switch);
+        rollout_find_writers(j, check_switch);
 }

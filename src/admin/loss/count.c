@@ -95,7 +95,8 @@ static void add_unknown(struct job *j, const struct admin_broker *broker,
                         const struct loss_change *c, struct slice why)
 {
     struct loss_row row = {c->topic.p ? c->topic : LOSS_OTHER_TOPICS, .messages = -1};
-    if (c->deleted_group.p) row.topic = job_text(j, "%%DLQ%%%.*s", SLICE_ARG(c->deleted_group));
+    if (c->deleted_group.p && !c->keeps_dead_letters)
+        row.topic = job_text(j, "%%DLQ%%%.*s", SLICE_ARG(c->deleted_group));
     row.effect = job_text(j, "may be lost (not counted: %.*s)", SLICE_ARG(why));
     add_row(j, broker, &row);
 }
@@ -234,7 +235,7 @@ static struct request preview_request(struct job *j, const struct loss_change *c
         c->attributes,       c->settings,    c->unset_keys,   c->deletes_topic,
         c->sets_read_queues, c->read_queues, c->write_queues, job_probe_timeout_ms(j) * 3 / 4};
     /* A broker that is named by its address keeps the topics of a deleted group. */
-    if (c->deleted_group.p)
+    if (c->deleted_group.p && !c->keeps_dead_letters)
         body.deletes_topic =
             !param_has(j->params, "brokerAddr") && !admin_options(j->admin)->broker.p;
     struct request r = {REQUEST_PREVIEW_BROKER_CONFIG,

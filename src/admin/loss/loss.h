@@ -23,6 +23,7 @@
 struct loss_change {
     struct slice topic;
     struct slice deleted_group;
+    bool keeps_dead_letters; /* Those of the deleted group. */
     struct slice settings;   /* Lines of "key=value". */
     struct slice unset_keys; /* Settings that are removed, separated by commas. */
 

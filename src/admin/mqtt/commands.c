@@ -1,6 +1,8 @@
 /* commands.c: the rows of `mqtt` and `why mqtt`. */
 #include "admin/mqtt/mqtt.h"
 
+#include "admin/loss/loss.h"
+
 enum { TIMEOUT_MS = 6000, KICK_TIMEOUT_MS = 10000 };
 
 #define CLUSTER                                                                                    \
@@ -41,6 +43,7 @@ static const struct param kick_params[] = {
     {"discard", NULL, PARAM_SWITCH, NULL,
      "Also delete the session, with its subscriptions and queued messages."},
     CLUSTER,
+    PARAM_DRY_RUN,
     {.name = NULL},
 };
 static const struct param why_params[] = {
@@ -146,9 +149,9 @@ const struct command mqtt_commands[] = {
              "\n"
              "Example:\n"
              "  skylark admin mqtt kick meter-7 --discard\n",
-     .result = "message! clientId! wasConnected:bool! discarded:bool!",
+     .result = "message! clientId! wasConnected:bool! discarded:bool!" SHAPE_LOSSES,
      .routes = API_ROUTES({"POST", "/mqtt/kick", "kickMqttClient",
-                           API_PARAMS(API_CLIENT_ID, {"discard", API_BOOLEAN}, API_WHERE)})},
+                           API_PARAMS(API_CLIENT_ID, {"discard", API_BOOLEAN}, API_WHERE, API_DRY_RUN)})},
     {.name = NULL},
 };
 

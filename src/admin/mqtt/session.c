@@ -1,6 +1,7 @@
 /* session.c: `mqtt session`, `why mqtt` and `mqtt kick`. */
 #include "admin/mqtt/mqtt.h"
 
+#include "admin/loss/loss.h"
 #include "base/utf8.h"
 #include "codec/mqtt/topic.h"
 
@@ -88,6 +89,14 @@ void mqtt_explain_session(struct job *j)
     start_question(j, false);
 }
 
+static void end_kick(struct job *j, bool was_connected, bool discarded)
+{
+    outcome_text(&j->outcome, SLICE("clientId"), job_param(j, "client-id"));
+    outcome_flag(&j->outcome, "wasConnected", was_connected);
+    outcome_flag(&j->outcome, "discarded", discarded);
+    job_end(j);
+}
+
 static void report_kick(struct job *j)
 {
     struct mqtt_kick_report report;
@@ -100,10 +109,7 @@ static void report_kick(struct job *j)
     outcome_line(&j->outcome, "client %s%s",
                  report.was_connected ? "disconnected" : "was not connected",
                  discarded ? "; session discarded" : "");
-    outcome_text(&j->outcome, SLICE("clientId"), job_param(j, "client-id"));
-    outcome_flag(&j->outcome, "wasConnected", report.was_connected);
-    outcome_flag(&j->outcome, "discarded", discarded);
-    job_end(j);
+    end_kick(j, report.was_connected, discarded);
 }
 
 static void ask_kick(struct job *j)
@@ -116,7 +122,43 @@ static void ask_kick(struct job *j)
     job_ask_all(j, &r, report_kick);
 }
 
+/* `row` is NULL if the caller may not see the session, or the broker has not answered. */
+static void add_discarded(struct job *j, const struct mqtt_session_row *row)
+{
+    int64_t messages = row ? row->info.queued + row->info.in_flight : -1;
+    if (!messages || !param_has(j->params, "discard")) return;
+    struct slice count =
+        row ? job_text(j, "%lld", (long long)messages) : SLICE("an unknown number of");
+    struct slice text = job_text(j, "the MQTT session loses %.*s queued or unacknowledged message%s",
+                                 SLICE_ARG(count), messages == 1 ? "" : "s");
+    loss_append(j, (struct loss){"unconsumed", job_param(j, "client-id"),
+                                 j->replies.list.items[0]->broker.name, .text = text, messages});
+}
+
+static void check_kick(struct job *j)
+{
+    struct mqtt_session_report report = {0};
+    if (!j->replies.list.items[0]->code && !mqtt_read_reply(j, &mqtt_session_report_bean, &report))
+        return;
+    add_discarded(j, report.session);
+    if (!param_has(j->params, "dry-run")) {
+        loss_check(j, ask_kick);
+        return;
+    }
+    outcome_line(&j->outcome, "dry run: nothing was changed");
+    end_kick(j, report.session && report.session->is_connected, false);
+}
+
+static void ask_backlog(struct job *j)
+{
+    struct get_mqtt_state_header *h = job_take(j, sizeof *h);
+    h->view = SLICE("session");
+    h->client_id = job_param(j, "client-id");
+    mqtt_ask_state(j, h, check_kick);
+}
+
 void mqtt_kick_client(struct job *j)
 {
-    start(j, ask_kick);
+    bool counts = param_has(j->params, "discard") || param_has(j->params, "dry-run");
+    start(j, counts ? ask_backlog : ask_kick);
 }

@@ -7,6 +7,7 @@ import { InputError } from "../../components/error";
 import { textField } from "../../components/fields";
 import { confirmDialog, formDialog, type Values } from "../../components/form";
 import { row } from "../../components/layout";
+import { deletionLosses } from "../../components/losses";
 import { notice } from "../../components/notice";
 import { toast } from "../../components/toast";
 import { type Answer, api, type Result } from "../../lib/api";
@@ -143,6 +144,7 @@ export function openDelete({ kind, texts }: Definition, { name }: Status): void 
   confirmDialog({
     title: `${label} ${name}`,
     message: texts.deleteWarning,
+    fields: kind === "rule" && deletionLosses(pathOf(kind, name)),
     confirmLabel: label,
     typeName: name,
     async action() {
