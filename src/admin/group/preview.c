@@ -161,10 +161,12 @@ static void finish(struct job *job)
         loss_check(job, preview->next);
         return;
     }
-    if (preview->table)
+    if (preview->table) {
         table_sort(preview->table, 2);
-    else
+        loss_warn(job);
+    } else {
         outcome_line(&job->outcome, "dry run: nothing was changed");
+    }
     job_end(job);
 }
 

@@ -84,6 +84,12 @@ static void warn(struct job *j, const struct invocation *in)
     all->was_shown = true;
 }
 
+void loss_warn(struct job *j)
+{
+    const struct invocation *in = command_line_of(j);
+    if (in && !in->json && j->losses) warn(j, in);
+}
+
 /* --- Consent --- */
 
 /* The Java tool never asks, and neither do its commands that say "delete" themselves. */

@@ -65,6 +65,9 @@ void loss_count(struct job *j, job_phase *next);
  * terminal. The user is asked once. Errors: REFUSED, USAGE. */
 err_t loss_confirm(struct job *j, const char *required) MUST_CHECK;
 
+/* Shows the losses on the standard error, for a dry run whose output is a table. */
+void loss_warn(struct job *j);
+
 /* Returns whether the command's result has SHAPE_LOSSES. */
 bool loss_is_checked_by(const struct command *c);
 /* For job_end(): adds the losses to the outcome. */

@@ -17,13 +17,13 @@ static void note_ends(struct broker *b, struct arrivals *out)
 {
     out->since_ms = tasks_wall_ms(b->tasks);
     out->half_end = store_max_offset(b->store, HALF_TOPIC, 0);
-    for (int32_t id = 0; id < b->delay_levels.count; id++)
+    for (int32_t id = 0; id < levels_count(b); id++)
         out->level_ends[id] = store_max_offset(b->store, SLICE(DELAY_LEVELS_TOPIC), id);
 }
 
 static bool awaits_level(struct broker *b, const struct arrivals *arrivals)
 {
-    for (int32_t id = 0; id < b->delay_levels.count; id++) {
+    for (int32_t id = 0; id < levels_count(b); id++) {
         if (!arrivals->level_ends[id]) continue;
         int64_t first = levels_first_waiting(b, id + 1);
         if (progress_fetch_if_cold(b) || first < arrivals->level_ends[id]) return true;
