@@ -1,7 +1,7 @@
 /* start_file.h: applies `definitionsFile` once the brokers of the process have registered.
  *
  * It runs `cluster apply --changes-of` as the servers' own user, on a loop and a thread of its own,
- * because a large file takes long to read. A failure is logged, and the servers go on. Thread:
+ * because a large file takes long to read. A failure is logged, and the servers continue. Thread:
  * main.
  */
 #ifndef SKYLARK_APP_START_FILE_H

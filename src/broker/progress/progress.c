@@ -50,7 +50,7 @@ static void check_reader(void *ctx, const struct group_offsets *offsets)
 
 /* For a reader without an offset. A resize removes a queue when all readers have finished it, so
  * this one broadcasts, or came later. But an operator or a Java broker can also hide a queue that
- * nobody has read, and that one still counts. */
+ * no group has read, and that one still counts. */
 static bool was_retired(struct broker *b, const struct group_queue *queue, int64_t end)
 {
     const struct topic *topic = topics_find(b->topics, queue->topic);

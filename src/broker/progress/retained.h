@@ -1,4 +1,4 @@
-/* retained.h: the messages that retention keeps for future readers, whoever has consumed them.
+/* retained.h: the messages that retention keeps for future readers, even if they are consumed.
  * Neither a drain nor a resize may take them away. Thread: broker loop. */
 #ifndef SKYLARK_BROKER_PROGRESS_RETAINED_H
 #define SKYLARK_BROKER_PROGRESS_RETAINED_H

@@ -363,7 +363,7 @@ static struct flow *start_with_four_queues(void)
     return f;
 }
 
-TEST(progress, a_queue_that_was_retired_as_consumed_is_owed_to_nobody)
+TEST(progress, a_queue_that_was_retired_as_consumed_is_owed_to_no_group)
 {
     struct flow *f = start_with_four_queues();
     struct class_consumer c = consumer_connect(f, "c");
