@@ -89,9 +89,11 @@ static void log_conflict(const struct broker *b, struct slice other, const char 
 /* The checks at the other name servers will find the same holder gone. */
 static void take_over(struct broker *b, const char *holder)
 {
-    log_error("broker.routes_taken group=\"%s\" from=\"%s\" text=\"the other master of this name is "
-              "gone, and this one takes its clients; messages that only the other has are not "
-              "delivered meanwhile. If this is the wrong master, stop it\"", b->cfg->broker.name, holder);
+    log_error(
+        "broker.routes_taken group=\"%s\" from=\"%s\" text=\"the other master of this name is "
+        "gone, and this one takes its clients; messages that only the other has are not "
+        "delivered meanwhile. If this is the wrong master, stop it\"",
+        b->cfg->broker.name, holder);
     breaks_note_takeover(b);
     struct second_master *state = feature_second_master(b);
     snprintf(state->former_holder, sizeof state->former_holder, "%s", holder);

@@ -168,7 +168,8 @@ static bool has_expired(struct broker *b, const struct topic_break *point)
 static void expire_breaks(struct broker *b)
 {
     struct breaks *breaks = feature_breaks(b);
-    if (breaks_is_slave(b) || tasks_mono_ms(b->tasks) - breaks->lookups_since_ms < LOOKUPS_KEPT_MS) return;
+    if (breaks_is_slave(b) || tasks_mono_ms(b->tasks) - breaks->lookups_since_ms < LOOKUPS_KEPT_MS)
+        return;
     breaks_rotate_lookups(b);
     broadcasters_forget(b, SLICE(""));
     LIST_EACH(&breaks->table.saved, node) {

@@ -244,7 +244,8 @@ bool stale_offsets_await_check(struct broker *b, const struct offset_use *pull)
     struct topic_break *point = map_get(&feature_breaks(b)->table.topics, pull->queue.topic);
     for (; point; point = point->newer) {
         struct check c = {b, pull, point};
-        if (begin_check(&c) && !is_bystander(&c) && !(c.reader && c.reader->is_verified)) return true;
+        if (begin_check(&c) && !is_bystander(&c) && !(c.reader && c.reader->is_verified))
+            return true;
     }
     return false;
 }

@@ -1,4 +1,5 @@
-/* Records the breaks of all topics at a start, and when the routes come back from another master. */
+/* Records the breaks of all topics at a start, and when the routes come back from another master.
+ */
 #include "broker/breaks/breaks.h"
 
 #include "broker/breaks/state.h"
@@ -49,8 +50,8 @@ static void add_starts(struct broker *b)
 /* --- earlier starts --- */
 
 /* Marks the breaks that tell more about a reader than the present end of its queue does. */
-static void mark_needed(struct broker *b, const struct group_queue *queue, const struct broadcaster *client,
-                        int64_t committed)
+static void mark_needed(struct broker *b, const struct group_queue *queue,
+                        const struct broadcaster *client, int64_t committed)
 {
     struct topic_break *point = map_get(&feature_breaks(b)->table.topics, queue->topic);
     int64_t trusted = point ? store_next_offset(b->store, queue->topic, queue->queue_id) : 0;
@@ -72,7 +73,8 @@ static void mark_for_all_readers(struct broker *b)
     for (size_t at = 0; (row = offsets_next(b->offsets, &at));) {
         for (size_t i = 0; i < row->count; i++) {
             struct group_queue queue = {row->group, row->topic, row->queues[i].queue_id};
-            if (row->queues[i].committed >= 0) mark_needed(b, &queue, NULL, row->queues[i].committed);
+            if (row->queues[i].committed >= 0)
+                mark_needed(b, &queue, NULL, row->queues[i].committed);
         }
     }
     const struct map_entry *entry;

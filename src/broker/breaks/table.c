@@ -112,8 +112,7 @@ struct topic_break *break_table_add(struct break_table *table, struct slice topi
     for (; last->newer; count++)
         last = last->newer;
     last->newer = point;
-    if (count >= BREAKS_PER_TOPIC_MAX)
-        forget_at_limit(table, least_useful(oldest));
+    if (count >= BREAKS_PER_TOPIC_MAX) forget_at_limit(table, least_useful(oldest));
     return point;
 }
 
@@ -148,9 +147,10 @@ struct broadcaster *break_table_add_broadcaster(struct break_table *table, struc
         map_get(&table->broadcasters, key))
         return NULL;
     if (table->broadcasters.count >= BROADCASTERS_MAX) {
-        log_often("topic.broadcaster_untracked topic=\"%.*s\" group=\"%.*s\" text=\"too many "
-                  "broadcasting clients are remembered; add queues only while this one is connected\"",
-                  SLICE_ARG(topic), SLICE_ARG(group));
+        log_often(
+            "topic.broadcaster_untracked topic=\"%.*s\" group=\"%.*s\" text=\"too many "
+            "broadcasting clients are remembered; add queues only while this one is connected\"",
+            SLICE_ARG(topic), SLICE_ARG(group));
         return NULL;
     }
     struct broadcaster *client = memory_table_add(must_zero(sizeof *client + key.n + 1));
@@ -179,9 +179,8 @@ static bool fits_line(struct slice name)
 
 static void encode_break(const struct topic_break *point, struct buf *out)
 {
-    buf_printf(out, "%s %" PRId64 " %" PRId64 " %" PRId64 " %s\n",
-               kind_words[point->kind], point->log_offset, point->at_ms,
-               point->resumed_ms, point->topic);
+    buf_printf(out, "%s %" PRId64 " %" PRId64 " %" PRId64 " %s\n", kind_words[point->kind],
+               point->log_offset, point->at_ms, point->resumed_ms, point->topic);
     for (int32_t id = 0; id < point->end_count; id++) {
         if (point->ends[id]) buf_printf(out, "queue %d %" PRId64 "\n", id, point->ends[id]);
     }

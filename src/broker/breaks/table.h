@@ -30,7 +30,7 @@ struct topic_break {
     struct list_node in_saved;
     enum break_kind kind;
     bool is_saved;
-    bool is_needed; /* During a start: some reader has yet to be checked against it. */
+    bool is_needed;     /* During a start: some reader has yet to be checked against it. */
     int64_t log_offset; /* The end of the commit log at the break. */
     int64_t at_ms;      /* Wall clock, as is the next field. */
     int64_t resumed_ms; /* When consumers could pull again; 0: not yet. */
@@ -52,10 +52,10 @@ struct broadcaster {
 };
 
 struct break_table {
-    struct map topics; /* name -> its oldest struct topic_break */
-    struct list saved; /* The oldest comes first. */
-    size_t saved_count; /* of deletions and losses */
-    size_t start_count; /* of the other saved breaks */
+    struct map topics;       /* name -> its oldest struct topic_break */
+    struct list saved;       /* The oldest comes first. */
+    size_t saved_count;      /* of deletions and losses */
+    size_t start_count;      /* of the other saved breaks */
     struct map broadcasters; /* key -> struct broadcaster */
     bool has_second_master;
     bool is_of_slave; /* The text was written by a slave. */

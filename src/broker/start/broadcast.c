@@ -37,7 +37,8 @@ static bool is_tracked(struct broker *b, struct slice topic)
     return !name_is_lmq(topic) && !mappings_find(&b->mappings, topic);
 }
 
-static void note_pull(struct broker *b, const struct member *member, const struct group_queue *queue)
+static void note_pull(struct broker *b, const struct member *member,
+                      const struct group_queue *queue)
 {
     new_queues_note_pull(b, member, queue);
     broadcasters_note_pull(b, broadcasters_key(b, member, queue->topic), queue->queue_id);
@@ -69,9 +70,8 @@ int64_t later_queues_broadcast_start(struct broker *b, struct rpc_conn *conn,
     }
     int64_t first = store_min_offset(b->store, queue->topic, queue->queue_id);
     int64_t since_ms = unread_after_ms(b, member, queue, pulls->began_ms);
-    bool skips = offset > first &&
-                 (new_queues_await(b, member, queue) ||
-                  tier_read_time_against(b, queue, first, since_ms) > since_ms);
+    bool skips = offset > first && (new_queues_await(b, member, queue) ||
+                                    tier_read_time_against(b, queue, first, since_ms) > since_ms);
     if (store_is_cold(b->store)) return -1;
     *last = skips ? first : offset;
     if (!skips) note_pull(b, member, queue);

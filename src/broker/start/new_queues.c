@@ -95,7 +95,8 @@ void new_queues_amend_update(const struct broker *b, struct topic_config *wanted
     const struct grown_topic *grown = find_topic(b, wanted->name);
     if (!topic || !grown || !grown->first_queue || !grown->was_held) return;
     if (wanted->perm != topic->config.perm && wanted->read_queues == topic->config.read_queues &&
-        wanted->write_queues == grown->first_queue && wanted->write_queues < topic->config.write_queues &&
+        wanted->write_queues == grown->first_queue &&
+        wanted->write_queues < topic->config.write_queues &&
         tasks_mono_ms(b->tasks) - grown->grown_ms < 2L * WAIT_MAX_MS)
         wanted->write_queues = topic->config.write_queues;
 }

@@ -313,7 +313,8 @@ static void expect_route(struct team *t, int32_t readable, int32_t writable)
 static int64_t look_up_end(struct caller *link)
 {
     struct max_offset_header h = {.topic = SLICE("L")};
-    return field_of(caller_call(link, REQUEST_GET_MAX_OFFSET, &max_offset_kind, &h, SLICE("")), "offset");
+    return field_of(caller_call(link, REQUEST_GET_MAX_OFFSET, &max_offset_kind, &h, SLICE("")),
+                    "offset");
 }
 
 static struct team *start_broadcasting(int consumers)

@@ -488,10 +488,14 @@ static void fill_log(struct flow *f)
 
 static int64_t suggested_broker(struct flow *f, int64_t offset)
 {
-    struct pull_header h = {.consumer_group = SLICE("G"), .topic = SLICE("T"), .queue_offset = offset, .max_msg_nums = 1};
+    struct pull_header h = {.consumer_group = SLICE("G"),
+                            .topic = SLICE("T"),
+                            .queue_offset = offset,
+                            .max_msg_nums = 1};
     struct pull_reply_header header;
     flow_subscribe(f, f->caller, "c", "G", "T", "*", 1);
-    struct answer *reply = caller_call(f->caller, REQUEST_LITE_PULL_MESSAGE, &pull_kind, &h, SLICE(""));
+    struct answer *reply =
+        caller_call(f->caller, REQUEST_LITE_PULL_MESSAGE, &pull_kind, &h, SLICE(""));
     EXPECT_OK(header_decode(&pull_reply_kind, &reply->frame, &header));
     answer_free(reply);
     return header.suggest_which_broker_id;
@@ -500,7 +504,8 @@ static int64_t suggested_broker(struct flow *f, int64_t offset)
 TEST(breaks, a_consumer_that_reads_from_a_slave_is_checked_by_the_master)
 {
     struct pair_world *w = pair_new();
-    struct flow *f = pair_start(w, 0, "slaveReadEnable=true\n"), *slave = pair_start(w, 1, AS_SLAVE "accessMessageInMemoryMaxRatio=1\n");
+    struct flow *f = pair_start(w, 0, "slaveReadEnable=true\n"),
+                *slave = pair_start(w, 1, AS_SLAVE "accessMessageInMemoryMaxRatio=1\n");
     flow_make_topic(f, "T", 1);
     flow_subscribe(f, f->caller, "c", "G", "T", "*", 1);
     send_some(f, OLD, "", "kept");
@@ -550,10 +555,11 @@ TEST(breaks, the_file_of_its_first_release_is_read)
     struct scene s = begin(NOTHING);
     send_some(s.flow, 8, "", "new");
     flow_free_broker(s.flow);
-    EXPECT_OK(fs_replace_file(sim_fs_disk(s.flow->disk), "/store/config/topicBreaks",
-                              SLICE("deletion 0 4000000000000 0 T\ngroup G\nreader 0 1 0 G done\n"
-                                    "loss 0 4000000000000 0 Other\nqueue 0 7\n"
- "start 0 1 1 U\ncrash 0 1 1 U\nbroadcaster 1 1 01 U@G@c@1\nend\n")));
+    EXPECT_OK(
+        fs_replace_file(sim_fs_disk(s.flow->disk), "/store/config/topicBreaks",
+                        SLICE("deletion 0 4000000000000 0 T\ngroup G\nreader 0 1 0 G done\n"
+                              "loss 0 4000000000000 0 Other\nqueue 0 7\n"
+                              "start 0 1 1 U\ncrash 0 1 1 U\nbroadcaster 1 1 01 U@G@c@1\nend\n")));
     flow_restart(s.flow);
     EXPECT_EQ(consume(s.flow, &(struct consumer){BROADCAST, "done", OLD}), 3);
     EXPECT_EQ(consume(s.flow, &(struct consumer){BROADCAST, "stale", OLD}), 8);
@@ -577,7 +583,8 @@ TEST(breaks, the_file_keeps_10000_deletions_starts_and_broadcasters)
     buf_clear(&text);
     break_table_encode(&table, &text);
     EXPECT_OK(break_table_decode(&table, buf_slice(&text)));
-    EXPECT(table.saved_count == LIMIT && table.start_count == LIMIT && table.broadcasters.count == LIMIT);
+    EXPECT(table.saved_count == LIMIT && table.start_count == LIMIT &&
+           table.broadcasters.count == LIMIT);
     break_table_done(&table);
     buf_done(&text);
 }
