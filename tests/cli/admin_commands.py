@@ -327,7 +327,10 @@ REFUSED = [
 
 
 # The commands whose lines take something away. All others print nothing on standard error.
+MOVED = r"group \w+ (skips|repeats) \d+ messages? of topic Orders on b-1"
+MOVES = "group reset-offset", "group clone", "resetOffsetByTime", "skipAccumulatedMessage", "cloneGroupOffset"
 WARNINGS = {
+    "group drop-class": r"class \w+ on b-1 gives up 1 of its stored messages\n.* has no heir, .*",
     "acl update": "user alice loses Pub, Sub on Topic:Orders",
     **dict.fromkeys(["acl delete", "deleteAcl"], r"user \w+ loses Pub on Topic:T"),
     **dict.fromkeys(["user update", "user delete", "deleteUser"], r"user \w+ loses all rights"),
@@ -367,6 +370,8 @@ def admin_runs_each_command(folder):
         seen.add(name)
         status, out, err = call(*world.words(line), "-n", world.namesrv)
         expected_err = f"skylark admin {name}: warning: {WARNINGS[name]}\n" if name in WARNINGS else ""
+        if name in MOVES and "--to beginning --dry-run" not in line:
+            expected_err = f"skylark admin {name}: warning: {MOVED}\n"
         assert status == 0 and re.fullmatch(expected_err, err) and part in out, (line, status, out, err)
         skylark.remove_plans(out)
         status, text, err = call(*world.words(line), "-n", world.namesrv, "--json")

@@ -378,6 +378,12 @@ static int run_canaries(uint64_t seed)
     }
     if (!r->members[0].caller) start_member(r, &r->members[0], SQL_CLASS);
     run_traffic(r, 30);
+    /* Leaving isolate may repeat messages, but loses none. */
+    if (!r->world.prompt && draw(r, 2)) {
+        const char *body = "{'groupName':'G','attributes':{'+subscription.consistency':'warn'}}";
+        int32_t code = REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP;
+        EXPECT_EQ(flow_code(r->world.flow, code, NULL, NULL, body, NULL), 0);
+    }
     return finish_run(r);
 }
 
