@@ -405,10 +405,11 @@ TEST(moves, long_retention_keeps_the_resent_dead_letters_which_do_not_move)
     kinds_put_topic(m, A, "%DLQ%G", 1, "attributes=+reserve.time=336");
     begin_drain(m, A);
     pass_delay(m);
+    EXPECT_EQ(flow_pull(managed_flow(m, B), "%DLQ%G", 0, 0, "*").count, 0);
     EXPECT_EQ(blockers(m, A, "dead_letters"), 1); /* On B, it would lose its rule. */
     managed_do(m, A, REQUEST_UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, FOR_CLUSTER,
                "{\"groupName\":\"G\",\"attributes\":{\"+dlq.reserve.time\":\"14d\"}}");
-    pass_delay(m);
+    sim_run_for(m->sim, 10000);
     EXPECT_EQ(flow_pull(managed_flow(m, B), "%DLQ%G", 0, 0, "*").count, 1);
     EXPECT(blockers(m, A, "retention") == 1 && report(m, A).state == DRAIN_FENCED);
     managed_free(m);
