@@ -107,7 +107,8 @@ bool retention_warn_if_tiny(struct slice topic, struct retention_rule before,
         after.max_bytes == before.max_bytes)
         return false;
     buf_printf(out,
-               ATTRIBUTE_RESERVE_BYTES " keeps only the newest %d bytes of topic %.*s, and older "
+               ATTRIBUTE_RESERVE_BYTES
+               " keeps only the newest %d bytes of topic %.*s, and older "
                "messages expire within seconds, consumed or not; check the unit, as in 500MiB",
                (int)after.max_bytes, SLICE_ARG(topic));
     return true;

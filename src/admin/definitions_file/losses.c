@@ -103,8 +103,7 @@ static void check_limits(struct job *j, const struct file_item *item, const stru
     struct slice topic = job_text(j, "%s%.*s", is_group ? "%DLQ%" : "", SLICE_ARG(item->name));
     struct slice edits = list_edits(c, is_group ? DEAD_LETTER_PREFIX : "", job_arena(j));
     struct buf text = BUF_EMPTY;
-    if (retention_warn_if_tiny(topic, RETENTION_DEFAULT,
-                               retention_of_new_topic(edits), &text))
+    if (retention_warn_if_tiny(topic, RETENTION_DEFAULT, retention_of_new_topic(edits), &text))
         loss_add(j, "limit", topic, decl_take(&text, job_arena(j)));
 }
 

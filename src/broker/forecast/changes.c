@@ -101,9 +101,9 @@ void forecast_add_group_deletion(struct forecast *f, struct slice group)
         if (!slice_eq(classes_group_name(b, offsets->group), group)) continue;
         const struct topic *topic = topics_find(b->topics, offsets->topic);
         if (!topic || map_put(&listed, offsets->topic, f)) continue;
-        add_change(f, (struct topic_change){offsets->topic, store_rule_in_force(b->store, topic->retention),
-                                            .checks_time = topic->retention.until_consumed,
-                                            .deleted_group = group});
+        add_change(f, (struct topic_change){
+                          offsets->topic, store_rule_in_force(b->store, topic->retention),
+                          .checks_time = topic->retention.until_consumed, .deleted_group = group});
     }
     map_done(&listed);
 }

@@ -264,9 +264,8 @@ static enum walk_result report_lite(struct forecast *f, const struct topic_chang
 static enum walk_result count_change(struct forecast *f, const struct topic_change *c)
 {
     static enum walk_result (*const stages[])(struct forecast *, const struct topic_change *) = {
-        cut_by_time,   cut_by_size,    list_readers,   find_holds,
-        report_stored, report_readers, report_waiting, report_lite,
-        report_skips,
+        cut_by_time,    cut_by_size,    list_readers, find_holds,   report_stored,
+        report_readers, report_waiting, report_lite,  report_skips,
     };
     for (; f->stage < sizeof stages / sizeof *stages; f->stage++, f->at = 0) {
         enum walk_result result = stages[f->stage](f, c);

@@ -23,7 +23,8 @@ struct notices {
     struct expiry_settings settings;
     struct saver saver;
     bool has_unsaved_settings;
-    int64_t start_wait_ms; /* Not 0: the keys differ from the last run's, and are not counted yet. */
+    int64_t
+        start_wait_ms; /* Not 0: the keys differ from the last run's, and are not counted yet. */
     bool is_counting, has_stopped;
 };
 
@@ -53,11 +54,10 @@ static void log_row(const struct loss_row *row)
 static void log_note(const struct loss_note *note)
 {
     if (note->group.n) {
-        log_write(NULL, LOG_WARN,
-                  "retention.passed topic=\"%.*s\" group=\"%.*s\" messages=%" PRId64
-                  " text=\"%.*s\"",
-                  SLICE_ARG(note->topic), SLICE_ARG(note->group), note->messages,
-                  SLICE_ARG(note->text));
+        log_write(
+            NULL, LOG_WARN,
+            "retention.passed topic=\"%.*s\" group=\"%.*s\" messages=%" PRId64 " text=\"%.*s\"",
+            SLICE_ARG(note->topic), SLICE_ARG(note->group), note->messages, SLICE_ARG(note->text));
         return;
     }
     log_warn("retention.small_limit topic=\"%.*s\" text=\"%.*s\"", SLICE_ARG(note->topic),
@@ -225,8 +225,8 @@ static err_t open_notices(struct broker *b)
 {
     struct notices *n = feature_notices(b);
     char path[TABLE_PATH_BYTES];
-    snprintf(path, sizeof path, "%.*s/" SETTINGS_FILE, (int)(sizeof path - sizeof SETTINGS_FILE - 1),
-             b->config_directory);
+    snprintf(path, sizeof path, "%.*s/" SETTINGS_FILE,
+             (int)(sizeof path - sizeof SETTINGS_FILE - 1), b->config_directory);
     timer_init(&n->timer, count_waiting, b);
     saver_init(&n->saver, b->options.fs, b->tasks, path, encode_settings, b);
     n->settings = expiry_settings_parse(b, SLICE(""));

@@ -48,7 +48,7 @@ struct topic_summary {
     bool hidden; /* The caller may list the topic, but not read its statistics. */
     int64_t messages;
     struct slice rule_remedy; /* If only this broker has the retention of these dead letters. */
-    int64_t settled; /* Of the messages, the dead letters that were resent or dismissed. */
+    int64_t settled;          /* Of the messages, the dead letters that were resent or dismissed. */
     int64_t local_bytes, tier_bytes;
     int64_t last_store_ms;
     double in_tps;

@@ -36,7 +36,8 @@ void retention_note_rule(struct store *s, struct slice topic, struct retention_r
 
 void retention_note_default(struct store *s)
 {
-    retention_note_rule(s, UNDO_ALL_TOPICS, store_rule_in_force(s, RETENTION_DEFAULT), s->log.written);
+    retention_note_rule(s, UNDO_ALL_TOPICS, store_rule_in_force(s, RETENTION_DEFAULT),
+                        s->log.written);
 }
 
 bool cutoff_can_be_undone(const struct store *s, struct slice topic)
