@@ -150,8 +150,9 @@ const struct command mqtt_commands[] = {
              "Example:\n"
              "  skylark admin mqtt kick meter-7 --discard\n",
      .result = "message! clientId! wasConnected:bool! discarded:bool!" SHAPE_LOSSES,
-     .routes = API_ROUTES({"POST", "/mqtt/kick", "kickMqttClient",
-                           API_PARAMS(API_CLIENT_ID, {"discard", API_BOOLEAN}, API_WHERE, API_DRY_RUN)})},
+     .routes =
+         API_ROUTES({"POST", "/mqtt/kick", "kickMqttClient",
+                     API_PARAMS(API_CLIENT_ID, {"discard", API_BOOLEAN}, API_WHERE, API_DRY_RUN)})},
     {.name = NULL},
 };
 

@@ -129,8 +129,9 @@ static void add_discarded(struct job *j, const struct mqtt_session_row *row)
     if (!messages || !param_has(j->params, "discard")) return;
     struct slice count =
         row ? job_text(j, "%lld", (long long)messages) : SLICE("an unknown number of");
-    struct slice text = job_text(j, "the MQTT session loses %.*s queued or unacknowledged message%s",
-                                 SLICE_ARG(count), messages == 1 ? "" : "s");
+    struct slice text =
+        job_text(j, "the MQTT session loses %.*s queued or unacknowledged message%s",
+                 SLICE_ARG(count), messages == 1 ? "" : "s");
     loss_append(j, (struct loss){"unconsumed", job_param(j, "client-id"),
                                  j->replies.list.items[0]->broker.name, .text = text, messages});
 }

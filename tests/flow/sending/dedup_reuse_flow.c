@@ -145,7 +145,8 @@ TEST(dedup_reuse, another_connection_excuses_a_retry_only_if_a_reply_may_be_lost
     static const struct {
         bool closes;
         int64_t waited_ms, stored;
-    } cases[] = {{false, 999, 2}, {false, 1000, 1}, {true, 1, 1}, {true, 30000, 1}, {true, 30001, 2}};
+    } cases[] = {
+        {false, 999, 2}, {false, 1000, 1}, {true, 1, 1}, {true, 30000, 1}, {true, 30001, 2}};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct flow *f = start_with_window(NULL);
         struct caller *first = flow_caller(f);
