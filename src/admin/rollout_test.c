@@ -105,3 +105,24 @@ TEST(repair, the_newest_copy_repairs_and_only_a_stale_record_is_renewed)
     EXPECT(!cluster_asked(c, B, REQUEST_REPLICA_COMMAND));
     cluster_stop(c);
 }
+
+TEST(rollout, an_unrouted_master_of_rocketmq_4_gets_a_deletion_or_is_named)
+{
+    for (int fails = 0; fails < 2; fails++) {
+        struct cluster *c = two_masters_start(
+            LINES({0}),
+            LINES({REQUEST_GET_TOPIC_CONFIG, RESPONSE_REQUEST_CODE_NOT_SUPPORTED, "no"},
+                  {REQUEST_GET_TOPIC_STATS_INFO, fails ? RESPONSE_SYSTEM_ERROR : 0, "{}"}));
+        struct server *names = &c->servers[NAMES];
+        for (struct line *line = names->lines; line < names->lines + names->count; line++) {
+            if (line->request == REQUEST_GET_ROUTEINFO_BY_TOPIC)
+                line->text = "{'brokerDatas':[{'brokerAddrs':{0:'10.0.0.2:1'},'brokerName':'a',"
+                             "'cluster':'C'}]}";
+        }
+        names->lines[names->count++] = (struct line){REQUEST_DELETE_TOPIC_IN_NAMESRV, 0, ""};
+        EXPECT_PARTS(c, "topic delete T --yes", fails ? ADMIN_FAILED : ADMIN_FINE,
+                     fails ? "broker b: " : "b 10.0.0.3:1");
+        EXPECT_EQ(!cluster_asked(c, B, REQUEST_DELETE_TOPIC_IN_BROKER), fails);
+        cluster_stop(c);
+    }
+}
