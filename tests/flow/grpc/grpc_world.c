@@ -198,6 +198,7 @@ void world_stop_broker(struct grpc_world *w, int broker)
 void world_start_broker(struct grpc_world *w, int broker)
 {
     struct starting s = {.world = w, .index = broker};
+    sim_fs_warm(w->brokers[broker].disk);   /* A start may wait for the disk. */
     sim_call(w->brokers[broker].loop, open_broker, &s);
     w->brokers[broker].caller = world_connect(w, broker);
 }
