@@ -82,7 +82,7 @@ static struct pulled pull_once(struct flow *f, const struct consumer *c)
     return flow_pulled(f, caller_request(f->caller, code, &pull_kind, &h, SLICE("")), 1000);
 }
 
-/* Connects anew, and returns how many messages it gets up to the queue's end. */
+/* Reconnects, and returns how many messages it gets up to the queue's end. */
 static size_t consume(struct flow *f, struct consumer *c)
 {
     size_t count = 0;
