@@ -39,6 +39,7 @@ struct sent send_as_java(struct flow *f, int64_t age_ms, const char *properties,
 void reconnect(struct flow *f)
 {
     caller_close(f->caller);
+    sim_run_for(f->sim, 20); /* The new connection does not overtake the close. */
     f->caller = flow_caller(f);
 }
 
