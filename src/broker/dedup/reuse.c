@@ -101,9 +101,9 @@ static bool has_reason_to_retry(const struct broker *b, const struct dedup_send 
     const struct trouble *trouble =
         find_trouble(b, properties_get(send->properties, SLICE("UNIQ_KEY")));
     if (trouble && trouble->awaits_retry) return true;
-    /* An asynchronous retry is the same request, with its born time. */
-    int64_t waited_ms = clamped_minus(second->born_ms, first->born_ms)
-                            ?: clamped_minus(second->arrival_ms, first->arrival_ms);
+    int64_t waited_ms = clamped_minus(second->born_ms, first->born_ms);
+    /* An asynchronous retry keeps the born time, while a new send would have a later one. */
+    if (!waited_ms && clamped_minus(second->arrival_ms, first->arrival_ms) >= SLOW_MS) return true;
     bool is_unanswered = dedup_arrived_before_reply(b, log_offset);
     if (addr_eq(&first->client, &second->client)) return is_unanswered && waited_ms >= SLOW_MS;
     if (waited_ms > RETRY_SPAN_MS) return false;

@@ -107,6 +107,18 @@ TEST(dedup_reuse, sends_of_one_millisecond_are_all_stored)
     }
 }
 
+TEST(dedup_reuse, a_later_request_with_the_same_born_time_is_a_retry)
+{
+    struct flow *f = start_with_window(NULL);
+    for (int i = 0; i < 3; i++) {
+        if (i == 2) reconnect(f);
+        EXPECT_EQ(reply_code(f, begin_tick(f->caller, 7), 1000), 0);
+        sim_run_for(f->sim, i ? 40000 : 1000);
+    }
+    EXPECT_EQ(count_stored(f), 1);
+    flow_stop(f);
+}
+
 TEST(dedup_reuse, a_send_that_follows_a_late_reply_is_new)
 {
     for (int is_broker_slow = 0; is_broker_slow < 2; is_broker_slow++) {
