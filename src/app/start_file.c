@@ -79,6 +79,19 @@ static bool is_earlier(struct timespec a, struct timespec b)
     return a.tv_sec == b.tv_sec ? a.tv_nsec < b.tv_nsec : a.tv_sec < b.tv_sec;
 }
 
+/* Only a Java broker writes these: the first just after its start, the second every few seconds. */
+static bool was_run_by_java(const struct config *config, struct timespec last_start)
+{
+    static const char *const names[] = {"abort.bak", "config/transactionMetrics"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        char path[TABLE_PATH_BYTES];
+        struct stat trace;
+        snprintf(path, sizeof path, "%s/%s", config->store.root, names[i]);
+        if (!stat(path, &trace) && !is_earlier(trace.st_mtim, last_start)) return true;
+    }
+    return false;
+}
+
 /* A store's lock file is written at each start, and in a replica also at each change of role.
  * A copy can keep a file's mtime, but not its ctime. */
 bool start_file_was_applied(const struct config *config)
@@ -91,6 +104,7 @@ bool start_file_was_applied(const struct config *config)
     snprintf(path, sizeof path, "%s/lock", config->store.root);
     if (stat(path, &lock) || lstat(name, &entry) || stat(name, &file)) return false;
     if (!lock.st_size) return false; /* Only a tool has opened the store. */
+    if (was_run_by_java(config, lock.st_mtim)) return false;
     return S_ISREG(file.st_mode) && is_earlier(entry.st_ctim, lock.st_mtim) &&
            is_earlier(file.st_ctim, lock.st_mtim);
 }
