@@ -74,7 +74,9 @@ test("lists_explains_and_disconnects_clients", async (t) => {
 
   await search.fill("=1");
   await tab.row(HOSTILE).getByRole("button").click();
+  const preview = tab.page.waitForResponse((r) => r.request().postData()?.includes("dryRun"));
   await tab.field("Also discard its session").check();
+  assert.equal((await (await preview).json()).discarded, false);
   await tab.page.locator("dialog").getByRole("button", { name: "Disconnect" }).click();
   await tab.sees("Discarded the session of");
   assert.deepEqual(await sessionIds(cluster), ["display-3", "meter-7"]);
@@ -99,6 +101,7 @@ test("lists_explains_and_disconnects_clients", async (t) => {
   await tab.sees("is not connected; its session has 2 queued messages");
   await tab.row("The queue was full").waitFor();
   await tab.button("Discard display-3").click();
+  await tab.sees("the MQTT session loses 2 queued or unacknowledged messages");
   await tab.page.locator("dialog").getByRole("button", { name: "Discard" }).click();
   await tab.sees("has no session");
   await waitFor(

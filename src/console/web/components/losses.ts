@@ -22,8 +22,13 @@ export function lossNotice({ losses = [] }: Preview): Child {
 
 /** For the dialog that confirms a DELETE. */
 export function deletionLosses(path: string, query: Query = {}): HTMLElement {
+  return pendingLosses(api.delete<Preview>(path, { query: { ...query, dryRun: true } }));
+}
+
+/** Shows the result of a dry run when it arrives. */
+export function pendingLosses(dryRun: Promise<Preview>): HTMLElement {
   const element = h("div", { "aria-live": "polite" }, loadingState());
-  api.delete<Preview>(path, { query: { ...query, dryRun: true } }).then(
+  dryRun.then(
     (preview) => replace(element, lossNotice(preview)),
     () => replace(element, notice("warning", common.lossesUnknown)),
   );

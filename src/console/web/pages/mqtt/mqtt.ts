@@ -4,11 +4,12 @@ import { button } from "../../components/button";
 import { printable } from "../../components/excerpt";
 import { checkField } from "../../components/fields";
 import { confirmDialog } from "../../components/form";
+import { pendingLosses } from "../../components/losses";
 import { type Column, table } from "../../components/table";
 import { toast } from "../../components/toast";
 import { badge } from "../../components/values";
 import { api, type Result, type RowOf } from "../../lib/api";
-import type { Child } from "../../lib/dom";
+import { type Child, h, replace } from "../../lib/dom";
 import { ifAllowed } from "../../lib/rights";
 import type { Page } from "../../lib/router";
 import { withQuery } from "../../lib/url";
@@ -48,6 +49,19 @@ export function dropsTable(rows: readonly Drop[]): HTMLElement {
   return table({ label: t.drops, columns, rows });
 }
 
+/** What discarding the session takes away; for a connected client, once the user chooses that. */
+function discardFields(page: Page, { clientId, connected }: Session): Child {
+  const body = { clientId, discard: true, dryRun: true, ...whereOf(page) };
+  const count = () => pendingLosses(api.post<Result<"mqtt kick">>("/mqtt/kick", { body }));
+  if (!connected) return count();
+  const choice = checkField({ name: "discard", label: t.alsoDiscard, hint: t.discardHint });
+  const losses = h("div", null);
+  choice.addEventListener("change", () =>
+    replace(losses, choice.querySelector(":checked") && count()),
+  );
+  return [choice, losses];
+}
+
 /** Disconnects a client. Of a session without a connection, it only offers to discard it. */
 export function kickButton(page: Page, session: Session, done: () => void, small = false): Child {
   const { clientId, connected } = session;
@@ -58,8 +72,7 @@ export function kickButton(page: Page, session: Session, done: () => void, small
       title: connected ? t.kickTitle : t.discardTitle,
       message: (connected ? t.kickEffect : t.discardEffect)(shown),
       confirmLabel: label,
-      fields:
-        connected && checkField({ name: "discard", label: t.alsoDiscard, hint: t.discardHint }),
+      fields: discardFields(page, session),
       async action(values) {
         const discard = !connected || values.checked("discard");
         const body = { clientId, discard, ...whereOf(page) };
