@@ -92,10 +92,11 @@ room_test(front_flow_test
 room_test(group_flow_test
   SOURCES
     consuming/class_admin_flow.c
+    consuming/classes_kit.c
     consuming/group_kit.c
     consuming/scale_flow.c
     consuming/sticky_flow.c
-  USES grpc_world admin)
+  USES grpc_world flow_kit admin)
 
 # Queues and brokers that are added later, on a machine with little memory.
 room_test(later_queues_test

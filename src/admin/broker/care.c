@@ -1,5 +1,6 @@
 /* What brokers are told to do: cleaning, permissions, cold reads, replicas. */
 #include "admin/broker/broker.h"
+#include "admin/loss/loss.h"
 #include "base/units.h"
 #include "codec/body/body_replicas.h"
 
@@ -15,8 +16,15 @@ static void ask_clean_queues(struct job *j) { ask_code(j, REQUEST_CLEAN_EXPIRED_
 static void ask_clean_topics(struct job *j) { ask_code(j, REQUEST_CLEAN_UNUSED_TOPIC); }
 static void ask_delete_log(struct job *j) { ask_code(j, REQUEST_DELETE_EXPIRED_COMMITLOG); }
 static void clean_queues(struct job *j) { job_brokers(j, ask_clean_queues); }
-static void clean_topics(struct job *j) { job_brokers(j, ask_clean_topics); }
 static void delete_log(struct job *j) { job_brokers(j, ask_delete_log); }
+
+static void check_unused_topics(struct job *j)
+{
+    loss_add_change(j, (struct loss_change){.cleans_unused_topics = true});
+    loss_check(j, ask_clean_topics);
+}
+
+static void clean_topics(struct job *j) { job_brokers(j, check_unused_topics); }
 
 static const struct param clean_params[] = {
     {"brokerAddr", "b", PARAM_VALUE, "ADDR", "Only this broker."},
@@ -220,7 +228,7 @@ const struct command broker_care_commands[] = {
      .result = SHAPE_CHANGED},
     {.name = "cleanUnusedTopic", .params = clean_params, .start = clean_topics,
      .summary = "Delete the consume queues of topics that no longer exist.",
-     .result = SHAPE_CHANGED},
+     .result = SHAPE_CHANGED SHAPE_LOSSES},
     {.name = "deleteExpiredCommitLog", .params = clean_params, .start = delete_log,
      .summary = "Delete expired commit log files now.", .result = SHAPE_CHANGED},
     {.name = "wipeWritePerm", .params = perm_params, .start = wipe_perm,

@@ -5,6 +5,7 @@
 #include "admin/loss/loss.h"
 #include "auth/changes.h"
 #include "auth/lost_rights.h"
+#include "base/text.h"
 #include "meta/group_losses.h"
 #include "meta/retention.h"
 
@@ -79,6 +80,9 @@ static void count_messages(struct job *j, const struct file_change *c, struct sl
     } else if (c->before->kind == DECL_GROUP && !c->after) {
         change.deleted_group = name;
     } else if (c->before->kind == DECL_GROUP) {
+        if (text_contains(list_edits(c, "", job_arena(j)), "+lite.bind.topic="))
+            loss_add_change(j,
+                            (struct loss_change){.lite_group = name, .broker_name = broker_name});
         change.topic = job_text(j, "%%DLQ%%%.*s", SLICE_ARG(name));
         change.attributes = list_edits(c, DEAD_LETTER_PREFIX, job_arena(j));
     } else if (c->after) {
@@ -93,6 +97,16 @@ static void count_messages(struct job *j, const struct file_change *c, struct sl
         change.deletes_topic = true;
     }
     loss_add_change(j, change);
+}
+
+/* A new item replaces the broker's default mode, which may be POP. */
+static void count_pops(struct job *j, const struct file_change *c, struct slice broker_name)
+{
+    if (!c->after || !decl_has_word(c->after, "mode", "PULL")) return;
+    loss_add_change(
+        j, (struct loss_change){decl_text(c->after, "topic", job_arena(j)),
+                                .pulling_group = decl_text(c->after, "group", job_arena(j)),
+                                .broker_name = broker_name});
 }
 
 /* A new topic or group loses nothing yet, but its limit may be a slip. */
@@ -120,17 +134,21 @@ static bool reaches_all(const struct file_plan *plan, const struct file_item *it
 static void add_item(struct job *j, const struct file_item *item)
 {
     struct item_losses l = {j, item};
-    bool is_counted = item->kind > DECL_GROUP;
+    bool is_counted = item->kind > DECL_MODE;
     for (size_t i = 0; i < item->changes.count; i++) {
         const struct file_change *c = &item->changes.items[i];
         if (!c->why_skipped && !c->before) check_limits(j, item, c);
-        if (c->why_skipped || !c->before) continue;
+        if (c->why_skipped || (!c->before && item->kind != DECL_MODE)) continue;
         if (item->kind == DECL_USER) compare_users(&l, c);
         if (item->kind == DECL_GROUP && c->after) compare_groups(&l, c);
         if (item->kind == DECL_TOPIC && c->after) compare_topics(&l, c);
         if (is_counted) continue;
         is_counted = reaches_all(j->state, item, c->holder);
-        count_messages(j, c, is_counted ? (struct slice){0} : c->holder->member.broker.name);
+        struct slice broker_name = is_counted ? (struct slice){0} : c->holder->member.broker.name;
+        if (item->kind == DECL_MODE)
+            count_pops(j, c, broker_name);
+        else
+            count_messages(j, c, broker_name);
     }
 }
 

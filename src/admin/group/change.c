@@ -1,16 +1,14 @@
 /* Groups are made, changed, deleted: updateSubGroup, updateSubGroupList, deleteSubGroup, setConsumeMode, group create, group delete. */
-#include "admin/group/detail.h"
+#include "admin/group/group.h"
 #include "admin/group/replacement.h"
 #include "admin/loss/loss.h"
 #include "admin/topic/topic.h"
 #include "admin/mqadmin/mqadmin.h"
 #include "admin/rollout.h"
-#include "base/clamped.h"
 #include "meta/attributes.h"
 #include "meta/names.h"
 #include "codec/body/body_assignment.h"
 #include "codec/body/body_classes.h"
-#include "codec/handle/pop_info.h"
 
 /* What is to be sent, to all brokers the same. */
 struct change {
@@ -412,41 +410,11 @@ static void ask_mode(struct job *j)
     rollout_ask_all(j, &r, on_changed);
 }
 
-/* Returns how many messages of the queue only a pop can still deliver. */
-static int64_t count_popped(const struct queue_summary *q, struct slice group, struct slice topic)
-{
-    if (slice_eq(pop_origin_topic(q->topic, group), topic)) return q->lag;
-    if (!slice_eq(q->topic, topic) || q->consumer_offset < 0 || q->consumer_offset > q->broker_offset) return 0;
-    return clamped_minus(q->lag, q->broker_offset - q->consumer_offset);
-}
-
 static void check_pops(struct job *j)
 {
-    struct slice group = group_name(j), topic = slice_trim(job_param(j, "topicName"));
-    struct group_detail detail;
-    int64_t messages = 0;
-    group_detail_read(j, &j->replies, &detail);
-    for (size_t i = 0; i < j->replies.list.count; i++) detail.is_incomplete |= reply_is_unsupported(j->replies.list.items[i]);
-    for (size_t i = 0; i < detail.queues.count; i++) {
-        int64_t count = count_popped(&detail.queues.items[i], group, topic);
-        if (count > 0) messages = clamped_plus(messages, count);
-    }
-    struct slice number = detail.is_incomplete ? SLICE("an unknown number of") : job_text(j, "%lld", (long long)messages);
-    struct slice text = job_text(j, "group %.*s has %.*s unacknowledged messages and pop retries of topic %.*s, which only mode POP delivers again",
-                                 SLICE_ARG(group), SLICE_ARG(number), SLICE_ARG(topic));
-    if (messages || detail.is_incomplete)
-        loss_append(j, (struct loss){"unconsumed", topic, .group = group, text, detail.is_incomplete ? -1 : messages});
+    struct slice topic = slice_trim(job_param(j, "topicName"));
+    loss_add_change(j, (struct loss_change){topic, .pulling_group = group_name(j)});
     loss_check(j, ask_mode);
-}
-
-static void ask_pops(struct job *j)
-{
-    struct group_queues_header *h = job_take(j, sizeof *h);
-    struct request r = {REQUEST_GET_GROUP_QUEUES, &group_queues_kind, h, .timeout_ms = job_probe_timeout_ms(j)};
-    struct members masters = rollout_masters(j);
-    h->consumer_group = group_name(j);
-    for (size_t i = 0; i < masters.list.count; i++) job_ask(j, &masters.list.items[i].broker, &r, NULL);
-    job_wait(j, check_pops);
 }
 
 static void set_mode(struct job *j)
@@ -462,7 +430,7 @@ static void set_mode(struct job *j)
     if (!e) c->body = job_encode(j, &request_mode_bean, &m);
     j->state = c;
     if (e) job_fail(j, e);
-    else find_writers(j, m.mode == MODE_PULL ? ask_pops : ask_mode);
+    else find_writers(j, m.mode == MODE_PULL ? check_pops : ask_mode);
 }
 
 static const struct param mode_params[] = {

@@ -52,6 +52,8 @@ static bool ends_attribute(const struct group_config *now, const struct group_co
 static void add_classes(struct job *j, const struct group_config *now,
                         const struct group_config *wanted)
 {
+    if (group_config_attribute(wanted, SLICE("lite.bind.topic")).n)
+        loss_add_change(j, (struct loss_change){.lite_group = now->name});
     if (ends_attribute(now, wanted, SLICE(CONSISTENCY_ATTRIBUTE), SLICE("isolate")))
         loss_add(j, "setting", now->name,
                  job_text(j,

@@ -3,6 +3,8 @@
 #include "admin/loss/state.h"
 
 #include "admin/rollout.h"
+#include "admin/summary/listing.h"
+#include "codec/body/body_classes.h"
 #include "codec/body/body_loss.h"
 #include "meta/retention.h"
 
@@ -15,8 +17,11 @@ static bool contains(struct slice text, const char *word)
     return text.n && memmem(text.p, text.n, word, strlen(word));
 }
 
-static bool concerns_retention(const struct loss_change *c)
+static bool may_take_messages(const struct loss_change *c)
 {
+    if (c->pulling_group.p || c->lite_group.p || c->cleans_unused_topics) return true;
+    if (contains(c->settings, DEFAULT_MODE_KEY) || contains(c->unset_keys, DEFAULT_MODE_KEY))
+        return true;
     return c->deletes_topic || c->deleted_group.p || contains(c->attributes, "reserve.") ||
            contains(c->attributes, "cleanup.policy") || contains(c->attributes, "lite.topic.") ||
            retention_is_in_settings(c->settings) || retention_is_in_settings(c->unset_keys);
@@ -25,7 +30,14 @@ static bool concerns_retention(const struct loss_change *c)
 void loss_add_change(struct job *j, struct loss_change change)
 {
     struct job_losses *all = losses_of(j);
-    if (!concerns_retention(&change) && !change.sets_read_queues) return;
+    if (!may_take_messages(&change) && !change.sets_read_queues) return;
+    /* Each writer's copy of the group leads here. */
+    for (size_t i = 0; change.lite_group.p && i < all->changes.count; i++) {
+        const struct loss_change *known = &all->changes.items[i].change;
+        if (slice_eq(known->lite_group, change.lite_group) &&
+            slice_eq(known->broker_name, change.broker_name))
+            return;
+    }
     struct counted_change *slot = arena_list_add(job_arena(j), (void **)&all->changes.items,
                                                  &all->changes.count, sizeof *slot);
     if (slot) *slot = (struct counted_change){change};
@@ -87,6 +99,8 @@ static void add_row(struct job *j, const struct admin_broker *broker, const stru
     text = row->group.n ? job_text(j, "group %.*s has not consumed %.*s", SLICE_ARG(row->group),
                                    SLICE_ARG(text))
                         : job_text(j, "%.*s %.*s", SLICE_ARG(text), SLICE_ARG(row->effect));
+    if (row->group.n && row->effect.n)
+        text = job_text(j, "%.*s; %.*s", SLICE_ARG(text), SLICE_ARG(row->effect));
     loss_append(j, (struct loss){row->group.n ? "unconsumed" : "stored", row->topic, broker->name,
                                  row->group, text, row->messages});
 }
@@ -98,6 +112,12 @@ static void add_unknown(struct job *j, const struct admin_broker *broker,
     if (c->deleted_group.p && !c->keeps_dead_letters)
         row.topic = job_text(j, "%%DLQ%%%.*s", SLICE_ARG(c->deleted_group));
     row.effect = job_text(j, "may be lost (not counted: %.*s)", SLICE_ARG(why));
+    row.group = c->pulling_group.p ? c->pulling_group : c->lite_group;
+    if (row.group.n)
+        row.effect = job_text(j, "%s %.*s",
+                              c->lite_group.p ? "the backlog of its subscription classes"
+                                              : "its unacknowledged pops and pop retries",
+                              SLICE_ARG(row.effect));
     add_row(j, broker, &row);
 }
 
@@ -130,13 +150,30 @@ static bool decode_reply(struct job *j, const struct reply *r, const struct bean
 
 static void ask_counts(struct job *j);
 
+/* A Java broker has no classes. */
+static bool judge_classes(struct job *j, const struct reply *r, bool *out_keeps_less)
+{
+    struct class_list list;
+    if (!decode_reply(j, r, &class_list_bean, &list)) return reply_is_unsupported(r);
+    *out_keeps_less = list.classes.count > 1;
+    return true;
+}
+
+static bool ends_default_pop(struct slice now, struct slice settings)
+{
+    return contains(now, DEFAULT_MODE_KEY "=POP") && contains(settings, DEFAULT_MODE_KEY) &&
+           !contains(settings, DEFAULT_MODE_KEY "=POP");
+}
+
 /* Returns false if the reply does not tell. */
 static bool judge_rule(struct job *j, const struct reply *r, const struct loss_change *c,
                        bool *out_keeps_less)
 {
     struct topic_config now;
+    if (c->lite_group.p) return judge_classes(j, r, out_keeps_less);
     if (c->settings.p && !r->code) {
-        *out_keeps_less = retention_settings_keep_less(r->body, c->settings);
+        *out_keeps_less = retention_settings_keep_less(r->body, c->settings) ||
+                          ends_default_pop(r->body, c->settings);
         return true;
     }
     if (r->code == ERR_TOPIC_NOT_FOUND) return true;
@@ -144,6 +181,7 @@ static bool judge_rule(struct job *j, const struct reply *r, const struct loss_c
     struct topic_config next = retention_edit_topic(&now, c->attributes, job_arena(j));
     struct new_cleanup cleanup = retention_new_cleanup(&now, &next);
     *out_keeps_less = cleanup.compacts || cleanup.lite_minutes || c->deletes_topic ||
+                      c->pulling_group.p ||
                       (c->sets_read_queues && c->read_queues < now.read_queues) ||
                       retention_keeps_less(retention_of_topic(&now), retention_of_topic(&next));
     return true;
@@ -155,7 +193,7 @@ static void report_uncounted(struct job *j, const struct reply *r)
     struct slice why = r->code && r->code != ERR_NOT_SUPPORTED
                            ? r->text
                            : SLICE("a Java broker or an older version cannot count");
-    if (c->keeps_less || !c->was_answered || concerns_retention(&c->change))
+    if (c->keeps_less || !c->was_answered || may_take_messages(&c->change))
         add_unknown(j, &r->broker, &c->change, why);
 }
 
@@ -202,7 +240,15 @@ static void ask_rule(struct job *j, struct reply **failed)
     const struct loss_change *c = &((const struct counted_change *)(*failed)->tag)->change;
     struct request r = {c->topic.p ? REQUEST_GET_TOPIC_CONFIG : REQUEST_GET_BROKER_CONFIG,
                         .timeout_ms = job_probe_timeout_ms(j)};
-    if ((*failed)->silent || c->deleted_group.p || c->unset_keys.p) return;
+    if ((*failed)->silent || c->deleted_group.p || c->unset_keys.p || c->cleans_unused_topics)
+        return;
+    if (c->lite_group.p) {
+        struct get_classes_header *h = job_take(j, sizeof *h);
+        h->consumer_group = c->lite_group;
+        r.code = REQUEST_GET_SUBSCRIPTION_CLASSES;
+        r.kind = &get_classes_kind;
+        r.header = h;
+    }
     if (c->topic.p) put_topic(j, c->topic, &r);
     job_ask(j, &(*failed)->broker, &r, failed);
 }
@@ -234,6 +280,9 @@ static struct request preview_request(struct job *j, const struct loss_change *c
     struct change_preview body = {
         c->attributes,       c->settings,    c->unset_keys,   c->deletes_topic,
         c->sets_read_queues, c->read_queues, c->write_queues, job_probe_timeout_ms(j) * 3 / 4};
+    body.pulling_group = c->pulling_group;
+    body.binds_lite_topic = c->lite_group.p;
+    body.cleans_unused_topics = c->cleans_unused_topics;
     /* A broker that is named by its address keeps the topics of a deleted group. */
     if (c->deleted_group.p && !c->keeps_dead_letters)
         body.deletes_topic =
@@ -244,9 +293,9 @@ static struct request preview_request(struct job *j, const struct loss_change *c
     if (c->topic.p) {
         r.code = REQUEST_PREVIEW_TOPIC_CHANGE;
         put_topic(j, c->topic, &r);
-    } else if (c->deleted_group.p) {
+    } else if (c->deleted_group.p || c->lite_group.p) {
         struct delete_group_header *h = job_take(j, sizeof *h);
-        h->group_name = c->deleted_group;
+        h->group_name = c->lite_group.p ? c->lite_group : c->deleted_group;
         r.code = REQUEST_PREVIEW_GROUP_DELETION;
         r.kind = &delete_group_kind;
         r.header = h;

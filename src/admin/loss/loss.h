@@ -33,6 +33,10 @@ struct loss_change {
     int32_t read_queues;
     int32_t write_queues; /* 0: unchanged */
 
+    struct slice pulling_group; /* It gets mode PULL for the topic. */
+    struct slice lite_group;    /* It is bound to a lite topic. */
+    bool cleans_unused_topics;
+
     struct slice broker_name; /* Only this broker group changes; p NULL: all that the job chose. */
 };
 

@@ -3,6 +3,7 @@
 #include "broker/feature.h"
 #include "broker/pop/pop.h"
 
+#include "base/log.h"
 #include "codec/lmq.h"
 #include "meta/names.h"
 
@@ -282,6 +283,18 @@ static void place_consumers(struct classes *table, struct slice name)
     classes_members_changed(table->broker, name);
 }
 
+static void merge_lite_group(struct class_group *group)
+{
+    int64_t lag = 0;
+    for (size_t i = 0; i < group->count; i++)
+        if (!group->classes[i]->merged) lag += class_lag(group->classes[i]);
+    if (lag && class_group_size(group) > 1)
+        log_warn("class.ended group=\"%s\" lag=%lld text=\"a lite group has no subscription "
+                 "classes, so its consumers can skip these messages\"",
+                 group->name, (long long)lag);
+    class_group_merge(group);
+}
+
 void classes_apply_mode(struct broker *b, struct slice name)
 {
     struct class_group *group = class_group_isolated(feature_classes(b), name);
@@ -295,7 +308,7 @@ void classes_apply_mode(struct broker *b, struct slice name)
     /* Before pop is ready, classes_tick() does the merge later. */
     if (!group || !pop_has_started(feature_pop(b))) return;
     if (known && !can_have_classes(known))
-        class_group_merge(group);
+        merge_lite_group(group);
     else
         class_group_leave(group);
 }

@@ -2,11 +2,15 @@
 #include "broker/forecast/forecast.h"
 
 #include "base/config/properties_file.h"
+#include "base/text.h"
 #include "broker/classes/classes.h"
+#include "broker/feature.h"
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
 #include "broker/retention/retention.h"
+#include "codec/lmq.h"
 #include "meta/names.h"
+#include "meta/request_modes.h"
 #include "meta/retention.h"
 #include "store/tier.h"
 #include "store/topic_retention.h"
@@ -108,10 +112,78 @@ void forecast_add_group_deletion(struct forecast *f, struct slice group)
     map_done(&listed);
 }
 
+bool forecast_is_unused(const struct broker *b, struct slice topic)
+{
+    return !topics_find(b->topics, topic) && !topics_is_system(b->topics, topic) &&
+           !name_is_lmq(topic);
+}
+
+static void add_if_unused(void *forecast, struct slice topic)
+{
+    struct forecast *f = forecast;
+    if (forecast_is_unused(f->walk.broker, topic))
+        add_change(f, (struct topic_change){topic, .deletes = true, .is_unused = true});
+}
+
+void forecast_add_unused_topics(struct forecast *f)
+{
+    store_each_topic(f->walk.broker->store, add_if_unused, f);
+}
+
+/* --- Modes of groups --- */
+
+static void add_pull_mode(struct forecast *f, struct slice group, struct slice topic)
+{
+    f->report.keeps_less = true;
+    add_change(f, (struct topic_change){topic, .pulling_group = arena_copy(&f->arena, group)});
+}
+
+void forecast_add_pull_mode(struct forecast *f, struct slice group, struct slice topic)
+{
+    const struct broker *b = f->walk.broker;
+    const struct request_mode *own = request_modes_find(feature_request_modes(b), topic, group);
+    if (own ? own->mode == MODE_POP : b->cfg->broker.default_request_mode == REQUEST_MODE_POP)
+        add_pull_mode(f, group, topic);
+}
+
+static void add_default_pull_mode(struct forecast *f)
+{
+    const struct broker *b = f->walk.broker;
+    const struct group_offsets *offsets;
+    for (size_t at = 0; (offsets = offsets_next(b->offsets, &at));) {
+        struct slice group = classes_listed_group(b, offsets);
+        if (!group.n || topic_name_is_retry(offsets->topic) || name_is_lmq(offsets->topic))
+            continue;
+        if (!request_modes_find(feature_request_modes(b), offsets->topic, group))
+            add_pull_mode(f, group, offsets->topic);
+    }
+}
+
+void forecast_add_lite_binding(struct forecast *f, struct slice group)
+{
+    struct class_list list = {0};
+    classes_report(f->walk.broker, group, &f->arena, &list);
+    if (list.classes.count < 2) return;
+    f->report.keeps_less = true;
+    struct loss_row row = {
+        LOSS_OTHER_TOPICS, group,
+        SLICE("that is the lag of its subscription classes, which a lite group cannot have")};
+    for (size_t i = 0; i < list.classes.count; i++)
+        row.messages += list.classes.items[i].lag;
+    if (progress_is_starting(f->walk.broker)) row.messages = -1;
+    if (row.messages) forecast_add_row(f, row);
+}
+
 /* --- Settings --- */
 
-struct expiry_settings expiry_settings_of(const struct broker *b, const struct config_store *keys)
+bool expiry_settings_are_in(struct slice text)
 {
+    return retention_is_in_settings(text) || text_contains(text, DEFAULT_MODE_KEY);
+}
+
+struct expiry_settings expiry_settings_of(const struct broker *b, const struct config *config)
+{
+    const struct config_store *keys = &config->store;
     bool has_tier = store_tier_status(b->store).state != TIER_OFF;
     int64_t hours = keys->clean_reserved_hours;
     int32_t percent = keys->clean_force_percent;
@@ -119,7 +191,8 @@ struct expiry_settings expiry_settings_of(const struct broker *b, const struct c
     if (keys->clean_full_percent < percent) percent = keys->clean_full_percent;
     bool forces = has_tier ? keys->clean_unuploaded : keys->clean_forcibly;
     return (struct expiry_settings){hours * HOUR_MS, keys->backup_reserved_hours,
-                                    forces ? percent : 100, keys->clean_waiting};
+                                    forces ? percent : 100, keys->clean_waiting,
+                                    config->broker.default_request_mode == REQUEST_MODE_POP};
 }
 
 struct expiry_settings expiry_settings_parse(const struct broker *b, struct slice text)
@@ -131,8 +204,8 @@ struct expiry_settings expiry_settings_parse(const struct broker *b, struct slic
     config_init(&draft, CONFIG_BROKER);
     properties_file_begin(&lines, text);
     while (properties_file_next(&lines, &arena, &key, &value))
-        if (retention_is_in_settings(key)) err_free(config_set(&draft, key, value));
-    struct expiry_settings settings = expiry_settings_of(b, &draft.store);
+        if (expiry_settings_are_in(key)) err_free(config_set(&draft, key, value));
+    struct expiry_settings settings = expiry_settings_of(b, &draft);
     config_done(&draft);
     arena_done(&arena);
     return settings;
@@ -163,6 +236,7 @@ void forecast_add_settings(struct forecast *f, struct expiry_settings before,
     const char *key_file = broker_store_options(&b->options).tier.key_file;
     if (after.backup_hours < before.backup_hours && key_file && *key_file)
         add_unknown(f, SLICE("will leave the backup with its older restore points"));
+    if (before.pops_by_default && !after.pops_by_default) add_default_pull_mode(f);
     bool is_shorter = after.default_ms < before.default_ms;
     bool shows_more = after.default_ms > before.default_ms && retention_has_skips(b);
     if (!is_shorter && !shows_more) return;

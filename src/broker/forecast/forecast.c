@@ -3,6 +3,7 @@
 
 #include "base/cursor.h"
 #include "broker/classes/classes.h"
+#include "broker/progress/popped.h"
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
 #include "broker/retention/retention.h"
@@ -69,13 +70,15 @@ static enum walk_result cut_by_time(struct forecast *f, const struct topic_chang
 {
     struct broker *b = f->walk.broker;
     const struct topic *topic = topics_find(b->topics, c->topic);
-    int32_t end = c->removed_end;
+    int32_t end = c->is_unused ? TOPIC_QUEUES_MAX : c->removed_end;
     if (topic && topic->config.read_queues > end) end = topic->config.read_queues;
     if (topic && topic->config.write_queues > end) end = topic->config.write_queues;
-    for (; f->at < (size_t)end; f->at++, f->walk.budget -= COST_OF_READ) {
+    for (; f->at < (size_t)end; f->at++, f->walk.budget--) {
         if (f->walk.budget <= 0) return WALK_MORE;
         struct queue_cut q = {(int32_t)f->at, .held_from = INT64_MAX};
         q.fits_from = q.max_offset = store_max_offset(b->store, c->topic, q.queue_id);
+        if (!q.max_offset && !store_is_cold(b->store)) continue;
+        f->walk.budget -= COST_OF_READ;
         q.min_offset = store_min_offset(b->store, c->topic, q.queue_id);
         if (!store_is_cold(b->store))
             q.kept_from = c->deletes || c->compacts ? q.max_offset : find_first_young(f, c, &q);
@@ -239,6 +242,7 @@ static enum walk_result report_skips(struct forecast *f, const struct topic_chan
 
 static enum walk_result report_waiting(struct forecast *f, const struct topic_change *c)
 {
+    if (c->is_unused) return WALK_DONE;
     enum walk_result result =
         c->deletes || c->compacts ? waiting_count(&f->waiting, &f->walk, c->topic) : WALK_DONE;
     if (result != WALK_DONE) return result;
@@ -259,6 +263,24 @@ static enum walk_result report_lite(struct forecast *f, const struct topic_chang
     return WALK_DONE;
 }
 
+static enum walk_result report_popped(struct forecast *f, const struct topic_change *c)
+{
+    struct broker *b = f->walk.broker;
+    struct loss_row row = {
+        c->topic, c->pulling_group,
+        SLICE("these are unacknowledged pops and pop retries, which mode PULL does not deliver")};
+    struct slice reader;
+    if (f->walk.budget <= 0) return WALK_MORE;
+    for (size_t at = 0; classes_next_name(b, row.group, row.topic, &at, &reader);) {
+        row.messages += progress_count_popped(b, reader, row.topic);
+        f->walk.budget -= COST_OF_SEARCH;
+    }
+    if (store_is_cold(b->store)) return WALK_COLD;
+    if (progress_is_starting(b)) row.messages = -1;
+    if (row.messages) forecast_add_row(f, row);
+    return WALK_DONE;
+}
+
 /* --- The walk --- */
 
 static enum walk_result count_change(struct forecast *f, const struct topic_change *c)
@@ -267,6 +289,7 @@ static enum walk_result count_change(struct forecast *f, const struct topic_chan
         cut_by_time,    cut_by_size,    list_readers, find_holds,   report_stored,
         report_readers, report_waiting, report_lite,  report_skips,
     };
+    if (c->pulling_group.n) return report_popped(f, c);
     for (; f->stage < sizeof stages / sizeof *stages; f->stage++, f->at = 0) {
         enum walk_result result = stages[f->stage](f, c);
         if (result != WALK_DONE) return result;

@@ -17,17 +17,20 @@ struct topic_change {
     bool checks_time, checks_size;
     bool shows_more; /* Hidden messages may come back. */
     bool deletes, compacts;
+    bool is_unused;                    /* It has no configuration, so any queue may exist. */
     int32_t lite_minutes;              /* A shorter lite.topic.expiration, or 0. */
     int32_t removed_from, removed_end; /* The read queues that go. */
     bool hides_queues;                 /* They go at once, consumed or not. */
     struct slice deleted_group;        /* A reader that goes. */
+    struct slice pulling_group;        /* It stops popping; nothing else changes. */
 };
 
-/* The broker's keys that decide what is deleted. */
+/* The broker's keys that decide what is deleted, or no longer delivered. */
 struct expiry_settings {
     int64_t default_ms, backup_hours;
     int32_t force_percent; /* 100: no file goes before its time. */
     bool forces_waiting;
+    bool pops_by_default;
 };
 
 struct forecast {
@@ -70,11 +73,20 @@ void forecast_add_limit(struct forecast *f, struct slice topic, struct retention
                         struct retention_rule after);
 void forecast_add_topic_deletion(struct forecast *f, struct slice topic);
 void forecast_add_group_deletion(struct forecast *f, struct slice group);
+/* For a switch to mode PULL; call it while the group still has its former mode. */
+void forecast_add_pull_mode(struct forecast *f, struct slice group, struct slice topic);
+/* A group that becomes a lite group loses its subscription classes at once. */
+void forecast_add_lite_binding(struct forecast *f, struct slice group);
+void forecast_add_unused_topics(struct forecast *f);
+/* Returns whether cleanUnusedTopic deletes the stored queues with this name. */
+bool forecast_is_unused(const struct broker *b, struct slice topic);
 void forecast_add_settings(struct forecast *f, struct expiry_settings before,
                            struct expiry_settings after);
 
-struct expiry_settings expiry_settings_of(const struct broker *b, const struct config_store *keys);
-/* The same for a properties text. Keys that are absent or invalid have their defaults. */
+struct expiry_settings expiry_settings_of(const struct broker *b, const struct config *config);
+/* Returns whether the text names one of those keys. */
+bool expiry_settings_are_in(struct slice text);
+/* Reads them from a properties text. Keys that are absent or invalid have their defaults. */
 struct expiry_settings expiry_settings_parse(const struct broker *b, struct slice text);
 
 #endif

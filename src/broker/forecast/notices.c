@@ -41,8 +41,9 @@ static void log_row(const struct loss_row *row)
     if (row->group.n) {
         log_write(NULL, LOG_WARN,
                   "retention.reduced_unconsumed topic=\"%.*s\" group=\"%.*s\" messages=%s "
-                  "text=\"a change takes away messages that the group has not consumed\"",
-                  SLICE_ARG(row->topic), SLICE_ARG(row->group), count_text(row->messages, count));
+                  "text=\"a change takes away messages that the group has not consumed%s%.*s\"",
+                  SLICE_ARG(row->topic), SLICE_ARG(row->group), count_text(row->messages, count),
+                  row->effect.n ? "; " : "", SLICE_ARG(row->effect.n ? row->effect : SLICE("")));
         return;
     }
     log_write(NULL, LOG_WARN,
@@ -91,7 +92,7 @@ static void on_counted(struct broker *b)
 static void add_settings(struct broker *b, struct forecast *f)
 {
     struct notices *n = feature_notices(b);
-    struct expiry_settings now = expiry_settings_of(b, &b->cfg->store);
+    struct expiry_settings now = expiry_settings_of(b, b->cfg);
     forecast_add_settings(f, n->settings, now);
     n->settings = now;
     n->has_unsaved_settings = true;
@@ -175,6 +176,12 @@ void notices_topic_changed(struct broker *b, const struct topic *topic)
     buf_done(&text);
 }
 
+void notices_switching_to_pull(struct broker *b, struct slice group, struct slice topic)
+{
+    if (feature_notices(b) && !feature_notices(b)->has_stopped)
+        forecast_add_pull_mode(next_forecast(b), group, topic);
+}
+
 static void note_any(void *ctx, struct slice topic)
 {
     (void)topic;
@@ -190,7 +197,7 @@ static void on_group_deleted(struct broker *b, struct slice group)
 
 static void on_configured(struct broker *b, struct slice text)
 {
-    if (retention_is_in_settings(text) && !feature_notices(b)->start_wait_ms)
+    if (expiry_settings_are_in(text) && !feature_notices(b)->start_wait_ms)
         add_settings(b, next_forecast(b));
 }
 
@@ -210,7 +217,7 @@ static void encode_settings(void *broker, struct buf *out)
     config_write(((const struct broker *)broker)->cfg, CONFIG_BROKER, &all);
     properties_file_begin(&lines, buf_slice(&all));
     while (properties_file_next(&lines, &arena, &key, &value))
-        if (retention_is_in_settings(key)) properties_file_put(out, key, value);
+        if (expiry_settings_are_in(key)) properties_file_put(out, key, value);
     buf_done(&all);
     arena_done(&arena);
 }
@@ -238,9 +245,10 @@ static err_t open_notices(struct broker *b)
 static err_t compare_with_last_run(struct broker *b)
 {
     struct notices *n = feature_notices(b);
-    struct expiry_settings last = n->settings, now = expiry_settings_of(b, &b->cfg->store);
+    struct expiry_settings last = n->settings, now = expiry_settings_of(b, b->cfg);
     if (now.default_ms == last.default_ms && now.backup_hours == last.backup_hours &&
-        now.force_percent == last.force_percent && now.forces_waiting == last.forces_waiting)
+        now.force_percent == last.force_percent && now.forces_waiting == last.forces_waiting &&
+        now.pops_by_default == last.pops_by_default)
         return NULL;
     if (store_log_max(b->store)) {
         n->start_wait_ms = COUNT_TIME_MS;

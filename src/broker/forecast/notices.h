@@ -12,4 +12,7 @@ void notices_topic_replacing(void *broker, const struct topic *now,
 /* Call it when a topic was created or changed. It warns of a rule that may be a slip. */
 void notices_topic_changed(struct broker *b, const struct topic *topic);
 
+/* Call it before a group gets mode PULL for a topic. */
+void notices_switching_to_pull(struct broker *b, struct slice group, struct slice topic);
+
 #endif

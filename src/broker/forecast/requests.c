@@ -40,6 +40,10 @@ static void add_topic(struct forecast *f, struct slice name, const struct change
         forecast_add_limit(f, name, RETENTION_DEFAULT, retention_of_new_topic(c->attributes));
         return;
     }
+    if (c->pulling_group.n) {
+        forecast_add_pull_mode(f, c->pulling_group, name);
+        return;
+    }
     if (c->deletes_topic) {
         forecast_add_topic_deletion(f, name);
         return;
@@ -65,6 +69,10 @@ void handle_preview_topic(struct broker *b, struct call *call)
 static void add_group(struct forecast *f, struct slice group, const struct change_preview *c)
 {
     struct buf name = BUF_EMPTY;
+    if (c->binds_lite_topic) {
+        forecast_add_lite_binding(f, group);
+        return;
+    }
     if (c->deletes_topic) {
         retry_topic_name(group, &name);
         forecast_add_topic_deletion(f, buf_slice(&name));
@@ -91,14 +99,14 @@ static void add_settings(struct forecast *f, struct slice name, const struct cha
 {
     const struct broker *b = f->walk.broker;
     struct buf text = BUF_EMPTY;
+    if (c->cleans_unused_topics) forecast_add_unused_topics(f);
     config_write(b->cfg, CONFIG_BROKER, &text);
     for (struct slice rest = c->unset_keys; rest.n && slice_split(&rest, ',', &name);) {
         const char *own = map_get(&b->cfg->overridden, name);
-        if (own && retention_is_in_settings(name))
-            properties_file_put(&text, name, slice_text(own));
+        if (own && expiry_settings_are_in(name)) properties_file_put(&text, name, slice_text(own));
     }
     buf_put_slice(&text, c->settings);
-    forecast_add_settings(f, expiry_settings_of(b, &b->cfg->store),
+    forecast_add_settings(f, expiry_settings_of(b, b->cfg),
                           expiry_settings_parse(b, buf_slice(&text)));
     buf_done(&text);
 }

@@ -1,10 +1,10 @@
 /* What an operator has removed before its time. Facts: docs/internals/protocol/remoting-codes.tsv (306, 316, 329). */
+#include "broker/forecast/forecast.h"
 #include "broker/handlers.h"
 #include "broker/replicated/replicated.h"
 #include "rpc/reply.h"
 
 #include "base/log.h"
-#include "codec/lmq.h"
 
 /* 329 */
 void handle_delete_expired_log(struct broker *b, struct call *call)
@@ -28,8 +28,7 @@ struct unused {
 static void note_unused(void *ctx, struct slice topic)
 {
     struct unused *u = ctx;
-    const struct topics *topics = u->broker->topics;
-    if (topics_find(topics, topic) || topics_is_system(topics, topic) || name_is_lmq(topic)) return;
+    if (!forecast_is_unused(u->broker, topic)) return;
     buf_put_slice(&u->names, topic);
     buf_put_u8(&u->names, 0);
 }

@@ -6,6 +6,7 @@
 #include "broker/disk/tier_reads.h"
 #include "broker/feature.h"
 #include "broker/pop/pop.h"
+#include "broker/progress/popped.h"
 #include "broker/progress/readers.h"
 #include "broker/start/later_queues.h"
 #include "codec/handle/pop_info.h"
@@ -184,6 +185,20 @@ struct slice progress_retry_topic(const struct broker *b, struct slice reader, s
         pop_topic_name(place == RETRIES_POP_V1 ? POP_RETRY_V1 : POP_RETRY_V2, reader, topic, text);
     }
     return buf_slice(text);
+}
+
+int64_t progress_count_popped(struct broker *b, struct slice reader, struct slice topic)
+{
+    struct buf name = BUF_EMPTY;
+    int64_t messages = 0;
+    for (int32_t id = progress_queue_count(b, reader, topic) - 1; id >= 0; id--)
+        messages += pop_progress_of(b, &(struct group_queue){reader, topic, id}).concurrent;
+    for (enum retry_place place = RETRIES_POP_V1; place <= RETRIES_POP_V2; place++) {
+        struct slice retries = progress_retry_topic(b, reader, topic, place, &name);
+        messages += progress_of_topic(b, reader, retries, PROGRESS_DEFAULT).lag;
+    }
+    buf_done(&name);
+    return messages;
 }
 
 /* --- upper bounds --- */

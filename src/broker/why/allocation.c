@@ -2,6 +2,7 @@
 #include "broker/feature.h"
 #include "broker/why/diagnosis.h"
 
+#include "broker/progress/popped.h"
 #include "meta/names.h"
 #include "meta/request_modes.h"
 
@@ -175,6 +176,19 @@ static void check_shares(struct diagnosis *diagnosis, const struct examined_topi
     }
 }
 
+/* gRPC consumers pop in any mode. */
+static void check_pops_left(struct diagnosis *diagnosis, const struct examined_topic *topic)
+{
+    if (topic->popped || diagnosis->proxied) return;
+    int64_t left =
+        progress_count_popped(diagnosis->broker, diagnosis->scope.stored_as, diagnosis->topic);
+    if (!left || !findings_add(diagnosis, CAUSE_POPS_LEFT_BEHIND, left)) return;
+    findings_describe(diagnosis,
+                      "the consumers pull topic %.*s, so they do not get its unacknowledged pops "
+                      "and pop retries: %lld",
+                      SLICE_ARG(diagnosis->topic), (long long)left);
+}
+
 static void check_mode(struct diagnosis *diagnosis, const struct examined_topic *topic)
 {
     struct broker *broker = diagnosis->broker;
@@ -188,6 +202,7 @@ static void check_mode(struct diagnosis *diagnosis, const struct examined_topic 
                           "overwrite each other's offsets, so messages are delivered twice",
                           SLICE_ARG(diagnosis->topic));
     }
+    check_pops_left(diagnosis, topic);
     const struct request_mode *mode =
         request_modes_find(feature_request_modes(broker), diagnosis->topic, diagnosis->group);
     if (mode && mode->mode == MODE_POP && !topic->popped &&

@@ -111,6 +111,11 @@ const struct cause_kind cause_kinds[CAUSE_COUNT] = {
          .remedy_name = "disable_client_rebalance",
          .remedy = "A switch takes up to 20 s. Only concurrent push consumers with "
                    "setClientRebalance(false) follow it: set that in the consumers"},
+    [CAUSE_POPS_LEFT_BEHIND] =
+        {.name = "pops_left_behind",
+         .remedy_name = "pop_again",
+         .remedy = "Run 'skylark admin setConsumeMode -c CLUSTER -g {group} -t {topic} -m POP', "
+                   "and return to PULL when they are consumed"},
     [CAUSE_CONSUMERS_WITHOUT_QUEUE] =
         {.name = "consumers_without_queue",
          .remedy_name = "add_queues_or_pop",

@@ -2,7 +2,10 @@
 
 static const struct bean_field preview_fields[] = {
     {"attributes", offsetof(struct change_preview, attributes), &bean_text},
+    {"bindsLiteTopic", offsetof(struct change_preview, binds_lite_topic), &bean_bool},
+    {"cleansUnusedTopics", offsetof(struct change_preview, cleans_unused_topics), &bean_bool},
     {"deletesTopic", offsetof(struct change_preview, deletes_topic), &bean_bool},
+    {"pullingGroup", offsetof(struct change_preview, pulling_group), &bean_text},
     {"readQueueNums", offsetof(struct change_preview, read_queues), &bean_i32},
     {"setsReadQueueNums", offsetof(struct change_preview, sets_read_queues), &bean_bool},
     {"settings", offsetof(struct change_preview, settings), &bean_text},

@@ -11,6 +11,7 @@
 /* After this many rows, one row of LOSS_OTHER_TOPICS stands for the remaining topics. */
 enum { LOSS_ROWS_MAX = 10000 };
 #define LOSS_OTHER_TOPICS SLICE("*")
+#define DEFAULT_MODE_KEY "defaultMessageRequestMode"
 
 struct change_preview {
     struct slice attributes; /* "+key=value,-key" */
@@ -21,6 +22,9 @@ struct change_preview {
     int32_t read_queues;
     int32_t write_queues; /* 0: unchanged */
     int64_t timeout_ms;
+    struct slice pulling_group; /* It gets mode PULL for the topic. */
+    bool binds_lite_topic;      /* The group is not deleted, but becomes a lite group. */
+    bool cleans_unused_topics;
 };
 
 struct loss_row {

@@ -1,5 +1,6 @@
 /* The admin commands for subscription classes, against two brokers. */
 #include "codec/body/body_heartbeat.h"
+#include "flow/consuming/classes_kit.h"
 #include "flow/consuming/group_kit.h"
 
 #include <stdio.h>
@@ -111,9 +112,90 @@ TEST(class_admin, offset_commands_count_what_is_skipped_or_repeated)
     team_admin(t, "group create H", ADMIN_FINE, "");
     team_admin(t, "group reset-offset H T --to end --yes", ADMIN_FINE, "");
     team_admin(t, "group clone H G T --dry-run", ADMIN_FINE, "G skips 40 messages of topic T");
+    classes_watch_log();
     team_admin(t, "cloneGroupOffset -s H -d G -t T --json", ADMIN_FINE, "G skips 40 messages");
+    classes_expect_log("offset=40 skipped=40 repeated=0");
+    classes_watch_log();
     team_admin(t, "resetOffsetByTime -g G -t T -s 0 --json", ADMIN_FINE, "G repeats 40 messages");
+    classes_expect_log("offset=0 skipped=0 repeated=40");
     team_admin(t, "skipAccumulatedMessage -g G -t T --json", ADMIN_FINE, "\"messages\":40");
+    team_stop(t);
+}
+
+TEST(class_admin, a_group_that_becomes_a_lite_group_counts_the_lag_of_its_classes)
+{
+    struct team *t = start();
+    send_and_commit(t, A, 3);
+    team_admin(t,
+               "cluster apply --dry-run --text "
+               "{\"groups\":[{\"name\":\"G\",\"consistency\":\"warn\",\"attributes\":{\"lite.bind."
+               "topic\":\"T\"}}]}",
+               ADMIN_FINE, "not consumed 2 stored messages");
+    classes_watch_log();
+    team_admin(t, "group update G --consistency warn --attributes +lite.bind.topic=T", ADMIN_FINE,
+               "not consumed 2 stored messages of any topic on broker-a; that is the lag");
+    classes_expect_log("class.ended group=\"G\" lag=2 ");
+    team_stop(t);
+}
+
+/* Leaves one retry and one unacknowledged pop. */
+static struct team *start_with_pops(const char *setting)
+{
+    struct team *t = team_start(1, 1, setting);
+    struct pop_header pop = {.consumer_group = SLICE("G"), .topic = SLICE("T"), .max_msg_nums = 1};
+    for (int i = 0; i < 2; i++) {
+        pop.invisible_time = i ? 5000 : 600000;
+        send_tagged(t, 0, "");
+        answer_free(caller_call(t->world->brokers[A].caller, REQUEST_POP_MESSAGE, &pop_kind, &pop,
+                                SLICE("")));
+    }
+    sim_run_for(t->world->sim, GONE_MS);
+    return t;
+}
+
+TEST(pull_mode, each_way_to_it_counts_and_logs_the_pops_and_why_names_them)
+{
+    static const char *const lines[] = {
+        "setConsumeMode -b 10.0.0.2:10911 -g G -t T -m PULL",
+        ("cluster apply --text "
+         "{\"consumeModes\":[{\"group\":\"G\",\"topic\":\"T\",\"mode\":\"PULL\"}]}"),
+        "broker config set defaultMessageRequestMode PULL",
+    };
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
+        struct team *t = start_with_pops("defaultMessageRequestMode=POP");
+        classes_watch_log();
+        team_admin(t, lines[i], ADMIN_FINE, "G has not consumed 2 stored messages of topic T");
+        team_expect(t, "which mode PULL does not deliver");
+        classes_expect_log("retention.reduced_unconsumed topic=\"T\" group=\"G\" messages=2 ");
+        team_admin(t, lines[i], ADMIN_FINE, "");
+        EXPECT(!strstr(t->output, "not consumed"));
+
+        struct pull_header pull = {.consumer_group = SLICE("G"),
+                                   .topic = SLICE("T"),
+                                   .queue_offset = 2,
+                                   .max_msg_nums = 1};
+        join(t, 0, "*");
+        answer_free(caller_call(t->members[0].links[A], REQUEST_PULL_MESSAGE, &pull_kind, &pull,
+                                SLICE("")));
+        team_admin(t, "why group G", ADMIN_FINE, "unacknowledged pops and pop retries: 2");
+        team_expect(t, "-g G -t T -m POP");
+        team_stop(t);
+    }
+}
+
+TEST(doctor_groups, the_lag_of_an_internal_group_is_no_finding)
+{
+    static const char *const groups[] = {"TOOLS_CONSUMER", "CID_ONSAPI_PULL", "G"};
+    struct team *t = team_start(1, 1, NULL);
+    send_tagged(t, 0, "");
+    for (size_t i = 0; i < 3; i++) {
+        struct update_offset_header h = {.consumer_group = slice_text(groups[i]),
+                                         .topic = SLICE("T")};
+        answer_free(caller_call(t->world->brokers[A].caller, REQUEST_UPDATE_CONSUMER_OFFSET,
+                                &update_offset_kind, &h, SLICE("")));
+        team_admin(t, "group list --all --json", ADMIN_FINE, "\"lag\":1");
+        team_admin(t, "doctor", ADMIN_FINE, i < 2 ? "none has lag without" : "G lag of 1 messages");
+    }
     team_stop(t);
 }
 
@@ -218,8 +300,9 @@ TEST(class_admin, the_pop_retry_topic_of_a_class_is_in_no_topic_list_of_the_name
         answer_free(a);
         sim_run_for(t->world->sim, GONE_MS);
     }
+    team_admin(t, "setConsumeMode -b 10.0.0.2:10911 -g G -t T -m POP", ADMIN_FINE, "");
     team_admin(t, "setConsumeMode -b 10.0.0.2:10911 -g G -t T -m PULL --json", ADMIN_FINE,
-               "has 1 unacknowledged messages");
+               "has not consumed 1 stored message");
     team_admin(t, "topic list --all", ADMIN_FINE, "%RETRY%G%%");
     team_admin(t, "topicList", ADMIN_FINE, "%RETRY%G\n");
     EXPECT(!strstr(t->output, "%%"));

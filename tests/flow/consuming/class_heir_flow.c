@@ -1,4 +1,5 @@
 /* The heir of a gone subscription class. The canary's messages have the tag "g". */
+#include "codec/handle/message_id.h"
 #include "flow/consuming/classes_kit.h"
 
 #include <stdio.h>
@@ -121,13 +122,38 @@ TEST(class_heir, gets_messages_that_were_delayed_beyond_the_drop_and_a_restart)
     stop(&s);
 }
 
+TEST(class_heir, gets_a_transaction_that_was_open_at_the_drop)
+{
+    struct scene s = start(NULL, "A:x");
+    struct send_header half = flow_send_fields("A", 0);
+    half.sys_flag = SYS_FLAG_TRANSACTION_PREPARED;
+    half.properties = flow_properties("TRAN_MSG=true;PGROUP=P;TAGS=g");
+    struct sent sent = flow_send_header(s.flow, REQUEST_SEND_MESSAGE_V2, &half, SLICE("g1"));
+    consumer_leave(&s.canary);
+    EXPECT_EQ(classes_drop(s.flow, 1), 0);
+    expect_later(&s, "");
+    struct end_transaction_header end = {.producer_group = SLICE("P"),
+                                         .tran_state_table_offset = sent.queue_offset,
+                                         .commit_or_rollback = SYS_FLAG_TRANSACTION_COMMIT,
+                                         .msg_id = SLICE("id")};
+    EXPECT_OK(offset_id_parse(slice_text(sent.msg_id), &(struct addr){0}, &end.commit_log_offset));
+    EXPECT_EQ(flow_code(s.flow, REQUEST_END_TRANSACTION, &end_transaction_kind, &end, "", NULL), 0);
+    expect_later(&s, "g1");
+    for (int i = 0; i < 5; i++)
+        expect_later(&s, "");
+    EXPECT(!classes_file_has(s.flow, "subscriptionClasses.json", "G%%"));
+    stop(&s);
+}
+
 TEST(class_heir, gets_everything_before_the_group_leaves_isolate)
 {
     struct scene s = start(NULL, "A:x");
     consumer_leave(&s.canary);
     classes_send(s.flow, "A", 0, "g1");
     send_delayed(s.flow);
+    classes_watch_log();
     EXPECT_EQ(classes_set_mode(s.flow, "warn"), 0);
+    classes_expect_log("lag=1 text=\"the group stays in mode isolate");
     expect_later(&s, "g1");
     expect_delayed(&s);
     EXPECT_EQ(classes_of(s.flow).classes.count, 0);

@@ -1,7 +1,6 @@
 /* Subscription classes of consumers that pull, and what tools see of them. */
 #include "flow/consuming/classes_kit.h"
 
-#include "base/log.h"
 #include "base/metrics/metric_text.h"
 #include "codec/body/body_queue.h"
 #include "codec/stored/properties.h"
@@ -726,22 +725,11 @@ TEST(classes, a_consumer_past_the_limit_is_refused_and_takes_no_queue)
 
 /* --- the mode --- */
 
-static void keep_line(void *ctx, enum log_level level, const char *text)
-{
-    (void)level;
-    buf_printf(ctx, "%s\n", text);
-}
-
 TEST(classes, the_warning_names_the_command_that_cures_the_group_and_the_cure_lasts)
 {
-    struct buf log = BUF_EMPTY;
-    struct log_sink sink = {LOG_WARN, keep_line, &log};
-    log_set_sink(&sink);
+    classes_watch_log();
     struct two_classes s = start_two("subscriptionConsistency=warn", "A:x", "A:y");
-    log_set_sink(NULL);
-    buf_put_u8(&log, 0);
-    EXPECT(strstr((const char *)log.p, "skylark admin group update G --consistency isolate"));
-    buf_done(&log);
+    classes_expect_log("skylark admin group update G --consistency isolate");
     EXPECT_EQ(classes_set_mode(s.f, "sometimes"), RESPONSE_SYSTEM_ERROR);
     EXPECT_EQ(classes_set_mode(s.f, "isolate"), RESPONSE_SUCCESS);
     send_x_and_y(s.f);

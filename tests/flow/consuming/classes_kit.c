@@ -1,5 +1,6 @@
 #include "flow/consuming/classes_kit.h"
 
+#include "base/log.h"
 #include "codec/body/body_queue.h"
 #include "codec/body/body_stats.h"
 
@@ -268,4 +269,28 @@ bool classes_file_has(struct flow *f, const char *name, const char *text)
     bool found = memmem(content.p, content.n, text, strlen(text));
     buf_done(&content);
     return found;
+}
+
+static struct buf watched_log;
+
+static void keep_line(void *ctx, enum log_level level, const char *text)
+{
+    (void)level;
+    buf_printf(ctx, "%s\n", text);
+}
+
+void classes_watch_log(void)
+{
+    static const struct log_sink sink = {LOG_INFO, keep_line, &watched_log};
+    buf_clear(&watched_log);
+    log_set_sink(&sink);
+}
+
+void classes_expect_log(const char *text)
+{
+    log_set_sink(NULL);
+    buf_put_u8(&watched_log, 0);
+    const char *lines = (const char *)watched_log.p;
+    if (!strstr(lines, text)) fail_msg("no \"%s\" in:\n%s", text, lines);
+    buf_done(&watched_log);
 }

@@ -77,4 +77,8 @@ int64_t classes_group_lag(struct flow *f, const char *topic);
 /* Returns whether a file below the store's config directory contains the text. */
 bool classes_file_has(struct flow *f, const char *name, const char *text);
 
+/* Collects the log until classes_expect_log(), which fails unless it contains the text. */
+void classes_watch_log(void);
+void classes_expect_log(const char *text);
+
 #endif

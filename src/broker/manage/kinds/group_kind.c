@@ -6,6 +6,7 @@
 #include "broker/classes/classes.h"
 #include "broker/classes/listing.h"
 #include "broker/feature.h"
+#include "broker/forecast/notices.h"
 #include "broker/manage/deletion.h"
 #include "broker/quota/creators.h"
 #include "meta/names.h"
@@ -85,6 +86,7 @@ void group_set_local_mode(struct broker *b, const struct request_mode *mode)
     log_info("group.request_mode group=\"%.*s\" topic=\"%.*s\" mode=%s share=%d",
              SLICE_ARG(mode->group), SLICE_ARG(mode->topic),
              mode->mode == MODE_POP ? "POP" : "PULL", mode->share);
+    if (mode->mode == MODE_PULL) notices_switching_to_pull(b, mode->group, mode->topic);
     request_modes_set(feature_request_modes(b), mode);
 }
 
