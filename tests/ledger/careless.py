@@ -22,12 +22,12 @@ RUNNING = [
 # These start after all slips.
 AWAY = [
     Reader("java", "push", f"{topic.lower()}-away", topic)
-    for topic in ("Audit", "Journal", "Trimmed", "Regretted", "Dropped")
+    for topic in ("Audit", "Journal", "Trimmed", "Regretted", "Dropped", "Skipped")
 ]
 READERS = RUNNING + AWAY
 PLACES = {reader.topic: GROUPS for reader in READERS} | {"Doors": GROUPS[:1]}
 SLIPS = """apply_stale_file restart_with_stale_file forget_a_unit regret_a_limit recreate_topic
-    delete_a_backlog reuse_messages""".split()
+    delete_a_backlog skip_a_backlog reuse_messages""".split()
 
 
 class CarelessOperator:
@@ -138,6 +138,11 @@ class CarelessOperator:
     def delete_a_backlog(self):
         self.send("Dropped")
         self.replace("Dropped", 8)
+
+    def skip_a_backlog(self):
+        self.send("Skipped")
+        self.command("group", "reset-offset", "skipped-away", "Skipped", "--to", "end", "--yes")
+        self.send("Skipped", 8)
 
     def reuse_messages(self):
         opened, closed = Message("open", "Doors", copies=2), Message("closed", "Doors")

@@ -66,7 +66,8 @@ def fence_b(site: Site) -> None:
         call(DRAIN_BROKER_GROUP, {"name": "b", "routePollMillis": 0})
 
     def blockers() -> set[str]:
-        return {row["kind"] for row in query(site, PORTS["b"], GET_DRAIN_STATUS)["blockers"]}
+        kinds = {row["kind"] for row in query(site, PORTS["b"], GET_DRAIN_STATUS)["blockers"]}
+        return kinds - {"retention", "tiered_history"}  # A fixture's messages never expire.
 
     skylark.wait_for("the moves", lambda: blockers() == {"lag"}, 60, 0.5)
 
