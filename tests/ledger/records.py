@@ -92,7 +92,7 @@ class Ledger:
     def record_announcement(self, result: dict) -> None:
         """Takes a command's result. It excuses as many earlier messages as it has counted."""
         for loss in result.get("losses", ()):
-            if loss["kind"] == "unconsumed" and loss["messages"]:
+            if loss["kind"] in ("unconsumed", "skipped") and loss["messages"]:
                 entry = loss["messages"], time.time()
                 self.announcements[loss["group"], loss["name"]].append(entry)
 
