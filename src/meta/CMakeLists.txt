@@ -6,6 +6,7 @@ room(meta
     group_spec.c
     groups.c
     groups_snapshot.c
+    loss_limits.c
     mappings.c
     names.c
     offsets.c

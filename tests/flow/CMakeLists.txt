@@ -179,7 +179,9 @@ room_test(class_model
   USES flow_kit)
 set_tests_properties(class_model PROPERTIES ENVIRONMENT "ASAN_OPTIONS=detect_leaks=0")
 
-room_test(class_heir_flow_test SOURCES consuming/class_heir_flow.c consuming/classes_kit.c USES flow_kit)
+room_test(class_heir_flow_test
+  SOURCES consuming/class_heir_flow.c consuming/classes_kit.c security/signed_caller.c
+  USES flow_kit)
 
 # Rules, with a simulated HTTP target.
 room_test(rule_flow_test

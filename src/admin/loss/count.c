@@ -6,6 +6,7 @@
 #include "admin/summary/listing.h"
 #include "codec/body/body_classes.h"
 #include "codec/body/body_loss.h"
+#include "meta/loss_limits.h"
 #include "meta/retention.h"
 
 #include <inttypes.h>
@@ -20,6 +21,7 @@ static bool contains(struct slice text, const char *word)
 static bool may_take_messages(const struct loss_change *c)
 {
     if (c->pulling_group.p || c->lite_group.p || c->cleans_unused_topics) return true;
+    if (loss_limits_are_in(c->settings) || loss_limits_are_in(c->unset_keys)) return true;
     if (contains(c->settings, DEFAULT_MODE_KEY) || contains(c->unset_keys, DEFAULT_MODE_KEY))
         return true;
     return c->deletes_topic || c->deleted_group.p || contains(c->attributes, "reserve.") ||
@@ -165,6 +167,22 @@ static bool ends_default_pop(struct slice now, struct slice settings)
            !contains(settings, DEFAULT_MODE_KEY "=POP");
 }
 
+/* Warns of very small limits, and returns whether stored messages may go at once. */
+static bool judge_limits(struct job *j, struct slice now, struct slice settings)
+{
+    struct loss_limits before = {0};
+    struct buf text = BUF_EMPTY;
+    loss_limits_read(&before, now);
+    struct loss_limits after = before;
+    loss_limits_read(&after, settings);
+    for (enum loss_limit limit = 0; limit < LOSS_LIMITS; limit++) {
+        if (loss_limits_warn_if_tiny(&before, &after, limit, &text))
+            loss_add(j, "limit", LOSS_OTHER_TOPICS, job_copy(j, buf_slice(&text)));
+    }
+    buf_done(&text);
+    return loss_limits_keep_less(&before, &after);
+}
+
 /* Returns false if the reply does not tell. */
 static bool judge_rule(struct job *j, const struct reply *r, const struct loss_change *c,
                        bool *out_keeps_less)
@@ -172,7 +190,8 @@ static bool judge_rule(struct job *j, const struct reply *r, const struct loss_c
     struct topic_config now;
     if (c->lite_group.p) return judge_classes(j, r, out_keeps_less);
     if (c->settings.p && !r->code) {
-        *out_keeps_less = retention_settings_keep_less(r->body, c->settings) ||
+        *out_keeps_less = judge_limits(j, r->body, c->settings) ||
+                          retention_settings_keep_less(r->body, c->settings) ||
                           ends_default_pop(r->body, c->settings);
         return true;
     }

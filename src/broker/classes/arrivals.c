@@ -31,10 +31,26 @@ static bool awaits_level(struct broker *b, const struct arrivals *arrivals)
     return false;
 }
 
-static bool awaits_transaction(const struct broker *b, const struct arrivals *arrivals)
+static int64_t at_least_zero(int64_t number)
 {
-    int64_t first_open = offsets_query(b->offsets, HALF_TOPIC, SLICE("CID_RMQ_SYS_TRANS"), 0);
-    return arrivals->half_end && first_open < arrivals->half_end;
+    return number > 0 ? number : 0;
+}
+
+static int64_t first_open_half(const struct broker *b)
+{
+    return at_least_zero(offsets_query(b->offsets, HALF_TOPIC, SLICE("CID_RMQ_SYS_TRANS"), 0));
+}
+
+static int64_t count_timers(const struct subscription_class *class)
+{
+    const struct timer_metrics *counters = feature_wheel(class_broker(class))->metrics;
+    struct buf retries = BUF_EMPTY;
+    retry_topic_name(slice_text(class->group->name), &retries);
+    int64_t count = at_least_zero(timer_metrics_get(counters, buf_slice(&retries)));
+    for (size_t i = 0; i < class->set->count; i++)
+        count += at_least_zero(timer_metrics_get(counters, class->set->filters[i].topic));
+    buf_done(&retries);
+    return count;
 }
 
 /* The counters include later timers, so the longest delay ends the wait. */
@@ -45,14 +61,22 @@ static bool awaits_timer(const struct subscription_class *class)
     if (timed_is_loading(b)) return true;
     int64_t waited_s = (tasks_wall_ms(b->tasks) - class->arrivals.since_ms) / 1000;
     if (waited_s > b->cfg->store.timer_max_delay_s && timed_is_idle(b)) return false;
-    const struct timer_metrics *counters = feature_wheel(b)->metrics;
-    struct buf retries = BUF_EMPTY;
-    retry_topic_name(slice_text(class->group->name), &retries);
-    bool has_timer = timer_metrics_get(counters, buf_slice(&retries)) > 0;
-    for (size_t i = 0; i < class->set->count; i++)
-        has_timer |= timer_metrics_get(counters, class->set->filters[i].topic) > 0;
-    buf_done(&retries);
-    return has_timer;
+    return count_timers(class) > 0;
+}
+
+int64_t arrivals_at_most(const struct subscription_class *class)
+{
+    struct broker *b = class_broker(class);
+    struct arrivals now = {0};
+    if (feature_timed(b) && timed_is_loading(b)) return -1;
+    note_ends(b, &now);
+    int64_t count = at_least_zero(now.half_end - first_open_half(b));
+    for (int32_t id = 0; id < levels_count(b); id++) {
+        if (now.level_ends[id])
+            count += at_least_zero(now.level_ends[id] - levels_first_waiting(b, id + 1));
+    }
+    if (progress_fetch_if_cold(b)) return -1;
+    return feature_timed(b) ? count + count_timers(class) : count;
 }
 
 bool arrivals_are_pending(struct subscription_class *class)
@@ -61,7 +85,7 @@ bool arrivals_are_pending(struct subscription_class *class)
     struct arrivals *arrivals = &class->arrivals;
     int64_t now_ms = tasks_mono_ms(b->tasks);
     if (!arrivals->since_ms) note_ends(b, arrivals);
-    if (awaits_level(b, arrivals) || awaits_transaction(b, arrivals) || awaits_timer(class))
+    if (awaits_level(b, arrivals) || first_open_half(b) < arrivals->half_end || awaits_timer(class))
         arrivals->settled_ms = now_ms + SETTLE_MS;
     return now_ms < arrivals->settled_ms;
 }

@@ -18,7 +18,7 @@ enum {
 
 struct stored_class {
     int64_t created_generation, created_ms, generation;
-    bool awaits_peers, gone, merged, pops, retired;
+    bool awaits_peers, gone, keeps_heir, merged, pops, retired;
     BEAN_LIST(struct slice) predecessors;
     int64_t seen_ms;
     int32_t slot;
@@ -51,6 +51,7 @@ static const struct bean_field class_rows[] = {
     ROW(stored_class, created_ms, "createdMillis", i64, NULL),
     ROW(stored_class, generation, "generation", i64, NULL),
     ROW(stored_class, gone, "gone", bool, NULL),
+    ROW(stored_class, keeps_heir, "keepsHeir", bool, NULL),
     ROW(stored_class, merged, "merged", bool, NULL),
     ROW(stored_class, pops, "pops", bool, NULL),
     ROW(stored_class, predecessors, "predecessors", texts, NULL),
@@ -94,6 +95,7 @@ static struct stored_class describe_class(const struct subscription_class *class
         .created_ms = class->created_ms,
         .generation = class->generation,
         .gone = class->gone,
+        .keeps_heir = class->keeps_heir,
         .merged = class->merged,
         .pops = class->pops,
         .retired = class->retired,
@@ -196,6 +198,7 @@ static err_t load_class(struct class_group *group, const struct stored_class *ro
     class->merged = row->merged;
     class->pops = row->pops;
     class->retired = row->retired;
+    class->keeps_heir = row->retired && row->keeps_heir;
     for (size_t i = 0; i < row->predecessors.count; i++)
         class_add_predecessor(class, subscription_id_parse(row->predecessors.items[i]));
     class->departed = true;

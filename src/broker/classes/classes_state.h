@@ -76,6 +76,7 @@ struct subscription_class {
     bool departed;     /* a consumer has left it in a way that may be temporary */
     bool gone;         /* it has had no consumer for the grace time */
     bool retired;      /* dropped; the record stays until its retries are handed over */
+    bool keeps_heir;   /* it was dropped while the group had an heir */
     bool merged;       /* retired, and all its pop retries go to the group's own name */
 };
 
@@ -340,6 +341,9 @@ bool class_listing_drop(struct broker *b, struct call *call, struct slice group,
 
 /* Returns whether a message that was waiting at the first call may not be in its topic yet. */
 bool arrivals_are_pending(struct subscription_class *class);
+
+/* Returns an upper bound of the messages that wait now, or -1 if it is unknown. */
+int64_t arrivals_at_most(const struct subscription_class *class);
 
 /* Makes the next call the first one again. */
 void arrivals_restart(struct subscription_class *class);

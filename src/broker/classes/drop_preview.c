@@ -101,6 +101,7 @@ static enum walk_result count_class(struct walk *walk)
         result = count_topic(p, &t);
         walk->at += result == WALK_DONE;
     }
+    if (class && result == WALK_DONE) p->count.waiting = arrivals_at_most(class);
     buf_done(&name);
     return result;
 }

@@ -246,7 +246,7 @@ bool heir_continue(struct subscription_class *class)
     struct classes *table = class->group->table;
     struct heir_round *round = &class->round;
     int64_t now_ms = tasks_mono_ms(table->broker->tasks);
-    if (class->merged || !heir_is_enabled(class->group)) return false;
+    if (class->merged || !(class->keeps_heir || heir_is_enabled(class->group))) return false;
     if (table->handover.busy || now_ms < round->due_ms) return true;
     if (!round->next_queue) {
         *round = (struct heir_round){

@@ -31,7 +31,7 @@ static const struct subscription_class *find_only(const struct class_group *grou
 static bool is_needed(struct subscription_class *class, const struct subscription_class *last)
 {
     if (class->merged || class == last) return false;
-    if (class->retired) return heir_is_enabled(class->group);
+    if (class->retired) return class->keeps_heir || heir_is_enabled(class->group);
     if (last && class_covers(last->set, class)) return false;
     return !class->gone || arrivals_are_pending(class) || class_lag(class) > 0 ||
            class_in_flight(class, false);

@@ -1,5 +1,6 @@
 /* How a class appears, goes, and is removed. README.md has the state table. */
 #include "broker/classes/classes_state.h"
+#include "broker/classes/expiry.h"
 #include "broker/feature.h"
 #include "broker/pop/pop.h"
 
@@ -8,7 +9,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-enum { SPLIT_TICK_MS = 1000, IDLE_TICK_MS = 10000, LOGGED_FILTERS_MAX = 8 };
+enum { SPLIT_TICK_MS = 1000, IDLE_TICK_MS = 10000, LOGGED_FILTERS_MAX = 8, HEIR_ROUND_MS = 5000 };
 
 static int64_t now_ms(const struct class_group *group)
 {
@@ -247,9 +248,36 @@ err_t class_enter(struct classes *table, struct slice name, const struct subscri
 
 /* --- the end of a class --- */
 
-void class_retire(struct subscription_class *class, const char *reason)
+static bool was_widened(const struct subscription_class *class)
+{
+    for (size_t i = 0; !class->departed && i < class->group->count; i++) {
+        const struct subscription_class *other = class->group->classes[i];
+        if (!other->gone && class_covers(other->set, class)) return true;
+    }
+    return false;
+}
+
+static void log_dropped(const struct subscription_class *class, const char *reason)
 {
     char id[SUBSCRIPTION_ID_TEXT];
+    long long lag = class_lag(class), waiting = arrivals_at_most(class);
+    subscription_id_format(class->set->id, id);
+    if (class->keeps_heir || was_widened(class) || (!lag && !waiting)) {
+        log_info("class.dropped group=\"%s\" class=%s reason=\"%s\" lag=%lld", class->group->name,
+                 id, reason, lag);
+        return;
+    }
+    /* No rate limit applies, because the line is the only record of a loss. */
+    log_write(NULL, LOG_WARN,
+              "class.dropped group=\"%s\" class=%s reason=\"%s\" lag=%lld waiting=%lld text=\"up "
+              "to so many stored and waiting messages are skipped, unless they match another "
+              "class\"",
+              class->group->name, id, reason, lag, waiting);
+}
+
+void class_retire(struct subscription_class *class, const char *reason)
+{
+    class->keeps_heir = heir_is_enabled(class->group);
     class->gone = true;
     class->retired = true;
     class->retired_ms = now_ms(class->group);
@@ -257,9 +285,7 @@ void class_retire(struct subscription_class *class, const char *reason)
     class_listing_publish(class->group);
     class_file_mark(class->group);
     classes_schedule(class->group->table, 0);
-    subscription_id_format(class->set->id, id);
-    log_info("class.dropped group=\"%s\" class=%s reason=\"%s\" lag=%lld", class->group->name, id,
-             reason, (long long)class_lag(class));
+    log_dropped(class, reason);
 }
 
 /* Frees the record; it does not touch offsets or pop state. */
@@ -353,9 +379,30 @@ static void fill_group_name(struct class_group *group)
 
 /* --- the periodic work --- */
 
+int64_t classes_count_expiring(struct broker *b, struct slice name, int64_t reserved_ms)
+{
+    const struct class_group *group = class_group_isolated(feature_classes(b), name);
+    if (!group || heir_is_enabled(group)) return 0;
+    int64_t messages = 0;
+    for (size_t i = 0, left = class_group_size(group); i < group->count && left > 1; i++) {
+        const struct subscription_class *class = group->classes[i];
+        int64_t unused_ms = now_ms(group) - class->seen_ms;
+        if (class->retired || class->members || unused_ms < 0) continue;
+        if (unused_ms + b->cfg->broker.class_grace_ms < reserved_ms) continue;
+        int64_t waiting = arrivals_at_most(class);
+        if (waiting < 0 || !pop_has_started(feature_pop(b))) return -1;
+        messages += class_lag(class) + waiting;
+        left--;
+    }
+    return messages;
+}
+
 static void expire(struct class_group *group)
 {
     int64_t reserved_ms = group->table->broker->cfg->broker.class_reserved_ms;
+    /* Only a round for the heir tells whether a message still needs the class. */
+    int64_t round_ms = group->table->broker->cfg->broker.class_grace_ms + HEIR_ROUND_MS;
+    if (heir_is_enabled(group) && reserved_ms < round_ms) reserved_ms = round_ms;
     for (size_t i = 0; i < group->count && class_group_size(group) > 1; i++) {
         struct subscription_class *class = group->classes[i];
         if (!class->gone || class->retired) continue;

@@ -4,10 +4,12 @@
 #include "base/config/properties_file.h"
 #include "base/text.h"
 #include "broker/classes/classes.h"
+#include "broker/classes/expiry.h"
 #include "broker/feature.h"
 #include "broker/progress/progress.h"
 #include "broker/progress/readers.h"
 #include "broker/retention/retention.h"
+#include "broker/transaction/transaction.h"
 #include "codec/lmq.h"
 #include "meta/names.h"
 #include "meta/request_modes.h"
@@ -15,7 +17,7 @@
 #include "store/tier.h"
 #include "store/topic_retention.h"
 
-enum { HOUR_MS = 3600000 };
+enum { MINUTE_MS = 60000, HOUR_MS = 3600000 };
 
 static void add_change(struct forecast *f, struct topic_change change)
 {
@@ -178,7 +180,18 @@ void forecast_add_lite_binding(struct forecast *f, struct slice group)
 
 bool expiry_settings_are_in(struct slice text)
 {
-    return retention_is_in_settings(text) || text_contains(text, DEFAULT_MODE_KEY);
+    return retention_is_in_settings(text) || text_contains(text, DEFAULT_MODE_KEY) ||
+           loss_limits_are_in(text);
+}
+
+static struct loss_limits limits_of(const struct config *config)
+{
+    struct loss_limits limits = {0};
+    struct buf text = BUF_EMPTY;
+    config_write(config, CONFIG_BROKER, &text);
+    loss_limits_read(&limits, buf_slice(&text));
+    buf_done(&text);
+    return limits;
 }
 
 struct expiry_settings expiry_settings_of(const struct broker *b, const struct config *config)
@@ -190,9 +203,12 @@ struct expiry_settings expiry_settings_of(const struct broker *b, const struct c
     if (has_tier && keys->tier_reserved_hours > hours) hours = keys->tier_reserved_hours;
     if (keys->clean_full_percent < percent) percent = keys->clean_full_percent;
     bool forces = has_tier ? keys->clean_unuploaded : keys->clean_forcibly;
-    return (struct expiry_settings){hours * HOUR_MS, keys->backup_reserved_hours,
-                                    forces ? percent : 100, keys->clean_waiting,
-                                    config->broker.default_request_mode == REQUEST_MODE_POP};
+    return (struct expiry_settings){hours * HOUR_MS,
+                                    keys->backup_reserved_hours,
+                                    forces ? percent : 100,
+                                    keys->clean_waiting,
+                                    config->broker.default_request_mode == REQUEST_MODE_POP,
+                                    limits_of(config)};
 }
 
 struct expiry_settings expiry_settings_parse(const struct broker *b, struct slice text)
@@ -224,6 +240,63 @@ static void add_unknown(struct forecast *f, struct slice effect)
     forecast_add_row(f, (struct loss_row){LOSS_OTHER_TOPICS, .effect = effect, .messages = -1});
 }
 
+static void add_expiring_classes(struct forecast *f, int64_t reserved_ms)
+{
+    struct loss_row row = {LOSS_OTHER_TOPICS};
+    row.effect = SLICE("that is an upper bound, with delayed messages, of what is dropped with its "
+                       "subscription classes that have no consumer");
+    for (size_t at = 0; classes_next_group(f->walk.broker, &at, &row.group);) {
+        if (f->report.rows.count >= LOSS_ROWS_MAX) {
+            add_unknown(f, SLICE("may be dropped with the subscription classes of further groups"));
+            return;
+        }
+        row.messages = classes_count_expiring(f->walk.broker, row.group, reserved_ms);
+        if (row.messages) forecast_add_row(f, row);
+    }
+}
+
+static void add_checked_transactions(struct forecast *f, int64_t max_checks)
+{
+    struct loss_row row = {LOSS_OTHER_TOPICS};
+    row.effect = SLICE("will be given up, as open transactions that have had their last check");
+    LIST_EACH(&feature_transactions(f->walk.broker)->halves.open, node) {
+        row.messages += LIST_OWNER(node, struct half, node)->checks >= max_checks;
+    }
+    if (row.messages) forecast_add_row(f, row);
+}
+
+/* A lite topic stays for the longer of minLiteTTl and its parent's expiration. */
+static void add_lite_minimum(struct forecast *f, int64_t before_ms, int64_t after_ms)
+{
+    const struct topic *topic;
+    for (size_t at = 0; (topic = topics_next(f->walk.broker->topics, &at));) {
+        struct topic_config plain = {topic->config.name};
+        int64_t minutes = retention_new_cleanup(&plain, &topic->config).lite_minutes;
+        if (!minutes || minutes * MINUTE_MS >= before_ms) continue;
+        if (minutes < after_ms / MINUTE_MS) minutes = after_ms / MINUTE_MS;
+        add_change(f, (struct topic_change){plain.name, .lite_minutes = (int32_t)minutes});
+    }
+}
+
+static void add_limits(struct forecast *f, const struct loss_limits *before,
+                       const struct loss_limits *after)
+{
+    const int64_t *from = before->values, *to = after->values;
+    struct buf text = BUF_EMPTY;
+    for (enum loss_limit limit = 0; limit < LOSS_LIMITS; limit++) {
+        if (!loss_limits_warn_if_tiny(before, after, limit, &text)) continue;
+        forecast_add_note(f, (struct loss_note){LOSS_OTHER_TOPICS, .text = buf_slice(&text), -1});
+    }
+    buf_done(&text);
+    f->report.keeps_less |= loss_limits_keep_less(before, after);
+    if (to[LOSS_LIMIT_CLASS_MS] < from[LOSS_LIMIT_CLASS_MS] && feature_classes(f->walk.broker))
+        add_expiring_classes(f, to[LOSS_LIMIT_CLASS_MS]);
+    if (to[LOSS_LIMIT_CHECKS] < from[LOSS_LIMIT_CHECKS] && feature_transactions(f->walk.broker))
+        add_checked_transactions(f, to[LOSS_LIMIT_CHECKS]);
+    if (to[LOSS_LIMIT_LITE_MS] < from[LOSS_LIMIT_LITE_MS])
+        add_lite_minimum(f, from[LOSS_LIMIT_LITE_MS], to[LOSS_LIMIT_LITE_MS]);
+}
+
 void forecast_add_settings(struct forecast *f, struct expiry_settings before,
                            struct expiry_settings after)
 {
@@ -237,6 +310,7 @@ void forecast_add_settings(struct forecast *f, struct expiry_settings before,
     if (after.backup_hours < before.backup_hours && key_file && *key_file)
         add_unknown(f, SLICE("will leave the backup with its older restore points"));
     if (before.pops_by_default && !after.pops_by_default) add_default_pull_mode(f);
+    add_limits(f, &before.limits, &after.limits);
     bool is_shorter = after.default_ms < before.default_ms;
     bool shows_more = after.default_ms > before.default_ms && retention_has_skips(b);
     if (!is_shorter && !shows_more) return;

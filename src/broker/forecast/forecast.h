@@ -10,6 +10,7 @@
 #include "broker/forecast/size_cut.h"
 #include "broker/forecast/waiting.h"
 #include "codec/body/body_loss.h"
+#include "meta/loss_limits.h"
 
 struct topic_change {
     struct slice topic;
@@ -31,6 +32,7 @@ struct expiry_settings {
     int32_t force_percent; /* 100: no file goes before its time. */
     bool forces_waiting;
     bool pops_by_default;
+    struct loss_limits limits;
 };
 
 struct forecast {

@@ -248,7 +248,8 @@ static err_t compare_with_last_run(struct broker *b)
     struct expiry_settings last = n->settings, now = expiry_settings_of(b, b->cfg);
     if (now.default_ms == last.default_ms && now.backup_hours == last.backup_hours &&
         now.force_percent == last.force_percent && now.forces_waiting == last.forces_waiting &&
-        now.pops_by_default == last.pops_by_default)
+        now.pops_by_default == last.pops_by_default &&
+        !memcmp(&now.limits, &last.limits, sizeof now.limits))
         return NULL;
     if (store_log_max(b->store)) {
         n->start_wait_ms = COUNT_TIME_MS;

@@ -45,6 +45,7 @@ static const struct bean_field list_rows[] = {
     ROW(class_list, drop.given_up, "dropGivesUp", i64, NULL),
     ROW(class_list, drop.inherited, "dropPassesOn", i64, NULL),
     ROW(class_list, drop.unchecked, "dropUnchecked", i64, NULL),
+    ROW(class_list, drop.waiting, "dropWaiting", i64, NULL),
     ROW(class_list, group, "group", text, NULL),
     ROW(class_list, limit, "limit", i32, NULL),
     ROW(class_list, set_for_group, "setForGroup", bool, NULL),

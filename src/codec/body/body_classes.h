@@ -51,6 +51,7 @@ struct class_drop_count {
     int64_t given_up;
     int64_t inherited;
     int64_t unchecked; /* in flight, or not read in time */
+    int64_t waiting;   /* an upper bound of those that are not due yet; -1: unknown */
 };
 
 struct class_list {

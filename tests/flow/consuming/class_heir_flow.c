@@ -1,6 +1,8 @@
 /* The heir of a gone subscription class. The canary's messages have the tag "g". */
+#include "base/text.h"
 #include "codec/handle/message_id.h"
 #include "flow/consuming/classes_kit.h"
+#include "flow/security/signed_caller.h"
 
 #include <stdio.h>
 
@@ -119,6 +121,74 @@ TEST(class_heir, gets_messages_that_were_delayed_beyond_the_drop_and_a_restart)
     consumer_reconnect(&s.stable);
     EXPECT_EQ(consumer_subscribe(&s.stable, "A:x"), 0);
     expect_delayed(&s);
+    stop(&s);
+}
+
+TEST(class_heir, keeps_what_a_drop_promised_after_it_is_turned_off)
+{
+    struct scene s = start(NULL, "A:x");
+    consumer_leave(&s.canary);
+    send_delayed(s.flow);
+    EXPECT_EQ(classes_drop(s.flow, 1), 0);
+    EXPECT_EQ(set_heir(s.flow, "none", "false"), 0);
+    EXPECT_EQ(classes_set_mode(s.flow, "warn"), 0);
+    expect_later(&s, "");
+    flow_restart(s.flow);
+    consumer_reconnect(&s.stable);
+    EXPECT_EQ(consumer_subscribe(&s.stable, "A:x"), 0);
+    expect_delayed(&s);
+    stop(&s);
+}
+
+static void expect_in_reply(struct flow *f, int32_t code, const char *body, const char *text)
+{
+    int32_t opaque = signed_begin(f->caller, NULL, code, "consumerGroup=G", body);
+    struct answer *reply = caller_reply(f->caller, opaque, CLASS_GONE_MS);
+    if (!text_contains(reply->frame.body, text)) fail_msg("%.*s", SLICE_ARG(reply->frame.body));
+    answer_free(reply);
+}
+
+TEST(class_heir, without_one_a_drop_and_lower_limits_are_counted)
+{
+    static const char *const previews[][2] = {
+        {"subscriptionClassReservedMillis=168", "\"messages\":3"},
+        {"subscriptionClassReservedMillis=168", "falls from 72h to 168ms"},
+        {"subscriptionClassReservedMillis=2h", "\"notes\":[],\"rows\":[]"},
+        {"transactionCheckInterval=60", "falls from 30s to 60ms"},
+        {"transactionCheckInterval=10s", "\"notes\":[]"},
+        {"transactionCheckMax=1", "falls from 15 to 1,"},
+        {"minLiteTTl=30", "falls from 15m to 30ms"},
+        {"mqttMaxSessionExpirySeconds=30", "falls from 720h to 30s"},
+    };
+    char body[128];
+    struct scene s = start(NULL, "A:x");
+    EXPECT_EQ(set_heir(s.flow, "none", "false"), 0);
+    consumer_leave(&s.canary);
+    classes_send(s.flow, "A", 0, "g1");
+    send_delayed(s.flow);
+    expect_later(&s, "");
+    struct slice id = classes_of(s.flow).classes.items[1].id;
+    snprintf(body, sizeof body, "%.*s", SLICE_ARG(id));
+    expect_in_reply(s.flow, REQUEST_GET_SUBSCRIPTION_CLASSES, body, "\"dropWaiting\":2");
+    for (size_t i = 0; i < sizeof previews / sizeof *previews; i++) {
+        snprintf(body, sizeof body, "{\"settings\":\"%s\"}", previews[i][0]);
+        expect_in_reply(s.flow, REQUEST_PREVIEW_BROKER_CONFIG, body, previews[i][1]);
+    }
+    classes_watch_log();
+    EXPECT_EQ(flow_code(s.flow, REQUEST_UPDATE_BROKER_CONFIG, NULL, NULL, previews[0][0], NULL), 0);
+    sim_run_for(s.flow->sim, 2000);
+    classes_expect_log("lag=1 waiting=2");
+    stop(&s);
+}
+
+TEST(class_heir, a_tiny_reserved_time_drops_no_message_that_waits_for_one)
+{
+    struct scene s = start("subscriptionClassReservedMillis=168", "B:*");
+    consumer_leave(&s.canary);
+    classes_send(s.flow, "A", 0, "g1");
+    expect_later(&s, "");
+    expect_later(&s, "");
+    EXPECT_EQ(classes_of(s.flow).classes.count, 2);
     stop(&s);
 }
 
