@@ -366,6 +366,7 @@ static err_t start(struct host *h)
     for (size_t i = 0; !e && i < sizeof signals / sizeof *signals; i++) e = real_loop_on_signal(h->loop, signals[i], on_signal, h);
     if (!e && h->namesrv_config) e = start_namesrv(h);
     bool was_file_applied = shards && start_file_was_applied(h->shard_configs[0]);
+    for (size_t i = 0; !e && i < shards; i++) e = start_file_configure(h->shard_configs[i]);
     if (!e && shards) e = open_shards(h);
     if (!e && shards) e = prepare_start_file(h, was_file_applied);
     if (!e && h->proxy_config) e = start_edge(h);

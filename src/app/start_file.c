@@ -1,8 +1,10 @@
 #include "app/start_file.h"
 
+#include "admin/definitions_file/check_file.h"
 #include "admin/run.h"
 #include "app/admin_environment.h"
 #include "app/host.h"
+#include "app/start_settings.h"
 #include "auth/signer.h"
 #include "base/backoff.h"
 #include "base/log.h"
@@ -10,6 +12,7 @@
 #include "codec/body/body_accounts.h"
 #include "net/loop.h"
 #include "os/file.h"
+#include "os/network.h"
 #include "os/saved_table.h"
 #include "server/tls_settings.h"
 
@@ -64,6 +67,24 @@ err_t start_file_check(const char *path)
     err_t e = split_paths(path, paths, &count);
     if (!e) e = admin_check_definitions_file(&environment, paths, count);
     admin_release_files();
+    return err_in(e, "definitionsFile");
+}
+
+err_t start_file_configure(struct config *config)
+{
+    char host[HOST_NAME_MAX_TEXT];
+    struct admin_call environment = {.fs = fs_real()};
+    struct slice paths[PATHS_MAX];
+    struct buf settings = BUF_EMPTY;
+    size_t count = 0;
+    if (!config->skylark.definitions_file) return NULL;
+    struct slice name = slice_text(config->broker.name ?: network_host_name(host));
+    admin_use_environment(&environment);
+    err_t e = split_paths(config->skylark.definitions_file, paths, &count);
+    if (!e) e = definitions_file_settings(&environment, paths, count, name, &settings);
+    admin_release_files();
+    if (!e) start_settings_restore(config, buf_slice(&settings));
+    buf_done(&settings);
     return err_in(e, "definitionsFile");
 }
 
@@ -298,6 +319,9 @@ err_t start_file_new(const struct start_file_options *options, struct start_file
     snprintf(file->source, sizeof file->source, "%s/%lld/%s", file->config->broker.name,
              (long long)file->config->broker.id,
              file->config->store.etcd_endpoints ? options->shards->address : "");
+    for (size_t i = 0; i < options->shard_count; i++) {
+        start_settings_save(options->shards[i].options.config);
+    }
     timer_init(&file->retry, begin_attempt, file);
     err_t e = tls_settings_open_client(file->config, &file->tls);
     if (!e) e = split_paths(file->config->skylark.definitions_file, file->paths, &file->path_count);

@@ -21,6 +21,8 @@ struct start_file_options {
 
 /* Checks the file and its secrets, without a broker. Errors: CONFIG, IO. */
 err_t start_file_check(const char *path) MUST_CHECK;
+/* Gives a broker the file's settings, as start_settings.h describes. Errors: CONFIG, IO. */
+err_t start_file_configure(struct config *config) MUST_CHECK;
 
 /* Returns whether the previous run kept no record of applied files, and began when definitionsFile
  * was as it is now. False if that is unknown. Call it before the store is opened. */

@@ -1,6 +1,8 @@
 /* load.c: reads several files, directories and standard input as one definitions file. */
+#include "admin/definitions_file/check_file.h"
 #include "admin/definitions_file/file.h"
 
+#include "base/config/properties_file.h"
 #include "base/text.h"
 #include "os/file.h"
 
@@ -81,6 +83,21 @@ err_t decl_file_load(struct decl_file *file, const struct slice *paths, size_t c
         e = load_path(file, slice_place(&room, paths[i]));
     }
     return e ? e : decl_file_finish(file);
+}
+
+err_t definitions_file_settings(const struct admin_call *call, const struct slice *paths,
+                                size_t count, struct slice broker_name, struct buf *out)
+{
+    struct arena arena = {.limit = SIZE_MAX};
+    struct decl_file file = {.call = call, .arena = &arena};
+    err_t e = decl_file_load(&file, paths, count);
+    for (size_t i = 0; !e && i < file.set.lists[DECL_SETTING].count; i++) {
+        const struct decl *setting = &file.set.lists[DECL_SETTING].items[i];
+        if (setting->brokers.count && !decl_names_have(setting->brokers, broker_name)) continue;
+        properties_file_put(out, setting->name, decl_text(setting, "value", &arena));
+    }
+    arena_done(&arena);
+    return e;
 }
 
 err_t admin_check_definitions_file(const struct admin_call *call, const struct slice *paths,
