@@ -47,6 +47,7 @@ room(admin
     cluster/doctor_members.c
     cluster/doctor_mqtt.c
     cluster/doctor_replicas.c
+    cluster/doctor_retention.c
     cluster/doctor_routes.c
     cluster/doctor_security.c
     cluster/export.c

@@ -57,6 +57,10 @@ void doctor_backup(struct job *job);
 void doctor_differences(struct job *j);
 /* Checks authentication and TLS of all servers, and compares the brokers' users. Ends the job. */
 void doctor_security(struct job *j);
+/* Names the replicas that keep less than their master, from the configurations in j->replies. */
+void doctor_compare_retention(struct job *j);
+/* Returns the value of a key in a server's configuration, with p NULL if it is absent. */
+struct slice doctor_setting(struct job *j, const struct reply *r, const char *name);
 /* Returns whether the request has succeeded. If not, reports that `subject` was not checked, unless
  * the server is of a kind that does not have it. */
 bool doctor_has_answer(struct job *j, const struct reply *r, const char *subject);

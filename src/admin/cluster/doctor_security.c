@@ -6,8 +6,7 @@
 
 enum { NAMES_SHOWN = 3 };
 
-/* Returns the value of a key in a server's configuration, with p NULL if it is absent. */
-static struct slice setting(struct job *j, const struct reply *r, const char *name)
+struct slice doctor_setting(struct job *j, const struct reply *r, const char *name)
 {
     struct properties p;
     struct slice key, value;
@@ -25,7 +24,7 @@ static struct slice name_of(const struct reply *r)
 
 static void check_open_server(struct job *j, const struct reply *r)
 {
-    struct slice address = setting(j, r, "bindAddress");
+    struct slice address = doctor_setting(j, r, "bindAddress");
     if (slice_starts(address, SLICE("127.")) || text_eq_nocase(address, "::1") ||
         text_eq_nocase(address, "[::1]") || text_eq_nocase(address, "localhost")) {
         doctor_put(j, VERDICT_FINE, "authentication", name_of(r),
@@ -41,11 +40,11 @@ static void check_open_server(struct job *j, const struct reply *r)
 /* With authentication on, a server that requires client certificates also verifies them. */
 static void check_replication_port(struct job *j, const struct reply *r)
 {
-    if (!r->tag || !setting(j, r, "etcdEndpoints").n) return;
-    struct slice mode = setting(j, r, "tls.replication.mode");
-    if (!mode.n) mode = setting(j, r, "tls.server.mode");
+    if (!r->tag || !doctor_setting(j, r, "etcdEndpoints").n) return;
+    struct slice mode = doctor_setting(j, r, "tls.replication.mode");
+    if (!mode.n) mode = doctor_setting(j, r, "tls.server.mode");
     if (text_eq_nocase(mode, "enforcing") &&
-        text_eq_nocase(setting(j, r, "tls.server.need.client.auth"), "require"))
+        text_eq_nocase(doctor_setting(j, r, "tls.server.need.client.auth"), "require"))
         return;
     doctor_put(j, VERDICT_LOOK, "replication port", name_of(r),
                SLICE("whoever can read etcd or its backups, and reach haListenPort, can copy all "
@@ -57,15 +56,15 @@ static void check_replication_port(struct job *j, const struct reply *r)
 /* Returns whether the server authenticates. A server that lacks the key is not judged. */
 static bool check_server(struct job *j, const struct reply *r)
 {
-    struct slice enabled = setting(j, r, "authenticationEnabled"), of = name_of(r);
-    struct slice tls = setting(j, r, "tls.server.mode");
+    struct slice enabled = doctor_setting(j, r, "authenticationEnabled"), of = name_of(r);
+    struct slice tls = doctor_setting(j, r, "tls.server.mode");
     if (text_eq_nocase(enabled, "false")) check_open_server(j, r);
     if (!text_eq_nocase(enabled, "true")) return false;
-    if (text_eq_nocase(setting(j, r, "securityReportOnly"), "true"))
+    if (text_eq_nocase(doctor_setting(j, r, "securityReportOnly"), "true"))
         doctor_put(j, VERDICT_LOOK, "authentication", of,
                    SLICE("report-only: requests without permission are logged, but not refused"),
                    "when the log shows no more refusals, remove securityReportOnly");
-    else if (text_eq_nocase(setting(j, r, "authorizationEnabled"), "false"))
+    else if (text_eq_nocase(doctor_setting(j, r, "authorizationEnabled"), "false"))
         doctor_put(j, VERDICT_LOOK, "authentication", of,
                    SLICE("on, but ACLs are not enforced: every user can use every topic"),
                    "set authorizationEnabled=true");
@@ -149,6 +148,7 @@ static void on_configurations(struct job *j)
         if (doctor_has_answer(j, r, "security settings") && check_server(j, r) && r->tag)
             is_locked = true;
     }
+    doctor_compare_retention(j);
     doctor_put_refusals(j);
     for (size_t i = 0; is_locked && j->brokers.list.count > 1 && i < j->brokers.list.count; i++) {
         import_ask_accounts(j, &j->brokers.list.items[i].broker, NULL);

@@ -91,7 +91,12 @@ static void count_messages(struct job *j, const struct file_change *c, struct sl
         change.attributes = list_edits(c, "", job_arena(j));
         slice_to_i32(*decl_value(c->after, "readQueueNums"), &change.read_queues);
         slice_to_i32(*decl_value(c->after, "writeQueueNums"), &change.write_queues);
-        change.sets_read_queues = change.read_queues < before->read_queues;
+        change.sets_read_queues =
+            change.read_queues < before->read_queues || change.read_queues < change.write_queues;
+        if (!change.sets_read_queues) change.write_queues = 0;
+        struct topic_config after;
+        decl_write_bean(c->after, &topic_config_bean, job_arena(j), &after);
+        change.forbids_reading = before->perm & ~after.perm & PERM_READ;
     } else {
         change.topic = name;
         change.deletes_topic = true;

@@ -98,7 +98,28 @@ static void put_groups(struct job *j)
     }
 }
 
-static void on_groups(struct job *j) { job_compute(j, put_groups, listings_end_with_state); }
+static bool figures_differ(const struct table *t)
+{
+    for (size_t i = 0; i < table_rows(t); i++) {
+        const struct cell *lag = &t->cells.items[i * t->width + MQADMIN_COLUMNS], *diff = lag - 1;
+        if (lag->type == CELL_NUMBER && diff->type == CELL_NUMBER && lag->number != diff->number) return true;
+    }
+    return false;
+}
+
+static void explain_figures(struct job *j)
+{
+    const struct invocation *in = j->emit ? j->progress_ctx : NULL;
+    for (size_t i = 0; in && !in->json && i < j->outcome.items.count; i++) {
+        const struct table *t = j->outcome.items.items[i].table;
+        if (!t || strcmp(t->name, "groups") || !figures_differ(t)) continue;
+        command_complain(in, "note", "lag is what waits; diffTotal is mqadmin's figure, which counts expired messages "
+                         "but not unreadable queues", "see 'skylark admin why group GROUP'");
+    }
+    listings_end_with_state(j);
+}
+
+static void on_groups(struct job *j) { job_compute(j, put_groups, explain_figures); }
 
 static void ask_groups(struct job *j)
 {
@@ -122,7 +143,8 @@ const struct command group_list_commands[] = {
              "stored messages that are not consumed, including retries and popped messages\n"
              "that are not acknowledged; lagMs is the age of the oldest. Both are unknown\n"
              "for a group that broadcasts, or is offline and has no offsets. diffTotal is\n"
-             "mqadmin's figure, which also counts messages that have been deleted.\n\n"
+             "mqadmin's figure, which also counts messages that have been deleted, and\n"
+             "leaves out queues that cannot be read and topics without an offset.\n\n"
              "Example:\n"
              "  skylark admin group list\n",
      .result =

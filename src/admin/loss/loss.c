@@ -84,6 +84,20 @@ static void warn(struct job *j, const struct invocation *in)
     all->was_shown = true;
 }
 
+void loss_print_notice(struct job *j, struct slice text)
+{
+    const struct invocation *in = command_line_of(j);
+    struct job_losses *all = losses_of(j);
+    if (!in || in->json || all->notices.count == WARNINGS_MAX) return;
+    for (size_t i = 0; i < all->notices.count; i++) {
+        if (slice_eq(all->notices.items[i], text)) return;
+    }
+    struct slice *slot = arena_list_add(job_arena(j), (void **)&all->notices.items,
+                                        &all->notices.count, sizeof *slot);
+    if (slot) *slot = text;
+    command_complain(in, "note", (const char *)job_copy(j, text).p, NULL);
+}
+
 void loss_warn(struct job *j)
 {
     const struct invocation *in = command_line_of(j);
@@ -92,11 +106,11 @@ void loss_warn(struct job *j)
 
 /* --- Consent --- */
 
-/* The Java tool never asks, and neither do its commands that say "delete" themselves. */
+/* The Java tool never asks. */
 static bool may_ask(const struct job *j, const struct invocation *in)
 {
     return in->call.consent && !in->common[COMMON_YES].p && !j->has_layout &&
-           !slice_starts(slice_text(in->command->name), SLICE("delete"));
+           !(in->call.is_mqadmin && command_is_mqadmin(in->command));
 }
 
 /* A row of the kind "passed" is about messages that the change brings back. */

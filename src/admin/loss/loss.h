@@ -32,6 +32,7 @@ struct loss_change {
     bool sets_read_queues;
     int32_t read_queues;
     int32_t write_queues; /* 0: unchanged */
+    bool forbids_reading; /* The new permission lacks R. */
 
     struct slice pulling_group; /* It gets mode PULL for the topic. */
     struct slice lite_group;    /* It is bound to a lite topic. */

@@ -12,6 +12,7 @@ struct counted_change {
 
 struct job_losses {
     BEAN_LIST(struct loss) list;
+    BEAN_LIST(struct slice) notices; /* The old and new values of what keeps less. */
     BEAN_LIST(struct counted_change) changes;
     size_t first, end;      /* The changes that are being counted. */
     struct replies replies; /* The caller's. */
@@ -21,5 +22,7 @@ struct job_losses {
 };
 
 struct job_losses *losses_of(struct job *j);
+/* Writes the text to the standard error, once. It is no loss, so nobody is asked. */
+void loss_print_notice(struct job *j, struct slice text);
 
 #endif

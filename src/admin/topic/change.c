@@ -132,6 +132,7 @@ static void check_losses(struct job *j, job_phase *next)
     const struct create_topic_header *h = &c->header;
     bool sets_all = c->created || param_has(j->params, "queues");
     loss_add_change(j, (struct loss_change){h->topic, .attributes = h->attributes, .read_queues = h->read_queue_nums,
+                                            .forbids_reading = !(h->perm & PERM_READ),
                                             .sets_read_queues = sets_all || param_has(j->params, "readQueueNums"),
                                             .write_queues = sets_all || param_has(j->params, "writeQueueNums") ? h->write_queue_nums : 0});
     if (param_has(j->params, "dry-run")) outcome_text(&j->outcome, SLICE("topic"), h->topic);

@@ -1,6 +1,8 @@
 /* Permissions and order of topics: updateTopicPerm, updateOrderConf. */
 #include "admin/topic/topic.h"
+#include "admin/loss/loss.h"
 #include "admin/mqadmin/mqadmin.h"
+#include "codec/body/body_loss.h"
 
 static const struct column perm_columns[] = {{"brokerName", CELL_TEXT}, {"brokerAddr", CELL_TEXT}, {"from", CELL_TEXT}, {"to", CELL_TEXT}};
 
@@ -32,6 +34,8 @@ static void ask_perm(struct job *j)
     rollout_ask_all(j, &r, on_perm);
 }
 
+static void check_perm(struct job *j) { loss_check(j, ask_perm); }
+
 /* The Java tool changes a cluster in any case, and scripts wait for its success lines. */
 static bool needs_no_change(const struct job *j, int32_t perm)
 {
@@ -58,7 +62,11 @@ static void on_perm_route(struct job *j)
         job_end(j);
         return;
     }
-    rollout_find(j, topic_choice(p->header.topic, false), ask_perm);
+    for (size_t i = 0; i < j->route.queues.count; i++) {
+        if (j->route.queues.items[i].perm & ~p->header.perm & PERM_READ)
+            loss_add(j, "limit", p->header.topic, job_text(j, "topic %.*s" LOSS_NOT_READABLE, SLICE_ARG(p->header.topic)));
+    }
+    rollout_find(j, topic_choice(p->header.topic, false), check_perm);
 }
 
 static void update_perm(struct job *j)
@@ -138,7 +146,7 @@ static const struct param order_params[] = {
 const struct command topic_perm_commands[] = {
     {.name = "updateTopicPerm", .params = perm_params, .one_of = "brokerAddr|clusterName", .start = update_perm,
      .summary = "Set a topic's read and write permission.",
-     .result = "brokers:[brokerName brokerAddr from to] " SHAPE_BEHIND},
+     .result = "brokers:[brokerName brokerAddr from to] " SHAPE_BEHIND SHAPE_LOSSES},
     {.name = "updateOrderConf", .params = order_params, .start = update_order,
      .summary = "Put, get or delete a topic's order configuration on the name servers.",
      .result = "message? orderConf? topic"},

@@ -4,8 +4,9 @@
 #include "broker/handlers.h"
 #include "meta/names.h"
 #include "meta/retention.h"
+#include "store/topic_retention.h"
 
-enum { TIME_DEFAULT_MS = 1000, TIME_MAX_MS = 60000 };
+enum { TIME_DEFAULT_MS = 1000, TIME_MAX_MS = 60000, HOUR_MS = 3600000 };
 
 typedef void change_reader(struct forecast *f, struct slice name, const struct change_preview *c);
 
@@ -33,11 +34,76 @@ static void preview(struct broker *b, struct call *call, struct slice name, chan
     arena_done(&arena);
 }
 
+static void put_shorter_time(struct buf *out, const char *label, int64_t hours, int64_t next_hours)
+{
+    if (next_hours >= hours) return;
+    buf_printf(out, ", %s", label);
+    retention_put_hours(out, hours);
+    buf_put_text(out, " -> ");
+    retention_put_hours(out, next_hours);
+}
+
+/* Releases `list`, each of whose items begins with a comma. */
+static void set_shortened(struct forecast *f, struct slice subject, struct buf *list)
+{
+    struct buf text = BUF_EMPTY;
+    if (!list->n) return;
+    buf_printf(&text, "retention of %.*s:", SLICE_ARG(subject));
+    buf_put_slice(&text, slice_skip(buf_slice(list), 1));
+    f->report.shortened = arena_copy(&f->arena, buf_slice(&text));
+    buf_done(&text);
+    buf_done(list);
+}
+
+static void describe_rule(struct forecast *f, const struct topic *now, struct retention_rule rule)
+{
+    struct retention_rule before = store_rule_in_force(f->walk.broker->store, now->retention);
+    struct retention_rule after = store_rule_in_force(f->walk.broker->store, rule);
+    struct buf list = BUF_EMPTY;
+    put_shorter_time(&list, "", before.reserved_ms / HOUR_MS, after.reserved_ms / HOUR_MS);
+    if (after.max_bytes && !before.max_bytes)
+        buf_printf(&list, ", no size limit -> %lld bytes", (long long)after.max_bytes);
+    else if (after.max_bytes && after.max_bytes < before.max_bytes)
+        buf_printf(&list, ", %lld bytes -> %lld bytes", (long long)before.max_bytes,
+                   (long long)after.max_bytes);
+    if (after.until_consumed < before.until_consumed)
+        buf_put_text(&list, ", until consumed -> consumed or not");
+    set_shortened(f, now->config.name, &list);
+}
+
+static void describe_settings(struct forecast *f, struct expiry_settings after)
+{
+    struct expiry_settings before = expiry_settings_of(f->walk.broker, f->walk.broker->cfg);
+    struct buf list = BUF_EMPTY;
+    put_shorter_time(&list, "", before.default_ms / HOUR_MS, after.default_ms / HOUR_MS);
+    put_shorter_time(&list, "backup ", before.backup_hours, after.backup_hours);
+    set_shortened(f, SLICE("the broker"), &list);
+}
+
+/* Warns of a change after which producers can store what no consumer gets. */
+static void add_unreadable(struct forecast *f, const struct topic_config *now,
+                           const struct change_preview *c)
+{
+    struct buf text = BUF_EMPTY;
+    int32_t read = c->sets_read_queues ? c->read_queues : now->read_queues;
+    int32_t written = c->write_queues ?: now->write_queues;
+    if (c->forbids_reading && now->perm & PERM_READ)
+        buf_printf(&text, "topic %.*s" LOSS_NOT_READABLE, SLICE_ARG(now->name));
+    else if (written > read && (written > now->write_queues || read < now->read_queues))
+        buf_printf(&text,
+                   "topic %.*s will have %d write queues but %d read queues; no consumer gets what "
+                   "is sent to the others",
+                   SLICE_ARG(now->name), written, read);
+    if (text.n) forecast_add_note(f, (struct loss_note){now->name, .text = buf_slice(&text), -1});
+    buf_done(&text);
+}
+
 static void add_topic(struct forecast *f, struct slice name, const struct change_preview *c)
 {
     const struct topic *now = topics_find(f->walk.broker->topics, name);
     if (!now) {
         forecast_add_limit(f, name, RETENTION_DEFAULT, retention_of_new_topic(c->attributes));
+        if (c->sets_read_queues) add_unreadable(f, &(struct topic_config){.name = name}, c);
         return;
     }
     if (c->pulling_group.n) {
@@ -50,6 +116,8 @@ static void add_topic(struct forecast *f, struct slice name, const struct change
     }
     struct topic_config next = retention_edit_topic(&now->config, c->attributes, &f->arena);
     forecast_add_limit(f, name, now->retention, retention_of_topic(&next));
+    describe_rule(f, now, retention_of_topic(&next));
+    add_unreadable(f, &now->config, c);
     forecast_add_cleanup(f, &now->config, &next);
     forecast_add_update(f, now, retention_of_topic(&next),
                         c->sets_read_queues ? c->read_queues : now->config.read_queues,
@@ -106,6 +174,7 @@ static void add_settings(struct forecast *f, struct slice name, const struct cha
         if (own && expiry_settings_are_in(name)) properties_file_put(&text, name, slice_text(own));
     }
     buf_put_slice(&text, c->settings);
+    describe_settings(f, expiry_settings_parse(b, buf_slice(&text)));
     forecast_add_settings(f, expiry_settings_of(b, b->cfg),
                           expiry_settings_parse(b, buf_slice(&text)));
     buf_done(&text);

@@ -5,6 +5,7 @@ static const struct bean_field preview_fields[] = {
     {"bindsLiteTopic", offsetof(struct change_preview, binds_lite_topic), &bean_bool},
     {"cleansUnusedTopics", offsetof(struct change_preview, cleans_unused_topics), &bean_bool},
     {"deletesTopic", offsetof(struct change_preview, deletes_topic), &bean_bool},
+    {"forbidsReading", offsetof(struct change_preview, forbids_reading), &bean_bool},
     {"pullingGroup", offsetof(struct change_preview, pulling_group), &bean_text},
     {"readQueueNums", offsetof(struct change_preview, read_queues), &bean_i32},
     {"setsReadQueueNums", offsetof(struct change_preview, sets_read_queues), &bean_bool},
@@ -35,5 +36,6 @@ static const struct bean_field report_fields[] = {
     {"keepsLess", offsetof(struct loss_report, keeps_less), &bean_bool},
     {"notes", offsetof(struct loss_report, notes), &bean_list, &note_bean},
     {"rows", offsetof(struct loss_report, rows), &bean_list, &row_bean},
+    {"shortened", offsetof(struct loss_report, shortened), &bean_text},
 };
 const struct bean loss_report_bean = BEAN(struct loss_report, report_fields, NULL);

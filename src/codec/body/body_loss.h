@@ -11,6 +11,7 @@
 /* After this many rows, one row of LOSS_OTHER_TOPICS stands for the remaining topics. */
 enum { LOSS_ROWS_MAX = 10000 };
 #define LOSS_OTHER_TOPICS SLICE("*")
+#define LOSS_NOT_READABLE " loses the read permission; its consumers stop while its messages age"
 #define DEFAULT_MODE_KEY "defaultMessageRequestMode"
 
 struct change_preview {
@@ -25,6 +26,7 @@ struct change_preview {
     struct slice pulling_group; /* It gets mode PULL for the topic. */
     bool binds_lite_topic;      /* The group is not deleted, but becomes a lite group. */
     bool cleans_unused_topics;
+    bool forbids_reading;
 };
 
 struct loss_row {
@@ -46,6 +48,7 @@ struct loss_report {
     bool keeps_less; /* Also true if no stored message is affected yet. */
     BEAN_LIST(struct loss_row) rows;
     BEAN_LIST(struct loss_note) notes;
+    struct slice shortened; /* The old and new values of a retention that keeps less. */
 };
 
 extern const struct bean change_preview_bean, loss_report_bean;
